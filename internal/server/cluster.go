@@ -52,7 +52,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	case !known && c.Join != "":
 		err = s.join(ctx, e)
 	case !known && c.Seeds != "":
-		err = s.gather(ctx, e, secret)
+		err = s.joinSeeds(ctx, e, secret)
 	case c.Join != "":
 		err = refuseJoin(c.Join, meta.Cluster)
 	case c.Seeds != "":
@@ -120,8 +120,8 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 	return errors.Join(r, e.listener.Close())
 }
 
-// gather joins the seeds' cluster, or creates it if this node is chosen to.
-func (s *Server) gather(ctx context.Context, e *entry, secret []byte) error {
+// joinSeeds joins the seeds' cluster, or creates it if this node is chosen to.
+func (s *Server) joinSeeds(ctx context.Context, e *entry, secret []byte) error {
 	c := &s.opts.Config.Cluster
 	seeds := s.peerAddresses().Seeds
 	l, err := s.listenForNodes(ctx, e.folder, seeds[0])

@@ -33,7 +33,7 @@ func (s *Server) serveHTTP() {
 		Handler: paced(budgeted(web.New(s), s.Budget()), httpBodyTime), ConnContext: listen.WithConn,
 		Protocols: versions, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
 		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
-		ConnState: newCrowd(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,
+		ConnState: newConnLimiter(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,
 	}
 	s.http.Handler = listen.Recover(s.http.Handler, s.log)
 	s.accept(protocolHTTP, s.http.Serve)

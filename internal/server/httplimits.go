@@ -11,9 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-// crowd limits the HTTP connections. One address other than loopback may hold half of them,
+// connLimiter limits the HTTP connections. One address other than loopback may hold half of them,
 // so that a single client cannot shut out probes and operators.
-type crowd struct {
+type connLimiter struct {
 	limit int
 	log   *slog.Logger
 
@@ -23,12 +23,12 @@ type crowd struct {
 	warned time.Time
 }
 
-func newCrowd(limit int, log *slog.Logger) *crowd {
-	return &crowd{limit: limit, log: log, open: map[net.Conn]string{}, from: map[string]int{}}
+func newConnLimiter(limit int, log *slog.Logger) *connLimiter {
+	return &connLimiter{limit: limit, log: log, open: map[net.Conn]string{}, from: map[string]int{}}
 }
 
 // note is for http.Server.ConnState. It closes a connection that exceeds a limit.
-func (c *crowd) note(nc net.Conn, is http.ConnState) {
+func (c *connLimiter) note(nc net.Conn, is http.ConnState) {
 	switch is {
 	case http.StateNew:
 		if !c.enter(nc) {
@@ -39,7 +39,7 @@ func (c *crowd) note(nc net.Conn, is http.ConnState) {
 	}
 }
 
-func (c *crowd) enter(nc net.Conn) bool {
+func (c *connLimiter) enter(nc net.Conn) bool {
 	who := listen.Peer(nc.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,7 +55,7 @@ func (c *crowd) enter(nc net.Conn) bool {
 	return true
 }
 
-func (c *crowd) leave(nc net.Conn) {
+func (c *connLimiter) leave(nc net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	host, admitted := c.open[nc]

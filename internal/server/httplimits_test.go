@@ -14,7 +14,7 @@ import (
 // A connection beyond the limit is closed, and a new one is accepted once another has ended.
 func TestCrowdOfHTTP(t *testing.T) {
 	ended := make(chan struct{}, 1)
-	c := newCrowd(1, slog.New(slog.DiscardHandler))
+	c := newConnLimiter(1, slog.New(slog.DiscardHandler))
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	s.Config.ConnState = func(nc net.Conn, is http.ConnState) {
 		c.note(nc, is)
@@ -59,7 +59,7 @@ type visitor struct {
 func (v *visitor) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(v.ip), Port: 1} }
 
 func TestOneAddressGetsHalfOfTheConnections(t *testing.T) {
-	c := newCrowd(4, slog.New(slog.DiscardHandler))
+	c := newConnLimiter(4, slog.New(slog.DiscardHandler))
 	first, third := &visitor{ip: "192.0.2.1"}, &visitor{ip: "192.0.2.1"}
 	if !c.enter(first) || !c.enter(&visitor{ip: "192.0.2.1"}) || c.enter(third) || !c.enter(&visitor{ip: "192.0.2.2"}) {
 		t.Fatalf("admitted: %v", c.from)

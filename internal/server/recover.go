@@ -39,7 +39,7 @@ func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 		err = refuseRunningPeers(ctx, folder)
 	}
 	if err == nil {
-		err = s.goOnAlone(ctx, st, folder)
+		err = s.becomeSoleVoter(ctx, st, folder)
 	}
 	return meta.Node, errors.Join(err, st.Close())
 }
@@ -56,8 +56,8 @@ func refuseRunningPeers(ctx context.Context, folder *membership.Folder) error {
 	}
 }
 
-// goOnAlone makes the node the sole voter of all groups, in the log and in its folder.
-func (s *Server) goOnAlone(ctx context.Context, st *store.Store, folder *membership.Folder) error {
+// becomeSoleVoter makes the node the sole voter of all groups, in the log and in its folder.
+func (s *Server) becomeSoleVoter(ctx context.Context, st *store.Store, folder *membership.Folder) error {
 	node := folder.Node
 	host := replica.New(replica.Options{Node: node, Store: st, Clock: s.opts.Clock, Logger: s.log, Fatal: s.fail, Alone: true})
 	b, err := broker.Open(broker.Options{Node: node, Store: st, Host: host, Clock: s.opts.Clock, Logger: s.log})

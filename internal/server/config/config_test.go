@@ -184,8 +184,8 @@ func TestRefusals(t *testing.T) {
 		{"no certificate", "", nil, []string{"--amqp-tls-listen=:1"}, "amqp.tls-cert: a listener with TLS needs it; name the file with --amqp-tls-cert"},
 		{"no key", "", nil, []string{"--http-tls-listen=127.0.0.1:1", "--http-tls-cert=x"}, "http.tls-key: a listener with TLS needs it"},
 		{"a certificate for nothing", "", nil, []string{"--kafka-tls-cert=x"}, "kafka.tls-cert: kafka has no TLS listener; give it an address with --kafka-tls-listen"},
-		{"authorities for nothing", "http.tls-client-ca: x\n", nil, nil, "http.tls-client-ca: http listens with TLS nowhere"},
-		{"an address to tell nobody", "", nil, []string{"--kafka-tls-advertise=a:1"}, "kafka.tls-advertise: kafka listens with TLS nowhere"},
+		{"authorities for nothing", "http.tls-client-ca: x\n", nil, nil, "http.tls-client-ca: http has no TLS listener"},
+		{"an address to tell nobody", "", nil, []string{"--kafka-tls-advertise=a:1"}, "kafka.tls-advertise: kafka has no TLS listener"},
 		{"certificates that none are asked for", "", nil, []string{"--amqp-tls-login-from=common_name"}, "--amqp-tls-client-ca"},
 		{"no version", "", nil, []string{"--amqp-product-version=4.x"}, `amqp.product-version: "4.x" is not a version`},
 		{"a part of a certificate", "", nil, []string{"--amqp-tls-login-from=serial"}, "must be one of none, distinguished_name, common_name"},
@@ -194,7 +194,7 @@ func TestRefusals(t *testing.T) {
 		{"no secret", "", nil, []string{"--cluster-seeds=a:1,b:1"}, "--cluster-secret-file"},
 		{"seeds that are none", "", nil, []string{"--cluster-seeds=a:1,,b:1"}, "is not a list of host:port"},
 		{"two ways to join", "", nil, []string{"--cluster-seeds=a:1", "--cluster-secret-file=x", "--cluster-join=x"}, "not by both"},
-		{"who replaces nobody", "", nil, []string{"--cluster-replace=2"}, "only a node that joins"},
+		{"who replaces nobody", "", nil, []string{"--cluster-replace=2"}, "only a joining node"},
 		{"no such file", "", []string{"POLYLOG_CONFIG=/nowhere/polylog.yaml"}, nil, "/nowhere/polylog.yaml: no such file"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -66,17 +66,17 @@ func reasonOf(rec *record.Record, history []deadletter.Death) (why, how string) 
 	return why, how
 }
 
-// diedAt returns when a record was dead-lettered, according to its headers and timestamp.
-func diedAt(rec *record.Record, history []deadletter.Death) time.Time {
+// deadLetteredAt returns when a record was dead-lettered, according to its headers and timestamp.
+func deadLetteredAt(rec *record.Record, history []deadletter.Death) time.Time {
 	if len(history) > 0 && history[0].Count == 1 {
 		return time.UnixMilli(history[0].Time)
 	}
 	return time.UnixMilli(max(rec.Timestamp, history[0].Time))
 }
 
-// particulars matches the ids and numbers that differ between error messages with the same
+// variableParts matches the ids and numbers that differ between error messages with the same
 // cause.
-var particulars = regexp.MustCompile(`[0-9a-fA-F]{8}-[0-9a-fA-F-]{27}|\b[0-9a-fA-F]{12,}\b|\d+`)
+var variableParts = regexp.MustCompile(`[0-9a-fA-F]{8}-[0-9a-fA-F-]{27}|\b[0-9a-fA-F]{12,}\b|\d+`)
 
 // dead is a dead letter.
 type dead struct {
@@ -89,8 +89,8 @@ type dead struct {
 	Story []deadletter.Death
 }
 
-// newDead describes a dead letter.
-func newDead(q *queues.Queue, rec *record.Record, died int64, whole bool) *dead {
+// newDeadLetter describes a dead letter.
+func newDeadLetter(q *queues.Queue, rec *record.Record, died int64, whole bool) *dead {
 	history, err := deadletter.Deaths(rec)
 	if err != nil {
 		history = nil // the header was not written by the broker
@@ -122,7 +122,7 @@ func (d *dead) History() (all []past) {
 }
 
 func causeID(target, from, why string) string {
-	return fmt.Sprintf("%08x", hashOf(target+"\x00"+from+"\x00"+particulars.ReplaceAllString(why, "#")))
+	return fmt.Sprintf("%08x", hashOf(target+"\x00"+from+"\x00"+variableParts.ReplaceAllString(why, "#")))
 }
 
 // scans caches the scan of each dead-letter queue until the queue changes.
@@ -156,7 +156,7 @@ func (c *console) scan(ctx context.Context, q *queues.Queue) (*scan, error) {
 	shown := map[string]int{}
 	_, err := newestFirst(ctx, q, q.Partition().LastStable(), maxScan, func(rec *record.Record, appended int64) bool {
 		x.looked++
-		d := newDead(q, rec, appended, false)
+		d := newDeadLetter(q, rec, appended, false)
 		why := x.causes[d.Cause]
 		if why == nil {
 			why = &cause{ID: d.Cause, Target: q.Name(), Queue: d.From, Why: d.Why, How: d.How, Last: d.Died}

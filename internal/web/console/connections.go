@@ -17,7 +17,7 @@ const connectionsTime = 2 * time.Second
 // connectionRow is an open connection.
 type connectionRow struct {
 	Name, Client, Protocol, Address, User, Software string
-	Verdict                                         verdict
+	Verdict                                         status
 	Holds                                           int // unacknowledged messages; -1 if the protocol has none
 	Since                                           time.Time
 	TLS                                             bool
@@ -70,16 +70,16 @@ func connections(q *request) (*view, error) {
 func newConnectionRow(p ops.Protocol, c *ops.Connection) *connectionRow {
 	r := &connectionRow{
 		Name: c.Name, Client: cmp.Or(c.Client, "no name"), Protocol: p.Title, Address: hostOf(c.Address), User: c.User, Software: c.Software,
-		Holds: -1, Since: c.Since, TLS: c.TLS, Verdict: verdict{Word: "Works", rank: 2}, clients: p.Clients,
+		Holds: -1, Since: c.Since, TLS: c.TLS, Verdict: status{Word: "Works", rank: 2}, clients: p.Clients,
 	}
 	if c.Deliveries != nil {
 		r.Holds = c.Deliveries.Unacknowledged
 	}
 	switch {
 	case c.Blocked:
-		r.Verdict = verdict{"warn", "Blocked", "it publishes, and the server is short of room", 0}
+		r.Verdict = status{"warn", "Blocked", "it publishes, and the server is short of room", 0}
 	case r.Holds > 0 && c.Deliveries.Acknowledged == 0 && time.Since(c.Since) > holdTime:
-		r.Verdict = verdict{"warn", "Never acks", "", 1}
+		r.Verdict = status{"warn", "Never acks", "", 1}
 	}
 	return r
 }

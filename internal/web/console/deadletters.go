@@ -111,7 +111,7 @@ func (p *deadPage) choose(q *request, newest []*dead) error {
 	}
 	rec, appended, err := one(q.Context(), target, record.Offset(o))
 	if rec != nil {
-		p.One = newDead(target, rec, appended, true)
+		p.One = newDeadLetter(target, rec, appended, true)
 		q.c.decoder(target).apply(&p.One.message, rec)
 	}
 	return err
@@ -124,7 +124,7 @@ func (p *deadPage) search(q *request, target *queues.Queue) error {
 		return wrong("%w", err)
 	}
 	_, err = newestFirst(q.Context(), target, target.Partition().LastStable(), maxScan, func(rec *record.Record, appended int64) bool {
-		if d := newDead(target, rec, appended, false); d.Cause == p.Chosen.ID && match(rec) {
+		if d := newDeadLetter(target, rec, appended, false); d.Cause == p.Chosen.ID && match(rec) {
 			q.c.decoder(target).apply(&d.message, rec)
 			p.Rows = append(p.Rows, d)
 		}

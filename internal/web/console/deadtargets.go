@@ -21,8 +21,8 @@ type deadTarget struct {
 	next record.Offset
 }
 
-// deathTrack holds the statistics of the messages dead-lettered from one queue.
-type deathTrack struct {
+// deadLetterTrack holds the statistics of the messages dead-lettered from one queue.
+type deadLetterTrack struct {
 	fresh int64 // since the last sample
 	trace *trace
 	now   float32 // dead letters per minute
@@ -35,7 +35,7 @@ type deathTrack struct {
 }
 
 // take completes a sample and returns the dead letters per minute.
-func (d *deathTrack) take(seconds float32) float32 {
+func (d *deadLetterTrack) take(seconds float32) float32 {
 	d.now = float32(d.fresh) * 60 / seconds
 	d.fresh = 0
 	if d.trace == nil {
@@ -77,8 +77,8 @@ func (h *history) findTargets(ctx context.Context, b *broker.Broker) {
 	h.dead = found
 }
 
-// followDeaths reads the dead letters that have come since the last time.
-func (h *history) followDeaths() {
+// followDeadLetters reads the dead letters that have come since the last time.
+func (h *history) followDeadLetters() {
 	h.mu.Lock()
 	targets := make([]*deadTarget, 0, len(h.dead))
 	for _, t := range h.dead {
@@ -88,18 +88,18 @@ func (h *history) followDeaths() {
 	for _, t := range targets {
 		end := t.queue.Partition().LastStable()
 		if t.next < 0 {
-			t.next = max(end-deathsAtOnce, 0) // the server has just started
+			t.next = max(end-deadLettersAtOnce, 0) // the server has just started
 		}
 		if t.next >= end {
 			continue
 		}
-		if end-t.next > deathsAtOnce {
-			t.next = end - deathsAtOnce
+		if end-t.next > deadLettersAtOnce {
+			t.next = end - deadLettersAtOnce
 		}
 		r := t.queue.Browse(t.next)
 		for more, err := r.Fill(); more && err == nil; more, err = r.Fill() {
 			for rec := r.Take(); rec != nil; rec = r.Take() {
-				h.noteDeath(t, rec)
+				h.countDeadLetter(t, rec)
 			}
 		}
 		r.Close()
@@ -107,16 +107,16 @@ func (h *history) followDeaths() {
 	}
 }
 
-// deathsAtOnce bounds the dead letters read from one queue per sample.
-const deathsAtOnce = 2000
+// deadLettersAtOnce bounds the dead letters read from one queue per sample.
+const deadLettersAtOnce = 2000
 
-// noteDeath counts a dead letter for its source queue.
-func (h *history) noteDeath(t *deadTarget, rec *record.Record) {
+// countDeadLetter counts a dead letter for its source queue.
+func (h *history) countDeadLetter(t *deadTarget, rec *record.Record) {
 	history, err := deadletter.Deaths(rec)
 	if err != nil || len(history) == 0 {
 		return
 	}
-	died := diedAt(rec, history)
+	died := deadLetteredAt(rec, history)
 	if time.Since(died) > quiet {
 		return
 	}
@@ -129,7 +129,7 @@ func (h *history) noteDeath(t *deadTarget, rec *record.Record) {
 		if len(h.deaths) >= maxTraced {
 			return
 		}
-		d = &deathTrack{}
+		d = &deadLetterTrack{}
 		h.deaths[name] = d
 	}
 	if time.Since(d.Last) > quiet {
@@ -141,9 +141,9 @@ func (h *history) noteDeath(t *deadTarget, rec *record.Record) {
 	d.Count++
 }
 
-// diesNow returns a queue's recent dead-letter statistics, or nil if it has no recent dead
+// recentDeadLetters returns a queue's recent dead-letter statistics, or nil if it has no recent dead
 // letters.
-func (h *history) diesNow(name queueName) *deathTrack {
+func (h *history) recentDeadLetters(name queueName) *deadLetterTrack {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if d := h.deaths[name]; d != nil && time.Since(d.Last) < quiet {

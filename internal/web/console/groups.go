@@ -14,7 +14,7 @@ import (
 type groupRow struct {
 	Name, Href string
 	Kind       ops.Kind
-	Verdict    verdict
+	Verdict    status
 	Behind     time.Duration
 	Lag        int64
 	Members    int
@@ -58,7 +58,7 @@ func (h *history) row(g *groupTrack) *groupRow {
 	}
 	return &groupRow{
 		Name: g.Name, Href: g.Href(), Kind: g.Kind,
-		Verdict: g.verdict(), Behind: g.Behind, Lag: g.Lag, Members: len(g.Members), Reads: reads, Spark: g.trace.spark(0),
+		Verdict: g.status(), Behind: g.Behind, Lag: g.Lag, Members: len(g.Members), Reads: reads, Spark: g.trace.spark(0),
 	}
 }
 
@@ -107,7 +107,7 @@ func (p *groupsPage) say(all []*groupRow) {
 // groupPage is one group.
 type groupPage struct {
 	*groupTrack
-	Verdict       verdict
+	Verdict       status
 	Headline, Why string
 	Behind, Speed *chart
 	Changes       []event
@@ -120,7 +120,7 @@ type groupPage struct {
 // partRow is a partition of a group.
 type partRow struct {
 	*partTrack
-	Verdict verdict
+	Verdict status
 }
 
 func groupView(q *request) (*view, error) {
@@ -131,7 +131,7 @@ func groupView(q *request) (*view, error) {
 	h := q.c.history
 	p := &groupPage{groupTrack: g}
 	h.mu.Lock()
-	p.Verdict = g.verdict()
+	p.Verdict = g.status()
 	p.Headline, p.Why = g.explain(p.Verdict)
 	p.Stuck = g.stalled()
 	p.Behind = g.behindChart()
@@ -155,20 +155,20 @@ func groupView(q *request) (*view, error) {
 }
 
 // judge returns the status of a group's progress on a partition.
-func (g *groupTrack) judge(p *partTrack) verdict {
+func (g *groupTrack) judge(p *partTrack) status {
 	switch {
 	case p.Lag == 0 || p.Behind < behindTime:
-		return verdict{Word: "Keeps up"}
+		return status{Word: "Keeps up"}
 	case len(g.Members) == 0:
-		return verdict{Mark: "off", Word: "Nobody reads"}
+		return status{Mark: "off", Word: "Nobody reads"}
 	case g.At.Sub(p.Moved) >= stallTime:
-		return verdict{Mark: "bad", Word: "Stalled"}
+		return status{Mark: "bad", Word: "Stalled"}
 	}
-	return verdict{Mark: "warn", Word: "Behind"}
+	return status{Mark: "warn", Word: "Behind"}
 }
 
 // explain returns a one-sentence headline for a group's status, and the reason.
-func (g *groupTrack) explain(v verdict) (headline, why string) {
+func (g *groupTrack) explain(v status) (headline, why string) {
 	switch v.Word {
 	case "Stalled":
 		p := g.stalled()

@@ -32,7 +32,7 @@ type history struct {
 	// dead holds the dead-letter queues and their source queues.
 	dead map[record.PartitionID]*deadTarget
 	// deaths holds the dead-letter statistics by source queue.
-	deaths map[queueName]*deathTrack
+	deaths map[queueName]*deadLetterTrack
 	routes <-chan struct{} // closed when dead may be out of date
 	alarm  string
 }
@@ -87,7 +87,7 @@ type topicTrack struct {
 func newHistory(n ops.Node) *history {
 	return &history{
 		node: n, queues: map[record.PartitionID]*queueTrack{}, topics: map[record.TopicID]*topicTrack{},
-		dead: map[record.PartitionID]*deadTarget{}, deaths: map[queueName]*deathTrack{},
+		dead: map[record.PartitionID]*deadTarget{}, deaths: map[queueName]*deadLetterTrack{},
 	}
 }
 
@@ -110,9 +110,9 @@ func (h *history) look() {
 	ctx, cancel := context.WithTimeout(context.Background(), actionTime)
 	defer cancel()
 	h.findTargets(ctx, b)
-	h.followDeaths()
+	h.followDeadLetters()
 	if h.count%groupTicks == 0 {
-		h.lookAtGroups(ctx, b)
+		h.sampleGroups(ctx, b)
 	}
 	var queuesView []*queues.Queue
 	for vhost := range b.Metadata.Tenants() {
@@ -128,13 +128,13 @@ func (h *history) look() {
 	h.last = now
 	var written, handled float32
 	for _, q := range queuesView {
-		if t := h.lookAtQueue(q, now, seconds); t != nil {
+		if t := h.sampleQueue(q, now, seconds); t != nil {
 			written, handled = written+t.now[queueIn], handled+t.now[queueAcked]
 		}
 	}
 	for t := range b.Metadata.Topics() {
 		if t.Definition == nil {
-			written += h.lookAtTopic(t, seconds)
+			written += h.sampleTopic(t, seconds)
 		}
 	}
 	var died float32
@@ -151,8 +151,8 @@ func (h *history) look() {
 	h.noteAlarm(b)
 }
 
-// lookAtQueue samples a queue. It returns nil if too many queues are tracked.
-func (h *history) lookAtQueue(q *queues.Queue, now time.Time, seconds float32) *queueTrack {
+// sampleQueue samples a queue. It returns nil if too many queues are tracked.
+func (h *history) sampleQueue(q *queues.Queue, now time.Time, seconds float32) *queueTrack {
 	s := q.Stats()
 	t := h.queues[q.ID()]
 	if t == nil {
@@ -184,8 +184,8 @@ func (h *history) lookAtQueue(q *queues.Queue, now time.Time, seconds float32) *
 	return t
 }
 
-// lookAtTopic returns how fast a topic is written, in records/s.
-func (h *history) lookAtTopic(x *shard.Topic, seconds float32) float32 {
+// sampleTopic returns how fast a topic is written, in records/s.
+func (h *history) sampleTopic(x *shard.Topic, seconds float32) float32 {
 	var end int64
 	for _, p := range x.Partitions {
 		end += int64(p.HighWatermark())

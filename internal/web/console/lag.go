@@ -37,8 +37,8 @@ func (g *groupTrack) Href() string {
 	return address(g.Tenant, "group", "name", g.Name, "stream", g.Stream)
 }
 
-// lookAtGroups measures all groups and adds a point to their graphs.
-func (h *history) lookAtGroups(ctx context.Context, b *broker.Broker) {
+// sampleGroups measures all groups and adds a point to their graphs.
+func (h *history) sampleGroups(ctx context.Context, b *broker.Broker) {
 	groups, err := h.meter.Groups(ctx, b)
 	if err != nil {
 		return // retried at the next sample
@@ -141,8 +141,8 @@ func (g *groupTrack) rebalance() event {
 	return event{At: time.UnixMilli(int64(g.Cause.At)), Text: g.Name + " rebalanced: " + g.Cause.String(), vhost: g.Tenant, group: g.GroupID}
 }
 
-// verdict is an object's status: a severity mark, a label and a reason.
-type verdict struct {
+// status summarizes an object with a severity mark, a label and a reason.
+type status struct {
 	Mark string // bad, warn, off or none
 	Word string
 	Why  string
@@ -165,29 +165,29 @@ func (g *groupTrack) stalled() (worst *partTrack) {
 	return worst
 }
 
-// verdict returns a group's status. It reads the trace, which history.mu guards.
-func (g *groupTrack) verdict() verdict {
+// status returns a group's status. It reads the trace, which history.mu guards.
+func (g *groupTrack) status() status {
 	if len(g.Members) == 0 && !g.Rebalancing {
 		why := "no member"
 		if !g.Left.IsZero() {
 			why = "left " + span(time.Since(g.Left)) + " ago"
 		}
-		return verdict{"off", "Nobody reads", why, 3}
+		return status{"off", "Nobody reads", why, 3}
 	}
 	if p := g.stalled(); p != nil {
-		return verdict{"bad", "Stalled", "one record for " + span(time.Since(p.Moved)), 0}
+		return status{"bad", "Stalled", "one record for " + span(time.Since(p.Moved)), 0}
 	}
 	if g.Behind < behindTime {
-		return verdict{"", "Keeps up", "", 4}
+		return status{"", "Keeps up", "", 4}
 	}
 	change := g.trend()
 	switch {
 	case change > 0.05:
-		return verdict{"warn", "Falling behind", fmt.Sprintf("+%.0f s every minute", max(change*60, 1)), 1}
+		return status{"warn", "Falling behind", fmt.Sprintf("+%.0f s every minute", max(change*60, 1)), 1}
 	case g.handled > g.written:
-		return verdict{"", "Catching up", "done in " + span(time.Duration(float32(g.Lag)/(g.handled-g.written))*time.Second), 2}
+		return status{"", "Catching up", "done in " + span(time.Duration(float32(g.Lag)/(g.handled-g.written))*time.Second), 2}
 	}
-	return verdict{"warn", "Behind", "and not catching up", 1}
+	return status{"warn", "Behind", "and not catching up", 1}
 }
 
 // trend returns the growth of the group's time lag, in seconds per second.
@@ -222,7 +222,7 @@ func (h *history) needing(q *request) (dead, groups string) {
 	bad := 0
 	for _, g := range h.groupsOf(q) {
 		h.mu.Lock()
-		v := g.verdict()
+		v := g.status()
 		h.mu.Unlock()
 		if v.Mark == "bad" || v.Mark == "warn" {
 			bad++

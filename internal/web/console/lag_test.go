@@ -38,7 +38,7 @@ func TestGroupVerdicts(t *testing.T) {
 		if c.g.trace == nil {
 			c.g.trace = trend()
 		}
-		v := c.g.verdict()
+		v := c.g.status()
 		headline, _ := c.g.explain(v)
 		if v.Word != c.want || !strings.Contains(headline, c.said) {
 			t.Errorf("%s: %+v, %s", c.want, v, headline)

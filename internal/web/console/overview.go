@@ -147,7 +147,7 @@ func (q *request) needOfQueue(x *queueRow) *want {
 // needOfGroup returns a group's problem, or nil.
 func (q *request) needOfGroup(g *groupTrack) *want {
 	q.c.history.mu.Lock()
-	v := g.verdict()
+	v := g.status()
 	headline, text := g.explain(v)
 	q.c.history.mu.Unlock()
 	if v.Mark != "bad" && v.Mark != "warn" {

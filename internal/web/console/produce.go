@@ -78,7 +78,7 @@ func download(q *request) (*view, error) {
 		p := x.Partition()
 		var failed error
 		err := forward(q.Context(), x, b.from[p.Number()], p.LastStable(), func(rec *record.Record, at int64) bool {
-			if !b.match(rec) || why != "" && newDead(x, rec, at, false).Cause != why {
+			if !b.match(rec) || why != "" && newDeadLetter(x, rec, at, false).Cause != why {
 				return true
 			}
 			line, failed = recordfmt.AppendJSON(line[:0], &recordfmt.Record{Record: *rec, Topic: name, Partition: p.Number()})

@@ -11,13 +11,13 @@ import (
 // queueRow is a queue as lists show it.
 type queueRow struct {
 	Name    string
-	Verdict verdict
+	Verdict status
 	Explain string
 	queues.QueueStats
 	In, Out float64 // messages/s
 	Oldest  time.Duration
 	Spark   string
-	Dies    *deathTrack
+	Dies    *deadLetterTrack
 	Dead    bool // it is a dead-letter target
 	Href    string
 	queue   *queues.Queue
@@ -87,38 +87,38 @@ func (q *request) judge(x *queues.Queue) *queueRow {
 	h := q.c.history
 	r := &queueRow{Name: x.Name(), QueueStats: x.Stats(), queue: x, past: h.queue(x.ID()), Href: q.link("queue", "name", x.Name())}
 	r.In, r.Out = float64(r.past.now[queueIn]), float64(r.past.now[queueAcked])
-	r.Dies = h.diesNow(queueName{x.Tenant(), x.Name()})
+	r.Dies = h.recentDeadLetters(queueName{x.Tenant(), x.Name()})
 	h.mu.Lock()
 	r.Dead = h.dead[x.ID()] != nil
 	h.mu.Unlock()
-	r.Verdict, r.Explain = r.verdict()
+	r.Verdict, r.Explain = r.status()
 	return r
 }
 
-func (r *queueRow) verdict() (v verdict, explain string) {
+func (r *queueRow) status() (v status, explain string) {
 	grown, seconds := r.past.growth()
 	seen := r.past.seen > 0
 	switch {
 	case r.Dies != nil:
-		return verdict{"bad", "Dying", count(r.Dies.Count, "message") + " died", 0}, r.Dies.Why
+		return status{"bad", "Dying", count(r.Dies.Count, "message") + " died", 0}, r.Dies.Why
 	case r.Dead:
-		return verdict{"off", "Dead letters", "", 6}, ""
+		return status{"off", "Dead letters", "", 6}, ""
 	case r.queue.IsStream():
-		return verdict{"", "Stream", "", 5}, ""
+		return status{"", "Stream", "", 5}, ""
 	case seen && r.Unacked > 0 && r.Consumers > 0 && time.Since(r.past.settled) > holdTime:
 		held := span(time.Since(r.past.settled))
-		return verdict{"warn", "Never acked", "nothing was acknowledged for " + held, 1},
+		return status{"warn", "Never acked", "nothing was acknowledged for " + held, 1},
 			fmt.Sprintf("Its consumers hold %s and answer nothing. Closing their connection gives the messages back.", count(r.Unacked, "message"))
 	case seen && r.Ready > 0 && r.Consumers == 0 && time.Since(r.past.empty) > idleTime:
-		return verdict{"warn", "No reader", "nobody takes its messages", 2}, fmt.Sprintf("%s wait since %s.", capital(count(r.Ready, "message")), clock(r.past.empty))
+		return status{"warn", "No reader", "nobody takes its messages", 2}, fmt.Sprintf("%s wait since %s.", capital(count(r.Ready, "message")), clock(r.past.empty))
 	case r.Ready >= 100 && seconds > 0 && float64(grown) > 0.02*float64(r.Ready):
-		return verdict{"warn", "Filling up", fmt.Sprintf("%s more every minute", count(int64(float64(grown)*60/seconds))), 1},
+		return status{"warn", "Filling up", fmt.Sprintf("%s more every minute", count(int64(float64(grown)*60/seconds))), 1},
 			fmt.Sprintf("%s messages/s come, %s go. More consumers would help, if they can work side by side.", rate(r.In), rate(r.Out))
 	case r.Ready >= 100 && grown < 0:
 		left := time.Duration(float64(r.Ready) / float64(-grown) * seconds * float64(time.Second))
-		return verdict{"", "Catching up", "empty in " + span(left), 3}, ""
+		return status{"", "Catching up", "empty in " + span(left), 3}, ""
 	}
-	return verdict{"", "Keeps up", "", 4}, ""
+	return status{"", "Keeps up", "", 4}, ""
 }
 
 // say writes the headline.

@@ -171,7 +171,7 @@ func (x *job) choose(ctx context.Context, next record.Offset, most int) (some []
 	}
 	size := 0
 	err = forward(ctx, x.from, next, x.end, func(rec *record.Record, appended int64) bool {
-		if x.which(newDead(x.from, rec, appended, false), rec) {
+		if x.which(newDeadLetter(x.from, rec, appended, false), rec) {
 			some = append(some, rec.Clone())
 			size += len(rec.Value)
 		}

@@ -59,11 +59,11 @@ var tags = []string{access.AdministratorTag, "monitoring", "policymaker", "manag
 // local client. It reports whether that succeeded.
 func (q *request) identify() bool {
 	if name, ok := q.c.sessions.user(q); ok {
-		return q.be(name)
+		return q.setUser(name)
 	}
 	who, err := q.c.node.Identify(q.Request)
 	if err != nil || who.Name != "" {
-		return err == nil && q.be(who.Name)
+		return err == nil && q.setUser(who.Name)
 	}
 	q.who = who
 	q.all = q.b.Authorize(q.who, access.Admin, access.Resource{Type: access.Cluster}) == nil
@@ -77,8 +77,8 @@ func (q *request) audit() {
 	e.Who.Name, e.Who.Tenant, e.Target = q.who.Name, q.FormValue("vhost"), q.FormValue("name")
 }
 
-// be sets the request's user, and reports whether that user may use the console.
-func (q *request) be(name string) bool {
+// setUser sets the request's user, and reports whether that user may use the console.
+func (q *request) setUser(name string) bool {
 	u := q.b.Metadata.User(name)
 	if u == nil || !slices.ContainsFunc(tags, u.HasTag) {
 		return false

@@ -106,7 +106,7 @@ func login(q *request) (*view, error) {
 		return again("There is no such user, or the password is another one.")
 	}
 	u := q.b.Metadata.User(name)
-	if u == nil || !q.be(name) {
+	if u == nil || !q.setUser(name) {
 		return again("This user may not use the console: it has none of the tags administrator, monitoring, policymaker and management.")
 	}
 	secret := q.c.sessions.add(&session{user: name, was: u, used: time.Now()})

@@ -198,7 +198,7 @@ func (a *api) bind(q *request) {
 		q.notFound()
 		return
 	}
-	if a.as(q, q.r.PathValue("vhost"), func(c own) error { return c.Call(m, answer) }) {
+	if a.as(q, q.r.PathValue("vhost"), func(c localClient) error { return c.Call(m, answer) }) {
 		q.w.Header().Set("Location", url.PathEscape(q.r.PathValue("destination"))+"/"+url.QueryEscape(propertiesKey(x.Key, args)))
 		q.done(true)
 	}
@@ -217,7 +217,7 @@ func (a *api) unbind(q *request) {
 			Source: []byte(x.Source), Destination: []byte(x.Destination), RoutingKey: []byte(x.Key), Arguments: x.table,
 		}, &wire.ExchangeUnbindOk{}
 	}
-	if a.as(q, x.Vhost, func(c own) error { return c.Call(m, answer) }) {
+	if a.as(q, x.Vhost, func(c localClient) error { return c.Call(m, answer) }) {
 		q.done(false)
 	}
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// own is an in-process AMQP client with a request's credentials.
-type own struct{ *client.Conn }
+// localClient is an in-process AMQP client with a request's credentials.
+type localClient struct{ *client.Conn }
 
 // as runs fn as an AMQP client with the request's credentials. On failure it writes an error
 // response and returns false.
-func (a *api) as(q *request, vhost string, fn func(own) error) bool {
+func (a *api) as(q *request, vhost string, fn func(localClient) error) bool {
 	if !q.broker.Metadata.Tenant(vhost) {
 		fail(q.w, http.StatusNotFound, "not_found", "vhost_not_found")
 		return false
@@ -46,19 +46,19 @@ func (a *api) as(q *request, vhost string, fn func(own) error) bool {
 	return false
 }
 
-func (a *api) dial(ctx context.Context, q *request, vhost string) (own, error) {
+func (a *api) dial(ctx context.Context, q *request, vhost string) (localClient, error) {
 	s := a.node.AMQP()
 	if s == nil {
-		return own{}, errors.New("the server is starting")
+		return localClient{}, errors.New("the server is starting")
 	}
 	ctx, cancel := context.WithTimeout(ctx, clientTime)
 	defer cancel()
 	c, err := s.ConnectFor(ctx, q.host, &client.Login{Vhost: vhost, User: q.user, Mechanisms: []string{client.Inside}, Name: "management API"})
 	if err != nil {
-		return own{}, fmt.Errorf("connecting to AMQP: %w", err)
+		return localClient{}, fmt.Errorf("connecting to AMQP: %w", err)
 	}
 	c.Within(clientTime)
-	return own{c}, nil
+	return localClient{c}, nil
 }
 
 // message is an AMQP message. Its body is valid until the client's next read.
@@ -68,7 +68,7 @@ type message struct {
 }
 
 // message reads the content that follows a method.
-func (c own) message() (m message, err error) {
+func (c localClient) message() (m message, err error) {
 	content, err := c.Content()
 	if err != nil {
 		return m, err

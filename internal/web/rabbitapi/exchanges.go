@@ -116,7 +116,7 @@ func (a *api) putExchange(q *request) {
 	declare := &wire.ExchangeDeclare{
 		Exchange: []byte(name), Type: []byte(x.Type), Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal), Arguments: args,
 	}
-	if a.as(q, vhost, func(c own) error { return c.Call(declare, &wire.ExchangeDeclareOk{}) }) {
+	if a.as(q, vhost, func(c localClient) error { return c.Call(declare, &wire.ExchangeDeclareOk{}) }) {
 		q.done(old == nil)
 	}
 }
@@ -128,7 +128,7 @@ func (a *api) deleteExchange(q *request) {
 		return
 	}
 	m := &wire.ExchangeDelete{Exchange: []byte(name), IfUnused: q.r.FormValue("if-unused") == "true"}
-	if a.as(q, vhost, func(c own) error { return c.Call(m, &wire.ExchangeDeleteOk{}) }) {
+	if a.as(q, vhost, func(c localClient) error { return c.Call(m, &wire.ExchangeDeleteOk{}) }) {
 		q.done(false)
 	}
 }

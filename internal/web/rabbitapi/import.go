@@ -42,12 +42,12 @@ type importing struct {
 	kind        atomic.Pointer[kind] // the kind being imported
 	done, total atomic.Int64         // of that kind
 
-	mu       sync.Mutex // guards what follows
-	report   apitypes.ImportReport
-	unread   map[string]int // counts the ignored fields
-	homeless int            // counts the definitions without a vhost
-	later    []definition   // postponed by the method afterwards
-	fatal    error          // the error that has stopped the import
+	mu           sync.Mutex // guards what follows
+	report       apitypes.ImportReport
+	unread       map[string]int // counts the ignored fields
+	withoutVhost int            // counts the definitions without a vhost
+	later        []definition   // postponed by the method afterwards
+	fatal        error          // the error that has stopped the import
 }
 
 // definition is one object to create.
@@ -56,17 +56,17 @@ type definition struct {
 	make func() error
 }
 
-// passed is the reason why a definition was skipped or changed without failing. RabbitMQ also
+// importWarning is the reason why a definition was skipped or changed without failing. RabbitMQ also
 // accepts such a definition: it either does the same, or supports the feature.
-type passed struct{ error }
+type importWarning struct{ error }
 
-func (p passed) Unwrap() error { return p.error }
+func (p importWarning) Unwrap() error { return p.error }
 
-// pass wraps err in passed if it matches one of the reasons.
+// pass wraps err in importWarning if it matches one of the reasons.
 func pass(err error, reasons ...error) error {
 	for _, reason := range reasons {
 		if errors.Is(err, reason) {
-			return passed{err}
+			return importWarning{err}
 		}
 	}
 	return err
@@ -94,7 +94,7 @@ func (a *api) importDefinitions(q *request) {
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
 	}
 	if q.r.FormValue("report") == "true" {
-		im.tell(q.w, parts)
+		im.streamProgress(q.w, parts)
 		return
 	}
 	im.run(parts)
@@ -151,9 +151,9 @@ func (im *importing) log(l *slog.Logger) {
 	}
 }
 
-// tell runs the import and streams its progress as JSON lines of apitypes.ImportLine. The
+// streamProgress runs the import and streams its progress as JSON lines of apitypes.ImportLine. The
 // import continues if the client disconnects.
-func (im *importing) tell(w http.ResponseWriter, parts map[string]json.RawMessage) {
+func (im *importing) streamProgress(w http.ResponseWriter, parts map[string]json.RawMessage) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -192,14 +192,14 @@ func (im *importing) failures() string {
 // run imports the definitions kind by kind, in dependency order.
 func (im *importing) run(parts map[string]json.RawMessage) {
 	for _, part := range slices.Sorted(maps.Keys(parts)) {
-		im.judgePart(part, parts[part])
+		im.checkPart(part, parts[part])
 	}
 	im.readKafkaNames(parts[partKafkaNames])
 	for i := range kinds {
 		k := &kinds[i]
 		if k.part == partKafkaNames { // the lists that create objects are done
-			im.makeDisplaced()
-			im.makeLater()
+			im.importDisplaced()
+			im.importPostponed()
 			im.reportDisplaced()
 		}
 		text, there := parts[k.part]
@@ -209,31 +209,31 @@ func (im *importing) run(parts map[string]json.RawMessage) {
 			im.note(k.field(), errors.New("it is not a list"))
 		case len(items) == 0:
 		case k.global && im.vhost != "":
-			im.note(k.field(), passed{errors.New("it is about the whole server, not about one vhost")})
+			im.note(k.field(), importWarning{errors.New("it is about the whole server, not about one vhost")})
 		default:
-			im.makeAll(k, items)
+			im.importAll(k, items)
 		}
 	}
 	for _, field := range slices.Sorted(maps.Keys(im.unread)) {
-		im.note(field, passed{fmt.Errorf("there is no such field, so it was ignored (entries with it: %d)", im.unread[field])})
+		im.note(field, importWarning{fmt.Errorf("there is no such field, so it was ignored (entries with it: %d)", im.unread[field])})
 	}
-	if im.homeless > 0 {
-		im.note("definitions without a vhost", passed{fmt.Errorf("%d went to '%s'; they can be imported into another one", im.homeless, metadata.DefaultTenant)})
+	if im.withoutVhost > 0 {
+		im.note("definitions without a vhost", importWarning{fmt.Errorf("%d went to '%s'; they can be imported into another one", im.withoutVhost, metadata.DefaultTenant)})
 	}
 	if im.fatal != nil {
 		im.report.Error = im.fatal.Error()
 	}
 }
 
-// judgePart reports an unknown top-level field. A non-empty list is a failure, since the user
+// checkPart reports an unknown top-level field. A non-empty list is a failure, since the user
 // expects its objects to be created.
-func (im *importing) judgePart(part string, text json.RawMessage) {
+func (im *importing) checkPart(part string, text json.RawMessage) {
 	if slices.Contains(remarks, part) || slices.ContainsFunc(kinds, func(k kind) bool { return k.part == part }) {
 		return
 	}
 	var list []json.RawMessage
 	if json.Unmarshal(text, &list) != nil || len(list) == 0 {
-		im.note("field '"+part+"'", passed{errors.New("definitions have no such field")})
+		im.note("field '"+part+"'", importWarning{errors.New("definitions have no such field")})
 		return
 	}
 	var names []string
@@ -251,8 +251,8 @@ func suggestion(name string, known []string) string {
 	return ""
 }
 
-// makeAll imports the definitions of one kind concurrently.
-func (im *importing) makeAll(k *kind, items []json.RawMessage) {
+// importAll imports the definitions of one kind concurrently.
+func (im *importing) importAll(k *kind, items []json.RawMessage) {
 	im.done.Store(0)
 	im.total.Store(int64(len(items)))
 	im.kind.Store(k)
@@ -269,8 +269,8 @@ func (im *importing) makeAll(k *kind, items []json.RawMessage) {
 	makers.Wait()
 }
 
-// makeLater imports the definitions postponed by the method afterwards.
-func (im *importing) makeLater() {
+// importPostponed imports the definitions postponed by the method afterwards.
+func (im *importing) importPostponed() {
 	for _, d := range im.later {
 		if im.over() {
 			break
@@ -309,12 +309,12 @@ func (im *importing) makeOne(k *kind, text json.RawMessage) {
 	if err := im.readFields(k, text); err != nil {
 		im.note(d.what, err)
 	} else if !im.postpone(k, text, d) {
-		im.makeCounted(d)
+		im.importCounted(d)
 	}
 }
 
-// makeCounted imports a definition, and adds the outcome to the report.
-func (im *importing) makeCounted(d definition) {
+// importCounted imports a definition, and adds the outcome to the report.
+func (im *importing) importCounted(d definition) {
 	if err := d.make(); err != nil {
 		im.note(d.what, err)
 		return
@@ -345,7 +345,7 @@ func (im *importing) readFields(k *kind, text json.RawMessage) error {
 // note adds a failed, skipped or changed definition to the report. A server error ends the
 // import.
 func (im *importing) note(what string, err error) {
-	_, harmless := errors.AsType[passed](err)
+	_, harmless := errors.AsType[importWarning](err)
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	if status, _ := statusOf(err); status == http.StatusServiceUnavailable {
@@ -372,6 +372,6 @@ func (im *importing) home(vhost string) string {
 	}
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	im.homeless++
+	im.withoutVhost++
 	return metadata.DefaultTenant
 }

@@ -116,7 +116,7 @@ func (a *api) publish(q *request) {
 	}
 	routed := true
 	m := &wire.BasicPublish{Exchange: []byte(exchangeName(name)), RoutingKey: []byte(*body.Key), Mandatory: true}
-	ok := a.as(q, q.r.PathValue("vhost"), func(c own) (err error) {
+	ok := a.as(q, q.r.PathValue("vhost"), func(c localClient) (err error) {
 		routed, err = c.publish(m, &p, payload)
 		return err
 	})
@@ -127,7 +127,7 @@ func (a *api) publish(q *request) {
 
 // publish publishes a message and waits until it is confirmed. It reports
 // whether any queue got it.
-func (c own) publish(m *wire.BasicPublish, p *wire.Properties, body []byte) (routed bool, err error) {
+func (c localClient) publish(m *wire.BasicPublish, p *wire.Properties, body []byte) (routed bool, err error) {
 	if err := c.Call(&wire.ConfirmSelect{}, &wire.ConfirmSelectOk{}); err != nil {
 		return false, err
 	}
@@ -202,7 +202,7 @@ func (a *api) getMessages(q *request) {
 		return
 	}
 	list, size := []gotMessage{}, 0
-	ok := a.as(q, q.r.PathValue("vhost"), func(c own) error {
+	ok := a.as(q, q.r.PathValue("vhost"), func(c localClient) error {
 		return c.get(q.r.PathValue("name"), requeue, reject, func(m *got) (bool, error) {
 			shown := m.truncated((*int)(body.Truncate))
 			more, err := memory.Add(len(shown), listen.JSONSize(shown)+listen.JSONSize(m.properties.Headers))
@@ -226,7 +226,7 @@ type got struct {
 
 // get passes messages to take until it returns false, and then settles them all. After an error
 // none is settled.
-func (c own) get(queue string, requeue, reject bool, take func(*got) (more bool, err error)) error {
+func (c localClient) get(queue string, requeue, reject bool, take func(*got) (more bool, err error)) error {
 	some := false
 	for more := true; more; some = true {
 		c.Send(client.Channel, &wire.BasicGet{Queue: []byte(queue)})

@@ -186,7 +186,7 @@ func (x *sqsInfo) definition(im *importing) definition {
 		}
 		created := func(name string) bool { return im.hasCreated(objectID{d.Tenant, name}) }
 		if moved && created(d.Name) {
-			im.note(what, passed{errors.New("the sourceQueueArns of its RedriveAllowPolicy now name the queues of this vhost")})
+			im.note(what, importWarning{errors.New("the sourceQueueArns of its RedriveAllowPolicy now name the queues of this vhost")})
 		}
 		im.afterwards(definition{"redrive policy of " + what, func() error {
 			return pass(kept(d.SetRedrivePolicy(im.broker, created)), sqs.ErrNoDeadLetterQueue)
@@ -201,7 +201,7 @@ func (x *kinesisInfo) definition(im *importing) definition {
 	return definition{what, func() error {
 		err := im.define(x.Tenant, x.Name, &x.Definition)
 		if t := im.broker.Metadata.TopicOf(x.Tenant, x.Name); err == nil && t != nil && x.ClosedShards > 0 && im.hasCreated(objectID{x.Tenant, x.Name}) {
-			im.note(what, passed{fmt.Errorf("its splits and merges are not restored, so shard ids, Kafka partitions and Redis keys may differ: "+
+			im.note(what, importWarning{fmt.Errorf("its splits and merges are not restored, so shard ids, Kafka partitions and Redis keys may differ: "+
 				"its shards are all open and end with number %d", len(t.Partitions)-1)})
 		}
 		return err
@@ -213,7 +213,7 @@ func (x *kinesisInfo) definition(im *importing) definition {
 // one message at a time.
 func (im *importing) warnOfFIFOName(x *queueInfo) {
 	if q := im.broker.Queue(x.Vhost, x.Name); strings.HasSuffix(x.Name, ".fifo") && q != nil && !q.OwnSettings().Grouped {
-		im.note(called("queue", x.Name, x.Vhost), passed{errors.New(
+		im.note(called("queue", x.Name, x.Vhost), importWarning{errors.New(
 			"it is a standard queue despite its name; for an SQS FIFO queue, delete it and list it under 'sqs_queues' instead of 'queues'")})
 	}
 }

@@ -81,7 +81,7 @@ func (im *importing) readKafkaNames(text json.RawMessage) {
 	}
 }
 
-// postpone keeps d, which was read from text, for makeDisplaced if it defines an object of
+// postpone keeps d, which was read from text, for importDisplaced if it defines an object of
 // kafka_names, and reports whether it does.
 func (im *importing) postpone(k *kind, text json.RawMessage, d definition) bool {
 	var id struct{ Name, Vhost string }
@@ -98,15 +98,15 @@ func (im *importing) postpone(k *kind, text json.RawMessage, d definition) bool 
 	return true
 }
 
-// makeDisplaced creates the objects of kafka_names one by one. A distinct name is longer than
+// importDisplaced creates the objects of kafka_names one by one. A distinct name is longer than
 // the name that was taken, which may itself be a distinct one, so the shortest comes first.
-func (im *importing) makeDisplaced() {
+func (im *importing) importDisplaced() {
 	for _, x := range slices.SortedFunc(maps.Values(im.displaced), func(a, b *displacedObject) int {
 		return cmp.Or(cmp.Compare(len(a.KafkaName), len(b.KafkaName)), cmp.Compare(a.KafkaName, b.KafkaName), cmp.Compare(a.Name, b.Name))
 	}) {
 		for _, d := range x.definitions {
 			if !im.over() {
-				im.makeCounted(d)
+				im.importCounted(d)
 			}
 		}
 	}
@@ -125,7 +125,7 @@ func (im *importing) reportDisplaced() {
 		if name == "" {
 			why = fmt.Errorf("it has none, because another object has '%s'; to give it one, finish the cluster's upgrade, delete it and import again", topic.Spelling(t.Name))
 		}
-		im.note(called("Kafka name of", t.Name, id.vhost), passed{why})
+		im.note(called("Kafka name of", t.Name, id.vhost), importWarning{why})
 	}
 }
 
@@ -140,7 +140,7 @@ func (x *kafkaNameInfo) definition(im *importing) definition {
 			return nil
 		}
 		if name, _ := kafkaNameOf(im.broker, t); name != x.KafkaName {
-			return passed{fmt.Errorf("it is '%s' here, not '%s'; update the Kafka clients and access rules that use either name", name, x.KafkaName)}
+			return importWarning{fmt.Errorf("it is '%s' here, not '%s'; update the Kafka clients and access rules that use either name", name, x.KafkaName)}
 		}
 		return nil
 	}}

@@ -36,9 +36,9 @@ const (
 // errComponent is returned for unsupported components.
 var errComponent = errors.New("not found")
 
-// judge validates a parameter. It also returns the local vhosts that the parameter connects to
+// validate checks a parameter. It also returns the local vhosts that the parameter connects to
 // without a password, to which the user must have access.
-func (p *parameterInfo) judge() (vhosts []string, err error) {
+func (p *parameterInfo) validate() (vhosts []string, err error) {
 	switch p.Component {
 	case parameter.TenantLimits:
 		return nil, nil
@@ -196,7 +196,7 @@ func (a *api) putParameter(q *request) {
 	if p.Value, ok = q.value(); !ok {
 		return
 	}
-	vhosts, err := p.judge()
+	vhosts, err := p.validate()
 	if p.Component == parameter.TenantLimits && !q.admin {
 		err = errors.New("only administrators set limits")
 	}

@@ -129,8 +129,8 @@ func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *queues.Queue) 
 	return state, true
 }
 
-// governed notes which policies apply to queues.
-func governed(b *broker.Broker, queues []*queues.Queue, states []queueState) {
+// addPolicies notes which policies apply to queues.
+func addPolicies(b *broker.Broker, queues []*queues.Queue, states []queueState) {
 	answered := make(chan struct{})
 	b.PoliciesOf(queues, func(user, operator []*metadata.Policy) {
 		for i := range states {
@@ -188,7 +188,7 @@ func (a *api) showQueues(q *request, matching []*queues.Queue) []queueState {
 				states, shown = append(states, s), append(shown, queue)
 			}
 		}
-		governed(q.broker, shown, states[first:])
+		addPolicies(q.broker, shown, states[first:])
 	}
 	return states
 }
@@ -200,7 +200,7 @@ func (a *api) queueColumn(b *broker.Broker, path string, all []*queues.Queue) (v
 	}
 	for some := range slices.Chunk(all, governedAtOnce) {
 		states := make([]queueState, len(some))
-		governed(b, some, states)
+		addPolicies(b, some, states)
 		for i := range states {
 			values = append(values, map[string]any{"policy": states[i].Policy, "operator_policy": states[i].Operator}[path])
 		}
@@ -302,7 +302,7 @@ func (a *api) queue(q *request) {
 		return
 	}
 	one := []queueState{s}
-	governed(q.broker, []*queues.Queue{queue}, one)
+	addPolicies(q.broker, []*queues.Queue{queue}, one)
 	s = one[0]
 	details := []consumerInfo{}
 	if s.Consumers > 0 { // otherwise there is no need to query the connections
@@ -332,7 +332,7 @@ func (a *api) putQueue(q *request) {
 		return
 	}
 	declare := &wire.QueueDeclare{Queue: []byte(name), Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: args}
-	if a.as(q, vhost, func(c own) error { return c.Call(declare, &wire.QueueDeclareOk{}) }) {
+	if a.as(q, vhost, func(c localClient) error { return c.Call(declare, &wire.QueueDeclareOk{}) }) {
 		q.done(old == nil)
 	}
 }
@@ -344,7 +344,7 @@ func (a *api) deleteQueue(q *request) {
 	m := &wire.QueueDelete{
 		Queue: []byte(q.r.PathValue("name")), IfUnused: q.r.FormValue("if-unused") == "true", IfEmpty: q.r.FormValue("if-empty") == "true",
 	}
-	if a.as(q, q.r.PathValue("vhost"), func(c own) error { return c.Call(m, &wire.QueueDeleteOk{}) }) {
+	if a.as(q, q.r.PathValue("vhost"), func(c localClient) error { return c.Call(m, &wire.QueueDeleteOk{}) }) {
 		q.done(false)
 	}
 }
@@ -354,7 +354,7 @@ func (a *api) purgeQueue(q *request) {
 		return
 	}
 	m := &wire.QueuePurge{Queue: []byte(q.r.PathValue("name"))}
-	if a.as(q, q.r.PathValue("vhost"), func(c own) error { return c.Call(m, &wire.QueuePurgeOk{}) }) {
+	if a.as(q, q.r.PathValue("vhost"), func(c localClient) error { return c.Call(m, &wire.QueuePurgeOk{}) }) {
 		q.done(false)
 	}
 }

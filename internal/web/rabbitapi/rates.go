@@ -200,8 +200,8 @@ type sampler struct {
 	series  map[string]series // by seriesName; "" is the server
 	looked  time.Time
 	ticking bool
-	// greeted is the time of the last request for connections or channels.
-	greeted time.Time
+	// peersRequested is the time of the last request for connections or channels.
+	peersRequested time.Time
 }
 
 func seriesName(vhost, queue string) string { return vhost + "\x00" + queue }
@@ -234,14 +234,14 @@ func (s *sampler) of(object string, now numbers) series {
 func (s *sampler) ofPeer(name string, now numbers) series {
 	past := s.of(peerSeries(name), now)
 	s.mu.Lock()
-	s.greeted = time.Now()
+	s.peersRequested = time.Now()
 	s.mu.Unlock()
 	return past
 }
 
 func (s *sampler) tick() {
 	s.mu.Lock()
-	wanted := time.Since(s.greeted) <= watchTime
+	wanted := time.Since(s.peersRequested) <= watchTime
 	s.mu.Unlock()
 	var peers []amqp.ConnectionInfo
 	if server := s.node.AMQP(); wanted && server != nil {
