@@ -1,5 +1,5 @@
-# The deb and the rpm; release fills in the variables. What the service has stored in
-# /var/lib/polylog stays when a package goes.
+# The deb and the rpm; release fills in the variables. The data in /var/lib/polylog
+# is kept when the package is removed.
 name: polylog
 arch: ${ARCH}
 platform: linux

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The user that the service runs as, and who owns what it stores.
+# The user that runs the service and owns its data.
 set -e
 getent group polylog >/dev/null || groupadd --system polylog
 getent passwd polylog >/dev/null ||

@@ -1,5 +1,5 @@
 #!/bin/sh
-# dpkg says "remove", rpm how many versions stay. An upgrade stops nothing.
+# dpkg passes "remove", rpm the number of remaining versions. An upgrade stops nothing.
 set -e
 [ -d /run/systemd/system ] || exit 0
 case "$1" in

@@ -14,11 +14,11 @@ storage:
 #   kafka.default-partitions: 6
 settings: {}
 
-# Listeners without logins serve whoever reaches them. Here those are the pods of the
-# cluster, unless a NetworkPolicy says otherwise. false: they must log in.
+# true admits clients without a login: every pod of the cluster, unless a NetworkPolicy
+# restricts them. false: clients must log in.
 insecure: true
 
-# The address that Kafka clients are told. Empty: the pod's name within the cluster.
+# The address advertised to Kafka clients. Empty: the pod's name within the cluster.
 kafkaAdvertise: ""
 
 resources:

@@ -15,8 +15,8 @@ spec:
     - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
     {{- end }}
 ---
-# Gives the pod a name of its own, which Kafka clients are told. They must find it while
-# the server recovers, too.
+# Gives the pod its own DNS name, which is advertised to Kafka clients. The name must also
+# resolve while the server recovers.
 apiVersion: v1
 kind: Service
 metadata:
