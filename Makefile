@@ -58,32 +58,32 @@ $(LINTER):
 bench: ## Go benchmarks; BENCH=regexp chooses
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./internal/...
 
-bench-kafka: ## Kafka's work on Polylog and on Apache Kafka, side by side; ARGS="-only REGEXP ..."
+bench-kafka: ## compare Polylog with Apache Kafka; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-kafka $(ARGS)
 
-bench-groups: ## a member joins a consumer group of 1,000, on Polylog and on Apache Kafka
+bench-groups: ## compare joining a consumer group of 1,000 members with Apache Kafka
 	cd bench && $(GO) run ./cmd/bench-groups $(ARGS)
 
-bench-share: ## share groups on Polylog and on Apache Kafka, side by side; ARGS="-only REGEXP ..."
+bench-share: ## compare share groups with Apache Kafka; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-share $(ARGS)
 
-bench-security: ## what SCRAM and TLS cost Kafka clients, beside Apache Kafka with TLS
+bench-security: ## measure the cost of SCRAM and TLS for Kafka clients
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)
 
-bench-scrub: ## what the scrubber costs a producer; fails unless that is surely below 3 %
+bench-scrub: ## measure the scrubber's cost for a producer; fails unless it is clearly below 3 %
 	cd test && $(GO) test ./cluster -v -run '^$$' -bench ScrubCost -benchtime 1x -timeout 30m
 
-bench-amqp: ## AMQP's work on Polylog and on RabbitMQ, side by side; ARGS="-only REGEXP ..."
+bench-amqp: ## compare Polylog with RabbitMQ; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-amqp $(ARGS)
 
-bench-aws: ## Amazon's services on Polylog and on other servers of them, side by side; ARGS="-service sqs ..."
+bench-aws: ## compare Polylog with other SQS and Kinesis servers; ARGS="-service sqs ..."
 	cd bench && $(GO) run ./cmd/bench-aws $(ARGS)
 
 .PHONY: bench-monitoring
-bench-monitoring: build ## what console and metrics cost with 10,000 topics and queues; takes two minutes
+bench-monitoring: build ## measure the cost of console and metrics with 10,000 topics and queues; takes two minutes
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./monitoring -run Scale -scale $(CURDIR)/bench/results/monitoring.md
 
-bench-redis: ## streams on Polylog and on Redis, side by side; ARGS="-only REGEXP ..."
+bench-redis: ## compare streams with Redis; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-redis $(ARGS)
 
 cover: ## lines of store, replica and state that tests and simulator run together; bin/cover.txt has each
@@ -134,5 +134,5 @@ bin/polylog-$(RELEASED):
 	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $(RELEASED) | tar -x -C "$$source" && \
 	  $(GO) -C "$$source" build -ldflags '-s -w -X main.version=$(RELEASED)' -o $(CURDIR)/$@ ./cmd/polylog
 
-bench-cluster: ## three nodes beside three brokers of Apache Kafka, and what a lost or new node costs; ARGS="-only REGEXP ..."
+bench-cluster: ## compare three nodes with three Kafka brokers; measure losing and adding nodes; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-cluster $(ARGS)

@@ -17,24 +17,24 @@ const (
 	// bareLoops is how many goroutines serve the connections, so that one can work
 	// while another waits for the disk.
 	bareLoops = 2
-	// barePause is how long a loop may not see that another has stored something
-	// for its consumers; one without consumers waits for bareIdle.
+	// barePause is the longest time before a loop with consumers notices messages that another
+	// loop has stored. A loop without consumers waits for up to bareIdle.
 	barePause = time.Millisecond
 	bareIdle  = 100 * time.Millisecond
-	// bareBuffer is the room for what is read before it is written, bareRead how
-	// much is read from one connection at a time: disks take more in large writes.
+	// bareBuffer is the size of the buffer between sockets and disk, and bareRead is the size
+	// of one read from a connection. Both are large, because large writes are faster.
 	bareBuffer = 16 << 20
 	bareRead   = 4 << 20
 )
 
-// Bare serves AMQP at an address as the package describes it, with files in dir.
-// It returns when it fails.
+// Bare runs the bare server (see the package comment) on addr, with its files in dir. It
+// returns only on failure.
 func Bare(addr, dir string) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	runtime.GOMAXPROCS(bareLoops + 1) // loops keep theirs while they wait
+	runtime.GOMAXPROCS(bareLoops + 1) // a waiting loop keeps its processor
 	failed := make(chan error, bareLoops+1)
 	var q bareQueue
 	var loops [bareLoops]bareLoop
@@ -59,10 +59,11 @@ func Bare(addr, dir string) error {
 	return <-failed
 }
 
-// bareQueue is all queues: how many messages are in it, and the size of the last.
+// bareQueue stands in for all queues. It holds only the number of messages and the size of the
+// last one.
 type bareQueue struct{ length, size atomic.Int64 }
 
-// take takes up to n messages.
+// take removes up to n messages, and returns how many it removed.
 func (q *bareQueue) take(n int64) int64 {
 	for {
 		have := q.length.Load()
@@ -77,12 +78,12 @@ type bareLoop struct {
 	queue *bareQueue
 	set   *poll.Set
 	disk  *bareDisk
-	used  int // bytes of the disk's buffer, which are to be written
+	used  int // bytes in the disk's buffer that await a write
 
-	mu        sync.Mutex    // held but for waiting
-	clients   []*bareClient // by their number in the set; nil: gone
+	mu        sync.Mutex    // held except while waiting for sockets
+	clients   []*bareClient // by their number in the set; nil once closed
 	consumers []*bareClient
-	owed      []*bareClient // they have messages to be confirmed
+	owed      []*bareClient // clients with unconfirmed messages
 }
 
 func (l *bareLoop) open(q *bareQueue, path string) (err error) {
@@ -94,7 +95,7 @@ func (l *bareLoop) open(q *bareQueue, path string) (err error) {
 	return err
 }
 
-// add greets a new connection and has the loop serve it.
+// add starts the handshake on a new connection, and adds the connection to the loop.
 func (l *bareLoop) add(nc *net.TCPConn) error {
 	c, err := newBareClient(nc, l.queue)
 	if err != nil {
@@ -118,7 +119,7 @@ func (l *bareLoop) run() error {
 		}
 		l.mu.Lock()
 		for _, i := range ready {
-			if len(l.disk.buf)-l.used < 2*bareRead { // one, and the beginning of a frame
+			if len(l.disk.buf)-l.used < 2*bareRead { // room for one read and a partial frame
 				if err := l.commit(); err != nil {
 					return err
 				}
@@ -133,7 +134,7 @@ func (l *bareLoop) run() error {
 			}
 		}
 		for _, c := range l.consumers {
-			_ = c.deliver() // if it is gone, reading tells
+			_ = c.deliver() // the next read detects a closed connection
 		}
 		l.mu.Unlock()
 	}
@@ -147,7 +148,7 @@ func (l *bareLoop) drop(i int) {
 	l.consumers = slices.DeleteFunc(l.consumers, func(other *bareClient) bool { return other == c })
 }
 
-// read takes what a connection has sent, to where the disk can have it from.
+// read reads from a connection directly into the disk's buffer.
 func (l *bareLoop) read(i int) error {
 	c := l.clients[i]
 	if c == nil {
@@ -191,7 +192,7 @@ func (l *bareLoop) commit() error {
 			l.queue.length.Add(int64(c.published - c.confirmed))
 			c.confirmed = c.published
 			binary.BigEndian.PutUint64(c.ack[ackTag:], c.confirmed)
-			_, _ = c.Write(c.ack) // if it is gone, reading tells
+			_, _ = c.Write(c.ack) // the next read detects a closed connection
 		}
 	}
 	l.owed = l.owed[:0]

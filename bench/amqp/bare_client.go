@@ -8,29 +8,29 @@ import (
 	"github.com/polylog-mq/polylog/bench/poll"
 )
 
-// bareClient is a connection of a bare server, with one channel that matters.
+// bareClient is one connection to the bare server. Only one of its channels is served.
 type bareClient struct {
 	poll.Conn
 	queue *bareQueue
-	rest  []byte // a frame that had begun when the last read ended
+	rest  []byte // partial frame from the last read
 
 	publishes            bool
-	skip                 int    // bytes to come of a frame of a body
-	left                 int64  // bytes of the body behind that frame
-	published, confirmed uint64 // messages
+	skip                 int    // unread bytes of the current body frame
+	left                 int64  // body bytes that follow the current frame
+	published, confirmed uint64 // message counts
 	ack                  []byte
 
 	consumes bool
-	credit   int64  // messages that it may be given
-	tag      uint64 // of the last
-	messages []byte // encoded, and sent again and again with other tags
-	length   int    // of one
-	tagAt    int    // in it
-	out      []byte // of messages, what is still to be written
-	name     string // the consumer's
+	credit   int64  // remaining prefetch
+	tag      uint64 // last delivery tag
+	messages []byte // encoded deliveries, reused with new tags
+	length   int    // bytes per delivery
+	tagAt    int    // offset of the tag in a delivery
+	out      []byte // unwritten part of messages
+	name     string // consumer tag
 }
 
-// protocolHeader is the length of what a client says first.
+// protocolHeader is the length of the header with which a client opens a connection.
 const protocolHeader = 8
 
 func newBareClient(nc *net.TCPConn, q *bareQueue) (*bareClient, error) {
@@ -39,13 +39,13 @@ func newBareClient(nc *net.TCPConn, q *bareQueue) (*bareClient, error) {
 		return nil, err
 	}
 	c := &bareClient{
-		Conn: s, queue: q, skip: protocolHeader, left: 1, // it ends no message
-		ack: appendMethod(nil, 1, basicAck, args{}.u64(0).u8(1)), // with all before it
+		Conn: s, queue: q, skip: protocolHeader, left: 1, // so the header does not count as a message
+		ack: appendMethod(nil, 1, basicAck, args{}.u64(0).u8(1)), // multiple=true
 	}
 	return c, c.answer(0, connectionStart, args{}.u8(0).u8(9).long("").long("PLAIN").long("en_US"))
 }
 
-// take goes through what has come and returns what is not yet a whole frame.
+// take processes the complete frames in b, and returns the remaining partial frame.
 func (c *bareClient) take(b []byte) ([]byte, error) {
 	for {
 		if c.skip > 0 {
@@ -86,8 +86,8 @@ func (c *bareClient) take(b []byte) ([]byte, error) {
 	}
 }
 
-// answer answers, but not in the midst of a message, where a client can only mean
-// to close.
+// answer sends a method. It fails while a delivery is partly written: a client's request at
+// that point can only be a close.
 func (c *bareClient) answer(channel uint16, method uint32, a args) error {
 	if len(c.out) > 0 {
 		return net.ErrClosed
@@ -96,7 +96,8 @@ func (c *bareClient) answer(channel uint16, method uint32, a args) error {
 	return err
 }
 
-// method answers a method. The answer's number is nearly always the next one.
+// method handles a method from the client. The reply's method ID is nearly always the request's
+// ID plus one.
 func (c *bareClient) method(channel uint16, m []byte) error {
 	id, a := binary.BigEndian.Uint32(m), args{}
 	switch id {
@@ -129,7 +130,7 @@ func (c *bareClient) method(channel uint16, m []byte) error {
 	return c.answer(channel, id+1, a)
 }
 
-// deliver gives a consumer what there is, and what it may have.
+// deliver sends waiting messages to a consumer, up to its prefetch.
 func (c *bareClient) deliver() error {
 	for {
 		if len(c.out) == 0 {
@@ -145,7 +146,7 @@ func (c *bareClient) deliver() error {
 	}
 }
 
-// fill gives the next messages their tags.
+// fill takes the next messages from the queue and sets their delivery tags.
 func (c *bareClient) fill() {
 	if c.messages == nil && c.queue.length.Load() > 0 {
 		c.encode(int(c.queue.size.Load()))
@@ -162,7 +163,7 @@ func (c *bareClient) fill() {
 	c.out = c.messages[:n*c.length]
 }
 
-// encode makes a burst of messages with bodies of a size.
+// encode encodes one burst of deliveries with bodies of the given size.
 func (c *bareClient) encode(size int) {
 	one := appendMethod(nil, 1, basicDeliver, args{}.short(c.name).u64(0).u8(0).short("").short(""))
 	c.tagAt = 7 + 4 + 1 + len(c.name)

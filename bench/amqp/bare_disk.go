@@ -9,41 +9,40 @@ import (
 )
 
 const (
-	// bareFile is how many bytes of a file are written again and again.
+	// bareFile is the size of the file, which is overwritten in a cycle.
 	bareFile = 128 << 20
-	// largePage is the size of pages that the disk can take as one piece.
+	// largePage is the size of a huge page, which the disk can transfer in one piece.
 	largePage = 2 << 20
 )
 
-// bareDisk is a file that was written before, so that a write changes nothing but
-// its bytes, and which is written past the page cache: one call does it, and the
-// kernel copies nothing.
+// bareDisk is a file that is overwritten with direct I/O. The file is written once in advance,
+// so later writes change no metadata. A synced write takes one system call and no copy.
 type bareDisk struct {
 	fd  int
-	buf []byte // aligned, of large pages
+	buf []byte // aligned to huge pages
 	at  int
 }
 
 func newBareDisk(path string) (*bareDisk, error) {
 	if err := os.WriteFile(path, make([]byte, bareFile), 0o644); err != nil {
-		return nil, fmt.Errorf("make a file: %w", err)
+		return nil, fmt.Errorf("create a file: %w", err)
 	}
 	unix.Sync()
 	fd, err := unix.Open(path, unix.O_WRONLY|unix.O_DIRECT|unix.O_DSYNC|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return nil, fmt.Errorf("open %s past the page cache: %w", path, err)
+		return nil, fmt.Errorf("open %s for direct I/O: %w", path, err)
 	}
 	buf, err := unix.Mmap(-1, 0, bareBuffer+largePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
 		return nil, fmt.Errorf("map a buffer: %w", err)
 	}
 	buf = buf[-uintptr(unsafe.Pointer(&buf[0]))%largePage:][:bareBuffer]
-	_ = unix.Madvise(buf, unix.MADV_HUGEPAGE) // a kernel without has small ones
+	_ = unix.Madvise(buf, unix.MADV_HUGEPAGE) // on failure, normal pages are used
 	return &bareDisk{fd: fd, buf: buf}, nil
 }
 
-// write writes the first n bytes of the buffer and returns when the disk has them.
-// Go's scheduler does not hear of it, as of poll.Set.Wait.
+// write writes the first n bytes of the buffer, and returns when they are durable. Like
+// poll.Set.Wait, it bypasses Go's scheduler.
 func (d *bareDisk) write(n int) error {
 	const page = 4096
 	n = (n + page - 1) / page * page

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The methods that are spoken here: class << 16 | method.
+// The IDs of the methods that this package uses: class << 16 | method.
 const (
 	connectionStart   = 10<<16 | 10
 	connectionStartOk = 10<<16 | 11
@@ -51,7 +51,7 @@ const (
 // timeout bounds the wait for any one frame.
 const timeout = 60 * time.Second
 
-// conn is a connection with one channel, number 1, open.
+// conn is a connection on which channel 1 is open.
 type conn struct {
 	net.Conn
 	r   *bufio.Reader
@@ -87,7 +87,7 @@ func appendMethod(b []byte, channel uint16, method uint32, a args) []byte {
 // dial connects as guest and opens a channel.
 func dial(addr string) (*conn, error) { return dialFrom("", addr) }
 
-// dialFrom is dial from one of this machine's addresses, "" for any.
+// dialFrom is dial from the given local address; "" means any.
 func dialFrom(source, addr string) (*conn, error) {
 	d := net.Dialer{Timeout: 20 * time.Second}
 	if source != "" {
@@ -127,7 +127,7 @@ func (c *conn) open() error {
 	return err
 }
 
-// call sends a method and waits for its answer, whose arguments it returns.
+// call sends a method, waits for the reply and returns the reply's arguments.
 func (c *conn) call(channel uint16, method uint32, a args, answer uint32) ([]byte, error) {
 	if _, err := c.Write(appendMethod(nil, channel, method, a)); err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func (c *conn) call(channel uint16, method uint32, a args, answer uint32) ([]byt
 	return c.expect(answer)
 }
 
-// expect reads until a method comes; what is not a method is passed over.
+// expect reads until the given method arrives. It skips frames that are not methods.
 func (c *conn) expect(method uint32) ([]byte, error) {
 	for {
 		kind, payload, err := c.frame()
@@ -154,12 +154,12 @@ func (c *conn) expect(method uint32) ([]byte, error) {
 	}
 }
 
-// closed says why the server closed.
+// closed converts the server's close method to an error.
 func closed(payload []byte) error {
 	return fmt.Errorf("the server closed with %d %s", binary.BigEndian.Uint16(payload[4:]), payload[7:7+payload[6]])
 }
 
-// frame reads one frame; the payload is good until the next.
+// frame reads one frame. The payload is valid until the next call.
 func (c *conn) frame() (kind byte, payload []byte, err error) {
 	if c.r.Buffered() == 0 {
 		if err := c.SetReadDeadline(time.Now().Add(timeout)); err != nil {
@@ -177,7 +177,7 @@ func (c *conn) frame() (kind byte, payload []byte, err error) {
 		if err != nil {
 			return 0, nil, fmt.Errorf("read a frame: %w", err)
 		}
-		_, _ = c.r.Discard(n) // it is there
+		_, _ = c.r.Discard(n) // cannot fail after Peek
 		return kind, b[7 : n-1], nil
 	}
 	if cap(c.buf) < n {
@@ -189,14 +189,14 @@ func (c *conn) frame() (kind byte, payload []byte, err error) {
 	return kind, c.buf[7 : n-1], nil
 }
 
-// Queue is a kind of queue: its x-queue-type, "" for the server's default.
+// Queue is a value of x-queue-type; "" means the server's default.
 type Queue string
 
-// queueName names queue i of a prefix. The names are of one length, so that
-// messages to them are too.
+// queueName returns the name of queue i with the given prefix. All names have the same length,
+// so all encoded messages do too.
 func queueName(prefix string, i int) string { return fmt.Sprintf("%s%05d", prefix, i) }
 
-// Declare makes n durable queues of a prefix.
+// Declare declares n durable queues whose names start with prefix.
 func Declare(addr string, kind Queue, prefix string, n int) error {
 	c, err := dial(addr)
 	if err != nil {
@@ -216,7 +216,7 @@ func Declare(addr string, kind Queue, prefix string, n int) error {
 	return nil
 }
 
-// Fan declares a fanout exchange and binds the queues of a prefix to it.
+// Fan declares a fanout exchange, and binds the n queues with the given prefix to it.
 func Fan(addr, exchange, prefix string, n int) error {
 	c, err := dial(addr)
 	if err != nil {
@@ -236,7 +236,7 @@ func Fan(addr, exchange, prefix string, n int) error {
 	return nil
 }
 
-// Delete deletes the queues of a prefix with what is in them.
+// Delete deletes the n queues with the given prefix, and their messages.
 func Delete(addr, prefix string, n int) error {
 	c, err := dial(addr)
 	if err != nil {
@@ -256,8 +256,8 @@ func Delete(addr, prefix string, n int) error {
 // limited, and closed connections occupy theirs for a minute.
 const perSource = 4000
 
-// Idle opens n connections that do nothing, from several of the addresses
-// 127.0.0.x, and returns what closes them.
+// Idle opens n idle connections from several 127.0.0.x addresses, and returns a function that
+// closes them.
 func Idle(addr string, n int) (closeAll func(), err error) {
 	var open []*conn
 	closeAll = func() {
@@ -271,7 +271,7 @@ func Idle(addr string, n int) (closeAll func(), err error) {
 			closeAll()
 			return nil, fmt.Errorf("after %d connections: %w", len(open), err)
 		}
-		c.r = nil // it reads no more
+		c.r = nil // free the read buffer
 		open = append(open, c)
 	}
 	return closeAll, nil

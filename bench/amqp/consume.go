@@ -10,20 +10,21 @@ import (
 	"github.com/polylog-mq/polylog/bench/poll"
 )
 
-// Consume is a load of consumers, each of one queue, that acknowledge every
-// message by itself.
+// Consume is a load of consumers that each read one queue and acknowledge every message
+// individually.
 type Consume struct {
 	Addr        string
 	Prefix      string
 	Queues      int // connection i consumes queue i modulo Queues
 	Connections int
 	Prefetch    int
-	Size        int // bytes of body, to count them
-	// Messages ends the load when so many have come; 0: when ctx is done.
+	Size        int // body size, for the byte count
+	// Messages is the number of messages after which the load ends. If it is 0, the load ends
+	// when ctx is done.
 	Messages int64
 }
 
-// Run drives the load and returns what came in how long.
+// Run runs the load, and returns the number of messages received and the elapsed time.
 func (l Consume) Run(ctx context.Context) (load.Result, error) {
 	consumers, conns := make([]consumer, l.Connections), make([]poll.Conn, 0, l.Connections)
 	for i := range consumers {
@@ -50,10 +51,10 @@ func (l Consume) Run(ctx context.Context) (load.Result, error) {
 type consumer struct {
 	wire
 	out  []byte // to be written: acknowledgements, and at first basic.consume
-	most int    // messages that one turn takes
+	most int    // maximum messages per turn
 }
 
-// open connects; the first turn begins to consume.
+// open connects to the server. The first turn sends basic.consume.
 func (c *consumer) open(l Consume, id int) error {
 	nc, err := dial(l.Addr)
 	if err != nil {
@@ -75,8 +76,7 @@ var ack = appendMethod(nil, 1, basicAck, args{}.u64(0).u8(0))
 
 const ackTag = 11
 
-// turn takes what has come, up to its most, acknowledges it, and returns how many
-// messages it was.
+// turn reads and acknowledges up to c.most deliveries, and returns their number.
 func (c *consumer) turn() (n int, err error) {
 	c.dry = false
 	for n < c.most {
@@ -90,7 +90,7 @@ func (c *consumer) turn() (n int, err error) {
 		if binary.BigEndian.Uint32(m) == basicDeliver {
 			n++
 			c.out = append(c.out, ack...)
-			copy(c.out[len(c.out)-len(ack)+ackTag:], m[5+m[4]:][:8]) // behind the consumer's name
+			copy(c.out[len(c.out)-len(ack)+ackTag:], m[5+m[4]:][:8]) // the tag follows the consumer tag
 		}
 	}
 	k, err := c.Write(c.out)

@@ -1,22 +1,19 @@
-// Package amqp generates AMQP 0-9-1 load with as little client work as
-// possible, so that the server is what a run measures: messages are encoded
-// once, many are written at a time, and of what arrives only the frame heads
-// and delivery tags are read.
+// Package amqp generates AMQP 0-9-1 load with as little client work as possible, so that a run
+// measures the server. Messages are encoded once and written in bursts. Only the frame headers
+// and delivery tags of incoming data are parsed.
 //
 // # The bare server
 //
-// Bare is the least that a server can do for these loads, run beside the others
-// to show what the machine allows with this generator: a goal that it misses no
-// server reaches.
+// Bare does the minimum that any server must do for these loads. It runs beside the other
+// servers to show the limit of this machine and this generator: if it misses a goal, no server
+// can reach that goal.
 //
-// It does what none can avoid: it reads every frame, has the disk write every
-// byte of what is published before it confirms it, in one synced write for all
-// that has come meanwhile, past the page cache into a file that was written
-// before, as Polylog writes its log; and it sends a consumer as many messages as
-// were published, within its prefetch, each with its own tag.
+// It reads every frame, and syncs every published byte before it confirms the message. Like
+// Polylog's WAL, it writes everything that has arrived in one direct write to a previously
+// written file. It sends a consumer as many messages as were published, within the prefetch
+// limit, each with its own delivery tag.
 //
-// It leaves out all else: there are no queues, exchanges or checks, the file is
-// written over again and again and never read, all deliveries are copies of one
-// message in memory, and an acknowledgement only makes room for another. Of a
-// connection it serves one channel, whose messages have bodies.
+// It has no queues, exchanges or validation. Its file is overwritten in a cycle and never read.
+// All deliveries are copies of one message in memory, and an acknowledgement only frees
+// prefetch. It serves one channel per connection, and every message must have a body.
 package amqp

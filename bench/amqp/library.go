@@ -10,15 +10,14 @@ import (
 	"github.com/polylog-mq/polylog/bench/load"
 )
 
-// libraryTime bounds what a Consume may take.
+// libraryTime is the time limit of Library.Consume.
 const libraryTime = 5 * time.Minute
 
-// Library is a load that goes by amqp091-go, as its users see it: one connection
-// with one channel. Where the client is the bottleneck, the servers differ in
-// processor time alone.
+// Library is a load that uses the amqp091-go client, on one connection with one channel. When
+// the client is the bottleneck, the servers differ only in CPU time.
 type Library struct {
 	Addr     string
-	Prefix   string // of the queue's name
+	Prefix   string // prefix of the queue's name
 	Size     int    // bytes of body
 	Window   int    // unconfirmed, or unacknowledged, messages
 	Warmup   time.Duration
@@ -38,9 +37,8 @@ func (l Library) open() (*rabbit.Connection, *rabbit.Channel, error) {
 	return c, ch, nil
 }
 
-// Publish publishes persistent messages with confirms. The latency is that from
-// the call to the confirmation. onCount runs when counting begins, onEnd when it
-// ends.
+// Publish publishes persistent messages with confirms. Latency is the time from the publish
+// call to the confirm. onCount and onEnd run at the start and the end of the measured time.
 func (l Library) Publish(ctx context.Context, onCount, onEnd func()) (load.Result, error) {
 	c, ch, err := l.open()
 	if err != nil {
@@ -91,7 +89,7 @@ func (l Library) Publish(ctx context.Context, onCount, onEnd func()) (load.Resul
 	}, nil
 }
 
-// Consume takes so many messages, acknowledging each.
+// Consume receives the given number of messages, and acknowledges each.
 func (l Library) Consume(ctx context.Context, messages int64) (load.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, libraryTime)
 	defer cancel()
@@ -118,7 +116,7 @@ func (l Library) Consume(ctx context.Context, messages int64) (load.Result, erro
 				return load.Result{}, fmt.Errorf("acknowledge: %w", err)
 			}
 		case <-ctx.Done():
-			return load.Result{}, fmt.Errorf("%d of %d messages came: %w", n, messages, ctx.Err())
+			return load.Result{}, fmt.Errorf("received only %d of %d messages: %w", n, messages, ctx.Err())
 		}
 	}
 	return load.Result{

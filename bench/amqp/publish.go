@@ -18,8 +18,8 @@ import (
 // Publish is a load of persistent messages in confirm mode.
 type Publish struct {
 	Addr        string
-	Prefix      string // of the queues' names
-	Queues      int    // they take turns
+	Prefix      string // prefix of the queue names
+	Queues      int    // messages go to the queues round-robin
 	Exchange    string // "" sends to the queues by name
 	Size        int    // bytes of body
 	Connections int
@@ -28,8 +28,8 @@ type Publish struct {
 	Duration    time.Duration
 }
 
-// Run drives the load; onCount runs when counting begins, onEnd when it ends.
-// The latency is that from sending to confirmation.
+// Run runs the load. onCount and onEnd run at the start and the end of the measured time.
+// Latency is the time from sending to the confirm.
 func (p Publish) Run(ctx context.Context, onCount, onEnd func()) (load.Result, error) {
 	c := &confirmed{latency: load.NewHistogram()}
 	publishers, conns := make([]publisher, p.Connections), make([]poll.Conn, 0, p.Connections)
@@ -63,7 +63,7 @@ func (p Publish) Run(ctx context.Context, onCount, onEnd func()) (load.Result, e
 	}, ctx.Err()
 }
 
-// confirmed is what the publishers of a load count together.
+// confirmed holds the totals of all publishers of a load.
 type confirmed struct {
 	begin, end time.Time
 	latency    *hdr.Histogram
@@ -74,17 +74,17 @@ type confirmed struct {
 type publisher struct {
 	wire
 	*confirmed
-	messages []byte // encoded, all of one length; they are sent again and again
-	length   uint64 // of one
-	window   uint64 // how many may be unconfirmed
+	messages []byte // encoded messages of equal length, sent repeatedly
+	length   uint64 // bytes per message
+	window   uint64 // maximum unconfirmed messages
 
-	written uint64  // bytes
-	sent    uint64  // messages, begun at least
-	done    uint64  // messages confirmed, and all before them
-	times   []int64 // by number, modulo a power of two: when a message was sent; 0: it is confirmed
+	written uint64  // bytes written
+	sent    uint64  // messages written, fully or partly
+	done    uint64  // messages confirmed without a gap
+	times   []int64 // ring of send times by message number; 0 once confirmed
 }
 
-// open connects.
+// open connects to the server and turns confirms on.
 func (p *publisher) open(l Publish, id int, total *confirmed) error {
 	c, err := dial(l.Addr)
 	if err != nil {
@@ -101,11 +101,10 @@ func (p *publisher) open(l Publish, id int, total *confirmed) error {
 	return err
 }
 
-// burst is how many bytes are written at once, about.
+// burst is the approximate number of bytes per write.
 const burst = 256 << 10
 
-// messages encodes a message for every queue, and all of them again until they are
-// a burst.
+// messages encodes one message per queue, and repeats them to fill a burst.
 func (p Publish) messages(id int) (all []byte, length uint64) {
 	body := make([]byte, p.Size)
 	rng := rand.NewChaCha8([32]byte{byte(id)})
@@ -126,7 +125,7 @@ func (p Publish) messages(id int) (all []byte, length uint64) {
 	return slices.Repeat(all, 1+burst/len(all)), uint64(len(all) / n)
 }
 
-// turn takes what confirmations have come, and writes what the window has room for.
+// turn reads the available confirms, and then writes as many messages as the window allows.
 func (p *publisher) turn() error {
 	p.dry = false
 	for {
@@ -169,14 +168,14 @@ func (p *publisher) send() error {
 	}
 }
 
-// time is where the time of a message is, which are numbered from 0.
+// time returns the slot for the send time of message n, counted from 0.
 func (p *publisher) time(n uint64) *int64 { return &p.times[n&uint64(len(p.times)-1)] }
 
-// confirm takes the confirmation of message tag, counted from 1, and with
-// multiple of all before it.
+// confirm records the confirm of message tag, counted from 1. With multiple, it covers all
+// earlier messages too.
 func (p *publisher) confirm(tag uint64, multiple bool) error {
 	if tag <= p.done || tag > p.sent || !multiple && *p.time(tag - 1) == 0 {
-		return fmt.Errorf("message %d was confirmed: %d are, of %d", tag, p.done, p.sent)
+		return fmt.Errorf("unexpected confirm of message %d: %d of %d messages are confirmed", tag, p.done, p.sent)
 	}
 	from := tag - 1
 	if multiple {

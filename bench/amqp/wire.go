@@ -12,28 +12,27 @@ import (
 // large ones.
 const wireBuffer = 256 << 10
 
-// wire is a connection, opened by dial, of which poll.Drive takes care.
+// wire is a non-blocking connection that dial has opened and poll.Drive serves.
 type wire struct {
 	poll.Conn
 	in       []byte
-	from, to int  // of in, what was read and not yet taken
-	skip     int  // bytes to come of a frame that is no method
-	dry      bool // the last read found all that there was; a turn begins without that
+	from, to int  // in[from:to] is read but not yet parsed
+	skip     int  // unread bytes of a frame that is not a method
+	dry      bool // the last read drained the socket; reset on each turn
 }
 
-// newWire takes over a connection that has nothing left to read.
+// newWire takes over a connection, which must have no buffered data.
 func newWire(c *conn) (wire, error) {
 	tcp, ok := c.Conn.(*net.TCPConn)
 	if !ok || c.r.Buffered() > 0 {
-		return wire{}, fmt.Errorf("take over a connection: it is not a quiet one of TCP")
+		return wire{}, fmt.Errorf("take over a connection: it is not TCP, or has unread data")
 	}
 	s, err := poll.Take(tcp)
 	return wire{Conn: s, in: make([]byte, wireBuffer)}, err
 }
 
-// method returns the next method that has come, nil if there is none. It is good
-// until the next call. What is not a method is passed over; the server closing is
-// an error.
+// method returns the next available method, or nil. The result is valid until the next call.
+// Other frames are skipped, and a close from the server is an error.
 func (w *wire) method() ([]byte, error) {
 	for {
 		n := min(w.skip, w.to-w.from)
@@ -45,7 +44,7 @@ func (w *wire) method() ([]byte, error) {
 				w.skip = n
 				continue
 			case n > len(w.in):
-				return nil, fmt.Errorf("a method of %d bytes came", n)
+				return nil, fmt.Errorf("method frame of %d bytes is too large", n)
 			case n <= len(b):
 				w.from += n
 				return b[7 : n-1], w.check(b[7:])
@@ -60,7 +59,7 @@ func (w *wire) method() ([]byte, error) {
 	}
 }
 
-// check tells a method by which the server closes.
+// check returns an error if the method closes the channel or the connection.
 func (w *wire) check(method []byte) error {
 	switch binary.BigEndian.Uint32(method) {
 	case connectionClose, channelClose:
@@ -69,7 +68,7 @@ func (w *wire) check(method []byte) error {
 	return nil
 }
 
-// fill reads on behind what is left.
+// fill moves the unparsed bytes to the front of the buffer, and reads more.
 func (w *wire) fill() error {
 	w.from, w.to = 0, copy(w.in, w.in[w.from:w.to])
 	n, err := w.Read(w.in[w.to:])

@@ -1,6 +1,5 @@
-// Package aws generates work for servers of Amazon's protocols. Requests are written
-// by hand and of an answer only the needed members are read, so that the server is what
-// is measured.
+// Package aws generates load for SQS and Kinesis servers. It encodes requests by hand and
+// parses only the JSON fields that it needs, so that a run measures the server.
 package aws
 
 import (
@@ -14,29 +13,29 @@ import (
 	"time"
 )
 
-// Service is how the requests of one of Amazon's services are labelled.
+// Service holds the values that identify an AWS service in a request.
 type Service struct {
-	Name   string // in the signature's scope
-	Target string // before the action, in X-Amz-Target
+	Name   string // service name in the signature's scope
+	Target string // prefix of X-Amz-Target
 	JSON   string // the version of AWS JSON
 }
 
-// answerTime is how long a server may take over one request.
+// answerTime is the timeout of one request.
 const answerTime = time.Minute
 
 // Conn is one HTTP/1.1 connection, for one goroutine. It connects when it is first
 // used, and again after a server has closed it.
 type Conn struct {
 	addr    string
-	head    []byte // of every request, up to the action
+	head    []byte // constant start of every request, up to the action
 	socket  net.Conn
 	reader  *bufio.Reader
 	request []byte
 	answer  bytes.Buffer
 }
 
-// Conn returns a connection to a server of the service. Its requests carry a signature
-// of the right form, by which some servers route and which none of them checks.
+// Conn returns a connection to a server of the service. Its requests carry a well-formed dummy
+// signature. Some servers route by the signature, and none verifies it.
 func (s Service) Conn(addr string) *Conn {
 	return &Conn{addr: addr, head: fmt.Appendf(nil, "POST / HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-amz-json-%s\r\n"+
 		"Authorization: AWS4-HMAC-SHA256 Credential=bench/20260101/us-east-1/%s/aws4_request, SignedHeaders=host;x-amz-date, Signature=%064d\r\n"+
@@ -97,8 +96,8 @@ func (c *Conn) Close() {
 	}
 }
 
-// Strings yields the values of all string members with a name, at any depth, as they
-// stand between their quotes. They must not contain quotes themselves.
+// Strings yields the raw values of all JSON string fields with the given name, at any depth.
+// The values must not contain quotes.
 func Strings(answer []byte, name string) iter.Seq[[]byte] {
 	member, quote := []byte(`"`+name+`"`), []byte(`"`)
 	return func(yield func([]byte) bool) {

@@ -13,8 +13,8 @@ import (
 
 var kinesis = Service{Name: "kinesis", Target: "Kinesis_20131202", JSON: "1.1"}
 
-// Stream is a Kinesis stream with a connection for each worker. A method that takes a
-// worker may be called by that worker at the same time as by others.
+// Stream is a Kinesis stream with one connection per worker. Methods that take a worker number
+// may be called concurrently for different workers.
 type Stream struct {
 	name  string
 	arn   string
@@ -43,7 +43,7 @@ func (s *Stream) ask(action, format string, args ...any) ([]byte, error) {
 	return answer, nil
 }
 
-// active asks for a description until it says so.
+// active repeats a describe action until the status is ACTIVE.
 func (s *Stream) active(action, member, value string) ([]byte, error) {
 	for range 100 {
 		if answer, err := s.ask(action, "{%q:%q}", member, value); err != nil || bytes.Contains(answer, []byte(`"ACTIVE"`)) {
@@ -71,11 +71,12 @@ func (s *Stream) Delete() error {
 	return err
 }
 
-// countRecords returns how many records an answer or an event has, or acknowledges.
+// countRecords returns the number of records that a response or an event contains or
+// acknowledges.
 func countRecords(b []byte) int { return bytes.Count(b, []byte(`"SequenceNumber"`)) }
 
-// Putter returns a function with which a worker puts n records of MessageSize under keys of
-// its own: by PutRecord if n is 1, else by PutRecords.
+// Putter returns a function that puts n records of MessageSize, with partition keys unique to
+// the worker. It uses PutRecord if n is 1, and otherwise PutRecords.
 func (s *Stream) Putter(worker, n int) func() error {
 	data := base64.StdEncoding.EncodeToString(bytes.Repeat([]byte("x"), MessageSize))
 	records := make([][]byte, n)
@@ -95,8 +96,8 @@ func (s *Stream) Putter(worker, n int) func() error {
 	}
 }
 
-// Getter returns a function with which a worker reads up to limit records of the shard of
-// its number, going on where it was, and from the start again after the end.
+// Getter returns a function that reads the next records, up to limit, from the shard with the
+// worker's number. After the last record it starts again at the first.
 func (s *Stream) Getter(worker, limit int) (func() (int, error), error) {
 	c := s.conns[worker]
 	defer c.Close() // a slow server would close it while the other workers get ready

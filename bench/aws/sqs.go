@@ -15,7 +15,7 @@ const MessageSize = 200
 
 var messageBody = strings.Repeat("m", MessageSize)
 
-// Queue is an SQS queue that a load has to itself.
+// Queue is an SQS queue that one load uses exclusively.
 type Queue struct {
 	Clients []*Client
 	url     string
@@ -30,8 +30,8 @@ type Client struct {
 	body  []byte
 }
 
-// CreateQueue makes a queue with some clients: a FIFO queue, whose messages go round
-// so many groups, or a standard queue if groups is 0.
+// CreateQueue creates a queue and its clients. If groups is 0, it is a standard queue.
+// Otherwise it is a FIFO queue whose messages go round-robin to that many message groups.
 func CreateQueue(addr string, clients, groups int) (*Queue, error) {
 	q := &Queue{groups: int64(groups)}
 	for range clients {
@@ -51,11 +51,16 @@ func CreateQueue(addr string, clients, groups int) (*Queue, error) {
 	return q, nil
 }
 
+// Disconnect closes all connections. Each client reconnects on its next request.
+func (q *Queue) Disconnect() {
+	for _, c := range q.Clients {
+		c.conn.Close()
+	}
+}
+
 // Delete deletes the queue and closes its clients.
 func (q *Queue) Delete() error {
-	for _, c := range q.Clients {
-		c.conn.Close() // it may still be owed an answer
-	}
+	q.Disconnect() // a response may still be outstanding
 	c := q.Clients[0]
 	defer c.conn.Close()
 	_, err := c.conn.Call("DeleteQueue", append(c.begin(), '}'))
@@ -81,15 +86,15 @@ func (c *Client) Send(n int) error {
 	})
 }
 
-// Poll asks for up to n messages, for which the server waits a second at most.
-// Received reads the answer.
+// Poll sends a receive request for up to n messages, with a wait time of one second. Received
+// reads the response.
 func (c *Client) Poll(n int) error {
 	c.body = fmt.Appendf(c.begin(), `,"MaxNumberOfMessages":%d,"WaitTimeSeconds":1}`, n)
 	return c.conn.Write("ReceiveMessage", c.body)
 }
 
-// Received returns the receipt handles that answer a Poll; they are valid until the
-// next request is answered.
+// Received returns the receipt handles in the response to Poll. They are valid until the next
+// response is read.
 func (c *Client) Received() (handles [][]byte, err error) {
 	answer, err := c.conn.Read()
 	for h := range Strings(answer, "ReceiptHandle") {

@@ -18,8 +18,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Codec is how a batch's records are compressed.
 type Codec string
 
-// The codecs that loads use. Values are random bytes under None, and lines of
-// made-up JSON, about a third as large once compressed, under the others.
+// The codecs that loads use. With None, values are random bytes. With the others, they are
+// generated JSON that compresses to about a third.
 const (
 	None Codec = ""
 	LZ4  Codec = "lz4"
@@ -63,7 +63,7 @@ func (c Codec) compress(records []byte) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// value fills b with what the codec is to work on.
+// value fills b with a record value that suits the codec.
 func (c Codec) value(b []byte, rng *rand.ChaCha8) {
 	if c == None {
 		_, _ = rng.Read(b)
@@ -80,9 +80,9 @@ func (c Codec) value(b []byte, rng *rand.ChaCha8) {
 
 const (
 	batchHeader = 61
-	// stampAt is where the value of an uncompressed batch's first record begins,
-	// if it has 64 to 8191 bytes: behind two bytes each for the lengths, and
-	// attributes, two deltas and the absence of a key.
+	// stampAt is the offset of the first record's value in an uncompressed batch, for values of
+	// 64 to 8191 bytes. Before it lie the record length (2 bytes), the attributes, two deltas,
+	// the null key and the value length (2 bytes).
 	stampAt = batchHeader + 2 + 1 + 1 + 1 + 1 + 2
 )
 
@@ -124,5 +124,5 @@ func batch(n, size int, c Codec, rng *rand.ChaCha8) ([]byte, error) {
 	return b, nil
 }
 
-// seal puts the checksum of a batch in its place.
+// seal computes and stores the checksum of a batch.
 func seal(b []byte) { binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], castagnoli)) }

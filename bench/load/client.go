@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Client is a load through franz-go, as a user sees it, with its defaults but
-// for compression, which is off since the values are random. A consuming load first produces what it then reads, again and again from the
-// start.
+// Client is a load that uses the franz-go client with its defaults. Compression is off, because
+// the values are random. A consuming load first fills the topic, and then reads it repeatedly
+// from the start.
 type Client struct {
 	Addr, Topic string
 	Size        int // bytes of value per record
@@ -27,7 +27,7 @@ func (c Client) Run(ctx context.Context, onCount, onEnd func()) (Result, error) 
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addr), kgo.DefaultProduceTopic(c.Topic),
 		kgo.MaxBufferedRecords(200_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
-		return Result{}, fmt.Errorf("make a client: %w", err)
+		return Result{}, fmt.Errorf("create a client: %w", err)
 	}
 	defer cl.Close()
 	if !c.Consume {
@@ -101,7 +101,7 @@ func (c Client) pass(ctx context.Context, total int64, read *atomic.Int64) error
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addr), kgo.ConsumeTopics(c.Topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
-		return fmt.Errorf("make a client: %w", err)
+		return fmt.Errorf("create a client: %w", err)
 	}
 	defer cl.Close()
 	for n := int64(0); n < total; {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// leaderOf returns where connection or partition i is served.
+// leaderOf returns the address of the leader for connection or partition i.
 func (p Produce) leaderOf(i int) string {
 	if p.Leaders == nil {
 		return p.Addr
@@ -21,8 +21,8 @@ func (p Produce) leaderOf(i int) string {
 	return p.Leaders[i%p.Partitions]
 }
 
-// CreateReplicated makes a topic with three replicas, and returns the address of each
-// partition's leader once all can be written.
+// CreateReplicated creates a topic with three replicas. When all partitions are writable, it
+// returns the address of each partition's leader.
 func CreateReplicated(addr, name string, partitions int) (leaders []string, err error) {
 	if err := createTopic(addr, name, partitions, 3, nil); err != nil {
 		return nil, err
@@ -68,9 +68,9 @@ func findLeader(addr, topic string, partition int32) (string, error) {
 	return "", fmt.Errorf("%s/%d has no leader", topic, partition)
 }
 
-// Probe writes one record at a time to each partition, every probeEvery, and follows the
-// leaders as Addr names them. It retries as often, so it measures the servers' pauses and
-// not a client's backoff.
+// Probe writes one record to each partition every probeEvery, and looks up the leaders at Addr.
+// It retries at the same interval, so it measures the servers' pauses and not a client's
+// backoff.
 type Probe struct {
 	Addr, Topic string
 	Partitions  int

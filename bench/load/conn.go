@@ -11,14 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Versions without tagged fields and topic ids, so that every answer's error
-// code lies at a fixed place. Both servers speak them.
+// These API versions have no tagged fields and no topic IDs, so the error code of a response is
+// at a fixed offset. Both servers support them.
 const (
 	produceVersion = 8
 	fetchVersion   = 11
 )
 
-// maxFrame bounds the answers that a generator accepts.
+// maxFrame is the size of the largest response that a generator accepts.
 const maxFrame = 128 << 20
 
 // conn is one Kafka connection of a generator.

@@ -1,5 +1,4 @@
-// Package load generates Kafka load with as little client work as possible, so
-// that the server and not the client is what a run measures: Produce requests
-// are encoded once and only their correlation id changes; of an answer only
-// the error code is read, and of fetched batches only the headers.
+// Package load generates Kafka load with as little client work as possible, so that a run
+// measures the server. Produce requests are encoded once, and only their correlation ID
+// changes. Only the error code of a response and the headers of fetched batches are parsed.
 package load

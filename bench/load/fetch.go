@@ -12,10 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Fetch is a load of Fetch requests, one partition each, one in flight per
-// connection. Connection i reads partition i modulo Partitions from offset 0
-// and begins again at the end; with Once it stops there, and all that is read
-// counts, in the time that it takes.
+// Fetch is a load of Fetch requests, each for one partition, with one in flight per connection.
+// Connection i reads partition i modulo Partitions from offset 0, and starts again at the end.
+// With Once, it stops at the end, and the whole pass is measured.
 type Fetch struct {
 	Addr        string
 	Security    Security
@@ -135,14 +134,14 @@ func (w *fetcher) scan(b []byte, from int64) (records, next int64, err error) {
 	return records, next, err
 }
 
-// eachBatch calls f with every whole batch, the offset behind it, and the
-// number of its records.
+// eachBatch calls f with every complete batch, the offset after the batch, and its number of
+// records.
 func eachBatch(batches []byte, f func(b []byte, next, records int64)) error {
 	be := binary.BigEndian
 	for len(batches) >= batchHeader {
 		size := 12 + int(be.Uint32(batches[8:]))
 		if size < batchHeader {
-			return fmt.Errorf("a batch of %d bytes", size)
+			return fmt.Errorf("invalid batch size %d", size)
 		}
 		if size > len(batches) {
 			break // cut off at the request's limit
@@ -153,7 +152,7 @@ func eachBatch(batches []byte, f func(b []byte, next, records int64)) error {
 	return nil
 }
 
-// fetched returns the record bytes of an answer about one partition of a topic.
+// fetched returns the record batches in a Fetch response for a single partition.
 func fetched(b []byte, topic string) ([]byte, error) {
 	be := binary.BigEndian
 	// correlation id, throttle, error, session, array length, topic, array
@@ -179,7 +178,7 @@ func (w *fetcher) request() (frame []byte, offsetAt int) {
 	return fetchRequest(w.load.Topic, w.partition, w.load.MaxBytes)
 }
 
-// fetchRequest returns a Fetch frame and the place of its fetch offset.
+// fetchRequest returns a Fetch frame, and the position of the fetch offset in that frame.
 func fetchRequest(topic string, partition int32, maxBytes int) (frame []byte, offsetAt int) {
 	const marker = 0x1122334455667788
 	p := kmsg.NewFetchRequestTopicPartition()

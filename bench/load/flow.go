@@ -12,11 +12,10 @@ import (
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Flow produces and consumes at once: each of Groups readers has a connection
-// per partition and follows what is produced, from the beginning. What counts
-// is what the readers have got. With Stamp, latency is from the moment for
-// which a batch was scheduled to that at which a reader has it; else it is the
-// producers'.
+// Flow produces and consumes at the same time. Each of the Groups readers has one connection
+// per partition, and reads from offset 0. The result counts the records that the readers
+// receive. With Stamp, latency runs from a batch's scheduled send time until a reader has it;
+// otherwise it is the produce latency.
 type Flow struct {
 	Produce  Produce
 	Groups   int
@@ -66,10 +65,10 @@ type follower struct {
 	partition  int32
 	begin, end time.Time
 	latency    *hdr.Histogram
-	records    atomic.Int64 // while counted
+	records    atomic.Int64 // received during the measured time
 }
 
-// run follows until ctx ends.
+// run reads the partition until ctx is done.
 func (w *follower) run(ctx context.Context) error {
 	c, err := dial(w.flow.Produce.leaderOf(int(w.partition)))
 	if err != nil {
@@ -79,7 +78,7 @@ func (w *follower) run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	defer stop()
 	err = w.follow(c)
-	if ctx.Err() != nil { // that is what ended it
+	if ctx.Err() != nil { // the cancellation caused the error
 		return nil
 	}
 	return err

@@ -2,7 +2,6 @@ package load
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -11,16 +10,15 @@ import (
 	"time"
 )
 
-// Java is Kafka's own ProducerPerformance, with batches of 64 KB and a linger
-// of 5 ms. What counts is its own account of the whole run; the start of the
-// JVM is not in that, but is in the server's processor time, which is small
-// meanwhile.
+// Java is a load that runs Kafka's ProducerPerformance tool, with batches of 64 KB and a linger
+// of 5 ms. The result is the tool's own summary, which excludes the JVM's start-up. The
+// server's CPU time includes that period, but the server is nearly idle then.
 type Java struct {
 	Addr, Topic string
 	Lib         string // folder of Kafka's jars
 	Size        int
-	// Rate is about how many records per second are expected, and so says how
-	// many are sent to run for Duration.
+	// Rate is the expected number of records per second. The tool sends Rate × Duration
+	// records.
 	Rate     int
 	Duration time.Duration
 }
@@ -32,9 +30,6 @@ var summaryLine = regexp.MustCompile(`(\d+) records sent, ([\d.,]+) records/sec.
 
 // Run drives the load; see Produce.Run.
 func (j Java) Run(ctx context.Context, onCount, onEnd func()) (Result, error) {
-	if j.Lib == "" {
-		return Result{}, errors.New("the jars of Kafka are needed for its ProducerPerformance")
-	}
 	n := max(1, int(float64(j.Rate)*j.Duration.Seconds()))
 	cmd := exec.CommandContext(ctx, "java", "-Xms256M", "-Xmx256M", "-cp", filepath.Join(j.Lib, "*"), "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
 		"org.apache.kafka.tools.ProducerPerformance", "--topic", j.Topic, "--num-records", strconv.Itoa(n),

@@ -15,7 +15,7 @@ type Loop struct {
 	Step func(worker int) (Step, error)
 }
 
-// Step is what one step of a Loop has done.
+// Step is the result of one step of a Loop.
 type Step struct {
 	Requests, Records, Bytes int
 	// Latency is counted in place of the step's own duration, unless it is 0.

@@ -13,43 +13,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Produce is a load of Produce requests with acks=all, one batch each.
-// Connection i writes to partition i modulo Partitions; with Spread, to that
-// one first and then to one after the other.
+// Produce is a load of Produce requests with acks=all and one batch each. Connection i writes
+// to partition i modulo Partitions. With Spread, it starts there and cycles through all
+// partitions.
 type Produce struct {
 	Addr        string
 	Security    Security
 	Topic       string
 	Partitions  int
 	Connections int
-	InFlight    int   // requests unanswered per connection, 1 and up; closed loop only
+	InFlight    int   // requests in flight per connection, at least 1; closed loop only
 	Records     int   // per batch
 	Size        int   // bytes of value per record
-	Codec       Codec // of the batch
+	Codec       Codec // compression of the batch
 	Spread      bool
 	Warmup      time.Duration // not counted
 	Duration    time.Duration // counted
-	// Requests, when above 0, is how many each connection sends, without a
-	// warm-up and in what time that takes; Duration is ignored.
+	// Requests, if positive, is the number of requests that each connection sends. All of them
+	// are measured, and Warmup and Duration are ignored.
 	Requests int
-	// Rate, when above 0, makes the load an open loop: requests per second and
-	// connection, sent on schedule whatever the server does, latency counted
-	// from the scheduled moment (no coordinated omission). InFlight is ignored.
+	// Rate, if positive, makes the load an open loop with that many requests per second and
+	// connection. Requests are sent on schedule, and latency runs from the scheduled time (no
+	// coordinated omission). InFlight is ignored.
 	Rate float64
-	// Stamp puts the moment for which a batch was scheduled, in Unix
-	// nanoseconds, into its first value, for Flow; uncompressed values of 64 to
-	// 8191 bytes only.
+	// Stamp writes a batch's scheduled send time, in Unix nanoseconds, into its first value,
+	// where Flow reads it. It requires uncompressed values of 64 to 8191 bytes.
 	Stamp bool
-	// Leaders, in a cluster, has the address for each partition in place of Addr. It
-	// excludes Spread.
+	// Leaders holds the address of each partition's leader in a cluster, and replaces Addr. It
+	// cannot be combined with Spread.
 	Leaders []string
 }
 
-// Result is what a load did in its counted time.
+// Result is the outcome of a load's measured time.
 type Result struct {
 	Requests int64   `json:"requests"`
 	Records  int64   `json:"records"`
-	Bytes    int64   `json:"bytes"` // of record values
+	Bytes    int64   `json:"bytes"` // bytes of record values
 	Seconds  float64 `json:"seconds"`
 	Latency  Latency `json:"latency"`
 }
@@ -60,8 +59,8 @@ func (r Result) PerSecond() float64 { return float64(r.Records) / r.Seconds }
 // MegabytesPerSecond returns 10^6 bytes of values per second.
 func (r Result) MegabytesPerSecond() float64 { return float64(r.Bytes) / r.Seconds / 1e6 }
 
-// Run drives the load; onCount runs at the moment that counting begins, and
-// onEnd when it ends, while the server is still loaded.
+// Run runs the load. onCount and onEnd run at the start and the end of the measured time, while
+// the server is under load.
 func (p Produce) Run(ctx context.Context, onCount, onEnd func()) (Result, error) {
 	if p.Requests > 0 {
 		p.Warmup, p.Duration = 0, onceLimit
@@ -98,17 +97,18 @@ func (p Produce) Run(ctx context.Context, onCount, onEnd func()) (Result, error)
 	}, nil
 }
 
-// onceLimit bounds a load that does a given amount of work.
+// onceLimit is the time limit of a load with a fixed amount of work.
 const onceLimit = 5 * time.Minute
 
-// timed calls onCount and onEnd when their times come; with all, at once and by
-// finish. finish, called when the work is done, returns the seconds that count.
+// timed schedules onCount after warmup, and onEnd after a further duration. If all is set,
+// onCount runs immediately and onEnd runs in finish. Call finish when the work is done; it
+// returns the measured seconds.
 func timed(all bool, warmup, duration time.Duration, onCount, onEnd func()) (finish func() float64) {
-	began := time.Now()
 	if all {
 		onCount()
+		began := time.Now()
 		return func() float64 {
-			onEnd()
+			defer onEnd()
 			return time.Since(began).Seconds()
 		}
 	}
@@ -158,8 +158,8 @@ func (w *producer) run(ctx context.Context) error {
 	return <-failed
 }
 
-// alternate sends and receives by turns: one request in flight needs no second
-// goroutine, and the server is to be the bottleneck.
+// alternate sends a request and reads its response, in a loop. One request in flight needs no
+// second goroutine, which keeps the generator cheap.
 func (w *producer) alternate(c *conn) error {
 	r, err := w.request()
 	if err != nil {
@@ -217,14 +217,14 @@ func (w *producer) send(c *conn, sent chan<- time.Time, slots chan<- struct{}) e
 	return nil
 }
 
-// pause is time.Sleep but for what an idle program's timers are late: they wait
-// in whole milliseconds, which would count as the server's latency.
+// pause is a precise time.Sleep. In an idle Go program, timers are rounded to whole
+// milliseconds, and that delay would count as server latency.
 func pause(d time.Duration) {
 	if d <= 0 {
 		return
 	}
 	t := unix.NsecToTimespec(int64(d))
-	for unix.Nanosleep(&t, &t) == unix.EINTR { // what is left is in t
+	for unix.Nanosleep(&t, &t) == unix.EINTR { // t holds the remaining time
 	}
 }
 
@@ -261,7 +261,7 @@ func (w *producer) answer(c *conn, t time.Time) error {
 	return nil
 }
 
-// request is a frame that is sent again and again, and places in it.
+// request is a reusable frame, with slices of the parts that change between sends.
 type request struct{ frame, partition, batch []byte }
 
 // next returns the frame of request number i, which is scheduled for now.
@@ -277,8 +277,8 @@ func (r *request) next(w *producer, i uint32, now time.Time) []byte {
 	return r.frame
 }
 
-// request makes the frame: the batch is its end, and its length and the
-// partition's number stand before that.
+// request encodes the frame. The batch is at its end, preceded by the partition number and the
+// batch length.
 func (w *producer) request() (r request, err error) {
 	rng := rand.NewChaCha8([32]byte{byte(w.id), byte(w.id >> 8)})
 	p := kmsg.NewProduceRequestTopicPartition()

@@ -21,10 +21,10 @@ import (
 type Rebalance struct {
 	Addr, Topic string // the topic is empty, and names the group too
 	Partitions  int
-	Joins       int // that are measured
+	Joins       int // number of measured joins
 }
 
-// rebalancing is a Rebalance under way.
+// rebalancing is the state of a Rebalance in progress.
 type rebalancing struct {
 	Rebalance
 	ctx     context.Context
@@ -34,14 +34,14 @@ type rebalancing struct {
 	mu       sync.Mutex
 	owners   map[int32]int // member by partition
 	reading  map[int]bool  // members that have a partition
-	moved    int           // partitions that were given up
+	moved    int           // partitions that were revoked
 	requests int64
 	delivery *hdr.Histogram
 }
 
-// Run returns the time from a member's first request to its partition, and the time from
-// sending to reading of the records meanwhile. It fails if a partition has two owners, or
-// if a join moves more than one.
+// Run returns two results: the time from a member's first request to its assignment, and the
+// end-to-end latency of the records sent meanwhile. It fails if a partition has two owners, or
+// if a join moves more than one partition.
 func (r Rebalance) Run(ctx context.Context, onCount, onEnd func()) (joins, records Result, err error) {
 	ctx, stop := context.WithTimeout(ctx, 2*time.Minute+time.Duration(r.Joins)*20*time.Second)
 	defer stop()
@@ -56,7 +56,7 @@ func (r Rebalance) Run(ctx context.Context, onCount, onEnd func()) (joins, recor
 	}
 	g.await(founders)
 	g.startRecords()
-	g.sleep(5 * time.Second) // readers warm up, and members find their phases
+	g.sleep(5 * time.Second) // readers warm up, and heartbeats spread out
 
 	g.mu.Lock()
 	g.moved, g.requests, g.delivery = 0, 0, NewHistogram()
@@ -79,7 +79,8 @@ func (r Rebalance) Run(ctx context.Context, onCount, onEnd func()) (joins, recor
 	return Result{Requests: g.requests, Seconds: records.Seconds, Latency: Summarize(took)}, records, err
 }
 
-// start runs work on a connection of its own. The first to return ends the run.
+// start runs work on its own goroutine and connection. The run ends when any such function
+// returns.
 func (g *rebalancing) start(work func(*conn) error) {
 	g.workers.Go(func() {
 		c, err := dial(g.Addr)
@@ -91,7 +92,7 @@ func (g *rebalancing) start(work func(*conn) error) {
 	})
 }
 
-// sleep reports whether the run goes on.
+// sleep waits for d or the end of the run, and reports whether the run continues.
 func (g *rebalancing) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -111,15 +112,15 @@ func (g *rebalancing) until(holds func() bool) {
 	}
 }
 
-// await waits until so many members share all partitions.
+// await waits until all partitions are assigned to the given number of members.
 func (g *rebalancing) await(members int) {
 	g.until(func() bool { return len(g.reading) == members && len(g.owners) == g.Partitions })
 }
 
-// member is one member. A founder's heartbeats have a phase of their own, the same on
-// every server, as those of processes that were started at different times.
+// member runs one group member. The initial members (founders) stagger their heartbeats, like
+// processes that started at different times. The offsets are the same on every server.
 func (g *rebalancing) member(c *conn, id int, founder bool) error {
-	// Kafka makes its topic for offsets when a coordinator is first looked for.
+	// Kafka creates its offsets topic on the first FindCoordinator request.
 	if err := c.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: g.Topic}, 2, new(kmsg.FindCoordinatorResponse)); err != nil {
 		return err
 	}
@@ -158,7 +159,7 @@ func (g *rebalancing) member(c *conn, id int, founder bool) error {
 	return nil
 }
 
-// own notes what a member has after a heartbeat.
+// own records a member's assignment after a heartbeat.
 func (g *rebalancing) own(id int, before, after []int32) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

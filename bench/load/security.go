@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 )
 
-// Security says how the connections of a load are secured; the zero value is not at all.
+// Security configures TLS and SASL for a load's connections. The zero value uses neither.
 type Security struct {
 	TLS  *tls.Config
 	SASL sasl.Mechanism

@@ -10,24 +10,26 @@ import (
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Share is a new share group that accepts every record of a topic, from its beginning. Each
-// consumer has one ShareFetch in flight, with the acknowledgements of the one before.
+// Share is a load in which a new share group accepts every record of a topic, from the earliest
+// offset. Each consumer has one ShareFetch in flight, which also acknowledges the previous
+// fetch.
 type Share struct {
 	Addr, Topic string
 	Consumers   int
 	MaxRecords  int  // per fetch
 	Exact       bool // record-limit mode
 	Size        int  // bytes of value per record
-	// Feed, if set, produces stamped records meanwhile, and latency is from the moment for
-	// which one was scheduled to that at which a consumer has it. Else it is that of a fetch.
+	// Feed, if set, produces timestamped records during the load, and latency runs from a
+	// record's scheduled send time until a consumer has it. Otherwise latency is the duration
+	// of a fetch.
 	Feed *Produce
-	// Warmup and Duration each end early when they have taken a tenth and a half of Backlog,
-	// unless that is 0: no partition may run dry.
+	// If Backlog is not 0, Warmup ends early after a tenth of Backlog records, and Duration
+	// after half of them, so that no partition runs empty.
 	Warmup, Duration time.Duration
 	Backlog          int64
 }
 
-// shareTally counts what the consumers have got in the present phase.
+// shareTally counts the records that the consumers receive in the current phase.
 type shareTally struct {
 	mu      sync.Mutex
 	result  Result
@@ -36,7 +38,7 @@ type shareTally struct {
 	end     context.CancelFunc
 }
 
-// phase counts anew, until the time is over or there are enough records.
+// phase resets the tally, and counts until d has passed or enough records have arrived.
 func (t *shareTally) phase(ctx context.Context, d time.Duration, enough int64) Result {
 	ctx, end := context.WithTimeout(ctx, d)
 	defer end()
@@ -79,7 +81,7 @@ func (s Share) Run(parent context.Context, onCount, onEnd func()) (Result, error
 		wg.Go(func() { cancel(s.consume(m, tally)) })
 	}
 	var fed error
-	// A server sets a partition up at the group's first fetch, which is not to be measured.
+	// A server initializes a share partition on the group's first fetch. Exclude that time.
 	if s.Feed == nil {
 		tally.phase(ctx, 30*time.Second, 1)
 	} else {

@@ -20,7 +20,7 @@ type shareMember struct {
 	next kmsg.ShareFetchRequest
 }
 
-// newID returns a random id in the form that Kafka wants of members.
+// newID returns a random ID in the format that Kafka requires for member IDs.
 func newID() string { return base64.RawURLEncoding.EncodeToString([]byte(rand.Text()[:16])) }
 
 // join forms a new group, and returns its members when all have their partitions. Their
@@ -60,7 +60,8 @@ func (s Share) join(ctx context.Context) (members []*shareMember, err error) {
 	return nil, errors.New("the share group has not formed in a minute")
 }
 
-// configure has the group begin at the earliest offsets, and Kafka start its coordinator.
+// configure sets the group to start at the earliest offsets, and makes Kafka start its
+// coordinator.
 func (m *shareMember) configure() error {
 	var resp kmsg.IncrementalAlterConfigsResponse
 	err := m.ask(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
@@ -93,8 +94,8 @@ func (m *shareMember) heartbeat() error {
 	return nil
 }
 
-// fetch accepts what the last call has acquired, and returns how many records this one has,
-// and their batches by partition, which are valid until the next.
+// fetch accepts the records of the previous call and acquires new ones. It returns their number
+// and their batches by partition, which are valid until the next call.
 func (m *shareMember) fetch() (records int64, batches [][]byte, err error) {
 	var resp kmsg.ShareFetchResponse
 	if err := m.ask(&m.next, 2, &resp); err != nil || resp.ErrorCode != 0 {
@@ -106,7 +107,7 @@ func (m *shareMember) fetch() (records int64, batches [][]byte, err error) {
 		acks := kmsg.ShareFetchRequestTopic{TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			if p.ErrorCode != 0 || p.AcknowledgeErrorCode != 0 {
-				return 0, nil, fmt.Errorf("share fetch: error code %d, of acknowledgements %d", p.ErrorCode, p.AcknowledgeErrorCode)
+				return 0, nil, fmt.Errorf("share fetch: error code %d, acknowledgement error code %d", p.ErrorCode, p.AcknowledgeErrorCode)
 			}
 			part := kmsg.ShareFetchRequestTopicPartition{Partition: p.Partition}
 			for _, a := range p.AcquiredRecords {

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CreateTopic makes a topic with the given configuration and returns when all
-// its partitions can be written.
+// CreateTopic creates a topic with the given configuration, and returns when all its partitions
+// are writable.
 func CreateTopic(addr, name string, partitions int, configs map[string]string) error {
 	if err := createTopic(addr, name, partitions, 1, configs); err != nil {
 		return err
@@ -49,10 +49,11 @@ func createTopic(addr, name string, partitions int, replicas int16, configs map[
 	return nil
 }
 
-// createAtOnce is how many partitions one request makes; Kafka refuses many more.
+// createAtOnce is the number of partitions that one request creates. Kafka refuses much larger
+// requests.
 const createAtOnce = 5000
 
-// grow gives a topic partitions up to n.
+// grow increases a topic's partition count to n.
 func (c *conn) grow(name string, n int) error {
 	t := kmsg.NewCreatePartitionsRequestTopic()
 	t.Topic, t.Count = name, int32(n)
@@ -60,11 +61,11 @@ func (c *conn) grow(name string, n int) error {
 	req.TimeoutMillis, req.Topics = 60_000, append(req.Topics, t)
 	resp := kmsg.NewPtrCreatePartitionsResponse()
 	if err := c.ask(req, 1, resp); err != nil {
-		return fmt.Errorf("give topic %s %d partitions: %w", name, n, err)
+		return fmt.Errorf("grow topic %s to %d partitions: %w", name, n, err)
 	}
 	for _, t := range resp.Topics {
 		if t.ErrorCode != 0 {
-			return fmt.Errorf("give topic %s %d partitions: error code %d", name, n, t.ErrorCode)
+			return fmt.Errorf("grow topic %s to %d partitions: error code %d", name, n, t.ErrorCode)
 		}
 	}
 	return nil
@@ -127,7 +128,7 @@ func (c *conn) endOffsets(topic string, first, n int32) ([]int64, error) {
 		return nil, fmt.Errorf("list offsets: %w", err)
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != int(n) {
-		return nil, fmt.Errorf("list offsets: the answer does not name %s/%d to %d once", topic, first, first+n-1)
+		return nil, fmt.Errorf("list offsets: the response does not list each of %s/%d to %d exactly once", topic, first, first+n-1)
 	}
 	ends := make([]int64, n)
 	for _, got := range resp.Topics[0].Partitions {

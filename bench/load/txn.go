@@ -11,13 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Transactions is a load of transactions through franz-go: each of Clients
-// begins one, produces Records, and commits, over and over. A request is a
-// transaction, its latency from the beginning to the answer of the commit.
+// Transactions is a load of transactions through franz-go. Each client repeatedly begins a
+// transaction, produces Records records and commits. A transaction counts as one request, whose
+// latency ends with the commit's response.
 type Transactions struct {
 	Addr, Topic      string
 	Clients          int
-	Records, Size    int // records of a transaction, bytes of value of each
+	Records, Size    int // records per transaction; bytes per value
 	Warmup, Duration time.Duration
 }
 
@@ -55,7 +55,7 @@ func (t Transactions) client(ctx context.Context, i int, begin, end time.Time, l
 	cl, err := kgo.NewClient(kgo.SeedBrokers(t.Addr), kgo.DefaultProduceTopic(t.Topic),
 		kgo.TransactionalID(fmt.Sprintf("%s-%d", t.Topic, i)), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
-		return fmt.Errorf("make a client: %w", err)
+		return fmt.Errorf("create a client: %w", err)
 	}
 	defer cl.Close()
 	value := make([]byte, t.Size)

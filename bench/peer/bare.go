@@ -5,8 +5,7 @@ import (
 	"os"
 )
 
-// StartBare starts this program anew as amqp.Bare, by the flags that it has for
-// that.
+// StartBare starts the bare server (amqp.Bare) by running the current program with -bare.
 func StartBare(dir string) (*Server, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -20,6 +19,6 @@ func StartBare(dir string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.AMQP, s.Version = addr, "writes, and keeps nothing"
+	s.AMQP, s.Version = addr, "syncs, but stores nothing"
 	return s, nil
 }

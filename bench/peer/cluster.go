@@ -17,17 +17,22 @@ import (
 // Nodes returns the server and the other nodes of its cluster.
 func (s *Server) Nodes() []*Server { return append([]*Server{s}, s.Others...) }
 
-// nodeFolder makes the folder of a cluster's node.
+// nodeFolder creates the folder of a cluster node.
 func nodeFolder(dir string, id int) (string, error) {
 	dir = filepath.Join(dir, fmt.Sprint("node-", id))
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		return "", fmt.Errorf("make a folder for a node: %w", err)
+		return "", fmt.Errorf("create a folder for a node: %w", err)
 	}
 	return dir, nil
 }
 
-// StartKafkaCluster starts three nodes as StartKafka does one, with min.insync.replicas=2.
-func StartKafkaCluster(lib, dir string) (_ *Server, err error) {
+// StartKafkaCluster starts three Kafka nodes with the settings of StartKafka and
+// min.insync.replicas=2.
+func StartKafkaCluster(cache, dir string) (*Server, error) {
+	lib, err := InstallKafka(cache)
+	if err != nil {
+		return nil, err
+	}
 	var controllers, voters, folders [3]string
 	for i := range controllers {
 		if controllers[i], err = freePort(); err != nil {
@@ -40,7 +45,7 @@ func StartKafkaCluster(lib, dir string) (_ *Server, err error) {
 	}
 	nodes, errs := make([]*Server, 3), make([]error, 3)
 	var all sync.WaitGroup
-	for i := range nodes { // together: none listens without a quorum
+	for i := range nodes { // in parallel: no node listens without a quorum
 		all.Go(func() {
 			nodes[i], errs[i] = startBroker(lib, folders[i], controllers[i], nil, []string{
 				fmt.Sprint("node.id=", i+1), "controller.quorum.voters=" + strings.Join(voters[:], ","), "min.insync.replicas=2",
@@ -49,16 +54,21 @@ func StartKafkaCluster(lib, dir string) (_ *Server, err error) {
 	}
 	all.Wait()
 	if err := errors.Join(errs...); err != nil {
-		return nil, err // the others end with this process
+		return nil, err // the started nodes exit with this process
 	}
 	nodes[0].Others = nodes[1:]
 	return nodes[0], nil
 }
 
-// Grow makes three nodes of a Polylog server, and returns when any one of them can be lost.
+// Grow adds two nodes to a Polylog server, and returns when the cluster can survive the loss of
+// any one node.
 func (s *Server) Grow(flags ...string) error {
+	own, err := freePort()
+	if err != nil {
+		return err
+	}
 	for id := 2; id <= 3; id++ {
-		token, err := s.awaitCluster(nil, "invite", "--listen", "127.0.0.1:0")
+		token, err := s.awaitCluster(nil, "invite", "--listen", own)
 		if err != nil {
 			return err
 		}
@@ -66,13 +76,17 @@ func (s *Server) Grow(flags ...string) error {
 		if err != nil {
 			return err
 		}
-		n, err := StartPolylog(s.args[0], dir, append([]string{"--cluster-join", string(token), "--cluster-listen", "127.0.0.1:0"}, flags...)...)
+		addr, err := freePort()
+		if err != nil {
+			return err
+		}
+		n, err := StartPolylog(s.args[0], dir, append([]string{"--cluster-join", string(token), "--cluster-listen", addr}, flags...)...)
 		if err != nil {
 			return err
 		}
 		s.Others = append(s.Others, n)
 	}
-	_, err := s.awaitCluster(nil, "safe-to-stop", "1")
+	_, err = s.awaitCluster(nil, "safe-to-stop", "1")
 	return err
 }
 
@@ -87,8 +101,8 @@ func (s *Server) AwaitSpread() error {
 	return err
 }
 
-// awaitCluster repeats "polylog cluster" until it succeeds with an output that ok, if not
-// nil, accepts.
+// awaitCluster repeats a "polylog cluster" command until it succeeds and ok accepts its output.
+// A nil ok accepts any output.
 func (s *Server) awaitCluster(ok func([]byte) bool, args ...string) (out []byte, err error) {
 	for began := time.Now(); time.Since(began) < 5*time.Minute; time.Sleep(200 * time.Millisecond) {
 		cmd := exec.Command(s.args[0], append([]string{"cluster"}, args...)...)

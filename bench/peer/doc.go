@@ -1,3 +1,3 @@
-// Package peer starts the servers that a run compares, each fresh in a scratch
-// directory and on a port of its own, reads what they cost, and stops them.
+// Package peer installs, starts and stops the servers that a run compares, and reads their
+// resource usage. Each server gets an empty folder and its own loopback ports.
 package peer

@@ -29,8 +29,8 @@ func install(dir string, commands ...[]string) error {
 	return os.WriteFile(done, nil, 0o644)
 }
 
-// need reports the first of some programs that is not on the PATH, and names the
-// Debian packages that have them.
+// need returns an error if one of the programs is not on PATH. The error names the Debian
+// packages to install.
 func need(packages string, programs ...string) error {
 	for _, p := range programs {
 		if _, err := exec.LookPath(p); err != nil {
@@ -40,8 +40,18 @@ func need(packages string, programs ...string) error {
 	return nil
 }
 
-// installJars has Maven copy artifacts (group:artifact:version) and all that they need
-// below dir, and returns the folder of the jars.
+// find returns the absolute path of a peer's program, given as a path or as a name on PATH. The
+// program, its package on conda-forge and Debian, and the flag for its path all have the same name.
+func find(program, name string) (string, error) {
+	path, err := exec.LookPath(program)
+	if err != nil {
+		return "", fmt.Errorf("%s is missing (%w); install the package %[1]s from conda-forge or Debian, and put it on PATH or pass -%[1]s FILE", name, err)
+	}
+	return filepath.Abs(path)
+}
+
+// installJars downloads Maven artifacts (group:artifact:version) and their dependencies into
+// dir, and returns the folder of the jars.
 func installJars(dir string, artifacts ...string) (string, error) {
 	if err := need("default-jre-headless maven", "java", "mvn"); err != nil {
 		return "", err

@@ -11,23 +11,26 @@ import (
 // KafkaVersion is the Apache Kafka that runs are compared with.
 const KafkaVersion = "4.3.1"
 
-// InstallKafka brings Kafka's jars into cache with Maven, unless they are
-// there, and returns their folder. It needs mvn and java on the PATH.
+// InstallKafka downloads Kafka's jars into cache, unless they are already there, and returns
+// their folder. It needs mvn and java on PATH.
 func InstallKafka(cache string) (string, error) {
 	return installJars(filepath.Join(cache, "kafka-"+KafkaVersion),
 		"org.apache.kafka:kafka_2.13:"+KafkaVersion, "org.apache.kafka:kafka-tools:"+KafkaVersion, "org.slf4j:slf4j-simple:1.7.36")
 }
 
-// StartKafka formats and starts one combined broker and controller with
-// Kafka's defaults (it acknowledges before it syncs), but for looking every five
-// seconds instead of minutes whether retention deletes something, and for freeing
-// what is deleted after a second instead of a minute. Give a topic
-// flush.messages=1 to make it sync first.
-func StartKafka(lib, dir string) (*Server, error) { return StartKafkaTLS(lib, dir, nil) }
+// StartKafka installs Kafka in cache and starts one combined broker and controller. Kafka keeps
+// its defaults, so it acknowledges before it syncs unless a topic has flush.messages=1. To save
+// disk space, retention is checked every five seconds, and deleted segments are removed after
+// one second.
+func StartKafka(cache, dir string) (*Server, error) { return StartKafkaTLS(cache, dir, nil) }
 
-// StartKafkaTLS is StartKafka with one more listener, unless secured is nil. Its cipher is the
-// one that Go chooses; Java would take the slower AES-256.
-func StartKafkaTLS(lib, dir string, secured *TLS) (*Server, error) {
+// StartKafkaTLS is StartKafka with an additional TLS listener, unless secured is nil. The
+// listener uses AES-128 as Go does; Java would choose the slower AES-256.
+func StartKafkaTLS(cache, dir string, secured *TLS) (*Server, error) {
+	lib, err := InstallKafka(cache)
+	if err != nil {
+		return nil, err
+	}
 	controller, err := freePort()
 	if err != nil {
 		return nil, err
@@ -35,7 +38,8 @@ func StartKafkaTLS(lib, dir string, secured *TLS) (*Server, error) {
 	return startBroker(lib, dir, controller, secured, []string{"node.id=1", "controller.quorum.bootstrap.servers=" + controller}, "--standalone")
 }
 
-// startBroker formats, with more flags for that, and starts a node with more settings.
+// startBroker formats a node's storage and starts the node. settings are additional properties,
+// and formatFlags are additional flags for the storage tool.
 func startBroker(lib, dir, controller string, secured *TLS, settings []string, formatFlags ...string) (*Server, error) {
 	addr, err := freePort()
 	if err != nil {

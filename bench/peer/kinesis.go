@@ -13,16 +13,16 @@ const (
 	kinesaliteVersion  = "3.3.3"
 )
 
-// loopbackOnly is loaded before a server for Node.js: both would listen on all addresses,
-// and have no setting for that.
+// loopbackOnly is a script that makes a Node.js server listen on 127.0.0.1. Both Kinesis peers
+// listen on all addresses otherwise, and have no setting to change that.
 const loopbackOnly = `const { Server } = require('net'), { listen } = Server.prototype;
 Server.prototype.listen = function (where, ...rest) {
   return listen.call(this, Number(where.port ?? where), '127.0.0.1', rest.find((a) => typeof a === 'function'));
 };
 `
 
-// installNode installs a package of npm in cache. It returns the package's folder, and the
-// option of Node.js that loads loopbackOnly.
+// installNode installs an npm package in cache. It returns the package's folder, and the
+// Node.js option that loads loopbackOnly.
 func installNode(cache, name, version string) (folder, preload string, err error) {
 	if err := need("nodejs npm", "node", "npm"); err != nil {
 		return "", "", err
@@ -48,7 +48,7 @@ func StartKinesisMock(cache, dir string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, securePort, _ := net.SplitHostPort(secure) // a listener has made it
+	_, securePort, _ := net.SplitHostPort(secure) // freePort returns a valid address
 	return startAWS("kinesis-mock", kinesisMockVersion, dir, func(_, port string) []string {
 		return []string{
 			"env", "KINESIS_MOCK_PLAIN_PORT=" + port, "KINESIS_MOCK_TLS_PORT=" + securePort, "LOG_LEVEL=ERROR",

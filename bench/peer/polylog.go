@@ -25,8 +25,8 @@ func BuildPolylog(root, dir string) (string, error) {
 	return bin, nil
 }
 
-// StartPolylog starts the program with its defaults, except for the places of
-// its data and ports, and for the flags given.
+// StartPolylog starts a Polylog binary with its defaults, except for the data folder, the ports
+// and the given flags.
 func StartPolylog(bin, dir string, flags ...string) (*Server, error) {
 	version, err := exec.Command(bin, "version").Output()
 	if err != nil {
@@ -40,7 +40,7 @@ func StartPolylog(bin, dir string, flags ...string) (*Server, error) {
 	addrs := map[string]*string{
 		"--kafka-listen": &s.Addr, "--amqp-listen": &s.AMQP, "--aws-listen": &s.AWS, "--redis-listen": &s.Redis, "--http-listen": &s.HTTP,
 	}
-	for _, flag := range listeners(string(help)) { // an older build has fewer
+	for _, flag := range listeners(string(help)) { // an older build has fewer listeners
 		if addr := addrs[flag]; addr != nil {
 			if *addr, err = freePort(); err != nil {
 				return nil, err
@@ -56,9 +56,9 @@ func StartPolylog(bin, dir string, flags ...string) (*Server, error) {
 	return s, nil
 }
 
-// withoutCache returns a server's resident bytes apart from those that it gives back when
-// others need them. Where there are any, the figure is the server's own, up to a second
-// old: a cache that grows must be read at the same moment as the whole.
+// withoutCache returns a server's resident bytes without the cache that Polylog releases under
+// memory pressure. If there is such a cache, the result is Polylog's own figure, up to a second
+// old, because the cache and the total must be read at the same moment.
 func (s *Server) withoutCache(resident int64) (int64, error) {
 	if s.HTTP == "" {
 		return resident, nil
@@ -78,7 +78,7 @@ func (s *Server) withoutCache(resident int64) (int64, error) {
 		Memory struct{ UsedBytes, CacheBytes int64 }
 	}
 	if err := json.NewDecoder(answer.Body).Decode(&node); err != nil {
-		return 0, fmt.Errorf("what %s says of its memory: %w", s.Name, err)
+		return 0, fmt.Errorf("decode the memory report of %s: %w", s.Name, err)
 	}
 	if node.Memory.CacheBytes == 0 {
 		return resident, nil
@@ -86,7 +86,7 @@ func (s *Server) withoutCache(resident int64) (int64, error) {
 	return node.Memory.UsedBytes, nil
 }
 
-// listeners returns the flags that say where to listen.
+// listeners returns the listen-address flags that appear in a help text.
 func listeners(help string) []string {
 	flags := listenFlag.FindAllString(help, -1)
 	slices.Sort(flags)

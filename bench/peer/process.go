@@ -11,42 +11,44 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// Server is a running peer.
+// Server is a running Polylog or peer process.
 type Server struct {
 	Name    string
 	Version string
-	Addr    string        // where it speaks Kafka, or what else it is a peer for
-	AMQP    string        // where it speaks AMQP
-	AWS     string        // where it speaks Amazon's protocols
-	Redis   string        // where it speaks RESP
-	HTTP    string        // where a server of this project tells about itself
+	Addr    string        // Kafka address, or a peer's only address
+	AMQP    string        // AMQP address
+	AWS     string        // SQS and Kinesis address
+	Redis   string        // Redis address
+	HTTP    string        // address of Polylog's HTTP API
 	Dir     string        // its scratch directory
 	Started time.Duration // from the start of the process until it listens
 	Began   time.Time     // when the process was started
 	Others  []*Server     // the other nodes of its cluster, which Usage and Stop include
-	env     []string      // beside that of this process
+	env     []string      // additional environment variables
 	args    []string
 	cmd     *exec.Cmd
+	stopped *atomic.Bool  // whether Stop or Kill was called for the current process
 	exited  chan struct{} // closed when the process is gone
-	outcome error         // then: how it ended
-	after   []string      // a command that ends what else it has started
+	outcome error         // exit status; valid once exited is closed
+	after   []string      // command that stops the server's helper daemons
 }
 
 // Usage is what a server process has used so far.
 type Usage struct {
 	CPU      time.Duration // user and system
-	Resident int64         // bytes of memory, but for what a server says is a cache; the kernel's is nobody's either
+	Resident int64         // bytes of memory, without Polylog's cache and the page cache
 	Written  int64         // bytes handed to the block layer
 }
 
-// start runs a program, with more environment, with its output in dir/name.log
-// and returns when the address accepts connections.
+// start runs a program with additional environment variables, and returns when addr accepts
+// connections. The output goes to dir/name.log.
 func start(name, dir, addr string, env []string, args ...string) (*Server, error) {
 	s := &Server{Name: name, Addr: addr, Dir: dir, env: env, args: args}
 	return s, s.launch()
@@ -68,7 +70,7 @@ func (s *Server) launch() error {
 		return fmt.Errorf("start %s: %w", s.Name, err)
 	}
 	exited := make(chan struct{})
-	s.cmd, s.exited = cmd, exited
+	s.cmd, s.exited, s.stopped = cmd, exited, new(atomic.Bool)
 	go func() {
 		s.outcome = cmd.Wait()
 		close(exited)
@@ -81,23 +83,26 @@ func (s *Server) launch() error {
 		}
 		select {
 		case <-s.exited:
-			return fmt.Errorf("start %s: %w", s.Name, s.Died())
+			return fmt.Errorf("start %s: %w", s.Name, s.Exited())
 		case <-time.After(2 * time.Millisecond):
 		}
 	}
 	return errors.Join(fmt.Errorf("start %s: nothing listens on %s after five minutes; see %s", s.Name, s.Addr, log.Name()), s.Kill())
 }
 
-// While runs work with a context that ends when the server's present process does. If work
-// fails, it waits a moment for Died to know: a broken connection may be the first sign.
+// While runs work with a context that is canceled if the server's current process exits without
+// a call to Stop or Kill. If work fails, While waits up to a second for the exit, because a
+// broken connection can be the first sign of a crash.
 func (s *Server) While(ctx context.Context, work func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	gone := s.exited
+	gone, stopped := s.exited, s.stopped
 	go func() {
 		select {
 		case <-gone:
-			cancel()
+			if !stopped.Load() {
+				cancel()
+			}
 		case <-ctx.Done():
 		}
 	}()
@@ -111,9 +116,9 @@ func (s *Server) While(ctx context.Context, work func(context.Context) error) er
 	return err
 }
 
-// Died returns nil while the server's process is there, and else how it ended
-// and what it said last.
-func (s *Server) Died() error {
+// Exited returns nil while the server is running. Otherwise it returns an error with the exit
+// status and the end of the log.
+func (s *Server) Exited() error {
 	select {
 	case <-s.exited:
 	default:
@@ -123,15 +128,14 @@ func (s *Server) Died() error {
 	if s.outcome != nil {
 		how = s.outcome.Error()
 	}
-	said, _ := os.ReadFile(filepath.Join(s.Dir, s.Name+".log"))
-	return fmt.Errorf("%s has ended (%s); the last it said:\n%s", s.Name, how, said[max(0, len(said)-lastWords):])
+	output, _ := os.ReadFile(filepath.Join(s.Dir, s.Name+".log"))
+	return fmt.Errorf("%s has exited (%s); the end of its log:\n%s", s.Name, how, output[max(0, len(output)-logTailBytes):])
 }
 
-// lastWords is how many bytes of a log an error quotes.
-const lastWords = 2000
+// logTailBytes is how many bytes of a log an error quotes.
+const logTailBytes = 2000
 
-// Restart starts a server anew that was stopped or killed, on the same data and
-// address.
+// Restart starts a stopped or killed server again, with the same data and addresses.
 func (s *Server) Restart() error { return s.launch() }
 
 // Stop ends the server and waits for it.
@@ -139,7 +143,7 @@ func (s *Server) Stop() (err error) {
 	if len(s.Others) == 0 {
 		return s.terminate()
 	}
-	for _, n := range s.Nodes() { // the last ones would wait for a majority
+	for _, n := range s.Nodes() { // a graceful stop of the last nodes would wait for a majority
 		err = errors.Join(err, n.Kill())
 	}
 	return err
@@ -151,18 +155,19 @@ func (s *Server) terminate() error {
 	}
 	select {
 	case <-s.exited:
-		err := s.signal(syscall.SIGKILL) // what outlives the script that started it
-		s.farewell()
+		err := s.signal(syscall.SIGKILL) // children that outlive a start script
+		s.stopHelpers()
 		return err
 	case <-time.After(20 * time.Second):
 		err := s.Kill()
-		s.farewell()
+		s.stopHelpers()
 		return err
 	}
 }
 
-// farewell ends what the server has started apart from itself, if it can.
-func (s *Server) farewell() {
+// stopHelpers stops the daemons that the server started outside its process group, and ignores
+// failures.
+func (s *Server) stopHelpers() {
 	if len(s.after) > 0 {
 		cmd := exec.Command(s.after[0], s.after[1:]...)
 		cmd.Env = append(os.Environ(), s.env...)
@@ -179,17 +184,18 @@ func (s *Server) Kill() error {
 	return nil
 }
 
-// signal reaches the server and the processes that it has started: some begin as
-// a script.
+// signal signals the server's whole process group, because some servers are started by a
+// script.
 func (s *Server) signal(sig syscall.Signal) error {
+	s.stopped.Store(true)
 	if err := syscall.Kill(-s.cmd.Process.Pid, sig); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return err
 	}
 	return nil
 }
 
-// Usage reads the accounts of the server's process and of those that it has
-// started.
+// Usage returns the total resource usage of the server's process, its child processes and the
+// other nodes of its cluster.
 func (s *Server) Usage() (Usage, error) {
 	var all Usage
 	for pids := []int{s.cmd.Process.Pid}; len(pids) > 0; pids = pids[1:] {
@@ -213,7 +219,7 @@ func (s *Server) Usage() (Usage, error) {
 
 // children returns the processes that a process has started, none if it is gone.
 func children(pid int) (pids []int) {
-	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // the pattern is good
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // the pattern is valid
 	for _, f := range files {
 		text, err := os.ReadFile(f)
 		if err != nil {
@@ -232,16 +238,16 @@ func (s *Server) usageOf(pid int) (Usage, error) {
 	proc := filepath.Join("/proc", strconv.Itoa(pid))
 	stat, err := os.ReadFile(filepath.Join(proc, "stat"))
 	if err != nil {
-		return Usage{}, fmt.Errorf("read the accounts of %s: %w", s.Name, err)
+		return Usage{}, fmt.Errorf("read the resource usage of %s: %w", s.Name, err)
 	}
-	// Behind the command name in parentheses: field 3 (state) and on; 14 and
-	// 15 are user and system ticks of 10 ms.
+	// Field 3 (state) follows the command name in parentheses. Fields 14 and 15 are the user
+	// and system time, in ticks of 10 ms.
 	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
 	var u Usage
 	for _, f := range fields[11:13] {
 		n, err := strconv.ParseInt(f, 10, 64)
 		if err != nil {
-			return Usage{}, fmt.Errorf("read the processor time of %s: %w", s.Name, err)
+			return Usage{}, fmt.Errorf("read the CPU time of %s: %w", s.Name, err)
 		}
 		u.CPU += time.Duration(n) * 10 * time.Millisecond
 	}
@@ -277,15 +283,20 @@ func procField(path, name string) (int64, error) {
 	return 0, fmt.Errorf("read %s: no such line in %s", name, path)
 }
 
-// DiskUsed returns the bytes that the server's folder takes.
+// DiskUsed returns the disk space in bytes that the server and the other nodes of its cluster
+// use.
 func (s *Server) DiskUsed() int64 {
 	var sum int64
-	s.files(func(_ string, st *syscall.Stat_t) { sum += st.Blocks * 512 })
+	for _, n := range s.Nodes() {
+		if n == s || filepath.Dir(n.Dir) != s.Dir { // a folder below the first node's is already counted
+			n.files(func(_ string, st *syscall.Stat_t) { sum += st.Blocks * 512 })
+		}
+	}
 	return sum
 }
 
-// DropCache makes the kernel forget what it has in memory of the server's
-// files, so that reading them again needs the disk.
+// DropCache evicts the server's files from the page cache, so that the next read comes from the
+// disk.
 func (s *Server) DropCache() {
 	unix.Sync()
 	s.files(func(path string, _ *syscall.Stat_t) {
@@ -298,14 +309,13 @@ func (s *Server) DropCache() {
 	})
 }
 
-// Settle returns once the disk has what the kernel has in memory for it, so that
-// nobody's syncs wait for what another server has left.
+// Settle flushes all dirty pages, so that one server's syncs do not wait for data that another
+// server has written.
 func Settle() { unix.Sync() }
 
-// Rewritten waits until the files in the folder below the server's called name
-// have least bytes together and have not grown for two seconds. It returns an
-// error when ctx ends before. What counts is the files' size: the kernel gives
-// them blocks when it likes.
+// Rewritten waits until the files in the server's subfolder called name hold at least the given
+// number of bytes, and have not grown for two seconds. It fails if ctx ends first. It uses file
+// sizes, because the kernel allocates blocks later.
 func (s *Server) Rewritten(ctx context.Context, name string, least int64) error {
 	look := time.NewTicker(time.Second)
 	defer look.Stop()
@@ -331,7 +341,7 @@ func (s *Server) Rewritten(ctx context.Context, name string, least int64) error 
 	}
 }
 
-// files calls f for every file of the server's.
+// files calls f for every file in the server's folder.
 func (s *Server) files(f func(path string, st *syscall.Stat_t)) {
 	_ = filepath.WalkDir(s.Dir, func(path string, d os.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
@@ -344,13 +354,4 @@ func (s *Server) files(f func(path string, st *syscall.Stat_t)) {
 		}
 		return nil
 	})
-}
-
-// freePort returns a loopback address that nothing listens on.
-func freePort() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", fmt.Errorf("find a free port: %w", err)
-	}
-	return l.Addr().String(), l.Close()
 }

@@ -8,18 +8,24 @@ import (
 	"regexp"
 )
 
-// rabbitMQ is where Debian's package puts the program.
-const rabbitMQ = "/usr/lib/rabbitmq/bin/rabbitmq-server"
+// On Debian, the rabbitmq-server on PATH is a wrapper that switches to the system's user and folders.
+const (
+	debianWrapper  = "/usr/sbin/rabbitmq-server"
+	debianRabbitMQ = "/usr/lib/rabbitmq/bin/rabbitmq-server"
+)
 
-// StartRabbitMQ starts Debian's RabbitMQ with its defaults, except for the
-// places of its data and ports.
-func StartRabbitMQ(dir string) (*Server, error) {
-	if _, err := os.Stat(rabbitMQ); err != nil {
-		return nil, fmt.Errorf("start RabbitMQ: it is missing; on Debian: apt-get install rabbitmq-server")
+// StartRabbitMQ starts rabbitmq-server, given as a path or as a name on PATH. It keeps RabbitMQ's
+// defaults, except for folders and addresses.
+func StartRabbitMQ(program, dir string) (*Server, error) {
+	path, err := find(program, "rabbitmq-server")
+	if _, missing := os.Stat(debianRabbitMQ); missing == nil && (path == debianWrapper || err != nil && program == "rabbitmq-server") {
+		path, err = debianRabbitMQ, nil
+	}
+	if err != nil {
+		return nil, err
 	}
 	var addrs, ports [3]string
 	for i := range addrs {
-		var err error
 		if addrs[i], err = freePort(); err != nil {
 			return nil, err
 		}
@@ -29,6 +35,8 @@ func StartRabbitMQ(dir string) (*Server, error) {
 	}
 	env := []string{
 		"HOME=" + dir,
+		"PATH=" + filepath.Dir(path) + ":" + os.Getenv("PATH"),   // conda-forge installs Erlang in the same folder
+		"ERL_AFLAGS=-kernel inet_dist_use_interface {127,0,0,1}", // Erlang's distribution port is otherwise public
 		"RABBITMQ_NODENAME=bench" + ports[0] + "@localhost",
 		"RABBITMQ_NODE_IP_ADDRESS=127.0.0.1",
 		"RABBITMQ_NODE_PORT=" + ports[0],
@@ -39,11 +47,11 @@ func StartRabbitMQ(dir string) (*Server, error) {
 		"RABBITMQ_CONFIG_FILE=" + filepath.Join(dir, "none"),
 		"RABBITMQ_ENABLED_PLUGINS_FILE=" + filepath.Join(dir, "plugins"),
 	}
-	s, err := start("rabbitmq", dir, addrs[0], env, rabbitMQ)
+	s, err := start("rabbitmq", dir, addrs[0], env, path)
 	if err != nil {
 		return nil, err
 	}
-	s.AMQP, s.after = s.Addr, []string{"epmd", "-kill"} // of the port in its environment
+	s.AMQP, s.after = s.Addr, []string{"env", "epmd", "-kill"} // env searches the PATH above; ERL_EPMD_PORT selects this server's epmd
 	s.Version = "unknown"
 	if log, err := os.ReadFile(filepath.Join(dir, "rabbitmq.log")); err == nil {
 		if m := rabbitVersion.FindSubmatch(log); m != nil {

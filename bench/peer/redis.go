@@ -1,25 +1,46 @@
 package peer
 
 import (
+	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"strings"
 )
 
-// StartRedis starts the redis-server that is on PATH, without snapshots. fsync is its
-// setting appendfsync; "" switches the append-only file off.
-func StartRedis(dir, fsync string) (*Server, error) {
-	version, err := exec.Command("redis-server", "--version").Output()
+// FindRedisBenchmark returns the path of redis-benchmark: the one beside the given redis-server,
+// or else the one on PATH.
+func FindRedisBenchmark(server string) (string, error) {
+	program := "redis-benchmark"
+	server, errServer := find(server, "redis-server")
+	if path, err := exec.LookPath(filepath.Join(filepath.Dir(server), program)); errServer == nil && err == nil {
+		return path, nil
+	}
+	if err := need("redis-tools", program); err != nil {
+		return "", errors.Join(errServer, err)
+	}
+	return program, nil
+}
+
+// StartRedis starts redis-server, given as a path or as a name on PATH, without snapshots. fsync
+// is the value of appendfsync; "" turns the append-only file off.
+func StartRedis(program, dir, fsync string) (*Server, error) {
+	program, err := find(program, "redis-server")
 	if err != nil {
-		return nil, fmt.Errorf("ask redis-server for its version (apt-get install redis-server): %w", err)
+		return nil, err
+	}
+	version, err := exec.Command(program, "--version").Output()
+	if err != nil {
+		return nil, fmt.Errorf("ask %s for its version: %w", program, err)
 	}
 	addr, err := freePort()
 	if err != nil {
 		return nil, err
 	}
 	host, port, _ := strings.Cut(addr, ":")
-	// A rewrite of the file runs in a child process, whose cost the next server measured would pay.
-	args := []string{"redis-server", "--bind", host, "--port", port, "--dir", dir, "--save", "", "--auto-aof-rewrite-percentage", "0"}
+	// AOF rewrites are off: they run in a child process, which would slow down the next
+	// server's measurement.
+	args := []string{program, "--bind", host, "--port", port, "--dir", dir, "--save", "", "--auto-aof-rewrite-percentage", "0"}
 	if fsync != "" {
 		args = append(args, "--appendonly", "yes", "--appendfsync", fsync)
 	}

@@ -43,13 +43,13 @@ func StartMoto(cache, dir string) (*Server, error) {
 	})
 }
 
-// startAWS starts a server of Amazon's protocols on a free port.
+// startAWS starts an SQS or Kinesis server on a free port.
 func startAWS(name, version, dir string, command func(host, port string) []string) (*Server, error) {
 	addr, err := freePort()
 	if err != nil {
 		return nil, err
 	}
-	host, port, _ := net.SplitHostPort(addr) // a listener has made it
+	host, port, _ := net.SplitHostPort(addr) // freePort returns a valid address
 	s, err := start(name, dir, addr, []string{"AWS_EC2_METADATA_DISABLED=true"}, command(host, port)...)
 	if err != nil {
 		return nil, err

@@ -15,9 +15,9 @@ import (
 	"time"
 )
 
-// TLS is what a Kafka listener with TLS, and its clients, need.
+// TLS holds the settings of a Kafka TLS listener and of its clients.
 type TLS struct {
-	Addr   string // a free one
+	Addr   string // a free address for the listener
 	File   string // PEM, with the key and its self-signed certificate
 	Client *tls.Config
 }
@@ -37,7 +37,7 @@ func NewTLS(dir string) (*TLS, error) {
 	t := &TLS{addr, filepath.Join(dir, "server.pem"), &tls.Config{ServerName: name, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}}
 	t.Client.RootCAs.AppendCertsFromPEM(text)
 	if err := errors.Join(errCert, errKey, os.WriteFile(t.File, text, 0o600)); err != nil {
-		return nil, fmt.Errorf("make a certificate: %w", err)
+		return nil, fmt.Errorf("create a certificate: %w", err)
 	}
 	return t, nil
 }

@@ -1,5 +1,5 @@
-// Package poll has one goroutine serve many sockets with few system calls: there
-// is no goroutine, wake-up or deadline for each of them.
+// Package poll lets one goroutine serve many sockets with few system calls. A socket needs no
+// goroutine, wake-up or deadline of its own.
 package poll
 
 import (
@@ -17,8 +17,8 @@ import (
 // time.
 type Conn struct{ fd int }
 
-// Take takes the socket out of a TCP connection, and closes that, whether or not
-// it can.
+// Take duplicates the socket of a TCP connection. It always closes the original connection,
+// even on failure.
 func Take(c *net.TCPConn) (Conn, error) {
 	defer func() { _ = c.Close() }()
 	raw, err := c.SyscallConn()
@@ -38,8 +38,8 @@ func Take(c *net.TCPConn) (Conn, error) {
 // Close closes the socket.
 func (c Conn) Close() error { return unix.Close(c.fd) }
 
-// Read reads what is there: less than b has room for means that there was no
-// more. It returns io.EOF when the peer has closed.
+// Read reads the available bytes. A short read means that the socket is drained. Read returns
+// io.EOF when the peer has closed.
 func (c Conn) Read(b []byte) (int, error) {
 	n, err := unix.Read(c.fd, b)
 	switch {
@@ -53,7 +53,7 @@ func (c Conn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// Write writes as much as there is room for.
+// Write writes as many bytes as the socket's buffer accepts.
 func (c Conn) Write(b []byte) (int, error) {
 	n, err := unix.Write(c.fd, b)
 	switch {
@@ -65,7 +65,7 @@ func (c Conn) Write(b []byte) (int, error) {
 	return n, nil
 }
 
-// Set is some connections of which it tells those that have something to do.
+// Set is an epoll set, which reports the connections that are ready.
 type Set struct {
 	fd     int
 	events [256]unix.EpollEvent
@@ -76,16 +76,16 @@ type Set struct {
 func NewSet() (*Set, error) {
 	fd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("make an epoll set: %w", err)
+		return nil, fmt.Errorf("create an epoll set: %w", err)
 	}
 	return &Set{fd: fd}, nil
 }
 
-// Close forgets the connections, which stay open.
+// Close releases the set. The connections stay open.
 func (s *Set) Close() error { return unix.Close(s.fd) }
 
-// Add adds a connection, which Wait calls by its number, until it is closed. It
-// may be called while another goroutine waits.
+// Add watches a connection until it is closed. Wait reports it by the given number. Add may be
+// called while another goroutine is in Wait.
 func (s *Set) Add(c Conn, number int) error { return s.watch(unix.EPOLL_CTL_ADD, c, number) }
 
 // Again has Wait return a connection once more, if there is still something to
@@ -100,14 +100,13 @@ func (s *Set) watch(how int, c Conn, number int) error {
 	return nil
 }
 
-// Wait returns the numbers of connections to which something has come, or that
-// have room again after a short Write; each when it is new, and each once after
-// it was added. It returns none after d at the latest. The slice is good until
-// the next call.
+// Wait returns the numbers of the connections that have new data, or that became writable after
+// a short Write. It is edge-triggered, and also reports each connection once after Add. It
+// returns an empty slice after d. The slice is valid until the next call.
 //
-// Go's scheduler does not hear of the call and keeps a processor for it, so d
-// should be short: for calls that wait its monitor would look every 20 µs whether
-// to take the processor away, which was a quarter of a generator's time.
+// The call bypasses Go's scheduler and keeps its processor, so d should be short. With a normal
+// blocking call, the scheduler's monitor checks every 20 µs whether to take the processor away,
+// which costs a quarter of a generator's time.
 func (s *Set) Wait(d time.Duration) ([]int, error) {
 	n, _, err := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(s.fd), uintptr(unsafe.Pointer(&s.events[0])),
 		uintptr(len(s.events)), uintptr(d.Milliseconds()), 0, 0)
@@ -124,17 +123,16 @@ func (s *Set) Wait(d time.Duration) ([]int, error) {
 	return s.ready, nil
 }
 
-// Tick is how often Drive asks whether it is over, at least, and silence how long
-// it waits for any of its connections.
+// tick is the longest interval between Drive's calls to over. silence is how long Drive waits
+// for any connection to become ready.
 const (
 	tick    = 5 * time.Millisecond
 	silence = 60 * time.Second
 )
 
-// Drive calls turn with the number of each connection at first, and then whenever
-// something has come to it or it has room again after a short Write, until over.
-// A turn takes all there is, or says that there may be more. Drive closes the
-// connections. It fails when turn does, and after a minute without anything to do.
+// Drive calls turn once for each connection, and again whenever the connection is ready, until
+// over returns true. A turn must either drain the socket or return more. Drive closes the
+// connections. It fails if turn fails, or if no connection is ready for a minute.
 func Drive(conns []Conn, turn func(number int) (more bool, err error), over func() bool) error {
 	defer func() {
 		for _, c := range conns {
@@ -169,7 +167,7 @@ func Drive(conns []Conn, turn func(number int) (more bool, err error), over func
 		case len(ready) > 0:
 			last = time.Now()
 		case time.Since(last) > silence:
-			return fmt.Errorf("nothing came for %v", silence)
+			return fmt.Errorf("no connection was ready for %v", silence)
 		}
 	}
 	return nil

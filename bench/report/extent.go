@@ -5,22 +5,17 @@ import (
 	"time"
 )
 
-// Extent is how much of a comparison is run.
+// Extent describes how long a run measures.
 type Extent struct {
 	Rounds           int
-	Duration, Warmup time.Duration // of a load: counted, and before that
-	Budget           time.Duration // for the whole run; 0: as long as it takes
-	Only             string        // the lines whose name it matches; "": all
+	Duration, Warmup time.Duration // measured time of a round, and unmeasured time before it
+	FirstWarmup      time.Duration // minimum warm-up of a server on its first line
+	Budget           time.Duration // time for all lines; 0 means no limit
+	Partial          []string      // flags that make the run less than a full one
 }
 
-// String is what the page of results says of it.
+// String describes the method for the report's page.
 func (e Extent) String() string {
-	s := fmt.Sprintf("loads of %v after %v, up to %d rounds", e.Duration, e.Warmup, e.Rounds)
-	if e.Budget > 0 {
-		s += fmt.Sprintf(", within %v", e.Budget)
-	}
-	if e.Only != "" {
-		s += ", only " + e.Only
-	}
-	return s
+	return fmt.Sprintf("each server is warmed up on each line until it stops getting faster (at least %v on its first line), "+
+		"then measured in %d alternating rounds of %v, each after %v unmeasured", e.FirstWarmup, e.Rounds, e.Duration, e.Warmup)
 }

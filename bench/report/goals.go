@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Figure is one of those that lines are compared by.
+// Figure is a metric by which servers are compared.
 type Figure string
 
 // The figures that goals are set for.
@@ -13,8 +13,8 @@ const (
 	Speed Figure = "speed"
 	P50   Figure = "p50"
 	P99   Figure = "p99"
-	CPU   Figure = "processor time per byte"
-	// Memory is what the server's process has at the end of the line.
+	CPU   Figure = "CPU time per byte"
+	// Memory is the server's resident memory at the end of a round.
 	Memory Figure = "memory"
 )
 
@@ -33,8 +33,8 @@ func (f Figure) of() func(Sample) float64 {
 	}
 }
 
-// Goal is what the first column is to reach on a line: its figure over that of
-// another column, at least or at most. Of the two bounds one is set.
+// Goal is a target for the first column on a line: a bound on its figure divided by another
+// column's. Exactly one of the two bounds is set.
 type Goal struct {
 	Figure  Figure  `json:"figure"`
 	Over    string  `json:"over"` // the other column
@@ -42,10 +42,10 @@ type Goal struct {
 	AtMost  float64 `json:"at_most,omitempty"`
 }
 
-// AtLeast is a goal over a column.
+// AtLeast returns a goal with a lower bound on the ratio to the column over.
 func AtLeast(f Figure, over string, v float64) Goal { return Goal{Figure: f, Over: over, AtLeast: v} }
 
-// AtMost is the other kind.
+// AtMost returns a goal with an upper bound on the ratio to the column over.
 func AtMost(f Figure, over string, v float64) Goal { return Goal{Figure: f, Over: over, AtMost: v} }
 
 // Aim sets the goals of a line, whether or not it will be run.
@@ -56,13 +56,13 @@ func (r *Report) Aim(line string, goals ...Goal) {
 	r.goals[line] = goals
 }
 
-// verdict is a goal with what was reached of it.
-type verdict struct {
+// outcome is a goal with its measured value.
+type outcome struct {
 	line, what, unit string
 	goal             Goal
 	got              float64
-	bare             float64 // what the bare server reached; 0: it was not run
-	disk             float64 // which part of the disk's own synced speed was reached; 0: the line has no such limit
+	bare             float64 // the bare server's ratio; 0 if it did not run
+	disk             float64 // fraction of the disk's synced speed; 0 if the disk is not the line's limit
 }
 
 func (g Goal) reachedBy(v float64) bool {
@@ -72,20 +72,21 @@ func (g Goal) reachedBy(v float64) bool {
 	return v <= g.AtMost
 }
 
-func (v verdict) reached() bool { return v.goal.reachedBy(v.got) || v.atDisk() }
+func (v outcome) reached() bool { return v.goal.reachedBy(v.got) || v.atDisk() }
 
-// atDisk says that no server that syncs would be much faster.
-func (v verdict) atDisk() bool { return v.disk >= diskReached }
+// atDisk reports whether the line runs at the disk's limit, so that no server that syncs could
+// be much faster.
+func (v outcome) atDisk() bool { return v.disk >= diskReached }
 
-// diskReached is the part of the disk's synced speed that counts as all of it.
+// diskReached is the fraction of the disk's synced speed that counts as reaching the limit.
 const diskReached = 0.85
 
-// beyond says that the bare server misses the goal too.
-func (v verdict) beyond() bool { return !v.reached() && v.bare > 0 && !v.goal.reachedBy(v.bare) }
+// beyond reports whether the bare server misses the goal too.
+func (v outcome) beyond() bool { return !v.reached() && v.bare > 0 && !v.goal.reachedBy(v.bare) }
 
-// cells are the verdict as a row: what was to be, what is, and whether that is
-// enough, or could be.
-func (v verdict) cells() []string {
+// cells formats the outcome as a table row: line, figure, goal, measured value, and whether the
+// goal was reached.
+func (v outcome) cells() []string {
 	bound := fmt.Sprintf("≤ %g%s", v.goal.AtMost, v.unit)
 	if v.goal.AtLeast > 0 {
 		bound = fmt.Sprintf("≥ %g%s", v.goal.AtLeast, v.unit)
@@ -104,14 +105,14 @@ func (v verdict) cells() []string {
 	return []string{v.line, v.what, bound, fmt.Sprintf("%.2f%s", v.got, v.unit), answer}
 }
 
-// verdicts judges every goal that there are figures for.
-func (r *Report) verdicts() (all []verdict) {
+// outcomes evaluates every goal that has measurements.
+func (r *Report) outcomes() (all []outcome) {
 	ours, _ := r.sides()
 	for i := range r.Lines {
 		l := &r.Lines[i]
 		for _, g := range r.goals[l.Name] {
 			if got := l.ratio(ours, g.Over, g.Figure.of()); got > 0 {
-				v := verdict{
+				v := outcome{
 					line: l.Name, what: string(g.Figure) + ", × " + g.Over, goal: g, got: got, bare: l.ratio(r.Bare, g.Over, g.Figure.of()),
 				}
 				if g.Figure == Speed && l.Limit == DiskWrite || g.Figure == P50 && l.Limit == SyncLatency {
@@ -121,18 +122,18 @@ func (r *Report) verdicts() (all []verdict) {
 			}
 		}
 	}
-	return append(all, r.serverVerdicts(ours)...)
+	return append(all, r.serverOutcomes(ours)...)
 }
 
-// serverVerdicts judges what belongs to no line.
-func (r *Report) serverVerdicts(ours string) (all []verdict) {
+// serverOutcomes evaluates the goals that do not belong to a single line.
+func (r *Report) serverOutcomes(ours string) (all []outcome) {
 	s, ok := r.Servers[ours]
 	if !ok {
 		return nil
 	}
 	judge := func(what string, atMost, got float64, unit string) {
 		if got > 0 {
-			all = append(all, verdict{line: "the server", what: what, unit: unit, goal: Goal{AtMost: atMost}, got: got})
+			all = append(all, outcome{line: "the server", what: what, unit: unit, goal: Goal{AtMost: atMost}, got: got})
 		}
 	}
 	judge("idle memory", 40, float64(s.IdleResident)/1e6, " MB")
@@ -144,12 +145,12 @@ func (r *Report) serverVerdicts(ours string) (all []verdict) {
 	judge("first acknowledged record after the start", 150, s.FirstAckSeconds*1e3, " ms")
 	few, many := r.costAt(ours, " 16 partitions"), r.costAt(ours, " 10000 partitions")
 	if few > 0 {
-		judge("processor time per record, 10,000 partitions over 16", 1.3, many/few, "")
+		judge("CPU time per record, 10,000 partitions over 16", 1.3, many/few, "")
 	}
 	return all
 }
 
-// costAt returns the processor time per record of the line whose name ends so.
+// costAt returns the CPU time per record of the line whose name ends with suffix.
 func (r *Report) costAt(column, suffix string) float64 {
 	for i := range r.Lines {
 		if l := &r.Lines[i]; strings.HasSuffix(l.Name, suffix) {
@@ -159,9 +160,9 @@ func (r *Report) costAt(column, suffix string) float64 {
 	return 0
 }
 
-// goalTable is what was to be reached, and what was.
+// goalTable writes the table of goals and their outcomes.
 func (r *Report) goalTable(b *strings.Builder) {
-	all := r.verdicts()
+	all := r.outcomes()
 	if len(r.goals) == 0 || len(all) == 0 {
 		return
 	}
@@ -176,8 +177,8 @@ func (r *Report) goalTable(b *strings.Builder) {
 	}
 	fmt.Fprintf(b, "## Goals\n\n%d of %d reached", met, len(all))
 	if r.Bare != "" {
-		fmt.Fprintf(b, ", %d more are beyond what a bare server reaches on this machine: one that syncs what it is sent, "+
-			"delivers from memory, and does nothing else", beyond)
+		fmt.Fprintf(b, ", %d more are beyond the reach of a bare server on this machine (a server that only syncs what it receives "+
+			"and delivers from memory)", beyond)
 	}
 	b.WriteString(".\n\n")
 	row(b, "line", "figure", "goal", "measured", "reached")

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/bench/load"
 )
 
-// TestGoals has a line per verdict: a goal counts as out of reach only when it was
-// missed and the bare server misses it too.
+// TestGoals has one line for each kind of outcome. A goal is out of reach only if Polylog and
+// the bare server both miss it.
 func TestGoals(t *testing.T) {
 	r := Report{Bare: "bare"}
 	for _, line := range []struct {

@@ -14,15 +14,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Machine is what the run's machine can do at best. Speeds of synced writes are
-// into a file that was written before, medians.
+// Machine holds the measured limits of the machine. The figures for synced writes are medians,
+// for overwriting an existing file.
 type Machine struct {
 	CPUs            int     `json:"cpus"`
 	MemoryCopyGBs   float64 `json:"memory_copy_gb_per_s"`
 	LoopbackCopyGBs float64 `json:"loopback_copy_gb_per_s"`
 	SyncWriteMBs    float64 `json:"sync_write_1mib_mb_per_s"`
 	SyncWriteSmall  float64 `json:"sync_write_4kib_ms"`
-	// The same past the page cache.
+	// The same two figures with direct I/O.
 	DirectWriteMBs   float64 `json:"direct_write_1mib_mb_per_s"`
 	DirectWriteSmall float64 `json:"direct_write_4kib_ms"`
 }
@@ -33,8 +33,8 @@ func (m Machine) String() string {
 		runtime.GOOS, runtime.GOARCH, m.CPUs, m.MemoryCopyGBs, m.LoopbackCopyGBs, m.SyncWriteMBs, m.DirectWriteMBs, m.SyncWriteSmall, m.DirectWriteSmall)
 }
 
-// write is the faster way of writing much, in MB/s, smallSync the faster one of
-// writing little, in ms.
+// write returns the better of buffered and direct throughput, in MB/s. smallSync returns the
+// better of the two 4 KiB latencies, in ms.
 func (m *Machine) write() float64 { return max(m.SyncWriteMBs, m.DirectWriteMBs) }
 
 func (m *Machine) smallSync() float64 {
@@ -71,8 +71,8 @@ func measureMachine(dir string) Machine {
 	return m
 }
 
-// syncWrites overwrites a written file sequentially and returns the median time
-// of one write with its sync: fdatasync, or, direct, past the page cache.
+// syncWrites overwrites a file sequentially, and returns the median time of one synced write.
+// It uses fdatasync, or O_DIRECT and O_DSYNC if direct is set.
 func syncWrites(dir string, size, n int, direct bool) time.Duration {
 	path := filepath.Join(dir, "sync-write")
 	if os.WriteFile(path, make([]byte, size*n), 0o644) != nil {

@@ -20,13 +20,13 @@ type group struct {
 	bars  []bar
 }
 
-// bar is a value of a series; those of one name share a colour.
+// bar is one value of a series. Bars of the same series share a colour.
 type bar struct {
 	series string
 	value  float64
 }
 
-// add adds a group of those bars that have a value.
+// add adds a group of bars, omitting bars without a value.
 func (p *plot) add(label string, bars ...bar) {
 	bars = slices.DeleteFunc(bars, func(b bar) bool { return b.value <= 0 })
 	if len(bars) > 0 {
@@ -34,7 +34,7 @@ func (p *plot) add(label string, bars ...bar) {
 	}
 }
 
-// Measures of the drawing, in pixels.
+// Dimensions of the plot, in pixels.
 const (
 	plotWidth  = 960
 	labelWidth = 370
@@ -112,7 +112,7 @@ func (p *plot) svg() string {
 	return b.String()
 }
 
-// legend names the series by colour and returns them.
+// legend draws the legend, and returns the series in its order.
 func (p *plot) legend(b *strings.Builder) (series []string) {
 	for _, g := range p.groups {
 		for _, r := range g.bars {

@@ -1,5 +1,5 @@
-// Package report collects what each server did on each line and writes it as
-// JSON, with the machine it ran on, and as a table and plots for people.
+// Package report collects the samples of a run, computes medians and ratios, and writes them as
+// JSON, as a Markdown page and as plots.
 package report
 
 import (
@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,7 +17,6 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/bench/load"
-	"github.com/polylog-mq/polylog/bench/peer"
 )
 
 // Sample is one run of one line on one server.
@@ -25,20 +25,20 @@ type Sample struct {
 	CPUSeconds   float64 `json:"server_cpu_seconds"`
 	Resident     int64   `json:"server_resident_bytes"`
 	BytesWritten int64   `json:"server_bytes_written"`
-	// ClientSeconds is the processor time of the generator itself, which a server
-	// on the same machine does not get; 0: it was not measured.
+	// ClientSeconds is the load generator's CPU time, which is unavailable to a server on the
+	// same machine. It is 0 if it was not measured.
 	ClientSeconds float64 `json:"client_cpu_seconds,omitempty"`
-	// DiskUsed is what the server's folder took at the end.
+	// DiskUsed is the size of the server's folder in bytes at the end of the round.
 	DiskUsed int64 `json:"server_disk_bytes"`
 }
 
-// CPUPerRequest returns microseconds of the server's processor time.
+// CPUPerRequest returns the server's CPU time per request, in microseconds.
 func (s Sample) CPUPerRequest() float64 { return per(s.CPUSeconds*1e6, s.Requests) }
 
-// ClientPerRequest returns the same of the generator's.
+// ClientPerRequest returns the load generator's CPU time per request, in microseconds.
 func (s Sample) ClientPerRequest() float64 { return per(s.ClientSeconds*1e6, s.Requests) }
 
-// CPUPerRecord returns the same for a record.
+// CPUPerRecord returns the server's CPU time per record, in microseconds.
 func (s Sample) CPUPerRecord() float64 { return per(s.CPUSeconds*1e6, s.Records) }
 
 // CPUPerGB returns seconds of the server's processor time per 10^9 bytes of
@@ -55,11 +55,11 @@ func per(v float64, n int64) float64 {
 	return v / float64(n)
 }
 
-// Limit is what of the machine bounds a line.
+// Limit names the machine resource that bounds a line's speed.
 type Limit string
 
-// The limits. A line is compared with the speed of its limit, SyncLatency with
-// the time that a synced write of 4 KiB takes.
+// The limits. A line's throughput is compared with the speed of its limit. For SyncLatency, its
+// median latency is compared with the time of a synced 4 KiB write.
 const (
 	NoLimit     Limit = ""
 	SyncLatency Limit = "sync of 4 KiB"
@@ -72,34 +72,40 @@ type Report struct {
 	Time    time.Time         `json:"time"`
 	Commit  string            `json:"commit"`
 	Title   string            `json:"title"`
-	Columns string            `json:"columns"` // what they are
+	Columns string            `json:"columns"` // description of the columns
 	Options string            `json:"options"`
 	Machine Machine           `json:"machine"`
 	Servers map[string]Server `json:"servers"`
 	Lines   []Line            `json:"lines"`
-	// Bare is the column of a server that does only what none can avoid on this
-	// machine; "": there is none. It is no peer, but shows which goals can be reached.
+	// Bare is the column of the bare server, or "". That server does only the unavoidable work,
+	// and shows which goals are reachable on this machine. It does not count as a peer.
 	Bare string `json:"bare,omitempty"`
-	// Left are the lines, or parts, that were not run, and why.
-	Left []string `json:"left,omitempty"`
+	// Notes lists the loads that failed or were cut short.
+	Notes []string `json:"notes,omitempty"`
+	// Partial lists the reasons why the run must not be published. It is empty for a full run.
+	Partial []string `json:"partial,omitempty"`
+	// Warmups holds the result of every warm-up step, by line and column.
+	Warmups map[string]map[string][]Step `json:"warmups,omitempty"`
 
 	goals map[string][]Goal // by line
 }
 
-// Server is what a column ran.
+// Step is the result of one warm-up step.
+type Step struct {
+	PerSecond float64 `json:"records_per_s"`
+	P50       int64   `json:"p50_us"`
+}
+
+// Server describes one server of the run.
 type Server struct {
 	Version      string  `json:"version"`
 	StartSeconds float64 `json:"start_seconds"`
-	// FirstAckSeconds is from the start of the process, on an empty folder, to
-	// the first acknowledged record, a topic made for it in between.
+	// FirstAckSeconds is the time from starting the process on an empty folder to the first
+	// acknowledged record. It includes creating a topic.
 	FirstAckSeconds float64 `json:"first_ack_seconds,omitempty"`
 	IdleResident    int64   `json:"idle_resident_bytes,omitempty"`
 	// IdleCPU is the share of one processor that the idle server takes.
 	IdleCPU float64 `json:"idle_cpu_share,omitempty"`
-	// RestartSeconds is from the start of the process after kill -9 to the next
-	// acknowledged record, with RestartBytes of values stored.
-	RestartSeconds float64 `json:"restart_seconds,omitempty"`
-	RestartBytes   int64   `json:"restart_bytes,omitempty"`
 }
 
 // Line is a row: samples by column.
@@ -110,9 +116,9 @@ type Line struct {
 	Samples map[string][]Sample `json:"samples"`
 }
 
-// New begins a report: it measures the machine with files in dir and asks the
-// checkout at root for its commit. What the columns are, and how much is run, is
-// said on the page.
+// New starts a report. It measures the machine's limits with files in dir, and reads the commit
+// of the checkout at root. The title, the description of the columns and the extent appear on
+// the page.
 func New(ctx context.Context, dir, root, title, columns string, extent Extent) *Report {
 	commit := "unknown"
 	cmd := exec.CommandContext(ctx, "git", "describe", "--always", "--dirty")
@@ -122,16 +128,35 @@ func New(ctx context.Context, dir, root, title, columns string, extent Extent) *
 	}
 	return &Report{
 		Time: time.Now().UTC(), Commit: commit, Title: title, Columns: columns, Options: extent.String(), Machine: measureMachine(dir), Servers: map[string]Server{},
+		Partial: slices.Clone(extent.Partial),
 	}
 }
 
-// AddServer notes what a column runs.
-func (r *Report) AddServer(column string, s *peer.Server) {
-	r.Servers[column] = Server{Version: s.Version, StartSeconds: s.Started.Seconds()}
+// AddServer records a server under the name that its columns share, such as "rabbitmq" for
+// "rabbitmq, classic" and "rabbitmq, quorum".
+func (r *Report) AddServer(columns []string, s Server) {
+	name := columns[0]
+	if len(columns) > 1 {
+		name, _, _ = strings.Cut(name, ",")
+	}
+	r.Servers[name] = s
 }
 
-// Add notes one sample. The first column to come is the one that the others are
-// compared with.
+// AddWarmup records the warm-up of one line on one column.
+func (r *Report) AddWarmup(line, column string, steps []Sample) {
+	if r.Warmups == nil {
+		r.Warmups = map[string]map[string][]Step{}
+	}
+	if r.Warmups[line] == nil {
+		r.Warmups[line] = map[string][]Step{}
+	}
+	for _, s := range steps {
+		r.Warmups[line][column] = append(r.Warmups[line][column], Step{math.Round(s.PerSecond()), s.Latency.P50})
+	}
+}
+
+// Add records one sample. The first column that is added is the one that is compared with all
+// others.
 func (r *Report) Add(line string, limit Limit, column string, s Sample) {
 	i := slices.IndexFunc(r.Lines, func(l Line) bool { return l.Name == line })
 	if i < 0 {
@@ -145,9 +170,16 @@ func (r *Report) Add(line string, limit Limit, column string, s Sample) {
 	l.Samples[column] = append(l.Samples[column], s)
 }
 
-// Leave notes what was not run, or not to its end.
-func (r *Report) Leave(format string, args ...any) {
-	r.Left = append(r.Left, fmt.Sprintf(format, args...))
+// Note records that a load failed or was cut short.
+func (r *Report) Note(format string, args ...any) {
+	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
+}
+
+// Disqualify records a reason why the run must not be published.
+func (r *Report) Disqualify(reason string) {
+	if !slices.Contains(r.Partial, reason) {
+		r.Partial = append(r.Partial, reason)
+	}
 }
 
 // Write stores the report in dir under a name, as JSON, as a page with tables,
@@ -173,48 +205,47 @@ func (r *Report) Write(dir, name string, w io.Writer) error {
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("write the report: %w", err)
 	}
-	_, err = fmt.Fprintf(w, "%s\nwritten to %s\n", page, filepath.Join(dir, name)+".{json,md} and -*.svg")
+	_, err = fmt.Fprintln(w, page)
 	return err
 }
 
-// median returns that of a figure over the rounds, 0 if there are none.
-func (l *Line) median(column string, f func(Sample) float64) float64 {
-	s := l.Samples[column]
-	if len(s) == 0 {
-		return 0
+// values returns a figure for each round.
+func (l *Line) values(column string, f func(Sample) float64) (v []float64) {
+	for _, s := range l.Samples[column] {
+		v = append(v, f(s))
 	}
-	v := make([]float64, len(s))
-	for i := range s {
-		v[i] = f(s[i])
-	}
-	return middle(v)
+	return v
 }
 
-// ratio returns the median of a figure's ratios over the rounds, since the
-// machine drifts between them; 0 if there are none.
-func (l *Line) ratio(a, b string, f func(Sample) float64) float64 {
+// ratios returns column a's figure divided by column b's, for each round. Rounds are paired
+// because the machine's speed drifts between them.
+func (l *Line) ratios(a, b string, f func(Sample) float64) (v []float64) {
 	x, y := l.Samples[a], l.Samples[b]
-	var v []float64
 	for i := range min(len(x), len(y)) {
 		if d := f(y[i]); d > 0 {
 			v = append(v, f(x[i])/d)
 		}
 	}
+	return v
+}
+
+func (l *Line) median(column string, f func(Sample) float64) float64 {
+	return middle(l.values(column, f))
+}
+
+func (l *Line) ratio(a, b string, f func(Sample) float64) float64 { return middle(l.ratios(a, b, f)) }
+
+// middle sorts v and returns its median, or 0 if v is empty.
+func middle(v []float64) float64 {
 	if len(v) == 0 {
 		return 0
 	}
-	return middle(v)
-}
-
-// middle sorts some values and returns their median: of an even number, the mean of the
-// two in the middle.
-func middle(v []float64) float64 {
 	slices.Sort(v)
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 
-// share returns which part of the machine's own limit a column reached, 0 if
-// the line has none.
+// share returns the fraction of the machine's limit that a column reached, or 0 if the line has
+// no limit.
 func (l *Line) share(m *Machine, column string) float64 {
 	speed := l.median(column, Sample.MegabytesPerSecond)
 	switch l.Limit {

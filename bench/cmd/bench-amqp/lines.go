@@ -7,30 +7,29 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/bench/amqp"
-	"github.com/polylog-mq/polylog/bench/compare"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/report"
+	"github.com/polylog-mq/polylog/bench/runner"
 )
 
-// workload is one load against the queues of a prefix. It calls count when what is
-// counted begins, and end when it ends.
-type workload func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error)
+// workload is a load on the queues whose names start with prefix. It calls count and end at the
+// start and the end of the measured time.
+type workload func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error)
 
 // line is one row of the comparison.
 type line struct {
 	name   string
-	queues int // durable ones that are made for it, and deleted after it
+	queues int // durable queues that are declared before each load and deleted after it
 	load   workload
 	limit  report.Limit
-	// once says that it takes long and is run once, after the others.
-	once bool
-	// least is how many records it is about: with fewer, the page says so.
-	least int64
-	goals []report.Goal // those that the project has set itself
+	// capacity marks a line that builds up a fixed number of objects. It has no warm-up of its own.
+	capacity   bool
+	minRecords int64 // see runner.Line.MinRecords
+	goals      []report.Goal
 }
 
-// goals are those of the columns of RabbitMQ for some figures. Latency is
-// compared with quorum queues alone: they sync too.
+// goals returns the goals for the given figures, relative to RabbitMQ. Latency is compared only
+// with quorum queues, because they sync too.
 func goals(figures ...report.Figure) (all []report.Goal) {
 	for _, f := range figures {
 		for _, column := range [...]string{classic, quorum} {
@@ -49,8 +48,8 @@ func goals(figures ...report.Figure) (all []report.Goal) {
 	return all
 }
 
-// window is how many messages of a load about throughput are unconfirmed, or
-// unacknowledged, per connection.
+// window is the number of unconfirmed or unacknowledged messages per connection in a throughput
+// load.
 const window = 1000
 
 func lines(o options) []line {
@@ -58,54 +57,54 @@ func lines(o options) []line {
 	all := []line{
 		{
 			name: "publish, one at a time, 100 B", queues: 1, limit: report.SyncLatency, goals: flow,
-			load: publish(o, amqp.Publish{Queues: 1, Connections: 1, InFlight: 1, Size: 100}),
+			load: publish(amqp.Publish{Queues: 1, Connections: 1, InFlight: 1, Size: 100}),
 		},
 		{
 			name: "publish, 64 connections, one at a time, 100 B", queues: 1, goals: flow,
-			load: publish(o, amqp.Publish{Queues: 1, Connections: 64, InFlight: 1, Size: 100}),
+			load: publish(amqp.Publish{Queues: 1, Connections: 64, InFlight: 1, Size: 100}),
 		},
 	}
 	for _, size := range []int{12, 1000, 16_000} {
 		all = append(all,
 			line{
 				name: fmt.Sprintf("publish, 2 connections, %d B", size), queues: 1, limit: report.DiskWrite, goals: flow,
-				load: publish(o, amqp.Publish{Queues: 1, Connections: 2, InFlight: window, Size: size}),
+				load: publish(amqp.Publish{Queues: 1, Connections: 2, InFlight: window, Size: size}),
 			},
-			line{name: fmt.Sprintf("consume, 2 connections, %d B", size), queues: 1, limit: report.Loopback, goals: taken, load: consume(o, size)},
-			line{name: fmt.Sprintf("publish and consume, 2 and 2, %d B", size), queues: 1, limit: report.DiskWrite, goals: flow, load: both(o, size)},
+			line{name: fmt.Sprintf("consume, 2 connections, %d B", size), queues: 1, limit: report.Loopback, goals: taken, load: consume(size)},
+			line{name: fmt.Sprintf("publish and consume, 2 and 2, %d B", size), queues: 1, limit: report.DiskWrite, goals: flow, load: both(size)},
 		)
 	}
 	for _, n := range []int{10, 1000} {
 		all = append(all, line{
 			name: fmt.Sprintf("publish to %d queues, 2 connections, 100 B", n), queues: n, goals: flow,
-			load: publish(o, amqp.Publish{Queues: n, Connections: 2, InFlight: window, Size: 100}),
+			load: publish(amqp.Publish{Queues: n, Connections: 2, InFlight: window, Size: 100}),
 		})
 	}
 	return append(all,
-		line{name: "amqp091-go publish, 1 connection, 100 B", queues: 1, goals: flow, load: libraryPublish(o)},
-		line{name: "amqp091-go consume, 1 connection, 100 B", queues: 1, goals: taken, load: libraryConsume(o)},
-		line{name: "publish to a fanout of 10, 2 connections, 100 B", queues: 10, goals: flow, load: fanout(o)},
-		line{name: fmt.Sprintf("%d idle connections", o.idle), once: true, goals: goals(report.Memory), load: idle(o)},
-		line{name: fmt.Sprintf("%d queues declared", o.declared), once: true, goals: goals(report.Speed), load: declare(o)},
+		line{name: "amqp091-go publish, 1 connection, 100 B", queues: 1, goals: flow, load: libraryPublish()},
+		line{name: "amqp091-go consume, 1 connection, 100 B", queues: 1, goals: taken, load: libraryConsume()},
+		line{name: "publish to a fanout of 10, 2 connections, 100 B", queues: 10, goals: flow, load: fanout()},
+		line{name: fmt.Sprintf("%d idle connections", o.idle), capacity: true, goals: goals(report.Memory), load: idle(o)},
+		line{name: fmt.Sprintf("%d queues declared", o.declared), capacity: true, goals: goals(report.Speed), load: declare(o)},
 		line{
-			name: fmt.Sprintf("%d messages queued, 100 B", o.queued), queues: 1, once: true, least: int64(o.queued),
+			name: fmt.Sprintf("%d messages queued, 100 B", o.queued), queues: 1, capacity: true, minRecords: int64(o.queued),
 			goals: goals(report.Speed, report.CPU, report.Memory), load: queued(o),
 		},
 	)
 }
 
-func publish(o options, p amqp.Publish) workload {
-	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
-		p.Addr, p.Prefix, p.Warmup, p.Duration = addr, prefix, o.Warmup, o.Duration
+func publish(p amqp.Publish) workload {
+	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
+		p.Addr, p.Prefix, p.Warmup, p.Duration = t.Server.AMQP, prefix, t.Warmup, t.Duration
 		return p.Run(ctx, count, end)
 	}
 }
 
-// consume fills the queue for as long as a load lasts, and empties it.
-func consume(o options, size int) workload {
-	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
+// consume fills the queue for the duration of a round, and then measures draining it.
+func consume(size int) workload {
+	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
 		fill := amqp.Publish{
-			Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: size, Duration: o.Duration,
+			Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: size, Duration: t.Duration,
 		}
 		filled, err := fill.Run(ctx, func() {}, func() {})
 		if err != nil {
@@ -113,14 +112,14 @@ func consume(o options, size int) workload {
 		}
 		count()
 		defer end()
-		c := amqp.Consume{Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, Prefetch: window, Size: size, Messages: filled.Records}
+		c := amqp.Consume{Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, Prefetch: window, Size: size, Messages: filled.Records}
 		return c.Run(ctx)
 	}
 }
 
-// both publishes and consumes at once; what is counted is what arrives.
-func both(o options, size int) workload {
-	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
+// both publishes and consumes at the same time. The result counts the consumed messages.
+func both(size int) workload {
+	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		type outcome struct {
@@ -129,12 +128,12 @@ func both(o options, size int) workload {
 		}
 		consumed := make(chan outcome, 1)
 		go func() {
-			c := amqp.Consume{Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, Prefetch: window, Size: size}
+			c := amqp.Consume{Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, Prefetch: window, Size: size}
 			r, err := c.Run(ctx)
 			consumed <- outcome{r, err}
 		}()
 		p := amqp.Publish{
-			Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: size, Duration: o.Warmup + o.Duration,
+			Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: size, Duration: t.Warmup + t.Duration,
 		}
 		published, err := p.Run(ctx, count, end)
 		cancel()
@@ -147,18 +146,19 @@ func both(o options, size int) workload {
 // librarySize is the size of the bodies of amqp091-go's loads.
 const librarySize = 100
 
-func libraryPublish(o options) workload {
-	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
-		l := amqp.Library{Addr: addr, Prefix: prefix, Size: librarySize, Window: window, Warmup: o.Warmup, Duration: o.Duration}
+func libraryPublish() workload {
+	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
+		l := amqp.Library{Addr: t.Server.AMQP, Prefix: prefix, Size: librarySize, Window: window, Warmup: t.Warmup, Duration: t.Duration}
 		return l.Publish(ctx, count, end)
 	}
 }
 
-// libraryConsume empties a queue that was filled for half as long as a load lasts.
-func libraryConsume(o options) workload {
-	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
+// libraryConsume fills the queue for half the duration of a round, and then measures draining
+// it.
+func libraryConsume() workload {
+	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
 		fill := amqp.Publish{
-			Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: librarySize, Duration: o.Duration / 2,
+			Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: librarySize, Duration: t.Duration / 2,
 		}
 		filled, err := fill.Run(ctx, func() {}, func() {})
 		if err != nil {
@@ -166,34 +166,34 @@ func libraryConsume(o options) workload {
 		}
 		count()
 		defer end()
-		l := amqp.Library{Addr: addr, Prefix: prefix, Size: librarySize, Window: window}
+		l := amqp.Library{Addr: t.Server.AMQP, Prefix: prefix, Size: librarySize, Window: window}
 		return l.Consume(ctx, filled.Records)
 	}
 }
 
-func fanout(o options) workload {
-	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
-		if err := amqp.Fan(addr, prefix+"fan", prefix, 10); err != nil {
+func fanout() workload {
+	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
+		if err := amqp.Fan(t.Server.AMQP, prefix+"fan", prefix, 10); err != nil {
 			return load.Result{}, err
 		}
 		p := amqp.Publish{
-			Addr: addr, Prefix: prefix, Exchange: prefix + "fan", Queues: 10, Connections: 2, InFlight: window, Size: 100,
-			Warmup: o.Warmup, Duration: o.Duration,
+			Addr: t.Server.AMQP, Prefix: prefix, Exchange: prefix + "fan", Queues: 10, Connections: 2, InFlight: window, Size: 100,
+			Warmup: t.Warmup, Duration: t.Duration,
 		}
 		return p.Run(ctx, count, end)
 	}
 }
 
-// queued publishes until so many messages wait, or its time is over; the memory
-// that they take is what matters.
+// queued publishes -queued messages, or until -queuing has passed. The main result is the
+// server's memory.
 func queued(o options) workload {
-	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
+	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
 		var total load.Result
 		count()
 		defer end()
 		until := time.Now().Add(o.queuing)
 		for total.Records < int64(o.queued) && time.Now().Before(until) {
-			p := amqp.Publish{Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: 100, Duration: time.Second}
+			p := amqp.Publish{Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: 100, Duration: time.Second}
 			r, err := p.Run(ctx, func() {}, func() {})
 			if err != nil {
 				return total, err
@@ -208,12 +208,12 @@ func queued(o options) workload {
 	}
 }
 
-// idle holds connections open; opening them is what is counted.
+// idle measures opening many connections, and the server's memory while they are open.
 func idle(o options) workload {
-	return func(_ context.Context, addr, _ string, count, end func()) (load.Result, error) {
+	return func(_ context.Context, t runner.Target, _ string, count, end func()) (load.Result, error) {
 		count()
 		began := time.Now()
-		closeAll, err := amqp.Idle(addr, o.idle)
+		closeAll, err := amqp.Idle(t.Server.AMQP, o.idle)
 		if err != nil {
 			return load.Result{}, err
 		}
@@ -225,35 +225,38 @@ func idle(o options) workload {
 }
 
 func declare(o options) workload {
-	return func(_ context.Context, addr, prefix string, count, end func()) (load.Result, error) {
+	return func(_ context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
 		count()
 		began := time.Now()
-		if err := amqp.Declare(addr, "", prefix, o.declared); err != nil {
+		if err := amqp.Declare(t.Server.AMQP, "", prefix, o.declared); err != nil {
 			return load.Result{}, err
 		}
 		took := time.Since(began)
 		end()
 		r := load.Result{Requests: int64(o.declared), Records: int64(o.declared), Seconds: took.Seconds()}
-		return r, amqp.Delete(addr, prefix, o.declared)
+		return r, amqp.Delete(t.Server.AMQP, prefix, o.declared)
 	}
 }
 
-// queueTypes are the kinds of queues that make RabbitMQ's columns.
+// queueTypes maps RabbitMQ's columns to their queue types.
 var queueTypes = map[string]amqp.Queue{classic: "classic", quorum: "quorum"}
 
-// compared returns the line with a load that has queues of its own each time.
-func (l line) compared() compare.Line {
-	c := compare.Line{Name: l.name, Limit: l.limit, Goals: l.goals, Once: l.once, Least: l.least}
-	if l.once {
-		c.Without = []string{bare} // it keeps no queues
+// row converts the line for the runner. Each run of its load gets new queues.
+func (l line) row() runner.Line {
+	r := runner.Line{Name: l.name, Limit: l.limit, Goals: l.goals, NoWarmup: l.capacity, MinRecords: l.minRecords}
+	if l.capacity {
+		r.Without = []string{bare} // the bare server keeps no queues
 	}
-	c.Load = func(ctx context.Context, t compare.Target, count, end func()) (load.Result, error) {
+	if l.queues == 0 {
+		r.Without = append(r.Without, quorum) // the queue type plays no part
+	}
+	r.Load = func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
 		addr, prefix := t.Server.AMQP, fmt.Sprintf("bench-%d-", time.Now().UnixNano())
 		if err := amqp.Declare(addr, queueTypes[t.Column], prefix, l.queues); err != nil {
 			return load.Result{}, err
 		}
-		r, err := l.load(ctx, addr, prefix, count, end)
-		return r, errors.Join(err, amqp.Delete(addr, prefix, l.queues))
+		result, err := l.load(ctx, t, prefix, count, end)
+		return result, errors.Join(err, amqp.Delete(addr, prefix, l.queues))
 	}
-	return c
+	return r
 }

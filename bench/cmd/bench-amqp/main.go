@@ -1,79 +1,58 @@
-// Command bench-amqp does the same AMQP work against Polylog and against
-// RabbitMQ's classic and quorum queues, alternating, on one machine in one run,
-// and writes what each did and what it cost.
+// Command bench-amqp compares Polylog with RabbitMQ's classic and quorum queues.
 package main
 
 import (
 	"flag"
-	"fmt"
-	"os"
 	"time"
 
 	"github.com/polylog-mq/polylog/bench/amqp"
-	"github.com/polylog-mq/polylog/bench/compare"
 	"github.com/polylog-mq/polylog/bench/peer"
+	"github.com/polylog-mq/polylog/bench/runner"
 )
-
-func main() {
-	if err := run(); err != nil {
-		fmt.Fprintln(os.Stderr, "bench-amqp:", err)
-		os.Exit(1)
-	}
-}
 
 // options are the command's flags.
 type options struct {
-	*compare.Options
+	*runner.Options
 	queuing                time.Duration
 	queued, idle, declared int
-	skipRabbit             bool
-	bare                   string
 }
 
-// Under a budget a load lasts no longer than these, and a server has no more than
-// one part in queuingShare of it to take the messages that are to be queued.
-// lastSteps is kept for connections and declarations.
-const (
-	shortDuration = 2 * time.Second
-	shortWarmup   = 700 * time.Millisecond
-	queuingShare  = 5
-	lastSteps     = 90 * time.Second
-)
+// queuingShare limits -queuing to this fraction (1/n) of -budget.
+const queuingShare = 10
 
-// The columns of RabbitMQ, by kinds of queues, and that of amqp.Bare.
+// The columns: one for each RabbitMQ queue type, and one for amqp.Bare.
 const (
 	classic = "rabbitmq, classic"
 	quorum  = "rabbitmq, quorum"
 	bare    = "bare server"
 )
 
-func run() error {
-	o := options{Options: compare.Flags()}
-	flag.IntVar(&o.queued, "queued", 10_000_000, "messages of the line about queued ones")
-	flag.DurationVar(&o.queuing, "queuing", time.Hour, "time that a server has to take those; what it took by then is what is measured")
-	flag.IntVar(&o.idle, "idle", 10_000, "connections of the line about idle ones; the limit of open files must be above that")
-	flag.IntVar(&o.declared, "declared", 10_000, "queues of the line about declaring them")
-	flag.DurationVar(&o.Budget, "budget", 0, "time for the whole run: loads are shortened, and rounds left out, to keep it; 0: as long as it takes")
-	flag.BoolVar(&o.skipRabbit, "skip-rabbitmq", false, "leave RabbitMQ out")
-	flag.StringVar(&o.bare, "bare", "", "measure nothing, but serve at this address as the bare server that a run starts, with files in -scratch")
-	flag.Parse()
-	if o.bare != "" {
-		return amqp.Bare(o.bare, o.Scratch)
+func main() {
+	o := options{Options: runner.Flags()}
+	flag.IntVar(&o.queued, "queued", 2_000_000, "messages in the line about queued messages")
+	flag.DurationVar(&o.queuing, "queuing", 5*time.Minute, "time limit for publishing -queued messages; a slower server is measured with fewer")
+	flag.IntVar(&o.idle, "idle", 10_000, "connections in the line about idle connections; the limit on open files must be higher")
+	flag.IntVar(&o.declared, "declared", 10_000, "queues in the line about declaring queues")
+	skipRabbit := flag.Bool("skip-rabbitmq", false, "leave RabbitMQ out")
+	bareAddr := flag.String("bare", "", "internal: run as the bare server on this address, with files in -scratch")
+	rabbit := o.NeutralString("rabbitmq-server", "rabbitmq-server", "path of rabbitmq-server, or its name on PATH")
+	o.Parse()
+	if *bareAddr != "" {
+		runner.ExitOn(amqp.Bare(*bareAddr, o.Scratch))
+		return
 	}
 	if o.Budget > 0 {
-		o.Duration, o.Warmup = min(o.Duration, shortDuration), min(o.Warmup, shortWarmup)
 		o.queuing = min(o.queuing, o.Budget/queuingShare)
-		o.Deadline = time.Now().Add(o.Budget - 2*o.queuing - lastSteps)
 	}
-	c := compare.Comparison{
+	c := &runner.Comparison{
 		Name: "amqp", Title: "Polylog and RabbitMQ, side by side", About: "Messages are persistent and confirmed.",
-		Peers: []compare.Peer{{Columns: []string{bare}, Start: peer.StartBare}}, Bare: bare,
+		Peers: []runner.Peer{{Columns: []string{bare}, Start: peer.StartBare}}, Bare: bare,
 	}
-	if !o.skipRabbit {
-		c.Peers = append(c.Peers, compare.Peer{Columns: []string{classic, quorum}, Start: peer.StartRabbitMQ})
+	if !*skipRabbit {
+		c.Peers = append(c.Peers, runner.Peer{Columns: []string{classic, quorum}, Start: func(dir string) (*peer.Server, error) { return peer.StartRabbitMQ(*rabbit, dir) }})
 	}
 	for _, l := range lines(o) {
-		c.Lines = append(c.Lines, l.compared())
+		c.Lines = append(c.Lines, l.row())
 	}
-	return c.Run(o.Options)
+	o.Main(c)
 }

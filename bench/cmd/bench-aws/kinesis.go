@@ -5,10 +5,10 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/bench/aws"
-	"github.com/polylog-mq/polylog/bench/compare"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
 	"github.com/polylog-mq/polylog/bench/report"
+	"github.com/polylog-mq/polylog/bench/runner"
 )
 
 // The columns of the peers.
@@ -19,30 +19,30 @@ const (
 
 const kinesisShards = 4
 
-// kinesisWork prepares what a worker does to a stream again and again.
+// kinesisWork returns the step that a worker repeats on a stream.
 type kinesisWork func(s *aws.Stream, worker int) (step func() (load.Step, error), err error)
 
-func kinesisComparison(o *compare.Options) *compare.Comparison {
+func kinesisComparison(o *runner.Options) *runner.Comparison {
 	fast := []report.Goal{report.AtLeast(report.Speed, kinesisMock, 10), report.AtLeast(report.Speed, kinesalite, 10)}
-	return &compare.Comparison{
+	return &runner.Comparison{
 		Name: "kinesis", Title: "Polylog, kinesis-mock and kinesalite, side by side",
 		About: "Polylog syncs each put; the others keep records in memory only. Records have 200 B and travel as JSON over HTTP/1.1, " +
 			"in a new stream of 4 shards (one for the subscription, which kinesalite does not have). GetRecords reads 10,000 recent records again and again.",
-		Peers: []compare.Peer{
+		Peers: []runner.Peer{
 			{Columns: []string{kinesisMock}, Start: func(dir string) (*peer.Server, error) { return peer.StartKinesisMock(o.Cache, dir) }},
 			{Columns: []string{kinesalite}, Start: func(dir string) (*peer.Server, error) { return peer.StartKinesalite(o.Cache, dir) }},
 		},
-		Lines: []compare.Line{
-			{Name: "PutRecord, 32 connections", Load: kinesisLoad(o, kinesisShards, 32, putRecords(1)), Goals: fast},
-			{Name: "PutRecords of 500, 4 connections", Load: kinesisLoad(o, kinesisShards, 4, putRecords(500)), Goals: fast},
-			{Name: "GetRecords of 1,000, a reader per shard", Load: kinesisLoad(o, kinesisShards, kinesisShards, getRecords), Goals: fast},
-			{Name: "put to SubscribeToShard, one at a time", Load: kinesisLoad(o, 1, 1, pushRecord), Goals: fast[:1], Without: []string{kinesalite}},
+		Lines: []runner.Line{
+			{Name: "PutRecord, 32 connections", Load: kinesisLoad(kinesisShards, 32, putRecords(1)), Goals: fast},
+			{Name: "PutRecords of 500, 4 connections", Load: kinesisLoad(kinesisShards, 4, putRecords(500)), Goals: fast},
+			{Name: "GetRecords of 1,000, a reader per shard", Load: kinesisLoad(kinesisShards, kinesisShards, getRecords), Goals: fast},
+			{Name: "put to SubscribeToShard, one at a time", Load: kinesisLoad(1, 1, pushRecord), Goals: fast[:1], Without: []string{kinesalite}},
 		},
 	}
 }
 
-func kinesisLoad(o *compare.Options, shards, workers int, work kinesisWork) compare.Load {
-	return func(ctx context.Context, t compare.Target, count, end func()) (_ load.Result, err error) {
+func kinesisLoad(shards, workers int, work kinesisWork) runner.Load {
+	return func(ctx context.Context, t runner.Target, count, end func()) (_ load.Result, err error) {
 		s, err := aws.CreateStream(t.Server.AWS, shards, workers+1) // one more for a subscription
 		if err != nil {
 			return load.Result{}, err
@@ -55,7 +55,7 @@ func kinesisLoad(o *compare.Options, shards, workers int, work kinesisWork) comp
 			}
 		}
 		step := func(worker int) (load.Step, error) { return steps[worker]() }
-		return load.Loop{Workers: workers, Warmup: o.Warmup, Duration: o.Duration, Step: step}.Run(ctx, count, end)
+		return load.Loop{Workers: workers, Warmup: t.Warmup, Duration: t.Duration, Step: step}.Run(ctx, count, end)
 	}
 }
 

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/bench/aws"
-	"github.com/polylog-mq/polylog/bench/compare"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
 	"github.com/polylog-mq/polylog/bench/report"
+	"github.com/polylog-mq/polylog/bench/runner"
 )
 
 // The columns of the peers.
@@ -24,42 +24,42 @@ const (
 	// pollHeadStart is the time that a long poll gets to reach the server before the
 	// message that wakes it is sent.
 	pollHeadStart = 3 * time.Millisecond
-	// jvmWarmup is how long ElasticMQ works before anything is measured, so that its
-	// code is compiled.
-	jvmWarmup = 30 * time.Second
 )
 
-// sqsLoads makes the lines of SQS.
+// sqsLoads builds the SQS lines.
 type sqsLoads struct {
-	*compare.Options
+	*runner.Options
 	filling time.Duration
 }
 
-// sqsWork is a line's queue and what its clients do again and again.
+// sqsWork describes a line's queue, and the step that its clients repeat.
 type sqsWork struct {
 	workers, groups, backlog int
 	step                     func(q *aws.Queue, worker int) (load.Step, error)
 }
 
-func (o sqsLoads) comparison() *compare.Comparison {
+func (o sqsLoads) comparison() *runner.Comparison {
 	fast := []report.Goal{report.AtLeast(report.Speed, elasticMQ, 5)}
-	line := func(name string, w sqsWork, without ...string) compare.Line {
-		return compare.Line{Name: name, Load: o.load(w, o.Warmup), Goals: fast, Once: w.backlog > 0, Without: without}
+	line := func(name string, w sqsWork, without ...string) runner.Line {
+		if w.backlog > 0 {
+			return runner.Line{Name: name, Setup: o.setup(w), Goals: fast, Without: without}
+		}
+		return runner.Line{Name: name, Load: o.load(w), Goals: fast, Without: without}
 	}
-	return &compare.Comparison{
+	return &runner.Comparison{
 		Name: "sqs", Title: "Polylog, ElasticMQ and moto, side by side",
 		About: "Polylog syncs each send, receive and delete; the others keep messages in memory only. Bodies have 200 B, " +
 			"and 32 connections work at once (one for a single FIFO group). A cycle sends, receives and deletes, so a backlog keeps its size.",
-		Peers: []compare.Peer{
-			{Columns: []string{elasticMQ}, Start: o.startElasticMQ},
+		Peers: []runner.Peer{
+			{Columns: []string{elasticMQ}, Start: func(dir string) (*peer.Server, error) { return peer.StartElasticMQ(o.Cache, dir) }},
 			{Columns: []string{moto}, Start: func(dir string) (*peer.Server, error) { return peer.StartMoto(o.Cache, dir) }},
 		},
-		Lines: []compare.Line{
+		Lines: []runner.Line{
 			line("send", sqsWork{workers: sqsClients, step: send(1)}),
 			line("send in tens", sqsWork{workers: sqsClients, step: send(10)}),
 			line("cycle", sqsWork{workers: sqsClients, step: cycle(1)}),
 			line("cycle in tens", sqsWork{workers: sqsClients, step: cycle(10)}),
-			{Name: "long-poll wake, one at a time", Load: o.load(sqsWork{workers: 1, step: wake}, o.Warmup)},
+			{Name: "long-poll wake, one at a time", Load: o.load(sqsWork{workers: 1, step: wake})},
 			line("FIFO cycle in tens, 1 group", sqsWork{workers: 1, groups: 1, step: cycle(10)}),
 			line("FIFO cycle in tens, 100 groups", sqsWork{workers: sqsClients, groups: 100, step: cycle(10)}),
 			line("FIFO cycle in tens, 10,000 groups", sqsWork{workers: sqsClients, groups: 10_000, step: cycle(10)}),
@@ -69,35 +69,37 @@ func (o sqsLoads) comparison() *compare.Comparison {
 	}
 }
 
-func (o sqsLoads) startElasticMQ(dir string) (*peer.Server, error) {
-	s, err := peer.StartElasticMQ(o.Cache, dir)
-	if err != nil {
-		return nil, err
-	}
-	mixed := func(q *aws.Queue, worker int) (load.Step, error) { return cycle(1+worker%2*9)(q, worker) }
-	warm := o.load(sqsWork{workers: 4, step: mixed}, jvmWarmup)
-	if _, err := warm(context.Background(), compare.Target{Server: s}, func() {}, func() {}); err != nil {
-		return nil, errors.Join(err, s.Stop())
-	}
-	return s, nil
-}
-
-func (o sqsLoads) load(w sqsWork, warmup time.Duration) compare.Load {
-	return func(ctx context.Context, t compare.Target, count, end func()) (_ load.Result, err error) {
-		q, err := aws.CreateQueue(t.Server.AWS, sqsClients, w.groups)
+// load runs w on a new queue each time.
+func (o sqsLoads) load(w sqsWork) runner.Load {
+	return func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
+		work, cleanup, err := o.setup(w)(ctx, t)
 		if err != nil {
 			return load.Result{}, err
 		}
-		defer func() { err = errors.Join(err, q.Delete()) }()
-		if err := o.fill(ctx, q, w.backlog); err != nil {
-			return load.Result{}, err
-		}
-		step := func(worker int) (load.Step, error) { return w.step(q, worker) }
-		return load.Loop{Workers: w.workers, Warmup: warmup, Duration: o.Duration, Step: step}.Run(ctx, count, end)
+		r, err := work(ctx, t, count, end)
+		return r, errors.Join(err, cleanup())
 	}
 }
 
-// fill sends until n messages wait.
+// setup creates a queue with w's backlog; see runner.Line.Setup.
+func (o sqsLoads) setup(w sqsWork) func(context.Context, runner.Target) (runner.Load, func() error, error) {
+	return func(ctx context.Context, t runner.Target) (runner.Load, func() error, error) {
+		q, err := aws.CreateQueue(t.Server.AWS, sqsClients, w.groups)
+		if err != nil {
+			return nil, nil, err
+		}
+		if err := o.fill(ctx, q, w.backlog); err != nil {
+			return nil, nil, errors.Join(err, q.Delete())
+		}
+		return func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
+			q.Disconnect() // the server may have closed connections that were idle since the last load
+			step := func(worker int) (load.Step, error) { return w.step(q, worker) }
+			return load.Loop{Workers: w.workers, Warmup: t.Warmup, Duration: t.Duration, Step: step}.Run(ctx, count, end)
+		}, q.Delete, nil
+	}
+}
+
+// fill sends messages until the queue holds n.
 func (o sqsLoads) fill(ctx context.Context, q *aws.Queue, n int) error {
 	until, failed := time.Now().Add(o.filling), make(chan error)
 	for _, c := range q.Clients {
@@ -116,7 +118,7 @@ func (o sqsLoads) fill(ctx context.Context, q *aws.Queue, n int) error {
 		}
 	}
 	if err == nil && q.Sent() < n {
-		return fmt.Errorf("it took only %d messages in %v", q.Sent(), o.filling)
+		return fmt.Errorf("the server accepted only %d messages in %v", q.Sent(), o.filling)
 	}
 	return err
 }
@@ -129,7 +131,8 @@ func send(n int) func(*aws.Queue, int) (load.Step, error) {
 	return func(q *aws.Queue, worker int) (load.Step, error) { return messages(1, n), q.Clients[worker].Send(n) }
 }
 
-// cycle sends n messages, receives up to n and deletes those, which are what counts.
+// cycle sends n messages, receives up to n and deletes them. The result counts the deleted
+// messages.
 func cycle(n int) func(*aws.Queue, int) (load.Step, error) {
 	return func(q *aws.Queue, worker int) (load.Step, error) {
 		c := q.Clients[worker]

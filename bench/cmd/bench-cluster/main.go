@@ -1,9 +1,8 @@
-// Command bench-cluster does the same work against three nodes of Polylog and three brokers
-// of Apache Kafka, on one machine in one run, and measures what losing and adding nodes costs.
+// Command bench-cluster compares three Polylog nodes with three Apache Kafka brokers, and
+// measures the cost of losing and adding nodes.
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -11,16 +10,17 @@ import (
 	"os"
 	"time"
 
-	"github.com/polylog-mq/polylog/bench/compare"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
 	"github.com/polylog-mq/polylog/bench/report"
+	"github.com/polylog-mq/polylog/bench/runner"
 )
 
 const (
 	kafka      = "kafka"
 	partitions = 6
-	// probed partitions cover all of Polylog's shards.
+	// probed is the number of partitions that a probe writes to, enough to cover all of
+	// Polylog's shards.
 	probed = 16
 	about  = "Three nodes each, all on this machine and its one disk, three replicas, acks=all. Polylog syncs on a majority before it " +
 		"acknowledges, and encrypts between nodes; kafka has min.insync.replicas=2 and does neither. Processor time and memory are of all " +
@@ -28,7 +28,7 @@ const (
 		"acknowledgement. In the line about growing, latency is the time until any node can be lost."
 )
 
-// nodeFlags share between three nodes the memory that one takes by default.
+// nodeFlags divide the default cache size of one node among three nodes.
 var nodeFlags = []string{"--memory-cache", "15%"}
 
 var (
@@ -36,71 +36,48 @@ var (
 	singles = load.Produce{Connections: 64, InFlight: 1, Records: 1, Size: 100}
 )
 
-// loads makes the lines.
+// loads builds the lines.
 type loads struct {
-	*compare.Options
-	events    int
-	jvmWarmup time.Duration
-	topics    int
-	program   string
+	*runner.Options
+	events int
+	topics int
 }
 
 func main() {
-	l := &loads{Options: compare.Flags()}
-	flag.IntVar(&l.events, "events", 10, "times that a node is killed, and stopped")
-	flag.DurationVar(&l.jvmWarmup, "jvm-warmup", 2*time.Minute, "time that Kafka is under load before the first line")
-	flag.Parse()
+	l := &loads{Options: runner.Flags()}
+	flag.IntVar(&l.events, "events", 4, "times per round that a node is killed, and that one is stopped")
+	l.SetFirstWarmup(2 * time.Minute) // three JVMs that share a few cores compile for minutes
+	l.Alias("jvm-warmup", "first-warmup")
+	l.Parse()
 	goals := []report.Goal{report.AtLeast(report.Speed, kafka, 1.5), report.AtMost(report.CPU, kafka, 0.5)}
-	c := compare.Comparison{
-		Name: "cluster", Title: "Three nodes of Polylog and of Apache Kafka", About: fmt.Sprintf("%s Kafka was under load for %v before the first line.", about, l.jvmWarmup),
-		Start: l.startPolylog, Peers: []compare.Peer{{Columns: []string{kafka}, Start: l.startKafka}},
-		Lines: []compare.Line{
+	l.Main(&runner.Comparison{
+		Name: "cluster", Title: "Three nodes of Polylog and of Apache Kafka", About: about,
+		Start: startPolylog, Peers: []runner.Peer{{Columns: []string{kafka}, Start: func(dir string) (*peer.Server, error) { return peer.StartKafkaCluster(l.Cache, dir) }}},
+		Lines: []runner.Line{
 			{Name: "produce, 6 connections, 650 x 100 B, 5 in flight", Goals: goals, Load: l.produce(batches)},
 			{Name: "produce, 64 connections, one at a time, 100 B", Goals: goals, Load: l.produce(singles)},
 			{Name: "open loop, end to end, 1k records/s", Load: l.produce(load.Produce{Connections: 16, Records: 1, Size: 100, Rate: 62.5, Stamp: true})},
-			{Name: "pause at a planned stop (SIGTERM)", Once: true, Without: []string{kafka}, Load: l.pause((*peer.Server).Stop)},
-			{Name: "one node with 1 GiB becomes three, under load", Once: true, Without: []string{kafka}, Load: l.grow},
-			{Name: "pause after kill -9", Once: true, Without: []string{kafka}, Load: l.pause((*peer.Server).Kill)},
+			{Name: "pause at a planned stop (SIGTERM)", NoWarmup: true, Without: []string{kafka}, Load: l.pause((*peer.Server).Stop)},
+			{Name: "one node with 1 GiB becomes three, under load", NoWarmup: true, Without: []string{kafka}, Load: l.grow},
+			{Name: "pause after kill -9", NoWarmup: true, Without: []string{kafka}, Load: l.pause((*peer.Server).Kill)},
 		},
-	}
-	if err := c.Run(l.Options); err != nil {
-		fmt.Fprintln(os.Stderr, "bench-cluster:", err)
-		os.Exit(1)
-	}
+	})
 }
 
-func (l *loads) startPolylog(program, dir string) (*peer.Server, error) {
-	l.program = cmp.Or(l.program, program)
+func startPolylog(program, dir string) (*peer.Server, error) {
 	s, err := peer.StartPolylog(program, dir, nodeFlags...)
 	if err != nil {
 		return nil, err
 	}
-	return s, s.Grow(nodeFlags...)
-}
-
-func (l *loads) startKafka(dir string) (*peer.Server, error) {
-	lib, err := peer.InstallKafka(l.Cache)
-	if err != nil {
-		return nil, err
+	if err := s.Grow(nodeFlags...); err != nil {
+		return nil, errors.Join(err, s.Stop())
 	}
-	s, err := peer.StartKafkaCluster(lib, dir)
-	if err != nil {
-		return nil, err
-	}
-	// Three JVMs that compile on the cores they work on are several times slower until they
-	// have finished.
-	warm := &loads{Options: &compare.Options{Extent: report.Extent{Duration: l.jvmWarmup / 2}}, topics: l.topics}
-	for _, p := range []load.Produce{singles, batches} {
-		if _, err := warm.produce(p)(context.Background(), compare.Target{Column: kafka, Server: s}, func() {}, func() {}); err != nil {
-			return nil, errors.Join(fmt.Errorf("warm up Kafka: %w", err), s.Stop())
-		}
-	}
-	l.topics = warm.topics
 	return s, nil
 }
 
-// newTopic makes a topic once the leaders are where they stay, and returns their addresses.
-func (l *loads) newTopic(t compare.Target, partitions int) (name string, leaders []string, err error) {
+// newTopic waits until leadership is balanced, creates a topic, and returns its name and its
+// leaders' addresses.
+func (l *loads) newTopic(t runner.Target, partitions int) (name string, leaders []string, err error) {
 	if t.Column != kafka {
 		if err := t.Server.AwaitSpread(); err != nil {
 			return "", nil, err
@@ -113,9 +90,9 @@ func (l *loads) newTopic(t compare.Target, partitions int) (name string, leaders
 }
 
 // produce returns a load of producers, and of readers too if its batches are stamped.
-func (l *loads) produce(p load.Produce) compare.Load {
-	return func(ctx context.Context, t compare.Target, count, end func()) (r load.Result, err error) {
-		p.Partitions, p.Warmup, p.Duration = partitions, l.Warmup, l.Duration
+func (l *loads) produce(p load.Produce) runner.Load {
+	return func(ctx context.Context, t runner.Target, count, end func()) (r load.Result, err error) {
+		p.Partitions, p.Warmup, p.Duration = partitions, t.Warmup, t.Duration
 		if p.Topic, p.Leaders, err = l.newTopic(t, partitions); err != nil {
 			return r, err
 		}
@@ -128,9 +105,10 @@ func (l *loads) produce(p load.Produce) compare.Load {
 	}
 }
 
-// pause returns a load that ends a node, again and again, and measures the partitions it led.
-func (l *loads) pause(endNode func(*peer.Server) error) compare.Load {
-	return func(ctx context.Context, t compare.Target, _, _ func()) (r load.Result, err error) {
+// pause returns a load that repeatedly stops or kills a node, and measures the write pause of
+// each partition that the node led.
+func (l *loads) pause(endNode func(*peer.Server) error) runner.Load {
+	return func(ctx context.Context, t runner.Target, _, _ func()) (r load.Result, err error) {
 		pauses, began := load.NewHistogram(), time.Now()
 		for i := range l.events {
 			topic, leaders, err := l.newTopic(t, probed)
@@ -152,13 +130,14 @@ func (l *loads) pause(endNode func(*peer.Server) error) compare.Load {
 	}
 }
 
-// grow fills a node of its own and lets two more join while the probe writes.
-func (l *loads) grow(ctx context.Context, t compare.Target, _, _ func()) (r load.Result, err error) {
+// grow fills a separate single node, and measures growing it to three nodes while a probe
+// writes.
+func (l *loads) grow(ctx context.Context, t runner.Target, _, _ func()) (r load.Result, err error) {
 	dir, err := os.MkdirTemp(t.Server.Dir, "growing-")
 	if err != nil {
-		return r, fmt.Errorf("make a folder: %w", err)
+		return r, fmt.Errorf("create a folder: %w", err)
 	}
-	s, err := peer.StartPolylog(l.program, dir, nodeFlags...)
+	s, err := peer.StartPolylog(l.Program(), dir, nodeFlags...)
 	if err != nil {
 		return r, err
 	}

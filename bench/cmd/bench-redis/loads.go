@@ -15,8 +15,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/polylog-mq/polylog/bench/compare"
 	"github.com/polylog-mq/polylog/bench/load"
+	"github.com/polylog-mq/polylog/bench/runner"
 )
 
 const (
@@ -29,53 +29,61 @@ const (
 
 var fields = []any{"data", strings.Repeat("x", entrySize)}
 
-// loads makes the lines.
+// loads builds the lines.
 type loads struct {
-	*compare.Options
-	millions int
+	*runner.Options
+	millions      int
+	server        *string // -redis-server
+	benchmarkTool string  // path of redis-benchmark
 }
 
-// work is a compare.Load on one stream, which has a group of its own name.
-type work func(ctx context.Context, c *redis.Client, count, end func()) (load.Result, error)
+// work is a runner.Load on one stream, which has a consumer group with the same name.
+type work func(ctx context.Context, t runner.Target, c *redis.Client, count, end func()) (load.Result, error)
 
-func (w work) load(ctx context.Context, t compare.Target, count, end func()) (load.Result, error) {
-	c := redis.NewClient(&redis.Options{Addr: t.Server.Redis, PoolSize: readers + 1, ReadTimeout: time.Minute, MaxRetries: -1})
-	if err := c.XGroupCreateMkStream(ctx, key, key, "0").Err(); err != nil {
-		return load.Result{}, errors.Join(err, c.Close())
+func (w work) load(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
+	c, cleanup, err := createStream(ctx, t)
+	if err != nil {
+		return load.Result{}, err
 	}
-	r, err := w(ctx, c, count, end)
-	return r, errors.Join(err, c.Del(ctx, key).Err(), c.Close())
+	r, err := w(ctx, t, c, count, end)
+	return r, errors.Join(err, cleanup())
+}
+
+// createStream creates the stream and its group. The cleanup deletes them and closes the client.
+func createStream(ctx context.Context, t runner.Target) (c *redis.Client, cleanup func() error, err error) {
+	c = redis.NewClient(&redis.Options{Addr: t.Server.Redis, PoolSize: readers + 1, ReadTimeout: time.Minute, MaxRetries: -1})
+	if err := c.XGroupCreateMkStream(ctx, key, key, "0").Err(); err != nil {
+		return nil, nil, errors.Join(err, c.Close())
+	}
+	return c, func() error { return errors.Join(c.Del(ctx, key).Err(), c.Close()) }, nil
 }
 
 func entries(requests, n int) load.Step {
 	return load.Step{Requests: requests, Records: n, Bytes: n * entrySize}
 }
 
-func (o loads) loop(workers int, step func(worker int) (load.Step, error)) load.Loop {
-	return load.Loop{Workers: workers, Warmup: o.Warmup, Duration: o.Duration, Step: step}
+func loop(t runner.Target, workers int, step func(worker int) (load.Step, error)) load.Loop {
+	return load.Loop{Workers: workers, Warmup: t.Warmup, Duration: t.Duration, Step: step}
 }
 
-// size returns how many entries a line has whose work is fixed, to last about its time.
-func (o loads) size(perSecond int) int { return int(o.Duration.Seconds() * float64(perSecond)) }
-
 // benchmark has redis-benchmark add n entries.
-func benchmark(ctx context.Context, c *redis.Client, pipeline, n int) (r load.Result, err error) {
+func (o loads) benchmark(ctx context.Context, c *redis.Client, pipeline, n int) (r load.Result, err error) {
 	host, port, _ := strings.Cut(c.Options().Addr, ":")
 	args := fmt.Sprintf("-h %s -p %s -c %d -P %d -n %d --csv XADD %s * %s %s", host, port, clients, pipeline, n, key, fields[0], fields[1])
-	out, err := exec.CommandContext(ctx, "redis-benchmark", strings.Fields(args)...).Output()
+	out, err := exec.CommandContext(ctx, o.benchmarkTool, strings.Fields(args)...).Output()
 	if err != nil {
-		return r, fmt.Errorf("run redis-benchmark (apt-get install redis-tools): %w", err)
+		return r, fmt.Errorf("run redis-benchmark: %w", err)
 	}
 	rows, err := csv.NewReader(bytes.NewReader(out)).ReadAll()
 	if err != nil || len(rows) != 2 {
-		return r, fmt.Errorf("redis-benchmark says %q", out)
+		return r, fmt.Errorf("unexpected output of redis-benchmark: %q", out)
 	}
 	if have, err := c.XLen(ctx, key).Result(); have < int64(n) {
 		return r, errors.Join(fmt.Errorf("the stream has %d of %d entries", have, n), err)
 	}
 	said := map[string]float64{}
 	for i, name := range rows[0] {
-		said[name], _ = strconv.ParseFloat(rows[1][i], 64) // the first is the command
+		said[name], _ = strconv.ParseFloat(rows[1][i], 64) // the first column is the command, not a number
 	}
 	micros := func(name string) int64 { return int64(1000 * said[name+"_latency_ms"]) }
 	return load.Result{
@@ -85,17 +93,18 @@ func benchmark(ctx context.Context, c *redis.Client, pipeline, n int) (r load.Re
 }
 
 func (o loads) tool(pipeline, perSecond int) work {
-	return func(ctx context.Context, c *redis.Client, count, end func()) (load.Result, error) {
+	return func(ctx context.Context, t runner.Target, c *redis.Client, count, end func()) (load.Result, error) {
 		count()
 		defer end()
-		return benchmark(ctx, c, pipeline, o.size(perSecond))
+		return o.benchmark(ctx, c, pipeline, max(1, int(t.Duration.Seconds()*float64(perSecond))))
 	}
 }
 
-// adds appends in pipelines, to a stream of about maxLen entries unless that is 0.
+// adds sends pipelined XADD commands. Unless maxLen is 0, they trim the stream to about maxLen
+// entries.
 func (o loads) adds(pipeline int, maxLen int64) work {
-	return func(ctx context.Context, c *redis.Client, count, end func()) (load.Result, error) {
-		return o.loop(clients, func(int) (load.Step, error) {
+	return func(ctx context.Context, t runner.Target, c *redis.Client, count, end func()) (load.Result, error) {
+		return loop(t, clients, func(int) (load.Step, error) {
 			p := c.Pipeline()
 			for range pipeline {
 				p.XAdd(ctx, &redis.XAddArgs{Stream: key, Values: fields, MaxLen: maxLen, Approx: true})
@@ -106,19 +115,19 @@ func (o loads) adds(pipeline int, maxLen int64) work {
 	}
 }
 
-// group reads a backlog and acknowledges it. The first consumer to find it used up sets the
-// group back.
+// group reads and acknowledges a backlog. The first consumer that finds the backlog empty
+// rewinds the group.
 func (o loads) group(batch int64, backlog int) work {
-	return func(ctx context.Context, c *redis.Client, count, end func()) (load.Result, error) {
-		if _, err := benchmark(ctx, c, 64, backlog); err != nil {
+	return func(ctx context.Context, t runner.Target, c *redis.Client, count, end func()) (load.Result, error) {
+		if _, err := o.benchmark(ctx, c, 64, backlog); err != nil {
 			return load.Result{}, err
 		}
 		var passes atomic.Int64
-		return o.loop(clients, func(worker int) (load.Step, error) {
+		return loop(t, clients, func(worker int) (load.Step, error) {
 			pass := passes.Load()
 			got, err := c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: key, Consumer: strconv.Itoa(worker), Streams: []string{key, ">"}, Count: batch, Block: -1}).Result()
 			if errors.Is(err, redis.Nil) {
-				if err = nil; pass%2 == 0 && passes.CompareAndSwap(pass, pass+1) { // odd while it is being set back
+				if err = nil; pass%2 == 0 && passes.CompareAndSwap(pass, pass+1) { // odd during a rewind
 					err = c.XGroupSetID(ctx, key, key, "0").Err()
 					passes.Add(1)
 				}
@@ -136,7 +145,7 @@ func (o loads) group(batch int64, backlog int) work {
 }
 
 // fanOut adds one entry at a time, and waits until every reader has it.
-func (o loads) fanOut(ctx context.Context, c *redis.Client, count, end func()) (load.Result, error) {
+func (o loads) fanOut(ctx context.Context, t runner.Target, c *redis.Client, count, end func()) (load.Result, error) {
 	arrived := make(chan error, 2*readers) // each reader ends with an error when the client is closed
 	for range readers {
 		go func() {
@@ -149,7 +158,7 @@ func (o loads) fanOut(ctx context.Context, c *redis.Client, count, end func()) (
 			}
 		}()
 	}
-	return o.loop(1, func(int) (load.Step, error) {
+	return loop(t, 1, func(int) (load.Step, error) {
 		err := c.XAdd(ctx, &redis.XAddArgs{Stream: key, Values: fields}).Err()
 		for i := 0; i < readers && err == nil; i++ {
 			err = <-arrived
@@ -158,16 +167,22 @@ func (o loads) fanOut(ctx context.Context, c *redis.Client, count, end func()) (
 	}).Run(ctx, count, end)
 }
 
-// pages reads from random ids of a large stream.
-func (o loads) pages(ctx context.Context, c *redis.Client, count, end func()) (load.Result, error) {
+// largeStream fills a large stream, and returns a load that reads pages from random IDs in it.
+func (o loads) largeStream(ctx context.Context, t runner.Target) (runner.Load, func() error, error) {
+	c, cleanup, err := createStream(ctx, t)
+	if err != nil {
+		return nil, nil, err
+	}
 	first := time.Now().UnixMilli()
-	if _, err := benchmark(ctx, c, 64, o.millions*1e6); err != nil {
-		return load.Result{}, err
+	if _, err := o.benchmark(ctx, c, 64, o.millions*1e6); err != nil {
+		return nil, nil, errors.Join(err, cleanup())
 	}
 	span := time.Now().UnixMilli() - first
-	return o.loop(clients, func(int) (load.Step, error) {
-		from := fmt.Sprint(first+rand.Int64N(span), "-", rand.Int64N(int64(o.millions)*1e6/span+1))
-		got, err := c.XRangeN(ctx, key, from, "+", pageSize).Result()
-		return entries(1, len(got)), err
-	}).Run(ctx, count, end)
+	return func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
+		return loop(t, clients, func(int) (load.Step, error) {
+			from := fmt.Sprint(first+rand.Int64N(span), "-", rand.Int64N(int64(o.millions)*1e6/span+1))
+			got, err := c.XRangeN(ctx, key, from, "+", pageSize).Result()
+			return entries(1, len(got)), err
+		}).Run(ctx, count, end)
+	}, cleanup, nil
 }

@@ -1,23 +1,20 @@
-// Command bench-security measures what logins, permissions and TLS cost Kafka clients: Polylog
-// with SCRAM beside itself without, and Polylog with TLS beside Apache Kafka with TLS.
+// Command bench-security measures the cost of authentication, ACLs and TLS for Kafka clients.
+// It compares Polylog with and without SCRAM, and Polylog with Apache Kafka over TLS.
 package main
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/polylog-mq/polylog/bench/compare"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
 	"github.com/polylog-mq/polylog/bench/report"
+	"github.com/polylog-mq/polylog/bench/runner"
 )
 
 const (
@@ -29,35 +26,27 @@ const (
 )
 
 func main() {
-	b := &bench{options: compare.Flags(), tls: map[*peer.Server]*peer.TLS{}}
-	flag.Parse()
-	c := compare.Comparison{
+	b := &bench{options: runner.Flags(), tls: map[*peer.Server]*peer.TLS{}}
+	b.options.Parse()
+	b.options.Main(&runner.Comparison{
 		Name: "kafka-security", Title: "What SCRAM and TLS cost Kafka clients",
 		About: "Clients of “polylog” log in with SCRAM-SHA-256 and are checked against a prefixed ACL; kafka has TLS, but no login and no authorizer. " +
 			"Both use TLS 1.3 with AES-128-GCM. Polylog syncs all that it acknowledges; kafka acknowledges before any sync.",
 		Start: b.startPolylog, Lines: b.lines(),
-		Peers: []compare.Peer{
-			{Columns: []string{anonymous}, Start: func(dir string) (*peer.Server, error) { return peer.StartPolylog(b.program, dir) }},
+		Peers: []runner.Peer{
+			{Columns: []string{anonymous}, Start: func(dir string) (*peer.Server, error) { return peer.StartPolylog(b.options.Program(), dir) }},
 			{Columns: []string{kafka}, Start: b.startKafka},
 		},
-	}
-	if err := c.Run(b.options); err != nil {
-		fmt.Fprintln(os.Stderr, "bench-security:", err)
-		os.Exit(1)
-	}
+	})
 }
 
 type bench struct {
-	options *compare.Options
-	program string // of this checkout, once it is built
+	options *runner.Options
 	tls     map[*peer.Server]*peer.TLS
-	topics  int // made so far
+	topics  int // number created so far
 }
 
 func (b *bench) startPolylog(program, dir string) (*peer.Server, error) {
-	if b.program == "" {
-		b.program = program
-	}
 	t, err := peer.NewTLS(dir)
 	if err != nil {
 		return nil, err
@@ -77,28 +66,17 @@ func (b *bench) startPolylog(program, dir string) (*peer.Server, error) {
 	return s, nil
 }
 
-// startKafka also runs each load once, so that the JVM has compiled what is measured.
 func (b *bench) startKafka(dir string) (*peer.Server, error) {
-	lib, errLib := peer.InstallKafka(b.options.Cache)
 	t, err := peer.NewTLS(dir)
-	if err := errors.Join(errLib, err); err != nil {
-		return nil, err
-	}
-	s, err := peer.StartKafkaTLS(lib, dir, t)
 	if err != nil {
 		return nil, err
 	}
+	s, err := peer.StartKafkaTLS(b.options.Cache, dir, t)
 	b.tls[s] = t
-	for _, w := range workloads {
-		warm := b.load(w, true, report.Extent{Duration: 10 * time.Second})
-		if _, err := warm(context.Background(), compare.Target{Column: kafka, Server: s}, func() {}, func() {}); err != nil {
-			return nil, errors.Join(fmt.Errorf("warm up Kafka: %w", err), s.Stop())
-		}
-	}
-	return s, nil
+	return s, err
 }
 
-// workload is a line of bench-kafka. With fetch, produce only fills the topic.
+// workload is one of bench-kafka's loads. If fetch is set, produce only fills the topic.
 type workload struct {
 	name    string
 	produce load.Produce
@@ -111,21 +89,21 @@ var workloads = []workload{
 	{"fetch the tail, 6 connections, 1 MiB", load.Produce{Connections: 6, InFlight: 5, Records: 650, Size: 100, Requests: 75}, true},
 }
 
-func (b *bench) lines() (lines []compare.Line) {
+func (b *bench) lines() (lines []runner.Line) {
 	for _, w := range workloads {
-		lines = append(lines, compare.Line{
-			Name: "SCRAM: " + w.name, Load: b.load(w, false, b.options.Extent), Without: []string{kafka},
+		lines = append(lines, runner.Line{
+			Name: "SCRAM: " + w.name, Load: b.load(w, false), Without: []string{kafka},
 			Goals: []report.Goal{report.AtLeast(report.Speed, anonymous, 0.98)},
-		}, compare.Line{
-			Name: "TLS: " + w.name, Load: b.load(w, true, b.options.Extent), Without: []string{anonymous},
+		}, runner.Line{
+			Name: "TLS: " + w.name, Load: b.load(w, true), Without: []string{anonymous},
 			Goals: []report.Goal{report.AtLeast(report.Speed, kafka, 1)},
 		})
 	}
 	return lines
 }
 
-func (b *bench) load(w workload, encrypted bool, extent report.Extent) compare.Load {
-	return func(ctx context.Context, t compare.Target, count, end func()) (_ load.Result, err error) {
+func (b *bench) load(w workload, encrypted bool) runner.Load {
+	return func(ctx context.Context, t runner.Target, count, end func()) (_ load.Result, err error) {
 		b.topics++
 		p := w.produce
 		p.Addr, p.Topic, p.Partitions = t.Server.Addr, fmt.Sprint(user, b.topics), partitions
@@ -140,7 +118,7 @@ func (b *bench) load(w workload, encrypted bool, extent report.Extent) compare.L
 		}
 		defer func() { err = errors.Join(err, load.DeleteTopic(t.Server.Addr, p.Topic)) }()
 		if !w.fetch {
-			p.Warmup, p.Duration = extent.Warmup, extent.Duration
+			p.Warmup, p.Duration = t.Warmup, t.Duration
 			return p.Run(ctx, count, end)
 		}
 		if _, err := p.Run(ctx, func() {}, func() {}); err != nil {
@@ -148,7 +126,7 @@ func (b *bench) load(w workload, encrypted bool, extent report.Extent) compare.L
 		}
 		return load.Fetch{
 			Addr: p.Addr, Security: p.Security, Topic: p.Topic, Partitions: partitions, Connections: partitions, MaxBytes: 1 << 20, Size: p.Size,
-			Warmup: extent.Warmup, Duration: extent.Duration,
+			Warmup: t.Warmup, Duration: t.Duration,
 		}.Run(ctx, count, end)
 	}
 }

@@ -1,5 +1,4 @@
-// Command bench-share gives share groups the same work on Polylog and on Apache Kafka,
-// alternating, on one machine in one run, and writes a page of results.
+// Command bench-share compares share groups on Polylog and on Apache Kafka.
 package main
 
 import (
@@ -7,52 +6,47 @@ import (
 	"crypto/rand"
 	"errors"
 	"flag"
-	"fmt"
-	"os"
 	"time"
 
-	"github.com/polylog-mq/polylog/bench/compare"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
 	"github.com/polylog-mq/polylog/bench/report"
+	"github.com/polylog-mq/polylog/bench/runner"
 )
 
 const (
 	kafka        = "kafka"
 	partitions   = 3
 	size         = 100 // bytes of a value
-	perBatch     = 100 // records, in the backlog
+	perBatch     = 100 // records per batch in the backlog
 	backlogTopic = "backlog"
 )
 
-// loads makes the lines.
+// loads builds the lines.
 type loads struct {
-	*compare.Options
-	backlog   int
-	jvmWarmup time.Duration
-	filled    map[*peer.Server]bool
+	*runner.Options
+	backlog int
+	filled  map[*peer.Server]bool
 }
 
 func main() {
-	o := &loads{Options: compare.Flags(), filled: map[*peer.Server]bool{}}
+	o := &loads{Options: runner.Flags(), filled: map[*peer.Server]bool{}}
 	flag.IntVar(&o.backlog, "backlog", 6_000_000, "records in the topic that groups work through")
-	flag.DurationVar(&o.jvmWarmup, "jvm-warmup", 40*time.Second, "time that Kafka works before anything is measured")
-	flag.Parse()
-	if err := o.comparison().Run(o.Options); err != nil {
-		fmt.Fprintln(os.Stderr, "bench-share:", err)
-		os.Exit(1)
-	}
+	o.SetFirstWarmup(40 * time.Second)
+	o.Alias("jvm-warmup", "first-warmup")
+	o.Parse()
+	o.Main(o.comparison())
 }
 
-func (o *loads) comparison() *compare.Comparison {
+func (o *loads) comparison() *runner.Comparison {
 	goals := []report.Goal{report.AtLeast(report.Speed, kafka, 2), report.AtMost(report.CPU, kafka, 0.5)}
-	return &compare.Comparison{
+	return &runner.Comparison{
 		Name: "share", Title: "Share groups on Polylog and Apache Kafka, side by side",
 		About: "Polylog syncs every record, acquisition and acknowledgement before it answers; Kafka has its defaults and syncs none. " +
 			"Topics have 3 partitions, values 100 B, and every record is accepted. A backlog has batches of 100; a line ends early when it " +
 			"has taken half of it, and its latency is that of a fetch. End to end is from the producer's schedule to a consumer.",
-		Peers: []compare.Peer{{Columns: []string{kafka}, Start: o.startKafka}},
-		Lines: []compare.Line{
+		Peers: []runner.Peer{{Columns: []string{kafka}, Start: func(dir string) (*peer.Server, error) { return peer.StartKafka(o.Cache, dir) }}},
+		Lines: []runner.Line{
 			{Name: "backlog, 500 a fetch, 1 consumer", Load: o.drain(1, 500), Goals: goals},
 			{Name: "backlog, 500 a fetch, 10 consumers", Load: o.drain(10, 500), Goals: goals},
 			{Name: "backlog, 500 a fetch, 100 consumers", Load: o.drain(100, 500), Goals: goals},
@@ -66,28 +60,10 @@ func (o *loads) comparison() *compare.Comparison {
 
 func uncounted() {}
 
-// startKafka starts Kafka and lets it work until its code is compiled.
-func (o *loads) startKafka(dir string) (*peer.Server, error) {
-	lib, err := peer.InstallKafka(o.Cache)
-	if err != nil {
-		return nil, err
-	}
-	s, err := peer.StartKafka(lib, dir)
-	if err != nil {
-		return nil, err
-	}
-	work := []compare.Load{o.drain(10, 500), o.drain(30, 10), o.follow(10)}
-	for i, began := 0, time.Now(); time.Since(began) < o.jvmWarmup; i++ {
-		if _, err := work[i%len(work)](context.Background(), compare.Target{Server: s}, uncounted, uncounted); err != nil {
-			return nil, errors.Join(err, s.Stop())
-		}
-	}
-	return s, nil
-}
-
-// drain has a new group work through the backlog, which is written once for each server.
-func (o *loads) drain(consumers, perFetch int) compare.Load {
-	return func(ctx context.Context, t compare.Target, count, end func()) (load.Result, error) {
+// drain returns a load in which a new group consumes the backlog. The backlog is written once
+// per server.
+func (o *loads) drain(consumers, perFetch int) runner.Load {
+	return func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
 		if !o.filled[t.Server] {
 			if err := o.fill(ctx, t.Server.Addr); err != nil {
 				return load.Result{}, err
@@ -96,7 +72,7 @@ func (o *loads) drain(consumers, perFetch int) compare.Load {
 		}
 		return load.Share{
 			Addr: t.Server.Addr, Topic: backlogTopic, Consumers: consumers, MaxRecords: perFetch, Exact: perFetch < perBatch,
-			Size: size, Warmup: o.Warmup, Duration: o.Duration, Backlog: int64(o.backlog),
+			Size: size, Warmup: t.Warmup, Duration: t.Duration, Backlog: int64(o.backlog),
 		}.Run(ctx, count, end)
 	}
 }
@@ -113,18 +89,18 @@ func (o *loads) fill(ctx context.Context, addr string) error {
 	return err
 }
 
-// follow has a group take single records as they are produced.
-func (o *loads) follow(consumers int) compare.Load {
-	return func(ctx context.Context, t compare.Target, count, end func()) (load.Result, error) {
+// follow returns a load in which a group consumes single records as they are produced.
+func (o *loads) follow(consumers int) runner.Load {
+	return func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
 		addr, topic := t.Server.Addr, "live-"+rand.Text()
 		if err := load.CreateTopic(addr, topic, partitions, nil); err != nil {
 			return load.Result{}, err
 		}
 		r, err := load.Share{
-			Addr: addr, Topic: topic, Consumers: consumers, MaxRecords: 500, Size: size, Warmup: o.Warmup, Duration: o.Duration,
+			Addr: addr, Topic: topic, Consumers: consumers, MaxRecords: 500, Size: size, Warmup: t.Warmup, Duration: t.Duration,
 			Feed: &load.Produce{
 				Addr: addr, Topic: topic, Partitions: partitions, Connections: partitions, Records: 1, Size: size,
-				Rate: 200, Stamp: true, Warmup: o.Warmup, Duration: o.Duration,
+				Rate: 200, Stamp: true, Warmup: t.Warmup, Duration: t.Duration,
 			},
 		}.Run(ctx, count, end)
 		return r, errors.Join(err, load.DeleteTopic(addr, topic))

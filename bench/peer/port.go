@@ -1,0 +1,32 @@
+package peer
+
+import (
+	"fmt"
+	"math"
+	"net"
+	"sync/atomic"
+)
+
+// nextPort is the next port that freePort tries. If it is 0, the kernel chooses.
+var nextPort atomic.Int64
+
+// UsePortsFrom gives all servers that start from now on free ports from first up. With 0, the
+// kernel chooses the ports.
+func UsePortsFrom(first int) { nextPort.Store(int64(first)) }
+
+// freePort returns a loopback address that nothing listens on.
+func freePort() (string, error) {
+	for {
+		var port int64
+		if nextPort.Load() != 0 {
+			port = nextPort.Add(1) - 1
+		}
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err == nil {
+			return l.Addr().String(), l.Close()
+		}
+		if port <= 0 || port >= math.MaxUint16 {
+			return "", fmt.Errorf("find a free port: %w", err)
+		}
+	}
+}
