@@ -24,6 +24,6 @@ func BudgetProblem(requests, answers budget.Usage) string {
 	if longest < longWait {
 		return ""
 	}
-	return fmt.Sprintf("%d large requests and %d large answers wait for the memory budget of %s, the oldest for %s",
+	return fmt.Sprintf("%d large requests and %d large responses are waiting for the memory budget of %s, the oldest for %s",
 		requests.Waiting, answers.Waiting, size(uint64(requests.Limit+answers.Limit)), longest.Round(time.Second))
 }

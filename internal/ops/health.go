@@ -148,7 +148,7 @@ func checkCluster(s membership.Status) (status, message string) {
 	case membership.HealthAlone:
 		return ok, "a single node"
 	case membership.HealthOK:
-		return ok, fmt.Sprintf("%d nodes, one can be lost", len(s.Nodes))
+		return ok, fmt.Sprintf("%d nodes; tolerates the loss of one", len(s.Nodes))
 	case membership.HealthCopying:
 		return warning, why
 	default:

@@ -62,7 +62,7 @@ func mend(t *testing.T, s *harness.Server, b *browser) {
 			t.Fatal(err)
 		}
 	}
-	b.reach("dead-letters", "3 messages died, all for one reason")
+	b.reach("dead-letters", "3 dead letters, all for one reason")
 	b.shoot("dead-letters")
 	b.press("#one .edit")
 	b.until(`document.querySelector("#one textarea").value.includes('"eur"')`)
@@ -70,9 +70,9 @@ func mend(t *testing.T, s *harness.Server, b *browser) {
 	b.see("currency: \"eur\" → \"EUR\"")
 	b.press("#every")
 	b.press(".many-back")
-	b.see("Send 3 messages back to payments?")
+	b.see("Redrive 3 messages to payments?")
 	b.press("#redrive .primary")
-	b.see("3 messages sent back to payments. None died again.")
+	b.see("3 messages redriven to payments. None were dead-lettered again.")
 	for i := range 3 {
 		d := <-deliveries
 		if want := fmt.Sprintf(`{"id":%d,"currency":"EUR"}`, 9007199254740993+i); string(d.Body) != want || d.MessageId != fmt.Sprint("pay-", i) {
@@ -111,7 +111,7 @@ func givenUp(t *testing.T, s *harness.Server, b *browser) {
 			t.Fatal(err)
 		}
 	}
-	b.reach("dead-letters", "It was given back too often")
+	b.reach("dead-letters", "Too many failed deliveries")
 	b.see("jobs")
 }
 
@@ -141,12 +141,12 @@ func move(t *testing.T, s *harness.Server, b *browser) {
 		t.Fatalf("%d records, %v", len(got), err)
 	}
 	first.Close()
-	b.to("group?name=billing", fmt.Sprintf("%d records wait", 50-len(got)))
+	b.to("group?name=billing", fmt.Sprintf("%d records unread", 50-len(got)))
 	b.fill("#move [name=to]", "end")
-	b.see(fmt.Sprintf("%d records will never be handled", 50-len(got)))
+	b.see(fmt.Sprintf("%d records will never be consumed", 50-len(got)))
 	b.shoot("group")
 	b.press("#plan form button")
-	b.see("billing was moved")
+	b.see("offsets of billing were reset")
 	produce("the next one")
 	next := client(billing...).PollRecords(t.Context(), 1).Records()
 	if len(next) != 1 || string(next[0].Value) != "the next one" {
@@ -160,8 +160,8 @@ func follow(t *testing.T, s *harness.Server, b *browser) {
 	b.press("[data-ask=new]")
 	b.fill("#new [name=name]", "clicks")
 	b.press("#new .primary")
-	b.see("The topic clicks is there")
-	b.to("messages?name=clicks", "Nothing was ever written here")
+	b.see("The topic clicks was created")
+	b.to("messages?name=clicks", "No messages have been written")
 	b.press(".tail")
 	b.until(`location.search.includes("follow=yes")`)
 	c, err := kgo.NewClient(kgo.SeedBrokers(s.Address("kafka")))
@@ -196,12 +196,12 @@ func login(t *testing.T, s *harness.Server, b *browser) {
 	b.fill("#user [name=password]", "secret")
 	b.fill("#user [name=tags]", "management")
 	b.press("#user .primary")
-	b.see("The user ann is there")
+	b.see("The user ann was created")
 	b.press("tr:nth-child(1) [data-ask=permit]:last-of-type, tr:nth-child(1) [data-ask=permit]")
 	b.fill("#permit [name=user]", "ann")
 	b.fill("#permit [name=read]", "^payments")
 	b.press("#permit .primary")
-	b.see("What ann may do in / was changed")
+	b.see("The permissions of ann in / were changed")
 
 	here := b.base
 	defer func() { b.base = here }()
@@ -212,7 +212,7 @@ func login(t *testing.T, s *harness.Server, b *browser) {
 	b.fill("[name=user]", "ann")
 	b.fill("[name=password]", "wrong")
 	b.press(".login .primary")
-	b.see("There is no such user, or the password is another one.")
+	b.see("Wrong user name or password.")
 	b.fill("[name=password]", "secret")
 	b.press(".login .primary")
 	b.see("payments.failed")

@@ -39,10 +39,10 @@ var errorHeaders = []string{
 
 // reasons maps the broker's dead-letter reasons to a sentence and a short label.
 var reasons = map[string][2]string{
-	"rejected":       {"Its consumer rejected it and gave no reason", "rejected"},
-	"expired":        {"Nobody took it in time", "waited too long"},
-	"maxlen":         {"The queue was full", "pushed out by newer ones"},
-	"delivery_limit": {"It was given back too often", "reached the delivery limit"},
+	"rejected":       {"Rejected by a consumer, with no reason given", "rejected"},
+	"expired":        {"The message TTL expired", "expired"},
+	"maxlen":         {"The queue was full", "exceeded the max length"},
+	"delivery_limit": {"Too many failed deliveries", "reached the delivery limit"},
 }
 
 // reasonOf returns why and how a record was dead-lettered. It prefers the consumer's own error
@@ -51,7 +51,7 @@ func reasonOf(rec *record.Record, history []deadletter.Death) (why, how string) 
 	if len(history) > 0 {
 		known, ok := reasons[history[0].Reason]
 		if why, how = known[0], known[1]; !ok {
-			why, how = history[0].Reason, "died"
+			why, how = history[0].Reason, "dead-lettered"
 		}
 		if n := history[0].Count; n > 1 {
 			how += fmt.Sprintf(", %d times", n)
@@ -97,7 +97,7 @@ func newDeadLetter(q *queues.Queue, rec *record.Record, died int64, whole bool) 
 	}
 	d := &dead{message: *newMessage(q, rec, whole), Died: died, Story: history}
 	if d.Why, d.How = reasonOf(rec, history); d.Why == "" {
-		d.Why, d.How = "It was put here by a client", "sent by a client"
+		d.Why, d.How = "Published directly to the dead-letter queue", "sent by a client"
 	}
 	if len(history) > 0 {
 		d.From = history[0].Queue
@@ -116,7 +116,7 @@ type past struct {
 func (d *dead) History() (all []past) {
 	for i := len(d.Story) - 1; i > 0; i-- {
 		s := d.Story[i]
-		all = append(all, past{s.Time, fmt.Sprintf("Died in %s: %s", s.Queue, strings.ReplaceAll(s.Reason, "_", " "))})
+		all = append(all, past{s.Time, fmt.Sprintf("Dead-lettered in %s: %s", s.Queue, strings.ReplaceAll(s.Reason, "_", " "))})
 	}
 	return all
 }

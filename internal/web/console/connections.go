@@ -70,14 +70,14 @@ func connections(q *request) (*view, error) {
 func newConnectionRow(p ops.Protocol, c *ops.Connection) *connectionRow {
 	r := &connectionRow{
 		Name: c.Name, Client: cmp.Or(c.Client, "no name"), Protocol: p.Title, Address: hostOf(c.Address), User: c.User, Software: c.Software,
-		Holds: -1, Since: c.Since, TLS: c.TLS, Verdict: status{Word: "Works", rank: 2}, clients: p.Clients,
+		Holds: -1, Since: c.Since, TLS: c.TLS, Verdict: status{Word: "Running", rank: 2}, clients: p.Clients,
 	}
 	if c.Deliveries != nil {
 		r.Holds = c.Deliveries.Unacknowledged
 	}
 	switch {
 	case c.Blocked:
-		r.Verdict = status{"warn", "Blocked", "it publishes, and the server is short of room", 0}
+		r.Verdict = status{"warn", "Blocked", "it is publishing while the server is low on disk space or memory", 0}
 	case r.Holds > 0 && c.Deliveries.Acknowledged == 0 && time.Since(c.Since) > holdTime:
 		r.Verdict = status{"warn", "Never acks", "", 1}
 	}
@@ -95,12 +95,12 @@ func (p *connectionsPage) say(all []*connectionRow) {
 	bad := slices.DeleteFunc(slices.Clone(all), func(r *connectionRow) bool { return r.Verdict.Mark == "" })
 	switch {
 	case len(bad) == 0:
-		p.Headline = count(len(all), "connection") + map[bool]string{true: " works.", false: " work."}[len(all) == 1]
+		p.Headline = count(len(all), "connection") + " running."
 	case bad[0].Verdict.Word == "Blocked":
 		p.Headline, p.Rest = bad[0].Client+" is blocked.", capital(bad[0].Verdict.Why)+"."
 	default:
 		p.Headline = bad[0].Client + " holds " + count(bad[0].Holds, "message") + " and has never acknowledged one."
-		p.Rest = "Closing its connection gives them back to their queues."
+		p.Rest = "Closing its connection requeues them."
 	}
 }
 
@@ -112,14 +112,14 @@ func closeConnection(q *request) (*view, error) {
 			return q.done("connections", nil, "The connection of %s was closed.", c.Client)
 		}
 	}
-	return q.done("connections", nil, "That connection has ended already.")
+	return q.done("connections", nil, "The connection is already closed.")
 }
 
 // closing returns the texts of the dialog that confirms closing the connection.
 func (r *connectionRow) closing() map[string]string {
-	holds := "It holds no messages."
+	holds := "It has no unacknowledged messages."
 	if r.Holds > 0 {
-		holds = "The " + count(r.Holds, "message") + " it holds go back to their queue and are delivered again."
+		holds = "The " + count(r.Holds, "message") + " that it holds will be requeued."
 	}
 	return map[string]string{"connection": r.Name, "title": "Close the connection of " + r.Client + "?", "holds": holds}
 }

@@ -194,7 +194,7 @@ func (w *world) work(path string, form url.Values, texts ...string) {
 func TestEmptyServer(t *testing.T) {
 	w := start(t)
 	for path, text := range map[string]string{
-		"": "Ready, and empty", "dead-letters": "No message is dead", "groups": "No group yet", "queues": "No queue yet",
+		"": "No topics or queues yet", "dead-letters": "No dead letters", "groups": "No groups yet", "queues": "No queues yet",
 	} {
 		w.see(path, text)
 	}
@@ -225,7 +225,7 @@ func TestLogin(t *testing.T) {
 		return url.Values{"user": {user}, "password": {password}, "to": {"queues?find=o"}}
 	}
 	w.see("queues", "Log in")
-	w.refused(http.MethodPost, "login", login("ann", "two"), 401, "There is no such user")
+	w.refused(http.MethodPost, "login", login("ann", "two"), 401, "Wrong user name or password")
 	w.refused(http.MethodPost, "login", login("bob", "two"), 401, "none of the tags")
 	w.refused(http.MethodPost, "login", login("guest", "guest"), 401, "own machine only")
 	w.refused(http.MethodPost, "purge", url.Values{"name": {"other"}}, 401, "log in first")
@@ -256,11 +256,11 @@ func TestRedrive(t *testing.T) {
 	w.send(work, "<b>odd</b>", "x-exception-message", "<script>alert(1)</script>")
 	w.kill(work, 31)
 	w.c.Sample()
-	page := w.see("dead-letters", "31 messages died, 30 of them for one reason", "currency eur is unknown", "&lt;script&gt;alert(1)", "Rejected in work", "9007199254741022")
+	page := w.see("dead-letters", "31 dead letters, 30 of them for one reason", "currency eur is unknown", "&lt;script&gt;alert(1)", "Rejected in work", "9007199254741022")
 	if strings.Contains(page, "<script>alert") || strings.Contains(page, "<b>odd") {
 		t.Error("text of a message became HTML")
 	}
-	w.see("", "work: 31 messages died", "they wait in work.failed")
+	w.see("", "work: 31 dead letters", "They are kept in work.failed")
 	w.see("dead-letters?find=$.id=9007199254740995", `eur&#34;}</code>`, "9007199254740995")
 	_, cause, _ := strings.Cut(page, `name="cause" value="`)
 	cause, _, _ = strings.Cut(cause, `"`)
@@ -274,23 +274,23 @@ func TestRedrive(t *testing.T) {
 		return v
 	}
 	mend := `[{"path":["currency"],"to":"\"EUR\""}]`
-	w.work("redrive", form("offsets", "3", "changes", mend), "1 message sent back to work. None died again.")
+	w.work("redrive", form("offsets", "3", "changes", mend), "1 message redriven to work. None were dead-lettered again.")
 	if got := w.first(work); got != `{"id":9007199254740996,"currency":"EUR"}` {
 		t.Errorf("sent back: %s", got)
 	}
-	w.work("redrive", form("changes", mend, "total", "29"), "29 messages sent back to work")
+	w.work("redrive", form("changes", mend, "total", "29"), "29 messages redriven to work")
 	if n, left := work.Stats().Ready, dead.Stats().Ready; n != 30 || left != 1 {
 		t.Errorf("%d messages are back, %d are left", n, left)
 	}
 
 	// The messages are dead-lettered again, which the job's status reports.
 	w.kill(work, 30)
-	w.see("dead-letters", "30 died again")
+	w.see("dead-letters", "30 dead-lettered again")
 	w.work("discard", form("offsets", "30"), "1 message deleted from work.failed")
 	w.refused(http.MethodPost, "redrive", form("to", "nowhere"), 404, "nowhere")
 	w.refused(http.MethodPost, "redrive", form("to", "work.failed"), 400, "already")
 	w.refused(http.MethodPost, "redrive", form("offsets", "x"), 400, "not an offset")
-	w.work("discard", url.Values{"name": {"work.failed"}}, "30 messages deleted", "No message is dead")
+	w.work("discard", url.Values{"name": {"work.failed"}}, "30 messages deleted", "No dead letters")
 	if n := dead.Stats().Ready; n != 0 {
 		t.Errorf("%d are left", n)
 	}
@@ -327,7 +327,7 @@ func TestMessages(t *testing.T) {
 		w.send(parts[0], fmt.Sprintf(`{"n":%d}`, i), "x-app", fmt.Sprint("app-", i%2)) // without a key: spread
 	}
 	w.see("messages", "orders", ">250<")
-	page := w.see("messages?name=orders", "3 partitions, 250 records", "100 messages.", "Older ones")
+	page := w.see("messages?name=orders", "3 partitions, 250 records", "100 messages.", "Older messages")
 	if n := strings.Count(page, `class="row code"`); n != console.PageRows {
 		t.Errorf("%d rows", n)
 	}
@@ -342,7 +342,7 @@ func TestMessages(t *testing.T) {
 			}
 			seen[id] = true
 		}
-		if _, next, _ = strings.Cut(page, `<p class="more">`); !strings.Contains(next, "Older ones") {
+		if _, next, _ = strings.Cut(page, `<p class="more">`); !strings.Contains(next, "Older messages") {
 			break
 		}
 		_, next, _ = strings.Cut(next, `href="`)
@@ -354,8 +354,8 @@ func TestMessages(t *testing.T) {
 	}
 	w.see("messages?name=orders&find=$.n=7", "1 message.", `{&#34;n&#34;:7}`, "x-app</dt><dd>app-1")
 	w.see("messages?name=orders&from=start&find=header.x-app:app-1+$.n%3C20", "10 messages.")
-	w.see("messages?name=orders&from=offset&at=1000", "Nothing there")
-	w.see("messages?name=orders&from=time&at=2020-01-01", "100 messages.", "Newer ones")
+	w.see("messages?name=orders&from=offset&at=1000", "No messages at this position")
+	w.see("messages?name=orders&from=time&at=2020-01-01", "100 messages.", "Newer messages")
 	w.refused(http.MethodGet, "messages?name=orders&from=time&at=soon", nil, 400, "is not a time")
 	w.refused(http.MethodGet, "messages?name=orders&partition=3", nil, 400, "no partition 3")
 	w.refused(http.MethodGet, "messages?name=none", nil, 404, "none")

@@ -134,7 +134,7 @@ func (h *history) countDeadLetter(t *deadTarget, rec *record.Record) {
 	}
 	if time.Since(d.Last) > quiet {
 		d.First, d.Count = died, 0
-		h.noteLocked(event{Text: name.Name + " had a message die: " + why, Bad: true, vhost: name.Vhost})
+		h.noteLocked(event{Text: name.Name + " dead-lettered a message: " + why, Bad: true, vhost: name.Vhost})
 	}
 	d.Last, d.Why, d.Target = time.Now(), why, t.queue.Name()
 	d.fresh++

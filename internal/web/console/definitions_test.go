@@ -11,36 +11,36 @@ import (
 
 func TestTopicPages(t *testing.T) {
 	w := start(t)
-	w.do("new-topic", url.Values{"name": {"orders"}, "partitions": {"2"}, "keep": {"86400000"}}, "The topic orders is there", "Keeps 24 h", "retention.ms", "instead of 604800000")
+	w.do("new-topic", url.Values{"name": {"orders"}, "partitions": {"2"}, "keep": {"86400000"}}, "The topic orders was created", "Retention: 24 h", "retention.ms", "default: 604800000")
 	w.refused(http.MethodPost, "new-topic", url.Values{"name": {"a b"}}, 409, "")
 	w.do("produce", url.Values{"name": {"orders"}, "value": {"x"}}, "1 message was written")
-	w.do("alter-topic", url.Values{"name": {"orders"}, "setting": {"cleanup.policy"}, "value": {"compact"}}, "Keeps the last of each key")
-	w.do("alter-topic", url.Values{"name": {"orders"}, "setting": {"cleanup.policy"}}, "Keeps 24 h")
+	w.do("alter-topic", url.Values{"name": {"orders"}, "setting": {"cleanup.policy"}, "value": {"compact"}}, "Retention: latest record per key")
+	w.do("alter-topic", url.Values{"name": {"orders"}, "setting": {"cleanup.policy"}}, "Retention: 24 h")
 	w.refused(http.MethodPost, "alter-topic", url.Values{"name": {"orders"}, "setting": {"colour"}, "value": {"red"}}, 409, "colour")
 	w.do("grow-topic", url.Values{"name": {"orders"}, "partitions": {"3"}}, "orders has 3 partitions")
 	w.do("empty-topic", url.Values{"name": {"orders"}}, "3 partitions, 0 records")
 	w.see("topics", "orders", ">3<", "24 h")
-	w.do("delete-topic", url.Values{"name": {"orders"}}, "The topic orders is gone", "No topic yet")
+	w.do("delete-topic", url.Values{"name": {"orders"}}, "The topic orders was deleted", "No topics yet")
 }
 
 func TestExchangePages(t *testing.T) {
 	w := start(t)
 	w.queue("paid", "")
-	w.do("new-exchange", url.Values{"name": {"orders"}, "type": {"topic"}}, "The exchange orders is there", "Leads nowhere yet")
-	w.do("bind", url.Values{"name": {"orders"}, "queue": {"paid"}, "key": {"order.*"}}, "goes to paid", "<code>order.*</code>", `<path d="M260`)
+	w.do("new-exchange", url.Values{"name": {"orders"}, "type": {"topic"}}, "The exchange orders was created", "No bindings")
+	w.do("bind", url.Values{"name": {"orders"}, "queue": {"paid"}, "key": {"order.*"}}, "is now bound to paid", "<code>order.*</code>", `<path d="M260`)
 	w.see("exchanges", "orders", "order.*", "paid")
 	w.see("queue?name=paid", "with key order.*")
 	w.refused(http.MethodPost, "bind", url.Values{"name": {"orders"}, "queue": {"none"}}, 404, "none")
-	w.do("bind", url.Values{"name": {"orders"}, "queue": {"paid"}, "key": {"order.*"}, "do": {"unbind"}}, "no longer goes to paid")
-	w.do("delete-exchange", url.Values{"name": {"orders"}}, "The exchange orders is gone")
+	w.do("bind", url.Values{"name": {"orders"}, "queue": {"paid"}, "key": {"order.*"}, "do": {"unbind"}}, "is no longer bound to paid")
+	w.do("delete-exchange", url.Values{"name": {"orders"}}, "The exchange orders was deleted")
 }
 
 func TestUserPages(t *testing.T) {
 	w := start(t)
 	b := w.s.Broker()
-	w.see("users", "guest still has its first password", "administrator")
-	w.do("put-user", url.Values{"user": {"app"}, "password": {"geheim"}, "tags": {"management, monitoring"}}, "The user app is there", "management, monitoring")
-	w.do("permit", url.Values{"user": {"app"}, "in": {"/"}, "write": {"^app"}}, "What app may do in / was changed", "write <code>^app</code>")
+	w.see("users", "guest still has the default password", "administrator")
+	w.do("put-user", url.Values{"user": {"app"}, "password": {"geheim"}, "tags": {"management, monitoring"}}, "The user app was created", "management, monitoring")
+	w.do("permit", url.Values{"user": {"app"}, "in": {"/"}, "write": {"^app"}}, "The permissions of app in / were changed", "write <code>^app</code>")
 	w.refused(http.MethodPost, "put-user", url.Values{"user": {"new"}}, 400, "needs a password")
 	w.refused(http.MethodPost, "permit", url.Values{"user": {"app"}, "in": {"/"}, "write": {"("}}, 409, "")
 	if !b.Metadata.Authenticate("app", "geheim", false) {
@@ -67,6 +67,6 @@ func TestUserPages(t *testing.T) {
 	w.refused(http.MethodPost, "delete-topic", url.Values{"name": {"orders"}, "vhost": {"blue"}}, 403, "refused for user")
 	w.host = ""
 	w.do("logout", nil)
-	w.do("delete-user", url.Values{"user": {"app"}}, "The user app is gone")
-	w.see("node", "This node is well", "127.0.0.1:", "the only one")
+	w.do("delete-user", url.Values{"user": {"app"}}, "The user app was deleted")
+	w.see("node", "This node is healthy", "127.0.0.1:", "single node")
 }

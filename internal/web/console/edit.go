@@ -21,11 +21,11 @@ func parseChanges(text string) ([]change, error) {
 	}
 	var all []change
 	if err := json.Unmarshal([]byte(text), &all); err != nil {
-		return nil, wrong("the changes: %w", err)
+		return nil, wrong("invalid changes: %w", err)
 	}
 	for _, c := range all {
 		if !json.Valid([]byte(c.To)) {
-			return nil, wrong("%s is no JSON", c.To)
+			return nil, wrong("%s is not valid JSON", c.To)
 		}
 	}
 	return all, nil
@@ -37,7 +37,7 @@ func apply(doc []byte, changes []change) ([]byte, error) {
 	for _, c := range changes {
 		first, end, ok := place(doc, c.Path)
 		if !ok {
-			return nil, fmt.Errorf("it has no %q", c.Path)
+			return nil, fmt.Errorf("the message has no field %q", c.Path)
 		}
 		doc = slices.Concat(doc[:first], []byte(c.To), doc[end:])
 	}

@@ -185,7 +185,7 @@ func newExchange(q *request) (*view, error) {
 	if _, err := await(q, func(done func(bool, error)) { q.b.Metadata.DeclareExchange(spec, done) }); err != nil {
 		return nil, err
 	}
-	return q.done("exchange", []string{"name", name}, "The exchange %s is there.", name)
+	return q.done("exchange", []string{"name", name}, "The exchange %s was created.", name)
 }
 
 func deleteExchange(q *request) (*view, error) {
@@ -193,7 +193,7 @@ func deleteExchange(q *request) (*view, error) {
 	if err := wait(q, func(done func(error)) { q.b.Metadata.DeleteExchange(q.vhost, name, false, done) }); err != nil {
 		return nil, err
 	}
-	return q.done("exchanges", nil, "The exchange %s is gone.", name)
+	return q.done("exchanges", nil, "The exchange %s was deleted.", name)
 }
 
 // bind adds a binding or takes one away, with AMQP's permissions: to write to the queue, and to read
@@ -204,12 +204,12 @@ func bind(q *request) (*view, error) {
 		return nil, err
 	}
 	b := &metadata.Binding{Tenant: q.vhost, Source: name, Destination: to, Key: q.FormValue("key")}
-	change, did := q.b.Bind, "goes"
+	change, did := q.b.Bind, "is now bound"
 	if q.FormValue("do") == "unbind" {
-		change, did = q.b.Unbind, "no longer goes"
+		change, did = q.b.Unbind, "is no longer bound"
 	}
 	if err := wait(q, func(done func(error)) { change(b, nil, done) }); err != nil {
 		return nil, err
 	}
-	return q.done("exchange", []string{"name", name}, "What has the key %q %s to %s.", b.Key, did, to)
+	return q.done("exchange", []string{"name", name}, "The routing key %q %s to %s.", b.Key, did, to)
 }

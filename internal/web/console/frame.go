@@ -198,7 +198,7 @@ func (q *request) render(v *view) ([]byte, error) {
 	if !f.Bare {
 		f.User, f.Out, f.Vhost = q.who.Name, q.who.Name != "", q.vhost
 		if f.User == "" {
-			f.User = "you, at this machine"
+			f.User = "local user"
 		}
 		for name := range q.b.Metadata.Tenants() {
 			if q.maySee(name) {
@@ -214,7 +214,7 @@ func (q *request) render(v *view) ([]byte, error) {
 	}
 	var b bytes.Buffer
 	if err := t.ExecuteTemplate(&b, "frame", f); err != nil {
-		return nil, fmt.Errorf("drawing %s: %w", v.page, err)
+		return nil, fmt.Errorf("rendering %s: %w", v.page, err)
 	}
 	return b.Bytes(), nil
 }
@@ -224,7 +224,7 @@ func (q *request) show(status int, v *view) {
 	page, err := q.render(v)
 	if err != nil {
 		q.c.node.Logger().Error("the console cannot render a page", "error", err)
-		http.Error(q.w, "this page cannot be drawn; the server's log says why", http.StatusInternalServerError)
+		http.Error(q.w, "this page cannot be rendered; see the server's log", http.StatusInternalServerError)
 		return
 	}
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -249,7 +249,7 @@ func (q *request) fail(err error) {
 			back = local(page)
 		}
 	}
-	q.show(status, &view{page: "problem", Title: "Not possible", Data: problem{capital(err.Error()) + ".", back}})
+	q.show(status, &view{page: "problem", Title: "Request failed", Data: problem{capital(err.Error()) + ".", back}})
 }
 
 // navigation lists the pages, with a count on those that need attention.
@@ -287,11 +287,11 @@ func (q *request) alarms() (all []string) {
 	switch h.State {
 	case store.Healthy:
 	case store.Dead:
-		all = append(all, "The disk has failed. Nothing is taken any more; restart the server once the disk works. Its log says what went wrong.")
+		all = append(all, "The disk has failed. All writes are refused. Check the server's log, and restart the server once the disk works.")
 	case store.DiskFull:
-		all = append(all, fmt.Sprintf("The disk is full: %s are free. Messages are refused until there is room; reading and deleting go on.", size(h.Free)))
+		all = append(all, fmt.Sprintf("The disk is full: %s are free. Messages are refused until space is freed; reading and deleting still work.", size(h.Free)))
 	case store.DiskWarn:
-		all = append(all, fmt.Sprintf("The disk fills up: %s are free. Below %s messages are refused.", size(h.Free), size(h.FullBelow)))
+		all = append(all, fmt.Sprintf("The disk is filling up: %s are free. Below %s messages are refused.", size(h.Free), size(h.FullBelow)))
 	}
 	if h.Unreadable {
 		all = append(all, "Stored data is damaged and cannot be read on this node. A cluster repairs it from the other nodes; a single node needs a backup. The log names the file.")
@@ -299,7 +299,7 @@ func (q *request) alarms() (all []string) {
 		all = append(all, "A stored file is damaged and is being repaired. Check this node's disk; the log names the file.")
 	}
 	if h.Memory.Low {
-		all = append(all, fmt.Sprintf("The server has %s of memory, more than the %s that it may: messages are refused until it has less.", size(h.Memory.Used), size(h.Memory.Limit)))
+		all = append(all, fmt.Sprintf("The server uses %s of memory, above its limit of %s. Messages are refused until usage falls.", size(h.Memory.Used), size(h.Memory.Limit)))
 	}
 	if problem := ops.BudgetProblem(q.c.node.Budget().Usage()); problem != "" {
 		all = append(all, "The server is short of memory: "+problem+".")

@@ -91,16 +91,16 @@ func (p *groupsPage) say(all []*groupRow) {
 		said = append(said, verb(stalled, "has stalled", "have stalled"))
 	}
 	if behind != nil {
-		said = append(said, verb(behind, "falls behind", "fall behind"))
+		said = append(said, verb(behind, "is falling behind", "are falling behind"))
 	}
 	p.Headline = strings.Join(said, ", ") + "."
 	if said == nil && reading == 0 {
-		p.Headline = "Nobody reads at present."
+		p.Headline = "No group has members."
 	} else if said == nil {
-		p.Headline = map[bool]string{true: "The group keeps up.", false: "All groups keep up."}[len(all) == 1]
+		p.Headline = map[bool]string{true: "The group is keeping up.", false: "All groups are keeping up."}[len(all) == 1]
 	}
 	if idle != nil {
-		p.Rest = verb(idle, "has records to read and no member; if nobody needs it, delete it.", "have records to read and no members; delete those that nobody needs.")
+		p.Rest = verb(idle, "has records to read and no member; delete it if it is unused.", "have records to read and no members; delete unused groups.")
 	}
 }
 
@@ -135,7 +135,7 @@ func groupView(q *request) (*view, error) {
 	p.Headline, p.Why = g.explain(p.Verdict)
 	p.Stuck = g.stalled()
 	p.Behind = g.behindChart()
-	p.Speed = g.trace.chart("/s", "", "", "written", "handled")
+	p.Speed = g.trace.chart("/s", "", "", "written", "consumed")
 	for _, part := range g.Parts {
 		p.Parts = append(p.Parts, partRow{part, g.judge(part)})
 	}
@@ -158,9 +158,9 @@ func groupView(q *request) (*view, error) {
 func (g *groupTrack) judge(p *partTrack) status {
 	switch {
 	case p.Lag == 0 || p.Behind < behindTime:
-		return status{Word: "Keeps up"}
+		return status{Word: "Keeping up"}
 	case len(g.Members) == 0:
-		return status{Mark: "off", Word: "Nobody reads"}
+		return status{Mark: "off", Word: "No members"}
 	case g.At.Sub(p.Moved) >= stallTime:
 		return status{Mark: "bad", Word: "Stalled"}
 	}
@@ -178,36 +178,36 @@ func (g *groupTrack) explain(v status) (headline, why string) {
 		case g.Kind == ops.Share:
 			why += " No member has finished this record; later ones can pass it."
 		case g.Kind == ops.Redis:
-			why += " Its consumers take no new records."
+			why += " Its consumers are not reading new records."
 		case p.Member != "":
-			why += fmt.Sprintf(" %s is there but commits nothing: it probably fails on this record and tries again, or works on it for very long.", p.Member)
+			why += fmt.Sprintf(" %s is connected but is not committing. It is probably retrying this record, or processing it very slowly.", p.Member)
 		default:
-			why += " No member has this partition."
+			why += " No member is assigned this partition."
 		}
 	case "Falling behind":
-		headline = fmt.Sprintf("%s behind, and more every minute.", capital(span(g.Behind)))
-		why = fmt.Sprintf("It handles %s of the %s records/s that are written.", rate(float64(g.handled)), rate(float64(g.written)))
+		headline = fmt.Sprintf("%s behind, and the lag is growing.", capital(span(g.Behind)))
+		why = fmt.Sprintf("It consumes %s of the %s records/s that are written.", rate(float64(g.handled)), rate(float64(g.written)))
 		if most := len(g.Parts); g.Kind != ops.Kafka {
 			why += " More consumers can share the work."
 		} else if len(g.Members) < most {
 			why += fmt.Sprintf(" It has %s; %d can share the work.", count(len(g.Members), "member"), most)
 		} else {
-			why += " There is a member for every partition: more help only with more partitions."
+			why += " Every partition has its own member. Add partitions before adding consumers."
 		}
 	case "Behind":
-		headline, why = fmt.Sprintf("%s behind, and not catching up.", capital(span(g.Behind))), "It handles as much as is written, and no more."
+		headline, why = fmt.Sprintf("%s behind, and not catching up.", capital(span(g.Behind))), "It consumes only as fast as records are written."
 	case "Catching up":
 		headline = fmt.Sprintf("%s behind, and catching up: %s.", capital(span(g.Behind)), v.Why)
-	case "Nobody reads":
-		headline = "Nobody reads."
+	case "No members":
+		headline = "The group has no members."
 		if !g.Left.IsZero() {
 			headline = fmt.Sprintf("The last member left %s ago.", span(time.Since(g.Left)))
 		}
 		if g.Lag > 0 {
-			why = capital(count(g.Lag, "record")) + " wait. They are read when a member comes; if nobody needs the group, delete it."
+			why = capital(count(g.Lag, "record")) + " unread. Start a consumer, or delete the group if it is unused."
 		}
 	default:
-		headline = "Keeps up."
+		headline = "Keeping up."
 	}
 	return headline, why
 }
@@ -249,7 +249,7 @@ func (p *groupPage) Numbers() (all []int32) {
 
 // Places returns the positions that the group can be moved to.
 func (p *groupPage) Places() [][2]string {
-	all := [][2]string{{"start", "the oldest record"}, {"end", "the newest record"}, {"time", "a time"}, {"shift", "so many records on or back"}}
+	all := [][2]string{{"start", "the oldest record"}, {"end", "the newest record"}, {"time", "a time"}, {"shift", "a relative offset"}}
 	if p.Stuck != nil {
 		all = append([][2]string{{"skip", "after the stuck record"}}, all...)
 	}

@@ -35,22 +35,22 @@ func TestSeek(t *testing.T) {
 	}
 	w.commit("billing", parts[0].Topic(), 20)
 	w.c.Sample()
-	w.see("groups", "billing", "Nobody reads", ">30<")
-	w.see("group?name=billing", "Nobody reads.", "30 records wait", "orders/0")
-	w.see("group?name=billing&to=end", "30 records will never be handled", "Move, skip 30 records")
-	w.see("group?name=billing&to=shift&shift=-5", "5 records will be handled a second time", "--shift=-5")
-	w.see("group?name=billing&to=time&time=2020-01-01", "20 records will be handled a second time")
+	w.see("groups", "billing", "No members", ">30<")
+	w.see("group?name=billing", "The group has no members.", "30 records unread", "orders/0")
+	w.see("group?name=billing&to=end", "30 records will never be consumed", "Reset offsets, skip 30 records")
+	w.see("group?name=billing&to=shift&shift=-5", "5 records will be consumed again", "--shift=-5")
+	w.see("group?name=billing&to=time&time=2020-01-01", "20 records will be consumed again")
 	w.refused(http.MethodGet, "group?name=billing&to=time&time=noon", nil, 400, "is not a time")
 	w.refused(http.MethodGet, "group?name=none", nil, 404, "none")
-	w.do("seek", url.Values{"name": {"billing"}, "to": {"shift"}, "shift": {"-5"}}, "billing was moved", ">35<")
-	w.do("seek", url.Values{"name": {"billing"}, "to": {"end"}}, "Keeps up")
-	w.do("delete-group", url.Values{"name": {"billing"}}, "The group billing was deleted", "No group yet")
+	w.do("seek", url.Values{"name": {"billing"}, "to": {"shift"}, "shift": {"-5"}}, "offsets of billing were reset", ">35<")
+	w.do("seek", url.Values{"name": {"billing"}, "to": {"end"}}, "Keeping up")
+	w.do("delete-group", url.Values{"name": {"billing"}}, "The group billing was deleted", "No groups yet")
 }
 
 // TestQueuePages makes a queue, changes and empties it, and deletes it.
 func TestQueuePages(t *testing.T) {
 	w := start(t)
-	w.do("new-queue", url.Values{"name": {"mails"}, "limit": {"5"}, "failed": {"yes"}}, "The queue mails is there", "Keeps up: nothing waits", "mails.failed")
+	w.do("new-queue", url.Values{"name": {"mails"}, "limit": {"5"}, "failed": {"yes"}}, "The queue mails was created", "Keeping up: no messages are ready", "mails.failed")
 	q := w.s.Broker().Queue("/", "mails")
 	if s := q.Settings(); s.DeliveryLimit != 5 || !s.DeadLetter || s.DeadLetterKey != "mails.failed" {
 		t.Errorf("%+v", s)
@@ -59,17 +59,17 @@ func TestQueuePages(t *testing.T) {
 	alter := func(name, value string) url.Values {
 		return url.Values{"name": {"mails"}, "setting": {name}, "value": {value}}
 	}
-	w.do("alter-queue", alter("ttl", "15m"), "“Waits at most” was changed", "<dd>15m")
-	w.do("alter-queue", alter("limit", ""), "was changed", "never <span")
+	w.do("alter-queue", alter("ttl", "15m"), "“Message TTL” was changed", "<dd>15m")
+	w.do("alter-queue", alter("limit", ""), "was changed", "unlimited <span")
 	if s := q.Settings(); s.MessageTTL != 900_000 || s.DeliveryLimit != -1 || s.DeadLetterKey != "mails.failed" {
 		t.Errorf("%+v", s)
 	}
-	w.refused(http.MethodPost, "alter-queue", alter("ttl", "soon"), 400, "cannot be the value")
+	w.refused(http.MethodPost, "alter-queue", alter("ttl", "soon"), 400, "is not a valid value")
 	w.refused(http.MethodPost, "alter-queue", alter("dead", "nowhere"), 404, "nowhere")
 	w.refused(http.MethodPost, "alter-queue", alter("colour", "red"), 400, "colour")
 	w.see("queues", "mails.failed", "Dead letters")
 	w.do("purge", url.Values{"name": {"mails"}}, "1 message deleted")
-	w.do("delete-queue", url.Values{"name": {"mails"}}, "The queue mails is gone")
+	w.do("delete-queue", url.Values{"name": {"mails"}}, "The queue mails was deleted")
 	w.refused(http.MethodGet, "queue?name=mails", nil, 404, "mails")
 }
 
@@ -104,9 +104,9 @@ func TestRedisGroup(t *testing.T) {
 	next("0")
 	w.c.Sample()
 	w.see("groups", "stream=orders", ">redis<", ">kafka<")
-	w.see("group?name=billing&stream=orders", "worker", "holds 1 record", `data-l="records">4<`)
+	w.see("group?name=billing&stream=orders", "worker", "1 pending record", `data-l="records">4<`)
 	for _, c := range [][2]string{{"shift", "3"}, {"start", "0"}, {"end", ""}} {
-		w.do("seek", form(c[0]), "billing was moved")
+		w.do("seek", form(c[0]), "offsets of billing were reset")
 		next(c[1])
 	}
 	w.do("delete-group", form(""), "The group billing was deleted")

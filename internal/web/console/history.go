@@ -232,7 +232,7 @@ func (h *history) noteAlarm(b *broker.Broker) {
 	switch now {
 	case h.alarm:
 	case "":
-		h.noteLocked(event{Text: "There is enough " + h.alarm + " again: messages are taken"})
+		h.noteLocked(event{Text: "There is enough " + h.alarm + " again: messages are accepted"})
 	default:
 		h.noteLocked(event{Text: "Low on " + now + ": messages are refused", Bad: true})
 	}

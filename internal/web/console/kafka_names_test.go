@@ -28,7 +28,7 @@ func TestTopicWithAnAlias(t *testing.T) {
 	w.see("queue?name=a%2Bb", "Kafka name", b.Metadata.TopicOf("", "a+b").Spelled.Name)
 	w.see("topics", "name=a.b")
 	w.do("grow-topic", url.Values{"name": {"a.b"}, "partitions": {"3"}}, "a.b has 3 partitions", "Its Kafka name is a.b-")
-	w.do("delete-topic", url.Values{"name": {"a.b"}}, "The topic a.b is gone")
+	w.do("delete-topic", url.Values{"name": {"a.b"}}, "The topic a.b was deleted")
 	if b.Metadata.TopicOf("", "a.b") != nil || b.Metadata.TopicOf("", "a:b") == nil {
 		t.Error("the wrong object was deleted")
 	}

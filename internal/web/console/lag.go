@@ -168,17 +168,17 @@ func (g *groupTrack) stalled() (worst *partTrack) {
 // status returns a group's status. It reads the trace, which history.mu guards.
 func (g *groupTrack) status() status {
 	if len(g.Members) == 0 && !g.Rebalancing {
-		why := "no member"
+		why := "inactive"
 		if !g.Left.IsZero() {
 			why = "left " + span(time.Since(g.Left)) + " ago"
 		}
-		return status{"off", "Nobody reads", why, 3}
+		return status{"off", "No members", why, 3}
 	}
 	if p := g.stalled(); p != nil {
 		return status{"bad", "Stalled", "one record for " + span(time.Since(p.Moved)), 0}
 	}
 	if g.Behind < behindTime {
-		return status{"", "Keeps up", "", 4}
+		return status{"", "Keeping up", "", 4}
 	}
 	change := g.trend()
 	switch {

@@ -28,11 +28,11 @@ func TestGroupVerdicts(t *testing.T) {
 		want, said string
 		g          groupTrack
 	}{
-		{"Keeps up", "Keeps up.", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, time.Second, 0)}}},
+		{"Keeping up", "Keeping up.", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, time.Second, 0)}}},
 		{"Stalled", "Stalled at one record for 10 min.", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, 10*time.Minute, 10*time.Minute)}}},
-		{"Falling behind", "1 min behind, and more", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, time.Minute, 0)}, trace: trend(10, 20, 40, 60)}},
+		{"Falling behind", "1 min behind, and the lag is growing", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, time.Minute, 0)}, trace: trend(10, 20, 40, 60)}},
 		{"Catching up", "done in 10 s", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(100, time.Minute, 0)}, handled: 20, written: 10, trace: trend(90, 80, 70, 60)}},
-		{"Nobody reads", "left 5 min ago", groupTrack{Parts: []*partTrack{part(3, time.Hour, time.Hour)}, Left: now.Add(-5 * time.Minute)}},
+		{"No members", "left 5 min ago", groupTrack{Parts: []*partTrack{part(3, time.Hour, time.Hour)}, Left: now.Add(-5 * time.Minute)}},
 	} {
 		c.g.At, c.g.Kind, c.g.Lag, c.g.Behind = now, ops.Kafka, c.g.Parts[0].Lag, c.g.Parts[0].Behind
 		if c.g.trace == nil {

@@ -159,13 +159,13 @@ func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 	}
 	switch {
 	case newest == 0:
-		p.Headline = "Nothing was ever written here."
+		p.Headline = "No messages have been written."
 	case p.In >= 1:
-		p.Headline = fmt.Sprintf("Takes %s %ss a second.", rate(p.In), word)
+		p.Headline = fmt.Sprintf("Receiving %s %ss per second.", rate(p.In), word)
 	case p.In*60 >= 1:
-		p.Headline = fmt.Sprintf("Takes %s %ss a minute.", rate(p.In*60), word)
+		p.Headline = fmt.Sprintf("Receiving %s %ss per minute.", rate(p.In*60), word)
 	default:
-		p.Headline = fmt.Sprintf("The newest %s came %s ago.", word, span(time.Since(time.UnixMilli(newest))))
+		p.Headline = fmt.Sprintf("The newest %s arrived %s ago.", word, span(time.Since(time.UnixMilli(newest))))
 	}
 	var facts []string
 	if p.Kind != "queue" {
@@ -247,7 +247,7 @@ func (q *request) browsing(parts []*queues.Queue) (*browsing, error) {
 			}
 		}
 	default:
-		return nil, wrong("messages are not read from %q", where)
+		return nil, wrong("unknown start position %q", where)
 	}
 	if text := q.FormValue("next"); text != "" {
 		b.from, err = parseCursor(text)

@@ -43,7 +43,7 @@ func nodeView(q *request) (*view, error) {
 	q.describeNode(&p.overviewPage)
 	h := q.b.Health()
 	p.Free, p.FullBelow = size(h.Free), size(h.FullBelow)
-	p.Headline = "This node is well."
+	p.Headline = "This node is healthy."
 	if len(q.alarms()) > 0 {
 		p.Headline = "This node needs attention."
 	}
@@ -63,9 +63,9 @@ func nodeView(q *request) (*view, error) {
 		r := listenerRow{Listener: l}
 		if !l.Expires.IsZero() {
 			left := time.Until(l.Expires)
-			r.Ends, r.Soon = "certificate ends in "+span(left), left < 30*24*time.Hour
+			r.Ends, r.Soon = "certificate expires in "+span(left), left < 30*24*time.Hour
 			if r.Soon && p.Why == "" {
-				p.Headline, p.Why = "A certificate ends soon.", fmt.Sprintf("That of %s ends on %s.", l.Address, l.Expires.UTC().Format("2 Jan 2006"))
+				p.Headline, p.Why = "A certificate expires soon.", fmt.Sprintf("The certificate of %s expires on %s.", l.Address, l.Expires.UTC().Format("2 Jan 2006"))
 			}
 		}
 		p.Listeners = append(p.Listeners, r)

@@ -70,12 +70,12 @@ func overview(q *request) (*view, error) {
 		p.Needs, p.Rest = p.Needs[:maxNeeds], fmt.Sprintf("These are the first %d; Queues and Groups list all.", maxNeeds)
 	}
 	if len(p.Needs) == 0 && len(q.alarms()) > 0 {
-		p.Headline, p.Rest = "The server needs attention.", "Queues and groups keep up."
+		p.Headline, p.Rest = "The server needs attention.", "Queues and groups are keeping up."
 	}
 	h := q.c.history
 	h.mu.Lock()
-	p.Written = h.all.chart("/s", "written", "handled")
-	if p.Died = h.all.chart("/min", "", "", "died"); p.Died != nil {
+	p.Written = h.all.chart("/s", "written", "consumed")
+	if p.Died = h.all.chart("/min", "", "", "dead-lettered"); p.Died != nil {
 		p.Died.bars(0)
 	}
 	h.mu.Unlock()
@@ -94,7 +94,7 @@ func (p *overviewPage) say(queuesView, groups int) {
 			later++
 		}
 	}
-	numbers := []string{"Nothing", "One thing", "Two things", "Three things", "Four things", "Five things", "Six things"}
+	numbers := []string{"Nothing", "One issue", "Two issues", "Three issues", "Four issues", "Five issues", "Six issues"}
 	say := func(n int, one, many string) string {
 		if n == 1 {
 			return numbers[1] + " " + one
@@ -105,13 +105,13 @@ func (p *overviewPage) say(queuesView, groups int) {
 	}
 	switch {
 	case now == 0 && later == 0:
-		p.Headline = "Everything is well."
+		p.Headline = "Everything is healthy."
 	case now == 0:
 		p.Headline = say(later, "is worth a look.", "are worth a look.")
 	case later == 0:
-		p.Headline = say(now, "needs you now.", "need you now.")
+		p.Headline = say(now, "needs attention now.", "need attention now.")
 	default:
-		p.Headline = say(now, "needs you now.", "need you now.") + " " + say(later, "can wait.", "can wait.")
+		p.Headline = say(now, "needs attention now.", "need attention now.") + " " + say(later, "can wait.", "can wait.")
 	}
 	var rest []string
 	for _, x := range []struct {
@@ -123,9 +123,9 @@ func (p *overviewPage) say(queuesView, groups int) {
 		}
 	}
 	if len(rest) > 0 && len(p.Needs) == 0 {
-		p.Rest = capital(list(rest)) + " keep up, and the disk has room."
+		p.Rest = capital(list(rest)) + ": no backlog problems, and enough disk space."
 	} else if len(rest) > 0 {
-		p.Rest = "Of " + list(rest) + " in all; the others are fine."
+		p.Rest = "Checked " + list(rest) + "; no other issues."
 	}
 }
 
@@ -134,12 +134,12 @@ func (q *request) needOfQueue(x *queueRow) *want {
 	if x.Verdict.Mark != "bad" && x.Verdict.Mark != "warn" {
 		return nil
 	}
-	n := &want{Mark: x.Verdict.Mark, Word: x.Verdict.Word, Rank: x.Verdict.rank, Href: q.link("queue", "name", x.Name), Do: "See the queue"}
+	n := &want{Mark: x.Verdict.Mark, Word: x.Verdict.Word, Rank: x.Verdict.rank, Href: q.link("queue", "name", x.Name), Do: "View queue"}
 	n.Title, n.Text = x.Name+": "+x.Verdict.Why, x.Explain
 	if x.Dies != nil {
-		n.Title = fmt.Sprintf("%s: %s died", x.Name, count(x.Dies.Count, "message"))
-		n.Text = fmt.Sprintf("Since %s: %s. Nothing is lost; they wait in %s.", clock(x.Dies.First), strings.TrimSuffix(x.Dies.Why, "."), x.Dies.Target)
-		n.Href, n.Do, n.Count = q.link("dead-letters"), "Look and send back", x.Dies.Count
+		n.Title = fmt.Sprintf("%s: %s", x.Name, count(x.Dies.Count, "dead letter"))
+		n.Text = fmt.Sprintf("Since %s: %s. They are kept in %s.", clock(x.Dies.First), strings.TrimSuffix(x.Dies.Why, "."), x.Dies.Target)
+		n.Href, n.Do, n.Count = q.link("dead-letters"), "Inspect and redrive", x.Dies.Count
 	}
 	return n
 }
@@ -155,7 +155,7 @@ func (q *request) needOfGroup(g *groupTrack) *want {
 	}
 	return &want{
 		Mark: v.Mark, Word: v.Word, Rank: v.rank, Title: g.Name + ": " + strings.ToLower(headline[:1]) + strings.TrimSuffix(headline[1:], "."),
-		Text: text, Href: g.Href(), Do: "See the group",
+		Text: text, Href: g.Href(), Do: "View group",
 	}
 }
 

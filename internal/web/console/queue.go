@@ -132,15 +132,15 @@ func (p *queuePage) explain() {
 	v := p.Verdict
 	switch {
 	case p.Dies != nil:
-		p.Headline, p.Why = count(p.Dies.Count, "message")+" died.", capital(p.Dies.Why)+". They wait in "+p.Dies.Target+"; nothing is lost."
+		p.Headline, p.Why = count(p.Dies.Count, "dead letter")+".", capital(p.Dies.Why)+". They are kept in "+p.Dies.Target+"."
 	case p.Dead:
-		p.Headline = "Keeps " + count(p.Ready+p.Unacked, "dead letter") + "."
-	case v.Word == "Keeps up" && p.Ready == 0:
-		p.Headline = "Keeps up: nothing waits."
-	case v.Word == "Keeps up":
-		p.Headline, p.Why = "Keeps up.", "The oldest message has waited for "+span(p.Oldest)+"."
+		p.Headline = "Holds " + count(p.Ready+p.Unacked, "dead letter") + "."
+	case v.Word == "Keeping up" && p.Ready == 0:
+		p.Headline = "Keeping up: no messages are ready."
+	case v.Word == "Keeping up":
+		p.Headline, p.Why = "Keeping up.", "The oldest message has waited for "+span(p.Oldest)+"."
 	case v.Word == "Stream":
-		p.Headline = "A stream: its messages stay, whoever reads them."
+		p.Headline = "A stream: reading does not remove its messages."
 	case v.Why != "":
 		p.Headline, p.Why = v.Word+": "+v.Why+".", p.Explain
 	default:
@@ -204,7 +204,7 @@ func newQueue(q *request) (*view, error) {
 	if err := q.declare(name, s); err != nil {
 		return nil, err
 	}
-	return q.done("queue", []string{"name", name}, "The queue %s is there.", name)
+	return q.done("queue", []string{"name", name}, "The queue %s was created.", name)
 }
 
 // declare creates a queue as an AMQP client would. The settings are stored as arguments, so a
@@ -249,7 +249,7 @@ func removeQueue(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return q.done("queues", nil, "The queue %s is gone, with %s.", x.Name(), count(n, "message"))
+	return q.done("queues", nil, "The queue %s was deleted, with %s.", x.Name(), count(n, "message"))
 }
 
 // deliver lets a scheduled message be delivered at once, or cancels it.
@@ -267,7 +267,7 @@ func deliver(q *request) (*view, error) {
 		}
 	}
 	m := queues.Scheduled{At: at, Offset: record.Offset(offset), Priority: uint8(level)}
-	change, did := x.DeliverNow, "is on its way"
+	change, did := x.DeliverNow, "is ready for delivery"
 	if q.FormValue("do") == "cancel" {
 		change, did = x.CancelScheduled, "was cancelled"
 	}

@@ -100,7 +100,7 @@ func (r *queueRow) status() (v status, explain string) {
 	seen := r.past.seen > 0
 	switch {
 	case r.Dies != nil:
-		return status{"bad", "Dying", count(r.Dies.Count, "message") + " died", 0}, r.Dies.Why
+		return status{"bad", "Dead-lettering", count(r.Dies.Count, "dead letter"), 0}, r.Dies.Why
 	case r.Dead:
 		return status{"off", "Dead letters", "", 6}, ""
 	case r.queue.IsStream():
@@ -108,17 +108,17 @@ func (r *queueRow) status() (v status, explain string) {
 	case seen && r.Unacked > 0 && r.Consumers > 0 && time.Since(r.past.settled) > holdTime:
 		held := span(time.Since(r.past.settled))
 		return status{"warn", "Never acked", "nothing was acknowledged for " + held, 1},
-			fmt.Sprintf("Its consumers hold %s and answer nothing. Closing their connection gives the messages back.", count(r.Unacked, "message"))
+			fmt.Sprintf("Its consumers hold %s without acknowledging. Closing their connections requeues the messages.", count(r.Unacked, "message"))
 	case seen && r.Ready > 0 && r.Consumers == 0 && time.Since(r.past.empty) > idleTime:
-		return status{"warn", "No reader", "nobody takes its messages", 2}, fmt.Sprintf("%s wait since %s.", capital(count(r.Ready, "message")), clock(r.past.empty))
+		return status{"warn", "No consumers", "messages are not being consumed", 2}, fmt.Sprintf("%s waiting since %s.", capital(count(r.Ready, "message")), clock(r.past.empty))
 	case r.Ready >= 100 && seconds > 0 && float64(grown) > 0.02*float64(r.Ready):
 		return status{"warn", "Filling up", fmt.Sprintf("%s more every minute", count(int64(float64(grown)*60/seconds))), 1},
-			fmt.Sprintf("%s messages/s come, %s go. More consumers would help, if they can work side by side.", rate(r.In), rate(r.Out))
+			fmt.Sprintf("%s messages/s in, %s out. Add consumers if messages can be processed in parallel.", rate(r.In), rate(r.Out))
 	case r.Ready >= 100 && grown < 0:
 		left := time.Duration(float64(r.Ready) / float64(-grown) * seconds * float64(time.Second))
 		return status{"", "Catching up", "empty in " + span(left), 3}, ""
 	}
-	return status{"", "Keeps up", "", 4}, ""
+	return status{"", "Keeping up", "", 4}, ""
 }
 
 // say writes the headline.
@@ -134,15 +134,15 @@ func (p *queuesPage) say(all []*queueRow) {
 		}
 	}
 	if worst == nil {
-		p.Headline = map[bool]string{true: "The queue keeps up.", false: "All queues keep up."}[len(all) == 1]
+		p.Headline = map[bool]string{true: "The queue is keeping up.", false: "All queues are keeping up."}[len(all) == 1]
 		return
 	}
 	p.Headline = worst.Name + ": " + worst.Verdict.Why + "."
 	p.Rest = worst.Explain
 	if worst.Dies != nil {
-		p.Rest = capital(worst.Explain) + ". They wait in " + worst.Dies.Target + "; nothing is lost."
+		p.Rest = capital(worst.Explain) + ". They are kept in " + worst.Dies.Target + "."
 	}
 	if others > 1 {
-		p.Rest += " " + capital(count(others-1, "other queue")) + map[bool]string{true: " wants", false: " want"}[others == 2] + " a look, too."
+		p.Rest += " " + capital(count(others-1, "other queue")) + map[bool]string{true: " needs", false: " need"}[others == 2] + " attention too."
 	}
 }

@@ -299,7 +299,7 @@ func (x *job) view(ctx context.Context) jobView {
 	v := jobView{ID: x.id, Done: x.done, Total: max(x.total, x.done), Running: x.finished.IsZero(), Paused: x.paused}
 	did := "deleted from " + x.from.Name()
 	if x.to != nil {
-		did = "sent back to " + x.to.Name()
+		did = "redriven to " + x.to.Name()
 	}
 	v.Text = fmt.Sprintf("%s of %s %s.", count(x.done), count(v.Total, "message"), did)
 	if !v.Running && x.err == nil && !x.stopped {
@@ -308,18 +308,18 @@ func (x *job) view(ctx context.Context) jobView {
 	switch {
 	case x.to == nil:
 	case x.again == 0:
-		v.Text += " None died again."
+		v.Text += " None were dead-lettered again."
 	default:
-		v.Text += fmt.Sprintf(" %s died again.", count(x.again))
+		v.Text += fmt.Sprintf(" %s dead-lettered again.", count(x.again))
 		v.Bad = true
 	}
 	switch {
 	case x.err != nil:
-		v.Text, v.Bad = v.Text+" Then it ended: "+x.err.Error()+".", true
+		v.Text, v.Bad = v.Text+" Stopped by an error: "+x.err.Error()+".", true
 	case x.stopped && !v.Running && x.stopAt > 0 && x.again >= x.stopAt:
-		v.Text += " So the others stay here."
+		v.Text += " The remaining messages were not redriven."
 	case x.stopped && !v.Running:
-		v.Text += " It was ended by hand."
+		v.Text += " Stopped by a user."
 	case v.Running && x.rate > 0:
 		v.Text += fmt.Sprintf(" %s left.", span(time.Duration(v.Total-v.Done)*time.Second/time.Duration(x.rate)))
 	}

@@ -91,7 +91,7 @@ func (d decoder) apply(m *message, rec *record.Record) *message {
 	}
 	text, err := s.JSON(rec.Value)
 	if err != nil {
-		m.Misfit = "It does not fit the " + s.Format + " schema: " + shown([]byte(err.Error()), maxPreview)
+		m.Misfit = "The value does not match the " + s.Format + " schema: " + shown([]byte(err.Error()), maxPreview)
 		return m
 	}
 	if m.Preview = preview(text); m.As != "" { // the whole value is shown

@@ -16,16 +16,16 @@ func TestSchema(t *testing.T) {
 	}
 	w.kill(q, 1)
 	w.c.Sample()
-	w.see("dead-letters", "1 message died")
+	w.see("dead-letters", "1 dead letter")
 	form := func(text string) url.Values {
 		return url.Values{"name": {"orders"}, "type": {"protobuf"}, "schema": {text}}
 	}
 	w.refused(http.MethodPost, "schema", form("message {"), 400, "schema.proto:1")
 	w.do("schema", form("message Order { optional int32 total = 1; }"), "read as Protobuf", "{&#34;total&#34;:42}", "082a")
 	w.see("messages?name=orders&find=$.total>40", `"more">1 message.`)
-	w.see("messages?name=orders&one=0/1", "does not fit the Protobuf schema")
+	w.see("messages?name=orders&one=0/1", "does not match the Protobuf schema")
 	w.see("dead-letters", "<code>{&#34;total&#34;:7}", ", Protobuf", " disabled>Edit")
 	w.see("dead-letters?find=$.total=7", "<code>{&#34;total&#34;:7}")
 	w.do("schema", form(""), "orders has no schema now")
-	w.see("messages?name=orders&find=$.total>40", "Nothing here has that")
+	w.see("messages?name=orders&find=$.total>40", "No match")
 }

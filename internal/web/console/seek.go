@@ -62,7 +62,7 @@ func (q *request) plan(g *groupTrack) (*seekPlan, error) {
 		p.Repeated += max(from-m.Target, 0)
 	}
 	if len(p.Moves) == 0 {
-		return nil, wrong("the group has committed nothing there")
+		return nil, wrong("the group has no committed offsets for that selection")
 	}
 	for i := range p.Moves {
 		if m := &p.Moves[i]; p.One == nil || m.Target != m.From && p.One.Target == p.One.From {
@@ -99,7 +99,7 @@ func (p *seekPlan) target(q *request, part *partTrack) (int64, error) {
 		}
 		return int64(found.Offset), nil
 	}
-	return 0, wrong("there is no place called %q", p.To)
+	return 0, wrong("unknown reset target %q", p.To)
 }
 
 // parseTime parses a UTC time. Without a date it means today.
@@ -123,17 +123,17 @@ func parseTime(text string) (time.Time, error) {
 func (p *seekPlan) describe(g *groupTrack) {
 	var effects []string
 	if p.Skipped > 0 {
-		effects = append(effects, count(p.Skipped, "record")+" will never be handled by this group.")
+		effects = append(effects, count(p.Skipped, "record")+" will never be consumed by this group.")
 	}
 	if p.Repeated > 0 {
-		effects = append(effects, count(p.Repeated, "record")+" will be handled a second time.")
+		effects = append(effects, count(p.Repeated, "record")+" will be consumed again.")
 	}
 	p.Effect = strings.Join(effects, " ")
 	if effects == nil {
-		p.Effect = "Nothing changes: it stands there already."
+		p.Effect = "Nothing changes: the group is already at that position."
 	}
 	if g.Archived > 0 && effects != nil {
-		p.Effect += " Where it moves, records that it has given up can no longer be redriven."
+		p.Effect += " Archived records of the affected partitions can no longer be redriven."
 	}
 	if g.Kind != ops.Kafka {
 		return
@@ -189,7 +189,7 @@ func seek(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return q.done("group", []string{"name", g.Name, "stream", g.Stream}, "%s was moved. %s", g.Name, p.Effect)
+	return q.done("group", []string{"name", g.Name, "stream", g.Stream}, "The offsets of %s were reset. %s", g.Name, p.Effect)
 }
 
 // commit moves a Kafka group.
@@ -215,7 +215,7 @@ func (q *request) moveShares(name string, moves []move) error {
 			continue
 		}
 		if err := wait(q, func(done func(error)) { q.b.ShareGroups.SetShareOffset(name, m.log, record.Offset(m.Target), done) }); err != nil {
-			return fmt.Errorf("moving it in %s/%d: %w", m.Topic, m.Number, err)
+			return fmt.Errorf("resetting the offset of %s/%d: %w", m.Topic, m.Number, err)
 		}
 	}
 	return nil
@@ -228,7 +228,7 @@ func redriveGroup(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return q.done("group", []string{"name", name}, "%s gets %s again.", name, count(n, "record"))
+	return q.done("group", []string{"name", name}, "%s will receive %s again.", name, count(n, "record"))
 }
 
 // moveCursor moves a Redis group as XGROUP SETID does: to just below the id of the first

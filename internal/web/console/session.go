@@ -103,7 +103,7 @@ func login(q *request) (*view, error) {
 		if from := q.c.node.Caller(q.Request); name == access.GuestName && !from.Loopback {
 			return again(strings.TrimSuffix("The user guest can log in from the server's own machine only: "+from.NotLocal, ": ") + ".")
 		}
-		return again("There is no such user, or the password is another one.")
+		return again("Wrong user name or password.")
 	}
 	u := q.b.Metadata.User(name)
 	if u == nil || !q.setUser(name) {

@@ -32,26 +32,26 @@ type knob struct {
 // knobs are the settings of queues that can be changed while they are used.
 var knobs = []knob{
 	{
-		"limit", "Dies after", "So many failed tries. With few, a short outage of what the consumers need kills messages.", "never",
+		"limit", "Delivery limit", "Failed deliveries before a message is dead-lettered. With a low limit, a short outage dead-letters messages.", "unlimited",
 		func(s *queues.QueueSettings) string { return positive(int64(s.DeliveryLimit), 0) },
 		func(s *queues.QueueSettings, v string) bool { return whole32(v, -1, &s.DeliveryLimit) },
 	},
 	{
-		"dead", "Then goes to", "The queue that takes what dies: rejected, expired, or pushed out. Without one it is gone.", "nowhere",
+		"dead", "Dead-letter target", "The queue for rejected, expired and overflowing messages. Without one they are discarded.", "none",
 		deadTargetName, setDeadTarget,
 	},
 	{
-		"ttl", "Waits at most", "Messages that nobody takes in this time die. For example 30s, 15m or 24h.", "for ever",
+		"ttl", "Message TTL", "Messages expire if they are not consumed in this time. For example 30s, 15m or 24h.", "unlimited",
 		func(s *queues.QueueSettings) string { return lasting(s.MessageTTL) },
 		func(s *queues.QueueSettings, v string) bool { return time1(v, -1, &s.MessageTTL) },
 	},
 	{
-		"length", "Holds at most", "So many messages; the oldest die to make room, unless the queue refuses new ones.", "any number",
+		"length", "Max length", "Number of messages. Beyond it the oldest are dead-lettered, unless the queue rejects new ones.", "unlimited",
 		func(s *queues.QueueSettings) string { return positive(s.MaxLength, 0) },
 		func(s *queues.QueueSettings, v string) bool { return whole64(v, -1, &s.MaxLength) },
 	},
 	{
-		"retry", "Tries again after", "A message that failed waits so long before the next try, and twice as long each time after.", "at once",
+		"retry", "Retry backoff", "Delay before a failed message is redelivered. It doubles with each attempt.", "none",
 		func(s *queues.QueueSettings) string { return lasting(positiveOr(s.Retry.First)) },
 		func(s *queues.QueueSettings, v string) bool {
 			s.Retry.Factor = 2000
@@ -59,17 +59,17 @@ var knobs = []knob{
 		},
 	},
 	{
-		"rate", "Delivers at most", "So many messages a second, to spare what the consumers use.", "any number",
+		"rate", "Rate limit", "Maximum deliveries per second, to protect downstream services.", "unlimited",
 		func(s *queues.QueueSettings) string { return positive(int64(s.RateLimit), 1) },
 		func(s *queues.QueueSettings, v string) bool { return whole32(v, 0, &s.RateLimit) },
 	},
 	{
-		"flight", "In hands at most", "So many messages may be with consumers at a time, all together.", "any number",
+		"flight", "Max in flight", "Maximum number of unacknowledged messages across all consumers.", "unlimited",
 		func(s *queues.QueueSettings) string { return positive(int64(s.InFlightLimit), 1) },
 		func(s *queues.QueueSettings, v string) bool { return whole32(v, 0, &s.InFlightLimit) },
 	},
 	{
-		"retention", "Kept for replay", "Acknowledged messages can be read again for so long.", "not at all",
+		"retention", "Retention", "How long acknowledged messages are kept for replay.", "none",
 		func(s *queues.QueueSettings) string { return lasting(positiveOr(s.Retention)) },
 		func(s *queues.QueueSettings, v string) bool { return time1(v, 0, &s.Retention) },
 	},
@@ -166,7 +166,7 @@ func alter(q *request) (*view, error) {
 		}
 		s := x.OwnSettings()
 		if value := strings.TrimSpace(q.FormValue("value")); !k.set(&s, value) {
-			return nil, wrong("%q cannot be the value of “%s”", value, strings.ToLower(k.label))
+			return nil, wrong("%q is not a valid value for “%s”", value, strings.ToLower(k.label))
 		}
 		if target := q.b.QueuesOf(q.vhost, s.DeadLetterKey); k.name == "dead" && s.DeadLetter && s.DeadLetterExchange == "" && !s.KeepKeys && len(target) == 0 {
 			return nil, missing("queue", s.DeadLetterKey)

@@ -51,13 +51,13 @@ func keeps(t *shard.Topic) string {
 	var all []string
 	s := t.Settings
 	if s.Compact {
-		all = append(all, "the last of each key")
+		all = append(all, "latest record per key")
 	}
 	if s.Delete && s.RetentionMs >= 0 {
 		all = append(all, millis(s.RetentionMs))
 	}
 	if s.Delete && s.RetentionBytes >= 0 {
-		all = append(all, size(s.RetentionBytes)+" a partition")
+		all = append(all, size(s.RetentionBytes)+" per partition")
 	}
 	if len(all) == 0 {
 		return "all"
@@ -187,7 +187,7 @@ func newTopic(q *request) (*view, error) {
 	}); err != nil {
 		return nil, err
 	}
-	return q.done("topic", []string{"name", name}, "The topic %s is there.", name)
+	return q.done("topic", []string{"name", name}, "The topic %s was created.", name)
 }
 
 // kafkaName returns the name that the broker's topic operations take for a topic's own name.
@@ -238,7 +238,7 @@ func deleteTopic(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return q.done("topics", nil, "The topic %s is gone.", name)
+	return q.done("topics", nil, "The topic %s was deleted.", name)
 }
 
 // emptyTopic deletes all records that a topic has.
@@ -253,5 +253,5 @@ func emptyTopic(q *request) (*view, error) {
 			return nil, fmt.Errorf("partition %d: %w", p.Number(), err)
 		}
 	}
-	return q.done("topic", []string{"name", name}, "%s is empty.", name)
+	return q.done("topic", []string{"name", name}, "%s was purged.", name)
 }

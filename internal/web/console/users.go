@@ -67,7 +67,7 @@ func putUser(q *request) (*view, error) {
 	if !created {
 		return q.done("users", nil, "The user %s was changed.", spec.Name)
 	}
-	return q.done("users", nil, "The user %s is there. Say what it may do, else it can do nothing.", spec.Name)
+	return q.done("users", nil, "The user %s was created. It has no access until you add permissions.", spec.Name)
 }
 
 func deleteUser(q *request) (*view, error) {
@@ -81,7 +81,7 @@ func deleteUser(q *request) (*view, error) {
 	if s := q.c.node.AMQP(); s != nil {
 		s.EndUser(name)
 	}
-	return q.done("users", nil, "The user %s is gone, and its connections are closed.", name)
+	return q.done("users", nil, "The user %s was deleted, and its connections were closed.", name)
 }
 
 // permit sets a user's permission in a vhost. Three empty patterns remove it.
@@ -98,7 +98,7 @@ func permit(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return q.done("users", nil, "What %s may do in %s was changed.", name, vhost)
+	return q.done("users", nil, "The permissions of %s in %s were changed.", name, vhost)
 }
 
 // permissionFields returns the form fields for a permission, or for a new one if p is not a
@@ -112,5 +112,5 @@ func permissionFields(user string, p any) map[string]string {
 }
 
 func personFields(u *userRow) map[string]string {
-	return map[string]string{"user": u.Name, "shown": u.Name, "tags": u.Tags, "title": "The user " + u.Name, "password": ""}
+	return map[string]string{"user": u.Name, "shown": u.Name, "tags": u.Tags, "title": "User " + u.Name, "password": ""}
 }

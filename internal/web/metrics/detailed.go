@@ -41,9 +41,9 @@ type figures[T any] struct {
 // queueGroups are the groups of queue metrics. All messages are reported as on disk.
 var queueGroups = []figures[queue]{
 	{"queue_coarse_metrics", []figure[queue]{
-		amount("queue_messages_ready", "Messages that can be delivered.", func(s *queue) int64 { return s.Ready }),
+		amount("queue_messages_ready", "Messages ready for delivery.", func(s *queue) int64 { return s.Ready }),
 		amount("queue_messages_unacked", "Messages that were delivered and not acknowledged.", func(s *queue) int64 { return s.Unacked }),
-		amount("queue_messages", "Both together.", func(s *queue) int64 { return s.Ready + s.Unacked }),
+		amount("queue_messages", "Ready and unacknowledged messages.", func(s *queue) int64 { return s.Ready + s.Unacked }),
 	}},
 	{"queue_consumer_count", []figure[queue]{
 		amount("queue_consumers", "Consumers of a queue.", func(s *queue) int64 { return s.Consumers }),
@@ -52,9 +52,9 @@ var queueGroups = []figures[queue]{
 		amount("queue_consumers", "Consumers of a queue.", func(s *queue) int64 { return s.Consumers }),
 		amount("queue_messages_bytes", "Size of the messages' bodies.", func(s *queue) int64 { return s.Bytes }),
 		amount("queue_messages_persistent", "Messages on the disk.", func(s *queue) int64 { return s.Ready + s.Unacked }),
-		amount("queue_messages_persistent_bytes", "Size of their bodies.", func(s *queue) int64 { return s.Bytes }),
+		amount("queue_messages_persistent_bytes", "Size of the message bodies.", func(s *queue) int64 { return s.Bytes }),
 		amount("queue_messages_paged_out", "Messages on the disk.", func(s *queue) int64 { return s.Ready + s.Unacked }),
-		amount("queue_messages_paged_out_bytes", "Size of their bodies.", func(s *queue) int64 { return s.Bytes }),
+		amount("queue_messages_paged_out_bytes", "Size of the message bodies.", func(s *queue) int64 { return s.Bytes }),
 	}},
 }
 
@@ -81,12 +81,12 @@ var connectionGroups = []figures[connection]{
 var channelGroups = []figures[channel]{
 	{"channel_metrics", []figure[channel]{
 		amount("channel_consumers", "Consumers of a channel.", func(c *channel) int64 { return int64(len(c.Consumers)) }),
-		amount("channel_messages_unacked", "Messages that a channel was sent and has not acknowledged.", func(c *channel) int64 { return int64(c.Unacked) }),
-		amount("channel_messages_unconfirmed", "Messages that a channel has published and was not told of.", func(c *channel) int64 { return int64(c.Unconfirmed) }),
+		amount("channel_messages_unacked", "Messages delivered on a channel and not yet acknowledged.", func(c *channel) int64 { return int64(c.Unacked) }),
+		amount("channel_messages_unconfirmed", "Messages published on a channel and not yet confirmed.", func(c *channel) int64 { return int64(c.Unconfirmed) }),
 		amount("channel_messages_uncommitted", "Messages that wait for tx.commit.", func(c *channel) int64 { return int64(c.Uncommitted) }),
 		amount("channel_acks_uncommitted", "Acknowledgements that wait for tx.commit.", func(c *channel) int64 { return int64(c.UncommittedAcks) }),
-		amount("consumer_prefetch", "How many messages each consumer may have.", func(c *channel) int64 { return int64(c.PerConsumer) }),
-		amount("channel_prefetch", "How many messages a channel may have.", func(c *channel) int64 { return int64(c.Prefetch) }),
+		amount("consumer_prefetch", "Prefetch limit of each consumer.", func(c *channel) int64 { return int64(c.PerConsumer) }),
+		amount("channel_prefetch", "Prefetch limit of the channel.", func(c *channel) int64 { return int64(c.Prefetch) }),
 	}},
 }
 

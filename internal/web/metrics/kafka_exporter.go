@@ -15,16 +15,16 @@ func writeKafkaExporter(s *scrape) {
 		ints(gauge, "kafka_topic_partitions", "Partitions of a topic.", func(t *shard.Topic) int64 { return int64(len(t.Partitions)) })
 
 	parts := newTable(s, partitionsOf(topics), func(p partition) labels { return label("partition", number(p.Number()), "topic", p.topic.Name) })
-	parts.ints(gauge, "kafka_topic_partition_current_offset", "Offset that the next record gets.", partition.end)
+	parts.ints(gauge, "kafka_topic_partition_current_offset", "Log end offset: the offset of the next record.", partition.end)
 	parts.ints(gauge, "kafka_topic_partition_oldest_offset", "Offset of the oldest record.", partition.start)
-	parts.ints(gauge, "kafka_topic_partition_leader", "Node that leads, -1 for none.", func(p partition) int64 {
+	parts.ints(gauge, "kafka_topic_partition_leader", "Id of the leader node; -1 if there is none.", func(p partition) int64 {
 		if id := p.Leader(); id != 0 {
 			return int64(id)
 		}
 		return -1
 	})
-	parts.floats(gauge, "kafka_topic_partition_leader_is_preferred", "1 while there is a leader: none is preferred.", func(p partition) float64 { return truth(p.Leader() != 0) })
-	parts.ints(gauge, "kafka_topic_partition_replicas", "Replicas that vote.", func(p partition) int64 { return shards[p.Shard()].all })
+	parts.floats(gauge, "kafka_topic_partition_leader_is_preferred", "1 while the partition has a leader; every leader is reported as preferred.", func(p partition) float64 { return truth(p.Leader() != 0) })
+	parts.ints(gauge, "kafka_topic_partition_replicas", "Voting replicas.", func(p partition) int64 { return shards[p.Shard()].all })
 	parts.ints(gauge, "kafka_topic_partition_in_sync_replica", "Voting replicas that are reachable.", func(p partition) int64 { return shards[p.Shard()].alive })
 	parts.floats(gauge, "kafka_topic_partition_under_replicated_partition", "1 while a replica cannot be reached.", func(p partition) float64 {
 		return truth(shards[p.Shard()].alive < shards[p.Shard()].all)
@@ -37,8 +37,8 @@ func writeKafkaExporter(s *scrape) {
 		return label("consumergroup", p.group.Name, "partition", number(p.Number), "topic", p.Topic)
 	})
 	each.ints(gauge, "kafka_consumergroup_current_offset", "Committed offset.", position.offset)
-	each.ints(gauge, "kafka_consumergroup_lag", "Records that wait for a group.", position.lag)
+	each.ints(gauge, "kafka_consumergroup_lag", "Lag of a group, in records.", position.lag)
 	sums := newTable(s, sumByTopic(groups...), func(p position) labels { return label("consumergroup", p.group.Name, "topic", p.Topic) })
-	sums.ints(untyped, "kafka_consumergroup_current_offset_sum", "Committed offsets of a topic, added up.", position.offset)
-	sums.ints(untyped, "kafka_consumergroup_lag_sum", "Records of a topic that wait for a group.", position.lag)
+	sums.ints(untyped, "kafka_consumergroup_current_offset_sum", "Sum of a group's committed offsets in a topic.", position.offset)
+	sums.ints(untyped, "kafka_consumergroup_lag_sum", "Lag of a group in a topic, in records.", position.lag)
 }

@@ -36,7 +36,7 @@ func writeBacklog(s *scrape, queues []*queue) {
 		topics, partitions = topics+1, partitions+len(t.Partitions)
 	}
 	s.one(gauge, "polylog_topics", "Topics of the cluster, as Kafka's clients see them.", float64(topics))
-	s.one(gauge, "polylog_partitions", "Partitions of those topics.", float64(partitions))
+	s.one(gauge, "polylog_partitions", "Partitions of the topics that Kafka clients see.", float64(partitions))
 
 	var count, ready, unacked, delayed, dead int64
 	for _, q := range queues {
@@ -63,7 +63,7 @@ func writeBacklog(s *scrape, queues []*queue) {
 	}
 	s.one(gauge, "polylog_groups", "Groups of all kinds that this node coordinates.", float64(len(groups)))
 	s.one(gauge, "polylog_lag_records", "Total lag of the groups that this node coordinates, in records.", float64(lag))
-	s.one(gauge, "polylog_lag_max_seconds", "Largest lag of those groups, in seconds.", behind.Seconds())
+	s.one(gauge, "polylog_lag_max_seconds", "Largest lag of the groups that this node coordinates, in seconds.", behind.Seconds())
 }
 
 // connections counts the open connections by protocol.
@@ -90,7 +90,7 @@ func writeClients(s *scrape) {
 
 // writeKafkaLatency writes a histogram whose label key is "produce" or fetchName.
 func writeKafkaLatency(s *scrape, name, key, fetchName string) {
-	s.family(histogram, name, "Time to answer Produce, with its sync, and Fetch, with its wait for records.")
+	s.family(histogram, name, "Latency of Produce (including the sync) and Fetch (including the wait for records).")
 	for _, p := range s.node.Protocols() {
 		timed, ok := p.Clients.(ops.Timed)
 		if !ok || p.Name != "kafka" {
@@ -117,7 +117,7 @@ func writeResources(s *scrape) {
 	s.one(gauge, "polylog_memory_items_bytes", "Memory of Redis values and DynamoDB items.", float64(items))
 	s.one(gauge, "polylog_memory_items_limit_bytes", "Memory limit of Redis values and DynamoDB items; 0: no limit.", float64(itemLimit))
 	writeBudget(s)
-	s.one(gauge, "polylog_rewrite_debt_ratio", "Files that wait to be rewritten, as a share of what is allowed; at 1 producers wait.", h.Debt)
+	s.one(gauge, "polylog_rewrite_debt_ratio", "Files that wait to be rewritten, as a fraction of the limit; at 1 producers are throttled.", h.Debt)
 }
 
 func writeStore(s *scrape) {
@@ -175,7 +175,7 @@ func writeCluster(s *scrape) {
 	s.one(gauge, "polylog_cluster_split_nodes", "Running nodes of another cluster with the same id, after a wrong 'cluster recover'.", float64(len(status.Outsiders)))
 	s.by(gauge, "polylog_cluster_shards", "Shards, including the metadata, of which this node is leader or follower.", "role",
 		map[string]float64{"leader": leads, "follower": float64(len(status.Shards)) - leads})
-	s.one(gauge, "polylog_cluster_shards_without_leader", "Shards of which this node knows no leader.", leaderless)
+	s.one(gauge, "polylog_cluster_shards_without_leader", "Shards for which this node knows no leader.", leaderless)
 	s.one(gauge, "polylog_cluster_behind_entries", "Largest follower lag, in log entries, among the shards that this node leads.", behind)
 	s.one(counter, "polylog_cluster_elections_won_total", "How often this node has become the leader of a shard.", float64(s.broker.ElectionsWon()))
 	s.one(gauge, "polylog_disk_stalled_seconds", "How long other nodes have been waiting for this disk to finish a write.", stalled)

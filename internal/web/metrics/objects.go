@@ -18,7 +18,7 @@ func writeObjects(s *scrape) {
 
 func writeEachQueue(s *scrape, queues []*queue) {
 	t := newTable(s, queues, (*queue).labels)
-	t.ints(gauge, "polylog_queue_ready_messages", "Messages that can be delivered.", func(q *queue) int64 { return q.Ready })
+	t.ints(gauge, "polylog_queue_ready_messages", "Messages ready for delivery.", func(q *queue) int64 { return q.Ready })
 	t.ints(gauge, "polylog_queue_unacked_messages", "Messages that were delivered and not acknowledged.", func(q *queue) int64 { return q.Unacked })
 	t.ints(gauge, "polylog_queue_delayed_messages", "Messages that are delayed or wait for a retry.", func(q *queue) int64 { return q.QueueStats.Scheduled })
 	t.ints(gauge, "polylog_queue_consumers", "Connected consumers; polling clients are not counted.", func(q *queue) int64 { return q.Consumers })
@@ -28,7 +28,7 @@ func writeEachQueue(s *scrape, queues []*queue) {
 	t.ints(counter, "polylog_queue_published_total", "Messages written to the queue.", func(q *queue) int64 { return q.Published })
 	t.ints(counter, "polylog_queue_delivered_total", "Deliveries, repeated ones included.", func(q *queue) int64 { return q.Delivered })
 	t.ints(counter, "polylog_queue_redelivered_total", "Repeated deliveries.", func(q *queue) int64 { return q.Redelivered })
-	t.ints(counter, "polylog_queue_settled_total", "Messages that consumers have finished with.", func(q *queue) int64 { return q.Settled })
+	t.ints(counter, "polylog_queue_settled_total", "Messages that consumers have settled.", func(q *queue) int64 { return q.Settled })
 	newTable(s, s.parked(), (*queue).labels).
 		ints(gauge, "polylog_queue_dead_letters", "Messages that wait in a dead-letter queue.", func(q *queue) int64 { return q.Ready })
 }
@@ -46,8 +46,8 @@ func writeEachPartition(s *scrape) {
 		return label("partition", number(p.Number()), "topic", p.topic.Name, "vhost", p.topic.Tenant)
 	})
 	t.ints(gauge, "polylog_partition_start_offset", "Offset of the oldest record of a topic's or stream's partition.", partition.start)
-	t.ints(gauge, "polylog_partition_end_offset", "Offset that the next record gets.", partition.end)
-	t.ints(gauge, "polylog_partition_size_bytes", "Size of the records that are kept.", partition.Size)
+	t.ints(gauge, "polylog_partition_end_offset", "Log end offset: the offset of the next record.", partition.end)
+	t.ints(gauge, "polylog_partition_size_bytes", "Size of the retained records.", partition.Size)
 }
 
 func writeEachGroup(s *scrape) {
@@ -67,7 +67,7 @@ func writeEachGroup(s *scrape) {
 		return label("group", p.group.Name, "kind", string(p.group.Kind), "partition", number(p.Number), "topic", p.Topic, "vhost", p.group.Tenant)
 	})
 	t.ints(gauge, "polylog_group_offset", "Offset from which a group continues.", position.offset)
-	t.ints(gauge, "polylog_group_lag_records", "Records that wait for a group.", position.lag)
+	t.ints(gauge, "polylog_group_lag_records", "Lag of a group, in records.", position.lag)
 	t.floats(gauge, "polylog_group_lag_seconds", "How long the group's oldest unread record has waited.", func(p position) float64 { return p.Behind.Seconds() })
 	t.ints(gauge, "polylog_group_pending_records", "Records that were delivered and not acknowledged; 0 for groups that commit offsets.", func(p position) int64 { return p.Pending })
 }

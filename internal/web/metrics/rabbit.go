@@ -55,37 +55,37 @@ func gaugeOf(name, help string, value func(*rabbitNumbers) float64) rabbitFamily
 var rabbitFamilies = []rabbitFamily{
 	global("messages_received", "Messages that were published.", func(c *amqp.Counts) int64 { return c.Received }),
 	global("messages_received_confirm", "Messages that were published on channels in confirm mode.", func(c *amqp.Counts) int64 { return c.ReceivedConfirm }),
-	global("messages_routed", "Messages times the queues that they were routed to.", func(c *amqp.Counts) int64 { return c.Routed }),
+	global("messages_routed", "Messages routed to queues, counted once per queue.", func(c *amqp.Counts) int64 { return c.Routed }),
 	global("messages_confirmed", "Publishes that were confirmed.", func(c *amqp.Counts) int64 { return c.Confirmed }),
-	global("messages_unroutable_returned", "Mandatory messages that no queue wanted.", func(c *amqp.Counts) int64 { return c.Returned }),
-	global("messages_unroutable_dropped", "Other messages that no queue wanted.", func(c *amqp.Counts) int64 { return c.Dropped }),
-	global("messages_delivered_consume_manual_ack", "Messages sent to consumers that acknowledge.", func(c *amqp.Counts) int64 { return c.DeliveredManual }),
-	global("messages_delivered_consume_auto_ack", "Messages sent to consumers that do not.", func(c *amqp.Counts) int64 { return c.DeliveredAuto }),
-	global("messages_delivered_get_manual_ack", "Messages fetched with basic.get, to be acknowledged.", func(c *amqp.Counts) int64 { return c.GotManual }),
-	global("messages_delivered_get_auto_ack", "Messages fetched with basic.get, not to be.", func(c *amqp.Counts) int64 { return c.GotAuto }),
-	global("messages_delivered", "Messages sent and fetched, all together.", func(c *amqp.Counts) int64 {
+	global("messages_unroutable_returned", "Unroutable mandatory messages, returned to the publisher.", func(c *amqp.Counts) int64 { return c.Returned }),
+	global("messages_unroutable_dropped", "Unroutable messages that were dropped.", func(c *amqp.Counts) int64 { return c.Dropped }),
+	global("messages_delivered_consume_manual_ack", "Messages delivered to consumers with manual acknowledgement.", func(c *amqp.Counts) int64 { return c.DeliveredManual }),
+	global("messages_delivered_consume_auto_ack", "Messages delivered to consumers with automatic acknowledgement.", func(c *amqp.Counts) int64 { return c.DeliveredAuto }),
+	global("messages_delivered_get_manual_ack", "Messages fetched with basic.get and manual acknowledgement.", func(c *amqp.Counts) int64 { return c.GotManual }),
+	global("messages_delivered_get_auto_ack", "Messages fetched with basic.get and automatic acknowledgement.", func(c *amqp.Counts) int64 { return c.GotAuto }),
+	global("messages_delivered", "Messages delivered to consumers or fetched with basic.get.", func(c *amqp.Counts) int64 {
 		return c.DeliveredManual + c.DeliveredAuto + c.GotManual + c.GotAuto
 	}),
-	global("messages_get_empty", "basic.get of an empty queue.", func(c *amqp.Counts) int64 { return c.GotNothing }),
-	global("messages_redelivered", "Messages sent or fetched again.", func(c *amqp.Counts) int64 { return c.Redelivered }),
+	global("messages_get_empty", "basic.get calls that found the queue empty.", func(c *amqp.Counts) int64 { return c.GotNothing }),
+	global("messages_redelivered", "Messages redelivered.", func(c *amqp.Counts) int64 { return c.Redelivered }),
 	global("messages_acknowledged", "Messages that clients have acknowledged.", func(c *amqp.Counts) int64 { return c.Acknowledged }),
-	churn("channel_messages_unroutable_returned", "As global_messages_unroutable_returned_total.", func(c *amqp.Counts) int64 { return c.Returned }),
-	churn("channel_messages_unroutable_dropped", "As global_messages_unroutable_dropped_total.", func(c *amqp.Counts) int64 { return c.Dropped }),
+	churn("channel_messages_unroutable_returned", "Same as global_messages_unroutable_returned_total.", func(c *amqp.Counts) int64 { return c.Returned }),
+	churn("channel_messages_unroutable_dropped", "Same as global_messages_unroutable_dropped_total.", func(c *amqp.Counts) int64 { return c.Dropped }),
 	gaugeOf("global_publishers", "Open channels that have published.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Publishers) }),
 	gaugeOf("global_consumers", "Consumers.", func(n *rabbitNumbers) float64 { return float64(n.queues.consumers) }),
 
 	gaugeOf("connections", "Open AMQP connections.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Connections) }),
 	churn("connections_opened", "AMQP connections that were opened.", func(c *amqp.Counts) int64 { return c.ConnectionsOpened }),
 	churn("connections_closed", "AMQP connections that were closed.", func(c *amqp.Counts) int64 { return c.ConnectionsClosed }),
-	churn("auth_attempts", "Logins over AMQP.", func(c *amqp.Counts) int64 { return c.Logins }),
-	churn("auth_attempts_succeeded", "Those that were let in.", func(c *amqp.Counts) int64 { return c.Logins - c.LoginsFailed }),
-	churn("auth_attempts_failed", "Those that were refused.", func(c *amqp.Counts) int64 { return c.LoginsFailed }),
+	churn("auth_attempts", "AMQP login attempts.", func(c *amqp.Counts) int64 { return c.Logins }),
+	churn("auth_attempts_succeeded", "Successful AMQP logins.", func(c *amqp.Counts) int64 { return c.Logins - c.LoginsFailed }),
+	churn("auth_attempts_failed", "Failed AMQP logins.", func(c *amqp.Counts) int64 { return c.LoginsFailed }),
 	gaugeOf("channels", "Open channels.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Channels) }),
 	churn("channels_opened", "Channels that were opened.", func(c *amqp.Counts) int64 { return c.ChannelsOpened }),
 	churn("channels_closed", "Channels that were closed.", func(c *amqp.Counts) int64 { return c.ChannelsClosed }),
 	gaugeOf("consumers", "Consumers.", func(n *rabbitNumbers) float64 { return float64(n.queues.consumers) }),
 	gaugeOf("queues", "Queues.", func(n *rabbitNumbers) float64 { return float64(n.queues.count) }),
-	churn("queues_declared", "Declarations of queues by AMQP, of those that exist too.", func(c *amqp.Counts) int64 { return c.Declared }),
+	churn("queues_declared", "AMQP queue declarations, including those of existing queues.", func(c *amqp.Counts) int64 { return c.Declared }),
 	{"queues_created_total", "Queues that were created.", counter, func(n *rabbitNumbers) float64 {
 		created, _ := n.broker.Metadata.QueueChurn()
 		return float64(created)
@@ -98,12 +98,12 @@ var rabbitFamilies = []rabbitFamily{
 	gaugeOf("disk_space_available_bytes", "Free space of the disk that holds the data folder.", func(n *rabbitNumbers) float64 { return float64(n.health.Free) }),
 	gaugeOf("disk_space_available_limit_bytes", "Free space below which publishers are blocked.", func(n *rabbitNumbers) float64 { return float64(n.health.FullBelow) }),
 	gaugeOf("alarms_free_disk_space_watermark", "1 while publishers are blocked because the disk is full.", func(n *rabbitNumbers) float64 { return truth(n.health.State >= store.DiskFull) }),
-	gaugeOf("resident_memory_limit_bytes", "Publishers are blocked while the process has more memory.", func(n *rabbitNumbers) float64 { return float64(n.health.Memory.Limit) }),
-	gaugeOf("alarms_memory_used_watermark", "1 while they are.", func(n *rabbitNumbers) float64 { return truth(n.health.Memory.Low) }),
-	gaugeOf("alarms_file_descriptor_limit", "Always 0: connections are refused before files run out.", func(*rabbitNumbers) float64 { return 0 }),
+	gaugeOf("resident_memory_limit_bytes", "Memory use above which publishers are blocked.", func(n *rabbitNumbers) float64 { return float64(n.health.Memory.Limit) }),
+	gaugeOf("alarms_memory_used_watermark", "1 while publishers are blocked because memory is low.", func(n *rabbitNumbers) float64 { return truth(n.health.Memory.Low) }),
+	gaugeOf("alarms_file_descriptor_limit", "Always 0: connections are refused before file descriptors run out.", func(*rabbitNumbers) float64 { return 0 }),
 	gaugeOf("erlang_uptime_seconds", "Time since the server was started.", func(n *rabbitNumbers) float64 { return n.uptime.Seconds() }),
 	gaugeOf("process_open_tcp_sockets", "Open AMQP connections.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Connections) }),
-	gaugeOf("process_max_tcp_sockets", "How many connections of clients there may be, of all protocols.", func(*rabbitNumbers) float64 { return float64(listen.Clients().Limit()) }),
+	gaugeOf("process_max_tcp_sockets", "Maximum number of client connections across all protocols.", func(*rabbitNumbers) float64 { return float64(listen.Clients().Limit()) }),
 }
 
 // queueFamilies are the per-queue metric families.
@@ -111,10 +111,10 @@ var queueFamilies = []struct {
 	name, help string
 	value      func(queues.QueueStats) int64
 }{
-	{"queue_messages_ready", "Messages that can be delivered.", func(s queues.QueueStats) int64 { return s.Ready }},
+	{"queue_messages_ready", "Messages ready for delivery.", func(s queues.QueueStats) int64 { return s.Ready }},
 	{"queue_messages_unacked", "Messages that were delivered and not acknowledged.", func(s queues.QueueStats) int64 { return s.Unacked }},
-	{"queue_messages", "Both together.", func(s queues.QueueStats) int64 { return s.Ready + s.Unacked }},
-	{"queue_messages_bytes", "Size of their bodies.", func(s queues.QueueStats) int64 { return s.Bytes }},
+	{"queue_messages", "Ready and unacknowledged messages.", func(s queues.QueueStats) int64 { return s.Ready + s.Unacked }},
+	{"queue_messages_bytes", "Size of the message bodies.", func(s queues.QueueStats) int64 { return s.Bytes }},
 	{"queue_consumers", "Consumers of a queue.", func(s queues.QueueStats) int64 { return s.Consumers }},
 }
 
@@ -132,7 +132,7 @@ var linkFamilies = []struct {
 		}
 		return all
 	}, map[link.State]string{link.Starting: "starting", link.Running: "running", link.Blocked: "running", link.Terminated: "terminated"}},
-	{"federation_links", "Links of federation, by `status`.", func(s ops.Node) (all []link.State) {
+	{"federation_links", "Federation links, by `status`.", func(s ops.Node) (all []link.State) {
 		if links := s.Federation(); links != nil {
 			for _, x := range links.Status() {
 				all = append(all, x.State)
@@ -145,7 +145,7 @@ var linkFamilies = []struct {
 // The histogram of message sizes.
 const (
 	sizesName = "message_size_bytes"
-	sizesHelp = "Bodies of published messages, as a histogram."
+	sizesHelp = "Body sizes of published messages."
 )
 
 // writeRabbit writes RabbitMQ's families. Queue metrics are per queue if perObject is set, and
@@ -188,7 +188,7 @@ func writeRabbit(s *scrape, list []*queue, perObject bool) {
 // writeIdentity writes which node answers at which of RabbitMQ's endpoints; its dashboards select by that.
 func writeIdentity(s *scrape, endpoint string) {
 	b := s.broker
-	s.one(gauge, "rabbitmq_identity_info", "Who this is, to join by; always 1.", 1, "rabbitmq_cluster", b.Metadata.ClusterName(),
+	s.one(gauge, "rabbitmq_identity_info", "Node and cluster identity, for joins on its labels; always 1.", 1, "rabbitmq_cluster", b.Metadata.ClusterName(),
 		"rabbitmq_cluster_permanent_id", uuid.UUID(b.ClusterID()).String(), "rabbitmq_endpoint", endpoint, "rabbitmq_node", amqp.NodeName(b))
 	s.one(gauge, "rabbitmq_build_info", "Version information; always 1.", 1,
 		"erlang_version", "", "product_name", "Polylog", "product_version", s.node.Version(), "rabbitmq_version", amqp.DefaultVersion)

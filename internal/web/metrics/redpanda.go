@@ -30,7 +30,7 @@ func writeRedpandaNode(s *scrape) {
 	h := s.broker.Health()
 	s.one(gauge, "redpanda_application_build", "Polylog's version; always 1.", 1, "redpanda_version", s.node.Version())
 	s.one(counter, "redpanda_application_uptime_seconds_total", "Time since the server was started.", time.Since(s.node.Started()).Seconds())
-	s.one(counter, "redpanda_cpu_busy_seconds_total", "Processor time, as the mean of the cores.", processorTime()/float64(runtime.GOMAXPROCS(0)))
+	s.one(counter, "redpanda_cpu_busy_seconds_total", "CPU time, averaged over the cores.", processorTime()/float64(runtime.GOMAXPROCS(0)))
 	s.one(gauge, "redpanda_memory_allocated_memory", "Bytes of memory in use.", float64(h.Memory.Used))
 	s.one(gauge, "redpanda_memory_available_memory", "Bytes left until messages are refused.", float64(h.Memory.Limit-min(h.Memory.Used, h.Memory.Limit)))
 	s.one(gauge, "redpanda_storage_disk_free_bytes", "Free space of the disk.", float64(h.Free))
@@ -71,10 +71,10 @@ func writeRedpandaTopics(s *scrape) {
 	}
 	t := newTable(s, topics, func(t *shard.Topic) labels { return label("redpanda_namespace", "kafka", "redpanda_topic", t.Name) })
 	t.ints(gauge, "redpanda_kafka_partitions", "Partitions of a topic.", func(t *shard.Topic) int64 { return int64(len(t.Partitions)) })
-	t.ints(gauge, "redpanda_kafka_replicas", "Replicas that vote.", func(t *shard.Topic) int64 { return shards[t.Partitions[0].Shard()].all })
+	t.ints(gauge, "redpanda_kafka_replicas", "Voting replicas.", func(t *shard.Topic) int64 { return shards[t.Partitions[0].Shard()].all })
 
 	const traffic = "redpanda_kafka_request_bytes_total"
-	s.family(counter, traffic, "Record bytes written by any protocol, and fetched by Kafka's.")
+	s.family(counter, traffic, "Record bytes written by any protocol, and fetched by Kafka clients.")
 	for i, topic := range topics {
 		var in, out int64
 		for _, p := range topic.Partitions {
@@ -88,7 +88,7 @@ func writeRedpandaTopics(s *scrape) {
 	parts := newTable(s, s.ledPartitions(topics), func(p partition) labels {
 		return label("redpanda_namespace", "kafka", "redpanda_partition", number(p.Number()), "redpanda_topic", p.topic.Name)
 	})
-	parts.ints(gauge, "redpanda_kafka_max_offset", "Offset that the next record gets.", partition.end)
+	parts.ints(gauge, "redpanda_kafka_max_offset", "Log end offset: the offset of the next record.", partition.end)
 	parts.ints(gauge, "redpanda_kafka_under_replicated_replicas", "Replicas that cannot be reached.", func(p partition) int64 {
 		return shards[p.Shard()].all - shards[p.Shard()].alive
 	})

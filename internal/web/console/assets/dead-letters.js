@@ -13,13 +13,13 @@ const total = () => picked().length || (deed.dataset.find ? +deed.dataset.hits :
 
 function label() {
   const some = picked().length, text = some ? count(some) : all();
-  $("p", deed).textContent = some ? `${count(some, "message")} chosen` : `${count(+deed.dataset.count, "message")} of this kind`;
-  $(".many-back").textContent = `Send back ${text}${change && every()?.checked ? ", changed" : ""}…`;
+  $("p", deed).textContent = some ? `${count(some, "message")} selected` : `${count(+deed.dataset.count, "message")} with this reason`;
+  $(".many-back").textContent = `Redrive ${text}${change && every()?.checked ? ", edited" : ""}…`;
   $(".remove").textContent = `Delete ${text}…`;
   $$("button", deed).forEach((b) => { b.hidden = false; });
   const single = $(".single"), edit = $(".edit");
   if (!single) return;
-  single.textContent = change ? "Send back, changed…" : "Send back…";
+  single.textContent = change ? "Redrive edited…" : "Redrive…";
   edit.textContent = area()?.hidden === false ? "Undo the edit" : "Edit";
 }
 
@@ -46,7 +46,7 @@ function edited() {
     note.replaceChildren(...(change.length ? change.flatMap(([path, was, is]) => [`${path.join(".")}: `, make("del", { textContent: was ?? "nothing" }), " → ", make("ins", { textContent: is ?? "nothing" }), "  "]) : ["Nothing changed yet"]));
     if (!change.length) change = null;
     box.hidden = !change || change.some(([, was, is]) => was === undefined || is === undefined);
-    box.lastElementChild.textContent = `Make this change in ${picked().length ? `the ${count(picked().length)} chosen` : all()}`;
+    box.lastElementChild.textContent = `Make this change in ${picked().length ? `the ${count(picked().length)} selected` : all()}`;
   } else {
     change = raw.value === raw.dataset.raw ? null : [];
     note.textContent = change ? "Changed" : "Nothing changed yet";
@@ -67,13 +67,13 @@ function ask(one) {
   const tell = () => {
     const to = form.to.value, readers = +deed.dataset.readers, rate = +form.rate.value;
     $("ul", box).replaceChildren(...[
-      `They go to the end of ${to || "the queue that you name"}${to === deed.dataset.queue ? (readers ? `, where ${count(readers, "consumer")} work${readers === 1 ? "s" : ""}` : ", where nobody works at present") : ""}.${rate ? ` It takes about ${Math.max(1, Math.ceil(n / rate))} s.` : ""}`,
-      same ? `Changed in ${one ? "it" : "each of them"}: ${$(".change").textContent.trim()}.` : "They go as they are. Was the cause mended? Otherwise they die again.",
-      "Each leaves here only when it is safely there.",
-    ].map((text) => make("li", { textContent: n === 1 ? text.replace(/^They go/, "It goes").replace("as they are", "as it is").replace("they die", "it dies").replace("Each leaves", "It leaves") : text })));
+      `They go to the end of ${to || "the target queue"}${to === deed.dataset.queue ? (readers ? `, which has ${count(readers, "consumer")}` : ", which has no consumers") : ""}.${rate ? ` It takes about ${Math.max(1, Math.ceil(n / rate))} s.` : ""}`,
+      same ? `Changed in ${one ? "it" : "each of them"}: ${$(".change").textContent.trim()}.` : "Unedited messages will be dead-lettered again unless the cause is fixed.",
+      "A dead letter is removed only after it is stored in the target queue.",
+    ].map((text) => make("li", { textContent: n === 1 ? text.replace(/^They go/, "It goes") : text })));
   };
-  $("h2", box).textContent = `Send ${what} back${form.to.value ? ` to ${form.to.value}` : ""}?`;
-  $(".primary", box).textContent = n === 1 ? "Send back" : deed.dataset.find && !some.length ? "Send back all" : `Send back ${count(n)}`;
+  $("h2", box).textContent = `Redrive ${what}${form.to.value ? ` to ${form.to.value}` : ""}?`;
+  $(".primary", box).textContent = n === 1 ? "Redrive" : deed.dataset.find && !some.length ? "Redrive all" : `Redrive ${count(n)}`;
   $(".first", box).hidden = n === 1;
   form.oninput = tell;
   tell();
@@ -98,7 +98,7 @@ document.addEventListener("click", (e) => {
     form.offsets.value = some.join(",");
     form.total.value = total();
     $("h2", box).textContent = `Delete ${what} for good?`;
-    $("ul", box).replaceChildren(make("li", { textContent: "They cannot be brought back." }), make("li", {}, "To keep a copy, ", make("a", { href: `messages?${new URLSearchParams({ name: deed.dataset.name, vhost: form.vhost.value })}`, textContent: "download them first" }), " as JSON lines."));
+    $("ul", box).replaceChildren(make("li", { textContent: "This cannot be undone." }), make("li", {}, "To keep a copy, ", make("a", { href: `messages?${new URLSearchParams({ name: deed.dataset.name, vhost: form.vhost.value })}`, textContent: "download them first" }), " as JSON lines."));
     $(".primary", box).textContent = some.length || !deed.dataset.find ? `Delete ${count(total())}` : "Delete them";
     box.showModal();
   }

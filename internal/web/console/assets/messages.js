@@ -20,7 +20,7 @@ tail.onclick = () => {
   history.replaceState(null, "", here({ follow: now ? "yes" : "", next: "" }));
   listen();
 };
-on("newest", (e) => { $("#records tbody").innerHTML = e.data; $("#records .more").textContent = "New ones come in on top."; }); // rendered by the server, which has escaped it
+on("newest", (e) => { $("#records tbody").innerHTML = e.data; $("#records .more").textContent = "New messages appear at the top."; }); // rendered by the server, which has escaped it
 // New records come in on top; the chosen one stays chosen, and 200 are kept.
 on("rows", (e) => {
   const body = $("#records tbody"), fresh = document.createElement("tbody");
