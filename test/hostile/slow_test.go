@@ -61,7 +61,7 @@ func TestSlowClients(t *testing.T) { //nolint:tparallel // it sets the environme
 			})
 			peak := peakMemory(t, s)
 			t.Logf("%d MiB before, %d at the peak, %d afterwards; %d rounds served", before>>20, peak>>20, after.UsedBytes>>20, f.rounds)
-			if peak > containerBytes || strings.Contains(s.Log(), "too much memory") {
+			if peak > containerBytes || strings.Contains(s.Log(), "memory use is above the limit") {
 				t.Errorf("the server took up to %d MiB, or refused messages", peak>>20)
 			}
 			s.Stop()
