@@ -87,7 +87,7 @@ func (s *Server) launch() error {
 		case <-time.After(2 * time.Millisecond):
 		}
 	}
-	return errors.Join(fmt.Errorf("start %s: nothing listens on %s after five minutes; see %s", s.Name, s.Addr, log.Name()), s.Kill())
+	return errors.Join(fmt.Errorf("start %s: nothing listens on %s after five minutes; the end of its log:\n%s", s.Name, s.Addr, s.logTail()), s.Kill())
 }
 
 // While runs work with a context that is canceled if the server's current process exits without
@@ -128,8 +128,13 @@ func (s *Server) Exited() error {
 	if s.outcome != nil {
 		how = s.outcome.Error()
 	}
+	return fmt.Errorf("%s has exited (%s); the end of its log:\n%s", s.Name, how, s.logTail())
+}
+
+// logTail returns the end of the server's output. Errors quote it, because the run deletes the file.
+func (s *Server) logTail() []byte {
 	output, _ := os.ReadFile(filepath.Join(s.Dir, s.Name+".log"))
-	return fmt.Errorf("%s has exited (%s); the end of its log:\n%s", s.Name, how, output[max(0, len(output)-logTailBytes):])
+	return output[max(0, len(output)-logTailBytes):]
 }
 
 // logTailBytes is how many bytes of a log an error quotes.

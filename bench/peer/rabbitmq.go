@@ -35,8 +35,9 @@ func StartRabbitMQ(program, dir string) (*Server, error) {
 	}
 	env := []string{
 		"HOME=" + dir,
-		"PATH=" + filepath.Dir(path) + ":" + os.Getenv("PATH"),   // conda-forge installs Erlang in the same folder
-		"ERL_AFLAGS=-kernel inet_dist_use_interface {127,0,0,1}", // Erlang's distribution port is otherwise public
+		"PATH=" + filepath.Dir(path) + ":" + os.Getenv("PATH"), // conda-forge installs Erlang in the same folder
+		// Erlang's distribution port and the syslog library's UDP socket would bind all addresses.
+		"ERL_AFLAGS=-kernel inet_dist_use_interface {127,0,0,1} -syslog protocol {rfc3164,udp,[{ip,{127,0,0,1}}]}",
 		"RABBITMQ_NODENAME=bench" + ports[0] + "@localhost",
 		"RABBITMQ_NODE_IP_ADDRESS=127.0.0.1",
 		"RABBITMQ_NODE_PORT=" + ports[0],
@@ -48,10 +49,12 @@ func StartRabbitMQ(program, dir string) (*Server, error) {
 		"RABBITMQ_ENABLED_PLUGINS_FILE=" + filepath.Join(dir, "plugins"),
 	}
 	s, err := start("rabbitmq", dir, addrs[0], env, path)
+	s.after = []string{"env", "epmd", "-kill"} // env searches the PATH above; ERL_EPMD_PORT selects this server's epmd
 	if err != nil {
+		s.stopHelpers()
 		return nil, err
 	}
-	s.AMQP, s.after = s.Addr, []string{"env", "epmd", "-kill"} // env searches the PATH above; ERL_EPMD_PORT selects this server's epmd
+	s.AMQP = s.Addr
 	s.Version = "unknown"
 	if log, err := os.ReadFile(filepath.Join(dir, "rabbitmq.log")); err == nil {
 		if m := rabbitVersion.FindSubmatch(log); m != nil {
