@@ -11,13 +11,10 @@ import (
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/security/audit"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Limits.
@@ -84,6 +81,7 @@ func (d definitions) routes() map[string]handler {
 // call is one request.
 type call struct {
 	*http.Request
+	ops    *ops.Operator
 	b      *broker.Broker
 	tenant string
 	// existed is set if the object that a PUT declares already existed.
@@ -93,21 +91,12 @@ type call struct {
 // handler answers a call: with a body, or nil for none.
 type handler func(c *call) (any, error)
 
-// statusError is an error with the status that it is answered with.
-type statusError struct {
-	status int
-	err    error
-}
-
-func (e statusError) Error() string { return e.err.Error() }
-func (e statusError) Unwrap() error { return e.err }
-
 func wrong(format string, args ...any) error {
-	return statusError{http.StatusBadRequest, fmt.Errorf(format, args...)}
+	return ops.Errorf(ops.Invalid, format, args...)
 }
 
 func missing(what, name, tenant string) error {
-	return statusError{http.StatusNotFound, fmt.Errorf("no %s '%s' in vhost '%s'", what, name, tenant)}
+	return ops.Errorf(ops.NotFound, "no %s '%s' in vhost '%s'", what, name, tenant)
 }
 
 // guard admits only administrators: clients with an administrator's credentials, and clients on
@@ -115,23 +104,22 @@ func missing(what, name, tenant string) error {
 func (d definitions) guard(h handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := d.node.Await(r.Context()); err != nil {
-			fail(w, statusError{http.StatusServiceUnavailable, err})
+			fail(w, ops.Errorf(ops.Unavailable, "%w", err))
 			return
 		}
 		b := d.node.Broker()
-		if err := authorize(d.node, r); err != nil {
+		who, err := authorize(d.node, r)
+		if err != nil {
 			w.Header().Set("WWW-Authenticate", `Basic realm="Polylog"`)
 			fail(w, err)
 			return
 		}
-		c := &call{Request: r, b: b, tenant: r.URL.Query().Get("tenant")}
-		if c.tenant == "" {
-			c.tenant = metadata.DefaultTenant
-		}
-		if !b.Metadata.Tenant(c.tenant) {
-			fail(w, statusError{http.StatusNotFound, fmt.Errorf("no vhost '%s'", c.tenant)})
+		op, err := ops.NewOperator(d.node, who, r.URL.Query().Get("tenant"))
+		if err != nil {
+			fail(w, err)
 			return
 		}
+		c := &call{Request: r, ops: op, b: b, tenant: op.Tenant}
 		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 		body, err := h(c)
 		if c.existed {
@@ -148,65 +136,9 @@ func (d definitions) guard(h handler) http.Handler {
 	})
 }
 
-// statuses maps broker errors to HTTP statuses.
-var statuses = []struct {
-	err    error
-	status int
-}{
-	{broker.ErrUnknownQueue, http.StatusNotFound},
-	{broker.ErrUnknownExchange, http.StatusNotFound},
-	{broker.ErrUnknownTenant, http.StatusNotFound},
-	{broker.ErrUnknownUser, http.StatusNotFound},
-	{broker.ErrUnknownToken, http.StatusNotFound},
-	{broker.ErrUnknownKey, http.StatusNotFound},
-	{broker.ErrUnknownTopic, http.StatusNotFound},
-	{broker.ErrUnknownPolicy, http.StatusNotFound},
-	{broker.ErrNotScheduled, http.StatusNotFound},
-	{member.ErrUnknownNode, http.StatusNotFound},
-	{member.ErrTooMany, http.StatusConflict},
-	{membership.ErrNoSuccessor, http.StatusConflict},
-	{membership.ErrNotUpgraded, http.StatusConflict},
-	{broker.ErrUpgradeUnfinished, http.StatusConflict},
-	{broker.ErrReserved, http.StatusForbidden},
-	{broker.ErrDefaultTenant, http.StatusForbidden},
-	{broker.ErrInvalidArgument, http.StatusBadRequest},
-	{broker.ErrUnknownExchangeType, http.StatusBadRequest},
-	{broker.ErrInvalidName, http.StatusBadRequest},
-	{broker.ErrInvalidTopic, http.StatusBadRequest},
-	{broker.ErrInvalidUser, http.StatusBadRequest},
-	{broker.ErrInvalidPattern, http.StatusBadRequest},
-	{broker.ErrInvalidRule, http.StatusBadRequest},
-	{broker.ErrInvalidConfig, http.StatusBadRequest},
-	{broker.ErrPolicy, http.StatusBadRequest},
-	{broker.ErrResting, http.StatusConflict},
-	{broker.ErrProtected, http.StatusConflict},
-	{broker.ErrNotEquivalent, http.StatusConflict},
-	{broker.ErrInUse, http.StatusConflict},
-	{broker.ErrNotEmpty, http.StatusConflict},
-	{broker.ErrNotQueue, http.StatusConflict},
-	{broker.ErrLocked, http.StatusConflict},
-	{broker.ErrExclusive, http.StatusConflict},
-	{broker.ErrRejected, http.StatusConflict},
-	{broker.ErrInvalidRecord, http.StatusConflict},
-	{broker.ErrInvalidTimestamp, http.StatusConflict},
-	{broker.ErrTooLarge, http.StatusConflict},
-	{broker.ErrListTooLarge, http.StatusConflict},
-}
-
 // fail answers with an error.
 func fail(w http.ResponseWriter, err error) {
-	status := http.StatusServiceUnavailable
-	if own, ok := errors.AsType[statusError](err); ok {
-		status = own.status
-	} else {
-		for _, s := range statuses {
-			if errors.Is(err, s.err) {
-				status = s.status
-				break
-			}
-		}
-	}
-	writeJSON(w, status, apitypes.Failure{Error: err.Error()})
+	writeJSON(w, ops.KindOf(err).HTTPStatus(), apitypes.Failure{Error: err.Error()})
 }
 
 // decodeBody decodes the body of a request; an empty one is the zero value.
@@ -267,7 +199,7 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 
 // Unavailable answers with status 503 and the reason.
 func Unavailable(w http.ResponseWriter, why error) {
-	fail(w, statusError{http.StatusServiceUnavailable, why})
+	fail(w, ops.Errorf(ops.Unavailable, "%w", why))
 }
 
 // NotFound answers a request under /v1/ that no route matches.

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 
@@ -13,20 +12,20 @@ import (
 )
 
 // authorize checks that a request comes from an administrator.
-func authorize(n ops.Node, r *http.Request) error {
+func authorize(n ops.Node, r *http.Request) (access.Principal, error) {
 	who, err := n.Identify(r)
 	if err != nil {
-		return statusError{http.StatusUnauthorized, err}
+		return who, ops.Errorf(ops.Unauthenticated, "%w", err)
 	}
 	err = n.Broker().Authorize(who, access.Admin, access.Resource{Type: access.Cluster})
 	switch {
 	case err == nil:
-		return nil
+		return who, nil
 	case who.Name == "":
-		return statusError{http.StatusUnauthorized, fmt.Errorf("the request needs a name and password, or a token: %s",
-			cmp.Or(who.NotLocal, "it comes from another machine"))}
+		return who, ops.Errorf(ops.Unauthenticated, "the request needs a name and password, or a token: %s",
+			cmp.Or(who.NotLocal, "it comes from another machine"))
 	}
-	return statusError{http.StatusForbidden, err}
+	return who, ops.Errorf(ops.Denied, "%w", err)
 }
 
 // monitorTags are the tags of users who may read a node's health and metrics.
@@ -51,14 +50,14 @@ func RequireMonitor(n ops.Node, h http.Handler) http.Handler {
 // authorizeMonitor checks that a request comes from a user with one of monitorTags.
 func authorizeMonitor(n ops.Node, r *http.Request) error {
 	if err := n.Await(r.Context()); err != nil {
-		return statusError{http.StatusServiceUnavailable, err}
+		return ops.Errorf(ops.Unavailable, "%w", err)
 	}
 	who, err := n.Identify(r)
 	if err != nil || who.Name == "" {
-		return statusError{http.StatusUnauthorized, cmp.Or(err, errors.New("clients on other machines need a name and password, or a token"))}
+		return ops.Errorf(ops.Unauthenticated, "%w", cmp.Or(err, errors.New("clients on other machines need a name and password, or a token")))
 	}
 	if u := n.Broker().Metadata.User(who.Name); u == nil || !slices.ContainsFunc(monitorTags, u.HasTag) {
-		return statusError{http.StatusForbidden, fmt.Errorf("user '%s' has neither the tag monitoring nor administrator", who.Name)}
+		return ops.Errorf(ops.Denied, "user '%s' has neither the tag monitoring nor administrator", who.Name)
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -69,7 +69,7 @@ func (d definitions) invite(c *call) (any, error) {
 	case errors.Is(err, membership.ErrNoAdvertise):
 		return nil, wrong("%v; name that one too, such as --advertise 10.0.0.1:7633", err)
 	case errors.Is(err, membership.ErrListen):
-		return nil, statusError{http.StatusConflict, err}
+		return nil, ops.Errorf(ops.Conflict, "%w", err)
 	case err != nil:
 		return nil, err
 	}

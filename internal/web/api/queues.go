@@ -1,12 +1,11 @@
 package api
 
 import (
-	"fmt"
-	"net/http"
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -49,7 +48,7 @@ func (c *call) queue(name string) (*queues.Queue, error) {
 		return q, nil
 	}
 	if len(c.b.QueuesOf(c.tenant, name)) > 0 {
-		return nil, statusError{http.StatusNotFound, fmt.Errorf("no queue '%s' in vhost '%s', but a topic", name, c.tenant)}
+		return nil, ops.Errorf(ops.NotFound, "no queue '%s' in vhost '%s', but a topic", name, c.tenant)
 	}
 	return nil, missing("queue", name, c.tenant)
 }
@@ -148,7 +147,7 @@ func (definitions) peekQueue(c *call) (any, error) {
 	}
 	memory := listen.AnswerMemoryOf(c.Context())
 	if err := memory.Expect(amqp.MessageSize(q)); err != nil {
-		return nil, statusError{http.StatusServiceUnavailable, err}
+		return nil, ops.Errorf(ops.Unavailable, "%w", err)
 	}
 	session := c.b.Queues.OpenSession()
 	defer func() {
@@ -174,7 +173,7 @@ func (definitions) peekQueue(c *call) (any, error) {
 			break
 		}
 		if more, err = memory.Add(m.Value.Len(), encodedSize(m)); err != nil {
-			return nil, statusError{http.StatusServiceUnavailable, err}
+			return nil, ops.Errorf(ops.Unavailable, "%w", err)
 		}
 		list, bytes = append(list, *m), bytes+m.Value.Len()
 	}

@@ -30,7 +30,7 @@ func (d definitions) whileStarting(next http.Handler) http.Handler {
 			return
 		}
 		if !d.node.Trusts(listen.Caller(r)) {
-			fail(w, statusError{http.StatusServiceUnavailable, errors.New("the server is starting; its log says what it waits for")})
+			fail(w, ops.Errorf(ops.Unavailable, "%w", errors.New("the server is starting; its log says what it waits for")))
 			return
 		}
 		answer := apitypes.Cluster{Why: d.node.WaitsFor(), Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{}}
