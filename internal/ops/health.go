@@ -70,7 +70,7 @@ const (
 )
 
 // Health runs checks. The only error is that one of them does not exist. While the server
-// does not serve, every check is critical.
+// does not serve, every check is critical, and the first says what a start waits for.
 func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Health, error) {
 	var names []string
 	for _, c := range checks {
@@ -90,6 +90,8 @@ func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Hea
 		result := apitypes.Check{Name: c.name, Status: critical, Message: "the server is " + state.String()}
 		if state == Serving {
 			result.Status, result.Message = c.run(ctx, &checkup{asked, m, s})
+		} else if state == Starting && s.Broker() == nil && len(report.Checks) == 0 {
+			result.Message += ": " + s.WaitsFor()
 		}
 		if result.Status == critical || named && result.Status != ok {
 			report.Healthy = false

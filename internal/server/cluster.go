@@ -145,6 +145,9 @@ func (s *Server) joinSeeds(ctx context.Context, e *entry, secret []byte) error {
 
 // WaitsFor says why a starting server has no Broker yet.
 func (s *Server) WaitsFor() string {
+	if reason := s.rebuilding.Load(); reason != nil {
+		return *reason
+	}
 	if m := s.calls.Manager(); m != nil && m.WaitsFor() != "" {
 		return m.WaitsFor()
 	}

@@ -37,7 +37,8 @@ func (s *Server) rebuild(ctx context.Context) error {
 		if f.Damage == "" { // another process has rebuilt it
 			return nil
 		}
-		return f.Rebuild(ctx, data, s.describe, s.log)
+		defer s.rebuilding.Store(nil)
+		return f.Rebuild(ctx, data, s.describe, func(reason string) { s.rebuilding.Store(&reason) }, s.log)
 	})
 	if err != nil && ctx.Err() == nil {
 		r := refuseData(dir, err)

@@ -64,6 +64,8 @@ type Server struct {
 	failure chan error // the first fatal error
 	memory  *watermark
 	changed sync.Map // settings changed by Set, by key
+	// rebuilding is what a damaged node waits for, nil unless it is being rebuilt.
+	rebuilding atomic.Pointer[string]
 
 	listeners []listener
 	services  []runningService // written only while the server starts

@@ -86,6 +86,11 @@ func TestStartingNodeIsRebuilt(t *testing.T) {
 	started := make(chan error, 1)
 	go func() { started <- victim.TryRestart() }()
 	eventually(t, "the rebuild is refused", func() bool { return strings.Contains(victim.Log(), "the cluster may need the data of node 1") })
+	for _, command := range [][]string{{"health"}, {"cluster", "status"}} {
+		if out, errs, _ := victim.CLI("", command...); !strings.Contains(out, "cannot be rebuilt yet") {
+			t.Errorf("%s does not give the reason: %s%s", command, out, errs)
+		}
+	}
 	if kept := setAside(t, victim); len(kept) > 0 {
 		t.Errorf("without a majority, data was moved to %v", kept)
 	}

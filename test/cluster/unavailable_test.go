@@ -138,3 +138,18 @@ func expectUnavailable(t *testing.T, a *asker, requests map[string]expectation) 
 		}
 	}
 }
+
+func TestDrainWithoutAMajorityIsRefused(t *testing.T) {
+	t.Parallel()
+	servers := three(t, fewShards...)
+	servers[2].Kill()
+	servers[3].Kill()
+	for range 2 { // before and after node 1 has stepped down
+		if _, errs, code := servers[1].CLI("", "cluster", "drain", "1"); code == 0 || !strings.Contains(errs, "no other node can take over") {
+			t.Errorf("the drain ends with %d: %s", code, errs)
+		}
+	}
+	if out, _, _ := servers[1].CLI("", "cluster", "status"); strings.Contains(out, "drained") {
+		t.Errorf("the refused drain has changed the status:\n%s", out)
+	}
+}

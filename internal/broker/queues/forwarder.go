@@ -39,6 +39,7 @@ type forwarder struct {
 	echoed       time.Duration
 	armed        bool
 	sendingClock bool // clock readings are being sent; see clock_stamp.go
+	paused       bool // the memory budget is overdrawn; see pause.go
 }
 
 // call is a request to the leader.
@@ -49,6 +50,8 @@ type call struct {
 	local func()
 	// done receives the leader's reply, or the reason why there is none.
 	done func(r *codec.Reader, err error)
+	// postpone is set for a long poll, and is called in place of sending it during a pause.
+	postpone func()
 	// atMostOnce is set if the call must not run twice, sent if it may already have
 	// run.
 	atMostOnce, sent bool
@@ -74,6 +77,8 @@ func (f *forwarder) run(c *call) {
 		c.local()
 	case f.q.shard.Closed():
 		c.done(nil, replica.ErrStopped)
+	case f.paused && c.postpone != nil:
+		c.postpone()
 	default:
 		c.sent = f.send(c.typ, f.track(c), c.body)
 	}
@@ -138,6 +143,9 @@ func (f *forwarder) reattach() {
 	for _, n := range shard.SortedKeys(f.consumers) {
 		f.attach(f.consumers[n])
 	}
+	if f.paused {
+		f.endLongPolls()
+	}
 	f.send(reqAttached, 0, nil)
 }
 
@@ -199,7 +207,7 @@ func (f *forwarder) attach(c *Consumer) {
 	body := codec.AppendUvarint(nil, c.queue.part.ID())
 	body = codec.AppendUvarint(body, spec.Session.number)
 	body = codec.AppendBool(codec.AppendBool(body, spec.Exclusive), spec.NoAck)
-	body = codec.AppendVarint(codec.AppendVarint(body, spec.Priority), c.credit)
+	body = codec.AppendVarint(codec.AppendVarint(body, spec.Priority), f.creditOf(c))
 	body = appendLease(body, c.latest)
 	if c.strict() && !f.sendingClock {
 		f.echoed = f.q.clock.Mono()
@@ -333,6 +341,7 @@ func (f *forwarder) delivered(number uint64, reading time.Duration, ds []Deliver
 	c.latest = ds[0].Lease
 	c.spec.Deliver(ds)
 	f.send(reqDelivered, number, codec.AppendUvarint(codec.AppendUvarint(nil, uint(len(ds))), uint(bytes)))
+	f.pauseIfOverdrawn()
 }
 
 // errLeaseRevoked cancels a consumer whose records are reassigned to other consumers.

@@ -54,8 +54,9 @@ func (c *Consumer) Grant(n int32) {
 		switch {
 		case c.dispatcher != nil || c.number == 0:
 			c.grant(int64(n))
+		case c.queue.owner.forwarder.paused: // resuming sends the credit
 		case n < 0:
-			c.queue.owner.forwarder.send(reqLimit, c.number, codec.AppendVarint(nil, c.credit))
+			c.queue.owner.forwarder.sendCredit(c)
 		default:
 			c.queue.owner.forwarder.send(reqGrant, c.number, codec.AppendVarint(nil, n))
 		}
@@ -68,7 +69,7 @@ func (c *Consumer) Limit(n int32) {
 	c.queue.owner.shard.Post(func() {
 		c.credit = max(int64(n), -1)
 		if c.dispatcher == nil && c.number > 0 {
-			c.queue.owner.forwarder.send(reqLimit, c.number, codec.AppendVarint(nil, c.credit))
+			c.queue.owner.forwarder.sendCredit(c)
 			return
 		}
 		c.limit(int64(n))
@@ -260,7 +261,20 @@ func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 				return
 			}
 			spec.Done(readDeliveries(r), nil)
+			q.owner.forwarder.pauseIfOverdrawn()
 		},
+	}
+	if spec.Wait > 0 {
+		c.postpone = func() {
+			q.owner.forwarder.afterPauseCheck(func() {
+				rest := *spec
+				if rest.Wait -= pauseCheckInterval; stopped || rest.Wait <= 0 {
+					spec.Done(nil, nil)
+					return
+				}
+				stop = q.Receive(&rest)
+			})
+		}
 	}
 	q.forward(c)
 	return func() {

@@ -371,7 +371,8 @@ func (p *proxy) consume(q *Queue, number uint64, r *codec.Reader) {
 // nextGrant returns how many records the dispatcher may deliver in addition to those
 // in flight.
 func (x *remoteConsumer) nextGrant() int64 {
-	n := max(min(maxInFlightBytes/x.size, maxInFlightRecords)-x.inFlight, 0)
+	window := min(max(maxInFlightBytes/x.size, 1), maxInFlightRecords) // one record may be of any size
+	n := max(window-x.inFlight, 0)
 	if x.credit >= 0 {
 		n = min(n, x.credit)
 		x.credit -= n

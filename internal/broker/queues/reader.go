@@ -41,6 +41,9 @@ func (q *Queue) Browse(from record.Offset) *Reader {
 	return r
 }
 
+// StartAt replaces the offset that was given to Read. Call it before the first Fill.
+func (r *Reader) StartAt(from record.Offset) { r.next = from }
+
 // Fill reads more records if Take has none left, and reports whether there are any now.
 // If not, the reader has reached the end. It may read the disk. ErrUnknownQueue (it was
 // deleted), ErrDamaged, ErrStorage, ErrClosed.
@@ -162,11 +165,10 @@ func (r *Reader) Close() {
 	r.release()
 }
 
-// Last returns the offset of the last record that can be read, the end of the log
-// if there is none. It may read the disk.
-func (q *Queue) Last() (record.Offset, error) {
+// Last returns the offset of the last readable record before end, or end if the log is empty.
+// end must not exceed the last stable offset. It may read the disk.
+func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 	p := q.part
-	end := p.LastStable()
 	l := readRequest{from: max(p.LogStartOffset(), end-lastRecordScan), limit: end, size: streamReadBytes}
 	if l.from >= end {
 		return end, nil

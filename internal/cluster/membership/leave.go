@@ -50,7 +50,7 @@ func (m *Manager) Drain(ctx context.Context) error {
 	}
 }
 
-// ErrNoSuccessor is returned for a node that leads a shard which no other node can lead.
+// ErrNoSuccessor is returned if a shard would have no leader without the node that is to be drained.
 var ErrNoSuccessor = errors.New("no other node can take over")
 
 // DrainNode is Drain for any node. If it returns member.ErrUnknownNode or ErrNoSuccessor,
@@ -59,6 +59,13 @@ func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 	self := m.broker.NodeID()
 	if n := m.members().Node(id); id != self && (n == nil || n.Retired) {
 		return fmt.Errorf("%w: %d", member.ErrUnknownNode, id)
+	}
+	// Without a majority the node leads nothing, or soon will not, which would pass for success.
+	confirm, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	if err := m.CatchUp(confirm); err != nil {
+		status := m.Status()
+		return fmt.Errorf("%w from node %d: a shard has no majority%s", ErrNoSuccessor, id, status.causes())
 	}
 	mayLead := func(v record.NodeID) bool {
 		r := m.reports.get(v)

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
@@ -58,9 +59,10 @@ type DamagedData interface {
 
 // Rebuild replaces a node that is marked as damaged with a new, empty one. If the cluster does not
 // agree within rebuildTime, it only removes the mark. Either way the data can be opened after
-// it has returned nil.
-func (f *Folder) Rebuild(ctx context.Context, data DamagedData, info func(peers string) member.Info, log *slog.Logger) error {
-	x := &rebuild{f: f, info: f.info(info), log: log}
+// it has returned nil. Meanwhile waiting receives what the node waits for, on the caller's goroutine.
+func (f *Folder) Rebuild(ctx context.Context, data DamagedData, info func(peers string) member.Info, waiting func(reason string), log *slog.Logger) error {
+	x := &rebuild{f: f, info: f.info(info), waiting: waiting, log: log}
+	waiting("this node's data is damaged, and it asks the other nodes to rebuild it")
 	if f.Successor == nil {
 		limited, cancel := context.WithTimeout(ctx, rebuildTime)
 		defer cancel()
@@ -106,10 +108,11 @@ func (f *Folder) Rebuild(ctx context.Context, data DamagedData, info func(peers 
 
 // rebuild holds the damaged node's state while it asks to be replaced.
 type rebuild struct {
-	f      *Folder
-	info   member.Info
-	log    *slog.Logger
-	logged time.Time
+	f       *Folder
+	info    member.Info
+	waiting func(reason string)
+	log     *slog.Logger
+	logged  time.Time
 }
 
 // ask repeats a request, whenever ready returns nil, until a member agrees. It returns nil once
@@ -130,7 +133,11 @@ func (x *rebuild) ask(ctx context.Context, successor []byte, ready func() error)
 				reason = errors.Join(reason, fmt.Errorf("node %d: %w", id, err))
 			}
 		}
-		if ctx.Err() == nil && time.Since(x.logged) >= remindEvery {
+		if ctx.Err() != nil {
+			break
+		}
+		x.waiting(fmt.Sprintf("%s (%s)", cannotRebuild, strings.ReplaceAll(reason.Error(), "\n", "; ")))
+		if time.Since(x.logged) >= remindEvery {
 			x.logged = time.Now()
 			x.log.Warn(cannotRebuild, "reason", reason)
 		}

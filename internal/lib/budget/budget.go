@@ -3,6 +3,7 @@ package budget
 import (
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 )
 
@@ -13,6 +14,7 @@ var ErrClosed = errors.New("the client disconnected while waiting for memory")
 // use, and needs no closing.
 type Budget struct {
 	requests, answers pool
+	mu                sync.Mutex // the lock of both pools
 }
 
 // New returns a budget of limit bytes, half for requests and half for answers. It logs the
@@ -20,6 +22,8 @@ type Budget struct {
 func New(limit int64, log *slog.Logger) *Budget {
 	b := new(Budget)
 	b.requests.log, b.answers.log = log.With("holding", "a request"), log.With("holding", "an answer")
+	b.requests.mu, b.answers.mu = &b.mu, &b.mu
+	b.requests.other, b.answers.other = &b.answers, &b.requests
 	b.SetLimit(limit)
 	return b
 }
@@ -48,6 +52,21 @@ func (b *Budget) Limit() int64 { return b.requests.limit.Load() + b.answers.limi
 // without exhausting the process's memory. Such an answer exceeds the budget while it is being
 // sent.
 func (b *Budget) LargestAnswer() int64 { return max(overdrawFactor*b.Limit(), 3*minLimit) }
+
+// AnswersOverdrawn reports whether answers hold more memory than waiting for it would have given
+// them. Sources of answers that are accounted for only on arrival must then pause.
+func (b *Budget) AnswersOverdrawn() bool {
+	p := &b.answers
+	limit := p.limit.Load()
+	bound := limit + limit/passingDivisor
+	if p.used.Load() <= bound {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, largest := p.surveyLocked()
+	return p.used.Load()-largest > bound
+}
 
 // Usage describes one half of a budget.
 type Usage struct {

@@ -21,6 +21,9 @@ const (
 	// overdrawFactor bounds answers that were built before their size was known: with them
 	// a pool holds at most this multiple of its limit.
 	overdrawFactor = 2
+	// oversizeFactor bounds an oversize request and an oversize answer that are admitted together,
+	// as a multiple of the budget.
+	oversizeFactor = 3
 	// A client is modest, and may bypass the queue, while it holds at most limit/modestDivisor
 	// bytes of a pool. Together such clients take at most limit/passingDivisor.
 	modestDivisor  = 32
@@ -41,6 +44,9 @@ const (
 	leastProgress = 32 << 10
 	// fewClients is the number of competing clients above which contendedStallTime shrinks.
 	fewClients = 64
+	// stuckTime is how long an oversize holder that waits for the server excludes oversize
+	// reservations of the other pool.
+	stuckTime = 30 * time.Second
 	// progressDivisor is a client's reserved bytes divided by the bytes that count as progress.
 	progressDivisor = 16
 	// sweepInterval is how often clients that hold reserved memory are checked for stalls.

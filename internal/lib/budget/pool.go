@@ -15,8 +15,11 @@ type pool struct {
 	log         *slog.Logger
 	limit, used atomic.Int64
 	waiting     atomic.Int32 // queue.Len() + growing.Len()
+	// oversizeWaiters counts the waiters that the other pool may exclude (oversize.go).
+	oversizeWaiters atomic.Int32
+	other           *pool
 
-	mu sync.Mutex
+	mu *sync.Mutex // shared with the other pool
 	// growing lists the waiters that already hold pool memory, and queue lists the others. Both
 	// hold *waiter, oldest first.
 	growing, queue list.List
@@ -34,6 +37,7 @@ type pool struct {
 type waiter struct {
 	account    *Account
 	has, wants int64
+	oversize   bool // when the wait began, the account would have exceeded the pool's limit
 	since      time.Time
 	result     chan error
 
@@ -66,6 +70,9 @@ func (p *pool) await(a *Account, has, wants int64) error {
 	w := &waiter{account: a, has: has, wants: wants, since: time.Now(), result: make(chan error, 1), in: &p.queue}
 	if pooled(has) > 0 {
 		w.in = &p.growing
+	}
+	if w.oversize = w.total() > p.limit.Load(); w.oversize {
+		p.oversizeWaiters.Add(1)
 	}
 	p.mu.Lock()
 	w.at = w.in.PushBack(w)
@@ -112,8 +119,9 @@ func (p *pool) cancel(w *waiter) error {
 
 // wake admits waiters after memory was released by an account, which may be nil.
 func (p *pool) wake(a *Account) {
-	if p.waiting.Load() > 0 {
+	if p.waiting.Load() > 0 || p.other.oversizeWaiters.Load() > 0 {
 		p.mu.Lock()
+		p.admitOtherLocked()
 		p.admitLocked(a)
 		p.mu.Unlock()
 	}
@@ -154,19 +162,17 @@ func (p *pool) admitLocked(changed *Account) {
 // nextLocked returns the waiter whose turn it is, and the bytes that all waiters pin. The
 // largest holder comes first, so that only one reservation at a time exceeds the limit.
 func (p *pool) nextLocked() (next *waiter, pinned int64) {
+	rival := p.rivalLocked()
 	for e := p.growing.Front(); e != nil; e = e.Next() {
 		w := e.Value.(*waiter)
-		if pinned += w.pinned(); next == nil || w.has > next.has {
+		if pinned += w.pinned(); !p.excluded(w, rival) && (next == nil || w.has > next.has) {
 			next = w
 		}
 	}
-	switch {
-	case next != nil || p.queue.Len() == 0:
-		return next, pinned
-	case p.newestNext:
-		return p.queue.Back().Value.(*waiter), 0
+	if next == nil {
+		next = p.firstInQueueLocked(rival)
 	}
-	return p.queue.Front().Value.(*waiter), 0
+	return next, pinned
 }
 
 func (p *pool) grantLocked(w *waiter) {
@@ -187,6 +193,9 @@ func (p *pool) endLocked(w *waiter, err error) {
 	a.waiters = slices.DeleteFunc(a.waiters, func(other *waiter) bool { return other == w })
 	a.waits.Add(-1)
 	p.waiting.Add(-1)
+	if w.oversize {
+		p.oversizeWaiters.Add(-1)
+	}
 	w.result <- err
 }
 

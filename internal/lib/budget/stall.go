@@ -21,12 +21,15 @@ type stallState struct {
 	// of moved at that time. Both are guarded by pool.mu.
 	silent time.Duration
 	heard  int64
+	// stuck is the time for which the account has waited for the server without transferring
+	// anything. It is guarded by pool.mu.
+	stuck time.Duration
 }
 
 // restart notes progress. The caller holds pool.mu.
 func (s *stallState) restart() {
 	s.moved.Store(0)
-	s.stalled, s.silent, s.heard = 0, 0, 0
+	s.stalled, s.silent, s.heard, s.stuck = 0, 0, 0, 0
 }
 
 // sample counts one sweepInterval for an account that holds the given bytes. The caller holds
@@ -36,6 +39,9 @@ func (s *stallState) sample(held int64, contended bool) {
 	if moved >= held/progressDivisor {
 		s.restart()
 		return
+	}
+	if s.stuck += sweepInterval; transfers || parked {
+		s.stuck = 0
 	}
 	if transfers || contended && parked {
 		s.stalled += sweepInterval
@@ -98,7 +104,7 @@ func (p *pool) watchLocked(a *Account) {
 func (p *pool) sweep() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	contended := p.waiting.Load() > 0 || p.used.Load() > p.limit.Load() && len(p.holders) > 1
+	contended := p.waiting.Load() > 0 || p.used.Load() > p.limit.Load() && (len(p.holders) > 1 || p.other.oversizeWaiters.Load() > 0)
 	patience := stallTime
 	if contended {
 		clients := max(int(p.waiting.Load())+len(p.holders), fewClients)
@@ -124,6 +130,7 @@ func (p *pool) sweep() {
 	if p.sweeping = len(p.holders) > 0; p.sweeping {
 		time.AfterFunc(sweepInterval, p.sweep)
 	}
+	p.admitOtherLocked()
 }
 
 func (p *pool) disconnect(c *Client, held int64) {

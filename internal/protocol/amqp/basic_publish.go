@@ -136,13 +136,13 @@ func (s *session) routerOf() *queues.Router {
 	return s.router
 }
 
-// impersonatorTag is the user tag that allows publishing with another user's user-id.
-const impersonatorTag = "impersonator"
+// ImpersonatorTag is the user tag that allows publishing with another user's user-id.
+const ImpersonatorTag = "impersonator"
 
 // impersonates reports whether the client may publish with another user's user-id.
 func (s *session) impersonates() bool {
 	u := s.server.opts.Broker.Metadata.User(s.principal.Name)
-	return s.isInternal() || u != nil && u.HasTag(impersonatorTag)
+	return s.isInternal() || u != nil && u.HasTag(ImpersonatorTag)
 }
 
 // checkProperties validates the properties that the broker interprets, and rewrites

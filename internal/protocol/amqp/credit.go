@@ -143,6 +143,9 @@ func (c *consumer) fillStream() (bool, error) {
 	if s.reader.Buffered() > 0 {
 		return true, nil
 	}
+	if err := s.findStart(); err != nil {
+		return false, err
+	}
 	c.dropStreamBuffer()
 	others := memory.Size()
 	defer func() {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -67,8 +68,14 @@ func (ch *channel) consumeStream(queues []*queues.Queue, m *wire.BasicConsume, t
 	if err := s.parseFilters(m.Arguments, where); err != nil {
 		return err
 	}
-	from, err := streamStart(q, m.Arguments, where, ch.now())
+	start, err := streamStart(q, m.Arguments, where, ch.now())
 	if err != nil {
+		return err
+	}
+	from, err := start()
+	if broker.IsReported(err) { // corrupt data, which the node may repair
+		s.start = start
+	} else if err != nil {
 		return err
 	}
 	c := &consumer{ch: ch, tag: []byte(tag), queue: q, prefetch: ch.prefetch, stream: s}
@@ -85,38 +92,43 @@ func (ch *channel) consumeStream(queues []*queues.Queue, m *wire.BasicConsume, t
 	return nil
 }
 
-// streamStart returns where a consumer begins to read. now is in ms.
-func streamStart(q *queues.Queue, args wire.Table, where string, now int64) (record.Offset, error) {
+// startLookup finds the offset at which a consumer starts. It may read the disk, and may be
+// repeated: records appended after basic.consume do not change its result.
+type startLookup func() (record.Offset, error)
+
+// streamStart parses where a consumer starts to read. now is in ms.
+func streamStart(q *queues.Queue, args wire.Table, where string, now int64) (startLookup, error) {
 	p := q.Partition()
+	end := p.LastStable()
+	at := func(o record.Offset) startLookup { return func() (record.Offset, error) { return o, nil } }
+	since := func(ms int64) startLookup { return func() (record.Offset, error) { return offsetAt(p, ms, end) } }
 	v, ok := args.Get(argOffset)
 	if !ok {
-		return p.LastStable(), nil
+		return at(end), nil
 	}
 	if n, ok := v.Int(); ok {
-		return record.Offset(max(n, 0)), nil
+		return at(record.Offset(max(n, 0))), nil
 	}
 	if sec, ok := v.Timestamp(); ok {
-		return offsetAt(q, int64(min(sec, math.MaxInt64/1000))*1000)
+		return since(int64(min(sec, math.MaxInt64/1000)) * 1000), nil
 	}
 	s, ok := v.Str()
 	switch string(s) {
 	case "first":
-		return p.LogStartOffset(), nil
+		return at(p.LogStartOffset()), nil
 	case "last":
-		return q.Last()
+		return func() (record.Offset, error) { return q.Last(end) }, nil
 	case "next":
-		return p.LastStable(), nil
+		return at(end), nil
 	}
 	if age, isAge := route.ParseAge(string(s)); ok && isAge {
-		return offsetAt(q, now-age)
+		return since(now - age), nil
 	}
-	return 0, refuse(codePreconditionFailed, "invalid arg '%s' for %s: {invalid_stream_offset_arg,{%s,<<%q>>}}", argOffset, where, typeName(v.Tag), v.Raw)
+	return nil, refuse(codePreconditionFailed, "invalid arg '%s' for %s: {invalid_stream_offset_arg,{%s,<<%q>>}}", argOffset, where, typeName(v.Tag), v.Raw)
 }
 
-// offsetAt returns the first offset that is not older than a time in ms.
-func offsetAt(q *queues.Queue, ms int64) (record.Offset, error) {
-	p := q.Partition()
-	end := p.LastStable()
+// offsetAt returns the first offset before end that is not older than a time in ms, or else end.
+func offsetAt(p *shard.Partition, ms int64, end record.Offset) (record.Offset, error) {
 	found, err := p.OffsetForTime(ms, end)
 	if err != nil || found.Offset < 0 {
 		return end, err
@@ -129,6 +141,7 @@ func offsetAt(q *queues.Queue, ms int64) (record.Offset, error) {
 type stream struct {
 	reader *queues.Reader
 	waiter *shard.Waiter
+	start  startLookup // not nil while damage keeps the first offset unknown
 	// filters are the wanted values of headerFilter; empty means all. unfiltered also accepts
 	// messages without that header.
 	filters    []string
@@ -139,6 +152,19 @@ type stream struct {
 	starved    bool // its last turn found no credit
 
 	queued bool // guarded by the streamer's mu
+}
+
+// findStart repeats a lookup of the first offset that has failed.
+func (s *stream) findStart() error {
+	if s.start == nil {
+		return nil
+	}
+	from, err := s.start()
+	if err == nil {
+		s.start = nil
+		s.reader.StartAt(from)
+	}
+	return err
 }
 
 // parseFilters parses the consumer's filter arguments.

@@ -22,7 +22,7 @@ func TestImpersonator(t *testing.T) {
 		}
 	}
 	as := wire.Properties{Flags: wire.HasUserID, UserID: []byte("somebody")}
-	tag("administrator", impersonatorTag)
+	tag("administrator", ImpersonatorTag)
 	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, as, "m")
 	p.send(1, &wire.BasicGet{Queue: []byte("q"), NoAck: true})
 	expect[wire.BasicGetOk](p, 1)

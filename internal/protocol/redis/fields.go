@@ -26,10 +26,16 @@ const (
 	layoutList   = 3 // the value is all names and values, each after its length
 )
 
-// In layoutPlaces, the key's index is padded with a zero byte if no field of the entry is a
-// header with a reserved name. Any such header was then added by a forwarding program, and is
+// In layoutPlaces, the varint of the key's index is padded to say which reserved names the entry's
+// own headers have. Other headers with reserved names were added by a forwarding program, and are
 // escaped. Commit 2fcfbc7 reads the same number from a padded varint, and never writes one.
-const varintMore = 0x80
+const (
+	ownAny     = 0 // no padding: the entry may repeat a reserved name
+	ownNone    = 1 // one byte: no header has a reserved name
+	ownEscaped = 2 // two bytes: some names look escaped, such as header.key, but none repeats a field
+
+	varintMore = 0x80
+)
 
 // payloads are the field names that clients commonly use for the message body. The first of
 // them that an entry has becomes the record's value.
@@ -62,12 +68,12 @@ func (p *packer) pack(fields [][]byte) record.Record {
 	if key >= 0 {
 		r.Key = fields[2*key+1]
 	}
-	plain := plainHeaders(fields, payload, key)
-	if natural := key+1 == payload && key <= 0 && bytes.Equal(fields[2*payload], valueField); !natural || !plain {
+	own := ownReserved(fields, payload, key)
+	if natural := key+1 == payload && key <= 0 && bytes.Equal(fields[2*payload], valueField); !natural || own != ownNone {
 		p.layout = append(p.layout[:0], layoutPlaces)
 		p.layout = binary.AppendUvarint(p.layout, uint64(payload))
 		p.layout = binary.AppendUvarint(p.layout, uint64(key+1))
-		if plain {
+		for range own {
 			p.layout[len(p.layout)-1] |= varintMore
 			p.layout = append(p.layout, 0)
 		}
@@ -83,14 +89,24 @@ func (p *packer) pack(fields [][]byte) record.Record {
 	return r
 }
 
-// plainHeaders reports whether none of the fields that become headers has a reserved name.
-func plainHeaders(fields [][]byte, payload, key int) bool {
+// ownReserved returns which reserved names the fields that become headers have.
+func ownReserved(fields [][]byte, payload, key int) int {
+	own := ownNone
 	for i := 0; i < len(fields); i += 2 {
-		if i != 2*payload && i != 2*key && reservedField(fields[i], fields[2*payload]) {
-			return false
+		if i == 2*payload || i == 2*key || !reservedField(fields[i], fields[2*payload]) {
+			continue
 		}
+		if hidesField(fields[i], fields[2*payload]) {
+			return ownAny
+		}
+		own = ownEscaped
 	}
-	return true
+	return own
+}
+
+// hidesField reports whether a header has the very name of the record's key or value.
+func hidesField(name, payload []byte) bool {
+	return bytes.Equal(name, keyField) || bytes.Equal(name, valueField) || bytes.Equal(name, payload)
 }
 
 // reservedField reports whether a header's name must be escaped when the record's value is the
@@ -328,6 +344,30 @@ func appendHeaders(dst [][]byte, r *record.Record, escape func(name []byte) bool
 	return dst
 }
 
+// appendOwnHeaders is appendHeaders for an entry whose own fields may look escaped. It escapes an
+// added header repeatedly, up to a few times, until no other header has its name.
+func appendOwnHeaders(dst [][]byte, r *record.Record, added func(name []byte) bool) [][]byte {
+	const tries = 8
+	start := len(dst)
+	dst = appendHeaders(dst, r, func([]byte) bool { return false })
+	escaped := map[string][]byte{}
+	for i := start; i < len(dst); i += 2 {
+		if !added(dst[i]) {
+			continue
+		}
+		name := escaped[string(dst[i])]
+		if name == nil {
+			name = dst[i]
+			for n := 0; n < tries && hasField(dst[start:], name); n++ {
+				name = append([]byte(record.RenamedPrefix), name...)
+			}
+			escaped[string(dst[i])] = name
+		}
+		dst[i] = name
+	}
+	return dst
+}
+
 func unpackPlaces(dst [][]byte, layout []byte, r *record.Record) ([][]byte, bool) {
 	payload, n := binary.Uvarint(layout)
 	if n <= 0 {
@@ -341,8 +381,14 @@ func unpackPlaces(dst [][]byte, layout []byte, r *record.Record) ([][]byte, bool
 	if payload == 0 && key == 0 && r.Headers.Len() == 1 { // the only field
 		return append(dst, name, r.Value), true
 	}
-	padded := m > 1 && layout[n+m-1] == 0
-	dst = appendHeaders(dst, r, func(header []byte) bool { return padded && reservedField(header, name) })
+	switch index := layout[n : n+m]; {
+	case m == 1 || index[m-1] != 0: // ownAny; an entry without a key has no header of that name
+		dst = appendOwnHeaders(dst, r, func(header []byte) bool { return key == 0 && bytes.Equal(header, keyField) })
+	case m > 2 && index[m-2] == varintMore: // ownEscaped
+		dst = appendOwnHeaders(dst, r, func(header []byte) bool { return hidesField(header, name) })
+	default:
+		dst = appendHeaders(dst, r, func(header []byte) bool { return reservedField(header, name) })
+	}
 	// A forwarding program may have dropped headers, so an index can lie beyond the end.
 	put := func(place uint64, name, value []byte) {
 		dst = slices.Insert(dst, start+2*int(min(place, uint64(len(dst)-start)/2)), name, value)

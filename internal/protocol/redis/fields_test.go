@@ -116,6 +116,16 @@ func TestForwardedEntries(t *testing.T) {
 	}
 }
 
+func TestAnAddedKeyIsNotHiddenByAnAddedHeader(t *testing.T) {
+	var p packer
+	r := stored(t, p.pack(bytes.Fields([]byte("value v header.key h"))))
+	r.Key = []byte("k")
+	r.Headers.Add("key", []byte("x"))
+	if got := fmt.Sprintf("%s", unpack(nil, &r)); got != "[value v header.key h header.header.key x key k]" {
+		t.Errorf("the fields are %s", got)
+	}
+}
+
 // TestForwardedHeaders: an entry's value keeps its field name whatever happens to the headers.
 func TestForwardedHeaders(t *testing.T) {
 	for _, c := range []struct{ fields, dropped, added, want string }{
@@ -124,6 +134,9 @@ func TestForwardedHeaders(t *testing.T) {
 		{"key k body p", "key", "", "[body p]"},
 		{"body p", "", "body header.body key", "[body p header.body x header.header.body x header.key x]"},
 		{"value v", "", "key header.key", "[value v header.key x header.header.key x]"},
+		{"value v header.key h", "", "key value", "[value v header.key h header.header.key x header.value x]"},
+		{"key k value v header.key h", "", "key", "[key k value v header.key h header.header.key x]"},
+		{"value v value w", "", "key", "[value v value w header.key x]"},
 		{"a 1 b 2", "", "a header.a value", "[a 1 b 2 header.a x header.header.a x header.value x]"},
 	} {
 		var p packer

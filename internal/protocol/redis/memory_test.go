@@ -68,3 +68,18 @@ func TestRangesWithinASmallBudget(t *testing.T) {
 		t.Errorf("an answer beyond the budget: %.80s", got)
 	}
 }
+
+func TestTheReplyOfExecIsBounded(t *testing.T) {
+	const limit, size = 2 << 20, 50_000
+	c := pipeClient(t, frugalServer(t, limit))
+	c.do("SET", "k", strings.Repeat("#", size))
+	c.do("MULTI")
+	for range 200 {
+		c.do("GET", "k")
+	}
+	c.do("XADD", "s", "1-1", "a", "b")
+	got := c.do("EXEC")
+	if n := strings.Count(got, "#"); n < limit-size || n > limit+size || !strings.Contains(got, "too large") || !strings.Contains(got, "1-1") {
+		t.Errorf("the reply has %d bytes of values, and ends with %q", n, got[max(len(got)-200, 0):])
+	}
+}

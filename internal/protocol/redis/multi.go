@@ -124,6 +124,24 @@ func execCommand(s *session, _ [][]byte) {
 	s.multi.running = false
 }
 
+// runBriefly runs a command of a transaction whose reply has reached its size limit. The
+// transaction must run to its end, so an error replaces the command's reply unless that is brief.
+func (s *session) runBriefly(c *command, args [][]byte) {
+	lastGap := func() int {
+		if len(s.gaps) == 0 {
+			return -1
+		}
+		return s.gaps[len(s.gaps)-1].at
+	}
+	mark, gaps, last := len(s.B), len(s.gaps), lastGap()
+	c.run(s, args)
+	// If the gaps have changed, the command is a write with a brief reply, and mark may be stale.
+	if len(s.B)-mark > briefReply && len(s.gaps) == gaps && lastGap() == last {
+		s.B = s.B[:mark]
+		s.Error("ERR the command has run, but the reply of EXEC is too large: use smaller transactions")
+	}
+}
+
 // bundle returns the transaction's bundle of writes for a partition's shard, nil outside a
 // transaction.
 func (s *session) bundle(p *shard.Partition) *shard.Bundle {

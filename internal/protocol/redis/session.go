@@ -153,6 +153,10 @@ func (s *session) run(c *command, args [][]byte) {
 	s.track(c)
 	s.streak.calls++
 	if s.answering = c; !s.failed(s.refresh(c, args)) && s.stillMay(c, args) {
+		if s.multi.running && len(s.B) >= s.maxReply() {
+			s.runBriefly(c, args)
+			return
+		}
 		c.run(s, args)
 	}
 }

@@ -188,3 +188,20 @@ func TestARuleForEveryUserLetsItLogIn(t *testing.T) {
 	n.wantRedis(false, "ann", "XLEN "+hidden)
 	n.connect(&amqpProtocol, "ann")
 }
+
+func TestLinksCannotForgeAUserID(t *testing.T) {
+	n := start(t)
+	n.addPolicymaker("ann", ".*")
+	n.addPolicymaker("actor", ".*")
+	n.define("PUT /v1/users/actor", `{"password":%q,"tags":["policymaker","impersonator"]}`, password)
+	shovel := func(uri, user string) string {
+		return fmt.Sprintf(`{"value":{"src-uri":%q,"dest-uri":%[1]q,"src-queue":"a","dest-queue":"b","dest-publish-properties":{"user_id":%q}}}`, uri, user)
+	}
+	const route = "PUT /api/parameters/shovel/%2F/s"
+	n.wantHTTP(true, "ann", route, shovel("amqp://", "ann"))
+	for _, user := range []string{"ann", "actor"} {
+		n.wantHTTP(user == "actor", user, route, shovel("amqp://", "root"))
+		n.wantHTTP(user == "actor", user, route, shovel("amqp://"+n.Address("amqp", false), "guest"))
+		n.wantHTTP(user == "actor", user, "PUT /api/parameters/federation-upstream/%2F/up", `{"value":{"uri":"amqp://","trust-user-id":true}}`)
+	}
+}

@@ -197,7 +197,7 @@ func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 // newestOf returns when the newest record was written, in ms; 0 if there is none.
 func newestOf(parts []*queues.Queue) (newest int64) {
 	for _, x := range parts {
-		if o, err := x.Last(); err == nil && o < x.Partition().HighWatermark() {
+		if o, err := x.Last(x.Partition().LastStable()); err == nil && o < x.Partition().HighWatermark() {
 			newest = max(newest, ops.AppendTime(x, o))
 		}
 	}

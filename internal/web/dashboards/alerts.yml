@@ -98,5 +98,5 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} dead letters wait in {{ $labels.queue }}."
-          description: The console shows why they died, and sends them back.
+          summary: "{{ $value }} messages are ready in the dead-letter queue {{ $labels.queue }}."
+          description: This includes messages that clients wrote there directly; 'polylog health dead-letters' counts only dead letters. The console shows why each was dead-lettered, and redrives them.

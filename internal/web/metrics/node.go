@@ -50,7 +50,7 @@ func writeBacklog(s *scrape, queues []*queue) {
 	s.one(gauge, "polylog_queues", "Queues that this node leads.", float64(count))
 	s.by(gauge, "polylog_queued_messages", "Messages in the queues that this node leads: ready, unacked or delayed.", "state",
 		map[string]float64{"ready": float64(ready), "unacked": float64(unacked), "delayed": float64(delayed)})
-	s.one(gauge, "polylog_dead_letters", "Messages that wait in dead-letter queues.", float64(dead))
+	s.one(gauge, "polylog_dead_letters", "Ready messages in dead-letter queues, including those that clients wrote there directly.", float64(dead))
 
 	groups, ok := s.groups(s.coordinates)
 	if !ok {

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -70,7 +71,7 @@ func (q *request) authorizeParameter(p *parameterInfo) error {
 	case p.Component == shovel.Component:
 		return q.authorizeShovel(p)
 	case p.Component == federation.Upstream:
-		return q.authorizeUpstream(p)
+		return cmp.Or(q.authorizeUpstream(p), q.authorizeTrust(p))
 	case p.Component == federation.UpstreamSet:
 		return q.authorizeUpstreams(p.Vhost, "")
 	}
@@ -86,7 +87,7 @@ func (q *request) authorizeShovel(p *parameterInfo) error {
 		err = cmp.Or(err, q.authorizeSource(vhost, &c.Source))
 	}
 	for _, vhost := range q.withoutLogin(c.Destination.URIs) {
-		err = cmp.Or(err, q.authorizeDestination(vhost, &c.Destination))
+		err = cmp.Or(err, q.authorizeDestination(vhost, &c.Destination), q.authorizeUserID(&c.Destination.Properties))
 	}
 	if err != nil {
 		return fmt.Errorf("%w (a URI needs your own rights on this server, unless it has the password of a user other than guest)", err)
@@ -115,6 +116,33 @@ func (q *request) authorizeDestination(vhost string, to *shovel.Destination) err
 		return fmt.Errorf("user '%s' may not write to every exchange in vhost '%s': give the shovel a dest-queue or dest-exchange", q.user, vhost)
 	}
 	return nil
+}
+
+// impersonates reports whether the user may publish with another user's user-id.
+func (q *request) impersonates() bool {
+	u := q.broker.Metadata.User(q.user)
+	return u != nil && u.HasTag(amqp.ImpersonatorTag)
+}
+
+// authorizeUserID authorizes the properties that a shovel sets on its messages.
+func (q *request) authorizeUserID(p *wire.Properties) error {
+	if p.Flags&wire.HasUserID == 0 || string(p.UserID) == q.user || q.impersonates() {
+		return nil
+	}
+	return fmt.Errorf("user '%s' may not publish with the user_id '%s': that needs the tag %s", q.user, p.UserID, amqp.ImpersonatorTag)
+}
+
+// authorizeTrust authorizes an upstream's trust-user-id, which lets its server choose any user-id.
+func (q *request) authorizeTrust(p *parameterInfo) error {
+	fields, err := link.ReadFields(p.Value)
+	if err != nil || !fields.Has("trust-user-id") {
+		return err
+	}
+	var trust bool
+	if err := link.Boolean(&trust, fields["trust-user-id"]); err != nil || !trust || q.impersonates() {
+		return err
+	}
+	return fmt.Errorf("user '%s' may not set trust-user-id: that needs the tag %s", q.user, amqp.ImpersonatorTag)
 }
 
 // authorizeExchange authorizes publishing or binding with a routing key; nil stands for any key.

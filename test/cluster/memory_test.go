@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"net"
+	"sync/atomic"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+// gatedConn stops reading while its gate is set.
+type gatedConn struct {
+	net.Conn
+	gate *atomic.Pointer[chan struct{}]
+}
+
+func (c gatedConn) Read(p []byte) (int, error) {
+	if open := c.gate.Load(); open != nil {
+		<-*open
+	}
+	return c.Conn.Read(p)
+}
+
+// Consumers that wait at a follower and then do not read get only what its budget allows. They
+// get the rest once they read.
+func TestAFollowerPausesDeliveriesBeyondItsBudget(t *testing.T) {
+	t.Parallel()
+	const consumers, size, most = 40, 8 << 20, 160 << 20
+	servers := three(t, fewShards...)
+	follower := servers[1]
+	eventually(t, "node 1 is drained", func() bool {
+		_, _, code := servers[2].CLI("", "cluster", "drain", "1")
+		return code == 0
+	})
+	if _, errs, code := follower.CLI("", "config", "set", "memory.refuse-above", "512MiB"); code != 0 {
+		t.Fatal(errs)
+	}
+	var gate atomic.Pointer[chan struct{}]
+	arrived := make(chan struct{}, 2*consumers)
+	for range consumers {
+		conn, err := amqp.DialConfig(follower.AMQP(), amqp.Config{Dial: func(network, address string) (net.Conn, error) {
+			c, err := new(net.Dialer).DialContext(t.Context(), network, address)
+			return gatedConn{c, &gate}, err
+		}})
+		check(t, err)
+		t.Cleanup(func() { _ = conn.Close() })
+		ch, err := conn.Channel()
+		check(t, err)
+		check(t, ch.Qos(1, 0, false))
+		deliveries := consume(t, ch, "large")
+		go func() {
+			for d := range deliveries {
+				_ = d.Ack(false)
+				arrived <- struct{}{}
+			}
+		}()
+	}
+	open := make(chan struct{})
+	gate.Store(&open)
+	publisher := channelAt(t, servers[2])
+	check(t, publisher.Confirm(false))
+	var peak float64
+	for range consumers {
+		confirm, err := publisher.PublishWithDeferredConfirm("", "large", false, false, amqp.Publishing{Body: make([]byte, size)})
+		check(t, err)
+		confirm.Wait()
+		peak = max(peak, storeMetric(t, follower, `polylog_memory_reserved_bytes{for="answers"}`))
+	}
+	close(open)
+	if peak < size || peak > most {
+		t.Errorf("the follower has reserved %.0f MiB for answers", peak/(1<<20))
+	}
+	for range consumers {
+		next(t, arrived)
+	}
+}
