@@ -32,6 +32,8 @@ func TestAnyNode(t *testing.T) { //nolint:tparallel // the cases share one clust
 	}{
 		{"direct replies", directReplies},
 		{"counts", counts},
+		{"full queues", fullQueues},
+		{"transactions in a queue", transactionsInQueue},
 		{"connections", connections},
 		{"shovel", oneShovel},
 		{"queues of a dead node", queuesOfADeadNode}, // last: it kills the follower

@@ -6,6 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -68,13 +69,15 @@ type Log interface {
 	Proposer(id record.ShardID) shard.Proposer
 }
 
-// Records gives access to the shard's stored records. All methods except Read
+// Records gives access to the shard's stored records. All methods except Read and FindGaps
 // must be called on the shard's loop.
 type Records interface {
 	// Read adds records of a partition to dst; see store.Store.Read. A deleted partition adds
 	// nothing. It returns store.ErrOnDisk if dst.InMemory is set and the disk would have to be
 	// read.
 	Read(dst *store.Result, p *shard.Partition, from, limit record.Offset, maxBytes int) error
+	// FindGaps finds transaction markers and aborted records; see shard.Shard.
+	FindGaps(p *shard.Partition, from, limit record.Offset) (gaps []lease.Gap, to record.Offset, err error)
 	// Partition returns a partition that is defined here, otherwise nil.
 	Partition(id record.PartitionID) *shard.Partition
 	// Deliver appends a batch as a part of the entry that is being applied; see

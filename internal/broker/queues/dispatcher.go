@@ -43,6 +43,7 @@ type dispatcher struct {
 	// withOutput are the consumers that have deliveries waiting to be flushed.
 	withOutput []*Consumer
 	memory     deliveryMemory
+	txns       transactions
 
 	// inFlight counts the records in flight to a queue that rejects publishes
 	// when full.
@@ -462,8 +463,8 @@ func (d *dispatcher) expirePriority(n uint8, now record.LogTime) record.LogTime 
 // Refuses implements shard.Gate.
 func (d *dispatcher) Refuses() bool {
 	s := d.Set().Settings()
-	return s.MaxLength >= 0 && d.Ready()+d.inFlight >= s.MaxLength ||
-		s.MaxBytes >= 0 && d.ReadyBytes()+d.inFlightBytes >= s.MaxBytes
+	records, bytes := d.occupied()
+	return s.MaxLength >= 0 && records >= s.MaxLength || s.MaxBytes >= 0 && bytes >= s.MaxBytes
 }
 
 // AddInFlight implements shard.Gate.
@@ -479,7 +480,7 @@ func (d *dispatcher) overflow() {
 	if s.Overflow != lease.DropHead || s.MaxLength < 0 && s.MaxBytes < 0 {
 		return
 	}
-	for s.MaxLength >= 0 && d.Ready() > s.MaxLength || s.MaxBytes >= 0 && d.ReadyBytes() > s.MaxBytes {
+	for d.exceedsLimits(s) {
 		w, ok := d.Next()
 		if !ok {
 			return

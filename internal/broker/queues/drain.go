@@ -31,7 +31,7 @@ func initialDrainState(s *lease.Settings) Draining {
 // that other work gets a turn.
 func (d *dispatcher) drain() {
 	s := d.Set().Settings().Drain
-	if s.Below == 0 || d.drainPending || !d.q.shard.Leads() {
+	if s.Below == 0 || d.drainPending || d.txns.searching || !d.q.shard.Leads() {
 		return
 	}
 	if d.drainState = DrainRuns; d.Set().DeadLettering() >= maxDeadLetters {

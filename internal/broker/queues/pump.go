@@ -15,6 +15,9 @@ func (d *dispatcher) pump() (more bool) {
 			return true
 		}
 		w, ok := d.Next()
+		if d.txns.searching && (!ok || d.Priorities() > 1 && d.Admitted() < d.txns.unseenBelow) {
+			return false // the next record may not be admitted yet
+		}
 		if !ok {
 			d.flushRequests()
 			return false

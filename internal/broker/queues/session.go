@@ -351,7 +351,7 @@ func (q *shardQueues) endSession(s *Session) {
 
 // purge is Purge at the leader.
 func (q *Queue) purge(done func(n int64, err error)) {
-	q.asQueue(func(err error) { done(0, err) }, func(d *dispatcher) {
+	q.afterSearch(func(err error) { done(0, err) }, func(d *dispatcher) {
 		n := d.Purge()
 		d.workNow()
 		d.q.afterCommit(func(err error) { done(n, err) })
@@ -364,7 +364,7 @@ func (q *Queue) discard(offsets []record.Offset, sizes []int, done func(n int64,
 	for i, o := range offsets {
 		list[i] = lease.Found{Offset: o, Size: int32(sizes[i])}
 	}
-	q.asQueue(func(err error) { done(0, err) }, func(d *dispatcher) {
+	q.afterSearch(func(err error) { done(0, err) }, func(d *dispatcher) {
 		n := d.Discard(list)
 		d.workNow()
 		d.q.afterCommit(func(err error) { done(n, err) })

@@ -195,6 +195,7 @@ func (q *Queue) Appended(e *replica.Entry, a shard.AppendedBatch) {
 		if a.Priority > 0 {
 			d.Appended(a.Priority, a.Last)
 		}
+		d.txns.appended(&a)
 		q.stats.published.Add(a.Records)
 		s.touch(d)
 	}
@@ -279,6 +280,7 @@ func (q *shardQueues) Named(p *shard.Partition) {
 func (q *shardQueues) opened(x *Queue) {
 	x.settings.Store(x.set.Settings())
 	x.announcedSettings.Store(nil)
+	x.part.SetLimited(x.set.Settings().MaxLength >= 0 || x.set.Settings().MaxBytes >= 0)
 	q.registerSettled(x)
 	switch {
 	case x.dispatcher != nil:
@@ -332,6 +334,7 @@ func (q *shardQueues) openDispatcher(x *Queue) {
 		drainState: initialDrainState(x.set.Settings()),
 		Dispatcher: lease.NewDispatcher(x.set, q.shard.Term()), q: q, part: x.part, queue: x, holders: map[uint64]*holder{},
 	}
+	x.dispatcher.initTransactions()
 	x.setGate()
 	q.touch(x.dispatcher)
 }
@@ -383,7 +386,7 @@ func (q *shardQueues) runTouched() {
 		if d.closed {
 			continue
 		}
-		d.Appended(0, d.part.LastStable()-1)
+		d.admitStable()
 		d.work()
 	}
 	clear(q.touched)

@@ -122,7 +122,7 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 	if a.Conditions.Trim.By != redisstream.TrimNothing && settings.Compact && !settings.Delete {
 		return fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
 	}
-	if settings.Lease != "" || p.gated.Load() {
+	if settings.Lease != "" || p.limited.Load() {
 		if err := a.proposal.targetQueue(); err != nil {
 			return err
 		}
@@ -158,7 +158,7 @@ type appendProposal struct {
 	publishState
 }
 
-// targetQueue makes an Append to a queue, or to a topic with a Gate, subject to the queue's limits
+// targetQueue makes an Append to a queue, or to a limited topic, subject to the queue's limits
 // like a publish: the Gate may refuse it, and it counts with the size of its bodies.
 func (p *appendProposal) targetQueue() error {
 	p.toQueue, p.targets, p.info = true, []Target{{Partition: p.partition.id}}, BatchInfo{TTL: -1}

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
@@ -213,6 +214,10 @@ func (a *appender) notifyListener(h *record.Header, n int, base record.Offset) {
 		b.Bytes = 0
 	}
 	a.bytesReported = true
+	if h.Transactional() {
+		_, wrote := a.part.state.Ends(h.ProducerID, h.ProducerEpoch, math.MaxUint64)
+		b.OpensTransaction = !wrote
+	}
 	a.part.listener.Appended(a.e, b)
 }
 

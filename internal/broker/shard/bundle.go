@@ -39,16 +39,20 @@ func (b *Bundle) Propose(kind Kind, body []byte, done func(result any, err error
 }
 
 // Append adds a copy of a batch for a partition of the shard. The request is answered as by
-// Partition.AppendAnywhere. If the batch is not admitted, for example on a full disk, the whole
-// bundle is refused: an acknowledgement must not be logged without the append that goes with
-// it.
+// Partition.AppendAnywhere. If the batch is not admitted, for example on a full disk or by a
+// full queue, the whole bundle is refused: an acknowledgement must not be logged without the
+// append that goes with it.
 func (b *Bundle) Append(p *Partition, a *Append) {
 	if !p.prepareFor(a, true) {
 		b.refused = a.Err
 		return
 	}
 	start, batch := len(b.body), a.proposal.batch
-	conds := a.Conditions.appendTo(nil, int64(len(batch)))
+	bytes := int64(len(batch))
+	if a.proposal.toQueue {
+		bytes = a.proposal.info.Bytes
+	}
+	conds := a.Conditions.appendTo(nil, bytes)
 	b.body = append(appendPublish(BeginCommand(b.body, KindAppend), []Target{{Partition: p.id}}, &BatchInfo{TTL: -1}, conds), batch...)
 	EndCommand(b.body, start)
 	if s := p.Settings(); s != nil && s.LogAppendTime {

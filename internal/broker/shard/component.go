@@ -66,6 +66,8 @@ type PartitionComponent interface {
 type Listener interface {
 	// Appended reports a batch that the entry has appended.
 	Appended(e *replica.Entry, a AppendedBatch)
+	// TransactionEnded reports a transaction marker that the entry has appended.
+	TransactionEnded(marker record.Offset)
 	// Trimmed reports that the records below start are gone.
 	Trimmed(start record.Offset)
 }
@@ -75,6 +77,8 @@ type AppendedBatch struct {
 	First, Last record.Offset
 	Priority    uint8
 	Records     int64
+	// OpensTransaction is set for a transaction's first batch in the partition.
+	OpensTransaction bool
 	// BatchInfo comes from the publisher. Bytes for a whole command are reported with its first
 	// batch.
 	BatchInfo

@@ -32,6 +32,7 @@ func (s *Shard) Encode(dst []byte, now record.LogTime, batch []replica.Proposal)
 		case Encodable:
 			dst, at = s.encodeAppends(dst, now, at)
 			p.position().index = at
+			s.gateBundle(p)
 			at++
 			dst = p.AppendTo(dst)
 		default:
@@ -105,7 +106,7 @@ func (s *Shard) encodeConditions(p *appendProposal) []byte {
 	}
 	for a := p; some && a != nil; a = a.next {
 		bytes := a.info.Bytes
-		if a.publisher == nil && !a.toQueue {
+		if a.owner != nil && !a.toQueue {
 			bytes = int64(len(a.batch))
 		}
 		s.condsBuf = a.conds.appendTo(s.condsBuf, bytes)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -27,6 +28,9 @@ type gapIndex struct {
 	search sync.Mutex
 }
 
+// LastMarker returns an upper bound of the offset of the newest transaction marker.
+func (p *Partition) LastMarker() record.Offset { return record.Offset(p.gaps.lastMarker.Load()) }
+
 // known returns the logged or the found gaps, whichever reach further.
 func (x *gapIndex) known() *topic.Gaps {
 	logged, found := x.logged.Load(), x.found.Load()
@@ -44,7 +48,7 @@ func (p *Partition) CountEntries() (topic.Entries, error) {
 	x := &p.gaps
 	end := p.LastStable() // first: a marker is published before the offsets that it makes stable
 	gaps := x.known()
-	if from := max(gaps.Through(), p.LogStartOffset()); from < end && from <= record.Offset(x.lastMarker.Load()) {
+	if from := max(gaps.Through(), p.LogStartOffset()); from < end && from <= p.LastMarker() {
 		var err error
 		if gaps, err = p.findGaps(end); err != nil {
 			return topic.Entries{}, err
@@ -72,7 +76,12 @@ func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
 		to := min(end, from+gapSearchOffsets)
 		offsets, err := p.shard.node.Store.FindMarkers(p.id, from, to)
 		if err = p.shard.readError(err); err == nil {
-			offsets, err = p.appendAborted(offsets, from, to)
+			err = p.eachAborted(from, to, func(h *record.Header, _ []byte) error {
+				for o := max(h.BaseOffset, from); o <= h.LastOffset() && o < to; o++ {
+					offsets = append(offsets, o)
+				}
+				return nil
+			})
 		}
 		switch {
 		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.LogStartOffset() > from: // trimmed meanwhile
@@ -84,9 +93,57 @@ func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
 	}
 }
 
-// appendAborted appends the offsets of the aborted records in [from, to). Other producers'
-// records may lie between those of a transaction, so it reads the headers of the batches.
-func (p *Partition) appendAborted(dst []record.Offset, from, to record.Offset) ([]record.Offset, error) {
+// FindGaps returns the transaction markers, aborted records and trimmed offsets in [from, to),
+// ascending. It chooses to, in (from, limit], to bound its work, also if it fails. limit must not
+// exceed LastStable. It may read the disk, and any goroutine may call it. Errors are those of
+// Partition.Read, except ErrOffsetOutOfRange.
+func (s *Shard) FindGaps(p *Partition, from, limit record.Offset) (gaps []lease.Gap, to record.Offset, err error) {
+	for {
+		start := min(max(from, p.LogStartOffset()), limit)
+		to = min(limit, start+gapSearchOffsets)
+		gaps, err = p.gapsIn(start, to)
+		switch {
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.LogStartOffset() > start: // trimmed meanwhile
+			continue
+		case err != nil:
+			return nil, to, err
+		case start > from:
+			gaps = append(gaps, lease.Gap{Range: lease.Range{First: from, Last: start - 1}})
+		}
+		slices.SortFunc(gaps, func(a, b lease.Gap) int { return cmp.Compare(a.First, b.First) })
+		return gaps, to, nil
+	}
+}
+
+// gapsIn returns the markers and the aborted records in [from, to), in no particular order.
+func (p *Partition) gapsIn(from, to record.Offset) (gaps []lease.Gap, err error) {
+	if from == to {
+		return nil, nil
+	}
+	markers, err := p.shard.node.Store.FindMarkers(p.id, from, to)
+	if err != nil {
+		return nil, p.shard.readError(err)
+	}
+	for _, o := range markers {
+		gaps = append(gaps, lease.Gap{Range: lease.Range{First: o, Last: o}})
+	}
+	err = p.eachAborted(from, to, func(h *record.Header, records []byte) error {
+		g := lease.Gap{Range: lease.Range{First: max(h.BaseOffset, from), Last: min(h.LastOffset(), to-1)}}
+		err := h.Records(records, func(r record.Record) error {
+			if r.Offset >= g.First && r.Offset <= g.Last {
+				g.Bytes += int64(len(r.Value))
+			}
+			return nil
+		})
+		gaps = append(gaps, g)
+		return err
+	})
+	return gaps, err
+}
+
+// eachAborted calls fn with the aborted batches that overlap [from, to), in order. Other
+// producers' records may lie between those of a transaction, so it reads the batches' headers.
+func (p *Partition) eachAborted(from, to record.Offset, fn func(h *record.Header, records []byte) error) error {
 	var res Result
 	defer res.Release()
 	var overlapping []topic.Aborted
@@ -96,26 +153,24 @@ func (p *Partition) appendAborted(dst []record.Offset, from, to record.Offset) (
 		for from = max(from, a.First); from < min(a.Last, to); from = res.Next {
 			res.Release()
 			if err := p.Read(&res, from, to, gapSearchBytes, true); err != nil {
-				return nil, err
+				return err
 			}
 			if res.Next <= from { // compaction has left nothing
-				return dst, nil
+				return nil
 			}
 			overlapping = p.Aborted(overlapping[:0], from, min(res.Next, to))
-			err := res.Walk(func(_ *store.Run, h *record.Header, _ []byte) error {
+			err := res.Walk(func(_ *store.Run, h *record.Header, records []byte) error {
 				if !h.Control() && h.Transactional() && IsAborted(overlapping, h) {
-					for o := max(h.BaseOffset, from); o <= h.LastOffset() && o < to; o++ {
-						dst = append(dst, o)
-					}
+					return fn(h, records)
 				}
 				return nil
 			})
 			if err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
-	return dst, nil
+	return nil
 }
 
 // LoggedGaps returns the replicated gaps, which trims take into account; nil before the first

@@ -172,6 +172,9 @@ func (s *Shard) endTransaction(e *replica.Entry, m *Mark, h *record.Header, p *P
 		a.extendRun(h, len(m.Batch), v)
 		a.flush()
 		p.txnEnded = true
+		if p.listener != nil {
+			p.listener.TransactionEnded(marker)
+		}
 	}
 	s.topics.End(e.Now, p.state, m.Producer, m.Commit, marker)
 	return nil

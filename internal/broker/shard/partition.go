@@ -60,8 +60,9 @@ type Partition struct {
 	gate     Gate
 	// compacted is set if the store has compaction settings for the partition.
 	compacted bool
-	// gated tells other goroutines whether gate is set.
-	gated atomic.Bool
+	// limited is set on every replica if the partition is a queue with a length limit. Any
+	// goroutine may read it.
+	limited atomic.Bool
 	// newestEpoch is the last of the published leader epochs.
 	newestEpoch record.Epoch
 	// chain links the appends of an entry under construction.
@@ -296,10 +297,11 @@ func (p *Partition) State() *topic.Partition { return p.state }
 func (p *Partition) SetListener(f Listener) { p.listener = f }
 
 // SetGate sets the Gate that may refuse publishes; nil removes it.
-func (p *Partition) SetGate(g Gate) {
-	p.gate = g
-	p.gated.Store(g != nil)
-}
+func (p *Partition) SetGate(g Gate) { p.gate = g }
+
+// SetLimited says whether the partition is a queue with a length limit. Appends to such a
+// partition pass its Gate and count with the size of their bodies.
+func (p *Partition) SetLimited(is bool) { p.limited.Store(is) }
 
 // publish makes the partition's state visible after an entry or a restore. It
 // is called on the shard's loop.

@@ -23,6 +23,8 @@ type Command struct {
 	node *Node
 	kind Kind
 	body []byte // encoded already
+	// gated is set for a bundle that a full queue may refuse.
+	gated *gatedBundle
 
 	// Result and Err are filled in by apply.
 	Result any
@@ -38,6 +40,9 @@ func (c *Command) Size() int { return len(c.body) + ProposalOverhead }
 // Done implements replica.Proposal.
 func (c *Command) Done(err error) {
 	c.node.Release(c.Size())
+	if c.gated.finish(err); err == nil && c.gated.isRefused() {
+		err = ErrRejected
+	}
 	if err != nil {
 		c.done(nil, c.node.Explain(err))
 		return
@@ -48,7 +53,11 @@ func (c *Command) Done(err error) {
 // AppendTo implements Encodable.
 func (c *Command) AppendTo(dst []byte) []byte {
 	start := len(dst)
-	dst = append(BeginCommand(dst, c.kind), c.body...)
+	if dst = BeginCommand(dst, c.kind); c.gated.isRefused() {
+		dst = append(dst, BodyVersion) // a bundle without parts
+	} else {
+		dst = append(dst, c.body...)
+	}
 	EndCommand(dst, start)
 	return dst
 }

@@ -178,7 +178,7 @@ func (p *appendProposal) selectTargets(s *Shard) []Target {
 			h, _ := record.ParseHeader(p.batch) // validated on admission
 			p.records = int64(h.LastOffsetDelta) + 1
 		}
-		if part.gate.Refuses() && !p.isRetry(s) {
+		if part.gate.Refuses() && !p.isRetry(s, part.id) {
 			p.refused = true
 			p.refusedBy = append(p.refusedBy, part.gate)
 			if len(kept) == len(p.targets) {
@@ -196,16 +196,13 @@ func (p *appendProposal) selectTargets(s *Shard) []Target {
 
 // isRetry reports whether an idempotent producer's batch is already stored. A full queue must not
 // refuse it: the producer would take a stored batch for a failed one.
-func (p *appendProposal) isRetry(s *Shard) bool {
-	if p.publisher != nil { // only Appends have producers, and a forwarded publish has no partition
-		return false
-	}
+func (p *appendProposal) isRetry(s *Shard, target record.PartitionID) bool {
 	h, _ := record.ParseHeader(p.batch) // validated on admission
 	if !h.HasProducer() {
 		return false
 	}
 	seen, _ := s.producers.Check(&dedup.Batch{
-		Partition: p.partition.id, Producer: h.ProducerID, Epoch: h.ProducerEpoch, First: h.BaseSequence, Last: h.LastSequence(),
+		Partition: target, Producer: h.ProducerID, Epoch: h.ProducerEpoch, First: h.BaseSequence, Last: h.LastSequence(),
 	})
 	return seen.Duplicate
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // sequencedCommand is a command sent through a proposal queue. One instance exists on the
@@ -25,6 +26,8 @@ type sequencedCommand struct {
 	// pub, if set, replaces kind and body with a batch for partitions of shard.
 	pub   *appendProposal
 	shard *Shard
+	// gated is set on the leader for a bundle that a full queue may refuse.
+	gated *gatedBundle
 
 	// On the originating node: the waiting proposal (nil once answered), its start time,
 	// whether it was ever sent, and whether it is the broker's own rather than a client's.
@@ -52,17 +55,18 @@ const (
 	refusedSize
 	refusedRoom
 	refusedLate
+	refusedFull // needs feature level 2
 	numRefusals
 )
 
 // err returns the error for a logged refusal.
 func (r refusal) err() error {
-	return [...]error{nil, ErrDiskFull, ErrMemoryLow, replica.ErrTooLarge, replica.ErrNoRoom, replica.ErrBusy}[r]
+	return [...]error{nil, ErrDiskFull, ErrMemoryLow, replica.ErrTooLarge, replica.ErrNoRoom, replica.ErrBusy, ErrRejected}[r]
 }
 
 // refusalOf maps a permanent error to its refusal, and any other to accepted.
 func refusalOf(err error) refusal {
-	for r := accepted + 1; r < numRefusals; r++ {
+	for r := accepted + 1; r < refusedFull; r++ {
 		if errors.Is(err, r.err()) {
 			return r
 		}
@@ -85,10 +89,11 @@ func (p *sequencedCommand) AppendTo(dst []byte) []byte {
 	dst = codec.AppendUvarint(dst, p.from)
 	dst = codec.AppendUvarint(dst, p.incarnation)
 	dst = codec.AppendUvarint(dst, p.seq)
-	dst = append(dst, byte(p.refusal))
+	refusal := p.loggedRefusal()
+	dst = append(dst, byte(refusal))
 	EndCommand(dst, start)
 	switch {
-	case p.refusal != accepted:
+	case refusal != accepted:
 		return dst
 	case p.pub != nil:
 		return p.shard.encodeSequencedPublish(dst, p.pub)
@@ -97,6 +102,18 @@ func (p *sequencedCommand) AppendTo(dst []byte) []byte {
 	dst = append(BeginCommand(dst, p.kind), p.body...)
 	EndCommand(dst, start)
 	return dst
+}
+
+// loggedRefusal returns the refusal to log. While nodes of an earlier release may read the log, a
+// bundle for a full queue fails as if the broker were busy.
+func (p *sequencedCommand) loggedRefusal() refusal {
+	switch {
+	case p.refusal != accepted || !p.gated.isRefused():
+		return p.refusal
+	case p.m.node.FeatureLevel() >= member.Level2:
+		return refusedFull
+	}
+	return refusedLate
 }
 
 // encodeSequencedPublish appends the command of a publish.
@@ -114,6 +131,7 @@ func (s *Shard) encodeSequencedPublish(dst []byte, p *appendProposal) []byte {
 // Done implements replica.Proposal. EndEntry delivers the command's result, on the
 // originating node.
 func (p *sequencedCommand) Done(err error) {
+	p.gated.finish(err)
 	if p.remote == nil {
 		p.m.proposalQueue.proposalDone(p, err)
 		return

@@ -13,7 +13,7 @@ func (d *Dispatcher) Discard(list []Found) (n int64) {
 	taken := slices.AppendSeq(d.leases.sorted(), maps.Keys(d.pendingLevels))
 	slices.Sort(taken)
 	for _, f := range list {
-		if _, out := slices.BinarySearch(taken, f.Offset); out || f.Offset >= d.set.next || !d.deliverable(f.Offset) {
+		if _, out := slices.BinarySearch(taken, f.Offset); out || f.Offset >= min(d.set.next, d.txns.admitted) || !d.deliverable(f.Offset) {
 			continue
 		}
 		d.discarding[f.Offset] = struct{}{}

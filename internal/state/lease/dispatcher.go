@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"math"
 	"math/bits"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
@@ -38,6 +39,7 @@ type Dispatcher struct {
 
 	groups groups
 	fair   fair
+	txns   transactions
 	// discarding are the unleased records that unapplied changes will settle;
 	// see Discard.
 	discarding map[record.Offset]struct{}
@@ -74,7 +76,7 @@ func NewDispatcher(set *Set, term record.Term) *Dispatcher {
 	d := &Dispatcher{
 		set: set, term: term, ahead: minWindow, unreported: Change{Partition: set.id}, pendingLevels: map[record.Offset]uint8{},
 		granting: map[record.Offset]struct{}{}, forgetting: map[record.Offset]struct{}{}, groups: newGroups(),
-		discarding: map[record.Offset]struct{}{},
+		discarding: map[record.Offset]struct{}{}, txns: transactions{admitted: math.MaxInt64, stable: math.MaxInt64},
 	}
 	d.Configure()
 	for i := range d.levels {
@@ -120,12 +122,14 @@ func (d *Dispatcher) HeldSince(n uint64) []*Holder { return d.leases.upTo(n) }
 
 // Ready returns how many records could be delivered if there were consumers.
 func (d *Dispatcher) Ready() int64 {
-	return d.set.Unsettled() - d.set.Held() - d.leases.count - d.pending
+	withheld, _ := d.Withheld()
+	// A held record that is about to be settled is subtracted twice.
+	return max(d.set.Unsettled()-d.set.Held()-d.leases.count-d.pending-withheld, 0)
 }
 
 // ReadyBytes returns the total body size of the ready records.
 func (d *Dispatcher) ReadyBytes() int64 {
-	return d.set.bytes - d.leasedBytes - d.pendingBytes - d.grantingBytes - d.set.timedLeases.bytes
+	return d.set.bytes - d.leasedBytes - d.pendingBytes - d.grantingBytes - d.set.timedLeases.bytes - d.txns.withheldBytes
 }
 
 // Consumers returns the dispatcher's consumers. The result is shared: read
@@ -271,22 +275,33 @@ func (d *Dispatcher) scan(n uint8) (Want, bool) {
 	if d.set.settings.Grouped && d.groups.parked >= maxParked {
 		return Want{}, false
 	}
-	return Want{Priority: n, From: l.cursor, Limit: l.high}, l.cursor < l.high
+	limit := min(l.high, d.txns.admitted)
+	return Want{Priority: n, From: l.cursor, Limit: limit}, l.cursor < limit
 }
 
-// nextToScan returns where a cursor stops next, from o on.
+// nextToScan returns where a cursor stops next, from o on. A cursor never passes a record that is
+// not admitted, since Free would then deliver it.
 func (d *Dispatcher) nextToScan(o record.Offset) record.Offset {
-	if d.set.settings.Grouped {
-		return d.set.nextUnsettled(o)
+	for o < d.txns.admitted {
+		if d.set.settings.Grouped {
+			o = d.set.nextUnsettled(o)
+		} else {
+			o = d.notDiscarding(d.set.NextReady(o))
+		}
+		after := d.txns.skipGap(o)
+		if after == o {
+			return min(o, d.txns.admitted)
+		}
+		o = after
 	}
-	return d.notDiscarding(d.set.NextReady(o))
+	return o
 }
 
 // deliverable reports whether a record is still deliverable.
 func (d *Dispatcher) deliverable(o record.Offset) bool {
 	_, lending := d.granting[o]
 	_, discarding := d.discarding[o]
-	return !lending && !discarding && d.set.NextReady(o) == o
+	return !lending && !discarding && d.set.NextReady(o) == o && d.txns.skipGap(o) == o
 }
 
 // popRequeued removes the first requeued record. If it was next in its message

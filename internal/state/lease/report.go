@@ -110,6 +110,7 @@ func (d *Dispatcher) Applied(c *Change) {
 	for i := range c.TimedLeases {
 		d.timedLeaseApplied(&c.TimedLeases[i])
 	}
+	d.forgetSettledGaps()
 	maps.DeleteFunc(d.discarding, func(o record.Offset, _ struct{}) bool { return d.set.Settled(o) })
 	if len(d.pendingLevels) == 0 {
 		return
@@ -134,7 +135,7 @@ func (d *Dispatcher) Requeue(r Returned) {
 func (d *Dispatcher) Free(n uint8, o record.Offset) {
 	n = min(n, uint8(len(d.levels)-1))
 	fresh := d.set.Attempts(o) == 0
-	if l := &d.levels[n]; fresh && l.cursor <= o && o < l.deliveredBefore && !d.set.settings.Grouped && d.set.NextReady(l.cursor) == o {
+	if l := &d.levels[n]; fresh && l.cursor <= o && o < min(l.deliveredBefore, d.txns.admitted) && !d.set.settings.Grouped && d.set.NextReady(l.cursor) == o {
 		l.cursor = o + 1 // otherwise the scan would flag it as possibly delivered by an earlier leader
 	}
 	d.requeue(n, o, fresh)
@@ -161,8 +162,9 @@ func (d *Dispatcher) Purge() int64 {
 	keep = slices.AppendSeq(keep, maps.Keys(d.granting))
 	slices.Sort(keep)
 	keep = slices.Compact(keep)
-	for o := d.set.NextReady(d.set.firstUnsettled); o < d.set.next; {
-		end := d.set.readyEnd(o)
+	limit := min(d.set.next, d.txns.admitted)
+	for o := d.set.NextReady(d.set.firstUnsettled); o < limit; {
+		end := min(d.set.readyEnd(o), limit)
 		for ; len(keep) > 0 && keep[0] < end; keep = keep[1:] {
 			if keep[0] > o {
 				d.settleRange(Range{o, keep[0] - 1}, 0)
@@ -176,7 +178,7 @@ func (d *Dispatcher) Purge() int64 {
 	}
 	for i := range d.levels {
 		l := &d.levels[i]
-		l.cursor, l.requeued = max(l.cursor, d.set.next), nil
+		l.cursor, l.requeued = max(l.cursor, limit), nil
 	}
 	d.purgeGroups()
 	if b := d.ReadyBytes(); b > 0 && d.set.held == 0 {

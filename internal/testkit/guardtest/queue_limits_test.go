@@ -87,6 +87,7 @@ func TestFullTopicRefusesEveryWriter(t *testing.T) {
 		"ErrorCode:44 ":        n.produce(topic, batchWith(n, testRecord("plain"))),
 		"basic.nack":           n.publishConfirmed(amqpMessages(topic, []byte("v")), 1),
 		"-ERR a queue is full": n.askRedis("XADD orders * a 1"),
+		"*1\r\n-ERR a queue":   n.askRedis("MULTI", "XADD orders * a 1", "EXEC"),
 		"ThroughputExceeded":   n.askAWS("kinesis:PutRecord", `{"StreamName":%q,%s}`, topic, n.kinesisRecord(topic, testRecord("plain"))),
 	} {
 		if !strings.Contains(answer, want) || n.recordsIn(topic) != 1 {
