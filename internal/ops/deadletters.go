@@ -40,8 +40,9 @@ func DeadLetterQueues(ctx context.Context, b *broker.Broker) map[*queues.Queue][
 	return found
 }
 
-// deadLetterTargets returns where the dead letters of a queue with these settings go. If
-// they keep their routing keys, that may be every queue that the exchange leads to.
+// deadLetterTargets returns the queues that receive the dead letters of a queue with the
+// settings s. If dead letters keep their routing keys, any queue reachable from the dead-letter
+// exchange may receive them.
 func deadLetterTargets(ctx context.Context, b *broker.Broker, r *queues.Router, tenant string, s *queues.QueueSettings) []*queues.Queue {
 	if !s.KeepKeys {
 		routes, err := r.Route([]byte(s.DeadLetterExchange), []byte(s.DeadLetterKey), nil)
@@ -51,7 +52,7 @@ func deadLetterTargets(ctx context.Context, b *broker.Broker, r *queues.Router, 
 		return slices.Clone(routes.Queues)
 	}
 	if s.DeadLetterExchange == "" {
-		return nil // they return to their source queue
+		return nil // the default exchange routes the dead letters back to their source queue
 	}
 	bindings, err := broker.AwaitValueContext(ctx, func(done func(iter.Seq[metadata.Binding], error)) {
 		b.Metadata.BindingsFrom(tenant, s.DeadLetterExchange, func(all iter.Seq[metadata.Binding]) { done(all, nil) })
@@ -80,8 +81,8 @@ func ParkingQueues(ctx context.Context, b *broker.Broker) (all []*queues.Queue) 
 	return all
 }
 
-// A count of dead letters reads at most the newest maxCountedRecords of a queue, and stops after
-// about maxCountedBytes.
+// countDeadLetters reads at most the newest maxCountedRecords records of a queue, and stops
+// after about maxCountedBytes.
 const (
 	maxCountedRecords = 10_000
 	maxCountedBytes   = 16 << 20

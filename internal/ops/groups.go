@@ -21,7 +21,7 @@ type Kind string
 const (
 	Kafka Kind = "kafka" // a consumer group, by either rebalance protocol
 	Share Kind = "share" // Kafka's share group
-	Redis Kind = "redis" // a group of one stream
+	Redis Kind = "redis" // a Redis consumer group, which reads one stream
 )
 
 // GroupID names a group.
@@ -31,7 +31,7 @@ type GroupID struct {
 	Stream string
 }
 
-// String names the group for people, within its tenant.
+// String returns the group's display name, without its tenant.
 func (id GroupID) String() string {
 	if id.Stream != "" {
 		return id.Name + " on " + id.Stream
@@ -43,7 +43,7 @@ func (id GroupID) String() string {
 type Group struct {
 	GroupID
 	Kind Kind
-	// Leader is the node that coordinates it, 0 while there is none.
+	// Leader is the node that coordinates the group, or 0 while there is no coordinator.
 	Leader      record.NodeID
 	Rebalancing bool
 	// Type is Kafka's name for the group's protocol. Cause is the reason for the last
@@ -64,7 +64,7 @@ type Group struct {
 // Member is a consumer of a group.
 type Member struct {
 	ID, Client, Host string
-	// Parts are the partitions assigned to it, as topic/number.
+	// Parts are the partitions assigned to the member, each as topic/number.
 	Parts []string
 	// Pending is the number of records that the member has not acknowledged, and Seen is its
 	// last activity. Both are set only for Redis groups.
@@ -83,7 +83,7 @@ type Position struct {
 	// Lag is the number of waiting records, and Behind is the age of the oldest one.
 	Lag    int64
 	Behind time.Duration
-	// Pending is the records that were delivered and not acknowledged.
+	// Pending is the number of records that were delivered and not acknowledged.
 	Pending int64
 	// Member is the client that the partition is assigned to, "" if none.
 	Member string

@@ -67,8 +67,9 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 	return g
 }
 
-// sharesByGroup reads the progress of one share group, or of all for "". It is kept with the
-// partitions, so asking for each group in turn would visit every shard once per group.
+// sharesByGroup reads the progress of the named share group, or of all share groups if name is
+// "". Progress is stored with the partitions, so querying each group in turn would visit every
+// shard once per group.
 func sharesByGroup(ctx context.Context, b *broker.Broker, name string) (map[string][]sharegroups.Offset, error) {
 	all, err := broker.AwaitValueContext(ctx, func(done func([]sharegroups.Offset, error)) { b.ShareGroups.SurveyShares(name, done) })
 	byGroup := map[string][]sharegroups.Offset{}
@@ -78,7 +79,7 @@ func sharesByGroup(ctx context.Context, b *broker.Broker, name string) (map[stri
 	return byGroup, err
 }
 
-// addShares gives a share group its positions.
+// addShares marks g as a share group and adds a position for each of its partitions.
 func (g *Group) addShares(shares []sharegroups.Offset) {
 	g.Kind = Share
 	for _, s := range shares {
@@ -91,8 +92,8 @@ func (g *Group) addShares(shares []sharegroups.Offset) {
 	}
 }
 
-// assigned returns the partitions of a consumer's assignment; none if it is of another
-// protocol, such as Kafka Connect's.
+// assigned returns the partitions in a consumer's assignment. It returns nil if the assignment
+// belongs to another group protocol, such as Kafka Connect's.
 func assigned(assignment []byte) (parts []string) {
 	a := kmsg.NewConsumerMemberAssignment()
 	if a.ReadFrom(assignment) != nil {

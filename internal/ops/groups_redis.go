@@ -45,7 +45,8 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 	return all, nil
 }
 
-// redisGroup copies a group without its lag, on its shard's loop.
+// redisGroup copies a Redis group's state, but does not compute its lag. It must run on the
+// event loop of the group's shard.
 func redisGroup(log *shard.Partition, from *redisstream.Group, ends shard.Ends) Group {
 	t, next := log.Topic(), max(from.Position().Next, ends.LogStartOffset)
 	g := Group{GroupID: GroupID{Tenant: t.Tenant, Name: from.Name(), Stream: t.Name}, Kind: Redis, Leader: log.Leader()}

@@ -21,11 +21,12 @@ type Checkup struct {
 	Checks []string
 	// Name, if not "", limits the checks of lag and dead letters to one group or queue.
 	Name string
-	// MaxLag is how long a record may wait for a group.
+	// MaxLag is how long a record may remain unread by a group before the lag check warns.
 	MaxLag time.Duration
 	// MaxDeadLetters is how many messages a dead-letter queue may hold.
 	MaxDeadLetters int64
-	// CertificateDays is how long certificates must stay valid.
+	// CertificateDays is the number of days for which certificates must remain valid to pass
+	// the check.
 	CertificateDays int
 }
 
@@ -36,7 +37,7 @@ type checkup struct {
 	node  Node
 }
 
-// checks are in the order of the report.
+// checks lists all health checks, in the order in which they are reported.
 var checks = []struct {
 	name string
 	run  func(context.Context, *checkup) (status, message string)
@@ -229,7 +230,8 @@ type finding struct {
 // maxFindings is the maximum number of findings in a check's message.
 const maxFindings = 3
 
-// summarize returns a warning with the worst findings, or the message fine if there are none.
+// summarize returns a warning that lists the worst findings. Without findings it returns the
+// status ok, with the parameter fine as the message.
 func summarize(found []finding, fine string) (status, message string) {
 	if len(found) == 0 {
 		return ok, fine

@@ -13,8 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// TestVerdicts covers the states that are hard to bring a server into. Package web tests
-// lag and dead letters on a running one.
+// TestVerdicts covers the states that are hard to bring a server into. Package web tests the
+// checks of lag and dead letters on a running server.
 func TestVerdicts(t *testing.T) {
 	line := func(status, message string) string { return status + ": " + message }
 	disk := func(state store.HealthState) string {

@@ -11,13 +11,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Meter measures lag. It caches when records were appended, so that a consumer that
-// stands still costs one read of the disk, not one per measurement. The zero value is
-// ready, and it may be used from any goroutine.
+// Meter measures lag. It caches the append times of records, so that a stalled consumer costs
+// one disk read in total, not one per measurement. The zero value is ready to use, and a Meter
+// is safe for concurrent use.
 type Meter struct {
 	mu sync.Mutex
-	// The cache has two generations. When recent is full it replaces older; entries in use are
-	// copied forward.
+	// The cache has two generations. When Meter.recent is full, it becomes Meter.older. An
+	// entry that is looked up in Meter.older is copied into Meter.recent.
 	recent, older map[place]int64
 }
 
@@ -25,8 +25,8 @@ type Meter struct {
 type place struct {
 	partition record.PartitionID
 	offset    record.Offset
-	// waiting, settled and published are set when the key is for a queue's oldest message,
-	// which cannot change unless one of them does.
+	// These three queue counters are set when the cached time is that of a queue's oldest
+	// message. The oldest message cannot change unless one of the counters does.
 	waiting, settled, published int64
 }
 
@@ -38,7 +38,8 @@ const (
 	oldestWindow = 1 << 16
 )
 
-// age returns how long ago the first record from an offset on was appended, 0 if there is none.
+// age returns how long ago the first record at or after offset o was appended, or 0 if there is
+// no such record.
 func (m *Meter) age(q *queues.Queue, o record.Offset) time.Duration {
 	return m.since(place{partition: q.ID(), offset: o}, func() int64 { return AppendTime(q, o) })
 }
@@ -68,8 +69,9 @@ func (m *Meter) since(at place, find func() int64) time.Duration {
 	return max(time.Since(time.UnixMilli(stamp)), 0)
 }
 
-// OldestMessage returns how long ago the oldest message of a queue that is ready, or held
-// by a connected consumer, was appended; 0 if there is none or the queue does not answer.
+// OldestMessage returns the age of a queue's oldest message that is ready or held by a
+// connected consumer. It returns 0 if there is no such message, or if the queue does not
+// respond.
 func (m *Meter) OldestMessage(ctx context.Context, q *queues.Queue) time.Duration {
 	floor, end := q.Partition().LogStartOffset(), q.Partition().LastStable()
 	s := q.Stats()
@@ -85,8 +87,8 @@ func (m *Meter) OldestMessage(ctx context.Context, q *queues.Queue) time.Duratio
 	})
 }
 
-// AppendTime returns when the first record from an offset on was appended, in ms since
-// the Unix epoch; 0 if none can be read. It may read the disk.
+// AppendTime returns when the first record at or after offset o was appended, in ms since the
+// Unix epoch, or 0 if no such record can be read. It may read the disk.
 func AppendTime(q *queues.Queue, o record.Offset) int64 {
 	r := q.Browse(o)
 	defer r.Close()
@@ -101,11 +103,10 @@ func AppendTime(q *queues.Queue, o record.Offset) int64 {
 	return 0
 }
 
-// recountWindow is how many queues are asked at a time.
+// recountWindow is the number of queues that Recount queries concurrently.
 const recountWindow = 256
 
-// Recount brings the Stats of queues up to date where another node leads them. The only
-// error is that of ctx.
+// Recount refreshes the Stats of the queues that another node leads. It fails only if ctx ends.
 func Recount(ctx context.Context, queues []*queues.Queue) error {
 	counted := make(chan struct{}, recountWindow)
 	done := func() { counted <- struct{}{} }

@@ -66,7 +66,7 @@ type Components interface {
 	// Tracer may be called once Broker is available. It returns nil if tracing is off.
 	Tracer() *tracing.Tracer
 
-	// These return nil until the node serves, and after it has failed.
+	// AMQP, Shovels and Federation return nil before the node serves, and after it has failed.
 	AMQP() *amqp.Server
 	Shovels() *shovel.Shovels
 	Federation() *federation.Links
@@ -74,14 +74,14 @@ type Components interface {
 
 // Authenticator identifies the senders of HTTP requests.
 type Authenticator interface {
-	// Caller returns where a request comes from, as a principal without a name.
+	// Caller returns the origin of a request, as a principal without a name.
 	Caller(*http.Request) access.Principal
 	// Trusts reports whether a client has full access without a login.
 	Trusts(access.Principal) bool
 	// Identify checks a request's Basic credentials or Bearer token. Without credentials the
 	// principal has no name. A failed login is audited and delayed. The node must be serving.
 	Identify(*http.Request) (access.Principal, error)
-	// CheckPassword is Identify for the name and password of a login form.
+	// CheckPassword is like Identify, for a name and password from a login form.
 	CheckPassword(r *http.Request, name, password string) error
 }
 

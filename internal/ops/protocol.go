@@ -10,17 +10,18 @@ import (
 
 // Protocol is a running protocol.
 type Protocol struct {
-	// Name and Title are those of its listeners.
+	// Name and Title equal Listener.Protocol and Listener.Title of the protocol's listeners.
 	Name, Title string
 	Clients
 }
 
 // Clients gives access to one protocol's connections at this node. It is safe for concurrent use.
 type Clients interface {
-	// Connections returns the open connections. It may omit those that have not described
-	// themselves when ctx ends.
+	// Connections returns the open connections. It may omit connections that have not reported
+	// their state by the time ctx ends.
 	Connections(ctx context.Context) []Connection
-	// CountConnections returns the number of open connections, without waiting for any.
+	// CountConnections returns the number of open connections. Unlike Connections, it does not
+	// wait for connections to report their state.
 	CountConnections() int
 	// CloseConnection closes the named connection, and reports whether it existed. The client
 	// receives the reason if the protocol can carry one.

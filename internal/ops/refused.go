@@ -11,8 +11,8 @@ import (
 )
 
 // refusedLetters returns a finding for each queue and share group whose dead-letter target
-// refuses its dead letters. A non-empty name selects one. These findings rank first, because
-// the messages appear in no dead-letter queue.
+// refuses its dead letters. A non-empty name limits the check to the queue or group with that
+// name. These findings rank first, because the messages appear in no dead-letter queue.
 func refusedLetters(ctx context.Context, b *broker.Broker, name string) ([]finding, error) {
 	queues := deadLetterSources(b, name)
 	answers := make(chan []finding, len(queues)+1)
@@ -50,7 +50,7 @@ func refusedLetters(ctx context.Context, b *broker.Broker, name string) ([]findi
 }
 
 // deadLetterSources returns the queues, and the partitions consumed as queues, that have a
-// dead-letter target. name, if not "", selects those of one name.
+// dead-letter target. A non-empty name limits the result to the queue or topic with that name.
 func deadLetterSources(b *broker.Broker, name string) (all []*queues.Queue) {
 	for tenant := range b.Metadata.Tenants() {
 		for t := range b.Metadata.TopicsOf(tenant) {

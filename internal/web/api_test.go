@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/web"
 )
 
-// client asks a server's handler.
+// client sends requests directly to a server's HTTP handler.
 type client struct {
 	t      *testing.T
 	h      http.Handler
@@ -72,7 +72,7 @@ func (c *client) publish(queue string, values ...string) {
 		if err != nil {
 			c.t.Fatal(err)
 		}
-		done := make(chan error, 1) // it may be answered before Publish returns
+		done := make(chan error, 1) // buffered: the callback may run before Publish returns
 		c.b.Queues.Publish(&queues.Publish{
 			Batch: batch, Targets: []*queues.Queue{c.b.Queue("/", queue)}, Info: queues.BatchInfo{Bytes: int64(len(v))},
 			Done: func(p *queues.Publish) { done <- p.Err },

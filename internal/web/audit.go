@@ -31,7 +31,8 @@ func audited(log *audit.Log, h http.Handler) http.Handler {
 	})
 }
 
-// harmless matches the paths of POST requests that only move messages or keep a session.
+// harmless matches the paths of POST requests that change no definitions: they only publish or
+// read messages, or log in or out.
 var harmless = regexp.MustCompile(`^/(produce|login|logout|api/exchanges/.*/publish|api/queues/.*/get|v1/queues/.*/peek)$`)
 
 // changes reports whether a request may change definitions.
@@ -39,7 +40,7 @@ func changes(r *http.Request) bool {
 	return r.Method == http.MethodPut || r.Method == http.MethodDelete || r.Method == http.MethodPost && !harmless.MatchString(r.URL.EscapedPath())
 }
 
-// answered remembers the status of an answer.
+// answered is a ResponseWriter that records the response's status.
 type answered struct {
 	http.ResponseWriter
 	status int

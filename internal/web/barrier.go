@@ -13,10 +13,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
-// withBarrier makes a cluster node pass the metadata barrier before h handles a request about
-// definitions. Without a majority, changes fail with 503. Reads are then served from the local
-// replica, since operators need them most in an outage, but never report an object or user as
-// unknown.
+// withBarrier makes a cluster node wait until its metadata is current (the metadata barrier)
+// before h handles a request about definitions. If the node cannot reach a majority, changes
+// fail with 503. Reads are then served from the local replica, since operators need them most
+// in an outage, but they get 503 instead of reporting an object or user as unknown.
 func withBarrier(n ops.Node, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if n.State() != ops.Serving || !usesDefinitions(r) {

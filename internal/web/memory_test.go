@@ -29,7 +29,7 @@ func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 		r.SetBasicAuth("guest", "guest")
 		r.Header.Set("Content-Type", "application/json")
 		if len(body) > 8<<20 {
-			r.Header.Set("Expect", "100-continue") // or the refusal may be lost in a reset
+			r.Header.Set("Expect", "100-continue") // otherwise a connection reset may hide the refusal
 		}
 		answer, err := http.DefaultClient.Do(r)
 		if err != nil {
@@ -47,7 +47,7 @@ func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 	for range 20 {
 		c.publish("many", strings.Repeat("x", 300_000))
 	}
-	c.publish("huge", strings.Repeat("\x00", 6<<20)) // six times that in JSON
+	c.publish("huge", strings.Repeat("\x00", 6<<20)) // six times as large when escaped in JSON
 
 	const get = `{"count":20,"ackmode":"ack_requeue_false"}`
 	for _, x := range [][2]string{{"/v1/queues/QUEUE/peek?max=20", ""}, {"/api/queues/%2F/QUEUE/get", get}} {
@@ -60,7 +60,8 @@ func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 		}
 	}
 
-	// The body reserves more than the budget's half for requests, which the publish also needs.
+	// The HTTP body reserves more than the half of the memory budget that is for requests, and
+	// publishing the message needs memory from that same half.
 	send("POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"many","payload":"`+strings.Repeat("x", 11<<20)+`"}`, 200)
 	if stats := c.b.Queue("/", "huge").Stats(); stats.Settled != 0 {
 		t.Errorf("the message that was too large is gone: %+v", stats)

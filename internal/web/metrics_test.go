@@ -74,7 +74,7 @@ func busy(t *testing.T) *server.Server {
 	return s
 }
 
-// TestMetricPages checks values, and has the linter of promtool judge each page.
+// TestMetricPages checks metric values, and runs promtool's linter on each page.
 func TestMetricPages(t *testing.T) {
 	s := busy(t)
 	for path, lines := range map[string][]string{
@@ -108,7 +108,7 @@ func TestMetricPages(t *testing.T) {
 	}
 }
 
-// TestOpenMetrics asks as Prometheus does.
+// TestOpenMetrics requests /metrics with the headers that Prometheus sends.
 func TestOpenMetrics(t *testing.T) {
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", nil)
 	r.RemoteAddr, r.Host = "127.0.0.1:5", "127.0.0.1"

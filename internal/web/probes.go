@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// alive says why the process should be restarted, "" if it need not be.
+// alive returns the reason why the process should be restarted, or "" if it is healthy.
 func alive(n ops.Node) string {
 	if n.State() == ops.Failed {
 		return "the server has failed: its log says why"
@@ -15,7 +15,8 @@ func alive(n ops.Node) string {
 	return ""
 }
 
-// ready says why clients should not be sent here, "" if they should.
+// ready returns the reason why clients should not be routed to this node, or "" if the node is
+// ready.
 func ready(n ops.Node) string {
 	if state := n.State(); state != ops.Serving {
 		return "the server is " + state.String()
@@ -23,7 +24,8 @@ func ready(n ops.Node) string {
 	if n.Broker().Metadata.CutOff() {
 		return "the node has no contact with a majority of its cluster"
 	}
-	// A limit of one byte is 0%: the operator has blocked publishers, and consumers must get in.
+	// A memory limit of one byte stands for 0%, which an operator sets to block publishers. The
+	// node then stays ready, so that consumers can still connect.
 	if m := n.Broker().Health().Memory; m.Low && m.Limit > 1 {
 		return "the server is low on memory and refuses messages: see memory.refuse-above"
 	}

@@ -42,7 +42,7 @@ func scrape(t *testing.T, s *server.Server, path string) string {
 	return w.Body.String()
 }
 
-// manage asks the management API for something that must succeed.
+// manage sends a management API request that must succeed.
 func manage(t *testing.T, s *server.Server, method, path, body string) {
 	t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))

@@ -30,7 +30,8 @@ func New(n ops.Node) http.Handler {
 	mux.HandleFunc("/v1/", api.NotFound)
 	mux.Handle("/", pages)
 	var h http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// mux would redirect a path with "//", which names the default exchange here.
+		// Bypass mux, which would redirect a path that contains "//". In RabbitMQ's API, the
+		// empty segment names the default exchange.
 		if strings.HasPrefix(r.URL.Path, "/api/") {
 			rabbit.ServeHTTP(w, r)
 			return
@@ -41,8 +42,8 @@ func New(n ops.Node) http.Handler {
 	return audited(n.Audit(), http.NewCrossOriginProtection().Handler(h))
 }
 
-// routes returns the handlers by pattern, except RabbitMQ's API and the console's pages.
-// Browsers that ask for / get home.
+// routes returns the handlers by pattern, except RabbitMQ's API and the console's pages. The
+// handler home serves browsers that request /.
 func routes(n ops.Node, home http.Handler) map[string]http.Handler {
 	meter := new(ops.Meter)
 	all := api.Routes(n, meter)

@@ -121,7 +121,7 @@ type ChangedSetting struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 	// Stored is "broker setting" or "cluster default" for one of Kafka's dynamic settings,
-	// which outlive a restart; Doc then explains it.
+	// which survive a restart. Doc describes such a setting.
 	Stored string `json:"stored,omitempty"`
 	Doc    string `json:"doc,omitempty"`
 }
@@ -215,7 +215,7 @@ type Bytes struct {
 	Base64 []byte `json:"base64,omitempty" yaml:"base64,omitempty"`
 }
 
-// Len returns how many bytes there are; nil has none.
+// Len returns the number of bytes, or 0 if b is nil.
 func (b *Bytes) Len() int {
 	if b == nil {
 		return 0
@@ -243,7 +243,7 @@ type Exchange struct {
 	Arguments  Arguments `json:"arguments,omitempty" yaml:"arguments,omitempty"`
 }
 
-// Binding leads from an exchange to a queue or an exchange.
+// Binding routes messages from an exchange to a queue or to another exchange.
 type Binding struct {
 	Source          string    `json:"source" yaml:"source"`
 	Destination     string    `json:"destination" yaml:"destination"`
@@ -282,7 +282,7 @@ type User struct {
 
 // The values of User.Login.
 const (
-	LoginAny     = "any"      // by every mechanism
+	LoginAny     = "any"      // every mechanism can check the password
 	LoginNoScram = "no-scram" // the password came as a hash, which SCRAM cannot check
 	LoginNone    = "none"
 )
@@ -317,12 +317,13 @@ type Token struct {
 	Note    string    `json:"note,omitempty" yaml:"note,omitempty"`
 	Created time.Time `json:"created" yaml:"created"`
 	Expires time.Time `json:"expires,omitzero" yaml:"expires,omitempty"`
-	// Secret is the text that clients present. Only the answer to NewToken has it.
+	// Secret is the text that clients present. It is set only in the response that creates the
+	// token.
 	Secret string `json:"secret,omitempty" yaml:"secret,omitempty"`
 }
 
-// Rule allows or denies a principal something in the default tenant, as Kafka's access
-// control lists do.
+// Rule allows or denies a principal an operation on a resource in the default tenant, like a
+// Kafka ACL.
 type Rule struct {
 	// Principal is the name of a user, or *.
 	Principal string `json:"principal" yaml:"principal"`

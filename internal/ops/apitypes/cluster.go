@@ -15,19 +15,20 @@ type Invitation struct {
 // Cluster describes the nodes and the placement of shards, as the answering node sees them.
 type Cluster struct {
 	ID string `json:"id" yaml:"id"`
-	// Node is the node that answers, Leader the one that leads the metadata group, 0 if
-	// none is known.
+	// Node is the answering node. Leader is the leader of the metadata group, or 0 if no leader
+	// is known.
 	Node   uint64 `json:"node" yaml:"node"`
 	Leader uint64 `json:"leader" yaml:"leader"`
-	// Level is the logged feature level, which a program must support to be a member.
-	// HighestLevel is the highest that the answering node supports: an upgrade is not final
-	// while it is above Level.
+	// Level is the cluster's feature level, which a Polylog version must support to run as a
+	// member. HighestLevel is the highest feature level that the answering node supports. An
+	// upgrade is not final while HighestLevel > Level.
 	Level        uint32 `json:"level" yaml:"level"`
 	HighestLevel uint32 `json:"highestLevel" yaml:"highestLevel"`
 	// Health is "alone", "copying", "ok", "degraded" or ClusterStarting; Why explains it.
 	Health string `json:"health" yaml:"health"`
 	Why    string `json:"why,omitempty" yaml:"why,omitempty"`
-	// Unavailable is set beside "degraded" if no shard has a leader that the answering node reaches.
+	// Unavailable is set, in addition to the Health "degraded", if the answering node cannot
+	// reach the leader of any shard.
 	Unavailable bool `json:"unavailable,omitempty" yaml:"unavailable,omitempty"`
 	// Warning describes a mistake in the nodes' settings.
 	Warning string         `json:"warning,omitempty" yaml:"warning,omitempty"`
@@ -35,17 +36,17 @@ type Cluster struct {
 	Shards  []ClusterShard `json:"shards" yaml:"shards"`
 }
 
-// ClusterStarting is Cluster.Health at a node that does not serve yet. Until that node has joined
-// a cluster, only Why is set beside it.
+// ClusterStarting is the Cluster.Health of a node that does not serve clients yet. Until that
+// node has joined a cluster, only Health and Why are set.
 const ClusterStarting = "starting"
 
-// ClusterNode is a member.
+// ClusterNode is a member of the cluster.
 type ClusterNode struct {
 	ID      uint64 `json:"id" yaml:"id"`
 	Address string `json:"address" yaml:"address"`
 	Rack    string `json:"rack,omitempty" yaml:"rack,omitempty"`
 	// Alive is set if the answering node has heard from this node in the last few seconds.
-	// Version is known only then.
+	// Version is known only if Alive is set.
 	Alive   bool   `json:"alive" yaml:"alive"`
 	Version string `json:"version,omitempty" yaml:"version,omitempty"`
 	// State is "alive", "drained", "behind", "starting", "damaged", "disk full", "slow disk", "unreachable"
@@ -57,7 +58,7 @@ type ClusterNode struct {
 	Keeps int `json:"keeps" yaml:"keeps"`
 	// Replaces is the id of the node that this one replaces.
 	Replaces uint64 `json:"replaces,omitempty" yaml:"replaces,omitempty"`
-	// DiskStalled is for how many milliseconds its disk has not finished a write.
+	// DiskStalled is how long the node's disk has not completed a write, in milliseconds.
 	DiskStalled int64 `json:"diskStalledMs,omitempty" yaml:"diskStalledMs,omitempty"`
 }
 

@@ -39,7 +39,8 @@ func TestNoFieldLeaves(t *testing.T) {
 		kind := reflect.TypeOf(body)
 		for f := range kind.Fields() {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-			// The list never changes, so it calls this package adminapi.
+			// The list of released fields never changes, so it still uses this package's former
+			// name, adminapi.
 			typ := strings.Replace(strings.TrimPrefix(f.Type.String(), "*"), "apitypes.", "adminapi.", 1)
 			has = append(has, kind.Name()+"."+name+" "+typ)
 		}

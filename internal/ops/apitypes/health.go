@@ -21,7 +21,7 @@ type Check struct {
 // The statuses of a check.
 const (
 	StatusOK       = "ok"
-	StatusWarning  = "warning"  // somebody should look at it
+	StatusWarning  = "warning"  // an operator should investigate
 	StatusCritical = "critical" // clients are refused, or would be after one more failure
 )
 

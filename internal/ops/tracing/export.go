@@ -31,7 +31,7 @@ type exporter struct {
 	spans    []*trace.Span
 	// pause waits before a request is sent again, or until ctx is done.
 	pause   func(ctx context.Context, d time.Duration)
-	failing bool // so that an outage is logged once
+	failing bool // the last export failed; used to log an outage only once
 
 	exported, failed atomic.Int64
 }
@@ -69,8 +69,9 @@ func (x *exporter) flush(ctx context.Context) {
 	x.spans, x.failing = nil, err != nil
 }
 
-// export posts the spans, and retries if the collector is busy. It returns the number accepted,
-// and the error for the rest. Meanwhile new events wait in the tracer's bounded queue.
+// export posts the spans, and retries if the collector is busy. It returns the number of
+// accepted spans, and the error for the other spans. While export runs, new events wait in the
+// tracer's bounded queue.
 func (x *exporter) export(ctx context.Context) (accepted int64, err error) {
 	body, err := proto.Marshal(&collector.ExportTraceServiceRequest{ResourceSpans: []*trace.ResourceSpans{{
 		Resource: x.resource, ScopeSpans: []*trace.ScopeSpans{{Scope: &common.InstrumentationScope{Name: "polylog"}, Spans: x.spans}},
@@ -96,7 +97,7 @@ type busyError struct {
 
 func (e *busyError) Error() string { return "it answers " + e.status }
 
-// post makes one request.
+// post sends one HTTP request to the collector, and returns the number of accepted spans.
 func (x *exporter) post(ctx context.Context, body []byte) (accepted int64, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, x.url, bytes.NewReader(body))
 	if err != nil {
@@ -127,7 +128,8 @@ func (x *exporter) post(ctx context.Context, body []byte) (accepted int64, err e
 	return sent, nil
 }
 
-// retryAfter reads the header of that name: seconds or a date. It returns 0 for anything else.
+// retryAfter parses a Retry-After header, which holds seconds or a date. It returns 0 for any
+// other text.
 func retryAfter(text string) time.Duration {
 	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
 		return time.Duration(seconds) * time.Second

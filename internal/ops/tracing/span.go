@@ -42,7 +42,8 @@ type parent struct {
 	spanID  [8]byte
 }
 
-// traced describes a record that belongs to a sampled trace.
+// traced extracts the span data from a record. ok is false unless the record belongs to a
+// sampled trace.
 func traced(r *record.Record) (m message, ok bool) {
 	text, _ := r.Headers.Get(parentHeader)
 	if m.parent, ok = parseParent(text); !ok {
@@ -55,8 +56,8 @@ func traced(r *record.Record) (m message, ok bool) {
 	return m, true
 }
 
-// parseParent reads version-trace-span-flags, and reports whether that is valid and
-// sampled. Versions after 00 may add fields.
+// parseParent parses a traceparent header (version-trace-span-flags), and reports whether the
+// header is valid and has the sampled flag. Versions after 00 may add fields.
 func parseParent(text []byte) (p parent, sampled bool) {
 	var version, flags [1]byte
 	more := true
@@ -76,7 +77,8 @@ func parseParent(text []byte) (p parent, sampled bool) {
 	return p, flags[0]&1 != 0
 }
 
-// newSpan follows OpenTelemetry's conventions for messaging where they have a name.
+// newSpan creates the span for one message. Attribute names follow OpenTelemetry's messaging
+// conventions where those define one.
 func newSpan(e *event, topic *shard.Topic, m message) *trace.Span {
 	s := &trace.Span{
 		TraceId: m.traceID[:], ParentSpanId: m.spanID[:], SpanId: make([]byte, len(m.spanID)), TraceState: m.state,
@@ -100,7 +102,7 @@ func newSpan(e *event, topic *shard.Topic, m message) *trace.Span {
 	return s
 }
 
-// valid makes a name UTF-8, as Protobuf demands of strings.
+// valid replaces invalid UTF-8 in a name, because Protobuf strings must be valid UTF-8.
 func valid(name string) string { return strings.ToValidUTF8(name, "\uFFFD") }
 
 func text(key, value string) *common.KeyValue {

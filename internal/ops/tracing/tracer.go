@@ -13,7 +13,8 @@ import (
 
 // Options configures the collector and the identity of the exporting node.
 type Options struct {
-	// Endpoint is the collector's base URL; /v1/traces is added unless it ends so.
+	// Endpoint is the collector's base URL. The path /v1/traces is appended unless the URL
+	// already ends with it.
 	Endpoint string
 	Version  string
 	Node     record.NodeID
@@ -23,12 +24,12 @@ type Options struct {
 // Tracer is a broker.Observer. Its methods may be called from any goroutine.
 type Tracer struct {
 	events   chan *event
-	bytes    atomic.Int64 // of the batches in events
+	bytes    atomic.Int64 // total size of the batches in the queued events
 	dropped  atomic.Int64
 	exporter *exporter
 }
 
-// event is something that happened to one record, or to those of a batch.
+// event records that one record, or a batch of records, was stored or delivered.
 type event struct {
 	operation   operation
 	partition   *shard.Partition
@@ -66,7 +67,7 @@ func (t *Tracer) Delivered(p *shard.Partition, r record.Record, redelivered bool
 	}
 }
 
-// mayBeTraced rules out batches without unpacking them.
+// mayBeTraced reports whether a batch may contain a traced record, without unpacking the batch.
 func mayBeTraced(batch []byte) (record.Header, bool) {
 	h, err := record.ParseHeader(batch)
 	return h, err == nil && (h.Codec() != record.None || bytes.Contains(batch, []byte(parentHeader)))
@@ -97,7 +98,8 @@ func (t *Tracer) Counts() (exported, failed, dropped int64) {
 	return t.exporter.exported.Load(), t.exporter.failed.Load(), t.dropped.Load()
 }
 
-// Run makes and sends spans until ctx is done, and then tries briefly to send the rest.
+// Run creates and exports spans until ctx is done, and then tries briefly to export the
+// remaining spans.
 func (t *Tracer) Run(ctx context.Context) {
 	var due <-chan time.Time
 	for ctx.Err() == nil {
@@ -120,7 +122,7 @@ func (t *Tracer) Run(ctx context.Context) {
 	t.exporter.flush(last)
 }
 
-// handle makes the spans of an event.
+// handle creates the spans of an event.
 func (t *Tracer) handle(ctx context.Context, e *event) {
 	t.bytes.Add(-int64(len(e.batch)))
 	topic := e.partition.Topic()
@@ -131,8 +133,9 @@ func (t *Tracer) handle(ctx context.Context, e *event) {
 		t.exporter.add(ctx, newSpan(e, topic, e.message))
 		return
 	}
-	h, _ := record.ParseHeader(e.batch) // mayBeTraced has parsed it
-	// Produce does not look inside batches, so one may be malformed: it gets no further spans.
+	h, _ := record.ParseHeader(e.batch) // mayBeTraced already parsed this header
+	// Produce does not validate the records inside a batch, so a batch may be malformed.
+	// Records from the malformed one onward get no spans.
 	_ = record.Records(e.batch, func(r record.Record) error {
 		r.Offset += e.base - h.BaseOffset
 		if m, ok := traced(&r); ok && r.Offset >= e.from {

@@ -88,7 +88,7 @@ type call struct {
 	existed bool
 }
 
-// handler answers a call: with a body, or nil for none.
+// handler handles a call. It returns the response body, or nil for an empty response.
 type handler func(c *call) (any, error)
 
 func wrong(format string, args ...any) error {
@@ -150,7 +150,7 @@ func decodeBody[T any](c *call) (T, error) {
 	return v, nil
 }
 
-// flag reads a boolean of the query.
+// flag parses a boolean query parameter. A missing parameter is false.
 func (c *call) flag(name string) (bool, error) {
 	text := c.URL.Query().Get(name)
 	if text == "" {
@@ -163,7 +163,8 @@ func (c *call) flag(name string) (bool, error) {
 	return v, nil
 }
 
-// number reads a number of the query, def if it is missing.
+// number parses an integer query parameter in [low, high]. It returns def if the parameter is
+// missing.
 func (c *call) number(name string, def, low, high int64) (int64, error) {
 	text := c.URL.Query().Get(name)
 	if text == "" {
@@ -184,7 +185,8 @@ func (c *call) name() string {
 	return c.PathValue("name")
 }
 
-// concerns sets the audit log's target for a request whose path does not name it.
+// concerns sets the target object in the request's audit entry, for requests whose path does
+// not name the object.
 func (c *call) concerns(format string, args ...any) {
 	audit.RequestOf(c.Context()).Target = fmt.Sprintf(format, args...)
 }
@@ -194,7 +196,7 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 	w.WriteHeader(status)
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
-	_ = enc.Encode(body) // the client has gone
+	_ = enc.Encode(body) // fails only if the client disconnected
 }
 
 // Unavailable answers with status 503 and the reason.

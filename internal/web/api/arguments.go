@@ -30,7 +30,7 @@ func encodeTable(args map[string]any, depth int) (route.Table, error) {
 }
 
 func encodeValue(t []byte, v any, depth int) ([]byte, error) {
-	if depth > route.MaxDepth { // checked here too, because each level copies all below it
+	if depth > route.MaxDepth { // checked early, because each nesting level copies all levels inside it
 		return nil, wrong("the arguments are nested deeper than %d", route.MaxDepth)
 	}
 	switch v := v.(type) {

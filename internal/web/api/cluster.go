@@ -20,7 +20,7 @@ import (
 // drainTime bounds how long other nodes may take to assume a drained node's leaderships.
 const drainTime = 30 * time.Second
 
-// getCluster answers with the nodes and where they keep the shards.
+// getCluster responds with the cluster's nodes and the placement of its shards.
 func (d definitions) getCluster(c *call) (any, error) { return d.describeCluster(c.b), nil }
 
 func (d definitions) describeCluster(b *broker.Broker) apitypes.Cluster {
@@ -56,7 +56,7 @@ func numbers(nodes []record.NodeID) []uint64 {
 	return list
 }
 
-// invite opens an invitation to the cluster.
+// invite creates an invitation with which a node can join the cluster.
 func (d definitions) invite(c *call) (any, error) {
 	var asked apitypes.Invite
 	if err := json.NewDecoder(c.Body).Decode(&asked); err != nil {

@@ -87,7 +87,7 @@ func (definitions) listBindings(c *call) (any, error) {
 	return list, nil
 }
 
-// binding reads the binding of a request.
+// binding decodes the binding in the request's body.
 func (c *call) binding() (*metadata.Binding, error) {
 	b, err := decodeBody[apitypes.Binding](c)
 	if err != nil {

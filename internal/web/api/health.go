@@ -36,7 +36,8 @@ func Health(s ops.Node, m *ops.Meter, failed int) http.Handler {
 	}))
 }
 
-// checkupTime bounds how long checks wait for shards: less than the command line waits for them.
+// checkupTime bounds how long health checks wait for shards. It is shorter than the command
+// line's timeout for the response.
 const checkupTime = 8 * time.Second
 
 func readCheckup(query url.Values) (ops.Checkup, error) {

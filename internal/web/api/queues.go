@@ -207,7 +207,8 @@ func describeMessage(d *queues.Delivery) *apitypes.Message {
 	return m
 }
 
-// shown copies bytes; nil stays nil.
+// shown copies b into its API form: text if b is valid UTF-8, and base64 otherwise. It returns
+// nil for nil.
 func shown(b []byte) *apitypes.Bytes {
 	switch {
 	case b == nil:

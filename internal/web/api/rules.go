@@ -8,7 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
-// loginOf says how a user can log in by password.
+// loginOf returns the user's apitypes.User.Login: which mechanisms can check the user's
+// password.
 func loginOf(u *metadata.User) string {
 	switch {
 	case len(u.Verifiers) > 0:
@@ -37,7 +38,8 @@ func (definitions) listRules(c *call) (any, error) {
 	return list, nil
 }
 
-// putRules refuses a rule that would have no effect. Only imports store those.
+// putRules adds access rules. It refuses a rule that would have no effect; only an import of
+// definitions stores such rules.
 func (definitions) putRules(c *call) (any, error) {
 	return nil, c.changeRules(func(rules []access.Rule, done func(error)) {
 		for _, r := range rules {

@@ -14,7 +14,7 @@ import (
 const (
 	// clusterRoute is the one route of the API that answers while the server starts.
 	clusterRoute = "GET /v1/cluster"
-	// startingTime is how long that route waits for a normal start to finish.
+	// startingTime is how long a request for clusterRoute waits for a normal start to finish.
 	startingTime = 2 * time.Second
 )
 

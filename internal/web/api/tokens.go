@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// tokenIDLength is in characters of base32: 60 random bits.
+// tokenIDLength is the length of a token's id in base32 characters, which gives 60 random bits.
 const tokenIDLength = 12
 
 func shownToken(t *access.Token) apitypes.Token {
@@ -28,7 +28,8 @@ func (definitions) listTokens(c *call) (any, error) {
 	return list, nil
 }
 
-// createToken makes a token. Its answer is the only place where the secret ever appears.
+// createToken creates a token. The response is the only place where the token's secret is
+// shown.
 func (definitions) createToken(c *call) (any, error) {
 	n, err := decodeBody[apitypes.NewToken](c)
 	if err != nil {

@@ -55,7 +55,7 @@ func parseCursor(text string) (cursor, error) {
 type browsing struct {
 	parts   []*queues.Queue
 	back    bool
-	from    cursor // of each partition
+	from    cursor // the start offset in each partition
 	match   filter
 	decoder decoder
 	// looked is the number of records read, next is the cursor of the next page, and more is
@@ -65,7 +65,7 @@ type browsing struct {
 	more   bool
 }
 
-// rows returns up to pageRows records that match, in their order of time over all partitions.
+// rows returns up to pageRows matching records from all partitions, ordered by time.
 func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 	var all []*message
 	b.next = cursor{}

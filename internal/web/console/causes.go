@@ -81,7 +81,7 @@ var variableParts = regexp.MustCompile(`[0-9a-fA-F]{8}-[0-9a-fA-F-]{27}|\b[0-9a-
 // dead is a dead letter.
 type dead struct {
 	message
-	Died  int64 // ms
+	Died  int64 // when it was dead-lettered, in ms
 	Why   string
 	How   string
 	From  string // the source queue
@@ -134,9 +134,9 @@ type scans struct {
 // scan is the result of reading the newest records of a dead-letter queue.
 type scan struct {
 	version [3]int64
-	schemas <-chan struct{} // replaced when parameters, which include schemas, change
+	schemas <-chan struct{} // identifies the version of the parameters, which include the schemas
 	causes  map[string]*cause
-	newest  []*dead // the newest pageRows of each cause
+	newest  []*dead // the newest pageRows dead letters of each cause
 	// looked is the number of records read.
 	looked int
 }

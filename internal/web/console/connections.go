@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// connectionsTime bounds how long a page waits for connections to describe themselves.
+// connectionsTime bounds how long a page waits for connections to report their state.
 const connectionsTime = 2 * time.Second
 
 // connectionRow is an open connection.

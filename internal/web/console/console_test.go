@@ -121,7 +121,8 @@ func (w *world) refused(method, path string, form url.Values, want int, text str
 	}
 }
 
-// queue declares a queue whose dead letters go to another, "" for none.
+// queue declares a queue whose dead-letter target is the queue named dead, or that has no
+// target if dead is "".
 func (w *world) queue(name, dead string) *queues.Queue {
 	w.t.Helper()
 	s := queues.DefaultQueueSettings()
@@ -324,7 +325,7 @@ func TestMessages(t *testing.T) {
 	w := start(t)
 	parts := w.topic("orders", 3)
 	for i := range 250 {
-		w.send(parts[0], fmt.Sprintf(`{"n":%d}`, i), "x-app", fmt.Sprint("app-", i%2)) // without a key: spread
+		w.send(parts[0], fmt.Sprintf(`{"n":%d}`, i), "x-app", fmt.Sprint("app-", i%2)) // no key, so the records spread over the partitions
 	}
 	w.see("messages", "orders", ">250<")
 	page := w.see("messages?name=orders", "3 partitions, 250 records", "100 messages.", "Older messages")

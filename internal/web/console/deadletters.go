@@ -52,7 +52,7 @@ func deadLetters(q *request) (*view, error) {
 		}
 		x, err := q.c.scan(q.Context(), t.queue)
 		if errors.Is(err, broker.ErrUnknownQueue) {
-			continue // deleted meanwhile
+			continue // the queue was just deleted
 		} else if err != nil {
 			return nil, err
 		}

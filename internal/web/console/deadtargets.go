@@ -15,7 +15,7 @@ import (
 // deadTarget is a queue that dead letters go to.
 type deadTarget struct {
 	queue *queues.Queue
-	// from are the queues whose dead letters come here.
+	// The source queues that have this queue as their dead-letter target.
 	from []queueName
 	// next is the first offset whose dead letter has not been counted.
 	next record.Offset
@@ -23,14 +23,14 @@ type deadTarget struct {
 
 // deadLetterTrack holds the statistics of the messages dead-lettered from one queue.
 type deadLetterTrack struct {
-	fresh int64 // since the last sample
+	fresh int64 // dead letters since the last sample
 	trace *trace
 	now   float32 // dead letters per minute
 	// Why and Last are the reason and time of the latest dead letter. First is the time of the
-	// first one after ten quiet minutes.
+	// first dead letter that followed ten minutes without any.
 	Why         string
 	First, Last time.Time
-	Count       int64 // since First
+	Count       int64 // dead letters since the time First
 	Target      string
 }
 
@@ -45,7 +45,7 @@ func (d *deadLetterTrack) take(seconds float32) float32 {
 	return d.now
 }
 
-// quiet is how long dead letters are shown as recent.
+// quiet is how long a dead letter is shown as recent.
 const quiet = 10 * time.Minute
 
 // findTargets finds the queues that dead letters go to, if queues, policies or bindings have
@@ -77,7 +77,7 @@ func (h *history) findTargets(ctx context.Context, b *broker.Broker) {
 	h.dead = found
 }
 
-// followDeadLetters reads the dead letters that have come since the last time.
+// followDeadLetters reads the dead letters that have arrived since its previous call.
 func (h *history) followDeadLetters() {
 	h.mu.Lock()
 	targets := make([]*deadTarget, 0, len(h.dead))

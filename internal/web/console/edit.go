@@ -10,11 +10,11 @@ import (
 // change sets the value at a path in a JSON document.
 type change struct {
 	Path []string `json:"path"`
-	// To is the value as it is written, quotes included.
+	// To is the new value as JSON text, so a string includes its quotes.
 	To string `json:"to"`
 }
 
-// parseChanges reads the changes that a page has gathered.
+// parseChanges parses the JSON list of edits that the page submits.
 func parseChanges(text string) ([]change, error) {
 	if text == "" {
 		return nil, nil
@@ -44,7 +44,7 @@ func apply(doc []byte, changes []change) ([]byte, error) {
 	return doc, nil
 }
 
-// place finds the scalar at a path of a document.
+// place returns the byte range of the scalar value at a path in a JSON document.
 func place(doc []byte, path []string) (first, end int, ok bool) {
 	if !json.Valid(doc) {
 		return 0, 0, false

@@ -83,16 +83,16 @@ func ownLast(a, b string) int {
 	return cmp.Compare(own(a), own(b))
 }
 
-// The measures of a drawing.
+// The limit and dimensions of a drawing.
 const (
 	maxDrawn  = 60 // bindings
 	drawnRow  = 30
-	drawnFrom = 260 // where lines begin
-	drawnTo   = 400 // where they end
+	drawnFrom = 260 // x coordinate where lines start
+	drawnTo   = 400 // x coordinate where lines end
 )
 
-// drawBindings draws an exchange's bindings, or for "" all bindings that the user may see. It
-// returns nil if there are none.
+// drawBindings draws the bindings of the named exchange, or all bindings that the user may see
+// if the name is "". It returns nil if there are no bindings.
 func (q *request) drawBindings(of string) (*drawing, error) {
 	all, err := await(q, func(done func([]metadata.Binding, error)) {
 		take := func(bindings iter.Seq[metadata.Binding]) { done(slices.Collect(bindings), nil) }
@@ -159,7 +159,7 @@ func count2(x, y int) string {
 type exchangePage struct {
 	*exchangeRow
 	Drawing  *drawing
-	Own      bool // it cannot be deleted
+	Own      bool // a built-in exchange, which cannot be deleted
 	MayAlter bool
 }
 
@@ -196,8 +196,8 @@ func deleteExchange(q *request) (*view, error) {
 	return q.done("exchanges", nil, "The exchange %s was deleted.", name)
 }
 
-// bind adds a binding or takes one away, with AMQP's permissions: to write to the queue, and to read
-// from the exchange.
+// bind adds or removes a binding. As in AMQP, the user needs permission to write to the queue
+// and to read from the exchange.
 func bind(q *request) (*view, error) {
 	name, to := q.FormValue("name"), strings.TrimSpace(q.FormValue("queue"))
 	if err := q.mayWrite(to); err != nil {

@@ -22,8 +22,8 @@ func (m *Manual) AwaitLastJob() {
 	<-last.ended
 }
 
-// GuardedRoutes returns the patterns of the routes that refuse a client without a login, or,
-// with loggedIn, a user without permissions.
+// GuardedRoutes returns the patterns of the routes that require a login. If loggedIn is set, it
+// returns only the routes that also require a permission.
 func GuardedRoutes(loggedIn bool) (patterns []string) {
 	for i := range routes {
 		if r := &routes[i]; r.need != nobody && (!loggedIn || r.need != user) {

@@ -41,7 +41,7 @@ func parseFilter(text string) (filter, error) {
 	}, nil
 }
 
-// words splits at spaces outside quotes, which are left out.
+// words splits text at the spaces outside quotes, and removes the quotes.
 func words(text string) (all []string) {
 	var word strings.Builder
 	quoted, any := false, false
@@ -110,7 +110,7 @@ func has(b []byte, want string) bool {
 // operators are the comparison operators, longest first.
 var operators = []string{"!=", ">=", "<=", "=", ">", "<", "~"}
 
-// parsePath reads $.a.b[0]=value.
+// parsePath parses a search term such as $.a.b[0]=value.
 func parsePath(word string) (filter, error) {
 	path, op, want := word, "", ""
 	if at := strings.IndexAny(word, "!=<>~"); at >= 0 {

@@ -41,7 +41,7 @@ func find(q *request) (*view, error) {
 	slices.SortStableFunc(all, func(a, b hit) int { return rank(a) - rank(b) })
 	all = all[:min(len(all), maxFound)]
 	q.w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(q.w).Encode(all) // the browser has gone
+	_ = json.NewEncoder(q.w).Encode(all) // fails only if the browser disconnected
 	return nil, nil
 }
 

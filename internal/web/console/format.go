@@ -32,7 +32,7 @@ func count[N int | int32 | int64](n N, word ...string) string {
 	return text + " " + word[0] + "s"
 }
 
-// span writes a duration in its largest unit.
+// span formats a duration in its largest unit, such as "3 min".
 func span(d time.Duration) string {
 	switch {
 	case d < 0:
@@ -50,7 +50,7 @@ func span(d time.Duration) string {
 // millis is like span, for milliseconds.
 func millis(ms int64) string { return span(time.Duration(ms) * time.Millisecond) }
 
-// size writes bytes in decimal units.
+// size formats a number of bytes in decimal units.
 func size[N int | int64 | uint64](n N) string {
 	f, unit := float64(n), 0
 	for f >= 999.5 && unit < 4 {
@@ -81,7 +81,7 @@ func rate(f float64) string {
 	return count(int64(math.Round(f)))
 }
 
-// clock writes a time of day, with the day if it was another one. All times are UTC.
+// clock formats a time of day, and includes the date unless it is today. All times are UTC.
 func clock(t time.Time) string {
 	t = t.UTC()
 	if now := time.Now().UTC(); t.YearDay() == now.YearDay() && t.Year() == now.Year() {
@@ -100,7 +100,7 @@ func when(ms int64) string {
 	return clock(time.UnixMilli(ms))
 }
 
-// moment writes a time in full.
+// moment formats ms since the Unix epoch as a full UTC date and time.
 func moment(ms int64) string { return time.UnixMilli(ms).UTC().Format("2 Jan 2006, 15:04:05.000 UTC") }
 
 // list joins words as in "a, b and c", and abbreviates long lists.
@@ -115,7 +115,7 @@ func list(words []string) string {
 	return strings.Join(words[:n-1], ", ") + " and " + words[n-1] //nolint:gosec // n is 2 to 4
 }
 
-// toJSON is for the data attributes that scripts read.
+// toJSON encodes a value for an HTML data attribute that scripts read.
 func toJSON(v any) (string, error) {
 	b, err := json.Marshal(v)
 	return string(b), err

@@ -46,7 +46,7 @@ type frame struct {
 	q    *request
 }
 
-// link is a line of the navigation.
+// link is an entry in the navigation menu.
 type link struct {
 	Href, Name string
 	Here, Rare bool
@@ -56,7 +56,7 @@ type link struct {
 // Link returns the URL of a page, for templates.
 func (f *frame) Link(page string, pairs ...string) string { return f.q.link(page, pairs...) }
 
-// With returns the address of this page with other values of some parameters.
+// With returns this page's URL with the given query parameters (name, value, ...) replaced.
 func (f *frame) With(pairs ...string) string { return f.q.with(pairs...) }
 
 // Value returns a parameter of the request.
@@ -189,7 +189,7 @@ func tagOf(from fs.FS) string {
 	return `"` + hex.EncodeToString(sum.Sum(nil)[:12]) + `"`
 }
 
-// render draws a view in its frame.
+// render renders a view inside the common layout.
 func (q *request) render(v *view) ([]byte, error) {
 	f := &frame{view: v, Clock: time.Now().UTC().Format("15:04"), q: q, Bare: q.b == nil || !q.sees && q.who.Name == ""}
 	if c, err := q.Cookie("theme"); err == nil && (c.Value == "dark" || c.Value == "light") {
@@ -230,7 +230,7 @@ func (q *request) show(status int, v *view) {
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	q.w.Header().Set("Cache-Control", "no-store")
 	q.w.WriteHeader(status)
-	_, _ = q.w.Write(page) // the browser has gone
+	_, _ = q.w.Write(page) // fails only if the browser disconnected
 }
 
 // problem is a page that says what went wrong.
@@ -316,7 +316,7 @@ func (q *request) alarms() (all []string) {
 	return all
 }
 
-// wantsStream reports whether a script asks to be sent a page whenever it changes.
+// wantsStream reports whether the request asks for live updates as server-sent events.
 func wantsStream(r *http.Request) bool { return r.Header.Get("Accept") == "text/event-stream" }
 
 // stream sends a page's updates as server-sent events until the browser disconnects.
@@ -393,7 +393,7 @@ func newEvents(q *request) events {
 func (e events) send(name string, data []byte) bool {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "event: %s\n", name)
-	data = bytes.ReplaceAll(data, []byte("\r"), []byte("&#13;")) // it would end a line of the stream
+	data = bytes.ReplaceAll(data, []byte("\r"), []byte("&#13;")) // a raw CR would end a line of the event stream
 	for line := range bytes.Lines(data) {
 		b.WriteString("data: ")
 		b.Write(bytes.TrimSuffix(line, []byte("\n")))

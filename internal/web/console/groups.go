@@ -145,7 +145,7 @@ func groupView(q *request) (*view, error) {
 		p.Parts = p.Parts[:maxParts]
 	}
 	p.Changes = h.changes(q, 8, func(e event) bool { return e.group == g.GroupID })
-	if last := g.rebalance(); g.Cause.At != 0 && !slices.Contains(p.Changes, last) { // it predates the server's start or follows the last sample
+	if last := g.rebalance(); g.Cause.At != 0 && !slices.Contains(p.Changes, last) { // the rebalance predates the server's start or follows the last sample
 		p.Changes = slices.Insert(p.Changes, 0, last)
 	}
 	if q.FormValue("to") != "" && !q.live {
@@ -212,7 +212,8 @@ func (g *groupTrack) explain(v status) (headline, why string) {
 	return headline, why
 }
 
-// behindChart draws the worst partition beside the others.
+// behindChart returns a chart of the group's time lag that compares the partition furthest
+// behind with the other partitions.
 func (g *groupTrack) behindChart() *chart {
 	all := g.trace.chart("s", "behind")
 	if all == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// commit has a group without members commit offsets of a topic's partitions.
+// commit commits offsets of a topic's partitions on behalf of a group without members.
 func (w *world) commit(name string, t *shard.Topic, offsets ...record.Offset) {
 	w.t.Helper()
 	c := &group.Commit{Group: name, Generation: -1, Retention: -1, Topics: []group.CommitTopic{{Topic: t.ID, Name: t.Name}}}
@@ -47,7 +47,7 @@ func TestSeek(t *testing.T) {
 	w.do("delete-group", url.Values{"name": {"billing"}}, "The group billing was deleted", "No groups yet")
 }
 
-// TestQueuePages makes a queue, changes and empties it, and deletes it.
+// TestQueuePages creates, changes, purges and deletes a queue.
 func TestQueuePages(t *testing.T) {
 	w := start(t)
 	w.do("new-queue", url.Values{"name": {"mails"}, "limit": {"5"}, "failed": {"yes"}}, "The queue mails was created", "Keeping up: no messages are ready", "mails.failed")

@@ -20,7 +20,7 @@ import (
 type history struct {
 	node  ops.Node
 	meter ops.Meter
-	count int // of ticks
+	count int // number of ticks so far
 
 	mu     sync.Mutex
 	last   time.Time
@@ -29,11 +29,11 @@ type history struct {
 	topics map[record.TopicID]*topicTrack
 	groups map[ops.GroupID]*groupTrack
 	events []event
-	// dead holds the dead-letter queues and their source queues.
+	// The dead-letter queues, each with its source queues.
 	dead map[record.PartitionID]*deadTarget
 	// deaths holds the dead-letter statistics by source queue.
 	deaths map[queueName]*deadLetterTrack
-	routes <-chan struct{} // closed when dead may be out of date
+	routes <-chan struct{} // closed when history.dead may be out of date
 	alarm  string
 }
 
@@ -71,8 +71,8 @@ type queueTrack struct {
 	ready  [recentTicks]int64
 	seen   int // the tick of the latest sample
 	first  int // the tick of the first sample
-	// settled is when a message was last acknowledged, and empty is when the queue last had no
-	// ready messages.
+	// queueTrack.settled is when a message was last acknowledged. queueTrack.empty is when the
+	// queue last had no ready messages.
 	settled, empty time.Time
 }
 
@@ -91,7 +91,7 @@ func newHistory(n ops.Node) *history {
 	}
 }
 
-// begin starts sampling, until the node stops.
+// begin starts sampling, which continues until the node stops.
 func (h *history) begin() { time.AfterFunc(tick, h.tick) }
 
 func (h *history) tick() {
@@ -118,7 +118,7 @@ func (h *history) look() {
 	for vhost := range b.Metadata.Tenants() {
 		queuesView = slices.AppendSeq(queuesView, b.ListQueues(vhost))
 	}
-	_ = ops.Recount(ctx, queuesView) // without a leader's answer this replica's numbers are shown
+	_ = ops.Recount(ctx, queuesView) // if a leader does not respond, this replica's numbers are shown
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.count++
@@ -184,7 +184,7 @@ func (h *history) sampleQueue(q *queues.Queue, now time.Time, seconds float32) *
 	return t
 }
 
-// sampleTopic returns how fast a topic is written, in records/s.
+// sampleTopic samples a topic and returns its write rate, in records/s.
 func (h *history) sampleTopic(x *shard.Topic, seconds float32) float32 {
 	var end int64
 	for _, p := range x.Partitions {
@@ -225,7 +225,7 @@ func (h *history) forget() {
 	}
 }
 
-// noteAlarm notes the beginning and the end of an alarm.
+// noteAlarm records an event when a resource alarm starts or ends.
 func (h *history) noteAlarm(b *broker.Broker) {
 	health := b.Health()
 	now := list(health.Low())
@@ -280,8 +280,8 @@ func (h *history) queue(id record.PartitionID) queueTrack {
 	return queueTrack{}
 }
 
-// growth returns the increase in ready messages over the last minute at most, and that period
-// in seconds.
+// growth returns the increase in ready messages over the last minute, or over the sampled
+// period if that is shorter, and the period's length in seconds.
 func (t *queueTrack) growth() (n int64, seconds float64) {
 	ticks := min(t.seen-t.first, recentTicks-1)
 	if ticks < 3 {
@@ -301,7 +301,7 @@ func (h *history) draw(id record.PartitionID, fn func(*trace)) {
 	fn(nil)
 }
 
-// drawTopic is draw for a topic.
+// drawTopic is like draw, for a topic.
 func (h *history) drawTopic(id record.TopicID, fn func(now float32, t *trace)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -18,10 +18,10 @@ type groupTrack struct {
 	ops.Group
 	Parts   []*partTrack // one for each of Positions
 	At      time.Time
-	Left    time.Time // when the last member went; zero if that was not seen
+	Left    time.Time // when the last member left; zero if no sample saw it leave
 	handled float32   // records/s
 	written float32
-	trace   *trace // behind (s), lag, written/s, handled/s
+	trace   *trace // series: time lag (s), lag in records, written/s, handled/s
 }
 
 // partTrack is a group's progress on one partition.
@@ -29,7 +29,7 @@ type partTrack struct {
 	*ops.Position
 	// Moved is when the group was last seen to advance, or to have nothing to read.
 	Moved time.Time
-	trace *trace // behind (s); nil beyond the first maxParts of a group
+	trace *trace // time lag (s); only for a group's first maxParts partitions
 }
 
 // Href is the address of the group's page.
@@ -43,7 +43,7 @@ func (h *history) sampleGroups(ctx context.Context, b *broker.Broker) {
 	if err != nil {
 		return // retried at the next sample
 	}
-	if len(groups) > maxGroups { // those that are furthest behind matter most
+	if len(groups) > maxGroups { // keep the groups that are furthest behind
 		slices.SortStableFunc(groups, func(a, b ops.Group) int { return cmp.Compare(b.Behind, a.Behind) })
 		groups = groups[:maxGroups]
 	}
@@ -123,7 +123,8 @@ func (g *groupTrack) speeds(old *groupTrack) {
 	}
 }
 
-// noteMembers notes a rebalance, and when the last member went.
+// noteMembers records an event if the group rebalanced, and records the time if its last member
+// left.
 func (h *history) noteMembers(old, g *groupTrack) {
 	if old == nil {
 		return
@@ -155,7 +156,8 @@ const (
 	behindTime = 20 * time.Second
 )
 
-// stalled returns the partition that has stood still for longest, nil if none has.
+// stalled returns the partition on which the group has been stalled longest, or nil if it is
+// not stalled.
 func (g *groupTrack) stalled() (worst *partTrack) {
 	for _, p := range g.Parts {
 		if p.Lag > 0 && g.At.Sub(p.Moved) >= stallTime && p.Behind >= stallTime && (worst == nil || p.Moved.Before(worst.Moved)) {
@@ -213,7 +215,8 @@ func (h *history) groupsOf(q *request) []*groupTrack {
 	return all
 }
 
-// needing returns the navigation's counts of dead letters and of groups that need attention.
+// needing returns two counts for the navigation menu: dead letters, and groups that need
+// attention.
 func (h *history) needing(q *request) (dead, groups string) {
 	var n int64
 	for _, t := range h.targets(q) {

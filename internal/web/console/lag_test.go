@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// TestGroupVerdicts judges groups by their numbers.
+// TestGroupVerdicts checks the status that a group gets for given members, lag and trend.
 func TestGroupVerdicts(t *testing.T) {
 	now := time.Now()
 	members := []ops.Member{{ID: "m", Client: "worker-1"}}

@@ -7,7 +7,7 @@ const (
 	// least recently used session is dropped.
 	sessionTime = 12 * time.Hour
 	maxSessions = 10_000
-	// maxNotes bounds the messages that wait to be shown after an action.
+	// maxNotes bounds the action results that are stored until a page shows them.
 	maxNotes = 256
 	// maxForm bounds the body of a request, in bytes.
 	maxForm = 32 << 20
@@ -18,16 +18,16 @@ const (
 	tick = 5 * time.Second
 	// groupTicks is the number of ticks between samples of consumer groups.
 	groupTicks = 3
-	// maxTraced bounds the queues and topics whose history is kept, maxGroups the
-	// groups, maxParts the partitions of one group that are drawn and listed,
-	// maxEvents the list of changes.
+	// maxTraced bounds the queues and topics whose history is kept, and maxGroups bounds the
+	// groups. maxParts bounds the partitions that are drawn and listed per group. maxEvents
+	// bounds the list of recent changes.
 	maxTraced = 20_000
 	maxGroups = 2000
 	maxParts  = 500
 	maxEvents = 200
 
-	// pageRows is how many rows a list shows at a time, maxFound how many names the
-	// search finds.
+	// pageRows is the number of rows on one page of a list. maxFound is the maximum number of
+	// search results.
 	pageRows = 100
 	maxFound = 50
 	// maxNeeds is how many problems the overview lists.
@@ -37,8 +37,9 @@ const (
 	// reads.
 	maxScan      = 10_000
 	maxScanBytes = 32 << 20
-	// scanStep is how many bytes a scan reads at a time, unless a batch is larger. It fits the
-	// memory budget's allowance, so a scan of small records never waits.
+	// scanStep is how many bytes a scan reads at a time, unless a batch is larger. The memory
+	// budget grants this amount without waiting, so a scan of small records never waits for
+	// memory.
 	scanStep = 16 << 10
 	// maxPayload is how many bytes of a payload are shown.
 	maxPayload = 1 << 20

@@ -255,7 +255,8 @@ func (q *request) browsing(parts []*queues.Queue) (*browsing, error) {
 	return b, err
 }
 
-// choose shows one message: the one that the address names, else the first.
+// choose selects the message to show in full: the message that the URL names, or else the first
+// row.
 func (p *messagesPage) choose(q *request, parts []*queues.Queue) error {
 	id := q.FormValue("one")
 	if id == "" && len(p.Rows) > 0 {

@@ -34,17 +34,17 @@ type message struct {
 	Cut    bool
 	// Misfit says why the schema could not decode the value.
 	Misfit string
-	// Headers are those that the sender gave, Properties what a protocol has added.
+	// Headers were set by the sender. Properties were added by a protocol.
 	Headers, Properties []pair
 	Protocol            string
 
 	key string // the record's actual key
-	hex string // the value, if it is not text
+	hex string // the value in hex, if it is not text
 }
 
 type pair struct{ Name, Value string }
 
-// ID names the record in addresses.
+// ID identifies the record in URLs, as partition/offset.
 func (m *message) ID() string { return fmt.Sprintf("%d/%d", m.Partition, m.Offset) }
 
 // Binary reports whether the displayed text is an encoding of the value rather than the value
@@ -73,7 +73,7 @@ func newMessage(q *queues.Queue, rec *record.Record, whole bool) *message {
 	return m
 }
 
-// preview writes the beginning of a value on one line.
+// preview formats the start of a value as one line.
 func preview(value []byte) string {
 	return strings.Join(strings.Fields(shown(value, maxPreview)), " ")
 }
@@ -188,13 +188,13 @@ func (m *message) describe(rec *record.Record) {
 	var p wire.Properties
 	encoded, ofAMQP := rec.Headers.Get(deadletter.HeaderProperties)
 	ofAMQP = ofAMQP && p.Parse(encoded) == nil
-	m.Protocol = "Kafka, Kinesis or the console" // none of them adds a header
+	m.Protocol = "Kafka, Kinesis or the console" // these producers add no identifying header
 	if ofAMQP {
 		m.Protocol = "AMQP"
 	}
 	for name, value := range rec.Headers.All() {
 		switch key := string(name); {
-		case key == record.HeaderSQSNamedTypes: // repeats sqs.types
+		case key == record.HeaderSQSNamedTypes: // duplicates the header sqs.types
 		case strings.HasPrefix(key, "sqs."):
 			m.Protocol = "SQS"
 			m.Properties = append(m.Properties, pair{strings.TrimPrefix(key, "sqs."), shown(value, maxPayload)})
@@ -218,8 +218,8 @@ func (m *message) describe(rec *record.Record) {
 	}
 }
 
-// isProperty reports whether a header of this name is one of AMQP's properties, and no
-// entry of the headers table.
+// isProperty reports whether the record header with this name holds an AMQP property, rather
+// than an entry of the AMQP headers table.
 func isProperty(p *wire.Properties, name string) bool {
 	flag, ok := map[string]uint16{
 		"content-type": wire.HasContentType, "content-encoding": wire.HasContentEncoding, "correlation-id": wire.HasCorrelationID,

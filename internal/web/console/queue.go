@@ -32,7 +32,7 @@ type queuePage struct {
 	Size           int64
 	Durable        bool
 	Kind           string
-	KafkaName      string // if it differs from the name
+	KafkaName      string // set if it differs from the queue's name
 	MayRead        bool
 	MayWrite       bool
 	MayAlter       bool
@@ -114,7 +114,7 @@ func (p *queuePage) look(q *request, x *queues.Queue) error {
 		return err
 	}
 	s := x.Settings()
-	if s == nil { // a stream
+	if s == nil { // a stream has no queue settings
 		return nil
 	}
 	p.Settings, p.Target = settingsOf(s, x.OwnSettings()), deadTargetName(s)
@@ -159,7 +159,7 @@ func (q *request) connections() []amqp.ConnectionInfo {
 	return s.Connections(ctx)
 }
 
-// consumersOf lists the consumers that AMQP's clients have at a queue.
+// consumersOf lists a queue's AMQP consumers.
 func (q *request) consumersOf(x *queues.Queue) (all []consumerRow) {
 	if x.Stats().Consumers == 0 {
 		return nil
@@ -252,7 +252,7 @@ func removeQueue(q *request) (*view, error) {
 	return q.done("queues", nil, "The queue %s was deleted, with %s.", x.Name(), count(n, "message"))
 }
 
-// deliver lets a scheduled message be delivered at once, or cancels it.
+// deliver makes a scheduled message due immediately, or cancels it.
 func deliver(q *request) (*view, error) {
 	x, err := q.theQueue()
 	if err != nil {

@@ -18,7 +18,7 @@ type queueRow struct {
 	Oldest  time.Duration
 	Spark   string
 	Dies    *deadLetterTrack
-	Dead    bool // it is a dead-letter target
+	Dead    bool // the queue is a dead-letter target
 	Href    string
 	queue   *queues.Queue
 	past    queueTrack
@@ -79,7 +79,7 @@ func (q *request) oldest(r *queueRow) time.Duration {
 // Thresholds for a queue's status.
 const (
 	idleTime = time.Minute      // without a consumer while messages wait
-	holdTime = 10 * time.Minute // without an acknowledgement while consumers hold some
+	holdTime = 10 * time.Minute // without an acknowledgement while consumers hold messages
 )
 
 // judge returns a queue's row with its status.

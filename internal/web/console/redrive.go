@@ -23,13 +23,13 @@ import (
 type job struct {
 	id       string
 	b        *broker.Broker
-	from, to *queues.Queue // to is nil if they are deleted
+	from, to *queues.Queue // job.to is nil if the job deletes the messages
 	which    func(*dead, *record.Record) bool
-	offsets  []record.Offset // nil: all records that the which filter accepts
+	offsets  []record.Offset // if nil, the filter job.which selects the records
 	changes  []change
 	value    []byte // the edited value, for a single message
 	rate     int
-	stopAt   int // stop after this many are dead-lettered again
+	stopAt   int // stop once this many messages are dead-lettered again
 	most     int
 	end      record.Offset // records from this offset on are ignored
 	ended    chan struct{}
@@ -100,7 +100,8 @@ func (x *job) running() bool {
 	return x.finished.IsZero()
 }
 
-// run processes the queue in batches of a tenth of a second's worth of the rate limit.
+// run processes the queue in batches. With a rate limit, each batch holds the messages allowed
+// in a tenth of a second.
 func (x *job) run() {
 	defer close(x.ended)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -150,8 +151,8 @@ func (x *job) goOn(ctx context.Context) bool {
 	}
 }
 
-// choose returns the next selected records, up to the limit most, and the offset at which to
-// continue.
+// choose returns the job's next selected records, and the offset at which to continue. The
+// parameter most limits the number of records.
 func (x *job) choose(ctx context.Context, next record.Offset, most int) (some []record.Record, on record.Offset, err error) {
 	on = x.end
 	if x.offsets != nil {
@@ -207,7 +208,8 @@ func (x *job) move(ctx context.Context, some []record.Record) error {
 	return cmp.Or(refused, err)
 }
 
-// send publishes the records, and returns the confirmed ones and the error for the rest.
+// send publishes the records. It returns the records that were confirmed, and the error for the
+// others.
 func (x *job) send(ctx context.Context, some []record.Record) (arrived []record.Record, failed error) {
 	type answer struct {
 		index int

@@ -27,8 +27,8 @@ type request struct {
 	b     *broker.Broker // nil while the node starts
 
 	who access.Principal
-	// all is set for an administrator, who may do everything, as under /v1/. sees is set if the
-	// user may see all vhosts.
+	// request.all is set for an administrator, who may do everything, as in the API under /v1/.
+	// request.sees is set if the user may see all vhosts.
 	all, sees bool
 	vhost     string
 	// live is set when the page is rendered for a live update.
@@ -124,8 +124,8 @@ func (q *request) enter() error {
 	return q.may(q.route.need.action, q.route.need.on, q.FormValue("name"))
 }
 
-// mayUseGroup returns nil if the user may read as a member of a group. A group of Redis,
-// which names its stream, is open to all who may read that stream.
+// mayUseGroup returns nil if the user may read as a member of a group. For a Redis group
+// (stream != ""), permission to read the stream is enough.
 func (q *request) mayUseGroup(name, stream string) error {
 	if stream != "" {
 		return q.mayRead(stream)
@@ -149,7 +149,8 @@ func (q *request) may(a access.Action, on access.Type, name string) error {
 	}
 	who := q.who
 	who.Tenant = r.Tenant
-	// Pages look a topic up by its own name or by its Kafka name, which may be two objects.
+	// Pages look a topic up by its own name or by its Kafka name. One name can therefore refer
+	// to two different objects.
 	byKafka := r.Tenant == "" && on == access.Topic && q.b.Metadata.Topic(name) != nil
 	var err error
 	if !byKafka || q.b.Metadata.TopicOf(q.vhost, name) != nil {
@@ -164,7 +165,8 @@ func (q *request) may(a access.Action, on access.Type, name string) error {
 	return nil
 }
 
-// number reads a whole number of the request, def if it is missing.
+// number parses an integer request parameter in [low, high]. It returns def if the parameter is
+// missing.
 func (q *request) number(name string, def, low, high int64) (int64, error) {
 	text := strings.TrimSpace(q.FormValue(name))
 	if text == "" {
@@ -183,10 +185,10 @@ func (q *request) number(name string, def, low, high int64) (int64, error) {
 	return n, nil
 }
 
-// link returns the relative address of a page about things in the request's vhost.
+// link returns the relative URL of a page in the request's vhost.
 func (q *request) link(page string, pairs ...string) string { return address(q.vhost, page, pairs...) }
 
-// address writes the relative address of a page; empty values are left out.
+// address returns the relative URL of a page. Query parameters with empty values are omitted.
 func address(vhost, page string, pairs ...string) string {
 	values := url.Values{}
 	if vhost != "" && vhost != metadata.DefaultTenant {
@@ -206,7 +208,7 @@ func address(vhost, page string, pairs ...string) string {
 	return page + "?" + values.Encode()
 }
 
-// with returns the address of this page with other values of some parameters.
+// with returns this page's URL with the given query parameters (name, value, ...) replaced.
 func (q *request) with(pairs ...string) string {
 	values := url.Values{}
 	maps.Copy(values, q.URL.Query())
@@ -258,7 +260,7 @@ func statusOf(err error) int {
 	return http.StatusConflict
 }
 
-// await waits for an answer of the broker, for actionTime at most.
+// await runs an asynchronous broker operation and waits at most actionTime for its result.
 func await[T any](q *request, ask func(done func(T, error))) (T, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
 	defer cancel()

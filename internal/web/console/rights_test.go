@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/web/console"
 )
 
-// TestEveryRouteIsGuarded walks the table without a login, and then as a user who may use the
-// console and enter the vhost but has no right to anything in it.
+// TestEveryRouteIsGuarded requests every guarded route without a login, and then as a user who
+// may use the console and access the vhost but has no permission on any object in it.
 func TestEveryRouteIsGuarded(t *testing.T) {
 	w := start(t)
 	w.queue("jobs", "")

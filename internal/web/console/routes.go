@@ -5,18 +5,18 @@ import "github.com/polylog-mq/polylog/internal/state/access"
 // need is the permission that a route requires. Administrators may do everything, as under
 // /v1/; other users are limited by their permissions in the vhost.
 type need struct {
-	// action is checked on the object in the "name" parameter. It is 0 if the route has no
-	// object, or has several, which the handler checks itself.
+	// need.action is checked on the object that the "name" parameter names. It is 0 if the
+	// route has no object, or has several objects that the handler checks itself.
 	action access.Action
 	on     access.Type
 	id     int
 }
 
 var (
-	// nobody requires no login.
+	// The need "nobody" marks routes that require no login.
 	nobody = need{id: 1}
-	// user admits any console user. Pages show only the vhosts and objects that the user may
-	// see.
+	// The need "user" admits any console user. Pages show only the vhosts and objects that the
+	// user may see.
 	user = need{id: 2}
 	// administrator is required to manage users, vhosts and the node.
 	administrator = need{id: 3}
@@ -40,8 +40,8 @@ type pageRoute struct {
 	need    need
 	// handle returns the page to show, or nil if it has written the response itself.
 	handle func(*request) (*view, error)
-	// live pages are refreshed while they are open. stream is set for pages that send other
-	// events.
+	// pageRoute.live is set for pages that are refreshed while they are open. pageRoute.stream
+	// is set for pages that send their own server-sent events instead.
 	live   bool
 	stream func(*request)
 	// kafka is set for routes about Kafka topics, which are always in the default vhost.

@@ -37,7 +37,7 @@ func (c *console) schemaOf(vhost, name string) *schema.Schema {
 		if c.schemas.compiled == nil || len(c.schemas.compiled) >= maxSchemas {
 			c.schemas.compiled = map[string]*schema.Schema{}
 		}
-		s, _ = schema.Parse(value, parameter.MaxValueLen) // it was checked when it was stored
+		s, _ = schema.Parse(value, parameter.MaxValueLen) // the schema was validated when it was stored
 		c.schemas.compiled[string(value)] = s
 	}
 	return s
@@ -83,7 +83,8 @@ func (d decoder) parseFilter(text string) (filter, error) {
 	}, nil
 }
 
-// apply shows a message's value decoded, or says why it cannot be. It returns m.
+// apply replaces m's displayed value with the value as decoded by its schema, or sets m.Misfit
+// if decoding fails. It returns m.
 func (d decoder) apply(m *message, rec *record.Record) *message {
 	s := d.schemaFor(rec)
 	if s == nil {
@@ -101,7 +102,7 @@ func (d decoder) apply(m *message, rec *record.Record) *message {
 	return m
 }
 
-// putSchema gives a topic or queue a schema; an empty one takes it away.
+// putSchema sets the schema of a topic or queue. An empty schema text removes the schema.
 func putSchema(q *request) (*view, error) {
 	name := q.FormValue("name")
 	if q.b.Metadata.TopicOf(q.vhost, name) == nil {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestSchema gives a queue a schema, by which its messages and dead letters are shown and searched.
+// TestSchema sets a queue's schema, and checks that its messages and dead letters are decoded
+// for display and search.
 func TestSchema(t *testing.T) {
 	w := start(t)
 	w.queue("failed", "")

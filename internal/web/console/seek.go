@@ -14,13 +14,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// seekPlan says what moving a group would do.
+// seekPlan previews the effect of resetting a group's offsets.
 type seekPlan struct {
 	To, Topic, Part, Time, Shift string
 	Moves                        []move
 	Skipped, Repeated            int64
 	Effect, Shell                string
-	// One is the move to draw.
+	// One is the offset change that the page illustrates.
 	One *move
 }
 
@@ -160,7 +160,7 @@ func (p *seekPlan) describe(g *groupTrack) {
 	p.Shell = shell + " --dry-run"
 }
 
-// quoted writes a word for a shell.
+// quoted quotes a word for a shell command line, if necessary.
 func quoted(word string) string {
 	if strings.Trim(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/") == "" && word != "" {
 		return word
@@ -168,7 +168,7 @@ func quoted(word string) string {
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-// seek moves a group.
+// seek resets a group's offsets.
 func seek(q *request) (*view, error) {
 	g, err := q.group()
 	if err != nil {
@@ -192,7 +192,7 @@ func seek(q *request) (*view, error) {
 	return q.done("group", []string{"name", g.Name, "stream", g.Stream}, "The offsets of %s were reset. %s", g.Name, p.Effect)
 }
 
-// commit moves a Kafka group.
+// commit sets the committed offsets of a Kafka group.
 func (q *request) commit(name string, moves []move) error {
 	commit := &group.Commit{Group: name, Generation: -1, Retention: -1}
 	for _, m := range moves {
@@ -205,7 +205,7 @@ func (q *request) commit(name string, moves []move) error {
 	return wait(q, func(done func(error)) { q.b.Groups.ResetOffsets(commit, done) })
 }
 
-// moveShares moves a share group, partition by partition.
+// moveShares sets the start offsets of a share group, one partition at a time.
 func (q *request) moveShares(name string, moves []move) error {
 	if err := wait(q, func(done func(error)) { q.b.Groups.CheckShareGroupEmpty(name, done) }); err != nil {
 		return err
@@ -231,8 +231,9 @@ func redriveGroup(q *request) (*view, error) {
 	return q.done("group", []string{"name", name}, "%s will receive %s again.", name, count(n, "record"))
 }
 
-// moveCursor moves a Redis group as XGROUP SETID does: to just below the id of the first
-// entry from the target on, or to the end if there is none.
+// moveCursor repositions a Redis group as XGROUP SETID does. The new id is just below the id of
+// the first entry at or after the target offset, or the end of the stream if there is no such
+// entry.
 func (q *request) moveCursor(name string, m *move) error {
 	c := &redisstream.Create{In: redisstream.In{Partition: m.log.ID(), Group: name}, Exists: true, End: true, At: redisstream.Position{Read: -1}}
 	for from := record.Offset(m.Target); c.End && from < m.log.LastStable(); {

@@ -16,11 +16,11 @@ const cookie = "polylog"
 // session is a login. It ends when the user is deleted or the password changes.
 type session struct {
 	user string
-	was  *access.User // at login
+	was  *access.User // the user's record at login
 	used time.Time
 }
 
-// sessions are the logins, by their secret.
+// sessions holds the open login sessions, keyed by their secret.
 type sessions struct {
 	mu   sync.Mutex
 	open map[string]*session
@@ -46,7 +46,7 @@ func (s *sessions) user(q *request) (name string, ok bool) {
 	return x.user, true
 }
 
-// add begins a login and returns its secret.
+// add stores a new session and returns its secret.
 func (s *sessions) add(x *session) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,7 +131,7 @@ func logout(q *request) (*view, error) {
 	return nil, nil
 }
 
-// local returns to if it is a URL within the console, and the start page otherwise.
+// local returns its argument if that is a URL within the console, and the start page otherwise.
 func local(to string) string {
 	page, _, _ := strings.Cut(to, "?")
 	if strings.ContainsAny(page, "/:\\") || to == "" || to[0] == '?' {

@@ -22,14 +22,14 @@ type setting struct {
 	Words             string // describes the default
 }
 
-// knob reads and changes a setting. set returns false for an invalid value.
+// knob reads and changes one queue setting. knob.set returns false for an invalid value.
 type knob struct {
 	name, label, help, none string
 	get                     func(*queues.QueueSettings) string
 	set                     func(*queues.QueueSettings, string) bool
 }
 
-// knobs are the settings of queues that can be changed while they are used.
+// knobs lists the settings that can be changed on an existing queue.
 var knobs = []knob{
 	{
 		"limit", "Delivery limit", "Failed deliveries before a message is dead-lettered. With a low limit, a short outage dead-letters messages.", "unlimited",
@@ -75,7 +75,7 @@ var knobs = []knob{
 	},
 }
 
-// positive formats a number, or returns "" if it is below least or means "no limit".
+// positive formats n. It returns "" if n < least, or if n is the value that means "no limit".
 func positive(n, least int64) string {
 	if n < least || n == math.MaxInt32 {
 		return ""
@@ -127,7 +127,7 @@ func time1(v string, none int64, into *int64) bool {
 	}
 	d, err := time.ParseDuration(v)
 	if err != nil {
-		return whole64(v+"000", none, into) // seconds
+		return whole64(v+"000", none, into) // a number without a unit means seconds
 	}
 	*into = d.Milliseconds()
 	return d >= 0 && *into <= lease.MaxTime
@@ -143,7 +143,8 @@ func setDeadTarget(s *queues.QueueSettings, v string) bool {
 	return len(v) <= math.MaxUint8 && !strings.HasPrefix(v, "exchange ")
 }
 
-// settingsOf lists the effective settings. own holds the queue's settings without policies.
+// settingsOf lists the effective settings s. The parameter own holds the queue's settings
+// before policies are applied.
 func settingsOf(s *queues.QueueSettings, own queues.QueueSettings) (all []setting) {
 	fresh := queues.DefaultQueueSettings()
 	for _, k := range knobs {
@@ -180,7 +181,7 @@ func alter(q *request) (*view, error) {
 	return nil, wrong("there is no setting %q", q.FormValue("setting"))
 }
 
-// argumentsOf writes the settings that a new queue is given as AMQP's arguments.
+// argumentsOf encodes a new queue's settings as AMQP queue arguments.
 func argumentsOf(s *queues.QueueSettings) route.Table {
 	var t wire.Table
 	if s.DeadLetter {

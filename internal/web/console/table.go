@@ -12,8 +12,8 @@ type table[T any] struct {
 	// number of the first row shown.
 	Total, Hits, First, Last int
 	Find                     string
-	Sort                     string // the column, with "-" before it if it descends
-	Previous, Next           string // the value of "skip", "" for none
+	Sort                     string // the sort column, prefixed with "-" for descending order
+	Previous, Next           string // "skip" parameters of the adjacent pages; "" if there is no such page
 }
 
 // columns maps column names to comparison functions.

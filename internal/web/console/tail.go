@@ -11,8 +11,8 @@ import (
 // tailPause is how often new messages are sent to a page that follows a topic.
 const tailPause = 250 * time.Millisecond
 
-// follow streams updates of a topic's page. In follow mode it sends new messages instead: at
-// most the newest pageRows every tailPause.
+// follow streams updates of a topic's page. In follow mode it sends new messages instead: every
+// tailPause it sends the newest messages, at most pageRows of them.
 func follow(q *request) {
 	parts := q.b.QueuesOf(q.vhost, q.FormValue("name"))
 	if len(parts) == 0 || q.FormValue("follow") == "" || q.mayRead(parts[0].Name()) != nil {
@@ -31,7 +31,7 @@ func follow(q *request) {
 	}
 	newest := &browsing{parts: b.parts, match: b.match, back: true, from: next}
 	if rows, err := newest.rows(q.Context()); err != nil || !q.sendRows(e, "newest", rows) {
-		return // these include the records since the page was rendered
+		return // the rows include records written since the page was rendered
 	}
 	woken := make(chan struct{}, 1)
 	w := q.b.NewWaiter(func() {
@@ -70,12 +70,13 @@ func follow(q *request) {
 	}
 }
 
-// stillReads reports whether the request's login is still valid, and may still read a topic.
+// stillReads reports whether the request's login is still valid, and whether its user may still
+// read the topic.
 func (q *request) stillReads(name string) bool {
 	return q.identify() && q.enter() == nil && q.mayRead(name) == nil
 }
 
-// newer returns the records from next on, and advances next.
+// newer returns the matching records at or after the cursor next, and advances that cursor.
 func newer(q *request, b *browsing, next cursor) (rows []*message, err error) {
 	for _, x := range b.parts {
 		p := x.Partition()
@@ -104,7 +105,8 @@ func (q *request) sendPage(e events) bool {
 	return err == nil && e.send("page", page)
 }
 
-// sendRows sends table rows, which replace the table or are added to it, depending on event.
+// sendRows sends rendered table rows as a server-sent event. The event's name determines
+// whether the browser replaces the table's rows or adds to them.
 func (q *request) sendRows(e events, event string, rows []*message) bool {
 	var b bytes.Buffer
 	f := &frame{view: &view{Data: rows}, q: q}

@@ -71,7 +71,7 @@ type topicPage struct {
 	KafkaName  string
 	Keeps      string
 	Partitions []partitionRow
-	Changed    []configRow // that differ from the defaults
+	Changed    []configRow // settings that differ from the defaults
 	Others     []configRow
 	Idle       []configRow // stored for Kafka clients, without effect
 	MayAlter   bool
@@ -90,7 +90,7 @@ type partitionRow struct {
 // configRow is a setting of a topic.
 type configRow struct {
 	Name, Value, Default, Doc string
-	Says                      string // the value as people read it
+	Says                      string // the value in human-readable form
 }
 
 func topicView(q *request) (*view, error) {
@@ -190,8 +190,8 @@ func newTopic(q *request) (*view, error) {
 	return q.done("topic", []string{"name", name}, "The topic %s was created.", name)
 }
 
-// kafkaName returns the name that the broker's topic operations take for a topic's own name.
-// The two differ if another object had that Kafka name first.
+// kafkaName maps a topic's own name to its Kafka name, which the broker's topic operations
+// expect. The two differ if another object had that Kafka name first.
 func (q *request) kafkaName(name string) string {
 	if t := q.b.Metadata.TopicOf(metadata.DefaultTenant, name); t != nil && t.Spelled != nil {
 		return t.Spelled.Name
@@ -199,7 +199,7 @@ func (q *request) kafkaName(name string) string {
 	return name
 }
 
-// alterTopic changes a setting of a topic; an empty value is the default.
+// alterTopic changes a setting of a topic. An empty value restores the default.
 func alterTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
 	c := metadata.ConfigChange{Op: metadata.ConfigSet, Name: q.FormValue("setting"), Value: strings.TrimSpace(q.FormValue("value"))}

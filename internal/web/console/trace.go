@@ -2,7 +2,8 @@ package console
 
 import "time"
 
-// The steps of a trace. Each is a multiple of the one before.
+// The steps of a trace: the possible numbers of samples per point. Each step is a multiple of
+// the previous step.
 var (
 	fastSteps = []int32{1, 2, 4, 12, 36} // ticks: 5 s to 3 min
 	slowSteps = []int32{1, 4, 12}        // group samples: 15 s to 3 min
@@ -33,7 +34,7 @@ func (t *trace) steps() []int32 {
 	return fastSteps
 }
 
-// every is the time between two points.
+// every returns the time between two points.
 func (t *trace) every() time.Duration {
 	unit := fastTick
 	if t.slow {

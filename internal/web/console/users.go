@@ -17,7 +17,7 @@ type userRow struct {
 	Rules       []string // Kafka ACLs, which apply to the default vhost
 }
 
-// permissionRow is what a user may do in a vhost.
+// permissionRow is a user's permission in one vhost.
 type permissionRow struct{ Vhost, Configure, Write, Read string }
 
 type usersPage struct {
@@ -46,7 +46,8 @@ func users(q *request) (*view, error) {
 	return &view{page: "users", Title: "Users", Data: p}, nil
 }
 
-// putUser creates a user, or changes tags and, if one is given, the password.
+// putUser creates a user, or changes an existing user's tags. An empty password keeps the
+// existing user's password.
 func putUser(q *request) (*view, error) {
 	spec := &metadata.UserSpec{Name: strings.TrimSpace(q.PostFormValue("user")), Password: q.PostFormValue("password")}
 	spec.KeepPassword = spec.Password == ""

@@ -16,8 +16,8 @@ import (
 // window is how many offsets are read at a time in a backward scan.
 const window = 1000
 
-// waiting returns the unsettled records in [from, to). For a stream, or a topic that is not
-// declared as a queue, that is all of them.
+// waiting returns the offset ranges of the unsettled records in [from, to). For a stream, or a
+// topic that is not declared as a queue, it returns the whole range.
 func waiting(ctx context.Context, q *queues.Queue, from, to record.Offset) ([]queues.Span, error) {
 	if q.IsStream() || q.Definition() == nil {
 		return []queues.Span{{First: from, Last: to - 1}}, nil
@@ -82,9 +82,10 @@ func among(ctx context.Context, q *queues.Queue, spans []queues.Span, fn func(*r
 	}
 }
 
-// newestFirst calls fn with the unsettled records below end, newest first, until fn returns
-// false or it has read most records or maxScanBytes of values. It returns the offset reached;
-// at the log start offset the scan is complete.
+// newestFirst calls fn with the unsettled records below end, newest first. It stops when fn
+// returns false, when the record limit (the parameter most) is reached, or after maxScanBytes
+// of values. It returns the offset reached, which is the log start offset if the scan is
+// complete.
 func newestFirst(
 	ctx context.Context, q *queues.Queue, end record.Offset, most int, fn func(rec *record.Record, appended int64) bool,
 ) (left record.Offset, err error) {

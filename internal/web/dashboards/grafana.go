@@ -34,7 +34,8 @@ func JSON(name string) ([]byte, error) {
 	return nil, fmt.Errorf("there is no dashboard %q: %s", name, strings.Join(Names(), ", "))
 }
 
-// dashboard is a row of single numbers above graphs in two columns.
+// dashboard is a Grafana dashboard: a row of single-value panels, followed by graphs in two
+// columns.
 type dashboard struct {
 	name, title   string
 	filters       []filter

@@ -10,7 +10,8 @@ const (
 
 func rate(series string) string { return "rate(" + series + "[$__rate_interval])" }
 
-// top keeps graphs readable with thousands of objects.
+// top aggregates a query and keeps the 20 largest series, so that graphs stay readable with
+// thousands of objects.
 func top(aggregate, by, query string) string {
 	return "topk(20, " + aggregate + " by (" + by + ") (" + query + "))"
 }

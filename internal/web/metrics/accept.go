@@ -18,9 +18,9 @@ func prefersOpenMetrics(h http.Header) bool {
 
 func acceptsGzip(h http.Header) bool { return weight(h, "Accept-Encoding", "gzip", "*") > 0 }
 
-// weight returns the weight (RFC 9110, section 12.4.2) that a header gives to the first of
-// the names that it lists, 0 if it lists none. A name that is listed several times, as
-// Prometheus does for each version of a format, has the highest of its weights.
+// weight returns the weight (RFC 9110, section 12.4.2) of the first of names that appears in
+// the header, or 0 if none appears. If a name appears several times, as when Prometheus lists
+// each version of a format, its highest weight applies.
 func weight(h http.Header, header string, names ...string) float64 {
 	weights := slices.Repeat([]float64{-1}, len(names))
 	for choice := range strings.SplitSeq(strings.ToLower(strings.Join(h.Values(header), ",")), ",") {
@@ -37,7 +37,7 @@ func weight(h http.Header, header string, names ...string) float64 {
 	return 0
 }
 
-// qualityOf returns the value of the parameter q, 1 if it is missing or no number.
+// qualityOf returns the value of the parameter q, or 1 if q is missing or not a number.
 func qualityOf(parameters string) float64 {
 	for p := range strings.SplitSeq(parameters, ";") {
 		if text, ok := strings.CutPrefix(strings.TrimSpace(p), "q="); ok {

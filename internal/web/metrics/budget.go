@@ -1,6 +1,7 @@
 package metrics
 
-// writeBudget writes the state of the memory budget's two halves.
+// writeBudget writes the state of the memory budget's two halves: one for requests and one for
+// responses.
 func writeBudget(s *scrape) {
 	r, a := s.node.Budget().Usage()
 	halves := func(requests, answers int64) map[string]float64 {

@@ -32,7 +32,7 @@ func total[T any](name, help string, value func(*T) int64) figure[T] {
 	return figure[T]{name + "_total", help, counter, value}
 }
 
-// figures are a group of families.
+// figures is a named group of metric families.
 type figures[T any] struct {
 	group string
 	of    []figure[T]

@@ -88,7 +88,8 @@ func writeClients(s *scrape) {
 	writeKafkaLatency(s, "polylog_kafka_request_duration_seconds", "request", "fetch")
 }
 
-// writeKafkaLatency writes a histogram whose label key is "produce" or fetchName.
+// writeKafkaLatency writes a histogram of Kafka request latencies. The parameter key names its
+// label, whose value is "produce" or fetchName.
 func writeKafkaLatency(s *scrape, name, key, fetchName string) {
 	s.family(histogram, name, "Latency of Produce (including the sync) and Fetch (including the wait for records).")
 	for _, p := range s.node.Protocols() {

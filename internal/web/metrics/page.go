@@ -19,7 +19,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// scrapeTime bounds how long a scrape waits for shards: less than Prometheus waits for it.
+// scrapeTime bounds how long a scrape waits for shards. It is shorter than Prometheus' default
+// scrape timeout.
 const scrapeTime = 8 * time.Second
 
 // Pages returns the handlers by pattern. They check no permission, and answer also while
@@ -37,12 +38,13 @@ func Pages(s ops.Node, m *ops.Meter) map[string]http.Handler {
 	}
 }
 
-// page is the handler of one path. Its parts are written in this order; always and rest may be nil.
+// page is the handler of one metrics path. It writes page.always, page.serving and page.rest,
+// in that order. The first and the last may be nil.
 type page struct {
 	node    ops.Node
 	meter   *ops.Meter
 	always  func(*scrape)
-	serving func(*scrape) // once the data folder is open
+	serving func(*scrape) // called only after the data folder is open
 	rest    prometheus.Gatherer
 }
 
@@ -86,15 +88,16 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			untypeClashes(families)
 		}
 		for _, f := range families {
-			_ = encoder.Encode(f) // the client has gone
+			_ = encoder.Encode(f) // fails only if the client disconnected
 		}
 	}
 	s.end()
 }
 
-// untypeClashes removes the type of counters whose name without _total is that of another
-// family, such as go_memstats_alloc_bytes_total. OpenMetrics names a counter's family so, and
-// its parsers reject a page that has a name twice. The series keep their names.
+// untypeClashes marks a counter as untyped if its name without _total is the name of another
+// family, as with go_memstats_alloc_bytes_total. OpenMetrics drops _total from a counter's
+// family name, and its parsers reject a page with two families of the same name. The series
+// keep their names.
 func untypeClashes(families []*dto.MetricFamily) {
 	for _, f := range families {
 		short, cut := strings.CutSuffix(f.GetName(), "_total")

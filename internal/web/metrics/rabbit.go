@@ -38,12 +38,12 @@ type rabbitNumbers struct {
 // queueSums are sums over all queues.
 type queueSums struct{ count, consumers int64 }
 
-// global is a counter of messages of AMQP.
+// global returns the family of a server-wide counter of AMQP messages.
 func global(name, help string, value func(*amqp.Counts) int64) rabbitFamily {
 	return rabbitFamily{"global_" + name + "_total", help, counter, func(n *rabbitNumbers) float64 { return float64(value(&n.amqp)) }}
 }
 
-// churn is a counter of connections, channels or queues.
+// churn returns the family of a counter of connection, channel or queue events.
 func churn(name, help string, value func(*amqp.Counts) int64) rabbitFamily {
 	return rabbitFamily{name + "_total", help, counter, func(n *rabbitNumbers) float64 { return float64(value(&n.amqp)) }}
 }
@@ -185,7 +185,8 @@ func writeRabbit(s *scrape, list []*queue, perObject bool) {
 	writeSizes(s, &n.amqp)
 }
 
-// writeIdentity writes which node answers at which of RabbitMQ's endpoints; its dashboards select by that.
+// writeIdentity writes the identity and build metrics of this node for one of RabbitMQ's
+// endpoints. RabbitMQ's dashboards select nodes by these labels.
 func writeIdentity(s *scrape, endpoint string) {
 	b := s.broker
 	s.one(gauge, "rabbitmq_identity_info", "Node and cluster identity, for joins on its labels; always 1.", 1, "rabbitmq_cluster", b.Metadata.ClusterName(),

@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// writeRedpanda writes /metrics/redpanda: those of Redpanda's public metrics that its
-// dashboards use and that have a meaning here.
+// writeRedpanda writes /metrics/redpanda: the public Redpanda metrics that Redpanda's
+// dashboards use and that apply to Polylog.
 func writeRedpanda(s *scrape) {
 	writeRedpandaNode(s)
 	writeRedpandaTopics(s)
@@ -43,7 +43,8 @@ func writeRedpandaNode(s *scrape) {
 	writeKafkaLatency(s, "redpanda_kafka_handler_latency_seconds", "handler", "fetch")
 }
 
-// processorTime returns the seconds that the process has used, 0 if the system does not say.
+// processorTime returns the CPU time that the process has used, in seconds, or 0 if the
+// operating system does not report it.
 func processorTime() float64 {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -12,7 +12,7 @@ import (
 
 // This file gathers the objects that pages have series for.
 
-// leads reports whether this node is the one that reports a partition.
+// leads reports whether this node leads a partition, and therefore reports its metrics.
 func (s *scrape) leads(p *shard.Partition) bool { return p.Leader() == s.broker.NodeID() }
 
 // queue is a queue or stream with a snapshot of its statistics.
@@ -35,7 +35,7 @@ func (s *scrape) queues() (all []*queue) {
 	return all
 }
 
-// parked returns the queues led here in which dead letters wait.
+// parked returns the final dead-letter queues (see ops.ParkingQueues) that this node leads.
 func (s *scrape) parked() (all []*queue) {
 	for _, q := range ops.ParkingQueues(s.request.Context(), s.broker) {
 		if s.leads(q.Partition()) {
@@ -80,7 +80,8 @@ func (s *scrape) ledPartitions(topics []*shard.Topic) []partition {
 	return slices.DeleteFunc(partitionsOf(topics), func(p partition) bool { return !s.leads(p.Partition) })
 }
 
-// groups returns the groups that keep accepts. ok is false if they could not be read.
+// groups returns the groups for which keep returns true. ok is false if the groups could not be
+// read.
 func (s *scrape) groups(keep func(*ops.Group) bool) (kept []*ops.Group, ok bool) {
 	if s.node.State() != ops.Serving {
 		return nil, false
@@ -131,7 +132,7 @@ func sumByTopic(groups ...*ops.Group) (sums []position) {
 	return sums
 }
 
-// replicas counts the voters of a shard, and those of them that can be reached.
+// replicas counts a shard's voters: all of them, and the reachable ones.
 type replicas struct{ all, alive int64 }
 
 // replication returns the replicas of each shard, and how many nodes can be reached.

@@ -62,7 +62,7 @@ func (w *writer) family(k kind, name, help string) {
 	fmt.Fprintf(w.out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, k)
 }
 
-// sample writes a series of the family that was begun last.
+// sample writes one series of the current family.
 func (w *writer) sample(name string, l labels, v float64) {
 	b := append(w.out.AvailableBuffer(), name...)
 	if l != "" {
@@ -90,7 +90,7 @@ func (w *writer) by(k kind, name, help, key string, values map[string]float64) {
 	}
 }
 
-// buckets writes a series of the histogram that was begun last. below has the cumulative
+// buckets writes one series of the current histogram family. The map below holds the cumulative
 // count for each upper bound.
 func (w *writer) buckets(name string, count uint64, sum float64, below map[float64]uint64, pairs ...string) {
 	bucket := func(bound string, n uint64) {
@@ -116,8 +116,8 @@ func (w *writer) end() {
 	_ = w.out.Flush()
 }
 
-// table writes families that have a series for each of some objects. The labels of an
-// object are encoded once for all families.
+// table writes metric families that have one series per object in rows. Each object's labels
+// are encoded once and reused for all families.
 type table[T any] struct {
 	w      *writer
 	rows   []T

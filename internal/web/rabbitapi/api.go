@@ -20,7 +20,7 @@ import (
 type need uint8
 
 const (
-	// needNothing is for probes that have no password.
+	// needNothing is for routes that need no login, such as probes.
 	needNothing need = iota
 	// needUser admits users with any of RabbitMQ's management tags. They see only the vhosts
 	// that they may access, and act with their own permissions.
@@ -356,7 +356,7 @@ func (q *request) done(created bool) {
 
 func (q *request) notFound() { fail(q.w, http.StatusNotFound, "Object Not Found", "Not Found") }
 
-// noVhost is notFound for a vhost, in RabbitMQ's words.
+// noVhost responds with 404 for an unknown vhost, with RabbitMQ's error text.
 func (q *request) noVhost() {
 	if q.r.Method == http.MethodPut {
 		fail(q.w, http.StatusNotFound, "Object Not Found", "vhost_not_found")
@@ -371,7 +371,8 @@ func (q *request) refused(err error) {
 	fail(q.w, status, what, err.Error())
 }
 
-// invalid is like refused, in RabbitMQ's format for invalid policies and parameters.
+// invalid writes the response for a broker error, in RabbitMQ's format for invalid policies and
+// parameters.
 func (q *request) invalid(err error) {
 	status, what := statusOf(err)
 	if status == http.StatusBadRequest {
@@ -422,5 +423,5 @@ func write(w http.ResponseWriter, status int, v any) {
 		status = http.StatusInternalServerError
 	}
 	w.WriteHeader(status)
-	_, _ = w.Write(bytes.TrimSuffix(b.Bytes(), []byte("\n"))) // the client has gone
+	_, _ = w.Write(bytes.TrimSuffix(b.Bytes(), []byte("\n"))) // fails only if the client disconnected
 }

@@ -19,7 +19,7 @@ func (t *attempts) count(ok bool) {
 	}
 }
 
-// attemptsInfo are the logins of a protocol.
+// attemptsInfo counts the login attempts of one protocol.
 type attemptsInfo struct {
 	Protocol  string `json:"protocol"`
 	All       int64  `json:"auth_attempts"`

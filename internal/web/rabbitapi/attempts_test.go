@@ -2,7 +2,8 @@ package rabbitapi_test
 
 import "testing"
 
-// TestLoginsAreCounted also resets the counts.
+// TestLoginsAreCounted checks that login attempts are counted, and that the counts can be
+// reset.
 func TestLoginsAreCounted(t *testing.T) {
 	m := start(t)
 	node := get[[]object](m, "/api/nodes")[0]["name"].(string)

@@ -25,7 +25,7 @@ type bindingInfo struct {
 	Kind        string    `json:"destination_type"` // queue or exchange
 	Key         string    `json:"routing_key"`
 	Arguments   arguments `json:"arguments"`
-	// Properties names the binding in paths.
+	// Properties identifies the binding in URL paths; see propertiesKey.
 	Properties string `json:"properties_key,omitempty"`
 
 	table wire.Table
@@ -73,7 +73,8 @@ func found(vhost string, find func(done func(iter.Seq[metadata.Binding]))) (all 
 	return all
 }
 
-// allBindings returns the bindings of vhosts, those of the default exchange too.
+// allBindings returns the bindings of the vhosts, including the default exchange's implicit
+// bindings.
 func allBindings(b *broker.Broker, vhosts []string) []bindingInfo {
 	all := []bindingInfo{}
 	for _, vhost := range vhosts {

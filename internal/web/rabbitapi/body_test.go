@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestBodiesAsPeopleSaveThem: curl sends files as they are.
+// TestBodiesAsPeopleSaveThem: bodies with a byte order mark or in UTF-16 are accepted, because
+// curl sends a file as the editor saved it.
 func TestBodiesAsPeopleSaveThem(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/queues/%2F/a", "\xef\xbb\xbf{\"durable\":true}\r\n")
@@ -16,7 +17,8 @@ func TestBodiesAsPeopleSaveThem(t *testing.T) {
 	m.ok(400, "PUT", "/api/queues/%2F/c", "{")
 }
 
-// TestBodiesOfTinyValues: decoding them would take a hundred times their size.
+// TestBodiesOfTinyValues: a body with millions of tiny JSON values is refused, because decoding
+// it would take a hundred times its size in memory.
 func TestBodiesOfTinyValues(t *testing.T) {
 	m := start(t)
 	list := "[" + strings.Repeat("{},", 4<<20) + "{}]"
@@ -29,6 +31,6 @@ func TestBodiesOfTinyValues(t *testing.T) {
 			t.Errorf("%s answers %.200s", c[1], got)
 		}
 	}
-	payload := strings.Repeat(`{\"},`, 100_000) // brackets in a string are no values
+	payload := strings.Repeat(`{\"},`, 100_000) // brackets inside a string do not count as values
 	m.ok(200, "POST", "/api/exchanges/%2F/amq.direct/publish", `{"properties":{},"routing_key":"k","payload":"`+payload+`"}`)
 }

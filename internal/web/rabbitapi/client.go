@@ -14,8 +14,8 @@ import (
 // localClient is an in-process AMQP client with a request's credentials.
 type localClient struct{ *client.Conn }
 
-// as runs fn as an AMQP client with the request's credentials. On failure it writes an error
-// response and returns false.
+// The method as runs fn with an AMQP client that has the request's credentials. On failure it
+// writes an error response and returns false.
 func (a *api) as(q *request, vhost string, fn func(localClient) error) bool {
 	if !q.broker.Metadata.Tenant(vhost) {
 		fail(q.w, http.StatusNotFound, "not_found", "vhost_not_found")
@@ -67,7 +67,7 @@ type message struct {
 	body       []byte
 }
 
-// message reads the content that follows a method.
+// message reads the content header and body that follow an AMQP method frame.
 func (c localClient) message() (m message, err error) {
 	content, err := c.Content()
 	if err != nil {

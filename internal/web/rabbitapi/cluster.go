@@ -15,7 +15,7 @@ import (
 // links, which run on the metadata leader. The receiving node checks the login and the tags,
 // and forwards such requests.
 
-// service names this API between nodes.
+// service is the name under which nodes forward this API's requests to each other.
 const service = "management"
 
 // forwarded is a request that another node has authorized.
@@ -75,7 +75,8 @@ func (a *api) handle(apiRoute *apiRoute, q *request) {
 	}
 }
 
-// forward returns another node's answer to a route, nil if there is none.
+// forward sends a request to another node and returns that node's response, or nil if the node
+// did not respond.
 func (a *api) forward(q *request, node record.NodeID, pattern string, values map[string]string) (answer *recorded) {
 	text, err := json.Marshal(forwarded{pattern, q.r.URL.RequestURI(), q.user, values, q.admin, q.sees})
 	if err != nil || json.Unmarshal(a.node.Calls().Ask(q.r.Context(), node, service, text), &answer) != nil {
@@ -84,7 +85,7 @@ func (a *api) forward(q *request, node record.NodeID, pattern string, values map
 	return answer
 }
 
-// serveForwarded handles a request from another node's forward.
+// serveForwarded handles a request that another node has forwarded.
 func (a *api) serveForwarded(text []byte) []byte {
 	var f forwarded
 	if json.Unmarshal(text, &f) != nil || a.node.AMQP() == nil {

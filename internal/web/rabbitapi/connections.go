@@ -45,7 +45,7 @@ type connectionInfo struct {
 	Pending    int64          `json:"send_pend"` // always 0: nothing is queued beyond the socket buffer
 }
 
-// tlsInfo is how a connection is secured.
+// tlsInfo describes a connection's TLS session.
 type tlsInfo struct {
 	SSL      bool    `json:"ssl"`
 	Version  *string `json:"ssl_protocol"`
@@ -66,7 +66,7 @@ func (t *tlsInfo) secure(by *amqp.TLSInfo) {
 	}
 }
 
-// peer is a connection as channels and consumers name it.
+// peer identifies a connection inside the description of a channel or consumer.
 type peer struct {
 	Name     string `json:"name"`
 	PeerHost string `json:"peer_host"`
@@ -254,7 +254,7 @@ type consumerInfo struct {
 	Prefetch  int    `json:"prefetch_count"`
 	Active    bool   `json:"active"`
 	Status    string `json:"activity_status"`
-	// Timeout is for how long the consumer may keep a message, in ms.
+	// Timeout is how long the consumer may leave a message unacknowledged, in ms.
 	Timeout   int64          `json:"consumer_timeout"`
 	Arguments map[string]any `json:"arguments"`
 	Queue     struct {

@@ -19,7 +19,7 @@ type definitions struct {
 	Vhosts           []vhostInfo           `json:"vhosts,omitempty"`
 	Permissions      []permissionInfo      `json:"permissions,omitempty"`
 	TopicPermissions []topicPermissionInfo `json:"topic_permissions,omitempty"`
-	AccessRules      []ruleInfo            `json:"access_rules,omitempty"` // Polylog's own
+	AccessRules      []ruleInfo            `json:"access_rules,omitempty"` // a Polylog extension
 	Parameters       []parameterInfo       `json:"parameters"`
 	GlobalParameters []globalInfo          `json:"global_parameters,omitempty"`
 	Policies         []policyInfo          `json:"policies"`
@@ -101,8 +101,8 @@ func (d *definitions) addGlobal(b *broker.Broker) {
 	d.GlobalParameters, d.AccessRules = globals(b), allRules(b)
 }
 
-// forget drops the vhost of everything but parameters, as RabbitMQ does: the
-// definitions of one vhost can be imported into another.
+// forget clears the vhost field of all definitions except parameters, as RabbitMQ does, so that
+// one vhost's definitions can be imported into another vhost.
 func (d *definitions) forget() {
 	for i := range d.Policies {
 		d.Policies[i].Vhost = ""
@@ -122,7 +122,7 @@ func (d *definitions) forget() {
 func operatorParameters(b *broker.Broker, vhosts []string) []parameterInfo {
 	var list []parameterInfo
 	for _, p := range allPolicies(b, vhosts, true) {
-		value, _ := json.Marshal(map[string]any{ // it came as JSON
+		value, _ := json.Marshal(map[string]any{ // cannot fail: the definition was decoded from JSON
 			"pattern": p.Pattern, "apply-to": p.ApplyTo, "definition": p.Definition, "priority": p.Priority,
 		})
 		list = append(list, parameterInfo{p.Vhost, componentOperatorPolicy, p.Name, value})

@@ -6,10 +6,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// Route is a row of the table of the API, for the test of rights.
+// Route is an API route with the user tag that it requires, for TestRights.
 type Route struct{ Pattern, Need string }
 
-// Routes returns the table.
+// Routes returns all API routes.
 func Routes() (all []Route) {
 	for _, r := range routes {
 		all = append(all, Route{r.pattern, map[need]string{needNothing: "nothing", needUser: "user", needUserOrMonitor: "user", needPolicymaker: "policymaker", needMonitoring: "monitoring", needAdministrator: "administrator"}[r.need]})
@@ -17,8 +17,8 @@ func Routes() (all []Route) {
 	return all
 }
 
-// Get gets and requeues up to count messages, stopping after most bytes, and returns their
-// number.
+// Get gets and requeues up to count messages, and returns their number. The parameter most
+// limits the bytes read.
 func Get(n ops.Node, queue string, count, most int) (int, error) {
 	c, err := (&api{node: n}).dial(context.Background(), &request{user: "guest"}, "/")
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
-// federationLinkInfo is a link of federation. URIs are without name and password.
+// federationLinkInfo is the status of a federation link. Its URIs have no credentials.
 type federationLinkInfo struct {
 	Node             string       `json:"node"`
 	Exchange         string       `json:"exchange,omitempty"`
@@ -44,7 +44,7 @@ func describeFederationLink(node string, s *federation.Status) federationLinkInf
 	case link.Running, link.Blocked:
 		x.Status, x.Connection = string(link.Running), s.Connection
 	case link.Terminated:
-		x.Status = "error" // as RabbitMQ calls it here
+		x.Status = "error" // RabbitMQ's name for this state of a federation link
 	}
 	return x
 }

@@ -58,7 +58,7 @@ func TestFederatedExchange(t *testing.T) {
 	here := consumer(m, "q")
 	bind := func(key string) {
 		m.ok(201, "POST", "/api/bindings/%2F/e/x/q/q", `{"routing_key":"`+key+`"}`)
-		for !publish(m, "up", "x", key, key) { // the binding is on its way
+		for !publish(m, "up", "x", key, key) { // retry until the binding reaches the upstream
 		}
 		if got := delivered(m, here, 1); got != key {
 			t.Errorf("bound by %s: %s", key, got)
@@ -80,10 +80,10 @@ func TestFederatedExchange(t *testing.T) {
 	m.ok(204, "DELETE", "/api/policies/%2F/p", "")
 	eventually(m, "/api/federation-links", none)
 	eventually(m, "/api/queues/up", none)
-	eventually(m, "/api/exchanges/up", func(all []object) bool { return len(all) == 8 }) // x and those that every vhost has
+	eventually(m, "/api/exchanges/up", func(all []object) bool { return len(all) == 8 }) // exchange x and the built-in exchanges
 }
 
-// A cluster that is renamed leaves nothing of its old name at the upstream.
+// After a cluster is renamed, no object with its old name remains at the upstream.
 func TestFederationOfRenamedCluster(t *testing.T) {
 	m := upstreamed(t, "")
 	m.ok(201, "PUT", "/api/exchanges/%2F/x", `{"type":"topic"}`)
@@ -128,11 +128,11 @@ func TestFederationAckModes(t *testing.T) {
 	m.ok(201, "PUT", "/api/exchanges/%2F/x", `{"type":"topic"}`)
 	m.ok(201, "POST", "/api/bindings/%2F/e/x/q/q", `{"routing_key":"k"}`)
 	m.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^[xq]$","definition":{"federation-upstream":"u"}}`)
-	eventually(m, "/api/queues/up", func(all []object) bool { return len(all) == 2 }) // q, and that of x
+	eventually(m, "/api/queues/up", func(all []object) bool { return len(all) == 2 }) // queue q, and the link's queue for exchange x
 	for _, mode := range []string{"on-confirm", "on-publish", "no-ack"} {
 		m.ok(204, "PUT", "/api/parameters/federation-upstream/%2F/u", `{"value":{"uri":"amqp:///up","ack-mode":"`+mode+`"}}`)
 		for from, key := range map[string]string{"amq.default": "q", "x": "k"} {
-			for !publish(m, "up", from, key, mode+" from "+from) { // the binding is on its way
+			for !publish(m, "up", from, key, mode+" from "+from) { // retry until the binding reaches the upstream
 			}
 			if got := delivered(m, here, 1); got != mode+" from "+from {
 				t.Errorf("with %s from %s: %s", mode, from, got)

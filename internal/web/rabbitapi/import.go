@@ -36,17 +36,18 @@ type importing struct {
 
 	// created has the objectID of each topic, queue and stream that the import has created.
 	created sync.Map
-	// displaced are the objects of kafka_names. The map does not change once it has been read.
+	// importing.displaced holds the objects listed in kafka_names, whose usual Kafka name was
+	// taken by another object. The map does not change after readKafkaNames has filled it.
 	displaced map[objectID]*displacedObject
 
 	kind        atomic.Pointer[kind] // the kind being imported
-	done, total atomic.Int64         // of that kind
+	done, total atomic.Int64         // definitions of the kind being imported
 
-	mu           sync.Mutex // guards what follows
+	mu           sync.Mutex // guards the fields below
 	report       apitypes.ImportReport
 	unread       map[string]int // counts the ignored fields
 	withoutVhost int            // counts the definitions without a vhost
-	later        []definition   // postponed by the method afterwards
+	later        []definition   // definitions postponed by importing.afterwards
 	fatal        error          // the error that has stopped the import
 }
 
@@ -56,8 +57,9 @@ type definition struct {
 	make func() error
 }
 
-// importWarning is the reason why a definition was skipped or changed without failing. RabbitMQ also
-// accepts such a definition: it either does the same, or supports the feature.
+// importWarning is the reason why a definition was skipped or changed, in cases that do not
+// count as a failure. RabbitMQ accepts such a definition too: it either skips or changes the
+// definition in the same way, or supports the feature.
 type importWarning struct{ error }
 
 func (p importWarning) Unwrap() error { return p.error }
@@ -197,7 +199,7 @@ func (im *importing) run(parts map[string]json.RawMessage) {
 	im.readKafkaNames(parts[partKafkaNames])
 	for i := range kinds {
 		k := &kinds[i]
-		if k.part == partKafkaNames { // the lists that create objects are done
+		if k.part == partKafkaNames { // all lists that create objects have been imported
 			im.importDisplaced()
 			im.importPostponed()
 			im.reportDisplaced()
@@ -243,7 +245,8 @@ func (im *importing) checkPart(part string, text json.RawMessage) {
 	im.note("field '"+part+"'", errors.New("definitions have no such field"+suggestion(part, names)))
 }
 
-// suggestion returns the end of a message about a mistyped name, "" if no known name is near.
+// suggestion returns a "did you mean" suffix for an error about a mistyped name, or "" if no
+// known name is similar.
 func suggestion(name string, known []string) string {
 	if near := textfile.Nearest(name, known); near != "" {
 		return "; did you mean '" + near + "'?"
@@ -269,7 +272,7 @@ func (im *importing) importAll(k *kind, items []json.RawMessage) {
 	makers.Wait()
 }
 
-// importPostponed imports the definitions postponed by the method afterwards.
+// importPostponed imports the definitions that importing.afterwards has postponed.
 func (im *importing) importPostponed() {
 	for _, d := range im.later {
 		if im.over() {
@@ -324,10 +327,11 @@ func (im *importing) importCounted(d definition) {
 	im.mu.Unlock()
 }
 
-// readFields counts a definition's unknown fields. In strictParts, such a field is an error.
+// readFields counts a definition's unknown fields. In the lists named by strictParts, an
+// unknown field is an error.
 func (im *importing) readFields(k *kind, text json.RawMessage) error {
 	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(text, &fields) // it was read as an object before
+	_ = json.Unmarshal(text, &fields) // cannot fail: text was already parsed as an object
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		switch {
 		case slices.Contains(k.fields, name):

@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// kind is a kind of definitions.
+// kind describes one kind of definition, such as users or queues.
 type kind struct {
 	part     string // the top-level JSON field
 	noun     string // the kind's name in messages
@@ -29,9 +29,9 @@ type kind struct {
 
 func (k *kind) field() string { return "field '" + k.part + "'" }
 
-// kinds is in import order. Policies precede queues and exchanges, so they apply from the
-// start. Parameters come last, because limits could refuse imported objects, and links would
-// declare the objects themselves.
+// kinds lists the kinds of definitions in import order. Policies precede queues and exchanges,
+// so they apply from the start. Parameters come last, because vhost limits could refuse
+// imported objects, and shovels and federation links would declare the objects themselves.
 var kinds = []kind{
 	{
 		"users", "user", importsAtOnce, true,
@@ -107,8 +107,9 @@ var kinds = []kind{
 	},
 }
 
-// strictParts are the lists in which an unknown field fails its entry. RabbitMQ does not write
-// them, so the field is a mistake, and an object created without it would keep its defaults.
+// strictParts are the lists in which an entry with an unknown field fails. RabbitMQ does not
+// write these lists, so an unknown field is a mistake, and ignoring it would silently create
+// the object with default settings.
 var strictParts = []string{"topics", "kinesis_streams", "sqs_queues", "redis_streams", "topic_configs"}
 
 // remarks are the top-level fields that describe the export itself.
@@ -117,7 +118,8 @@ var remarks = []string{
 	"original_cluster_name", "original_vhost_name", "metadata", "description", "limits", "default_queue_type",
 }
 
-// reader returns a parser for definitions of type T. fresh supplies the defaults.
+// reader returns a parser for definitions of type T. The parameter fresh holds the default
+// values.
 func reader[T any, P interface {
 	*T
 	definition(*importing) definition
@@ -143,8 +145,8 @@ func (u *userInfo) definition(im *importing) definition {
 		if !errors.Is(err, broker.ErrInvalidUser) || u.Hash == "" {
 			return err
 		}
-		// The hash cannot be used here. Create the user anyway, so that the user's rights are
-		// kept.
+		// Polylog cannot use this password hash. Create the user anyway, so that the user's
+		// permissions are kept.
 		spec := &metadata.UserSpec{Name: u.Name, Tags: tagList(u.Tags), KeepPassword: im.broker.Metadata.User(u.Name) != nil}
 		if _, failed := putUser(im.broker, spec); failed != nil {
 			return failed
@@ -240,7 +242,7 @@ type policyID struct {
 	operator    bool
 }
 
-// hasPolicy reports whether there was such a policy before the import.
+// hasPolicy reports whether such a policy existed before the import.
 func (im *importing) hasPolicy(p *policyInfo, operator bool) bool {
 	if im.policies == nil {
 		im.policies = map[policyID]policyInfo{}
@@ -310,7 +312,8 @@ func (x *bindingInfo) definition(im *importing) definition {
 			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(args),
 		}
 		err = broker.Await(func(done func(error)) { im.broker.Bind(binding, nil, done) })
-		// RabbitMQ also exports the bindings of its connected clients' temporary queues.
+		// RabbitMQ also exports the bindings of its clients' temporary queues, so a binding
+		// that cannot be created for these reasons is only a warning.
 		return pass(err, broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrReserved, broker.ErrLocked)
 	}}
 }

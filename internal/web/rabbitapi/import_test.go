@@ -37,7 +37,7 @@ func (m *managed) names(path string) (all []string) {
 // importCases are realistic definition files.
 var importCases = []struct {
 	name, definitions string
-	status            int      // RabbitMQ's
+	status            int      // the HTTP status that RabbitMQ returns
 	queues            []string // existing after the import
 	leftOut           []string // a substring of each line of the report
 }{

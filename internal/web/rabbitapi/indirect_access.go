@@ -23,7 +23,8 @@ import (
 // is defined, that its user could do the same directly. Administrators are exempt, since they can
 // give themselves any right.
 
-// forbidden answers with err, unless it is nil, and reports whether it has.
+// forbidden writes an authorization error response if err is not nil, and reports whether it
+// wrote one.
 func (q *request) forbidden(err error) bool {
 	if err != nil {
 		fail(q.w, http.StatusUnauthorized, "not_authorised", err.Error())
@@ -162,7 +163,8 @@ func (q *request) authorizeExchange(a access.Action, vhost, exchange string, key
 	return nil
 }
 
-// authorizeDeclare authorizes the declaration that a shovel makes if its queue is missing.
+// authorizeDeclare checks that the user may declare the queue that a shovel declares when the
+// queue is missing.
 func (q *request) authorizeDeclare(vhost, queue string, arguments wire.Table, predeclared bool) (err error) {
 	if predeclared {
 		return nil
@@ -176,9 +178,9 @@ func (q *request) authorizeDeclare(vhost, queue string, arguments wire.Table, pr
 	return err
 }
 
-// authorizeUpstream requires all rights in the vhosts that withoutLogin returns for an
-// upstream, because policies and upstream sets later decide what the link reads and declares
-// there.
+// authorizeUpstream requires the user to have all permissions in each local vhost that the
+// upstream's URIs reach without the user's credentials (see withoutLogin). Policies and
+// upstream sets decide only later what the link reads and declares in those vhosts.
 func (q *request) authorizeUpstream(p *parameterInfo) error {
 	fields, err := link.ReadFields(p.Value)
 	if err != nil {
@@ -200,7 +202,8 @@ func (q *request) authorizeUpstream(p *parameterInfo) error {
 	return nil
 }
 
-// authorizeUpstreams authorizes the use of a vhost's stored upstream of this name, or of all for "".
+// authorizeUpstreams checks that the user may use the vhost's stored upstream with this name,
+// or all of its upstreams if name is "".
 func (q *request) authorizeUpstreams(vhost, name string) (err error) {
 	for _, p := range allParameters(q.broker, []string{vhost}) {
 		if p.Component == federation.Upstream && (name == "" || p.Name == name) {
@@ -233,8 +236,8 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 	return err
 }
 
-// authorizeScope refuses a policy whose pattern covers a name on which the user has a denial,
-// whether or not an object has that name yet.
+// authorizeScope refuses a policy whose pattern matches a name that a deny rule of the user
+// covers, whether or not an object has that name yet.
 func (q *request) authorizeScope(p *policyInfo) error {
 	denials := q.broker.Metadata.AccessSnapshot().TopicDenials(q.principal(), shard.TenantKey(p.Vhost))
 	if q.admin || len(denials) == 0 || p.ApplyTo == routing.ToExchanges {
@@ -253,7 +256,7 @@ func (q *request) authorizeScope(p *policyInfo) error {
 		}
 	}
 	actions := []access.Action{access.Consume, access.Produce, access.Delete, access.Alter, access.AlterConfigs}
-	for t := range q.broker.Metadata.TopicsOf(p.Vhost) { // a denial may be on another of its names
+	for t := range q.broker.Metadata.TopicsOf(p.Vhost) { // a deny rule may use another name of the same object
 		if pattern.Match(t.Name) && slices.ContainsFunc(actions, func(a access.Action) bool { return q.denies(a, p.Vhost, t.Name) }) {
 			return refusal("'" + t.Name + "', on which user '" + q.user + "' has a denial")
 		}

@@ -10,8 +10,8 @@ const (
 	maxBody = 64 << 20
 	// maxValues bounds the JSON values of a request's body, and of one imported definition.
 	maxValues = 100_000
-	// minValueBytes is how many bytes of imported definitions each JSON value beyond
-	// maxValues must take on average.
+	// minValueBytes lets large definition files exceed maxValues: a file may hold one more JSON
+	// value for every minValueBytes bytes of its size.
 	minValueBytes = 6
 	// importsAtOnce is how many definitions of one kind are imported concurrently.
 	importsAtOnce = 256
@@ -32,7 +32,7 @@ const (
 	clientTime = 30 * time.Second
 	// askTime bounds the wait for connections to report their state.
 	askTime = 2 * time.Second
-	// rateSpan is the span that rates are computed over; RabbitMQ's
+	// rateSpan is the interval over which rates are computed, like RabbitMQ's
 	// collect_statistics_interval.
 	rateSpan = 5 * time.Second
 	// watchTime is how long sampling continues after the last request for rates.

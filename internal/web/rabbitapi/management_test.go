@@ -111,7 +111,7 @@ func TestRights(t *testing.T) {
 		}{
 			{"", "", false},
 			{"plain", "p", false},
-			{"manager", "p", false}, // no permission in the vhost, or no tag for it
+			{"manager", "p", false}, // lacks permission in the vhost, or the route's tag
 		} {
 			if c.user == "manager" && (r.Need == "user" && !strings.Contains(path, "%2F")) {
 				continue

@@ -97,7 +97,7 @@ func (a *api) publish(q *request) {
 	}
 	name := q.r.PathValue("name")
 	if vhost := q.r.PathValue("vhost"); q.broker.Metadata.Exchange(vhost, exchangeName(name)) == nil {
-		// RabbitMQ also responds with 400 here.
+		// RabbitMQ also responds with 400 when the exchange is missing.
 		fail(q.w, http.StatusBadRequest, "bad_request", "404 NOT_FOUND - no exchange '"+name+"' in vhost '"+vhost+"'")
 		return
 	}
@@ -109,7 +109,7 @@ func (a *api) publish(q *request) {
 	} else {
 		payload = []byte(*body.Payload)
 	}
-	body.Payload = nil // it may be large
+	body.Payload = nil // free the payload, which may be large
 	if err != nil {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
 		return
@@ -224,8 +224,8 @@ type got struct {
 	wire.BasicGetOk
 }
 
-// get passes messages to take until it returns false, and then settles them all. After an error
-// none is settled.
+// get fetches messages and passes each to take, until take returns false or the queue is empty.
+// It then settles all fetched messages. After an error it settles none of them.
 func (c localClient) get(queue string, requeue, reject bool, take func(*got) (more bool, err error)) error {
 	some := false
 	for more := true; more; some = true {
@@ -268,7 +268,7 @@ func (m *got) truncated(limit *int) []byte {
 	return m.body
 }
 
-// show writes a message in JSON, with body as its payload.
+// show returns a message in its JSON form, with body as its payload.
 func (m *got) show(encoding string, body []byte) gotMessage {
 	j := gotMessage{
 		Bytes: len(m.body), Redelivered: m.Redelivered, Exchange: string(m.Exchange), Key: string(m.RoutingKey), Left: m.MessageCount,

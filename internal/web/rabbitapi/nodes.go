@@ -72,7 +72,7 @@ var memoryParts = strings.Fields(`connection_readers connection_writers connecti
 	stream_queue_coordinator_procs plugins metadata_store other_proc metrics mgmt_db mnesia quorum_ets metadata_store_ets other_ets
 	binary msg_index code atom other_system allocated_unused reserved_unallocated`)
 
-// memory breaks the memory of the process down, and returns its sum.
+// memory returns the process's memory usage by RabbitMQ's categories, and the total.
 func memory() (parts map[string]uint64, held uint64) {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -100,7 +100,7 @@ func (a *api) nodeMemory(q *request) {
 	q.answer(map[string]any{"memory": all})
 }
 
-// nodeMemoryShares is nodeMemory in per cent.
+// nodeMemoryShares is like nodeMemory, but reports percentages.
 func (a *api) nodeMemoryShares(q *request) {
 	if !q.isHere() {
 		return
@@ -113,5 +113,5 @@ func (a *api) nodeMemoryShares(q *request) {
 	q.answer(map[string]any{"memory": parts})
 }
 
-// rebalance has nothing to do: nodes spread their leaders by themselves.
+// rebalance succeeds without doing anything, because Polylog balances leaders automatically.
 func (a *api) rebalance(q *request) { q.done(false) }

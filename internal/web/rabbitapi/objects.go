@@ -15,13 +15,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 )
 
-// This file has the definitions of the objects that RabbitMQ does not know.
+// This file exports and imports the definitions of objects that RabbitMQ does not have.
 //
-// An object is created by the first list that has it: topics, queues, and then those of Kinesis,
-// SQS and Redis. A later list that has it too adds the settings of its protocol, such as
-// the SQS attributes of a queue that was declared over AMQP.
+// An object may appear in several lists. The first of those lists creates it, in the order
+// topics, queues, Kinesis streams, SQS queues, Redis streams. Each later list adds the settings
+// of its protocol, such as the SQS attributes of a queue that was declared over AMQP.
 
-// objects are the lists of those objects. RabbitMQ ignores them in an import.
+// objects holds the definition lists that only Polylog has. RabbitMQ ignores these lists in an
+// import.
 type objects struct {
 	Topics         []topicInfo   `json:"topics,omitempty"`
 	SQSQueues      []sqsInfo     `json:"sqs_queues,omitempty"`
@@ -32,8 +33,8 @@ type objects struct {
 	TopicConfigs []topicConfigInfo `json:"topic_configs,omitempty"`
 }
 
-// texts are settings by name. In a file a value may also be a number, a boolean or an object,
-// which stands for its JSON.
+// texts maps setting names to string values. In a file, a value may also be a number, a boolean
+// or an object; its JSON text is then used as the string.
 type texts map[string]string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -75,8 +76,8 @@ type kinesisInfo struct{ kinesis.Definition }
 // kafkaOffsets is the topic that the server creates for Kafka's tools.
 const kafkaOffsets = "__consumer_offsets"
 
-// add exports a topic, queue or stream under the given vhost name, and reports whether these
-// lists are enough to create it.
+// add exports a topic, queue or stream under the given vhost name. It reports whether the lists
+// in o are enough to recreate the object.
 func (o *objects) add(b *broker.Broker, t *shard.Topic, vhost string) (whole bool) {
 	if d, own := sqs.DefinitionOf(b.QueueOf(t.Partitions[0])); d != nil && len(t.Partitions) == 1 {
 		o.SQSQueues, whole = append(o.SQSQueues, sqsInfo{d.Name, vhost, d.Attributes, d.Tags}), own
@@ -97,7 +98,7 @@ func (o *objects) add(b *broker.Broker, t *shard.Topic, vhost string) (whole boo
 // objectID names a topic, queue or stream.
 type objectID struct{ vhost, name string }
 
-// creating runs create, and notes if that has created the object.
+// creating calls create, and adds the object to im.created if it did not exist before.
 func (im *importing) creating(vhost, name string, create func() error) error {
 	if !im.broker.Metadata.Tenant(vhost) {
 		return fmt.Errorf("there is no vhost '%s'; list it under 'vhosts', or create it with 'polylog vhost create'", vhost)
@@ -131,8 +132,8 @@ func (im *importing) define(vhost, name string, d protocolDefinition) error {
 	return im.creating(vhost, name, func() error { return d.Create(im.broker) })
 }
 
-// vhostOf is like home, but does not count a missing vhost, which is normal for protocols
-// without vhosts.
+// vhostOf returns the vhost that a definition goes to. Unlike importing.home, it does not count
+// a missing vhost for the report, because protocols without vhosts normally omit it.
 func (im *importing) vhostOf(vhost string) string {
 	return cmp.Or(im.vhost, vhost, metadata.DefaultTenant)
 }
@@ -144,7 +145,8 @@ func (x *topicInfo) definition(im *importing) definition {
 	}}
 }
 
-// create creates the topic. displaced allows it a Kafka name other than its own name.
+// create creates the topic. If displaced is set, the topic may get a Kafka name that differs
+// from its own name.
 func (x *topicInfo) create(b *broker.Broker, displaced bool) error {
 	t := metadata.NewTopic{Tenant: x.Vhost, Name: x.Name, Partitions: -1, Replication: -1, Config: x.Config.config(), AnyKafkaName: displaced}
 	if x.Partitions != nil {

@@ -15,11 +15,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// This file has the definitions of what only Kafka knows of other protocols' objects: their
-// Kafka names and topic settings.
+// This file exports and imports the Kafka-specific properties of other protocols' objects:
+// their Kafka names and topic settings.
 //
-// Of two objects with the same usual Kafka name, the one that is created first gets it. So an
-// export lists the objects that have another name, and an import creates those last.
+// If two objects map to the same usual Kafka name, the object that is created first gets that
+// name, and the other is "displaced". An export therefore lists the displaced objects, and an
+// import creates them last.
 
 const partKafkaNames = "kafka_names"
 
@@ -40,8 +41,8 @@ type topicConfigInfo struct {
 	Config texts  `json:"config"`
 }
 
-// kafkaNameOf returns an object's Kafka name, "" if it has none. displaced means that it would
-// have another if no other object had taken that.
+// kafkaNameOf returns an object's Kafka name, or "" if it has none. displaced is true if the
+// object did not get its usual Kafka name because another object had taken that name.
 func kafkaNameOf(b *broker.Broker, t *shard.Topic) (name string, displaced bool) {
 	if t.Hidden && t.Spelled == nil {
 		return "", false
@@ -52,7 +53,8 @@ func kafkaNameOf(b *broker.Broker, t *shard.Topic) (name string, displaced bool)
 	return name, name != topic.Spelling(t.Name)
 }
 
-// addKafka exports an object's Kafka name and topic settings, unless creating it yields them.
+// addKafka exports an object's Kafka name and topic settings, if they differ from those that
+// the object would get when it is created.
 func (o *objects) addKafka(b *broker.Broker, t *shard.Topic, vhost string) {
 	if name, displaced := kafkaNameOf(b, t); displaced {
 		o.KafkaNames = append(o.KafkaNames, kafkaNameInfo{t.Name, name})
@@ -62,14 +64,15 @@ func (o *objects) addKafka(b *broker.Broker, t *shard.Topic, vhost string) {
 	}
 }
 
-// displacedObject is an entry of kafka_names with the definitions that wait for its turn.
+// displacedObject is an entry of kafka_names, with the object's definitions, which are
+// postponed until importDisplaced.
 type displacedObject struct {
 	kafkaNameInfo
 	definitions []definition
 }
 
-// readKafkaNames notes which objects are to be created last. A malformed list is reported
-// when its turn comes.
+// readKafkaNames fills im.displaced with the objects that must be created last. It ignores a
+// malformed list, which is reported later, when kafka_names itself is imported.
 func (im *importing) readKafkaNames(text json.RawMessage) {
 	var list []kafkaNameInfo
 	if textfile.UnmarshalJSON(text, &list) != nil {
@@ -81,8 +84,8 @@ func (im *importing) readKafkaNames(text json.RawMessage) {
 	}
 }
 
-// postpone keeps d, which was read from text, for importDisplaced if it defines an object of
-// kafka_names, and reports whether it does.
+// postpone reports whether d, which was parsed from text, defines an object listed in
+// kafka_names. If so, it saves d for importDisplaced.
 func (im *importing) postpone(k *kind, text json.RawMessage, d definition) bool {
 	var id struct{ Name, Vhost string }
 	if len(im.displaced) == 0 || !slices.Contains(creatingParts, k.part) || json.Unmarshal(text, &id) != nil {
@@ -98,8 +101,9 @@ func (im *importing) postpone(k *kind, text json.RawMessage, d definition) bool 
 	return true
 }
 
-// importDisplaced creates the objects of kafka_names one by one. A distinct name is longer than
-// the name that was taken, which may itself be a distinct one, so the shortest comes first.
+// importDisplaced creates the objects listed in kafka_names one by one, shortest Kafka name
+// first. A substitute Kafka name is longer than the taken name that it replaces, and the taken
+// name may itself be a substitute, so this order reproduces the exported names.
 func (im *importing) importDisplaced() {
 	for _, x := range slices.SortedFunc(maps.Values(im.displaced), func(a, b *displacedObject) int {
 		return cmp.Or(cmp.Compare(len(a.KafkaName), len(b.KafkaName)), cmp.Compare(a.KafkaName, b.KafkaName), cmp.Compare(a.Name, b.Name))
@@ -112,8 +116,8 @@ func (im *importing) importDisplaced() {
 	}
 }
 
-// reportDisplaced names the new objects that did not get their usual Kafka names although
-// kafka_names does not list them.
+// reportDisplaced reports the newly created objects that did not get their usual Kafka names
+// and are not listed in kafka_names.
 func (im *importing) reportDisplaced() {
 	for t := range im.broker.Metadata.TopicsOf(metadata.DefaultTenant) {
 		id := objectID{metadata.DefaultTenant, t.Name}
@@ -136,7 +140,7 @@ func (x *kafkaNameInfo) definition(im *importing) definition {
 		switch {
 		case t == nil:
 			return errNoSuchObject
-		case vhost != metadata.DefaultTenant: // no object has a Kafka name there
+		case vhost != metadata.DefaultTenant: // only objects in the default vhost have Kafka names
 			return nil
 		}
 		if name, _ := kafkaNameOf(im.broker, t); name != x.KafkaName {

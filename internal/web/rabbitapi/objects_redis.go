@@ -19,16 +19,19 @@ type redisInfo struct {
 	Vhost string `json:"vhost,omitempty"`
 	// Partition is the number in a key such as orders:{2}.
 	Partition int32 `json:"partition,omitempty"`
-	// Groups are created at the beginning of the stream.
+	// Groups names the consumer groups. An import positions them at the start of the stream.
 	Groups []string `json:"groups,omitempty"`
-	// BinaryGroups are the groups whose names are not UTF-8, which JSON cannot spell.
+	// BinaryGroups holds the group names that are not valid UTF-8, which a JSON string cannot
+	// represent.
 	BinaryGroups [][]byte `json:"groups_base64,omitempty"`
-	// IdmpDuration, in seconds, and IdmpMaxSize are XCFGSET's; 0 leaves the default.
+	// IdmpDuration, in seconds, and IdmpMaxSize are the options of Redis's XCFGSET command. 0
+	// keeps the default.
 	IdmpDuration int64 `json:"idmp_duration,omitempty"`
 	IdmpMaxSize  int64 `json:"idmp_maxsize,omitempty"`
 }
 
-// addRedis exports the partitions of a topic or stream that have groups or settings of Redis.
+// addRedis exports the partitions of a topic or stream that have Redis groups or Redis
+// settings.
 func (o *objects) addRedis(surveyed map[*shard.Partition]redisgroups.Stream, t *shard.Topic, vhost string) {
 	for _, p := range t.Partitions {
 		s, ok := surveyed[p]
@@ -106,7 +109,8 @@ func (x *redisInfo) partition(b *broker.Broker) (*shard.Partition, error) {
 	return t.Partitions[x.Partition], nil
 }
 
-// configure sets the window of idempotent producers, unless the stream has been given one.
+// configure sets the stream's deduplication window for idempotent producers, unless the stream
+// already has a non-default window.
 func (x *redisInfo) configure(b *broker.Broker, p *shard.Partition) error {
 	if x.IdmpDuration == 0 && x.IdmpMaxSize == 0 {
 		return nil

@@ -123,8 +123,9 @@ func TestDefinitionsSayWhatTheyCannotCreate(t *testing.T) {
 	}
 }
 
-// Objects that share their usual Kafka name are created in an order that is neither that of
-// their names nor that of the lists.
+// Export and import preserve the Kafka names of objects that map to the same usual Kafka name.
+// The test creates the objects in an order that matches neither their names nor the import
+// order of the lists.
 func TestDefinitionsKeepKafkaNames(t *testing.T) {
 	from, to := start(t), start(t)
 	for _, step := range []string{
@@ -154,8 +155,8 @@ func TestDefinitionsKeepKafkaNames(t *testing.T) {
 	}
 }
 
-// oldFormat is a disk on which the data format cannot be raised while it is pinned. The node
-// then answers as one of a cluster whose upgrade is not final.
+// oldFormat is a file system that refuses an upgrade of the data format while oldFormat.pinned
+// is set. The node then behaves like a member of a cluster whose upgrade is not final.
 type oldFormat struct {
 	vfs.FS
 	pinned atomic.Bool

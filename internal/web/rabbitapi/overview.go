@@ -61,10 +61,10 @@ func (a *api) overview(q *request) {
 	})
 }
 
-// retention is for how long samples are kept, in seconds, in RabbitMQ's form.
+// retention is how long samples are kept, in seconds, in RabbitMQ's format.
 var retention = map[string][]int{"global": {60}, "basic": {60}, "detailed": {60}}
 
-// webContext is where this API is served.
+// webContext describes the listener and path on which this API is served.
 type webContext struct {
 	Node        string `json:"node"`
 	Description string `json:"description"`

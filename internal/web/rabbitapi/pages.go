@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/regex"
 )
 
-// page is a part of a list, as RabbitMQ answers when a page is asked for.
+// page is one page of a list, in the format of RabbitMQ's paged responses.
 type page struct {
 	Filtered int `json:"filtered_count"`
 	Count    int `json:"item_count"`
@@ -27,7 +27,7 @@ const (
 
 // pageRequest holds a request's paging parameters.
 type pageRequest struct {
-	number, size int // from 1 on
+	number, size int // both are at least 1
 	fits         func(name string) bool
 }
 
@@ -82,8 +82,9 @@ func (q *request) pageRequest() (p *pageRequest, ok bool) {
 type listing[K, T any] struct {
 	all  []K
 	name func(K) string // for the name filter
-	// column returns one field of every item. ok is false if that needs the full items, as it
-	// always does if column is nil.
+	// listing.column returns the given field of every item without building the items. ok is
+	// false if the field needs the full items. If listing.column is nil, every field needs the
+	// full items.
 	column func(path string, all []K) (values []any, ok bool)
 	make   func([]K) []T // builds the items for the keys, in order
 }
@@ -157,7 +158,7 @@ func (l *listing[K, T]) arrange(q *request) error {
 // key builds an item to get its sort key.
 func (l *listing[K, T]) key(k K, path string) (sortKey, error) {
 	items := l.make([]K{k})
-	if len(items) == 0 { // deleted meanwhile
+	if len(items) == 0 { // the object was just deleted
 		return sortKey{}, nil
 	}
 	return fieldKey(items[0], path)

@@ -113,7 +113,8 @@ func TestFeatureFlags(t *testing.T) {
 	for _, f := range get[[]object](m, "/api/feature-flags") {
 		states[f["name"]] = f["state"]
 	}
-	// khepri_db is unsupported. NServiceBus does not start without the other two.
+	// khepri_db is unsupported. NServiceBus does not start unless quorum_queue and stream_queue
+	// are enabled.
 	if states["quorum_queue"] != "enabled" || states["stream_queue"] != "enabled" || states["khepri_db"] != "unavailable" {
 		t.Errorf("flags: %v", states)
 	}
@@ -162,8 +163,8 @@ func TestEffectivePolicies(t *testing.T) {
 	}
 }
 
-// TestScaler asks what KEDA's RabbitMQ scaler asks in its HTTP mode: one queue by
-// name, or those that match an expression.
+// TestScaler sends the requests of KEDA's RabbitMQ scaler in HTTP mode: for one queue by name,
+// and for the queues that match a regular expression.
 func TestScaler(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/queues/%2F/work-a", `{}`)

@@ -17,7 +17,7 @@ func TestAnswers(t *testing.T) {
 	for _, c := range []struct {
 		status             int
 		method, path, body string
-		has                string // in the answer
+		has                string // text that the response must contain
 	}{
 		{201, "PUT", "queues/%2F/q", `{"durable":true}`, ""},
 		{200, "POST", "exchanges/%2F//publish", `{"properties":{},"routing_key":"q","payload":"x","payload_encoding":"string"}`, `{"routed":true}`},

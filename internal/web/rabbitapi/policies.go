@@ -17,7 +17,7 @@ type policyInfo struct {
 	Priority   int32     `json:"priority"`
 }
 
-// allPolicies returns the policies of vhosts, or those of operators.
+// allPolicies returns the vhosts' policies, or their operator policies if operator is set.
 func allPolicies(b *broker.Broker, vhosts []string, operator bool) []policyInfo {
 	all := []policyInfo{}
 	for _, vhost := range vhosts {
@@ -30,7 +30,7 @@ func allPolicies(b *broker.Broker, vhosts []string, operator bool) []policyInfo 
 	return all
 }
 
-// put makes or replaces a policy.
+// put creates or replaces a policy.
 func (p *policyInfo) put(b *broker.Broker, operator bool) (created bool, err error) {
 	t, err := wire.FromJSON(p.Definition)
 	if err != nil {
@@ -51,7 +51,7 @@ func (p *policyInfo) put(b *broker.Broker, operator bool) (created bool, err err
 	return created, err
 }
 
-// policySet is the handlers of user policies, or of operators'.
+// policySet holds the handlers for either regular policies or operator policies.
 type policySet struct{ operator bool }
 
 func (s policySet) list(_ *api, q *request) {

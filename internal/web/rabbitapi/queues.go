@@ -39,7 +39,8 @@ type queueState struct {
 	placed
 	Bytes     int64 `json:"message_bytes"`
 	Consumers int64 `json:"consumers"`
-	// Capacity is series.capacity. Utilised is the same value under RabbitMQ's older name.
+	// Capacity is the fraction of time in which the consumers could have taken more messages
+	// (see series.capacity). Utilised is the same value under RabbitMQ's older name.
 	Capacity  float64        `json:"consumer_capacity"`
 	Utilised  float64        `json:"consumer_utilisation"`
 	Memory    int64          `json:"memory"`
@@ -129,7 +130,7 @@ func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *queues.Queue) 
 	return state, true
 }
 
-// addPolicies notes which policies apply to queues.
+// addPolicies fills in the policies that apply to each queue. states[i] describes queues[i].
 func addPolicies(b *broker.Broker, queues []*queues.Queue, states []queueState) {
 	answered := make(chan struct{})
 	b.PoliciesOf(queues, func(user, operator []*metadata.Policy) {
@@ -193,7 +194,8 @@ func (a *api) showQueues(q *request, matching []*queues.Queue) []queueState {
 	return states
 }
 
-// queueColumn returns a field of queues, if it is one that tools sort by.
+// queueColumn returns one field of each queue, for sorting. ok is false unless the field is one
+// that tools commonly sort by.
 func (a *api) queueColumn(b *broker.Broker, path string, all []*queues.Queue) (values []any, ok bool) {
 	if path != "policy" && path != "operator_policy" {
 		return column(all, func(queue *queues.Queue) (any, bool) { return a.queueField(queue, path) })
@@ -320,7 +322,7 @@ func (a *api) putQueue(q *request) {
 	vhost, name := q.r.PathValue("vhost"), q.r.PathValue("name")
 	old := q.broker.Queue(vhost, name)
 	x := queueInfo{}
-	if old != nil { // a request that omits durable means the existing queue's value
+	if old != nil { // if the request omits "durable", keep the existing queue's value
 		x.Durable = flag(old.Definition() == nil || old.Definition().Durable)
 	}
 	if !q.read(&x) {

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
-// queueTotals are numbers of messages.
+// queueTotals counts the messages in one or more queues.
 type queueTotals struct {
 	Messages int64 `json:"messages"`
 	Ready    int64 `json:"messages_ready"`
@@ -34,7 +34,8 @@ type queueRates struct {
 	Unacked  detail `json:"messages_unacknowledged_details"`
 }
 
-// detail is a rate, as RabbitMQ nests it, with its samples if they are asked for.
+// detail is a rate in the format of RabbitMQ's *_details objects. It includes samples if the
+// request asks for them.
 type detail struct {
 	Rate    float64 `json:"rate"`
 	Samples []point `json:"samples,omitempty"`
@@ -156,13 +157,13 @@ func (s series) capacity() float64 {
 	return float64(free) / float64(len(s))
 }
 
-// totals describes how the totals change.
+// totals returns the rates of change of the queue totals.
 func (s series) totals(age time.Duration) queueRates {
 	return queueRates{s.detail(0, age), s.detail(1, age), s.detail(2, age)}
 }
 
-// stats returns the counters from index first on, by name and with their rates, as in
-// message_stats.
+// stats returns the counters that start at the given index, by name and with their rates, in
+// the format of RabbitMQ's message_stats.
 func (s series) stats(first int, names []string, now numbers, age time.Duration) map[string]any {
 	stats := map[string]any{}
 	for i, name := range names {
@@ -182,7 +183,8 @@ const (
 	nodeStats    = "node_stats"
 )
 
-// ageOf is the age of the samples that a request asks for; 0: none.
+// ageOf returns the maximum age of the samples that a request asks for, or 0 if it asks for no
+// samples.
 func ageOf(r *http.Request, what string) time.Duration {
 	seconds, err := strconv.Atoi(r.FormValue(what + "_age"))
 	if err != nil || seconds < 0 || r.FormValue(what+"_incr") == "" {
@@ -213,8 +215,8 @@ func exchangeSeries(vhost, name string) string { return vhost + "\x00\x00\x00" +
 // peerSeries names the series of a connection, or of a channel, by its name.
 func peerSeries(name string) string { return "\x00" + name }
 
-// of returns the series of an object; one that was not sampled yet has its present
-// numbers.
+// The method of returns an object's series. For an object that has not been sampled yet, the
+// series holds only the current values (now).
 func (s *sampler) of(object string, now numbers) series {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -229,8 +231,8 @@ func (s *sampler) of(object string, now numbers) series {
 	return series{{s.looked, now}}
 }
 
-// ofPeer is like the method of, for connections and channels. They are sampled only while
-// clients request them.
+// ofPeer is like sampler.of, for connections and channels, which are sampled only while clients
+// keep requesting them.
 func (s *sampler) ofPeer(name string, now numbers) series {
 	past := s.of(peerSeries(name), now)
 	s.mu.Lock()
@@ -320,7 +322,7 @@ func (s *sampler) countsByVhost() map[string]amqp.Counts {
 	return nil
 }
 
-// exchange returns what the AMQP server has counted of an exchange.
+// exchange returns the AMQP server's message counters for an exchange.
 func (s *sampler) exchange(vhost, name string) amqp.ExchangeCounts {
 	if server := s.node.AMQP(); server != nil {
 		return server.ExchangeCounts(vhost, name)

@@ -27,7 +27,7 @@ const (
 	deny  = "deny"
 )
 
-// DescribeRule returns a rule as the API has it.
+// DescribeRule converts a rule to its API form.
 func DescribeRule(r access.Rule) apitypes.Rule {
 	out := apitypes.Rule{Principal: r.Principal, Permission: allow, Operation: r.Operation.String(), Resource: r.Type.String(), Name: r.Name, Host: r.Host}
 	out.PrincipalType = r.PrincipalType

@@ -45,7 +45,7 @@ func keyOf(v any) sortKey {
 	return sortKey{kind: 4, text: text(v)}
 }
 
-// fieldKey returns the key of a field of an object that may be of any type.
+// fieldKey returns the sort key of the field at path in item, which may have any type.
 func fieldKey(item any, path string) (sortKey, error) {
 	v, err := generic(item)
 	if err != nil {
@@ -83,11 +83,12 @@ func fieldOf(v any, path []string) any {
 
 // text returns a value's JSON, for values that are sorted by their text.
 func text(v any) string {
-	b, _ := json.Marshal(v) // it was read from JSON
+	b, _ := json.Marshal(v) // cannot fail: v was decoded from JSON
 	return string(b)
 }
 
-// columns returns the paths that a request names, nil if it wants everything.
+// columns returns the field paths in the request's "columns" parameter, or nil if all fields
+// are wanted.
 func (q *request) columns() (paths [][]string) {
 	for name := range strings.SplitSeq(q.r.URL.Query().Get("columns"), ",") {
 		if name != "" {
@@ -97,8 +98,7 @@ func (q *request) columns() (paths [][]string) {
 	return paths
 }
 
-// pick returns of an object, or of each object of a list, the fields that paths
-// name.
+// pick reduces an object, or each object in a list, to the fields that paths name.
 func pick(v any, paths [][]string) any {
 	switch v := v.(type) {
 	case []any:

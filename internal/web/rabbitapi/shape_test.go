@@ -57,7 +57,7 @@ func TestForm(t *testing.T) {
 	m.ok(405, "PUT", "/api/queues", "")
 }
 
-// TestProbes asks the checks of health that need no password.
+// TestProbes requests the health checks that need no login.
 func TestProbes(t *testing.T) {
 	m := start(t)
 	m.user = ""

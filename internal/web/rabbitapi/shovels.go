@@ -34,7 +34,7 @@ type shovelEnds struct {
 	DestinationExchange *string `json:"dest_exchange,omitempty"`
 	DestinationKey      *string `json:"dest_exchange_key,omitempty"`
 	Blocked             string  `json:"blocked_status"`
-	Forwarded           uint64  `json:"forwarded"` // RabbitMQ 4.2
+	Forwarded           uint64  `json:"forwarded"` // as in RabbitMQ 4.2
 }
 
 func describeShovel(node string, s *shovel.Status) shovelInfo {

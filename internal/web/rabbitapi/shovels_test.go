@@ -123,7 +123,8 @@ func TestShovels(t *testing.T) {
 	m.ok(404, "DELETE", "/api/shovels/vhost/%2F/s", "")
 }
 
-// A message that the destination refuses is not lost, and comes once there is room.
+// A message that the full destination refuses is not lost, and arrives once the destination has
+// room.
 func TestShovelToAFullQueue(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/queues/%2F/from", `{"durable":true}`)
@@ -135,7 +136,7 @@ func TestShovelToAFullQueue(t *testing.T) {
 	publish("to", "in the way")
 	publish("from", "1")
 	m.ok(201, "PUT", "/api/parameters/shovel/%2F/s", `{"value":{"src-uri":"amqp://","src-queue":"from","dest-uri":"amqp://","dest-queue":"to","src-delete-after":1}}`)
-	eventually(m, "/api/queues/%2F?sort=name", func(all []object) bool { // it came back
+	eventually(m, "/api/queues/%2F?sort=name", func(all []object) bool { // the message was requeued
 		stats, _ := all[0]["message_stats"].(object)
 		again, _ := stats["redeliver"].(float64)
 		return again > 0
@@ -147,7 +148,8 @@ func TestShovelToAFullQueue(t *testing.T) {
 	}
 }
 
-// A user who defines a shovel needs access to every vhost that it enters without a password.
+// A user who defines a shovel needs access to every vhost that the shovel connects to without a
+// password.
 func TestRightsOfShovels(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/vhosts/mine", "{}")

@@ -21,8 +21,8 @@ type userInfo struct {
 	Tags     any       `json:"tags"`
 	Limits   rawObject `json:"limits"`
 	Password *string   `json:"password,omitempty"` // only in requests
-	// Scram are the verifiers of the password, only in definitions. They are Polylog's
-	// own.
+	// Scram holds the password's SCRAM credentials. It is a Polylog extension, and appears only
+	// in definitions.
 	Scram []scramInfo `json:"polylog_scram,omitempty"`
 }
 
@@ -46,7 +46,7 @@ func describeUser(b *broker.Broker, u *access.User) userInfo {
 	}
 }
 
-// spec reads what a request, or a definition, says of a user.
+// spec converts a user from a request or a definitions file to a UserSpec.
 func (u *userInfo) spec(name string) (*metadata.UserSpec, error) {
 	s := &metadata.UserSpec{Name: name, Tags: tagList(u.Tags)}
 	for _, v := range u.Scram {
@@ -193,7 +193,7 @@ func (a *api) dropUser(b *broker.Broker, name string) error {
 	return nil
 }
 
-// permissionInfo is what a user may do in a vhost.
+// permissionInfo is a user's permission in one vhost.
 type permissionInfo struct {
 	User      string `json:"user"`
 	Vhost     string `json:"vhost"`
@@ -244,7 +244,7 @@ func permissionsAndRules(b *broker.Broker) []permissionInfo {
 	return list
 }
 
-// showPermissions answers with the permissions that fit.
+// showPermissions responds with the permissions for which fits returns true.
 func (q *request) showPermissions(fits func(permissionInfo) bool) {
 	list := []permissionInfo{}
 	for _, p := range permissionsAndRules(q.broker) {

@@ -69,7 +69,7 @@ func (a *api) showVhosts(q *request, names []string) []vhostInfo {
 	for _, name := range names {
 		v, ok := known[name]
 		if !ok {
-			continue // deleted since
+			continue // the vhost was just deleted
 		}
 		v.queueTotals = &queueTotals{}
 		for queue := range q.broker.ListQueues(name) {
@@ -133,7 +133,7 @@ func (a *api) putVhost(q *request) {
 	q.done(created)
 }
 
-// traced reports whether this node traces what goes on in a vhost.
+// traced reports whether message tracing is enabled for a vhost on this node.
 func (a *api) traced(vhost string) bool {
 	s := a.node.AMQP()
 	return s != nil && s.Traced(vhost)
@@ -186,7 +186,7 @@ func (q *request) protect(protected bool) {
 	}
 }
 
-// tagList reads tags, which are a list or a text with commas.
+// tagList parses tags, given as a JSON list or as a comma-separated string.
 func tagList(v any) (list []string) {
 	switch v := v.(type) {
 	case string:

@@ -20,7 +20,7 @@ func TestSeenVhosts(t *testing.T) {
 	all, own := []string{"/", "hidden", "own"}, []string{"own"}
 	for _, c := range []struct {
 		tag    string
-		vhosts []string // that are listed
+		vhosts []string // the vhosts that the user sees listed
 		inside int      // the status for listing the hidden vhost's objects
 		about  int      // the status for getting the hidden vhost itself
 	}{
