@@ -57,7 +57,7 @@ var answered = []struct {
 		{"internal/broker", "ErrChanged", "AMQP stores no protocol attributes"},
 		{"internal/broker", "ErrLeaseLost ErrLeaseOver ErrNotScheduled ErrSettled ErrTooLong", "leases by time and scheduled messages have no method in AMQP"},
 	}},
-	{"internal/web/api", []exception{
+	{"internal/ops", []exception{
 		{"internal/broker", "ErrAbandoned", "the default status 503 is correct"},
 		{"internal/broker/shard", "ErrUnavailable", "the default status 503 is correct"},
 		{"internal/broker/shard", "ErrResharded", "only Kinesis clients write to Kinesis shards"},
@@ -72,7 +72,7 @@ var answered = []struct {
 		{"internal/broker/items", "", "only Redis and DynamoDB use key-value items"},
 		{"internal/state/txn", "", "producers' transactions are Kafka's"},
 		{"internal/state/dedup", "", "producers' sequences are Kafka's"},
-		{"internal/state/access", "ErrDenied ErrTooMany", "answered by authorize, and wrapped in the broker's ErrPolicy"},
+		{"internal/state/access", "ErrTooMany", "wrapped in the broker's ErrPolicy"},
 		{"internal/state/access", "ErrInvalidQuota", "quotas are changed through Kafka"},
 		{"internal/state/parameter", "", "parameters are changed through the management API"},
 		{"internal/state/member", "", "only nodes send membership commands"},
