@@ -9,8 +9,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
+func accessKeyRoutes() []endpoint {
+	return []endpoint{
+		withResult("GET /v1/access-keys", "List access keys, without their secrets", listAccessKeys),
+		withBodyAndResult("POST /v1/access-keys", "Create an access key for SQS and Kinesis", createAccessKey),
+		plain("DELETE /v1/access-keys/{name}", "Delete an access key", deleteAccessKey),
+	}
+}
+
 // listAccessKeys lists the access keys, without their secrets.
-func (definitions) listAccessKeys(c *call) (any, error) {
+func listAccessKeys(c *call) ([]apitypes.AccessKey, error) {
 	list := []apitypes.AccessKey{}
 	for _, k := range c.b.Metadata.AccessKeys() {
 		tenant := k.Tenant
@@ -24,23 +32,19 @@ func (definitions) listAccessKeys(c *call) (any, error) {
 
 // createAccessKey creates an access key. The response is the only place where its secret is
 // shown.
-func (d definitions) createAccessKey(c *call) (any, error) {
-	n, err := decodeBody[apitypes.NewAccessKey](c)
-	if err != nil {
-		return nil, err
-	}
+func createAccessKey(c *call, n apitypes.NewAccessKey) (apitypes.NewAccessKey, error) {
 	if c.b.Metadata.AccessKey(n.ID) != nil {
-		return nil, wrong("there is an access key '%s' already: delete it first", n.ID)
+		return apitypes.NewAccessKey{}, wrong("there is an access key '%s' already: delete it first", n.ID)
 	}
 	c.concerns("access key of user '%s'", n.User)
 	key := access.AccessKey{ID: n.ID, User: n.User, Tenant: c.tenant, Created: time.Now().UnixMilli()}
-	return broker.AwaitValueContext(c.Context(), func(done func(any, error)) {
-		d.node.CreateAccessKey(key, n.Secret, func(id, secret string, err error) {
+	return broker.AwaitValueContext(c.Context(), func(done func(apitypes.NewAccessKey, error)) {
+		c.node.CreateAccessKey(key, n.Secret, func(id, secret string, err error) {
 			done(apitypes.NewAccessKey{ID: id, User: n.User, Secret: secret}, err)
 		})
 	})
 }
 
-func (definitions) deleteAccessKey(c *call) (any, error) {
-	return nil, broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeleteAccessKey(c.name(), done) })
+func deleteAccessKey(c *call) error {
+	return broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeleteAccessKey(c.name(), done) })
 }

@@ -31,65 +31,28 @@ const (
 
 // Routes returns the API's handlers by http.ServeMux pattern. Each checks permissions itself.
 func Routes(n ops.Node, meter *ops.Meter) map[string]http.Handler {
-	all := map[string]http.Handler{
-		"GET /v1/health": Health(n, meter, http.StatusOK),
-		"GET /v1/node": RequireMonitor(n, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			writeJSON(w, http.StatusOK, describe(n))
-		})),
+	all := map[string]http.Handler{}
+	for _, r := range allRoutes() {
+		if r.unguarded != nil {
+			all[r.pattern] = r.unguarded(n, meter)
+		} else {
+			all[r.pattern] = guard(n, r)
+		}
 	}
-	d := definitions{n}
-	for pattern, h := range d.routes() {
-		all[pattern] = d.guard(h)
-	}
-	all[clusterRoute] = d.whileStarting(all[clusterRoute])
+	all[clusterRoute] = whileStarting(n, all[clusterRoute])
 	return all
-}
-
-// definitions has the handlers that need an administrator.
-type definitions struct{ node ops.Node }
-
-// routes returns the handlers by pattern.
-func (d definitions) routes() map[string]handler {
-	return map[string]handler{
-		"GET /v1/queues": d.listQueues, "GET /v1/queues/{name}": d.getQueue, "PUT /v1/queues/{name}": d.putQueue,
-		"DELETE /v1/queues/{name}": d.deleteQueue, "POST /v1/queues/{name}/purge": d.purgeQueue,
-		"POST /v1/queues/{name}/peek": d.peekQueue, "POST /v1/queues/{name}/redrive": d.redriveQueue,
-		"GET /v1/queues/{name}/schedule": d.listSchedule, "POST /v1/queues/{name}/schedule/cancel": d.cancelScheduled,
-		"POST /v1/queues/{name}/schedule/now": d.deliverNow,
-		"POST /v1/groups/{name}/redrive":      d.redriveGroup,
-		"GET /v1/policies":                    d.listPolicies, "PUT /v1/policies/{name}": d.putPolicy, "DELETE /v1/policies/{name}": d.deletePolicy,
-		"GET /v1/exchanges": d.listExchanges, "GET /v1/exchanges/{name}": d.getExchange,
-		"PUT /v1/exchanges/{name}": d.putExchange, "DELETE /v1/exchanges/{name}": d.deleteExchange,
-		"GET /v1/bindings": d.listBindings, "POST /v1/bindings": d.bind, "POST /v1/bindings/remove": d.unbind,
-		"GET /v1/tenants": d.listTenants, "PUT /v1/tenants/{name}": d.putTenant, "DELETE /v1/tenants/{name}": d.deleteTenant,
-		"PUT /v1/tenants/{name}/protection": d.protectTenant(true), "DELETE /v1/tenants/{name}/protection": d.protectTenant(false),
-		"GET /v1/users": d.listUsers, "PUT /v1/users/{name}": d.putUser, "DELETE /v1/users/{name}": d.deleteUser,
-		"GET /v1/cluster":                         d.getCluster,
-		"POST /v1/cluster/invitations":            d.invite,
-		"POST /v1/cluster/finish-upgrade":         d.finishUpgrade,
-		"POST /v1/cluster/nodes/{id}/drain":       d.drain,
-		"GET /v1/cluster/nodes/{id}/safe-to-stop": d.safeToStop,
-		"GET /v1/rules":                           d.listRules, "POST /v1/rules": d.putRules, "POST /v1/rules/remove": d.removeRules,
-		"GET /v1/tokens": d.listTokens, "POST /v1/tokens": d.createToken, "DELETE /v1/tokens/{name}": d.deleteToken,
-		"GET /v1/access-keys": d.listAccessKeys, "POST /v1/access-keys": d.createAccessKey, "DELETE /v1/access-keys/{name}": d.deleteAccessKey,
-		"GET /v1/settings":                d.listSettings,
-		"PUT /v1/settings/{name}":         d.putSetting,
-		"PUT /v1/users/{name}/permission": d.setPermission, "DELETE /v1/users/{name}/permission": d.clearPermission,
-	}
 }
 
 // call is one request.
 type call struct {
 	*http.Request
+	node   ops.Node
 	ops    *ops.Operator
 	b      *broker.Broker
 	tenant string
 	// existed is set if the object that a PUT declares already existed.
 	existed bool
 }
-
-// handler handles a call. It returns the response body, or nil for an empty response.
-type handler func(c *call) (any, error)
 
 func wrong(format string, args ...any) error {
 	return ops.Errorf(ops.Invalid, format, args...)
@@ -99,29 +62,28 @@ func missing(what, name, tenant string) error {
 	return ops.Errorf(ops.NotFound, "no %s '%s' in vhost '%s'", what, name, tenant)
 }
 
-// guard admits only administrators: clients with an administrator's credentials, and clients on
-// this machine without credentials.
-func (d definitions) guard(h handler) http.Handler {
+// guard returns the handler of a route, which first authorizes the client.
+func guard(n ops.Node, rt endpoint) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := d.node.Await(r.Context()); err != nil {
+		if err := n.Await(r.Context()); err != nil {
 			fail(w, ops.Errorf(ops.Unavailable, "%w", err))
 			return
 		}
-		b := d.node.Broker()
-		who, err := authorize(d.node, r)
+		b := n.Broker()
+		who, err := authorize(n, r, rt.permission != "")
 		if err != nil {
 			w.Header().Set("WWW-Authenticate", `Basic realm="Polylog"`)
 			fail(w, err)
 			return
 		}
-		op, err := ops.NewOperator(d.node, who, r.URL.Query().Get("tenant"))
+		op, err := ops.NewOperator(n, who, r.URL.Query().Get("tenant"))
 		if err != nil {
 			fail(w, err)
 			return
 		}
-		c := &call{Request: r, ops: op, b: b, tenant: op.Tenant}
+		c := &call{Request: r, node: n, ops: op, b: b, tenant: op.Tenant}
 		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-		body, err := h(c)
+		body, err := rt.handle(c)
 		if c.existed {
 			w.Header().Set(apitypes.Existed, "true")
 		}

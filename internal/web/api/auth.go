@@ -11,15 +11,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// authorize checks that a request comes from an administrator.
-func authorize(n ops.Node, r *http.Request) (access.Principal, error) {
+// authorize checks that a request comes from an administrator or, if anyUser is set, from any
+// user who is logged in. Clients on this machine may be administrators without credentials.
+func authorize(n ops.Node, r *http.Request, anyUser bool) (access.Principal, error) {
 	who, err := n.Identify(r)
 	if err != nil {
 		return who, ops.Errorf(ops.Unauthenticated, "%w", err)
 	}
 	err = n.Broker().Authorize(who, access.Admin, access.Resource{Type: access.Cluster})
 	switch {
-	case err == nil:
+	case err == nil, anyUser && who.Name != "":
 		return who, nil
 	case who.Name == "":
 		return who, ops.Errorf(ops.Unauthenticated, "the request needs a name and password, or a token: %s",
@@ -27,6 +28,9 @@ func authorize(n ops.Node, r *http.Request) (access.Principal, error) {
 	}
 	return who, ops.Errorf(ops.Denied, "%w", err)
 }
+
+// monitorPermission describes what RequireMonitor requires.
+const monitorPermission = "the tag monitoring or administrator"
 
 // monitorTags are the tags of users who may read a node's health and metrics.
 var monitorTags = []string{"monitoring", access.AdministratorTag}

@@ -2,14 +2,12 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"strconv"
 	"time"
 
 	"github.com/google/uuid"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -20,11 +18,21 @@ import (
 // drainTime bounds how long other nodes may take to assume a drained node's leaderships.
 const drainTime = 30 * time.Second
 
-// getCluster responds with the cluster's nodes and the placement of its shards.
-func (d definitions) getCluster(c *call) (any, error) { return d.describeCluster(c.b), nil }
+func clusterRoutes() []endpoint {
+	return []endpoint{
+		withResult(clusterRoute, "Describe the nodes and the placement of shards", getCluster),
+		withBodyAndResult("POST /v1/cluster/invitations", "Create an invitation with which a node joins", invite),
+		withResult("POST /v1/cluster/finish-upgrade", "Make an upgrade final", finishUpgrade),
+		plain("POST /v1/cluster/nodes/{id}/drain", "Move all leaderships away from a node", drain),
+		withResult("GET /v1/cluster/nodes/{id}/safe-to-stop", "Check whether a node can stop without an outage", safeToStop),
+	}
+}
 
-func (d definitions) describeCluster(b *broker.Broker) apitypes.Cluster {
-	status := d.node.Members().Status()
+// getCluster responds with the cluster's nodes and the placement of its shards.
+func getCluster(c *call) (apitypes.Cluster, error) { return describeCluster(c.node), nil }
+
+func describeCluster(node ops.Node) apitypes.Cluster {
+	b, status := node.Broker(), node.Members().Status()
 	answer := apitypes.Cluster{
 		ID: uuid.UUID(b.ClusterID()).String(), Node: uint64(b.NodeID()), Leader: uint64(b.Metadata.Controller()),
 		Level: b.FeatureLevel(), HighestLevel: member.HighestLevel, Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{},
@@ -57,31 +65,27 @@ func numbers(nodes []record.NodeID) []uint64 {
 }
 
 // invite creates an invitation with which a node can join the cluster.
-func (d definitions) invite(c *call) (any, error) {
-	var asked apitypes.Invite
-	if err := json.NewDecoder(c.Body).Decode(&asked); err != nil {
-		return nil, wrong("the request is not valid JSON: %v", err)
-	}
-	token, err := d.node.Members().Invite(c.Context(), membership.Addresses{Listen: asked.Listen, Advertise: asked.Advertise})
+func invite(c *call, asked apitypes.Invite) (apitypes.Invitation, error) {
+	token, err := c.node.Members().Invite(c.Context(), membership.Addresses{Listen: asked.Listen, Advertise: asked.Advertise})
 	switch {
 	case errors.Is(err, membership.ErrNoAddress):
-		return nil, wrong("%v; give an address of this machine that the other nodes can reach, such as --listen 10.0.0.1:7633", err)
+		return apitypes.Invitation{}, wrong("%v; give an address of this machine that the other nodes can reach, such as --listen 10.0.0.1:7633", err)
 	case errors.Is(err, membership.ErrNoAdvertise):
-		return nil, wrong("%v; name that one too, such as --advertise 10.0.0.1:7633", err)
+		return apitypes.Invitation{}, wrong("%v; name that one too, such as --advertise 10.0.0.1:7633", err)
 	case errors.Is(err, membership.ErrListen):
-		return nil, ops.Errorf(ops.Conflict, "%w", err)
+		return apitypes.Invitation{}, ops.Errorf(ops.Conflict, "%w", err)
 	case err != nil:
-		return nil, err
+		return apitypes.Invitation{}, err
 	}
 	return apitypes.Invitation{Token: token.String()}, nil
 }
 
 // finishUpgrade makes an upgrade final, and answers like getCluster.
-func (d definitions) finishUpgrade(c *call) (any, error) {
-	if err := d.node.Members().FinishUpgrade(c.Context()); err != nil {
-		return nil, err
+func finishUpgrade(c *call) (apitypes.Cluster, error) {
+	if err := c.node.Members().FinishUpgrade(c.Context()); err != nil {
+		return apitypes.Cluster{}, err
 	}
-	return d.getCluster(c)
+	return getCluster(c)
 }
 
 // nodeOf reads the id of a node in a path.
@@ -94,21 +98,21 @@ func nodeOf(c *call) (record.NodeID, error) {
 }
 
 // drain moves all leaderships away from a node.
-func (d definitions) drain(c *call) (any, error) {
+func drain(c *call) error {
 	id, err := nodeOf(c)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), drainTime)
 	defer cancel()
-	return nil, d.node.Members().DrainNode(ctx, id)
+	return c.node.Members().DrainNode(ctx, id)
 }
 
-func (d definitions) safeToStop(c *call) (any, error) {
+func safeToStop(c *call) (apitypes.SafeToStop, error) {
 	id, err := nodeOf(c)
 	if err != nil {
-		return nil, err
+		return apitypes.SafeToStop{}, err
 	}
-	why := d.node.Members().SafeToStop(id)
+	why := c.node.Members().SafeToStop(id)
 	return apitypes.SafeToStop{Safe: why == "", Why: why}, nil
 }

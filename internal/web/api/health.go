@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
+
+func healthRoutes() []endpoint {
+	return []endpoint{{
+		pattern: "GET /v1/health", summary: "Run health checks", response: reflect.TypeFor[apitypes.Health](), permission: monitorPermission,
+		query: []parameter{
+			textParam("checks", "The checks to run, separated by commas."),
+			textParam("name", "Check only the group or queue with this name."),
+			textParam("max-lag", "The lag at which the lag check fails, such as 90s."),
+			numberParam("max-messages", "The number of dead letters that is still healthy."),
+			numberParam("days", "The days for which certificates must remain valid."),
+		},
+		unguarded: func(n ops.Node, m *ops.Meter) http.Handler { return Health(n, m, http.StatusOK) },
+	}}
+}
 
 // Health returns a handler, behind RequireMonitor, that runs the checks that a request names.
 // failed is the HTTP status to use when a check fails: probes need an error status, while API

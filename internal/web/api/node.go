@@ -1,6 +1,8 @@
 package api
 
 import (
+	"net/http"
+	"reflect"
 	"time"
 
 	"github.com/google/uuid"
@@ -9,6 +11,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/store"
 )
+
+func nodeRoutes() []endpoint {
+	return []endpoint{{
+		pattern: "GET /v1/node", summary: "Describe this node", response: reflect.TypeFor[node](), permission: monitorPermission,
+		unguarded: func(n ops.Node, _ *ops.Meter) http.Handler {
+			return RequireMonitor(n, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, describe(n)) }))
+		},
+	}}
+}
 
 // node is the answer to GET /v1/node.
 type node struct {

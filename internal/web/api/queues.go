@@ -11,6 +11,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
+func queueRoutes() []endpoint {
+	return []endpoint{
+		withResult("GET /v1/queues", "List queues", listQueues),
+		withResult("GET /v1/queues/{name}", "Describe a queue", getQueue),
+		withBodyAndResult("PUT /v1/queues/{name}", "Declare a queue", putQueue),
+		withResult("DELETE /v1/queues/{name}", "Delete a queue", deleteQueue,
+			flagParam("if-unused", "Fail if the queue has consumers."), flagParam("if-empty", "Fail if the queue has messages.")),
+		withResult("POST /v1/queues/{name}/purge", "Delete a queue's ready messages", purgeQueue),
+		withResult("POST /v1/queues/{name}/peek", "Show a queue's next messages", peekQueue, numberParam("max", "The most messages to return. The default is 10.")),
+		withBodyAndResult("POST /v1/queues/{name}/redrive", "Move messages to another queue", redriveQueue),
+	}
+}
+
 func describeQueue(q *queues.Queue) apitypes.Queue {
 	s, p := q.Stats(), q.Partition()
 	out := apitypes.Queue{
@@ -26,7 +39,7 @@ func describeQueue(q *queues.Queue) apitypes.Queue {
 	return out
 }
 
-func (definitions) listQueues(c *call) (any, error) {
+func listQueues(c *call) ([]apitypes.Queue, error) {
 	list := []apitypes.Queue{}
 	for q := range c.b.ListQueues(c.tenant) {
 		list = append(list, describeQueue(q))
@@ -53,26 +66,22 @@ func (c *call) queue(name string) (*queues.Queue, error) {
 	return nil, missing("queue", name, c.tenant)
 }
 
-func (definitions) getQueue(c *call) (any, error) {
+func getQueue(c *call) (apitypes.Queue, error) {
 	q, err := c.queue(c.name())
 	if err != nil {
-		return nil, err
+		return apitypes.Queue{}, err
 	}
 	return describeQueue(q), nil
 }
 
-func (definitions) putQueue(c *call) (any, error) {
-	n, err := decodeBody[apitypes.NewQueue](c)
-	if err != nil {
-		return nil, err
-	}
+func putQueue(c *call, n apitypes.NewQueue) (apitypes.Queue, error) {
 	args, err := encode(n.Arguments)
 	if err != nil {
-		return nil, err
+		return apitypes.Queue{}, err
 	}
 	spec := &broker.QueueSpec{Tenant: c.tenant, Name: c.name(), Durable: n.Durable, AutoDelete: n.AutoDelete, Arguments: args}
 	if err := amqp.CompleteQueue(c.b, spec, "queue '"+c.name()+"'"); err != nil {
-		return nil, wrong("%v", err)
+		return apitypes.Queue{}, wrong("%v", err)
 	}
 	q, err := broker.AwaitValueContext(c.Context(), func(done func(*queues.Queue, error)) {
 		c.b.DeclareQueue(spec, func(q *queues.Queue, created bool, err error) {
@@ -81,54 +90,50 @@ func (definitions) putQueue(c *call) (any, error) {
 		})
 	})
 	if err != nil {
-		return nil, err
+		return apitypes.Queue{}, err
 	}
 	return describeQueue(q), nil
 }
 
-func (definitions) deleteQueue(c *call) (any, error) {
+func deleteQueue(c *call) (apitypes.Count, error) {
 	q, err := c.queue(c.name())
 	if err != nil {
-		return nil, err
+		return apitypes.Count{}, err
 	}
 	ifUnused, err := c.flag("if-unused")
 	if err != nil {
-		return nil, err
+		return apitypes.Count{}, err
 	}
 	ifEmpty, err := c.flag("if-empty")
 	if err != nil {
-		return nil, err
+		return apitypes.Count{}, err
 	}
 	n, err := broker.AwaitValueContext(c.Context(), func(done func(int64, error)) { c.b.DeleteQueue(q, ifUnused, ifEmpty, done) })
 	return apitypes.Count{Messages: n}, err
 }
 
-func (definitions) purgeQueue(c *call) (any, error) {
+func purgeQueue(c *call) (apitypes.Count, error) {
 	q, err := c.queue(c.name())
 	if err != nil {
-		return nil, err
+		return apitypes.Count{}, err
 	}
 	n, err := broker.AwaitValueContext(c.Context(), q.Purge)
 	return apitypes.Count{Messages: n}, err
 }
 
-func (definitions) redriveQueue(c *call) (any, error) {
-	r, err := decodeBody[apitypes.Redrive](c)
-	if err != nil {
-		return nil, err
-	}
+func redriveQueue(c *call, r apitypes.Redrive) (apitypes.Count, error) {
 	from, err := c.queue(c.name())
 	if err != nil {
-		return nil, err
+		return apitypes.Count{}, err
 	}
 	to, err := c.target(r.To)
 	switch {
 	case err != nil:
-		return nil, err
+		return apitypes.Count{}, err
 	case to == from:
-		return nil, wrong("a queue cannot be redriven to itself")
+		return apitypes.Count{}, wrong("a queue cannot be redriven to itself")
 	case r.Max < 0:
-		return nil, wrong("max is %d", r.Max)
+		return apitypes.Count{}, wrong("max is %d", r.Max)
 	}
 	n, err := broker.AwaitValueContext(c.Context(), func(done func(int64, error)) { c.b.Redrive(from, to, r.Max, done) })
 	return apitypes.Count{Messages: n}, err
@@ -136,7 +141,7 @@ func (definitions) redriveQueue(c *call) (any, error) {
 
 // peekQueue gets messages and requeues them, as RabbitMQ's console does. They keep their
 // positions and are marked as redelivered.
-func (definitions) peekQueue(c *call) (any, error) {
+func peekQueue(c *call) ([]apitypes.Message, error) {
 	q, err := c.queue(c.name())
 	if err != nil {
 		return nil, err

@@ -8,6 +8,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
+func ruleRoutes() []endpoint {
+	return []endpoint{
+		withResult("GET /v1/rules", "List ACLs", listRules, flagParam("all", "Include the ACLs that are derived from permissions.")),
+		withBody("POST /v1/rules", "Add ACLs", putRules),
+		withBody("POST /v1/rules/remove", "Delete ACLs", removeRules),
+	}
+}
+
 // loginOf returns the user's apitypes.User.Login: which mechanisms can check the user's
 // password.
 func loginOf(u *metadata.User) string {
@@ -22,7 +30,7 @@ func loginOf(u *metadata.User) string {
 
 // listRules lists the rules that are not derived from a permission, or all rules with
 // ?all=true.
-func (definitions) listRules(c *call) (any, error) {
+func listRules(c *call) ([]apitypes.Rule, error) {
 	all, err := c.flag("all")
 	if err != nil {
 		return nil, err
@@ -40,8 +48,8 @@ func (definitions) listRules(c *call) (any, error) {
 
 // putRules adds access rules. It refuses a rule that would have no effect; only an import of
 // definitions stores such rules.
-func (definitions) putRules(c *call) (any, error) {
-	return nil, c.changeRules(func(rules []access.Rule, done func(error)) {
+func putRules(c *call, list []apitypes.Rule) error {
+	return c.changeRules(list, func(rules []access.Rule, done func(error)) {
 		for _, r := range rules {
 			if err := r.CheckEffective(); err != nil {
 				done(err)
@@ -52,17 +60,13 @@ func (definitions) putRules(c *call) (any, error) {
 	})
 }
 
-func (definitions) removeRules(c *call) (any, error) {
-	return nil, c.changeRules(c.b.Metadata.DeleteRules)
+func removeRules(c *call, list []apitypes.Rule) error {
+	return c.changeRules(list, c.b.Metadata.DeleteRules)
 }
 
-// changeRules decodes the rules in the body and passes them to change, which adds or deletes
+// changeRules converts the rules in the body and passes them to change, which adds or deletes
 // them.
-func (c *call) changeRules(change func([]access.Rule, func(error))) error {
-	list, err := decodeBody[[]apitypes.Rule](c)
-	if err != nil {
-		return err
-	}
+func (c *call) changeRules(list []apitypes.Rule, change func([]access.Rule, func(error))) error {
 	var rules []access.Rule
 	for _, x := range list {
 		r, err := rabbitapi.ReadRule(x)

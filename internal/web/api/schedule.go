@@ -10,7 +10,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-func (definitions) listSchedule(c *call) (any, error) {
+func scheduleRoutes() []endpoint {
+	operatorParam := flagParam("operator", "Use operator policies, which limit what other policies and clients set.")
+	return []endpoint{
+		withResult("GET /v1/queues/{name}/schedule", "List scheduled messages", listSchedule,
+			numberParam("from", "The earliest due time, in Unix milliseconds."), numberParam("max", "The most messages to return. The default is 100.")),
+		withBody("POST /v1/queues/{name}/schedule/cancel", "Delete a scheduled message", cancelScheduled),
+		withBody("POST /v1/queues/{name}/schedule/now", "Deliver a scheduled message now", deliverNow),
+		withResult("GET /v1/policies", "List policies", listPolicies, operatorParam),
+		withBody("PUT /v1/policies/{name}", "Create or replace a policy", putPolicy, operatorParam),
+		plain("DELETE /v1/policies/{name}", "Delete a policy", deletePolicy, operatorParam),
+	}
+}
+
+func listSchedule(c *call) ([]apitypes.Scheduled, error) {
 	q, err := c.queue(c.name())
 	if err != nil {
 		return nil, err
@@ -31,29 +44,25 @@ func (definitions) listSchedule(c *call) (any, error) {
 	return list, err
 }
 
-func (definitions) cancelScheduled(c *call) (any, error) {
-	return c.reschedule((*queues.Queue).CancelScheduled)
+func cancelScheduled(c *call, x apitypes.Scheduled) error {
+	return c.reschedule(x, (*queues.Queue).CancelScheduled)
 }
 
-func (definitions) deliverNow(c *call) (any, error) {
-	return c.reschedule((*queues.Queue).DeliverNow)
+func deliverNow(c *call, x apitypes.Scheduled) error {
+	return c.reschedule(x, (*queues.Queue).DeliverNow)
 }
 
-func (c *call) reschedule(change func(*queues.Queue, queues.Scheduled, func(error))) (any, error) {
-	x, err := decodeBody[apitypes.Scheduled](c)
-	if err != nil {
-		return nil, err
-	}
+func (c *call) reschedule(x apitypes.Scheduled, change func(*queues.Queue, queues.Scheduled, func(error))) error {
 	q, err := c.queue(c.name())
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return nil, broker.AwaitContext(c.Context(), func(done func(error)) {
+	return broker.AwaitContext(c.Context(), func(done func(error)) {
 		change(q, queues.Scheduled{At: x.At, Offset: record.Offset(x.Offset), Priority: x.Level}, done)
 	})
 }
 
-func (definitions) listPolicies(c *call) (any, error) {
+func listPolicies(c *call) ([]apitypes.Policy, error) {
 	operator, err := c.flag("operator")
 	if err != nil {
 		return nil, err
@@ -68,30 +77,26 @@ func (definitions) listPolicies(c *call) (any, error) {
 	return list, err
 }
 
-func (definitions) putPolicy(c *call) (any, error) {
+func putPolicy(c *call, p apitypes.Policy) error {
 	operator, err := c.flag("operator")
 	if err != nil {
-		return nil, err
-	}
-	p, err := decodeBody[apitypes.Policy](c)
-	if err != nil {
-		return nil, err
+		return err
 	}
 	definition, err := encode(p.Definition)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	policy := &metadata.Policy{
 		Tenant: c.tenant, Name: c.name(), Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: definition,
 	}
 	_, err = broker.AwaitValueContext(c.Context(), func(done func(bool, error)) { c.b.Metadata.PutPolicy(policy, done) })
-	return nil, err
+	return err
 }
 
-func (definitions) deletePolicy(c *call) (any, error) {
+func deletePolicy(c *call) error {
 	operator, err := c.flag("operator")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return nil, broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeletePolicy(c.tenant, c.name(), operator, done) })
+	return broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeletePolicy(c.tenant, c.name(), operator, done) })
 }

@@ -11,15 +11,22 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 )
 
+func settingRoutes() []endpoint {
+	return []endpoint{
+		withResult("GET /v1/settings", "List the settings that were changed at run time", listSettings),
+		withBody("PUT /v1/settings/{name}", "Change a setting of the running server", putSetting),
+	}
+}
+
 // listSettings returns the settings changed at run time: those of this process, and the stored
 // broker settings.
-func (d definitions) listSettings(*call) (any, error) {
-	changed := d.node.Changed()
+func listSettings(c *call) ([]apitypes.ChangedSetting, error) {
+	changed := c.node.Changed()
 	list := []apitypes.ChangedSetting{}
 	for _, key := range slices.Sorted(maps.Keys(changed)) {
 		list = append(list, apitypes.ChangedSetting{Name: key, Value: changed[key]})
 	}
-	set := d.node.Broker().Metadata.DynamicSettings()
+	set := c.node.Broker().Metadata.DynamicSettings()
 	own := set.Of(dynamic.Resource{Level: dynamic.Broker})
 	for _, p := range kafkaconfig.Overlay(own, set.Of(dynamic.Resource{Level: dynamic.Cluster})) {
 		s := apitypes.ChangedSetting{Name: p.Name, Value: p.Value, Stored: "cluster default", Doc: set.BrokerDefs().Lookup(p.Name).Doc}
@@ -32,26 +39,22 @@ func (d definitions) listSettings(*call) (any, error) {
 }
 
 // putSetting changes a setting of the running server.
-func (d definitions) putSetting(c *call) (any, error) {
-	body, err := decodeBody[apitypes.Setting](c)
-	if err != nil {
-		return nil, err
-	}
-	b := d.node.Broker()
+func putSetting(c *call, body apitypes.Setting) error {
+	b := c.node.Broker()
 	if b.Metadata.DynamicSettings().BrokerDefs().Lookup(c.name()) == nil {
-		if err := d.node.Set(c.name(), body.Value); err != nil {
-			return nil, wrong("%w", err)
+		if err := c.node.Set(c.name(), body.Value); err != nil {
+			return wrong("%w", err)
 		}
-		return nil, nil
+		return nil
 	}
 	change := kafkaconfig.Change{Op: kafkaconfig.Set, Name: c.name(), Value: body.Value}
 	if body.Value == "default" {
 		change.Op = kafkaconfig.Delete
 	}
 	cmd := &dynamic.Alter{Resource: dynamic.Resource{Level: dynamic.Broker}, Changes: []kafkaconfig.Change{change}}
-	err = broker.AwaitContext(c.Context(), func(done func(error)) { b.Metadata.AlterSettings(cmd, false, done) })
+	err := broker.AwaitContext(c.Context(), func(done func(error)) { b.Metadata.AlterSettings(cmd, false, done) })
 	if errors.Is(err, kafkaconfig.ErrInvalid) {
 		err = wrong("%w", err)
 	}
-	return nil, err
+	return err
 }

@@ -21,21 +21,21 @@ const (
 // whileStarting answers clusterRoute for a server that waits for other nodes, and otherwise
 // calls next. Users cannot be checked before the metadata is current, so only trusted clients
 // get the details.
-func (d definitions) whileStarting(next http.Handler) http.Handler {
+func whileStarting(n ops.Node, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), startingTime)
 		defer cancel()
-		if d.node.Await(ctx) == nil || d.node.State() != ops.Starting {
+		if n.Await(ctx) == nil || n.State() != ops.Starting {
 			next.ServeHTTP(w, r)
 			return
 		}
-		if !d.node.Trusts(listen.Caller(r)) {
+		if !n.Trusts(listen.Caller(r)) {
 			fail(w, ops.Errorf(ops.Unavailable, "%w", errors.New("the server is starting; its log says what it waits for")))
 			return
 		}
-		answer := apitypes.Cluster{Why: d.node.WaitsFor(), Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{}}
-		if b := d.node.Broker(); b != nil {
-			answer = d.describeCluster(b)
+		answer := apitypes.Cluster{Why: n.WaitsFor(), Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{}}
+		if n.Broker() != nil {
+			answer = describeCluster(n)
 			if answer.Why == "" {
 				answer.Why = "this node is catching up"
 			}

@@ -1,0 +1,107 @@
+package api
+
+import (
+	"net/http"
+	"reflect"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+)
+
+// allRoutes returns the table of routes, from which both the handlers and the OpenAPI document
+// are built. Each file lists its own routes.
+func allRoutes() []endpoint {
+	return slices.Concat(
+		accessKeyRoutes(),
+		clusterRoutes(),
+		exchangeRoutes(),
+		healthRoutes(),
+		nodeRoutes(),
+		queueRoutes(),
+		ruleRoutes(),
+		scheduleRoutes(),
+		settingRoutes(),
+		shareGroupRoutes(),
+		tenantRoutes(),
+		tokenRoutes(),
+		userRoutes(),
+	)
+}
+
+// endpoint is one route of the API. Create one with plain, withResult, withBody or
+// withBodyAndResult, which take the types of the bodies from the handler's signature. A route
+// needs an administrator, unless it is marked with needs.
+type endpoint struct {
+	pattern string // for http.ServeMux, with the method
+	summary string // one imperative phrase, without a full stop
+	// query lists the query parameters, except tenant and name, which the document adds.
+	query []parameter
+	// request and response are the types of the JSON bodies, or nil for none.
+	request, response reflect.Type
+	// permission describes what the operation requires of a user. Empty means an administrator.
+	permission string
+
+	// handle returns the response body, or nil for an empty response.
+	handle func(*call) (any, error)
+	// unguarded replaces handle in routes that also answer while the node starts. Its handler
+	// checks permissions itself.
+	unguarded func(ops.Node, *ops.Meter) http.Handler
+}
+
+// plain returns a route without a request body that answers 204.
+func plain(pattern, summary string, h func(*call) error, query ...parameter) endpoint {
+	return endpoint{pattern: pattern, summary: summary, query: query, handle: func(c *call) (any, error) { return nil, h(c) }}
+}
+
+// withResult returns a route without a request body that answers with an R.
+func withResult[R any](pattern, summary string, h func(*call) (R, error), query ...parameter) endpoint {
+	return endpoint{
+		pattern: pattern, summary: summary, query: query, response: reflect.TypeFor[R](),
+		handle: func(c *call) (any, error) { return h(c) },
+	}
+}
+
+// withBody returns a route that takes a B and answers 204. An empty body is the zero B.
+func withBody[B any](pattern, summary string, h func(*call, B) error, query ...parameter) endpoint {
+	r := withBodyAndResult(pattern, summary, func(c *call, body B) (any, error) { return nil, h(c, body) }, query...)
+	r.response = nil
+	return r
+}
+
+// withBodyAndResult returns a route that takes a B and answers with an R. An empty body is the
+// zero B.
+func withBodyAndResult[B, R any](pattern, summary string, h func(*call, B) (R, error), query ...parameter) endpoint {
+	return endpoint{
+		pattern: pattern, summary: summary, query: query, request: reflect.TypeFor[B](), response: reflect.TypeFor[R](),
+		handle: func(c *call) (any, error) {
+			body, err := decodeBody[B](c)
+			if err != nil {
+				return nil, err
+			}
+			return h(c, body)
+		},
+	}
+}
+
+// needs opens the route to every user who is logged in. The handler's ops.Operator method must
+// then check the permission, which the argument describes, such as "write on the topic".
+func (r endpoint) needs(permission string) endpoint {
+	r.permission = permission
+	return r
+}
+
+// parameter is a query parameter.
+type parameter struct {
+	name string
+	kind string // the JSON Schema type
+	doc  string
+}
+
+// flagParam describes a parameter that call.flag reads.
+func flagParam(name, doc string) parameter { return parameter{name, "boolean", doc} }
+
+// numberParam describes a parameter that call.number reads.
+func numberParam(name, doc string) parameter { return parameter{name, "integer", doc} }
+
+// textParam describes a parameter that is any text.
+func textParam(name, doc string) parameter { return parameter{name, "string", doc} }
