@@ -25,10 +25,10 @@ func (b *Broker) Replicated(id record.ShardID) bool { return b.node.Replicated(i
 func (b *Broker) ReadBarrier(id record.ShardID, done func(error)) { b.node.ReadBarrier(id, done) }
 
 // Lookup calls find, which looks for a topic, queue, exchange, tenant, user, access key or
-// permission at this node. If find reports false, Lookup passes the metadata barrier and
-// calls it again, so that nothing that another node has acknowledged is reported as missing.
-// With an error the answer is unknown: ErrUnavailable, ErrClosed. Lookup blocks, so it must
-// not be called on a shard's loop.
+// permission at this node. If find reports false, Lookup waits until this node has applied
+// every acknowledged metadata change and calls find again, so that an object created through
+// another node is not reported as missing. With an error the answer is unknown: ErrUnavailable,
+// ErrClosed. Lookup blocks, so it must not be called on a shard's loop.
 func (b *Broker) Lookup(find func() bool) (found bool, err error) {
 	if found = find(); found || !b.Replicated(record.MetadataShard) {
 		return found, nil
@@ -40,10 +40,11 @@ func (b *Broker) Lookup(find func() bool) (found bool, err error) {
 }
 
 // AdmitRequest is called before a client's request is executed. It returns nil at once unless
-// the node is Delayed. The request may then have waited in its socket for a long time, and the
-// client may have continued at another node, so AdmitRequest returns ErrAbandoned if gone
-// reports that the client no longer waits. A node that is OutOfContact first waits for current
-// definitions. Other errors: ErrUnavailable, ErrClosed. It blocks like Lookup.
+// Metadata.Delayed reports a recent gap in this node's contact with the cluster. After such a
+// gap the request may have waited in its socket for a long time, and the client may have
+// continued at another node, so AdmitRequest returns ErrAbandoned if gone reports that the
+// client no longer waits. A node that is OutOfContact first waits for current definitions.
+// Other errors: ErrUnavailable, ErrClosed. It blocks like Lookup.
 func (b *Broker) AdmitRequest(gone func() bool) (err error) {
 	if !b.Metadata.Delayed() {
 		return nil
@@ -58,10 +59,10 @@ func (b *Broker) AdmitRequest(gone func() bool) (err error) {
 }
 
 // AdmitChange is called before proposing a client's command that would undo later commands if
-// it were applied late. It passes the shard's read barrier, so that the command goes only to a
-// leader that has just answered. If that is slow and gone then reports that the client no
-// longer waits, it returns ErrAbandoned. Other errors: ErrUnavailable, ErrClosed. It blocks
-// like Lookup.
+// it were applied late. It waits for the shard's read barrier, so that the command goes only to
+// a leader that has just answered. If the barrier is slow and gone then reports that the client
+// no longer waits, AdmitChange returns ErrAbandoned. Other errors: ErrUnavailable, ErrClosed.
+// It blocks like Lookup.
 func (b *Broker) AdmitChange(id record.ShardID, gone func() bool) (err error) {
 	if !b.Replicated(id) {
 		return nil

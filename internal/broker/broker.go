@@ -101,9 +101,9 @@ func (b *Broker) openComponents(groups coordinator.Hooks) func(*shard.Shard) []s
 	}
 }
 
-// Ready is closed once every shard of this node has a leader and, where this
-// node leads, has applied what was committed before the start, and the
-// definitions owned by the node's previous incarnation are deleted.
+// Ready returns a channel that is closed once every shard of this node has a leader, the shards
+// that this node leads have applied the entries committed before the start, and the definitions
+// owned by the node's previous incarnation are deleted.
 func (b *Broker) Ready() <-chan struct{} { return b.ready.done }
 
 // leaderChanged is called on the loop of a group whose leader has changed.
@@ -232,9 +232,10 @@ func (b *Broker) Authorize(who access.Principal, a access.Action, r access.Resou
 // regardless gets ErrBusy.
 func (b *Broker) Accepting(resume func()) bool { return b.node.Accepting(resume) }
 
-// Help processes the appends that were submitted without waking the shards' loops. It may write
-// the log itself, and call Done of any append before it returns: the caller must hold no lock
-// that those callbacks take. It reports whether it did the work itself. See replica.Host.Help.
+// Help runs the shards' loops on the calling goroutine, to process appends that were submitted
+// without waking those loops. It may write the log and call Done of any append before it
+// returns, so the caller must hold no lock that those callbacks take. It reports whether the
+// calling goroutine did the work. See replica.Host.Help.
 func (b *Broker) Help() (helped bool) { return b.opts.Host.Help() }
 
 // Health returns the state of this node's store and memory.

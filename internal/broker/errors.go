@@ -124,11 +124,12 @@ var (
 
 	// ErrIDOrder: an entry id that is not above that of the last record.
 	ErrIDOrder = shard.ErrIDOrder
-	// ErrNoMoreIDs: the last possible entry id is taken, by a client that chose it.
+	// ErrNoMoreIDs: a client has explicitly used the highest possible entry id, so no further
+	// id can be generated.
 	ErrNoMoreIDs = shard.ErrNoMoreIDs
 
-	// ErrResharded: the Kinesis shard is no longer the open one of its partition; nothing
-	// happened.
+	// ErrResharded: the Kinesis shard was closed by a split or merge, and its partition no
+	// longer accepts records for it; nothing happened.
 	ErrResharded = shard.ErrResharded
 	// ErrResting: the partition has no open Kinesis shard. Kafka: POLICY_VIOLATION.
 	ErrResting = shard.ErrResting

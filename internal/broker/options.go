@@ -27,8 +27,8 @@ type Options struct {
 	// the metadata log has members. Default: only this node, with no address (a protocol then
 	// advertises the address that the client connected to).
 	Nodes []Node
-	// Joins lists the cluster's data shards for a joining node, whose store has
-	// an identity but no data yet: other nodes will send it.
+	// Joins lists the cluster's data shards for a joining node, whose store has an identity but
+	// no data yet: the other nodes will send the data.
 	Joins []record.ShardID
 	// Store is open, and stays open until after Close.
 	Store *store.Store

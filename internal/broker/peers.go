@@ -19,7 +19,8 @@ func (b *Broker) Connect(l Links, incarnation uint64) {
 	b.node.Connect(l, incarnation)
 }
 
-// IncarnationTimeout is how long a node may be silent before EndIncarnation is due.
+// IncarnationTimeout is how long a node may be silent before the controller should call
+// EndIncarnation for it.
 const IncarnationTimeout = metadata.IncarnationTimeout
 
 // WhileController calls run whenever this node begins to lead the metadata group, with a

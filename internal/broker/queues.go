@@ -32,8 +32,9 @@ type QueueSpec struct {
 	// returned unless a queue of this name exists, in which case the
 	// declaration is compared with that queue.
 	Refusal error
-	// NeedsKafkaName refuses the creation with ErrUpgradeUnfinished if the usual Kafka name is
-	// taken and the feature level allows no other. Otherwise such a queue gets none.
+	// NeedsKafkaName refuses the creation with ErrUpgradeUnfinished if the queue's usual Kafka
+	// name is taken and the feature level is too low to give the queue an alias. Without
+	// NeedsKafkaName, such a queue is created without a Kafka name.
 	NeedsKafkaName bool
 }
 

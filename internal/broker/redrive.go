@@ -11,8 +11,8 @@ import (
 // redriveChains is how many messages a redrive has in flight.
 const redriveChains = 64
 
-// redrive is a Redrive under way. Each of its chains moves one message at a time: get,
-// publish, settle.
+// redrive is a Redrive under way. It runs redriveChains concurrent chains of callbacks, each of
+// which moves one message at a time: get, publish, settle.
 type redrive struct {
 	b       *Broker
 	from    *queues.Queue

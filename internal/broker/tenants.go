@@ -10,7 +10,8 @@ import (
 // still there to be deleted again. ErrUnknownTenant, ErrDefaultTenant, ErrProtected.
 func (b *Broker) DeleteTenant(name string, done func(error)) {
 	deleteTenant := then(done, func() {
-		// The tenant's clients may have written more items meanwhile, so delete them again.
+		// The tenant's clients may have written more items before the tenant was deleted, so
+		// delete its items a second time.
 		b.Metadata.DeleteTenant(name, then(done, func() { b.Items.DeleteItemsOf(name, done) }))
 	})
 	b.node.ReadBarrier(record.MetadataShard, then(done, func() {

@@ -140,7 +140,7 @@ func (c *adminClient) address(secure bool) string {
 	return base
 }
 
-// ask sends a request and decodes the response into into, unless that is nil.
+// ask sends a request and decodes the response into the last argument, unless that is nil.
 func (c *adminClient) ask(ctx context.Context, method, path string, body, into any) error {
 	ctx, end := c.requestContext(ctx, method == http.MethodGet)
 	defer end()
@@ -166,8 +166,8 @@ func (c *adminClient) ask(ctx context.Context, method, path string, body, into a
 	return nil
 }
 
-// follow sends a long-running request and passes each JSON value of the response to told as it
-// arrives. It fails if the server is silent for longer than --timeout.
+// follow sends a long-running request and passes each JSON value of the response to the
+// callback as it arrives. It fails if the server is silent for longer than --timeout.
 func (c *adminClient) follow(ctx context.Context, method, path string, body any, told func(json.RawMessage) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

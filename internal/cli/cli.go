@@ -193,7 +193,8 @@ func needVerb(cmd *cobra.Command, args []string) error {
 	return usageError{err, cmd.CommandPath()}
 }
 
-// arguments checks the number of arguments; most is -1 for no limit.
+// arguments checks that the number of arguments is in [least, most]; a maximum of -1 means no
+// limit.
 func arguments(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < least || most >= 0 && len(args) > most {
@@ -253,7 +254,7 @@ func (a *App) formatFlag(cmd *cobra.Command) *cobra.Command {
 }
 
 // sameFormat adds --output as a hidden alias of --format, with the given shorthand. This lets
-// both -o and -f select the format in commands that do not use them otherwise.
+// both -o and -f select the format in commands that have no other use for those letters.
 func sameFormat(cmd *cobra.Command, letter string) *cobra.Command {
 	f := *cmd.Flags().Lookup("format")
 	f.Name, f.Shorthand, f.Hidden = "output", letter, true

@@ -79,7 +79,7 @@ func (a *App) seek(ctx context.Context, c *kafkaclient.Client, group string, o *
 	if len(commits) == 0 && len(o.topics) == 0 {
 		return hinted{kafkaclient.GroupIDNotFound.Err(), "to prepare a group that has read nothing yet, name topics with --topic", exitNotFound}
 	}
-	// Checked here so that a dry run fails too.
+	// The client checks for members itself, so that a dry run fails too.
 	if len(g.Members) > 0 {
 		return kafkaclient.NonEmptyGroup.Err()
 	}

@@ -18,7 +18,8 @@ const (
 	formatYAML = "yaml"
 )
 
-// show prints a result: it encodes data for json and yaml, and calls people for text and wide.
+// show prints a result: it encodes data for the formats json and yaml, and calls the given
+// function for text and wide.
 func (a *App) show(data any, people func(w io.Writer, wide bool) error) error {
 	switch a.format {
 	case formatText, formatWide:

@@ -262,7 +262,7 @@ func (p *production) add(ctx context.Context, producer *kafkaclient.Producer, r 
 	}
 	partition := p.o.partition
 	if partition == recordfmt.Unset && p.format != formatJSON {
-		partition = r.Partition // in JSON input the partition only records the origin
+		partition = r.Partition // JSON's partition field only says where the record came from
 	}
 	p.bytes += int64(len(r.Key) + len(r.Value))
 	return producer.Add(ctx, r.Record, partition)

@@ -186,8 +186,8 @@ func (a *App) welcome(s *server.Server, c *config.Config) error {
 	return err
 }
 
-// forwarding returns advice for the case that Kafka clients connect through a forwarded port,
-// as with a container. The server cannot detect this, because a request does not carry the
+// forwarding returns advice for Kafka clients that connect through a forwarded port, as with a
+// container. The server cannot detect port forwarding, because a request does not carry the
 // address that the client dialled.
 func forwarding(listen, advertise, flag string) string {
 	at, err := netip.ParseAddrPort(listen)

@@ -28,7 +28,8 @@ func sent(t *testing.T, args ...string) (body, errs string) {
 	return <-bodies, e.String()
 }
 
-// The server keeps the tags for null, and replaces them for a list.
+// 'user create' sends null tags without --tag, so that the server keeps the user's tags, and
+// otherwise a list that replaces them.
 func TestUserCreateKeepsTags(t *testing.T) {
 	for want, flags := range map[string][]string{`"tags":null`: nil, `"tags":["monitoring"]`: {"--tag", "monitoring"}, `"tags":[]`: {"--tag", ""}} {
 		if body, _ := sent(t, append([]string{"user", "create", "ops"}, flags...)...); !strings.Contains(body, want) {

@@ -12,20 +12,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// The leader of a single-member group needs no Raft: an entry is committed once it is
-// durable locally. Raft costs 57 allocations per entry, so it is suspended once it has
-// elected this member and is idle. Entries then go from the queue to the store and on
-// to the state machine.
+// The leader of a single-member group needs no Raft: an entry is committed once it is durable
+// locally. Raft costs 57 allocations per entry, so it is suspended once it has elected this
+// member and is idle. Entries then go from the proposal queue directly to the store and on to
+// the state machine.
 //
-// This is safe because any other leader would need this member's vote, and it drops all
-// Raft messages meanwhile. They can only come from former members, and Raft tolerates
-// message loss.
+// This is safe because any other leader would need this member's vote, and this member drops
+// all Raft messages while Raft is suspended. Such messages can only come from former members,
+// and Raft tolerates message loss.
 //
-// A membership change resumes Raft once all entries are durable and applied. Raft
-// starts from the store as after a crash, but is given the previous term, so its
-// election makes it leader of the current term again. No other member can have led in
-// that term, because this one's durable vote for itself was a majority, and its log has
-// only grown (ADR 19).
+// A membership change resumes Raft once all entries are durable and applied. Raft starts from
+// the store as after a crash, but is given the previous term, so its election makes this member
+// leader of the current term again. No other member can have led in that term, because this
+// member's durable vote for itself was a majority, and its log has only grown (ADR 19).
 
 var errNotElected = errors.New("the only member was not elected")
 

@@ -22,11 +22,11 @@ import (
 // cut) and encodes their pages in time slices between other work. When all loops are done, a
 // background job writes the result.
 
-// cutter coordinates one checkpoint at a time.
+// cutter coordinates the host's checkpoints, one at a time.
 type cutter struct {
-	// replay is the time spent applying entries since the last cut, in ns, which
-	// estimates the restart time. Bytes would not: a short policy change can affect any
-	// number of queues.
+	// replay is the time spent applying entries since the last checkpoint, in ns, which
+	// estimates the restart time. The entries' size would be a poor estimate: a short policy
+	// change can affect any number of queues.
 	replay atomic.Int64
 
 	mu      sync.Mutex
@@ -52,7 +52,7 @@ type loopCuts struct {
 
 // groupCut is a group's checkpoint state.
 type groupCut struct {
-	pending   bool         // a cut was frozen and is not durable yet
+	pending   bool         // the state was frozen for a checkpoint that is not durable yet
 	durable   record.Index // the durable checkpoint
 	compacted record.Index // the log may be compacted up to here
 	log       logMarks
@@ -89,7 +89,7 @@ func (h *Host) startCut() (ended <-chan struct{}, begun bool) {
 func (h *Host) Checkpoint(ctx context.Context) error {
 	for begun := false; !begun; {
 		var ended <-chan struct{}
-		ended, begun = h.startCut() // one already in progress has an older state
+		ended, begun = h.startCut() // a checkpoint already in progress has an older state
 		select {
 		case <-ended:
 		case <-ctx.Done():
@@ -166,7 +166,8 @@ func (g *Group) freeze() (store.GroupCut, error) {
 	}, nil
 }
 
-// finished collects a loop's cuts; the last call schedules the write.
+// finished collects the checkpoint data of one loop's groups; the call for the last loop
+// schedules the write.
 func (c *cutter) finished(l *loop) {
 	c.mu.Lock()
 	c.perLoop[l.index] = l.cuts.done
@@ -224,10 +225,10 @@ func (c *groupCutting) durable() {
 	})
 }
 
-// compactTo returns how far a checkpoint taken now may compact the log. A sole member keeps no
-// entries; other members keep a few for briefly lagging members, and a leader keeps a bounded
-// amount more for members that it knows to lag. Entries that the store must discard for a
-// repair are never kept.
+// compactTo returns how far a checkpoint taken now may compact the log. The sole member of a
+// group keeps no entries. A member of a replicated group keeps a few, for members that lag
+// briefly, and a leader keeps a bounded amount more for members that it knows to lag. Entries
+// that the store must discard for a repair are never kept.
 func (g *Group) compactTo() record.Index {
 	to := g.Applied()
 	if !g.alone() {
@@ -269,13 +270,14 @@ type logMark struct {
 }
 
 const (
-	// markStep is the number of log bytes between two marks, unless less log than that is kept;
-	// maxMarks bounds the number of marks.
+	// markStep is the number of log bytes between two marks; the step is smaller if less log
+	// than that is kept. maxMarks bounds the number of marks.
 	markStep = 256 << 10
 	maxMarks = 512
 )
 
-// grew counts entries that were appended, with a mark every step bytes.
+// grew adds the size of appended entries to the total, and records a mark after every step
+// bytes.
 func (c *groupCut) grew(ents []*raftpb.Entry, step uint64) {
 	l := &c.log
 	for n := len(l.marks); n > 0 && l.marks[n-1].index >= record.Index(ents[0].GetIndex()); n-- {

@@ -3,13 +3,13 @@ package replica
 import "time"
 
 // A slow or hung disk must not stall groups whose other members are healthy. Loops with
-// replicated groups never block on the disk (Host.Run), so heartbeats continue. If no
-// write completes for a while, they transfer their leaderships, which needs no local
-// write. If the disk stays hung while the other members make progress, the process
-// exits so that its supervisor notices.
+// replicated groups never block on the disk (Host.Run), so heartbeats continue. If no write
+// completes for a while, this node transfers its leaderships, which needs no local write. If
+// the disk stays hung while the other members make progress, the process exits so that its
+// supervisor notices.
 //
-// Time is counted in the loop's ticks, so that a paused process is not mistaken for a
-// hung disk.
+// Time is counted in the loop's ticks, so that a paused process is not mistaken for a hung
+// disk.
 
 // waited records that writes have completed.
 func (l *loop) waited(writes int) {

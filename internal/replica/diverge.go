@@ -13,21 +13,22 @@ import (
 
 // Raft assumes that no member forgets what it has acknowledged. After a majority was restored
 // from older copies, two members can have committed different entries at one index, and Raft
-// does not notice (ADR 40). This file does, in two steps.
+// does not notice (ADR 40). This file detects such a divergence, in two steps.
 //
 // First, a member that finds its committed entries contradicted by another member neither
 // follows that member nor votes for it. To Raft this is message loss, so it is always safe.
 //
-// Second, it asks the other member for a read index. Only a leader that a majority follows can
-// answer, and that majority does not include the asking member, which then stops. Members that
-// agree with a majority therefore never stop, whichever member contradicts them.
+// Second, the member asks the other member for a read index. Only a leader that a majority
+// follows can answer. An answer therefore proves that the asking member differs from a
+// majority, and the asking member stops. Members that agree with a majority never stop,
+// whichever member contradicts them.
 
 // ErrDiverged is passed to Options.Fatal when a member has committed other entries than the
 // majority of its group. Its data folder must not be used in this cluster again.
 var ErrDiverged = errors.New("this node's data differs from that of the majority")
 
-// divergedContext is the context of the read index request of the second step. The contexts of
-// ordinary reads have 8 bytes.
+// divergedContext is the context of the read index request that askIfDiverged sends. It cannot
+// be confused with the context of an ordinary read, which has 8 bytes.
 var divergedContext = []byte("diverged?")
 
 // comparison is what a member knows of how another member's log relates to its own.
@@ -35,11 +36,12 @@ type comparison struct {
 	node record.NodeID
 	// member is the node's Raft id, known once a conflict is proven.
 	member MemberID
-	// heard and told are the ticks of the latest message from the node, and of the latest
-	// history that was sent to it.
+	// heard is the tick at which the node's latest message arrived, and told is the tick at
+	// which this member last sent it the history.
 	heard, told int
-	// conflict is the number of ticks for which the node is still neither followed nor voted
-	// for. proven is set if both members have committed the entries that differ.
+	// conflict is the number of remaining ticks during which this member neither follows the
+	// node nor votes for it. proven is set if both members have committed the entries that
+	// differ.
 	conflict int
 	proven   bool
 	// diverged is set once this member, as leader, has confirmed to the node that it has diverged.
@@ -49,8 +51,8 @@ type comparison struct {
 // comparisons is a group's state for detecting divergence.
 type comparisons struct {
 	history history
-	// historyStored is set if the checkpoint had a history, which shows the feature level before
-	// the metadata is replayed.
+	// historyStored is set if the checkpoint had a history. That proves, before the metadata
+	// log is replayed, that the feature level allows histories.
 	historyStored bool
 	ticks         int
 	compared      []comparison
@@ -131,7 +133,8 @@ func (g *Group) findConflict(message *Message) (found, proven bool) {
 	case raftpb.MsgApp:
 		at := g.firstContradiction(m)
 		proven = at > 0 && at <= m.GetCommit()
-		// A deposed leader may well have uncommitted entries that were overwritten since.
+		// A conflict with uncommitted entries of an earlier term is normal: a deposed leader
+		// may have entries that were overwritten since.
 		return proven || at > 0 && record.Term(m.GetTerm()) >= g.term, proven
 	default:
 		return false, false
@@ -159,9 +162,9 @@ func (g *Group) firstContradiction(m *raftpb.Message) uint64 {
 	return 0
 }
 
-// contradicts reports whether this member has committed another entry than the given one at its
-// index. It does not read the disk: terms and log time never go back, so an applied entry
-// cannot be later than the last one.
+// contradicts reports whether this member has committed a different entry at the given entry's
+// index. It does not read the disk: terms and log time never decrease, so no applied entry can
+// have a higher term or a later time than the last applied entry.
 func (g *Group) contradicts(theirs mark) bool {
 	switch applied := g.Applied(); {
 	case theirs.index > g.commit:
@@ -216,9 +219,9 @@ func (g *Group) tickConflicts() {
 	}
 }
 
-// historyFor returns the Message.History of an outgoing message, nil if it needs none. A
-// member sees the history before it votes or installs a snapshot, with the first messages after
-// it was away, and from time to time.
+// historyFor returns the Message.History of an outgoing message, nil if the message needs none.
+// The history is sent with vote requests and snapshot offers, with the first messages to a
+// member that has been silent, and otherwise periodically.
 func (g *Group) historyFor(m *raftpb.Message) []byte {
 	switch m.GetType() {
 	case raftpb.MsgPreVote, raftpb.MsgVote, raftpb.MsgSnap:

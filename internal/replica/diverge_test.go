@@ -31,8 +31,9 @@ func (c *cluster) changeLeader() {
 	c.leader()
 }
 
-// fork copies the disks of nodes 1 and 2, runs lost, and then restarts these two from the copies.
-// Node 3 stays down, with the entries of lost.
+// fork copies the disks of nodes 1 and 2, calls the function lost, and then restarts these two
+// nodes from the copies. Node 3 stays down, and is the only node with the entries that the
+// function wrote.
 func (c *cluster) fork(lost func()) (orphan *node) {
 	c.write(3)
 	c.converge()
@@ -76,8 +77,8 @@ func (c *cluster) onlyStops(n *node) {
 func TestTheMemberWithLostEntriesStops(t *testing.T) {
 	for _, tc := range []struct {
 		name string
-		// terms is how many leader changes only node 3 remembers: after one, the restored
-		// majority uses a term number again, and after more, node 3 would win any election.
+		// terms is how many leader changes only node 3 remembers. With one, the restored
+		// majority reuses a term number; with more, node 3 would win any election.
 		terms int
 		// written is how many entries the restored majority commits before node 3 starts.
 		written int

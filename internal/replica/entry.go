@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Every entry that a leader proposes begins with a header; docs/format/replica.md
-// draws it. Raft's own entries (a new leader's, changes of members) have none.
+// Every entry that a leader proposes begins with a header, described in docs/format/replica.md.
+// Raft's own entries (a new leader's empty entry and membership changes) have no header.
 const (
 	entryVersion    = 1
 	entryHeaderSize = 10
@@ -125,7 +125,8 @@ func Bootstrap(g record.ShardID, voters ...record.NodeID) (store.GroupCut, error
 	return store.GroupCut{Group: g, Applied: 1, Term: 1, Conf: conf, CompactTo: 1}, err
 }
 
-// joining returns the initial cut for joining a group, which holds only the member id.
+// joining returns the initial checkpoint of a member that joins a group. It holds only the
+// member id.
 func joining(g record.ShardID, self MemberID) (store.GroupCut, error) {
 	conf, err := cutMeta{self: self, conf: &raftpb.ConfState{}}.append(nil)
 	return store.GroupCut{Group: g, Conf: conf}, err

@@ -29,7 +29,7 @@ type Group struct {
 	status  atomic.Pointer[Status]
 	peers   atomic.Pointer[[]Peer]
 
-	// The rest belongs to the loop.
+	// Only the group's loop uses the remaining fields.
 	self    MemberID
 	node    *raft.RawNode // nil while this member leads alone
 	log     *raftLog
@@ -41,7 +41,8 @@ type Group struct {
 	lead  record.NodeID
 	term  record.Term
 	conf  *raftpb.ConfState
-	// campaign is set if this was the only member at open and it has not led yet.
+	// campaign is set if this was the group's only member when the group was opened, and it has
+	// not been leader since.
 	campaign   bool
 	startIndex record.Index // commit index at open; a sole member applies up to here first
 
@@ -53,7 +54,7 @@ type Group struct {
 	// Writes in flight, and the latest write.
 	saved     hard // term and vote given to the store
 	commit    record.Index
-	unsaved   bool // commit has not been passed to the store yet
+	unsaved   bool // g.commit has not been passed to the store yet
 	writing   int
 	durable   record.Index // the last durable entry
 	lastWrite *write
@@ -155,8 +156,8 @@ func (g *Group) raftConfig(applied uint64) *raft.Config {
 	}
 }
 
-// guard turns Raft's panics into errors: they mean that this member must stop, not that the
-// process is broken.
+// guard runs f and turns Raft's panics into errors. Such a panic means that this member must
+// stop, not that the process is broken.
 func (g *Group) guard(f func() error) (err error) {
 	defer func() {
 		switch p := recover().(type) {
@@ -202,7 +203,7 @@ func (g *Group) advance() {
 	}
 }
 
-// settle does the work that waits until Raft has no Ready pending.
+// settle does the work that must wait until Raft has no Ready pending.
 func (g *Group) settle() {
 	if g.campaign && g.state == raft.StateFollower && g.alone() && g.Applied() >= g.startIndex {
 		if err := g.node.Campaign(); err == nil {
@@ -270,7 +271,7 @@ func (g *Group) receive(from record.NodeID, m Message) {
 	case m.Raft != nil && g.node == nil:
 		// Messages from a former member are dropped (alone.go).
 	case m.Raft.GetType() == raftpb.MsgReadIndex && g.commitUnknown():
-		// The learner asks again.
+		// The commit index is not known yet, so drop the request. The learner will ask again.
 	case m.Raft.GetType() == raftpb.MsgHeartbeat && record.Term(m.Raft.GetTerm()) >= g.term && record.Index(m.Raft.GetCommit()) > g.log.log.LastIndex():
 		// A heartbeat's commit index never exceeds this member's acknowledged index, so the log
 		// has lost entries.

@@ -11,9 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// handOver is a leadership transfer in progress. New proposals are queued and those in
-// flight commit before Raft transfers, so that no outcome is left unknown. Queued
-// proposals are refused if the transfer succeeds, and proposed here if it fails.
+// handOver is a leadership transfer in progress. New proposals are queued, and the proposals in
+// flight commit before Raft transfers, so that no outcome is left unknown. Queued proposals are
+// refused if the transfer succeeds, and proposed by this member if it fails.
 type handOver struct {
 	to    MemberID
 	done  []func(error)
@@ -48,7 +48,7 @@ func (g *Group) handOver(successor MemberID, done func(error)) {
 	}
 }
 
-// successor returns the most up-to-date other voter for which may returns true, or 0.
+// successor returns the most up-to-date other voter that the given filter accepts, or 0.
 func (g *Group) successor(may func(MemberID) bool) (best MemberID) {
 	if g.node == nil || !g.isLeader {
 		return 0
@@ -94,8 +94,8 @@ func (g *Group) tickHandOver() {
 	}
 }
 
-// checkSuccessor fails a transfer whose target has lost its vote. It must not be left to
-// tickHandOver: a member that is alone gets no ticks.
+// checkSuccessor fails a transfer whose target is no longer a voter. The timeout in
+// tickHandOver is not enough, because the sole member of a group gets no ticks.
 func (g *Group) checkSuccessor() {
 	if h := g.handing; h != nil && !slices.Contains(slices.Concat(g.conf.GetVoters(), g.conf.GetVotersOutgoing()), uint64(h.to)) {
 		g.endHandOver(ErrRefused)
@@ -131,8 +131,8 @@ func (g *Group) abdicate() {
 	g.stepDown(others[0])
 }
 
-// stepDown feeds Raft a message of another member with a higher term, and then delays this
-// member's own campaign.
+// stepDown makes this leader a follower by passing Raft a fabricated message from another
+// member with a higher term. It also delays this member's next campaign.
 func (g *Group) stepDown(other uint64) {
 	g.restTicks = 2 * electionTicks
 	g.stepRaft(&raftpb.Message{

@@ -4,14 +4,14 @@ package replica
 // after its last proposal.
 func (g *Group) ProposeQuietly(p Proposal) { g.bring(p) }
 
-// Help processes quiet proposals. The caller steps each idle loop itself for one
-// commit: it writes the pending entries, waits for the disk, and calls Done for the
-// decided proposals. For an otherwise idle caller this saves two wake-ups. The loop's
-// goroutine is woken instead if many events are pending, to use more cores, or if the
-// last step answered many callers, so that they share a commit.
+// Help processes the proposals made with ProposeQuietly. The calling goroutine steps each idle
+// loop itself for one commit: it writes the pending entries, waits for the disk, and calls Done
+// for the decided proposals. For an otherwise idle caller this saves two wake-ups. The loop's
+// own goroutine is woken instead if many events are pending, to use more cores, or if the last
+// step answered many callers, so that those callers share a commit.
 //
-// It reports whether it stepped a loop. The caller must hold no lock that any
-// proposal's Done may need.
+// Help reports whether it stepped a loop. The caller must hold no lock that any proposal's Done
+// may need.
 func (h *Host) Help() (helped bool) {
 	for _, l := range h.loops {
 		switch waiting := l.waiting(); {
@@ -54,7 +54,8 @@ func (l *loop) help(waiting int) bool {
 	more := len(l.dirty) > 0 || l.unflushed > 0 || l.cuts.active
 	l.driven.Store(false)
 	l.driver.Unlock()
-	// Signal after unlocking: a goroutine woken earlier found the lock taken.
+	// Signal only after unlocking: if the loop's goroutine was woken earlier, it found the lock
+	// taken and went back to sleep.
 	if more || l.waiting() > 0 {
 		signal(l.wake)
 	}

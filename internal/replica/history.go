@@ -12,13 +12,13 @@ import (
 // history summarizes the entries that a member has applied, so that two members can compare
 // their logs even after compaction (ADR 40).
 //
-// Logs can only fork where a term begins, because a restored node never continues a term as
-// its leader. The two branches may use the same term number, but not at the same time. So
+// Logs can only fork where a term begins, because a restored node never continues a term as its
+// leader. The two branches may use the same term number, but not at the same log time. So
 // history has a mark for the first entry of each term, and one for the term's first entry that
 // carries a log time.
 //
-// Marks ascend by index. The first one is only a known point of the log: the marks of all
-// later terms are complete.
+// Marks are in ascending order of index. The first mark may lie in the middle of its term;
+// every later term has all its marks.
 type history []mark
 
 // mark identifies an applied entry.
@@ -107,9 +107,9 @@ func (g *Group) contradictedBy(encoded []byte) (bool, error) {
 }
 
 // AllowHistories sets the function that reports whether the cluster's feature level allows
-// histories in checkpoints and messages. Without them, members that have diverged are detected
-// only by the appends that they receive. It must be called before the first step; allowed is
-// then called from every loop.
+// histories in checkpoints and messages. Without histories, a member detects a divergence only
+// from the appends that it receives. AllowHistories must be called before the first step; the
+// function is then called from every loop.
 func (h *Host) AllowHistories(allowed func() bool) { h.histories = allowed }
 
 // sharesHistory reports whether the history goes into checkpoints and messages.

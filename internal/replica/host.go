@@ -247,8 +247,8 @@ func (h *Host) flush() {
 	h.rest.worked()
 }
 
-// stepAndFlush steps a loop and flushes its appends. It does nothing while a helper
-// holds the loop; the helper signals any remaining work.
+// stepAndFlush steps a loop and flushes its appends. It does nothing while a caller of Help is
+// stepping the loop; that caller wakes the loop if work remains.
 func (h *Host) stepAndFlush(l *loop) bool {
 	if !l.driver.TryLock() {
 		return false
@@ -264,8 +264,8 @@ func (h *Host) stepAndFlush(l *loop) bool {
 	return true
 }
 
-// flushAppended flushes a loop's appends or wakes the flush goroutine. here allows
-// blocking the caller.
+// flushAppended flushes a loop's appends or wakes the flush goroutine. If the argument here is
+// true, the flush may run on, and block, the calling goroutine.
 func (h *Host) flushAppended(l *loop, here bool) {
 	appended := l.unflushed
 	l.unflushed = 0
@@ -278,8 +278,8 @@ func (h *Host) flushAppended(l *loop, here bool) {
 	}
 }
 
-// rest detects idleness. Activity only increments a counter; the timer is rearmed only
-// after it fires.
+// rest detects that the log has become idle. To keep writes cheap, activity only increments a
+// counter; the timer is rearmed only after it fires.
 type rest struct {
 	count atomic.Uint64
 	armed atomic.Bool

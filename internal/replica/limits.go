@@ -12,8 +12,8 @@ const (
 	// flight is far smaller.
 	maxUncommittedBytes = 64 << 20
 
-	// maxMessageBytes bounds the entries of one message to a follower, which
-	// may have maxInflightMessages and maxInflightBytes of them unanswered.
+	// maxMessageBytes bounds the entries of one message to a follower. maxInflightMessages and
+	// maxInflightBytes bound the messages that a follower has not acknowledged.
 	maxMessageBytes     = 1 << 20
 	maxInflightMessages = 256
 	maxInflightBytes    = 16 << 20
@@ -46,8 +46,8 @@ const (
 	readTicks      = 2 * electionTicks
 	// readRepeatTicks is the time after which an unanswered read asks the leader again.
 	readRepeatTicks = 3
-	// stuckTicks is how long proposals wait on a leader whose majority responds but cannot
-	// write.
+	// stuckTicks is how long proposals wait before they time out when the majority responds but
+	// cannot write.
 	stuckTicks = 10 * electionTicks
 	// handOverTicks is how long a leadership transfer waits for the entries in flight.
 	handOverTicks = 5
@@ -64,20 +64,23 @@ const (
 	// silentTicks without an answer, every append and heartbeat carries it.
 	historyTicks = 20
 	silentTicks  = 3
-	// conflictTicks is how long a member that has contradicted committed entries is neither
-	// followed nor voted for. It leaves the others time for an election.
+	// conflictTicks is how long this member neither follows nor votes for a member that has
+	// contradicted its committed entries. It is long enough for the other members to hold an
+	// election.
 	conflictTicks = 5 * electionTicks
-	// askDivergedTicks is how often that member is asked whether a majority follows it.
+	// askDivergedTicks is how often a member with conflicting entries is asked whether a
+	// majority follows it.
 	askDivergedTicks = 5
 
-	// minTickSpacing is the minimum interval between ticks for a deadline that stays in the
-	// past, as it may while expiry is suspended.
+	// minTickSpacing is the minimum interval between the empty entries (ticks) proposed for a
+	// deadline that stays in the past, as a deadline may while expiry is suspended.
 	minTickSpacing = time.Second
 	// maxDeadlineWait caps a deadline timer, in milliseconds.
 	maxDeadlineWait = 24 * 60 * 60 * 1000
 
-	// A caller steps a loop itself if at most mostHelped events wait, and the
-	// latest step has answered at most fewAnswered times as many.
+	// A caller of Help steps a loop itself if at most mostHelped events are waiting, and the
+	// loop's latest step answered at most fewAnswered times as many proposals as there are
+	// events waiting.
 	mostHelped  = 128
 	fewAnswered = 4
 
@@ -102,8 +105,8 @@ const (
 
 	// promoteLag is how many entries a learner may be behind to be promoted.
 	promoteLag = 64
-	// A member is also not in sync if it lacks lagBytes of committed entries, or one that was
-	// applied lagTicks to twice that ago.
+	// A member is not in sync if it lacks more than lagBytes of committed entries, or lacks an
+	// entry that the leader applied between lagTicks and 2*lagTicks ago.
 	lagBytes = 32 << 20
 	lagTicks = 10
 

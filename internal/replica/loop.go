@@ -26,7 +26,7 @@ type loop struct {
 		messages [2]int // queued messages without and with payload
 		bytes    int    // payload of the queued messages
 		closed   bool
-		wanted   int // number of events that complete a round
+		wanted   int // number of events that ends the wait in loop.await
 	}
 
 	// driver is held, while Run is active, by the goroutine that steps the loop: its own, or a

@@ -17,23 +17,24 @@ import (
 // no more failures than one fewer, and with two the loss of either stops both.
 type Place struct{ Voters, Learners []MemberID }
 
-// memberChange is the change of members that this leader has under way; there
-// is one at a time.
+// memberChange is the membership change that this leader has in progress; there is one at a
+// time.
 //
-// Members use a new configuration once they have applied it, and at first only the
-// leader knows that it is committed. If the members that know were lost, the rest would
-// after a restart need the vote of a removed member, which may be gone. A change is
-// therefore reported only after a further entry commits, which durably tells a majority
-// of the new members that the change is committed. For a joint change, that entry
-// follows the one with which Raft leaves the joint configuration.
+// Members use a new configuration once they have applied it, and at first only the leader knows
+// that it is committed. If the members that know this were lost, the remaining members would,
+// after a restart, need the vote of a removed member, which may be gone. A change is therefore
+// reported as complete only after a further entry commits, which durably tells a majority of
+// the new members that the change is committed. For a joint change, that further entry follows
+// the entry with which Raft leaves the joint configuration.
 type memberChange struct {
-	// asked proposes the change once Raft leads again (alone.go).
+	// asked is the deferred request for a change. It is called once the suspended Raft has
+	// resumed (alone.go).
 	asked func()
 	done  func(error)
 	mark  []byte // identifies the change in the log
 	next  uint64
-	// applied is set once the change is applied, sealed once the following entry is
-	// proposed.
+	// applied is set once the change is applied; sealed is set once the empty entry that
+	// follows the change is proposed.
 	applied, sealed bool
 }
 
@@ -195,13 +196,14 @@ func (g *Group) change(changes []*raftpb.ConfChangeSingle, done func(error)) {
 // joint reports whether a joint change has not ended.
 func (g *Group) joint() bool { return len(g.conf.GetVotersOutgoing()) > 0 }
 
-// learnCommit takes the commit index from a refusal to vote, during a joint change.
+// learnCommit takes the commit index from a rejected pre-vote, during a joint change.
 //
 // A leader that commits its own removal may step down before any remaining voter has heard of
-// that commit. These then still need the votes of the removed members, who refuse if their
-// logs are longer, and who cannot campaign themselves. So a refusal names an entry that its
-// sender has applied. Raft takes a commit index only from a leader: it is given a heartbeat
-// of the current term, and then told to forget the sender.
+// that commit. The remaining voters then still need the votes of the removed members, which
+// refuse if their logs are longer, and which cannot campaign themselves. To break this
+// deadlock, a rejection names an entry that its sender has applied. Raft accepts a commit index
+// only from a leader, so learnCommit passes Raft a fabricated heartbeat of the current term,
+// and then tells Raft to forget that leader.
 func (g *Group) learnCommit(refusal *raftpb.Message) {
 	s, commit := g.node.BasicStatus(), refusal.GetCommit()
 	if !g.joint() || s.RaftState != raft.StatePreCandidate || commit <= s.GetCommit() ||
@@ -222,8 +224,8 @@ func (g *Group) changed(mark []byte) {
 	g.sealChange()
 }
 
-// sealChange proposes the empty entry after a change of members. Raft drops it
-// while leadership is being handed on; then the next tick proposes it again.
+// sealChange proposes the empty entry that follows a membership change. Raft drops that entry
+// during a leadership transfer; the next tick then proposes it again.
 func (g *Group) sealChange() {
 	if c := &g.members; c.applied && !c.sealed && !g.joint() {
 		c.sealed = g.node.Propose(nil) == nil

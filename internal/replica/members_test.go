@@ -74,7 +74,7 @@ func (c *cluster) place(p Place) {
 	c.t.Fatalf("the members are never those of %v", p)
 }
 
-// isPlaced checks who the members are, as a node sees it.
+// isPlaced checks the number of voters and learners in a node's view of the group.
 func (c *cluster) isPlaced(n *node, voters, learners int) {
 	c.t.Helper()
 	if s := n.group().Status(); len(s.Voters) != voters || len(s.Learners) != learners || s.Joint {

@@ -14,13 +14,13 @@ import (
 
 // leading is a group's proposal state, used only while this member leads.
 //
-// Proposals wait in queue. When the window allows, they are batched into an entry,
-// stamped with log time and given to Raft. The entry is then in flight until it is
-// applied or leadership is lost. A sole member has one small entry in flight: the disk
-// serializes syncs anyway, and later proposals form one larger entry. Large entries are
-// pipelined to keep the disk busy, and a replicated group pipelines small ones too. An
-// entry that Raft drops (at its own limit, or during a leadership transfer) stays in
-// held, ahead of newer proposals.
+// Proposals wait in the field queue. When the window of entries in flight has room, they are
+// batched into an entry, stamped with log time and given to Raft. The entry is then in flight
+// until it is applied or leadership is lost. A sole member has one small entry in flight: the
+// disk serializes syncs anyway, and later proposals form one larger entry. Large entries are
+// pipelined to keep the disk busy, and a replicated group pipelines small ones too. An entry
+// that Raft drops (at its own limit, or during a leadership transfer) is kept in the field
+// held, and is proposed again before newer proposals.
 type leading struct {
 	isLeader bool // Raft says that this member leads
 	isReady  bool // it has also applied all entries of earlier terms
@@ -32,7 +32,7 @@ type leading struct {
 	waiting  int // unanswered proposals
 	catching []catching
 	held     *batch
-	blocked  bool // Raft dropped held; retried after the next state change
+	blocked  bool // Raft dropped the held batch; retried after a state change
 	inFlight []*batch
 	flying   int // bytes in flight
 	stuck    int // ticks since an entry was applied, while some are in flight
@@ -47,7 +47,8 @@ type leading struct {
 	onTimer  func()
 }
 
-// catching is a CatchUp call that waits for left more proposals to be answered.
+// catching is a pending CatchUp call; left is the number of proposals that must still be
+// answered.
 type catching struct {
 	left int
 	done func()
@@ -366,8 +367,8 @@ func (g *Group) logTime() (now record.LogTime, mono time.Duration) {
 }
 
 // landed removes and returns the batch of the oldest entry in flight, which has been committed.
-// Its bytes are released before it is applied: otherwise they could make the byte limit refuse
-// a proposal that Apply itself causes, on every retry.
+// The batch's bytes are released from the byte limit before the entry is applied. Otherwise the
+// limit could refuse a proposal that Apply itself makes, and would do so again on every retry.
 func (g *Group) landed() *batch {
 	if len(g.inFlight) == 0 {
 		return nil
@@ -423,7 +424,8 @@ func (g *Group) finish(b *batch, err error) {
 	if b.chunk != nil {
 		b.chunk.Release()
 	}
-	// An entry that may still be written keeps its splices.
+	// Reuse the list of splices only if the entry was written; otherwise the store may still
+	// read that list.
 	next := batch{proposals: b.proposals}
 	if b.written {
 		next.splices = b.splices[:0]
@@ -487,7 +489,8 @@ func (g *Group) armDeadline() {
 	now, mono := g.logTime()
 	wait := time.Duration(min(deadline-now, maxDeadlineWait)) * time.Millisecond
 	if deadline <= g.ticked {
-		// The latest tick did not move the deadline.
+		// The deadline was already due at the latest tick, which did not move it, so space out
+		// further ticks.
 		wait = max(wait, g.tickedAt+minTickSpacing-mono)
 	}
 	if wait <= 0 {

@@ -60,7 +60,7 @@ func openLog(g record.ShardID, s storage) (l *raftLog, applied record.Index, m c
 	if fault.On(fault.ForgetVote) {
 		hard.Vote = 0
 	}
-	// Similarly, a crash may have kept a commit index but lost its entries.
+	// A crash may also have kept a commit index but lost the entries up to it.
 	hard.Commit = min(max(hard.Commit, applied), last)
 	l.hard, l.conf = hardState(hard), m.conf
 	return l, applied, m, nil
@@ -117,7 +117,8 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	}
 	ents, err := l.log.Entries(record.Index(lo), record.Index(hi), int(min(maxSize, math.MaxInt)))
 	if errors.Is(err, store.ErrDamaged) && lo <= l.applied.Load() {
-		// Applied entries are read only to be sent. Raft sends a snapshot instead.
+		// Applied entries are read only to send them to another member. Reporting damaged
+		// entries as compacted makes Raft send a snapshot instead.
 		return nil, raft.ErrCompacted
 	}
 	if err != nil {

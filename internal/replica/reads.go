@@ -55,9 +55,9 @@ func (r *reads) ask() {
 	}
 }
 
-// commitUnknown reports whether this member is the only voter and has yet to commit an entry
-// of its term. Raft would answer a read at once then, with a commit index that a crash may
-// have set back.
+// commitUnknown reports whether this member is the only voter and has yet to commit an entry of
+// its term. In that state Raft would answer a read at once, with a commit index that a crash
+// may have set back.
 func (g *Group) commitUnknown() bool {
 	voters := g.conf.GetVoters()
 	return !g.isReady && len(voters) == 1 && voters[0] == uint64(g.self) && len(g.conf.GetVotersOutgoing()) == 0
@@ -99,7 +99,8 @@ func (r *reads) answer(applied record.Index) {
 	}
 }
 
-// tickReads repeats, and in the end times out, reads whose request or response may have been lost.
+// tickReads resends the pending reads, whose request or response may have been lost, and
+// eventually times them out.
 func (g *Group) tickReads() {
 	if len(g.reads.waiting) == 0 {
 		return

@@ -13,11 +13,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// ready does what Raft asks for: tell who leads, write, send, apply.
+// ready processes one raft.Ready: it reports leader changes, writes entries, sends messages and
+// applies committed entries.
 //
-// Messages to other members are sent at once, in parallel with the write.
-// Acknowledgements and votes are the write's responses, and are sent when it is
-// durable.
+// Messages to other members are sent at once, in parallel with the write. Acknowledgements and
+// votes are attached to the write, and are sent when it is durable.
 func (g *Group) ready(rd raft.Ready) error {
 	g.observe(&rd)
 	var responses []*raftpb.Message
@@ -136,7 +136,8 @@ func (g *Group) stepSelf(m *raftpb.Message) {
 	if g.stopped {
 		return
 	}
-	// A leader that has been removed is no peer any more when its last writes complete.
+	// ErrStepPeerNotFound is expected when a leader has been removed from the group before its
+	// last writes complete.
 	if err := g.guard(func() error { return g.node.Step(m) }); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) {
 		g.host.fail(fmt.Errorf("group %d: %w", g.id, err))
 		g.loop.stop()

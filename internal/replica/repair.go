@@ -12,9 +12,10 @@ import (
 )
 
 // This file repairs the records that the store lists as damaged (ADR 39). A job copies one
-// range into new files: from the local store as far as that can be read, the rest from
-// other members. It takes effect once this node's checkpoint covers all that its sources had
-// applied, because they may have deleted, compacted or settled records up to there.
+// range of records into new files: from the local store as far as that can be read, and the
+// rest from other members. The repair takes effect once this node's checkpoint covers every
+// entry that the sources had applied, because those entries may have deleted, compacted or
+// settled records of the range.
 
 // RepairOptions holds the callbacks that repairs need from the layers above. Any goroutine may
 // call the functions.
@@ -60,17 +61,19 @@ type repairJob struct {
 	// of the damaged batch is accepted, so that data from different compaction passes is not
 	// mixed.
 	twin *store.DamagedBatch
-	// whole is set once the range was widened. All of it must then come from the current source,
-	// within one compaction epoch, which is 0 until the first answer.
+	// whole is set once the range was widened to everything that compaction may have touched.
+	// All records must then come from the current source, within one compaction epoch. epoch is
+	// that epoch, 0 until the first answer.
 	whole bool
 	epoch uint64
-	// fetching is set while the next records are to come from another member, asked while a
-	// request is unanswered.
+	// fetching is set while the next records are to come from another member. asked is set
+	// while a request is unanswered.
 	fetching, asked bool
 	turn            int // selects the source
 	refusals        int // since the last progress
 	ticks           int // since the request, or since the job was complete
-	// need is the index that the checkpoint must cover; known is set once it is final.
+	// need is the log index that the checkpoint must cover; known is set once that index is
+	// final.
 	need  record.Index
 	known bool
 }
@@ -228,7 +231,8 @@ var (
 	errBehind   = errors.New("this member is behind the one that sent the copy")
 )
 
-// widen starts over with everything that compaction may have touched.
+// widen restarts the job with a range that covers every record that compaction may have
+// touched.
 func (j *repairJob) widen() {
 	j.into.Widen()
 	j.left.From, j.left.Next = j.into.Range()
@@ -285,7 +289,7 @@ func (r *repairer) take(g *Group, from record.NodeID, m *SnapshotMessage) {
 		if j.whole {
 			j.epoch = epoch
 		} else {
-			j.refusals = 0 // a whole range that keeps starting over makes no progress
+			j.refusals = 0 // not for a widened range, which may start over forever
 		}
 		r.add(j, m)
 	}
@@ -319,7 +323,9 @@ func (r *repairer) finish(j *repairJob) {
 		return
 	}
 	r.job, r.waiting, j.ticks = nil, append(r.waiting, j), 0
-	// The local store is a source too. Only on the loop does Applied cover all that it has seen.
+	// The local store is a source too, so the checkpoint must also cover this node's applied
+	// index. Read that index on the loop, where it includes every entry that has changed the
+	// store.
 	j.g.Post(func() {
 		applied := j.g.Applied()
 		r.host.work.add(func() { j.need, j.known = max(j.need, applied), true })

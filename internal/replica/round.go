@@ -4,10 +4,11 @@ import "github.com/polylog-mq/polylog/internal/lib/clock"
 
 // round delays the next commit briefly, so that the callers just answered can join it.
 //
-// Synchronous callers tend to split into two halves: one waits for the current commit,
-// while the other, just answered, sends again and waits for the next. If they are
-// quick, waiting for them lets each commit serve all, with half the entries and syncs.
-// The loop probes for this, and backs off after a round that does not fill in time.
+// Synchronous callers tend to split into two halves: one half waits for the current commit,
+// while the other half, just answered, sends again and waits for the next commit. If the
+// callers are quick, waiting for them lets each commit serve all of them, with half the entries
+// and syncs. The loop tries such a wait from time to time, and tries less often after a round
+// in which too few proposals arrived in time.
 //
 // Only Host.Run uses rounds; Step does not.
 type round struct {
@@ -21,8 +22,8 @@ type round struct {
 	skipped  int // the previous value of skip, for backoff
 }
 
-// try opens a round if the last commit answered enough callers to gain from it, but not
-// so many that a commit's cost per caller is negligible.
+// try opens a round if the last commit answered enough callers for a round to help, but not so
+// many that a commit's cost per caller is already negligible.
 func (r *round) try() bool {
 	n := r.answered
 	r.answered = 0
@@ -37,7 +38,7 @@ func (r *round) try() bool {
 	return true
 }
 
-// filled updates the backoff according to whether a round filled in time.
+// filled updates the backoff according to whether enough proposals arrived during a round.
 func (r *round) filled(yes bool) {
 	if yes {
 		r.skip, r.skipped = 0, 0

@@ -30,12 +30,13 @@ type fetch struct {
 	applied record.Index    // this member's applied index at the last check
 	phase   fetchPhase
 
-	// into receives pages and data on the work queue. While adding is set nothing more is
-	// requested, so only one snapshot message is in memory at a time.
+	// into is the import that receives pages and data on the work queue. While adding is set
+	// nothing more is requested, so only one snapshot message is in memory at a time.
 	into   importer
 	adding bool
 
-	// Pages have been received from the checkpoint with index at, up to the key in after.
+	// at is the index of the checkpoint whose pages are being received, term and conf are its
+	// metadata, and after is the last key received.
 	at    record.Index
 	term  record.Term
 	conf  []byte
@@ -76,7 +77,7 @@ func (g *Group) offered(from record.NodeID, m *raftpb.Message) {
 	if index <= g.Applied() {
 		// The offer is stale; log replication can continue from here.
 		if g.writing > 0 {
-			return // a response would claim that its term is durable (Promises); the offer is repeated
+			return // a reply would wrongly claim a durable term; the leader retries
 		}
 		g.host.send(from, Message{Group: g.id, Raft: &raftpb.Message{
 			Type: raftpb.MsgAppResp.Enum(), From: new(uint64(g.self)), To: new(m.GetFrom()),
@@ -106,7 +107,7 @@ func (g *Group) offered(from record.NodeID, m *raftpb.Message) {
 
 // logHolds reports whether the log has a snapshot's last entry, and therefore all of its
 // entries. Such a snapshot must not be installed, because that would discard later entries that
-// may have been acknowledged. Raft only takes the commit index from it.
+// may have been acknowledged. Raft only takes the commit index from such a snapshot.
 func (g *Group) logHolds(i record.Index, t record.Term) bool {
 	last, err := g.log.LastIndex()
 	if err != nil || uint64(i) > last {
@@ -313,7 +314,7 @@ func (g *Group) findMissing() error {
 	return nil
 }
 
-// takeData handles a SendData and schedules the write.
+// takeData handles a SendData message and schedules the write.
 func (g *Group) takeData(from record.NodeID, m *SnapshotMessage) {
 	f := g.fetch
 	if f == nil || f.phase != fetchData || f.adding || len(f.missing) == 0 || m.At != f.at ||

@@ -25,8 +25,8 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// offer is a snapshot that this leader has offered a member: Raft sends that
-// member nothing else until it has it, or the offer is withdrawn.
+// offer is a snapshot that this leader has offered to a member. Raft sends that member nothing
+// else until the member has installed the snapshot, or the offer is withdrawn.
 type offer struct {
 	to   MemberID
 	idle int // ticks without a sign that it is being fetched
@@ -265,8 +265,9 @@ func sumPages(pages []store.Page) (sum uint32) {
 	return sum
 }
 
-// serveData answers a WantData from the local store. This member has applied the
-// snapshot's index, so records that it no longer has are not needed.
+// serveData answers a WantData from the local store. This member has applied at least the
+// snapshot's index, so any record that it no longer has was deleted by the log, and the
+// receiver does not need it.
 func (g *Group) serveData(to record.NodeID, m *SnapshotMessage) {
 	answer := &SnapshotMessage{Kind: SendData, At: m.At, From: m.From, Range: m.Range}
 	if _, err := g.readData(answer); err != nil {

@@ -15,30 +15,29 @@ type StateMachine interface {
 	// entry is proposed and must not be retained.
 	Encode(dst []byte, now record.LogTime, batch []Proposal) []byte
 
-	// Apply applies a committed entry. On the member that proposed it, batch
-	// is what Encode was given, and Apply puts the results into its proposals
-	// (Done is called by the group, afterwards); elsewhere, and once those
-	// proposals have been answered ErrUnknown, batch is nil. The outcome must be a
-	// function of the state and the entry alone. e.Data is immutable and may
-	// be kept, unless all proposals of the entry are Bulk.
+	// Apply applies a committed entry. On the member that proposed the entry, batch holds the
+	// proposals that Encode was given, and Apply stores the results in them (the group calls
+	// Done afterwards). On other members, and once those proposals have been answered with
+	// ErrUnknown, batch is nil. The outcome must be a function of the state and the entry
+	// alone. e.Data is immutable and may be retained, unless all proposals of the entry are
+	// Bulk.
 	Apply(e Entry, batch []Proposal)
 
-	// NextDeadline returns the log time at which the state wants a tick. It is
-	// asked after every Apply, LeaderChanged and function given to Post, and must
-	// be cheap.
+	// NextDeadline returns the log time at which the state needs a tick. It is called after
+	// every Apply, every LeaderChanged and every function given to Post, and must be cheap.
 	NextDeadline() (record.LogTime, bool)
 
 	// LeaderChanged reports the leader, 0 if unknown. If self is true, this member leads
 	// and has applied all entries of earlier terms.
 	LeaderChanged(self bool, leader record.NodeID, term record.Term)
 
-	// Freeze captures the current state (the cut) for a checkpoint. The previous cut has been
-	// encoded completely.
+	// Freeze captures the current state for a checkpoint. It is called only after the
+	// previously frozen state has been encoded completely.
 	Freeze()
 
-	// EncodePages emits pages of the cut, a nil value for a page that no
-	// longer exists, until more returns false or all are emitted, and reports
-	// whether all are. The slices belong to the receiver.
+	// EncodePages emits pages of the frozen state, with a nil value for a page that no longer
+	// exists. It stops when the function more returns false or all pages are emitted, and
+	// reports whether all were. The emitted slices belong to the receiver.
 	EncodePages(emit func(key, value []byte), more func() bool) (done bool)
 
 	// Restore replaces the whole state by that of a checkpoint. The slices
@@ -53,7 +52,7 @@ type StateMachine interface {
 }
 
 // Spiller is a StateMachine that keeps some of its state only in the durable checkpoint.
-// Durable is called on the group's loop once the latest cut is durable.
+// Durable is called on the group's loop once the latest checkpoint is durable.
 type Spiller interface{ Durable() }
 
 // Opener is a StateMachine that needs its Group. Opened is called after Restore and before any

@@ -24,8 +24,8 @@ type Status struct {
 	// Peers are the other members, as the leader sees them; renewed at least every second.
 	Peers []Peer
 	// Differs lists the members whose committed entries have recently conflicted with this
-	// member's. Diverged lists the members that have stopped because a majority followed this
-	// member.
+	// member's. Diverged lists the conflicting members that have stopped, after this member
+	// confirmed that a majority follows it.
 	Differs, Diverged []record.NodeID
 }
 
@@ -118,7 +118,7 @@ func (g *Group) tickPeers() {
 	})
 	g.peers.Store(&all)
 	if slices.ContainsFunc(all, func(p Peer) bool { return !p.CaughtUp }) {
-		g.peerTicks = 1 // a node's readiness waits for this
+		g.peerTicks = 1 // refresh soon: a node's readiness depends on CaughtUp
 	}
 }
 

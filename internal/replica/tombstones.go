@@ -9,17 +9,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A snapshot transfers only the records above those that the member already has. If compaction
-// had removed a tombstone among them, the member would keep the deleted key forever. So no
-// member removes a tombstone before all members have it (ADR 11). The leader determines the log
-// time up to which all members have the log, and sends it in its heartbeats' Index field, which
-// Raft leaves unused.
+// A snapshot transfers only the records above those that the receiving member already has. If
+// compaction had removed a tombstone from the transferred records, that member would keep the
+// deleted key forever. So no member removes a tombstone before all members have it (ADR 11).
+// The leader determines the log time up to which all members have the log, and sends that time
+// in its heartbeats' Index field, which Raft leaves unused.
 
 // replicated tracks the part of the log that all members have.
 type replicated struct {
 	// until is a log time before which every member has all entries.
 	until record.LogTime
-	// The leader raises until to time once every member has the entry at index.
+	// Once every member has the entry at r.index, the leader sets r.until to r.time.
 	index record.Index
 	time  record.LogTime
 }
@@ -42,7 +42,8 @@ func (g *Group) raiseReplicated(t record.LogTime) {
 	}
 }
 
-// checkReplicated raises the bound as far as the leader's view of the members allows.
+// checkReplicated advances replicated.until as far as the leader's view of the members' logs
+// allows.
 func (g *Group) checkReplicated() {
 	r, all := &g.replicated, true
 	g.node.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {

@@ -53,7 +53,8 @@ func (m *Message) Class() Class {
 	}
 }
 
-// Size returns about how many bytes the message holds, without its own fields.
+// Size returns the approximate size of the message's payload in bytes: its entries, pages and
+// records.
 func (m *Message) Size() (n int) {
 	for _, e := range m.Raft.GetEntries() {
 		n += len(e.GetData()) + entryOverhead
@@ -71,17 +72,18 @@ func (m *Message) Size() (n int) {
 type SnapshotKind uint8
 
 const (
-	// WantPages requests the pages after key After (empty: all pages) of the durable checkpoint
-	// at index At. If that checkpoint no longer exists, or At is 0, the sender starts over with
-	// one at index Least or later.
+	// WantPages requests the pages of the durable checkpoint at index At, starting after the
+	// key in After (empty: all pages). If that checkpoint no longer exists, or At is 0, the
+	// answering member starts over with a checkpoint at index Least or later.
 	WantPages SnapshotKind = iota + 1
 	// SendPages answers WantPages with Pages of the checkpoint At, its Term and Conf. Last is
 	// set if no page follows.
 	SendPages
 	// WantData asks for records of Range, from a member that has applied At.
 	WantData
-	// SendData carries Runs, with their bytes in Body: all records from the requested
-	// offset (From) to Range.Next. Missing records are no longer needed.
+	// SendData carries Runs, with their bytes in Body: all records from the requested offset
+	// (From) to Range.Next. Records of that range that are absent were deleted, so the receiver
+	// does not need them.
 	SendData
 	// Fetching tells the leader that the snapshot it offered is being fetched.
 	Fetching

@@ -37,7 +37,7 @@ const vaultKey = 32
 // goroutine.
 type accessKeys struct {
 	broker *broker.Broker
-	key    []byte // the key of seal
+	key    []byte // the AES key that seal uses
 	seal   cipher.AEAD
 	opened sync.Map // *secret by the id of its key
 }
@@ -148,7 +148,7 @@ func (v *accessKeys) Key(id string) (k aws.Key, ok bool) {
 	if s == nil || s.of != known {
 		text, err := v.unseal(known)
 		if err != nil {
-			return k, false // sealed by another key
+			return k, false // it was encrypted with another key
 		}
 		s = &secret{known, text}
 		v.opened.Store(id, s)
@@ -156,8 +156,8 @@ func (v *accessKeys) Key(id string) (k aws.Key, ok bool) {
 	return aws.Key{Secret: s.text, User: known.User, Tenant: known.Tenant}, true
 }
 
-// about returns the associated data that binds a sealed secret to its access key: copied to
-// another key, it fails to decrypt.
+// about returns the associated data that binds an encrypted secret to its access key, so that a
+// secret copied to another access key fails to decrypt.
 func about(k *access.AccessKey) []byte {
 	return []byte(k.ID + "\x00" + k.User + "\x00" + k.Tenant)
 }

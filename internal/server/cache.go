@@ -32,8 +32,9 @@ func (c *cache) watch(ctx context.Context) {
 	}
 }
 
-// adjust sets the limit and returns the delay until the next adjustment. The delay is too short
-// for another process to allocate half of the free memory, unless the cache is small.
+// adjust sets the limit and returns the delay until the next adjustment. Unless the cache is
+// small, the delay is kept shorter than the time that another process would need to allocate
+// half of the free memory.
 func (c *cache) adjust() (next time.Duration) {
 	held, groups := c.held(), cgroups(c.readFile)
 	free, ok := freeMemory(c.readFile, groups)

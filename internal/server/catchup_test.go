@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestStartWait checks that a starting node waits, and says so, for as long as data arrives.
+// A starting node keeps waiting, and logs its progress, for as long as data arrives.
 func TestStartWait(t *testing.T) {
 	const copying, patience = 100, int(shardTime / progressEvery)
 	ticks := make(chan time.Time, 2*copying)
@@ -30,7 +30,7 @@ func TestStartWait(t *testing.T) {
 	}
 }
 
-// TestStartWaitWithoutData checks that a newcomer which gets nothing says so, and goes on waiting.
+// A newly joined node that receives no data logs that it is waiting, and keeps waiting.
 func TestStartWaitWithoutData(t *testing.T) {
 	ticks, done := make(chan time.Time), make(chan struct{})
 	go func() {

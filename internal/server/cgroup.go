@@ -12,10 +12,11 @@ import (
 type cgroup struct {
 	limit, usage string // files; the limit is a number of bytes, or "max"
 	stat         string // says how much of the usage is files in the page cache
-	// subtree is the prefix of the fields of stat that include the groups below, as usage
-	// does. Version 1 has separate fields for them.
+	// subtree is the prefix of the fields in the stat file that include descendant cgroups, as
+	// the usage file does. Only cgroup v1 has separate fields for that.
 	subtree string
-	// Version 2 only: the usage above which the group is throttled, and its stalls.
+	// cgroup v2 only: high is the file with the usage above which the group is throttled, and
+	// pressure is the file that reports its memory stalls.
 	high, pressure string
 }
 

@@ -28,8 +28,8 @@ type entry struct {
 	founds bool
 }
 
-// enter establishes the node's identity: it joins a cluster if its folder is empty and
-// joining is configured, and counts the start if it is a member.
+// enter establishes the node's identity. The node joins a cluster if its folder is empty and
+// joining is configured, and increments its start counter if it is a member.
 func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	f, err := membership.OpenFolder(s.opts.FS, s.opts.Config.Data.Dir)
 	if err != nil {
@@ -120,7 +120,8 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 	return errors.Join(r, e.listener.Close())
 }
 
-// joinSeeds joins the seeds' cluster, or creates it if this node is chosen to.
+// joinSeeds joins the seeds' cluster, or founds the cluster if this node is the seed chosen to
+// do so.
 func (s *Server) joinSeeds(ctx context.Context, e *entry, secret []byte) error {
 	c := &s.opts.Config.Cluster
 	seeds := s.peerAddresses().Seeds
@@ -216,8 +217,8 @@ func (s *Server) describe(peers string) member.Info {
 	return i
 }
 
-// reached returns the address at which clients reach a listener. A wildcard is replaced
-// by host, which other nodes use.
+// reached returns the address at which clients reach a listener. A wildcard address is replaced
+// by the given host, under which other nodes reach this node.
 func reached(bound, host string) string {
 	own, port, err := net.SplitHostPort(bound)
 	if ip := net.ParseIP(own); err == nil && ip != nil && ip.IsUnspecified() {

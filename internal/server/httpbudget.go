@@ -11,10 +11,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-// budgeted makes the requests and answers of h reserve from the memory budget.
+// budgeted makes the requests and responses of h reserve memory from the memory budget.
 //
-// A handler builds its answer before it knows the size. So a GET first reserves what the
-// same URL took the last time, and is refused if an unexpectedly large answer does not fit.
+// A handler builds its response before the size is known. So a GET first reserves the size of
+// the last response for the same URL, and is refused if an unexpectedly large response does not
+// fit.
 func budgeted(h http.Handler, b *budget.Budget) http.Handler {
 	sizes := &answerSizes{seed: maphash.MakeSeed()}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -53,8 +54,9 @@ type budgetedBody struct {
 	received  int
 }
 
-// Read reserves the whole body once httpFirstBody bytes have arrived: announcing a length takes
-// no memory, and an admitted request does not wait again.
+// Read reserves memory for the whole body once its first httpFirstBody bytes have arrived. So a
+// client cannot take memory merely by announcing a Content-Length, and an admitted request does
+// not wait for memory again.
 func (b *budgetedBody) Read(p []byte) (int, error) {
 	if b.received < httpFirstBody {
 		p = p[:min(len(p), httpFirstBody-b.received)]
@@ -76,8 +78,8 @@ type budgetedAnswer struct {
 	http.ResponseWriter
 	client *budget.Client
 	memory budget.Reservation
-	// learn receives the size of the first write. It is set only for a GET, whose answer may be
-	// dropped, and only until then.
+	// learn receives the size of the first write. It is set only for a GET, whose response can
+	// safely be dropped, and is cleared after the first write.
 	learn   func(size int)
 	status  int  // 0 until the handler sets it
 	sent    bool // the status was passed on

@@ -9,8 +9,9 @@ const (
 	drainTime = 600 * time.Millisecond
 	closeTime = 150 * time.Millisecond
 
-	// shardTime bounds how long a member of a cluster waits for leaders of the shards, and
-	// then until it has caught up, before it serves. Time during which it copies data does not count.
+	// shardTime bounds each of a cluster member's two waits before it serves: for the shards to
+	// have leaders, and then for its own replicas to catch up. Time during which the node
+	// copies data does not count.
 	shardTime = 20 * time.Second
 	// progressEvery is how often a starting node reports how much it has copied.
 	progressEvery = 5 * time.Second
@@ -49,32 +50,32 @@ const (
 	// memoryShare is the part of a container's memory limit that the garbage
 	// collector may let the heap grow to.
 	memoryShare = 0.9
-	// memoryLooks is how often the process's memory is checked. Above the limit each
-	// check releases memory, but the garbage collections for that take at most
-	// 1/memoryRelief of the time: a large heap takes seconds. An alarm clears at
+	// memoryLooks is how often the process's memory is checked. Above the limit each check
+	// releases memory, but the garbage collections for that may take at most 1/memoryRelief of
+	// the time, because collecting a large heap takes seconds. An alarm clears when usage is
 	// 1/memorySlack below the limit.
 	memoryLooks  = time.Second
 	memoryRelief = 10
 	memorySlack  = 16
-	// quietLooks is the number of memory checks with an unused memory budget after which the
-	// garbage of an overload is returned to the system.
+	// quietLooks is how many consecutive memory checks must find the memory budget unused
+	// before the garbage left by an overload is returned to the operating system.
 	quietLooks = 2
-	// While the cache holds more than cacheLarge, it is resized often enough for a process
-	// that takes fastestAllocation bytes a second, but at most every cacheLooks.
+	// While the cache holds more than cacheLarge bytes, its limit is adjusted often enough to
+	// react to another process that allocates fastestAllocation bytes a second, but at most
+	// once per cacheLooks.
 	cacheLarge        = 128 << 20
 	fastestAllocation = 32 << 30
 	cacheLooks        = 20 * time.Millisecond
-	// While tasks wait for memory highPressure percent of the time, the cache has
-	// 1/pressedShare of its usual limit.
+	// While the kernel reports that tasks stall on memory for highPressure percent of the time
+	// or more, the cache is limited to 1/pressedShare of its usual limit.
 	highPressure = 10
 	pressedShare = 4
 
 	// embeddedFile is the WAL file size of an embedded server. Files are preallocated,
 	// which is slow on an in-memory file system.
 	embeddedFile = 4 << 20
-	// garbageBytes is about how much garbage the heap may hold before it is
-	// collected, but no less than leastGarbage percent of what is in use and no more
-	// than mostGarbage.
+	// garbageBytes is about how much garbage the heap may hold before it is collected. That
+	// amount is kept between leastGarbage and mostGarbage percent of the live heap.
 	garbageBytes = 24 << 20
 	leastGarbage = 20
 	mostGarbage  = 200

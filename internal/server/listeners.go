@@ -33,8 +33,8 @@ func (s *Server) Listening() []ops.Listener {
 	return all
 }
 
-// listen binds the addresses first: a client that connects while the folder
-// is recovered waits instead of being refused.
+// listen binds the addresses. It runs before the data folder is recovered, so that a client
+// that connects during recovery waits instead of being refused.
 func (s *Server) listen(ctx context.Context) error {
 	if errs := s.listenAll(ctx); len(errs) > 0 {
 		return errs[0]
@@ -153,8 +153,8 @@ func (s *Server) closeListeners(ofHTTP bool) {
 	}
 }
 
-// Address returns the address that the named protocol is bound to,
-// with TLS or without; "" if it is switched off, the first if it has two.
+// Address returns the address of the named protocol's TLS or plaintext listener. It returns ""
+// if that listener is disabled, and the first address if the listener has two.
 func (s *Server) Address(protocol string, secure bool) string {
 	for _, l := range s.of(protocol) {
 		if (l.secured != nil) == secure {

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// errLogin is all that an HTTP client learns of why its login failed.
+// errLogin is the only explanation that an HTTP client receives for a failed login.
 var errLogin = errors.New("wrong name or password, or a token that is not valid")
 
 // prepareLogins opens the audit log and the OAuth key set, before any client is served.

@@ -53,8 +53,8 @@ func (p *pacing) adjust(want int) {
 	}
 }
 
-// percentFor returns the GC percentage for a heap of live bytes, of which scan must be
-// scanned.
+// percentFor returns the GC percentage for a heap with the given number of live bytes, of which
+// scan bytes may hold pointers.
 func percentFor(live, scan uint64) int {
 	return int(min(max(100*max(garbageBytes, scan)/max(live, 1), leastGarbage), mostGarbage))
 }

@@ -86,7 +86,7 @@ func (s *Server) becomeSoleVoter(ctx context.Context, st *store.Store, folder *m
 	if _, err := broker.AwaitValue(abandon); err != nil {
 		return fmt.Errorf("giving up the other nodes: %w", err)
 	}
-	if err := host.Checkpoint(ctx); err != nil { // from now on the groups have one member also without Alone
+	if err := host.Checkpoint(ctx); err != nil { // so that later starts need no Options.Alone
 		return err
 	}
 	members, _ := b.Metadata.WatchMembers()

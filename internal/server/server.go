@@ -117,7 +117,7 @@ func (s *Server) startOrClose(ctx context.Context) error {
 	close(s.begun)
 	if err != nil {
 		s.close()
-		s.state.Store(int32(ops.Failed)) // the console samples until the node stops or fails
+		s.state.Store(int32(ops.Failed)) // this also stops the console's sampling
 	}
 	return err
 }
@@ -228,8 +228,8 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 	}
 	s.host = replica.New(replica.Options{
 		Node: node, Store: st, Transport: s.members, Clock: s.opts.Clock, Logger: s.log, Fatal: s.members.HostFailed,
-		// The broker must refuse an append before its Raft group does: only the broker's
-		// refusal can be retried in order.
+		// The group's limit equals the broker's, so that the broker refuses an append before
+		// its Raft group does. Only the broker's refusal can be retried in order.
 		GroupBytes: broker.DefaultInFlight,
 	})
 	b, err := broker.Open(broker.Options{
@@ -337,7 +337,8 @@ func (s *Server) close() {
 	s.closeListeners(false)
 	s.shutdown(drain)
 	if b := s.Broker(); b != nil {
-		// Clients that do not answer may have used up the time.
+		// Unresponsive clients may have used up drainTime, so give the broker at least
+		// closeTime.
 		if least := time.Now().Add(closeTime); end.Before(least) {
 			end = least
 		}
@@ -376,7 +377,8 @@ func (s *Server) shutdown(drain context.Context) {
 	s.haltLinks(drain)
 	if b := s.Broker(); b != nil {
 		b.Groups.EndWaits()
-		// Without a majority, requests end only when the broker gives them up.
+		// Without a majority, pending requests end only when the broker fails them, so drain
+		// the broker once drainTime is over.
 		defer context.AfterFunc(drain, func() { b.Drain() })()
 	}
 	var all sync.WaitGroup

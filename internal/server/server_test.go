@@ -141,7 +141,8 @@ func TestCancelledStart(t *testing.T) {
 	}
 }
 
-// Clients do not agree on what localhost means.
+// A listener on localhost binds both 127.0.0.1 and ::1, because clients resolve the name
+// differently.
 func TestLocalhostIsEveryLoopbackAddress(t *testing.T) {
 	if l, err := net.Listen("tcp6", "[::1]:0"); err != nil {
 		t.Skip("this machine has no ::1:", err)

@@ -22,13 +22,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
-// watermark keeps the process from exhausting the machine's memory: above the limit
-// records are refused, as when the disk is full. It counts resident memory, since the
-// log's buffers are outside Go's heap. It releases all the memory it can before
-// refusing any record.
+// watermark keeps the process from exhausting the machine's memory: above the limit records are
+// refused, as when the disk is full. It counts resident memory, since the log's buffers are
+// outside Go's heap. It releases all the memory it can before refusing any record.
 //
-// Memory that requests and answers have reserved does not count: the budget bounds it, and a
-// request that was admitted frees its memory only by being accepted.
+// Memory that requests and responses have reserved does not count toward the limit. The memory
+// budget already bounds it, and an admitted request frees its memory only when its records are
+// accepted.
 type watermark struct {
 	readFile func(string) ([]byte, error)
 	giveBack func()
@@ -77,7 +77,7 @@ func (w *watermark) set(to config.Amount) error {
 // the machine's memory and the collector's limit, or 0 if none is known.
 func (w *watermark) planned(limit uint64) (least uint64) {
 	for _, n := range [...]uint64{limit, w.total, uint64(debug.SetMemoryLimit(-1))} { // -1 only reads
-		if n > 1 && n < math.MaxInt64 && (least == 0 || n < least) { // 1 is 0%, which only blocks publishers
+		if n > 1 && n < math.MaxInt64 && (least == 0 || n < least) { // a limit of 0% gives 1, and is meant only to block publishers
 			least = n
 		}
 	}
@@ -104,8 +104,9 @@ func (w *watermark) watch(ctx context.Context) {
 	}
 }
 
-// overloadEnded reports, once, that clients had to wait for the budget and that it has been
-// unused since. An idle server does not collect garbage for minutes. The caller holds mu.
+// overloadEnded returns true once after each overload: clients had to wait for the memory
+// budget, and the budget has been unused since. The caller then forces a garbage collection,
+// which an idle server would not run for minutes. The caller holds mu.
 func (w *watermark) overloadEnded() bool {
 	requests, answers := w.budget.Usage()
 	waits := requests.Waits + answers.Waits

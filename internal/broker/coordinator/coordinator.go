@@ -131,8 +131,9 @@ const (
 	producerIDBlock = 1000
 	// maxProducerIDWaiters bounds the requests waiting for the next block.
 	maxProducerIDWaiters = 1 << 16
-	// waitingInterval is the heartbeat interval of a member that waits for partitions:
-	// no consumer reads them between their release and its next heartbeat.
+	// waitingInterval is the heartbeat interval of a member that waits for other members to
+	// release partitions. It is short because no consumer reads a released partition until the
+	// waiting member's next heartbeat.
 	waitingInterval = 100 * time.Millisecond
 	// minReplanInterval is the minimum time between two assignor runs caused by topic changes
 	// that do not affect the group.

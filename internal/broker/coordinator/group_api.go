@@ -82,8 +82,9 @@ func (co *Coordinator) groupCommand(id string, c group.Command, done func(group.
 }
 
 // localGroupCommand is groupCommand, but fails with ErrNotLeader unless this node is the
-// coordinator. After a timeout Kafka clients continue at the next coordinator, and a forwarded
-// request could take effect after their later requests.
+// coordinator. The command is not forwarded because a Kafka client that times out continues at
+// the next coordinator, and a forwarded command could take effect after that client's later
+// requests.
 func (co *Coordinator) localGroupCommand(id string, c group.Command, done func(group.Reply, error)) {
 	proposeGroup(co.node.Shard(co.node.Home(id)), c, done)
 }

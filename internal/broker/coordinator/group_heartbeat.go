@@ -55,8 +55,8 @@ type heartbeat struct {
 	visible func(topic string) bool
 	done    func(group.HeartbeatReply)
 	// owned lists the partitions that the member may be reading. The member must not be asked
-	// to revoke a partition that was assigned during this heartbeat: it would have nothing to
-	// report.
+	// to revoke a partition that was assigned during this heartbeat: it never received that
+	// partition, so it would never report the revocation.
 	owned group.Partitions
 }
 
@@ -74,8 +74,8 @@ func (b *heartbeat) begin(g *groups) {
 	b.apply(b.applied)
 }
 
-// apply passes the heartbeat to the state, through the log if it changes something, and
-// calls next unless it is refused.
+// apply passes the heartbeat to the group's state, through the log if the heartbeat changes the
+// state. It calls next unless the heartbeat is refused.
 func (b *heartbeat) apply(next func(group.HeartbeatReply)) {
 	g := b.g
 	answered := func(r group.HeartbeatReply) {

@@ -16,8 +16,8 @@ type planner struct {
 	id string
 	// visible maps each pattern to a filter for the topics that its latest subscriber may see.
 	visible map[string]func(topic string) bool
-	// checked is the version of the topics that the last run saw, and ranAt when it began. Both
-	// are meaningful only if valid is set.
+	// checked is the version of the topics that the last assignor run saw, and ranAt is when
+	// that run began. Both are meaningful only if valid is set.
 	valid   bool
 	checked uint64
 	ranAt   time.Duration

@@ -26,8 +26,8 @@ type sessionTimer struct {
 	key memberKey
 	due time.Duration // when the session expires
 	at  time.Duration // the next check, never after due
-	// limit, if not 0, is the deadline for the member to advance beyond seen; see
-	// group.Session.RebalanceTimeout.
+	// limit, if not 0, is the member's rebalance deadline: by then its group.Session.Seen must
+	// differ from seen. See group.Session.RebalanceTimeout.
 	limit time.Duration
 	seen  uint64
 }

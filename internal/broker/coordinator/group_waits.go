@@ -23,14 +23,14 @@ type groupWait struct {
 	g    *groups
 	key  memberKey
 	done func(group.Reply)
-	// The rest belongs to the shard's loop.
+	// Only the shard's loop uses the remaining fields.
 	since     time.Duration // when it was parked
 	in        map[memberKey]*groupWait
 	cancelled bool
 }
 
-// park parks the request of a local command that must wait. An earlier waiting
-// request of the same member is superseded and answered.
+// park stores a join or sync that this node proposed and that must wait for other members. An
+// earlier waiting request of the same member is superseded and answered.
 func (g *groups) park(in map[memberKey]*groupWait, key memberKey, local *shard.Command, r group.Reply) {
 	w := local.Result.(*groupWait)
 	local.Result = r

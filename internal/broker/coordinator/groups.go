@@ -110,8 +110,8 @@ func (g *groups) injectFault(e *replica.Entry, c group.Command) bool {
 	return fault.On(fault.LoseOffset) && e.Index%8 == 0
 }
 
-// Tick implements shard.Component. It ends the entry and answers completed joins and
-// syncs.
+// Tick implements shard.Component. It runs after an entry's commands and answers the completed
+// joins and syncs.
 func (g *groups) Tick(e *replica.Entry) {
 	g.state.Begin(e.Now, e.Term)
 	g.state.Tick(e.Now, e.Hold, &g.fx)
@@ -141,8 +141,9 @@ func (g *groups) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 	for id, member := range g.state.Members() {
 		g.sessions.touch(memberKey{id, member})
 	}
-	// This node's settings may differ from the last leader's, and rebalances in progress
-	// resume with the new term's first entry.
+	// Propose a Configure command if this node's settings differ from the last leader's, or if
+	// a rebalance is in progress: a rebalance resumes only when an entry of the new term is
+	// applied.
 	if wanted := g.all.settings; g.state.Settings() != wanted || g.state.Rebalancing() {
 		g.proposeOwn(&group.Configure{Settings: wanted})
 	}

@@ -62,8 +62,9 @@ func txnReply(done func(txn.Reply, error)) func(any, error) {
 	}
 }
 
-// join adds partitions and groups to a transaction through a proposer for its coordinator's
-// shard. done receives the transaction's number, which the marks that enlist the producer need.
+// join adds partitions and groups to a transaction, by proposing the command to the shard of
+// the transaction's coordinator. done receives the transaction's number, which the caller needs
+// to enlist the producer in those partitions and groups.
 func (co *Coordinator) join(at shard.Proposer, c *txn.Add, done func(number uint64, err error)) {
 	if err := txn.Check(c); err != nil {
 		done(0, err)
@@ -234,7 +235,8 @@ func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done f
 			done(err)
 			return
 		}
-		// The commit follows in the same log, and fails if enlisting does.
+		// The result of Enlist can be ignored: the commit follows it in the same log, and fails
+		// if Enlist failed.
 		enlist := &group.Enlist{Group: c.Group, Producer: c.Producer, Epoch: c.Epoch, Number: number}
 		propose(c.Group, enlist, func(group.Reply, error) {})
 		commit()

@@ -59,8 +59,9 @@ func Deaths(r *record.Record) ([]Death, error) {
 	return history, nil
 }
 
-// FirstReceive returns when a record that is now in queue was first received in the queues
-// that dead-lettered it, 0 if that is not known. A record that was redriven starts anew.
+// FirstReceive returns when a record that is now in queue was first received in the queues that
+// dead-lettered it, 0 if that is not known. It also returns 0 for a record that was redriven to
+// its original queue.
 func FirstReceive(history []Death, queue string) int64 {
 	if len(history) == 0 || history[0].Queue == queue {
 		return 0
@@ -68,7 +69,7 @@ func FirstReceive(history []Death, queue string) int64 {
 	return history[0].FirstReceive
 }
 
-// AddDeath adds a death to a history.
+// AddDeath adds one dead-lettering event to a record's history.
 func AddDeath(history []Death, d Death) []Death {
 	for i, old := range history {
 		if old.Queue == d.Queue && old.Reason == d.Reason {
@@ -81,8 +82,9 @@ func AddDeath(history []Death, d Death) []Death {
 	return append([]Death{d}, history...)
 }
 
-// Cycles reports whether dead-lettering to queue would close a cycle without a
-// rejection in it. Such a record is dropped, since it would loop forever.
+// Cycles reports whether dead-lettering a record to queue would return it to a queue that it
+// has already left, with no consumer having rejected it in between. Such a record is dropped,
+// since it would loop forever.
 func Cycles(history []Death, queue string) bool {
 	for _, d := range history {
 		if d.Reason == "rejected" {

@@ -9,15 +9,16 @@ import (
 const (
 	// maxIndexes bounds a node's indexes per table. Creating one more discards all of them.
 	maxIndexes = 32
-	// minStaleLimit is how many changed items an index may always have pending. An index
-	// with more than that, and more than twice the table's items, is discarded.
+	// An index is discarded when the number of items changed since its last lookup exceeds both
+	// minStaleLimit and twice the number of items in the table.
 	minStaleLimit = 1024
 )
 
 // Index describes a way to find the items of a table by a key that is part of their value.
 type Index struct {
 	Tenant, Table string
-	// Name identifies the index within its table. A name always comes with the same KeyOf.
+	// Name identifies the index within its table. Callers must always pass the same KeyOf with
+	// the same Name.
 	Name string
 	// KeyOf returns the key of an item, "" if it has none.
 	KeyOf func(*item.Item) string

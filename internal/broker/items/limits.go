@@ -1,8 +1,8 @@
 package items
 
 const (
-	// memoryDivisor bounds the size of all items together to this fraction of
-	// memory.refuse-above. Items live in memory, and a checkpoint or a snapshot needs their
-	// size several times over.
+	// memoryDivisor limits the total size of all items to memory.refuse-above divided by this
+	// number. Items live in memory, and a checkpoint or a snapshot needs several times their
+	// size.
 	memoryDivisor = 8
 )

@@ -47,7 +47,7 @@ func (x *Items) reserve(home record.ShardID, put *item.Put) (int64, error) {
 	if err := x.node.Alarm(); err != nil {
 		return 0, err
 	}
-	growing := x.growing.Add(growth) // first, so that a write applied meanwhile is not missed
+	growing := x.growing.Add(growth) // before ItemMemory, so that no concurrent write is missed
 	if used, limit := x.ItemMemory(); limit > 0 && used+growing > limit {
 		x.growing.Add(-growth)
 		return 0, fmt.Errorf("%w: they take %d of %d bytes; delete some, or raise memory.refuse-above", ErrFull, used, limit)

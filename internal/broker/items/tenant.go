@@ -11,9 +11,9 @@ import (
 // deleteBatch bounds the deletions in flight to one shard.
 const deleteBatch = 128
 
-// DeleteItemsOf deletes a tenant's items in all shards, except items that are written
-// meanwhile. After an error some may be left. done may run on any goroutine. Errors are those
-// of shard.Node.ReadBarrier and shard.Proposer.
+// DeleteItemsOf deletes a tenant's items in all shards, except items that are written during
+// the call. After an error some items may be left. done may run on any goroutine. Errors are
+// those of shard.Node.ReadBarrier and shard.Proposer.
 func (x *Items) DeleteItemsOf(tenant string, done func(error)) {
 	shards := x.node.Shards()
 	finish := shard.Gather(len(shards), done)

@@ -17,8 +17,8 @@ func (*Metadata) AlteredConfig(t *shard.Topic) []Config {
 		return slices.DeleteFunc(slices.Clone(t.Config), func(c Config) bool { return slices.Contains(streamKeys[:], c.Name) })
 	}
 	config := slices.Clone(t.Config)
-	// A deleted queueConfig setting falls back to Kafka's default, which differs from a new
-	// queue's value.
+	// If a setting of queueConfig was deleted, the topic uses Kafka's default. That default
+	// differs from a new queue's value, so it is reported as an altered setting.
 	for _, effective := range []Config{
 		{Name: "max.message.bytes", Value: strconv.Itoa(int(t.Settings.MaxMessageBytes))},
 		{Name: "retention.ms", Value: strconv.FormatInt(t.Settings.RetentionMs, 10)},

@@ -42,7 +42,8 @@ func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access
 }
 
 // Denies reports whether a rule denies a user action a on the object that r names, under any of
-// its names. It is for requests that need no right of their own on that object.
+// the object's names. It is for requests that need no permission on that object, but must still
+// obey deny rules.
 func (x *Metadata) Denies(who access.Principal, a access.Action, r access.Resource) bool {
 	if r.Tenant = shard.TenantKey(r.Tenant); who.Name == "" {
 		return false
@@ -56,8 +57,9 @@ func (x *Metadata) Denies(who access.Principal, a access.Action, r access.Resour
 		users.Denies(who, a, r, x.deniedPartitions(users, who, t, r.Name)...)
 }
 
-// futureNames returns the names that creating r, which does not exist, would affect: the Kafka
-// name that it would take, and for topic:{n} the topic whose partition it would hide from Redis.
+// futureNames returns the other names that would be affected if r, which does not exist, were
+// created: the Kafka name that r would get and, if r has the form topic:{n}, the names of the
+// topic whose partition Redis clients reach by that key today.
 func (x *Metadata) futureNames(r access.Resource) (names []string) {
 	if r.Type != access.Topic || r.Tenant != "" {
 		return nil
@@ -71,8 +73,8 @@ func (x *Metadata) futureNames(r access.Resource) (names []string) {
 	return names
 }
 
-// AllowsWithoutRules reports whether who has a valid login and no rule, for any principal,
-// matches any name of the object that r names.
+// AllowsWithoutRules reports whether the principal has a valid login and no access rule, for
+// any principal, matches any name of the object that r names.
 func (x *Metadata) AllowsWithoutRules(who access.Principal, r access.Resource) bool {
 	users, t := x.users.Load(), x.resolve(r)
 	var buffer [3]string
@@ -82,8 +84,8 @@ func (x *Metadata) AllowsWithoutRules(who access.Principal, r access.Resource) b
 }
 
 // deniedPartitions returns the Redis keys of t's partitions that appear in the principal's deny
-// rules, if the request is for the whole topic. Other protocols cannot exclude a partition, so
-// their requests are refused.
+// rules, if the request is for the whole topic. Protocols other than Redis cannot leave out one
+// partition, so such a rule refuses their whole request.
 func (x *Metadata) deniedPartitions(users *access.Snapshot, who access.Principal, t *shard.Topic, asked string) []string {
 	if t == nil || !hasPartitionKeys(t) || shard.TenantKey(t.Tenant) != "" || asked != t.Name && strings.HasSuffix(asked, "}") {
 		return nil
@@ -94,8 +96,8 @@ func (x *Metadata) deniedPartitions(users *access.Snapshot, who access.Principal
 	})
 }
 
-// AccessVersion changes whenever AuthorizeUser may answer differently: with the rights, and with
-// the topics that names resolve to.
+// AccessVersion returns a number that changes whenever AuthorizeUser may answer differently:
+// when rights change, and when a name resolves to another topic.
 func (x *Metadata) AccessVersion() uint64 { return x.node.Routes.Version() }
 
 // appendAliases appends all names of t except asked. t may be nil.

@@ -9,9 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// Clients change and use definitions at any node. So a change starts from a state that
-// includes every acknowledged change, and is acknowledged when all reachable nodes have
-// applied it: a queue declared on one node exists on the others.
+// Clients change and use definitions at any node. A change therefore starts from a state that
+// includes every acknowledged change, and is acknowledged only when all reachable nodes have
+// applied it. As a result, a queue declared on one node can be used at once on the others.
 
 // barrierQueue holds the changes that wait for this node's state to be up to date.
 type barrierQueue struct {

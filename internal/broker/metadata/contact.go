@@ -11,8 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// A node routes and authorises by its own copy of the definitions, so it must know when
-// that copy may be out of date. It polls the majority for that.
+// A node routes and authorizes by its own copy of the definitions, so it must know when that
+// copy may be out of date. To find out, it periodically asks a majority of the metadata group
+// to confirm that the copy is current.
 
 const (
 	// contactInterval is the polling interval.
@@ -20,9 +21,9 @@ const (
 	// delayedAfter is the time without confirmation after which a client with a short timeout
 	// may have given up on this node.
 	delayedAfter = 2 * contactInterval
-	// staleAfter is the maximum age of the latest confirmation. It is longer than an election,
-	// and shorter than other nodes wait for this one before they acknowledge a change of
-	// definitions.
+	// staleAfter is how long a node may go without a confirmation before it counts as CutOff.
+	// It is longer than an election, and shorter than the time that other nodes wait for this
+	// node before they acknowledge a change of definitions.
 	staleAfter = 4 * time.Second
 	// IncarnationTimeout is how long a node may be silent before the others delete its exclusive
 	// queues. The node gives up its sessions after sessionLapse, which is sooner.
@@ -36,7 +37,8 @@ type contact struct {
 	confirmed atomic.Int64
 	// regained is the monotonic time at which contact last returned after shard.MaxDelay or more.
 	regained atomic.Int64
-	// resumed is the same for gaps of delayedAfter or more.
+	// resumed is the monotonic time at which contact last returned after a gap of delayedAfter
+	// or more.
 	resumed atomic.Int64
 	lapsed  shard.Signal
 }
@@ -81,10 +83,10 @@ func (x *Metadata) confirmContact(asked time.Duration) {
 // because it is cut off, was frozen, or an election takes long.
 func (x *Metadata) OutOfContact() bool { return x.sinceContact() > shard.MaxDelay }
 
-// Interrupted reports whether this node is OutOfContact, or was so recently that requests
-// from that time may still be unread. It takes no lock.
+// Interrupted reports whether this node is OutOfContact, or regained contact so recently that
+// requests sent during the gap may still be unread. It takes no lock.
 func (x *Metadata) Interrupted() bool {
-	if x.OutOfContact() { // first, since regained is stored before confirmed
+	if x.OutOfContact() { // checked first: contact.regained is stored before contact.confirmed
 		return true
 	}
 	regained := time.Duration(x.contact.regained.Load())
@@ -94,7 +96,7 @@ func (x *Metadata) Interrupted() bool {
 // Delayed is like Interrupted, but also reports gaps as short as delayedAfter. It takes no
 // lock.
 func (x *Metadata) Delayed() bool {
-	if x.sinceContact() > delayedAfter { // first, since resumed is stored before confirmed
+	if x.sinceContact() > delayedAfter { // checked first: contact.resumed is stored before contact.confirmed
 		return true
 	}
 	resumed := time.Duration(x.contact.resumed.Load())
@@ -112,8 +114,8 @@ func (x *Metadata) sinceContact() time.Duration {
 // have missed definitions. It must route no messages then.
 func (x *Metadata) CutOff() bool { return x.sinceContact() > staleAfter }
 
-// WatchLapse returns a channel that is closed when this node's sessions must end,
-// because the other nodes consider it dead. That repeats while it stays cut off.
+// WatchLapse returns a channel that is closed when this node's sessions must end, because the
+// other nodes consider this node dead. The signal repeats while the node stays cut off.
 func (x *Metadata) WatchLapse() <-chan struct{} { return x.contact.lapsed.Watch() }
 
 // EndIncarnation deletes the resources tied to another node's process, mainly its exclusive
@@ -123,9 +125,10 @@ func (x *Metadata) EndIncarnation(node record.NodeID, done func(error)) {
 	x.machine.ProposeOwn(shard.KindRoute, cmd.AppendTo(nil), func(_ any, err error) { done(err) })
 }
 
-// transientOwner returns the owner whose end deletes a transient exchange or non-exclusive
-// queue. In a cluster there is no such owner, because clients of other nodes keep using the
-// object while this node restarts.
+// transientOwner returns the owner of a transient exchange or non-exclusive queue; the object
+// is deleted when its owner ends. On a single node the owner is the node's incarnation. In a
+// cluster there is no owner, because clients of other nodes keep using the object while this
+// node restarts.
 func (x *Metadata) transientOwner() route.Owner {
 	if x.machine.Shared() {
 		return route.Owner{}

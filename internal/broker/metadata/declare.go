@@ -43,7 +43,8 @@ func (m *machine) proposeRoute(cmd route.Command, done func(routeResult, error))
 	})
 }
 
-// limitError is also a topic.ErrTooMany, without repeating its text.
+// limitError wraps an error so that it also matches topic.ErrTooMany, without changing the
+// error's text.
 type limitError struct{ error }
 
 func (e limitError) Unwrap() []error { return []error{topic.ErrTooMany, e.error} }
@@ -214,8 +215,8 @@ type QueueSpec struct {
 	// Refusal, if not nil, is returned instead of creating the queue. If a queue of this
 	// name exists, the declaration is compared with it as usual.
 	Refusal error
-	// NeedsKafkaName refuses the creation with ErrUpgradeUnfinished if the usual Kafka name is
-	// taken and the feature level allows no other.
+	// NeedsKafkaName refuses the creation with ErrUpgradeUnfinished if the queue's usual Kafka
+	// name is taken and the feature level is too low to give the queue an alias.
 	NeedsKafkaName bool
 }
 

@@ -10,9 +10,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Two objects can have the same Kafka name by topic.Spelling. From feature level 2 on, the
-// catalog gives the later one an alias when it applies the creation. Below that level the
-// proposer must foresee the collision, to raise the level first.
+// topic.Spelling can map two different objects to the same Kafka name. From feature level 2 on,
+// the catalog gives the later object an alias when it applies the creation. Below that level,
+// the proposing node must detect the collision itself, so that it can raise the feature level
+// before it proposes the creation.
 
 // claims holds the Kafka names of this node's creations in flight, which the catalog does
 // not know yet. It is safe for concurrent use.
@@ -55,9 +56,9 @@ func (m *machine) nameAndPropose(d *declaration, cmd *topic.CreateTopic) {
 	m.proposeQueue(d, cmd)
 }
 
-// PrepareKafkaName calls done(nil) when an object of this name can be created with a Kafka
-// name of its own, which needs feature level 2 if another object has the usual one. Errors
-// and the call of done are those of shard.Node.RequireLevel.
+// PrepareKafkaName calls done(nil) once an object of this name can be created with a unique
+// Kafka name. That needs feature level 2 if another object already has the usual Kafka name.
+// Errors, and the way done is called, are as for shard.Node.RequireLevel.
 func (x *Metadata) PrepareKafkaName(tenant, name string, done func(error)) {
 	if shard.TenantKey(tenant) != "" || x.TopicOf("", name) != nil || x.Topic(topic.Spelling(name)) == nil {
 		done(nil)

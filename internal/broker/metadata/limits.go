@@ -4,8 +4,9 @@ import "time"
 
 // Limits.
 const (
-	// confirmDelay bounds, in ms, the delay before a shard's progress is logged.
-	// Followers then see a new topic, and the next leader need not ask the shards again.
+	// confirmDelay bounds, in ms, the delay before the metadata log records that a shard has
+	// applied a definition. Once that is logged, followers see the new topic, and the next
+	// leader need not ask the shard again.
 	confirmDelay = 20
 	// changeTimeout is how long a change waits for a majority, changeRetryDelay the retry
 	// interval.

@@ -225,8 +225,8 @@ func (m *machine) afterCatalogCommand(cmd topic.CatalogCommand, result *topic.Re
 	}
 }
 
-// NextDeadline implements replica.StateMachine. Nothing here expires, but the shards'
-// confirmations must be logged eventually.
+// NextDeadline implements replica.StateMachine. No metadata expires, but a deadline is needed
+// to log which definitions the shards have confirmed.
 func (m *machine) NextDeadline() (record.LogTime, bool) {
 	m.confirms = m.catalog.Unconfirmed(m.confirms[:0])
 	if m.Group() != nil && m.Group().Shared() {
@@ -240,7 +240,7 @@ func (m *machine) LeaderChanged(self bool, leader record.NodeID, term record.Ter
 	m.SetLeader(self, leader, term)
 	m.leadership++
 	alone := m.Group() == nil || !m.Group().Shared()
-	if alone { // if replicated, the log completes waiters under any leader
+	if alone { // if replicated, waiters are answered under the next leader
 		m.failWaiters(replica.ErrUnknown)
 	}
 	m.sending = map[record.ShardID]bool{}

@@ -62,8 +62,8 @@ const (
 // policyPass compares queues and topics with the policies, in the order of their
 // ids and a few at a time.
 type policyPass struct {
-	// scopes are processed in this pass, next in the following one; a nil scope means
-	// everything.
+	// scopes are the scopes of the current pass, and next are those of the following pass. A
+	// nil scope means all queues and topics.
 	scopes, next []*route.QueueScope
 	running      bool
 	last         topic.ID // the last topic checked
@@ -137,10 +137,10 @@ func (m *machine) reconcileQueue(t *topic.Topic) {
 	}
 }
 
-// declaredSettings returns the settings that a queue was declared with. The first data
-// format stored, as if declared, a limit of 20 deliveries for a quorum queue that had
-// none, and no consumer timeout for a declared one of 0: the arguments show which case
-// it is.
+// declaredSettings returns the settings that a queue was declared with. The first data format
+// stored two values that the client had not declared: a delivery limit of 20 for a quorum queue
+// without a limit, and "no consumer timeout" for a declared timeout of 0. The queue's arguments
+// are used to correct both.
 func declaredSettings(q *route.Queue) (*lease.Settings, error) {
 	s, err := lease.DecodeSettings(q.Settings)
 	if err != nil {
@@ -172,10 +172,10 @@ func (m *machine) withPolicies(tenant, name string, q *route.Queue, declared *le
 	return &s
 }
 
-// mergePolicy merges a policy into settings as RabbitMQ does. The lower of two limits
-// wins; otherwise declared values win, except for a quorum queue's overflow. The
-// policy's delivery limit applies only to quorum queues, or a catch-all policy would
-// make others drop messages that RabbitMQ keeps.
+// mergePolicy merges a policy into settings as RabbitMQ does. The lower of two limits wins;
+// otherwise declared values win, except for a quorum queue's overflow. The policy's delivery
+// limit applies only to quorum queues. Otherwise a catch-all policy would make classic queues
+// drop messages that RabbitMQ keeps.
 func mergePolicy(s *lease.Settings, policy route.Table, quorum, overflowDeclared bool) {
 	for name, v := range policy.All() {
 		n, _ := v.Integer()

@@ -18,10 +18,10 @@ func (x *Metadata) OwnRules() []access.Rule { return x.users.Load().OwnRules() }
 // RulesOf returns a user's rules that are not derived from a permission. It takes no lock.
 func (x *Metadata) RulesOf(user string) []access.Rule { return x.users.Load().RulesOf(user) }
 
-// PutRules adds rules, all or none. A rule that is stored with another spelling of its address
-// keeps that spelling, and until an upgrade is final addresses are stored in canonical form.
-// Errors: ErrInvalidRule, ErrInvalidPattern, ErrPolicy, and ErrUpgradeUnfinished for a rule that
-// has no effect (access.Rule.CheckEffective).
+// PutRules adds rules, all or none. If a rule is already stored with its host address written
+// in another form, the stored form is kept. Until an upgrade is final, addresses are stored in
+// canonical form. Errors: ErrInvalidRule, ErrInvalidPattern, ErrPolicy, and
+// ErrUpgradeUnfinished for a rule that has no effect (access.Rule.CheckEffective).
 func (x *Metadata) PutRules(list []access.Rule, done func(error)) {
 	finish := func(_ bool, err error) { done(err) }
 	list = slices.Clone(list)
@@ -54,8 +54,8 @@ func (x *Metadata) PutRules(list []access.Rule, done func(error)) {
 	})
 }
 
-// DeleteRules deletes rules, however their addresses are spelled, and ignores unknown ones; see
-// access.DeleteRules.
+// DeleteRules deletes rules, in whichever form their host addresses are written, and ignores
+// unknown rules; see access.DeleteRules.
 func (x *Metadata) DeleteRules(list []access.Rule, done func(error)) {
 	x.machine.readBarrier(func(err error) {
 		var found []access.Rule

@@ -47,10 +47,10 @@ func (m *machine) send(id record.ShardID) {
 	})
 }
 
-// shardApplied records the revision that a shard has applied, which also corrects a stale
-// assumption of the catalog. Topics whose last change is on all their shards become
-// visible, and their waiters are answered. The progress is logged with the next entry
-// (Encode), or in its own after confirmDelay.
+// shardApplied records the revision that a shard reports having applied, replacing the revision
+// that the catalog had assumed. Topics whose last change has reached all their shards become
+// visible, and their waiters are answered. The revision is logged with the next entry (Encode),
+// or in an entry of its own after confirmDelay.
 func (m *machine) shardApplied(id record.ShardID, r topic.Revision) {
 	for _, t := range m.catalog.Heard(id, r) {
 		m.publishLive(t)

@@ -30,10 +30,11 @@ const (
 	ConfigSubtract = topic.ConfigSubtract // take from a list
 )
 
-// Topic returns the named topic, or nil. It takes no lock. Like TopicByID and Topics it shows
-// the view of Kafka clients: the default tenant's topics, and its non-exclusive queues whose
-// names are legal in Kafka. A stream with an illegal name, and an object whose name was taken,
-// appears under its topic.Topic.KafkaName.
+// Topic returns the named topic, or nil. It takes no lock. Like TopicByID and Topics, it
+// returns only the objects that Kafka clients see: the default tenant's topics, and that
+// tenant's non-exclusive queues whose names are legal in Kafka. A stream whose name is illegal
+// in Kafka, or an object whose Kafka name was already taken, appears under its
+// topic.Topic.KafkaName.
 func (x *Metadata) Topic(name string) *shard.Topic {
 	if t := visible(x.node.Topics.ByName("", name)); t != nil {
 		return t

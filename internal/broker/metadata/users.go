@@ -35,12 +35,14 @@ type UserSpec struct {
 // User returns the user of this name, nil if there is none. It takes no lock.
 func (x *Metadata) User(name string) *User { return x.users.Load().User(name) }
 
-// AccessSnapshot returns the current users, permissions and rules. Every change replaces
-// it, so a decision holds for as long as it returns the same pointer. It takes no lock.
+// AccessSnapshot returns the current users, permissions and rules. Every change replaces the
+// snapshot, so an authorization decision stays valid for as long as AccessSnapshot returns the
+// same pointer. It takes no lock.
 func (x *Metadata) AccessSnapshot() *access.Snapshot { return x.users.Load() }
 
-// WatchAccess returns a channel that is closed by the next change of AccessSnapshot. Readers
-// that wait for messages call it first, and authorize again when it is closed.
+// WatchAccess returns a channel that is closed by the next change of AccessSnapshot. A reader
+// that waits for messages calls WatchAccess before it is authorized, and is authorized again
+// when the channel is closed.
 func (x *Metadata) WatchAccess() <-chan struct{} { return x.accessChanged.Watch() }
 
 // publishAccess makes a snapshot current. A change is also signaled as a route change, so that
@@ -160,9 +162,9 @@ func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(err
 	})
 }
 
-// changeUser changes a user's verifiers below feature level 2, where that may take two commands.
-// This node makes one such change at a time, so that none is based on a user that another one
-// has changed since.
+// changeUser changes a user's verifiers below feature level 2, where a change may take two
+// commands. This node runs one such change at a time, so that no change is based on an outdated
+// copy of the user.
 func (x *Metadata) changeUser(name string, cmd access.Command, done func(error), before func(*User) access.Command) {
 	x.verifierChanges.add(func() {
 		x.changeInTwoSteps(name, cmd, func(err error) {

@@ -8,12 +8,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 )
 
-// Records of message groups and of single active consumers have one owner, even
-// across a leader change: the new leader delivers nothing for newLeaderGrace, by
-// which time the old one must have finished its deliveries. Only the receiving
-// node can tell whether a forwarded delivery is recent enough. It sends
-// readings of its clock, and the leader stamps each delivery with the latest
-// reading it had when its leadership was last confirmed.
+// A record of a message group or of a single active consumer has one owner, even across a
+// leader change: the new leader delivers nothing for newLeaderGrace, by which time the old
+// leader must have finished its deliveries. Only the consumer's node can tell whether a
+// forwarded delivery is recent enough. That node therefore sends readings of its clock to the
+// leader. The leader stamps each delivery with the latest reading that it had received when its
+// leadership was last confirmed.
 
 // clockReading is a reading of another node's clock.
 type clockReading struct {
@@ -24,7 +24,8 @@ type clockReading struct {
 // noClockStamp marks deliveries that need no clock reading.
 const noClockStamp = -1
 
-// clockStamp returns the reading for a delivery of a queue.
+// clockStamp returns the clock reading with which a forwarded delivery from the queue is
+// stamped.
 func (p *proxy) clockStamp(q *Queue) time.Duration {
 	d := q.dispatcher
 	if d == nil || !d.Strict() {

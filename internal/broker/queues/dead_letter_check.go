@@ -7,15 +7,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// A dead letter is a write like any other. If a target refuses it, it stays in its queue
-// and is offered again until the target or the route has changed. Later dead letters of
-// the queue wait behind it, because targets accept them only in order.
+// A dead letter is checked like any other write. If a target queue refuses it, the dead letter
+// stays in its source queue and is retried until a change of the target or of the route lets it
+// through. Later dead letters of the source queue wait behind it, because targets accept dead
+// letters only in order.
 
 // refusedDelay is how long a refused dead letter waits before it is offered again.
 const refusedDelay = time.Second
 
-// checkedLetter is a dead letter that all its targets accept. Only checkLetter creates
-// one, and a move takes nothing else.
+// checkedLetter is a dead letter that all its targets accept. Only checkLetter creates one, and
+// move.add accepts only this type, so no unchecked dead letter is moved.
 type checkedLetter struct {
 	batch    []byte
 	bodySize int64

@@ -120,7 +120,7 @@ func deadLetter(
 ) (out record.Record, targets []*Queue, err error) {
 	history, err := deadletter.Deaths(rec)
 	if err != nil {
-		history = nil // a foreign header must not block the record
+		history = nil // a client's header of the same name must not block the record
 	}
 	exchange, _ := rec.Headers.Get(deadletter.HeaderExchange)
 	at := deadletter.AddressOf(rec, history, from.Name())

@@ -8,8 +8,8 @@ import (
 
 // shiftDelayed reschedules the records that are waiting for their queue's delay when new
 // settings change that delay retroactively. Records that wait for a retry, or for longer than
-// the old delay, are unaffected. It runs after the Tick of the entry with the settings, so
-// q.now is the same on every replica.
+// the old delay, are unaffected. It runs after the Tick of the log entry that carries the new
+// settings, so q.now is the same on every replica.
 func (q *shardQueues) shiftDelayed(set *lease.Set, to *lease.Settings) {
 	if set == nil || !to.RetroactiveDelay {
 		return

@@ -23,8 +23,9 @@ type Shard interface {
 type Loop interface {
 	// Post runs fn on the loop.
 	Post(fn func())
-	// Expect announces, on the loop, that n more functions will be posted soon, so that the
-	// loop waits for them instead of sleeping. A negative n withdraws that.
+	// Expect tells the loop that n more functions will be posted soon, so that the loop waits
+	// for them instead of sleeping. A negative n lowers the expected number. Expect must be
+	// called on the loop.
 	Expect(n int)
 	// RunInBackground runs fn, which may wait for the disk, outside the loop.
 	RunInBackground(fn func())
@@ -63,7 +64,7 @@ type Log interface {
 	ProposalDone(p replica.Proposal, err error) error
 	// FinishWith runs fn on the loop; closing the node waits for it.
 	FinishWith(fn func())
-	// CatchUp calls done once all that was proposed before is applied or has failed.
+	// CatchUp calls done once all earlier proposals have been applied or have failed.
 	CatchUp(done func())
 	// Proposer returns the proposer for another shard.
 	Proposer(id record.ShardID) shard.Proposer

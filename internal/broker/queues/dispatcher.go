@@ -45,8 +45,8 @@ type dispatcher struct {
 	memory     deliveryMemory
 	txns       transactions
 
-	// inFlight counts the records in flight to a queue that rejects publishes
-	// when full.
+	// inFlight and inFlightBytes count the published records that are not yet committed, for a
+	// queue that rejects publishes when full.
 	inFlight, inFlightBytes int64
 	// deliveredAt is the monotonic time of the last delivery to a consumer.
 	deliveredAt time.Duration
@@ -330,7 +330,7 @@ func (d *dispatcher) delivery(w lease.Want, f *bufferedRecord, g *lease.Grant) D
 	return Delivery{Lease: g.Lease, Record: f.record, Redelivered: g.Redelivered, Attempts: g.Attempts, Priority: w.Priority, First: g.First}
 }
 
-// found describes a record to the lease.Dispatcher.
+// found converts a buffered record to the lease.Found that the lease.Dispatcher needs.
 func (d *dispatcher) found(f *bufferedRecord) lease.Found {
 	return foundOf(&f.record, d.Set().Settings())
 }
@@ -364,8 +364,8 @@ func (d *dispatcher) flushDeliveries() {
 	d.releaseHandedOver()
 }
 
-// resizeWindow sets the step by which the delivery window grows to the number of records
-// delivered in windowTime at the current rate, since each step costs a commit.
+// resizeWindow sets the step by which the delivery window grows. Each step costs a commit, so a
+// step is the number of records delivered in windowTime at the current rate.
 func (d *dispatcher) resizeWindow() {
 	took := d.deliveredAt - d.pacedAt
 	if took < windowTime/2 {

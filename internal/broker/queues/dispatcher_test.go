@@ -99,7 +99,7 @@ func (fakeStore) SetLogStart(record.ShardID, record.Index, record.PartitionID, u
 
 func (fakeStore) SetSettled(record.ShardID, record.PartitionID, store.Settled) {}
 
-// Read serves runs of one batch.
+// Read returns the stored runs, each of which holds one batch.
 func (f *fakeShard) Read(dst *store.Result, p *shard.Partition, from, limit record.Offset, _ int) error {
 	dst.Next = from
 	for _, s := range f.stored {

@@ -13,14 +13,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// forwarder tracks this node's clients of the queues of a replicated shard. Their
-// requests run locally while this node leads; otherwise they are forwarded to the
-// leader, where a proxy serves them (proxy.go). The shard's loop owns it.
+// forwarder tracks this node's clients of the queues of a replicated shard. Their requests run
+// locally while this node leads; otherwise they are forwarded to the leader, where a proxy
+// serves them (proxy.go). The shard's loop owns the forwarder.
 //
-// A leader change or a broken connection begins a new round: consumers reattach with
-// their remaining credit, and unanswered calls are resent unless they must not run
-// twice. The leader receives the leases that the clients hold (held_leases.go): they keep
-// those, and deliveries lost in transit are requeued.
+// A leader change or a broken connection begins a new round: consumers reattach with their
+// remaining credit, and unanswered calls are resent unless they must not run twice. The leader
+// also receives the list of leases that the clients hold (held_leases.go). The clients keep
+// those leases, and deliveries lost in transit are requeued.
 type forwarder struct {
 	q          *shardQueues
 	leader     record.NodeID // 0: no known leader
@@ -52,8 +52,8 @@ type call struct {
 	done func(r *codec.Reader, err error)
 	// postpone is set for a long poll, and is called in place of sending it during a pause.
 	postpone func()
-	// atMostOnce is set if the call must not run twice, sent if it may already have
-	// run.
+	// atMostOnce is set if the call must not run twice. sent is set if the call may already
+	// have run.
 	atMostOnce, sent bool
 	// background is set if no client waits for the call. Such a call does not fail when the
 	// majority is lost.
@@ -61,8 +61,9 @@ type call struct {
 	since      time.Duration
 }
 
-// harmsWhenLate reports whether the call must not run after its client has given up. The exempt
-// calls affect only one session's leases, or wait by design.
+// harmsWhenLate reports whether the call must not run after its client has given up. It is
+// false for calls that affect only one session's leases, and for Receive, which is meant to
+// wait.
 func (c *call) harmsWhenLate() bool {
 	return c.typ != reqSettle && c.typ != reqCancel && c.typ != reqCloseSession && c.typ != reqReceive
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// idleExpiry is the state for a queue's expiry (x-expires). All nodes watch a
-// queue, but the shard's leader decides: it sees every use, and counts from
-// when it began to lead. Only a committed command deletes the queue.
+// idleExpiry is the state for deleting an unused queue (x-expires). Every node runs a timer for
+// the queue, but the shard's leader decides: it sees every use, and measures idle time from no
+// earlier than the start of its leadership. Only a committed command deletes the queue.
 type idleExpiry struct {
 	// after is how many ms the queue may stay unused; 0 means no limit.
 	after atomic.Int64
@@ -95,7 +95,8 @@ func (x *Queues) deleteUnused(q *Queue) {
 		x.definitions.DeleteUnused(t, func() bool { return q.Stats().Consumers > 0 })
 		return
 	}
-	// A deposed leader knows nothing of its successor's consumers.
+	// Confirm the leadership first, because a deposed leader does not know the consumers that
+	// attached to its successor.
 	q.owner.shard.ConfirmLead(func(err error) {
 		if err == nil && q.owner.failover == nil {
 			x.definitions.DeleteUnused(t, func() bool { return !q.decidesExpiry() || q.Stats().Consumers > 0 })

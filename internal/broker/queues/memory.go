@@ -3,10 +3,11 @@ package queues
 import "github.com/polylog-mq/polylog/internal/lib/budget"
 
 // This file is a dispatcher's use of the memory budget. Consumers and long polls wait without a
-// reservation, since the size of their next record is unknown. The dispatcher therefore reserves
-// each record before it assigns it, and releases the memory once the receiver accounts for it.
-// A Get, and a Receive that does not wait, have reserved memory already. They never wait here,
-// or they would wait for themselves.
+// reservation, since the size of their next record is unknown. The dispatcher therefore
+// reserves memory for each record before it assigns the record, and releases the memory once
+// the receiver accounts for it. A Get, and a Receive that does not wait, have reserved memory
+// already. They never wait for the budget again, because they could be waiting for the memory
+// that they hold themselves.
 
 // deliveryMemory is the memory of deliveries that are assigned and not yet handed over.
 type deliveryMemory struct {
@@ -21,7 +22,8 @@ type deliveryMemory struct {
 // deliveries to a consumer. It does not if another node leads the queue.
 func (q *Queue) ReservesDeliveries() bool { return q.owner.all.budget != nil && q.owner.shard.Leads() }
 
-// answers returns the dispatcher's account. The node must have a budget.
+// answers returns the budget account that the dispatcher's deliveries are charged to. The node
+// must have a budget.
 func (d *dispatcher) answers() *budget.Account {
 	m := &d.memory
 	if m.client == nil {
@@ -63,7 +65,8 @@ func (d *dispatcher) reserve(size int) bool {
 	return false
 }
 
-// awaitMemory resumes the dispatcher with size more bytes. It runs outside the shard's loop.
+// awaitMemory waits until size more bytes are reserved, then resumes the dispatcher. It runs
+// outside the shard's loop.
 func (d *dispatcher) awaitMemory(r budget.Reservation, size int) {
 	if r.Await(size) != nil {
 		return // the dispatcher is closed
@@ -90,8 +93,8 @@ func (d *dispatcher) deferPoll() bool {
 	return true
 }
 
-// yields reports whether the pump should end because memory is scarce, so that consumers whose
-// clients do not read can withdraw their credit.
+// yields reports whether the delivery loop (pump) should pause because memory is scarce. The
+// pause lets consumers whose clients do not read withdraw their credit.
 func (d *dispatcher) yields() bool {
 	return d.memory.pumped > budget.Allowance && d.q.all.budget != nil && d.answers().Scarce()
 }

@@ -92,7 +92,8 @@ func (c *Consumer) Cancel(done func()) {
 			leave()
 			return
 		}
-		// Deliveries in flight still reach the consumer: with NoAck they are already settled.
+		// Deliveries already in flight still reach the consumer. They must not be dropped,
+		// because with NoAck they are already settled.
 		f.run(&call{
 			typ: reqCancel, body: codec.AppendUvarint(nil, c.number), local: leave,
 			done: func(*codec.Reader, error) { leave() },
@@ -312,11 +313,11 @@ func (q *Queue) SettleTimedLease(v Outcome, strict bool, leases []LeaseID, done 
 	})
 }
 
-// Extend makes leases expire ms from now, at most ten years; with a negative ms they never
-// expire, and 0 requeues the records, counting a return. If most is not 0, a lease that would
-// then last longer than most ms in total is left unchanged, with ErrTooLong. Unless the queue
-// has message groups, an earlier lease of a record stands for its current one. done is as for
-// SettleTimedLease.
+// Extend makes leases expire ms from now, at most ten years. With a negative ms the leases
+// never expire; with 0 the records are requeued, which counts as a return. If the argument most
+// is not 0, a lease whose total duration would exceed that many ms is left unchanged, with
+// ErrTooLong. Unless the queue has message groups, the id of a record's earlier lease is
+// accepted in place of the current one. done is as for SettleTimedLease.
 func (q *Queue) Extend(leases []LeaseID, ms, most int64, done func(each []error, err error)) {
 	if !q.owner.shard.Shared() {
 		q.extend(leases, ms, most, done)

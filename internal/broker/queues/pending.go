@@ -57,7 +57,7 @@ func (h *pendingDeliveries) add(x *pendingDelivery) {
 	h.list = append(h.list, x)
 }
 
-// unreported reports whether a delivery waits for a report that is not filled yet.
+// unreported reports whether a pending delivery is not yet included in any report.
 func (h *pendingDeliveries) unreported() bool {
 	return slices.ContainsFunc(h.list, func(x *pendingDelivery) bool { return x.report == 0 })
 }
@@ -238,9 +238,9 @@ func (d *dispatcher) retryPending(after time.Duration) {
 	})
 }
 
-// groupOf returns the message group of a key; records without a key are one
-// group, too. Two keys with the same hash wait for each other, which is
-// harmless.
+// groupOf returns the message group of a key, which is the key's hash; records without a key
+// form one group. Two keys with the same hash share a group, so their records wait for each
+// other, which is harmless.
 func groupOf(key []byte) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(key) // it cannot fail

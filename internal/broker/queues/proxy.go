@@ -24,8 +24,8 @@ type proxy struct {
 	consumers          map[uint64]*remoteConsumer
 	receives           map[uint64]func()
 	clocks             []clockReading
-	// connChanges counts the connection's state changes. reattachDue is set while a request
-	// to reattach is scheduled, ended once the proxy has released its leases.
+	// connChanges counts the connection's state changes. reattachDue is set while a request to
+	// reattach is scheduled. ended is set once the proxy has released its leases.
 	connChanges int
 	reattachDue bool
 	ended       bool
@@ -105,7 +105,8 @@ func (p *proxy) retain(round uint64, consumers map[uint64]bool, leases []session
 	}
 	clear(p.receives)
 	for _, n := range shard.SortedKeys(p.consumers) {
-		// The consumer's reqConsume follows, with its remaining credit.
+		// Withdraw the consumer's credit: the node resends reqConsume next, with the remaining
+		// credit.
 		if p.consumers[n].c.limit(0); !consumers[n] {
 			p.cancel(n)
 		}
@@ -117,8 +118,8 @@ func (p *proxy) retain(round uint64, consumers map[uint64]bool, leases []session
 	for _, n := range shard.SortedKeys(p.sessions) {
 		q.retainLeases(p.sessions[n], held[p.sessions[n]])
 	}
-	// Start the round only now: the node must drop the deliveries sent above, since their
-	// leases have ended.
+	// Start the new round last, so that deliveries sent above carry the old round. The other
+	// node then drops them, as it must, since their leases have ended.
 	p.round = round
 	if q.failover != nil {
 		q.failover.leases[p.from] = leases

@@ -48,7 +48,8 @@ type Publish struct {
 	// Conditions are evaluated per queue. Their deduplication key applies to the batch as a
 	// whole.
 	Conditions shard.Conditions
-	// Client is nil if the batch should be written even after its publisher has disconnected.
+	// Client is the publisher's connection. It is nil if the batch should be written even after
+	// the publisher has disconnected.
 	Client shard.Client
 	// Done is called once, on a shard's loop or in Publish, when every queue has
 	// answered. It must not block.

@@ -22,7 +22,7 @@ func (d *dispatcher) pump() (more bool) {
 			d.flushRequests()
 			return false
 		}
-		if !d.reserve(mean) { // before the read, which may allocate as much
+		if !d.reserve(mean) { // reserve before the read, which may allocate that much
 			if d.deferPoll() {
 				continue
 			}

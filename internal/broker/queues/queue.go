@@ -71,8 +71,8 @@ type Queue struct {
 	// readers counts the open Readers from Read.
 	readers atomic.Int64
 
-	// The rest belongs to the shard's loop: the lease set, nil if there is
-	// none, and the dispatcher, nil except on the leader.
+	// Only the shard's loop uses the remaining fields. set is the lease set, nil if there is
+	// none; dispatcher is nil except on the leader.
 	set        *lease.Set
 	dispatcher *dispatcher
 }
@@ -92,7 +92,7 @@ func (q *Queue) ID() record.PartitionID { return q.part.ID() }
 // Settings returns the queue's current settings. The result is immutable; a later call may
 // return a new value.
 func (q *Queue) Settings() *QueueSettings {
-	announced := q.announcedSettings.Load() // first: it is cleared after settings is set
+	announced := q.announcedSettings.Load() // load first: it is cleared after q.settings is stored
 	return cmp.Or(q.settings.Load(), announced)
 }
 
@@ -148,17 +148,17 @@ type queueStats struct {
 	letters                                                    atomic.Int64
 }
 
-// Behind reports whether publishers outpace active consumers, so that the
-// backlog is about to leave memory and would have to be read from disk.
-// Publishers should pause briefly. It is false again once the backlog far
-// exceeds that memory: pausing would not help then.
+// Behind reports whether publishers outpace active consumers, so that the backlog is about to
+// outgrow the read cache and would have to be read from disk. Publishers should then pause
+// briefly. Behind is false again once the backlog is far larger than the cache, because pausing
+// would no longer help.
 func (q *Queue) Behind() bool { return q.behind.Load() }
 
 // UnusedCredit reports whether consumers wait for records while there are none,
 // not counting consumers of a negative priority. changed is closed when the
 // result changes.
 func (q *Queue) UnusedCredit() (is bool, changed <-chan struct{}) {
-	changed = q.creditChanged.Watch() // first: no change is missed
+	changed = q.creditChanged.Watch() // watch first, so that no change is missed
 	return q.unusedCredit.Load(), changed
 }
 

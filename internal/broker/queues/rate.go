@@ -2,7 +2,8 @@ package queues
 
 import "time"
 
-// tokenBucket is a token bucket with a burst of a tenth of a second.
+// tokenBucket is a rate limiter whose burst is the number of tokens added in a tenth of a
+// second.
 type tokenBucket struct {
 	tokens float64
 	at     time.Duration // when it was filled last, by the monotonic clock

@@ -108,8 +108,8 @@ func (d *dispatcher) bufferFor(w lease.Want) *readBuffer {
 	return &d.reads[w.Priority]
 }
 
-// find returns the record for w. It is nil if the dispatcher should try the next Want;
-// ok is false if it must stop for now.
+// find returns the record that w asks for. f is nil if the dispatcher should try the next Want;
+// ok is false if the dispatcher must stop for now.
 func (d *dispatcher) find(w lease.Want) (f *bufferedRecord, ok bool) {
 	r := d.bufferFor(w)
 	f, known := r.seek(w.From)

@@ -135,8 +135,8 @@ func (r *Reader) Interest() shard.Interest {
 	return shard.Interest{Partition: r.q.part, Seen: r.seen, Stable: true}
 }
 
-// Skip is Interest from the log's current end, for a reader that waits only for events other
-// than appends.
+// Skip is like Interest, but ignores the records that are already in the log. It is for a
+// reader that cannot take records now and waits only for other events.
 func (r *Reader) Skip() shard.Interest {
 	r.seen = r.q.part.LastStable()
 	return r.Interest()

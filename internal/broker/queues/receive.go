@@ -14,9 +14,9 @@ import (
 type ReceiveSpec struct {
 	// Owner names the receiver, in at most 255 bytes; it may be empty.
 	Owner string
-	// Again makes Owner an attempt id: a repeat within five minutes gets the same
-	// records and leases, with their time restarted, unless one of them has changed or
-	// ended.
+	// Again makes Owner an attempt id. A Receive repeated with the same id within five minutes
+	// gets the same records and leases, with the lease durations restarted, unless one of those
+	// leases has changed or ended.
 	Again bool
 	// Max is the maximum number of records, from 1 to 4,096. Fewer are returned if they are
 	// large.
@@ -142,7 +142,7 @@ func (q *Queue) extend(leases []LeaseID, ms, most int64, done func(each []error,
 	q.applyToTimedLeases(leases, func(d *dispatcher, id LeaseID) error {
 		l := d.Set().TimedLease(id.Offset)
 		if l != nil && !d.Set().Settings().Grouped && id.Compare(l.ID) < 0 {
-			id = l.ID // as in SQS, an earlier lease of a record stands for the current one
+			id = l.ID // as in SQS, an earlier lease id acts on the current lease
 		}
 		if most > 0 && l != nil && l.ID == id && int64(d.q.logTime()-l.Since)+ms > most {
 			return ErrTooLong

@@ -31,8 +31,9 @@ type report struct {
 // reportItems bounds the real size.
 func (r *report) Size() int { return reportSize }
 
-// report makes sure that a dispatcher's decisions are reported. A Receive that went on reading
-// after its leases were reported waits for one more report, which may be empty.
+// report makes sure that a dispatcher's decisions go into the next report. A Receive that
+// continued reading after its leases were reported must wait for one more report, so that
+// report is requested even if it will be empty.
 func (q *shardQueues) report(d *dispatcher) {
 	if d.Idle() {
 		if !d.pending.unreported() {
@@ -107,7 +108,7 @@ func (q *shardQueues) afterCommit(done func(error)) {
 	done(nil)
 }
 
-// afterCommitLazily is afterCommit without hurrying the report.
+// afterCommitLazily is afterCommit, but lets the report wait for its usual delay.
 func (q *shardQueues) afterCommitLazily(done func(error)) {
 	if len(q.dirty) == 0 || q.proposed != nil {
 		q.afterCommit(done)
@@ -157,9 +158,9 @@ func (r *report) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// reportApplied tells the dispatchers that the oldest report in the log was applied.
-// In its own term only the leader writes reports, so it is this one, even if
-// its proposal was already answered.
+// reportApplied tells the dispatchers that the oldest report in q.inLog was applied. Only the
+// leader writes reports during its term, so an applied report of this term must be that oldest
+// one, even if its proposal was already answered.
 func (q *shardQueues) reportApplied(e *replica.Entry) {
 	if len(q.inLog) == 0 || e.Term != q.shard.Term() {
 		return

@@ -133,11 +133,12 @@ type Consumer struct {
 	queue *Queue
 	spec  ConsumerSpec
 
-	// The rest belongs to the shard's loop.
+	// Only the shard's loop uses the remaining fields.
 
-	// number identifies the consumer among this node's clients, 0 for a proxy's. credit is
-	// its remaining credit, negative for unlimited, while it has no local dispatcher.
-	// onAttach is called when it first attaches, on any node.
+	// number identifies the consumer among this node's clients; it is 0 for a consumer that a
+	// proxy created. credit is the remaining credit, negative for unlimited, while the consumer
+	// has no local dispatcher. onAttach is called when the consumer first attaches to the
+	// leader, whichever node that is.
 	number   uint64
 	credit   int64
 	onAttach func(*Consumer, error)
@@ -311,7 +312,8 @@ func (q *shardQueues) applyOutcomes(s *Session, v Outcome, ids []LeaseID) (lost 
 }
 
 // commitOutcomes is applyOutcomes, and calls done when the outcomes are committed; urgent sends
-// the report at once. After ErrNotLeader the caller must repeat them to the next leader.
+// the report at once. After ErrNotLeader the caller must resend the outcomes to the next
+// leader.
 func (q *shardQueues) commitOutcomes(s *Session, v Outcome, ids []LeaseID, urgent bool, done func(error)) {
 	q.afterFailover(func() {
 		lost := q.applyOutcomes(s, v, ids)

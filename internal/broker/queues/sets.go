@@ -9,13 +9,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Queue policies also apply to topics that are consumed as queues: each partition's
-// lease set has the default settings merged with the policies. A shard's leader
-// reconciles them when it takes over, when a set is created, and when policies change.
+// Queue policies also apply to topics that are consumed as queues: each partition's lease set
+// has the default settings merged with the policies. A shard's leader brings those settings up
+// to date when it becomes leader, when a lease set is created, and when policies change.
 
-// refuseUnknown refuses a request for a queue that this leader does not have. A leader that
-// was deposed without knowing it lacks the queues declared since, so the answer is
-// ErrUnknownQueue only once a majority has confirmed the leadership.
+// refuseUnknown refuses a request for a queue that this leader does not have. A leader that was
+// deposed without knowing it would not have the queues declared under its successor, so the
+// answer is ErrUnknownQueue only after a majority has confirmed the leadership.
 func (q *shardQueues) refuseUnknown(refuse func(error)) {
 	term := q.shard.Term()
 	q.all.node.ReadBarrier(q.shard.ID(), func(err error) {

@@ -36,8 +36,9 @@ func (q *shardQueues) registerSettled(x *Queue) {
 	q.shard.KeepSettled(x.part.ID(), settledPages{})
 }
 
-// noteSettledAhead reports settled bytes to the store when the first unsettled offset is
-// stuck far below them. Otherwise the store learns of them as the log start offset advances.
+// noteSettledAhead reports settled bytes to the store when many records are settled above an
+// old unsettled record, which keeps the log start offset from advancing. In the usual case the
+// store learns of settled bytes as the log start offset advances.
 func (q *shardQueues) noteSettledAhead(r *lease.Report) {
 	for i := range r.Changes {
 		c := &r.Changes[i]

@@ -44,9 +44,9 @@ type shardQueues struct {
 	// earlyPeers are the nodes whose requests arrived before this node led, with their
 	// incarnation and round.
 	earlyPeers map[record.NodeID][2]uint64
-	// failover is set while a new leader waits for other nodes. unattached are the nodes
-	// that have not attached in its term. paused is set while it is about to transfer
-	// leadership.
+	// failover is set while a new leader waits for other nodes. unattached are the nodes that
+	// have not attached in the current term. paused is set while this node is about to transfer
+	// its leadership.
 	failover   *failover
 	unattached []record.NodeID
 	paused     bool
@@ -63,7 +63,8 @@ type shardQueues struct {
 	inLog    []*report
 	// dirty are the dispatchers that have something to report.
 	dirty []*dispatcher
-	// lazyWaiters are called when the next report is applied, and do not hurry it.
+	// lazyWaiters are called when the next report is applied. They do not cause that report to
+	// be sent early.
 	lazyWaiters []func(error)
 	// urgent means that a caller waits for the next report; otherwise a timer sends the
 	// report, and delayed is set.
@@ -251,7 +252,7 @@ func (q *shardQueues) Defined(p *shard.Partition) {
 	if encoded := p.State().Settings().Lease; encoded != "" {
 		s, err := lease.DecodeSettings([]byte(encoded))
 		if err != nil {
-			// The catalog accepted them, so every member gets the same error.
+			// The catalog accepted these settings, so every replica gets the same error.
 			q.log.Error("a queue has settings that this program cannot read", "partition", p.ID(), "reason", err)
 			return
 		}
@@ -364,7 +365,7 @@ func (q *shardQueues) Tick(e *replica.Entry) {
 		q.notifyDispatchers(e)
 		q.updateSets(e)
 	}
-	q.releaseDue(e) // last: it picks up records just scheduled in the same bucket
+	q.releaseDue(e) // last, so that it sees records scheduled by this tick
 	if q.shard.Leads() && !e.Hold {
 		for _, d := range q.due.popDue(e.Now) {
 			q.touch(d)

@@ -40,8 +40,9 @@ type distributor struct {
 
 	// The remaining fields are atomic: the shard's loop changes them and cannot wait for mu.
 	inFlight atomic.Int32
-	failed   atomic.Bool // next assumes a delivery that failed
-	// spare is how many extra entries a delivery offers, in case other nodes take some first.
+	failed   atomic.Bool // a delivery failed, so next is too far ahead
+	// spare is how many more entries than requested a delivery proposes, in case consumers at
+	// other nodes take some of them first.
 	spare atomic.Int32
 }
 

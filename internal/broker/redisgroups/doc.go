@@ -4,9 +4,9 @@
 // Apply cannot read records. So a consumer's node first reads the entries, from the position
 // that the group will have once its deliveries in flight are committed, and proposes them;
 // Apply decides which of them the consumer gets. Many consumers share a commit this way. If
-// consumers at other nodes take entries meanwhile, a node offers more than was requested, so
-// that enough are left (deliver.go).
+// consumers at other nodes compete for the same entries, a node proposes more entries than were
+// requested, so that enough are left for its own consumer (deliver.go).
 //
-// Consumers that wait for entries form a wait list: an append wakes the first, which wakes the
-// next if it leaves entries unread (wait_list.go).
+// Consumers that wait for entries form a wait list. An append wakes the first consumer, which
+// wakes the next one if it leaves entries unread (wait_list.go).
 package redisgroups

@@ -61,8 +61,8 @@ func (g *Group) LastPoll(consumer string) record.LogTime {
 	return g.polls[consumer].at
 }
 
-// forgetPolls drops the poll times of a consumer that the group's state may not
-// have, so that its next poll is logged.
+// forgetPolls drops this node's poll times for a consumer, so that the consumer's next poll is
+// logged. It is called when the consumer may be missing from the group's replicated state.
 func (g *Group) forgetPolls(consumer string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

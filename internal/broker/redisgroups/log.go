@@ -37,8 +37,8 @@ func (l *partitionLog) Skip(from record.Offset, n int64) record.Offset {
 	return min(s.Holes().Skip(from, n), s.HighWatermark())
 }
 
-// Trim implements redisstream.Log. The log then begins with an entry, not with a deleted
-// record.
+// Trim implements redisstream.Log. It also trims deleted records at the new start, so that the
+// log begins with an existing entry.
 func (l *partitionLog) Trim(to record.Offset) { l.shard.Trim(l.now, l.part, l.Skip(to, 0)) }
 
 // Delete implements redisstream.Log.
@@ -46,9 +46,9 @@ func (l *partitionLog) Delete(offsets []record.Offset, highest record.EntryID) {
 	l.shard.DeleteEntries(l.now, l.part, offsets, highest)
 }
 
-// entryLog is the partitionLog for trims once the partition's gaps (transaction markers and
-// aborted records) are logged. It counts only entries, and ends at the last offset whose gaps
-// are known.
+// entryLog replaces partitionLog for trims once the partition's gaps (the offsets of
+// transaction markers and aborted records) are in the Raft log. It does not count gaps as
+// entries, and it ends at the offset up to which the gaps are known.
 type entryLog struct{ partitionLog }
 
 // trimLogOf is logOf for a trim.

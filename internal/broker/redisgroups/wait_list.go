@@ -86,8 +86,8 @@ func (p *Place) Leave() {
 	l.arm(p.group)
 }
 
-// arm wakes the first waiter when there are entries beyond those delivered, at
-// once if there already are. l.mu is held.
+// arm arranges for the first waiter to be woken when the stream has undelivered entries, at
+// once if it already has some. l.mu is held.
 func (l *waitList) arm(g *Group) {
 	l.waiter.Cancel()
 	if l.first.Load() == nil {

@@ -22,19 +22,20 @@ type Append struct {
 	NoCopy bool
 	// Conditions can make apply skip or reject the batch.
 	Conditions Conditions
-	// Client may be set for AppendAnywhere, which clears it.
+	// Client is the optional connection that the batch came from. Only AppendAnywhere uses it,
+	// and then clears it.
 	Client Client
-	// Done is called once the results are set, on the shard's loop, or in
-	// Partition.Append if the batch is rejected at once. It must not block. Keep it in
-	// the pooled object: reassigning it allocates.
+	// Done is called once the results are set, on the shard's loop, or in Partition.Append if
+	// the batch is rejected at once. It must not block. When Appends are pooled, set Done only
+	// once, because creating the closure allocates.
 	Done func(*Append)
 
 	// Base is the offset of the first record, -1 on error. For a duplicate it
 	// is the offset it got the first time.
 	Base record.Offset
-	// ID is the first record's entry id; later records increment Seq. It is zero on error
-	// and for a duplicate, except one detected by Conditions.Message, which has an ID but no
-	// Base.
+	// ID is the first record's entry id; later records increment Seq. It is zero on error and
+	// for a duplicate. The exception is a duplicate detected by Conditions.Message, which has
+	// the original ID but no Base.
 	ID record.EntryID
 	// LogAppendTime is the time in ms that was stamped on the batch, -1 if the
 	// topic keeps the producer's timestamps.

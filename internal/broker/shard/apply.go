@@ -54,7 +54,8 @@ type appender struct {
 	hasConds     bool
 	conds        Conditions
 	part         *Partition // nil if it is not defined here
-	// answers is set for the first target, whose results answer the batches' proposals.
+	// answers is set for the command's first target, whose results are returned to the
+	// proposers of the batches.
 	answers bool
 	// local is the proposal of the current batch, nil if another node proposed it. A command
 	// with several targets has one batch.

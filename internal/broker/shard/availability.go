@@ -10,9 +10,9 @@ import (
 )
 
 // This file decides how long a client's request may wait for the leader of a group. A request
-// waits through an election, since no other request succeeds meanwhile. It does not wait
-// through a network partition: the client may have given up and continued at another node (ADR
-// 38).
+// waits through an election, since no other request can succeed during one. A request does not
+// wait through a network partition, because the client may have given up and continued at
+// another node (ADR 38).
 
 // ErrUnavailable reports that this node cannot reach a majority of its cluster. An error
 // that wraps it also wraps replica.ErrNotLeader if nothing happened, and replica.ErrUnknown

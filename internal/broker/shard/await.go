@@ -29,8 +29,8 @@ type incomingAwait struct {
 	id    uint64
 }
 
-// awaitTimeout is how long to wait for a silent member. By then it has been cut off
-// from the majority for so long that it no longer routes publishes.
+// awaitTimeout is how long to wait for a member that does not answer. After that time the
+// member knows that it is cut off from the majority, and has stopped routing publishes.
 const awaitTimeout = 5500 * time.Millisecond
 
 // AwaitMembers calls done when all other connected members of the group have applied an entry,

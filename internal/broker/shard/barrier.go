@@ -29,7 +29,7 @@ func (m *Member) readBarrier(since time.Duration, done func(error)) {
 	n, g := m.node, m.group
 	answered := func(err error) {
 		switch {
-		case err == nil && m.Overdue(since): // the caller may follow the read with a late write
+		case err == nil && m.Overdue(since): // too late: the caller might write after its client gave up
 			done(UnavailableError(false))
 		case err == nil, errors.Is(err, replica.ErrStopped):
 			done(err)

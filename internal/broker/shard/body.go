@@ -98,9 +98,9 @@ type BatchInfo struct {
 	Bytes int64 // total body size of the records
 }
 
-// appendPublish appends the header of an append command that has a BatchInfo. conds
-// holds the encoded conditions of all batches if any batch has conditions; they then
-// carry the body sizes.
+// appendPublish appends the header of an append command that has a BatchInfo. conds is empty if
+// no batch has conditions. Otherwise it holds the encoded conditions of every batch, each with
+// that batch's body size.
 func appendPublish(dst []byte, targets []Target, f *BatchInfo, conds []byte) []byte {
 	start := len(dst)
 	dst = appendTargets(dst, targets...)

@@ -12,7 +12,8 @@ import (
 // A connection that does not check is refused at the hard limit.
 type budget struct {
 	clock clock.Clock
-	// debt returns the store's Health.Debt.
+	// debt returns the store's Health.Debt: how far the store is behind with rewriting its
+	// files, where 1 is the limit.
 	debt func() float64
 	// pause is the threshold from which connections stop reading, limit the one from which
 	// appends are refused.
@@ -58,9 +59,9 @@ func (b *budget) release(n int) {
 	}
 }
 
-// threshold returns how many bytes may be in flight before connections pause. It falls as
-// the store's debt nears its limit and is negative from the limit on, so that producers
-// cannot outrun the store's rewriting.
+// threshold returns how many bytes may be in flight before connections pause. It falls as the
+// store's debt nears its limit and is negative from that limit on, so that producers cannot
+// write faster than the store can rewrite its files.
 func (b *budget) threshold() int64 {
 	switch debt := b.debt(); {
 	case debt >= 1:

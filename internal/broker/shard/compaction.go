@@ -8,10 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// compact passes a partition's compaction settings to the store, as of entry i (0:
-// restored from a checkpoint). state/topic decides what may be compacted, the store
-// when. A topic consumed as a queue is not compacted, because its lease set refers to
-// its records.
+// compact passes a partition's compaction settings to the store, as of entry i (0: restored
+// from a checkpoint). Package state/topic decides what may be compacted, and the store decides
+// when. A topic consumed as a queue is not compacted, because its lease set refers to its
+// records.
 func (s *Shard) compact(i record.Index, st *topic.Partition) {
 	p := s.parts[st.ID()]
 	if p == nil || st.Dropped() {

@@ -13,9 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// gapIndex tracks the offsets of a partition that hold no entry because of Kafka's
-// transactions; see topic.Gaps. It is filled on demand, so a partition whose entries are
-// never counted pays nothing.
+// gapIndex tracks a partition's gaps: the offsets of Kafka's transaction markers and aborted
+// records, which do not count as stream entries; see topic.Gaps. It is filled on demand, so it
+// costs nothing for a partition whose entries are never counted.
 type gapIndex struct {
 	// logged and lastMarker are published by the shard's loop. lastMarker is at least the
 	// offset of the newest marker.
@@ -46,7 +46,7 @@ func (x *gapIndex) known() *topic.Gaps {
 // those of Read, except ErrOffsetOutOfRange.
 func (p *Partition) CountEntries() (topic.Entries, error) {
 	x := &p.gaps
-	end := p.LastStable() // first: a marker is published before the offsets that it makes stable
+	end := p.LastStable() // read first: lastMarker is published before LastStable advances
 	gaps := x.known()
 	if from := max(gaps.Through(), p.LogStartOffset()); from < end && from <= p.LastMarker() {
 		var err error
@@ -177,8 +177,8 @@ func (p *Partition) eachAborted(from, to record.Offset, fn func(h *record.Header
 // Exclude.
 func (p *Partition) LoggedGaps() *topic.Gaps { return p.gaps.logged.Load() }
 
-// Exclude logs gaps of the partition; see topic.Exclude. The caller must have required feature
-// level 2. done is called as by Proposer.Propose.
+// Exclude writes gaps of the partition to the Raft log; see topic.Exclude. The caller must
+// first obtain feature level 2 with RequireLevel. done is called as by Proposer.Propose.
 func (p *Partition) Exclude(c *topic.Exclude, done func(error)) {
 	c.Partition = p.id
 	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })

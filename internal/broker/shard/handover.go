@@ -27,7 +27,8 @@ func (n *Node) HandOver(id record.ShardID, to record.NodeID, done func(error)) {
 	})
 	s.Post(func() {
 		n.Clock.AfterFunc(pauseTimeout, transfer)
-		// The request is sent after the deliveries, so its reply proves they arrived.
+		// awaitNodes sends its request after the deliveries, so a node's reply proves that the
+		// deliveries have arrived there.
 		s.peerHandler.Pause(func() { s.awaitNodes(s.heardOthers(), 0, transfer) })
 	})
 }

@@ -11,7 +11,7 @@ type Memory struct {
 	// Used and Limit are bytes; a Limit of 0 means unlimited. Cache is the memory of recent
 	// records, which is not part of Used: it is released on demand.
 	Used, Limit, Cache uint64
-	// Low means that new records must be refused, until less is used.
+	// Low means that new records must be refused until memory usage falls.
 	Low bool
 }
 

@@ -42,7 +42,8 @@ func (s *Shard) DeleteEntries(now record.LogTime, p *Partition, offsets []record
 	s.topics.DeleteEntries(now, p.state, offsets, highest, &s.fx)
 }
 
-// SetID sets the last entry id of the log and its marks; see topic.SetID. ErrStale.
+// SetID sets the last entry id of the log and its topic.Marks; see topic.SetID. Error:
+// ErrStale.
 func (p *Partition) SetID(c *topic.SetID, done func(error)) {
 	c.Partition = p.id
 	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })

@@ -11,8 +11,8 @@ import (
 // This file supports writing to and reading from Kinesis shards (topic.KinesisShard).
 
 var (
-	// ErrResharded refuses a batch for a Kinesis shard that is not the open one of its
-	// partition. Nothing happened: resend it with a later view of the topic.
+	// ErrResharded refuses a batch for a Kinesis shard that is not its partition's open Kinesis
+	// shard. Nothing happened: resend the batch with a newer view of the topic.
 	ErrResharded = errors.New("the stream is being resharded")
 	// ErrResting refuses a batch for a partition that has no open Kinesis shard.
 	ErrResting = errors.New("the partition takes no records since its Kinesis shard was merged into another")
@@ -46,10 +46,10 @@ func (t *Topic) AppendTo(s *topic.KinesisShard, a *Append) {
 	t.Partitions[s.Partition].AppendAnywhere(a)
 }
 
-// Writable reports whether all partitions have applied the lineage. After a restart or an
-// election a view may be published before that. If a child shard accepted records then, a
-// writer with an older view could still add later records of the same key to the parent. Once
-// true, it stays true.
+// Writable reports whether all partitions have applied the topic's latest split or merge. After
+// a restart or an election, a view of the topic may be published before they have. If a child
+// Kinesis shard accepted records in that interval, a writer with an older view could still add
+// later records of the same key to the parent. Once Writable is true, it stays true.
 func (t *Topic) Writable() bool {
 	if t.Resharded == nil || t.applied.Load() {
 		return true
@@ -80,7 +80,7 @@ func (t *Topic) Extent(s *topic.KinesisShard) Extent {
 		return Extent{Final: true}
 	}
 	p := t.Partitions[s.Partition]
-	stable := p.LastStable() // first: a boundary is published before the records after it
+	stable := p.LastStable() // read first: a boundary is published before the records after it
 	from, end := p.boundaries.Load().Span(s.Generation())
 	if from == topic.Unbounded {
 		return Extent{Stable: stable}

@@ -83,7 +83,7 @@ func (n *Node) raiseLevel() {
 		}
 		cmd := &member.SetLevelAlone{Level: member.HighestLevel}
 		n.Proposer(record.MetadataShard).Propose(KindMember, cmd.AppendTo(nil), func(_ any, err error) {
-			if err == nil || errors.Is(err, member.ErrFounded) { // the logged level decides
+			if err == nil || errors.Is(err, member.ErrFounded) { // returned only to waiters whose level is still not logged
 				err = ErrUpgradeUnfinished
 			}
 			n.answerLevelWaiters(err)
@@ -91,7 +91,8 @@ func (n *Node) raiseLevel() {
 	})
 }
 
-// answerLevelWaiters answers all waiters: with refusal if their level is not logged.
+// answerLevelWaiters answers all waiters: with nil if the level that they need is logged, and
+// otherwise with refusal.
 func (n *Node) answerLevelWaiters(refusal error) {
 	l := &n.level
 	for {

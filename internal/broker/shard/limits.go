@@ -16,25 +16,26 @@ const (
 	// still fit, even in a single shard.
 	pauseDivisor = 4
 
-	// debtThreshold is the share of the store's allowed debt from which producers
-	// are slowed.
+	// debtThreshold is the value of the store's Health.Debt (its backlog of rewriting, where 1
+	// is the limit) above which producers are slowed.
 	debtThreshold = 0.5
 	// pauseCheckInterval is how often the budget is rechecked while connections are paused.
 	pauseCheckInterval = 20 * time.Millisecond
 
-	// maxHealthAge is the maximum age of the cached health: far less than it takes to fill
-	// the store's reserve.
+	// maxHealthAge is the maximum age of the cached health. It is far shorter than the time
+	// that producers need to fill the store's reserved disk space.
 	maxHealthAge = 10 * time.Millisecond
 
 	// ResendDelay is the retry delay for a command that a shard did not accept.
 	ResendDelay = 100 * time.Millisecond
 
-	// MaxDelay is the age from which a client's request is dropped if a network cut or a
+	// MaxDelay is the age from which a client's request is dropped if a network partition or a
 	// frozen process has held it up.
 	MaxDelay = 2 * time.Second
 	// AbandonDelay is how long a client's request must have waited for a leader before it is
-	// dropped because the client has disconnected. A client that closes without waiting for the
-	// answer is not affected by a planned hand-over.
+	// dropped because the client has disconnected. The delay ensures that a planned leadership
+	// transfer does not drop the request of a client that closes without waiting for the
+	// answer.
 	AbandonDelay = 250 * time.Millisecond
 	// leaderTimeout is how long clients' requests wait while a group has no leader, or its
 	// leader cannot be reached: enough for an election with a split vote.
@@ -47,7 +48,7 @@ const (
 	// GB at about 65 bytes each, or 27,000 per second.
 	maxDedupKeys = 8 << 20
 
-	// maxMarkPartitions bounds the partitions that one mark of a transaction names.
+	// maxMarkPartitions bounds the partitions that one Mark command names.
 	maxMarkPartitions = txn.MaxTargets
 
 	// idsPerChunk bounds the topic ids in one chunk of a tenant's index of streams.

@@ -72,8 +72,9 @@ func (v *Topics) NthLog(tenant string, n int) record.TopicID {
 	return 0
 }
 
-// LogsFrom iterates over a tenant's plain topics and streams whose ids are at least from, by
-// id. It is not a snapshot: it yields exactly once those that exist throughout.
+// LogsFrom iterates, in order of id, over a tenant's plain topics and streams whose ids are at
+// least from. It is not a snapshot, but a topic that exists during the whole iteration is
+// yielded exactly once.
 func (v *Topics) LogsFrom(tenant string, from record.TopicID) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
 		var ids []record.TopicID

@@ -26,7 +26,7 @@ type Mark struct {
 	// Batch is the control batch for each partition that an ending transaction wrote to.
 	// After decoding it aliases the entry.
 	Batch []byte
-	// coordinator is the coordinator's epoch, read from batch when applied.
+	// coordinator is the coordinator's epoch, which apply reads from Batch.
 	coordinator int32
 }
 

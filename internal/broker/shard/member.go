@@ -43,8 +43,8 @@ func (m *Member) init(n *Node, id record.ShardID) {
 	m.senders = dedup.NewSenders()
 }
 
-// ResetSenders clears the proposal queues' sequence numbers and returns their checkpoint
-// section.
+// ResetSenders clears the record of the last command applied from each node's proposal queue,
+// and returns the checkpoint section that holds this record.
 func (m *Member) ResetSenders() Section {
 	m.senders = dedup.NewSenders()
 	return m.senders

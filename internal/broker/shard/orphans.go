@@ -10,14 +10,18 @@ import (
 // orphanDelay is the pause before shards that are still replaying their logs are asked again.
 const orphanDelay = time.Second
 
-// orphanSweep finds stored partitions that belong to no shard. A snapshot can delete a partition
-// without a log entry, so replay does not repeat a drop that a crash has kept out of the checkpoint.
+// orphanSweep finds stored partitions that belong to no shard. Installing a snapshot can delete
+// a partition without a log entry. If the node crashes before that deletion reaches a
+// checkpoint, replaying the log does not repeat it, and the partition's data stays in the
+// store.
 //
-// The store can also be ahead of the shards' checkpoints. But every stored partition was created
-// by an entry or snapshot that this node had at its start. Once all shards have applied that much,
-// a partition that none of them has was deleted.
+// A stored partition that no shard has is not always deleted, because the store can be ahead of
+// the shards' checkpoints. But every stored partition was created by an entry or snapshot that
+// this node had at its start. Once all shards have replayed their logs that far, a partition
+// that none of them has must have been deleted.
 //
-// The sweep visits the shards' loops one after the other, and belongs to the one that it is on.
+// The sweep visits the shards' loops one after the other, and only the loop being visited uses
+// it.
 type orphanSweep struct {
 	node      *Node
 	unclaimed []record.PartitionID
@@ -38,8 +42,8 @@ func (n *Node) DropOrphans(stored []record.PartitionID, logEnd func(record.Shard
 	}
 }
 
-// visit lets the given shards claim their partitions. replayed is set if all shards visited
-// before them had replayed their logs.
+// visit removes the partitions of the given shards from o.unclaimed, one shard at a time.
+// replayed is set if all shards visited so far had replayed their logs.
 func (o *orphanSweep) visit(shards []record.ShardID, replayed bool) {
 	n := o.node
 	switch {
@@ -54,8 +58,9 @@ func (o *orphanSweep) visit(shards []record.ShardID, replayed bool) {
 		n.Clock.AfterFunc(orphanDelay, func() { o.visit(n.Shards(), true) })
 	default:
 		for _, p := range o.unclaimed {
-			// The snapshot is durable, so the drop waits for no entry. A partition that an
-			// entry has deleted meanwhile is dropped already, and keeps waiting for that entry.
+			// The snapshot that deleted the partition is durable, so the store need not wait
+			// for a log entry (index 0). If a log entry deleted the partition during the sweep,
+			// the store already has that drop and keeps waiting for that entry.
 			n.Store.DropPartition(record.MetadataShard, 0, p)
 		}
 	}

@@ -152,8 +152,9 @@ func (s *Shard) Restore(source replica.PageSource) error {
 		s.compact(0, st)
 	}
 	for _, id := range slices.Sorted(maps.Keys(gone)) {
-		// It was deleted by an entry that a snapshot has replaced. The snapshot is durable
-		// already, so the store need not wait for an index. After a crash, orphanSweep repeats this.
+		// The partition was deleted by a log entry that a snapshot has replaced. The snapshot
+		// is durable already, so the store need not wait for a log index. After a crash,
+		// orphanSweep repeats the drop.
 		s.node.Store.DropPartition(s.id, 0, id)
 		s.node.Forget(id)
 		s.dropped(gone[id])
@@ -185,7 +186,7 @@ func (s *Shard) SnapshotRanges(source replica.PageSource) ([]replica.Range, erro
 	return ranges, nil
 }
 
-// StorePages encodes the changed pages and adds them to a cut.
+// StorePages encodes the changed pages and adds them to a group's checkpoint.
 func StorePages(cut *store.GroupCut, p *Pages) {
 	p.Freeze()
 	p.Encode(func(key, value []byte) {

@@ -115,7 +115,7 @@ func TestSnapshotRangesNameTheRecordsKept(t *testing.T) {
 	x.command(KindTopic, del.AppendTo(nil), nil)
 	pages := map[string][]byte{}
 	cut(x.s, pages, func() {})
-	x.all(x.propose(2, batchOf(t, 1, -1, 0))) // after the cut
+	x.all(x.propose(2, batchOf(t, 1, -1, 0))) // after the checkpoint
 	got, err := x.s.SnapshotRanges(source(pages))
 	want := []replica.Range{{Partition: 1, From: 2, Next: 5}, {Partition: 3, From: 0, Next: 2}}
 	if err != nil || !slices.Equal(got, want) {

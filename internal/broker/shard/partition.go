@@ -43,7 +43,7 @@ type Partition struct {
 	// holes are the individually deleted records, nil if there never were any.
 	holes atomic.Pointer[topic.Holes]
 	gaps  gapIndex
-	// txnOpen means that an open transaction has written here.
+	// txnOpen means that an open transaction has written to this partition.
 	txnOpen atomic.Bool
 
 	// written and fetched count bytes; see Traffic.
@@ -52,7 +52,7 @@ type Partition struct {
 	waiters      waitList
 	txnProducers txnProducers
 
-	// The rest belongs to the shard's loop.
+	// Only the shard's loop uses the remaining fields.
 
 	state *topic.Partition
 	// listener is notified of appends and trims; gate may refuse publishes. Both may be nil.
@@ -67,7 +67,8 @@ type Partition struct {
 	newestEpoch record.Epoch
 	// chain links the appends of an entry under construction.
 	chain struct{ first, last *appendProposal }
-	// txnEnded means that the entry has ended a transaction here.
+	// txnEnded means that the log entry being applied has ended a transaction in this
+	// partition.
 	txnEnded bool
 	// addedBytes is how many bytes the entry that is being applied has added.
 	addedBytes int
@@ -86,8 +87,9 @@ func (p *Partition) Shard() record.ShardID { return p.shard.id }
 // HighWatermark returns the offset after the last committed record.
 func (p *Partition) HighWatermark() record.Offset { return record.Offset(p.highWatermark.Load()) }
 
-// LastStable returns the first offset that an open transaction may yet decide,
-// or the high watermark. Readers other than read_uncommitted stop here.
+// LastStable returns the last stable offset: the first offset of the oldest open transaction,
+// or the high watermark if none is open. All readers except read_uncommitted consumers stop
+// there.
 func (p *Partition) LastStable() record.Offset { return record.Offset(p.lastStable.Load()) }
 
 // InOpenTransaction reports whether an open transaction has written to the partition.
@@ -344,8 +346,9 @@ func visibleStable(s *topic.Partition) record.Offset {
 	return stable
 }
 
-// publishAborted publishes the aborted transactions, which are rare. A reader that sees
-// the last stable offset beyond one also sees that it was aborted.
+// publishAborted publishes the list of aborted transactions, which rarely changes. It runs
+// before the last stable offset is published, so a reader that sees that offset beyond an
+// aborted transaction also finds the transaction in the list.
 func (p *Partition) publishAborted() {
 	now := p.state.Aborted()
 	was := p.aborted.Load()

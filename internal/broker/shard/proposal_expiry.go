@@ -65,8 +65,9 @@ func (l *proposalQueue) withdraw(i int, err error) func() {
 		l.sentBytes += placeholder.Size() - p.Size()
 	}
 	if p.pub != nil && p.sent {
-		// This node's group may still hold p, while the caller reuses the proposal's memory.
-		// Answering the caller releases the gates.
+		// Copy the proposal: this node's Raft group may still hold p while the caller reuses
+		// the proposal's memory. The copy has no gates, because answering the caller releases
+		// their in-flight counts.
 		own := *p.pub
 		own.countedBy, own.refusedBy = nil, nil
 		p.pub = &own

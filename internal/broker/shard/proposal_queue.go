@@ -25,10 +25,10 @@ type proposalQueue struct {
 	// number to assign.
 	pending []*sequencedCommand
 	next    uint64
-	// leader is the group's leader, 0 if unknown. requested is set while it is being asked for
-	// the sequence number it expects, open once it has answered. sent counts the pending
-	// commands sent to it, and sentBytes is their size. attachment numbers the requests to open
-	// the queue, so that stale replies are ignored.
+	// leader is the group's leader, 0 if unknown. requested is set while the leader is being
+	// asked which sequence number it expects, and open is set once it has answered. sent counts
+	// the pending commands sent to the leader, and sentBytes is their size. attachment numbers
+	// the requests to open the queue, so that stale replies are ignored.
 	leader     record.NodeID
 	attachment uint64
 	requested  bool
@@ -94,7 +94,7 @@ func (l *proposalQueue) flush() {
 			l.inFlight++
 			l.m.group.Propose(p)
 		} else if !l.m.node.send(l.leader, l.m.id, l.commandMessage(p)) {
-			l.open = false // check or a new connection reopens it
+			l.open = false // reopened by l.check or by a new connection
 		}
 	}
 }
@@ -173,12 +173,12 @@ func (l *proposalQueue) connectionChanged(node record.NodeID, up bool) {
 // loop.
 func (l *proposalQueue) proposalDone(p *sequencedCommand, err error) {
 	if errors.Is(err, replica.ErrStopped) {
-		return // check fails all commands; also, Propose may report this inside flush
+		return // l.check fails all commands; flush may be holding mu here
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p.local == nil && p.pub != nil {
-		p.pub.releaseInFlight() // no local proposal is left to release them
+		p.pub.releaseInFlight() // no local proposal is left to do this
 	}
 	l.inFlight--
 	l.failed = l.failed || err != nil || p.skipped
@@ -235,8 +235,8 @@ func (l *proposalQueue) catchUp(done func()) bool {
 	return true
 }
 
-// restored fails the commands that a restored snapshot covers with ErrUnknown, since
-// their results are lost. It is called on the group's loop.
+// restored fails, with ErrUnknown, the pending commands that a restored snapshot already
+// includes, since their results are lost. It is called on the group's loop.
 func (l *proposalQueue) restored(next uint64) {
 	var lost []*sequencedCommand
 	l.mu.Lock()

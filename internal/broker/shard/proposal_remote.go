@@ -60,8 +60,9 @@ func (m *Member) sendNext(v *remoteProposalQueue) {
 	m.node.send(v.from, m.id, &peerMessage{typ: msgProposalQueueNext, incarnation: v.incarnation, attachment: v.attachment, number: v.next})
 }
 
-// repeatNext sends the next sequence number to a node after it has reconnected. A request to
-// resend may have been lost with the old connection, and an open proposal queue does not ask.
+// repeatNext sends the next expected sequence number to a node after it has reconnected. The
+// leader's request to resend may have been lost with the old connection, and a proposal queue
+// that is open does not ask for the number by itself.
 func (m *Member) repeatNext(node record.NodeID) {
 	if v := m.remoteSenders[node]; v != nil && m.Leads() {
 		v.replyDue = true

@@ -87,7 +87,8 @@ type publishState struct {
 	// records.
 	countedBy []Gate
 	records   int64
-	// refused means that a target did not take the batch, refusedBy holds their gates.
+	// refused means that a target did not accept the batch. refusedBy holds the gates of such
+	// targets.
 	refused   bool
 	refusedBy []Gate
 }

@@ -30,7 +30,7 @@ func (r *Routes) Change() {
 	r.changed.Notify()
 }
 
-// Publish makes the present routes readable.
+// Publish makes a snapshot of the routes readable from any goroutine.
 func (r *Routes) Publish(s *route.Snapshot) {
 	if r.snapshot.Load() != s {
 		r.snapshot.Store(s)

@@ -29,8 +29,9 @@ type sequencedCommand struct {
 	// gated is set on the leader for a bundle that a full queue may refuse.
 	gated *gatedBundle
 
-	// On the originating node: the waiting proposal (nil once answered), its start time,
-	// whether it was ever sent, and whether it is the broker's own rather than a client's.
+	// These fields are used on the originating node. local is the waiting proposal, nil once
+	// answered; since is when it was submitted; sent is set if it was ever sent; own is set for
+	// the broker's own command, as opposed to a client's.
 	local replica.Proposal
 	since time.Duration
 	sent  bool
@@ -64,7 +65,8 @@ func (r refusal) err() error {
 	return [...]error{nil, ErrDiskFull, ErrMemoryLow, replica.ErrTooLarge, replica.ErrNoRoom, replica.ErrBusy, ErrRejected}[r]
 }
 
-// refusalOf maps a permanent error to its refusal, and any other to accepted.
+// refusalOf returns the refusal that is logged for an error, or the value accepted if the error
+// has no refusal.
 func refusalOf(err error) refusal {
 	for r := accepted + 1; r < refusedFull; r++ {
 		if errors.Is(err, r.err()) {

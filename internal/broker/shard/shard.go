@@ -20,7 +20,7 @@ type Shard struct {
 	topics      *topic.Partitions
 	producers   *dedup.Table
 	dedupKeys   *dedup.Keys
-	countedKeys int64 // this shard's share of Node.countedKeys
+	countedKeys int64 // this shard's share of Node.dedupKeys
 	// splices collects the batches that Splice does not copy, while splicing is set.
 	splices  []store.Splice
 	splicing bool
@@ -78,7 +78,8 @@ func newShard(n *Node, id record.ShardID) *Shard {
 func (s *Shard) Apply(e replica.Entry, batch []replica.Proposal) {
 	s.entry = e
 	if err := s.apply(&s.entry, batch); err != nil {
-		// Another member may have applied it, so continuing would diverge.
+		// Another replica may have applied the entry, so this replica would diverge if it
+		// continued.
 		panic(fmt.Sprintf("shard %d cannot apply entry %d: %v", s.id, e.Index, err))
 	}
 }
@@ -128,7 +129,7 @@ func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
 		return err
 	}
 	err = s.topics.Apply(e.Now, e.Term, cmd, &s.fx)
-	if c, ok := cmd.(*topic.DeleteRecords); ok && c.Before < 0 { // purged messages may be sent again
+	if c, ok := cmd.(*topic.DeleteRecords); ok && c.Before < 0 { // so that purged messages can be published again
 		s.dedupKeys.Forget(e.Now, c.Partition)
 	}
 	if local != nil {

@@ -58,7 +58,7 @@ type AttributeOwner int
 const (
 	SQSAttributes AttributeOwner = iota
 	KinesisAttributes
-	protocolAttributesOfSizeLimit // the write check reads one attribute of SQS
+	protocolAttributesOfSizeLimit // caches SQS's MaximumMessageSize for the write check
 	protocolAttributesReaders
 )
 

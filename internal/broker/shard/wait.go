@@ -27,8 +27,8 @@ type Waiter struct {
 	nodes []waitNode
 }
 
-// waitNode is a waiter's place in the list of one partition. The links belong
-// to the partition's lock.
+// waitNode is a waiter's entry in the wait list of one partition. That list's lock guards the
+// links.
 type waitNode struct {
 	w          *Waiter
 	list       *waitList

@@ -33,7 +33,7 @@ type handle struct {
 	// taking counts the records that they acquire.
 	reserved []lease.Range
 	taking   int64
-	// appends wakes the first waiting fetch when the log grows.
+	// appends is the long poll that wakes the first waiting fetch when the log grows.
 	appends *shard.Waiter
 	// sending is set during a dead-letter transfer, stuck if the last transfer failed.
 	sending, stuck bool

@@ -132,7 +132,8 @@ type quota struct {
 func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
 	h := p.handle
 	r := reading{part: h.part, committed: rules.committed, most: lease.MaxAcquired, maxBytes: left.bytes, memory: left.memory}
-	// Released records come before new ones, so they must be back before any are chosen.
+	// Released records are delivered before new ones, so a request that releases records
+	// acquires none until the release is applied.
 	if p.Fetch && left.records > 0 && !slices.ContainsFunc(cmd.Acks, func(a lease.Ack) bool { return a.Type == lease.AckRelease }) {
 		r.want = left.records
 		h.reading.Lock()
@@ -165,8 +166,8 @@ func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
 	return nil
 }
 
-// begin addresses a command to the share under the current rules, and chooses the records to
-// read. It lowers r.want to the number of available locks.
+// begin fills in the command's share and its current settings, and chooses the records to read.
+// It lowers r.want to the number of available locks.
 func (h *handle) begin(cmd *lease.Exchange, rules rules, r *reading) ([]lease.Range, error) {
 	cmd.Share, cmd.LockMs = h.id, rules.lockMs
 	h.c.mu.Lock()

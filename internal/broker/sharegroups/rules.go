@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// rules are the effective settings of one share: its group's settings, merged over the queue
-// settings that its topic has by declaration or policy.
+// rules are the effective settings of one share: the group's settings, merged over the queue
+// settings that the topic gets from its declaration or from policies.
 type rules struct {
 	lease.ShareSettings
 	lockMs, maxLocks int64
@@ -51,9 +51,9 @@ func (r *rules) limit(p *shard.Partition) record.Offset {
 	return p.HighWatermark()
 }
 
-// lastChance reports whether a delivery is the last one of a record that has failed
-// repeatedly. Such a record is handed out alone: if it crashes its consumer every time, it
-// must not take the rest of its batch with it.
+// lastChance reports whether a delivery is the last one of a record that has failed repeatedly.
+// Such a record is delivered alone: if it crashes its consumer every time, the other records of
+// its batch must not reach the delivery limit with it.
 func (r *rules) lastChance(delivery int32) bool { return delivery > max(2, r.DeliveryLimit) }
 
 // queueSettings calls done with a partition's queue settings, nil if they are not known.

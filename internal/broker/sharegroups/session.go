@@ -111,7 +111,8 @@ func (c *component) open(id string, p *shard.Partition, done func(error)) {
 func (s *Session) Exchange(r *Request, done func()) {
 	steps := r.plan(s.member, s.all.opts.Definitions.GroupConfig(s.group))
 	r.endWait()
-	// One more than the steps, so that done is not called under mu.
+	// Gather waits for one extra call, made after mu is released, so that done is not called
+	// under mu.
 	finished := shard.Gather(len(steps)+1, func(error) { done() })
 	s.mu.Lock()
 	for i := range steps {

@@ -57,7 +57,8 @@ func (l *waitList) remove(p *place) {
 const forever = 100 * 365 * 24 * time.Hour
 
 // offer wakes a waiting fetch if records are available, or arranges for the next append to do
-// so. It is called after every other event that can make records available. c.mu is held.
+// so. It is called after every event, other than an append, that can make records available.
+// c.mu is held.
 func (h *handle) offer() {
 	h.appends.Cancel()
 	switch {
@@ -73,10 +74,11 @@ func (h *handle) offer() {
 	}
 }
 
-// Wait arranges for wake to be called when another Exchange may acquire records, after one that
-// acquired none. wake may be called more than once, from any goroutine or before Wait returns,
-// and must not block. The wait ends with the next Exchange or with Release; one of them must
-// follow soon after wake, since the next waiting member is woken only then.
+// Wait is called after an Exchange that acquired no records. It arranges for wake to be called
+// when another Exchange may acquire some. wake may be called more than once, from any goroutine
+// or before Wait returns, and must not block. The wait ends with the next Exchange or with
+// Release; one of them must follow soon after wake, since the next waiting member is woken only
+// then.
 func (r *Request) Wait(wake func()) {
 	for i := range r.Parts {
 		if p := &r.Parts[i]; p.Fetch && p.Err == nil {

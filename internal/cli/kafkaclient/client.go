@@ -171,8 +171,8 @@ func backoff(failures int) time.Duration {
 	return min(retryFirst<<min(max(failures-1, 0), 10), retryMost)
 }
 
-// retry runs op until it succeeds, again returns false for its error, or the timeout has
-// passed. It translates the errors of franz-go.
+// retry runs op until it succeeds, the timeout has passed, or the function again returns false
+// for its error. It translates the errors of franz-go.
 func (c *Client) retry(ctx context.Context, again func(error) bool, op func() error) error {
 	limited, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()

@@ -114,7 +114,7 @@ func (rd *reader) options() []kgo.Opt {
 
 func (rd *reader) assigned(_ context.Context, kafka *kgo.Client, partitions map[string][]int32) {
 	kafka.ResumeFetchPartitions(partitions)
-	if len(partitions[rd.Topic.Name]) == 0 { // kgo does not call start then
+	if len(partitions[rd.Topic.Name]) == 0 { // for an empty assignment kgo does not call rd.start
 		rd.reposition(map[int32]int64{})
 	}
 }

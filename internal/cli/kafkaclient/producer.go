@@ -162,8 +162,8 @@ func (p *Producer) Flush(ctx context.Context) error {
 	})
 }
 
-// send writes batches to their leaders and returns the unacknowledged batches, with an
-// error that is final if any of theirs is.
+// send writes batches to their leaders and returns the unacknowledged batches. The error is
+// non-retriable if any batch failed with a non-retriable error.
 func (p *Producer) send(ctx context.Context, batches []sealedBatch) (left []sealedBatch, first error) {
 	byNode := map[int32][]sealedBatch{}
 	for _, b := range batches {

@@ -18,13 +18,15 @@ import (
 type exactTimestamps struct {
 	client *Client
 	topic  Topic
-	// stored holds, by offset, the timestamps of the batches of partition that were last refetched.
+	// stored holds, by offset, the record timestamps from the latest refetch, and partition is
+	// the partition that was refetched.
 	stored    map[int64]int64
 	partition int32
 }
 
-// of returns a record's timestamp in ms. An overflow almost always leaves a fraction of a
-// millisecond; the record's batch is then fetched again and decoded here.
+// of returns a record's timestamp in ms. A timestamp that overflowed in kgo is almost never a
+// whole number of milliseconds; in that case the record's batch is fetched again and decoded by
+// this package.
 func (e *exactTimestamps) of(ctx context.Context, r *kgo.Record) (int64, error) {
 	if r.Timestamp.Nanosecond()%int(time.Millisecond) == 0 {
 		return r.Timestamp.UnixMilli(), nil

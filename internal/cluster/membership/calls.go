@@ -23,7 +23,8 @@ type Calls struct {
 	waiting  sync.Map // by number: chan []byte
 }
 
-// callStream keeps calls from waiting behind the messages of any shard.
+// callStream is the transport stream for calls. It is separate from the shards' streams, so
+// that calls do not wait behind shard messages.
 const callStream = math.MaxUint32
 
 // Manager returns the manager that carries the calls, nil until there is one. It may not be

@@ -10,7 +10,8 @@ import (
 
 type nodeIDs = []record.NodeID
 
-// TestWhichNodesAreNeeded: damaged replicas and cut links count against health and safe-to-stop.
+// Damaged replicas and broken connections between nodes affect the cluster's health and which
+// nodes are safe to stop.
 func TestWhichNodesAreNeeded(t *testing.T) {
 	for name, c := range map[string]struct {
 		voters, learners, unreadable, firstMisses nodeIDs

@@ -10,7 +10,7 @@ import (
 )
 
 // divergence lists the nodes whose replicas were found to differ from this node's; see
-// replica.Status. Status reports include it from feature level 2 on.
+// replica.Status. It is part of the status reports from feature level 2 on.
 type divergence struct {
 	Differs  []record.NodeID `json:"differs,omitempty"`
 	Diverged []record.NodeID `json:"diverged,omitempty"`
@@ -54,15 +54,16 @@ func (m *Manager) addDivergence(s *Status) {
 	s.Outsiders = slices.Compact(s.Outsiders)
 }
 
-// rememberDiverged keeps the diverged nodes in the folder, because they stop and give no further
-// evidence. A node is forgotten when it is retired, or back and in sync.
+// rememberDiverged saves the list of diverged nodes in the data folder, because a diverged node
+// stops and so cannot be detected again. A node is removed from the list when it is retired, or
+// when it is back and in sync.
 func (m *Manager) rememberDiverged(s *Status, members *member.Snapshot) {
 	before := *m.diverged.Load()
 	now := slices.DeleteFunc(slices.Clone(before), func(id record.NodeID) bool {
 		if n := s.node(id); n != nil {
 			return n.State.counts() && n.State != Behind
 		}
-		return members.Node(id) != nil // otherwise the log is still being replayed
+		return members.Node(id) != nil // keep it if not yet known: the log is still being replayed
 	})
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.State == Diverged && !slices.Contains(now, n.ID) {

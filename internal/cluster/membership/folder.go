@@ -60,7 +60,8 @@ type identity struct {
 	Nodes map[record.NodeID]string `json:"nodes,omitempty"`
 	// DivergedNodes are the other nodes that are known to have stopped as diverged.
 	DivergedNodes []record.NodeID `json:"divergedNodes,omitempty"`
-	// Abandoned holds the addresses of the nodes that 'cluster recover' has given up.
+	// Abandoned holds the addresses of the nodes that 'cluster recover' has removed from the
+	// cluster.
 	Abandoned []string `json:"abandoned,omitempty"`
 }
 
@@ -179,8 +180,8 @@ func (f *Folder) admitted(a *transport.Admission) error {
 	return f.save()
 }
 
-// found makes the node the first member of a new cluster. Until founded is called, the
-// certificate authority's key is stored only in the folder.
+// found makes the node the founding member of a new cluster. Until Folder.founded is called,
+// the certificate authority's key is stored only in the folder.
 func (f *Folder) found(id [16]byte, node record.NodeID) (member.Authority, error) {
 	if err := f.needKey(); err != nil {
 		return member.Authority{}, err

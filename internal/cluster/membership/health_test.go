@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// TestHealthWhileVotersChange: in joint consensus the first node cannot be lost yet.
+// During joint consensus the cluster still needs its original node, so its health is "copying".
 func TestHealthWhileVotersChange(t *testing.T) {
 	for joint, want := range map[bool]string{true: HealthCopying, false: HealthOK} {
 		s := Status{Shards: []ShardStatus{{Leader: 1, Voters: []record.NodeID{1, 2, 3}, Joint: joint}}}
@@ -20,7 +20,8 @@ func TestHealthWhileVotersChange(t *testing.T) {
 	}
 }
 
-// A learner never campaigns, so it still knows its leader.
+// A cluster with one voter and a learner is "copying", and "degraded" if the voter is
+// unreachable. The learner never campaigns, so the shard's leader stays known.
 func TestHealthOfACopy(t *testing.T) {
 	for state, want := range map[State]string{Alive: HealthCopying, Unreachable: HealthDegraded} {
 		s := Status{

@@ -38,9 +38,10 @@ func (m *Manager) endIncarnations() {
 	}
 }
 
-// turnAway ends the process after the cluster has rejected this node. The folder is marked
-// if it is outdated, since each further start would make it appear newer, or has diverged, since
-// it would serve its data until that is found again.
+// turnAway ends the process after the cluster has rejected this node. It marks an outdated
+// folder, because each further start would raise the start counter and make the folder appear
+// newer. It also marks a diverged folder, because after a restart the node would serve that
+// data until the divergence was detected again.
 func (m *Manager) turnAway(why error) {
 	diverged := errors.Is(why, replica.ErrDiverged)
 	if errors.Is(why, replica.ErrRolledBack) || errors.Is(why, member.ErrOldFolder) || diverged {

@@ -44,7 +44,7 @@ func (m *Manager) Found(ctx context.Context, at Addresses) error {
 	return m.finishFounding(ctx, f)
 }
 
-// foundAgain resumes founding a cluster after a crash interrupted it.
+// foundAgain resumes the founding of a cluster after a crash interrupted it.
 func (m *Manager) foundAgain(ctx context.Context) {
 	m.folder.Lock()
 	interrupted := m.o.Folder.Founding != nil
@@ -59,7 +59,8 @@ func (m *Manager) foundAgain(ctx context.Context) {
 	}
 }
 
-// become gives the node its identity.
+// become creates the founding node's keys and certificate, and passes that identity to the
+// transport.
 func (m *Manager) become(f *Folder) error {
 	if _, err := f.found(m.broker.ClusterID(), m.broker.NodeID()); err != nil {
 		return err
@@ -71,7 +72,8 @@ func (m *Manager) become(f *Folder) error {
 	return m.Become(f.self(nonce))
 }
 
-// finishFounding logs the founding. After a crash it resumes with the same keys.
+// finishFounding writes the founding of the cluster to the metadata log. After a crash it
+// resumes with the same keys.
 func (m *Manager) finishFounding(ctx context.Context, f *Folder) error {
 	a, err := f.found(f.Cluster, f.Node)
 	if err != nil {
@@ -93,7 +95,7 @@ func (m *Manager) finishFounding(ctx context.Context, f *Folder) error {
 }
 
 // Invite creates an invitation for one node. The first invitation makes this node listen for
-// peers; empty fields of at default to Options.Addresses.
+// peers; addresses that the caller leaves empty default to Options.Addresses.
 func (m *Manager) Invite(ctx context.Context, at Addresses) (*transport.Token, error) {
 	at.Listen, at.Advertise = cmp.Or(at.Listen, m.o.Addresses.Listen), cmp.Or(at.Advertise, m.o.Addresses.Advertise)
 	if err := m.Found(ctx, at); err != nil {
@@ -213,7 +215,8 @@ func (m *Manager) empty() (*transport.Admission, error) {
 	return &transport.Admission{Empty: true, Key: public}, err
 }
 
-// Look answers other nodes on l while this one looks for a cluster itself (Folder.Gather).
+// Look answers other nodes' join requests on l while this node is itself searching for a
+// cluster (Folder.Gather).
 func (m *Manager) Look(l net.Listener) error {
 	if err := m.o.Folder.needKey(); err != nil {
 		return err

@@ -32,7 +32,8 @@ type Joining struct {
 	// KeepSecretsKey durably stores the key that the cluster hands over, before the node counts
 	// as a member.
 	KeepSecretsKey func(key []byte) error
-	// Data's format is raised to the cluster's feature level before the node becomes a member.
+	// Data is the node's data folder. Its format is raised to the cluster's feature level
+	// before the node becomes a member.
 	Data DataFormat
 }
 
@@ -99,10 +100,10 @@ func wait(ctx context.Context, d time.Duration) {
 	}
 }
 
-// Gather joins the cluster that a seed belongs to. If all seeds have answered and none
-// is in a cluster, the one with the lowest address founds one: begin is true on that
-// node. A node that reaches only some seeds waits, since the others may have a cluster
-// already. Meanwhile it must answer other nodes' requests (Manager.Look).
+// Gather joins the cluster that a seed belongs to. If all seeds have answered and none is in a
+// cluster, the seed with the lowest address founds a new cluster: begin is true on that node. A
+// node that reaches only some seeds waits, since the others may have a cluster already. While
+// Gather runs, the node must answer other nodes' requests (Manager.Look).
 func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error) {
 	if err := f.needKey(); err != nil {
 		return false, err

@@ -11,9 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Each node decides from the reports whether to hand over the groups that it leads. A data
-// shard's id determines its preferred voter, so leadership is balanced without an agreed
-// plan.
+// Each node decides from the status reports whether to transfer the leadership of the groups
+// that it leads. A data shard's id determines which voter is its preferred leader, so
+// leadership is balanced without an agreed plan.
 
 // candidate is a live voter of a group.
 type candidate struct {
@@ -92,7 +92,7 @@ func (m *Manager) lead(s *member.Snapshot) {
 		}
 		preferred := voters[int(id)%len(voters)]
 		if id == record.MetadataShard {
-			preferred = self // moving it would restart the shovels
+			preferred = self // moving this leadership would restart the shovels
 		}
 		if to := successor(own.in(id), others, preferred); to != 0 {
 			m.handOver(id, to)
@@ -102,7 +102,8 @@ func (m *Manager) lead(s *member.Snapshot) {
 
 // handOver transfers the leadership of a group to another node.
 func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
-	// An attempt holds up the group's clients, so one that failed is not repeated at once.
+	// A leadership transfer pauses the group's clients, so a failed transfer is not retried at
+	// once.
 	if at, ok := m.refused.Load(id); ok && time.Since(at.(time.Time)) < handOverRest && !m.draining.Load() {
 		return
 	}
@@ -153,7 +154,7 @@ func (m *Manager) reachedByOthers(id record.NodeID) bool {
 	return false
 }
 
-// Ready says that the node serves clients, and so may be given groups to lead.
+// Ready records that this node now serves clients, so that it may be chosen to lead groups.
 func (m *Manager) Ready() {
 	m.ready.Store(true)
 	m.again()

@@ -112,8 +112,8 @@ func (m *Manager) Leave() {
 	}
 }
 
-// needed reports whether some shard would have no majority without this node, and could
-// soon have one.
+// needed reports whether a stopping node should wait: it is in a group with other voters, and
+// Status.SafeToStop says that it cannot stop yet.
 func (m *Manager) needed() bool {
 	for _, id := range m.groups() {
 		if g := m.host.Group(id); g != nil {

@@ -13,7 +13,7 @@ import (
 // status reports, to raise their data format. When all have confirmed that, it logs the new
 // feature level. So no folder holds new-format data while an older version could still open it.
 
-// upgrade is the part of a report that is about the feature level.
+// upgrade is the part of a status report that concerns the feature level.
 type upgrade struct {
 	// Format is the data format of the node's folder, Logged the feature level that the node
 	// has applied.
@@ -106,8 +106,8 @@ func (m *Manager) finishUpgradeWhenDue(ctx context.Context, s *member.Snapshot) 
 	})
 }
 
-// followUpgrade raises this node's data format if the cluster has a higher level, or a
-// node is about to log one.
+// followUpgrade raises this node's data format if the cluster's feature level is higher, or if
+// a node is about to log a higher level.
 func (m *Manager) followUpgrade(s *member.Snapshot) {
 	level := max(s.FeatureLevel(), m.upgrade(s).Finishing)
 	for _, n := range s.Nodes() {

@@ -15,10 +15,11 @@ const (
 	// heartbeats.
 	unheardAfter = 1100 * time.Millisecond
 	// A node gives up leadership when its disk has stalled for slowDisk, or when for
-	// partialAfter it has not heard from a node that others still reach. That delay gives the
-	// others time to notice if the node is dead. After a partition between two nodes, the
-	// hand-over must happen well before their requests time out at 4 s. A node may lead again
-	// after steadyAfter without trouble. handOverRest is the pause after a failed hand-over.
+	// partialAfter it has not heard from a peer that other nodes still reach. partialAfter
+	// gives the other nodes time to notice that the peer is dead, if it is. It must also be
+	// short: after a network partition between two nodes, leadership must move well before
+	// their requests time out at 4 s. A node may lead again after steadyAfter without trouble.
+	// handOverRest is the pause after a failed leadership transfer.
 	slowDisk     = time.Second
 	partialAfter = 900 * time.Millisecond
 	steadyAfter  = 10 * time.Second
@@ -39,21 +40,22 @@ const (
 	// seed.
 	seedDelay = 300 * time.Millisecond
 	seedTime  = 2 * time.Second
-	// remindEvery is how often a node that waits for a seed logs that. Only the reminders are
-	// warnings, since nodes never start at the same moment.
+	// remindEvery is how often a node logs that it is still waiting for a seed. The first
+	// message is not a warning, since nodes never start at the same moment; the reminders are.
 	remindEvery = 30 * time.Second
 	// joinTimeout is how long a node with an invitation tries to join.
 	joinTimeout = 30 * time.Second
 	// rebuildTime is how long a node with unusable data asks to be replaced before it tries to
 	// open that data again.
 	rebuildTime = 30 * time.Second
-	// neededTime bounds how long a stopping node waits until it is safe to stop, leaveTime how
-	// long it waits for its hand-overs. drainLook is the polling interval for those.
+	// neededTime bounds how long a stopping node waits until it is safe to stop, and leaveTime
+	// how long it waits for its leadership transfers. drainLook is the polling interval during
+	// those transfers.
 	neededTime = 5 * time.Second
 	leaveTime  = 2 * time.Second
 	drainLook  = 20 * time.Millisecond
-	// LeastSecret is the shared secret's minimum length in bytes: an attacker who
-	// obtains a proof could guess a shorter one.
+	// LeastSecret is the shared secret's minimum length in bytes. An attacker who obtained the
+	// HMAC from a join request could guess a shorter secret offline.
 	LeastSecret = 16
 	maxFile     = 1 << 20
 )

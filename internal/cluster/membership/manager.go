@@ -65,7 +65,8 @@ type Options struct {
 	Secret []byte
 	// Calls is connected to the other nodes.
 	Calls *Calls
-	// UpgradeAfter is how long all nodes run a newer program before its level is logged.
+	// UpgradeAfter is how long all nodes must have run a newer version before the cluster's
+	// feature level is raised to that version's.
 	UpgradeAfter time.Duration
 	// SecretsKey returns the key that encrypts access keys, to be sent to a joining node, or
 	// nil if there is none. It is called only after Attach. The field may be nil.
@@ -113,15 +114,16 @@ type Manager struct {
 	// greet is set when a connection opens or closes, so that the next report is sent at once.
 	greet  atomic.Bool
 	absent map[record.NodeID]*absence
-	// formatFailed is set while the data format cannot be raised, which is logged once.
+	// formatFailed is set while the data format cannot be raised, so that the failure is logged
+	// only once.
 	formatFailed bool
 	// triedRebuild is when the node last checked whether it has room for a rebuild.
 	triedRebuild time.Time
 	// warning, advice and split are the latest findings of logFindings.
 	warning, advice, split finding
 	// began is when the process started. missingSince is when this node lost contact with a
-	// node that others still reach (zero if there is none). troubledAt is when it was last
-	// unfit to lead.
+	// peer that other nodes still reach (zero if there is no such peer). troubledAt is when
+	// this node was last unfit to lead.
 	began, missingSince, troubledAt time.Time
 }
 

@@ -91,7 +91,8 @@ func (f *Folder) Rebuild(ctx context.Context, data DamagedData, info func(peers 
 	if err := data.SetAside(name, a.Level); err != nil {
 		return err
 	}
-	// The moved data keeps its identity, for 'cluster recover'.
+	// Save the old identity with the moved data, so that 'cluster recover' can still use that
+	// data.
 	old := Folder{f.fs, f.fs.PathJoin(f.dir, name), f.identity}
 	old.Damage, old.Successor, old.Outdated = "", nil, true
 	if err := old.save(); err != nil {
@@ -166,8 +167,8 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 	if refusal := m.refusePlace(s, &transport.Request{Key: r.Successor, Replaces: old.ID, Info: r.Info}); refusal != nil {
 		return nil, refusal
 	}
-	// Reports can be seconds old. A read index shows that each shard has a majority now, whose
-	// leader has every committed entry.
+	// Status reports can be seconds old. A successful ReadIndex proves that each shard has a
+	// majority right now, and that its leader has every committed entry.
 	confirm, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	err := m.CatchUp(confirm)
@@ -184,8 +185,8 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 	return m.admit(ctx, s, cmd)
 }
 
-// needsDataOf returns why the cluster cannot do without a node's data, or "" if in every shard a
-// majority of the voters is elsewhere, in sync and not damaged.
+// needsDataOf returns why the cluster cannot do without a node's data. It returns "" if, in
+// every shard, the other voters that are in sync and undamaged form a majority.
 func (s *Status) needsDataOf(id record.NodeID) string {
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.ID != id && n.State == Damaged {

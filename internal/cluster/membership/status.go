@@ -16,7 +16,8 @@ type Status struct {
 	Shards []ShardStatus
 	// Alone is true for a standalone node: no cluster has been founded.
 	Alone bool
-	// Outsiders are the running nodes on the other side of a split.
+	// Outsiders are the running nodes of another cluster with the same id, which 'cluster
+	// recover' has split off.
 	Outsiders []transport.Outsider
 }
 

@@ -15,7 +15,8 @@ func (s *Status) Warning() string {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		for _, a := range n.Addresses {
-			// Nodes on different machines all have the default listener, on their own loopback.
+			// Nodes on different machines may all advertise the same default loopback address,
+			// which is not a conflict.
 			if isLoopback(a.Address) && !isLoopback(n.Peers) {
 				continue
 			}
@@ -56,7 +57,8 @@ func listed(ids []record.NodeID) string {
 	return fmt.Sprintf("%s and %d", strings.Join(texts, ", "), ids[len(ids)-1])
 }
 
-// finding is a text that is logged once it has lasted adviceAfter.
+// finding is the description of a problem, which is logged once the problem has lasted for
+// adviceAfter.
 type finding struct {
 	text   string
 	since  time.Time

@@ -57,8 +57,8 @@ func (p *Peers) Serve(l net.Listener) error {
 	}
 }
 
-// enter starts serving a new connection. It returns false if maxUnidentified is reached, and
-// after Close, which would not wait for the connection.
+// enter starts serving a new connection. It returns false if maxUnidentified is reached, or if
+// Close has been called, since Close would not wait for this connection.
 func (p *Peers) enter(conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

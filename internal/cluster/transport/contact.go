@@ -8,8 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// contact is the state of the work connections to and from one node. The Worker sees
-// the link as up only while both exist, since a request and its reply need one each.
+// contact is the state of the two work connections (those that carry the broker's messages) to
+// and from one node. The Worker sees the link as up only while both exist, since a request uses
+// one and its reply the other.
 type contact struct {
 	mu sync.Mutex
 	// session identifies the outbound connection, 0 if there is none; inbound is the
@@ -39,7 +40,7 @@ func (p *Peers) changeContact(id record.NodeID, change func(*contact) bool) {
 	switch was := c.up.Swap(up); {
 	case up:
 		p.o.Worker.Linked(id, c.session)
-	case was, heard && c.inbound == nil: // report it again after the last received message
+	case was, heard && c.inbound == nil: // report the loss again, after the last received message
 		p.o.Worker.Linked(id, 0)
 	}
 }
@@ -73,7 +74,7 @@ func (p *Peers) Refuses(id record.NodeID) bool {
 	return n != nil && n.contact.refuses.Load()
 }
 
-// past records a node's Raft acknowledgements to this process.
+// past records the Raft positions that another node has acknowledged to this process.
 type past struct {
 	replica.Promises
 	nonce uint64 // nonce of the node's last accepted process; guarded by Peers.mu

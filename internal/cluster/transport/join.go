@@ -24,9 +24,10 @@ type Request struct {
 	Info   member.Info `json:"info"`
 	// Replaces is the node that the joining node replaces, 0 if none.
 	Replaces record.NodeID `json:"replaces,omitempty"`
-	// Rebuild is set by a member that cannot use its data. It names itself in Replaces, and shows
-	// its key. Successor is the public key of the new node that is to replace it; without one, the
-	// member only asks whether the cluster can do without its data.
+	// Rebuild is set by a member that cannot use its data. The member puts its own id in
+	// Replaces, and authenticates with its existing key. Successor is the public key of the new
+	// node that is to replace the member; if Successor is empty, the member only asks whether
+	// the cluster can do without its data.
 	Rebuild   bool   `json:"rebuild,omitempty"`
 	Successor []byte `json:"successor,omitempty"`
 

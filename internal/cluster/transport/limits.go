@@ -25,11 +25,12 @@ const (
 	// maxWork bounds the bytes queued for the work connection. Senders have their own
 	// flow-control windows, which keep the queue far smaller.
 	maxWork = 512 << 20
-	// beatEvery is how often each connection is probed; it ends after silenceTime without a byte.
+	// beatEvery is how often a heartbeat is sent on each connection. A connection is closed
+	// after silenceTime without a received byte.
 	beatEvery   = 500 * time.Millisecond
 	silenceTime = 5 * time.Second
-	// stallTime is the longest gap in a work connection after which its messages are still
-	// delivered. The broker relies on it (shard.MaxDelay).
+	// stallTime is the longest silence on a work connection after which its messages are still
+	// delivered. The broker relies on this bound (shard.MaxDelay).
 	stallTime = 2 * time.Second
 
 	// dialTime bounds connecting, progressTime the write of one frame, and handshakeTime

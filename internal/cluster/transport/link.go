@@ -17,7 +17,8 @@ type link struct {
 	p     *Peers
 	to    record.NodeID
 	queue *queue
-	// hurry ends the wait before the next attempt: the node has been heard from.
+	// hurry ends the wait before the next dial. It is signaled when the other node connects to
+	// this one.
 	hurry chan struct{}
 	// graceEnds is the time until which failures are not logged as warnings, since the node may
 	// still be starting. The first connection clears it.

@@ -80,8 +80,9 @@ func (q *queue) addTo(session uint64, id uint32, o outgoing) bool {
 	q.mu.Lock()
 	now := q.session
 	q.mu.Unlock()
-	// If the connection changes here, the receiver gets a message meant for the old session.
-	// The caller is notified of the change and attaches again.
+	// If the connection changes between the check and q.add, the receiver gets a message meant
+	// for the old session. That is harmless: the caller is notified of the change and attaches
+	// again.
 	return now != 0 && (session == 0 || session == now) && q.add(id, o)
 }
 

@@ -7,9 +7,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// connect opens a connection to a node. If the node is not at its last known address, it is
-// looked for at the seeds: when all nodes have moved at once, none can tell the others.
-// The certificate says which node has answered. The error is that of the known address.
+// connect opens a connection to a node. If the node is not at its last known address, the
+// seeds' addresses are tried, because when all nodes change address at once, none can tell the
+// others its new one. The certificate says which node has answered. If all attempts fail, the
+// error is that of the last known address.
 func (l *link) connect(ctx context.Context, address string, config *tls.Config) (*gathered, error) {
 	conn, err := dialBriefly(ctx, address, config)
 	if err == nil {

@@ -13,12 +13,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// 'cluster recover' keeps the cluster's id and authority. If it is run on two folders, or while
-// other nodes go on, the result is a split: several clusters with one identity, which even assign
-// the same ids to new nodes. Each recovery therefore draws an id, which is in the certificates of
-// the recovered node and of all that join afterwards. Nodes with different recovery ids do not
-// connect. To find the other side, the recovered node probes the addresses of its former peers
-// with a TLS handshake; the probed node learns of the split in the same way.
+// 'cluster recover' keeps the cluster's id and certificate authority. If it is run on two
+// folders, or while other nodes keep running, the result is a split: several clusters with one
+// identity, which even assign the same ids to new nodes. Each recovery therefore generates a
+// random recovery id, which is in the certificates of the recovered node and of all nodes that
+// join afterwards. Nodes with different recovery ids do not connect. To find the other side of
+// a split, the recovered node probes the addresses of its former peers with a TLS handshake;
+// the probed node learns of the split from the same handshake.
 
 // Outsider is a running node with this cluster's identity that is not one of its members.
 type Outsider struct {
@@ -47,7 +48,7 @@ func (p *Peers) noteOutsider(o Outsider) {
 	}
 }
 
-// WatchAbandoned probes the addresses of the nodes that a recovery has given up, and the seeds,
+// WatchAbandoned probes the seeds and the addresses of the nodes that a recovery has removed,
 // until Close. It must be called after Become.
 func (p *Peers) WatchAbandoned(addresses []string) {
 	addresses = slices.Compact(slices.Sorted(slices.Values(slices.Concat(addresses, p.o.Seeds))))

@@ -1,11 +1,9 @@
-// Package config gathers the server's settings from their defaults, a YAML
-// file, the environment and the command line, in this order, the later
-// winning.
+// Package config gathers the server's settings from their defaults, a YAML file, the
+// environment and the command line, in this order; a later source overrides an earlier one.
 //
-// A setting has one name, spelled mechanically: the key kafka.listen is the
-// flag --kafka-listen, the variable POLYLOG_KAFKA_LISTEN and the YAML key
-// kafka.listen (nested or dotted). A name that does not exist is an error, not
-// a setting that silently does nothing.
+// A setting has one name, spelled mechanically: the key kafka.listen is the flag
+// --kafka-listen, the variable POLYLOG_KAFKA_LISTEN and the YAML key kafka.listen (nested or
+// dotted). A name that does not exist is an error, not a setting that silently does nothing.
 package config
 
 import "time"

@@ -74,7 +74,7 @@ func (f *yamlFile) section(key string, n *yaml.Node, depth int) error {
 	return nil
 }
 
-// dropRepeats removes the entries of a mapping that repeat an earlier one, with its value.
+// dropRepeats removes the entries of a mapping that repeat an earlier key with the same value.
 func dropRepeats(section string, n *yaml.Node) {
 	if n.Kind != yaml.MappingNode {
 		return
@@ -145,7 +145,7 @@ func isSection(key string) bool {
 	return slices.ContainsFunc(settings, func(s setting) bool { return strings.HasPrefix(s.key, key+".") })
 }
 
-// isText reports whether a setting keeps its text as it is written.
+// isText reports whether a setting is a string, whose value is taken exactly as written.
 func isText(key string) bool {
 	s := find(key)
 	if s == nil {

@@ -41,10 +41,9 @@ func (l *Loaded) Values() []Value {
 	return vs
 }
 
-// Load gathers the settings: defaults, then the file (--config or
-// POLYLOG_CONFIG), then environ ("NAME=value"), then the flags that were given.
-// The error joins everything that is wrong, each with its place and, for an
-// unknown name, the one that was probably meant.
+// Load gathers the settings: defaults, then the file (--config or POLYLOG_CONFIG), then environ
+// ("NAME=value"), then the flags that were given. The error lists all problems, each with its
+// source and, for an unknown name, the name that was probably meant.
 func Load(flags *pflag.FlagSet, environ []string) (*Loaded, error) {
 	l := &Loaded{Config: Default(), origins: map[string]string{}}
 	var errs []error

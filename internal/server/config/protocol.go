@@ -48,8 +48,8 @@ func protocolSettings() (all []setting) {
 	return all
 }
 
-// ListenOn sets the address without TLS of every protocol. Useful values are "", which switches
-// them off, and an address with port 0.
+// ListenOn sets every protocol's plaintext listen address. Useful values are "", which disables
+// those listeners, and an address with port 0.
 func (c *Config) ListenOn(address string) {
 	for _, p := range c.protocols() {
 		p.endpoint().Listen = address

@@ -129,10 +129,10 @@ type spelling func(key string) string
 
 func asKey(key string) string { return key }
 
-// flagName spells the command line: --kafka-listen.
+// flagName returns a key's command-line flag without the dashes: kafka-listen.
 func flagName(key string) string { return strings.ReplaceAll(key, ".", "-") }
 
-// envName spells the environment variable: POLYLOG_KAFKA_LISTEN.
+// envName returns a key's environment variable: POLYLOG_KAFKA_LISTEN.
 func envName(key string) string {
 	return envPrefix + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(key))
 }

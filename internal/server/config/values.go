@@ -145,8 +145,8 @@ func load(p any) any {
 	return nil
 }
 
-// flagValue adapts a field to pflag; it keeps the text and refuses what cannot
-// be parsed, so that the message names the flag.
+// flagValue adapts a field to pflag. It rejects text that cannot be parsed while the flags are
+// read, so that the error message names the flag.
 type flagValue struct {
 	field any
 	typ   string
