@@ -139,8 +139,8 @@ func (m *machine) reconcileQueue(t *topic.Topic) {
 
 // declaredSettings returns the settings that a queue was declared with. The first data format
 // stored two values that the client had not declared: a delivery limit of 20 for a quorum queue
-// without a limit, and "no consumer timeout" for a declared timeout of 0. The queue's arguments
-// are used to correct both.
+// without a limit, and an unset consumer timeout for a declared timeout of 0 (unlimited). The
+// queue's arguments are used to correct both.
 func declaredSettings(q *route.Queue) (*lease.Settings, error) {
 	s, err := lease.DecodeSettings(q.Settings)
 	if err != nil {
