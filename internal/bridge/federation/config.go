@@ -23,7 +23,7 @@ const (
 // upstream is the configuration of an upstream server.
 type upstream struct {
 	vhost string        // the local vhost
-	uris  []*client.URI // any reachable one is used
+	uris  []*client.URI // the link connects to any reachable URI
 	// exchange and queue are the upstream names; "" means the local name.
 	exchange, queue string
 	tag             string // consumer tag, for a federated queue

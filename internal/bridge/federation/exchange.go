@@ -28,7 +28,7 @@ type exchangeEnd struct {
 	plain bool
 
 	mirroring sync.Mutex
-	relay     *relay // of the last session; nil before the first
+	relay     *relay // the last session's relay; nil before the first session
 }
 
 // relay is the internal exchange at the upstream that mirrors the local bindings.
@@ -157,7 +157,7 @@ func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) err
 	if ctx.Err() != nil { // the new relay may still lack bindings
 		return ctx.Err()
 	}
-	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(old)}, &wire.ExchangeDeleteOk{}); err != nil { // the reply confirms the bindings too
+	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(old)}, &wire.ExchangeDeleteOk{}); err != nil { // the reply also shows that the earlier binds succeeded
 		return fmt.Errorf("mirroring the bindings: %w", err)
 	}
 	return nil
@@ -247,7 +247,7 @@ func (r *relay) beyond(b *metadata.Binding, hops int64) (there binding, ok bool)
 func (x *exchangeEnd) publish(s *link.Session) link.Publisher {
 	name := []byte(x.key.name)
 	reach := route.Reach{Hops: x.up.hops, Cluster: x.key.cluster, Tenant: x.key.vhost}
-	var hops [2]wire.Table // for redelivered messages, and for the rest
+	var hops [2]wire.Table // x-received-from entries: for redelivered messages, and for others
 	for i, again := range []bool{true, false} {
 		hops[i] = wire.Table(nil).AppendString("uri", s.Source.URI.String()).AppendString("exchange", x.key.name).AppendBool("redelivered", again)
 		if cluster, ok := s.Source.Server().Get("cluster_name"); ok {
@@ -256,7 +256,7 @@ func (x *exchangeEnd) publish(s *link.Session) link.Publisher {
 		hops[i] = hops[i].AppendString("vhost", s.Source.URI.Vhost)
 	}
 	return x.publisher(s, func(to *wire.BasicPublish, d *wire.BasicDeliver, p *wire.Properties) bool {
-		if !reach.Takes(route.Table(p.Headers), route.ReceivedFrom) { // a plain relay lets everything through
+		if !reach.Takes(route.Table(p.Headers), route.ReceivedFrom) { // a plain fanout relay does not filter by hop count
 			return false
 		}
 		to.Exchange, to.RoutingKey = name, d.RoutingKey

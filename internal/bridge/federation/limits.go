@@ -10,8 +10,8 @@ const (
 	// checkEvery is how often upstream bindings are redeclared, in case the exchange was
 	// deleted. RabbitMQ uses the same interval.
 	checkEvery = 90 * time.Second
-	// The pause between reconciliations is at least minRest, and restShare times the
-	// duration of the last one, which bounds their CPU share.
+	// The pause between two reconciliations is at least minRest, and at least restShare times
+	// the duration of the previous reconciliation. This bounds the CPU time spent reconciling.
 	minRest   = 10 * time.Millisecond
 	restShare = 20
 	// policiesAtOnce is the number of queues per policy lookup in the metadata group.

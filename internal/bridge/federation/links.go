@@ -140,7 +140,7 @@ func upstreamsOf(parameters []metadata.Parameter) map[string]*servers {
 				all[vhost] = &servers{map[string]link.Fields{}, map[string]string{}, map[string][]link.Fields{}}
 			}
 			var uris []*client.URI
-			_ = link.URIs(&uris, fields["uri"], vhost) // the link reports any error
+			_ = link.URIs(&uris, fields["uri"], vhost) // an invalid URI is reported when the link runs
 			all[vhost].upstreams[p.Name], all[vhost].places[p.Name] = fields, fmt.Sprint(uris)
 		}
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// key identifies a link. A link with a different key inherits no upstream state.
+// key identifies a link. If any part of the key changes, the old link is removed, and the new
+// link does not take over its upstream queue.
 type key struct {
 	vhost string
 	// exchange is 0 for a queue's link, and queue is nil for an exchange's link.
@@ -59,12 +60,12 @@ type member struct {
 	key   key
 	terms terms
 	up    *upstream
-	wrong error         // from parsing the fields, if a newer version wrote them
-	moved atomic.Uint64 // messages
+	wrong error         // the error from parsing the settings, which a newer version may have written
+	moved atomic.Uint64 // number of messages moved
 	end   end
 
 	mu    sync.Mutex
-	uri   string // of the current, last or next upstream
+	uri   string // address of the upstream that is connected, was last connected or is tried first
 	local string // display name of the local connection
 }
 
@@ -130,8 +131,8 @@ func (k key) id() string {
 }
 
 // publisher returns a Publisher that calls the function to, which sets each message's exchange,
-// routing key and properties. If that returns false, an unroutable empty message is published
-// instead.
+// routing key and properties. If the function returns false, an unroutable empty message is
+// published instead, because every delivery needs exactly one publish.
 func (m *member) publisher(s *link.Session, to func(*wire.BasicPublish, *wire.BasicDeliver, *wire.Properties) bool) link.Publisher {
 	frameMax := s.Dest.FrameMax()
 	return func(b []byte, d *wire.BasicDeliver, c client.Content) ([]byte, error) {

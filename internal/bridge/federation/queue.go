@@ -85,7 +85,7 @@ func note(p *wire.Properties, from wire.Table, d *wire.BasicDeliver) {
 	if copies, ok := p.Headers.Get("CC"); ok { // do not route it to the CC queues again
 		p.Headers = p.Headers.Without(nil, "CC").AppendValue("x-original-cc", copies)
 	}
-	var others wire.Array // the hops of other queues
+	var others wire.Array // header entries for the other queues that the message passed through
 	for hop := range before.Elements() {
 		t := wire.Table(hop.Raw)
 		if hop.Tag != wire.TagTable || !same(t, from, "uri") || !same(t, from, "queue") {

@@ -16,7 +16,7 @@ type Member interface {
 type Fleet[K, W comparable, M Member] struct {
 	mu      sync.Mutex
 	all     map[K]fleetEntry[W, M]
-	leaving []*Runner // stopped; some may have ended
+	leaving []*Runner // runners that were told to stop; some may have ended already
 	running sync.WaitGroup
 }
 

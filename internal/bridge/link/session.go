@@ -193,7 +193,7 @@ func (s *Session) run(ctx context.Context) error {
 		s.fail()
 		s.Abort()
 	}
-	both.Wait() // the second error only follows from the first
+	both.Wait() // the second error is only a consequence of the first
 	return err
 }
 
@@ -269,7 +269,7 @@ func (s *Session) published(last, n uint64) {
 
 // settleAll relays the destination's confirms to the source as acknowledgements.
 func (s *Session) settleAll() error {
-	var out []byte // acks and nacks for moved + refused messages
+	var out []byte // the encoded acks and nacks for the messages counted in moved and refused
 	var moved, refused uint64
 	var answered tally
 	for {

@@ -25,7 +25,7 @@ type Config struct {
 // Source is where messages come from: a queue, or an exchange to which the shovel binds a
 // private queue.
 type Source struct {
-	URIs          []*client.URI // any reachable one is used
+	URIs          []*client.URI // the shovel connects to any reachable URI
 	Queue         string
 	Exchange, Key string
 	Arguments     wire.Table // queue arguments, used if the queue is created
@@ -43,7 +43,8 @@ const (
 	QueueLength = -2 // the queue's length when the shovel starts
 )
 
-// Destination is where messages go. A nil Exchange or Key keeps the message's own.
+// Destination is where messages go. If Exchange or Key is nil, each message keeps its original
+// exchange or routing key.
 type Destination struct {
 	URIs                 []*client.URI
 	Queue, Exchange, Key *string

@@ -23,7 +23,7 @@ type shovel struct {
 	log   *slog.Logger
 	key   metadata.ParameterKey
 	value string
-	moved atomic.Uint64 // messages
+	moved atomic.Uint64 // number of messages moved
 
 	mu     sync.Mutex
 	status Status
@@ -47,7 +47,7 @@ func (sh *shovel) now() Status {
 // Run moves messages until the shovel is stopped or has reached its count.
 func (sh *shovel) Run() {
 	config, err := Parse(sh.key.Name, []byte(sh.value))
-	if err != nil { // written by a newer version
+	if err != nil { // a newer version may have written the parameter
 		sh.log.Warn("the shovel cannot be read", "error", err)
 		sh.Report(link.Terminated, err.Error())
 		return
@@ -68,7 +68,8 @@ func (sh *shovel) Run() {
 	})
 }
 
-// once connects and moves up to count messages. It returns nil once that is done.
+// once runs one session: it connects and moves up to count messages. It returns a nil error if
+// it moved all of them.
 func (sh *shovel) once(ctx context.Context, config *Config, count int64) (moved uint64, err error) {
 	s, err := sh.opts.Dialer.Open(ctx, "Shovel "+sh.key.Name, config.Source.URIs, config.Destination.URIs)
 	if err != nil {

@@ -8,13 +8,13 @@ import (
 // methodRow is a row of the table of methods that clients send.
 type methodRow struct {
 	id wire.ID
-	// during is the phase in which a method of the connection may come.
+	// during is the connection phase in which a client may send this connection-class method.
 	during phase
 	// needs lists the required permissions, each of which the handler checks through
 	// session.allows. Empty means unrestricted.
 	needs []permission
-	// connection handles the method on channel 0, channel on any other. A nil
-	// one refuses it there.
+	// The connection field handles the method on channel 0, and the channel field handles it on
+	// all other channels. If the applicable handler is nil, the method is refused.
 	connection func(*session, []byte) error
 	channel    func(*channel, []byte) error
 }
@@ -22,7 +22,7 @@ type methodRow struct {
 // anyPhase marks a method that is valid in every phase.
 const anyPhase phase = 255
 
-// permission is an action on a type of resource. A queue is a topic.
+// permission is an action on a type of resource. Queues have the resource type Topic.
 type permission struct {
 	action access.Action
 	on     access.Type

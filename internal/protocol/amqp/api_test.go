@@ -46,8 +46,8 @@ func (f forbid) Authorize(_ access.Principal, a access.Action, r access.Resource
 	return nil
 }
 
-// TestPermissions: a method without one of the permissions that its row lists
-// is refused, and no other permission is asked for.
+// A method is refused if the user lacks any permission that the method's row lists, and the
+// server checks no other permission.
 func TestPermissions(t *testing.T) {
 	b := openBroker(t)
 	name := []byte("q")

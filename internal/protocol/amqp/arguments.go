@@ -293,7 +293,7 @@ func boolean(set func(*declaration, bool)) func(*declaration, wire.Value) error 
 	}
 }
 
-// typeName is RabbitMQ's name of a tag.
+// typeName returns RabbitMQ's name for a field type tag.
 func typeName(tag byte) string {
 	switch tag {
 	case wire.TagBool:

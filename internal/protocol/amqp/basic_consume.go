@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// basic.consume. Arguments: x-priority; those of streams are in stream.go.
-// no-local is accepted and, as in RabbitMQ, means nothing.
+// basic.consume starts a consumer. It supports the argument x-priority; stream.go handles the
+// arguments of stream consumers. The no-local flag is accepted and ignored, as in RabbitMQ.
 func basicConsume(ch *channel, m *wire.BasicConsume) error {
 	name, err := ch.queueName(m.Queue)
 	if err != nil {
@@ -197,8 +197,9 @@ func basicCancel(ch *channel, m *wire.BasicCancel) error {
 	return nil
 }
 
-// deleteIfUnused deletes an auto-delete queue that has no consumers left. The broker would do
-// so asynchronously; this completes it before the connection's next method.
+// deleteIfUnused deletes an auto-delete queue that has no consumers left. The broker would
+// delete it asynchronously anyway; deleting it here ensures that it is gone before the
+// connection's next method.
 func (ch *channel) deleteIfUnused(q *queues.Queue) {
 	if d := q.Definition(); d == nil || !d.AutoDelete || q.Deleted() {
 		return

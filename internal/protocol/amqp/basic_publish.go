@@ -26,7 +26,7 @@ import (
 type publishState struct {
 	router  *queues.Router
 	keys    [][]byte       // routing keys of the current message
-	tracer  *queues.Router // see trace.go; nil before the first copy
+	tracer  *queues.Router // routes the trace copies (trace.go); nil until first used
 	blocked bool           // the connection is blocked by a resource alarm
 
 	// The message that is being read.
@@ -345,9 +345,9 @@ func (ch *channel) failUnknownOutcome(err error) {
 	}
 }
 
-// awaitUnblocked returns when nothing blocks publishers, or the connection ends. The
-// poller must not wait: it has checked before (unblocked), and the broker refuses a
-// publish if an alarm has begun since.
+// awaitUnblocked returns when nothing blocks publishers, or the connection ends. On the poller,
+// which must not wait, it returns immediately. That is safe: the poller has already called
+// s.unblocked, and the broker refuses the publish if a resource alarm was raised since.
 func (s *session) awaitUnblocked() {
 	for !s.run.Polled {
 		why := s.server.blockedBy()

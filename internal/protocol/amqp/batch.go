@@ -79,8 +79,9 @@ func (b *batch) accepts(queues []*queues.Queue, f queues.BatchInfo) bool {
 // openBatches holds a channel's open batches, so that publishes that alternate between
 // queues are still batched. The reader owns it.
 type openBatches struct {
-	// open lists the batches in creation order, in which they are submitted. latest
-	// received the last message, and run counts its consecutive messages.
+	// open lists the batches in creation order, which is also the order of submission. latest
+	// is the batch that received the last message, and run is the number of consecutive
+	// messages just added to it.
 	open   []*batch
 	latest *batch
 	run    int

@@ -78,7 +78,7 @@ func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args 
 		return nil, err
 	}
 	if len(queue) == 0 && len(key) == 0 {
-		key = []byte(name) // AMQP 0-9-1, queue.bind: both left out
+		key = []byte(name) // AMQP 0-9-1: if queue and key are both empty, the key is the queue's name
 	}
 	if err := ch.allows(access.Produce, access.Topic, name); err != nil {
 		return nil, err

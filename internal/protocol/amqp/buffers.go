@@ -15,7 +15,7 @@ func (c *conn) prepareBuffer(need int) error {
 		return err
 	}
 	if size > len(c.buf) && !c.silent && c.session.phase == running {
-		c.extendDeadline() // a wait is not the client's fault
+		c.extendDeadline() // time spent waiting for memory must not count against the client
 	}
 	b := make([]byte, size)
 	copy(b, c.buf[c.start:c.end])
@@ -52,8 +52,9 @@ func (c *conn) hasSpareBuffer(need int) bool {
 	return len(c.buf) > max(budget.Allowance/2, need, c.end-c.start+1)
 }
 
-// releaseOutput is called by the writer from time to time. It releases the memory for credit
-// that no delivery has used, and on an idle connection the outbox's large buffers.
+// releaseOutput releases memory that was reserved for consumer credit but not used by a
+// delivery. On an idle connection it also releases the outbox's large buffers. The writer calls
+// it periodically.
 func (c *conn) releaseOutput(idle bool) {
 	c.session.creditMemory.release()
 	if idle {

@@ -16,7 +16,7 @@ import (
 type burst struct {
 	time  int64      // when it began, in ms since the Unix epoch
 	dirty []*channel // channels with work for endBurst
-	quiet bool       // publishes wake no other goroutine: the reader helps the broker (shouldHelp)
+	quiet bool       // the reader runs the broker's loop itself (shouldHelp), so publishes wake no other goroutine
 	// behind is a queue that the burst published to and whose consumers lag.
 	behind *queues.Queue
 	// deadLettering lists the queues in which this connection may have caused dead letters
@@ -56,8 +56,9 @@ func (s *session) endBurst() {
 	s.grantCredit()
 }
 
-// shouldHelp reports whether the reader should step the broker's loop: the client is waiting
-// for this one batch.
+// shouldHelp reports whether the reader should run a step of the broker's loop itself, which
+// saves a goroutine switch. It does so when the client appears to be waiting for the burst's
+// only batch.
 func (s *session) shouldHelp() bool {
 	if !s.drained || len(s.dirty) != 1 {
 		return false
@@ -66,7 +67,8 @@ func (s *session) shouldHelp() bool {
 	return len(p.open) == 1 && s.run.MayHelp(p.open[0].builder.Size()) && s.idle()
 }
 
-// help steps the broker's loop after a quiet publish, and writes the response.
+// help runs a step of the broker's loop and writes the response, if the burst was submitted
+// without waking the loop (s.quiet).
 func (s *session) help() {
 	if !s.quiet {
 		return
@@ -75,7 +77,8 @@ func (s *session) help() {
 	s.endQuiet()
 }
 
-// endQuiet leaves quiet mode: it releases the outbox and writes its contents.
+// endQuiet clears s.quiet, lets the outbox wake the writer again, and writes any pending
+// output.
 func (s *session) endQuiet() {
 	if !s.quiet {
 		return
@@ -99,9 +102,10 @@ func (s *session) awaitPending() {
 	}
 }
 
-// mayDeadLetter notes that the connection may have caused dead letters in a queue.
-// Clients expect them in the target queue immediately, as in RabbitMQ, so awaitPending
-// waits for up to maxDeadLettering such queues.
+// mayDeadLetter records that the connection may have caused messages of a queue to be
+// dead-lettered. As in RabbitMQ, clients expect to find those messages in the target queue
+// immediately, so awaitPending waits for the dead-lettering of up to maxDeadLettering such
+// queues.
 func (b *burst) mayDeadLetter(queue record.PartitionID) {
 	if len(b.deadLettering) < maxDeadLettering && !slices.Contains(b.deadLettering, queue) {
 		b.deadLettering = append(b.deadLettering, queue)

@@ -13,7 +13,7 @@ type channel struct {
 	*session
 	number  uint16
 	closing bool // channel.close was sent; waiting for close-ok
-	touched bool // see burst.go
+	touched bool // the channel has work for endBurst
 	counts  *counterSet
 
 	// lastQueue is the queue declared last, which an empty queue name refers to.
@@ -42,8 +42,8 @@ type channel struct {
 	// limit is the channel-wide prefetch count, 0 for unlimited; counted is the number
 	// of deliveries that count against it.
 	limit, counted int
-	// held are the deliveries waiting for that limit, in order; parked are the consumers
-	// denied credit by it.
+	// held lists, in order, the deliveries that the channel-wide prefetch count holds back.
+	// parked lists the consumers that got no credit because of that limit.
 	held    []heldDelivery
 	parked  []*consumer
 	deliver wire.BasicDeliver
@@ -81,7 +81,7 @@ func (ch *channel) method(payload []byte) (wire.ID, error) {
 		return id, refuse(codeChannelError, "second 'channel.open' seen")
 	case row.channel == nil:
 		return id, refuse(codeCommandInvalid, "unimplemented method")
-	case len(row.needs) == 0: // it names no queue or exchange
+	case len(row.needs) == 0: // the method names no queue or exchange
 		return id, row.channel(ch, args)
 	}
 	if err := ch.admitMethod(id); err != nil {

@@ -28,8 +28,8 @@ func (noCluster) AskAll(context.Context, string, []byte) [][]byte           { re
 
 // The services that the nodes' AMQP servers call on each other.
 const (
-	serviceReply       = "amqp.reply"       // address, properties, body
-	serviceReplier     = "amqp.replier"     // an address; answered if it is in use
+	serviceReply       = "amqp.reply"       // request: reply address, properties, body
+	serviceReplier     = "amqp.replier"     // request: a reply address; answered if the address is in use
 	serviceConnections = "amqp.connections" // answered with []ConnectionInfo as JSON
 	serviceClose       = "amqp.close"       // name, a zero byte, reason; answered if the connection exists
 	serviceEndVhost    = "amqp.end-vhost"

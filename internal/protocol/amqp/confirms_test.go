@@ -92,7 +92,7 @@ func TestConfirmsTellEachPublishOnce(t *testing.T) {
 		fate                outcome
 	}
 	var under []span
-	fates := []outcome{pending} // by publish
+	fates := []outcome{pending} // indexed by publish sequence number
 	done := uint64(0)
 	skip := func() {
 		for done+1 < uint64(len(fates)) && fates[done+1] == returnedAcked {

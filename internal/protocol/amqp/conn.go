@@ -55,7 +55,8 @@ type conn struct {
 	aborted chan struct{}
 	ending  atomic.Bool // the reader is done: the writer empties the outbox and ends
 
-	// Owned by the reader, which is the poller while the poller has the socket.
+	// The following fields belong to whichever goroutine reads the socket: the connection's own
+	// goroutine or the shared poller.
 	buf        []byte
 	start, end int    // bounds of the unparsed bytes in buf
 	idle       int    // reads in a row that needed little of the buffer
@@ -79,9 +80,9 @@ type conn struct {
 	// Heartbeat state.
 	beat         *time.Timer
 	beatInterval time.Duration
-	idleWrites   int64 // the value of writes if idle since the last heartbeat check
+	idleWrites   int64 // the value that c.writes will have at the next heartbeat check if the connection stays idle
 
-	socket        *listen.Socket // nil: only nc can write
+	socket        *listen.Socket // for non-blocking writes; nil if writes must go through nc
 	writing       sync.Mutex     // guards the following, and the order of what is written
 	spare         []byte
 	unwritten     []byte    // bytes that Flush could not write
@@ -273,13 +274,14 @@ func (c *conn) lend() error {
 	}
 	c.buf, c.start, c.end = nil, 0, 0
 	c.session.resizeBuffer(0)
-	if c.writing.TryLock() { // the writer may be blocked until the client's input is read
+	if c.writing.TryLock() { // do not wait: the writer may be stuck until the client's input is read
 		c.spare = c.session.out.recycle(nil, true)
 		c.writing.Unlock()
 	}
 	c.silent, c.session.deferred = true, false
-	// c.wakeReader signals posted functions. late is a timeout only if handlePolled has not
-	// extended the deadline.
+	// c.wakeReader signals that functions were posted to the reader. When the timer late fires,
+	// the connection has timed out only if handlePolled has not extended the deadline in the
+	// meantime.
 	if left := c.session.run.Lend(c.aborted, c.wakeReader, late); len(left) > 0 {
 		c.buf = make([]byte, max(minReadBuffer, len(left)))
 		c.end = copy(c.buf, left)
@@ -321,7 +323,7 @@ func (c *conn) read(need int) error {
 		}
 	}
 	if n > 0 {
-		c.session.runPosted() // posted events may predate these frames
+		c.session.runPosted() // functions posted before these frames arrived must run first
 		return nil
 	}
 	return err
@@ -445,7 +447,7 @@ func (c *conn) startWriter() {
 func (c *conn) runWriter() {
 	idle, err := c.writeLoop()
 	if idle {
-		c.session.creditMemory.release() // later credit starts a new writer
+		c.session.creditMemory.release() // the next grant of credit starts a new writer
 		return
 	}
 	c.writing.Lock()

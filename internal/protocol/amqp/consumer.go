@@ -40,7 +40,7 @@ type consumer struct {
 
 	unacked   int // delivered, or held, and not acknowledged
 	credit    int // deliveries that the broker may still send
-	want      int // target credit, for a part of a topic consumer
+	want      int // target credit, if this consumes one partition for a topic consumer
 	average   int // mean message size in bytes
 	requested bool
 	ended     bool
@@ -147,8 +147,9 @@ func (c *consumer) deliver(ds []queues.Delivery) {
 	ch.mu.Unlock()
 }
 
-// retractLocked withdraws credit beyond a new channel limit, so that undeliverable
-// messages stay in the queue. Topic consumers are replanned instead.
+// retractLocked withdraws the credit that exceeds a new channel-wide prefetch count, so that
+// messages that cannot be delivered stay in the queue. It skips topic consumers, whose credit
+// is redistributed over their partitions separately.
 func (c *consumer) retractLocked() {
 	if c.topic != nil || c.broker == nil || c.ended || c.credit <= 0 {
 		return

@@ -14,15 +14,16 @@ type content struct {
 	// allowedBy is the access snapshot that allowed publishing to that exchange with any
 	// routing key, or nil.
 	allowedBy *access.Snapshot
-	// in and out are pending increments for that exchange's count (exchange_counts.go),
-	// which is nil until looked up.
+	// in and out count messages that have not yet been added to the exchange's counters
+	// (exchange_counts.go). count points to those counters, and is nil until they are looked
+	// up.
 	in, out              int64
 	count                *exchangeCount
 	mandatory, immediate bool
 	properties           []byte // encoded
 	size                 uint64 // of the body
 	body                 []byte // received so far, if it spans several frames
-	buffer               []byte // holds a large body, with room to become its batch; else nil
+	buffer               []byte // backing array of a large body, with room to encode the batch in place; else nil
 	reserved             int    // bytes of the memory budget; see input.go
 }
 

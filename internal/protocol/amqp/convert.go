@@ -33,8 +33,8 @@ const (
 	headerPriority        = "priority"
 	headerTimestamp       = "timestamp"
 
-	// fieldKey is the entry of the headers table in which AMQP's readers find
-	// the key of a record that another protocol wrote.
+	// fieldKey names the AMQP header in which consumers find the key of a record that another
+	// protocol wrote.
 	fieldKey = "key"
 )
 
@@ -56,7 +56,7 @@ type converter struct {
 	parsed  wire.Properties
 }
 
-// textProperty is a property that is stored as a header of the same text.
+// textProperty is a string property that is also stored as a record header with the same value.
 type textProperty struct {
 	flag uint16
 	name string
@@ -123,8 +123,8 @@ func notNil(b []byte) []byte {
 	return b
 }
 
-// fromRecord returns the message of a record, which another protocol may have
-// written to the topic of this name.
+// fromRecord converts a record of the named topic to an AMQP message. The record may have been
+// written through another protocol.
 func (c *converter) fromRecord(r *record.Record, topic string) message {
 	m := message{body: r.Value}
 	for name, value := range r.Headers.All() {
@@ -138,7 +138,7 @@ func (c *converter) fromRecord(r *record.Record, topic string) message {
 		case headerProperties:
 			m.properties = value
 		}
-		if m.properties != nil { // our other headers precede this one
+		if m.properties != nil { // the other AMQP headers come before the properties header
 			break
 		}
 	}

@@ -8,7 +8,7 @@ type counter uint8
 
 const (
 	receivedConfirm    counter = iota // messages that were published on channels in confirm mode
-	routed                            // messages times the queues that they were routed to
+	routed                            // messages routed, counted once per destination queue
 	confirmed                         // publishes that were acknowledged
 	returnedUnroutable                // unroutable messages that were returned
 	dropped                           // unroutable messages that were dropped

@@ -14,18 +14,19 @@ import (
 // The size of a message is estimated from its queue; the outbox accounts for the actual bytes.
 // Large messages of a queue that this node leads are reserved by the broker instead, one by one.
 
-// creditMemory is reserved for the deliveries that a connection's consumers were just given
-// credit for. It is released when they arrive, or when the writer finds the connection idle.
-// It is safe for concurrent use.
+// creditMemory is the memory reserved for deliveries that a connection's consumers have credit
+// for. The memory is released when the deliveries arrive, or when the writer finds the
+// connection idle. It is safe for concurrent use.
 type creditMemory struct {
 	mu       sync.Mutex
 	reserved budget.Reservation
-	promised int  // bytes of reserved that credit was granted for
+	promised int  // the part of the reservation, in bytes, that backs granted credit
 	waiting  bool // a goroutine waits for the budget
 	admitted bool // the wait succeeded: the next consumer gets credit
 }
 
-// take reserves up to n messages of size bytes, and returns how many.
+// take reserves memory for up to n messages of size bytes each, and returns the number of
+// messages that it reserved memory for.
 func (m *creditMemory) take(n, size int) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -136,8 +137,9 @@ func (s *session) awaitOutput(n int) (r budget.Reservation, err error) {
 	return r, nil
 }
 
-// fillStream is Reader.Fill within the memory budget; it may wait. Records are reserved twice:
-// in the reader and in the outbox.
+// fillStream calls Reader.Fill within the memory budget, and may wait for memory. It reserves
+// twice the size of the records, because they are held both in the stream reader and in the
+// outbox.
 func (c *consumer) fillStream() (bool, error) {
 	s, memory := c.stream, &c.ch.streamer.memory
 	if s.reader.Buffered() > 0 {
@@ -172,8 +174,9 @@ func (c *consumer) dropStreamBuffer() {
 	s.reserved = 0
 }
 
-// awaitStreamCredit waits for an acknowledgement or the stream's deletion, either of which
-// requeues the consumer. Records that were read ahead are kept only briefly.
+// awaitStreamCredit makes a stream consumer wait for an acknowledgement or for the stream's
+// deletion; either event schedules the consumer again. Records that were read ahead are dropped
+// after a short wait, to free their memory.
 func (c *consumer) awaitStreamCredit() {
 	s, timeout := c.stream, idleTime
 	if s.starved || s.reader.Buffered() == 0 || c.ch.memory.Answers.Scarce() {

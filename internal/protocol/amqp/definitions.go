@@ -32,7 +32,7 @@ func (s *session) admitChange(id record.ShardID) error {
 		return nil
 	}
 	s.endQuiet()
-	err := b.AdmitRequest(s.hungUp) // admit skips short delays, for the sake of publishers
+	err := b.AdmitRequest(s.hungUp) // s.admit would skip this check after a short delay, to keep publishing fast
 	if err == nil {
 		err = b.AdmitChange(id, s.hungUp)
 	}
@@ -42,8 +42,9 @@ func (s *session) admitChange(id record.ShardID) error {
 	return err
 }
 
-// admitMethod is admit for a method that names a queue or exchange. Declarations do not wait for
-// admitChange, since clients repeat them often and mostly change nothing.
+// admitMethod calls admit for a method that names a queue or exchange, and also admitChange if
+// the method deletes, binds or unbinds. Declarations skip admitChange, since clients repeat
+// them often and they rarely change anything.
 func (s *session) admitMethod(id wire.ID) error {
 	if err := s.admit(); err != nil {
 		return err
@@ -59,7 +60,7 @@ func (s *session) admitMethod(id wire.ID) error {
 // admitPublish is admit for a publisher, which is blocked rather than refused while there is
 // no majority. The channel may be closed when it returns.
 func (ch *channel) admitPublish() error {
-	if ch.run.Polled { // the poller has checked; see unblocked
+	if ch.run.Polled { // the poller has already checked, in session.unblocked
 		return nil
 	}
 	if err := ch.admit(); errors.Is(err, errClosed) || !ch.server.opts.Broker.Metadata.CutOff() {

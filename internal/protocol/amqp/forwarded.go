@@ -6,17 +6,18 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// withChanges returns the properties p of a message that AMQP published, with the key and the
-// headers that were added or changed since, such as by a Kafka program that forwarded its
-// record. It returns nil if there are none. c.headers holds the headers that publishing p
-// stores.
+// withChanges handles a record that was published over AMQP with the properties p and modified
+// later, for example by a Kafka program that forwarded it. It returns p, encoded, with the
+// record's key and its added or changed headers merged in, or nil if nothing changed. c.headers
+// must hold the record headers that the original publish stored.
 func (c *converter) withChanges(p wire.Properties, r *record.Record) []byte {
 	type header struct{ name, value string }
 	published := make(map[header]bool, c.headers.Len())
 	for name, value := range c.headers.All() {
 		published[header{string(name), string(value)}] = true
 	}
-	// The publisher's entries keep their names, unless the key needs its own.
+	// Headers that the publisher set keep their names, even reserved ones, unless the record
+	// has a key, which needs the header name "key".
 	escape := true
 	for name := range p.Headers.All() {
 		escape = escape && (r.Key != nil || !reservedEntry(name))
@@ -60,8 +61,9 @@ func (c *converter) withChanges(p wire.Properties, r *record.Record) []byte {
 	return c.encoded
 }
 
-// setProperty gives a header's value to the text property of its name, and reports whether
-// it did. Except for the content type, the message must have that property already.
+// setProperty copies a header's value to the string property with the same name, and reports
+// whether it did. Only a property that the message already has is set, except for the content
+// type.
 func setProperty(p *wire.Properties, name, value []byte) bool {
 	for _, f := range textProperties(p) {
 		if f.name == string(name) && len(value) <= maxName && (p.Flags|wire.HasContentType)&f.flag != 0 {

@@ -88,7 +88,7 @@ func connectionStartOk(s *session, m *wire.ConnectionStartOk) error {
 		return refuse(codeAccessRefused, "no acceptable mechanism: '%s' is not one of %s", m.Mechanism, s.mechanisms())
 	}
 	var user string
-	_ = s.admit() // a known user learns in connection.open that there is no majority
+	_ = s.admit() // if the cluster has no majority, connection.open reports that after the login
 	ok, err := s.server.opts.Broker.Lookup(func() (ok bool) { user, ok = login(s, m.Response); return ok })
 	if err != nil {
 		s.failLogin(string(m.Mechanism), user)

@@ -105,7 +105,7 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// subject is the certificate of a user, as its raw subject and parsed.
+// subject returns a client certificate that has only a subject, in both raw and parsed form.
 func subject(t *testing.T, name pkix.Name) *x509.Certificate {
 	t.Helper()
 	raw, err := asn1.Marshal(name.ToRDNSequence())
@@ -237,7 +237,7 @@ func TestChannelNumbers(t *testing.T) {
 	p.channel(2047)
 	p.send(2047, &wire.ChannelClose{})
 	expect[wire.ChannelCloseOk](p, 2047)
-	p.channel(2047) // free again
+	p.channel(2047) // the channel number can be reused
 	for n := range uint16(offerChannelMax - 1) {
 		p.channel(n + 1)
 	}

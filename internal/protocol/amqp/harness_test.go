@@ -84,7 +84,7 @@ type peer struct {
 	err error  // what ended the session
 
 	breaths int  // how often the session waited for the broker to have room
-	polled  bool // the last burst was read as the poller reads
+	polled  bool // the last burst went through the poller's code path
 }
 
 // connect returns a peer that has sent nothing.

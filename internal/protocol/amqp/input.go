@@ -7,9 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
-// This file is the reader's use of the memory budget. One reservation covers the memory that
-// can be freed only by reading more: the read buffer, unfinished messages and open
-// transactions. A complete message moves its share to its batch.
+// This file accounts for a connection's input in the memory budget. One reservation covers the
+// memory that can be freed only by reading more: the read buffer, unfinished messages and open
+// transactions. When a message is complete, its part of the reservation moves to its batch.
 //
 // A small message in one frame reserves nothing. The read buffer covers it, and the broker
 // bounds the batches in flight.
@@ -38,9 +38,9 @@ func (s *session) reserveInput(n int) error {
 	return nil
 }
 
-// reserveBuffer accounts for a read buffer of size bytes. It does not wait while a message is
-// unfinished: that message is already admitted, and has not yet allocated the second copy that
-// it reserved.
+// reserveBuffer reserves memory for a read buffer of size bytes. It does not wait for the
+// budget while a message is being assembled: that message reserved twice its size and has not
+// used the second half yet, which covers the buffer.
 func (s *session) reserveBuffer(size int) error {
 	if size <= minReadBuffer {
 		size = 0
@@ -107,8 +107,8 @@ func (ch *channel) handOver(b *batch) {
 	}
 }
 
-// releaseMessage releases what is still reserved for the channel's message. An open
-// transaction keeps the given number of bytes.
+// releaseMessage releases the memory still reserved for the channel's message, except for kept
+// bytes, which pass to the open transaction.
 func (ch *channel) releaseMessage(kept int) {
 	if c := &ch.content; c.reserved > 0 {
 		ch.assembling -= c.reserved
@@ -140,7 +140,7 @@ func (ch *channel) growBody(need int) {
 		size = bodyGrowth * need
 	} else if size > maxKeptBatch {
 		if int64(size) > ch.server.opts.Budget.Limit() {
-			debug.FreeOSMemory() // the previous such message was still referenced when this one was admitted
+			debug.FreeOSMemory() // free the previous oversized message, which was still referenced when this one was admitted
 		}
 		c.buffer = make([]byte, recordPrefix+size+recordSuffix+propertyCopies*len(c.properties))
 		c.body = append(c.buffer[recordPrefix:recordPrefix], c.body...)

@@ -51,8 +51,8 @@ const (
 	propertyCopies = 4
 	// bodyGrowth is the factor by which the buffer of a large message grows as its frames arrive.
 	bodyGrowth = 4
-	// maxKeptProperties is the largest buffer for properties, in bytes, that a channel has
-	// without reserving it.
+	// maxKeptProperties is the largest properties buffer, in bytes, that a channel may hold
+	// without reserving it from the memory budget.
 	maxKeptProperties = 4 << 10
 	// maxUnfinished bounds the unfinished messages and open transactions of one connection, as a
 	// multiple of the memory budget. The bound is never below maxTransactionBytes.
@@ -87,23 +87,24 @@ const (
 	outboxHigh = 512 << 10
 	// maxFlushBytes is the most bytes that Flush writes without the writer.
 	maxFlushBytes = 16 << 10
-	// maxKeptOutput is the largest outbox buffer that is used again, in bytes. It must
-	// hold a window on top of outboxHigh, or a busy consumer would allocate one for each write.
+	// maxKeptOutput is the largest outbox buffer that is reused, in bytes. It must exceed
+	// outboxHigh by at least windowBytes; otherwise a busy consumer would allocate a new buffer
+	// for each write.
 	maxKeptOutput = 2 * (outboxHigh + windowBytes)
 	// smallOutput is the largest outbox buffer, in bytes, that is kept while the connection is idle
 	// or memory is scarce, and how many bytes of credit a consumer gets without reserving them.
 	smallOutput = 8 << 10
-	// A consumer's window is how many deliveries it may have on their way to
-	// the outbox, whatever its prefetch count: as many messages of the usual
-	// size as fill windowBytes, within these bounds.
+	// A consumer's window is the number of deliveries that may be in transit from the broker to
+	// the outbox, regardless of the prefetch count. It is windowBytes divided by the average
+	// message size, clamped to between minWindow and maxWindow.
 	windowBytes = 512 << 10
 	minWindow   = 16
 	maxWindow   = 2048
 
 	// partitionCheckInterval is how often consumed topics are checked for new partitions, in ms.
 	partitionCheckInterval = 5000
-	// replanInterval is how often a topic consumer with less credit than partitions
-	// redistributes it.
+	// replanInterval is how often a topic consumer redistributes its credit when it has too
+	// little to give some to every partition.
 	replanInterval = 20 * time.Millisecond
 
 	// streamQuantum is how many bytes a consumer of a stream is given before others of
@@ -133,8 +134,8 @@ const (
 	maxTransaction      = 100_000
 	maxTransactionBytes = 256 << 20
 
-	// minExchangeCounts is the base size for pruning deleted exchanges' counters, which
-	// happens whenever the map doubles.
+	// The counters of deleted exchanges are pruned when the map of counters reaches twice its
+	// size after the last pruning, but not before it has 2 * minExchangeCounts entries.
 	minExchangeCounts = 1_000
 
 	// alarmPollInterval is how often a blocked connection rechecks resources.

@@ -516,7 +516,7 @@ func TestBusyBroker(t *testing.T) {
 		props := wire.Properties{Flags: wire.HasExpiration, Expiration: fmt.Append(nil, 900_000+i)} // a batch of its own
 		burst = append(burst, message0(1, &wire.BasicPublish{RoutingKey: []byte(queue)}, props, fmt.Sprint(i, pad))...)
 	}
-	p.polled = false // the poller gets stuck in it
+	p.polled = false // send the burst through the poller's path, where it meets back-pressure
 	p.raw(burst)
 	for done := uint64(0); done < n; {
 		done = expect[wire.BasicAck](p, 1).DeliveryTag
@@ -529,8 +529,8 @@ func TestBusyBroker(t *testing.T) {
 	}
 }
 
-// A channel remembers that it may publish only until it names another exchange or a
-// permission changes.
+// A channel caches its permission to publish, and checks again when the client publishes to
+// another exchange or a permission changes.
 func TestPublishPermissionIsRechecked(t *testing.T) {
 	b := openBroker(t)
 	mayWrite := func(pattern string) {

@@ -28,7 +28,7 @@ type outbox struct {
 	startWriter func()
 	// scheduleFlush schedules a write of pending confirms.
 	scheduleFlush func()
-	held          bool // wake-ups are suppressed; the holder will write
+	held          bool // do not wake the writer; the caller of hold will write
 }
 
 func newOutbox(account *budget.Account) *outbox {
@@ -93,8 +93,9 @@ func (o *outbox) congested() bool {
 	return len(o.b) >= outboxHigh || len(o.b) > budget.Allowance/2 && o.account.Scarce()
 }
 
-// take returns the pending output and continues in spare. Confirms are encoded here, so
-// frames appended before a publish was marked precede its ack.
+// take returns the pending output and makes spare the new output buffer. Confirms are encoded
+// only now, so a frame that was appended before a publish committed is always sent before the
+// ack of that publish.
 func (o *outbox) take(spare []byte) []byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -28,7 +28,7 @@ func (c *conn) handlePolled(b []byte, alone bool) (n int, more bool) {
 		n = s.handleNonBlocking(b)
 	}
 	more = n == len(b) && !s.deferred && s.behind == nil && !s.overLimit() && s.server.opts.Broker.Accepting(c.resume)
-	c.silent = c.silent && more // the remaining work may take long
+	c.silent = c.silent && more // the work left to the connection's goroutine may be slow; do not time out
 	return n, more
 }
 

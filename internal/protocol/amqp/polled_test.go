@@ -285,7 +285,7 @@ func TestQuietConnectionsRest(t *testing.T) {
 		t.Fatalf("%d bytes came, %v", c.end, err)
 	}
 	c.start = c.end
-	for i := 0; !c.lendable(); i++ { // the deadline may predate the byte
+	for i := 0; !c.lendable(); i++ { // the read deadline may have expired before the byte arrived
 		if err := c.read(0); err != nil || i > 1 {
 			t.Fatalf("%d reads without a byte: %v", i, err)
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// queue.declare. What the arguments mean is in arguments.go.
+// queue.declare creates a queue or checks an existing one. arguments.go defines the supported
+// arguments.
 func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	name := cleanName(m.Queue)
 	if name == replyQueue || isReplyAddress(name) {
@@ -109,7 +110,7 @@ func (ch *channel) queueDeclared(name string, noWait bool) {
 	if noWait {
 		return
 	}
-	// A consumer of a topic consumes every partition of it.
+	// A topic's consumer is attached to every partition, and must be counted only once.
 	queues := ch.server.opts.Broker.QueuesOf(ch.tenant, name)
 	consumers := int64(0)
 	for _, q := range queues {

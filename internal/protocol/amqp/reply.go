@@ -92,7 +92,8 @@ func isReplyAddress(name string) bool { return strings.HasPrefix(name, replyQueu
 // nodeDigits is how many hexadecimal digits at the start of an address name its node.
 const nodeDigits = 8
 
-// replyAddress returns a new address: two parts that read as base64, as in RabbitMQ.
+// replyAddress returns a new reply address. As in RabbitMQ, the prefix is followed by two parts
+// that are valid base64.
 func replyAddress(node record.NodeID) string {
 	return fmt.Sprintf("%s.%0*x%s==.%s==", replyQueue, nodeDigits, uint64(node), serverName("")[nodeDigits:], serverName(""))
 }
@@ -127,8 +128,9 @@ func (ch *channel) isReply() bool {
 	return len(c.exchange) == 0 && len(c.key) > len(replyQueue) && isReplyAddress(string(c.key))
 }
 
-// sendDirectReply hands the channel's message to its replier. One that is passed on to another node
-// counts as routed.
+// sendDirectReply delivers the channel's message to the reply consumer that its routing key
+// names. A reply that is forwarded to another node is treated as routed, even if that consumer
+// is gone.
 func (ch *channel) sendDirectReply(body []byte) {
 	c, s := &ch.content, ch.server
 	if r := s.replies.find(c.key); r != nil {

@@ -7,9 +7,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// A consumer whose user loses the right to read its queue has its channel closed with
-// ACCESS_REFUSED, which requeues what the channel has not acknowledged. CloseOnRevocation does
-// that promptly. Each batch of deliveries is checked too, since it may come first.
+// When a user loses the permission to read a queue, the channels on which the user consumes
+// that queue are closed with ACCESS_REFUSED, which requeues their unacknowledged deliveries.
+// CloseOnRevocation does this promptly. The permission is also checked for each batch of
+// deliveries, because a batch may arrive before CloseOnRevocation has run.
 
 // CloseOnRevocation authorizes all consumers again whenever rights change. It returns when ctx
 // is done.
@@ -29,7 +30,8 @@ func (s *Server) CloseOnRevocation(ctx context.Context) {
 	}
 }
 
-// authorizeConsumers runs on the reader.
+// authorizeConsumers rechecks the read permission of all the connection's consumers. It runs on
+// the reader.
 func (s *session) authorizeConsumers() {
 	for _, ch := range s.channels {
 		ch.mu.Lock()
@@ -40,8 +42,9 @@ func (s *session) authorizeConsumers() {
 	}
 }
 
-// revokedLocked reports whether the consumer has lost the right to read, and then has the reader
-// close the channel. While rights are unchanged it costs one atomic load. Any goroutine.
+// revokedLocked reports whether the consumer has lost the permission to read its queue, and if
+// so asks the reader to close the channel. While permissions are unchanged it costs one atomic
+// load. Any goroutine may call it.
 func (c *consumer) revokedLocked() bool {
 	ch := c.ch
 	rights := ch.server.opts.Broker.Metadata.AccessSnapshot()

@@ -9,13 +9,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// LoginFrom says which part of a client's certificate is the user's name when it
-// logs in with EXTERNAL; the words are RabbitMQ's (ssl_cert_login_from).
+// LoginFrom selects the part of a client certificate that is used as the user name with the
+// EXTERNAL mechanism. The values are those of RabbitMQ's ssl_cert_login_from.
 type LoginFrom string
 
-// The values of LoginFrom. As in RabbitMQ, where it is a plugin, EXTERNAL is offered only if
-// configured: py-amqp with a certificate always prefers it, and would no longer log in with its
-// name and password.
+// The values of LoginFrom. As in RabbitMQ, the EXTERNAL mechanism is offered only if it is
+// configured. If it were always offered, py-amqp clients that have a certificate would choose
+// it and stop logging in with their name and password.
 const (
 	FromNothing           LoginFrom = "none"
 	FromDistinguishedName LoginFrom = "distinguished_name" // all of the subject, as in RFC 4514
@@ -61,7 +61,8 @@ func plain(s *session, response []byte) (user string, ok bool) {
 	return string(u), ok1 && ok2 && s.authenticate(string(u), string(p))
 }
 
-// amqplain is RabbitMQ's own: a field table without its length.
+// amqplain implements RabbitMQ's AMQPLAIN mechanism. The response is a field table without its
+// length prefix.
 func amqplain(s *session, response []byte) (user string, ok bool) {
 	t := wire.Table(response)
 	if !t.Valid() {

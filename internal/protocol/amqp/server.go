@@ -29,7 +29,8 @@ type Authorizer interface {
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
-	// Budget bounds the memory of publishes and deliveries; default: one of this server's own.
+	// Budget bounds the memory of publishes and deliveries. If it is nil, the server creates
+	// its own budget.
 	Budget *budget.Budget
 	// Cluster reaches the other nodes; nil for a standalone server.
 	Cluster Cluster
@@ -55,7 +56,7 @@ type Options struct {
 const (
 	DefaultProduct = "RabbitMQ"
 	DefaultVersion = "3.13.7"
-	// DefaultMaxMessage is that of RabbitMQ 3 (max_message_size), in bytes.
+	// DefaultMaxMessage is the default max_message_size of RabbitMQ 3, in bytes.
 	DefaultMaxMessage = 128 << 20
 )
 

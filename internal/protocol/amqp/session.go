@@ -289,8 +289,8 @@ func (s *session) close(c code, text string, id wire.ID) {
 	})
 }
 
-// forceClose closes the connection on behalf of the server: at once, if it is not
-// open yet.
+// forceClose closes the connection on the server's initiative. If the handshake is not
+// complete, the socket is closed without sending connection.close.
 func (s *session) forceClose(why string) {
 	switch s.phase {
 	case running:
@@ -327,7 +327,7 @@ func (s *session) releaseChannels() {
 // end releases the connection's broker resources. It is called once, after reader and
 // writer have stopped.
 func (s *session) end() {
-	s.memory.Close() // the streamer may be waiting for it
+	s.memory.Close() // first, to wake the streamer if it is waiting for memory
 	s.releaseChannels()
 	for _, ch := range s.channels {
 		s.removeChannel(ch)

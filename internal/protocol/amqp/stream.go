@@ -13,14 +13,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Streams: a queue declared with x-queue-type=stream is a log that each consumer reads
-// non-destructively from an offset of its choice. So is another protocol's topic for a
-// consumer that sets x-stream-offset.
+// A queue declared with x-queue-type=stream is a log that each consumer reads non-destructively
+// from an offset of its choice. A topic created through another protocol is read the same way
+// if the consumer sets x-stream-offset.
 //
-// A consumer needs a prefetch count, and acknowledgements, which do nothing but
-// make room for more. There is no basic.get, purge, nack or reject (540).
+// A stream consumer must set a prefetch count and acknowledge its deliveries; acknowledgements
+// only make room for more deliveries. Streams refuse basic.get, purge, nack and reject (540).
 
-// Arguments of basic.consume, and headers, of streams.
+// Stream-specific arguments of basic.consume, and message headers.
 const (
 	argOffset     = "x-stream-offset"
 	argFilter     = "x-stream-filter"
@@ -148,8 +148,8 @@ type stream struct {
 	unfiltered bool
 	table      wire.Table // see stamp
 	stamped    []byte
-	reserved   int  // its bytes of the streamer's memory
-	starved    bool // its last turn found no credit
+	reserved   int  // this consumer's part of streamer.memory, in bytes
+	starved    bool // the consumer had no credit when it was last served
 
 	queued bool // guarded by the streamer's mu
 }

@@ -96,7 +96,7 @@ func TestStreamsWaitForAcknowledgements(t *testing.T) {
 	p.read(1, "s", 2, from("first"))
 	p.streamed(1, 1, 0, "m0")
 	p.streamed(1, 2, 1, "m1")
-	p.put("s", "m5") // takes longer than a delivery would
+	p.put("s", "m5") // leaves enough time for an unwanted delivery to arrive
 	p.quiet()
 	p.send(1, &wire.BasicAck{DeliveryTag: 2})
 	p.streamed(1, 3, 2, "m2")
@@ -150,8 +150,8 @@ func TestStreamIsDeletedUnderItsConsumers(t *testing.T) {
 	}
 }
 
-// TestStreamFilters: each consumer gets the messages whose value it has chosen,
-// and those without one if it says so.
+// Each consumer receives the messages that match its filter values, plus the messages without a
+// filter value if it sets x-stream-match-unfiltered.
 func TestStreamFilters(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)

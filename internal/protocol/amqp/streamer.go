@@ -40,7 +40,7 @@ func (x *streamer) begin(c *consumer) {
 	}
 }
 
-// add queues a consumer that may have work. Any goroutine.
+// add schedules a consumer that may have work. Any goroutine may call it.
 func (x *streamer) add(c *consumer) {
 	x.mu.Lock()
 	if !c.stream.queued {
@@ -110,7 +110,8 @@ func (x *streamer) run() {
 	}
 }
 
-// serve delivers one turn's records to a consumer and reports whether to requeue it.
+// serve delivers the next portion of records to a consumer, and reports whether the consumer
+// should be scheduled again.
 func (c *consumer) serve() (more bool) {
 	ch, s := c.ch, c.stream
 	s.waiter.Cancel()
@@ -131,7 +132,7 @@ func (c *consumer) serve() (more bool) {
 	}
 	s.starved = false
 	switch ok, err := c.fillStream(); {
-	case errors.Is(err, budget.ErrClosed): // the end of the session requeues the consumer
+	case errors.Is(err, budget.ErrClosed): // the session is ending, and will schedule the consumer for cleanup
 		return false
 	case broker.IsReported(err): // corrupt data, which the node may repair
 		s.waiter.Wait(nil, 1, streamRereadDelay)
@@ -146,10 +147,10 @@ func (c *consumer) serve() (more bool) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	if c.ended || ch.closed {
-		return true // the next turn closes the reader
+		return true // the next call of serve closes the stream reader
 	}
 	if c.revokedLocked() {
-		return false // closing the channel requeues the consumer
+		return false // closing the channel schedules the consumer for cleanup
 	}
 	ch.out.append(func(b []byte) []byte {
 		for begin := len(b); credit > 0 && len(b)-begin < streamQuantum; {

@@ -5,21 +5,21 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// A consumer of a topic that was not declared as a queue consists of one broker
-// consumer per partition. They share a tag, a prefetch count and an entry in the
-// channel. Available credit is split equally. If there is less than one per partition,
-// the non-empty partitions take turns and the split is soon recomputed. If all are
-// empty, each gets one, and deliveries beyond the prefetch count are held until the
-// client acknowledges others.
+// An AMQP consumer of a topic (rather than of a declared queue) consists of one broker consumer
+// per partition, called its parts. The parts share a consumer tag, a prefetch count and an
+// entry in the channel. Available credit is split equally among them. If there is less than one
+// credit per partition, the non-empty partitions take turns and the split is soon recomputed.
+// If all partitions are empty, each part gets one credit, and deliveries beyond the prefetch
+// count are held back until the client acknowledges others.
 
-// topicConsumer is the shared state of those parts. The channel's mu guards the fields
-// that are not the reader's alone.
+// topicConsumer is the state shared by the per-partition consumers (parts) of one topic
+// consumer. The channel's mu guards the fields that other goroutines than the reader use.
 type topicConsumer struct {
 	parts     []*consumer // by partition
 	exclusive bool
 	priority  int32
 
-	unacked int // of all parts
+	unacked int // unacknowledged deliveries of all parts
 	holding int // how many of unacked are held back
 
 	turn      int  // rotates which parts get credit first
@@ -103,8 +103,8 @@ func (c *consumer) fullLocked() bool {
 	return w != nil && c.prefetch > 0 && w.unacked-w.holding >= c.prefetch
 }
 
-// creditDeltaLocked returns the credit to grant; negative to withdraw some from a topic
-// consumer's part.
+// creditDeltaLocked returns the credit to grant. The result is negative if credit must be
+// withdrawn from one partition of a topic consumer.
 func (c *consumer) creditDeltaLocked() int {
 	want := c.want
 	if c.topic == nil {

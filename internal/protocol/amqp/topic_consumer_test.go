@@ -53,7 +53,7 @@ func TestTopicOfSeveralPartitions(t *testing.T) {
 			p := open(t, server(t, openBroker(t), nil))
 			p.channel(1)
 			p.topic("events", 5)
-			p.queue(1, wire.QueueDeclare{Queue: []byte("events"), Durable: true}) // as frameworks do
+			p.queue(1, wire.QueueDeclare{Queue: []byte("events"), Durable: true}) // frameworks declare every queue that they consume
 			const n = 200
 			p.spread(0, n/2)
 			p.send(1, &wire.BasicQos{PrefetchCount: prefetch})

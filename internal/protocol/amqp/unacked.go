@@ -28,8 +28,8 @@ func (u *unacked) next() uint64 {
 	return u.base + uint64(len(u.ring))
 }
 
-// add appends a delivery and returns its tag. One that is not live needs no
-// acknowledgement.
+// add appends a delivery and returns its tag. A delivery without d.live needs no
+// acknowledgement and only uses up a tag.
 func (u *unacked) add(d delivery) (tag uint64) {
 	tag = u.next()
 	if !d.live && len(u.ring) == 0 {

@@ -18,7 +18,8 @@ type Authorizer interface {
 	Authorize(who access.Principal, a access.Action, r access.Resource) error
 }
 
-// question is a permission that an operation has asked for; the zero value is none.
+// question is a permission that an operation has checked. The zero value means that none was
+// checked.
 type question struct {
 	action   access.Action
 	resource access.Resource
@@ -38,8 +39,8 @@ func (c *Call) Authorize(by Authorizer, a access.Action, r access.Resource) erro
 	return err
 }
 
-// AuthorizeListing refuses a caller who has no access key and is not trusted. That caller may see
-// nothing, and an empty list would not say why.
+// AuthorizeListing refuses a list operation if the caller has no access key and is not trusted.
+// Such a caller may see nothing, and an error explains that better than an empty list.
 func (c *Call) AuthorizeListing(by Authorizer) error {
 	if c.Caller.Name != "" || c.Caller.Loopback || c.Authorize(by, access.Describe, access.Resource{Type: access.Cluster}) == nil {
 		return nil

@@ -14,7 +14,8 @@ import (
 type buffer struct {
 	b        []byte
 	reserved budget.Reservation
-	// reading is the part of an answer's reservation that is for the records being read.
+	// reading is the part of a response's reservation, in bytes, that covers the records being
+	// read from the log.
 	reading int
 }
 
@@ -93,16 +94,16 @@ func (x *exchange) readBody() error {
 	}
 }
 
-// growBody makes room for more of the request. It reserves the whole body once firstBody
-// bytes have arrived: announcing a length takes no memory, and an admitted request does not
-// wait again.
+// growBody enlarges the buffer for the request body. Memory for the whole body is reserved only
+// after firstBody bytes have arrived, so a client cannot claim memory just by announcing a
+// length. After that the request never waits for memory again.
 func (x *exchange) growBody() error {
 	size := max(4<<10, 2*cap(x.in.b))
 	if len(x.in.b) >= firstBody && x.r.ContentLength >= int64(len(x.in.b)) {
-		size = int(x.r.ContentLength) + 1 // the last read finds the end
+		size = int(x.r.ContentLength) + 1 // one extra byte, so that the last read can report EOF
 	}
 	if cost := budget.Cost(size, bodyCopies); !x.in.reserved.Try(cost) {
-		setReadDeadline(x.w, 0) // the wait is not the client's fault
+		setReadDeadline(x.w, 0) // time spent waiting for memory must not count against the client
 		setWriteDeadline(x.w, 0)
 		if x.in.reserved.Await(cost) != nil {
 			return errNoMemory()
@@ -113,8 +114,8 @@ func (x *exchange) growBody() error {
 	return nil
 }
 
-// Reserve makes room for n more bytes, and reports false if the server cannot spare the
-// memory now: the answer should then end soon. Writing works either way.
+// Reserve makes room for n more bytes of the response. It returns false if the memory budget
+// cannot spare them now; the caller can still write, but should end the response soon.
 func (w *Writer) Reserve(n int) bool {
 	out := w.out
 	size := len(out.b) + n
@@ -139,7 +140,7 @@ func (w *Writer) ReserveRead(least, most int, wait bool) (int, error) {
 		if !wait {
 			return 0, nil
 		}
-		setWriteDeadline(w.x.w, 0) // each write sets its own
+		setWriteDeadline(w.x.w, 0) // no deadline while waiting; each write sets its own
 		if out.reserved.Await(size) != nil {
 			return 0, errNoMemory()
 		}

@@ -37,7 +37,7 @@ const (
 // cborReader reads a request in CBOR, which the Java SDKs send to Kinesis. Texts and blobs
 // alias the request.
 type cborReader struct {
-	b   []byte // what is left
+	b   []byte // the unread input
 	err *Error
 }
 

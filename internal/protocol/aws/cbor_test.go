@@ -57,7 +57,7 @@ func TestWriteCBOR(t *testing.T) {
 	}
 }
 
-// Writer produces the same bytes as encoding by shape.
+// Writer produces the same bytes as the reflection-based encoder (Shape).
 func TestWriter(t *testing.T) {
 	type item struct {
 		value

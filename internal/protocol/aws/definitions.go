@@ -29,8 +29,9 @@ func (x *exchange) admit() error {
 // Gone reports whether the client has disconnected. It implements shard.Client.
 func (c *Call) Gone() bool { return c.exchange != nil && listen.Abandoned(c.exchange.r) }
 
-// AdmitChange waits until a shard's leader answers, and fails with ErrUnavailable if it does not
-// or the client has given up meanwhile. It is for the request's own goroutine.
+// AdmitChange waits until a shard's leader responds. It fails with ErrUnavailable if the leader
+// does not respond, or if the client disconnects during the wait. Only the request's own
+// goroutine may call it.
 func (c *Call) AdmitChange(id record.ShardID) error {
 	if c.exchange == nil || c.exchange.s.opts.Definitions == nil {
 		return nil
@@ -51,7 +52,7 @@ func (c *Call) Find(find func() bool) bool {
 	}
 	found, err := c.definitions.Lookup(find)
 	if !found {
-		c.definitions, c.unconfirmed = nil, err // one barrier is enough for a request
+		c.definitions, c.unconfirmed = nil, err // catch up with the cluster at most once per request
 	}
 	return found
 }

@@ -45,8 +45,8 @@ func (w *Writer) beginMessage(kind, header, name string) {
 	w.out.b, w.follows = b, false
 }
 
-// SendEvent sends the event, and reports whether the client has taken it in time. The next
-// one must follow within 20 seconds.
+// SendEvent sends the event, and reports whether the client accepted it before the write
+// deadline. The next event must follow within 20 seconds.
 func (w *Writer) SendEvent() bool {
 	b := w.out.b
 	binary.BigEndian.PutUint32(b, uint32(len(b)+crc32.Size))
@@ -60,7 +60,7 @@ func (w *Writer) SendEvent() bool {
 // sendException ends an event stream with an error.
 func (w *Writer) sendException(e *Error) {
 	name := e.Type
-	if e.Receiver { // the only such error that clients know in a stream
+	if e.Receiver { // the only server-side error that clients recognize in an event stream
 		name = "InternalFailureException"
 	}
 	w.beginMessage("exception", ":exception-type", name)

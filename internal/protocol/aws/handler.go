@@ -23,11 +23,11 @@ type exchange struct {
 	memory  *budget.Client
 	in, out *buffer
 
-	service    *Service // nil as long as it is not known
+	service    *Service // nil until the service is identified
 	operation  *Operation
-	parameters []parameter // of a request in Query
-	version    string      // of JSON: "1.0" or "1.1"
-	cbor       bool        // it is in CBOR instead
+	parameters []parameter // set for a Query request
+	version    string      // JSON protocol version: "1.0" or "1.1"
+	cbor       bool        // the request is in CBOR rather than JSON
 	queryJSON  bool        // Query request that asks for a JSON response
 	streaming  bool        // the answer is an event stream, and has begun
 }
@@ -95,7 +95,7 @@ func (x *exchange) serve() (result reflect.Value, err error) {
 	switch {
 	case err != nil:
 		return result, err
-	case x.call.Caller.Name != "" && sig.service != x.service.Name: // the signature was verified
+	case x.call.Caller.Name != "" && sig.service != x.service.Name: // a caller has a name only if the signature was verified
 		return result, ErrBadSignature.Say("Credential should be scoped to correct service: '%s'.", x.service.Name)
 	}
 	if x.operation.direct != nil {
@@ -157,7 +157,7 @@ func (x *exchange) byAction(sig *signature) error {
 		return nil
 	case name == "":
 		e := ErrMissingAction.Say("The request names no operation: neither the header X-Amz-Target nor the parameter Action is there.")
-		e.Status, x.queryJSON = http.StatusNotFound, false // Amazon answers this in XML alone
+		e.Status, x.queryJSON = http.StatusNotFound, false // AWS always sends this error in XML
 		return e
 	}
 	return ErrUnknownOperation.Say("The action %s is not valid for this endpoint.", name)

@@ -52,7 +52,7 @@ func (r *jsonReader) space() {
 	}
 }
 
-// peek returns the next byte that is no space, 0 at the end.
+// peek returns the next non-whitespace byte, or 0 at the end of the input.
 func (r *jsonReader) peek() byte {
 	if r.space(); r.at < len(r.b) {
 		return r.b[r.at]
@@ -60,7 +60,7 @@ func (r *jsonReader) peek() byte {
 	return 0
 }
 
-// take takes the next byte that is no space if it is c.
+// take consumes the next non-whitespace byte if it is c.
 func (r *jsonReader) take(c byte) bool {
 	if r.peek() != c {
 		return false
@@ -161,7 +161,7 @@ func (r *jsonReader) dictionary(entry *Shape, v reflect.Value, depth int) {
 	})
 }
 
-// entryOf returns the entry of a map with a key, a new one if there is none.
+// entryOf returns the entry of the map v with the given key, adding one if it is missing.
 func entryOf(v reflect.Value, key string) reflect.Value {
 	for i := range v.Len() {
 		if e := v.Index(i); e.Field(0).String() == key {
@@ -214,8 +214,8 @@ func (r *jsonReader) checked(b []byte) []byte {
 	return b
 }
 
-// escaped reads on from the first escape of a string. What an escape stands for is
-// never longer than the escape.
+// escaped continues reading a string at its first escape sequence. It can decode in place,
+// because a decoded character is never longer than its escape sequence.
 func (r *jsonReader) escaped(start int) []byte {
 	to := r.at
 	for r.at < len(r.b) {

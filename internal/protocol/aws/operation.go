@@ -31,7 +31,7 @@ type Operation struct {
 	// Input and Output describe the request and the answer; nil with OnJSON.
 	Input, Output *Shape
 	run           func(c *Call, read func(*Shape, reflect.Value) error) (reflect.Value, error)
-	// direct stands in place of run if the operation writes its answer itself.
+	// direct is used instead of run if the operation writes its own response.
 	direct func(*exchange) error
 }
 
@@ -66,8 +66,8 @@ type Call struct {
 	Account, Key string
 	// Region is the one that the request was signed for.
 	Region string
-	// Origin is the scheme, host and port by which the client knows the server, and
-	// Path the one that it asked for.
+	// Origin is the scheme, host and port that the client used to reach the server. Path is the
+	// request's URL path.
 	Origin, Path string
 	// RequestID names the request in logs.
 	RequestID string
@@ -80,8 +80,9 @@ type Call struct {
 	// definitions; see Authorize.
 	denied, change question
 
-	exchange *exchange // for the memory of the answer
-	// definitions is nil once Find has passed the metadata barrier; unconfirmed is why that failed.
+	exchange *exchange // gives access to the response's memory reservation
+	// definitions is set to nil once Find has tried to catch up with the cluster's metadata.
+	// unconfirmed is the error if catching up failed.
 	definitions Definitions
 	unconfirmed error
 }
@@ -89,7 +90,7 @@ type Call struct {
 // DefaultAccount is the account of the default tenant.
 const DefaultAccount = "000000000000"
 
-// defaultRegion is that of requests without a signature.
+// defaultRegion is the region of unsigned requests.
 const defaultRegion = "us-east-1"
 
 // TenantOf returns an account's tenant, which has the same name except for the default account.
@@ -100,7 +101,7 @@ func TenantOf(account string) string {
 	return account
 }
 
-// AccountOf returns the account of a tenant, which may be named "/" as well as "".
+// AccountOf returns the account of a tenant. Both "" and "/" name the default tenant.
 func AccountOf(tenant string) string {
 	if tenant == "" || tenant == "/" {
 		return DefaultAccount

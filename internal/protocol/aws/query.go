@@ -16,8 +16,7 @@ type parameter struct {
 	value []byte
 }
 
-// parseForm appends the parameters of a form, or of a URL's query, which it decodes in
-// its place.
+// parseForm decodes a form or a URL query in place, and appends its parameters to dst.
 func parseForm(dst []parameter, b []byte) ([]parameter, error) {
 	for len(b) > 0 {
 		var one []byte
@@ -39,7 +38,7 @@ func parseForm(dst []parameter, b []byte) ([]parameter, error) {
 	return dst, nil
 }
 
-// unescapeForm decodes a part of a form in its place. The result is not nil.
+// unescapeForm decodes a form's name or value in place. The result is not nil.
 func unescapeForm(b []byte) ([]byte, bool) {
 	to := 0
 	for i := 0; i < len(b); i++ {
@@ -119,8 +118,8 @@ func (t *valueType) set(v reflect.Value, path string, value []byte) error {
 	return t.parse(v, value)
 }
 
-// itemOf returns the item of a list that a path begins with: 1 and up, or the first if
-// the path has no number.
+// itemOf returns the item of the list v that path starts with, and the rest of the path. Items
+// are numbered from 1; a path that does not start with a number selects the first item.
 func itemOf(v reflect.Value, path string) (item reflect.Value, rest string, err error) {
 	word, rest, _ := strings.Cut(path, ".")
 	n, err := strconv.Atoi(word)

@@ -16,7 +16,8 @@ import (
 // Options configures a server.
 type Options struct {
 	Services []Service
-	// Budget bounds the memory of requests and answers; default: one of this server's own.
+	// Budget bounds the memory of requests and responses. If it is nil, the server creates its
+	// own budget.
 	Budget *budget.Budget
 	// Keys, if not nil, knows the access keys.
 	Keys Keys

@@ -43,8 +43,8 @@ func echo(c *Call, in *echoInput) (*echoOutput, error) {
 	return &echoOutput{in.Text, c.Account + " " + c.Region + " " + c.Origin + " " + fmt.Sprint(c.Caller.Loopback)}, nil
 }
 
-// serve serves an echo on an address until the test ends. If waiting is not nil there is
-// an operation that closes it and waits.
+// serve runs an echo service until the test ends, and returns its address. If waiting is not
+// nil, the service also has an operation that closes that channel and then blocks.
 func serve(t *testing.T, opts Options, waiting chan struct{}) (*Server, string) {
 	t.Helper()
 	opts.Logger = slog.New(slog.DiscardHandler)

@@ -12,21 +12,21 @@ import (
 // from empty.
 type Text []byte
 
-// Shape describes a structure of a request or an answer, for every encoding. It is
-// made from a Go struct, whose exported fields carry a tag:
+// Shape describes a request or response structure for all encodings. It is derived from a Go
+// struct whose exported fields carry a tag:
 //
 //	Entries []SendEntry `aws:"Entries,SendMessageBatchRequestEntry"`
 //
-// First comes the name in JSON, then the one in Query and XML if it differs, as it
-// does where a list repeats a word in the singular. Options follow: "always" writes a
-// list also if it is empty, "map" says that a list of structures with two fields, the
-// first one a string, is an object in JSON: its keys are unique. "lower" makes the first
-// letter of the name small when a request in Query is answered in JSON.
+// The tag starts with the JSON name, followed by the Query and XML name if that differs, as it
+// does for lists, whose items have a singular name. Options follow. "always" writes a list even
+// if it is empty. "map" encodes a list of two-field structures, the first field being a unique
+// string key, as a JSON object. "lower" lowercases the first letter of the name when a Query
+// request is answered in JSON.
 //
-// A field is a string, Text, []byte (base64), int64, bool, Timestamp, a structure, a pointer
-// to one of the last four (which may be absent), or a list. Strings that are empty
-// are not written, numbers and booleans are. The fields of an embedded struct count as
-// the structure's own.
+// A field is a string, Text, []byte (base64), int64, bool, Timestamp, a structure, a pointer to
+// one of the last four (which may be absent), or a list. Empty strings are omitted; numbers and
+// booleans are always written. The fields of an embedded struct are treated as fields of the
+// outer structure.
 type Shape struct {
 	// Name is that of the Go type.
 	Name   string
@@ -61,8 +61,8 @@ var kindNames = [...]string{"", "string", "string", "blob", "integer", "boolean"
 type valueType struct {
 	kind     kind
 	optional bool       // a pointer
-	shape    *Shape     // of a structure, and of the entries of a map
-	item     *valueType // of a list
+	shape    *Shape     // set for a structure, and for a map's entries
+	item     *valueType // set for a list: the type of its items
 }
 
 // ShapeOf describes the struct T. It panics if T is not a struct or has a field of an
@@ -143,8 +143,8 @@ func (s *Shape) inQuery(name string) *field {
 	return nil
 }
 
-// Describe calls visit for the structure and each one in it, once: with its name and
-// its members as "Name type".
+// Describe calls visit once for the structure and for each structure nested in it, passing the
+// structure's name and its members in the form "Name type".
 func (s *Shape) Describe(visit func(name string, members []string)) {
 	members := make([]string, len(s.fields))
 	for i, f := range s.fields {
@@ -176,8 +176,9 @@ func (t *valueType) String() string {
 	}
 }
 
-// Shapes lists the operations and structures of a service that has shapes, one a line, to
-// be compared with an SDK.
+// Shapes lists the service's operations and their request and response structures, one per
+// line, for comparison with an SDK. The service must not have OnJSON operations, which have no
+// Shape.
 func (s *Service) Shapes() string {
 	var lines []string
 	for _, op := range s.Operations {

@@ -160,7 +160,8 @@ func TestWhatCannotBeRead(t *testing.T) {
 	}
 }
 
-// FuzzJSON reads what encoding/json reads, and writes what it can read again.
+// FuzzJSON checks that the decoder agrees with encoding/json, and that it can decode the
+// encoder's output.
 func FuzzJSON(f *testing.F) {
 	f.Add([]byte(`{"QueueUrl":"\ud83d\ude00\u0000","Body":"\\\"x","Number":1e2,"Attributes":{"a":"b"}}`))
 	f.Add([]byte(`{"Entries":[{"Id":"a","MessageAttributes":{"n":{"BinaryValue":"AA=="}}}],"x":[[{}]]}`))

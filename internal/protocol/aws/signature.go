@@ -30,7 +30,7 @@ type signature struct {
 	sum                   string // hexadecimal
 	at                    string // when it was signed
 	presigned             bool
-	expires               time.Duration // of a presigned one
+	expires               time.Duration // validity period of a presigned URL
 }
 
 // signatureOf returns the signature of a request, nil if it has none.
@@ -76,7 +76,7 @@ func signatureOf(r *http.Request) (*signature, error) {
 
 // parse takes credential and headers apart.
 func (s *signature) parse(credential, headers string) error {
-	scope := strings.Split(credential, "/") // an id has no slash
+	scope := strings.Split(credential, "/") // an access key id contains no slash
 	if len(scope) != 5 || scope[4] != terminator {
 		return ErrIncomplete.Say("Credential must have the form <key>/<date>/<region>/<service>/%s.", terminator)
 	}
@@ -85,7 +85,7 @@ func (s *signature) parse(credential, headers string) error {
 	if headers == "" || s.sum == "" || s.at == "" || len(s.headers) > maxSigned {
 		return ErrIncomplete.Say("A signature needs a date, SignedHeaders and Signature.")
 	}
-	if !slices.Contains(s.headers, "host") && !slices.Contains(s.headers, ":authority") { // its name in HTTP/2
+	if !slices.Contains(s.headers, "host") && !slices.Contains(s.headers, ":authority") { // HTTP/2 calls the Host header :authority
 		return ErrIncomplete.Say("'Host' must be one of the SignedHeaders.")
 	}
 	return nil
@@ -122,14 +122,15 @@ func (s *signature) verify(r *http.Request, body [sha256.Size]byte, secret []byt
 	return nil
 }
 
-// unsignedSelector returns a header that is not signed although it chooses the operation or its
-// arguments, "" if there is none. Otherwise the holder of a presigned URL could add one.
+// unsignedSelector returns the name of a header that selects the operation or its arguments but
+// is not covered by the signature, or "" if there is none. Such requests are refused, because
+// the holder of a presigned URL could otherwise change its meaning by adding the header.
 func (s *signature) unsignedSelector(r *http.Request) string {
 	name := ""
 	switch {
 	case r.Header.Get("X-Amz-Target") != "":
 		name = "X-Amz-Target"
-	case r.ContentLength != 0 && !hasFormBody(r): // it would hide the parameters in the body
+	case r.ContentLength != 0 && !hasFormBody(r): // this Content-Type makes the server ignore the parameters in the body
 		name = "Content-Type"
 	}
 	if slices.ContainsFunc(s.headers, func(signed string) bool { return strings.EqualFold(signed, name) }) {
@@ -203,7 +204,8 @@ func pathOf(r *http.Request) string {
 	return normal
 }
 
-// appendPath appends a normal path encoded once more, as every service but S3 signs it.
+// appendPath appends a normalized path, URI-encoded a second time, as the signatures of all
+// services except S3 require.
 func appendPath(dst []byte, normal string) []byte {
 	for part := range strings.SplitSeq(normal[1:], "/") {
 		dst = appendEncoded(append(dst, '/'), part)

@@ -38,7 +38,8 @@ func TestSignatureVectors(t *testing.T) {
 				t.Fatal(err)
 			}
 			head, body, _ := strings.Cut(string(text), "\n\n")
-			// botocore checks the .authz files alone, and one .sreq file disagrees with its own.
+			// Take the Authorization header from the .authz file: botocore checks only those
+			// files, and one .sreq file has a different header than its .authz file.
 			head = header.ReplaceAllLiteralString(strings.TrimSpace(head), "Authorization: "+string(authorization))
 			if err := verified(t, head+"\n\n"+body, secret, at); err != nil {
 				t.Error(err)

@@ -23,7 +23,7 @@ func (s *Shape) appendXML(dst []byte, v reflect.Value) []byte {
 		case f.value.kind == aMap:
 			for j := range x.Len() {
 				dst = appendTag(dst, "<", f.query)
-				for _, part := range f.value.shape.fields { // both, or clients find no value
+				for _, part := range f.value.shape.fields { // write key and value even if empty, or clients find no value
 					dst = part.value.appendElement(dst, part.query, x.Index(j).FieldByIndex(part.index))
 				}
 				dst = appendTag(dst, "</", f.query)

@@ -112,7 +112,8 @@ func (p *parser) comparison() condition {
 	return func(r row) bool { return compare(a(r), b(r)) }
 }
 
-// noteEquality records the comparison of two tokens if the second is a value of the request.
+// noteEquality records "attribute = placeholder" in p.equalities, if placeholder names one of
+// the request's expression values.
 func (p *parser) noteEquality(attribute, placeholder string) {
 	if v := p.ExpressionAttributeValues[placeholder]; v != nil && strings.HasPrefix(placeholder, ":") {
 		p.equalities[cmp.Or(p.ExpressionAttributeNames[attribute], attribute)] = v

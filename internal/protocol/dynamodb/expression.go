@@ -12,14 +12,16 @@ type placeholders struct {
 	ExpressionAttributeValues row
 }
 
-// parser reads one expression. The first error is kept and ends the input, so grammar rules
-// need no error checks; after an error their results are never called.
+// parser compiles one expression. It keeps the first error and discards the remaining input, so
+// the grammar rules need no error checks: the functions that they return after an error are
+// never called.
 type parser struct {
 	*placeholders
 	tokens []string
 	err    error
-	// equalities are the values that attributes are compared with by "=". Unless the
-	// expression branches, with OR or NOT, each of them is required.
+	// equalities maps each attribute that is compared with "=" to the value it is compared
+	// with. A row must satisfy all of them, unless branches is set, which means that the
+	// expression contains OR or NOT.
 	equalities row
 	branches   bool
 }
@@ -104,7 +106,8 @@ func (p *parser) attribute() string {
 	return name
 }
 
-// operand is a value of the request or of a row, nil if the row has none.
+// operand evaluates to a constant from the request or to an attribute of the row. It returns
+// nil if the row lacks the attribute.
 type operand func(row) *value
 
 func (p *parser) operand() operand {

@@ -15,7 +15,8 @@ type operator struct {
 	min, max int
 	// types are those that an operand may have, nil for any.
 	types []string
-	// holds compares an attribute, nil if the row has none, with the operands.
+	// holds compares an attribute's value v with the operands. v is nil if the row lacks the
+	// attribute.
 	holds func(v *value, operands []*value) bool
 }
 
@@ -122,7 +123,8 @@ func (all comparisons) condition(join string) (condition, error) {
 	return func(r row) bool { return !slices.ContainsFunc(parts, func(c condition) bool { return !c(r) }) }, nil
 }
 
-// either compiles the condition of a request, which may state it in one form only.
+// either compiles a request's condition, which is given either as an expression or in the
+// legacy form, but not both.
 func (ph *placeholders) either(expression string, legacy comparisons, join string) (condition, error) {
 	switch {
 	case expression == "":

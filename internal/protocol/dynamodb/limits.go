@@ -32,7 +32,8 @@ const (
 
 // Polylog's own limits.
 const (
-	// maxAttempts is how often a write is tried while others change the same item.
+	// maxAttempts is how many times a write is tried when concurrent writes keep changing the
+	// same item.
 	maxAttempts = 100
 	// deletesAtOnce is how many rows of a deleted table are removed at a time.
 	deletesAtOnce = 256

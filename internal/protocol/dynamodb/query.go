@@ -93,7 +93,7 @@ func (r *request) partition(t *table, attribute string, v *value) ([]*item.Item,
 	if err != nil {
 		return nil, err
 	}
-	if slices.Equal(t.KeySchema.names(), []string{attribute}) { // the key is the name of the row
+	if slices.Equal(t.KeySchema.names(), []string{attribute}) { // the attribute is the whole primary key: look the row up directly
 		if i := r.Broker.Items.Item(r.key(t.rows(), string(key)), false); i != nil {
 			return []*item.Item{i}, nil
 		}
@@ -104,7 +104,7 @@ func (r *request) partition(t *table, attribute string, v *value) ([]*item.Item,
 		if err != nil || found[attribute] == nil {
 			return ""
 		}
-		key, _ := encode(row{attribute: found[attribute]}, maxKey) // no query can name a longer key
+		key, _ := encode(row{attribute: found[attribute]}, maxKey) // a key above maxKey fails to encode, but no query can ask for it either
 		return string(key)
 	}}
 	return r.Broker.Items.FindItems(by, string(key)), nil

@@ -182,7 +182,8 @@ func (s *schema) hasKey(r row, k keySchema) bool {
 	return true
 }
 
-// nameOf checks the key of a request, and returns the name of its row's item.
+// nameOf validates a primary key, and returns the name of the broker item that stores the row
+// with that key.
 func (s *schema) nameOf(key row) (string, error) {
 	if len(key) != len(s.KeySchema) || !s.hasKey(key, s.KeySchema) {
 		return "", errValidation.Say("The provided key element does not match the schema")

@@ -107,8 +107,8 @@ func (s *settings) describe() settingsOutput {
 	return out
 }
 
-// described returns w, which may be nil, for DescribeTable. Terraform waits for its status to
-// be active.
+// described returns w as DescribeTable reports it; w may be nil. The status is always ACTIVE,
+// because Terraform waits for that.
 func (w *warmThroughput) described() (out warmThroughput) {
 	if w != nil {
 		out = *w
@@ -146,8 +146,9 @@ type updateTimeToLiveInput struct {
 	}
 }
 
-// updateTimeToLive always refuses. Unlike the settings, a time to live without effect would
-// change what an application reads.
+// updateTimeToLive always refuses. Settings such as capacity can be stored without taking
+// effect, but a time to live cannot: the application would read rows that it expects to have
+// expired.
 func (r *request) updateTimeToLive(in *updateTimeToLiveInput) (*struct{}, error) {
 	if _, err := r.table(); err != nil {
 		return nil, err

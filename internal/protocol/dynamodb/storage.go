@@ -21,8 +21,8 @@ func (r *request) key(table, name string) item.Key {
 	return item.Key{Tenant: r.Caller.Tenant, Table: table, Name: name}
 }
 
-// fresh waits until this node has every acknowledged write to a table of items. It fails if
-// the client has given up meanwhile.
+// fresh waits until this node has applied every acknowledged write to an item table. It fails
+// if the client disconnects during the wait.
 func (r *request) fresh(table string) error {
 	return r.AdmitChange(r.Broker.Items.ItemShard(r.key(table, ""), false))
 }
@@ -71,7 +71,7 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 		}
 		write := r.Broker.Items.PutItem
 		if isBeingDeleted(v) {
-			write = r.Broker.Items.ForceItem // DELETING adds bytes, and must work at the size limit
+			write = r.Broker.Items.ForceItem // marking a table DELETING adds bytes, and must succeed even at the size limit
 		}
 		_, err = broker.AwaitValue(func(done func(*item.Item, error)) { write(put, false, done) })
 		if !errors.Is(err, item.ErrChanged) {
@@ -103,7 +103,7 @@ type stored struct {
 	*item.Item
 }
 
-// list returns a table of items as it is at one moment, by name.
+// list returns a consistent snapshot of an item table, sorted by item name.
 func (r *request) list(table string) (all []stored, err error) {
 	if err := r.fresh(table); err != nil {
 		return nil, err

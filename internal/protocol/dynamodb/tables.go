@@ -29,7 +29,7 @@ type description struct {
 
 func (r *request) describe(t *table) (description, error) {
 	d := description{table: *t, settingsOutput: t.Settings.describe(), TableArn: "arn:aws:dynamodb:" + r.Region + ":" + r.Account + ":table/" + r.name}
-	d.Settings = settings{} // DynamoDB has no such member
+	d.Settings = settings{} // omit Settings: DynamoDB's response has no such member
 	for i := range d.GlobalSecondaryIndexes {
 		x := &d.GlobalSecondaryIndexes[i]
 		x.WarmThroughput = new(x.WarmThroughput.described())
@@ -122,8 +122,8 @@ func (r *request) updateTable(in *updateTableInput) (*changeOutput, error) {
 	})
 }
 
-// deleteTable closes the table, deletes its rows, and then its definition. If it is
-// interrupted the table stays DELETING, and the client's retry continues.
+// deleteTable marks the table DELETING, deletes its rows, and then deletes its definition. If
+// it is interrupted, the table stays DELETING, and the client's retry finishes the deletion.
 func (r *request) deleteTable(*tableRef) (*changeOutput, error) {
 	out, err := r.define(func(t *table) (*table, error) {
 		switch {

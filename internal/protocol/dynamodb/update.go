@@ -5,13 +5,13 @@ import "cmp"
 // update has an assignment for each attribute that it changes.
 type update map[string]assignment
 
-// assignment returns the new value of an attribute, nil to remove it, from the row as it
-// was before the update.
+// assignment computes an attribute's new value from the row as it was before the update. A nil
+// result removes the attribute.
 type assignment func(old row) (*value, error)
 
 func remove(row) (*value, error) { return nil, nil }
 
-// add adds to a number, which begins at 0.
+// add implements ADD for a number. A missing attribute is treated as 0.
 func add(name string, n operand) assignment {
 	return func(old row) (*value, error) { return sum(cmp.Or(old[name], &value{N: new("0")}), n(old), 1) }
 }

@@ -24,7 +24,7 @@ type value struct {
 	M    row      `json:",omitzero"`
 }
 
-// row is values by name: what DynamoDB calls an item, or a key.
+// row maps attribute names to values. It represents a DynamoDB item or a primary key.
 type row map[string]*value
 
 func (r row) normalize(depth int) error {
@@ -60,7 +60,8 @@ func (v *value) kind() string {
 	return [...]string{"S", "N", "B", "BOOL", "NULL", "SS", "NS", "BS", "L", "M"}[i]
 }
 
-// normalize checks a value of a request, spells its numbers in one way, and sorts its sets.
+// normalize validates a value from a request, converts its numbers to canonical form, and sorts
+// its sets.
 func (v *value) normalize(depth int) error {
 	switch {
 	case v.kind() == "":
@@ -114,7 +115,7 @@ func formatNumber(text *string, n *big.Rat) error {
 }
 
 func (v *value) number() *big.Rat {
-	n, _ := new(big.Rat).SetString(*v.N) // normalized
+	n, _ := new(big.Rat).SetString(*v.N) // cannot fail: the number was normalized
 	return n
 }
 

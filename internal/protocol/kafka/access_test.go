@@ -149,7 +149,7 @@ func examples(t *testing.T, row *api, id [16]byte, fn func(req kmsg.Request)) {
 			example(reflect.ValueOf(req).Elem(), id, batchOf(t, record.Template(record.None), now(), "a"))
 			req.SetVersion(version)
 			if d, ok := req.(*kmsg.DeleteTopicsRequest); ok {
-				d.Topics[0].TopicID = [16]byte{} // not both
+				d.Topics[0].TopicID = [16]byte{} // a request must not give both name and id
 			}
 			edit(req, id)
 			fn(req)

@@ -109,7 +109,9 @@ func createACLs(c *call, req *kmsg.CreateACLsRequest) {
 	resp := kmsg.NewPtrCreateACLsResponse()
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
 	allowed := c.allows(access.Admin, access.Cluster, "")
-	// ACLs without effect are refused until an upgrade is final, which must not fail the others.
+	// ACLs that have no effect on this server are refused until the cluster's upgrade is
+	// finalized. They are stored in a separate batch, so that their refusal does not fail the
+	// other ACLs.
 	var effective, inert aclBatch
 	for i := range req.Creations {
 		result := &resp.Results[i]

@@ -147,14 +147,15 @@ func TestImportedACLs(t *testing.T) {
 			t.Errorf("%s: deleted %+v, left %v", want, deleted, r.broker.Metadata.OwnRules())
 		}
 	}
-	find := everything(3) // released versions stored the canonical form
+	find := everything(3) // search by the long form: released versions stored the host in canonical form
 	find.Host = new("0:0:0:0:0:0:0:1")
 	if got := r.listACLs(find); len(got) != 1 || r.broker.FeatureLevel() < member.Level2 {
 		t.Errorf("another spelling finds %q, at level %d", got, r.broker.FeatureLevel())
 	}
 }
 
-// kafka.allow-without-rules must not open a stream whose other name has a rule.
+// kafka.allow-without-rules must not grant access to a Redis stream's topic if a rule matches
+// the stream's key, which differs from the topic name.
 func TestAllowWithoutRulesKnowsEveryName(t *testing.T) {
 	b, done := newRig(t).broker, make(chan error, 1)
 	b.CreateStream("", "acct:pay", func(_ *shard.Topic, err error) { done <- err })

@@ -55,7 +55,7 @@ func addPartitionsToTxn(c *call, req *kmsg.AddPartitionsToTxnRequest) {
 	}
 }
 
-// adding is one transaction of a request while it is answered.
+// adding holds the state for one transaction of an AddPartitionsToTxn request in progress.
 type adding struct {
 	*call
 	req    *kmsg.AddPartitionsToTxnRequestTransaction

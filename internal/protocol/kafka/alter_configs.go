@@ -114,8 +114,8 @@ func (s *configChanges) refusal(r configResource) (code int16, why string) {
 	return errNone, ""
 }
 
-// run has the broker carry out the changes. It calls each for every one that
-// was added, with its index in the request, and then finish.
+// run asks the broker to apply the changes. It calls the function each once per change, with
+// the change's index in the request, and then calls finish.
 func (s *configChanges) run(validateOnly bool, each func(i int, err error), finish func()) {
 	b := s.server.opts.Broker
 	var left countdown

@@ -15,9 +15,8 @@ type api struct {
 	name string
 	// served are the versions that are answered.
 	served versions
-	// advertised are the versions that ApiVersions lists; they differ from
-	// those served only where a client in the field needs to see more, and the
-	// row says which.
+	// advertised is the version range that ApiVersions lists. It is wider than the served range
+	// only where an existing client requires that; a comment on the row names the client.
 	advertised versions
 	// when selects the goroutine that handles the call.
 	when stage

@@ -51,8 +51,8 @@ func TestTableIsSound(t *testing.T) {
 	}
 }
 
-// TestReleasedClientsFindWhatTheyLookFor: librdkafka before 2.11 looks for
-// exact versions and switches features off that it does not find.
+// librdkafka before 2.11 looks for specific versions in ApiVersions, and disables a feature if
+// its version is not advertised.
 func TestReleasedClientsFindWhatTheyLookFor(t *testing.T) {
 	tbl := newTable(apis)
 	for _, c := range []struct {

@@ -6,13 +6,12 @@ import (
 
 // ApiVersions, key 18, versions 0-4.
 //
-// Lists what the server speaks. A version that the server does not know is
-// answered in version 0 with UNSUPPORTED_VERSION and the list, so that the
-// client can ask again (KIP-511). The list shows a little more than is served:
-// see the rows of the table in api.go whose advertised versions differ.
+// Lists the supported operations and versions. A request in an unknown version is answered in
+// version 0 with UNSUPPORTED_VERSION and the list, so that the client can retry (KIP-511). A
+// few versions are advertised but not served; see the table in api.go.
 //
-// Finalized features are switches in clients (transaction.version=2 turns on
-// KIP-890), so none is published before the server has what it announces.
+// Clients enable behaviour based on finalized features (transaction.version=2 turns on
+// KIP-890), so a feature is published only if the server implements it.
 
 // feature is a supported feature with its range of versions.
 type feature struct {
@@ -20,8 +19,8 @@ type feature struct {
 	min, max int16
 }
 
-// features lists what ApiVersions publishes as supported.
-// Those with max above 0 are finalized at it.
+// features lists the features that ApiVersions publishes as supported. A feature whose max is
+// above 0 is also published as finalized at that level.
 var features = []feature{
 	{name: "group.version", min: 0, max: 1},
 	{name: "share.version", min: 0, max: 1},

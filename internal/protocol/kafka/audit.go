@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// The audit log follows from the permissions that a handler asks for, so a new operation needs
-// no code of its own to be audited. Reflection is used only for calls that change definitions.
+// Audit entries are derived from the permissions that a handler checks, so a new operation
+// needs no audit code of its own. Reflection is used only for calls that change definitions.
 
 // allows reports whether the caller may perform action a on the named resource of type t. The
 // operation's row in api.go must list (a, t). A refusal is audited now, a change when the call
@@ -34,8 +34,9 @@ func (c *call) may(a access.Action, t access.Type, name string) bool {
 	return c.server.authorize(c, a, t, name) == nil
 }
 
-// changes names something that the call changes. Handlers that only ask for a permission on
-// the cluster use it to be more precise, and then the cluster itself is not named.
+// changes records an object that the call modifies, for the audit log. Handlers that check only
+// a cluster-wide permission call it to name the actual object, which then replaces the cluster
+// in the audit entry.
 func (c *call) changes(target string) {
 	if len(c.targets) == 1 && c.targets[0] == audit.Of(access.Cluster, "") {
 		c.targets = c.targets[:0]

@@ -33,7 +33,7 @@ func TestFetchesWithinAFullBudget(t *testing.T) {
 	if got := values(t, r.fetch(fetchRequest(11, "t", [16]byte{}, 1)).RecordBatches); len(got) != 1 || !others.Answers.Closed() {
 		t.Fatalf("%d records came, want the large one once there is memory", len(got))
 	}
-	r.ask(kmsg.NewPtrApiVersionsRequest()) // the fetch is freed by the time the second is answered
+	r.ask(kmsg.NewPtrApiVersionsRequest()) // after two more responses, the fetch's memory has been freed
 	r.ask(kmsg.NewPtrApiVersionsRequest())
 	if requests, answers := b.Usage(); requests.Reserved != 0 || answers.Reserved != 0 {
 		t.Errorf("still reserved: %+v, %+v", requests, answers)

@@ -38,15 +38,16 @@ type call struct {
 	// prompt means that the response is cheap to write and never blocks. It is set before the
 	// call becomes ready.
 	prompt bool
-	// unconfirmed says that the metadata barrier has failed, so that definitions may be outdated.
+	// unconfirmed is set if the node failed to catch up with the cluster's metadata, so its
+	// definitions may be stale.
 	unconfirmed bool
 
 	// release, if set, runs after the answer was written or given up.
 	release func()
 }
 
-// step writes a call's answer by hand, on the writer's goroutine. It returns
-// false if it has to be called again once the call is ready again.
+// step encodes a call's response directly into out, on the writer's goroutine. It returns false
+// if the response must wait; the step is then run again when the call next becomes ready.
 type step func(c *call, out *wire.Output) (done bool)
 
 // on adapts fn, which takes a decoded request, to a handler. The request's byte slices alias
@@ -77,7 +78,7 @@ func on[T any, R interface {
 func (c *call) reply(r kmsg.Response) {
 	r.SetVersion(c.header.Version)
 	c.response = r
-	c.auditChanges() // here, since a client that has hung up is never answered
+	c.auditChanges() // audit now: the response is never written if the client has disconnected
 	c.pipe.ready(c)
 }
 
@@ -88,8 +89,8 @@ func (c *call) then(fn step) {
 	c.pipe.ready(c)
 }
 
-// fail ends the connection once all calls before this one are answered: the
-// only answer that Kafka has for a request that cannot be parsed.
+// fail closes the connection once all earlier calls are answered. The Kafka protocol has no
+// error response for a request that cannot be parsed.
 func (c *call) fail(err error) {
 	c.failure = err
 	c.pipe.ready(c)
@@ -112,7 +113,7 @@ func (c *call) advance(out *wire.Output) (done bool, err error) {
 		out.B = c.response.AppendTo(out.B)
 		out.End(m)
 		return true, c.last
-	default: // its turn has come
+	default: // all earlier calls are answered: run the handler
 		c.begin()
 		return false, nil
 	}
@@ -133,8 +134,8 @@ func (s *Server) newCall() *call {
 	return new(call)
 }
 
-// free releases the call's resources. It also pools the call if release is set, as frequent
-// operations do; their handlers must not use it afterwards.
+// free releases the call's resources. If c.release is set, as it is for frequent operations,
+// free also returns the call to the pool, so the handler must not use it afterwards.
 func (c *call) free() {
 	c.frame.Free()
 	c.frameMemory.Release()

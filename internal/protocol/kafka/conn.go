@@ -60,7 +60,8 @@ type conn struct {
 	session *session
 	once    sync.Once // for Abort
 
-	// Owned by the reader, or by the poller while it has the socket.
+	// The following fields belong to whichever goroutine reads the socket: the connection's own
+	// reader or the shared poller.
 	in     *bufio.Reader // nil while the poller has the socket
 	left   []byte        // bytes the poller read but did not consume
 	fault  error         // the poller's error
@@ -74,10 +75,10 @@ type conn struct {
 	// Owned by the goroutine that has claimed the pipeline for writing.
 	out    wire.Output
 	slow   time.Time      // the write deadline
-	done   []*call        // answered in out, to be freed once that is written
+	done   []*call        // calls whose responses are in out; freed once out is written
 	part   net.Buffers    // the part of out being written; a field to avoid allocating
 	sent   int            // bytes of out that are written already
-	socket *listen.Socket // nil: only nc can write
+	socket *listen.Socket // for non-blocking writes; nil if writes must go through nc
 }
 
 var (
@@ -109,7 +110,7 @@ func (c *conn) note(doing string, err error) {
 	log := c.session.server.log
 	switch {
 	case err == nil, errors.Is(err, errGone), errors.Is(err, errIdle), errors.Is(err, net.ErrClosed), errors.Is(err, budget.ErrClosed),
-		errors.Is(err, errRefused), errors.Is(err, errAnonymous), errors.Is(err, errExpired), // in the audit log
+		errors.Is(err, errRefused), errors.Is(err, errAnonymous), errors.Is(err, errExpired), // these are already in the audit log
 		errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
 		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -171,8 +172,8 @@ func (c *conn) readLoop() error {
 	}
 }
 
-// settle waits until all calls are answered. The last one may decide whether and how
-// the next frame is read.
+// settle waits until all calls are answered. The reader needs this after a login request, whose
+// result decides whether and how the next frame is read.
 func (c *conn) settle() error {
 	for !c.pipe.idle() {
 		if c.pipe.stopped() {
@@ -215,7 +216,7 @@ func (c *conn) begin(f *wire.Frame) (atOnce bool, err error) {
 		return false, err
 	}
 	c.pipe.drained = !c.session.run.Polled && c.in.Buffered() == 0 && len(c.left) == 0
-	row := x.api // x belongs to the writer once it may work on it
+	row := x.api // read now: after pipe.add the writer may own x
 	if !c.pipe.add(x, row.when == inTurn) {
 		return false, errGone
 	}
@@ -226,8 +227,8 @@ func (c *conn) begin(f *wire.Frame) (atOnce bool, err error) {
 	return true, nil
 }
 
-// accepting reports whether the broker takes more; if not, paused stays set until
-// it does.
+// accepting reports whether the broker accepts more writes. If it does not, c.paused stays set
+// until it does.
 func (c *conn) accepting() bool {
 	c.paused.Store(true)
 	if !c.session.server.opts.Broker.Accepting(c.resume) {
@@ -279,7 +280,7 @@ func (c *conn) readFrame() (*wire.Frame, error) {
 			return nil, err
 		}
 		if size *= readGrowth; size*readGrowth > n {
-			size = n // keeps old plus new buffer near the reservation
+			size = n // skip the last growth step, so that old and new buffer together stay near the reservation
 		}
 		f = f.Grow(size)
 	}
@@ -372,8 +373,9 @@ func (c *conn) writeLoop() error {
 	}
 }
 
-// awaitWork calls pipeline.wait. During a long poll it parks the connection's request memory,
-// since the client decides how long its frames stay in memory.
+// awaitWork calls pipeline.wait. During a long poll it marks the connection's request memory as
+// parked in the memory budget, because the client then decides how long its frames stay in
+// memory.
 func (c *conn) awaitWork() bool {
 	if requests := &c.session.memory.Requests; c.pipe.polls() {
 		requests.Park()
@@ -423,8 +425,9 @@ func (c *conn) flush(promptOnly bool) error {
 	return err
 }
 
-// write writes the rest of out. Its records are reserved by their calls; the other bytes
-// are reserved here, since their size was not known before.
+// write writes the rest of c.out. The calls have already reserved memory for the record bytes
+// in it; the other response bytes are reserved here, because their size is known only after
+// encoding.
 func (c *conn) write() error {
 	if c.out.Size() == 0 {
 		return nil

@@ -36,7 +36,7 @@ func consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) {
 		RebalanceTimeout: req.RebalanceTimeoutMillis, Topics: req.SubscribedTopicNames, Pattern: req.SubscribedTopicRegex,
 		Assignor: orEmpty(req.ServerAssignor), Owned: ownedPartitions(req.Topics),
 	}
-	server, who := c.server, c.principal // sees outlives the call
+	server, who := c.server, c.principal // copied, because the closure below outlives the call
 	sees := func(name string) bool { return server.authorizeAs(who, access.Describe, access.Topic, name) == nil }
 	c.server.opts.Broker.Groups.GroupHeartbeatAs(h, sees, func(r group.HeartbeatReply) {
 		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(r.Err), messageOf(r.Err)

@@ -83,7 +83,7 @@ func (s *session) endpointsOf(nodes []broker.Node) []wire.Endpoint {
 // the partition.
 func (s *session) checkEpoch(p *shard.Partition, epoch int32) (code int16) {
 	switch ours := int32(p.Epoch()); {
-	case p.Settings() == nil: // deleted while the client held on to it
+	case p.Settings() == nil: // the partition was deleted after it was looked up
 		return errUnknownTopicOrPartition
 	case p.Leader() != s.server.opts.Broker.NodeID():
 		return errNotLeaderOrFollower

@@ -12,8 +12,8 @@ import (
 // This file keeps a cluster node from answering with stale definitions, and from executing
 // requests that clients abandoned while the node was frozen or partitioned.
 
-// begin handles a call whose turn has come. It may wait for the metadata barrier, so it runs
-// on the connection's own writer.
+// begin runs the handler of a call once all earlier calls are answered. It may block while the
+// node catches up with the cluster's metadata, so it runs on the connection's own writer.
 func (c *call) begin() {
 	b, key := c.server.opts.Broker, kmsg.Key(c.api.key)
 	if b == nil || answeredLocally(key) {
@@ -24,10 +24,11 @@ func (c *call) begin() {
 	if err == nil && looksUpDefinitions(key) {
 		err = b.AdmitChange(record.MetadataShard, c.hungUp)
 	}
-	// While there is no leader the handler still runs: changes fail at once with their own
-	// codes, and clients need the addresses of the other nodes. With a leader, a change that
-	// has waited too long would succeed. Closing the connection makes a client that still
-	// waits ask again.
+	// If the metadata group has no leader, the handler still runs: changes then fail
+	// immediately with their own error codes, and clients need Metadata to find the other
+	// nodes. If there is a leader, a change that has waited too long would succeed although its
+	// client may have given up. The connection is closed instead, which makes a client that is
+	// still waiting retry.
 	if errors.Is(err, broker.ErrAbandoned) || errors.Is(err, broker.ErrUnavailable) && (b.Metadata.Controller() != 0 || c.hungUp()) {
 		c.fail(err)
 		return
@@ -36,8 +37,9 @@ func (c *call) begin() {
 	c.api.handle(c)
 }
 
-// answeredLocally reports whether a request never waits for definitions: only a leader
-// accepts it, or it helps the client to find one.
+// answeredLocally reports whether a request is handled without waiting for up-to-date metadata.
+// That holds for requests that only a leader accepts anyway, and for requests that help the
+// client to find a leader.
 func answeredLocally(key kmsg.Key) bool {
 	switch key {
 	case kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.ApiVersions, kmsg.FindCoordinator,
@@ -48,9 +50,10 @@ func answeredLocally(key kmsg.Key) bool {
 	}
 }
 
-// looksUpDefinitions reports whether a request always passes the metadata barrier first. These
-// are rare requests that change definitions, or whose clients take "unknown topic" or "unknown
-// user" as final. Producers and consumers instead refresh Metadata after such an error.
+// looksUpDefinitions reports whether the node always catches up with the cluster's metadata
+// before it handles a request. This applies to infrequent requests that change definitions, or
+// whose clients treat "unknown topic" or "unknown user" as final. Producers and consumers do
+// not need it: they refresh Metadata after such an error.
 func looksUpDefinitions(key kmsg.Key) bool {
 	switch key {
 	case kmsg.SASLAuthenticate, kmsg.DescribeUserSCRAMCredentials, kmsg.DescribeACLs, kmsg.DescribeConfigs,
@@ -63,8 +66,8 @@ func looksUpDefinitions(key kmsg.Key) bool {
 	}
 }
 
-// confirmTopics passes the metadata barrier if a Metadata request names a topic that this
-// node does not have.
+// confirmTopics makes the node catch up with the cluster's metadata if a Metadata request names
+// a topic that the node does not know.
 func (c *call) confirmTopics(asked []kmsg.MetadataRequestTopic) {
 	b := c.server.opts.Broker
 	_, err := b.Lookup(func() bool {

@@ -114,8 +114,8 @@ func (c *call) topicSettings(config []metadata.Config, inherits bool) []configEn
 	return entriesOf(topic.ConfigDefs(), config, kmsg.ConfigSourceDynamicTopicConfig, set)
 }
 
-// entriesOf returns every setting of a topic or group whose own values, in any order,
-// come from source.
+// entriesOf returns an entry for every setting in defs. own holds, in any order, the values
+// that are set on the topic or group itself; they are reported with the given source.
 func entriesOf(defs iter.Seq[*kafkaconfig.Def], own []kafkaconfig.Pair, source kmsg.ConfigSource, set *dynamic.Snapshot) (out []configEntry) {
 	for d := range defs {
 		var values []synonym
@@ -141,7 +141,8 @@ func inheritedValues(set *dynamic.Snapshot, d *kafkaconfig.Def) (values []synony
 	return append(values, synonym{d.Synonym, d.Default, kmsg.ConfigSourceDefaultConfig})
 }
 
-// entryOf returns a setting with the first of some values, or else with its default.
+// entryOf builds the entry for a setting. Its value is the first of values, or the setting's
+// default if values is empty.
 func entryOf(d *kafkaconfig.Def, values []synonym) configEntry {
 	e := configEntry{
 		name: d.Name, value: d.Default, source: kmsg.ConfigSourceDefaultConfig,

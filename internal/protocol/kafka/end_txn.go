@@ -36,8 +36,8 @@ func endTxn(c *call, req *kmsg.EndTxnRequest) {
 	})
 }
 
-// transactionCode is coordinatorCode for what a transaction's coordinator
-// answers. Requests of old versions do not know PRODUCER_FENCED.
+// transactionCode is like coordinatorCode, for the transaction coordinator's errors. old is set
+// for request versions that predate PRODUCER_FENCED, which get INVALID_PRODUCER_EPOCH instead.
 func transactionCode(err error, old bool) int16 {
 	if old && errors.Is(err, txn.ErrFenced) {
 		return errInvalidProducerEpoch

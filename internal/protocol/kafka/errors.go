@@ -146,7 +146,7 @@ var codes = []struct {
 	{broker.ErrInvalidPattern, errInvalidRequest},
 
 	{record.ErrCorrupt, errCorruptMessage},
-	{record.ErrTruncated, errInvalidRecord}, // as Kafka does: it sees no batch at all
+	{record.ErrTruncated, errInvalidRecord}, // Kafka treats a truncated batch as a request without a batch
 	{record.ErrUnsupportedMagic, errInvalidRecord},
 	{record.ErrUnsupportedCodec, errUnsupportedCompression},
 	{record.ErrTooLarge, errMessageTooLarge},

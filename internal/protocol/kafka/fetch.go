@@ -31,15 +31,15 @@ type fetchCall struct {
 	code        int16         // top-level error code
 	parts       []fetchPart
 	began       time.Duration // on the monotonic clock
-	deadline    time.Duration // of the wait, on the monotonic clock
+	deadline    time.Duration // end of the long poll, on the monotonic clock
 	minBytes    int
 	maxBytes    int
 	records     budget.Reservation
-	lacks       int // bytes of a first batch that could not be reserved, or 0
+	lacks       int // size of a first batch for which no memory could be reserved, or 0
 
-	rights *access.Snapshot // as of the latest authorization
+	rights *access.Snapshot // the access snapshot that the fetch was last authorized against
 
-	// The methods below, bound once.
+	// Method values, stored once to avoid an allocation per request.
 	answerFn, resumeFn step
 	releaseFn          func()
 }
@@ -318,7 +318,7 @@ func (f *fetchCall) wait(timeout time.Duration) {
 		})
 	}
 	s.interests = interests
-	f.releaseRecords() // resume reads them again
+	f.releaseRecords() // f.resume reads the records again after the wait
 	f.pipe.poll(f.call)
 	s.waiter.Wait(interests, max(f.minBytes-size, 1), timeout)
 }

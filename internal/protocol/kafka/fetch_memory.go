@@ -3,8 +3,9 @@ package kafka
 // This file is a Fetch's use of the memory budget. A Fetch takes what the budget can spare
 // and returns fewer records if that is little. It waits only if its first batch does not fit.
 
-// readReserved is readPart within the call's reservation. If the first batch is larger, and
-// the reservation cannot grow now, it sets lacks.
+// readReserved calls readPart within the call's memory reservation. If the first batch is
+// larger than the reservation, and the reservation cannot grow now, it stores the batch's size
+// in f.lacks.
 func (f *fetchCall) readReserved(p *fetchPart, left int, first bool) {
 	result := &p.found.result
 	result.MaxBatch = max(f.records.Size(), 1)
@@ -19,14 +20,16 @@ func (f *fetchCall) readReserved(p *fetchPart, left int, first bool) {
 	}
 }
 
-// mayWait reports whether the call waits instead of answering with what it has. A batch
-// that lacks memory is waited for beyond max_wait, or the call would lose its turn.
+// mayWait reports whether the fetch should wait rather than respond with the records that it
+// has. A fetch that has no memory for its first batch waits even beyond max_wait; otherwise it
+// would lose its place in the queue for memory.
 func (f *fetchCall) mayWait(timeLeft bool) bool {
 	return (timeLeft || f.lacks > 0) && !f.pipe.stopped()
 }
 
-// awaitMemory makes the call ready once the batch that it lacks is reserved. The writer must
-// not wait itself: it has to write the earlier answers, which frees their memory.
+// awaitMemory reserves memory for the fetch's first batch on a new goroutine, and then makes
+// the call ready. The writer must not block on this itself: it has to write the earlier
+// responses, which frees their memory.
 func (f *fetchCall) awaitMemory() {
 	f.releaseRecords()
 	go func() {

@@ -57,7 +57,7 @@ type fetchWish struct {
 	offset      int64
 	maxBytes    int32
 	leaderEpoch int32 // -1: unknown to the client
-	lastEpoch   int32 // of the last record that the client has, -1: unknown
+	lastEpoch   int32 // leader epoch of the client's last record; -1 if unknown
 }
 
 const (
@@ -114,9 +114,9 @@ func (s *fetchSessions) create(now time.Duration, partitions int, byTopicID bool
 	return f
 }
 
-// evict makes room for a new session as in KIP-227. It removes the least recently used
-// session if that has been idle for sessionEviction, and otherwise the smallest one
-// that is that old and smaller than the new one.
+// evict makes room for a new session as in KIP-227. It removes the least recently used session
+// if that has been idle for sessionEviction. Otherwise it removes the smallest session that is
+// older than sessionEviction, provided that it has fewer partitions than the new one.
 func (s *fetchSessions) evict(now time.Duration, partitions int) bool {
 	if f := s.byUse.Front().Value.(*fetchSession); now-f.used > sessionEviction {
 		s.remove(f)
@@ -226,7 +226,7 @@ func wishOf(w *wire.FetchWalk) fetchWish {
 func (f *fetchSession) told(key fetchKey, a *fetchFound) bool {
 	element, ok := f.entries[key]
 	if !ok {
-		return true // forgotten by another request in between
+		return true // a concurrent request removed the partition from the session
 	}
 	e := element.Value.(*fetchEntry)
 	must := a.code != errNone || a.diverges || a.highWatermark != e.highWatermark || a.logStart != e.logStart

@@ -40,7 +40,7 @@ func TestSessionsAreEvicted(t *testing.T) {
 	if s.create(now, 1000, false) != nil {
 		t.Fatal("a session was evicted that is too young")
 	}
-	// The third is the longest unused once the first two were used again.
+	// After the first two sessions are used again, the third is the least recently used.
 	now = sessionEviction + 3
 	for _, f := range all[:2] {
 		if !s.touch(f, now, 10) {
@@ -50,8 +50,7 @@ func TestSessionsAreEvicted(t *testing.T) {
 	if s.create(now, 1, false) == nil || s.get(all[2].id) != nil || s.get(all[0].id) == nil {
 		t.Fatal("the longest unused was not the one to go")
 	}
-	// Now all were used lately: only a larger session takes a smaller one's
-	// place.
+	// Now all sessions were used recently, so a new session can evict only a smaller one.
 	now = 2 * sessionEviction
 	for _, f := range s.byID {
 		s.touch(f, now, f.partitions)

@@ -84,7 +84,7 @@ func TestAnnouncedBytesCostLittle(t *testing.T) {
 	}
 }
 
-// largeFrameRoom allows for what the pools round up to.
+// largeFrameRoom is slack for the buffer pools, which round sizes up.
 const largeFrameRoom = 1 << 20
 
 func TestAClientThatNeverReadsIsDisconnected(t *testing.T) {
@@ -96,7 +96,8 @@ func TestAClientThatNeverReadsIsDisconnected(t *testing.T) {
 		t.Fatal(err)
 	}
 	frame := frameOf(fetchRequest(11, "t", [16]byte{}, 0), 1)
-	// The sockets take some answers, then none, and the server stops reading.
+	// The client never reads. Once the socket buffers are full of responses, the server stops
+	// reading requests.
 	for {
 		if err := c.SetWriteDeadline(time.Now().Add(20 * time.Second)); err != nil {
 			t.Fatal(err)

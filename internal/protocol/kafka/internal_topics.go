@@ -2,11 +2,11 @@ package kafka
 
 import "github.com/polylog-mq/polylog/internal/broker/metadata"
 
-// Kafka stores committed offsets and transactions in internal topics. Here they are
-// shard state (state/group, state/txn), but dashboards, pattern subscribers and
-// readiness scripts expect __consumer_offsets. As in Kafka, it is created on the first
-// FindCoordinator for a group. It has one partition, which is always empty, so tools
-// that read it do not fail. Producing to it is INVALID_TOPIC_EXCEPTION.
+// Kafka stores committed offsets and transactions in internal topics. Polylog keeps them in
+// shard state instead (state/group, state/txn), but dashboards, pattern subscribers and
+// readiness scripts expect __consumer_offsets to exist. As in Kafka, that topic is created on
+// the first FindCoordinator for a group. It has one partition, which is always empty, so tools
+// that read it do not fail. Producing to it fails with INVALID_TOPIC_EXCEPTION.
 const (
 	offsetsTopic     = "__consumer_offsets"
 	transactionTopic = "__transaction_state"

@@ -17,7 +17,7 @@ const (
 // may be used from any goroutine.
 type Latency struct {
 	counts [latencyBuckets + 1]atomic.Uint64 // the last has no upper bound
-	micros atomic.Int64                      // the sum; in nanoseconds long polls would overflow it
+	micros atomic.Int64                      // total time in microseconds; nanoseconds would overflow with long polls
 }
 
 func (l *Latency) observe(d time.Duration) {

@@ -23,7 +23,7 @@ func listTransactions(c *call, req *kmsg.ListTransactionsRequest) {
 	for _, name := range req.StateFilters {
 		if p, ok := phaseOf(name); ok {
 			f.phases = append(f.phases, p)
-		} else if name != "PrepareEpochFence" { // a state of Kafka's that no transaction has here
+		} else if name != "PrepareEpochFence" { // a valid Kafka state, which Polylog never uses
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
 		}
 	}

@@ -18,7 +18,7 @@ type login struct {
 	// bare is set when the client sends raw SASL tokens without request framing, as
 	// after SaslHandshake version 0.
 	bare bool
-	done bool // by SASL
+	done bool // the client has logged in with SASL
 	// until is the deadline for re-authentication, zero for none.
 	until time.Time
 }
@@ -36,7 +36,8 @@ func (s *session) named() bool {
 	return s.principal.Name != "" || s.server.opts.Policy.Trusts(s.principal)
 }
 
-// admits rejects requests before authentication, after it has expired, and of a deleted user.
+// admits returns an error for a request that arrives before the client has logged in, after its
+// login has expired, or after its user was deleted.
 func (s *session) admits(key int16) error {
 	switch {
 	case key == keyAPIVersions || isLogin(key):
@@ -86,9 +87,9 @@ func (c *call) refuseLogin(err error, answer func()) {
 	c.server.opts.Clock.AfterFunc(c.server.opts.Audit.LoginFailed(e), answer)
 }
 
-// certified returns the principal of a client whose certificate maps to name. A trusted client
-// stays anonymous, and trusted, if the name has neither a user nor rules. No certificate makes
-// a remote client the default user.
+// certified returns the principal for a client whose certificate maps to the user name name. A
+// client that is trusted without a login stays anonymous and trusted if no user or rule has
+// that name. A remote client never becomes the default user guest through a certificate.
 func (s *Server) certified(who access.Principal, name string) access.Principal {
 	if name == access.GuestName && !who.Loopback {
 		return who

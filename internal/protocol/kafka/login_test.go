@@ -191,7 +191,7 @@ func TestRefusedLogins(t *testing.T) {
 		c.chooses(1, "PLAIN")
 		refused(name, c, c.says(token), errSASLAuthenticationFailed)
 	}
-	for _, user := range []string{"ann", "nobody"} { // indistinguishable without the password
+	for _, user := range []string{"ann", "nobody"} { // a wrong password and an unknown user must look the same
 		c, dialogue := dial(t, there), scramClient(t, scram.SHA256, user, "wrong")
 		c.chooses(1, "SCRAM-SHA-256")
 		first := c.says(next(t, dialogue, ""))

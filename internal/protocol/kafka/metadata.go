@@ -132,12 +132,12 @@ func (m *metadataCall) byName(name string) (answer kmsg.MetadataResponseTopic, c
 	return answer, true
 }
 
-// byID answers for a topic by its id. An id that is unknown and one that may
-// not be seen look the same.
+// byID returns the response for a topic id. An unknown id and the id of a topic that the caller
+// may not describe get the same error.
 //
-// Kafka answers such an id with a null name. The Java consumer 4.1 throws on that in its
-// network thread and never refreshes its metadata again, so a client that sent an empty name,
-// as Java does, gets it back.
+// Kafka returns a null topic name with that error. The Java consumer 4.1 then throws in its
+// network thread and never refreshes its metadata again. So if the client sent an empty name,
+// as the Java client does, the response has an empty name too.
 func (m *metadataCall) byID(asked *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
 	id := asked.TopicID
 	t := m.server.opts.Broker.Metadata.TopicByID(id)

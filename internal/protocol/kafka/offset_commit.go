@@ -99,8 +99,8 @@ func (o *committing) topic(t *kmsg.OffsetCommitRequestTopic) {
 	}
 }
 
-// resolve finds a topic by name, or by id, or returns the code to refuse it
-// with. An id that is unknown and one that may not be used look the same.
+// resolve finds a topic by name or by id, or returns an error code. An unknown id and the id of
+// a topic that the caller may not use get the same code.
 func (c *call) resolve(a access.Action, name string, id [16]byte, byID bool) (t *shard.Topic, refused int16) {
 	if byID {
 		t = c.server.opts.Broker.Metadata.TopicByID(id)

@@ -113,8 +113,8 @@ func (f *fetchingOffsets) failed(asked *kmsg.OffsetFetchRequestGroup, answer *km
 // place is a partition's position in the response.
 type place struct{ topic, partition int }
 
-// wanted returns the partitions to look up and their positions in the response, where
-// it sets the error codes of the others.
+// wanted returns the partitions to look up and their positions in the response. For partitions
+// that cannot be looked up, it sets the error code in the response.
 func (f *fetchingOffsets) wanted(asked *kmsg.OffsetFetchRequestGroup, answer *kmsg.OffsetFetchResponseGroup) (parts []coordinator.GroupPartition, at []place) {
 	parts = []coordinator.GroupPartition{}
 	for i := range asked.Topics {
@@ -142,8 +142,8 @@ func (f *fetchingOffsets) topic(asked *kmsg.OffsetFetchRequestGroupTopic, answer
 	return &answer.Topics[len(answer.Topics)-1]
 }
 
-// all answers with everything that a group has committed, which is ordered by
-// topic, for topics that exist and that the caller may see.
+// all fills the response with all of a group's committed offsets, except for topics that are
+// deleted or that the caller may not describe. found is sorted by topic.
 func (f *fetchingOffsets) all(found []group.Offset, answer *kmsg.OffsetFetchResponseGroup) {
 	for i := range found {
 		o := &found[i]
@@ -155,7 +155,7 @@ func (f *fetchingOffsets) all(found []group.Offset, answer *kmsg.OffsetFetchResp
 			}
 			f.topic(&kmsg.OffsetFetchRequestGroupTopic{Topic: t.Name, TopicID: t.UUID}, answer)
 		} else if found[i-1].Name == "" {
-			found[i].Name = "" // of the same topic
+			found[i].Name = "" // skip the other partitions of a skipped topic
 			continue
 		}
 		t := &answer.Topics[len(answer.Topics)-1]

@@ -2,9 +2,10 @@ package kafka
 
 import "sync"
 
-// pipeline keeps a connection's calls in arrival order. The reader appends; the writer
-// handles the head once it is ready. The writer is the goroutine that has claimed the
-// pipeline: the connection's own or, for prompt calls, a shared flusher.
+// pipeline keeps a connection's calls in arrival order. The reader appends calls; the writer
+// handles the oldest call (the head) once it is ready. The writer is whichever goroutine has
+// claimed the pipeline: the connection's own, or a shared flusher for prompt calls, whose
+// responses are cheap to write and never block.
 type pipeline struct {
 	mu    sync.Mutex
 	slots [maxInFlight]slot // a call's slot is its number modulo maxInFlight
@@ -13,14 +14,16 @@ type pipeline struct {
 	held  int               // frame bytes of the unanswered calls
 	ended bool              // no call is added any more
 	gone  bool              // the connection is aborted
-	// polling is the head while it long-polls; it can be woken to answer at any time.
+	// polling is the head call while it is in a long poll, otherwise nil. It can be woken to
+	// respond at any time.
 	polling *call
 	claimed bool // a goroutine is the writer
 	owed    bool // the last writer left unwritten bytes
 	// prompt, if set, passes the claimed pipeline to a shared flusher. It is called
 	// with the lock held.
 	prompt func()
-	// here answers prompt calls on the current goroutine instead.
+	// here, if set, answers prompt calls on the current goroutine rather than on a shared
+	// flusher.
 	here func()
 	// drained is set if no input is buffered after the latest call. The reader owns it.
 	drained bool
@@ -39,9 +42,9 @@ func newPipeline() *pipeline {
 	return &pipeline{work: make(chan struct{}, 1), room: make(chan struct{}, 1), over: make(chan struct{})}
 }
 
-// add appends a call and blocks while there is no room for it. With ready the
-// writer may work on it at once. It returns false, and takes nothing, when the
-// connection has ended.
+// add appends a call, blocking while the pipeline is full. If ready is set, the writer may
+// handle the call immediately. If the connection has ended, add returns false and does not
+// append the call.
 func (p *pipeline) add(c *call, ready bool) bool {
 	size := len(c.frame.B)
 	p.mu.Lock()
@@ -65,8 +68,8 @@ func (p *pipeline) add(c *call, ready bool) bool {
 	return true
 }
 
-// fits reports whether add would not block for a call with a frame of size bytes.
-// It stays so until the next call is added.
+// fits reports whether add would accept a call with a frame of size bytes without blocking. A
+// true result stays valid until the next call is added.
 func (p *pipeline) fits(size int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -113,8 +116,8 @@ func (p *pipeline) only() bool {
 	return p.drained && p.next-p.first == 1
 }
 
-// wakeWriterLocked gets a writer for the ready head. A current writer rechecks before
-// it yields.
+// wakeWriterLocked ensures that a writer handles the head, which is ready. If a goroutine has
+// claimed the pipeline, nothing is needed: it checks the head again before releasing its claim.
 func (p *pipeline) wakeWriterLocked() {
 	switch {
 	case p.claimed:
@@ -126,8 +129,8 @@ func (p *pipeline) wakeWriterLocked() {
 	}
 }
 
-// claim makes the connection's goroutine the writer, if there is work and no other
-// writer. Flushers get their claim through prompt.
+// claim makes the connection's goroutine the writer, if there is work and no other writer.
+// Shared flushers do not call it: wakeWriterLocked claims the pipeline for them.
 func (p *pipeline) claim() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -159,7 +162,8 @@ func (p *pipeline) yield(promptOnly, owed bool) bool {
 	return true
 }
 
-// poll marks c, the head, as waiting for wake or for the end of the connection.
+// poll marks c, the head, as being in a long poll, which lasts until p.wake is called or the
+// connection ends.
 func (p *pipeline) poll(c *call) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -33,7 +33,8 @@ func (c *conn) goOn() error {
 	return c.pause()
 }
 
-// Read implements io.Reader, for in.
+// Read implements io.Reader for c.in. It returns the bytes that the poller left unconsumed
+// before it reads from the socket.
 func (c *conn) Read(b []byte) (int, error) {
 	if len(c.left) == 0 {
 		return c.nc.Read(b)

@@ -124,7 +124,8 @@ func TestLastWordsWithoutAnAnswer(t *testing.T) {
 		_ = c.Close()
 	}
 	served := r.broker.Metadata.Topic("t").Partitions[0].HighWatermark
-	// One connection is r's own; the last may not be accepted yet when none is open.
+	// Wait until only the rig's own connection is open. Also wait for all 20 requests, because
+	// the server may not have accepted the last connection yet.
 	for end := time.Now().Add(20 * time.Second); len(r.server.gate.Open()) > 1 || served() < 20; runtime.Gosched() {
 		if time.Now().After(end) {
 			t.Fatalf("%d connections are still open, %d of 20 requests were served", len(r.server.gate.Open()), served())
@@ -132,8 +133,8 @@ func TestLastWordsWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// A single client is read by its own goroutine, which can help the broker, rather than by the
-// poller.
+// A single client is read by its connection's goroutine, which can also run the broker's loop,
+// rather than by the poller.
 func TestALoneClientIsReadByItsOwn(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1)

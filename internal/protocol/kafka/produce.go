@@ -46,10 +46,10 @@ type produceCall struct {
 	began time.Duration  // on the monotonic clock
 	// pending counts the batches without a result, plus one for the handler.
 	pending atomic.Int32
-	quiet   bool        // the reader will call Help
+	quiet   bool        // do not wake the broker's loop: the reader will run it (Help)
 	kept    atomic.Bool // the log may still read the frame after the response
 
-	// The methods below, bound once.
+	// Method values, stored once to avoid an allocation per request.
 	answerFn  step
 	releaseFn func()
 }
@@ -116,8 +116,8 @@ func produce(c *call) {
 	}
 }
 
-// helps reports whether the reader should step the broker's loop: the client is waiting
-// for this one batch.
+// helps reports whether the reader should run a step of the broker's loop itself, which saves a
+// goroutine switch. It does so when the client appears to be waiting for this one batch.
 func (p *produceCall) helps() bool {
 	return p.run.MayHelp(len(p.frame.B)) && p.req.Count() == 1 && p.pipe.only()
 }
@@ -220,7 +220,7 @@ func (p *produceCall) mayTransact() bool {
 
 var errOldZstd = fmt.Errorf("zstd needs version %d of the Produce request", firstZstdVersion)
 
-// refuse settles a part that never got to its partition.
+// refuse records an error as the result of one partition's batch.
 func (part *producePart) refuse(code int16, err error) {
 	part.code = code
 	part.Base, part.LogAppendTime, part.LogStartOffset = -1, -1, -1

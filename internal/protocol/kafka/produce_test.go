@@ -117,7 +117,8 @@ func TestProduceWithoutAcks(t *testing.T) {
 	req.Acks = 0
 	r.send(req)
 	r.send(req)
-	// The next answer is that of the next request, and comes after both.
+	// The acks=0 requests get no response, so the next response is the fetch's, and it includes
+	// both records.
 	got := r.fetch(fetchRequest(11, "t", [16]byte{}, 0))
 	if len(values(t, got.RecordBatches)) != 2 {
 		t.Fatalf("%+v", got)

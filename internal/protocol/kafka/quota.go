@@ -94,8 +94,8 @@ func quotaFor(s *access.Snapshot, limit, user, client string) (rate float64, key
 	return 0, meterKey{}, false
 }
 
-// spend counts n against the client's quota for a limit, and returns for how many
-// milliseconds it is throttled. The client is not read from for as long.
+// spend charges n units to the client's quota for a limit, and returns the throttle time in
+// milliseconds. The server does not read from the client during that time.
 func (c *call) spend(limit string, n float64) int32 {
 	users := c.server.opts.Broker.Metadata.UserSnapshot()
 	if !users.HasQuotas() || n == 0 {
@@ -113,10 +113,11 @@ func (c *call) spend(limit string, n float64) int32 {
 	return int32(wait.Milliseconds())
 }
 
-// mute is the monotonic time until which a client is not read.
+// mute is the monotonic time until which the server does not read from a throttled client.
 type mute struct{ atomic.Int64 }
 
-// mutedFor returns for how long the client is still not to be read from.
+// mutedFor returns the remaining time during which the server does not read from the throttled
+// client.
 func (s *session) mutedFor() time.Duration {
 	until := s.muted.Load()
 	if until == 0 {

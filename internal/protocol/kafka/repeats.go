@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// dropRepeats removes repeated names from requests in which a few bytes ask for a whole topic
-// or group. Each is then described once, so the answer is no larger than what the cluster
-// holds; otherwise a request of one megabyte could ask for gigabytes. Clients look answers up
-// by name, and see no difference.
+// dropRepeats removes duplicate names from requests in which a name of a few bytes asks for the
+// description of a whole topic or group. Each object is then described once, so the response is
+// no larger than the cluster's metadata; otherwise a request of one megabyte could ask for
+// gigabytes. Clients look up results by name, and see no difference.
 func dropRepeats(req kmsg.Request) {
 	itself := func(name string) string { return name }
 	switch r := req.(type) {

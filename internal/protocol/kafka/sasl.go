@@ -87,7 +87,7 @@ func saslAuthenticate(c *call, req *kmsg.SASLAuthenticateRequest) {
 	if resp.SASLAuthBytes == nil {
 		resp.SASLAuthBytes = []byte{}
 	}
-	if err != nil && c.unconfirmed { // clients reconnect after a close, but give up after a refusal
+	if err != nil && c.unconfirmed { // the user list may be stale: close the connection so that the client retries
 		c.refuseLogin(err, func() { c.fail(errRefused) })
 		return
 	}

@@ -12,8 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// scramming is a dialogue of SCRAM (RFC 5802). The library answers the client's first message;
-// finish checks the second, because the library would refuse that of older librdkafka.
+// scramming is a SCRAM exchange (RFC 5802). The scram library handles the client's first
+// message. The method finish checks the final message, because the library would reject the one
+// that older librdkafka versions send.
 type scramming struct {
 	*scram.ServerConversation
 	hash     scram.HashGeneratorFcn
@@ -99,11 +100,12 @@ func (d *scramming) step(token []byte) (answer []byte, who *identity, err error)
 	return []byte(text), nil, nil
 }
 
-// finish checks the client's final message, "c=HEADER,r=NONCE[,EXTENSIONS],p=PROOF", and returns
-// the server's signature (RFC 5802 §3).
+// finish checks the client's final message, "c=HEADER,r=NONCE[,EXTENSIONS],p=PROOF", and
+// returns the server's signature (RFC 5802 §3).
 //
-// librdkafka before 2.6.1, and so kcat of most distributions, puts its own nonce once more in
-// front of the combined one. That allows no replay: the server's part must still be there.
+// librdkafka before 2.6.1, which the kcat of most distributions uses, repeats the client nonce
+// in front of the combined nonce. Accepting that does not allow a replay, because the server's
+// part of the nonce must still be present.
 func (d *scramming) finish(final string) (signature []byte, ok bool) {
 	first := strings.Split(d.clientFirst, ",") // flag, role, n=USER, r=NONCE: the library has checked that
 	header := first[0] + "," + first[1] + ","

@@ -40,7 +40,7 @@ func describeScramCredentials(c *call, req *kmsg.DescribeUserSCRAMCredentialsReq
 	for _, u := range req.Users {
 		times := asked[u.Name]
 		if times == 0 {
-			continue // it was answered
+			continue // this user is already in the response
 		}
 		delete(asked, u.Name)
 		result := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()

@@ -30,7 +30,8 @@ type Authorizer interface {
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
-	// Budget bounds the memory of requests and answers; default: one of this server's own.
+	// Budget bounds the memory of requests and responses. If it is nil, the server creates its
+	// own budget.
 	Budget *budget.Budget
 	// Policy decides which unauthenticated clients are trusted.
 	Policy access.Policy
@@ -69,7 +70,7 @@ type Server struct {
 	produceCalls sync.Pool // of *produceCall
 	fetchCalls   sync.Pool // of *fetchCall
 
-	secret [sha256.Size]byte // for decoys
+	secret [sha256.Size]byte // key for the fake SCRAM verifiers of unknown users
 
 	produceTimes, fetchTimes Latency
 

@@ -33,7 +33,8 @@ type session struct {
 	local netip.AddrPort
 	// secure is set for a TLS connection.
 	secure bool
-	// memory is the connection's share of the memory budget, which calls abort if it stalls.
+	// memory is the connection's share of the memory budget. The budget calls s.abort to close
+	// the connection if the client stalls.
 	memory *budget.Client
 	abort  func()
 
@@ -47,11 +48,11 @@ type session struct {
 	nameMu sync.Mutex
 	names  map[string]string
 
-	// Owned by the reader. run decides which goroutine that is; slow holds, in order, the
-	// batches that are too expensive for the poller to append.
+	// These fields belong to the reader. s.run decides which goroutine is the reader; s.slow
+	// holds, in order, the batches that are too expensive for the poller to append.
 	run  listen.Runner
 	slow []*producePart
-	met  bool // about has the client id
+	met  bool // the client id was added to s.about
 	// incoming is the memory of the frame that is being read.
 	incoming budget.Reservation
 
@@ -60,8 +61,8 @@ type session struct {
 	interests []shard.Interest
 	// member is the latest JoinGroup or SyncGroup, which may be waiting.
 	member *coordinator.GroupWait
-	// sharing is the latest ShareFetch or ShareAcknowledge, until its answer is written;
-	// shareFetches counts those that ask for records.
+	// sharing is the latest ShareFetch or ShareAcknowledge call, until its response is written.
+	// shareFetches counts the connection's requests that asked for records.
 	sharing      *shareCall
 	shareFetches uint
 
@@ -167,7 +168,8 @@ func (s *session) address(n *broker.Node) (host string, port int32) {
 	if ip := s.local.Addr().Unmap(); !ip.IsLoopback() || ip.Is4() {
 		return ip.String(), int32(s.local.Port())
 	}
-	// Clients that put host and port together with a colon cannot read ::1.
+	// Advertise localhost rather than ::1, which fails in clients that join host and port with
+	// a colon.
 	return "localhost", int32(s.local.Port())
 }
 

@@ -25,9 +25,10 @@ type shareCall struct {
 	who    shareMember
 	epoch  int32
 	renews bool // the request says that it renews locks
-	// named are the partitions of the request, then of the answer; resolve sorts them.
+	// named lists the partitions of the request, and later those of the response. s.resolve
+	// sorts them.
 	named []sharePart
-	// answer is the last step.
+	// answer is the final step, which writes the response.
 	answer step
 
 	config   dynamic.GroupConfig
@@ -35,11 +36,11 @@ type shareCall struct {
 	req      sharegroups.Request
 	maxBytes int
 	records  budget.Reservation
-	awaited  budget.Reservation // for the next exchange; see awaitMemory
-	deadline time.Duration      // of the wait, on the monotonic clock
-	rounds   int                // exchanges with the broker so far
+	awaited  budget.Reservation // memory reserved for the next call to the broker; see awaitMemory
+	deadline time.Duration      // end of the long poll, on the monotonic clock
+	rounds   int                // number of calls to the broker so far
 
-	rights *access.Snapshot // as of the latest authorization
+	rights *access.Snapshot // the access snapshot that the call was last authorized against
 }
 
 // sharePart is one partition of a shareCall.
@@ -79,7 +80,7 @@ func (s *shareCall) addAcks(p *sharePart, first, last int64, types []int8) {
 	case renews && !s.config.Bool("share.renew.acknowledge.enable"):
 		p.ackErr = errNoRenewals
 	}
-	// CheckAcks refuses a list that is longer than its limit.
+	// Stop just above MaxAcks: lease.CheckAcks refuses the list then anyway.
 	for i := 0; i < len(types) && p.ackErr == nil && len(p.acks) <= lease.MaxAcks; i++ {
 		o := record.Offset(first) + record.Offset(i)
 		a := lease.Ack{Range: lease.Range{First: o, Last: o}, Type: lease.AckType(types[i])}
@@ -154,7 +155,7 @@ func (s *shareCall) exchange(*call, *wire.Output) bool {
 	if s.refuseRevoked() { // acquire nothing, and wait no longer
 		s.req.MaxRecords, s.deadline = 0, 0
 	}
-	if s.pipe.stopped() { // a release at close would count as a delivery
+	if s.pipe.stopped() { // acquire nothing: releasing records at close would raise their delivery count
 		s.req.MaxRecords = 0
 	}
 	s.records.Release()
@@ -205,8 +206,9 @@ func (s *shareCall) answerOrWait(c *call, out *wire.Output) bool {
 	return false
 }
 
-// awaitMemory repeats the exchange once the batch that it left out is reserved. As in a Fetch,
-// that may last beyond max_wait, and the writer must not wait itself.
+// awaitMemory reserves memory for the batch that did not fit, and then asks the broker again.
+// As in a Fetch, the wait may last beyond max_wait, and runs on a new goroutine because the
+// writer must not block.
 func (s *shareCall) awaitMemory() {
 	size := s.size() + s.req.Oversize
 	s.req.Release()
@@ -242,7 +244,8 @@ func (s *shareCall) free() {
 	}
 }
 
-// abandon is free for a call that will not be answered.
+// abandon releases the resources of a call that will not be answered. If the call ended its
+// share session, it also releases the session's record locks.
 func (s *shareCall) abandon() {
 	if s.free(); s.epoch == finalEpoch {
 		s.locks.Close(func() {})

@@ -8,8 +8,8 @@ import (
 
 // ShareGroupDescribe, key 77, version 1.
 //
-// Shows share groups with their members and what these are assigned. Any other group is
-// GROUP_ID_NOT_FOUND. The caller must be allowed to describe every topic that is assigned.
+// Describes share groups with their members and each member's assignment. A group of another
+// type is GROUP_ID_NOT_FOUND. The caller must be allowed to describe every assigned topic.
 
 func shareGroupDescribe(c *call, req *kmsg.ShareGroupDescribeRequest) {
 	resp := kmsg.NewPtrShareGroupDescribeResponse()

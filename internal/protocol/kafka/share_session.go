@@ -9,10 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 )
 
-// A share session (KIP-932) is what a node knows of one member of a share group: the
-// partitions that it fetches from, and an epoch that orders its requests. It ends with a
-// request of the final epoch or with the connection that opened it, and the records that
-// the member has not acknowledged are released then.
+// A share session (KIP-932) is a node's state for one member of a share group: the partitions
+// that the member fetches from, and an epoch that orders its requests. The session ends when a
+// request has the final epoch, or when the connection that opened it closes. The member's
+// unacknowledged records are then released.
 
 // shareMember names a share session.
 type shareMember struct{ group, member string }
@@ -32,7 +32,7 @@ type shareSession struct {
 	locks *sharegroups.Session
 	owner *session
 	epoch int32            // of the next request
-	parts []topicPartition // sorted; replaced, never changed
+	parts []topicPartition // sorted; copied on write
 }
 
 // shareSessions holds a server's share sessions. The zero value is ready, and safe for

@@ -136,7 +136,7 @@ func TestDeletedTopicsStayAway(t *testing.T) {
 		deleted := time.Now()
 		r.drop("t")
 		got := r.ask(ask).(*kmsg.MetadataResponse).Topics[0]
-		if time.Since(deleted) > 300*time.Millisecond { // a busy machine: once more
+		if time.Since(deleted) > 300*time.Millisecond { // the machine was too slow for the test's timing: retry
 			r.drop("t")
 			continue
 		}

@@ -117,8 +117,8 @@ func (r *rig) endOf(topic string, isolation int8) int64 {
 	return r.ask(req).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset
 }
 
-// TestTransactionsOfOldClients: versions 0 and 1 of transactions, which add
-// partitions and groups by requests and keep their epoch.
+// Clients from before KIP-890 (transaction versions 0 and 1) add partitions and groups with
+// explicit requests, and keep their epoch across transactions.
 func TestTransactionsOfOldClients(t *testing.T) {
 	r := newRig(t)
 	id := r.topic("t", 2)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestShareDeadLetterIsChecked(t *testing.T) {
-	r := newShareRig(t, "errors.deadletterqueue.topic.name=compacted") // without the record, and so without a key
+	r := newShareRig(t, "errors.deadletterqueue.topic.name=compacted") // the dead letter does not copy the record, so it has no key
 	consent := metadata.Config{Name: "errors.deadletterqueue.group.enable", Value: "true"}
 	r.topic("compacted", 1, consent, metadata.Config{Name: "cleanup.policy", Value: "compact"})
 	r.topic("plain", 1, consent)

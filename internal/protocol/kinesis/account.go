@@ -30,7 +30,7 @@ func (r *request) describeLimits(*anyStream) (*describeLimitsOutput, error) {
 	return out, nil
 }
 
-// The states of a commitment.
+// The states of an account's minimum throughput billing commitment.
 const (
 	enabled  = "ENABLED"
 	disabled = "DISABLED"

@@ -117,7 +117,7 @@ type stream struct {
 func streamOf(t *shard.Topic) *stream {
 	return t.ReadProtocolAttributes(shard.KinesisAttributes, func(t *shard.Topic) any {
 		s := &stream{Topic: t}
-		s.attributes, _ = decodeAttributes(t.ProtocolAttributes) // a newer format reads as empty, and change refuses it
+		s.attributes, _ = decodeAttributes(t.ProtocolAttributes) // a newer format is read as empty; request.change refuses to overwrite it
 		if s.attributes.Tags[throttleTag] == "on" {
 			s.throttle = &throttle{shards: map[int32]*allowance{}}
 		}

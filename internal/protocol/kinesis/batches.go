@@ -14,7 +14,8 @@ import (
 type put struct {
 	// outcomes are in the order of the request.
 	outcomes []outcome
-	// batches[:used] are those of the present attempt; filling has the last one of each shard.
+	// batches[:used] are the batches of the current attempt. filling maps each shard to its
+	// newest batch.
 	batches []*batch
 	used    int
 	filling map[int32]*batch
@@ -47,7 +48,7 @@ func (r *request) put(entries []entry) *put {
 	p := r.puts.Get().(*put)
 	p.outcomes = append(p.outcomes[:0], make([]outcome, len(entries))...)
 	for {
-		if r.stream.Writable() { // check first: becoming writable between two batches would reorder them
+		if r.stream.Writable() { // check once, before packing: a change between two batches would reorder them
 			r.pack(p, entries)
 			r.send(p)
 			if p.collect() {
@@ -126,11 +127,12 @@ func (r *request) send(p *put) {
 			r.stream.AppendTo(b.shard, &b.Append)
 		}
 	}
-	r.Broker.Help() // this goroutine waits anyway
+	r.Broker.Help() // run the broker's loop on this goroutine, which would only wait otherwise
 	p.pending.Wait()
 }
 
-// collect takes the answers of the batches, and reports whether all records are decided.
+// collect records the results of the batches, and reports whether every record has a final
+// outcome.
 func (p *put) collect() (all bool) {
 	all = true
 	for _, b := range p.batches[:p.used] {
@@ -141,7 +143,7 @@ func (p *put) collect() (all bool) {
 		for n, i := range b.entries {
 			p.outcomes[i] = outcome{sequenceAt(b.shard, b.Base+record.Offset(n)+1, b.ID.Time), b.Err, true}
 		}
-		if b.Err != nil || len(b.Batch) > keptBatch { // with an unknown outcome, the log may still read it
+		if b.Err != nil || len(b.Batch) > keptBatch { // drop the buffer: after an unknown outcome the log may still read it
 			b.builder, b.Batch = record.Builder{}, nil
 		}
 	}

@@ -88,7 +88,7 @@ func (in *pageRef) check(v *violations) {
 
 func (in *pageRef) locatePage(r *request, kind tokenKind) error {
 	switch {
-	case in.NextToken != nil: // Amazon refuses a StreamName beside it, which boto3's paginator sends
+	case in.NextToken != nil: // ignore StreamName: boto3's paginator sends it too, although Amazon refuses that
 		return r.resume(kind, in.NextToken, in.StreamARN)
 	case in.StreamName == nil && in.StreamARN == "":
 		return errArgument.Say("Either NextToken or StreamName should be provided.")

@@ -15,9 +15,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 )
 
-// Definition is a stream in a file of definitions. A field that is zero has Amazon's default.
-// It passes the checks of the operations that set the same, but no authorization: the caller
-// must be allowed to import definitions.
+// Definition describes a stream in a definitions file. A zero field means Amazon's default. The
+// values are validated as in the corresponding Kinesis operations, but no permissions are
+// checked: the caller must be allowed to import definitions.
 type Definition struct {
 	Name   string `json:"name"`
 	Tenant string `json:"vhost,omitempty"`
@@ -32,8 +32,8 @@ type Definition struct {
 	Metrics        []string `json:"shard_level_metrics,omitempty"`
 	labels
 	Consumers []consumerDefinition `json:"consumers,omitempty"`
-	// ClosedShards counts the shards that were split or merged. That history is not restored;
-	// the count lets an import say so.
+	// ClosedShards counts the shards that were split or merged. An import does not restore
+	// closed shards; it uses the count to report that.
 	ClosedShards int `json:"closed_shards,omitempty"`
 }
 
@@ -132,8 +132,8 @@ func (d *Definition) check(in *createStreamInput) error {
 	return v.err()
 }
 
-// Create creates the stream. One that exists stays as it is, and the error wraps
-// broker.ErrNotEquivalent if it differs.
+// Create creates the stream. An existing stream is left unchanged; if it differs from the
+// definition, the error wraps broker.ErrNotEquivalent.
 func (d *Definition) Create(b *broker.Broker) error {
 	n, shards, err := d.plan(clock.System().Now().Unix())
 	if err != nil {
@@ -155,8 +155,8 @@ func (d *Definition) Create(b *broker.Broker) error {
 	return err
 }
 
-// compare returns an error if an existing topic differs from the definition, whose attributes
-// are wanted.
+// compare returns an error if an existing topic differs from the definition. wanted holds the
+// definition's attributes.
 func (d *Definition) compare(t *shard.Topic, wanted *attributes) error {
 	if !isStream(t) {
 		return errors.New("a queue has that name")
@@ -167,7 +167,7 @@ func (d *Definition) compare(t *shard.Topic, wanted *attributes) error {
 			wanted.Consumers[i].Created = c.Created
 		}
 	}
-	has, _ := s.attributes.encode(nil) // they were stored, so they can be encoded
+	has, _ := s.attributes.encode(nil) // cannot fail: these attributes were encoded before
 	want, err := wanted.encode(nil)
 	switch open := int64(len(t.Lineage().Open)); {
 	case err != nil:

@@ -46,7 +46,7 @@ var brokerErrors = [...]struct {
 	{broker.ErrDiskFull, errThroughput},
 	{broker.ErrNoRoom, errThroughput},
 	{broker.ErrMemoryLow, errThroughput},
-	{broker.ErrUnknownPartition, aws.ErrUnavailable}, // the next try tells whether the stream is gone
+	{broker.ErrUnknownPartition, aws.ErrUnavailable}, // the client's retry will show whether the stream was deleted
 	{broker.ErrResharded, aws.ErrUnavailable},
 	{broker.ErrNotLeader, aws.ErrUnavailable},
 	{broker.ErrUnknownFate, aws.ErrUnavailable},

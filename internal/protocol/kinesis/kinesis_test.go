@@ -189,7 +189,8 @@ func TestSmallBatches(t *testing.T) {
 	}
 }
 
-// TestPermissions sends every operation a request that is right for all of them.
+// TestPermissions sends every operation the same request, which has the members that any of
+// them requires.
 func TestPermissions(t *testing.T) {
 	c := newClient(t, 1)
 	members := c.iterator(0, `"LATEST"`) + "," + records(1, 1) + `,"ResourceARN":"` + streamARN + `","Data":"","Tags":{"a":"b"},"TagKeys":["a"],
@@ -200,7 +201,7 @@ func TestPermissions(t *testing.T) {
 		"RecordDistributionStrategy":"AUTO","WarmThroughputMiBps":1`
 	c.denied.Store(true)
 	for _, op := range New(Options{}).Operations {
-		c.want(op.Name, members, "AccessDeniedException") // lists too: the caller has no access key
+		c.want(op.Name, members, "AccessDeniedException") // list operations fail too, because the caller has no access key
 	}
 }
 

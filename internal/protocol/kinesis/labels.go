@@ -167,8 +167,8 @@ func (r *request) listResourceTags(*resourceRef) (*tagList, error) {
 	return &tagList{r.stream.attributes.labelsOf(r.consumer).tagsAfter("")}, nil
 }
 
-// policy is a resource policy. It is kept and reported; permissions alone decide who may
-// do what.
+// policy is a resource policy. It is stored and reported but not enforced: only Polylog's own
+// permissions control access.
 type policy struct {
 	Policy string `aws:"Policy"`
 }

@@ -54,14 +54,15 @@ const (
 
 // Polylog's own limits.
 const (
-	// maxOpenShards bounds one stream, so that a scaling fits in topic.MaxKinesisShards.
+	// maxOpenShards bounds the open shards of one stream, so that the shards created by one
+	// UpdateShardCount fit in topic.MaxKinesisShards.
 	maxOpenShards = 2000
-	// maxBatch is max.message.bytes of a stream that is created here, and batchSlack what
-	// a record may take in a batch beside its key and data.
+	// maxBatch is the max.message.bytes of a stream created through Kinesis. batchSlack is the
+	// most bytes that a record takes in a batch in addition to its key and data.
 	maxBatch   = 11 << 20
 	batchSlack = 32
-	// segmentSpan is such a stream's segment.ms, which bounds how long records outlive their
-	// retention.
+	// segmentSpan is the segment.ms of a stream created through Kinesis. It bounds how long
+	// records outlive their retention.
 	segmentSpan = time.Hour
 
 	// keptBatch is the largest batch whose memory is kept for the next request.
@@ -76,8 +77,8 @@ const (
 	retryPause   = 20 * time.Millisecond
 	retryTimeout = 10 * time.Second
 
-	// quietBeforeMerge is for how long no other protocol may have written to shards that
-	// are merged.
+	// quietBeforeMerge is how long shards must have had no writes through other protocols
+	// before they can be merged.
 	quietBeforeMerge = 24 * time.Hour
 	// clockSkew is how far in the future the time of an iterator may lie.
 	clockSkew = time.Second

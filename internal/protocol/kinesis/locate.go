@@ -57,7 +57,7 @@ func (r *request) arnOf(s *stream) string {
 	return "arn:aws:kinesis:" + r.Region + ":" + aws.AccountOf(r.tenant) + ":stream/" + s.Name
 }
 
-// under names a stream in messages.
+// under formats a stream's name for error messages, as "NAME under account N".
 func (r *request) under(name string) string {
 	return fmt.Sprintf("%s under account %s", name, aws.AccountOf(r.tenant))
 }
@@ -80,7 +80,7 @@ func (in *streamRef) locate(r *request) error {
 		}
 		return r.find(string(in.StreamName))
 	}
-	a, _ := parseARN(in.StreamARN) // checked
+	a, _ := parseARN(in.StreamARN) // cannot fail: the ARN was validated
 	if a.consumer.name != "" || in.StreamName != nil && string(in.StreamName) != a.stream {
 		return errArgument.Say("StreamARN %s is not that of the stream which the request is about.", in.StreamARN)
 	}
@@ -99,7 +99,7 @@ func (in *resourceRef) check(v *violations) {
 }
 
 func (in *resourceRef) locate(r *request) error {
-	a, _ := parseARN(in.ResourceARN) // checked
+	a, _ := parseARN(in.ResourceARN) // cannot fail: the ARN was validated
 	r.tenant, r.consumer = a.tenant, a.consumer
 	return r.find(a.stream)
 }

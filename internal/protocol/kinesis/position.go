@@ -24,9 +24,10 @@ type position struct {
 	Timestamp *aws.Timestamp `aws:"Timestamp"`
 }
 
-// shard returns a shard of the stream to read. An unknown shard may be a child that another
-// node has already reported, and KCL treats a missing shard as ended. A shard is therefore
-// reported missing only after checking the latest lineage.
+// shard returns the stream's shard with the given number, for reading. A shard that this node
+// does not know may be a new child shard that another node has already reported, and KCL treats
+// a missing shard as ended. So the shard is reported missing only after checking the cluster's
+// latest list of shards.
 func (r *request) shard(number int32) (*topic.KinesisShard, error) {
 	for number >= r.stream.Lineage().Next() {
 		next, err := broker.AwaitValue(func(done func(int32, error)) { r.Broker.Metadata.NextKinesisShard(r.stream.Topic, done) })
@@ -54,7 +55,7 @@ func (r *request) fresh(s *topic.KinesisShard) error {
 	return broker.Await(func(done func(error)) { r.Broker.ReadBarrier(r.stream.Partitions[s.Partition].Shard(), done) })
 }
 
-// seek returns the cursor at a position in the shard of an id.
+// seek returns a cursor at position p in the shard with the given id.
 func (r *request) seek(id aws.Text, p *position) (*cursor, error) {
 	number, ok := parseShardID(string(id))
 	if !ok {

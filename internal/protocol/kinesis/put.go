@@ -142,7 +142,7 @@ func (r *request) putRecords(in *putRecordsInput, w *aws.Writer) error {
 	p := r.put(in.Records)
 	defer r.release(p)
 	if !slices.ContainsFunc(p.outcomes, func(o outcome) bool { return o.err == nil || errors.Is(o.err, errThroughput) }) {
-		return p.outcomes[0].err // SDKs try a failed request again, but not failed records
+		return p.outcomes[0].err // fail the whole request: SDKs retry a failed request, but not failed records
 	}
 	totals := putTotals{Encryption: r.stream.attributes.reportedEncryption()}
 	w.Begin()

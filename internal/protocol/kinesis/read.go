@@ -45,12 +45,13 @@ type page struct {
 	encryption         aws.Text
 
 	count, bytes int
-	// full is set if the record at next was left out. That record arrived at the time unread or
-	// later.
+	// full is set if the page had no room for the record at offset p.next. p.unread is a lower
+	// bound for that record's arrival time.
 	full   bool
 	unread int64
-	// lacks is the size in bytes of a batch, or of the page's first record, that the latest
-	// read had no memory for. waited is the bytes then reserved for it.
+	// lacks is the size in bytes of the batch, or of the page's first record, that the latest
+	// read had no memory for. p.waited is the largest such size so far, which the next read
+	// reserves at least.
 	lacks, waited int
 }
 
@@ -87,8 +88,9 @@ func (p *page) add(id record.EntryID, r *record.Record) error {
 	return nil
 }
 
-// readStep reads once, within the memory budget, and returns where the read ended. Without
-// memory, an empty page waits and any other is marked full.
+// readStep reads from the log once, within the memory budget, and returns the offset where the
+// read ended. If no memory is available, it waits when the page is still empty, and otherwise
+// marks the page full.
 func (p *page) readStep(res *shard.Result, part *shard.Partition, to record.Offset) (record.Offset, error) {
 	p.waited, p.lacks = max(p.waited, p.lacks), 0
 	size := min(readStep, (p.maxCount-p.count+1)<<10)
@@ -105,7 +107,8 @@ func (p *page) readStep(res *shard.Result, part *shard.Partition, to record.Offs
 	return next, err
 }
 
-// read begins a structure with the records that a page has room for, and moves its cursor.
+// read starts a response structure, writes as many records as fit the page, and advances the
+// page's cursor.
 func (r *request) read(p *page) (progress, error) {
 	res := r.reads.Get().(*shard.Result)
 	defer r.reads.Put(res)
@@ -128,7 +131,7 @@ func (r *request) read(p *page) (progress, error) {
 	p.w.EndList()
 	switch {
 	case p.full:
-		return progress{Behind: max(r.now()-p.unread, 1)}, nil // 0 would say that all is read
+		return progress{Behind: max(r.now()-p.unread, 1)}, nil // at least 1: 0 would tell the client that it has caught up
 	case x.Final:
 		return progress{Children: r.stream.childrenOf(p.shard)}, nil
 	}

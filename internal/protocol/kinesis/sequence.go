@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// How many digits Amazon's model allows.
+// The most digits that Amazon's API model allows in a hash key and a sequence number.
 const (
 	hashKeyDigits  = 39
 	sequenceDigits = 129
@@ -48,8 +48,8 @@ func (n wide) appendTo(dst []byte) []byte {
 	for i := range n {
 		n[i], rest = bits.Div64(rest, n[i], chunk)
 	}
-	// A leading 1 keeps the zeros of rest. It is written over the digit before, which is
-	// then put back.
+	// To keep the leading zeros of rest, it is printed with a 1 in front. That 1 overwrites the
+	// previous digit, which is restored afterwards.
 	dst = n.appendTo(dst)
 	at := len(dst) - 1
 	digit := dst[at]

@@ -51,14 +51,14 @@ type request struct {
 	*service
 	needs access.Action
 
-	// What locate has found: the stream with its tenant and, if the request names them, a
-	// consumer and a token.
+	// The following fields are set by locate: the stream with its tenant and, if the request
+	// names them, a consumer and a token.
 	tenant   string
 	stream   *stream
 	consumer consumerID
 	token    token
 
-	giveUp time.Duration // on the monotonic clock; 0 before the first retry
+	giveUp time.Duration // retry deadline on the monotonic clock; 0 before the first retry
 }
 
 // allowed returns nil if the caller has the permission that the operation needs.

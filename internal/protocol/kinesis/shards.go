@@ -62,8 +62,8 @@ func (s *stream) childrenOf(parent *topic.KinesisShard) (children []childShard) 
 	return children
 }
 
-// horizon returns the time before which records have expired, and with them the shards that
-// were closed by then.
+// horizon returns the time before which records have expired. Shards that were closed before
+// that time have expired too.
 func (r *request) horizon() record.LogTime {
 	ms, ok := r.stream.retention()
 	if !ok {
@@ -82,7 +82,7 @@ const (
 	fromTimestamp   = "FROM_TIMESTAMP"
 )
 
-// passes reports whether a filter of a type and a time lets a shard pass.
+// passes reports whether a shard matches a ShardFilter with the given type and timestamp.
 func passes(l *topic.Lineage, s *topic.KinesisShard, filter string, at record.LogTime) bool {
 	switch {
 	case s.Closed != 0 && (s.Closed < at || filter == atLatest):

@@ -12,7 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// active is the only status of streams and consumers: a change is answered when it is done.
+// active is the only status of streams and consumers, because a change is complete by the time
+// its response is sent.
 const active = "ACTIVE"
 
 type createStreamInput struct {

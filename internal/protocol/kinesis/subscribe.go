@@ -24,8 +24,8 @@ type subscriptionKey struct {
 // subscription pushes the records of a shard to a client, from the goroutine of its request.
 type subscription struct {
 	*cursor
-	// since is when it began and due when it sends an event even without records, on the
-	// monotonic clock.
+	// since is when the subscription started, and due is when it must send an event even if
+	// there are no records. Both are on the monotonic clock.
 	since, due time.Duration
 	waiter     *shard.Waiter
 	woken      chan struct{}
@@ -159,7 +159,8 @@ func (r *request) sendEvent(s *subscription, w *aws.Writer) (more bool, err erro
 		return false, err
 	}
 	if end.Children == nil {
-		// Clients resume both AT and AFTER this number, so it lies between two records.
+		// Clients resume with either AT_SEQUENCE_NUMBER or AFTER_SEQUENCE_NUMBER. The
+		// continuation number lies between two records, so that both give the same position.
 		q := sequenceAt(s.shard, s.next, record.LogTime(r.now()))
 		q.behind = true
 		end.Continuation = q.String()

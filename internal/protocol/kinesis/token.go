@@ -21,9 +21,11 @@ type token struct {
 	topic  record.TopicID
 	stream string
 	shard  int32
-	// at is the offset of an iterator, or the time of a filter of shards.
+	// at is the offset in a shard iterator, or the ShardFilter's timestamp in a ListShards
+	// token.
 	at int64
-	// word is the type of that filter, or the last name of a page.
+	// word is the ShardFilter's type in a ListShards token, or the last name of the previous
+	// page in other pagination tokens.
 	word string
 }
 

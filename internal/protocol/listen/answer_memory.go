@@ -8,9 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
-// AnswerMemory reserves the stored messages that an HTTP handler reads for its answer. The
-// first write of the answer replaces the reservation. It belongs to the handler's goroutine.
-// A nil AnswerMemory limits nothing.
+// AnswerMemory reserves memory for the stored messages that an HTTP handler reads to build its
+// response. The first write of the response replaces this reservation with one for the written
+// bytes. It belongs to the handler's goroutine. A nil AnswerMemory limits nothing.
 type AnswerMemory struct {
 	budget   *budget.Budget
 	reserved *budget.Reservation
@@ -45,12 +45,13 @@ func (m *AnswerMemory) Give(n int) {
 	}
 }
 
-// Expect waits for the memory of the first message of a JSON answer, of about size bytes.
+// Expect waits until memory is reserved for the first message of a JSON response. size is the
+// message's estimated size in bytes.
 func (m *AnswerMemory) Expect(size int) error { return m.Take(messageCost(size, size)) }
 
-// Add accounts for a message of size bytes that takes encoded bytes in JSON, and reports
-// whether there is memory for another like it. It fails for a message that the process has no
-// memory to encode.
+// Add accounts for a message of size bytes whose JSON form has encoded bytes, and reports
+// whether there is memory for another message of that size. It fails if the message is too
+// large for this process to encode.
 func (m *AnswerMemory) Add(size, encoded int) (more bool, err error) {
 	if m == nil {
 		return true, nil
@@ -67,7 +68,7 @@ func (m *AnswerMemory) Add(size, encoded int) (more bool, err error) {
 
 func messageCost(size, encoded int) int { return readCopies*size + encodedCopies*encoded }
 
-// JSONSize returns at least the bytes that b takes in JSON: as a string if it is UTF-8, or else
+// JSONSize returns an upper bound on the size of b in JSON: as a string if b is UTF-8, or else
 // in base64.
 func JSONSize(b []byte) int {
 	n := len(b) + len(b)/3 + len("====")

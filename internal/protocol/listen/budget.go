@@ -8,8 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
-// OpenRequest returns the memory budget's client for one HTTP request, which the caller must
-// close. If it stalls, its connection is closed; the server must use WithConn.
+// OpenRequest returns the memory budget's client for one HTTP request; the caller must close
+// it. If the request stalls, the budget closes its connection, which requires the http.Server
+// to use WithConn.
 func OpenRequest(b *budget.Budget, r *http.Request) *budget.Client {
 	return b.Open(r.RemoteAddr, r.Context().Done(), func() {
 		if nc, ok := r.Context().Value(connKey{}).(net.Conn); ok {

@@ -37,7 +37,8 @@ type Gate[C Conn] struct {
 	running sync.WaitGroup
 }
 
-// admitted is an admitted connection: a socket, and the Conn once it is secured.
+// admitted is the gate's entry for an accepted socket. Its Conn is set once the TLS handshake,
+// if any, is complete.
 type admitted[C Conn] struct {
 	conn  C
 	ready bool
@@ -75,7 +76,7 @@ func (g *Gate[C]) Serve(l net.Listener) error {
 // Shutdown. It does not count against the connection limit.
 func (g *Gate[C]) Admit(nc net.Conn) { g.admit(nc, func() {}) }
 
-// admit calls leave when the connection has ended.
+// admit serves a connection on a new goroutine, and calls leave when the connection has ended.
 func (g *Gate[C]) admit(nc net.Conn, leave func()) {
 	g.mu.Lock()
 	ok := !g.closing

@@ -32,8 +32,8 @@ func WithConn(ctx context.Context, nc net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, nc)
 }
 
-// Abandoned reports whether the client of an HTTP request no longer waits for the answer.
-// Unlike the request's context, it knows that before the body is read.
+// Abandoned reports whether the client of an HTTP request has disconnected. Unlike the
+// request's context, it detects a disconnect even before the body has been read.
 func Abandoned(r *http.Request) bool {
 	nc, _ := r.Context().Value(connKey{}).(net.Conn)
 	return r.Context().Err() != nil || HungUp(nc)

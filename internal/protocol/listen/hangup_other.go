@@ -2,5 +2,6 @@
 
 package listen
 
-// peerClosed cannot tell on this system.
+// peerClosed always returns false, because this platform cannot detect a closed peer without
+// reading.
 func peerClosed(uintptr) bool { return false }

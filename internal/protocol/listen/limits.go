@@ -30,15 +30,16 @@ const (
 	httpWriteStep = 256 << 10
 	// maxEvents is the number of events per epoll_wait.
 	maxEvents = 128
-	// aloneAfter is the number of consecutive polls with one ready socket after which a
-	// socket counts as alone.
+	// aloneAfter is the number of consecutive polls with only one ready socket after which the
+	// poller assumes that it serves a single active client; see Poller.Watch.
 	aloneAfter = 32
 
-	// keepReads is how many reads a connection's goroutine does before it lends the
-	// socket to the poller again.
+	// keepReads is how many reads a connection's goroutine does before it hands the socket back
+	// to the poller.
 	keepReads = 16
-	// maxHelpedBytes is the largest request, in bytes, for which the reader steps the
-	// broker's loop. Larger ones are better written while the reader continues.
+	// maxHelpedBytes is the largest request, in bytes, for which the reader runs the broker's
+	// loop itself. For a larger request it is faster to let another goroutine write the log
+	// while the reader reads on.
 	maxHelpedBytes = 32 << 10
 )
 
@@ -47,7 +48,7 @@ const (
 	// its size in JSON.
 	readCopies    = 2
 	encodedCopies = 3
-	// answerDivisor is the memory budget divided by what the messages of one JSON answer may
-	// reserve. The first message may take more.
+	// The messages of one JSON response may reserve at most 1/answerDivisor of the memory
+	// budget. The first message may exceed that.
 	answerDivisor = 4
 )

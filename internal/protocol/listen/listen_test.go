@@ -19,7 +19,7 @@ import (
 // echo is a connection that gives back what it gets, until it is drained.
 type echo struct {
 	nc    net.Conn
-	stuck chan struct{} // closed by Abort; Drain does not end a stuck one
+	stuck chan struct{} // closed by Abort; a connection that ignores Drain waits for it
 	deaf  bool
 	once  sync.Once
 }
@@ -111,7 +111,7 @@ func TestConnectionsAreLimited(t *testing.T) {
 	}
 	_ = ours.Close()
 	_ = first.Close()
-	for !answers(t, dial(t, address)) { // until the place is free
+	for !answers(t, dial(t, address)) { // until the closed connection's slot is free
 		if t.Context().Err() != nil {
 			t.Fatal("a place never gets free")
 		}

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// poll is an epoll instance. The runtime's own poller waits for it as for a
-// socket, so that no thread sits in the kernel for it.
+// poll is an epoll instance. The Go runtime's network poller waits on it as on a socket, so no
+// thread has to block in epoll_wait.
 type poll struct {
 	file *os.File
 	raw  syscall.RawConn
@@ -40,7 +40,7 @@ func (p *poll) add(s *Socket, id uint64) error {
 	return p.control(s, syscall.EPOLL_CTL_ADD, id)
 }
 
-// remove undoes add, unless the socket is closed, which does so too.
+// remove undoes add. Errors are ignored, because closing a socket also removes it from epoll.
 func (p *poll) remove(s *Socket) { _ = p.control(s, syscall.EPOLL_CTL_DEL, 0) }
 
 func (p *poll) control(s *Socket, op int, id uint64) error {
@@ -54,8 +54,9 @@ func (p *poll) control(s *Socket, op int, id uint64) error {
 	return errors.Join(err, gone, refused)
 }
 
-// run polls until close. For each set of events it calls tell per socket, with whether
-// the peer has closed it, and then read.
+// run polls until p.close is called. For each batch of events it calls the function tell once
+// per socket, passing whether the peer has closed the socket, and then calls the function read
+// once.
 func (p *poll) run(tell func(id uint64, ended bool), read func()) {
 	events := make([]syscall.EpollEvent, maxEvents)
 	_ = p.raw.Read(func(fd uintptr) (done bool) { // ends with an error when the file is closed

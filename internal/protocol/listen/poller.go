@@ -26,11 +26,13 @@ func NewPoller(n int) *Poller {
 
 // Watch returns a watch on s, or nil if s is nil or polling is unsupported.
 //
-// handle receives the bytes read, on one goroutine at a time. It must be quick, must not
-// block and must not retain b. If it returns false, the socket is handed back.
+// handle receives the bytes read, on one goroutine at a time. It must be quick, must not block
+// and must not retain b. If it returns false, the socket is handed back to its connection's
+// goroutine.
 //
-// alone means that recent polls each had only one ready socket. The poller then saves
-// no wake-ups, and the connection's own goroutine can do more.
+// The argument alone is true if each recent poll had only one ready socket. The poller then
+// saves no goroutine wake-ups, so the connection is better served by its own goroutine, which
+// is allowed to block.
 func (p *Poller) Watch(s *Socket, handle func(b []byte, alone bool) bool) *Watch {
 	if s == nil || len(p.loops) == 0 {
 		return nil
@@ -68,7 +70,7 @@ func (w *Watch) Lend() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	select {
-	case <-w.returned: // it was reclaimed just then
+	case <-w.returned: // discard a stale signal, sent just before the last Reclaim
 	default:
 	}
 	w.lent = w.loop.poll.add(w.socket, w.id) == nil
@@ -79,8 +81,8 @@ func (w *Watch) Lend() bool {
 // read hit EOF or an error, which the owner's next read will see too.
 func (w *Watch) Returned() <-chan struct{} { return w.returned }
 
-// Reclaim takes the socket back. When it returns handle does not run, nor will it before
-// the next Lend.
+// Reclaim takes the socket back from the poller. Once it returns, the handle function is not
+// running, and is not called again before the next Lend.
 func (w *Watch) Reclaim() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -142,7 +144,7 @@ func (r *pollLoop) register(w *Watch) bool {
 	r.start.Do(func() {
 		p, err := newPoll()
 		if err != nil {
-			return // connections use their own goroutines
+			return // without epoll, each connection reads on its own goroutine
 		}
 		r.poll, r.buf = p, make([]byte, pollBuffer)
 		go p.run(r.markReady, r.read)

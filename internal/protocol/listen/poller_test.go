@@ -17,7 +17,7 @@ type watched struct {
 	mu     sync.Mutex
 	got    []byte
 	alone  bool // as passed to the last call of take
-	deny   bool // take wants the socket given back
+	deny   bool // makes take return false, which hands the socket back
 	behind chan struct{}
 }
 
@@ -95,7 +95,7 @@ func (w *watched) isReturned(t *testing.T) {
 	}
 }
 
-// lend lends the socket to the poller.
+// lend hands the socket to the poller.
 func (w *watched) lend(t *testing.T) {
 	t.Helper()
 	if !w.Lend() {
@@ -162,7 +162,7 @@ func TestPollerGivesBack(t *testing.T) {
 	w.wants(t, []byte("b"))
 	w.Reclaim()
 	w.send(t, []byte("c"))
-	other := watch(t, p) // same goroutine, so it has seen c's event first
+	other := watch(t, p) // shares w's poller goroutine, which therefore sees the event for "c" first
 	other.lend(t)
 	other.send(t, []byte("x"))
 	other.wants(t, []byte("x"))
@@ -186,7 +186,7 @@ func TestPollerSeesTheEnd(t *testing.T) {
 			if !early {
 				w.lend(t)
 			}
-			w.mu.Lock() // the poller, if it reads at once, waits in take
+			w.mu.Lock() // block the poller until both the data and the EOF have arrived
 			w.send(t, []byte(last))
 			if err := w.peer.CloseWrite(); err != nil {
 				t.Fatal(err)
@@ -224,7 +224,7 @@ func TestPollerAfterClose(t *testing.T) {
 	}
 }
 
-// TestPollerForgets: a watch that was closed leaves nothing behind.
+// Closing a watch removes it from the poller.
 func TestPollerForgets(t *testing.T) {
 	p := NewPoller(1)
 	defer p.Close()

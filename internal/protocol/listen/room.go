@@ -35,8 +35,9 @@ func MaxHTTP() int64 {
 	return web
 }
 
-// splitLimits derives the connection limits from the open-file limit, less the engine's
-// reserve, and from the memory limit in bytes, of which idle clients may use half.
+// splitLimits computes the limits for protocol clients and for HTTP connections. It starts from
+// the open-file limit, less reservedFiles, and from the memory limit in bytes, of which idle
+// clients may use half.
 func splitLimits(files, memory int64) (clients, web int64) {
 	most := min(maxClients, memory/2/idleBytes)
 	if files == 0 {
@@ -53,8 +54,8 @@ func (r *Room) Limit() int64 { return r.limit }
 // Full reports whether the next connection will be refused.
 func (r *Room) Full() bool { return r.taken.Load() >= r.limit }
 
-// Watch returns a function for http.Server.ConnState that admits the connections of
-// a server: those for which there is no room are closed.
+// Watch returns a function for http.Server.ConnState that closes new connections while the
+// limit is reached.
 func (r *Room) Watch(log *slog.Logger) func(net.Conn, http.ConnState) {
 	var refused sync.Map // of net.Conn
 	return func(nc net.Conn, is http.ConnState) {

@@ -48,14 +48,15 @@ type Runner struct {
 	largeRead int
 	handle    func(b []byte, alone bool) (n int, more bool)
 	watch     *Watch // nil: the poller cannot read this socket
-	readsLeft int    // reads left before the socket may be lent
-	unhandled []byte // what the poller has read and not handled
+	readsLeft int    // reads left before the socket may be handed to the poller again
+	unhandled []byte // bytes that the poller has read but not handled
 }
 
 // Helper is what a Runner needs of the broker.
 type Helper interface {
-	// Help steps the loops that received quiet submissions, and reports whether it did.
-	// Responses may be produced before it returns.
+	// Help runs, on the calling goroutine, a step of each shard loop that was given work
+	// without being woken, and reports whether it did. Responses may be produced before it
+	// returns.
 	Help() bool
 }
 
@@ -106,14 +107,15 @@ func (r *Runner) Read(n int) {
 	}
 }
 
-// Idle notes that the connection is idle, so that its socket may be lent at once.
+// Idle records that the connection is idle, so that its socket may be handed to the poller
+// immediately.
 func (r *Runner) Idle() { r.readsLeft = 0 }
 
-// KeepsSocket reports whether the connection's goroutine keeps a socket that the poller could
-// read.
+// KeepsSocket reports whether the connection's goroutine continues to read the socket itself
+// for now, although the poller could read it.
 func (r *Runner) KeepsSocket() bool { return r.watch != nil && r.readsLeft > 0 }
 
-// MayLend reports whether Lend is to be called, if nothing is left to be handled.
+// MayLend reports whether the caller should call Lend once it has no unhandled input.
 func (r *Runner) MayLend() bool { return r.watch != nil && r.readsLeft == 0 }
 
 // Lend hands the socket to the poller and blocks until the poller returns it, the peer
@@ -142,7 +144,8 @@ func (r *Runner) Lend(closed, wake <-chan struct{}, timeout <-chan time.Time) (l
 // and call Help.
 func (r *Runner) MayHelp(n int) bool { return !r.Polled && n <= maxHelpedBytes }
 
-// Help steps the broker's loops, or wakes them if it cannot.
+// Help runs a step of the broker's loops on the calling goroutine, or wakes their own
+// goroutines if it cannot.
 func (r *Runner) Help() {
 	if r.broker.Help() {
 		r.readsLeft = keepReads

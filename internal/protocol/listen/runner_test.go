@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// stepper is a Helper that cannot be helped while busy is set.
+// stepper is a Helper whose Help returns false while busy is set.
 type stepper struct{ busy bool }
 
 func (s *stepper) Help() bool { return !s.busy }
 
-// lentOnce lends the socket and returns what the poller leaves.
+// lentOnce hands the socket to the poller, and returns the bytes that the poller read but did
+// not handle.
 func lentOnce(t *testing.T, r *Runner, wake <-chan struct{}) []byte {
 	t.Helper()
 	if !r.MayLend() {
@@ -28,7 +29,8 @@ func lentOnce(t *testing.T, r *Runner, wake <-chan struct{}) []byte {
 	}
 }
 
-// staysFor counts the reads until the socket may be lent again.
+// staysFor counts the reads that the connection's goroutine does before the socket may be
+// handed to the poller again.
 func staysFor(r *Runner) (reads int) {
 	for ; r.KeepsSocket(); reads++ {
 		r.Read(1)
@@ -36,7 +38,8 @@ func staysFor(r *Runner) (reads int) {
 	return reads
 }
 
-// Requests are one byte long, and the poller runs only the leading dots.
+// In this test each request is one byte. The poller handles leading '.' bytes, and hands the
+// socket back at any other byte.
 func TestRunner(t *testing.T) {
 	p := NewPoller(1)
 	defer p.Close()

@@ -18,7 +18,7 @@ type Socket struct {
 // transfer is one direction of a socket.
 type transfer struct {
 	trap uintptr          // the system call
-	call func(fd uintptr) // do, bound once
+	call func(fd uintptr) // the method value t.do, stored to avoid allocating
 
 	b   []byte
 	n   int
@@ -60,7 +60,7 @@ func (s *Socket) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// run makes the call; waits reports that it would have had to wait.
+// run makes the system call. The result waits is true if the call would have blocked (EAGAIN).
 func (t *transfer) run(raw syscall.RawConn, b []byte) (n int, waits bool, err error) {
 	t.b, t.n, t.err = b, 0, nil
 	err = raw.Control(t.call)

@@ -34,7 +34,7 @@ type Files struct {
 // Part is one of the files.
 type Part string
 
-// The parts, by the last word of the settings that name them.
+// The parts. Each value is the last word of the setting that names the file.
 const (
 	Cert     Part = "cert"
 	Key      Part = "key"
@@ -72,8 +72,8 @@ func TLS(fs vfs.FS, files Files, log *slog.Logger) (*tls.Config, error) {
 	}, nil
 }
 
-// Expires returns the expiry of the current certificate of a configuration from TLS, or
-// the zero time if there is none.
+// Expires returns when the current certificate expires, or the zero time if there is none.
+// config must come from the function TLS.
 func Expires(config *tls.Config) time.Time {
 	if config == nil {
 		return time.Time{}
@@ -143,7 +143,7 @@ func (k *reloader) current() *tls.Config {
 	if seen == k.seen {
 		return k.config
 	}
-	k.seen = seen // even if loading fails: a repair changes them again
+	k.seen = seen // also if loading fails: fixing the files changes their versions again
 	config, err := k.load()
 	if err != nil {
 		k.log.Warn("cannot reload the certificate; keeping the old one", "error", err)

@@ -10,7 +10,7 @@ import (
 
 // answers holds the replies to a pipeline's commands, in order. A reply that depends on the
 // broker leaves a gap, which is filled once all of the pipeline's operations have completed.
-// The connection's goroutine owns it; only ended may be called from others.
+// The connection's goroutine owns it; other goroutines may call only the method ended.
 type answers struct {
 	resp.Writer
 	ids idWriter
@@ -25,8 +25,8 @@ type answers struct {
 	answering *command
 
 	gaps []gap
-	// under counts the operations in flight, plus one except during wait. The call of ended
-	// that brings it to 0 signals all.
+	// under counts the operations in flight, plus one while a.wait is not running. The call of
+	// a.ended that brings it to 0 sends on the channel a.all.
 	under atomic.Int32
 	all   chan struct{}
 	spare []byte
@@ -111,8 +111,8 @@ func (a *answers) cost(n int) int { return budget.Cost(len(a.B)+n, copies) }
 func (a *answers) mayGrow() bool { return a.memory.Try(a.cost(0)) }
 
 // reserveRead reserves memory for reading between least and most bytes of a log and replying
-// with them, and returns the bytes granted. It waits for least; a large reply waits for most,
-// so that it needs few reads.
+// with them, and returns the bytes granted. It blocks until least bytes are available. If the
+// reply is already large, it blocks until most bytes are, so that fewer reads are needed.
 func (a *answers) reserveRead(least, most int) (int, error) {
 	if len(a.B) > budget.Allowance/2 {
 		least = max(least, most)

@@ -107,7 +107,7 @@ func (s *session) send(a *adding) {
 		s.ended()
 		return
 	}
-	limit := &a.Conditions.Trim.Limit // LIMIT applies per entry
+	limit := &a.Conditions.Trim.Limit // LIMIT applies to each XADD, so multiply it by the batch's entries
 	*limit = min(*limit, math.MaxInt64/maxBatchCount) * int64(a.builder.Count())
 	if b := s.bundle(a.part); b != nil {
 		b.Append(a.part, &a.Append)
@@ -143,5 +143,6 @@ func (s *session) settle() {
 	s.flying = s.flying[:0]
 }
 
-// help steps the broker's loop for appends that were submitted without waking it.
+// help runs a step of the broker's loop on this goroutine, for the appends that were submitted
+// without waking the loop.
 func (s *session) help() { s.server.opts.Broker.Help() }

@@ -17,7 +17,7 @@ func (s *session) entry(target, failure string) audit.Entry {
 	return e
 }
 
-// allows reports whether the client may do a to a resource, and audits a refusal.
+// allows reports whether the client may perform action a on a resource, and audits a refusal.
 func (s *session) allows(a access.Action, t access.Type, name string) bool {
 	if s.authorize(a, t, name) == nil {
 		return true

@@ -15,7 +15,8 @@ func (s *session) denial(c *command, keys [][]byte) string {
 	return ""
 }
 
-// commandDenial is denial for a whole command, with the consumer group that it names.
+// commandDenial is like s.denial, but checks both the command's keys and the consumer group
+// that it names.
 func (s *session) commandDenial(c *command, args [][]byte) string {
 	if text := s.denial(c, c.keysOf(args)); text != "" || c.groupArg == 0 {
 		return text
@@ -36,7 +37,7 @@ func (s *session) groupDenial(c *command, group []byte) string {
 	return ""
 }
 
-// readDenial is denial for the blocking read that is being answered.
+// readDenial is like s.denial, for the keys and the group of the blocking read in progress.
 func (s *session) readDenial(x *reads) string {
 	if text := s.denial(s.answering, x.keys); text != "" || x.group == nil {
 		return text
@@ -59,8 +60,9 @@ func (s *session) stillMay(c *command, args [][]byte) bool {
 	return !s.accessChanged() && !s.multi.running || !s.refused(s.commandDenial(c, args))
 }
 
-// shadowed reports whether a key that was resolved to a partition has since become the name of
-// a topic. Authorization then judges that topic, so the session must not keep the partition.
+// shadowed reports whether a key of the form topic:{number}, which was resolved to a partition,
+// has since become the name of a topic of its own. Permissions are then checked against the new
+// topic, so the session must drop the cached partition.
 func (s *session) shadowed(st *stream, key []byte) bool {
 	return !st.alone && s.server.opts.Broker.Metadata.TopicOf(s.tenant, string(key)) != nil
 }

@@ -106,8 +106,9 @@ func (s *session) restUntil(w *waiting, routes <-chan struct{}, left time.Durati
 	if s.waiter == nil {
 		s.waiter = s.server.opts.Broker.NewWaiter(s.rouse)
 	}
-	// Watching the socket costs two system calls. A reader without a group takes no entries
-	// from others, so its first short wait skips the check for a disconnect.
+	// Watching the socket for a disconnect costs two system calls. A read without a group
+	// consumes no entries, so a missed disconnect is harmless, and its first short wait skips
+	// the watch.
 	watch := w.woken || len(w.groups) > 0
 	if !watch {
 		left = min(left, leastPause)

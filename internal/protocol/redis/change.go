@@ -124,8 +124,8 @@ func (s *session) seek(st *stream, i id) (record.Offset, error) {
 	return st.part.FindID(i, st.part.HighWatermark())
 }
 
-// entriesOf converts ids to runs for a shard command. A run has its entry's offset if locate is
-// set and the stream has the entry, otherwise -1.
+// entriesOf converts each id to a redisstream.Run of one entry, for a shard command. The Run's
+// offset is the entry's offset if locate is set and the stream has the entry, and -1 otherwise.
 func (s *session) entriesOf(st *stream, ids []id, locate bool) ([]redisstream.Run, error) {
 	runs := make([]redisstream.Run, len(ids))
 	for i, want := range ids {

@@ -50,10 +50,11 @@ const (
 	blocking
 	admin
 	movable // key positions depend on the arguments
-	// prompt commands run without waiting for the pipeline's earlier writes: they do not depend
-	// on them, or wait for them on their own.
+	// prompt marks commands that run without waiting for the pipeline's earlier writes. Such a
+	// command either does not depend on those writes, or waits for them itself.
 	prompt
-	// overriding commands are prompt ones that would undo later commands if they were applied late.
+	// overriding marks prompt commands that would undo the effect of later commands if they
+	// were applied late.
 	overriding
 	// immediate commands run at once after MULTI instead of being queued.
 	immediate

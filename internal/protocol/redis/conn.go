@@ -29,11 +29,11 @@ type conn struct {
 	in         []byte
 	start, end int
 	slow       time.Time // the write deadline
-	due        int       // bytes that may be read before the unfinished command gets more time
-	dueBy      time.Time // the deadline for them
+	due        int       // bytes of an unfinished command that the client must still send by dueBy
+	dueBy      time.Time // read deadline; renewed each time c.due reaches 0
 
 	memory *budget.Client
-	input  budget.Reservation // for in, and for the commands of a transaction
+	input  budget.Reservation // memory reserved for c.in and for a transaction's queued commands
 
 	resume func()        // given to the broker when it asks for a pause
 	room   chan struct{} // signalled when the pause is over
@@ -56,7 +56,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	})
 	c.input, c.session.memory = c.memory.Requests.NewReservation(), c.memory.Answers.NewReservation()
 	c.session.broken = c.broken
-	c.memory.Answers.CloseIfGone(func() bool { return listen.HungUp(nc) }) // as Redis drops a blocked client
+	c.memory.Answers.CloseIfGone(func() bool { return listen.HungUp(nc) }) // close a disconnected client that waits for memory, as Redis drops a blocked one
 	c.resume = func() { signal(c.room) }
 	c.socket = listen.NewSocket(nc)
 	c.run.Watch(s.poller, c.socket, func([]byte, bool) (int, bool) { return 0, false })
@@ -133,7 +133,7 @@ func (c *conn) serve() error {
 func (c *conn) pipeline() error {
 	s := c.session
 	for !s.over {
-		if last := s.streak.command; last == nil || last.has(anybody) { // only these commands log in or out
+		if last := s.streak.command; last == nil || last.has(anybody) { // only a command allowed before login can change the login state
 			if c.parser.Limits = (resp.Limits{Args: maxArgs, Bulk: maxBulk}); !s.known() {
 				c.parser.Limits = resp.Limits{Args: maxStrangeArgs, Bulk: maxStrangeBulk}
 			}
@@ -201,8 +201,9 @@ func (c *conn) write() error {
 	return nil
 }
 
-// kept returns the size of the largest buffer that the connection keeps between commands:
-// usual, unless there are too many connections for that.
+// kept returns the size of the largest buffer that the connection keeps between commands. That
+// is the argument usual, or only firstBuffer if there are too many connections for the memory
+// budget.
 func (c *conn) kept(usual int) int {
 	if s := c.session.server; s.open.Load()*keptBytes*keptDivisor > s.opts.Budget.Limit() {
 		return firstBuffer
@@ -244,7 +245,7 @@ func (c *conn) fill() error {
 func (c *conn) read() (n int, err error) {
 	requests := &c.memory.Requests
 	if c.start == c.end {
-		requests.Park() // a transaction may be open
+		requests.Park() // an open transaction may hold memory while the client is idle
 		n, err = c.nc.Read(c.in[c.end:])
 		requests.Unpark(n)
 		return n, err
@@ -295,15 +296,15 @@ func (c *conn) grow(missing int) error {
 	return nil
 }
 
-// reserve sets the connection's reservation to a read buffer of size bytes and the open
-// transaction. A buffer that is only kept for later commands does not count.
+// reserve resizes the connection's memory reservation to cover a read buffer of size bytes and
+// the open transaction. A buffer small enough to be kept between commands needs no reservation.
 func (c *conn) reserve(size int) error {
 	if size <= c.kept(keptBuffer) {
 		size = 0
 	}
 	size = budget.Cost(size, copies) + c.session.multi.bytes
 	if !c.input.Try(size) {
-		c.due = 0 // the wait is not the client's fault
+		c.due = 0 // restart the read timeout: waiting for memory must not count against the client
 		return c.input.Await(size)
 	}
 	c.input.Resize(size)
@@ -331,7 +332,7 @@ func (c *conn) rest(over <-chan struct{}, watch bool) bool {
 		}
 		c.run.Idle()
 		switch {
-		case !watch, c.end-c.start >= keptBuffer: // or enough input is buffered
+		case !watch, c.end-c.start >= keptBuffer: // do not read: not asked to watch, or enough input is buffered
 			select {
 			case <-s.wake:
 			case <-over:

@@ -9,8 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// This file keeps Kafka's transactions out of a stream's counts. Markers, aborted records
-// and everything from the first open transaction on take offsets but are not entries.
+// This file corrects a stream's entry counts for Kafka transactions. Transaction markers,
+// aborted records, and all records from the first open transaction on have offsets but are not
+// stream entries. Offsets without an entry are called gaps.
 
 // xlen counts the entries of a stream.
 func xlen(s *session, args [][]byte) {
@@ -29,9 +30,9 @@ func transactional(st *stream, e *topic.Entries) bool {
 	return e.Gaps > 0 || st.part.InOpenTransaction()
 }
 
-// logGaps tells the shard which offsets of a stream hold no entry, before a trim that counts
-// them. It returns at once if the shard knows them all. adding is how many entries the
-// command adds before it trims.
+// logGaps records in the shard's log which offsets of a stream hold no entry, so that a
+// following trim by count skips them. It returns immediately if all of them are recorded
+// already. adding is the number of entries that the command adds before it trims.
 func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 	b := s.server.opts.Broker
 	for {
@@ -40,8 +41,8 @@ func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 		if err != nil {
 			return err
 		}
-		// Below feature level 2, a stream without transactions stays readable by older
-		// versions.
+		// Below feature level 2, record nothing for a stream without transactions, so that
+		// older versions can still read the log.
 		if logged == nil && b.FeatureLevel() < member.Level2 && !transactional(st, &e) {
 			return nil
 		}
@@ -57,16 +58,17 @@ func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 		if err == nil {
 			err = s.await(func(done func(error)) { st.part.Exclude(c, done) })
 		}
-		// The first command leaves the shard unsure of what was appended while it was in
-		// flight, so it is followed by another.
+		// The first gap command for a stream does not cover the records appended while it was
+		// in flight, so a second command always follows it.
 		if err != nil || logged != nil && c.Through == e.End {
 			return err
 		}
 	}
 }
 
-// trimByOffset rewrites a trim by count for a shard that would count gaps as entries, and so
-// remove too many. Entries that are in flight make the stream longer until the next trim.
+// trimByOffset converts a trim by count to a trim by offset, for a shard that would count
+// offsets without an entry as entries and so remove too many. Entries in flight are not
+// counted, so the stream may stay too long until the next trim.
 func trimByOffset(t *redisstream.Trim, e *topic.Entries, adding int64) {
 	if t.By == redisstream.TrimByCount {
 		t.By, t.Before = redisstream.TrimByID, e.Skip(e.Start, max(e.Len()+adding-t.Keep, 0))

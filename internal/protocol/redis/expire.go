@@ -77,7 +77,7 @@ func (s *session) setExpiry(key []byte, at record.LogTime, when redisstream.Cond
 	case !s.deletable(key, st, is), !s.alsoMay(access.Delete, key):
 	case !past:
 		s.submit(st, &redisstream.Expire{In: in(st, nil), At: at, If: when})
-	default: // the next command must not find it
+	default: // the time is in the past: the next command must not find the key
 		s.settle()
 		switch was, _, err := s.expiry(key); {
 		case s.failed(err):

@@ -116,7 +116,7 @@ func reservedField(name, payload []byte) bool {
 	return bytes.Equal(stem, keyField) || bytes.Equal(stem, valueField) || bytes.Equal(stem, payload)
 }
 
-// places returns which field is the value of the record, and which the key, -1 for none.
+// places returns the indexes of the fields that become the record's value and key, -1 for none.
 func places(fields [][]byte) (payload, key int) {
 	payload, key = -1, -1
 	best := len(payloads)
@@ -204,7 +204,7 @@ func (p *packer) packList(fields [][]byte, key int) record.Record {
 	return p.whole(layoutList, fields, key)
 }
 
-// whole returns a record whose value has all fields.
+// whole returns a record whose value, p.value, encodes all the fields in the given layout.
 func (p *packer) whole(layout byte, fields [][]byte, key int) record.Record {
 	p.layout = append(p.layout[:0], layout)
 	p.headers.Add(headerFields, p.layout)
@@ -393,7 +393,8 @@ func unpackPlaces(dst [][]byte, layout []byte, r *record.Record) ([][]byte, bool
 	put := func(place uint64, name, value []byte) {
 		dst = slices.Insert(dst, start+2*int(min(place, uint64(len(dst)-start)/2)), name, value)
 	}
-	// Insert the lower index first: the higher index includes it.
+	// Insert the field with the lower index first, because the higher index assumes that it is
+	// present.
 	if key > 0 && key-1 < payload && r.Key != nil {
 		put(key-1, keyField, r.Key)
 	}

@@ -104,7 +104,8 @@ func TestForeignRecords(t *testing.T) {
 	}
 }
 
-// TestForwardedEntries: a key or header that a Kafka program adds is a field, and hides none.
+// A key or header that a Kafka program adds to an entry's record appears as an extra field, and
+// does not hide an original field.
 func TestForwardedEntries(t *testing.T) {
 	var p packer
 	r := stored(t, p.pack([][]byte{[]byte("name"), []byte("Ada"), []byte("age"), []byte("36")}))
@@ -159,7 +160,8 @@ func TestForwardedHeaders(t *testing.T) {
 	}
 }
 
-// Commit 2fcfbc7 stored repeated fields as headers, and they are not escaped.
+// Commit 2fcfbc7 stored a repeated field name as a header. When such a record is read, the
+// header's name must not be escaped.
 func TestLayoutWithoutPadding(t *testing.T) {
 	r := record.Record{Value: []byte("p")}
 	r.Headers.Add(headerFields, []byte("\x01\x00\x00body"))

@@ -15,23 +15,24 @@ import (
 // This file prevents stale reads in a cluster: on any node, a command sees every write that was
 // acknowledged before it started.
 
-// barrier returns when this node has applied all that a shard has committed. The connection
-// ends if its client has given up meanwhile.
+// barrier returns when this node has applied everything that a shard has committed. If the
+// client disconnects during the wait, the connection ends.
 func (s *session) barrier(shard record.ShardID) error {
 	b := s.server.opts.Broker
 	if !b.Replicated(shard) {
 		return nil
 	}
 	if len(s.flying) > 0 {
-		s.help() // see await
+		s.help() // run pending appends first; see session.await
 	}
 	err := b.AdmitChange(shard, func() bool { return s.client() != nil && s.Gone() })
 	s.over = s.over || errors.Is(err, broker.ErrAbandoned)
 	return err
 }
 
-// client returns the session as the client of a command, or nil if it has switched replies off:
-// such a client may close at any time and still wants its commands carried out.
+// client returns the session as a shard.Client, through which the broker can drop the commands
+// of a disconnected client. It returns nil after CLIENT REPLY OFF: such a client may disconnect
+// at any time and still expects its commands to run.
 func (s *session) client() shard.Client {
 	if s.quiet == silent {
 		return nil
@@ -45,7 +46,7 @@ func (s *session) Gone() bool { return s.peer.hungUp() }
 // admit is Broker.AdmitRequest for this connection, which ends if the client has gone.
 func (s *session) admit() error {
 	b := s.server.opts.Broker
-	if s.quiet == silent && !b.Metadata.Interrupted() { // see client
+	if s.quiet == silent && !b.Metadata.Interrupted() { // with replies off, a disconnect must not cancel commands
 		return nil
 	}
 	err := b.AdmitRequest(s.peer.hungUp)
@@ -56,8 +57,9 @@ func (s *session) admit() error {
 // hungUp implements peer.
 func (c *conn) hungUp() bool { return listen.HungUp(c.nc) }
 
-// refresh brings this node up to date for a command's keys. A prompt command is validated by
-// the shard, so the node only needs to know the stream, unless the command is overriding.
+// refresh brings this node up to date for a command's keys. A command with the flag prompt is
+// validated by the shard, so the node only needs to know that the stream exists, unless the
+// command also has the flag overriding.
 func (s *session) refresh(c *command, args [][]byte) error {
 	if !s.server.opts.Broker.Replicated(record.MetadataShard) {
 		return nil
@@ -86,7 +88,7 @@ func (s *session) refresh(c *command, args [][]byte) error {
 }
 
 func (s *session) refreshKey(key []byte) error {
-	if st, is := s.find(key); is == isStream { // its shard also knows whether it was deleted
+	if st, is := s.find(key); is == isStream { // the stream's shard also knows whether the stream was deleted
 		if err := s.barrier(st.part.Shard()); err != nil || !st.part.Deleted() {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// TestLongNames: a name that the log cannot hold is refused before it gets there.
+// A name that is too long for the log format is refused before anything is written.
 func TestLongNames(t *testing.T) {
 	address, _ := serve(t)
 	c := dial(t, address)
@@ -54,7 +54,7 @@ func TestOddArguments(t *testing.T) {
 	end()
 }
 
-// TestSecondPermissions: some uses of a command need more than its row says.
+// Some uses of a command need a second permission, in addition to the one in the command table.
 func TestSecondPermissions(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)

@@ -100,7 +100,7 @@ func auth(s *session, args [][]byte) {
 // false.
 func (s *session) login(user, password string) bool {
 	b := s.server.opts.Broker
-	_ = s.admit() // a known user logs in without a majority too
+	_ = s.admit() // ignore the error: a known user may log in even without a cluster majority
 	var rights *access.Snapshot
 	known, err := b.Lookup(func() bool {
 		rights = b.Metadata.AccessSnapshot()

@@ -11,8 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// This file is for idempotent producers: XADD's options IDMP and IDMPAUTO, and their
-// settings. Names are kept as hashes, so that their length costs nothing.
+// This file implements idempotent producers: XADD's options IDMP and IDMPAUTO, and their
+// settings. Producer and message IDs are stored as fixed-size hashes, so long IDs take no extra
+// memory.
 
 func keyOfName(name []byte) redisstream.Key {
 	sum := sha256.Sum256(name)
@@ -56,7 +57,8 @@ func (a *adds) message() (m redisstream.Message) {
 	return m
 }
 
-// xcfgset sets for how long a stream remembers the messages of producers, and how many.
+// xcfgset sets a stream's deduplication window: how long message IDs are remembered, and how
+// many.
 func xcfgset(s *session, args [][]byte) {
 	st, ok := s.infoStream(args[1])
 	if !ok {

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// This file lists and counts keys. A client learns only of those that it may describe.
+// This file lists and counts keys. A client sees only the keys that it is allowed to describe.
 
 // keyOf is a key that exists.
 type keyOf struct {

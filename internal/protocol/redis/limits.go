@@ -2,7 +2,7 @@ package redis
 
 import "time"
 
-// Limits.
+// Limits of the Redis protocol server.
 const (
 	// maxArgs is the most arguments of a command (Redis: 1024 * 1024). maxBulk is the most
 	// bytes of one argument, so that it fits a record with room for the others.
@@ -23,8 +23,8 @@ const (
 	// keptDivisor bounds the kept buffers of all connections: they are at most the memory budget
 	// divided by this number. With more connections only small buffers are kept.
 	keptDivisor = 4
-	// copies is the multiple of its size that a command or an answer reserves from the memory
-	// budget: a command is copied into a batch, and an answer when its buffer grows.
+	// copies is the factor between the size of a command or reply and the memory reserved for
+	// it. A command is copied into a batch, and a reply is copied when its buffer grows.
 	copies = 2
 	// entryOverhead is about how many bytes an entry takes in an answer beside its fields.
 	entryOverhead = 64
@@ -64,15 +64,17 @@ const (
 	maxQueuedBytes = 64 << 20
 
 	// defaultTrimStep is how many entries a trim with ~ removes at a time, and trimSteps how
-	// many such steps it takes without a LIMIT (Redis: the same).
+	// many such steps it takes without a LIMIT. Both match Redis' defaults.
 	defaultTrimStep = 100
 	trimSteps       = 100
 
-	// watchLease is how long a node that fails during a transaction with WATCH blocks other
-	// such transactions, and watchRetry how often they retry.
+	// watchLease is the lifetime of the cluster-wide lock for transactions with WATCH, and so
+	// how long a failed node can block such transactions. watchRetry is how often a waiting
+	// transaction retries the lock.
 	watchLease = 10 * time.Second
 	watchRetry = 2 * time.Millisecond
-	// leastPause is the least time between two tries of a blocked read that nothing has woken.
+	// leastPause is the shortest interval at which a blocked read is retried without having
+	// been woken by an event.
 	leastPause = 20 * time.Millisecond
 
 	// readTimeout is how long a client may take for the next readStep bytes of a command that

@@ -176,9 +176,9 @@ func (s *session) commit() {
 	s.multi.bundles = nil
 }
 
-// lockWatchers excludes all other transactions with WATCH, so that no two of them pass their
-// checks and then both write. Across nodes the lock is an item that expires if its holder
-// fails.
+// lockWatchers takes a lock that excludes all other transactions with WATCH, so that two of
+// them cannot both pass their checks and then write. Across nodes, the lock is a replicated
+// key-value item that expires if its holder fails.
 func (s *session) lockWatchers() (unlock func(), err error) {
 	s.settle()
 	s.server.watchers.Lock()

@@ -137,7 +137,7 @@ func TestRandomDialogues(t *testing.T) {
 	address, server := serve(t)
 	var lines strings.Builder
 	for seed := range randomSeeds + *moreSeeds {
-		if seed == randomSeeds/2 { // from level 2 on, trims go by the logged gaps
+		if seed == randomSeeds/2 { // at feature level 2, trims use the gaps recorded by logGaps
 			raiseLevel(t, server.opts.Broker)
 		}
 		var want []string

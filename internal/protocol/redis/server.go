@@ -30,7 +30,8 @@ type Authorizer interface {
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
-	// Budget bounds the memory of commands and answers; default: one of this server's own.
+	// Budget bounds the memory of commands and replies. If it is nil, the server creates its
+	// own budget.
 	Budget *budget.Budget
 	// Clock provides entry timestamps and the timeouts of blocking commands.
 	Clock clock.Clock

@@ -29,7 +29,7 @@ type session struct {
 
 	streams map[string]*stream // by key
 	packer  packer
-	open    []*adding // being filled, each for another stream
+	open    []*adding // batches being filled, at most one per stream
 	flying  []*adding // submitted to the broker
 	result  shard.Result
 	fields  [][]byte // of the entry being written
@@ -41,7 +41,7 @@ type session struct {
 	quiet quiet
 	over  bool // the connection is to end once the answers are written
 
-	// rouse sets roused and signals wake.
+	// s.rouse wakes a blocked command by setting s.roused and signalling s.wake.
 	roused    atomic.Bool
 	wake      chan struct{}
 	waiter    *shard.Waiter // nil before the first command that blocks
@@ -52,8 +52,9 @@ type session struct {
 type peer interface {
 	// flush writes the pending replies, and reports whether that succeeded.
 	flush() bool
-	// rest blocks until the session is woken or over is closed; it may return early. It returns
-	// false if the connection must end or, with watch, the client is gone.
+	// rest blocks until the session is woken or the channel over is closed; it may also return
+	// early. It returns false if the connection must end or, if watch is set, the client has
+	// disconnected.
 	rest(over <-chan struct{}, watch bool) bool
 	// hungUp reports whether the client has closed the connection.
 	hungUp() bool
@@ -208,7 +209,8 @@ func is(arg []byte, word string) bool {
 	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
 }
 
-// parseBetween reads an integer within bounds; outside is the error for one that is not.
+// parseBetween parses an integer between least and most. The argument outside is the error
+// reply for a value out of that range.
 func parseBetween(arg []byte, least, most int64, outside string) (n int64, refused string) {
 	n, ok := resp.Int(arg)
 	switch {

@@ -85,7 +85,7 @@ func TestLogin(t *testing.T) {
 	c.expect("+OK", "AUTH", "ann", "secret")
 	c.expect("+PONG", "PING")
 	c.expect("-NOPERM User ann has no permissions to access one of the keys used as arguments", "XADD", "other", "*", "a", "b")
-	c.expect("-NOPERM User ann has no permissions to access one of the keys used as arguments", "XADD", "orders", "*", "a", "b") // it may not create
+	c.expect("-NOPERM User ann has no permissions to access one of the keys used as arguments", "XADD", "orders", "*", "a", "b") // ann lacks the permission to create the stream
 	c.expect("+RESET", "RESET")
 	c.expect("-NOAUTH Authentication required.", "PING")
 	if got := c.do("HELLO", "3", "AUTH", "ann", "secret", "SETNAME", "me"); !strings.HasPrefix(got, "%7 $6 server $5 redis") {
@@ -107,7 +107,7 @@ func (s strict) Authorize(who access.Principal, a access.Action, r access.Resour
 
 func (strict) DescribesAll(access.Principal, string) bool { return false }
 
-// TestQuietClients: answers can be switched off, and those before are still given.
+// CLIENT REPLY switches replies off, but the replies to earlier commands are still sent.
 func TestQuietClients(t *testing.T) {
 	address, _ := serve(t)
 	c := dial(t, address)

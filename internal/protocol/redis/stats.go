@@ -20,8 +20,9 @@ type commandStats struct {
 	spent atomic.Int64
 }
 
-// streak is consecutive calls of one command on a connection. They are counted and timed
-// together, which spares a pipeline a look at the clock and a shared counter for each.
+// streak is a run of consecutive calls of one command on a connection. The calls are counted
+// and timed together, so that a pipeline does not read the clock and update a shared counter
+// for each call.
 type streak struct {
 	command *command
 	calls   int64

@@ -42,9 +42,10 @@ const (
 	isString // a value, see strings.go
 )
 
-// find returns what a key holds, and the stream if it is one. A value hides a queue or topic that
-// another protocol has created under its name: SET refuses a name that is taken, so the value is
-// the older of the two, and a DEL that is meant for it must not delete the other.
+// find returns the type of a key, and the stream if the key is one. A string key hides a queue
+// or topic that another protocol has created with the same name. SET refuses a name that is
+// taken, so the string must be the older of the two, and a DEL meant for the string must not
+// delete the queue or topic.
 func (s *session) find(key []byte) (*stream, kind) {
 	if st := s.streams[string(key)]; st != nil {
 		if t := st.part.Topic(); !st.part.Deleted() && t != nil && (!st.alone || len(t.Partitions) == 1) && !s.shadowed(st, key) {
@@ -131,7 +132,7 @@ func (s *session) make(key []byte) (*stream, bool) {
 		return nil, false
 	}
 	s.changed(access.Topic, string(key))
-	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) { // authorize again: it now has a Kafka name
+	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) { // authorize again: rules for the new stream's Kafka name now apply too
 		return nil, false
 	}
 	st, ok := s.infoStream(key) // it may be deleted already
@@ -147,7 +148,7 @@ func (s *session) await(do func(done func(error))) error {
 	return broker.Await(func(done func(error)) {
 		do(done)
 		if len(s.flying) > 0 {
-			s.help() // a loop with a quiet append pending stays asleep, even when it gets more work
+			s.help() // appends submitted without a wake-up keep the loop asleep even if it gets more work
 		}
 	})
 }

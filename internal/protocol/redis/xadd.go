@@ -31,7 +31,8 @@ type trim struct {
 	roughly, limited, referring bool
 }
 
-// prepare completes a trim for its shard. adding is how many entries the command adds first.
+// prepare fills in a trim's remaining parameters before it is proposed to the shard. adding is
+// the number of entries that the command adds before it trims.
 func (s *session) prepare(st *stream, t *trim, adding int64) (err error) {
 	if t.By == redisstream.TrimNothing {
 		return nil
@@ -101,7 +102,8 @@ func xtrim(s *session, args [][]byte) {
 		s.Int(0)
 		return
 	}
-	// The barrier shows this node the transactions that have ended at other nodes.
+	// Catch up with the shard first, so that the trim accounts for transactions that were ended
+	// through other nodes.
 	if !s.failed(s.barrier(st.part.Shard())) && !s.failed(s.prepare(st, &a.trim, 0)) {
 		s.submit(st, &redisstream.Shorten{In: in(st, nil), Trim: a.trim.Trim})
 	}

@@ -93,7 +93,8 @@ func parseList(args [][]byte, notPositive, tooFew string) (list [][]byte, refuse
 	return args[1 : 1+n], ""
 }
 
-// parseRefs reads how a removal treats the references of groups.
+// parseRefs parses KEEPREF, DELREF or ACKED, which say how a deletion treats entries that are
+// pending in consumer groups.
 func parseRefs(arg []byte) (redisstream.Refs, bool) {
 	switch {
 	case is(arg, "delref"):
@@ -104,7 +105,8 @@ func parseRefs(arg []byte) (redisstream.Refs, bool) {
 	return redisstream.KeepRefs, is(arg, "keepref")
 }
 
-// writeOutcomes writes what became of n entries; without outcomes all were absent.
+// writeOutcomes writes the result of deleting each of n entries. If outcomes is nil, all are
+// reported as not found.
 func writeOutcomes(w *resp.Writer, outcomes []redisstream.Outcome, n int) {
 	if outcomes == nil {
 		outcomes = slices.Repeat([]redisstream.Outcome{redisstream.Absent}, n)

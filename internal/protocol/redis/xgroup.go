@@ -119,7 +119,7 @@ func (s *session) setGroup(args [][]byte, creating bool) {
 func xgroupDestroy(s *session, args [][]byte) {
 	if st, ok := s.groupStream(args[2]); ok {
 		s.submit(st, &redisstream.Destroy{In: in(st, args[3])})
-		s.settle() // later prompt commands must not find the group
+		s.settle() // wait, so that later commands in the pipeline do not find the group
 	}
 }
 

@@ -52,7 +52,7 @@ func (s *session) describeStream(st *stream, x *streamInfo, full bool, count int
 		s.Map(16)
 	}
 	s.number("length", x.Len)
-	nodes := (x.Len + defaultTrimStep - 1) / defaultTrimStep // the nodes that Redis would need
+	nodes := (x.Len + defaultTrimStep - 1) / defaultTrimStep // estimate of the radix tree nodes that Redis would use
 	s.number("radix-tree-keys", nodes)
 	s.number("radix-tree-nodes", nodes+1)
 	s.String("last-generated-id")

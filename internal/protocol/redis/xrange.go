@@ -100,8 +100,8 @@ func insertArray(w *resp.Writer, mark, n int) {
 	w.B = slices.Insert(w.B, mark, append(head, '\r', '\n')...)
 }
 
-// writeEntries writes the entries in [from, to) as an array, and returns how many: at most
-// count, and no more once the answers have grown to full bytes.
+// writeEntries writes the entries in [from, to) as an array, and returns their number. It stops
+// after count entries, or once the reply buffer has grown to full bytes.
 func (s *session) writeEntries(p *shard.Partition, from, to record.Offset, count int64, full int) (n int, err error) {
 	mark := len(s.B)
 	if err := s.walk(p, from, to, count, func(i id, r *record.Record) bool {

@@ -87,7 +87,7 @@ func (x *reads) parseStreams(args [][]byte, group bool) (refused string) {
 // -1 to omit the stream.
 func (s *session) readStreams(x *reads, each func(i int, count int64, full int) (int, error)) (bool, error) {
 	mark, found, left := len(s.B), 0, x.maxCount
-	if mark >= s.maxReply() { // in a transaction
+	if mark >= s.maxReply() { // earlier replies of a transaction have used up the limit
 		return true, errMuch
 	}
 	full := mark + int(min(x.maxSize, int64(s.maxReply()-mark)))
@@ -134,8 +134,8 @@ type readPosition struct {
 	after id
 	// end is set for the id $ (only new entries), last for + (the last entry).
 	end, last bool
-	// at and next cache the stream and the offset that after resolved to. They are valid while
-	// the key names the same stream.
+	// c.at and c.next cache the stream and the offset that c.after resolved to. They are valid
+	// while the key names the same stream.
 	at   *stream
 	next record.Offset
 }
@@ -184,7 +184,7 @@ func xread(s *session, args [][]byte) {
 func (s *session) readOn(c *readPosition, key []byte, count int64, full int, w *waiting) (n int, err error) {
 	st, is := s.find(key)
 	if is != isStream || st.part.Settings() == nil {
-		if is == isStream { // its shard is ahead of the catalog, or behind it
+		if is == isStream { // the shard and the metadata disagree for now: retry soon
 			w.pause = leastPause
 		}
 		w.missing = true
@@ -205,7 +205,7 @@ func (s *session) readOn(c *readPosition, key []byte, count int64, full int, w *
 		if err != nil {
 			return 0, err
 		}
-		if c.end || c.last || c.next < seen { // otherwise later entries may still have lower ids
+		if c.end || c.last || c.next < seen { // cache the offset, unless future entries could still have ids below c.after
 			c.at = st
 		}
 	}

@@ -71,7 +71,7 @@ func (x *groupRead) parseIDs() (refused string) {
 		if !ok {
 			return errID
 		}
-		if after == mostID { // Redis uses this id for >
+		if after == mostID { // Redis treats the largest id as ">"
 			continue
 		}
 		x.histories[i] = &history{after}
@@ -120,7 +120,7 @@ func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 		return true
 	}
 	if x.claims && x.timeout >= 0 && !w.woken {
-		w.lineUp(s.rouse) // so that no XNACK is missed between the look and the wait
+		w.lineUp(s.rouse) // register first, so that an XNACK between the check and the wait is not missed
 	}
 	answered, err := s.readStreams(&x.reads, func(i int, count int64, full int) (n int, err error) {
 		key = x.keys[i]
@@ -146,7 +146,7 @@ func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 // number.
 func (s *session) deliver(g *redisgroups.Group, x *groupRead, most, full int) (int, error) {
 	mark := len(s.B)
-	bounds := append(make([]int, 0, min(most, maxBatchCount)+1), mark) // reply offsets between the offered entries
+	bounds := append(make([]int, 0, min(most, maxBatchCount)+1), mark) // positions in the reply buffer at which each entry starts and ends
 	d := &redisgroups.Delivery{Consumer: string(x.consumer), Most: most, Settled: x.settled}
 	d.Each = func(i id, r *record.Record) bool {
 		if x.claims {

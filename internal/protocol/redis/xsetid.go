@@ -93,7 +93,7 @@ func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error
 			return "ERR The entries_added specified in XSETID is smaller than the target stream length", nil
 		}
 	}
-	if c.Added >= 0 { // the shard counts offsets
+	if c.Added >= 0 { // the shard's counter includes offsets without an entry, so add those
 		c.Added += min(entries.Gaps+max(int64(e.High-entries.End), 0), math.MaxInt64-c.Added)
 	}
 	return "", s.await(func(done func(error)) { st.part.SetID(&c, done) })

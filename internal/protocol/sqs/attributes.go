@@ -134,8 +134,8 @@ func bodySum(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// attributesSum returns the hash of attributes that clients check, "" for none: of
-// name, type, kind and value of each, sorted by name.
+// attributesSum returns the MD5 of message attributes that clients verify, or "" if there are
+// none. It covers each attribute's name, data type, transport type and value, sorted by name.
 func attributesSum(all []messageAttribute) string {
 	if len(all) == 0 {
 		return ""
@@ -159,8 +159,8 @@ func attributesSum(all []messageAttribute) string {
 	return bodySum(b)
 }
 
-// selected reports whether a receive that asks for names gets an attribute: by its
-// name, by a prefix that ends in ".*", or with all others.
+// selected reports whether an attribute matches the names that a ReceiveMessage asks for: by
+// its exact name, by a prefix that ends in ".*", or by a wildcard such as "All".
 func selected(names []string, name string) bool {
 	for _, n := range names {
 		prefix, isPrefix := strings.CutSuffix(n, ".*")

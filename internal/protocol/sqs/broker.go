@@ -87,8 +87,8 @@ func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error)
 	return &queue{e, a.q}, a.created, nil
 }
 
-// ask applies to the queue settings s the attributes that differ from was. Settings that
-// another protocol has set are preserved.
+// ask updates the queue settings s for the attributes of c that differ from the previous
+// Config, was. Settings that another protocol has set are preserved.
 func (c *Config) ask(s *queues.QueueSettings, was *Config) {
 	if c.Created != was.Created { // it is being created
 		s.Grouped, s.Fair, s.InFlightLimit = c.FIFO(), !c.FIFO(), maxInFlight
@@ -220,13 +220,14 @@ func (q *queue) Send(all []Outgoing) []Sent {
 			},
 		})
 	}
-	q.e.b.Help() // this goroutine waits anyway
+	q.e.b.Help() // run the broker's loop on this goroutine, which would only wait otherwise
 	left.Wait()
 	return sent
 }
 
-// delay returns a message's delay in ms, in the form of queues.BatchInfo. For a topic used as a
-// queue, the broker does not know the default delay.
+// delay returns a message's delay in ms, encoded as in queues.BatchInfo: -1 for no delay, 0 for
+// the queue's default. For a topic used as a queue it returns the default delay itself, because
+// the broker does not know it.
 func (q *queue) delay(m *Outgoing) int64 {
 	switch {
 	case m.Delay == 0:
@@ -291,7 +292,7 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, 
 		cancel()
 		a = <-done
 	}
-	if len(a.got) > 0 { // they arrived after the receive had ended
+	if len(a.got) > 0 { // release messages that arrived after the receive had ended
 		leases := make([]queues.LeaseID, len(a.got))
 		for i := range a.got {
 			leases[i] = a.got[i].Lease

@@ -34,8 +34,8 @@ type Move struct {
 	ID int64 `json:"id"`
 	// Destination is the ARN of the target queue; "" redrives each message to its source queue.
 	Destination string `json:"destination,omitempty"`
-	// To is the target queue's name for the engine. Only offsets less than Below are moved.
-	// Before is Progress.Left when the task started.
+	// To is the target queue's name in the broker. Only messages with offsets less than Below
+	// are moved. Before is the value of Progress.Left when the task started.
 	To     string        `json:"to,omitempty"`
 	Below  record.Offset `json:"below,omitempty"`
 	Before int64         `json:"before,omitempty"`

@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Definition is a queue in a file of definitions. It passes the checks of CreateQueue, but
-// no authorization: the caller must be allowed to import definitions.
+// Definition describes a queue in a definitions file. It is validated as in CreateQueue, but no
+// permissions are checked: the caller must be allowed to import definitions.
 type Definition struct {
 	Tenant, Name string
 	// Attributes holds the explicitly set attributes, by Amazon's names.
@@ -109,9 +109,10 @@ func (d *Definition) Apply(b *broker.Broker) error {
 	})
 }
 
-// MoveRedriveSources makes the sources of the RedriveAllowPolicy name the queue's own account,
-// as SetRedrivePolicy does with the target, and reports whether that has changed them. A policy
-// that already has a source in that account was written for it, and stays.
+// MoveRedriveSources rewrites the source ARNs in the RedriveAllowPolicy to the queue's own
+// account, as SetRedrivePolicy does with the target, and reports whether it changed them. A
+// policy that already has a source in that account was written for that account, and is left
+// unchanged.
 func (d *Definition) MoveRedriveSources() bool {
 	var p redriveAllow
 	if json.Unmarshal([]byte(d.Attributes[allowPolicy]), &p) != nil || len(p.Sources) == 0 {
@@ -124,7 +125,7 @@ func (d *Definition) MoveRedriveSources() bool {
 		}
 		p.Sources[i] = arn(strings.Split(source, ":")[3], d.Tenant, name)
 	}
-	text, _ := json.Marshal(p) // strings have no error
+	text, _ := json.Marshal(p) // cannot fail: only strings
 	d.Attributes[allowPolicy] = string(text)
 	return true
 }
@@ -133,13 +134,15 @@ func (d *Definition) MoveRedriveSources() bool {
 // exist. An export has such a policy if the target was deleted.
 var ErrNoDeadLetterQueue = errors.New("the dead-letter queue does not exist")
 
-// SetRedrivePolicy gives the queue its redrive policy, unless it has one; then the error wraps
-// broker.ErrNotEquivalent if that differs. It is a step of its own because the target must
-// exist. The target is looked up in the queue's tenant, whatever account its ARN names, so
-// that the definitions of one vhost can be imported into another.
+// SetRedrivePolicy sets the queue's redrive policy. If the queue already has a different one,
+// it is left unchanged and the error wraps broker.ErrNotEquivalent. This is a separate step
+// from Create because the target queue must exist. The target is looked up in the queue's
+// tenant, whatever account its ARN names, so that the definitions of one vhost can be imported
+// into another.
 //
-// imported reports whether a queue was created by the same import. Such a target's
-// RedriveAllowPolicy does not count: it may have been set after the redrive policy.
+// imported reports whether a queue was created by the same import. The RedriveAllowPolicy of
+// such a target is not checked, because it may originally have been set after the redrive
+// policy.
 func (d *Definition) SetRedrivePolicy(b *broker.Broker, imported func(name string) bool) error {
 	p, err := parseRedrive(d.Attributes[redrivePolicy])
 	if p == nil {
@@ -162,7 +165,7 @@ func (d *Definition) SetRedrivePolicy(b *broker.Broker, imported func(name strin
 	}
 	policy := []queueAttribute{{redrivePolicy, p.String()}}
 	switch to := r.engine.Queue(r.tenant, target); {
-	case !ok: // setQueueAttributes says what is wrong
+	case !ok: // setQueueAttributes will report the invalid ARN
 	case to == nil:
 		return fmt.Errorf("%w, so the policy is not set; create '%s' and import again", ErrNoDeadLetterQueue, target)
 	case imported(target) && to.Config().FIFO() == r.queue.Config().FIFO() && !to.Config().admits(r.tenant, d.Name):

@@ -20,8 +20,8 @@ type Engine interface {
 	Queue(tenant, name string) Queue
 	// Queues iterates over a tenant's queues, sorted by name.
 	Queues(tenant string) iter.Seq[Queue]
-	// Create creates a queue, and the tenant if need be, unless there is one of this
-	// name already, which is returned. It refuses the name of a topic or a stream.
+	// Create creates a queue, and its tenant if needed. If the queue already exists, Create
+	// returns it with created set to false. It fails if a topic or a stream has the name.
 	Create(tenant, name string, c *Config) (q Queue, created bool, err error)
 }
 
@@ -49,8 +49,8 @@ type Queue interface {
 
 	// Send sends messages, each on its own, and answers when all are durable.
 	Send(all []Outgoing) []Sent
-	// Receive returns messages, none if there were none until spec.Wait had passed or
-	// ctx was done.
+	// Receive returns the available messages. If there are none, it waits until spec.Wait has
+	// passed or ctx is done, and may then return none.
 	Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, error)
 	// Accept deletes messages that were received; strict refuses leases whose time has
 	// passed. The errors are broker.ErrSettled, ErrLeaseOver and ErrLeaseLost.
@@ -100,11 +100,12 @@ type Receive struct {
 	Max int
 	// For is the visibility timeout and Wait the long-poll time, in ms.
 	For, Wait int64
-	// Attempt, if it is not "", names the receive: within five minutes the same one gets
-	// the same messages.
+	// Attempt is the ReceiveRequestAttemptId, or "". A receive that repeats the id within five
+	// minutes gets the same messages.
 	Attempt string
-	// Authorize, if not nil, is called when rights change during the wait and when it ends. An
-	// error ends the receive and is returned; messages that it had got stay in the queue.
+	// Authorize, if not nil, is called when permissions change during the wait, and when the
+	// wait ends. If it fails, the receive returns that error, and any messages already taken
+	// stay in the queue.
 	Authorize func() error
 	// Arrived, if not nil, is called with the bytes of the messages as soon as they are received,
 	// on any goroutine and before Receive returns. It must not block.
@@ -114,5 +115,5 @@ type Receive struct {
 // Extension is a new deadline for a lease.
 type Extension struct {
 	Lease queues.LeaseID
-	For   int64 // ms from now on; 0 ends it
+	For   int64 // new visibility timeout in ms; 0 ends the lease
 }

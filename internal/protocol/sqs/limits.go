@@ -19,7 +19,7 @@ const (
 	// maxIDLen bounds the ids of groups, deduplication and attempts.
 	maxIDLen = 128
 
-	maxVisibility = 43_200 // s, in all since the message was received
+	maxVisibility = 43_200 // s, total since the message was received
 	maxWait       = 20     // s
 	maxDelay      = 900    // s
 	maxInFlight   = 120_000
@@ -29,7 +29,7 @@ const (
 	maxTagKey = 128
 	maxTagLen = 256
 
-	maxPermitted = 7 // actions of a permission
+	maxPermitted = 7 // actions in one AddPermission
 	// maxMoves is how many moves of a queue are listed at most.
 	maxMoves    = 10
 	maxMoveRate = 500 // messages per second

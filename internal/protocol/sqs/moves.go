@@ -9,8 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Message move tasks redrive dead letters. A task is stored in the Config of the queue that it
-// empties, and in that queue's settings, from which the engine executes it.
+// Message move tasks redrive dead letters. A task is stored twice: in the Config of the
+// dead-letter queue that it empties, and in that queue's broker settings, from which the broker
+// executes it.
 
 // The statuses of a move task, as Amazon names them.
 const (
@@ -27,7 +28,7 @@ type taskHandle struct {
 }
 
 func handleOf(m *Move, source string) string {
-	b, _ := json.Marshal(taskHandle{strconv.FormatInt(m.ID, 10), source}) // strings have no error
+	b, _ := json.Marshal(taskHandle{strconv.FormatInt(m.ID, 10), source}) // cannot fail: only strings
 	return base64.StdEncoding.EncodeToString(b)
 }
 
@@ -36,7 +37,7 @@ func (r *request) source(text string) error {
 	if text == "" {
 		return missing("SourceArn")
 	}
-	if tenant, name, ok := parseARN(text); ok { // before telling whether the queue exists
+	if tenant, name, ok := parseARN(text); ok { // authorize first, so as not to reveal whether the queue exists
 		r.tenant = tenant
 		if err := r.allowed(access.Consume, name); err != nil {
 			return err
@@ -112,7 +113,7 @@ func (r *request) destination(m *Move, sources []Queue) error {
 	return r.allowed(access.Produce, to.Name())
 }
 
-// sources returns the queues whose dead letters go to the request's.
+// sources returns the queues that use the request's queue as their dead-letter queue.
 func (r *request) sources() (all []Queue) {
 	for q := range r.engine.Queues(r.tenant) {
 		if r.hasSource(q) {

@@ -44,8 +44,8 @@ type queueAttr struct {
 	fifo bool
 	// valid validates a value. It is nil for a read-only attribute.
 	valid func(string) bool
-	// canonical spells a value in the one way in which it is stored and compared. nil: it
-	// has only one spelling.
+	// canonical converts a value to the canonical form in which it is stored and compared. It
+	// is nil if values need no conversion.
 	canonical func(string) string
 }
 
@@ -120,7 +120,7 @@ func canonicalRedrive(s string) string {
 	return s
 }
 
-// canonical returns the one spelling of an attribute's value.
+// canonical returns the canonical form of an attribute's value.
 func canonical(name, value string) string {
 	if row := attributeOf(name); row != nil && row.canonical != nil {
 		return row.canonical(value)
@@ -213,8 +213,8 @@ func (c *Config) check(a queueAttribute, creating bool) error {
 	return nil
 }
 
-// chooseEncryption switches off the kind of encryption that a request replaces. Encryption by
-// SQS stays off when a KMS key is removed.
+// chooseEncryption disables the type of encryption (KMS or SQS-managed) that a request replaces
+// with the other. Removing a KMS key does not turn SQS-managed encryption back on.
 func (c *Config) chooseEncryption(all []queueAttribute) error {
 	key, _ := named(all, masterKey)
 	switch managed, _ := named(all, managedKey); {
@@ -238,7 +238,7 @@ type RedrivePolicy struct {
 
 // String returns the policy as Amazon writes it.
 func (p *RedrivePolicy) String() string {
-	b, _ := json.Marshal(struct { // strings have no error
+	b, _ := json.Marshal(struct { // cannot fail: only a string and a number
 		Target string `json:"deadLetterTargetArn"`
 		Max    int64  `json:"maxReceiveCount"`
 	}{p.Target, p.MaxReceives})
@@ -293,7 +293,7 @@ func isAllowPolicy(text string) bool {
 	return false
 }
 
-// admits reports whether the queue with these attributes takes dead letters of a
+// admits reports whether this queue's RedriveAllowPolicy accepts dead letters from the named
 // queue.
 func (c *Config) admits(tenant, name string) bool {
 	text := c.Attributes[allowPolicy]
@@ -308,8 +308,8 @@ func (c *Config) admits(tenant, name string) bool {
 	})
 }
 
-// checkRedrive returns nil if the dead letters of the queue named source may go where its
-// attributes say.
+// checkRedrive returns nil if the queue named source may use the dead-letter queue that the
+// redrive policy in c names.
 func (r *request) checkRedrive(source string, c *Config) error {
 	text := c.Attributes[redrivePolicy]
 	p, err := parseRedrive(text)
@@ -329,7 +329,8 @@ func (r *request) checkRedrive(source string, c *Config) error {
 	case !target.Config().admits(r.tenant, source):
 		return invalid(redrivePolicy, text, "The dead-letter queue does not allow this queue as a source.")
 	}
-	// Dead letters leave one queue and enter another: AMQP asks for the same two rights.
+	// Dead-lettering needs permission to consume from the source and to produce to the target,
+	// as it does in AMQP.
 	if err := r.allowed(access.Consume, source); err != nil {
 		return err
 	}

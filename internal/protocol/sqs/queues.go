@@ -150,7 +150,7 @@ func (r *request) setQueueAttributes(in *setQueueAttributesInput) (*none, error)
 			return err
 		}
 		c.Modified = r.now() / 1000
-		if _, set := named(in.Attributes, redrivePolicy); !set { // an earlier policy's target may be gone
+		if _, set := named(in.Attributes, redrivePolicy); !set { // do not recheck an unchanged policy: its target may have been deleted
 			return nil
 		}
 		return r.checkRedrive(r.queue.Name(), c)

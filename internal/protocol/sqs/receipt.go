@@ -37,8 +37,8 @@ func receiptOf(cluster [16]byte, id queues.LeaseID) string {
 	return base64.StdEncoding.EncodeToString(seal(cluster, b))
 }
 
-// parseReceipt returns the lease that a receipt handle stands for; ok is false if it
-// is none of this cluster.
+// parseReceipt returns the lease that a receipt handle encodes. ok is false if the handle is
+// malformed or was not issued by this cluster.
 func parseReceipt(cluster [16]byte, handle string) (id queues.LeaseID, ok bool) {
 	b, err := base64.StdEncoding.DecodeString(handle)
 	if err != nil || len(b) <= receiptSum || b[0] != receiptVersion {

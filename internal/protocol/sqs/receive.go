@@ -47,7 +47,8 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 }
 
 // receiveReserved receives as many messages as the memory budget has room for. A long poll
-// reserves nothing while it waits: the broker reserves its messages until they arrive.
+// reserves no memory while it waits; the broker reserves memory for its messages until they are
+// handed to this request.
 func (r *request) receiveReserved(spec *Receive) (got []queues.Delivery, err error) {
 	size := r.queue.MessageSize()
 	spec.Arrived = r.HoldMessages

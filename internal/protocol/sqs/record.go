@@ -15,11 +15,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A message as a record (docs/protocol/mapping.md): the body is the value, the group the
-// key. The first headers are for SQS's own readers, and each attribute is a header of its name.
+// A message is stored as a record (docs/protocol/mapping.md): the body becomes the value, and
+// the message group id the key. The record starts with internal headers that only SQS reads,
+// followed by one header per message attribute, with the attribute's name.
 //
-// headerNamedTypes has the attributes' types by name. headerTypes has them by position, for
-// nodes of commit 2fcfbc7, which ignore the other header because no attribute can have its name.
+// headerNamedTypes maps attribute names to their types. headerTypes lists the types by
+// position, for nodes that run commit 2fcfbc7. Those nodes ignore headerNamedTypes, because its
+// name is not a valid attribute name.
 const (
 	headerDeduplication = "sqs.deduplication-id"
 	headerTrace         = "sqs.trace"
@@ -52,11 +54,11 @@ func toRecord(m *sendEntry, deduplication, trace []byte, sender string, now int6
 		return r
 	}
 	types, named := make([]string, len(m.Attributes)), make(map[string]string, len(m.Attributes))
-	for i, a := range slices.Backward(m.Attributes) { // of a repeated name, readers get the first
+	for i, a := range slices.Backward(m.Attributes) { // backwards, so that the first of two equal names wins, as it does for readers
 		types[i] = a.Value.DataType
 		named[typeKey([]byte(a.Name), a.Value.bytes())] = a.Value.DataType
 	}
-	encoded, _ := json.Marshal(named) // strings have no error
+	encoded, _ := json.Marshal(named) // cannot fail: only strings
 	r.Headers.Add(headerNamedTypes, encoded)
 	encoded, _ = json.Marshal(types)
 	r.Headers.Add(headerTypes, encoded)
@@ -96,8 +98,8 @@ type received struct {
 	offset    record.Offset
 }
 
-// fromRecord returns the message of a record of a partition, which another protocol may
-// have written.
+// fromRecord converts a record of the given partition to an SQS message. The record may have
+// been written through another protocol.
 func fromRecord(r *record.Record, partition record.PartitionID) received {
 	m := received{body: r.Value, partition: partition, offset: r.Offset}
 	if r.Value == nil {
@@ -118,7 +120,7 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 	if encoded, ok := r.Headers.Get(headerNamedTypes); ok && json.Unmarshal(encoded, &named) != nil {
 		named = nil // another program's header
 	}
-	var types []string // of the next headers, in a record without named types
+	var types []string // types of the following headers, by position; used if named is nil
 	for name, value := range r.Headers.All() {
 		if named != nil && m.addNamed(named, name, value) {
 			continue
@@ -160,8 +162,9 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 	return m
 }
 
-// addNamed adds a header as an attribute of the type that named has for it, and reports whether
-// it did. It does not if a forwarding program has given the header a value of another type.
+// addNamed adds a header as a message attribute, with the type that the map named lists for it,
+// and reports whether it did. It refuses a value that is invalid for that type, which happens
+// if a program that forwarded the record changed the header.
 func (m *received) addNamed(named map[string]string, name, value []byte) bool {
 	dataType, ok := named[typeKey(name, value)]
 	if !ok || !canBeAttribute(string(name), dataType, value) || m.has(string(name)) ||

@@ -68,8 +68,9 @@ func TestForwardedTextIsNoNumber(t *testing.T) {
 	}
 }
 
-// Commit 2fcfbc7 writes and reads types by position, skips headers that no attribute can be
-// named like, and took any text for a number.
+// Records written by commit 2fcfbc7 stay readable, and that commit can read new records. It
+// stores attribute types by position, skips headers whose names are not valid attribute names,
+// and accepted any text as a Number.
 func TestTypesByPosition(t *testing.T) {
 	old := [][2]string{{headerSender, "ann"}, {headerTypes, `["Number","Binary"]`}, {"count", "many"}, {"raw", "text"}}
 	if got := attributesOf(fromRecord(recordOf(old...), 1)); !maps.Equal(got, map[string]string{"count": "Number many", "raw": "Binary text"}) {

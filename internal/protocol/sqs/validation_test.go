@@ -64,7 +64,7 @@ func TestSpellingOfAttributes(t *testing.T) {
 	c.set(fifo, loose...)
 	c.must("SendMessage", `{"QueueUrl":"`+fifo+`","MessageBody":"x","MessageGroupId":"a"}`)
 
-	// As an earlier release stored it.
+	// Store the policy without canonicalizing it, as an earlier release did.
 	if err := c.engine.Queue("", "jobs.fifo").Change(func(c *Config) error { c.Attributes[policy] = `{ "Id": "a b" }`; return nil }); err != nil {
 		t.Fatal(err)
 	}

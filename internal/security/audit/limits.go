@@ -9,8 +9,9 @@ const (
 	// maxField bounds one field of a line, in bytes.
 	maxField = 1 << 10
 
-	// firstDelay and maxDelay bound the delay of the answer to a failed login. An address
-	// starts over after failureMemory without a failure; maxAddresses are remembered.
+	// firstDelay and maxDelay bound the delay before a failed login is answered. An address's
+	// delay resets to firstDelay after failureMemory without a failed login. At most
+	// maxAddresses addresses are tracked.
 	firstDelay    = 100 * time.Millisecond
 	maxDelay      = 3200 * time.Millisecond
 	failureMemory = 10 * time.Minute

@@ -59,8 +59,8 @@ func (c *keyCache) get() *keySet {
 	return c.loadIfDue()
 }
 
-// reload reloads the key set, if a load is due, after no key has verified a token: the provider
-// may have rotated its keys.
+// reload reloads the key set, unless that was tried within reloadPause. It is called when no
+// known key verifies a token, because the provider may have rotated its keys.
 func (c *keyCache) reload() *keySet {
 	c.loading.Lock()
 	defer c.loading.Unlock()

@@ -102,8 +102,8 @@ func verifySignature(token *jwt.JSONWebToken, set *keySet) (*claims, error) {
 	return nil, errors.New("the token's signature is wrong, or its claims are malformed")
 }
 
-// check validates the claims of a token whose signature is valid. Expiry has no leeway, because
-// the session would end at once.
+// check validates the claims of a token whose signature is valid. No clock skew is allowed for
+// the expiry, because a session with an expired token would end immediately anyway.
 func (v *Verifier) check(c *jwt.Claims) error {
 	switch now := v.opts.Clock.Now(); {
 	case c.Issuer != v.opts.Issuer:

@@ -16,8 +16,7 @@ type Content struct {
 // ErrTooLarge reports a message body larger than RabbitMQ's maximum.
 var ErrTooLarge = errors.New("the message is too large")
 
-// ErrFinished is returned once the server has ended the connection as it was asked
-// to.
+// ErrFinished is returned once the server has answered the connection.close sent by Finish.
 var ErrFinished = errors.New("the connection is finished")
 
 // FrameMax returns the largest frame that may be written, in bytes.

@@ -18,8 +18,8 @@ const (
 	minReadBuffer = 4 << 10
 	maxReadBuffer = 256 << 10
 
-	// defaultHeartbeat and defaultTimeout, for connecting, are those of RabbitMQ's
-	// own client.
+	// The default heartbeat interval and connection timeout are the same as in RabbitMQ's own
+	// client.
 	defaultHeartbeat = 10 * time.Second
 	defaultTimeout   = time.Minute
 )

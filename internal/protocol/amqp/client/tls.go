@@ -26,7 +26,8 @@ func (t *TLS) config(fs vfs.FS) (*tls.Config, error) {
 		config.Certificates = []tls.Certificate{pair}
 	}
 	if t.ServerName == "" && !t.Unverified {
-		// crypto/tls verifies both chain and host name, or neither.
+		// crypto/tls cannot verify the chain without also verifying the host name, so turn its
+		// verification off and check the chain separately.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(s tls.ConnectionState) error { return verifyChain(s.PeerCertificates, config.RootCAs) }
 	}

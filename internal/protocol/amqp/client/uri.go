@@ -56,7 +56,7 @@ func (u *URI) Local() bool { return u.Host == "" }
 func ParseURI(text, vhost string) (*URI, error) {
 	p, err := url.Parse(text)
 	if err != nil {
-		return nil, errors.New("it cannot be read as a URI") // the error would quote it
+		return nil, errors.New("it cannot be read as a URI") // url.Parse's error would quote the URI, password included
 	}
 	scheme := strings.ToLower(p.Scheme)
 	if scheme != "amqp" && scheme != "amqps" {

@@ -14,7 +14,7 @@ import (
 func FromJSON(o map[string]any) (Table, error) { return tableAt(o, 0) }
 
 func tableAt(o map[string]any, depth int) (Table, error) {
-	if depth > maxDepth { // each level is copied into the one around it
+	if depth > maxDepth { // check early: each nesting level copies all the levels inside it
 		return nil, fmt.Errorf("nested more than %d levels deep", maxDepth)
 	}
 	var t Table

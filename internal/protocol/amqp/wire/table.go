@@ -214,9 +214,8 @@ func (v Value) Timestamp() (sec uint64, ok bool) {
 	return binary.BigEndian.Uint64(v.Raw), true
 }
 
-// Normalize makes a well-formed table readable for every client, in place:
-// RabbitMQ reads the tags l and L alike and writes l, and several clients know
-// only that.
+// Normalize rewrites the 64-bit integer tag L to l in a well-formed table, in place. RabbitMQ
+// accepts both tags and writes only l, and several clients cannot read L.
 func (t Table) Normalize() {
 	for len(t) > 0 {
 		t = normalizeValue(t[1+int(t[0]):])
@@ -282,7 +281,7 @@ func (t Table) AppendString(name, value string) Table {
 	return append(binary.BigEndian.AppendUint32(t, uint32(len(value))), value...)
 }
 
-// AppendInt appends a field of 64 bits.
+// AppendInt appends a 64-bit integer field.
 func (t Table) AppendInt(name string, value int64) Table {
 	return binary.BigEndian.AppendUint64(append(t.name(name), TagInt64), uint64(value))
 }

@@ -92,7 +92,7 @@ func TestTableReadsEveryTag(t *testing.T) {
 func TestTableFaults(t *testing.T) {
 	for i := range raw {
 		if cut := raw[:i]; cut.Valid() {
-			// What remains must be whole fields.
+			// A truncated table that is still valid must consist of whole fields.
 			if n := len(slices.Collect(keys(cut))); n == 0 && i > 0 || !bytes.Equal(cut.Without(nil, "-"), cut) {
 				t.Errorf("%d of %d bytes are valid, with %d fields", i, len(raw), n)
 			}

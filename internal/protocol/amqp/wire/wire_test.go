@@ -185,7 +185,7 @@ func TestContentHeader(t *testing.T) {
 	}
 }
 
-// TestHotPathsAllocateNothing: reading a publish or an ack, writing a delivery.
+// Decoding a publish or an ack, and encoding a delivery, do not allocate.
 func TestHotPathsAllocateNothing(t *testing.T) {
 	props := Properties{Flags: HasHeaders | HasDeliveryMode, DeliveryMode: 2, Headers: Table(nil).AppendInt("n", 1)}
 	in := AppendMethod(nil, 1, &BasicPublish{Exchange: []byte("e"), RoutingKey: []byte("k")})

@@ -43,7 +43,7 @@ func ParseFetch(body []byte, version int16) (FetchRequest, error) {
 		r = f.Forgotten().end()
 	}
 	if version >= 11 {
-		r.str(version >= fetchFlexible) // rack: there is no nearer replica to name
+		r.str(version >= fetchFlexible) // rack id: unused, since there is no fetching from followers
 	}
 	if version >= fetchFlexible {
 		r.tags()
@@ -203,7 +203,8 @@ type FetchedPartition struct {
 	Diverging *EpochEnd
 	// Leader is the hint that goes with NOT_LEADER_OR_FOLLOWER (version 12).
 	Leader Leader
-	// Records are consecutive whole batches; none is an empty set, not null.
+	// Records are consecutive whole batches. No batches are encoded as an empty record set, not
+	// as null.
 	Records [][]byte
 	// Size is the number of bytes in Records.
 	Size int
@@ -270,8 +271,8 @@ func (f FetchResponse) partitionTags(out *Output, a *FetchedPartition) {
 // EndTopic ends a topic.
 func (f FetchResponse) EndTopic(out *Output) { out.B = f.noTags(out.B) }
 
-// End writes what comes after the topics. The nodes are those that the hints
-// name (version 16).
+// End writes the fields after the topics. nodes are the endpoints of the leaders named in
+// leader hints (version 16).
 func (f FetchResponse) End(out *Output, nodes []Endpoint) {
 	if f.Version >= 16 && len(nodes) > 0 {
 		out.B = appendEndpoints(append(out.B, 1), 0, nodes)

@@ -28,7 +28,7 @@ func fillValue(v reflect.Value, r *rand.Rand) {
 		}
 	case reflect.Slice:
 		if r.IntN(8) == 0 && v.Type().Elem().Kind() == reflect.Uint8 {
-			return // null where it may be
+			return // leave the byte slice nil, to test nullable fields
 		}
 		v.Set(reflect.MakeSlice(v.Type(), r.IntN(4), 4))
 		fallthrough
@@ -56,7 +56,8 @@ func fillValue(v reflect.Value, r *rand.Rand) {
 	}
 }
 
-// requests returns a constructor, by key, for every request that has a shape.
+// requests returns a constructor, by API key, for every request whose layout is in the table
+// shapes.
 func requests() map[int16]func() kmsg.Request {
 	out := make(map[int16]func() kmsg.Request)
 	for key, s := range shapes {

@@ -18,8 +18,8 @@ func FrameLength(prefix [LengthSize]byte, limit int) (int, error) {
 	return int(n), nil
 }
 
-// TokenLength returns the length of a token that comes without a header, in bytes: at
-// most limit.
+// TokenLength returns the length in bytes of a raw SASL token, which has no request header. It
+// fails if the length exceeds limit.
 func TokenLength(prefix [LengthSize]byte, limit int) (int, error) {
 	n := int32(binary.BigEndian.Uint32(prefix[:]))
 	if n < 0 || int(n) > limit {
@@ -81,16 +81,15 @@ func ParseFallbackHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
-// Flexible reports whether requests and responses of this key and version use
-// the compact encoding with tagged fields (KIP-482). Keys without a shape are
-// not flexible.
+// Flexible reports whether requests and responses of this key and version use the compact
+// encoding with tagged fields (KIP-482). It returns false for a key that is not served.
 func Flexible(key, version int16) bool {
 	s := lookup(key)
 	return s != nil && version >= s.flexible
 }
 
-// keyAPIVersions is the one response whose header never has tags, since its
-// reader cannot know yet what the server speaks.
+// keyAPIVersions is the key of ApiVersions. Its response header never has tagged fields,
+// because the client does not know yet which versions the server supports.
 const keyAPIVersions = 18
 
 // AppendResponseHeader appends the header of the response to h.

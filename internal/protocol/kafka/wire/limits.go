@@ -1,11 +1,11 @@
 package wire
 
 const (
-	// maxElements bounds the elements of all arrays in a request together. One can take two
-	// bytes on the wire and a few hundred once it is decoded and answered.
+	// maxElements bounds the total number of array elements in a request. An element can take
+	// two bytes on the wire, but a few hundred bytes once it is decoded and answered.
 	maxElements = 1 << 19
-	// MaxTags is the number of tagged fields that one structure may carry. The
-	// protocol defines a handful; what it does not define is skipped.
+	// MaxTags is the most tagged fields that one structure may carry. The protocol defines only
+	// a few; unknown tags are skipped.
 	MaxTags = 64
 
 	// maxKeptOutput is the most scratch memory, in bytes, that an Output keeps

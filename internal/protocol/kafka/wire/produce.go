@@ -137,7 +137,8 @@ func (p ProduceResponse) Topic(dst []byte, w *ProduceWalk) []byte {
 	return appendCount(dst, w.Partitions, p.flexible())
 }
 
-// Leader is a hint at who leads a partition. Node -1: no hint.
+// Leader is a leader hint: the partition's current leader and epoch, sent with an error. Node
+// is -1 if there is no hint.
 type Leader struct{ Node, Epoch int32 }
 
 // NoLeader is the absence of a hint.
@@ -192,8 +193,8 @@ func (p ProduceResponse) Partition(dst []byte, a *ProducedPartition) []byte {
 // EndTopic ends a topic.
 func (p ProduceResponse) EndTopic(dst []byte) []byte { return p.noTags(dst) }
 
-// End appends what comes after the topics. The nodes are those that the hints
-// name (version 10).
+// End appends the fields after the topics. nodes are the endpoints of the leaders named in
+// leader hints (version 10).
 func (p ProduceResponse) End(dst []byte, throttleMillis int32, nodes []Endpoint) []byte {
 	dst = appendInt32(dst, throttleMillis)
 	if p.Version >= 10 && len(nodes) > 0 {

@@ -35,10 +35,10 @@ func lookup(key int16) *shape {
 	return shapes[key]
 }
 
-// Check walks the body of a request that kmsg is to decode, without allocating:
-// every string, tagged field and array element must lie within the bytes that
-// are there. So decoding allocates no more than a small multiple of the frame,
-// and no count makes it spin. Trailing bytes are allowed, as Kafka allows them.
+// Check validates the body of a request before kmsg decodes it, without allocating: every
+// string, tagged field and array element must lie within the body. Decoding then allocates no
+// more than a small multiple of the frame size, and a forged count cannot make it loop for
+// long. Trailing bytes are allowed, as in Kafka.
 func Check(key, version int16, body []byte) error {
 	s := lookup(key)
 	if s == nil {

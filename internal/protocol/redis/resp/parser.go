@@ -96,14 +96,14 @@ func (p *Parser) argument(b []byte) (ok bool, err error) {
 		return false, nil
 	}
 	p.spans = append(p.spans, span{p.pos, end})
-	p.pos, p.bulk = end+2, 0 // Redis does not look at the end of the line either
+	p.pos, p.bulk = end+2, 0 // skip the CRLF without checking it, as Redis does
 	return true, nil
 }
 
 // length reads a line that is a length. ok is false while its end has not come.
 func (p *Parser) length(b []byte, most int, endless, invalid string) (n int, ok bool, err error) {
 	line := b[p.pos:]
-	if len(line) > 3 && line[2] == '\r' && int(line[1]-'0') <= min(9, most) { // most have one digit
+	if len(line) > 3 && line[2] == '\r' && int(line[1]-'0') <= min(9, most) { // fast path: most lengths have one digit
 		p.pos += 4
 		return int(line[1] - '0'), true, nil
 	}
