@@ -7,9 +7,9 @@ import (
 	"math"
 )
 
-// Builder packs records into one batch. The zero value, Reset or not, builds
-// an uncompressed batch without a producer. It is reused from batch to batch
-// and is not safe for concurrent use.
+// Builder packs records into one batch. The zero value needs no Reset, and builds an
+// uncompressed batch without a producer. A Builder can be reused for many batches and is not
+// safe for concurrent use.
 type Builder struct {
 	header Header
 	// batch is room for the header, then the records.
@@ -121,8 +121,8 @@ func (b *Builder) Batch() ([]byte, error) {
 	return b.batch, nil
 }
 
-// AppendTo appends the finished batch to dst. The builder stays as it was, so
-// that more may be added for a longer one.
+// AppendTo appends the finished batch to dst. The builder is unchanged, so the caller may add
+// more records and build a longer batch.
 func (b *Builder) AppendTo(dst []byte) ([]byte, error) {
 	b.begin()
 	if b.header.Codec() != None {

@@ -21,10 +21,10 @@ func Compress(dst []byte, c Codec, src []byte) ([]byte, error) {
 	return CompressLevel(dst, c, c.DefaultLevel(), src)
 }
 
-// CompressLevel is Compress with a level, in the numbers of Kafka's
-// compression.gzip.level (1 to 9, -1 for the default), compression.lz4.level (1
-// to 17) and compression.zstd.level (up to 22). The libraries have fewer levels;
-// the nearest is taken. None and Snappy have none.
+// CompressLevel is Compress with a level, numbered as in Kafka's compression.gzip.level (1 to
+// 9, -1 for the default), compression.lz4.level (1 to 17) and compression.zstd.level (up to
+// 22). The Go libraries have fewer levels, so the nearest one is used. None and Snappy ignore
+// the level.
 func CompressLevel(dst []byte, c Codec, level int32, src []byte) ([]byte, error) {
 	switch c {
 	case None:
@@ -69,7 +69,8 @@ func Decompress(dst []byte, c Codec, src []byte) ([]byte, error) {
 	}
 }
 
-// Coders are costly to make and hold no state between uses.
+// Compressors and decompressors are pooled, because they are expensive to create and keep no
+// state between uses.
 var (
 	gzipWriters [gzip.BestCompression - gzip.DefaultCompression + 1]sync.Pool // indexed by level + 1
 	gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}

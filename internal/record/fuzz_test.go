@@ -77,7 +77,8 @@ func FuzzResummed(f *testing.F) {
 	})
 }
 
-// FuzzDecompress: no compressed bytes make a codec panic or break the bound.
+// FuzzDecompress checks that no input makes a codec panic or produce more than MaxInflated
+// bytes.
 func FuzzDecompress(f *testing.F) {
 	for c := None; c <= Zstd; c++ {
 		b, err := Compress(nil, c, bytes.Repeat([]byte("polylog "), 40))

@@ -29,8 +29,8 @@ type Term uint64
 // Offset numbers a record of a partition, from 0.
 type Offset int64
 
-// Epoch is a partition's leader epoch as clients see it: its base plus the
-// group's term.
+// Epoch is a partition's leader epoch as clients see it: the partition's base epoch plus the
+// term of its Raft group.
 type Epoch int32
 
 // LogTime is a shard's leader-stamped, monotone time in milliseconds since the

@@ -13,10 +13,10 @@ const (
 	HeaderOrigin          = "polylog.origin"
 )
 
-// RenamedPrefix escapes header names for a reader whose protocol shows key, value and headers
-// under one set of names. A header gets the prefix if its Stem is a name that the protocol
-// reserves, so "key" becomes "header.key" and that "header.header.key". No two names become
-// the same, and none becomes a reserved one.
+// RenamedPrefix escapes header names for protocols that show a record's key, value and headers
+// in one namespace. A header gets the prefix if its Stem is a name that the protocol reserves:
+// "key" becomes "header.key", and "header.key" becomes "header.header.key". So distinct names
+// stay distinct, and no header takes a reserved name.
 const RenamedPrefix = "header."
 
 // Stem returns a header name without any leading RenamedPrefix. The result aliases name.
@@ -27,8 +27,8 @@ func Stem(name []byte) []byte {
 	return name
 }
 
-// InternalHeader reports whether a header is one of the above. Kafka readers see those, and
-// readers of other protocols do not.
+// InternalHeader reports whether name is one of the internal headers, such as HeaderOrigin.
+// Kafka clients see internal headers, and clients of other protocols do not.
 func InternalHeader(name []byte) bool {
 	switch string(name) {
 	case HeaderAMQPProperties, HeaderAMQPBlindCopies, HeaderSQSTypes, HeaderSQSNamedTypes, HeaderRedisFields, HeaderOrigin:

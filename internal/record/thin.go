@@ -16,7 +16,7 @@ type Thinning struct {
 	Horizon int64
 	Always  bool
 
-	stays []bool // by record
+	stays []bool // whether each record is kept
 	raw   []byte // the encoded records that are kept
 }
 
@@ -108,7 +108,7 @@ func (h *Header) thinned(dst, body []byte, stays []bool, base int64) []byte {
 // appendRecord appends a record in its stored form.
 func appendRecord(dst []byte, r *Record, time, delta int64) []byte {
 	size := 1 + varintLen(time) + varintLen(delta) + bytesLen(r.Key) + bytesLen(r.Value) + varintLen(int64(r.Headers.n)) + len(r.Headers.raw)
-	dst = slices.Grow(dst, binary.MaxVarintLen64+size) // at once, since it may be large
+	dst = slices.Grow(dst, binary.MaxVarintLen64+size) // grow only once, since the record may be large
 	dst = binary.AppendVarint(dst, int64(size))
 	dst = append(dst, 0) // attributes
 	dst = binary.AppendVarint(dst, time)

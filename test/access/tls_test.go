@@ -77,7 +77,8 @@ var sessions = map[string]func(s *harness.Server, config *tls.Config) (session, 
 	},
 }
 
-// keepBusy makes requests until stop is closed, in turn on one lasting connection and on new ones.
+// keepBusy sends requests until stop is closed, alternating between one long-lived connection
+// and new connections.
 func keepBusy(ctx context.Context, stop <-chan struct{}, open func() (session, error)) error {
 	lasting, err := open()
 	if err != nil {
@@ -101,8 +102,9 @@ func keepBusy(ctx context.Context, stop <-chan struct{}, open func() (session, e
 	}
 }
 
-// TestCertificatesAreReplacedUnderLoad overwrites certificate and key again and again, each time
-// as soon as every protocol has shown the last one. No request may fail.
+// TestCertificatesAreReplacedUnderLoad repeatedly overwrites the certificate and key, each time
+// as soon as every protocol's listener has presented the previous certificate. No request may
+// fail.
 func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	authority, err := pki.New(t.TempDir())

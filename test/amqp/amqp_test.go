@@ -17,7 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// limit is how long anything may take.
+// limit is the timeout of every wait in these tests.
 const limit = 30 * time.Second
 
 func dial(t *testing.T, s *harness.Server) *amqp.Connection {

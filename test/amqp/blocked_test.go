@@ -75,8 +75,8 @@ func TestBlockedWhileTheDiskIsFull(t *testing.T) {
 	publish(t, ch, "q", "last")
 }
 
-// TestBlockedWhileMemoryIsLow: the same with a limit of memory, which is changed
-// while the server runs.
+// TestBlockedWhileMemoryIsLow: publishers are notified and blocked while memory use is above
+// the limit, which the test changes while the server runs.
 func TestBlockedWhileMemoryIsLow(t *testing.T) {
 	s := harness.Start(t)
 	limitTo := func(amount string) {

@@ -22,7 +22,7 @@ func run(t *testing.T, s *harness.Server, says string, args ...string) {
 	}
 }
 
-// read reads n different values that a Kafka client gets, each once.
+// read polls a Kafka client until it has n distinct values, and checks that none arrives twice.
 func read(t *testing.T, k *kgo.Client, n int) map[string]bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
@@ -70,9 +70,10 @@ func drain(t *testing.T, n int, reject func(body string) bool, workers ...<-chan
 
 func never(string) bool { return false }
 
-// TestKafkaTopicDrainedByWorkers: AMQP's workers share a Kafka topic of several
-// partitions while a consumer group reads it; what they reject is dead-lettered
-// by a policy, redriven into the topic from the command line, and read by both.
+// TestKafkaTopicDrainedByWorkers: AMQP workers share the records of a Kafka topic with several
+// partitions while a consumer group also reads it. A policy dead-letters the records that the
+// workers reject. The CLI redrives those into the topic, where both the workers and the group
+// read them.
 func TestKafkaTopicDrainedByWorkers(t *testing.T) {
 	s := harness.Start(t)
 	run(t, s, "created", "topic", "create", "events", "-p", "4")
@@ -80,7 +81,7 @@ func TestKafkaTopicDrainedByWorkers(t *testing.T) {
 	c := dial(t, s)
 	ch := channel(t, c)
 	declare(t, ch, "dead", nil)
-	declare(t, ch, "events", nil) // as frameworks do
+	declare(t, ch, "events", nil) // frameworks declare a queue before they consume it
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	group := kafka(t, s, kgo.ConsumeTopics("events"), kgo.ConsumerGroup("readers"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -110,8 +111,8 @@ func TestKafkaTopicDrainedByWorkers(t *testing.T) {
 	}
 }
 
-// TestQueueReplayedWhileWorkersDrain: a queue that keeps its messages is replayed
-// from the start by a consumer group while workers drain it, and after.
+// TestQueueReplayedWhileWorkersDrain: a Kafka consumer group replays a queue with retention
+// from the start, both while AMQP workers drain the queue and afterwards.
 func TestQueueReplayedWhileWorkersDrain(t *testing.T) {
 	s := harness.Start(t)
 	run(t, s, "", "policy", "set", "keep", "^orders$", "retention-ms=3600000")

@@ -83,7 +83,7 @@ func TestTLS(t *testing.T) {
 	})
 }
 
-// browse asks over HTTPS, with a certificate and without.
+// browse sends HTTPS requests with and without a client certificate.
 func browse(t *testing.T, p *pki.Authority, s *harness.Server, guest tls.Certificate) {
 	t.Helper()
 	for _, own := range [][]tls.Certificate{{guest}, nil} {

@@ -87,7 +87,7 @@ func TestFIFO(t *testing.T) {
 	if bodies(rest) != "a2" {
 		t.Errorf("the rest: %s", bodies(rest))
 	}
-	if more := receive(t, c, queue, 600, 10); bodies(more) != "a2" { // its time has passed
+	if more := receive(t, c, queue, 600, 10); bodies(more) != "a2" { // its visibility timeout has expired
 		t.Errorf("received again: %s", bodies(more))
 	}
 	_, err = c.DeleteMessage(t.Context(), &sqs.DeleteMessageInput{QueueUrl: &queue, ReceiptHandle: rest[0].ReceiptHandle})

@@ -14,7 +14,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 )
 
-// refused are the members that the service does not know, with the reason.
+// refused lists the fields of the SDK's API structures that Polylog does not support, with the
+// reason.
 var refused = map[string]string{
 	"StringListValues":  "Amazon has only the name: no release implements it",
 	"BinaryListValues":  "as StringListValues",
@@ -69,7 +70,7 @@ func (s shapes) compareClient(t *testing.T, client reflect.Type, absent ...strin
 	found := 0
 	for m := range client.Methods() {
 		if m.Type.NumIn() != 4 || m.Type.NumOut() != 2 || !strings.HasSuffix(m.Type.In(2).String(), "Input") {
-			continue // Options
+			continue // not an operation, such as the Options method
 		}
 		if slices.ContainsFunc(absent, func(word string) bool { return strings.Contains(m.Name, word) }) {
 			continue
@@ -116,7 +117,8 @@ func (s shapes) compare(t *testing.T, path, name string, theirs reflect.Type) {
 	}
 }
 
-// kindOf returns the type of a member as the file spells it, and the structure in it.
+// kindOf returns a field's type in the notation of shapes.txt, and the structure type that the
+// field contains, if any.
 func kindOf(t reflect.Type) (kind string, inner reflect.Type) {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()

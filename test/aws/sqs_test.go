@@ -129,7 +129,8 @@ func TestDeadLetters(t *testing.T) {
 	if got := receive(t, c, queue, 60, 10); len(got) != 1 || *got[0].Body != "poison" || *got[0].MessageId != id {
 		t.Errorf("moved back: %v", got)
 	}
-	// A message arrives before it is removed from its source, which ends the task.
+	// A message arrives at its destination before it is removed from the source, and only that
+	// removal completes the move task. So wait for the task.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	list := &sqs.ListMessageMoveTasksInput{SourceArn: aws.String(arn)}
@@ -142,7 +143,8 @@ func TestDeadLetters(t *testing.T) {
 	}
 }
 
-// TestMoveOverCrash kills the server while dead letters are moved: each comes once.
+// TestMoveOverCrash kills the server while dead letters are being redriven. Each message must
+// arrive exactly once.
 func TestMoveOverCrash(t *testing.T) {
 	s := harness.Start(t)
 	c := client(s)

@@ -100,8 +100,8 @@ func overtake(t *testing.T, a *asker) {
 	forOvertakings(t, "later", func(t *testing.T, o overtaking) { a.expect(t, o.later, o.ok) })
 }
 
-// checkOvertakings checks, after the node that was asked first has returned, that the later
-// requests still hold.
+// checkOvertakings runs after the node that received the abandoned requests has rejoined the
+// cluster. It checks that those requests have not undone the later ones.
 func checkOvertakings(t *testing.T, returned, other *asker) {
 	t.Helper()
 	// A node forwards commands in order, so these writes to all shards follow the abandoned ones.
@@ -133,7 +133,7 @@ type transactor struct {
 	epoch    int16
 }
 
-const transactorID = "processor" // of the transactions and of the group, so one node coordinates both
+const transactorID = "processor" // transactional id and group id, so one node coordinates both
 
 func (x transactor) addGroup() request {
 	return viaKafka(&kmsg.AddOffsetsToTxnRequest{TransactionalID: transactorID, ProducerID: x.producer, ProducerEpoch: x.epoch, Group: transactorID})
@@ -201,8 +201,9 @@ func TestRequestsAbandonedAtANodeThatIsCutOff(t *testing.T) {
 	}
 }
 
-// TestANodeThatWasFrozen finds requests in its sockets when it continues. It must drop those
-// whose clients have gone, and must not deny the objects that were created meanwhile.
+// TestANodeThatWasFrozen: a node finds requests waiting in its sockets when it resumes. It must
+// drop the requests of clients that have disconnected, and must not report as missing the
+// objects that were created while it was frozen.
 func TestANodeThatWasFrozen(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
@@ -234,7 +235,8 @@ func TestANodeThatWasFrozen(t *testing.T) {
 		}, "<nil>"},
 		"AMQP login": {dialAMQP("ann:secret-enough", "tenant"), "<nil>"},
 	}
-	// The node continues once the requests lie in its sockets, or else soon after.
+	// Resume the frozen node after a delay, by which the requests are usually waiting in its
+	// sockets.
 	defer time.AfterFunc(500*time.Millisecond, frozen.Thaw).Stop()
 	for name, got := range askAll(t.Context(), askersOf(t, servers)[3], lookups) {
 		// On a slow machine the node may need too long to reconnect.
@@ -278,8 +280,8 @@ func dialAMQP(login, vhost string) request {
 	}
 }
 
-// TestImpatientClientsDuringAnElection: the clients give up long before there is a new leader, so
-// their requests must not reach it.
+// TestImpatientClientsDuringAnElection: the clients give up long before a new leader is
+// elected, so their requests must never reach the new leader.
 func TestImpatientClientsDuringAnElection(t *testing.T) {
 	t.Parallel()
 	servers := three(t, fewShards...)

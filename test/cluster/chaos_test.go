@@ -37,8 +37,9 @@ func cut(match string, pairs ...string) func(l *lab, a, b, c uint64) func() {
 	}
 }
 
-// dialled matches the connections that the sender has opened. A node sends over those
-// only, so dropping them cuts one direction and leaves the other one working.
+// dialled is an nftables match for the connections that the sending node has opened. A node
+// sends only over connections that it opened, so dropping those cuts one direction and leaves
+// the other working.
 const dialled = "tcp dport " + peerPort
 
 var failures = []failure{
@@ -127,10 +128,11 @@ func (l *lab) endure(f failure, random *rand.Rand, records *load, messages *queu
 	<-over
 }
 
-// restartHung restarts nodes that gave up on their disk. No other exit is expected.
+// restartHung restarts the nodes that exited because their disk stalled. No other exit is
+// expected.
 func (l *lab) restartHung() {
 	for id, s := range l.servers {
-		// A node that has given up may not have exited yet.
+		// A node that is shutting down because of its disk may not have exited yet.
 		eventually(l.t, "a node answers or exits", func() bool {
 			_, _, code := s.CLI("", "cluster", "status")
 			return code == 0 || s.Exited()

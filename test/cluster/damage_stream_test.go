@@ -8,7 +8,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// TestStreamConsumerMeetsDamage: it waits for the repair, and gets every record.
+// TestStreamConsumerMeetsDamage: a stream consumer that reaches a damaged record waits for the
+// repair, and receives every record.
 func TestStreamConsumerMeetsDamage(t *testing.T) {
 	t.Parallel()
 	servers := three(t, "--disk-scrub-rate", "0")

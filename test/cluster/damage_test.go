@@ -286,13 +286,13 @@ func TestNoGoodCopy(t *testing.T) {
 	readArchive(t, servers[1].Kafka())
 }
 
-// TestUpgradeWithDamage: no repair is fetched before the upgrade is final, so the consumer can
-// continue only because another node takes over the shard.
+// TestUpgradeWithDamage: nodes do not fetch repairs from each other until the upgrade is
+// finalized, so the consumer can continue only because another node takes over the shard.
 func TestUpgradeWithDamage(t *testing.T) {
 	t.Parallel()
 	servers := threeReleased(t)
 	for _, s := range servers {
-		s.Machine.Binary = "" // from the restart on
+		s.Machine.Binary = "" // use the binary under test after the restart
 	}
 	fillArchive(t, servers)
 	until(t, servers[1], "balanced", spread)

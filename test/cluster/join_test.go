@@ -27,7 +27,7 @@ func withAnotherSecret(t *testing.T, token string) string {
 	return prefix + base64.RawURLEncoding.EncodeToString(append(b, sum[:checksumSize]...))
 }
 
-// TestALostNodeIsReplaced: its disk is gone, and a new node takes its place.
+// TestALostNodeIsReplaced: a node loses its disk, and a new node takes its place.
 func TestALostNodeIsReplaced(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
@@ -103,7 +103,7 @@ func TestTheMajorityIsLost(t *testing.T) {
 	l.progress(20)
 	l.end(servers[2].Kafka())
 	servers[2].Stop()
-	servers[2].Restart() // it is ready when it has all that was committed
+	servers[2].Restart() // a node is ready only once it has all committed entries
 	for id := uint64(1); id <= 3; id++ {
 		servers[id].Kill()
 	}

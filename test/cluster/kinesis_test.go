@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/test/streams"
 )
 
-// TestKinesisAtAnyNode: writers change the node with every request while each node in turn
-// reshards. Every node then has each key in order.
+// TestKinesisAtAnyNode: writers send each request to a different node, while the stream is
+// resharded through each node in turn. Every node must then return each key's records in order.
 func TestKinesisAtAnyNode(t *testing.T) {
 	var clients []*kinesis.Client
 	for _, s := range three(t) {

@@ -12,9 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// The lab is three machines around a router, each a network namespace of its own. The
-// test and its clients run in the router's. No interface leads to the real machine's
-// network, whose rules and routes stay untouched.
+// The lab is three machines connected to a router, each in its own network namespace. The test
+// and its clients run in the router's namespace. No interface leads to the host's network,
+// whose firewall rules and routes stay untouched.
 
 const (
 	// labVariable names the router's namespace to the test binary that runs in it.

@@ -33,7 +33,7 @@ type load struct {
 	mu      sync.Mutex
 	acked   map[int32][]int64 // offsets, by number
 	total   int
-	slowest time.Duration // between two answers
+	slowest time.Duration // longest gap between two acknowledgements
 	last    time.Time
 }
 
@@ -41,7 +41,7 @@ func options(seeds ...string) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(seeds...), kgo.DialTimeout(time.Second), kgo.AlwaysRetryEOF(),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
-		kgo.MetadataMinAge(20 * time.Millisecond), kgo.MetadataMaxAge(500 * time.Millisecond), // the cluster grows
+		kgo.MetadataMinAge(20 * time.Millisecond), kgo.MetadataMaxAge(500 * time.Millisecond), // refresh often, since nodes join during the test
 	}
 }
 
@@ -62,7 +62,8 @@ func createTopic(t *testing.T, seed string) {
 	}
 }
 
-// produce begins to write, a number to each partition every -pace.
+// produce starts a producer that writes one number to each partition at the interval given by
+// the -pace flag.
 func produce(t *testing.T, seeds ...string) *load {
 	t.Helper()
 	createTopic(t, seeds[0])
@@ -127,9 +128,8 @@ func (l *load) answered(partition int32, offset int64) {
 	l.total++
 }
 
-// progress waits until every partition has acknowledged its share of n numbers that were
-// written after the call, and returns the longest time without any answer since it was
-// last called.
+// progress waits until every partition has acknowledged its share of n numbers written after
+// the call. It returns the longest gap between acknowledgements since the previous call.
 func (l *load) progress(n int) (slowest time.Duration) {
 	l.t.Helper()
 	want := int(l.written.Load()) + n/partitions + 1

@@ -56,8 +56,8 @@ func TestEveryReplicaDescribesProducers(t *testing.T) {
 	}
 }
 
-// TestOnlyLiveBrokersAreListed: an isolated node is the exception. It lists all brokers, so
-// that its clients can find the others.
+// TestOnlyLiveBrokersAreListed: Kafka metadata lists only the brokers that are up. An isolated
+// node is the exception: it lists all brokers, so that its clients can find the others.
 func TestOnlyLiveBrokersAreListed(t *testing.T) {
 	t.Parallel()
 	servers := three(t)

@@ -29,7 +29,7 @@ type partition struct {
 	// severs reports whether the connections from one node to another are cut.
 	severs func(from, to uint64) bool
 	pids   map[uint64]int
-	// ports are the local ports that each node had at the time began.
+	// ports are the local ports that each node had when the partition began.
 	ports  map[uint64]map[int]bool
 	began  time.Time
 	healed chan struct{}
@@ -38,7 +38,7 @@ type partition struct {
 // proxiedConn is a connection to a node.
 type proxiedConn struct {
 	node     uint64
-	port     int // of the node that has dialled
+	port     int // local port of the dialling node
 	accepted time.Time
 
 	mu      sync.Mutex

@@ -33,7 +33,7 @@ type queueLoad struct {
 	noticed map[uint64]*noticed // by node
 }
 
-// fate is what clients know of a message.
+// fate records what the clients observed about one message.
 type fate struct {
 	via       uint64
 	queue     int

@@ -10,8 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// transactionsAndTrims has a Kafka producer commit and abort to a stream, which it finds under
-// an alias, while Redis clients of all nodes count and trim it.
+// transactionsAndTrims has a Kafka producer commit and abort transactions on a Redis stream,
+// which it addresses by its Kafka alias, while Redis clients of all nodes count and trim the
+// stream's entries.
 func transactionsAndTrims(t *testing.T, clients []*redis.Client, kafka string) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

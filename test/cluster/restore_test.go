@@ -147,8 +147,9 @@ func TestSnapshotsOfDifferentMoments(t *testing.T) {
 	eventually(t, "the diverged node is forgotten", func() bool { return storeMetric(t, servers[2], metric) == 0 })
 }
 
-// TestRestoreBehindAFrozenNode: the only node that could refuse an old copy is frozen, so the
-// copy and a node that was down make a majority.
+// TestRestoreBehindAFrozenNode: a node restarts from an old copy of its data while the only
+// node that could detect this is frozen. The restored node and a node that had been down then
+// form a majority.
 func TestRestoreBehindAFrozenNode(t *testing.T) {
 	t.Parallel()
 	servers := three(t, fewShards...)
@@ -163,7 +164,8 @@ func TestRestoreBehindAFrozenNode(t *testing.T) {
 	addEntries(t, servers[2], "second", 2)
 	frozen.Thaw()
 
-	// Node 1 refuses node 3 now. Whether a majority outvotes it before that is a race.
+	// Node 1 now refuses node 3. The other two nodes may or may not have outvoted node 1 before
+	// that, so accept both outcomes.
 	eventually(t, "node 1 stops, or says that it differs", func() bool {
 		if frozen.Exited() {
 			return strings.Contains(frozen.Log(), divergedReason)
@@ -204,8 +206,9 @@ func TestRestoreFromOneSnapshot(t *testing.T) {
 	}
 }
 
-// TestRecoveringTwoFolders: the command refuses while another node runs. If none does, the two
-// clusters report each other until one is stopped.
+// TestRecoveringTwoFolders: "cluster recover" refuses to run while another node is up. If two
+// folders are recovered while no node is up, the two resulting clusters report each other until
+// one is stopped.
 func TestRecoveringTwoFolders(t *testing.T) {
 	t.Parallel()
 	servers := three(t, fewShards...)

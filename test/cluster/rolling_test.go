@@ -11,9 +11,10 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// roll restarts each node from each of the binaries in turn, as soon as that is said to be
-// safe, under Kafka and AMQP load. It returns how many consumers were cancelled, and messages
-// flagged as redelivered, at nodes that were not the one restarted.
+// roll restarts each node with each of the binaries in turn, under Kafka and AMQP load. Before
+// each restart it waits until "cluster safe-to-stop" allows it. It returns the number of
+// cancelled consumers plus the number of messages flagged as redelivered, counted at the nodes
+// that were not being restarted.
 func roll(t *testing.T, servers map[uint64]*harness.Server, binaries ...string) (disturbed int) {
 	t.Helper()
 	records := produce(t, servers[1].Kafka(), servers[2].Kafka(), servers[3].Kafka())
@@ -47,8 +48,8 @@ func roll(t *testing.T, servers map[uint64]*harness.Server, binaries ...string) 
 	return disturbed
 }
 
-// TestRollingRestart leaves redeliveries to TestUpgradeRolling: on a starved machine they
-// also come from elections that nobody has planned.
+// TestRollingRestart does not check for redeliveries, because on an overloaded machine
+// unplanned elections also cause them. TestUpgradeRolling checks for them.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	roll(t, three(t), "")
@@ -67,8 +68,8 @@ func refusedWith(t *testing.T, s *harness.Server, reason string) {
 	}
 }
 
-// TestBackup: a copy of a node's folder is refused as a member once the node has gone on,
-// and can be recovered as a cluster of its own.
+// TestBackup: the cluster refuses a node that starts from a copy of its data folder if the node
+// has run since the copy was made. The copy can still be recovered as a separate cluster.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
@@ -77,7 +78,7 @@ func TestBackup(t *testing.T) {
 	l.end(servers[1].Kafka())
 	s, backup := servers[2], filepath.Join(t.TempDir(), "backup")
 	s.Stop()
-	s.Restart() // it is ready when it has all that was committed
+	s.Restart() // a node is ready only once it has all committed entries
 	s.Stop()
 	check(t, os.CopyFS(backup, os.DirFS(s.Data())))
 	s.Restart()

@@ -91,7 +91,8 @@ func TestSwappedAddresses(t *testing.T) {
 	}
 }
 
-// TestAllAddressesChange: no node is where the others remember it.
+// TestAllAddressesChange: every node restarts at a different address from the one that the
+// other nodes have stored.
 func TestAllAddressesChange(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
@@ -158,7 +159,8 @@ func TestAWipedNodeIsToldToReplace(t *testing.T) {
 	}
 }
 
-// TestOneKafkaAddressForAllNodes: an operator has named a load balancer.
+// TestOneKafkaAddressForAllNodes: the nodes warn if they all advertise the same Kafka address,
+// such as a load balancer's.
 func TestOneKafkaAddressForAllNodes(t *testing.T) {
 	t.Parallel()
 	balancer := harness.Reserve(t)

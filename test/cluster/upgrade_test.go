@@ -55,8 +55,9 @@ func restartWith(s *harness.Server, binary string) {
 
 const newerFormat = "start the version that wrote it"
 
-// TestUpgradeRolling upgrades a cluster under load, takes it back, upgrades it again and
-// finishes. Clients of the other nodes notice nothing.
+// TestUpgradeRolling upgrades a cluster under load, downgrades it, upgrades it again and
+// finalizes the upgrade. While one node restarts, the clients of the other nodes must notice
+// nothing.
 func TestUpgradeRolling(t *testing.T) {
 	servers := threeReleased(t)
 	if n := roll(t, servers, "", *released, ""); n > 0 {
@@ -88,8 +89,9 @@ func TestUpgradeRolling(t *testing.T) {
 	refusedWith(t, servers[3], newerFormat)
 }
 
-// TestUpgradeWaitsForAllNodes: neither the operator nor the timer finishes an upgrade while
-// a node is old or away. The timer does once all are new, and old nodes can no longer join.
+// TestUpgradeWaitsForAllNodes: neither the operator nor the timer can finalize an upgrade while
+// a node runs the old release or is down. The timer finalizes it once all nodes run the new
+// release, and nodes of the old release can then no longer join.
 func TestUpgradeWaitsForAllNodes(t *testing.T) {
 	servers := threeReleased(t, "--cluster-upgrade-after", "1s")
 	for id := uint64(1); id <= 2; id++ {
@@ -125,7 +127,8 @@ func TestUpgradeWaitsForAllNodes(t *testing.T) {
 	}
 }
 
-// TestUpgradeSingleNode: a node on its own can go back until it stores something new.
+// TestUpgradeSingleNode: a standalone node can be downgraded until it stores data that needs
+// the new feature level.
 func TestUpgradeSingleNode(t *testing.T) {
 	s := harness.StartOn(t, previousRelease(t), t.TempDir())
 	for _, binary := range []string{"", *released, ""} {

@@ -104,7 +104,8 @@ func (b *browser) reach(page, text string) {
 	}
 }
 
-// until waits until an expression is true, over changes of the page.
+// until waits until a JavaScript expression is true, even if the browser navigates to another
+// page.
 func (b *browser) until(expression string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, patience)

@@ -18,7 +18,7 @@ import (
 
 const longName = "com.example.fulfilment.eu-west-1.warehouse.inventory.reservation-compensation-requested.v2.retry-30s"
 
-// stops are the pages of the tour, by the names of their pictures.
+// stops maps the name of each screenshot to the console page that it shows.
 var stops = map[string]string{
 	"overview": "", "dead-letters": "dead-letters", "places": "messages", "messages": "messages?name=orders", "entries": "messages?name=clicks:eu",
 	"groups": "groups", "group": "group?name=billing", "redis-group": "group?name=ranking&stream=clicks:eu",

@@ -187,9 +187,9 @@ func retried(ctx context.Context, ask func() (*kmsg.OffsetFetchResponse, error))
 // tally counts transactions.
 type tally struct{ done, aborted atomic.Int64 }
 
-// copyOrders copies orders to ledger, each poll in a transaction that commits
-// the group's offsets too, and gives up every fifth on purpose. A session whose
-// transaction could not be ended is over, and another begins.
+// copyOrders copies the topic orders to the topic ledger. Each poll is copied in a transaction
+// that also commits the group's offsets, and every fifth transaction is aborted on purpose. If
+// a transaction cannot be ended, the session is closed and a new one started.
 func copyOrders(ctx context.Context, address string, who int, n *tally) error {
 	opts := append(groupOptions("copiers", orders),
 		kgo.TransactionalID(fmt.Sprintf("copier-%d", who)), kgo.TransactionTimeout(20*time.Second),
@@ -242,8 +242,9 @@ func copyBatch(s *kgo.GroupTransactSession, fetches kgo.Fetches, giveUp bool) (b
 	if giveUp {
 		end = kgo.TryAbort
 	}
-	// A member that is evicted during a poll waits for the poll to end, and End waits for that
-	// member. Only this timeout breaks the wait.
+	// If the member is evicted from the group during a poll, the client's group handling waits
+	// for the poll to end, and End waits for the group handling. Only this timeout breaks the
+	// wait.
 	ctx, cancel := context.WithTimeout(context.Background(), 2*sessionTime)
 	defer cancel()
 	committed, err := s.End(ctx, end)

@@ -20,8 +20,8 @@ type payload struct {
 	N         int   `json:"n"`
 }
 
-// encode writes the payload and pads it, so that files fill, are sealed and
-// are used again between two kills.
+// encode serializes the payload and pads it, so that WAL files fill up, are sealed and are
+// recycled between two kills.
 func (p payload) encode() ([]byte, error) {
 	value, err := json.Marshal(p)
 	if err != nil || *pad == 0 {
@@ -40,8 +40,8 @@ func clientOptions(address string) []kgo.Opt {
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
 		kgo.MetadataMinAge(20 * time.Millisecond),
 		kgo.DialTimeout(time.Second),
-		// A long pause of the server outlasts these, so that clients give up on
-		// a request whose fate they do not know, and send it again.
+		// A long server pause exceeds these timeouts, so that clients abandon a request with an
+		// unknown outcome and send it again.
 		kgo.RequestTimeoutOverhead(2 * time.Second),
 		kgo.ProduceRequestTimeout(time.Second),
 		kgo.AlwaysRetryEOF(), // a server killed between accept and answer is no protocol error

@@ -16,9 +16,9 @@ import (
 
 var retain = flag.Int64("retain", 128, "MiB that TestRestartTime retains before it restarts")
 
-// TestRestartTime measures how long a server takes to serve again after a
-// kill, with much retained. Compare -retain 1024 and -retain 20480: it must be
-// about the same, since recovery reads the log above the checkpoint only.
+// TestRestartTime measures how long a server with a lot of retained data takes to serve again
+// after a kill. The time must be about the same with -retain 1024 and -retain 20480, since
+// recovery reads only the log after the checkpoint.
 func TestRestartTime(t *testing.T) {
 	s := harness.Start(t)
 	createTopic(t, s.Kafka(), topic)

@@ -106,7 +106,8 @@ func (w *world) everyone(round int) {
 	}
 }
 
-// still waits while the server is frozen, and makes sure that it is.
+// still waits for the length of a pause while the server is frozen, and checks that the server
+// acknowledges nothing during it.
 func (w *world) still(pause time.Duration) {
 	w.t.Helper()
 	<-time.After(settle)
@@ -117,13 +118,13 @@ func (w *world) still(pause time.Duration) {
 	}
 }
 
-// restart starts the server after a kill, and makes sure that no group has
-// gone back behind a commit that was answered.
+// restart starts the server after a kill, and checks that no committed offset is lower than a
+// commit that the server had acknowledged.
 func (w *world) restart() {
 	w.t.Helper()
 	w.server.Restart()
 	w.slowest = max(w.slowest, w.server.Took())
-	acked := w.crew.commits() // read first, since commits continue meanwhile
+	acked := w.crew.commits() // read first, since the readers keep committing
 	now := committed(w.t, w.server.Kafka())
 	for p, at := range acked {
 		if now[p] < at {

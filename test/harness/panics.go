@@ -14,5 +14,6 @@ var (
 // there is none. The log may have other programs' output in it.
 func FindRecoveredPanic(log []byte) string { return string(recovered.Find(log)) }
 
-// findPanic is FindRecoveredPanic for a log of the server alone, and finds a crash too.
+// findPanic is like FindRecoveredPanic, but also finds a crash. The log must contain only the
+// server's output.
 func findPanic(log []byte) string { return cmp.Or(string(crash.Find(log)), FindRecoveredPanic(log)) }

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// Reserve returns a loopback address that stays the test's until it ends, also while its
-// server is down. A port chosen by the kernel could go to a parallel test meanwhile, so
-// this one lies below the ephemeral range, and a UDP socket of the same number locks it
-// against the tests of other processes.
+// Reserve returns a loopback address that is reserved for the test until the test ends, even
+// while its server is down. The kernel could give an ephemeral port to a parallel test while
+// the server is down, so the port lies below the ephemeral range. A UDP socket with the same
+// port number locks it against tests in other processes.
 func Reserve(t testing.TB) string {
 	t.Helper()
 	const first, count, tries = 16_000, 9_000, 100

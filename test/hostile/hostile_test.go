@@ -319,7 +319,7 @@ func closed(t *testing.T, c net.Conn) {
 	}
 }
 
-// fillBait writes what the deaf clients ask for.
+// fillBait writes the records that the clients in deaf fetch and never read.
 func fillBait(t *testing.T, s *harness.Server) {
 	t.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic(bait),

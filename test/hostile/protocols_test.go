@@ -247,7 +247,7 @@ const kinesisTarget = "Kinesis_20131202."
 
 type awsClient struct {
 	base
-	iterator string // behind the last round trip
+	iterator string // positioned after the last round trip's record
 }
 
 type kinesisAnswer struct {

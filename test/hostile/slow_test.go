@@ -74,7 +74,7 @@ func listeners(t *testing.T) (names []string) {
 	t.Helper()
 	help, _, _ := harness.Start(t).CLI("", "config", "print", "--help")
 	for _, m := range regexp.MustCompile(`--([a-z0-9]+)-listen\b`).FindAllStringSubmatch(help, -1) {
-		if m[1] != "cluster" && !slices.Contains(names, m[1]) { // that one admits only members
+		if m[1] != "cluster" && !slices.Contains(names, m[1]) { // the cluster listener admits only cluster members
 			names = append(names, m[1])
 		}
 	}
@@ -92,7 +92,7 @@ type nodeMemory struct {
 
 type budgetHalf struct{ ReservedBytes, Waiting, Disconnects int64 }
 
-// flood is one server's test.
+// flood holds the state of the slow-client test for one server.
 type flood struct {
 	t       *testing.T
 	server  *harness.Server

@@ -68,8 +68,8 @@ func offsetAt(t *testing.T, c *kgo.Client, topic string, timestamp int64, isolat
 	return request[*kmsg.ListOffsetsResponse](t, c, req).Topics[0].Partitions[0]
 }
 
-// TestTimestampsInsideBatches: an offset by time is that of a record, not that
-// of the batch that it came in, compressed or not.
+// TestTimestampsInsideBatches: a lookup by timestamp returns the offset of the matching record,
+// not the base offset of its batch, whether or not the batch is compressed.
 func TestTimestampsInsideBatches(t *testing.T) {
 	s := harness.Start(t)
 	for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.ZstdCompression(), kgo.SnappyCompression()} {

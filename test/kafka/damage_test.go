@@ -86,8 +86,8 @@ func TestTornTail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The last record's frame and the idle mark behind it end within a few
-	// hundred bytes; what follows is the part of the file not yet written.
+	// The last record's frame, and the marker that an idle WAL writes after it, end within a
+	// few hundred bytes. The rest of the file is not written yet.
 	copy(b[at+4096:], bytes.Repeat([]byte("torn"), 100))
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)

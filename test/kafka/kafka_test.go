@@ -115,8 +115,8 @@ func TestCodecs(t *testing.T) {
 	}
 }
 
-// TestGroup: what a group has committed survives the server's death, and a new
-// member goes on from there.
+// TestGroup: a group's committed offsets survive a server crash, and a new member resumes from
+// them.
 func TestGroup(t *testing.T) {
 	s := harness.Start(t, "--kafka-default-partitions", "4")
 	p := newClient(t, s)
@@ -175,9 +175,8 @@ func (m *mortal) die() {
 	}
 }
 
-// TestMemberDies: a member that vanishes without a word gives up its
-// partitions once its session is over; nothing that it had not committed is
-// lost.
+// TestMemberDies: a member that disappears without leaving the group loses its partitions when
+// its session expires. The records that it had not committed are delivered to another member.
 func TestMemberDies(t *testing.T) {
 	s := harness.Start(t, "--kafka-default-partitions", "4")
 	producer := newClient(t, s)

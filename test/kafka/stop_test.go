@@ -36,7 +36,7 @@ func TestStopDoesNotWaitForGroups(t *testing.T) {
 		}
 		joined <- err
 	}()
-	// The join waits once the coordinator lists its member.
+	// Once the coordinator lists the member, its JoinGroup request is known to be pending.
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Groups = []string{"g"}
 	for begun := time.Now(); ; {

@@ -84,7 +84,8 @@ func (g generator) message(writer string) *message {
 	switch writer {
 	case "kafka":
 		m.key, m.body = g.nullable(), g.nullable()
-		// With a value, an internal header could be a valid encoding.
+		// The filter excludes some values for headers with internal names, because the server
+		// could read such a value as a valid internal encoding.
 		m.headers = g.headers(g.nullable, func(_ []header, h header) bool {
 			return !internal(h.Key) || !strings.HasSuffix(string(h.Value), "\xff")
 		})
@@ -108,8 +109,8 @@ func (g generator) message(writer string) *message {
 	return m
 }
 
-// forwarded returns a message as a Kafka program passes it on, perhaps with another header. Of an
-// SQS message it also drops an attribute and shuffles the headers.
+// forwarded returns a message as a Kafka program would forward it, sometimes with an added
+// header. For an SQS message it also drops an attribute and shuffles the headers.
 func (g generator) forwarded(m *message) *message {
 	out := *m
 	name := []string{"", "hop", "hop", "key", "value", "header.key", "header.value"}[g.IntN(7)]

@@ -247,7 +247,8 @@ func sqsText(b []byte) bool {
 	return utf8.Valid(b) && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' && !strings.ContainsRune("\t\n\r", rune(c)) })
 }
 
-// sentType returns the data type that an SQS client gives an attribute. No two names share one.
+// sentType returns the data type that the test's SQS client sets for an attribute. Each
+// attribute name gets a distinct type.
 func sentType(h header) string {
 	label := "Binary"
 	if sqsText(h.Value) {

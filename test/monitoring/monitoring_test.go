@@ -65,7 +65,8 @@ func run(t *testing.T, s *harness.Server, stdin, command string, code int, text 
 	return out
 }
 
-// fallBehind leaves the group billing two records behind. Their own timestamps are of 1970.
+// fallBehind leaves the group "billing" with a lag of two records. The records carry producer
+// timestamps from 1970.
 func fallBehind(t *testing.T, s *harness.Server) {
 	run(t, s, "", "topic create orders -c retention.ms=-1 --timeout 3m", 0, "")
 	run(t, s, strings.Repeat(`{"value":"x","timestamp":1000}`+"\n", 3), "produce orders --format json --timeout 3m", 0, "")
@@ -102,7 +103,8 @@ func TestGenerateKeepsEditedFiles(t *testing.T) {
 	run(t, s, "", "generate alerts", 0, "alert: PolylogGroupBehind")
 }
 
-// TestFollower: a node that leads nothing knows every group's lag, and leaves the sums to the leader.
+// TestFollower: a node that leads no shard still knows every group's lag, but only the leader
+// reports the totals.
 func TestFollower(t *testing.T) {
 	leader := harness.Start(t)
 	run(t, leader, "", "queue create work", 0, "")

@@ -111,8 +111,8 @@ type run struct {
 	clients map[string]*client
 	// made maps server-generated names to their numbered placeholders.
 	made map[string]string
-	// patience is how long to wait for an expected answer. After a silence of quiet, the server
-	// is assumed to have finished answering.
+	// patience is how long to wait for an expected answer. After a silence of r.quiet, the
+	// server is assumed to have finished answering.
 	patience, quiet time.Duration
 }
 
@@ -126,9 +126,9 @@ func (r *run) begin() (stop func()) {
 	}
 }
 
-// hold runs a dialogue and returns the server's answers to each step. With expect, it waits for
-// the recorded number of answers, and stops at the second step that falls short. Otherwise it
-// waits for the replies that the methods require.
+// hold runs a dialogue and returns the server's answers to each step. If expect is set, it
+// waits for the recorded number of answers, and stops at the second step that gets too few.
+// Otherwise it waits for the replies that the methods require.
 func (r *run) hold(d *dialogue, expect bool) ([][]string, error) {
 	stop := r.begin()
 	defer stop()
@@ -229,14 +229,15 @@ func (r *run) resolve(text string) string {
 var (
 	numbered = regexp.MustCompile(`amq\.(gen|ctag)-\d+\b`)
 	chosen   = regexp.MustCompile(`amq\.(gen|ctag)-[A-Za-z0-9_-]+`)
-	// later are headers that RabbitMQ has only since 3.13.
+	// later matches the headers that RabbitMQ adds only since version 3.13.
 	later  = regexp.MustCompile(`,x-last-death-[a-z]+:S:[^,}]*`)
 	recent = regexp.MustCompile(`\bT:\d{10}\b|timestamp=\d{10}\b`)
 	// theirs matches the names of connections and nodes in trace messages.
 	theirs = regexp.MustCompile(`\b(connection|node):S:("[^"]*"|[^,}]*)`)
 )
 
-// readable is resolve's inverse, for what a server says.
+// readable replaces the real names in a server's answer with placeholders. It is the inverse of
+// resolve.
 func (r *run) readable(text string) string {
 	text = strings.ReplaceAll(later.ReplaceAllString(text, ""), r.prefix, "$")
 	text = theirs.ReplaceAllString(text, "$1:S:its")
@@ -252,8 +253,8 @@ func (r *run) readable(text string) string {
 	return recent.ReplaceAllStringFunc(text, func(t string) string { return t[:len(t)-10] + "now" })
 }
 
-// listen collects exactly wanted events. If wanted is negative, it waits for the recorded
-// number and then collects until the server is quiet.
+// listen collects the wanted number of events. If wanted is negative, it waits for the recorded
+// number of events and then keeps collecting until the server is quiet.
 func (r *run) listen(wanted, recorded int) []string {
 	var got []event
 	timer := time.NewTimer(0)

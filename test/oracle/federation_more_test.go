@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// TestFederationHops has three vhosts federate an exchange in a ring, on RabbitMQ and on
-// Polylog: a message goes as far as max-hops says, and nowhere twice.
+// TestFederationHops federates an exchange around a ring of three vhosts, on RabbitMQ and on
+// Polylog. A message must travel as far as max-hops allows, and reach no vhost twice.
 func TestFederationHops(t *testing.T) {
 	rabbit, polylog := federators(t)
 	for _, ring := range [][3]broker{
@@ -106,8 +106,8 @@ func eventually(t *testing.T, what string, look func() (got string, ok bool)) {
 	}
 }
 
-// TestFederationCrashes: what was published at the upstream arrives, though it and the
-// server that federates from it crash on the way.
+// TestFederationCrashes: every message published upstream arrives downstream, although both
+// servers crash during the transfer.
 func TestFederationCrashes(t *testing.T) {
 	if !*federating {
 		t.Skip("-federation starts RabbitMQ")

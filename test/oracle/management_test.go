@@ -79,12 +79,12 @@ func fieldsOf(v any, path string, fields map[string][]string) {
 	}
 }
 
-// managed is one server whose API is looked at.
+// managed is one server whose management API is compared.
 type managed struct {
 	api, node, connection string
 }
 
-// furnished fills a server, and keeps a connection to it that works.
+// furnished creates the test objects on a server, and keeps an active AMQP connection to it.
 func furnished(t *testing.T, base, address string) *managed {
 	t.Helper()
 	m := &managed{api: base}

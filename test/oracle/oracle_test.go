@@ -69,7 +69,7 @@ func each(all map[string][]*dialogue, fn func(file string, d *dialogue, n int)) 
 	wg.Wait()
 }
 
-// TestRecord asks RabbitMQ anew; without -record it is skipped.
+// TestRecord records the dialogues again with a real RabbitMQ. It is skipped without -record.
 func TestRecord(t *testing.T) {
 	if !*record {
 		t.Skip("-record asks RabbitMQ")
@@ -162,7 +162,8 @@ func differences(t *testing.T) map[string]string {
 	return meant
 }
 
-// TestDialogues has Polylog take RabbitMQ's part.
+// TestDialogues replays the recorded dialogues against Polylog and compares its answers with
+// RabbitMQ's.
 func TestDialogues(t *testing.T) {
 	if *record {
 		t.Skip("recording")
@@ -224,8 +225,8 @@ func hold(s *harness.Server, d *dialogue, n int) (differs string, err error) {
 	return differs, nil
 }
 
-// compare shows the first step after which the answers are not the recorded
-// ones, nothing if all are.
+// compare describes the first step whose answers differ from the recorded ones. It returns ""
+// if all match.
 func compare(d *dialogue, answers [][]string) string {
 	for i, s := range d.steps {
 		if slices.Equal(s.answers, answers[i]) || sameTogether(d, answers, i) || sameTogether(d, answers, i-1) {

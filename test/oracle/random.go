@@ -58,7 +58,7 @@ func newRandom(seed uint64) *random {
 	return g
 }
 
-// dialogue holds a random dialogue with a server and returns what was said.
+// dialogue runs a random dialogue with a server and returns the lines sent and the answers.
 func (g *random) dialogue(r *run, name string) (*dialogue, error) {
 	d := &dialogue{name: name}
 	stop := r.begin()
@@ -86,7 +86,7 @@ var unanswered = []string{
 	"basic.recover-async", "basic.cancel-ok", "dial", "vhost", "bytes", "hangup",
 }
 
-// due is how many answers a line has at least.
+// due returns the minimum number of answers that the server sends for a line.
 func due(say string) int {
 	who, text, _ := strings.Cut(say, " ")
 	word, _, _ := strings.Cut(text, " ")
@@ -242,7 +242,7 @@ func (g *random) kind() string {
 	return " type=" + g.pick("direct", "fanout", "topic", "headers") + g.pick("", "", " arguments={alternate-exchange:S:"+g.name("x")+"}")
 }
 
-// match are the arguments of a binding, for exchanges that go by headers.
+// match returns random binding arguments for headers exchanges.
 func (g *random) match() string {
 	return g.pick("", "", "", " arguments={x-match:S:any,h:I:1}", " arguments={x-match:S:all,h:I:1,k:V:}", " arguments={h:S:1}",
 		" arguments={x-match:S:any,k:V:}", " arguments={x-match:S:all,x-h:I:1}", " arguments={x-match:S:any-with-x,x-h:I:1}")

@@ -26,8 +26,8 @@ func unquote(s string) (string, error) {
 	return strconv.Unquote(s)
 }
 
-// table reads a table and writes it with its names in order, since servers
-// differ in theirs and no client minds.
+// table decodes a field table and formats it with its fields sorted by name, since servers
+// order fields differently and clients do not depend on the order.
 func (r *reader) table() string {
 	in := &reader{b: r.take(int(r.u32()))}
 	var entries []string
@@ -185,7 +185,7 @@ func appendNumber(b []byte, tag byte, text string) ([]byte, error) {
 	return b, nil // an unknown tag, to see what the server says
 }
 
-// split takes {a,b} or [a,b] apart at its own commas.
+// split splits {a,b} or [a,b] at its top-level commas.
 func split(text string, begin, end byte) (items []string, err error) {
 	if len(text) < 2 || text[0] != begin || text[len(text)-1] != end {
 		return nil, fmt.Errorf("%q is not %c...%c", text, begin, end)

@@ -53,7 +53,7 @@ func TestExamples(t *testing.T) {
 	check(t, os.Mkdir(filepath.Join(dir, "bin"), 0o700))
 	check(t, os.Symlink(binary, filepath.Join(dir, "bin", "polylog")))
 
-	exports := "" // of earlier examples, which a terminal would remember
+	exports := "" // export lines of earlier examples, as a shell would keep them
 	for i, example := range examples {
 		language, code := example[1], example[2]
 		t.Run(fmt.Sprintf("%d-%s", i+1, language), func(t *testing.T) {

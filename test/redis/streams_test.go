@@ -20,10 +20,9 @@ func client(t *testing.T, s *harness.Server, protocol int) *redis.Client {
 	return c
 }
 
-// TestGroupOverCrashes adds entries and reads them as a group, some of which it
-// acknowledges, while the server is killed again and again: every entry that was
-// acknowledged to the producer is delivered, and what was not acknowledged by the group
-// is pending.
+// TestGroupOverCrashes adds entries, reads them in a consumer group and acknowledges some of
+// them, while the server is killed repeatedly. Every entry confirmed to the producer must be
+// delivered, and every delivered entry that the group did not acknowledge must be pending.
 func TestGroupOverCrashes(t *testing.T) {
 	s := harness.Start(t)
 	for _, protocol := range []int{2, 3} {

@@ -15,7 +15,7 @@ type place struct {
 	offset    int64
 }
 
-// fate is what is known of a record.
+// fate records what the clients observed about one record.
 type fate struct {
 	value                string
 	seen                 [deliveryLimit + 1]bool // by delivery count
@@ -35,7 +35,8 @@ type history struct {
 	records map[place]*fate
 }
 
-// note changes what is known of a record, whose value must always be the same.
+// note updates a record's fate, and checks that the record's value is the same every time it is
+// seen.
 func (h *history) note(r *kgo.Record, change func(*fate)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -107,7 +107,7 @@ func (l *Load) produce(ctx context.Context) {
 		for _, r := range l.admin.ProduceSync(ctx, batch...) {
 			if r.Err == nil {
 				l.produced(r.Record)
-			} else if ctx.Err() == nil { // it would count as backlog for ever
+			} else if ctx.Err() == nil { // a failed record would count as backlog forever
 				l.t.Errorf("producing: %v", r.Err)
 				return
 			}
@@ -145,8 +145,8 @@ func (w *worker) flush(ctx context.Context) map[int32]bool {
 	return answers
 }
 
-// work joins the group and works until it vanishes: its connections are cut while it has
-// records, and it does not leave.
+// work joins the group and processes records until it simulates a crash: its connections are
+// cut while it holds records, and it does not leave the group.
 func (l *Load) work(ctx context.Context, log *clientLog) {
 	ctx, vanish := context.WithCancel(ctx)
 	w := &worker{answers: map[int32]bool{}}
@@ -185,7 +185,7 @@ func (l *Load) decide(ctx context.Context, w *worker, records []*kgo.Record) {
 		switch n := rand.IntN(50); {
 		case n == 0:
 			verdicts[i] = kgo.AckReject
-		case n < 4 && !l.ending.Load() || r.Offset%200 == 0: // those fail every time
+		case n < 4 && !l.ending.Load() || r.Offset%200 == 0: // every 200th record fails on every delivery
 			verdicts[i] = kgo.AckRelease
 		default:
 			verdicts[i] = kgo.AckAccept

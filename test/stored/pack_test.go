@@ -8,8 +8,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// pack writes a folder into an archive, which is small where files are mostly
-// zeros, as the log's and the ballast are.
+// pack writes a folder into a compressed archive. The archive is small because the WAL files
+// and the disk space reserve file are mostly zeros.
 func pack(folder, path string) (err error) {
 	f, err := os.Create(path)
 	if err != nil {

@@ -55,7 +55,8 @@ func TestWrite(t *testing.T) {
 	}
 }
 
-// pack packs a folder under a name, into the folder of the flag or a temporary one.
+// pack archives a data folder under the given name, in the folder given by -write or else in a
+// temporary one.
 func (w *world) pack(folder, name string) {
 	w.t.Helper()
 	out := cmp.Or(*write, w.t.TempDir())
@@ -85,7 +86,7 @@ func begin(t *testing.T, flags ...string) *world {
 	return w
 }
 
-// fill stores something of everything, under names that begin with era.
+// fill stores one of every kind of object and record, under names that start with era.
 func (w *world) fill(era string) {
 	w.t.Helper()
 	w.table(era) // first: compaction may ask for a checkpoint
@@ -138,7 +139,7 @@ func (w *world) checkpoint() {
 	w.until("a checkpoint", func() bool { return w.metric("polylog_checkpoints_total") > before })
 }
 
-// metric returns a figure without labels.
+// metric returns the value of a metric that has no labels.
 func (w *world) metric(name string) float64 {
 	w.t.Helper()
 	resp, err := http.Get(w.server.HTTP() + "/metrics")

@@ -17,7 +17,8 @@ import (
 // Name is the stream's name.
 const Name = "events"
 
-// Client returns a client of a server. It sends nothing twice, so no record may be there twice.
+// Client returns a Kinesis client for a server. It never retries, so any duplicate record in
+// the stream is the server's fault.
 func Client(s *harness.Server) *kinesis.Client {
 	return kinesis.New(kinesis.Options{
 		BaseEndpoint: new("http://" + s.Address("aws")), Region: "eu-west-1", Retryer: aws.NopRetryer{}, HTTPClient: harness.AWSTransport{RoundTripper: new(http.Transport)},

@@ -91,9 +91,9 @@ func (e *env) prepareExport(s *server) error {
 	return nil
 }
 
-// export starts the exporter and returns the lines it shows, once it has shown
-// all that is wanted or its time is up. It is asked several times: now and then
-// a scrape lacks the line that the exporter comes to last.
+// export starts the exporter and returns its metric lines, once they include all wanted lines
+// or exporterTime has passed. It scrapes several times, because a scrape occasionally lacks the
+// line that the exporter collects last.
 func (e *env) export(program string, s *server) (map[string]bool, error) {
 	port, err := freePorts(1)
 	if err != nil {

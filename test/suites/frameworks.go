@@ -124,7 +124,8 @@ func (e *env) application(dir, program string, args ...string) (results, error) 
 	return r, err
 }
 
-// converse returns the server that runs last, nil if there is none.
+// converse runs the program, killing and restarting the server when the program asks for it. It
+// returns the test outcomes and the server that is running at the end, or nil if none is.
 func (e *env) converse(s *server, cmd *exec.Cmd) (results, *server, error) {
 	cmd.Stdout = nil
 	in, err := cmd.StdinPipe()

@@ -52,7 +52,8 @@ func librdkafka(name, groupProtocol string) suite {
 			dir = filepath.Join(dir, "kafka")
 			return e.serving(func(s *server) (results, error) {
 				const topic = "test"
-				// The suite expects no ACLs at first, and guest's permission would be listed as some.
+				// The suite expects no ACLs at first, and the guest user's permission would be
+				// listed as ACLs, so clear it.
 				if err := errors.Join(e.topic(s, topic, 3), e.user(s, "testuser", "secret"), e.cli(s, "", "permission", "clear", "guest")); err != nil {
 					return nil, err
 				}
@@ -68,7 +69,7 @@ func librdkafka(name, groupProtocol string) suite {
 				}
 				// cgo finds librdkafka beside the Go files.
 				return e.goTest(dir, []string{"CGO_ENABLED=1", "TEST_CONSUMER_GROUP_PROTOCOL=" + groupProtocol}, skipped, e.only("^(TestIntegration|TestTransactional.*)$")...)
-			}, "--kafka-allow-without-rules") // as the suite's own brokers have it
+			}, "--kafka-allow-without-rules") // matches the configuration of the suite's own brokers
 		},
 	}
 }
@@ -153,7 +154,8 @@ const rabbitmqctl = `#!/bin/sh
 exec %s config set memory.refuse-above "$(awk "BEGIN { print 100 * $2 }")%%"
 `
 
-// only returns the arguments that choose tests, unless -run does.
+// only returns the go test arguments that select the matching tests, or nil if the user
+// selected tests with -run.
 func (e *env) only(match string) []string {
 	if e.match != "" {
 		return nil

@@ -60,9 +60,9 @@ func (e *env) goTest(dir string, environ, skipped []string, args ...string) (res
 	return r, nil
 }
 
-// events reads the stream of go test -json: outcomes by test, the rest to the
-// suite's log. It also tells whether the package failed beside its tests, as
-// it does when it does not build, panics or takes too long.
+// events parses the output of go test -json. It returns the outcome of each test and copies the
+// rest to the suite's log. It also reports whether the package failed outside its tests,
+// through a build error, a panic or a timeout.
 func (e *env) events(out io.Reader) (r results, broken bool) {
 	r = results{}
 	ran := map[string]bool{}

@@ -22,8 +22,8 @@ const (
 // results holds the outcome of every test that ran, by name.
 type results map[string]outcome
 
-// leaves drops a test that only sums up its subtests: one that failed or
-// passed with them.
+// leaves returns the results without the parent tests whose outcome only reflects that of their
+// subtests.
 func (r results) leaves() results {
 	parents := map[string]bool{} // whether a subtest failed
 	for name, o := range r {
@@ -89,10 +89,10 @@ func readList(file string) (list, error) {
 	return l, nil
 }
 
-// parseList parses lines of "skip NAME REASON" and "fail NAME REASON"; empty
-// lines and those that begin with # say nothing. A test that is skipped is not
-// run; one that fails is, and must fail. Whatever is not listed must pass. A
-// name ends at the first blank; it may be that of a subtest.
+// parseList parses lines of the form "skip NAME REASON" and "fail NAME REASON". It ignores
+// empty lines and lines that start with #. A test marked skip is not run. A test marked fail is
+// run and must fail. Every unlisted test must pass. NAME ends at the first space, and may name
+// a subtest.
 func parseList(text string) (list, error) {
 	l := list{}
 	lines := bufio.NewScanner(strings.NewReader(text))
@@ -128,7 +128,7 @@ func (l list) skipped() []string {
 	return names
 }
 
-// unseen returns how many tests were skipped without a trace in the results.
+// unseen returns how many of the tests marked skip do not appear in the results.
 func (l list) unseen(got results) int {
 	n := 0
 	for _, name := range l.skipped() {

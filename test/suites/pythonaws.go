@@ -18,7 +18,8 @@ func moto() suite {
 	}
 }
 
-// moto runs some of moto's tests; forget is the body of the function that motoSetup ends with.
+// moto runs some of moto's tests. forget is Python code that deletes the server's state; it is
+// appended to motoSetup as the body of its last function.
 func (e *env) moto(forget, folder string, files, skipped []string) (results, error) {
 	python, source, err := e.pythonSource("moto==5.2.7", "moto[sqs]==5.2.7", "freezegun==1.5.5", "flask==3.1.2", "flask_cors==6.0.1", "setuptools")
 	if err != nil {
@@ -64,8 +65,8 @@ func kombusqs() suite {
 	}
 }
 
-// pytestAWS runs some files of tests against a fresh server. Nothing in their
-// environment leads to Amazon.
+// pytestAWS runs test files against a fresh server. Their environment has no setting that could
+// make them contact the real AWS.
 func (e *env) pytestAWS(python, source, folder string, files, skipped []string) (results, error) {
 	return e.serving(func(s *server) (results, error) {
 		host, port, err := net.SplitHostPort(s.aws)

@@ -38,8 +38,8 @@ type requestKind struct {
 	key, version int16
 }
 
-// openRecorder reads what was recorded before; a suite that runs again replaces
-// its own.
+// openRecorder loads the requests recorded by earlier runs. A suite that runs again replaces
+// its earlier recordings.
 func openRecorder(path string) (*recorder, error) {
 	r := &recorder{path: path, kept: map[requestKind][]string{}}
 	text, err := os.ReadFile(path)
@@ -89,8 +89,8 @@ func (r *recorder) save() error {
 	return nil
 }
 
-// keep notes a request (without its length): the first of a kind, and then the
-// largest.
+// keep records a request frame, given without its length prefix. Of each kind of request it
+// keeps the first and the largest.
 func (r *recorder) keep(suite string, frame []byte) {
 	k, body, ok := parseRequest(frame)
 	if k.suite = suite; !ok || len(body) > recordedBytes {
@@ -125,7 +125,7 @@ func parseRequest(b []byte) (k requestKind, body []byte, ok bool) {
 	return k, b[min(skip, len(b)):], len(b) >= skip
 }
 
-// between accepts clients on l for the server at address until l is closed.
+// between accepts clients on l and proxies them to the server at address, until l is closed.
 func (r *recorder) between(suite string, l net.Listener, address string) {
 	for {
 		c, err := l.Accept()
@@ -136,7 +136,7 @@ func (r *recorder) between(suite string, l net.Listener, address string) {
 	}
 }
 
-// pass carries one connection.
+// pass proxies one connection and records its requests.
 func (r *recorder) pass(suite string, c net.Conn, address string) {
 	defer func() { _ = c.Close() }()
 	s, err := net.Dial("tcp", address)

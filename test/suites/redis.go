@@ -69,8 +69,8 @@ func goredis() suite {
 	}
 }
 
-// miniredis is the checks by which miniredis compares itself with Redis, byte for byte, with
-// Polylog in the place of Redis.
+// miniredis runs the tests with which miniredis compares its replies with those of Redis, byte
+// for byte, with Polylog in place of Redis.
 func miniredis() suite {
 	return suite{
 		name: "miniredis", about: "the stream checks of miniredis 2.40.0", needs: []tool{toolGo},

@@ -81,8 +81,8 @@ func (x *securedRun) run(s *server) (results, error) {
 	return r, nil
 }
 
-// grant runs the guide's commands, and makes each user that they name, with a file of client
-// properties called like the user.
+// grant runs the security guide's permission commands. It creates each user that they name, and
+// a client properties file named after that user.
 func (x *securedRun) grant(s *server) error {
 	guide, err := os.ReadFile(securityGuide)
 	if err != nil {
@@ -191,7 +191,8 @@ func (x *securedRun) nothingDenied(*server) error {
 	return err
 }
 
-// moreDenied shows that the rights were in force at all.
+// moreDenied checks that the rights are enforced: an operation that the guide does not grant
+// must be denied and appear in the audit log.
 func (x *securedRun) moreDenied(s *server) error {
 	if x.prints("", "x\n", x.kcatAs(s, "consumer", "-P -t orders")...) == nil || x.nothingDenied(s) == nil {
 		return errors.New("the consumer may produce, or its refusal is not in the audit log")

@@ -27,7 +27,7 @@ const (
 	wordKinds    = 200
 	portions     = 20
 	portionPause = 400 * time.Millisecond
-	// countTime is how long a case may take until its counts are out.
+	// countTime bounds how long a case may take to produce all its counts.
 	countTime = 3 * time.Minute
 )
 
@@ -123,7 +123,8 @@ func (c *counting) run(skipped []string) (results, error) {
 	return r, nil
 }
 
-// feed produces lines, and kills meanwhile.
+// feed produces lines, and kills the application and the server at the given intervals while it
+// does.
 func (c *counting) feed(client *franz.Client, killApp, killServer int) error {
 	every := func(n, i int) bool { return n > 0 && i%n == n-1 }
 	for i := range portions {
@@ -198,8 +199,9 @@ func (c *counting) restartServer() error {
 	return nil
 }
 
-// check reads the counts until they are those that were fed, and says what is
-// wrong with them: each word must be counted 1, 2, 3 and so on, once each.
+// check reads the output counts until they match the words that were fed, and returns a
+// description of any error. Each word's counts must be 1, 2, 3 and so on, without gaps or
+// repeats.
 func (c *counting) check(client *franz.Client) string {
 	ctx, cancel := context.WithTimeout(context.Background(), countTime)
 	defer cancel()

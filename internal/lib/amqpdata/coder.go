@@ -26,7 +26,8 @@ func (c *Coder) Written() []byte { return c.b }
 // Complete reports whether every field was read and no bytes remain.
 func (c *Coder) Complete() bool { return !c.bad && len(c.b) == 0 }
 
-// take cuts n bytes off the front, nil if there are not as many.
+// take removes and returns the next n bytes of the input. It returns nil if fewer than n
+// remain.
 func (c *Coder) take(n int) []byte {
 	if c.bad || n < 0 || n > len(c.b) {
 		c.bad = true
@@ -81,7 +82,7 @@ func (c *Coder) ShortString(v *[]byte) {
 	}
 }
 
-// ShortBytes is a short string that may be any bytes, as those of properties.
+// ShortBytes is a short string that need not be UTF-8, as in message properties.
 func (c *Coder) ShortBytes(v *[]byte) {
 	if c.writing {
 		s := (*v)[:min(len(*v), MaxShort)]
@@ -109,8 +110,8 @@ func (c *Coder) LongString(v *[]byte) {
 	}
 }
 
-// Bits are up to eight booleans in one octet, the first the lowest. Bits that
-// have no meaning are passed over.
+// Bits packs up to eight booleans into one octet, starting at the lowest bit. Unused bits are
+// ignored when reading.
 func (c *Coder) Bits(vs ...*bool) {
 	if c.writing {
 		var o byte
@@ -127,8 +128,8 @@ func (c *Coder) Bits(vs ...*bool) {
 	}
 }
 
-// FieldTable is a type of field tables, without the length that precedes them. The
-// protocol and the broker each have their own.
+// FieldTable is an encoded AMQP field table, without its length prefix. The AMQP protocol and
+// the broker each define their own table type.
 type FieldTable interface {
 	~[]byte
 	// Valid reports whether the table is well-formed.

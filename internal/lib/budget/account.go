@@ -12,15 +12,15 @@ type Account struct {
 
 	waits   atomic.Int32 // len(waiters)
 	waiters []*waiter    // guarded by pool.mu
-	passed  bool         // it has passed the queue (modest.go); guarded by pool.mu
+	passed  bool         // the account has bypassed the wait queue (modest.go); guarded by pool.mu
 
 	stall stallState
 	gone  func() bool // see CloseIfGone
 }
 
-// CloseIfGone makes a wait of this account call gone every goneInterval, on the waiting
-// goroutine, and close the client if it returns true. It is for a connection that nothing
-// reads during the wait. Call it before the first reservation.
+// CloseIfGone makes every wait for memory on this account call gone once per goneInterval, on
+// the waiting goroutine, and close the client if gone returns true. It detects a disconnect on
+// a connection that no goroutine reads during the wait. Call it before the first reservation.
 func (a *Account) CloseIfGone(gone func() bool) { a.gone = gone }
 
 // closed is the value of Account.held after Close. It is so low that later changes leave it
@@ -122,9 +122,9 @@ func (r *Reservation) Try(size int) bool {
 	return true
 }
 
-// Await grows the reservation to at least size, waiting if necessary. The caller's other
-// reservations in this pool must be released without its help meanwhile. The only error is
-// ErrClosed.
+// Await grows the reservation to at least size, waiting if necessary. The client's other
+// reservations in this pool must not depend on the waiting goroutine for their release, or the
+// wait could deadlock. The only error is ErrClosed.
 func (r *Reservation) Await(size int) error {
 	if r.Try(size) {
 		return nil
@@ -153,8 +153,8 @@ func (r *Reservation) Offer(size int) int {
 	return r.size
 }
 
-// Overdraw is Try for an answer that exists already, which may exceed the pool's limit up
-// to a bound. If it returns false the caller must drop the answer.
+// Overdraw is like Try, for an answer that is already in memory: it may take the pool over its
+// limit, up to a bound. If it returns false the caller must drop the answer.
 func (r *Reservation) Overdraw(size int) bool {
 	if r.Try(size) {
 		return true

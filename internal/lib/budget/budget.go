@@ -28,8 +28,8 @@ func New(limit int64, log *slog.Logger) *Budget {
 	return b
 }
 
-// LimitFor returns the budget, in bytes, of a process that should stay below memory bytes.
-// 0 means that this limit is unknown.
+// LimitFor returns the budget, in bytes, for a process with the given memory limit in bytes. If
+// memory is 0 (unknown), it returns DefaultLimit.
 func LimitFor(memory uint64) int64 {
 	if memory == 0 {
 		return DefaultLimit
@@ -93,9 +93,9 @@ type Client struct {
 	nested     bool
 }
 
-// Nest marks a client that works for another one, which has reserved memory already. Its
-// reservations count but never wait, since the two would wait for each other. Call it
-// before the first reservation.
+// Nest marks a client that works on behalf of another client, which has already reserved
+// memory. A nested client's reservations count against the pool but never wait, since the two
+// clients would deadlock. Call it before the first reservation.
 func (c *Client) Nest() { c.nested = true }
 
 // Open returns a client, which the caller must close. name identifies it in the log.

@@ -12,7 +12,7 @@ const (
 	// minLimit and maxLimit bound the memory budget, in bytes.
 	minLimit = 32 << 20
 	maxLimit = 2 << 30
-	// memoryDivisor is the memory limit divided by the memory budget.
+	// memoryDivisor sets the memory budget to 1/memoryDivisor of the process's memory limit.
 	memoryDivisor = 4
 
 	// offerDivisor bounds optional memory, such as a larger fetch: one client gets at most
@@ -28,18 +28,20 @@ const (
 	// bytes of a pool. Together such clients take at most limit/passingDivisor.
 	modestDivisor  = 32
 	passingDivisor = 4
-	// modestWait is how long a modest client waits before silent holders are disconnected.
+	// modestWait is how long a modest client (see modest.go) waits for memory before the pool
+	// disconnects the clients that hold memory without transferring data.
 	modestWait = 500 * time.Millisecond
 	// goneInterval is how often a waiting client is checked for having disconnected.
 	goneInterval = time.Second
 
-	// stallTime is how long a client that holds reserved memory may take to transfer the
-	// next sixteenth of it.
+	// stallTime is the time within which a client that holds reserved memory must transfer
+	// another sixteenth of that amount, or be disconnected.
 	stallTime = time.Minute
 	// contendedStallTime replaces stallTime while other clients wait for memory.
 	contendedStallTime = 10 * time.Second
-	// minStallTime is what contendedStallTime shrinks to as more clients compete. It is also how
-	// long a holder may take for leastProgress bytes while a modest client is held up.
+	// minStallTime is the lower bound to which contendedStallTime shrinks as more clients
+	// compete. While a modest client is kept waiting, every client that holds pool memory must
+	// also transfer leastProgress bytes per minStallTime.
 	minStallTime  = time.Second
 	leastProgress = 32 << 10
 	// fewClients is the number of competing clients above which contendedStallTime shrinks.
@@ -47,7 +49,8 @@ const (
 	// stuckTime is how long an oversize holder that waits for the server excludes oversize
 	// reservations of the other pool.
 	stuckTime = 30 * time.Second
-	// progressDivisor is a client's reserved bytes divided by the bytes that count as progress.
+	// progressDivisor defines progress: a client has made progress once it has transferred
+	// 1/progressDivisor of its reserved bytes.
 	progressDivisor = 16
 	// sweepInterval is how often clients that hold reserved memory are checked for stalls.
 	sweepInterval = 250 * time.Millisecond

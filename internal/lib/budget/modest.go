@@ -21,8 +21,8 @@ func (p *pool) modest(held int64) bool { return held <= p.limit.Load()/modestDiv
 // total returns the bytes that the account will hold once w is admitted.
 func (w *waiter) total() int64 { return w.account.held.Load() + w.wants }
 
-// surveyLocked returns the pool bytes of the clients that passed the queue and do not wait
-// again, and those of the largest holder.
+// surveyLocked returns the pool bytes held by the clients that bypassed the wait queue and are
+// not waiting now, and the pool bytes held by the largest client.
 func (p *pool) surveyLocked() (passed, largest int64) {
 	for _, a := range p.holders {
 		held := a.held.Load()
@@ -66,15 +66,16 @@ func (p *pool) admitModestLocked(passed, largest int64) {
 	}
 	newest, admitted := admitFirst(func(a, b *waiter) bool { return !a.since.Before(b.since) })
 	if newest == nil || !admitted && time.Since(newest.since) >= modestWait {
-		return // smaller waiters must not take the room that is being freed for it
+		return // smaller waiters must not take the memory being freed for the newest
 	}
 	for admitted = true; admitted; {
 		_, admitted = admitFirst(func(a, b *waiter) bool { return a.total() <= b.total() })
 	}
 }
 
-// overdrawModest reports whether an answer that Overdraw would refuse may stay, because its
-// account is modest with n more bytes.
+// overdrawModest reports whether an answer of n more bytes may be kept although the pool is
+// beyond Overdraw's bound. That exception is only for accounts that are still modest with those
+// bytes.
 func (p *pool) overdrawModest(a *Account, n int64) bool {
 	if !p.modest(a.held.Load() + n) {
 		return false
@@ -88,8 +89,8 @@ func (p *pool) overdrawModest(a *Account, n int64) bool {
 	return ok
 }
 
-// modestHeldUpLocked reports whether a modest client has waited for modestWait, or was refused
-// since the last call.
+// modestHeldUpLocked reports whether a modest client has waited for at least modestWait, or
+// Overdraw has refused a modest client's answer since the last call.
 func (p *pool) modestHeldUpLocked() bool {
 	heldUp, now := p.refusedModest, time.Now()
 	p.refusedModest = false

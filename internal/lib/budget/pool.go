@@ -33,7 +33,8 @@ type pool struct {
 	waits, disconnects int64
 }
 
-// waiter is a reservation that holds has bytes and waits for wants more.
+// waiter is a reservation that is waiting to grow. w.has is its current size and w.wants the
+// additional bytes that it needs.
 type waiter struct {
 	account    *Account
 	has, wants int64
@@ -65,7 +66,7 @@ func (p *pool) take(n int64) bool {
 // spare returns the bytes that one client may take for optional use.
 func (p *pool) spare() int { return int(max(p.limit.Load()-p.used.Load(), 0) / offerDivisor) }
 
-// await blocks until the account has been given wants more bytes.
+// await blocks until the pool has granted the account the additional bytes in wants.
 func (p *pool) await(a *Account, has, wants int64) error {
 	w := &waiter{account: a, has: has, wants: wants, since: time.Now(), result: make(chan error, 1), in: &p.queue}
 	if pooled(has) > 0 {
@@ -91,8 +92,8 @@ func (p *pool) await(a *Account, has, wants int64) error {
 		select {
 		case err := <-w.result:
 			if limit := p.limit.Load(); err == nil && has+wants > limit && wants > limit/passingDivisor {
-				// The previous reservation of this size left the same amount of garbage, and
-				// the process may not have memory for both.
+				// Return garbage to the OS first: an earlier reservation this large may have
+				// left as many bytes uncollected, and the process may not have memory for both.
 				debug.FreeOSMemory()
 			}
 			return err
@@ -144,7 +145,7 @@ func (p *pool) admitLocked(changed *Account) {
 		}
 		used, limit := p.used.Load(), p.limit.Load()
 		fits := used+w.wants <= limit
-		large := used-w.pinned() <= limit/2 // it would otherwise wait until the pool is empty, or forever
+		large := used-w.pinned() <= limit/2 // a large waiter would otherwise need an empty pool, or never fit
 		if !fits && !large {
 			if passed, largest := p.surveyLocked(); used-passed > pinned { // else all holders wait: a deadlock
 				p.admitModestLocked(passed, largest)

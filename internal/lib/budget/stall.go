@@ -16,9 +16,9 @@ type stallState struct {
 	transfers, parked atomic.Int32  // see BeginTransfer and Park
 	moved             atomic.Int64  // bytes transferred since the last progress
 	watched           atomic.Bool   // the account is in pool.holders
-	stalled           time.Duration // since the last progress; guarded by pool.mu
-	// silent is the time since the client last moved leastProgress bytes, and heard is the value
-	// of moved at that time. Both are guarded by pool.mu.
+	stalled           time.Duration // time since the last progress; guarded by pool.mu
+	// s.silent is the time since the client last transferred leastProgress bytes, and s.heard
+	// is the value that s.moved had then. Both are guarded by pool.mu.
 	silent time.Duration
 	heard  int64
 	// stuck is the time for which the account has waited for the server without transferring
@@ -26,7 +26,7 @@ type stallState struct {
 	stuck time.Duration
 }
 
-// restart notes progress. The caller holds pool.mu.
+// restart resets the stall timers after the client has made progress. The caller holds pool.mu.
 func (s *stallState) restart() {
 	s.moved.Store(0)
 	s.stalled, s.silent, s.heard, s.stuck = 0, 0, 0, 0
@@ -69,11 +69,12 @@ func (a *Account) EndTransfer(n int) {
 // Moved notes that n bytes were transferred.
 func (a *Account) Moved(n int) { a.stall.moved.Add(int64(n)) }
 
-// Park notes that the client keeps its memory for as long as it likes, as in a long poll or
-// an open transaction. That is a stall only while others wait. Unpark must follow.
+// Park records that the client itself decides how long it keeps its memory, as in a long poll
+// or an open transaction. Parked time counts as a stall only while other clients wait for
+// memory. Unpark must follow.
 func (a *Account) Park() { a.stall.parked.Add(1) }
 
-// Unpark undoes Park. The client has sent n bytes meanwhile.
+// Unpark undoes Park. n is the number of bytes that the client sent while it was parked.
 func (a *Account) Unpark(n int) {
 	a.stall.parked.Add(-1)
 	a.Moved(n)

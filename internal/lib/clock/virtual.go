@@ -113,7 +113,7 @@ func (t *virtualTimer) Reset(d time.Duration) bool {
 
 // deadline is an entry of the heap. It holds its keys so that comparing follows no pointer.
 type deadline struct {
-	when  time.Duration // of Virtual.mono
+	when  time.Duration // due time, on the scale of Virtual.mono
 	seq   uint64
 	timer *virtualTimer
 }

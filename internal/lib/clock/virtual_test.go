@@ -16,7 +16,7 @@ func TestVirtualRunsWhatIsDueInOrder(t *testing.T) {
 	v.AfterFunc(2*time.Second, note("b"))
 	v.AfterFunc(time.Second, func() {
 		note("a")()
-		v.AfterFunc(time.Second, note("c")) // at the time of b, set later
+		v.AfterFunc(time.Second, note("c")) // due at the same time as b, but scheduled later
 	})
 	stopped := v.AfterFunc(time.Second, note("stopped"))
 	if !stopped.Stop() || stopped.Stop() {

@@ -91,8 +91,8 @@ const (
 	RepeatLetter
 	// DropUnsettled makes a rewrite drop the record that follows settled records (store).
 	DropUnsettled
-	// EagerOwner delivers records of message groups, and records for single active consumers,
-	// before the delivery is logged and without confirming leadership (broker).
+	// EagerOwner delivers records before the delivery is logged and without confirming
+	// leadership, in queues with message groups or a single active consumer (broker).
 	EagerOwner
 	// ShortLease expires timed leases after half their duration (state/lease).
 	ShortLease
@@ -102,7 +102,8 @@ const (
 	// FireEarly delivers scheduled records when half of their time has passed
 	// (broker).
 	FireEarly
-	// ForgetReturn does not count some of the returns (state/lease).
+	// ForgetReturn fails to count some of the times that a consumer returns a record to its
+	// queue (state/lease).
 	ForgetReturn
 	// KeepCancelled delivers scheduled records that were cancelled (broker).
 	KeepCancelled
@@ -115,10 +116,11 @@ const (
 	ShortLock
 	// SettleAbandoned settles a record of every lock that ends unacknowledged (state/lease).
 	SettleAbandoned
-	// ForgetLast does not tell Raft, when the node leads again, about the last entry that was
-	// written bypassing Raft (replica).
+	// ForgetLast makes a node that becomes leader again omit to tell Raft about the last entry
+	// that it wrote bypassing Raft (replica).
 	ForgetLast
-	// TwoVoters changes one vote at a time (replica).
+	// TwoVoters adds or removes voters one at a time, so that a group can have exactly two
+	// (replica).
 	TwoVoters
 	// EarlyVote gives a vote to members that have not caught up (replica).
 	EarlyVote
@@ -130,17 +132,20 @@ const (
 	ForgetSender
 	// AcceptGap applies a sender's commands although earlier ones are missing (state/dedup).
 	AcceptGap
-	// ForgetLeases adopts no lease of an earlier leader (broker).
+	// ForgetLeases makes a new leader ignore the leases that earlier leaders granted (broker).
 	ForgetLeases
 	// OldAttachment accepts messages that a leader sent before the node reattached (broker).
 	OldAttachment
-	// LateDelivery passes on deliveries of strict queues regardless of their age (broker).
+	// LateDelivery hands deliveries from strict queues to consumers however long ago the leader
+	// sent them (broker).
 	LateDelivery
-	// StaleRoute confirms a definition before the other nodes have it (broker).
+	// StaleRoute confirms a change of definitions, such as a new binding, before the other
+	// nodes have applied it (broker).
 	StaleRoute
 	// ExpireByOwnCount lets any node delete a queue that its own clients do not use (broker).
 	ExpireByOwnCount
-	// UnloggedRefusal leaves the number of a refused command out of the log (broker).
+	// UnloggedRefusal does not log the sequence number of a forwarded command that was refused
+	// (broker).
 	UnloggedRefusal
 	// TrustOldFolder admits a node that has less data than it acknowledged (replica).
 	TrustOldFolder
@@ -153,8 +158,8 @@ const (
 	SkipDedupKey
 	// ForgetDedupKey restores shards without their deduplication keys (broker).
 	ForgetDedupKey
-	// DeliverTaken delivers entries that another consumer of the group has taken meanwhile
-	// (state/redisstream).
+	// DeliverTaken delivers entries that were already delivered to another consumer of the
+	// group (state/redisstream).
 	DeliverTaken
 	// ForgetPending leaves the pending entries of groups out of checkpoints
 	// (state/redisstream).

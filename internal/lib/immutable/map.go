@@ -45,7 +45,7 @@ func Hash[T ~string | ~[]byte](key T) uint64 {
 	return h ^ h>>32
 }
 
-// HashNumber hashes a number; consecutive ones are spread.
+// HashNumber hashes a number so that consecutive numbers get very different hashes.
 func HashNumber(n uint64) uint64 {
 	h := n * 0x9e3779b97f4a7c15
 	return h ^ h>>32

@@ -158,8 +158,8 @@ func seekKid[T Ordered[T]](kids []*node[T], e T) int {
 	return i
 }
 
-// With returns the set with more elements. Those that it has already stay as they
-// are.
+// With returns a set that also contains the given elements. Elements that are already in the
+// set are not replaced.
 func (s Set[T]) With(more ...T) Set[T] { return s.change(more, true) }
 
 // Without returns the set without some elements, which need not be in it.
@@ -223,8 +223,8 @@ func parent[T Ordered[T]](kids []*node[T]) *node[T] {
 	return n
 }
 
-// appendNode appends a node, in pieces if it is too large, or joins it with the one
-// before if both are small.
+// appendNode appends n to list. It splits n if n is too large, and merges n with the last node
+// of list if both are small.
 func appendNode[T Ordered[T]](list []*node[T], n *node[T]) []*node[T] {
 	if n.size == 0 {
 		return list

@@ -62,7 +62,7 @@ type Def struct {
 	// Honoured says whether Polylog acts on the setting; the others are
 	// accepted, kept and reported.
 	Honoured bool
-	// Doc explains it in a sentence or two.
+	// Doc explains the setting in a sentence or two.
 	Doc string
 
 	Min, Max int64                    // bounds of Int and Long, both inclusive
@@ -174,7 +174,7 @@ func parseRatio(v string) (string, error) {
 	return strconv.FormatFloat(f, 'f', -1, 64), nil
 }
 
-// parseList takes elements separated by commas, each once (KIP-1161).
+// parseList parses a comma-separated list and rejects duplicate elements (KIP-1161).
 func parseList(v string, oneOf []string) (string, error) {
 	list := SplitList(v)
 	for i, e := range list {
@@ -309,7 +309,8 @@ func Get(config []Pair, name string) (value string, ok bool) {
 	return "", false
 }
 
-// Overlay merges two canonical lists; own wins. The result may be own itself.
+// Overlay merges two canonical lists. If both have a setting, the value in own is used. The
+// result may alias own.
 func Overlay(own, inherited []Pair) []Pair {
 	for _, p := range inherited {
 		if i, ok := find(own, p.Name); !ok {

@@ -32,7 +32,7 @@ func (fs FS) OpenDirectRead(name string) (vfs.File, error) {
 	return direct{f}, nil
 }
 
-// direct is a file written or read past the page cache.
+// direct is a file whose reads and writes bypass the page cache.
 type direct struct{ *os.File }
 
 // keepSize is FALLOC_FL_KEEP_SIZE of fallocate(2).
@@ -47,7 +47,7 @@ func (f direct) Prefetch(int64, int64) error { return nil }
 
 func (f direct) SyncData() error { return syscall.Fdatasync(int(f.Fd())) }
 
-// SyncTo promises nothing, and does nothing.
+// SyncTo does nothing, and returns false to say that it did not sync the file.
 func (f direct) SyncTo(int64) (bool, error) { return false, nil }
 
 func (f direct) Stat() (vfs.FileInfo, error) {

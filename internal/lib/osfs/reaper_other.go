@@ -2,5 +2,5 @@
 
 package osfs
 
-// reaper has nothing to do here: files are freed at once.
+// reaper does nothing on systems other than Linux, where removed files are freed immediately.
 type reaper struct{}

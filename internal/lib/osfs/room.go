@@ -34,8 +34,8 @@ type insistent struct {
 // Unwrap lets Pebble find the file system beneath.
 func (fs insistent) Unwrap() vfs.FS { return fs.FS }
 
-// try does something until it succeeds, fails for another reason, or no room can be
-// made.
+// try calls do until it succeeds, it fails for a reason other than a full disk, or makeRoom
+// returns false.
 func (fs insistent) try(do func() error) error {
 	err := do()
 	for IsFull(err) && fs.makeRoom() {
@@ -105,7 +105,7 @@ func (f insistentFile) Write(p []byte) (int, error) {
 func (f insistentFile) WriteAt(p []byte, off int64) (int, error) {
 	n, err := f.File.WriteAt(p, off)
 	for IsFull(err) && f.makeRoom() {
-		n, err = f.File.WriteAt(p, off) // all of it: direct writes are of whole pages
+		n, err = f.File.WriteAt(p, off) // retry the whole buffer: direct writes must be whole pages
 	}
 	return n, err
 }

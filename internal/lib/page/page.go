@@ -41,8 +41,8 @@ func (s *Set[K]) Touch(k K) {
 	}
 }
 
-// Freeze makes the present moment the cut. The previous cut must have been
-// written out.
+// Freeze starts a checkpoint: the pages that are dirty now will be emitted with their current
+// content. All pages of the previous checkpoint must have been emitted.
 func (s *Set[K]) Freeze() {
 	if len(s.frozen) > 0 || len(s.done) > 0 {
 		panic("page: a cut was begun before the previous one was written")
@@ -51,8 +51,9 @@ func (s *Set[K]) Freeze() {
 	s.touched, s.order = s.order[:0], s.touched
 }
 
-// Next emits one page as it was at the cut and reports whether there was one. A nil value means
-// that the page no longer existed. The caller owns the value. The order is deterministic.
+// Next emits one page with the content that it had at the last Freeze, and reports whether a
+// page was left to emit. A nil value means that the page had been deleted. The caller owns the
+// value. The order is deterministic.
 func (s *Set[K]) Next(emit func(k K, value []byte)) bool {
 	if n := len(s.done); n > 0 {
 		e := s.done[n-1]

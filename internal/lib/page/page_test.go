@@ -40,9 +40,9 @@ func TestCutShowsTheStateAtItsInstant(t *testing.T) {
 	s.set("b", 2)
 	s.set("c", 3)
 	s.pages.Freeze()
-	s.set("a", 9) // changed after the cut: the cut must still show 1
+	s.set("a", 9) // changed after Freeze: the checkpoint must still show 1
 	s.del("b")
-	s.set("d", 4) // created after the cut
+	s.set("d", 4) // created after Freeze
 	drain(s, disk)
 	if want := map[string]byte{"a": 1, "b": 2, "c": 3}; !maps.Equal(disk, want) {
 		t.Fatalf("first cut = %v, want %v", disk, want)

@@ -69,8 +69,8 @@ type look struct {
 	program     *program
 }
 
-// mark is the first of the characters that stand for look-arounds. They are from a
-// private part of Unicode, and no expression may have them.
+// mark is the first of the placeholder characters that stand for look-arounds. They are in a
+// private use area of Unicode, and expressions must not contain them.
 const (
 	mark    = '\U000F0000'
 	markEnd = '\U0010FFFF'

@@ -15,7 +15,7 @@ var lookarounds = []struct {
 // expression, in which each is replaced by a group containing its mark.
 func split(text string, depth int) (outer string, looks []look, err error) {
 	var rest strings.Builder
-	flags := []string{""} // of the groups that are open, "i" and the like
+	flags := []string{""} // the flags of each open group, such as "i"
 	for i := 0; i < len(text); {
 		if l, end, err := lookAt(text, i, flags[len(flags)-1], depth); err != nil {
 			return "", nil, err
@@ -138,7 +138,8 @@ func switched(group string) (flags string, ok bool) {
 	return inner[:n], true
 }
 
-// flagsOf returns the flags within a group that begins here, as (?i:a).
+// flagsOf returns the flags in effect inside the group at the start of the text, such as
+// (?i:a), given the flags outside it.
 func flagsOf(group, outer string) string {
 	inner, found := strings.CutPrefix(group, "(?")
 	n := strings.IndexFunc(inner, func(r rune) bool { return !strings.ContainsRune("imsU-", r) })

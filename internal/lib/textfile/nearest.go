@@ -8,7 +8,7 @@ func Nearest(name string, known []string) string {
 	best, bestDistance := "", len(name)/3+1
 	for _, k := range known {
 		d := distance(strings.ToLower(name), strings.ToLower(k))
-		if strings.HasSuffix(k, "."+name) { // the section was forgotten
+		if strings.HasSuffix(k, "."+name) { // the user left out the section prefix
 			d = 1
 		}
 		if d < bestDistance {

@@ -98,7 +98,7 @@ func (r *reader) Read(p []byte) (int, error) {
 // marks are the byte-order marks, and the encodings that they announce.
 var marks = []struct {
 	mark  string
-	order unicode.Endianness // of UTF-16
+	order unicode.Endianness // byte order, for UTF-16
 	wide  bool               // it is UTF-16
 }{
 	{mark: "\xef\xbb\xbf"},

@@ -133,8 +133,8 @@ func (s *formatSource) wrong(err error) error {
 	return fmt.Errorf("%s %d: %w", s.unit, s.count, err)
 }
 
-// begin waits for the next record. It skips empty lines if a record needs more than a value,
-// because files often end with them.
+// begin waits for the start of the next record. If the format has several fields, it skips
+// empty lines, because files often end with empty lines.
 func (s *formatSource) begin() error {
 	for {
 		next, err := s.in.Peek(1)
@@ -151,8 +151,8 @@ func (s *formatSource) begin() error {
 	}
 }
 
-// judge calls doubt for a field that is probably text in another encoding. It stops checking
-// once it has seen binary data.
+// judge calls s.doubt, the warning callback, for a field that is probably text in an encoding
+// other than UTF-8. It stops checking once it has seen binary data.
 func (s *formatSource) judge(p *part, text []byte) {
 	if s.doubt == nil || p.mod != "" {
 		return
@@ -190,7 +190,7 @@ func (s *formatSource) until(dst []byte, literal string, last bool) ([]byte, err
 		if found {
 			piece = piece[:max(len(piece)-len(literal), 0)]
 		}
-		if s.lines && bytes.IndexByte(piece, '\n') >= 0 { // the next line would become part of this one
+		if s.lines && bytes.IndexByte(piece, '\n') >= 0 { // the delimiter is missing: do not read on into the next line
 			line, _, _ := bytes.Cut(dst, []byte("\n"))
 			return dst, fmt.Errorf("no %q in %.40q", literal, line)
 		}

@@ -31,8 +31,8 @@ type headerField struct {
 	ValBytes []byte  `json:"value_base64,omitempty"`
 }
 
-// split says how bytes are written: as text, as base64, or, when nil, not at
-// all.
+// split returns b as text if it is valid UTF-8, and otherwise as raw bytes for base64 encoding.
+// Both results are nil if b is nil.
 func split(b []byte) (text *string, raw []byte) {
 	switch {
 	case b == nil:

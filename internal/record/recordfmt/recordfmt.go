@@ -39,7 +39,7 @@ type part struct {
 	literal string
 	field   byte   // 'k', 'v', ...; 0 for a literal
 	mod     string // the modifier in braces
-	inner   []part // of %h
+	inner   []part // the format inside %h{...}
 }
 
 // Format is a parsed percent format.
@@ -162,8 +162,8 @@ func parseField(text, allowed string) (p part, n int, err error) {
 	return p, n, nil
 }
 
-// closing returns the place of the brace that closes the one text begins with,
-// -1 if there is none.
+// closing returns the index of the brace that matches the opening brace at the start of text,
+// or -1.
 func closing(text string) int {
 	depth := 0
 	for i := range len(text) {

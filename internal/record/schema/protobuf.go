@@ -23,7 +23,8 @@ const fileName = "schema.proto"
 const maxDepth = 100
 
 func compileProtobuf(text, name string) (func([]byte) ([]byte, error), error) {
-	// Imports never reach the server's disk.
+	// This resolver returns only the schema itself, so that an import can never read a file
+	// from the server's disk.
 	only := protocompile.ResolverFunc(func(path string) (protocompile.SearchResult, error) {
 		if path != fileName {
 			return protocompile.SearchResult{}, fmt.Errorf("only google/protobuf files can be imported: paste the messages of %q into the schema", path)
@@ -42,7 +43,7 @@ func compileProtobuf(text, name string) (func([]byte) ([]byte, error), error) {
 	}
 	return func(value []byte) (text []byte, err error) {
 		kind := usual
-		if rest, framed := cutRegistryHeader(value); framed { // no field begins with a zero byte
+		if rest, framed := cutRegistryHeader(value); framed { // unambiguous: no Protobuf field starts with a zero byte
 			if kind, value, err = cutIndexes(file.Messages(), rest); err != nil {
 				return nil, err
 			}

@@ -69,8 +69,8 @@ func (s *Schema) JSON(value []byte) ([]byte, error) {
 	return s.decode(value)
 }
 
-// cutRegistryHeader removes the header of Confluent's wire format: a zero byte and the
-// schema's id in four.
+// cutRegistryHeader removes the header of Confluent's wire format: a zero byte and a four-byte
+// schema id.
 func cutRegistryHeader(value []byte) (rest []byte, found bool) {
 	const size = 5
 	if len(value) < size || value[0] != 0 {

@@ -77,7 +77,8 @@ type Resource struct {
 	Tenant string // "" is the default tenant
 	Type   Type
 	Name   string
-	// Naming says how Name identifies a Topic. Other types have one name only.
+	// Naming selects the protocol's rules for resolving Name if Type is Topic. Resources of
+	// other types have only one name.
 	Naming Naming
 }
 
@@ -86,10 +87,10 @@ type Naming uint8
 
 // The namings. Each also accepts the name that the object was created with.
 const (
-	OwnName     Naming = iota // only that name
-	KafkaName                 // also the alias of a stream whose own name Kafka cannot spell
+	OwnName     Naming = iota // only the name it was created with
+	KafkaName                 // also the alias of a stream whose name is not a valid Kafka topic name
 	RedisKey                  // also topic:{n}, for one partition of a topic
-	KinesisName               // only that name; a refusal calls the object a stream
+	KinesisName               // like OwnName, but error messages say "stream"
 )
 
 // String returns tenant/type/name.
@@ -110,7 +111,7 @@ type Principal struct {
 	// certificate. The principal loses every right when that user is deleted, also if
 	// the name is created again. Snapshot.LoggedIn sets it.
 	Stored      bool
-	incarnation *incarnation // of that user
+	incarnation *incarnation // of the stored user at login
 	// AccessKey is the id of the key that signed the request, "" for none. The principal loses
 	// every right when that key is deleted.
 	AccessKey string

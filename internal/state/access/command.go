@@ -41,12 +41,12 @@ type DeleteVerifier struct {
 	Mechanism Mechanism
 }
 
-// ReplaceVerifier is PutVerifier, but if the user has a hash it also removes the other verifiers,
-// which are of that password. It needs feature level 2.
+// ReplaceVerifier is like PutVerifier, but if the user has a password hash it also removes the
+// user's other verifiers, because they belong to the old password. It needs feature level 2.
 type ReplaceVerifier PutVerifier
 
-// RevokeVerifier is DeleteVerifier, but with the last verifier it also removes the hash. It needs
-// feature level 2.
+// RevokeVerifier is like DeleteVerifier, but deleting the user's last verifier also removes the
+// password hash. It needs feature level 2.
 type RevokeVerifier DeleteVerifier
 
 // DeleteUser deletes a user. Errors: ErrUnknownUser.
@@ -78,7 +78,8 @@ type ClearTopicPermission struct{ User, Tenant, Exchange string }
 type PutRules struct{ Rules []Rule }
 
 // DeleteRules deletes the given rules, ignoring unknown ones. If a rule is derived from a
-// permission's right (configure, write or read), that right is replaced by its remaining rules.
+// permission's right (configure, write or read), that right is cleared, and the other rules
+// derived from it become stored rules.
 type DeleteRules struct{ Rules []Rule }
 
 // PutExtendedRules is PutRules for every rule that passes Rule.Check. It needs feature level 2.

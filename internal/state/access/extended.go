@@ -31,8 +31,8 @@ func (r Rule) hasAddress() bool {
 // Extended reports whether only PutExtendedRules can store and enforce the rule.
 func (r Rule) Extended() bool { return r.CheckEffective() != nil || r.Host != CanonicalHost(r.Host) }
 
-// CheckEffective is Check for a rule that a person writes: it also refuses one that would have
-// no effect.
+// CheckEffective is like Check, but also rejects a rule that would have no effect. It is for
+// rules that a person enters.
 func (r Rule) CheckEffective() error {
 	switch {
 	case r.PrincipalType != "":
@@ -43,8 +43,8 @@ func (r Rule) CheckEffective() error {
 	return r.checkBasic()
 }
 
-// Check returns why a rule cannot be stored: ErrInvalidRule or ErrInvalidPattern. Of the ACLs that
-// Kafka stores it refuses only a denial that could not be enforced.
+// Check returns ErrInvalidRule or ErrInvalidPattern if the rule cannot be stored. It accepts
+// every ACL that Kafka accepts, except for deny rules that Polylog could not enforce.
 func (r Rule) Check() error {
 	wrong := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %s", ErrInvalidRule, fmt.Sprintf(format, args...))

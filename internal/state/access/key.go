@@ -36,7 +36,7 @@ func (s *Snapshot) AccessKeys() []*AccessKey {
 	return list
 }
 
-// HasAccessKeys reports whether there is any.
+// HasAccessKeys reports whether any access key exists.
 func (s *Snapshot) HasAccessKeys() bool { return s.keys.Len() > 0 }
 
 func (k *AccessKey) check() error {

@@ -2,7 +2,8 @@ package access
 
 import "testing"
 
-// A node that catches up by snapshot has not applied the commands that the snapshot replaces.
+// A node that catches up from a snapshot never applies the individual changes to users, so it
+// must work out from the restored state which logins are still valid.
 func TestLoginsAfterARestore(t *testing.T) {
 	leader, node := New(), New()
 	put := func(s *State, name string, salt byte) {

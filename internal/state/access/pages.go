@@ -14,7 +14,7 @@ func (s *State) Freeze() { s.pages.Freeze() }
 
 // The kinds of pages, which are part of the checkpoint's format.
 const (
-	pageRoot       = 'r' // says that the checkpoint has the users
+	pageRoot       = 'r' // marks a checkpoint that includes the users
 	pageUser       = 'u' // a user, by name
 	pageRules      = 'a' // the rules of a principal, by name
 	pageTypedRules = 'p' // the rules of a principal that is no user, by type:name
@@ -46,8 +46,8 @@ func (k pageKey) principal() principal {
 	return principal{kind, name}
 }
 
-// EncodePages emits pages of the cut (a nil value: the page no longer exists)
-// until more returns false or all are emitted, and reports whether all are.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !s.pages.Next(func(k pageKey, value []byte) { emit(append([]byte{k.kind}, k.name...), value) }) {
@@ -226,8 +226,9 @@ func readQuota(r *codec.Reader, key string) *Quota {
 	return q
 }
 
-// readRulesOf reads a principal's page. It enforces neither MaxRules nor MaxNameLen, because
-// the rules that a permission is split into may exceed both.
+// readRulesOf decodes the page with a principal's rules. It enforces neither MaxRules nor
+// MaxNameLen, because DeleteRules can turn a permission into stored rules that exceed both
+// limits.
 func readRulesOf(r *codec.Reader, of principal) []Rule {
 	var list []Rule
 	for range r.Count(math.MaxInt32, 6) {

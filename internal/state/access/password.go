@@ -52,7 +52,7 @@ func HashingOf(hash []byte) Hashing {
 	return SHA256
 }
 
-// saltLen is RabbitMQ's.
+// saltLen is the salt length in bytes that RabbitMQ uses.
 const saltLen = 4
 
 // HashPassword returns the salt and the hash of salt and password.

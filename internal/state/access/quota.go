@@ -31,8 +31,8 @@ const (
 // Subject is one component of the entity that a quota applies to.
 type Subject struct {
 	Kind string // QuotaUser, QuotaClient or QuotaIP
-	// Name is that of the user, the client or the address. Default stands for all that
-	// have no quota of their own.
+	// Name is the user name, client id or IP address. If Default is set instead, the subject
+	// matches every user, client or address that has no quota of its own.
 	Name    string
 	Default bool
 }
@@ -91,7 +91,7 @@ func (s *Snapshot) Quotas() []*Quota {
 	return list
 }
 
-// HasQuotas reports whether there is any.
+// HasQuotas reports whether any quota exists.
 func (s *Snapshot) HasQuotas() bool { return s.quotas.Len() > 0 }
 
 // CheckQuota validates a quota change. Its errors wrap ErrInvalidQuota.

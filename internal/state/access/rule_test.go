@@ -101,7 +101,7 @@ func TestRules(t *testing.T) {
 		{Principal{Name: "ann"}, DescribeConfigs, topic("x12"), false},
 		{Principal{Name: "ann", Host: "10.0.0.1"}, Consume, topic("local"), true},
 		{Principal{Name: "ann", Host: "10.0.0.2"}, Consume, topic("local"), false},
-		{Principal{Name: "ann"}, Produce, Resource{Type: Cluster}, true}, // may write somewhere: needs a producer id
+		{Principal{Name: "ann"}, Produce, Resource{Type: Cluster}, true}, // a user who may write to any topic may get a producer id
 		{Principal{Name: "bob"}, Produce, Resource{Type: Cluster}, false},
 		{Principal{Name: "bob"}, Consume, topic("news"), true},
 		{Principal{Name: "bob"}, Consume, topic("orders"), false},

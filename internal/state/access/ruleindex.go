@@ -9,8 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/immutable"
 )
 
-// ruleIndex holds all rules, and those that permissions amount to, in two orders. Finding,
-// adding or deleting one takes logarithmic time. It never changes.
+// ruleIndex holds the stored rules and the rules derived from permissions, sorted both by
+// principal and by resource name. Finding, adding or deleting a rule takes logarithmic time. An
+// index is immutable.
 type ruleIndex struct {
 	byPrincipal immutable.Set[principalOrder]
 	byName      immutable.Set[nameOrder]
@@ -75,7 +76,8 @@ func (x *ruleIndex) stores(r Rule) bool {
 	return ok && found.Compare(want) == 0
 }
 
-// ofPrincipal yields, in order, the rules of first's principal from first on.
+// ofPrincipal yields, in order, the rules that have the same principal as the given rule and do
+// not sort before it.
 func (x *ruleIndex) ofPrincipal(first Rule) iter.Seq[*indexed] {
 	return func(yield func(*indexed) bool) {
 		for e := range x.byPrincipal.From(x.byPrincipal.Rank(principalOrder{&indexed{Rule: first}})) {
@@ -86,8 +88,9 @@ func (x *ruleIndex) ofPrincipal(first Rule) iter.Seq[*indexed] {
 	}
 }
 
-// appendNamed appends the rules with the given name or regular expression. It covers one
-// principal, or all if of is the zero value. The empty name selects every regular expression.
+// appendNamed appends the rules with the given name or regular expression. It searches the
+// rules of one principal, or of all principals if the principal argument is the zero value. The
+// empty name selects every regular expression.
 func (x *ruleIndex) appendNamed(dst []Rule, name string, regex bool, of principal) []Rule {
 	first := Rule{PrincipalType: of.kind, Principal: of.name, Name: name}
 	if regex {
@@ -112,9 +115,9 @@ type RuleQuery struct {
 	Covering bool
 }
 
-// FindRules returns the selected rules, including those that permissions amount to, in order and
-// each once. Its cost grows with the result and not with what is stored, except that Covering
-// tries every regular expression.
+// FindRules returns the selected rules, including rules derived from permissions, sorted and
+// without duplicates. Its cost grows with the size of the result, not with the number of stored
+// rules, except that a Covering query tries every regular expression.
 func (s *Snapshot) FindRules(q RuleQuery) (list []Rule) {
 	x, of := &s.index, principal{q.PrincipalType, q.Principal}
 	switch {
@@ -139,8 +142,8 @@ func (s *Snapshot) FindRules(q RuleQuery) (list []Rule) {
 	return slices.Compact(list)
 }
 
-// Rules returns what everybody may do in the default tenant, permissions included, in
-// order and each once.
+// Rules returns all rules of the default tenant, including rules derived from permissions,
+// sorted and without duplicates.
 func (s *Snapshot) Rules() []Rule { return s.FindRules(RuleQuery{}) }
 
 // OwnRules returns the stored rules in order, without those derived from permissions.
@@ -184,8 +187,9 @@ func (s *Snapshot) Spellings(r Rule) (list []Rule) {
 	return list
 }
 
-// DeniedPartitionKeys returns the names of the form topic:{…} in literal denials that may apply
-// to who. It allocates nothing unless who has a denial of that form for some topic.
+// DeniedPartitionKeys returns the Redis partition keys, of the form topic:{…}, that are named
+// in literal deny rules that may apply to the principal. It allocates nothing unless the
+// principal has such a rule for some topic.
 func (s *Snapshot) DeniedPartitionKeys(who Principal, topic string) (keys []string) {
 	for _, name := range [...]string{who.Name, Any} {
 		if set := s.ruleSet(principal{name: name}); set == nil || set.partitionDenials == 0 {

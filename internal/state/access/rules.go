@@ -15,7 +15,8 @@ func (s *State) changeRules(of principal, list []Rule, add bool) {
 	s.snapshot = s.snapshot.withRules(of, list, add)
 }
 
-// byPrincipal calls fn with the rules of each principal, in order and each once.
+// byPrincipal groups the rules by principal and calls fn for each principal, with its rules
+// sorted and without duplicates.
 func byPrincipal(list []Rule, fn func(of principal, list []Rule)) {
 	list = slices.Clone(list)
 	slices.SortFunc(list, Rule.Compare)
@@ -74,8 +75,9 @@ func (s *State) deleteRules(list []Rule) {
 	})
 }
 
-// splitPermission removes from a user's permission each right from which a rule in gone is
-// derived, and returns the other rules derived from those rights.
+// splitPermission clears each right (configure, write or read) of a user's permission from
+// which one of the deleted rules is derived. It returns the other rules derived from those
+// rights, which the user must keep.
 func (s *State) splitPermission(u *User, gone []Rule) (rest []Rule) {
 	p := u.Permission("")
 	if p == nil {
@@ -101,7 +103,7 @@ func (s *State) splitPermission(u *User, gone []Rule) (rest []Rule) {
 	changed := *u
 	changed.Permissions = slices.DeleteFunc(slices.Clone(u.Permissions), func(p Permission) bool { return p.Tenant == "" })
 	if next.Configure.text+next.Write.text+next.Read.text != "" {
-		changed.Permissions = slices.Insert(changed.Permissions, 0, next) // "" is the first tenant
+		changed.Permissions = slices.Insert(changed.Permissions, 0, next) // the default tenant, "", sorts first
 	}
 	s.change(u.Name, &changed)
 	return rest

@@ -10,12 +10,12 @@ import (
 // ruleSet is the stored rules of one principal, prepared for authorization. It never changes; a
 // changed copy shares most of its memory.
 type ruleSet struct {
-	// size counts the rules, allowances those that allow, and partitionDenials the denials that
-	// may name a partition; see DeniedPartitionKeys.
+	// size is the number of rules, allowances the number of allow rules, and partitionDenials
+	// the number of deny rules that may name a single partition; see DeniedPartitionKeys.
 	size, allowances, partitionDenials int
 
 	places  immutable.Map[place, multiset[grant]]
-	lengths multiset[int] // of the prefixes
+	lengths multiset[int] // the lengths of the rules' prefixes
 	regexes []regexGrant
 	// writes are the rules that allow something on some topic, and those that deny something on
 	// all topics.
@@ -130,7 +130,8 @@ func (s *ruleSet) grants(at place) multiset[grant] {
 	return grants
 }
 
-// holdsFor reports whether a grant applies to a client at host; Any asks about every host.
+// holdsFor reports whether a grant applies to a client at host. If host is Any, every grant
+// applies.
 func (v *grant) holdsFor(host string) bool { return v.host == Any || v.host == host || host == Any }
 
 // sum adds to v the grants that apply to v.host.
@@ -181,7 +182,7 @@ func (s *Snapshot) evaluateRules(who Principal, a Action, r Resource) (allowed, 
 		}
 	}
 	allow, deny := allowing[a], denying[a]
-	if a == Produce && r.Type == Cluster { // an id for an idempotent producer
+	if a == Produce && r.Type == Cluster { // the client asks for an idempotent producer id
 		allow, deny = setOf(OpAll, OpIdempotentWrite), setOf(OpAll, OpIdempotentWrite)
 		if w := setOf(OpAll, OpWrite); anywhere.allow&w != 0 && anywhere.deny&w == 0 {
 			return true, false

@@ -82,7 +82,7 @@ func (m Mechanism) mac(key []byte, text string) []byte {
 	return h.Sum(nil)
 }
 
-// matches reports whether a password is the one of the verifier.
+// matches reports whether the verifier was computed from this password.
 func (v *Verifier) matches(password string) bool {
 	again, err := NewVerifier(v.Mechanism, password, v.Salt, v.Iterations)
 	return err == nil && subtle.ConstantTimeCompare(again.StoredKey, v.StoredKey) == 1

@@ -60,7 +60,8 @@ func (s *Snapshot) withRules(of principal, list []Rule, add bool) *Snapshot {
 	return &next
 }
 
-// replaced returns a copy of m with name set to v, or deleted if there is false.
+// replaced returns a copy of m in which name is set to v, or deleted if the last argument is
+// false.
 func replaced[V any](m immutable.Map[string, V], name string, v V, there bool) immutable.Map[string, V] {
 	if !there {
 		return m.Delete(hashOf(name), name)
@@ -95,8 +96,9 @@ func (s *Snapshot) MayEnter(name, tenant string) bool {
 	return u != nil && (u.Permission(tenant) != nil || tenant == "" && set != nil && set.allowances > 0)
 }
 
-// MayConnect is MayEnter for protocols that authorize every request. It also accepts a wildcard
-// allow rule, which MayEnter ignores because it must not expose the management API's lists.
+// MayConnect is like MayEnter, for protocols that authorize every request. It also admits a
+// user on the basis of an allow rule for all principals. MayEnter ignores such rules, because
+// they must not let every user list objects through the management API.
 func (s *Snapshot) MayConnect(name, tenant string) bool {
 	return s.MayEnter(name, tenant) || tenant == "" && s.User(name) != nil && s.everybody != nil && s.everybody.allowances > 0
 }
@@ -219,7 +221,7 @@ func (s *Snapshot) AuthorizeKey(who Principal, a Action, r Resource, key string)
 	return nil
 }
 
-// refusal is a denial in RabbitMQ's words.
+// refusal is an access denial, worded like RabbitMQ's error message.
 type refusal struct {
 	who Principal
 	a   Action

@@ -104,7 +104,7 @@ func (s *State) putToken(t Token) error {
 
 func (s *State) deleteToken(id string) error {
 	if s.snapshot.token(id) == nil {
-		return ErrUnknownToken // without the id, which may be a whole token given by mistake
+		return ErrUnknownToken // omit the id: the user may have passed the secret token by mistake
 	}
 	s.changeToken(id, nil)
 	return nil

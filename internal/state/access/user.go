@@ -38,8 +38,9 @@ type User struct {
 	// Hash is the salt followed by the hash. If it is empty, passwords are checked against
 	// Verifiers. If both are empty, password login is impossible.
 	Hash []byte
-	// Verifiers are for SCRAM, one for each mechanism, in order. A password that came
-	// as a hash has none: SCRAM cannot check it.
+	// Verifiers holds at most one SCRAM verifier per mechanism, sorted by mechanism. A user
+	// whose password was supplied only as a hash has no verifiers, and cannot log in with
+	// SCRAM.
 	Verifiers []Verifier
 	// Tags are RabbitMQ's roles.
 	Tags []string

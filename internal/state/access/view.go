@@ -18,7 +18,8 @@ var equivalentRules = map[right][]struct {
 	read:      {{Topic, OpRead}, {Group, OpRead}},
 }
 
-// rulesOf returns the rules that a right of a user amounts to.
+// rulesOf returns the rules that are equivalent to one of the user's rights in the default
+// tenant.
 func (u *User) rulesOf(r right) []Rule {
 	p := u.Permission("")
 	if p == nil {
@@ -81,7 +82,8 @@ func plain(expression string) (text string, ok bool) {
 	return b.String(), b.Len() > 0
 }
 
-// derivedRules returns the rules that a user's permission amounts to; none for nil.
+// derivedRules returns the rules that are equivalent to a user's permission in the default
+// tenant. It returns nil for a nil user.
 func derivedRules(u *User) []Rule {
 	if u == nil {
 		return nil

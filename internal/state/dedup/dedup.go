@@ -47,10 +47,10 @@ type Outcome struct {
 	// Duplicate means that this batch was already appended. The caller must not append it
 	// again, and replies with Base and Time.
 	Duplicate bool
-	Base      record.Offset  // of the first copy
-	Time      record.LogTime // at which the first copy was appended
+	Base      record.Offset  // base offset of the first copy
+	Time      record.LogTime // when the first copy was appended
 
-	producer *producer // nil if it is unknown
+	producer *producer // nil if the producer is unknown
 	slot     uint32
 }
 
@@ -58,15 +58,16 @@ type Outcome struct {
 type Table struct {
 	index  map[key]uint32        // slot by producer
 	leaves []*leaf               // by slot / slotsPerLeaf; nil: empty
-	due    deadline.Queue[*leaf] // the same leaves
+	due    deadline.Queue[*leaf] // the leaves, ordered by expiry time
 	// free is the lowest leaf that may have a free slot.
 	free int
-	// later is the earliest time of the next tick, after a tick with hold set.
+	// later is the earliest time of the next tick. Tick sets it when it is told to suspend
+	// expiry.
 	later record.LogTime
 
 	pages *page.Set[uint32] // by number of the leaf
-	// cut counts checkpoint cuts, so that touch can tell without a map lookup whether a leaf is
-	// already dirty.
+	// cut counts the calls of Freeze, so that touch can tell without a map lookup whether a
+	// leaf has been marked dirty since the last checkpoint.
 	cut uint32
 }
 
@@ -79,7 +80,7 @@ type key struct {
 type leaf struct {
 	used    uint64 // bit i: slots[i] is taken
 	number  uint32
-	touched uint32         // the cut in which it was last marked dirty
+	touched uint32         // the value of Table.cut when last marked dirty
 	due     record.LogTime // lower bound of its producers' expiry times
 
 	deadline.Place // in Table.due
@@ -203,7 +204,8 @@ func (t *Table) Epoch(partition record.PartitionID, id int64) int16 {
 	return t.at(slot).epoch
 }
 
-// record writes over the oldest batch, or takes the next free place.
+// record remembers a batch in the producer's ring buffer, overwriting the oldest batch if the
+// buffer is full.
 func (p *producer) record(first, last int32, base record.Offset, now record.LogTime) {
 	if p.count == 0 {
 		p.head = batches - 1
@@ -247,8 +249,8 @@ func (t *Table) add(now record.LogTime, k key) *producer {
 // seen is when the producer's last batch was appended.
 func (p *producer) seen() record.LogTime { return p.time[p.head] }
 
-// touch must be called before every change of a leaf; it costs a look-up only
-// the first time after a cut.
+// touch must be called before every change to a leaf. Only a leaf's first change after each
+// Freeze costs a map lookup.
 func (t *Table) touch(l *leaf) {
 	if l.touched != t.cut {
 		t.pages.Touch(l.number)

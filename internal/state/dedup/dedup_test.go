@@ -165,7 +165,7 @@ type modelKey struct {
 
 type modelProducer struct {
 	epoch int16
-	sent  []modelBatch // of this epoch
+	sent  []modelBatch // the batches of this epoch
 	seen  record.LogTime
 }
 
@@ -207,7 +207,7 @@ type twin struct {
 	now   record.LogTime
 	next  record.Offset
 	disk  map[uint32]string
-	want  map[uint32]string // expected pages of the current cut
+	want  map[uint32]string // expected pages of the checkpoint in progress
 }
 
 func (w *twin) send(t *rapid.T) {

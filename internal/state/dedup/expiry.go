@@ -61,8 +61,9 @@ func (t *Table) forget(l *leaf, limit record.LogTime) {
 	}
 }
 
-// forgetOldest makes room in a full table. It evicts the longest-idle producers, to the minute,
-// from the first leaf that has any.
+// forgetOldest makes room in a full table. It finds the first leaf that contains the
+// longest-idle producers, comparing idle times in whole minutes, and evicts those producers
+// from that leaf.
 func (t *Table) forgetOldest() {
 	for {
 		l := t.due.First()

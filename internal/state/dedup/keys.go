@@ -16,7 +16,7 @@ type Key [16]byte
 // First is the first batch that had a key.
 type First struct {
 	Base record.Offset
-	Time record.LogTime // at which it was appended
+	Time record.LogTime // when the batch was appended
 }
 
 // Keys holds the deduplication keys that a shard's partitions have seen in the last KeyWindowMs
@@ -29,7 +29,7 @@ type Keys struct {
 	// index maps a fingerprint to the low 32 bits of its newest entry's position. Each entry
 	// links to the previous one with that fingerprint.
 	index map[uint32]uint32
-	// blocks have consecutive numbers from first on.
+	// blocks are numbered consecutively, starting at t.first.
 	blocks []*block
 	first  uint64
 	// forgotten holds, per partition, the position below which its keys are invalid; see
@@ -45,9 +45,9 @@ type Keys struct {
 
 // block is a page of keys.
 type block struct {
-	began   record.LogTime // of the first key
+	began   record.LogTime // when the first key was added
 	used    int
-	touched uint32 // the cut in which it was last marked dirty
+	touched uint32 // the value of Keys.cut when last marked dirty
 	taken   [keysPerBlock]taken
 }
 
@@ -208,7 +208,7 @@ func (t *Keys) drop() {
 	t.blocks[0] = nil
 	t.blocks = t.blocks[1:]
 	t.first++
-	if len(t.blocks) == 0 { // as after a restart
+	if len(t.blocks) == 0 { // restart the numbering, as a restored empty table does
 		t.blocks, t.first = nil, 0
 	}
 }

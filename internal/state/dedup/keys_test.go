@@ -42,14 +42,15 @@ type partitionKey struct {
 	key       Key
 }
 
-// keysTwin is a table, a replica that restarts, and a model that keeps everything.
+// keysTwin runs three implementations side by side: a table, a replica of it that restarts from
+// checkpoints, and a model that never forgets a key.
 type keysTwin struct {
 	a, b  *Keys
 	model map[partitionKey]First
 	now   record.LogTime
 	next  record.Offset
 	disk  map[uint64]string
-	want  map[uint64]string // expected pages of the current cut
+	want  map[uint64]string // expected pages of the checkpoint in progress
 }
 
 // send sends many batches, some with the fingerprint of others.

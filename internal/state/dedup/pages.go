@@ -22,9 +22,9 @@ func (t *Table) Freeze() {
 	t.cut++
 }
 
-// EncodePages emits pages of the cut (a nil value: the page no longer exists)
-// until more returns false or all are emitted, and reports whether all are.
-// A page's key is its number, 4 bytes, big endian.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted. A page's key
+// is its number, 4 bytes, big endian.
 func (t *Table) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !t.pages.Next(func(n uint32, value []byte) { emit(binary.BigEndian.AppendUint32(nil, n), value) }) {

@@ -12,8 +12,8 @@ import (
 type Producer struct {
 	ID       int64
 	Epoch    int16
-	Sequence int32          // the last one, -1 if there was none in this epoch
-	Seen     record.LogTime // of its last batch or marker
+	Sequence int32          // the last sequence number, or -1 if none in this epoch
+	Seen     record.LogTime // time of the last batch or marker
 	// Coordinator is the epoch of the coordinator that wrote its last marker, -1
 	// if there was none.
 	Coordinator int32

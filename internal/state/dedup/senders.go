@@ -22,7 +22,7 @@ type Senders struct {
 // Sender records the last command applied from one node.
 type Sender struct {
 	Incarnation uint64 // the node's latest known incarnation
-	Last        uint64 // the number of the latest one applied
+	Last        uint64 // the number of the last applied command
 }
 
 // NewSenders returns an empty Senders.

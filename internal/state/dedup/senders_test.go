@@ -30,7 +30,7 @@ func TestSenders(t *testing.T) {
 		}
 	}
 	l.Freeze()
-	l.Take(7, 2, 3) // after the cut
+	l.Take(7, 2, 3) // after Freeze, so not in the checkpoint
 	restored := NewSenders()
 	if !l.EncodePages(func(k, v []byte) {
 		if err := restored.RestorePage(k, v); err != nil {

@@ -8,8 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
-// brokerDefs returns the settings of brokers that can be changed: the defaults of topics
-// and of groups, and those that Kafka's tools set although they tune nothing here.
+// brokerDefs returns the broker settings that can be changed at run time: the defaults for
+// topics and groups, and settings that have no effect in Polylog but are accepted because
+// Kafka's tools set them.
 func brokerDefs(topics iter.Seq[*kafkaconfig.Def]) *kafkaconfig.Table {
 	defs := []kafkaconfig.Def{
 		unused("background.threads", kafkaconfig.Int, 10, "threads for background work"),

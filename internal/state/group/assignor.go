@@ -70,10 +70,11 @@ type pool struct {
 	quota   []int // target counts, parallel to members
 }
 
-// assignUniform evens out the number of partitions and moves as few as it can. If all
-// members subscribe alike there is one pool, and the result is optimal in both respects.
-// Otherwise the pools are levelled in turn until no partition can go to a subscriber
-// that has two fewer than its holder.
+// assignUniform balances the members' partition counts while moving as few partitions as
+// possible. If all members have the same subscription there is one pool, and the result is
+// optimal in both balance and movement. Otherwise the pools are balanced in turn, until no
+// partition can move to a subscriber that has at least two partitions fewer than the current
+// owner.
 func assignUniform(members []planned, topics []subscribed) [][]Partition {
 	pools := makePools(members, topics)
 	load := make([]int, len(members))
@@ -135,8 +136,9 @@ func makePools(members []planned, topics []subscribed) (pools []*pool) {
 	return pools
 }
 
-// level sets the quotas so that the least loaded subscribers are filled up to one level,
-// and reports whether any has changed. load counts each member's quotas in all pools.
+// level distributes the pool's partitions as quotas, filling up the least loaded subscribers to
+// a common load, and reports whether any quota changed. load is the sum of each member's quotas
+// over all pools.
 func (p *pool) level(load []int) bool {
 	for i, m := range p.members {
 		load[m] -= p.quota[i]
@@ -170,8 +172,8 @@ func (p *pool) level(load []int) bool {
 	return !slices.Equal(before, p.quota)
 }
 
-// deal moves partitions until each member has its quota. It takes and gives across
-// topics, so that a busy topic does not end up with one member.
+// deal moves partitions until each member has its quota. It interleaves the topics, so that all
+// partitions of a busy topic do not end up on one member.
 func (p *pool) deal() {
 	var short []int
 	for i, held := range p.held {

@@ -44,8 +44,9 @@ func (r Reason) String() string { return reasons[r].name }
 // not known.
 type Cause struct {
 	Reason Reason
-	// Member is the instance id or else the id of the member that caused it, and
-	// ClientHost where that connected from. Both are empty if no member did.
+	// Member identifies the member that caused the rebalance, by instance id if it has one and
+	// otherwise by member id. ClientHost is that member's address. Both are empty if no member
+	// caused the rebalance.
 	Member, ClientHost string
 	At                 record.LogTime
 }

@@ -35,7 +35,8 @@ type Join struct {
 	// Protocols are the assignment protocols that the member supports, in order of preference.
 	Protocols []Protocol
 	// Partitions is the total partition count of the member's subscribed topics, or 0 if
-	// unknown. An empty group does not wait for more members than that.
+	// unknown. The first rebalance of an empty group stops waiting for more members once it has
+	// one member per partition.
 	Partitions int32
 }
 
@@ -84,8 +85,9 @@ type Expire struct {
 // Commit stores offsets.
 type Commit struct {
 	Group, Member, Instance string
-	// Generation is the member's epoch in a Consumer group. It is negative for a commit
-	// from outside the group's membership, which only an empty group takes.
+	// Generation is the group's generation or, in a Consumer group, the member's epoch. It is
+	// negative for a commit by a client that is not a member, which only an empty group
+	// accepts.
 	Generation int32
 	// Retention is how long to keep the offsets, in ms, or negative to use Settings.Retention.
 	// Only OffsetCommit before v5 can set it.
@@ -120,8 +122,8 @@ type DeleteOffsets struct {
 	Topics []DeleteTopic
 }
 
-// DeleteTopic is the part of a DeleteOffsets that is about one topic. The name
-// is there for the reason given at CommitTopic.
+// DeleteTopic is one topic's part of a DeleteOffsets. Name is used only to compare with
+// subscriptions, which list topics by name.
 type DeleteTopic struct {
 	Topic      record.TopicID
 	Name       string

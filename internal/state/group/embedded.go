@@ -66,7 +66,7 @@ func (e *embedded) partitions() (all []TopicPartitions) {
 type classicSubscription struct {
 	topics     []string
 	owned      []TopicPartitions // partitions it keeps reading during the rebalance (KIP-429)
-	generation int32             // in which owned was assigned
+	generation int32             // the generation in which those partitions were assigned
 	rack       string
 }
 
@@ -75,7 +75,7 @@ func readSubscription(b []byte) (s classicSubscription, ok bool) {
 	version := e.int16()
 	s.topics = e.names()
 	e.userData()
-	// Some clients name a version and leave its fields out.
+	// Some clients declare a version but omit the fields that it added.
 	if version >= 1 && len(e.b) > 0 {
 		s.owned = e.partitions()
 	}
@@ -92,8 +92,8 @@ func readSubscription(b []byte) (s classicSubscription, ok bool) {
 // all work without it.
 var stockAssignors = []string{"range", "roundrobin", "sticky", "cooperative-sticky"}
 
-// readAssignment fails on the user data of a custom assignor, which the server cannot
-// stand in for.
+// readAssignment decodes a classic assignment. It fails if the assignment carries user data of
+// a custom assignor, because the server's assignors could not reproduce that data.
 func readAssignment(assignor string, b []byte) (all []TopicPartitions, ok bool) {
 	if len(b) == 0 {
 		return nil, true

@@ -33,8 +33,8 @@ var (
 	ErrNotEnlisted = errors.New("the group is not part of a transaction of the producer")
 	// ErrProducerEpoch: INVALID_PRODUCER_EPOCH. A newer epoch is known.
 	ErrProducerEpoch = errors.New("the producer's epoch is fenced")
-	// ErrStillOpen: CONCURRENT_TRANSACTIONS. The producer's last transaction is
-	// not decided here yet.
+	// ErrStillOpen: CONCURRENT_TRANSACTIONS. The group has not yet received the decision on the
+	// producer's previous transaction.
 	ErrStillOpen = errors.New("the producer's last transaction is not decided yet")
 	// ErrTooManyGroups: a limit of the shard was met; Kafka has no limit and no
 	// code for it (COORDINATOR_NOT_AVAILABLE comes nearest).
@@ -50,7 +50,8 @@ var (
 	ErrStaleEpoch = errors.New("not the member's epoch")
 	// ErrUnreleasedInstance: UNRELEASED_INSTANCE_ID.
 	ErrUnreleasedInstance = errors.New("a member that has not left has the instance id")
-	// ErrOvertaken: COORDINATOR_NOT_AVAILABLE. Heartbeat.Known lacks a topic; try again.
+	// ErrOvertaken: COORDINATOR_NOT_AVAILABLE. The classic group started to read a topic that
+	// is not in Heartbeat.Known, so it cannot be converted yet. Try again.
 	ErrOvertaken = errors.New("the group changed while it was being converted")
 	// ErrUnknownAssignor: UNSUPPORTED_ASSIGNOR.
 	ErrUnknownAssignor = errors.New("no such assignor")

@@ -14,7 +14,7 @@ type Type uint8
 
 // The types of groups.
 const (
-	// Classic: the group leader assigns partitions, and all members pause meanwhile.
+	// Classic: the group leader assigns partitions, and all members pause during the rebalance.
 	Classic Type = iota
 	// Consumer: the server assigns partitions, and each member reconciles independently
 	// (KIP-848).
@@ -42,8 +42,8 @@ const (
 	Stable
 	// Dead: a group that does not exist.
 	Dead
-	// Assigning: the target of a Consumer group is out of date. Like Reconciling it is
-	// only shown; the group is stored as Stable.
+	// Assigning: the target assignment of a Consumer group is out of date. Assigning and
+	// Reconciling are only reported to clients; the stored phase is Stable.
 	Assigning
 	// Reconciling: members of a Consumer group are on the way to their targets.
 	Reconciling
@@ -66,7 +66,7 @@ type group struct {
 	kind         Type
 	target       *target // nil in a classic group
 	cause        Cause   // of the last rebalance
-	generation   int32   // or group epoch
+	generation   int32   // the group epoch in a Consumer or Share group
 	protocolType string  // "" for a group that has only ever had offsets
 	protocol     string  // of the present generation
 	leader       string  // a member's id, "" if there are no members
@@ -75,8 +75,9 @@ type group struct {
 	// deadline ends the current rebalance step (joining, or syncing, which may extend into
 	// Stable). It is never if there is no such step.
 	deadline record.LogTime
-	// initial means that the rebalance started in an Empty group. It then ends only at its
-	// deadline, which is extended by up to left ms while new members keep arriving.
+	// initial means that the rebalance started in an Empty group. Such a rebalance waits until
+	// its deadline. While new members keep arriving, the deadline is extended, by at most
+	// g.left ms in total.
 	initial bool
 	left    int64
 	arrived bool
@@ -89,9 +90,9 @@ type group struct {
 	topics map[record.TopicID]*topicOffsets
 	pages  []*offsetPage
 	txns   map[int64]*txn // by producer
-	room   int            // no page below this one has room
-	// expires is when to check the offsets, or the group itself, for expiry. review requests
-	// that it be recomputed.
+	room   int            // all pages before this index are full
+	// expires is when to check the offsets, or the group itself, for expiry. Setting g.review
+	// makes schedule recompute that time.
 	expires record.LogTime
 	review  bool
 
@@ -134,7 +135,7 @@ func newGroup(id string, now record.LogTime) *group {
 
 func (g *group) enter(p Phase, now record.LogTime) { g.phase, g.since, g.review = p, now, true }
 
-// next returns a number above all given before.
+// next increments the group's counter and returns the new value.
 func (g *group) next() uint64 {
 	g.seen++
 	return g.seen

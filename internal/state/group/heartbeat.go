@@ -15,8 +15,8 @@ const (
 	JoinEpoch = 0
 	// LeaveEpoch leaves the group.
 	LeaveEpoch = -1
-	// AwayEpoch says that a static member stops and will be back within its session
-	// timeout. Its partitions wait for it.
+	// AwayEpoch says that a static member is stopping and will return within its session
+	// timeout. Its partitions stay assigned to it.
 	AwayEpoch = -2
 )
 
@@ -46,8 +46,8 @@ type Heartbeat struct {
 
 	// Resend asks for the assignment even if that has not changed.
 	Resend bool
-	// Known has the topics that State.ClassicTopics names, for a join that converts a
-	// classic group.
+	// Known describes the topics listed by State.ClassicTopics. It is set only in a join that
+	// converts a classic group.
 	Known []Topic
 }
 
@@ -270,7 +270,8 @@ func (s *State) joiningMember(g *group, id, instance string) *member {
 
 func (g *group) heartbeatReply(m *member, c *Heartbeat, changed bool) HeartbeatReply {
 	r := HeartbeatReply{Member: m.id, Epoch: m.epoch, Waiting: len(m.revoking) == 0 && !g.reconciled(m)}
-	// After an error a client sends all fields again: it may have missed an answer.
+	// A client that resends its subscription has had an error and may have missed a response,
+	// so send it the assignment again.
 	repeats := c.Topics != nil || c.Pattern != nil
 	r.Assigned = changed || repeats || c.Resend || c.Epoch != m.epoch || c.Owned != nil && !slices.Equal(c.Owned, m.assigned)
 	if r.Assigned {

@@ -143,7 +143,7 @@ func appendNames(dst []byte, names []string) []byte {
 	return dst
 }
 
-// names, topics and partitions never return nil.
+// The list decoders below (names, topics and partitions) never return nil.
 
 func (r *reader) names() []string {
 	names := make([]string, r.count(1))

@@ -187,8 +187,8 @@ func (s *State) replace(now record.LogTime, g *group, m *member, c *Join, fx *Ef
 	if g.phase == PreparingRebalance {
 		s.settle(now, g, fx)
 	} else {
-		// The leader may be about to assign partitions to the old id, leaving the new id
-		// without any.
+		// Rebalance again: the leader may be about to assign partitions to the old member id,
+		// which would leave the new id without any.
 		s.prepare(now, g, fx)
 	}
 	return JoinReply{}, true

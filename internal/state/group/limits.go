@@ -45,17 +45,17 @@ const (
 	// expiryInterval is the minimum time between expiry checks of a group's offsets, which may
 	// therefore outlive their retention (offsets.retention.check.interval.ms).
 	expiryInterval = 600_000
-	// maxRetention keeps sums of times in range.
+	// maxRetention caps the retention so that adding it to a time cannot overflow.
 	maxRetention = 1 << 52
 	// holdPause is how long expiry is suspended after a Tick with hold set.
 	holdPause = 60_000
 	// maxTick is the most groups that one Tick processes.
 	maxTick = 1024
 
-	// pageEntries and pageBytes bound a page of offsets; a page begins no new
-	// entry when it has reached either.
+	// pageEntries and pageBytes bound a page of offsets. No entry is added to a page that has
+	// reached either limit.
 	pageEntries = 1024
 	pageBytes   = 128 << 10
-	// maxPages bounds the number of pages that a checkpoint may show.
+	// maxPages bounds the offset pages of one group that a restore accepts.
 	maxPages = 1 << 16
 )

@@ -69,7 +69,7 @@ func (s *State) ClassicTopics(group string) []string {
 	if g == nil || g.kind != Classic {
 		return nil
 	}
-	claims, _ := g.claims() // the join will be refused
+	claims, _ := g.claims() // on error there are no claims, and upgrade refuses the join
 	return claimedTopics(claims)
 }
 
@@ -85,7 +85,7 @@ func (s *State) upgrade(now record.LogTime, g *group, known []Topic, fx *Effects
 	}
 	claims = slices.DeleteFunc(claims, func(c claim) bool { return c.member.fresh })
 	for _, m := range slices.Clone(g.members) {
-		if m.fresh { // it reads nothing, and may not know its id
+		if m.fresh { // a new member owns no partitions and may not know its id
 			s.removeMember(g, m, fx)
 			continue
 		}
@@ -106,7 +106,7 @@ func (s *State) upgrade(now record.LogTime, g *group, known []Topic, fx *Effects
 	for i := range claims {
 		g.grant(claims[i].member, claims[i].owned)
 	}
-	g.generation++ // the server has yet to assign
+	g.generation++ // the server has not computed an assignment yet
 	return nil
 }
 
@@ -131,7 +131,7 @@ func (s *State) downgrade(now record.LogTime, g *group, fx *Effects) bool {
 	}
 	s.convert(now, g, Classic, nil)
 	g.protocol, g.cause = g.elect(), Cause{Reason: ProtocolChanged, At: now}
-	s.prepare(now, g, fx) // one of them must learn that it leads
+	s.prepare(now, g, fx) // rebalance, so that one member learns that it is the leader
 	s.schedule(g)
 	return true
 }
@@ -207,8 +207,8 @@ func (s *State) syncMixed(now record.LogTime, g *group, c *Sync, fx *Effects) Sy
 	}
 }
 
-// mustAct reports whether a member of a Consumer group has to give up partitions or, if it
-// is classic, to join again. Its rebalance timeout runs meanwhile.
+// mustAct reports whether a member of a Consumer group has to give up partitions or, if it is a
+// classic member, to rejoin. The member's rebalance timeout runs for as long as this is true.
 func (g *group) mustAct(m *member) bool {
 	return len(m.revoking) > 0 || m.classic() && !g.nextStep(m, nil).equal(&m.step)
 }

@@ -52,7 +52,7 @@ type model struct {
 	committed   map[offsetAt]committed
 
 	disk    map[string][]byte // of the follower
-	cut     string            // what the follower looked like at the cut, "" if none is under way
+	cut     string            // dump of the follower at Freeze; "" if no checkpoint is in progress
 	cutting bool
 }
 
@@ -99,7 +99,7 @@ func (m *model) command() Command {
 	g := []string{"g", "h"}[m.draw("group", 2)]
 	member := "nobody"
 	if known := m.members[g]; len(known) > 0 && m.chance("known", 95) {
-		// Mostly a recent one.
+		// Usually pick one of the most recently issued member ids.
 		member = known[max(0, len(known)-1-m.draw("member", 5))]
 	}
 	generation := m.generations[g]
@@ -351,8 +351,8 @@ func (m *model) checkOffsets() {
 	}
 }
 
-// forgetGone removes from the model the offsets that were deleted or have expired; expiry
-// requires the given age.
+// forgetGone removes from the model the offsets that the state has deleted or expired. An
+// expired offset must be at least the given age.
 func (m *model) forgetGone(age int64) {
 	for at, c := range m.committed {
 		if _, ok := m.s.Offset(at.group, at.topic, at.partition); ok {

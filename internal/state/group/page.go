@@ -11,7 +11,7 @@ import (
 
 // The kinds of pages, which are the first byte of their keys.
 const (
-	pageShard   byte = 1 // one
+	pageShard   byte = 1 // one per shard
 	pageGroup   byte = 2 // one per group
 	pageMember  byte = 3 // one per member
 	pageOffsets byte = 4 // one per pageEntries offsets of a group
@@ -26,7 +26,7 @@ type pageKey struct {
 	kind   byte
 	group  string
 	member string // pageMember
-	number uint64 // pageOffsets; pageTxn: the producer
+	number uint64 // the page number for pageOffsets, the producer id for pageTxn
 }
 
 func (k pageKey) append(dst []byte) []byte {
@@ -64,9 +64,9 @@ func decodePageKey(b []byte) (pageKey, error) {
 // Freeze begins a checkpoint: see internal/lib/page.
 func (s *State) Freeze() { s.pages.Freeze() }
 
-// EncodePages emits pages of the cut, a nil value for a page that is gone, until
-// more returns false or all are emitted, and reports whether all are. The slices
-// belong to the receiver.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted. emit owns the
+// slices that it receives.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) (done bool) {
 	for more() {
 		if !s.pages.Next(func(k pageKey, value []byte) { emit(k.append(nil), value) }) {
@@ -280,7 +280,7 @@ func (s *State) RestorePage(key, value []byte) error {
 	return nil
 }
 
-// Restored ends the loading: it checks that the pages belong together.
+// Restored completes a restore and checks that the pages are consistent with each other.
 func (s *State) Restored() error {
 	for _, g := range s.sorted() {
 		slices.SortFunc(g.members, func(a, b *member) int { return cmp.Compare(a.order, b.order) })

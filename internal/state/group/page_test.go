@@ -120,8 +120,7 @@ func TestRoomIsFoundAlike(t *testing.T) {
 	}
 }
 
-// TestEncodePagesInSlices: a cut may be written a page at a time while the state
-// goes on.
+// A checkpoint can be written one page at a time while the state keeps changing.
 func TestEncodePagesInSlices(t *testing.T) {
 	s, disk := New(), map[string][]byte{}
 	var fx Effects

@@ -93,7 +93,7 @@ type Offset struct {
 	Offset    record.Offset
 	Epoch     record.Epoch // -1 if unknown
 	Metadata  string
-	// Unstable says that a transaction under way may yet replace it.
+	// Unstable means that an open transaction may still replace this offset.
 	Unstable bool
 }
 
@@ -176,7 +176,7 @@ type Description struct {
 	// Generation is the group epoch of a Consumer or Share group, and TargetEpoch the one
 	// that its target assignment was made for.
 	Generation, TargetEpoch int32
-	// Cause is that of the last rebalance.
+	// Cause is the cause of the last rebalance.
 	Cause Cause
 	// Protocol is the assignor. A classic group shows it only while it is Stable.
 	Protocol string

@@ -92,14 +92,15 @@ func (g *group) subscribe(now record.LogTime, m *member, i interest) {
 	}
 }
 
-// reconciled reports whether a member has reached its target. At the target's epoch it
-// has nothing that is not in the target, so counting is enough.
+// reconciled reports whether a member has reached its target assignment. A member at the
+// target's epoch has no partitions outside the target, so comparing the counts is enough.
 func (g *group) reconciled(m *member) bool {
 	return m.epoch == g.target.epoch && len(m.assigned) == len(m.target)
 }
 
-// nextStep returns the next reconciliation state of a member that reports the owned partitions;
-// nil means that it still owns all it was given. It changes nothing.
+// nextStep returns a member's next reconciliation state, given the partitions that the member
+// reports as owned. If owned is nil, the member is assumed to still own all partitions that it
+// was given. nextStep changes nothing.
 func (g *group) nextStep(m *member, owned Partitions) *step {
 	reads := func(ps Partitions) bool { return len(ps) > 0 && (owned == nil || slices.ContainsFunc(ps, owned.Has)) }
 	switch {
@@ -167,7 +168,7 @@ func (g *group) fence(c *Commit) error {
 }
 
 // ownedSince reports whether a member has owned all of a commit's partitions since the commit's
-// epoch. Such a commit is accepted even if a heartbeat has raised the epoch meanwhile
+// epoch. Such a commit is accepted even if a heartbeat has since raised the member's epoch
 // (KIP-1251); rejecting it would abort a transaction needlessly.
 func (g *group) ownedSince(m *member, c *Commit) bool {
 	for i := range c.Topics {

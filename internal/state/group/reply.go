@@ -12,7 +12,7 @@ type Reply struct {
 	Join      JoinReply
 	Sync      SyncReply
 	Heartbeat HeartbeatReply
-	// Each has one error per leaver or per topic.
+	// Each has one error per member of a Leave, or per topic of a DeleteOffsets.
 	Each []error
 }
 
@@ -25,8 +25,7 @@ type JoinReply struct {
 	Leader       string
 	// Member is the member's id; with ErrMemberIDRequired the one to join with.
 	Member string
-	// SkipAssignment tells a leader that came back to leave the assignment as
-	// it is.
+	// SkipAssignment tells a restarted static leader not to compute a new assignment (KIP-814).
 	SkipAssignment bool
 	// Members is the whole group with its subscriptions for Protocol; only the
 	// leader gets it.

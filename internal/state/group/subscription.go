@@ -16,8 +16,9 @@ func (s subscription) has(topic string) bool {
 	return s.all || ok || s.target != nil && s.target.byName[topic] != nil
 }
 
-// Subscribed returns the topics that a consumer's metadata names, sorted; ok
-// is false for the members of other groups, whose metadata only they understand.
+// Subscribed returns the sorted topics in a member's subscription metadata. ok is false if the
+// metadata is malformed, or if the protocol type is not "consumer": the metadata of other types
+// is opaque to the broker.
 func Subscribed(protocolType string, metadata []byte) (topics []string, ok bool) {
 	if protocolType != consumerType {
 		return nil, false

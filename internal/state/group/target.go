@@ -20,18 +20,19 @@ type target struct {
 	owners   map[Partition]owner // of a Consumer group
 }
 
-// Assign replaces the target assignment. It holds the result of the assignor and not
-// its input, so that a better assignor does not change what an old log means. It does
-// nothing unless the target is still the one that it was computed from.
+// Assign replaces the target assignment. It holds the assignor's result and not its input, so
+// that improving an assignor does not change how an old log is replayed. The command has no
+// effect if the group's target has changed since the assignor ran.
 type Assign struct {
 	Group string
 	// Began and After identify the target that this one was computed from.
 	Began record.LogTime
 	After int32
-	// Epoch is the group's epoch when it was computed.
+	// Epoch is the group's epoch at the time when the assignment was computed.
 	Epoch    int32
 	Assignor string
-	// Topics are all that members subscribe to, sorted by name; nil if they are as before.
+	// Topics are all topics that any member subscribes to, sorted by name, or nil if they are
+	// unchanged.
 	Topics []Topic
 	// Targets lists only the members whose target changes.
 	Targets []MemberTarget
@@ -39,8 +40,8 @@ type Assign struct {
 
 // MemberTarget is one member's target assignment.
 type MemberTarget struct {
-	// Order names the member by its place in the group, which outlives the restart of a
-	// static member.
+	// Order identifies the member by its join order, which, unlike the member id, survives the
+	// restart of a static member.
 	Order      uint64
 	Partitions Partitions
 }
@@ -96,7 +97,7 @@ func (s *State) Target(group string) (assigned, outdated bool) {
 
 // Catalog is what a Plan needs to know of the cluster's topics.
 type Catalog interface {
-	// Topic returns the topic of this name, without partitions if there is none.
+	// Topic returns the topic with this name. Its partition count is 0 if it does not exist.
 	Topic(name string) Topic
 	// Matching returns the matching names among the topics that the pattern's subscribers are
 	// authorized to see. ok is false if their authorization is not known yet.

@@ -177,7 +177,7 @@ func (s *State) resolve(now record.LogTime, c *Resolve) {
 	for i := range t.offsets {
 		p := &t.offsets[i]
 		if topic := g.topics[p.topic]; topic != nil && topic.parts[p.Partition] != nil && topic.parts[p.Partition].at > p.at {
-			continue // committed outside of the transaction since
+			continue // a later non-transactional commit takes precedence
 		}
 		s.store(g, &CommitTopic{Topic: p.topic, Name: p.name}, p.CommitPartition, now, never)
 	}
@@ -195,8 +195,8 @@ func (g *group) busy() bool {
 	return false
 }
 
-// Unstable reports whether a transaction under way has committed an offset for a
-// partition, so that the one that Offset returns may be replaced by it.
+// Unstable reports whether an open transaction has a pending offset for a partition, which may
+// replace the offset that Offset returns.
 func (s *State) Unstable(group string, topic record.TopicID, partition int32) bool {
 	g := s.groups[group]
 	if g == nil {

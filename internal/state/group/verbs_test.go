@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// commands are the verbs of the scripts that are logged.
+// commands maps the script verbs that produce log commands to their parsers.
 var commands = map[string]func(*harness, *args) Command{
 	"beat":   beatVerb,
 	"assign": assignVerb,
@@ -34,7 +34,7 @@ var commands = map[string]func(*harness, *args) Command{
 			}
 		}
 		if owns := a.keys["owns"]; owns != nil {
-			b := encodeAssignment(ofT1(owns[0])) // the same array, between version and user data
+			b := encodeAssignment(ofT1(owns[0])) // reuse the partition array of an encoded assignment
 			c.Protocols[0].Metadata = append(c.Protocols[0].Metadata, b[2:len(b)-4]...)
 		}
 		return c
@@ -63,7 +63,7 @@ var commands = map[string]func(*harness, *args) Command{
 		}
 		return c
 	},
-	// expire GROUP MEMBER [seen=N]; by default what the state knows
+	// expire GROUP MEMBER [seen=N]; N defaults to the member's current Session.Seen
 	"expire": func(h *harness, a *args) Command {
 		known, _ := h.s.Session(a.word(0), a.word(1))
 		seen := a.number(a.key("seen", fmt.Sprint(known.Seen)))

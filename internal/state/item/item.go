@@ -72,10 +72,10 @@ func (k Key) table() table { return table{k.Tenant, k.Table} }
 
 // State is the items of a shard. It belongs to the shard's loop.
 type State struct {
-	tables map[table]map[string]*entry // none is empty
+	tables map[table]map[string]*entry // empty tables are removed
 	sizes  map[table]int               // of each table's values, in bytes
 	orders map[table]immutable.Set[Position]
-	count  int   // of all tables
+	count  int   // number of items in all tables
 	bytes  int64 // the sum of SizeOf
 	due    deadline.Queue[*entry]
 	last   uint64 // the last version assigned
@@ -136,7 +136,7 @@ func (s *State) Deletions(tenant string) (all []Put) {
 // Put is the one command: it writes an item, or deletes it.
 type Put struct {
 	Key
-	// Was is the version that the caller has seen, 0 if there was none.
+	// Was is the version that the caller last read, or 0 if the item did not exist then.
 	Was    uint64
 	Delete bool
 	Ends   record.LogTime
@@ -175,8 +175,8 @@ func readKey(r *codec.Reader) Key {
 	return Key{r.String(MaxNameLen), r.String(MaxNameLen), r.String(MaxNameLen)}
 }
 
-// Apply carries out a command, and returns the item as it is then, nil if it was deleted.
-// Errors: ErrChanged, ErrTooMany.
+// Apply applies a command and returns the resulting item, or nil if it was deleted. Errors:
+// ErrChanged, ErrTooMany.
 func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 	e := s.find(c.Key)
 	was := uint64(0)
@@ -265,8 +265,8 @@ func (s *State) Tick(now record.LogTime) {
 // Freeze begins a checkpoint of the present state.
 func (s *State) Freeze() { s.pages.Freeze() }
 
-// EncodePages emits the pages that have changed, as long as more returns true, and reports
-// whether those were all.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !s.pages.Next(func(k Key, value []byte) { emit(appendKey(nil, k), value) }) {
@@ -288,7 +288,7 @@ func (s *State) encodePage(dst []byte, k Key) ([]byte, bool) {
 	return codec.AppendBytes(codec.AppendVarint(codec.AppendUvarint(dst, e.Version), int64(e.Ends)), e.Value), true
 }
 
-// RestorePage takes in a page of a checkpoint, in any order.
+// RestorePage loads one checkpoint page. Pages may come in any order.
 func (s *State) RestorePage(key, value []byte) error {
 	kr, r := codec.NewReader(key), codec.NewReader(value)
 	k := readKey(&kr)

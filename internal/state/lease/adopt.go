@@ -95,7 +95,7 @@ func (d *Dispatcher) describe(l *lease) Held {
 	return x
 }
 
-// Promote makes a consumer of the dispatcher the single active one.
+// Promote makes x, which must be one of the dispatcher's consumers, the single active consumer.
 func (d *Dispatcher) Promote(x *Consumer) {
 	c := &d.consumers
 	was := c.all[0]
@@ -105,9 +105,11 @@ func (d *Dispatcher) Promote(x *Consumer) {
 	c.updateEligibility(x)
 }
 
-// ShrinkWindow shrinks the delivery window to the records delivered so far, before a planned
-// leader change. Unlike Stop it also covers records not yet appended, and deliveries can resume
-// once it is applied.
+// ShrinkWindow lowers the delivery window, the logged limit up to which records may be
+// delivered, to the records delivered so far. It is called before a planned leader change, so
+// that the next leader does not flag undelivered records as redelivered. Unlike Stop it also
+// gives up the part of the window beyond the log end, and deliveries can resume once the change
+// is applied.
 func (d *Dispatcher) ShrinkWindow() {
 	for i := range d.levels {
 		n, l := uint8(i), &d.levels[i]

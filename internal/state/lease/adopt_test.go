@@ -70,8 +70,8 @@ func TestSettledRecordsAreNotAdopted(t *testing.T) {
 	}
 }
 
-// A leadership transfer can fail. A record delivered within the closing window would later be
-// redelivered without the redelivered flag.
+// No record is delivered while the delivery window is being lowered. If the leadership transfer
+// failed, such a record could later be delivered again without the redelivered flag.
 func TestNothingIsGivenWhileTheWindowNarrows(t *testing.T) {
 	handedOver(t, func(h *harness) {
 		h.d.ShrinkWindow()

@@ -55,8 +55,9 @@ func (s *State) forgetLog(id record.PartitionID) {
 	}
 }
 
-// forgetOldest drops the older half of the sources. Their deletion is never announced,
-// but the lowest ids belong to the oldest queues.
+// forgetOldest drops the half of the source queues with the lowest ids. A partition is never
+// told that a source queue was deleted, so it evicts the oldest queues, which have the lowest
+// ids.
 func (a arrivals) forgetOldest() {
 	ids := slices.Sorted(maps.Keys(a))
 	for _, id := range ids[:len(ids)/2] {

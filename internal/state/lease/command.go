@@ -29,7 +29,8 @@ type Change struct {
 	// Returned are counted returns. Each adds an attempt; the settings decide whether
 	// the record is redelivered, delayed or dead-lettered.
 	Returned []Return
-	// DeadLettered are to be dead-lettered, or settled if there is no target.
+	// DeadLettered lists the records to dead-letter. They are settled instead if the queue has
+	// no dead-letter target.
 	DeadLettered []Death
 	// Marks raise the limit up to which records may be delivered. A mark that directly follows
 	// a higher mark of the same priority lowers the limit: deliveries have stopped there.
@@ -39,7 +40,7 @@ type Change struct {
 	TimedLeases []TimedLeaseChange
 	Term        record.Term
 
-	records int64 // the records that the dispatcher counts as pending for it
+	records int64 // how many of the dispatcher's pending records this change holds
 }
 
 // Return is a return of a record that counts as a delivery attempt.
@@ -72,9 +73,10 @@ type TimedLeaseChange struct {
 	Counter uint64
 	// Outcome is used by Settle.
 	Outcome Outcome
-	// New, Owner and For are the number, owner and duration in ms (negative: until claimed) of
-	// the lease that TimedGrant or Claim creates. For Extend, For is the new remaining time,
-	// and 0 releases the record.
+	// New, Owner and For are the number, the owner and the duration in ms of the lease that
+	// TimedGrant or Claim creates. With a negative duration the lease lasts until another owner
+	// claims it. In an Extend, the duration is the new remaining time, and 0 releases the
+	// record.
 	New   uint64
 	Owner string
 	For   int64
@@ -82,7 +84,8 @@ type TimedLeaseChange struct {
 	Priority uint8
 	Group    uint64
 	Size     int32
-	// For Claim: the initial idle time in ms, and the new return count.
+	// Idle and Attempts are used by Claim: the lease's initial idle time in ms, and the
+	// record's new return count.
 	Idle     int64
 	Attempts int32
 }
@@ -96,7 +99,7 @@ const (
 	Settle
 	Extend
 	Claim
-	Forget // the record was given to a session
+	Forget // drop the timed lease: a session now has the record
 	timedLeaseOps
 )
 

@@ -39,12 +39,12 @@ type Holder struct {
 	// User is opaque data for the caller.
 	User any
 
-	first     int32 // the newest lease plus 1, 0 if none
+	first     int32 // slot of the newest lease plus 1, or 0 if none
 	leases    int
 	consumers []*Consumer
 }
 
-// Leases returns how many leases it has.
+// Leases returns the number of the holder's leases.
 func (h *Holder) Leases() int { return h.leases }
 
 // class is the consumers of one priority. Those with credit are served round-robin.
@@ -83,12 +83,12 @@ func (c *class) remove(x *Consumer) {
 
 // consumers is a dispatcher's set of consumers.
 type consumers struct {
-	all     []*Consumer // in the order they came
+	all     []*Consumer // in the order they were added
 	classes []*class    // the highest priority first
 	// single enables single active consumer: only the first is served.
 	single bool
-	// receives is a pseudo-consumer for all waiting Receives; its credit is their
-	// number.
+	// receives is a pseudo-consumer that stands for all waiting Receive calls. Its credit is
+	// the number of those calls.
 	receives Consumer
 }
 

@@ -87,7 +87,7 @@ type returnCount struct {
 type container struct {
 	settled, held offsets
 	returns       []returnCount
-	cut           uint32 // the cut in which it was last marked dirty
+	cut           uint32 // the value of State.cut when last marked dirty
 }
 
 // empty reports whether the container holds no state.
@@ -102,8 +102,8 @@ func (c *container) settle(lo, hi uint16) (fresh, held int64) {
 	return c.settled.add(lo, hi), c.held.remove(lo, hi)
 }
 
-// forget drops what is known of [lo, hi], and returns how many were settled and
-// held.
+// forget clears the state of the offsets [lo, hi], and returns how many of them were settled
+// and how many were held.
 func (c *container) forget(lo, hi uint16) (settled, held int64) {
 	c.clearReturns(lo, hi)
 	return c.settled.remove(lo, hi), c.held.remove(lo, hi)

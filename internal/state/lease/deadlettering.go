@@ -16,8 +16,8 @@ const (
 	Expired
 	MaxLength
 	DeliveryLimit
-	ReceiveLimit // would have been delivered too often
-	Moved        // to another queue, see Settings.Drain
+	ReceiveLimit // the next delivery would exceed Settings.ReceiveLimit
+	Moved        // moved to another queue; see Settings.Drain
 	reasons
 )
 
@@ -77,8 +77,8 @@ func (s *Set) Dead(number uint64) (Dead, bool) {
 	return s.deadLettering.list[i], true
 }
 
-// SettleDead settles a record that was dead-lettered; bytes is the size of its body, if
-// it is still counted.
+// SettleDead settles a record that was dead-lettered. bytes is the size of its body if the
+// set's byte count still includes it, and otherwise 0.
 func (s *State) SettleDead(set *Set, number uint64, bytes int64) {
 	s.touch(set)
 	s.settleDead(set, number)
@@ -108,11 +108,11 @@ func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 	return true
 }
 
-// placeholder returns an expired timed lease without an id, which preserves the time of a
-// record's first timed lease until its dead letter is written. Pages of timed leases have a
-// field for that time at every feature level; pages of dead letters do not. No command refers
-// to a placeholder, so replicas at commit 2fcfbc7, which create none, apply the log
-// identically.
+// placeholder returns an expired timed lease without an id. Its only purpose is to keep the
+// time of the record's first timed lease until the record's dead letter is written: checkpoint
+// pages of timed leases have a field for that time at every feature level, and pages of dead
+// letters do not. No command refers to a placeholder, so replicas that run commit 2fcfbc7,
+// which creates no placeholders, apply the log identically.
 func placeholder(o record.Offset, first record.LogTime) TimedLease {
 	return TimedLease{ID: ID{Offset: o}, Since: first, Until: first, First: first, Over: true}
 }
@@ -144,7 +144,8 @@ func (s *State) settleDead(set *Set, number uint64) {
 	s.settle(set, o, o)
 }
 
-// restore keeps the list in order; pages come in any order.
+// restore adds the dead letters of one checkpoint page and sorts the list, because pages come
+// in any order.
 func (d *deadLettering) restore(list []Dead) {
 	d.list = append(d.list, list...)
 	slices.SortFunc(d.list, func(a, b Dead) int { return cmp.Compare(a.Number, b.Number) })

@@ -35,8 +35,8 @@ func (d *Dispatcher) notDiscarding(o record.Offset) record.Offset {
 	return o
 }
 
-// EachReady calls yield with the records in [from, to) that are neither settled nor
-// held, in order, until it returns false.
+// EachReady calls yield, in order, with the ranges of records in [from, to) that are neither
+// settled nor held. It stops when yield returns false.
 func (s *Set) EachReady(from, to record.Offset, yield func(Range) bool) {
 	to = min(to, s.next)
 	for o := s.NextReady(from); o < to; {

@@ -8,10 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Dispatcher is a set's leader-only state. It never reads records: it names the
-// record it wants next, and the caller reports what it found. Its decisions
-// accumulate in a Change, which the caller takes (Take) and logs; until that is
-// applied (Applied) no consumer holds the affected records.
+// Dispatcher is the part of a lease set's state that exists only on the leader. It never reads
+// records: it names the record it wants next, and the caller reads that record and reports
+// back. The dispatcher's decisions accumulate in a Change, which the caller takes (Take) and
+// logs. Until the Change is applied (Applied), no consumer holds the affected records.
 type Dispatcher struct {
 	set  *Set
 	term record.Term
@@ -25,8 +25,8 @@ type Dispatcher struct {
 
 	consumers consumers
 	leases    leases
-	// pendingLevels holds the nonzero levels of records that an unapplied change may
-	// requeue.
+	// pendingLevels holds the priority, unless it is 0, of each record that a change not yet
+	// applied may requeue.
 	pendingLevels map[record.Offset]uint8
 
 	unreported Change
@@ -45,8 +45,8 @@ type Dispatcher struct {
 	discarding map[record.Offset]struct{}
 	// stopped is set once deliveries have ended; see Stop.
 	stopped bool
-	// shrinking means that the set's marks are about to be lowered, see ShrinkWindow;
-	// marksInFlight counts the marks that were taken and are not applied yet.
+	// shrinking means that the set's delivery window is about to be lowered; see ShrinkWindow.
+	// marksInFlight counts the Marks that Take has returned and that are not applied yet.
 	shrinking     bool
 	marksInFlight int
 	// adopted are the leases taken over from earlier leaders.
@@ -59,14 +59,14 @@ type Dispatcher struct {
 
 // level is one priority.
 type level struct {
-	// cursor is the first offset not yet scanned, high the one after the last
-	// record.
+	// cursor is the first offset not yet scanned, and l.high is the offset after the level's
+	// last record.
 	cursor, high record.Offset
 	// requeued holds the records that were returned: all lie below the cursor.
 	requeued offsetHeap
 	// deliveredBefore is the offset below which an earlier leader may have delivered.
 	deliveredBefore record.Offset
-	requestedMark   record.Offset // the mark last asked for
+	requestedMark   record.Offset // the most recently requested end of the delivery window
 	// skip holds the adopted records that the cursor has yet to pass.
 	skip map[record.Offset]bool
 }
@@ -97,7 +97,7 @@ func NewDispatcher(set *Set, term record.Term) *Dispatcher {
 	return d
 }
 
-// Configure follows a change of the set's settings.
+// Configure updates the dispatcher after the set's settings have changed.
 func (d *Dispatcher) Configure() {
 	for len(d.levels) <= int(d.set.settings.MaxPriority) {
 		d.levels = append(d.levels, level{cursor: d.set.next, high: d.set.next})
@@ -181,8 +181,8 @@ type Want struct {
 	Exact       bool
 	From, Limit record.Offset
 
-	fresh  bool   // it was never delivered
-	parked uint64 // the group in which it is parked
+	fresh  bool   // the record was never delivered
+	parked uint64 // the message group in which the record is parked
 	only   uint64 // the group that the scan looks for; 0: any
 }
 
@@ -195,9 +195,9 @@ func (d *Dispatcher) HasDemand() bool {
 	return d.consumers.pick() != nil && !d.Full()
 }
 
-// SetWaitingReceives sets the number of waiting Receives. They share one place in the
-// round-robin of the consumers of priority 0, and get nothing while there is a
-// single active consumer.
+// SetWaitingReceives sets the number of waiting Receive calls. Together they take one turn in
+// the round-robin of the consumers of priority 0. They get no records while there is a single
+// active consumer.
 func (d *Dispatcher) SetWaitingReceives(n int) { d.consumers.wait(n) }
 
 // ReceiveNext reports whether a waiting Receive is to be served next. The caller calls
@@ -346,11 +346,11 @@ type Grant struct {
 	First record.LogTime
 }
 
-// Assign assigns the record to c or, if c is nil, to the next consumer in turn, which
-// must exist (HasDemand). It reports false if the record lies beyond the delivery
-// window: the dispatcher has requested a larger one, and the caller retries when the
-// Change is applied. A Strict dispatcher leases the record even to a no-ack consumer;
-// the caller accepts it on handover.
+// Assign assigns the record to c or, if c is nil, to the next consumer in turn, which must
+// exist (HasDemand). It reports false if the record lies beyond the delivery window: the
+// dispatcher has then requested a larger window, and the caller retries when the Change is
+// applied. A Strict dispatcher leases the record even to a no-ack consumer, and the caller
+// settles that lease when it hands the record to the consumer.
 func (d *Dispatcher) Assign(w Want, f Found, c *Consumer) (Grant, bool) {
 	if d.Strict() {
 		d.markDelivered(w.Priority, f.Offset+1)
@@ -374,22 +374,21 @@ func (d *Dispatcher) Assign(w Want, f Found, c *Consumer) (Grant, bool) {
 	return g, true
 }
 
-// grant describes a record that is about to be given.
+// grant builds the Grant for a record that is about to be delivered.
 func (d *Dispatcher) grant(w Want, f Found) Grant {
 	g := Grant{Lease: ID{Partition: d.set.id, Offset: f.Offset, Term: d.term}, Attempts: d.set.Attempts(f.Offset)}
 	old := f.Offset < d.levels[w.Priority].deliveredBefore
-	if w.fresh && w.parked == 0 && !d.set.settings.Grouped { // held since its append (Free)
+	if w.fresh && w.parked == 0 && !d.set.settings.Grouped { // delayed since its append, so never delivered; see Free
 		old = false
 	}
 	g.Redelivered = w.Returned() || old || g.Attempts > 0
 	return g
 }
 
-// Strict reports whether each delivery must wait until a report made after its
-// assignment is applied. A message group, or a queue with a single active
-// consumer, thus never has two owners, even if this leader was deposed and does
-// not know it yet. The mark then records past assignments instead of reserving
-// a window.
+// Strict reports whether each delivery must wait until its assignment has been logged and
+// applied. A message group, or a queue with a single active consumer, thus never has two
+// owners, even if this leader was deposed and does not know it yet. In a strict dispatcher a
+// Mark records the assignments already made, instead of reserving a delivery window in advance.
 func (d *Dispatcher) Strict() bool { return d.set.settings.SingleActive || d.set.settings.Grouped }
 
 // markDelivered adds to the next report that the records of a level below o were delivered.
@@ -416,10 +415,10 @@ func (d *Dispatcher) advancePast(w Want, f Found) {
 	l.cursor = f.Offset + 1
 }
 
-// checkWindow reports whether a record lies within its level's delivery window, and
-// requests a larger window in good time. If the dispatcher must wait, it
-// requests one for all levels at once, so that a consumer then gets all
-// available records together.
+// checkWindow reports whether a record lies within the delivery window of its priority, and
+// requests a larger window before the current one runs out. If the record is beyond the window,
+// checkWindow requests larger windows for all priorities at once, so that a consumer then gets
+// all available records together.
 func (d *Dispatcher) checkWindow(n uint8, o record.Offset) bool {
 	if d.stopped || d.shrinking {
 		return false
@@ -446,8 +445,8 @@ func (d *Dispatcher) extendWindow(n uint8, o record.Offset) {
 	}
 }
 
-// SetWindow sets how far ahead the delivery window extends: by n, the number of
-// deliveries expected soon, within bounds.
+// SetWindow makes the delivery window extend n offsets ahead, clamped to [minWindow,
+// maxWindow]. n is the number of deliveries expected soon.
 func (d *Dispatcher) SetWindow(n int64) {
 	d.ahead = record.Offset(min(max(n, minWindow), maxWindow))
 }
@@ -552,8 +551,8 @@ func (d *Dispatcher) requeue(n uint8, o record.Offset, fresh bool) {
 	}
 }
 
-// RetainOnly releases all of a holder's leases except ids: its client never received
-// them.
+// RetainOnly releases all of a holder's leases except those in ids. The caller uses it for
+// deliveries that the holder's client never received.
 func (d *Dispatcher) RetainOnly(h *Holder, ids []ID) {
 	kept := make(map[int32]bool, len(ids))
 	for _, id := range ids {

@@ -5,8 +5,8 @@ import "errors"
 // ErrInvalidSettings means that a setting is out of range.
 var ErrInvalidSettings = errors.New("invalid settings of a queue")
 
-// ErrExclusive means that an exclusive consumer has the queue, or asks for one that has
-// consumers.
+// ErrExclusive means that the queue already has an exclusive consumer, or that a consumer asked
+// for exclusive use of a queue that has other consumers.
 var ErrExclusive = errors.New("the queue is in exclusive use")
 
 // The errors of share groups.

@@ -12,7 +12,8 @@ type fair struct {
 	// skipped lists the few tenants with skipped records; numSkipped counts those records.
 	skipped    []*skippedRecords
 	numSkipped int
-	// skipBudget is how many records may be skipped before one is delivered.
+	// skipBudget is how many more records may be skipped before the dispatcher must deliver
+	// one.
 	skipBudget int
 }
 
@@ -73,8 +74,8 @@ func (d *Dispatcher) popSkipped(a *skippedRecords) {
 	d.fair.numSkipped--
 }
 
-// removeSkipped takes the record of a Want from those that were skipped, and reports
-// whether it was there.
+// removeSkipped removes the wanted record from its tenant's skipped records, and reports
+// whether that tenant had skipped records.
 func (d *Dispatcher) removeSkipped(w Want) bool {
 	for _, a := range d.fair.skipped {
 		if a.tenant == w.parked {

@@ -8,21 +8,23 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// groups is the dispatcher's state of message groups. A group is tracked while it has a
-// record in flight or parked. Records without a group never appear here.
+// groups is the dispatcher's state of message groups. A group is tracked while it has a record
+// in flight or parked (scanned, but waiting behind an earlier record of the group). Records
+// without a group are not tracked.
 //
-// Invariant: a record is delivered only if every earlier unsettled record of its group went
-// to the same Receive. Later records do not block it, so one that is returned comes again
-// at once, while its receiver still has those behind it.
+// Invariant: a record is delivered only if every earlier unsettled record of its group went to
+// the same Receive. Later records do not block it, so a returned record is redelivered
+// immediately, even while its receiver still holds later records of the group.
 type groups struct {
 	all map[uint64]*group
-	// of maps in-flight records to their groups; next does the same for ready ones.
+	// The first map gives the group of each in-flight record. The second gives the group of
+	// each record that is ready and next in its group.
 	of, next map[record.Offset]uint64
 	// parked is how many records wait in all groups together.
 	parked int
 
-	// receive numbers the current Receive (0: none), which may take several records of a
-	// group. same is the group of its last record.
+	// x.receive is the number of the current Receive, or 0 if there is none. A Receive may take
+	// several records of one group; x.same is the group of the last record that it took.
 	receive, received, same uint64
 }
 
@@ -81,7 +83,7 @@ func (x *groups) release(o record.Offset) *group {
 	}
 	delete(x.of, o)
 	g := x.all[key]
-	if i, _ := g.find(o); i == 0 { // the usual case, and a delayed group may be long
+	if i, _ := g.find(o); i == 0 { // fast path: usually the first, and a group's list may be long
 		g.inFlight = g.inFlight[1:]
 	} else {
 		g.inFlight = slices.Delete(g.inFlight, i, i+1)
@@ -112,9 +114,9 @@ func (d *Dispatcher) BeginReceive() {
 // EndReceive ends the Receive started by BeginReceive.
 func (d *Dispatcher) EndReceive() { d.groups.receive, d.groups.same = 0, 0 }
 
-// Blocked reports whether a record must wait for others of its group or, in a Fair set, for
-// other keys. The dispatcher then scans past it. Call it before the record is delivered or
-// dead-lettered.
+// Blocked reports whether a record must wait for earlier records of its message group or, in a
+// Fair set, for records with other keys. If so, the dispatcher scans past the record. Call
+// Blocked before the record is delivered or dead-lettered.
 func (d *Dispatcher) Blocked(w Want, f Found) bool {
 	switch {
 	case w.Exact:
@@ -164,9 +166,9 @@ func (d *Dispatcher) groupAcquire(key uint64, o record.Offset) {
 	}
 }
 
-// groupDeath notes that a record is being marked for dead-lettering. An expiry blocks the group
-// until it is applied, because the log may reject it. Any other reason is certain to apply, so
-// the group continues.
+// groupDeath updates a message group when one of its records is marked for dead-lettering. An
+// expired record blocks the group until the change is applied, because applying it may reject
+// the expiry. Any other reason is certain to take effect, so the group continues immediately.
 func (d *Dispatcher) groupDeath(f Found, why Reason) {
 	switch {
 	case !d.set.settings.Grouped || f.Group == 0:
@@ -184,8 +186,8 @@ func (d *Dispatcher) Gone(o record.Offset) {
 	d.advance(d.groups.release(o))
 }
 
-// groupRequeue requeues a group's in-flight record and reports whether it was one. passed
-// means that the cursor is already beyond it.
+// groupRequeue requeues a record that was in flight in a message group, and reports whether o
+// was such a record. passed means that the scan cursor is already beyond o.
 func (d *Dispatcher) groupRequeue(o record.Offset, fresh, passed bool) bool {
 	d.fairRelease(o)
 	g := d.groups.release(o)
@@ -236,9 +238,9 @@ func (d *Dispatcher) unready(o record.Offset) *group {
 	return g
 }
 
-// sameGroup returns the next record of the group from which the current Receive got its
-// last one. If none is parked the scan looks ahead for one, and leaves the groups that it
-// passes to other receivers.
+// sameGroup returns the next record of the message group from which the current Receive got its
+// last record. If that group has no parked record, the scan looks ahead for one, and leaves the
+// records of other groups that it passes for other receivers.
 func (d *Dispatcher) sameGroup() (Want, bool) {
 	x := &d.groups
 	g := x.all[x.same]

@@ -18,7 +18,7 @@ type lease struct {
 	level      uint8
 }
 
-// slotBits is how many bits of a lease's number tell its slot in the table.
+// slotBits is the number of low bits of a lease's number that hold its slot in the table.
 const slotBits = 24
 
 // leases is the table of session leases.
@@ -71,7 +71,7 @@ func (t *leases) find(h *Holder, number uint64) int32 {
 	return at
 }
 
-// remove ends a lease and returns what it was.
+// remove ends a lease and returns a copy of it.
 func (t *leases) remove(at int32) lease {
 	l := &t.table[at-1]
 	was := *l

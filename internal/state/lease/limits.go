@@ -10,7 +10,7 @@ const (
 	maxChanges = 1 << 20
 	maxItems   = 1 << 20
 	maxDeaths  = 1 << 16
-	// maxAttempts is where the count of a record's returns stops.
+	// maxAttempts is the value at which a record's return count saturates.
 	maxAttempts = 1<<16 - 1
 
 	// pageVersion begins the value of every page.
@@ -49,8 +49,9 @@ const (
 	// maxParked bounds the scanned records that wait for others of their group;
 	// at the limit the dispatcher stops scanning. They take 2 MB.
 	maxParked = 120_000
-	// maxReadyGroups is the number of groups with a deliverable record at which a Receive
-	// stops looking ahead for more of its own group: other receivers have enough then.
+	// maxReadyGroups bounds the look-ahead of a Receive. Once this many other message groups
+	// have a deliverable record, the Receive stops scanning for more records of its own group,
+	// because other receivers then have enough work.
 	maxReadyGroups = 1024
 	// A tenant of a Fair set is busy if it has at least busyMinRecords records in
 	// flight, and more than one in busyDivisor of all in flight.
@@ -60,8 +61,8 @@ const (
 	// on average. maxSkipBudget is the most that are skipped in a row.
 	skipsPerRecord = 16
 	maxSkipBudget  = 1 << 10
-	// shrinkLeases is the size from which the table of leases is freed when it
-	// is empty.
+	// shrinkLeases is the smallest size at which the lease table is freed when it becomes
+	// empty.
 	shrinkLeases = 1 << 8
 )
 
@@ -78,7 +79,8 @@ const (
 	// maxSetAside is how many records of a share may wait for their next attempt or for
 	// the dead-letter topic before no new ones are handed out.
 	maxSetAside = 100_000
-	// maxRedriveDistance is how many offsets below its start a share remembers archived
-	// records. A redrive costs one page for every chunk by which the start moves back.
+	// maxRedriveDistance is how many offsets below its start offset a share remembers archived
+	// records. It bounds the cost of a redrive, which writes one page for every chunk by which
+	// the start offset moves back.
 	maxRedriveDistance = 1 << 29
 )

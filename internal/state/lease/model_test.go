@@ -64,7 +64,7 @@ func runModel(t *testing.T, seed uint64) {
 	}
 }
 
-// someRange returns a range that may reach far.
+// someRange returns a random range, which may be long.
 func (r *modelRun) someRange() Range {
 	if r.m.next == 0 {
 		return Range{0, 0}
@@ -201,7 +201,8 @@ func (r *modelRun) compare(s *State, set *Set) {
 	}
 }
 
-// checkpoint writes the pages that have changed, and changes more meanwhile.
+// checkpoint writes the changed pages. It calls the given function after Freeze, to change the
+// state while the checkpoint is in progress.
 func (r *modelRun) checkpoint(meanwhile func()) {
 	cut := r.describe(r.set)
 	r.s.Freeze()

@@ -11,7 +11,7 @@ type offsets struct {
 
 func (s *offsets) empty() bool { return len(s.list) == 0 && s.bits == nil }
 
-// from returns the first span that ends at or after o. It may begin before.
+// from returns the first span that ends at or after o. The span may begin before o.
 func (s *offsets) from(o uint16) (span, bool) {
 	if s.bits != nil {
 		return s.bits.from(o)
@@ -103,8 +103,8 @@ func (s *offsets) changed(n int64) int64 {
 	return n
 }
 
-// bitmap is a set of offsets of a chunk with a bit for each. It knows how many
-// there are and how many spans they make.
+// bitmap is a set of offsets within a chunk, with one bit per offset. It keeps count of its
+// offsets and of the spans that they form.
 type bitmap struct {
 	words       [chunkSize / 64]uint64
 	size, spans int
@@ -165,7 +165,7 @@ func (b *bitmap) set(lo, hi uint16, on bool) (n int) {
 	return n
 }
 
-// begins counts the spans that begin in some words.
+// begins counts the spans that begin in the words first to last, inclusive.
 func (b *bitmap) begins(first, last int) (n int) {
 	for i := first; i <= last && i < len(b.words); i++ {
 		before := b.words[i] << 1

@@ -39,8 +39,8 @@ func (k pageKey) appendKey(dst []byte) []byte {
 	return dst
 }
 
-// touch must be called before every change of a set's root; like the others
-// below it costs a look-up only the first time after a cut.
+// touch must be called before every change to the fields on a set's root page. Only the first
+// call after each Freeze costs a map lookup.
 func (s *State) touch(set *Set) {
 	if set.cut != s.cut {
 		s.pages.Touch(pageKey{kind: pageRoot, id: set.id})
@@ -79,8 +79,8 @@ func (s *State) touchDeadLettering(set *Set, number uint64) {
 	s.pages.Touch(pageKey{pageDeadLettering, set.id, number / deadPerPage})
 }
 
-// Durable reports that the latest cut is durable, so that its full TTL pages can be
-// evicted.
+// Durable tells the state that the latest checkpoint is durable, so that the full TTL pages in
+// it can be evicted from memory.
 func (s *State) Durable() { s.evictTTLs() }
 
 // Freeze captures the current state for a checkpoint.
@@ -89,8 +89,8 @@ func (s *State) Freeze() {
 	s.cut++
 }
 
-// EncodePages emits pages of the cut (a nil value: the page no longer exists)
-// until more returns false or all are emitted, and reports whether all are.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !s.pages.Next(func(k pageKey, value []byte) { emit(k.appendKey(nil), value) }) {
@@ -183,7 +183,7 @@ func (d *deadLettering) encode(dst []byte, chunk uint64) ([]byte, bool) {
 type restoring struct {
 	chunks        map[pageKey]*container
 	ttls          map[pageKey]ttlPage
-	latest        map[pageKey]int64 // of their last change
+	latest        map[pageKey]int64 // the TTL of each page's last change
 	deadLettering map[record.PartitionID][]Dead
 	timedLeases   map[pageKey]*timedLeasePage
 }
@@ -314,7 +314,7 @@ func (r *reader) offsets() (s offsets) {
 	return s
 }
 
-// Restored ends the loading: it checks that the pages fit together.
+// Restored completes a restore and checks that the pages are consistent with each other.
 func (s *State) Restored() error {
 	r := &s.restoring
 	for id := range s.logs {

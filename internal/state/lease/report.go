@@ -86,7 +86,8 @@ func (c *Change) mergeSettled() {
 	c.Settled = kept
 }
 
-// Refused takes back a change that did not get into the log.
+// Refused returns a change that could not be logged to the dispatcher, which includes it in the
+// next report.
 func (d *Dispatcher) Refused(c *Change) {
 	out := &d.unreported
 	d.pending -= c.records
@@ -100,8 +101,8 @@ func (d *Dispatcher) Refused(c *Change) {
 	d.pending += c.count()
 }
 
-// Applied notes that a change was applied. The caller passes the records that it
-// requeued to Requeue.
+// Applied tells the dispatcher that a change was applied. The caller must first pass each
+// record that the change requeued to Requeue.
 func (d *Dispatcher) Applied(c *Change) {
 	d.pending -= c.records
 	d.pendingBytes -= c.Bytes
@@ -141,9 +142,9 @@ func (d *Dispatcher) Free(n uint8, o record.Offset) {
 	d.requeue(n, o, fresh)
 }
 
-// Stop ends deliveries when the node shuts down, and reports how far they went, so that the
-// next leader does not flag undelivered records as redelivered. Strict dispatchers report that
-// continuously.
+// Stop ends deliveries when the node shuts down. It adds to the next report how far deliveries
+// went, so that the next leader does not flag undelivered records as redelivered. A Strict
+// dispatcher needs no such report, because it logs every delivery.
 func (d *Dispatcher) Stop() {
 	d.stopped = true
 	for i := range d.levels {

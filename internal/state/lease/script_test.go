@@ -36,10 +36,10 @@ type harness struct {
 	levels      map[record.Offset]uint8 // priority of each existing record
 	consumers   map[string]*Consumer
 	holders     map[string]*Holder
-	leases      map[string]ID // the latest by record and holder
+	leases      map[string]ID // the latest lease id, by record and holder
 	fx          Effects
 	keys        map[record.Offset]string
-	timedLeases map[string]ID // the latest by owner and record
+	timedLeases map[string]ID // the latest lease id, by owner and record
 }
 
 // number reads name=n of the words, or returns a default.

@@ -16,19 +16,19 @@ type Set struct {
 	// firstUnsettled is the first offset that is not settled, next the one after the last
 	// record.
 	firstUnsettled, next record.Offset
-	// chunks holds the settled and held offsets above firstUnsettled; settled and held count
-	// them.
+	// chunks holds the settled and held offsets above firstUnsettled; s.settled and s.held
+	// count those offsets.
 	chunks        map[uint64]*container
 	settled, held int64
 
-	bytes         int64 // of the bodies of unsettled records, as reported by publishers
+	bytes         int64 // body size of the unsettled records, as reported by publishers
 	marks         []Mark
 	ttls          ttls
 	deadLettering deadLettering
 	timedLeases   timedLeases
 	arrived       arrivals
 
-	cut uint32 // the cut in which the root page was last marked dirty
+	cut uint32 // the value of State.cut when the root page was last marked dirty
 }
 
 // Mark records that records of one priority may have been delivered up to, but not including,
@@ -74,7 +74,7 @@ func (s *Set) findMark(level uint8) (int, bool) {
 	return i, i < len(s.marks) && s.marks[i].Priority == level
 }
 
-// mark raises the mark of a level, or lowers it.
+// mark raises the Mark of a priority to m. It lowers the Mark only if lower is set.
 func (s *Set) mark(m Mark, lower bool) {
 	i, ok := s.findMark(m.Priority)
 	if !ok {

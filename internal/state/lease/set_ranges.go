@@ -2,8 +2,8 @@ package lease
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// The lease sets of share groups change by ranges. They are not notified of appends, and grow
-// as records are acquired.
+// This file has the operations on ranges of offsets that the lease sets of share groups need.
+// Those sets are not notified of appends; they grow as members acquire records.
 
 // byChunk calls fn with the part of r in each chunk.
 func (r Range) byChunk(fn func(chunk uint64, lo, hi uint16)) {
@@ -22,13 +22,14 @@ func (s *State) extend(set *Set, next record.Offset) {
 	}
 }
 
-// skipTo settles everything below o, in the set or beyond it.
+// skipTo settles all offsets below o, and first extends the set if it ends before o.
 func (s *State) skipTo(set *Set, o record.Offset) {
 	s.extend(set, o)
 	s.settle(set, set.firstUnsettled, o-1)
 }
 
-// holdRange holds records that are not settled, in the set or beyond it.
+// holdRange marks a range of unsettled records as held, and first extends the set if the range
+// goes beyond its end.
 func (s *State) holdRange(set *Set, r Range) {
 	s.extend(set, r.Last+1)
 	r.byChunk(func(k uint64, lo, hi uint16) { set.held += s.chunk(set, k).held.add(lo, hi) })

@@ -18,8 +18,8 @@ type Settings struct {
 	// is deleted; 0 means never.
 	Expires int64
 
-	// MaxLength and MaxBytes bound the records that are ready, and the bytes of
-	// their bodies; -1 for no limit. Overflow says what happens beyond.
+	// MaxLength and MaxBytes bound the number of ready records and their total body size; -1
+	// means no limit. Overflow says what happens when a limit is exceeded.
 	MaxLength int64
 	MaxBytes  int64
 	Overflow  Overflow
@@ -49,9 +49,9 @@ type Settings struct {
 	RateLimit     int32
 	InFlightLimit int32
 
-	// ReceiveLimit is how often a record may be delivered, 0 for no limit.
-	// Beyond it the record is dead-lettered if its target exists; otherwise it
-	// is still delivered.
+	// ReceiveLimit is how many times a record may be delivered, or 0 for no limit. A record
+	// that would exceed the limit is dead-lettered if the dead-letter target exists, and is
+	// otherwise delivered anyway.
 	ReceiveLimit int32
 	// Age is the time in ms after which a waiting record is dropped without being
 	// dead-lettered; 0 means never. It also applies to existing records.
@@ -67,9 +67,9 @@ type Settings struct {
 	// Drain moves records out of the queue.
 	Drain Drain
 
-	// Retention is for how long records are kept after they were appended, in
-	// ms, also when they are settled, so that the queue can be replayed: 0
-	// until they are settled, -1 for ever. Unsettled records are always kept.
+	// Retention is how long settled records are kept so that the queue can be replayed, in ms
+	// since their append. 0 removes records once they are settled, and -1 keeps them forever.
+	// Unsettled records are always kept.
 	Retention int64
 	// ConsumerTimeout is how long a session may hold a lease before it is closed, in ms. 0
 	// means the server's default, and MaxTime means no limit.
@@ -81,8 +81,8 @@ type Settings struct {
 type Drain struct {
 	// Below is the offset below which records are moved; 0 moves none.
 	Below record.Offset
-	// To is the queue that they go to, "" if each goes back to the queue that
-	// last dead-lettered it.
+	// To is the destination queue. If it is "", each record goes back to the queue that last
+	// dead-lettered it.
 	To string
 	// Rate is the most records moved per second; 0 means unlimited.
 	Rate int32

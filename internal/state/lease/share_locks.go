@@ -24,9 +24,9 @@ type Acquired struct {
 	Delivery int32
 }
 
-// Available yields in order the records of [from, limit) that can be acquired, with the
-// delivery counts that they would have. While too many records wait for their next attempt
-// or for the dead-letter topic, it leaves out those that were never handed out.
+// Available yields, in order, the records in [from, limit) that can be acquired, with the
+// delivery counts that they would have. While too many records wait for a retry or for the
+// dead-letter topic (maxSetAside), it omits records that were never delivered.
 func (x *Share) Available(from, limit record.Offset) iter.Seq[Acquired] {
 	return func(yield func(Acquired) bool) {
 		o := x.firstAvailable(from)
@@ -82,7 +82,8 @@ func (x *Share) availableOf(ranges []Range, end record.Offset) (parts []Acquired
 	return parts
 }
 
-// acknowledge carries out all acknowledgements of a command or, as Kafka does, none.
+// acknowledge applies all acknowledgements of a command, or none if the member does not hold
+// every lock. Kafka does the same.
 func (s *Shares) acknowledge(now record.LogTime, x *Share, c *Exchange, lockEnd record.LogTime) error {
 	for _, a := range c.Acks {
 		if !x.holds(c.Member, a.Range) {
@@ -140,7 +141,7 @@ func (x *Share) Unlocks(member string, acks []Ack) (n int64) {
 	return n
 }
 
-// lock adds a lock of records that have none.
+// lock adds a lock on records that are not locked yet.
 func (s *Shares) lock(x *Share, l lock) {
 	x.locks = slices.Insert(x.locks, x.findLock(l.First), l)
 	x.locked += l.Len()
@@ -182,7 +183,7 @@ func (s *Shares) releaseLocks(now record.LogTime, x *Share, chosen func(*lock) b
 	s.watchLocks(x)
 }
 
-// watchLocks sets the share's next check to the end of its first lock.
+// watchLocks schedules the share's next expiry check for the earliest expiry time of its locks.
 func (s *Shares) watchLocks(x *Share) {
 	s.locking.Remove(x)
 	x.check = Never

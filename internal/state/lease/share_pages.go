@@ -32,7 +32,7 @@ func (s *Shares) Freeze() {
 	s.sets.Freeze()
 }
 
-// EncodePages is as for State.
+// EncodePages emits checkpoint pages as State.EncodePages does.
 func (s *Shares) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for s.pages.Next(func(k pageKey, value []byte) { emit(k.appendKey(nil), value) }) {
 		if !more() {
@@ -66,7 +66,7 @@ func (s *Shares) encodePage(dst []byte, k pageKey) (_ []byte, exists bool) {
 	return dst, true
 }
 
-// RestorePage is as for State.
+// RestorePage loads one checkpoint page as State.RestorePage does.
 func (s *Shares) RestorePage(key, value []byte) error {
 	if len(key) != shareKeySize || key[0] != pageLastShare && key[0] != pageShare && key[0] != pageRetries {
 		return s.sets.RestorePage(key, value)
@@ -98,7 +98,7 @@ func (s *Shares) RestorePage(key, value []byte) error {
 	return nil
 }
 
-// Restored ends the loading: it checks that the pages fit together.
+// Restored completes a restore and checks that the pages are consistent with each other.
 func (s *Shares) Restored() error {
 	if err := s.sets.Restored(); err != nil {
 		return err

@@ -96,10 +96,10 @@ func compareShares(a, b *Share) int { return cmp.Compare(a.id, b.id) }
 // ID returns the number by which commands name the share.
 func (x *Share) ID() ShareID { return x.id }
 
-// Key returns its group and partition.
+// Key returns the share's group and partition.
 func (x *Share) Key() ShareKey { return x.key }
 
-// Set returns its lease set, for reading.
+// Set returns the share's lease set, which the caller must not modify.
 func (x *Share) Set() *Set { return x.set }
 
 // Settings returns the settings from the latest Exchange that carried any.
@@ -113,9 +113,10 @@ func (x *Share) Before(y *Share) bool {
 	return cmp.Or(cmp.Compare(x.check, y.check), compareShares(x, y)) < 0
 }
 
-// Progress is how far a share has come. Counts are of offsets.
+// Progress describes how far a share group has consumed a partition. All counts are numbers of
+// offsets.
 type Progress struct {
-	// Start is the first offset that is not settled, Lag how many are not.
+	// Start is the first unsettled offset, and Lag is the number of unsettled offsets.
 	Start record.Offset
 	Lag   int64
 	// Locked, Retrying and DeadLettering are parts of Lag: records acquired by members, waiting
@@ -277,7 +278,9 @@ func (s *Shares) NextDeadline() (record.LogTime, bool) {
 // handles.
 func (s *Shares) Tick(now record.LogTime, changed func(*Share)) {
 	for s.locking.Len() > 0 && s.locking.First().check <= now {
-		// An early check must change nothing, because a restored replica does not perform it.
+		// x.check is only a lower bound, so no lock may have expired yet. In that case the
+		// logged state must not change, because a replica restored from a checkpoint has the
+		// exact time and does not visit the share now.
 		x := s.locking.First()
 		if s.watchLocks(x); x.check <= now {
 			_ = s.update(x, changed, func(x *Share) { // x is not nil
@@ -293,8 +296,8 @@ func (s *Shares) Tick(now record.LogTime, changed func(*Share)) {
 			s.sets.free(x.set, end.offset)
 			x.ready = min(x.ready, end.offset)
 		})
-		// Do not count entries of dropped shares, because a restored replica does not have
-		// them.
+		// Entries of dropped shares must not count towards the limit per tick, because a
+		// replica restored from a checkpoint does not have those entries.
 		if err == nil {
 			n++
 		}

@@ -15,7 +15,7 @@ import (
 // modelRecord is the model's state of one record.
 type modelRecord struct {
 	member                    string         // the lock holder
-	until                     record.LogTime // of the lock, or of the backoff
+	until                     record.LogTime // end of the lock or of the backoff
 	failures                  int32
 	done, deadLettering, dead bool
 }

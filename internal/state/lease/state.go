@@ -16,7 +16,8 @@ type State struct {
 	// logs holds the dead-letter arrivals of partitions without a lease set.
 	logs  map[record.PartitionID]arrivals
 	pages *page.Set[pageKey]
-	// cut counts checkpoint cuts, so that dirty pages can be recognized without a map lookup.
+	// cut counts the calls of Freeze, so that pages marked dirty since the last checkpoint can
+	// be recognized without a map lookup.
 	cut uint32
 	// ends holds the deadlines of timed leases. Stale ones are purged when there are endsKept
 	// entries.
@@ -31,8 +32,8 @@ type State struct {
 	fullTTLs map[*Set]struct{}
 }
 
-// Source calls yield with the pages of the durable checkpoint whose keys lie
-// between two, in order. The slices are valid only during the call.
+// Source calls yield, in key order, with the pages of the durable checkpoint in the key range
+// given by its first two arguments. The slices are valid only during the call.
 type Source func(from, to []byte, yield func(key, value []byte) error) error
 
 // New returns the state of a shard without lease sets. With a source it evicts
@@ -162,7 +163,8 @@ func (s *State) Drop(id record.PartitionID) {
 // Batch is what a set must know of records that were appended.
 type Batch struct {
 	Range
-	// TTL is how long they may wait, in ms, -1 for as long as the settings allow.
+	// TTL is how long the records may wait in the queue, in ms, or -1 to use only the queue's
+	// MessageTTL.
 	TTL int64
 	// Bytes is the size of their bodies, as reported by the publisher.
 	Bytes int64
@@ -189,8 +191,8 @@ func (s *State) Append(set *Set, b Batch) {
 	}
 }
 
-// Apply carries out a report. hold forbids expiry. Changes to dropped sets or
-// settled records are ignored.
+// Apply applies a report. If hold is set, no record expires. Changes to dropped sets or settled
+// records are ignored.
 func (s *State) Apply(now record.LogTime, hold bool, r *Report, fx *Effects) {
 	for i := range r.Changes {
 		if set := s.sets[r.Changes[i].Partition]; set != nil {
@@ -228,7 +230,7 @@ func (s *State) change(now record.LogTime, hold bool, set *Set, c *Change, fx *E
 	if fault.On(fault.LoseSettle) && now%8 == 0 {
 		c.Settled = nil
 	}
-	for _, r := range c.Settled { // last: a purge names whole ranges
+	for _, r := range c.Settled { // applied last, because a purge settles whole ranges
 		s.settle(set, r.First, r.Last)
 	}
 	if set.bytes -= c.Bytes; set.bytes < 0 || set.Unsettled() == 0 {

@@ -119,7 +119,7 @@ func (s *State) putTimedLease(set *Set, l TimedLease) {
 	s.watchTimedLease(set, &l)
 }
 
-// restoreTimedLeases takes in a page of a checkpoint.
+// restoreTimedLeases adds a restored checkpoint page of timed leases to the set.
 func (s *Set) restoreTimedLeases(number uint64, p *timedLeasePage) {
 	if s.timedLeases.pages == nil {
 		s.timedLeases.pages = map[uint64]*timedLeasePage{}
@@ -271,7 +271,7 @@ func (s *State) endTimedLease(set *Set, l TimedLease, v Outcome, fx *Effects) {
 		fx.gone(set, o)
 		set.subtractBytes(int64(l.Size))
 	default:
-		if l.Over { // it was returned already
+		if l.Over { // the expiry has already requeued the record
 			return
 		}
 		s.free(set, o)
@@ -351,7 +351,7 @@ func (s *State) timedLeaseDue(x timedLeaseEnd) *TimedLease {
 	return l
 }
 
-// NextDeadline returns the log time at which Tick has work to do, or may have.
+// NextDeadline returns the earliest log time at which Tick may have work to do.
 func (s *State) NextDeadline() (record.LogTime, bool) {
 	if len(s.ends) == 0 {
 		return 0, false

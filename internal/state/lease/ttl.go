@@ -10,10 +10,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// ttls holds the records' TTLs. Each record keeps the smaller of its own and the
-// queue's TTL at the time of its append. Only the offsets at which that changes are
-// stored, numbered in order, in pages of ttlsPerPage. Full pages are evicted once
-// checkpointed.
+// ttls holds the records' TTLs. A record's TTL is the smaller of its own TTL and the queue's
+// TTL at the time of its append. Only the offsets at which the TTL differs from the previous
+// record's are stored. These changes are numbered in order and kept in pages of ttlsPerPage.
+// Full pages are evicted from memory once checkpointed.
 type ttls struct {
 	pages  []ttlPage // without gaps
 	latest int64     // the TTL of the last change
@@ -26,8 +26,8 @@ type ttls struct {
 // ttlPage holds the changes from number first up to the end of the page or the latest change.
 type ttlPage struct {
 	number, first uint64
-	from          record.Offset // of its first change
-	changes       []ttlChange   // nil: only the checkpoint has them
+	from          record.Offset // offset of the page's first change
+	changes       []ttlChange   // nil if evicted; then read from the checkpoint
 	cut           uint32        // the value of State.cut at its last change
 }
 
@@ -100,7 +100,7 @@ func (s *State) trimTTLs(set *Set) {
 	}
 }
 
-// evictTTLs evicts the full pages that the latest cut contains.
+// evictTTLs evicts from memory the full pages that the latest checkpoint contains.
 func (s *State) evictTTLs() {
 	for set := range s.fullTTLs {
 		left := false
@@ -119,8 +119,8 @@ func (s *State) evictTTLs() {
 	}
 }
 
-// TTL returns how long the record at o may wait, in ms from its log time; -1 for
-// ever. Its error is the source's.
+// TTL returns how long the record at o may wait, in ms from its log time, or -1 for no limit.
+// It fails only if the Source fails to read an evicted page.
 func (s *State) TTL(set *Set, o record.Offset) (int64, error) {
 	t := &set.ttls
 	i := sort.Search(len(t.pages), func(i int) bool { return t.pages[i].from > o })

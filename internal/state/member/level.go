@@ -2,11 +2,12 @@ package member
 
 import "fmt"
 
-// A feature level says which commands, pages and peer messages a cluster may use. It is
-// logged in the metadata group and never falls. A data folder that may hold something of
-// level n has data format n.
+// A feature level says which commands, pages and peer messages a cluster may use. It is logged
+// in the metadata group and never decreases. A data folder that may contain commands or pages
+// of feature level n is marked with data format n.
 const (
-	// Level2 is the first level above that of commit 2fcfbc7.
+	// Level2 is the feature level after level 1, which is the level of the release at commit
+	// 2fcfbc7.
 	Level2 = 2
 	// HighestLevel is the highest level that this program supports.
 	HighestLevel = Level2

@@ -79,12 +79,12 @@ type Node struct {
 	// when the latest was logged.
 	Incarnation uint64
 	Started     record.LogTime
-	// Replaces is the node whose place it takes, 0 if none.
+	// Replaces is the node that this node replaces, or 0.
 	Replaces record.NodeID
 	// Retired means that the node has been removed permanently.
 	Retired bool
 
-	count, nonce uint64 // of the latest start
+	count, nonce uint64 // from the node's latest Start command
 }
 
 // Outdates reports whether the node's latest logged start shows that a process with this
@@ -105,9 +105,9 @@ type Placement struct {
 	again map[record.NodeID]uint32
 }
 
-// Added distinguishes a node's replica of the shard from its earlier replicas, whose Raft state
-// the new one does not have. It returns 0 for the first replica, and otherwise the revision
-// that added the node again.
+// Added distinguishes a node's current replica of the shard from replicas that the node held
+// earlier, whose Raft state is gone. It returns 0 for the node's first replica, and otherwise
+// the placement revision that added the node again.
 func (p *Placement) Added(n record.NodeID) uint32 { return p.again[n] }
 
 // Has reports whether a node holds a replica of the shard.
@@ -129,8 +129,8 @@ type Authority struct{ Certificate, Key []byte }
 type Snapshot struct {
 	authority Authority
 	founder   record.NodeID
-	last      record.NodeID // the latest id that was given
-	revision  uint32        // the latest of a placement
+	last      record.NodeID // the last node id assigned
+	revision  uint32        // the highest placement revision
 	level     uint32
 	nodes     map[record.NodeID]*Node
 	places    map[record.ShardID]*Placement

@@ -58,8 +58,8 @@ func parseKey(b []byte) (k pageKey, ok bool) {
 // Freeze captures the current state for a checkpoint.
 func (s *State) Freeze() { s.pages.Freeze() }
 
-// EncodePages emits pages of the cut (a nil value: the page no longer exists) until
-// more returns false or all are emitted, and reports whether all are.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !s.pages.Next(func(k pageKey, value []byte) { emit(k.appendTo(nil), value) }) {

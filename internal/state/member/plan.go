@@ -58,8 +58,9 @@ func (s *Snapshot) Full() bool {
 	return len(voters)+len(learners) == maxPositions
 }
 
-// line returns the unretired nodes of a position, by id: the first is being replaced, and the
-// last is its successor. Retired nodes still link the nodes before and after them.
+// line returns the nodes that share a position (see Plan) and are not retired, sorted by id.
+// The first is the node being replaced, and the last is its successor. A chain of replacements
+// is also followed through retired nodes.
 func (s *Snapshot) line(id record.NodeID) (line []record.NodeID) {
 	origin := func(id record.NodeID) record.NodeID {
 		for n := s.Node(id); n != nil && n.Replaces != 0; n = s.Node(id) {

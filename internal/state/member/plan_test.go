@@ -15,8 +15,8 @@ type operator struct {
 	t   *testing.T
 	rng *rand.Rand
 	s   *State
-	// lines has, for each of the three first nodes, that node and those that were started in
-	// its place. Only the last one of a line runs.
+	// lines has one list for each of the three original nodes: that node, followed by its
+	// replacements. Only the last node of each list is running.
 	lines [][]record.NodeID
 	holds map[[2]uint64]bool // by shard and node
 	log   []string
@@ -77,8 +77,9 @@ func (o *operator) join(replaces record.NodeID) record.NodeID {
 	return id
 }
 
-// replace loses the running node of a line. Its replacement names any node of the line that
-// is not retired. The only voter cannot be replaced.
+// replace simulates the loss of the running node in one of o.lines, and adds a replacement. The
+// replacement declares that it replaces a random unretired node of that list. A sole voter is
+// never replaced.
 func (o *operator) replace() {
 	i := o.rng.IntN(len(o.lines))
 	s := o.s.Snapshot()

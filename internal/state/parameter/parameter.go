@@ -28,11 +28,11 @@ type Key struct {
 const (
 	// Global is the component of global parameters.
 	Global = ""
-	// TenantLimits are those of a tenant (RabbitMQ: vhost-limits): MaxConnections
-	// and MaxQueues.
+	// TenantLimits is the component of a tenant's limits (RabbitMQ: vhost-limits):
+	// MaxConnections and MaxQueues.
 	TenantLimits = "vhost-limits"
-	// UserLimits are those of users: MaxConnections and MaxChannels. The key's
-	// Tenant is the user's name.
+	// UserLimits is the component of a user's limits: MaxConnections and MaxChannels. The key's
+	// Tenant field holds the user's name.
 	UserLimits = "user-limits"
 	// TenantMetadata holds a tenant's flags: Protected.
 	TenantMetadata = "vhost-metadata"

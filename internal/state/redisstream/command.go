@@ -46,13 +46,15 @@ type Join struct {
 	Leave    bool
 }
 
-// Read delivers to a consumer the first of Entries that lie after the group's position. Other
-// consumers may have taken some since the command was proposed. With no entries it only records
-// that the consumer was seen. The result is a Taken. Errors: ErrUnknown, ErrMoved, ErrTooMany.
+// Read delivers to a consumer up to Most of the listed Entries, starting after the group's
+// position. Other consumers may have taken some entries since the command was proposed. With no
+// entries it only updates the consumer's last-seen time. The result is a Taken. Errors:
+// ErrUnknown, ErrMoved, ErrTooMany.
 type Read struct {
 	In
 	Consumer string
-	// Entries are those that follow the id After in the log, without a gap.
+	// Entries are consecutive entries of the log, starting with the first one whose id is
+	// greater than After.
 	After   record.EntryID
 	Entries []Run
 	Most    int
@@ -60,7 +62,8 @@ type Read struct {
 	Settled bool
 }
 
-// Taken says which entries of a Read were delivered: N, after the first Skipped.
+// Taken says which entries of a Read were delivered: the first Skipped entries were not, and
+// the next N were.
 type Taken struct{ Skipped, N int }
 
 // Run is N entries with consecutive ids and offsets.
@@ -87,7 +90,7 @@ type Claim struct {
 	Redelivery
 	// Force also claims entries that are not pending.
 	Force bool
-	// Last raises the group's position, if it is higher.
+	// Last moves the group's position forward if Last is beyond the current position.
 	Last Position
 }
 
@@ -141,7 +144,7 @@ type Sweep struct {
 	Consumer string
 	From     record.EntryID
 	MinIdle  int64
-	Most     int // entries that are claimed, or found missing
+	Most     int // limit on the entries claimed plus those found deleted
 	Redelivery
 }
 

@@ -4,11 +4,13 @@ import "errors"
 
 // Errors that a command can return.
 var (
-	// ErrExists: the partition has a group of this name, or remembers the message.
+	// ErrExists: the partition already has a group of this name, or already associates the
+	// idempotent message with another entry.
 	ErrExists = errors.New("the group exists")
 	// ErrUnknown: the partition has no such group.
 	ErrUnknown = errors.New("there is no such group")
-	// ErrMoved: the group's position lies before the entries of a Read.
+	// ErrMoved: the group's position was moved back after a Read was proposed, so the Read's
+	// entries are no longer the next ones.
 	ErrMoved = errors.New("the group has been moved")
 	// ErrTooMany: a limit on groups, consumers, pending entries or remembered messages would be
 	// exceeded.

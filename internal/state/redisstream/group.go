@@ -10,7 +10,7 @@ import (
 
 // Group is a group of one partition. It belongs to the loop of the shard.
 type Group struct {
-	number         uint64 // within the shard, never reused
+	number         uint64 // unique within the shard, never reused
 	partition      record.PartitionID
 	name           string
 	position       Position
@@ -20,7 +20,7 @@ type Group struct {
 	pendingEntries pendingEntries
 	turns          int64 // see PendingEntry.turn
 	state          *State
-	whole          bool // its own page was restored
+	whole          bool // set once the group's own page has been restored
 }
 
 // Position is how far a group has read.
@@ -51,7 +51,7 @@ func (g *Group) Position() Position { return g.position }
 // Pending returns the number of pending entries.
 func (g *Group) Pending() int { return g.pendingEntries.n }
 
-// Consumers returns the consumers by name.
+// Consumers returns the group's consumers, sorted by name.
 func (g *Group) Consumers() []*Consumer {
 	list := slices.Clone(g.consumers)
 	slices.SortFunc(list, func(a, b *Consumer) int { return cmp.Compare(a.name, b.name) })

@@ -51,7 +51,7 @@ func readWindow(r *codec.Reader) Window {
 // producer is the messages of one producer that a stream remembers: at least one.
 type producer struct {
 	deadline.Place
-	number uint64 // within the shard, never reused
+	number uint64 // unique within the shard, never reused
 	stream *stream
 	key    Key
 	ids    map[Key]record.EntryID
@@ -126,12 +126,14 @@ func (s *State) note(p *producer, x sent, id record.EntryID) {
 	s.remembered++
 }
 
-// prune forgets the messages that have left the window, and a producer without any.
+// prune forgets a producer's messages that have left the deduplication window, and forgets the
+// producer if no messages remain.
 func (s *State) prune(now record.LogTime, p *producer) {
 	s.touchProducer(p)
 	st := p.stream
 	for ; len(p.sent) > 0; p.sent = p.sent[1:] {
-		// Rounded up, so that producers share ticks.
+		// The expiry time is rounded up to a whole second, so that one tick expires many
+		// producers.
 		p.due = (p.sent[0].at/second + record.LogTime(st.Window.Seconds) + 1) * second
 		if p.due > now && int64(len(p.sent)) <= st.Window.Size {
 			s.ageing.Set(p)

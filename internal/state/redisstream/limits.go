@@ -12,7 +12,7 @@ const (
 	// MaxIDs bounds the entries that one command names.
 	MaxIDs = 1 << 16
 
-	// MaxWindowSeconds and MaxWindowSize bound a Window (Redis: the same).
+	// MaxWindowSeconds and MaxWindowSize bound a Window. Redis has the same limits.
 	MaxWindowSeconds = 86_400
 	MaxWindowSize    = 10_000
 	// maxRemembered bounds the messages of idempotent producers that a shard remembers.

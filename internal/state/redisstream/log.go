@@ -27,13 +27,15 @@ type Ends struct {
 	Start, End record.Offset
 	// Len is the current number of entries, and Added the number ever added.
 	Len, Added int64
-	// LastID is the id of the last entry added, Deleted the highest one deleted by its id.
+	// LastID is the id of the last entry added. Deleted is the highest id of an entry that was
+	// deleted individually, not by a trim.
 	LastID, Deleted record.EntryID
 }
 
-// rankOf returns how many entries were added up to and including an id, -1 where Redis cannot
-// tell. againstFirst compares the id with that of the log's first entry; intact says that
-// none was deleted after that entry.
+// rankOf returns how many entries were added up to and including an id, or -1 in the cases
+// where Redis reports this count as unknown. againstFirst is the result of comparing the id
+// with the id of the log's first entry. intact means that no entry after the first one was
+// deleted.
 func (e *Ends) rankOf(id record.EntryID, againstFirst int, intact bool) int64 {
 	againstLast := id.Compare(e.LastID)
 	switch {

@@ -16,7 +16,7 @@ import (
 // some of its pending entries, a stream, or one of its producers.
 type pageKey struct {
 	kind   byte
-	group  uint64 // or the partition
+	group  uint64 // the group's number, or the partition id for a stream's page
 	number uint64 // of the consumer, the producer or the page of pending entries
 }
 
@@ -36,8 +36,8 @@ func (k pageKey) append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(dst, k.number)
 }
 
-// touch must be called before every change of a page. Most changes are to the same page as
-// the one before.
+// touch must be called before every change to a page. It skips the map lookup if the page is
+// the same as in the previous call, which is the usual case.
 func (s *State) touch(k pageKey) {
 	if k != s.touched {
 		s.pages.Touch(k)
@@ -58,8 +58,8 @@ func (s *State) Freeze() {
 	s.touched = pageKey{}
 }
 
-// EncodePages emits the pages that have changed, as long as more returns true, and reports
-// whether those were all.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !s.pages.Next(func(k pageKey, value []byte) { emit(k.append(nil), value) }) {

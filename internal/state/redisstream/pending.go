@@ -17,7 +17,7 @@ type PendingEntry struct {
 	Delivered record.LogTime // time of the last delivery; 0 once released
 	Count     int64          // of deliveries
 	turn      int64          // sequence number among the group's deliveries and releases
-	Consumer  uint32         // its number within the group, 0 once it is released
+	Consumer  uint32         // the consumer's number in the group; 0 once released
 }
 
 // age is the order in which Reclaim takes pending entries: by delivery time, then by turn.
@@ -53,7 +53,7 @@ func (l *pendingEntries) touch(number uint64) {
 	l.group.state.touch(pageKey{pagePendingEntries, l.group.number, number})
 }
 
-// count adds more to the group's and the shard's totals of pending entries.
+// count adds the given number to the group's and the shard's totals of pending entries.
 func (l *pendingEntries) count(more int) {
 	l.n += more
 	l.group.state.pendingEntries += more
@@ -191,8 +191,8 @@ type Filter struct {
 	Before record.LogTime
 }
 
-// all iterates in id order over the pending entries that match a filter. They must not change
-// meanwhile.
+// all iterates in id order over the pending entries that match a filter. The pending entries
+// must not change during the iteration.
 func (l *pendingEntries) all(f Filter) iter.Seq[*PendingEntry] {
 	before := cmp.Or(f.Before, math.MaxInt64)
 	return func(yield func(*PendingEntry) bool) {

@@ -19,7 +19,7 @@ type pendingEntryPage struct {
 	firstOffset record.Offset
 
 	list   []PendingEntry // nil while it is packed
-	packed []byte         // nil if list has changed since
+	packed []byte         // nil if p.list has changed since the last pack
 
 	// A summary that lets searches skip the page without unpacking it; see summarize.
 	summarized bool
@@ -28,7 +28,8 @@ type pendingEntryPage struct {
 	lastOffset record.Offset
 }
 
-// ownerBit is the bit of a consumer in pendingEntryPage.owners, which several may share.
+// ownerBit returns a consumer's bit in pendingEntryPage.owners. Several consumers may share a
+// bit.
 func ownerBit(consumer uint32) uint64 { return 1 << (consumer % 64) }
 
 // set replaces the page's entries with a non-empty list.

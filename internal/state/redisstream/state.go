@@ -24,7 +24,7 @@ type State struct {
 	remembered int // messages of all producers
 
 	pages     *page.Set[pageKey]
-	touched   pageKey // the page last touched since the cut
+	touched   pageKey // the page last touched since Freeze
 	restoring map[uint64]*Group
 }
 
@@ -39,7 +39,7 @@ func New() *State {
 // Group returns the group of a name, nil if the partition has none.
 func (s *State) Group(p record.PartitionID, name string) *Group { return s.byPartition[p][name] }
 
-// Groups returns the groups of a partition by name.
+// Groups returns the groups of a partition, sorted by name.
 func (s *State) Groups(p record.PartitionID) []*Group {
 	list := make([]*Group, 0, len(s.byPartition[p]))
 	for _, g := range s.byPartition[p] {

@@ -67,7 +67,8 @@ func (s *State) stream(p record.PartitionID) *stream {
 	return s.streams[p]
 }
 
-// changeStream is stream for a caller that changes it.
+// changeStream is like State.stream, but also marks the stream's page dirty, so that the caller
+// may modify the stream.
 func (s *State) changeStream(p record.PartitionID) *stream {
 	s.touch(pageKey{kind: pageStream, group: uint64(p)})
 	return s.stream(p)
@@ -85,7 +86,8 @@ const (
 	IfSooner
 )
 
-// Holds reports whether the time at replaces was, where 0 is never.
+// Holds reports whether the condition allows replacing the old expiry time with the new one. An
+// old time of 0 means that the stream does not expire.
 func (c Condition) Holds(was, at record.LogTime) bool {
 	return (c&IfNone == 0 || was == 0) && (c&IfSome == 0 || was != 0) &&
 		(c&IfLater == 0 || was != 0 && at > was) && (c&IfSooner == 0 || was == 0 || at < was)

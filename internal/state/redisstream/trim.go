@@ -14,7 +14,8 @@ type Trim struct {
 	Refs Refs
 	// Keep is how many entries stay.
 	Keep int64
-	// Least is the first entry id that stays, and Before the offset that it was found at.
+	// Least is the lowest entry id to keep. Before is the offset at which the proposer found
+	// that id in the log.
 	Least  record.EntryID
 	Before record.Offset
 	// Step, if not 0, makes the trim approximate: it ends at a multiple of Step offsets, and
@@ -96,7 +97,8 @@ func (s *State) Trim(p record.PartitionID, log Log, t *Trim) {
 	log.Trim(to)
 }
 
-// end returns where the log begins after the trim if no group holds it back.
+// end returns the log start offset after the trim, assuming that no group still needs the
+// trimmed entries.
 func (t *Trim) end(log Log, e *Ends) record.Offset {
 	to := min(t.Before, e.End)
 	switch {
@@ -114,8 +116,8 @@ func (t *Trim) end(log Log, e *Ends) record.Offset {
 	return to
 }
 
-// sift removes the entries below to that all groups have acknowledged. An exact trim by count
-// continues beyond to, to make up for entries that had to stay.
+// sift removes the entries below the given offset that all groups have acknowledged. An exact
+// trim by count continues beyond that offset, to make up for the entries that had to stay.
 func (t *Trim) sift(groups []*Group, log Log, to record.Offset) {
 	e := log.Ends()
 	unread := e.End

@@ -123,7 +123,7 @@ func (s *State) deleteTenant(cmd *DeleteTenant) error {
 		return fmt.Errorf("%w: '%s'", ErrUnknownTenant, cmd.Name)
 	}
 	exchanges := s.snapshot.Exchanges(cmd.Name)
-	for _, x := range exchanges { // no binding leads to another tenant
+	for _, x := range exchanges { // bindings never cross tenants, so none is left dangling
 		s.removeExchange(x)
 	}
 	s.dropPolicies(cmd.Name)
@@ -196,8 +196,8 @@ func (s *State) drop(list ...*Exchange) {
 	}
 }
 
-// release removes the bindings to a destination and returns the exchanges that
-// are to be deleted because these were their last.
+// release removes the bindings to a destination, and returns the auto-delete exchanges that are
+// left without bindings and must be deleted.
 func (s *State) release(d Dest) (unused []*Exchange) {
 	to := s.to[d]
 	delete(s.to, d)

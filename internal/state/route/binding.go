@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Dest is where a binding leads: to a topic (a queue is one) or to an exchange;
-// the other is 0.
+// Dest is the destination of a binding: a topic (queues are topics) or an exchange. The unused
+// field is 0.
 type Dest struct {
 	Topic    record.TopicID
 	Exchange ID

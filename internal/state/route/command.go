@@ -43,7 +43,7 @@ type DeleteTenant struct{ Name string }
 type DeclareExchange struct {
 	Tenant, Name, Type            string
 	Durable, AutoDelete, Internal bool
-	// Home is where it was declared; see Exchange.
+	// Home is the node incarnation on which the exchange was declared; see Exchange.Home.
 	Home      Owner
 	Arguments Table
 }

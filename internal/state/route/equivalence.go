@@ -78,9 +78,9 @@ func (q *Queue) Equivalent(again *Queue, tenant, name, defaultType string) error
 }
 
 // sameArgument compares an argument of two declarations as RabbitMQ does
-// (rabbit_misc:assert_args_equivalence): integers by value, whatever their
-// widths, everything else by type and value. If they differ it returns the values
-// in RabbitMQ's words: with their types, unless both are of one class.
+// (rabbit_misc:assert_args_equivalence): integers by value, whatever their widths, and
+// everything else by type and value. If the values differ, it returns them formatted as in
+// RabbitMQ's error message, which includes their types unless both have the same Value.class.
 func sameArgument(current, received Table, name string) (receivedText, currentText string, same bool) {
 	a, okA := current.Lookup(name)
 	b, okB := received.Lookup(name)

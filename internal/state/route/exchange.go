@@ -66,16 +66,16 @@ type Exchange struct {
 	Type                          string
 	Durable, AutoDelete, Internal bool
 	// Home is the node incarnation that declared a non-durable exchange. The exchange is
-	// deleted when it ends.
+	// deleted when that incarnation ends.
 	Home Owner
 	// Arguments are those of the declaration, byte for byte. Read only.
 	Arguments Table
 
 	// The remaining fields are derived from Type and Arguments.
 
-	// Kind is how it routes.
+	// Kind is the exchange's routing algorithm.
 	Kind Kind
-	// Delays says that it is of type x-delayed-message.
+	// Delays means that the exchange is of type x-delayed-message.
 	Delays bool
 	// Alternate receives unroutable messages, if HasAlternate is set.
 	Alternate    string

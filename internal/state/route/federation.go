@@ -11,8 +11,8 @@ type Reach struct {
 	Cluster, Tenant string
 }
 
-// Takes reports whether to forward, given the hops in the header named list (for messages,
-// ReceivedFrom).
+// Takes reports whether a message should be forwarded to the downstream. list is the name of
+// the header that records the hops made so far, which is ReceivedFrom for messages.
 func (r *Reach) Takes(headers Table, list string) bool {
 	from, _ := headers.Lookup(list)
 	hops := int64(0)

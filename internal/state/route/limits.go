@@ -10,8 +10,8 @@ const (
 	// routing key, in bytes (AMQP's short string).
 	MaxNameLen = 255
 	MaxKeyLen  = 255
-	// MaxHashes bounds the '#' of one pattern, and MaxWeight the weight of a
-	// binding in consistent hashing.
+	// MaxHashes bounds the number of '#' wildcards in one topic pattern, and MaxWeight the
+	// weight of a binding in consistent hashing.
 	MaxHashes = 8
 	MaxWeight = 1000
 	// MaxPolicies is per cluster; every declaration checks them all. MaxPatternLen
@@ -22,7 +22,8 @@ const (
 	MaxTenants   = 1 << 16
 	MaxExchanges = 1 << 18
 	MaxBindings  = 1 << 22
-	// sweptAtOnce bounds the bindings of deleted exchanges that a command takes out.
+	// sweptAtOnce is the most leftover bindings of deleted exchanges that are removed after
+	// each command.
 	sweptAtOnce = 1 << 10
 	// maxVisited bounds the exchanges that one message passes.
 	maxVisited = 1 << 12

@@ -14,7 +14,7 @@ func compareText(a, b string) int { return strings.Compare(a, b) }
 type Found struct {
 	// Dests are the topics that the message goes to, each once.
 	Dests []Dest
-	// Delays says that an exchange of type x-delayed-message was passed.
+	// Delays means that the message passed through an exchange of type x-delayed-message.
 	Delays bool
 	// Varies is set if the result depends on headers or randomness, and so cannot be
 	// cached by exchange and key.
@@ -25,7 +25,8 @@ type Found struct {
 	// name (message_id), or nil.
 	Draw     func() uint64
 	Property func(name string) []byte
-	// Inside, an input, marks a publish by the broker, which may use internal exchanges.
+	// Inside is an input. It means that the broker itself publishes the message, so internal
+	// exchanges are allowed.
 	Inside bool
 	// More, an input, holds additional routing keys (CC and BCC). An alternate exchange
 	// is used only if no key matches. Exchanges that pick one destination use only the
@@ -80,8 +81,8 @@ func (f *Found) add(s *Snapshot, dests []Dest) {
 	}
 }
 
-// fresh reports whether a destination has not been found before. The first list needs no check,
-// because it has no duplicates.
+// fresh reports whether a destination is not in f.Dests yet. Callers skip this check for the
+// first list of destinations in a lookup, because a single list has no duplicates.
 func (f *Found) fresh(d Dest) bool {
 	if len(f.Dests) < manyDests {
 		return !slices.Contains(f.Dests, d)
@@ -133,7 +134,7 @@ func (s *Snapshot) Lookup(f *Found, tenant string, exchange, key []byte, headers
 	return nil
 }
 
-// through routes through one exchange.
+// through routes a message through one exchange.
 func (s *Snapshot) through(f *Found, tenant *tenantTables, t *table, key []byte, headers Table) {
 	found := false
 	take := func(dests *destSet) { found = f.take(s, dests) || found }

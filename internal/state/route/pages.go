@@ -13,8 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// pageKey names a page. Its key is the kind, then the number (8 bytes, big
-// endian) or the name, as far as the kind has them.
+// pageKey identifies a page. The encoded key is the kind, followed by the number (8 bytes, big
+// endian) or the name if that kind of page has one.
 type pageKey struct {
 	kind   byte
 	number uint64
@@ -36,8 +36,8 @@ func bindingPage(number uint64) pageKey {
 	return pageKey{kind: pageBindings, number: number / bindingsPerPage}
 }
 
-// policyPage names the page of a policy: 1 for an operator's and 0 for another,
-// tenant, a zero byte, name.
+// policyPage returns the key of a policy's page. Its name is one byte (1 for an operator
+// policy, otherwise 0), the tenant, a zero byte and the policy's name.
 func policyPage(k policyKey) pageKey {
 	whose := "\x00"
 	if k.operator {
@@ -86,8 +86,8 @@ func (s *State) Freeze() {
 	s.pages.Freeze()
 }
 
-// EncodePages emits pages of the cut (a nil value: the page no longer exists)
-// until more returns false or all are emitted, and reports whether all are.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !s.pages.Next(func(k pageKey, value []byte) { emit(k.appendKey(nil), value) }) {

@@ -26,7 +26,8 @@ func (p *Policy) rank(o *Policy) int {
 	return cmp.Or(cmp.Compare(o.Priority, p.Priority), cmp.Compare(p.Name, o.Name))
 }
 
-// setPolicy replaces a policy by another of the same key; nil is none.
+// setPolicy replaces old with next, which has the same key. old is nil for a creation, and next
+// is nil for a deletion.
 func (s *State) setPolicy(old, next *Policy) {
 	if old != nil {
 		l := old.list()
@@ -106,7 +107,7 @@ func (s *State) InScope(scope *QueueScope, tenant, name string, q *Queue) bool {
 	return len(scope.changed) == 0 || firstThat(scope.changed, name, s.queueKind(tenant, q)) != nil
 }
 
-// MatchesPerQueue bounds the pattern matches of QueuePolicies for a queue of the
+// MatchesPerQueue returns the most patterns that QueuePolicies evaluates for one queue of the
 // tenant.
 func (s *State) MatchesPerQueue(tenant string) int {
 	return len(s.ranked[policyList{false, tenant}]) + len(s.ranked[policyList{true, tenant}])

@@ -70,7 +70,7 @@ var policyKeys = map[string]struct {
 	"in-flight-limit": {wantCount, true},
 	"retry-first-ms":  {wantCount, false},
 	"retry-cap-ms":    {wantCount, false},
-	"retry-factor":    {wantCount, false}, // in thousandths, as retry-jitter
+	"retry-factor":    {wantCount, false}, // in thousandths, like retry-jitter
 	"retry-jitter":    {wantCount, false},
 	"retry-attempts":  {wantCount, false},
 

@@ -58,8 +58,9 @@ func DecodeQueue(b []byte) (*Queue, error) {
 	return q, nil
 }
 
-// Type returns x-queue-type if set, and otherwise the tenant's default def ("" for
-// classic). Non-durable, exclusive and auto-delete queues default to classic.
+// Type returns the queue's x-queue-type argument if it is set, and otherwise def, the tenant's
+// default queue type ("" means classic). Non-durable, exclusive and auto-delete queues always
+// default to classic.
 func (q *Queue) Type(def string) string {
 	switch t := q.Arguments.Text("x-queue-type"); {
 	case t != "":

@@ -7,14 +7,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/immutable"
 )
 
-// ring is a consistent hash: every binding has points on a circle in proportion
-// to its weight, and a key belongs to the first point at or after its hash. So a
-// binding that comes or goes moves only the keys that are or were its own.
+// ring is a consistent hash: every binding has points on a circle in proportion to its weight,
+// and a key belongs to the first point at or after its hash. So adding or removing a binding
+// moves only the keys that go to that binding, or went to it.
 type ring struct{ points immutable.Set[point] }
 
 type point struct {
 	at      uint64
-	binding uint64 // its number, which tells equal points apart
+	binding uint64 // the binding's number; breaks ties between equal points
 	dest    Dest
 }
 
@@ -49,7 +49,7 @@ func (r ring) add(b *Binding) ring { return ring{r.points.With(points(b)...)} }
 
 func (r ring) remove(b *Binding) ring { return ring{r.points.Without(points(b)...)} }
 
-// of returns where a key belongs; false if nothing is bound.
+// of returns the destination for a key, or false if the ring has no bindings.
 func (r *ring) of(key []byte) (Dest, bool) {
 	if r.points.Len() == 0 {
 		return Dest{}, false

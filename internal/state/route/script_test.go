@@ -179,7 +179,7 @@ func (w *world) run(c *script.Command) string {
 	return ""
 }
 
-// route asks about one key, or about several, one a line.
+// route runs the script command that routes one key, or several keys given one per line.
 func (w *world) route(c *script.Command) string {
 	var headers Table
 	keys := c.Args[1:]
@@ -259,7 +259,7 @@ func (w *world) show(tenant string) string {
 	return out.String()
 }
 
-// cutNow takes the pages that changed since the last cut.
+// cutNow writes a checkpoint of the pages that changed since the last one.
 func (w *world) cutNow() {
 	w.s.Freeze()
 	w.s.EncodePages(func(key, value []byte) {

@@ -44,12 +44,13 @@ type State struct {
 	byKey map[bindingKey]*Binding
 	// ranked lists the policies in evaluation order.
 	ranked map[policyList][]*Policy
-	// from and to index the bindings by source and by destination.
+	// s.from indexes the bindings by source, and s.to by destination.
 	from map[ID]immutable.Set[*Binding]
 	to   map[Dest]immutable.Set[*Binding]
 	// pairs counts the bindings that share a table entry; see table.remove.
 	pairs map[pair]int
-	// transient holds the exchanges that end with an incarnation.
+	// transient holds the non-durable exchanges, by the node incarnation whose end deletes
+	// them.
 	transient map[Owner]map[ID]struct{}
 
 	snapshot *Snapshot
@@ -200,8 +201,9 @@ func (s *State) addBinding(b *Binding) {
 	t.add(b)
 }
 
-// forget removes a binding from all indexes except from, to and its source's table. It reports
-// whether it was the last binding of its pair.
+// forget removes a binding from all indexes except s.from, s.to and the table of its source
+// exchange. It reports whether the binding was the last one with its pair, that is, its table
+// entry.
 func (s *State) forget(b *Binding, source Kind) (last bool) {
 	s.pages.Touch(bindingPage(b.Number))
 	delete(s.bindings, b.Number)
@@ -214,8 +216,8 @@ func (s *State) forget(b *Binding, source Kind) (last bool) {
 	return true
 }
 
-// runs groups consecutive bindings with the same end, so that they can be removed from
-// its list together.
+// runs groups consecutive bindings that have the same source or destination, as selected by
+// end, so that each group can be removed from that end's index in one step.
 func runs[K comparable](list iter.Seq[*Binding], end func(*Binding) K) iter.Seq[[]*Binding] {
 	return func(yield func([]*Binding) bool) {
 		var run []*Binding

@@ -41,8 +41,8 @@ func (q *Queue) StreamLimits(policies ...*Policy) StreamLimits {
 	return l
 }
 
-// limitsIn reads limits from arguments or a policy. A limit of 0 bytes keeps as
-// little as can be kept.
+// limitsIn reads a stream's limits from arguments or a policy. A max-length-bytes of 0 becomes
+// 1, because 0 in StreamLimits means no limit.
 func limitsIn(t Table, prefix string) (l StreamLimits) {
 	l.MaxAge, _ = ParseAge(t.Text(prefix + "max-age"))
 	if v, ok := t.Lookup(prefix + "max-length-bytes"); ok {

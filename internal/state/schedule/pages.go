@@ -31,8 +31,8 @@ func (s *State) Freeze() {
 	s.cut++
 }
 
-// Durable reports that the latest cut is durable, and evicts the chunks of future
-// buckets that it holds.
+// Durable tells the state that the latest checkpoint is durable. The chunks of future buckets
+// that the checkpoint contains are then evicted from memory.
 func (s *State) Durable() {
 	if s.source == nil {
 		return
@@ -96,8 +96,8 @@ func (s *State) read(k uint64) (chunks []*chunk, err error) {
 // Err returns the error from reading a bucket, after which the state is unusable.
 func (s *State) Err() error { return s.err }
 
-// EncodePages emits pages of the cut (a nil value: the page no longer exists)
-// until more returns false or all are emitted, and reports whether all are.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !s.pages.Next(func(k pageKey, value []byte) {
@@ -178,7 +178,7 @@ func decodePage(key, value []byte) (pageKey, *chunk, error) {
 	return k, c, nil
 }
 
-// Restored ends the loading.
+// Restored completes a restore.
 func (s *State) Restored() error {
 	s.order = slices.Sorted(maps.Keys(s.buckets))
 	for k, b := range s.buckets {

@@ -38,10 +38,11 @@ func compare(a, b Entry) int {
 // State is the schedule of a shard.
 type State struct {
 	buckets map[uint64]*bucket
-	order   []uint64 // of the buckets, ascending
+	order   []uint64 // bucket numbers, ascending
 	count   int64
 
-	// near holds the unfired entries of the buckets below loaded.
+	// near holds the unfired entries of the unpacked buckets, those with numbers below
+	// s.loaded.
 	near   entryHeap
 	loaded uint64
 	// fired is the last entry that has fired; all earlier entries have fired too.
@@ -53,17 +54,18 @@ type State struct {
 	// its first error.
 	source Source
 	err    error
-	// cut counts checkpoint cuts. warm holds the buckets with chunks in memory.
+	// cut counts the calls of Freeze. warm holds the buckets with chunks in memory.
 	cut  uint32
 	warm map[uint64]struct{}
 }
 
-// Source calls yield with the pages of the durable checkpoint whose keys lie
-// between two, in order. The slices are valid only during the call.
+// Source calls yield, in key order, with the pages of the durable checkpoint in the key range
+// given by its first two arguments. The slices are valid only during the call.
 type Source func(from, to []byte, yield func(key, value []byte) error) error
 
-// bucket holds the entries of bucketSpan ms, in chunks of one page. The first spilled
-// chunks, with spilledCount entries, are only in the checkpoint.
+// bucket holds the entries that are due within one span of bucketSpan ms, in chunks of one page
+// each. The first b.spilled chunks, which hold b.spilledCount entries, have been evicted from
+// memory and exist only in the checkpoint.
 type bucket struct {
 	spilled, spilledCount int
 	chunks                []*chunk
@@ -74,7 +76,7 @@ type chunk struct {
 	packed []byte
 	count  int
 	last   Entry
-	cut    uint32 // the first cut that includes its current contents
+	cut    uint32 // number of the first checkpoint with its current contents
 }
 
 // New returns an empty schedule. With a source, checkpointed chunks are evicted from
@@ -146,7 +148,7 @@ func (c *chunk) each(fn func(Entry)) error {
 	return r.Err()
 }
 
-// NextDeadline returns the log time at which Tick has work to do, or may have.
+// NextDeadline returns the earliest log time at which Tick may have work to do.
 func (s *State) NextDeadline() (record.LogTime, bool) {
 	switch {
 	case len(s.near) > 0:
@@ -175,8 +177,7 @@ func (s *State) Tick(now record.LogTime, due []Entry) []Entry {
 	return due
 }
 
-// load unpacks the next bucket, if its time has come, and reports whether there
-// is anything in near now.
+// load unpacks the next bucket if it is due, and reports whether s.near has any entries.
 func (s *State) load(now record.LogTime) bool {
 	s.sweep()
 	for len(s.near) == 0 && len(s.order) > 0 && record.LogTime(s.order[0]*bucketSpan) <= now {
@@ -190,7 +191,7 @@ func (s *State) unpack(k uint64) {
 	s.loaded = k + 1
 	s.fetch(k)
 	for _, c := range s.buckets[k].chunks {
-		_ = c.each(func(e Entry) { // it was packed here, or checked when it was restored
+		_ = c.each(func(e Entry) { // cannot fail: packed by this state, or validated on restore
 			if compare(e, s.fired) > 0 {
 				s.near = append(s.near, e)
 			}
@@ -258,7 +259,7 @@ func (s *State) Take(until record.LogTime, match func(Entry) bool) (taken []Entr
 		b := s.buckets[k]
 		for n, c := range b.chunks {
 			rest := &chunk{cut: s.cut + 1}
-			_ = c.each(func(e Entry) { // it was packed here, or checked when it was read
+			_ = c.each(func(e Entry) { // cannot fail: packed by this state, or validated when read
 				if takes(e) {
 					taken = append(taken, e)
 				} else {
@@ -287,7 +288,7 @@ func (s *State) List(p record.PartitionID, yield func(Entry) bool) error {
 			return err
 		}
 		for _, c := range append(chunks, s.buckets[k].chunks...) {
-			_ = c.each(func(e Entry) { // it was packed here, or checked when it was read
+			_ = c.each(func(e Entry) { // cannot fail: packed by this state, or validated when read
 				if e.Partition == p && compare(e, s.fired) > 0 {
 					found = append(found, e)
 				}

@@ -112,7 +112,7 @@ func runModel(t *testing.T, rng *rand.Rand, spill bool) {
 	}
 }
 
-// note returns a function that records a cut's pages, including deletions.
+// note returns a function that records a checkpoint's pages, including deletions.
 func (p pages) note() func(key, value []byte) {
 	return func(key, value []byte) { p[string(key)] = bytes.Clone(value) }
 }

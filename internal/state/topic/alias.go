@@ -13,7 +13,8 @@ func (t *Topic) KafkaName() string {
 	return usualKafkaName(t.Tenant, t.Name, t.Lease != nil)
 }
 
-// KafkaName returns the Kafka name that the topic gets unless that is taken, "" if it gets none.
+// KafkaName returns the name that Kafka clients would use for the new topic if no other topic
+// has that name. It returns "" if the topic will have no Kafka name.
 func (c *CreateTopic) KafkaName() string { return usualKafkaName(c.Tenant, c.Name, c.Lease != nil) }
 
 func usualKafkaName(tenant, name string, queue bool) string {

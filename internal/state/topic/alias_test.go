@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestAliasFormat pins the bytes that docs/format/topic.md describes. The older command gives
-// no alias.
+// TestAliasFormat checks the encoding against docs/format/topic.md. A CreateTopic without
+// Distinct assigns no alias.
 func TestAliasFormat(t *testing.T) {
 	c := NewCatalog()
 	stream := func(name string, id byte, distinct bool) *CreateTopic {

@@ -8,9 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Generation says which Kinesis shard a partition serves. It only increases: 0 for the Kinesis
-// shard that the topic was created with, twice the number of a later one, and one more after
-// that one is closed and until another replaces it.
+// Generation says which Kinesis shard a partition serves, and only increases. It is 0 for the
+// Kinesis shard that the topic was created with, and 2n while the partition serves the later
+// Kinesis shard number n. It increases by one, to an odd number, when the Kinesis shard is
+// closed, until another one replaces it.
 type Generation uint32
 
 // Resting reports whether the partition has no open Kinesis shard. It then accepts no records.
@@ -53,8 +54,9 @@ func (b *Boundaries) start(g Generation) record.Offset {
 	return b.list[sort.Search(len(b.list), func(i int) bool { return b.list[i].generation >= g })].offset
 }
 
-// fencing is what a partition keeps once it has been resharded or has taken a batch that
-// named its generation. Other partitions have none, and no page for it.
+// fencing is the state that a partition has once it has been resharded or has appended a batch
+// that specified a generation. Other partitions have no fencing state and no checkpoint page
+// for it.
 type fencing struct {
 	boundaries *Boundaries
 	// unfenced is the time of the last batch that named no generation, or 0.
@@ -97,8 +99,8 @@ func (s *Partitions) noteProducer(now record.LogTime, p *Partition, fenced bool)
 	}
 }
 
-// advance begins a later generation at the end of the log, and forgets the boundaries that
-// no longer tell records apart.
+// advance starts a later generation at the log end. It also drops the boundaries that no longer
+// separate any retained records.
 func (s *Partitions) advance(p *Partition, g Generation) {
 	old := p.Boundaries()
 	if g <= old.Generation() {

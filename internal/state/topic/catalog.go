@@ -104,7 +104,7 @@ type Catalog struct {
 	folded     map[name][]*Topic // names with '.' or '_', by folded name
 	derived    map[string]int    // how many topics have a Kafka name that is not their own
 	waiting    map[ID]int        // how many shards have not confirmed the last change
-	partitions int               // of all topics, tombstones included
+	partitions int               // partition count of all topics, tombstones included
 	ids        []ID              // ascending; some may have been deleted, see sweepIDs
 
 	restoring restoring // between RestorePage and Restored
@@ -114,7 +114,7 @@ type Catalog struct {
 type shard struct {
 	id         record.ShardID
 	confirmed  Revision // the shard has applied all revisions up to this one
-	heard      Revision // like confirmed, but set by Heard; not replicated
+	heard      Revision // like s.confirmed, but set by Heard; not replicated
 	partitions int      // derived
 	queue      changes  // derived
 }
@@ -213,7 +213,7 @@ func (c *Catalog) CheckDistinct(cmd *CreateTopic) error {
 	return nil
 }
 
-// put makes t the present state of its topic and keeps the indexes in step.
+// put stores t as the current version of its topic and updates the indexes.
 func (c *Catalog) put(t *Topic) {
 	old := c.topics[t.ID]
 	c.topics[t.ID] = t
@@ -278,8 +278,8 @@ func (c *Catalog) shard(id record.ShardID) *shard {
 	return &c.shards[i]
 }
 
-// place chooses shards for n more partitions: always the one with the fewest,
-// the lowest id among equals, so that an empty cluster is filled in turn.
+// place chooses shards for n new partitions. Each goes to the shard with the fewest partitions,
+// and to the lowest shard id in a tie, so an empty cluster is filled round-robin.
 func (c *Catalog) place(n int) []Placement { return c.placeBy("", n) }
 
 // placeBy is like place, but a non-empty affinity selects the shard by its hash.

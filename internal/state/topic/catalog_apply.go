@@ -163,7 +163,8 @@ func (c *CreateTopic) checkName() error {
 	return ValidateQueueName(c.Name)
 }
 
-// uuidTaken also refuses the zero uuid, which protocols read as "none".
+// uuidTaken reports whether a topic has this UUID. The zero UUID counts as taken, because
+// protocols use it to mean "none".
 func (c *Catalog) uuidTaken(u UUID) bool { return u == UUID{} || c.byUUID[u] != nil }
 
 // configured returns the settings that a new topic gets.

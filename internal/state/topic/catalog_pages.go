@@ -13,9 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// catalogPage names a page of the catalog. Its key is the kind, then the topic
-// (8 bytes, big endian), then the chunk of partitions (4 bytes), as far as the
-// kind has them.
+// catalogPage identifies a page of the catalog. The encoded key is the kind, followed by the
+// topic id (8 bytes, big endian) and the chunk number (4 bytes) if that kind of page has them.
 type catalogPage struct {
 	kind  byte
 	topic ID
@@ -52,8 +51,8 @@ func (k catalogPage) appendKey(dst []byte) []byte {
 // Freeze captures the current state for a checkpoint.
 func (c *Catalog) Freeze() { c.pages.Freeze() }
 
-// EncodePages emits pages of the cut (a nil value: the page no longer exists)
-// until more returns false or all are emitted, and reports whether all are.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted.
 func (c *Catalog) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !c.pages.Next(func(k catalogPage, value []byte) { emit(k.appendKey(nil), value) }) {

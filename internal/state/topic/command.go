@@ -124,7 +124,8 @@ type PartitionDefinition struct {
 	ID record.PartitionID
 	// FirstEpoch is the lowest leader epoch that the partition may have from now on.
 	FirstEpoch record.Epoch
-	// Generation starts at the partition's log end, unless it has already started.
+	// Generation is the partition's current generation. If it is new to the shard, it starts at
+	// the partition's log end.
 	Generation Generation
 }
 

@@ -21,7 +21,7 @@ type Compaction struct {
 	// Overdue is at most Below. Records below it are older than max.compaction.lag.ms, and must
 	// be compacted however few they are.
 	Overdue record.Offset
-	// At is when this was decided.
+	// At is the log time at which the two offsets were last changed.
 	At record.LogTime
 }
 

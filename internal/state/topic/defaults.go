@@ -19,8 +19,9 @@ func (t *Topic) inherited(defaults []Config) []Config {
 	return defaults
 }
 
-// settingsWith returns the effective settings that t would have with this config under
-// these defaults, both canonical. ErrInvalidConfig if they contradict each other.
+// settingsWith returns the effective settings that t would have with the given config and
+// defaults, both of which must be canonical. It returns ErrInvalidConfig if the merged settings
+// contradict each other.
 func (t *Topic) settingsWith(config, defaults []Config) (*Settings, error) {
 	s, err := typed(kafkaconfig.Overlay(config, t.inherited(defaults)))
 	if err != nil {

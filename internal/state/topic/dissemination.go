@@ -57,8 +57,8 @@ func (c *Catalog) shardsOf(t *Topic) []*shard {
 	return list
 }
 
-// sweep drops stale entries once the queue has doubled since the last time, so
-// that a topic altered again and again while a shard is away costs little.
+// sweep drops stale entries whenever the queue has doubled since the last sweep, so that the
+// queue stays small if a topic is altered repeatedly while a shard is unavailable.
 func (q *changes) sweep(c *Catalog) {
 	if len(q.entries) < max(q.sweepAt, 64) {
 		return
@@ -123,8 +123,9 @@ func definition(t *Topic, s record.ShardID) Definition {
 	return d
 }
 
-// Settled reports whether every shard concerned has applied the last change of
-// topic id; true for an unknown topic (a tombstone is forgotten then).
+// Settled reports whether every shard with partitions of the topic has applied the topic's last
+// change. It returns true for an unknown id, because a deleted topic's tombstone is removed
+// once it is settled.
 func (c *Catalog) Settled(id ID) bool {
 	if c.waiting[id] == 0 {
 		return true

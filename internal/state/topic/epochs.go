@@ -41,8 +41,8 @@ func (l Epochs) End(current record.Epoch, high record.Offset, e record.Epoch) (r
 	return l[above-1].Epoch, end
 }
 
-// At returns the epoch that offset o was written in, -1 if that is not
-// remembered. It does not know the high watermark.
+// At returns the epoch in which offset o was written, or -1 if that epoch is no longer
+// remembered. It does not check that o is below the high watermark.
 func (l Epochs) At(o record.Offset) record.Epoch {
 	above := sort.Search(len(l), func(i int) bool { return l[i].Start > o })
 	if above == 0 {
@@ -66,7 +66,7 @@ func (l Epochs) begin(e record.Epoch, o record.Offset) Epochs {
 	return append(slices.Clip(kept), EpochStart{e, o})
 }
 
-// from returns the list for a log that starts at start.
+// from returns the list trimmed to the given log start offset.
 func (l Epochs) from(start record.Offset) Epochs {
 	n := 0
 	for n+1 < len(l) && l[n+1].Start <= start {

@@ -9,13 +9,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Gaps are the offsets of a partition that hold a transaction marker or a record of an
-// aborted transaction. Apply cannot find them, since it reads no records: a node finds them
+// Gaps are the offsets of a partition that hold a transaction marker or a record of an aborted
+// transaction. Apply cannot find them, since it reads no records. A node therefore finds them
 // in its store, and logs them with Exclude before it trims by count
-// (docs/adr/0042-entries-and-names.md). A Gaps is immutable. Nil knows of no offset.
+// (docs/adr/0042-entries-and-names.md). A Gaps is immutable. A nil *Gaps means that no offsets
+// have been examined yet.
 type Gaps struct {
-	offsets *Holes        // none of them is also one of the partition's holes
-	start   record.Offset // from which offsets.Len counts
+	offsets *Holes        // disjoint from the partition's deleted offsets (holes)
+	start   record.Offset // offsets.Len counts the gaps from this offset on
 	through record.Offset // all gaps below it are known; at most the last stable offset
 	total   int64         // gaps ever found, including those below the log start offset
 	// lastMarker is at least the offset of the newest marker. Only a partition's logged
@@ -31,8 +32,9 @@ func (g *Gaps) Through() record.Offset {
 	return g.through
 }
 
-// With returns g extended up to the offset through. offsets are all gaps from g.Through on.
-// Those below start, the log start offset, and those that are holes are left out.
+// With returns a copy of g that knows all gaps below the offset through. The offsets argument
+// must list all gaps from g.Through on. Gaps below start, the log start offset, and gaps that
+// are also holes are omitted.
 func (g *Gaps) With(offsets []record.Offset, start, through record.Offset, holes *Holes) *Gaps {
 	var next Gaps
 	if g != nil {
@@ -138,9 +140,10 @@ func (e *Entries) Exclusion(logged *Gaps) *Exclude {
 	return c
 }
 
-// Exclude extends the logged gaps of a partition. From the first one on, trims of the partition
-// count only entries. It is idempotent, and needs feature level 2. Errors: ErrUnknownPartition,
-// ErrOffsetOutOfRange if Through is above the last stable offset.
+// Exclude extends the logged gaps of a partition. After the partition's first Exclude, trims by
+// count no longer count markers and aborted records. It is idempotent, and needs feature level
+// 2. Errors: ErrUnknownPartition, ErrOffsetOutOfRange if Through is above the last stable
+// offset.
 type Exclude struct {
 	Partition record.PartitionID
 	// Offsets are the gaps below Through that are not logged yet, ascending.
@@ -208,8 +211,9 @@ func (p *Partition) LastMarker() record.Offset {
 	return p.gaps.lastMarker
 }
 
-// Entries returns the entries that the logged gaps, which must not be nil, account for: all
-// below the last stable offset, unless a transaction has ended since the last Exclude.
+// Entries returns the partition's entries as far as its logged gaps, which must not be nil, are
+// known. That is up to the last stable offset, or only up to Gaps.Through if a transaction has
+// ended since the last Exclude.
 func (p *Partition) Entries() Entries {
 	end := p.gaps.through
 	if p.gaps.complete(p.start) {
@@ -256,7 +260,7 @@ func readGaps(r *codec.Reader) *Gaps {
 	return &Gaps{through: readOffset(r), total: r.Varint(0, math.MaxInt64), lastMarker: record.Offset(r.Varint(-1, math.MaxInt64))}
 }
 
-// adoptGaps gives the partitions of a checkpoint their gaps.
+// adoptGaps attaches the restored gaps to the restored partitions.
 func (s *Partitions) adoptGaps() {
 	for id, g := range s.restoringGaps {
 		if p := s.partitions[id]; p != nil {

@@ -85,8 +85,8 @@ func (h *Holes) all(from record.Offset) iter.Seq[record.Offset] {
 	}
 }
 
-// word returns the 64 bits that include that of offset o, which lies in the chunk. A nil
-// chunk has none set.
+// word returns the bitmap word that contains the bit of offset o, which must lie in the chunk.
+// It returns 0 for a nil chunk.
 func (c *holeChunk) word(o record.Offset) uint64 {
 	if c == nil {
 		return 0
@@ -94,7 +94,7 @@ func (c *holeChunk) word(o record.Offset) uint64 {
 	return c.bits[o%holesPerChunk/64]
 }
 
-// nthBit returns the position of the set bit that follows the first n.
+// nthBit returns the position of the nth set bit of word, counting from 0.
 func nthBit(word uint64, n int64) record.Offset {
 	for range n {
 		word &= word - 1
@@ -114,8 +114,8 @@ func (h *Holes) chunk(number uint64) *holeChunk {
 	return list[i]
 }
 
-// Skip returns the offset of the record that follows the first n records from an offset on,
-// as if the log had no end.
+// Skip returns the offset reached by skipping n undeleted records, starting at the given
+// offset. It ignores the log end.
 func (h *Holes) Skip(from record.Offset, n int64) record.Offset {
 	if h.Len() == 0 {
 		return from + record.Offset(n)
@@ -194,7 +194,8 @@ func (s *Partitions) DeleteEntries(now record.LogTime, p *Partition, offsets []r
 	s.Trim(now, p, p.holes.Skip(p.start, 0), fx)
 }
 
-// trimHoles drops the holes below the log start offset; was is its previous value.
+// trimHoles drops the holes below the log start offset. The last argument is the previous log
+// start offset.
 func (s *Partitions) trimHoles(p *Partition, was record.Offset) {
 	if p.holes.Len() == 0 {
 		return
@@ -203,7 +204,8 @@ func (s *Partitions) trimHoles(p *Partition, was record.Offset) {
 	p.holes = p.holes.cut(was, p.start)
 }
 
-// cut returns the holes of a log whose start has moved from was to start.
+// cut returns the holes that remain after the log start offset has moved from the first
+// argument to the second.
 func (h *Holes) cut(was, start record.Offset) *Holes {
 	left := *h
 	for len(left.chunks) > 0 && left.chunks[0].number*holesPerChunk < uint64(start) {
@@ -263,7 +265,8 @@ func (s *Partitions) setID(cmd *SetID) error {
 	return nil
 }
 
-// encode appends the page of a chunk, if that has any holes from start on.
+// encode appends the checkpoint page of a chunk. It returns false if the chunk has no holes at
+// or above start.
 func (h *Holes) encode(dst []byte, chunk uint64, start record.Offset) ([]byte, bool) {
 	c := h.chunk(chunk)
 	if c == nil || c.count(start) == 0 {
@@ -307,7 +310,8 @@ func readMarks(r *codec.Reader) Marks {
 	}
 }
 
-// adopt adds the next chunk of a checkpoint to holes that are not published yet.
+// adopt appends a chunk restored from a checkpoint. It modifies h in place, so h must not be
+// shared yet.
 func (h *Holes) adopt(c *holeChunk, start record.Offset) *Holes {
 	if h == nil {
 		h = &Holes{}

@@ -54,8 +54,8 @@ const (
 	// maxEnlisted bounds the producers that may have a transaction in one
 	// partition.
 	maxEnlisted = 1 << 14
-	// maxAborted bounds the aborted transactions that a checkpoint may show of
-	// one partition, and abortedPerPage a page of them.
+	// maxAborted bounds the aborted transactions of one partition that a restore accepts.
+	// abortedPerPage is the most aborted transactions in one checkpoint page.
 	maxAborted     = 1 << 40
 	abortedPerPage = 1024
 	// maxExcluded bounds the offsets that one Exclude command lists.

@@ -103,10 +103,10 @@ func (l *Lineage) Children(parent int32) (children []*KinesisShard) {
 // where a new range starts inside an existing shard, and merges the pieces of each range.
 func (l *Lineage) Scale(n int) (steps []Step) {
 	next, at := l.Next(), 0
-	piece := l.Open[0].Number // what is left of Open[at]
+	piece := l.Open[0].Number // the part of Open[at] not yet assigned to a range
 	for i := range n {
 		_, last := evenRange(i, n)
-		whole := int32(-1) // the pieces of range i so far
+		whole := int32(-1) // the merged pieces of range i so far
 		for order := -1; order < 0; {
 			taken := piece
 			if order = l.Open[at].Last.Compare(last); i < n-1 && l.Open[at].Last.near(last) {

@@ -23,9 +23,9 @@ func ValidateName(name string) error {
 	return nil
 }
 
-// ValidateQueueName returns an error that wraps ErrInvalidName unless name can be
-// that of a queue: 1 to MaxQueueNameLen bytes of UTF-8 without NUL. Where Kafka
-// could not spell it, Kafka's clients do not see the queue.
+// ValidateQueueName returns an error that wraps ErrInvalidName unless name is a valid queue
+// name: 1 to MaxQueueNameLen bytes of UTF-8 without NUL. If the name is not also a valid Kafka
+// topic name, Kafka clients do not see the queue.
 func ValidateQueueName(name string) error {
 	switch {
 	case name == "":

@@ -17,7 +17,7 @@ type failer interface {
 }
 
 // cut tracks one checkpoint at a time. However slowly its pages are written, they must match
-// the state at the moment of the cut.
+// the state at the moment of Freeze.
 type cut struct {
 	disk   dump
 	want   dump
@@ -67,7 +67,7 @@ func (c *cut) step(t failer, pages int) {
 	c.want = nil
 }
 
-// whole makes a cut and writes it at once.
+// whole starts a checkpoint and writes all of its pages.
 func (c *cut) whole(t failer) {
 	t.Helper()
 	c.begin()
@@ -157,7 +157,7 @@ func restoreShard(t failer, d dump) *Partitions {
 	return s
 }
 
-// checkCatalogPages restores what c's pages say and compares everything.
+// checkCatalogPages restores a catalog from c's checkpoint pages and compares it with c.
 func checkCatalogPages(t failer, c *Catalog) {
 	t.Helper()
 	d := dumpCatalog(c)
@@ -186,7 +186,7 @@ func checkCatalogPages(t failer, c *Catalog) {
 	}
 }
 
-// checkShardPages restores what s's pages say and compares everything.
+// checkShardPages restores a state from s's checkpoint pages and compares it with s.
 func checkShardPages(t failer, s *Partitions) {
 	t.Helper()
 	d := dumpShard(s)

@@ -12,12 +12,12 @@ import (
 type Partition struct {
 	id        record.PartitionID
 	topic     *shardTopic
-	epochBase record.Epoch // added to the shard's term: the leader epoch
+	epochBase record.Epoch // leader epoch = epochBase + the shard's term
 	dropped   bool
 
 	start, next record.Offset  // the log is [start, next)
 	keep        record.Offset  // queues only: retention removes nothing at or above this offset
-	keepFor     int64          // queues only: retention in ms below keep; 0 disables it
+	keepFor     int64          // queues only: retention in ms of settled records; 0 disables it
 	lastID      record.EntryID // of the last record ever appended
 	epochs      Epochs
 	txns        transactions
@@ -27,7 +27,7 @@ type Partition struct {
 	sealed      []segment // oldest first
 	firstSealed uint64    // number of sealed[0]; segments are numbered as they are sealed
 
-	fencing *fencing // nil if it needs none
+	fencing *fencing // nil until the partition uses Kinesis generations
 
 	compaction Compaction
 	holes      *Holes // nil if no record was ever deleted individually
@@ -37,7 +37,7 @@ type Partition struct {
 	deadline.Place // in Partitions.due while it has a deadline
 
 	due     record.LogTime // time of the next retention or compaction check, if queued
-	touched uint32         // the cut in which it was last marked dirty
+	touched uint32         // the value of Partitions.cut when last marked dirty
 
 	wantSealed int // what a restore expects len(sealed) to become
 }

@@ -19,11 +19,11 @@ type Partitions struct {
 	due        deadline.Queue[*Partition] // partitions with something that can expire
 
 	pages *page.Set[shardPage]
-	// cut counts checkpoint cuts, so that touch can tell without a map lookup whether a
-	// partition is already dirty.
+	// cut counts the calls of Freeze, so that touch can tell without a map lookup whether a
+	// partition has been marked dirty since the last checkpoint.
 	cut uint32
 
-	// Between RestorePage and Restored.
+	// The following fields hold restored pages between RestorePage and Restored.
 	restoring        map[shardPage]restoredSegments
 	restoringFencing map[shardPage]*fencing
 	restoringOpen    map[record.PartitionID]restoredOpen
@@ -103,9 +103,9 @@ func (s *Partitions) All() []*Partition {
 	return slices.SortedFunc(maps.Values(s.partitions), func(a, b *Partition) int { return cmp.Compare(a.id, b.id) })
 }
 
-// Apply carries out a command at the shard's term, or changes nothing and
-// returns an error: ErrStale (Define), ErrUnknownPartition, ErrOffsetOutOfRange
-// and ErrNotDeletable (DeleteRecords). What follows from it is appended to fx.
+// Apply applies a command at the shard's term and appends its effects to fx. On an error it
+// changes nothing. Errors: ErrStale (Define); ErrUnknownPartition, ErrOffsetOutOfRange and
+// ErrNotDeletable (DeleteRecords).
 func (s *Partitions) Apply(now record.LogTime, term record.Term, cmd ShardCommand, fx *Effects) error {
 	switch cmd := cmd.(type) {
 	case *Define:
@@ -249,8 +249,8 @@ func (s *Partitions) raise(p *Partition, o record.Offset, fx *Effects) {
 	fx.LogStarts = append(fx.LogStarts, LogStart{p.id, o})
 }
 
-// touch must be called before every change of p; it costs a look-up only the
-// first time after a cut.
+// touch must be called before every change to p. Only a partition's first change after each
+// Freeze costs a map lookup.
 func (s *Partitions) touch(p *Partition) {
 	if p.touched != s.cut {
 		s.pages.Touch(shardPage{kind: pagePartition, id: uint64(p.id)})

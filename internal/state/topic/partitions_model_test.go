@@ -14,7 +14,7 @@ import (
 // The model keeps every batch and segments them by Kafka's rules. The state is compared with
 // it.
 type modelPartition struct {
-	term     record.Term    // that defined it
+	term     record.Term    // the term in which it was defined
 	segments [][]modelBatch // the last one is active
 	start    record.Offset
 	next     record.Offset
@@ -70,7 +70,7 @@ func (m *modelPartition) append(now record.LogTime, epoch record.Epoch, b Batch)
 	m.next += record.Offset(b.Offsets)
 }
 
-// retain removes whole segments from the front while a limit says so.
+// retain removes the oldest segments while the partition exceeds its retention time or size.
 func (m *modelPartition) retain(now record.LogTime) {
 	for len(m.segments) > 0 && m.set.Delete {
 		oldest := m.segments[0]
@@ -92,8 +92,9 @@ func (m *modelPartition) remove() {
 	m.start = max(m.start, at)
 }
 
-// compact moves the dirty point over whole closed segments that are old enough,
-// and the point below which compaction is due over those that are too old.
+// compact advances the dirty point past the sealed segments that are older than the minimum
+// compaction lag, and the overdue point past the segments that are older than the maximum
+// compaction lag.
 func (m *modelPartition) compact(now record.LogTime) {
 	if !m.set.Compact {
 		return
@@ -127,8 +128,8 @@ func (m *modelPartition) trim(o record.Offset) {
 	}
 }
 
-// twin is a shard, the same on a replica that restarts now and then, and the
-// model of both.
+// twin runs three implementations side by side: a shard, a replica of it that occasionally
+// restarts from a checkpoint, and a model.
 type twin struct {
 	a, b  *Partitions
 	model map[record.PartitionID]*modelPartition
@@ -218,7 +219,7 @@ func (w *twin) append(t *rapid.T) {
 	m.append(w.now, v.Epoch, b)
 }
 
-// tick lets some time pass and ticks, on hold now and then.
+// tick advances time by a random amount and ticks, sometimes with hold set.
 func (w *twin) tick(t *rapid.T) {
 	w.now += record.LogTime(rapid.IntRange(0, 20_000).Draw(t, "plus"))
 	w.tickNow(t, rapid.IntRange(0, 4).Draw(t, "hold") == 0)

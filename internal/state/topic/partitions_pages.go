@@ -12,9 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// shardPage names a page of a shard's partitions. Its key is the kind, then
-// the id (8 bytes, big endian), then the chunk (8 bytes), as far as the kind
-// has them.
+// shardPage identifies a page of a shard's partitions. The encoded key is the kind, followed by
+// the id (8 bytes, big endian) and the chunk number (8 bytes) if that kind of page has them.
 type shardPage struct {
 	kind  byte
 	id    uint64
@@ -53,8 +52,8 @@ func (s *Partitions) Freeze() {
 	s.cut++
 }
 
-// EncodePages emits pages of the cut (a nil value: the page no longer exists)
-// until more returns false or all are emitted, and reports whether all are.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted.
 func (s *Partitions) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !s.pages.Next(func(k shardPage, value []byte) { emit(k.appendKey(nil), value) }) {
@@ -300,7 +299,7 @@ func inOrder[V any](pages map[shardPage]V) []shardPage {
 	})
 }
 
-// restoredTransactions gives the partitions their transactions.
+// restoredTransactions attaches the restored transactions to their partitions.
 func (s *Partitions) restoredTransactions() error {
 	for _, id := range slices.Sorted(maps.Keys(s.restoringOpen)) {
 		p := s.partitions[id]
@@ -325,7 +324,7 @@ func (s *Partitions) restoredTransactions() error {
 	return nil
 }
 
-// adopt takes the next page of segments.
+// adopt appends the next restored page of segments to the partition.
 func (p *Partition) adopt(list restoredSegments) error {
 	if list.first != p.firstSealed+uint64(len(p.sealed)) {
 		return fmt.Errorf("%w: segment %d of partition %d does not follow", codec.ErrMalformed, list.first, p.id)

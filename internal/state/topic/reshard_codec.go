@@ -52,7 +52,8 @@ func (c *Define) resharded() bool {
 	})
 }
 
-// encode appends the page of a lineage; nil has none.
+// encode appends the checkpoint page of a lineage. It returns false for a nil lineage, which
+// has no page.
 func (l *Lineage) encode(dst []byte) ([]byte, bool) {
 	if l == nil {
 		return dst, false
@@ -110,7 +111,8 @@ func (l *Lineage) covers() bool {
 	return len(l.Open) > 0 && l.Open[0].First == first && l.Open[len(l.Open)-1].Last == last
 }
 
-// encode appends the page of a partition's fencing; nil has none.
+// encode appends the checkpoint page of a partition's fencing state. It returns false if f is
+// nil.
 func (f *fencing) encode(dst []byte) ([]byte, bool) {
 	if f == nil {
 		return dst, false

@@ -8,11 +8,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Retention removes whole segments, oldest first, as Kafka does: those whose largest timestamp
-// is older than retention.ms, and those that can go without shrinking the partition below
-// retention.bytes. Only ticks apply it. A partition waits in a heap until its oldest segment
-// may expire. That segment may grow meanwhile, so the time is a lower bound, and appends need
-// not touch the heap.
+// Retention removes whole segments, oldest first, as Kafka does: segments whose largest
+// timestamp is older than retention.ms, and segments that can be removed without shrinking the
+// partition below retention.bytes. Only ticks apply retention. A partition waits in a heap
+// until the earliest time at which its oldest segment may expire. Appends to that segment can
+// only delay its expiry, so they need not update the heap.
 
 // NextDeadline returns the log time at which Tick has work to do, and false if
 // no partition has anything that can expire.

@@ -46,7 +46,8 @@ func TestSegmentsAreBounded(t *testing.T) {
 	var fx Effects
 	s.Tick(1<<20, false, &fx)
 	checkShardPages(t, s)
-	// Merged segments of at most eight batches overshoot by at most one of them.
+	// Retention removes whole merged segments of up to eight batches, so it may keep less than
+	// one such segment above the limit.
 	if over := p.Bytes() - 50_000; over < 0 || over >= 80 {
 		t.Errorf("%d bytes are left of 50000", p.Bytes())
 	}
@@ -126,7 +127,7 @@ func TestSegmentsCheckpoint(t *testing.T) {
 	cut.whole(t)
 	fill(2 * segmentsPerPage)
 	cut.whole(t)
-	// Changes made while a cut is being written do not appear in it.
+	// Changes made while a checkpoint is being written do not appear in it.
 	cut.begin()
 	trim(segmentsPerPage / 3)
 	cut.step(t, 1<<30)

@@ -47,8 +47,9 @@ type Settings struct {
 	Lease string
 }
 
-// withLease returns the settings of a queue. Its lease set controls retention, and by default
-// only the log limits the record size.
+// withLease returns a copy of s for a queue, or s itself if lease is nil. A queue's lease set
+// controls its retention, and unless max.message.bytes is set, only the log's own limit bounds
+// its record size.
 func (s *Settings) withLease(lease []byte) *Settings {
 	if lease == nil {
 		return s
@@ -170,7 +171,8 @@ func (s *Settings) CheckSize(size int) error {
 	return nil
 }
 
-// timestampOff compares distances as unsigned numbers, which cannot overflow.
+// timestampOff reports whether ts is too far before or after now. It compares distances as
+// unsigned numbers, which cannot overflow.
 func (s *Settings) timestampOff(now, ts int64) bool {
 	if ts <= now {
 		return uint64(now)-uint64(ts) > uint64(s.TimestampBeforeMs)

@@ -11,10 +11,10 @@ import (
 )
 
 // Transactions in a partition. A producer must be enlisted before it writes. Its batches are
-// rejected otherwise, so that none can follow the transaction's end marker and block readers
-// forever. The transaction is open from its first batch until its coordinator's marker, and
-// holds back the last stable offset meanwhile. Aborted transactions are remembered as long as
-// their records are retained, so that readers can skip them.
+// rejected otherwise, so that no batch can follow the transaction's end marker and block
+// readers forever. The transaction is open from its first batch until its coordinator's marker,
+// and holds back the last stable offset while it is open. Aborted transactions are remembered
+// as long as their records are retained, so that readers can skip those records.
 
 var (
 	// ErrNotEnlisted rejects a transactional batch from a producer that its coordinator has not
@@ -50,8 +50,8 @@ type transactions struct {
 	enlisted map[int64]*Transaction
 	// open lists the transactions that have written records, ordered by first offset.
 	open []*Transaction
-	// aborted is ordered by Last. It is only ever appended to and cut at its
-	// beginning, so that readers on other goroutines may keep what they have.
+	// aborted is ordered by Last. Elements are only appended at the end or dropped from the
+	// front, never modified, so readers on other goroutines may keep a slice of it.
 	aborted []Aborted
 	// firstAborted is the number of aborted[0].
 	firstAborted uint64
@@ -165,8 +165,8 @@ func (p *Partition) Transactions() []Transaction {
 	return all
 }
 
-// AbortedIn appends to dst those of the aborted transactions, ordered as Aborted
-// returns them, that have records in [from, limit).
+// AbortedIn appends to dst the aborted transactions that have records in [from, limit). The
+// list all must be ordered as Partition.Aborted returns it.
 func AbortedIn(dst, all []Aborted, from, limit record.Offset) []Aborted {
 	for _, a := range all[sort.Search(len(all), func(i int) bool { return all[i].Last >= from }):] {
 		if a.First < limit {

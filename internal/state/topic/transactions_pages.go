@@ -87,7 +87,7 @@ func readAborted(k shardPage, r *codec.Reader) restoredAborted {
 	return a
 }
 
-// adoptOpen takes the page of the transactions under way.
+// adoptOpen loads the restored page of the partition's enlisted transactions.
 func (p *Partition) adoptOpen(o restoredOpen) error {
 	p.txns.firstAborted, p.txns.wantAborted = o.firstAborted, o.aborted
 	p.txns.enlisted = make(map[int64]*Transaction, len(o.list))
@@ -105,7 +105,7 @@ func (p *Partition) adoptOpen(o restoredOpen) error {
 	return nil
 }
 
-// adoptAborted takes the next page of aborted transactions.
+// adoptAborted appends the next restored page of aborted transactions.
 func (p *Partition) adoptAborted(a restoredAborted) error {
 	if a.first != p.txns.firstAborted+uint64(len(p.txns.aborted)) {
 		return fmt.Errorf("%w: aborted transaction %d of partition %d does not follow", codec.ErrMalformed, a.first, p.id)

@@ -10,7 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
-// enlist lets producer=... write transaction number=... under epoch=... to p=...
+// enlist runs the script command that enlists a producer in a partition. Its parameters are p,
+// producer, epoch and number.
 func (w *world) enlist(c *script.Command) string {
 	s, p := w.partition(c)
 	err := s.Enlist(p, Transaction{
@@ -22,7 +23,8 @@ func (w *world) enlist(c *script.Command) string {
 	return ""
 }
 
-// write is append, in the transaction of producer=... unless plain=true.
+// write runs the script command that appends a batch in the given producer's transaction, or
+// outside any transaction with plain=true.
 func (w *world) write(c *script.Command) string {
 	s, p := w.partition(c)
 	plain := c.Str("plain", "") == "true"
@@ -38,8 +40,8 @@ func (w *world) write(c *script.Command) string {
 	return out
 }
 
-// end ends transaction number=... of producer=..., with a marker if it has
-// written, commit=true or not.
+// end runs the script command that ends a producer's transaction: it commits with commit=true,
+// and aborts otherwise. A marker is appended if the transaction wrote records.
 func (w *world) end(c *script.Command) string {
 	s, p := w.partition(c)
 	producer := c.Int("producer", 1)
@@ -79,7 +81,7 @@ func TestTransactionsAtRandom(t *testing.T) {
 		t.Fatal(err)
 	}
 	p, checkpoint := s.Lookup(1), cutOfShard(s)
-	open := map[int64]record.Offset{} // -1: enlisted
+	open := map[int64]record.Offset{} // -1: enlisted, but no record written yet
 	number := map[int64]uint64{}
 	var aborted []Aborted
 	for i := range 20_000 {

@@ -369,7 +369,8 @@ func (w *world) partition(c *script.Command) (*Partitions, *Partition) {
 	return w.shards[1], nil
 }
 
-// append takes times=... batches of n=... records, every=... ms apart.
+// append runs the script command that appends batches: times=... is their number, n=... the
+// records in each, and every=... the ms between them.
 func (w *world) append(c *script.Command) string {
 	s, p := w.partition(c)
 	if p == nil {

@@ -58,8 +58,8 @@ func (s *State) init(now record.LogTime, c *Init, fx *Effects) Reply {
 	return s.incarnate(now, t, c)
 }
 
-// incarnate gives a producer without a transaction its next epoch, or a new id
-// when the epochs are used up.
+// incarnate gives a producer that has no open transaction its next epoch, or a new producer id
+// if its epochs are exhausted.
 func (s *State) incarnate(now record.LogTime, t *txn, c *Init) Reply {
 	known := c.Producer >= 0
 	switch {
@@ -223,8 +223,8 @@ func (s *State) endOngoing(now record.LogTime, t *txn, c *End, wanted Phase, fx 
 	return t.granted(t.phase == wanted)
 }
 
-// bump takes the next epoch. When that is the last one, a new producer id takes
-// over as soon as the decision is applied.
+// bump increments the producer's epoch. If the epochs are exhausted, it also reserves a new
+// producer id, which takes over as soon as the decision is applied.
 func (s *State) bump(t *txn, c *End) error {
 	if exhausted(t.epoch) {
 		if c.Spare < 0 {

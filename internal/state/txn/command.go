@@ -21,8 +21,8 @@ type Init struct {
 	ID string
 	// Timeout is the longest that a transaction may take, in ms.
 	Timeout int32
-	// Producer and Epoch are those that the client believes to have, -1 if it
-	// is a new one (KIP-360).
+	// Producer and Epoch are the client's current producer id and epoch, or -1 for a new client
+	// (KIP-360).
 	Producer int64
 	Epoch    int16
 	// Spare is an unused producer id, for a new transactional id or one whose epochs are

@@ -11,9 +11,9 @@ import (
 // Freeze captures the current state for a checkpoint.
 func (s *State) Freeze() { s.pages.Freeze() }
 
-// EncodePages emits pages of the cut, one per transactional id, a nil value for
-// one that is gone, until more returns false or all are emitted, and reports
-// whether all are. The key is the id. The slices belong to the receiver.
+// EncodePages emits the pages captured by Freeze until more returns false or none are left, and
+// reports whether all were emitted. A nil value means that the page was deleted. There is one
+// page per transactional id, and the id is its key. emit owns the slices that it receives.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) (done bool) {
 	for more() {
 		if !s.pages.Next(func(id string, value []byte) { emit([]byte(id), value) }) {
@@ -73,7 +73,7 @@ func (s *State) RestorePage(key, value []byte) error {
 // maxTime is later than any log time, and safe to add to.
 const maxTime = math.MaxInt64 / 2
 
-// Restored ends the loading.
+// Restored completes a restore.
 func (s *State) Restored() error {
 	for _, t := range s.sorted() {
 		s.schedule(t)

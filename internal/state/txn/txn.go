@@ -62,7 +62,7 @@ type txn struct {
 	bumps bool
 
 	number  uint64         // of the present or last transaction, 0 before the first
-	started record.LogTime // of the transaction
+	started record.LogTime // start time of the transaction
 	updated record.LogTime // last change of phase
 
 	partitions []Partition // ordered by id
@@ -77,8 +77,8 @@ type txn struct {
 // State is all transactional ids of a shard. It belongs to the shard's loop.
 type State struct {
 	ids map[string]*txn
-	// timeouts holds the open transactions, expiries the idle ids. They are separate, so
-	// that an id whose expiry is held delays no timeout.
+	// timeouts holds the open transactions, and expiries the idle transactional ids. The queues
+	// are separate so that suspending the expiry of ids does not delay transaction timeouts.
 	timeouts, expiries deadline.Queue[*txn]
 	held               record.LogTime // id expiry is suspended until this time
 	pages              *page.Set[string]
@@ -108,7 +108,8 @@ type Reply struct {
 type Effects struct {
 	// Decided are the transactional ids whose decision is to be sent.
 	Decided []string
-	// Completed are those whose decision is applied everywhere.
+	// Completed are the transactional ids whose decision all partitions and groups have
+	// applied.
 	Completed []string
 }
 
