@@ -8,7 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // ErrorKind classifies the errors of all operations, so that front ends need no tables of
@@ -54,14 +57,16 @@ var sentinels = []struct {
 	{NotFound, []error{
 		broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrUnknownTenant, broker.ErrUnknownUser,
 		broker.ErrUnknownToken, broker.ErrUnknownKey, broker.ErrUnknownTopic, broker.ErrUnknownPolicy,
-		broker.ErrNotScheduled, member.ErrUnknownNode,
+		broker.ErrNotScheduled, member.ErrUnknownNode, broker.ErrUnknownPartition, group.ErrUnknownGroup,
+		redisstream.ErrUnknown,
 	}},
 	{Conflict, []error{
 		member.ErrTooMany, membership.ErrNoSuccessor, membership.ErrNotUpgraded, broker.ErrUpgradeUnfinished,
 		broker.ErrResting, broker.ErrProtected, broker.ErrNotEquivalent, broker.ErrInUse,
 		broker.ErrNotEmpty, broker.ErrNotQueue, broker.ErrLocked, broker.ErrExclusive,
 		broker.ErrRejected, broker.ErrInvalidRecord, broker.ErrInvalidTimestamp, broker.ErrTooLarge,
-		broker.ErrListTooLarge,
+		broker.ErrListTooLarge, broker.ErrTopicExists, broker.ErrChanged, topic.ErrNotDeletable,
+		group.ErrNotEmpty, group.ErrUnknownMember, group.ErrWrongType, group.ErrSubscribed,
 	}},
 	{Denied, []error{
 		broker.ErrReserved, broker.ErrDefaultTenant, access.ErrDenied,
@@ -69,7 +74,7 @@ var sentinels = []struct {
 	{Invalid, []error{
 		broker.ErrInvalidArgument, broker.ErrUnknownExchangeType, broker.ErrInvalidName, broker.ErrInvalidTopic,
 		broker.ErrInvalidUser, broker.ErrInvalidPattern, broker.ErrInvalidRule, broker.ErrInvalidConfig,
-		broker.ErrPolicy,
+		broker.ErrPolicy, broker.ErrInvalidPartitions, broker.ErrInvalidReplication, broker.ErrOffsetOutOfRange,
 	}},
 }
 

@@ -58,6 +58,8 @@ type Components interface {
 	Audit() *audit.Log
 	Budget() *budget.Budget
 	Calls() *membership.Calls
+	// Meter is shared by all front ends, and also available from the start.
+	Meter() *Meter
 
 	// Broker, Store and Members return nil until the data folder is open.
 	Broker() *broker.Broker

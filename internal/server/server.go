@@ -85,6 +85,7 @@ type Server struct {
 	federation *federation.Links
 	members    *membership.Manager
 	calls      membership.Calls
+	meter      ops.Meter
 	haltLinks  func(context.Context) // returns once shovels and federation have stopped, or ctx is done
 
 	halt    context.CancelFunc // stops the background goroutines

@@ -45,7 +45,7 @@ func New(n ops.Node) http.Handler {
 // routes returns the handlers by pattern, except RabbitMQ's API and the console's pages. The
 // handler home serves browsers that request /.
 func routes(n ops.Node, home http.Handler) map[string]http.Handler {
-	meter := new(ops.Meter)
+	meter := n.Meter()
 	all := api.Routes(n, meter)
 	all["GET /{$}"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.Header.Get("Accept"), "text/") {

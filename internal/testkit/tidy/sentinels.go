@@ -64,7 +64,7 @@ var answered = []struct {
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
 		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
 		{"internal/record", "", "requests contain no record batches"},
-		{"internal/state/topic", "ErrInvalidPartitions ErrNotDeletable ErrNotEnlisted ErrOffsetOutOfRange ErrStale ErrStillOpen ErrTopicExists ErrUnknownPartition", "topics are changed through Kafka"},
+		{"internal/state/topic", "ErrNotEnlisted ErrStale ErrStillOpen", "only transactions and the shards receive them"},
 		{"internal/state/topic", "ErrNotReady", "the default status 503 is correct"},
 		{"internal/state/group", "", "groups are Kafka's"},
 		{"internal/state/redisstream", "", "only Redis uses Redis consumer groups"},
@@ -79,7 +79,7 @@ var answered = []struct {
 		{"internal/state/route", "ErrInternal ErrMalformedTable ErrTooMany", "publishing errors, or wrapped in the broker's ErrInvalidArgument and ErrPolicy"},
 		{"internal/state/lease", "", "the broker wraps them or has an error of its own"},
 		{"internal/broker", "ErrDiskFull ErrMemoryLow ErrStorage", "the default status 503 is correct"},
-		{"internal/broker", "ErrChanged ErrConsumerTimeout ErrInvalidReplication ErrLeaseLost ErrLeaseOver ErrSettled ErrTooLong ErrUnknownTopicID", "only consumers and Kafka topic requests get them"},
+		{"internal/broker", "ErrConsumerTimeout ErrLeaseLost ErrLeaseOver ErrSettled ErrTooLong ErrUnknownTopicID", "only consumers and Kafka topic requests get them"},
 	}},
 }
 

@@ -1,8 +1,8 @@
 package console
 
 import (
+	"context"
 	"embed"
-	"errors"
 	"net/http"
 
 	"github.com/polylog-mq/polylog/internal/ops"
@@ -39,7 +39,7 @@ func newConsole(n ops.Node) *console {
 	}
 	c.mux.Handle("GET /assets/", http.HandlerFunc(asset))
 	c.mux.HandleFunc("/", func(w http.ResponseWriter, req *http.Request) {
-		(&request{Request: req, c: c, w: w}).fail(statusError{http.StatusNotFound, errors.New("there is no such page")})
+		(&request{Request: req, c: c, w: w}).fail(ops.Errorf(ops.NotFound, "there is no such page"))
 	})
 	return c
 }
@@ -68,13 +68,13 @@ func asset(w http.ResponseWriter, r *http.Request) {
 func (c *console) serve(pageRoute *pageRoute, w http.ResponseWriter, r *http.Request) {
 	q := &request{Request: r, c: c, w: w, route: pageRoute}
 	if err := c.node.Await(r.Context()); err != nil {
-		q.fail(statusError{http.StatusServiceUnavailable, err})
+		q.fail(ops.Errorf(ops.Unavailable, "%w", err))
 		return
 	}
 	q.b = c.node.Broker()
 	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
 	if err := r.ParseForm(); err != nil {
-		q.fail(statusError{http.StatusBadRequest, err})
+		q.fail(wrong("%w", err))
 		return
 	}
 	if pageRoute.need != nobody && !q.identify() {
@@ -89,6 +89,11 @@ func (c *console) serve(pageRoute *pageRoute, w http.ResponseWriter, r *http.Req
 	if wantsStream(r) {
 		c.stream(q)
 		return
+	}
+	if r.Method == http.MethodPost {
+		ctx, cancel := context.WithTimeout(r.Context(), actionTime)
+		defer cancel()
+		q.Request = r.WithContext(ctx)
 	}
 	v, err := pageRoute.handle(q)
 	switch {

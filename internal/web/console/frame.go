@@ -238,7 +238,7 @@ type problem struct{ What, Back string }
 
 // fail answers with an error: as a page, or as text to scripts.
 func (q *request) fail(err error) {
-	status := statusOf(err)
+	status := ops.KindOf(err).HTTPStatus()
 	if q.Header.Get("Accept") == "application/json" || wantsStream(q.Request) {
 		http.Error(q.w, err.Error(), status)
 		return

@@ -19,7 +19,7 @@ import (
 // list of events. It samples existing counters every tick, whether or not a page is open.
 type history struct {
 	node  ops.Node
-	meter ops.Meter
+	meter *ops.Meter
 	count int // number of ticks so far
 
 	mu     sync.Mutex
@@ -86,7 +86,7 @@ type topicTrack struct {
 
 func newHistory(n ops.Node) *history {
 	return &history{
-		node: n, queues: map[record.PartitionID]*queueTrack{}, topics: map[record.TopicID]*topicTrack{},
+		node: n, meter: n.Meter(), queues: map[record.PartitionID]*queueTrack{}, topics: map[record.TopicID]*topicTrack{},
 		dead: map[record.PartitionID]*deadTarget{}, deaths: map[queueName]*deadLetterTrack{},
 	}
 }

@@ -2,8 +2,6 @@ package console
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"math"
 	"net/http"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -31,25 +30,18 @@ type request struct {
 	// request.sees is set if the user may see all vhosts.
 	all, sees bool
 	vhost     string
+	// request.ops acts for the user in the vhost. It is nil on pages that need no login.
+	ops *ops.Operator
 	// live is set when the page is rendered for a live update.
 	live bool
 }
 
-// statusError is an error with the status that it is answered with.
-type statusError struct {
-	status int
-	err    error
-}
-
-func (e statusError) Error() string { return e.err.Error() }
-func (e statusError) Unwrap() error { return e.err }
-
 func wrong(format string, args ...any) error {
-	return statusError{http.StatusBadRequest, fmt.Errorf(format, args...)}
+	return ops.Errorf(ops.Invalid, format, args...)
 }
 
 func missing(what, name string) error {
-	return statusError{http.StatusNotFound, fmt.Errorf("there is no %s called %q", what, name)}
+	return ops.Errorf(ops.NotFound, "there is no %s called %q", what, name)
 }
 
 // tags are the RabbitMQ user tags that grant access to its management UI, and to this console.
@@ -112,8 +104,12 @@ func (q *request) enter() error {
 	if !q.b.Metadata.Tenant(q.vhost) || !q.maySee(q.vhost) {
 		return missing("vhost", q.vhost)
 	}
+	var err error
+	if q.ops, err = ops.NewOperator(q.c.node, q.who, q.vhost); err != nil {
+		return err
+	}
 	if q.route.need == administrator && !q.all {
-		return statusError{http.StatusForbidden, fmt.Errorf("only administrators may do this; %s is not one", q.who)}
+		return ops.Errorf(ops.Denied, "only administrators may do this; %s is not one", q.who)
 	}
 	if q.route.need.action == 0 {
 		return nil
@@ -140,29 +136,10 @@ func (q *request) maySee(vhost string) bool {
 
 // may returns nil if the user may perform an action in the request's vhost.
 func (q *request) may(a access.Action, on access.Type, name string) error {
-	if q.all || a == access.Describe && q.sees {
+	if q.all {
 		return nil
 	}
-	r := access.Resource{Tenant: q.vhost, Type: on, Name: name}
-	if q.vhost == metadata.DefaultTenant {
-		r.Tenant = ""
-	}
-	who := q.who
-	who.Tenant = r.Tenant
-	// Pages look a topic up by its own name or by its Kafka name. One name can therefore refer
-	// to two different objects.
-	byKafka := r.Tenant == "" && on == access.Topic && q.b.Metadata.Topic(name) != nil
-	var err error
-	if !byKafka || q.b.Metadata.TopicOf(q.vhost, name) != nil {
-		err = q.b.Authorize(who, a, r)
-	}
-	if r.Naming = access.KafkaName; byKafka && err == nil {
-		err = q.b.Authorize(who, a, r)
-	}
-	if err != nil {
-		return statusError{http.StatusForbidden, err}
-	}
-	return nil
+	return q.ops.Authorize(a, on, name)
 }
 
 // number parses an integer request parameter in [low, high]. It returns def if the parameter is
@@ -228,36 +205,6 @@ func (q *request) with(pairs ...string) string {
 		return page
 	}
 	return page + "?" + values.Encode()
-}
-
-// statuses maps broker errors to HTTP statuses. Other errors mean "unavailable".
-var statuses = []struct {
-	err    error
-	status int
-}{
-	{access.ErrDenied, http.StatusForbidden},
-	{broker.ErrUnknownQueue, http.StatusNotFound},
-	{broker.ErrUnknownTopic, http.StatusNotFound},
-	{broker.ErrUnknownExchange, http.StatusNotFound},
-	{broker.ErrUnknownUser, http.StatusNotFound},
-	{broker.ErrNotLeader, http.StatusServiceUnavailable},
-	{broker.ErrClosed, http.StatusServiceUnavailable},
-	{broker.ErrBusy, http.StatusServiceUnavailable},
-	{broker.ErrUnknownFate, http.StatusServiceUnavailable},
-	{broker.ErrStorage, http.StatusServiceUnavailable},
-	{context.DeadlineExceeded, http.StatusServiceUnavailable},
-}
-
-func statusOf(err error) int {
-	if own, ok := errors.AsType[statusError](err); ok {
-		return own.status
-	}
-	for _, s := range statuses {
-		if errors.Is(err, s.err) {
-			return s.status
-		}
-	}
-	return http.StatusConflict
 }
 
 // await runs an asynchronous broker operation and waits at most actionTime for its result.
