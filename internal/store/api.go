@@ -13,7 +13,7 @@ import (
 // relative to the entry's data or to the bytes added.
 type Run = segment.Run
 
-// RunFlags say what kind of records a run holds.
+// RunFlags describe the kind of records in a run.
 type RunFlags = segment.RunFlags
 
 // The flags of a run; see package segment.
@@ -33,10 +33,10 @@ type Entry struct {
 	Term  record.Term
 	Kind  uint8 // Raft's entry type, not interpreted
 	Data  []byte
-	// Splices are parts of the data held in other buffers; the WAL assembles them. They
-	// and Data must not change until Append's done is called. On success Data is then
-	// the assembled entry inside Chunk, which the caller must release, and Splices is
-	// nil.
+	// Splices are parts of the entry's data that are held in other buffers; the WAL joins them
+	// with Data. Neither may change until Append calls its done callback. After a successful
+	// append, Splices is nil and Data is the assembled entry inside Chunk, which the caller
+	// must release.
 	Splices []Splice
 	Chunk   *Chunk
 }
@@ -70,26 +70,26 @@ type Append struct {
 	// Entries are consecutive. They replace any existing entries from the first index
 	// on, which must be above the applied index.
 	Entries []Entry
-	// Sync asks for durability before done is called. Without it done only
-	// waits for the write.
+	// Sync makes Store.Append wait for durability before it calls its done callback. Otherwise
+	// the callback waits only for the write.
 	Sync bool
 }
 
 // Page is a page of a group's state; a nil Value deletes it.
 type Page struct{ Key, Value []byte }
 
-// GroupCut is one group's part of a checkpoint: its state after Applied and
-// nothing later.
+// GroupCut is one group's part of a checkpoint: the group's state after applying the entry at
+// index Applied, and no later entry.
 type GroupCut struct {
 	Group   record.ShardID
 	Applied record.Index
 	Term    record.Term // term of the entry at Applied
-	Conf    []byte      // the members as of Applied, not interpreted
-	// Pages are those changed since the previous cut; all pages for Bootstrap, and
-	// none for Import.Commit.
+	Conf    []byte      // the group's members at index Applied; opaque to the store
+	// Pages holds the pages changed since the previous checkpoint. For Bootstrap it holds all
+	// pages, and for Import.Commit none.
 	Pages []Page
-	// CompactTo is the last index that the Raft log may forget: at most
-	// Applied, less to keep entries for followers that lag.
+	// CompactTo is the last index that may be removed from the Raft log. It is at most Applied;
+	// a lower value keeps entries for lagging followers.
 	CompactTo record.Index
 }
 
@@ -107,8 +107,8 @@ const (
 	Healthy HealthState = iota
 	// DiskWarn means that the disk is filling up.
 	DiskWarn
-	// DiskFull means that new records must be refused; settles, deletes, hard
-	// states and checkpoints still find room.
+	// DiskFull means that new records must be refused. There is still space for settling
+	// messages, deletions, Raft hard states and checkpoints.
 	DiskFull
 	// Dead means that the store has failed and acknowledges no more writes.
 	Dead
@@ -118,15 +118,16 @@ const (
 type Health struct {
 	State HealthState
 	Err   error // the cause when Dead
-	// Free and Total are the file system's bytes at the last check; 0 if unknown.
+	// Free and Total are the file system's free and total bytes at the last check, or 0 if
+	// unknown.
 	Free, Total uint64
 	// FullBelow is the free space in bytes below which the disk counts as full.
 	FullBelow uint64
 	// Debt is the size of the files awaiting a rewrite, as a fraction of the limit. At 1
 	// or more, record appends must wait.
 	Debt float64
-	// Damaged counts the files that Store.Damage lists. FirstDamaged is the path of one of them,
-	// and Unreadable says that it holds data that is needed and cannot be read.
+	// Damaged counts the files that Store.Damage lists. FirstDamaged is the path of one of
+	// those files. Unreadable is set if that file holds needed data that cannot be read.
 	Damaged      int
 	FirstDamaged string
 	Unreadable   bool

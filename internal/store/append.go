@@ -18,9 +18,10 @@ type appending struct {
 
 var appendings = sync.Pool{New: func() any { return new(appending) }}
 
-// Append queues additions to the groups' logs and never blocks. They are readable on
-// return. Flush calls done, in Append order, once they are written, and synced if any
-// of them sets Sync. An error is final: the store is dead.
+// Append queues additions to the groups' logs and never blocks. The new entries are readable
+// when Append returns. Flush calls the done callbacks in Append order, once the batch is
+// written, and also synced if any of its elements sets Sync. An error passed to done is
+// permanent: the store has failed.
 //
 // Appends of one group must not be concurrent.
 func (s *Store) Append(batch []Append, done func(error)) {
@@ -29,9 +30,9 @@ func (s *Store) Append(batch []Append, done func(error)) {
 	if a.batch.Done == nil {
 		a.batch.Done = a.finish // bind only once: a method value allocates
 	}
-	// Entries that Raft has accepted cannot be refused or overtaken by later frames of
-	// the group, so all may use the reserve. Health makes callers refuse records
-	// earlier.
+	// Entries that Raft has accepted must not be refused, or overtaken by later frames of the
+	// group, so every batch may use the WAL's reserve files. Callers refuse new records before
+	// that point, based on Store.Health.
 	a.batch.Reserve = true
 	a.batch.Sync = false
 	for i := range batch {
@@ -46,8 +47,9 @@ func (a *appending) add(in *Append) {
 	a.batch.Sync = a.batch.Sync || in.Sync
 	first := len(a.entries)
 	var bytes int64
-	// Two allocations: entries live as long as the log has them, their data only until
-	// it is written. A single allocation would pin the data.
+	// Allocate the entries and their data references separately. An entry lives as long as it
+	// is in the log, but its data is needed only until it is written, and a single allocation
+	// would keep the data alive.
 	made, unwrittens := make([]entry, len(in.Entries)), make([]unwritten, len(in.Entries))
 	for i := range in.Entries {
 		e, m := &in.Entries[i], &made[i]
@@ -69,7 +71,7 @@ func (a *appending) add(in *Append) {
 	}
 	if in.HardState != nil {
 		l.hard = *in.HardState
-		// After the entries, because the commit index may refer to them.
+		// Write the hard state after the entries, because its commit index may refer to them.
 		a.batch.Frames = append(a.batch.Frames, wal.Frame{
 			Kind: wal.KindHardState, Group: in.Group, Index: l.compacted + 1,
 			Body: in.HardState.appendTo(make([]byte, 0, hardStateSize)),
@@ -83,7 +85,7 @@ func (a *appending) add(in *Append) {
 }
 
 // joined points the entry's Data at the assembled frame. It must be called from the WAL batch's
-// Done, while the WAL still holds the chunk.
+// Done callback, while the WAL still holds the chunk.
 func (e *Entry) joined(at wal.Position, f *wal.Frame) {
 	if !f.Chunk.Hold() {
 		panic("store: an entry was evicted before its append was done")

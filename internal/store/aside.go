@@ -16,8 +16,8 @@ type Locked struct {
 	o         Options
 }
 
-// Lock locks an existing data directory; of the options it uses FS, Dir and FullBelow. Errors:
-// ErrLocked, ErrReadOnly.
+// Lock locks an existing data directory. It uses only the options FS, Dir and FullBelow.
+// Errors: ErrLocked, ErrReadOnly.
 func Lock(o Options) (*Locked, error) {
 	lock, err := lockDir(o.FS, o.Dir)
 	if err != nil {
@@ -26,8 +26,8 @@ func Lock(o Options) (*Locked, error) {
 	return &Locked{lock, o}, nil
 }
 
-// CanSetAside returns nil if SetAside could move the data, and the disk has room to store as much
-// again.
+// CanSetAside returns nil if SetAside could move the data, and the disk has room for a second
+// copy of that data.
 func (l *Locked) CanSetAside() error {
 	fs := l.o.FS
 	usage, err := fs.GetDiskUsage(l.o.Dir)

@@ -8,8 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// TestSetAsideIsResumed: wherever a move is interrupted, a second call leaves an empty store, and
-// all the data in the subdirectory.
+// TestSetAsideIsResumed: wherever SetAside is interrupted, a second call leaves an empty store,
+// with all the data in the subdirectory.
 func TestSetAsideIsResumed(t *testing.T) {
 	for failAt, interrupted := 0, true; interrupted; failAt++ {
 		fs := vfs.NewMem()

@@ -26,7 +26,7 @@ type rest struct {
 	o       Options
 	x       *simple
 	entries []restEntry
-	// moments are copies of the directory as it was earlier.
+	// Copies of the directory from earlier points in the test.
 	moments []*crashfs.FS
 }
 
@@ -36,7 +36,7 @@ type restEntry struct {
 	runs []Run
 }
 
-// page is the page of the state at an index.
+// page returns the checkpoint page that represents the state at an index.
 func (restEntry) page(i record.Index) []byte { return fmt.Appendf(nil, "state at %d", i) }
 
 func newRest(t testing.TB) *rest {
@@ -226,7 +226,8 @@ func (r *rest) outcome(fs *crashfs.FS, path string) (string, error) {
 	}
 	defer s.Close()
 	if m, ok := s.Meta(); !ok || m.Node != 1 {
-		// A node would bootstrap here, so the store must refuse that.
+		// The store has no identity, so a node would now bootstrap it. The store must refuse
+		// that.
 		err := s.Bootstrap(Meta{Cluster: uuid.UUID{2}, Node: 1}, nil)
 		if !errors.Is(err, ErrDamaged) {
 			return "", fmt.Errorf("it has forgotten who it is, and begins again: %w", err)

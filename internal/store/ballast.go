@@ -12,21 +12,22 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// ballast is a file that reserves disk space. It is removed when the disk is full so
-// that a checkpoint can still be written; only checkpoints free files. It is in the
-// checkpoint's directory, which may be on its own disk. The WAL's pool does the same
-// for the log.
+// ballast is a file that reserves disk space. It is removed when the disk is full, so that a
+// checkpoint can still be written; only checkpoints free files. It lives in the checkpoint's
+// directory, which may be on its own disk. The WAL's pool of spare files reserves space for the
+// log in the same way.
 type ballast struct {
 	mu sync.Mutex
-	// whole is set while the file exists. spent is set from its removal until it is
-	// recreated; meanwhile the disk counts as full regardless of statfs.
+	// ballast.whole is set while the file exists. ballast.spent is set from the file's removal
+	// until it is recreated; during that time the disk is treated as full, whatever statfs
+	// reports.
 	whole, spent atomic.Bool
 }
 
 func (s *Store) ballastPath() string { return s.o.FS.PathJoin(s.stateDir(), ballastName) }
 
-// findBallast finds the file left by a previous run. Commit e10f93a kept it in the data
-// directory itself.
+// findBallast finds the ballast file left by a previous run. Release e10f93a kept that file in
+// the data directory itself.
 func (s *Store) findBallast() error {
 	old := s.o.FS.PathJoin(s.o.Dir, ballastName)
 	if _, err := s.o.FS.Stat(old); err == nil {
@@ -41,9 +42,9 @@ func (s *Store) findBallast() error {
 	return nil
 }
 
-// fillBallast creates a missing ballast file if twice its size is free. A file system
-// that does not report free space, such as an in-memory one, gets none. Lack of space
-// is not an error.
+// fillBallast creates a missing ballast file if twice its size is free. It creates no ballast
+// on a file system that does not report free space, such as an in-memory one. Lack of space is
+// not an error.
 func (s *Store) fillBallast() error {
 	b := &s.ballast
 	b.mu.Lock()
@@ -82,6 +83,6 @@ func (s *Store) dropBallast() bool {
 		return false
 	}
 	b.spent.Store(true)
-	s.wakeRewriter() // it recreates the ballast
+	s.wakeRewriter() // the rewriter recreates the ballast
 	return true
 }

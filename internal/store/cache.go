@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// SetCache limits the memory for recent records, which is at least Options.TailBytes. Any
-// excess is freed before it returns; up to the limit, the cache grows by GrowCache and
-// when consumers read from files.
+// SetCache sets the memory limit of the cache of recent records; the limit is never below
+// Options.TailBytes. Memory above the limit is freed before SetCache returns. Below the limit,
+// the cache grows through GrowCache and when consumers have to read from files.
 func (s *Store) SetCache(bytes int64) { s.cache.SetLimit(bytes) }
 
 // Cached returns the bytes allocated for recent records, including buffers awaiting reuse.
@@ -21,7 +21,7 @@ func (s *Store) Cached() int64 {
 func (s *Store) GrowCache() bool { return s.cache.Grow() }
 
 // missed is called when a consumer had to read a file from disk. It raises the cache budget
-// enough to cover a file of that age, however slow allocating the memory is, because the
+// enough to cover a file of that age, even if allocating the memory is slow, because the
 // consumer will probably lag as far again.
 func (s *Store) missed(f *file) {
 	if f.cached.WAL == 0 {
@@ -29,16 +29,16 @@ func (s *Store) missed(f *file) {
 	}
 	files := int64(uint64(s.wal.Active())-f.cached.WAL) + 1
 	if f.level > 0 {
-		files += int64(s.o.Rewriting.MaxFiles) // its age is that of its newest input
+		files += int64(s.o.Rewriting.MaxFiles) // f.cached.WAL is only its newest input file
 	}
 	bytes := files * s.o.WALFileSize
 	s.cache.Want(bytes + bytes/missedSlack)
 }
 
-// runCacheGrowth drives GrowCache until ctx is done. Fresh memory costs fifty times more
-// where a hypervisor has to back it first, so growth is paced by the time that it takes,
-// not by bytes: it keeps up with the disk where that is cheap, and does not slow producers
-// where it is not.
+// runCacheGrowth calls GrowCache until ctx is done. Fresh memory costs fifty times more where a
+// hypervisor has to back it first, so growth is limited by the time that it takes, not by
+// bytes. Where memory is cheap the cache grows as fast as the disk writes; where it is
+// expensive, growth does not slow producers.
 func (s *Store) runCacheGrowth(ctx context.Context) {
 	var pace dutyCycle
 	for {
@@ -60,11 +60,11 @@ func (s *Store) runCacheGrowth(ctx context.Context) {
 
 // dutyCycle limits work to 1/growthShare of the time, with bursts of growthBurst.
 type dutyCycle struct {
-	paid time.Duration // when the work so far will be back within its share
+	paid time.Duration // time at which the work done so far is back within its share
 }
 
-// worked records work between two readings of a monotonic clock, and returns how long to
-// wait before the next.
+// worked records a period of work between two readings of a monotonic clock, and returns how
+// long to wait before working again.
 func (d *dutyCycle) worked(from, to time.Duration) (wait time.Duration) {
 	d.paid = max(d.paid, from) + growthShare*(to-from)
 	return max(d.paid-to-growthShare*growthBurst, 0)

@@ -12,8 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Cached records whose runs have left memory are still served from the cache, through their
-// file's index. Lowering the limit frees them, and freeing a file evicts its records.
+// Cached records whose run metadata is no longer in memory are still served from the cache,
+// after a lookup in their file's index. Lowering the cache limit frees the records, and freeing
+// a file evicts its records.
 func TestCache(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 256 << 10, TailBytes: 64 << 10})
 	defer x.s.Close()
@@ -95,9 +96,9 @@ func (x *simple) growCache() {
 	}
 }
 
-// A rewrite reads cached records from memory and caches its output, so that neither it nor
-// later readers read the files. The files hold the same bytes, and the output is evicted when
-// its file is freed.
+// A rewrite reads cached records from memory and caches its output, so that neither the rewrite
+// nor later readers read the files. The files hold the same bytes as the cache, and the output
+// is evicted when its file is freed.
 func TestRewriteStaysCached(t *testing.T) {
 	fs := &countedReads{FS: vfs.NewMem()}
 	x := openSimple(t, Options{FS: fs, WALFileSize: 256 << 10, TailBytes: 64 << 10, Rewriting: Rewriting{MinFiles: 2}})
@@ -169,7 +170,7 @@ func (f countedFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
-// Growth that is cheap never waits; growth that is expensive gets its share of the time.
+// Cheap cache growth never has to wait. Expensive growth is limited to its share of the time.
 func TestDutyCycle(t *testing.T) {
 	const minute = time.Minute
 	for _, c := range []struct {

@@ -14,9 +14,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// NeedsCheckpoint reports whether the log has grown enough since the last checkpoint,
-// or a checkpoint would free enough space (any, on a full disk). Compaction also
-// requests one, because it only processes checkpointed records.
+// NeedsCheckpoint reports whether the log has grown enough since the last checkpoint, or
+// whether a checkpoint would free enough space; on a full disk, any amount is enough. It also
+// reports true when compaction is waiting, because compaction processes only checkpointed
+// records.
 func (s *Store) NeedsCheckpoint() bool {
 	if s.since.bytes.Load() >= s.o.CheckpointBytes || s.since.entries.Load() >= checkpointEntries ||
 		s.since.runs.Load() >= checkpointRuns || s.since.compact.Load() {
@@ -26,11 +27,11 @@ func (s *Store) NeedsCheckpoint() bool {
 	return dead >= deadBytes || dead > 0 && s.room() == DiskFull
 }
 
-// Checkpoint atomically makes the cuts durable, compacts the logs and frees files. It
-// blocks on the disk. It is serialized with itself, Import.Commit and Bootstrap, and
-// concurrent with everything else. An error that does not wrap ErrDead (typically a
-// full disk) changes nothing; the caller must retry with the same cuts, or later ones
-// that include their pages.
+// Checkpoint atomically makes the groups' states (cuts) durable, compacts their Raft logs and
+// frees files. It blocks on the disk. It is serialized with other calls of Checkpoint,
+// Import.Commit and Bootstrap, and concurrent with everything else. An error that does not wrap
+// ErrDead (typically a full disk) changes nothing; the caller must retry with the same cuts, or
+// with later cuts that include the same pages.
 func (s *Store) Checkpoint(cuts []GroupCut) error {
 	s.cutting.Lock()
 	defer s.cutting.Unlock()
@@ -69,15 +70,15 @@ type cut struct {
 	restarts bool
 }
 
-// pending holds the store's own changes for the next checkpoint. It survives a failed
-// one.
+// pending holds the store's own changes for the next checkpoint. They are kept if a checkpoint
+// fails.
 type pending struct {
 	files      map[checkpoint.FileID]checkpoint.File
 	partitions map[record.PartitionID]checkpoint.Partition
 	forgotten  []record.PartitionID
 	stale      []*segment.Index // index versions that the checkpoint makes obsolete
-	// unnamed is set while new index files still need a directory sync, possibly from a
-	// failed checkpoint.
+	// pending.unnamed is set while new index files still need a directory sync. The files may
+	// have been written by a failed checkpoint.
 	unnamed bool
 }
 
@@ -87,8 +88,8 @@ func (p *pending) clear() {
 	p.forgotten, p.stale = nil, nil
 }
 
-// newCut builds a checkpoint and writes the run indexes that it needs. With reset, the
-// groups' logs begin anew, and their frames before that position are ignored.
+// newCut builds a checkpoint and writes the run indexes that it needs. If reset is not nil, the
+// groups' logs restart, and recovery ignores their frames before that WAL position.
 func (s *Store) newCut(cuts []GroupCut, reset *wal.Position) (*cut, error) {
 	c := &cut{groups: maps.Clone(s.durable), restarts: reset != nil}
 	for i := range cuts {
@@ -145,8 +146,8 @@ func (s *Store) reached() checkpoint.End {
 	return checkpoint.End{File: uint64(at.File), Offset: at.Offset}
 }
 
-// holdsLog reports whether a sealed file has an entry that a Raft log still
-// needs after the cut.
+// holdsLog reports whether a sealed file has an entry that a Raft log still needs after this
+// checkpoint.
 func (c *cut) holdsLog(f *wal.FileInfo) bool {
 	for _, m := range f.MaxIndex {
 		if m.Index > c.groups[m.Group].Compacted {
@@ -254,8 +255,8 @@ func (s *Store) writeIndex(f *file, final bool) error {
 	return nil
 }
 
-// runsIn returns the in-memory runs of one priority that lie in a file: for each span, the
-// slices of its runList.
+// runsIn returns the partition's in-memory runs of one priority that lie in file f. The result
+// has one element per span: a snapshot of the span's runList.
 func (p *partition) runsIn(level uint8, f *file) (found [][][]memRun) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -268,7 +269,7 @@ func (p *partition) runsIn(level uint8, f *file) (found [][][]memRun) {
 	return found
 }
 
-// indexed records where a file's final index lists a span.
+// indexed updates a span with its block number and record count from the file's final index.
 func (p *partition) indexed(f *file, s *segment.Span) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -280,8 +281,8 @@ func (p *partition) indexed(f *file, s *segment.Span) {
 	}
 }
 
-// settlePartitions adds the log start offsets and partition drops that the cut covers to the
-// checkpoint.
+// settlePartitions adds to the checkpoint the log start offsets and partition drops that were
+// set by the entries that it covers.
 func (s *Store) settlePartitions(c *cut) {
 	for _, p := range s.partitions.takeUnsaved() {
 		rec, more := p.settle(func(g record.ShardID) record.Index { return c.groups[g].Applied })
@@ -297,12 +298,12 @@ func (s *Store) settlePartitions(c *cut) {
 	}
 }
 
-// gather adds the pending file and partition records to the cut, and lists the files to
+// gather adds the pending file and partition records to the checkpoint, and lists the files to
 // free.
 func (s *Store) gather(c *cut) {
 	for _, f := range s.files.all() {
-		// A WAL file stops being a segment once it can get no more runs, although the
-		// Raft log may still need it.
+		// Remove a file without live spans from the checkpoint once it can get no more runs. A
+		// WAL file may still stay on disk for the Raft log.
 		if f.spans.Load() == 0 && (f.isFinal() || f.num < c.WALFrom) {
 			c.removed = append(c.removed, f)
 			c.Removed = append(c.Removed, f.id())
@@ -330,7 +331,7 @@ func (s *Store) gather(c *cut) {
 	}
 }
 
-// commit makes a cut durable, then compacts the logs and frees files.
+// commit makes a checkpoint durable, then compacts the Raft logs and frees files.
 func (s *Store) commit(c *cut) error {
 	if err := s.roomFor(&c.Cut); err != nil {
 		return err

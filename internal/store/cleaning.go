@@ -20,21 +20,22 @@ type cleaning struct {
 	s   *Store
 	p   *partition
 	how Compaction
-	// A round collects the keys in [from, upto) and filters everything below upto with
-	// them. The last round ends at until.
+	// A round collects the keys in [c.from, c.upto), and then removes the records below c.upto
+	// that those keys supersede. The last round ends at c.until.
 	from, upto, until record.Offset
 
 	keys keyMap
-	// at is the next offset to scan. Once it reaches upto, next is the next to rewrite.
+	// c.at is the next offset to scan for keys. Once it reaches c.upto, the round starts
+	// rewriting, and c.next is the next offset to rewrite.
 	at, next record.Offset
 	some     bool // the round has scanned a batch
-	// open holds the producers with data since their last marker; begun is its value at
-	// next.
+	// c.open holds the producers that have records since their last transaction marker. c.begun
+	// is the value that c.open had at offset c.next.
 	open, begun map[int64]bool
 
 	thin    record.Thinning
-	horizon int64          // delete horizon for tombstones first compacted now
-	expiry  record.LogTime // delete horizons up to this have passed
+	horizon int64          // delete horizon given to tombstones at their first compaction
+	expiry  record.LogTime // delete horizons up to this time have passed
 	expired bool           // the current batch's delete horizon has passed
 	marking bool           // the current batch is a marker to keep
 	buf     []byte
@@ -43,7 +44,8 @@ type cleaning struct {
 func newCleaning(s *Store, d *dirt, how *Compaction) *cleaning {
 	c := &cleaning{s: s, p: d.p, how: *how, until: d.upto, expiry: s.expiry(d.p, how.At)}
 	c.thin.Keep = c.keep
-	// Give readers the full retention from now, even if log time lags.
+	// Give readers the full tombstone retention from the current wall-clock time, even if log
+	// time is behind it.
 	now := max(s.o.Clock.Now().UnixMilli(), int64(how.At), 1)
 	c.horizon = now + min(how.DeleteRetention, math.MaxInt64-now)
 	c.begin(d.from)
@@ -80,7 +82,7 @@ func (c *cleaning) step(budget int) (bool, error) {
 		return true, nil
 	}
 	if uint64(j.bytes) > c.s.roomLeft(c.s.segmentDir())/2 {
-		return false, nil // wait for space; only fully dead files are freed
+		return false, nil // wait for space; until then only files without live data are freed
 	}
 	c.s.job = j
 	return true, nil
@@ -104,8 +106,9 @@ func (c *cleaning) read(budget int) error {
 			c.some = true
 			return err
 		}
-		// End the round before this batch; the keys already added remain valid. A batch
-		// too large for an empty map is skipped; see wide.
+		// The key map is full: end the round before this batch. The keys already added remain
+		// valid. A batch that does not fit even into an empty map is skipped; see
+		// cleaning.wide.
 		if c.upto = h.BaseOffset; !c.some {
 			c.upto = h.LastOffset() + 1
 		}
@@ -177,8 +180,8 @@ func (c *cleaning) batch(b []byte, base record.Offset) (left []byte, changed boo
 	return c.thinned(b)
 }
 
-// wide reports whether a batch may have more keys than the key map holds. Older records
-// of the omitted keys then remain, so its tombstones must never be removed.
+// wide reports whether a batch may have more keys than the key map holds. Older records of the
+// keys that do not fit are then not removed, so the batch's tombstones must never be removed.
 func (c *cleaning) wide(h *record.Header) bool {
 	return int64(h.LastOffsetDelta) >= keysIn(c.s.o.CompactionBytes)
 }
@@ -206,7 +209,7 @@ func (c *cleaning) marker(b []byte, h *record.Header) (left []byte, changed bool
 	delete(c.open, h.ProducerID)
 	committed := false
 	if err := record.Records(b, func(r record.Record) error {
-		committed = len(r.Key) == 4 && r.Key[3] == 1 // version, then type
+		committed = len(r.Key) == 4 && r.Key[3] == 1 // the key is a version, then the marker type
 		return nil
 	}); err != nil {
 		return b, false, unlessUnreadable(err)
@@ -234,8 +237,8 @@ func (c *cleaning) newJob() *job {
 	return j
 }
 
-// chunk selects the job's spans, starting at next. A job starts as a dry run and writes
-// only once it finds something to remove, so clean data costs no write.
+// chunk selects the job's spans, starting at offset cleaning.next. A job starts as a dry run
+// and writes only once it finds something to remove, so clean data costs no write.
 func (j *job) chunk() {
 	c := j.clean
 	j.keys, j.spans, j.cuts, j.cur, j.mem = j.all, nil, nil, nil, nil
@@ -272,7 +275,7 @@ func (j *job) chunk() {
 // passed advances the compaction past a finished job.
 func (c *cleaning) passed(j *job) { c.next, c.begun = j.hi, c.open }
 
-// thin compacts and writes a window's runs.
+// thin removes the superseded records from a window's runs, and writes the rest.
 func (j *job) thin(w *window) error {
 	for i := range w.items {
 		it := &w.items[i]
@@ -333,7 +336,7 @@ func (j *job) toOwn() (err error) {
 	return err
 }
 
-// extend appends a batch to an output and to the run.
+// extend appends a batch to the output file, and extends run to include the batch.
 func (o *output) extend(run *Run, it *item, batch []byte, base, last record.Offset) error {
 	h, err := record.ParseHeader(batch)
 	if err != nil {
@@ -360,7 +363,7 @@ func (j *job) put(run *Run) {
 	}
 }
 
-// install replaces the job's input spans with its output; s.cutting is held.
+// install replaces the job's input spans with its output. The caller holds s.cutting.
 func (j *job) install() {
 	s, p := j.s, j.clean.p
 	gone := max(j.taken-s.exchange(chainKey{p, 0}, j.lo, j.hi, j.done), 0)
@@ -390,7 +393,8 @@ func (s *Store) exchange(k chainKey, lo, hi record.Offset, done []*finished) (le
 	return left
 }
 
-// moved records that a chain's runs have left a file; s.cutting is held.
+// moved records in a file's checkpoint record that a range of a chain's runs is no longer in
+// that file. The caller holds s.cutting.
 func (s *Store) moved(k chainKey, g *gap) {
 	f := g.f
 	f.mu.Lock()

@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 )
 
-// write appends an entry with one batch of keys to a partition; "k" has a value,
-// "!k" is a tombstone, "" no key.
+// write appends an entry with one batch to a partition, with one record per key. "k" is a
+// record with a value, "!k" is a tombstone, and "" is a record without a key.
 func (x *simple) write(p record.PartitionID, keys ...string) {
 	x.tb.Helper()
 	var b record.Builder
@@ -160,7 +160,7 @@ func TestRecordsThatCompactionCannotTell(t *testing.T) {
 	x.wantLeft(1, 2, 3, 4, 5)
 }
 
-// unreadable returns a valid batch of one record that is malformed.
+// unreadable returns a batch with a valid header and checksum, whose one record is malformed.
 func unreadable(t *testing.T) []byte {
 	t.Helper()
 	var b record.Builder
@@ -170,7 +170,7 @@ func unreadable(t *testing.T) []byte {
 		t.Fatal(err)
 	}
 	batch[record.HeaderSize]++        // the record's length
-	record.SetLogAppendTime(batch, 1) // writes the checksum
+	record.SetLogAppendTime(batch, 1) // recomputes the checksum
 	return batch
 }
 
@@ -218,7 +218,8 @@ func TestCompactionOfSharedFiles(t *testing.T) {
 	}
 }
 
-// A gap in a file does not extend over lower runs that the file keeps.
+// The range that is recorded as moved out of a file does not cover lower runs that stay in the
+// file.
 func TestGapsOfAFile(t *testing.T) {
 	f, g, h := &file{}, &file{num: 1}, &file{num: 2}
 	p := &partition{id: 1}

@@ -30,9 +30,9 @@ type Compaction struct {
 	Aborted func(producer int64, o record.Offset) bool
 }
 
-// SetCompaction sets how a partition is compacted, as of entry i of group g; nil
-// disables compaction. It takes effect with the first checkpoint that covers i, so that
-// a record's replacement is durable before its removal. i is 0 when restoring a
+// SetCompaction sets how a partition is compacted, as of entry i of group g; nil disables
+// compaction. It takes effect with the first checkpoint that covers i, so that a record is
+// removed only after the record that supersedes it is durable. i is 0 when restoring a
 // checkpoint.
 func (s *Store) SetCompaction(g record.ShardID, i record.Index, p record.PartitionID, c *Compaction) {
 	part := s.partitions.make(p)
@@ -52,8 +52,8 @@ func (s *Store) SetCompaction(g record.ShardID, i record.Index, p record.Partiti
 }
 
 // KeepTombstones stops later compactions from removing the group's tombstones and commit
-// markers whose delete horizon is at or after the log time from. The setting is not durable. It
-// is safe for concurrent use.
+// markers whose delete horizon is at or after the given log time. The setting is not durable.
+// KeepTombstones is safe for concurrent use.
 func (l *Log) KeepTombstones(from record.LogTime) { l.keepFrom.Store(&from) }
 
 // expiry returns the latest delete horizon that has passed for a partition at a log time.
@@ -67,8 +67,8 @@ func (s *Store) expiry(p *partition, at record.LogTime) record.LogTime {
 	return at
 }
 
-// SetEnd records that a partition's offsets below next are assigned, even if the member
-// that supplied the data had compacted the last of them away.
+// SetEnd raises a partition's end offset to next. An import needs this if the member that
+// supplied the data had removed the partition's last records by compaction.
 func (s *Store) SetEnd(p record.PartitionID, next record.Offset) {
 	part := s.partitions.make(p)
 	part.mu.Lock()
@@ -99,13 +99,14 @@ func (t *partitionTable) toCompact() []*partition {
 	return ps
 }
 
-// compaction holds a partition's compaction settings, both applied and checkpointed (see
-// logStart), and its progress.
+// compaction holds a partition's compaction progress and settings. It tracks the applied and
+// the checkpointed settings in the same way as type logStart.
 type compaction struct {
 	now, old, durable       *Compaction
 	nowAt, oldAt, durableAt record.Index
 	cleaned                 record.Offset
-	// broken is set after damage was found, which a retry would hit again.
+	// compaction.broken is set after compaction found damage. It stops further attempts, which
+	// would hit the same damage.
 	broken bool
 	// purges counts the changes that end a compaction epoch; see Store.CompactionEpoch.
 	purges uint64
@@ -125,8 +126,8 @@ func (c *compaction) put(i record.Index, v *Compaction) {
 	c.now, c.nowAt = v, i
 }
 
-// cut makes the settings covered by a cut at index i durable and reports whether they are the
-// latest.
+// cut marks the newest settings from an entry at or before index i as durable, for a checkpoint
+// at that index. It reports whether those are the current settings.
 func (c *compaction) cut(i record.Index) bool {
 	switch {
 	case c.nowAt <= i:
@@ -141,7 +142,7 @@ func (c *compaction) cut(i record.Index) bool {
 // dirt describes the compactable range of a partition.
 type dirt struct {
 	p          *partition
-	from, upto record.Offset // not compacted yet
+	from, upto record.Offset // the range that is not compacted yet
 	share      float64       // dirty bytes as a fraction of all bytes below upto
 	overdue    bool
 }
@@ -213,8 +214,8 @@ func (p *partition) compactionWaits() bool {
 	return d.due(c.now)
 }
 
-// dirtiest returns the partition that most needs to be compacted, and how, or
-// false if none does.
+// dirtiest returns the partition that most needs compaction, with its compaction settings. ok
+// is false if no partition needs compaction.
 func (s *Store) dirtiest() (best dirt, how Compaction, ok bool) {
 	worst := 0.0
 	for _, p := range s.partitions.toCompact() {

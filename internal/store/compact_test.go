@@ -35,7 +35,7 @@ type keyed struct {
 	applied record.Index
 	acked   record.Index
 
-	mu     sync.Mutex // guards inside and, while it is set, what hooks read
+	mu     sync.Mutex // guards w.inside and, during store calls, the state that hooks read
 	inside bool
 }
 
@@ -47,9 +47,9 @@ type keyedEntry struct {
 // keyedOp is an entry's operation on one partition.
 type keyedOp struct {
 	p         record.PartitionID
-	pos, end  int           // batches appended
-	logStart  record.Offset // if above 0
-	below     record.Offset // if above 0, compaction is allowed below it
+	pos, end  int           // byte range of the appended batches
+	logStart  record.Offset // new log start offset, if above 0
+	below     record.Offset // if above 0, the offset below which compaction is allowed
 	marks     bool          // the batch is a marker
 	level     uint8
 	settled   []offsetRange
@@ -66,7 +66,7 @@ type keyedPart struct {
 	next, logStart, below record.Offset
 	at                    record.LogTime
 	recs                  []keyedRec
-	batches               map[record.Offset]record.Offset // base to last
+	batches               map[record.Offset]record.Offset // maps base offset to last offset
 	ids                   map[record.Offset]record.EntryID
 	open                  map[int64]record.Offset
 	aborted               []keyedTxn
@@ -93,7 +93,8 @@ const (
 	plainPartition = 9 // not compacted
 )
 
-// queued reports whether a partition is a queue: not compacted, but settled.
+// queued reports whether a partition models a queue, whose records are settled instead of
+// compacted.
 func queued(id record.PartitionID) bool { return id == 7 || id == 8 }
 
 func newKeyed(tb testing.TB, seed uint64) *keyed {
@@ -386,7 +387,7 @@ func (w *keyed) checkpoint() {
 	if w.applied > 0 {
 		c.Term = 1
 	}
-	for range w.rng.IntN(4) { // work continues between cut and checkpoint
+	for range w.rng.IntN(4) { // work continues between capturing and committing the checkpoint
 		w.flush()
 		w.apply(w.rng.IntN(4))
 		w.rewrite()

@@ -177,9 +177,9 @@ func TestReadersBesideCompaction(t *testing.T) {
 	}
 }
 
-// readKeys reads partition 1 to its current end, because a record's replacement may lie beyond
-// the end as of the start of the read. Each key's last record must be at or above its offset in
-// least.
+// readKeys reads partition 1 up to its current end, which may move during the read: the record
+// that supersedes a removed one may be appended after the read starts. The last record of key i
+// must be at or above offset least[i].
 func readKeys(t *testing.T, s *Store, least []int64) {
 	t.Helper()
 	seen := make([]int64, len(least))

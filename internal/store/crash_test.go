@@ -17,8 +17,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// crashPoint is what a crash would have left behind at one moment, and what
-// the model knew then.
+// crashPoint holds the file system as a crash would have left it at one moment, and the model's
+// state at that moment.
 type crashPoint struct {
 	fs   *crashfs.FS
 	logs []*modelLog
@@ -182,10 +182,10 @@ func pebbleWouldPanic(path string) bool {
 	return strings.Contains(path+"/", "/checkpoint/") && !strings.HasSuffix(path, ".log")
 }
 
-// After an error of the WAL nothing is acknowledged, whatever is tried.
+// After a WAL error, the store acknowledges no further operation.
 func TestADeadStoreAcknowledgesNothing(t *testing.T) {
 	w := newWorld(t, 1, 1)
-	var fail atomic.Bool // Pebble's goroutines come through the hook as well
+	var fail atomic.Bool // Pebble's goroutines also call the hook
 	hook := errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpFileSyncData && fail.CompareAndSwap(true, false) { // the next sync would succeed
 			return errorfs.ErrInjected

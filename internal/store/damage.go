@@ -21,15 +21,15 @@ type Damage struct {
 	Path   string
 	Offset int64
 	Reason string
-	// Ranges hold the records that cannot be read. There are none until the file has been
-	// inspected, nor if only bytes that are no longer needed were hit.
+	// Ranges lists the records that cannot be read. It is empty until the file has been
+	// inspected, and also if the damage affects only bytes that are no longer needed.
 	Ranges []DamagedRange
 	// Checkpoint is set for damage in the checkpoint's database, which cannot be repaired in place.
 	Checkpoint bool
 }
 
-// DamagedRange is the part of one priority of a partition that lies in one file and has
-// unreadable records. It is comparable.
+// DamagedRange is an offset range with unreadable records. It covers one priority of one
+// partition within one file. It can be compared with ==.
 type DamagedRange struct {
 	Partition   record.PartitionID
 	Priority    uint8
@@ -37,7 +37,7 @@ type DamagedRange struct {
 	file        *file
 }
 
-// damagedFiles lists the damaged files. Its lock is a leaf.
+// damagedFiles lists the damaged files. No other lock is taken while its lock is held.
 type damagedFiles struct {
 	mu     sync.Mutex
 	files  []*damagedFile // in the order in which they were found
@@ -109,8 +109,8 @@ func (s *Store) spanOf(r DamagedRange) (span, bool) {
 	return span{}, false
 }
 
-// damage returns the error for damage at an offset of a file. Every finding passes through
-// here, so that it is reported whichever reader meets it.
+// damage returns the error for damage at an offset of a file, and lists the file as damaged.
+// All damage is reported through this method, so it is listed whichever reader finds it.
 func (s *Store) damage(path string, off int64, reason string) error {
 	if id, ok := s.fileAt(path); s.damaged.open.Load() && (ok && s.uses(id) || path == s.stateDir()) {
 		s.noteDamage(id, Damage{Path: path, Offset: off, Reason: reason, Checkpoint: !ok})
@@ -120,7 +120,8 @@ func (s *Store) damage(path string, off int64, reason string) error {
 
 const damageHint = "a node of a cluster gets the data again from the other nodes; if it cannot, replace the node, or restore its whole data folder from a backup"
 
-// fileAt returns the data file that a path names, or whose index it names.
+// fileAt returns the id of the data file that a path refers to. The path may name the data file
+// or its index.
 func (s *Store) fileAt(path string) (id checkpoint.FileID, ok bool) {
 	digits, kind, _ := strings.Cut(s.o.FS.PathBase(path), ".")
 	num, err := strconv.ParseUint(digits, 10, 64)
@@ -149,11 +150,11 @@ func (s *Store) noteDamage(id checkpoint.FileID, found Damage) {
 	if known == nil {
 		t.files = append(t.files, &damagedFile{Damage: found, id: id})
 	} else if len(known.Ranges) == 0 {
-		known.inspected = false // records may have been hit since
+		known.inspected = false // the damage may have reached records since the last inspection
 	}
 	t.mu.Unlock()
 	if !found.Checkpoint {
-		s.wakeRewriter() // it inspects the file
+		s.wakeRewriter() // the rewriter inspects the file
 	}
 	if known != nil {
 		return
@@ -197,8 +198,8 @@ func (s *Store) forgetDamage() {
 }
 
 // RetireDamaged prepares damaged files for removal: it seals the active WAL file if that file
-// is damaged. It reports whether a checkpoint would bring a removal closer. It may block on the
-// disk.
+// is damaged. It reports whether a checkpoint is needed to make progress toward removing a
+// damaged file. It may block on the disk.
 func (s *Store) RetireDamaged() (checkpointDue bool) {
 	for _, d := range s.damaged.list() {
 		if d.Checkpoint {
@@ -213,10 +214,12 @@ func (s *Store) RetireDamaged() (checkpointDue bool) {
 	return checkpointDue
 }
 
-// CompactAtLeast returns the index up to which a group should compact its log, as far as it
-// has applied it, even if another member still needs the entries. Recovery reads every WAL
-// file from the oldest entry of any group on, and none of those files can be freed. So no
-// group may keep entries in or before a damaged file, nor more than maxLogBytes back.
+// CompactAtLeast returns the index up to which a group should compact its Raft log, even if
+// another member still needs the entries. The caller must cap the result at its applied index.
+//
+// Recovery reads every WAL file from the oldest retained entry of any group onward, and none of
+// those files can be freed. So no group may keep entries in or before a damaged file, or more
+// than maxLogBytes before the end of the WAL.
 func (s *Store) CompactAtLeast(g record.ShardID) (to record.Index) {
 	active := uint64(s.wal.Active())
 	last := active - min(active, uint64(max(maxLogBytes/s.o.WALFileSize, 1))+1)
@@ -251,7 +254,8 @@ func IsReported(err error) bool {
 	return ok
 }
 
-// IsDamage reports whether err says that stored bytes are missing or not what was written.
+// IsDamage reports whether err means that stored bytes are missing or differ from the bytes
+// written.
 func IsDamage(err error) bool {
 	_, inLog := errors.AsType[*wal.CorruptionError](err)
 	return inLog || errors.Is(err, ErrDamaged)

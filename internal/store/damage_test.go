@@ -110,7 +110,7 @@ func checkFlipped(t *testing.T, o Options, next map[record.PartitionID]record.Of
 		if !strings.Contains(err.Error(), path) {
 			t.Fatalf("open: %v", err)
 		}
-		return true // in the part of the WAL that recovery reads
+		return true // the damage is in the part of the WAL that recovery reads
 	}
 	defer s.Close()
 	found := false
@@ -172,7 +172,7 @@ func TestFlippedByteInALogEntryIsFound(t *testing.T) {
 	}
 }
 
-// overwrite changes a file that others have open.
+// overwrite changes a file in place, so that handles that are already open see the change.
 func overwrite(t *testing.T, fs vfs.FS, path string, b []byte) {
 	t.Helper()
 	f, err := fs.OpenReadWrite(path, category)

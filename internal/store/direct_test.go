@@ -41,7 +41,7 @@ func TestReadPastTheCache(t *testing.T) {
 	const batches = 12
 	for i := range batches {
 		x.put(3, 70_000+1000*i, int64(i), 1)
-		x.put(1, 100, 0, 2) // so that nothing begins on a page
+		x.put(1, 100, 0, 2) // keeps the batches from being page-aligned
 	}
 	var all []string
 	for pass, want := range []bool{true, true, false} {

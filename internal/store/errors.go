@@ -19,17 +19,16 @@ var (
 	ErrDead = errors.New("the store has failed")
 	// ErrClosed reports a call after Close.
 	ErrClosed = errors.New("the store is closed")
-	// ErrCompacted reports an index below a log's first.
+	// ErrCompacted reports an index below a Raft log's first index.
 	ErrCompacted = errors.New("the entry has been compacted away")
-	// ErrUnavailable reports an index above a log's last.
+	// ErrUnavailable reports an index above a Raft log's last index.
 	ErrUnavailable = errors.New("the entry is not in the log")
 	// ErrOffsetOutOfRange reports an offset below a partition's log start offset or above its
 	// end.
 	ErrOffsetOutOfRange = errors.New("the offset is out of range")
 	// ErrOnDisk reports that a memory-only read would need a file.
 	ErrOnDisk = errors.New("the records are not in memory")
-	// ErrNoPartition reports a partition that never had a run here, or was
-	// dropped.
+	// ErrNoPartition reports a partition that never had records in this store, or was dropped.
 	ErrNoPartition = errors.New("no such partition")
 	// ErrBootstrapped reports that the store has been bootstrapped before.
 	ErrBootstrapped = errors.New("the store is bootstrapped already")

@@ -30,18 +30,20 @@ type file struct {
 	spans atomic.Int64 // number of spans in this file
 	live  atomic.Int64 // approximate bytes of live bodies
 	runs  atomic.Int64 // runs ever added, live or not
-	// settled is how many of the live bytes are those of settled records, as of
-	// the last survey.
+	// file.settled is how many of the live bytes belong to settled queue records, as last
+	// computed by Store.survey.
 	settled atomic.Int64
 	dirty   atomic.Bool // runs were added that no durable index has
 
-	// Bitmaps of a WAL file's blocks of lookBytes that were read once (seen) and twice
-	// (again).
+	// Bitmaps with one bit per lookBytes block of a WAL file. file.seen marks the blocks that
+	// were read once, and file.again those read twice.
 	seen, again [maxLooked / 64]atomic.Uint64
 
-	// shared is a bitmap of a level 1 file's pieces that have been cached; see pieces.
+	// file.shared is a bitmap of a level 1 file's pieces that have been in the read cache; see
+	// type pieces.
 	shared [maxShared / 64]atomic.Uint64
-	// final is the index once it holds all runs that the file will ever have.
+	// file.final is the file's run index. It is nil until the index holds all runs that the
+	// file will ever have.
 	final atomic.Pointer[segment.Index]
 
 	mu     sync.Mutex
@@ -49,7 +51,7 @@ type file struct {
 	// The file's record in the current or next checkpoint.
 	info    checkpoint.File
 	index   *segment.Index
-	damaged bool // only an evacuation may rewrite it
+	damaged bool // if set, only the job from newEvacuation may rewrite the file
 }
 
 // chainKey identifies one priority of a partition.
@@ -99,7 +101,7 @@ func (t *fileTable) get(id checkpoint.FileID) *file {
 	return t.byID[id]
 }
 
-// wal returns the file object of a WAL file, a new one if need be.
+// wal returns the file object of a WAL file, and creates the object if it is missing.
 func (t *fileTable) wal(n wal.FileNum) *file {
 	id := checkpoint.FileID{Num: uint64(n)}
 	if f := t.get(id); f != nil {
@@ -139,9 +141,8 @@ func (t *fileTable) all() []*file {
 	return fs
 }
 
-// readFile fills b from a data file. The error is errGone when the file has
-// been replaced and the run must be looked up again, a *DamageError when the
-// file is too short.
+// readFile fills b from a data file. It returns errGone if the file has been replaced and the
+// run must be looked up again, and a *DamageError if the file is too short.
 func (s *Store) readFile(f *file, b []byte, off int64) error {
 	var err error
 	if f.level == 0 {
@@ -152,8 +153,8 @@ func (s *Store) readFile(f *file, b []byte, off int64) error {
 	return s.readError(f, off, err)
 }
 
-// prefetch asks the kernel to load part of a data file into the page cache. Its large
-// reads take a quarter of the CPU time of cache misses.
+// prefetch asks the kernel to load part of a data file into the page cache. The kernel's large
+// reads take a quarter of the CPU time that individual page cache misses would take.
 func (s *Store) prefetch(f *file, off, bytes int64) {
 	if f.level == 0 {
 		s.wal.Prefetch(wal.FileNum(f.num), off, bytes)
@@ -211,8 +212,9 @@ func (f *file) look(off, n int64) {
 	}
 }
 
-// looks maps a byte range to bits of file.seen: the blocks that it covers fully, so
-// that adjacent ranges share none, or failing that the block at its middle.
+// looks maps a byte range to the bits [first, end) of file.seen. It selects the blocks that the
+// range covers fully, so that adjacent ranges share no block. If there is no such block, it
+// selects the block in the middle of the range.
 func looks(off, n int64) (first, end int64) {
 	if first, end = (off+lookBytes-1)/lookBytes, (off+n)/lookBytes; first >= end {
 		first = (off + n/2) / lookBytes
@@ -227,19 +229,20 @@ func (f *file) hasLongRuns(least int64) bool {
 	return f.level == 0 && runs > 0 && f.live.Load()/runs >= least
 }
 
-// pieced reports whether piece n has been cached before, or is beyond maxShared.
+// pieced reports whether piece n has been in the read cache before, or is too far into the file
+// to be tracked (n >= maxShared).
 func (f *file) pieced(n int64) bool {
 	return n >= maxShared || f.shared[n/64].Load()&(1<<(n%64)) != 0
 }
 
 func (f *file) setPieced(n int64) { f.shared[n/64].Or(1 << (n % 64)) }
 
-// readPiece reads size bytes of a data file, or a few more around them, into
-// pooled memory, and returns where that begins in the file.
+// readPiece reads size bytes of a data file into pooled memory, and returns the file offset at
+// which the buffer starts. It may read a few more bytes on both sides, for alignment.
 //
-// Large WAL ranges use direct I/O for their first two reads: filling the page cache is
-// slower, and a single lagging reader would only evict useful pages. Later reads use
-// the page cache, so any number of readers cost three disk reads.
+// The first two reads of a large WAL range use direct I/O: filling the page cache is slower,
+// and a single lagging reader would only evict useful pages. Later reads use the page cache, so
+// any number of readers cause at most three disk reads.
 func (s *Store) readPiece(f *file, off, size int64) (b *[]byte, at int64, err error) {
 	if f.level > 0 || size < directBytes || !s.wal.Direct() || f.looked(off, size) {
 		b = getRead(int(size))

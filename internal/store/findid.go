@@ -7,10 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// FindID returns the offset in [from, limit) at which entry ids reach id: earlier
-// records have smaller ids and later ones do not. It returns limit if all are smaller.
-// It is a binary search that may read indexes from disk, but no records. Errors:
-// ErrNoPartition.
+// FindID returns the offset of the first record in [from, limit) whose entry id is at least id,
+// or limit if all ids are smaller. It is a binary search that may read indexes from disk, but
+// no records. Errors: ErrNoPartition.
 func (s *Store) FindID(p record.PartitionID, from, limit record.Offset, id record.EntryID) (record.Offset, error) {
 	part := s.partitions.get(p)
 	if part == nil {

@@ -99,7 +99,8 @@ func (q *query) look() error {
 // inside reports whether [first, last] is within the query's range.
 func (q *query) inside(first, last record.Offset) bool { return first >= q.from && last < q.limit }
 
-// runs calls yield for the runs of a span that overlap, until it returns false.
+// runs calls yield for each run of a span that overlaps the query's range, until yield returns
+// false.
 func (q *query) runs(sp prioritySpan, yield func(r *Run) (bool, error)) error {
 	var it runIter
 	it.reset(q.s, q.p, sp.level, max(q.from, sp.first))
@@ -115,8 +116,8 @@ func (q *query) runs(sp prioritySpan, yield func(r *Run) (bool, error)) error {
 	}
 }
 
-// batches calls yield for the batches of a run that overlap, until it returns
-// false.
+// batches calls yield for each batch of a run that overlaps the query's range, until yield
+// returns false.
 func (q *query) batches(r *Run, yield func(h *record.Header, records []byte) (bool, error)) error {
 	var res Result
 	defer res.Release()
@@ -228,9 +229,10 @@ func (q *query) maxOfRun(r *Run) (f Found, ok bool, err error) {
 	return f, ok, err
 }
 
-// peak tracks the first occurrence of the largest timestamp. A candidate entirely
-// within the query's range is ranked by its maximum and searched only if it wins, so
-// candidates must not overlap.
+// peak tracks the first record with the largest timestamp among candidate offset ranges. A
+// candidate that lies entirely within the query's range is ranked by its known maximum
+// timestamp, and its records are searched only if it wins. Candidates must therefore not
+// overlap.
 type peak struct {
 	found Found
 	ok    bool

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 )
 
-// The file FORMAT has the version of the data directory as a whole.
+// The file FORMAT holds the format version of the data directory as a whole.
 const (
 	formatName   = "FORMAT"
 	formatTemp   = "FORMAT.new"
@@ -65,8 +65,9 @@ func checkFormat(o *Options) (uint32, error) {
 		if _, err := o.FS.Stat(state); err == nil {
 			return 0, &DamageError{Path: path, Reason: "it is missing, but there is data", Hint: formatHint}
 		}
-		// The process that created the path may have exited without syncing it. That is
-		// likely only for the last components, so errors are ignored.
+		// Sync the parent directories, because the process that created the path may have
+		// exited without syncing them. That is likely only for the last components of the path,
+		// so errors are ignored.
 		for at, up := o.Dir, o.FS.PathDir(o.Dir); up != at; at, up = up, o.FS.PathDir(up) {
 			_ = syncDir(o.FS, up)
 		}

@@ -18,9 +18,9 @@ type disk struct {
 	looked atomic.Int64 // monotonic time of Health's last check
 }
 
-// LookAtDisk checks the free disk space. Health and Run call it periodically; a
-// simulator calls it directly. If log, segments and checkpoint are on different disks,
-// the fullest one counts.
+// LookAtDisk checks the free disk space. Health and Run call it periodically; a simulator calls
+// it directly. If the WAL, the segments and the checkpoint are on different disks, the fullest
+// disk determines the state.
 func (s *Store) LookAtDisk() {
 	d := &s.disk
 	d.mu.Lock()
@@ -39,7 +39,7 @@ func (s *Store) LookAtDisk() {
 	}
 	if d.state != before {
 		s.report(d.state, u)
-		s.wakeRewriter() // it reclaims space
+		s.wakeRewriter() // the rewriter reclaims space
 	}
 }
 
@@ -81,9 +81,10 @@ func (o *Options) fullBelow(total uint64) uint64 {
 	return cmp.Or(o.FullBelow, min(total/fullShare, fullBytes))
 }
 
-// HasRoom reports whether an entry of the given size can be appended. Small ones always
-// can: the WAL has a reserve file, and Health reports a full disk early. An entry that
-// may need its own file requires largeRoom times its size above the full threshold.
+// HasRoom reports whether an entry of the given size can be appended. Small entries always can:
+// the WAL has a reserve file, and Health reports a full disk early. An entry that may need its
+// own WAL file requires free space of largeRoom times its size, on top of the threshold for a
+// full disk.
 func (s *Store) HasRoom(entryBytes int) bool {
 	if int64(entryBytes) <= s.o.WALFileSize/2 {
 		return true
@@ -92,10 +93,10 @@ func (s *Store) HasRoom(entryBytes int) bool {
 	return err != nil || u.TotalBytes == 0 || u.AvailBytes >= s.o.fullBelow(u.TotalBytes)+largeRoom*uint64(entryBytes)
 }
 
-// TakesEntries reports whether this node should accept replicated entries. It should
-// not while writes fail for lack of space, the WAL has used half of the last file that it
-// can get, or free space is below half the full threshold: a follower can catch up later,
-// but a blocked write stalls all groups.
+// TakesEntries reports whether this node should accept replicated entries. It returns false
+// while writes fail for lack of space, while the WAL has used half of the last file that it can
+// allocate, and while free space is below half the threshold for a full disk. A follower can
+// catch up later, but a blocked write would stall all groups.
 func (s *Store) TakesEntries() bool {
 	if sp := s.wal.Space(); s.short.Load() || sp.Full && sp.Pool+sp.Reserve == 0 && sp.Active < s.o.WALFileSize/2 {
 		return false

@@ -37,7 +37,8 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// A follower, which can catch up later, leaves the last free space for mandatory writes.
+// A follower stops accepting entries before the disk is completely full, and leaves the
+// remaining space for mandatory writes. It can catch up later.
 func TestTakesEntries(t *testing.T) {
 	s := newCrowded(t).s
 	s.o.FullBelow = 1000

@@ -17,8 +17,8 @@ import (
 // be restarted.
 var ErrConflict = errors.New("the import overlaps with records that came meanwhile")
 
-// Import installs a snapshot of a group: its pages, and the records that they refer to and this
-// node lacks. Both are staged in files until Commit. It is not safe for concurrent use.
+// Import installs a snapshot of a group: the group's state pages, and those of its records that
+// this node lacks. Both are staged in files until Commit. It is not safe for concurrent use.
 type Import struct {
 	s     *Store
 	group record.ShardID
@@ -35,8 +35,8 @@ func (s *Store) NewImport(g record.ShardID) *Import {
 	return &Import{s: s, group: g, next: map[record.PartitionID]record.Offset{}}
 }
 
-// AddPages writes pages of the state, whose keys must ascend over all calls. The bytes are
-// copied. After Pages, it may be called again only after DropPages.
+// AddPages writes pages of the group's state. Keys must ascend across all calls. The bytes are
+// copied. Once Import.Pages has been called, AddPages may be called again only after DropPages.
 func (im *Import) AddPages(pages []Page) error {
 	err := im.stage()
 	for i := 0; i < len(pages) && err == nil; i++ {
@@ -54,7 +54,7 @@ func (im *Import) Pages(yield func(key, value []byte) error) error {
 	return im.pages.Pages(yield)
 }
 
-// DropPages forgets the pages that were added. Records stay.
+// DropPages discards the pages that were added. The added records are kept.
 func (im *Import) DropPages() {
 	if im.pages != nil {
 		im.pages.Remove()
@@ -153,10 +153,11 @@ func (im *Import) finishFile() error {
 	return nil
 }
 
-// Commit atomically makes the data and the cut durable: the group's pages are replaced
-// by those added, and its log restarts after cut.Applied. Until it returns, the group
-// must not append, read its log or step. It flushes the WAL itself. After ErrConflict, or
-// any error that does not wrap ErrDead, abort the import and start over.
+// Commit atomically makes the imported data and the group's checkpoint (cut) durable: the added
+// pages replace the group's pages, and its log restarts after cut.Applied. Until Commit
+// returns, the group must not append, read its log or process Raft messages. Commit flushes the
+// WAL itself. After ErrConflict, or any error that does not wrap ErrDead, abort the import and
+// start over.
 func (im *Import) Commit(cut GroupCut) error {
 	s := im.s
 	if cut.Group != im.group || len(cut.Pages) > 0 {
@@ -233,8 +234,8 @@ func (s *Store) markReset(g record.ShardID) (at wal.Position, err error) {
 			finished.Store(true)
 		},
 	})
-	// Another goroutine may flush the batch. This does not spin, because flushes exclude
-	// each other.
+	// Another goroutine may flush the batch. This loop does not busy-wait, because Flush blocks
+	// while another flush is running.
 	for !finished.Load() {
 		s.wal.Flush()
 	}
@@ -244,7 +245,7 @@ func (s *Store) markReset(g record.ShardID) (at wal.Position, err error) {
 	return at, nil
 }
 
-// Abort removes what was added. It does nothing after Commit.
+// Abort removes the added pages and records. It does nothing after Commit.
 func (im *Import) Abort() {
 	if im.ended {
 		return

@@ -114,7 +114,7 @@ type log struct {
 	group   record.ShardID
 	term    record.Term
 	last    record.Index
-	entries map[record.Index]store.Run // what each entry adds
+	entries map[record.Index]store.Run // the run that each entry adds
 	part    *member
 }
 
@@ -191,8 +191,8 @@ func (x *snapshot) install(s *store.Store) error {
 	return im.Commit(x.cut)
 }
 
-// imported is the history of TestCrashWhileASnapshotIsInstalled: group 1 has
-// fallen behind, with entries that were never committed; group 2 goes on.
+// imported is the scenario of TestCrashWhileASnapshotIsInstalled: group 1 has fallen behind and
+// has entries that were never committed, while group 2 keeps appending.
 type imported struct {
 	behind, other *log
 	ahead         *member // group 1's partition in the snapshot
@@ -230,8 +230,8 @@ func newImported(t *testing.T, s *store.Store) *imported {
 		run, body := x.fresh.batch(t, 4, 4, 200+i)
 		x.snap.runs, x.snap.bodies = append(x.snap.runs, run), append(x.snap.bodies, body)
 	}
-	// Entries that a dead leader left after entry 8: indexes that the snapshot covers, and one
-	// that will be reused.
+	// A failed leader left uncommitted entries after entry 8. The snapshot covers most of their
+	// indexes, and a later append reuses one.
 	stray := &member{id: 99}
 	for i := record.Index(9); i <= 60; i++ {
 		_, body := stray.batch(t, 1, 3, int(i))

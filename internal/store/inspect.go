@@ -14,7 +14,8 @@ type inspection struct {
 	f     *file
 	spans []chainSpan // still to check
 	bad   []DamagedRange
-	// The remaining runs of spans[0] are in mem or cur, once begun is set.
+	// Once inspection.begun is set, the remaining runs of spans[0] come from inspection.mem or
+	// inspection.cur.
 	begun bool
 	mem   [][]memRun
 	cur   *segment.Cursor
@@ -27,8 +28,8 @@ type chainSpan struct {
 	span
 }
 
-// spansIn returns the spans that lie in a file, in the order of an index. It does not read
-// the file's index, which may be damaged.
+// spansIn returns the spans that lie in a file, sorted by partition, priority and offset. It
+// does not read the file's index, which may be damaged.
 func (s *Store) spansIn(f *file) (found []chainSpan) {
 	s.partitions.mu.RLock()
 	all := slices.Collect(maps.Values(s.partitions.byID))
@@ -159,7 +160,7 @@ func (s *Store) newEvacuation() (*job, error) {
 		j := &job{s: s, old: map[*file]bool{f: true}, many: map[chainKey]bool{}, moved: map[bodyKey]uint32{}}
 		for i := range spans {
 			j.keys = append(j.keys, spans[i].key)
-			j.many[spans[i].key] = true // only the index knows which bodies are shared
+			j.many[spans[i].key] = true // the index may be damaged, so assume that bodies are shared
 		}
 		j.keys = slices.Compact(j.keys)
 		j.all = j.keys

@@ -11,7 +11,8 @@ type located struct {
 	Run
 	f    *file
 	body []byte // nil if it must be read from the file
-	// chunk contains body. The iterator holds it while the run is in its buffer.
+	// located.chunk is the cache chunk that contains the body. The iterator holds the chunk
+	// while the run is in the iterator's buffer.
 	chunk *cache.Chunk
 }
 
@@ -21,16 +22,17 @@ type runIter struct {
 	s     *Store
 	p     *partition
 	level uint8
-	// from is the offset of the next look-up.
+	// runIter.from is the offset at which the next lookup starts.
 	from record.Offset
-	// inMemory says that files are not to be read.
+	// inMemory is set if the iterator must not read files.
 	inMemory bool
 
 	buf []located // runs looked up and not yet taken
-	// held are the chunks of buf's in-memory runs; consecutive runs share one reference.
+	// runIter.held lists the cache chunks of the in-memory runs in buf. Consecutive runs in the
+	// same chunk share one reference.
 	held []*cache.Chunk
 	pos  int
-	cur  *segment.Cursor // over the current span, if its runs are on disk
+	cur  *segment.Cursor // cursor of the current span, if its runs are on disk
 	in   span
 	end  bool
 }
@@ -102,8 +104,8 @@ func (it *runIter) head(want int) (*located, error) {
 // advance consumes the run that head returned.
 func (it *runIter) advance() { it.pos++ }
 
-// reach returns the file position up to which one read should extend: the end of the
-// head and of the runs that closely follow it.
+// reach returns the file position up to which one read should extend: the end of the next run,
+// or of the runs that closely follow it.
 func (it *runIter) reach() int64 {
 	r := &it.buf[it.pos]
 	end := int64(r.Pos) + int64(r.Len)
@@ -117,8 +119,8 @@ func (it *runIter) reach() int64 {
 	return end
 }
 
-// wanted returns how many bytes of the buffered runs are in [pos, end) of the head's
-// file, and where the last of those runs ends. pos is inside the head.
+// wanted returns how many bytes of the buffered runs lie in [pos, end) of the next run's file,
+// and where the last of those runs ends. pos must be inside the next run.
 func (it *runIter) wanted(pos, end int64) (bytes, upTo int64) {
 	f := it.buf[it.pos].f
 	for i := it.pos; i < len(it.buf); i++ {
@@ -133,9 +135,9 @@ func (it *runIter) wanted(pos, end int64) (bytes, upTo int64) {
 	return bytes, upTo
 }
 
-// extent returns the read-ahead limit in the head's file: the end of a WAL file, where
-// partitions interleave, or the estimated end of the partition's data in a level 1
-// file.
+// extent returns the read-ahead limit in the next run's file. In a WAL file, where partitions
+// interleave, that is the end of the file. In a level 1 file it is the estimated end of the
+// partition's data.
 func (it *runIter) extent() int64 {
 	r := &it.buf[it.pos]
 	if r.f.level == 0 || it.in.file == nil {
@@ -180,8 +182,8 @@ func (it *runIter) fill(want int) error {
 	return nil
 }
 
-// fillFromMemory looks up the span that holds it.from. Runs in memory go to
-// the buffer; for others the span is left in it.in.
+// fillFromMemory looks up the span that holds offset it.from. If the span's runs are in memory,
+// it adds them to it.buf. Otherwise it stores the span in it.in.
 func (it *runIter) fillFromMemory(want int) {
 	it.in = span{}
 	it.p.mu.RLock()

@@ -18,7 +18,7 @@ type keyMap struct {
 	max   int
 }
 
-// keySlot is a key's digest and its last offset plus one; 0: free.
+// keySlot holds a key's digest and the key's last offset plus one. A slot with at == 0 is free.
 type keySlot struct {
 	hi, lo uint64
 	at     int64
@@ -27,8 +27,7 @@ type keySlot struct {
 // slotBytes is the size of a keySlot.
 const slotBytes = 24
 
-// reset empties the map and makes room for keys, but for no more than fit into
-// limit bytes.
+// reset empties the map and sizes it for the given number of keys, using at most limit bytes.
 func (m *keyMap) reset(keys, limit int64) {
 	n := max(min(keys+keys/(freeSlots-1)+freeSlots, limit/slotBytes), 2)
 	if int64(cap(m.slots)) < n {

@@ -13,13 +13,12 @@ const (
 	// memory.
 	checkpointEntries = 256 << 10
 
-	// checkpointRuns bounds the runs between checkpoints: a sealed file's runs stay in
-	// memory until the next one.
+	// checkpointRuns bounds the runs between checkpoints, because a sealed file's runs stay in
+	// memory until the next checkpoint.
 	checkpointRuns = 512 << 10
 
-	// maxLent bounds the bytes of evicted chunks that results may pin; beyond it reads
-	// copy. A slow reader of a few bytes pins a whole chunk
-	// (ADR 17).
+	// maxLent bounds the bytes of evicted cache chunks that results may pin. Above it, reads
+	// copy the records instead. A slow reader of a few bytes pins a whole chunk (ADR 17).
 	maxLent = 32 << 20
 	// Long-lived results (Result.Lasting) pin at most maxKeptChunks chunks, and only for
 	// batches of at least keptBytes.
@@ -35,20 +34,20 @@ const (
 	pieceRuns         = 256              // runs per slice of a runList
 	fillRuns          = 64               // runs looked up under a partition's lock at a time
 	gapBytes          = 4 << 10          // runs of a file closer than this are read in one go
-	maxReadSize       = 4 << 20          // one read call asks for no more, unless a single batch is larger
-	maxRetries        = 16               // look-ups of a run whose file is being replaced
+	maxReadSize       = 4 << 20          // largest file read, unless a single batch is larger
+	maxRetries        = 16               // retries of a lookup while the run's file is being replaced
 	directBytes       = 128 << 10        // smaller reads always use the page cache
 	lookBytes         = 64 << 10         // block size of file.seen
 	maxLooked         = 1024             // blocks tracked in file.seen
 	pieceBytes        = 1 << 20          // size of a piece; see type pieces
 	maxShared         = 1024             // later pieces of a level 1 file are not cached
-	maxPieces         = 24               // 24 MiB in total
+	maxPieces         = 24               // pieces in the read cache: 24 MiB in total
 	askedPieces       = 64               // uncached pieces whose recent demand is tracked
 	worthShare        = 16               // a piece is loaded only if 1/16 of it is needed
 	longShare         = 2                // runs that average half a piece are cached individually
 	aheadBytes        = 1 << 20          // default limit on read-ahead of long runs
 	yieldSpan         = 8                // window of the moving average pieces.yield
-	pieceMaxIdle      = 512              // cache accesses for which a piece is kept for lagging readers
+	pieceMaxIdle      = 512              // cache accesses after which an unused piece may be evicted
 	pinShare          = 8                // a result that needs under 1/8 of a piece copies instead of pinning
 	keptShare         = 3                // lasting results hold a third of the pieces at most
 	maxJoined         = 4                // a batch that spans more pieces bypasses the cache
@@ -63,8 +62,8 @@ const (
 	importBytes = 256 << 20
 	importRuns  = 128 << 10
 
-	// tailIdleTimeout is the idle time after which recent records are evicted: long enough
-	// for a consumer that starts a minute after the producer stopped.
+	// tailIdleTimeout is the idle time after which recent records are evicted from memory. It
+	// is long enough for a consumer that starts a minute after the producer stopped.
 	tailIdleTimeout = 2 * time.Minute
 
 	// Growing the cache may take 1/growthShare of the time, in bursts of up to growthBurst.
@@ -82,15 +81,15 @@ const (
 	windowRuns   = 64 << 10
 	rewriteChunk = 1 << 20
 	maxMoved     = 1 << 20
-	// settledAhead is how many offsets of a partition are looked up at a time. A run
-	// gets its own copy of a shared body only if less than 1/sharedShare of its records
-	// are live.
+	// settledAhead is how many offsets of a partition are checked for being settled in one
+	// lookup. A rewrite gives a run its own copy of a shared body only if less than
+	// 1/sharedShare of the run's records are live.
 	settledAhead = 64 << 10
 	sharedShare  = 16
 
-	// DefaultCompactionBytes is the memory for the keys of the partition that is
-	// being compacted, unless chosen otherwise: some 4.4 million keys. More keys
-	// than fit are compacted in several rounds.
+	// DefaultCompactionBytes is the default memory for the keys of the partition that is being
+	// compacted, enough for about 4.4 million keys. A partition with more keys is compacted in
+	// several rounds.
 	DefaultCompactionBytes = 128 << 20
 	// One in freeSlots slots of a keyMap stays empty.
 	freeSlots = 5
@@ -114,8 +113,8 @@ const (
 	// roomInterval is the retry delay for a write on a full disk.
 	roomInterval = 250 * time.Millisecond
 
-	// largeRoom is the free space that a large entry requires, in multiples of its size:
-	// more than can be in flight at once.
+	// largeRoom is the free space that a large entry requires, in multiples of the entry's
+	// size. It exceeds the number of such entries that can be in flight at once.
 	largeRoom = 8
 
 	// The ballast's size, and the space that a checkpoint needs beyond its pages.
@@ -125,8 +124,8 @@ const (
 	// deadBytes is the amount of reclaimable data that triggers a checkpoint.
 	deadBytes = 64 << 20
 
-	// Default free-space thresholds for DiskFull and DiskWarn: 1/share of the disk,
-	// capped at the given bytes.
+	// Default free-space thresholds for DiskFull and DiskWarn. Each is a fraction of the disk
+	// (1/fullShare, 1/warnShare), capped at fullBytes or warnBytes.
 	fullShare, fullBytes = 25, 1 << 30
 	warnShare, warnBytes = 10, 8 << 30
 )

@@ -15,13 +15,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// entry is one Raft entry. Its log, the tail and the runs over it share it.
+// entry is one Raft entry. Its Log, the cache of recent entries and the runs that point into it
+// share this one value.
 type entry struct {
 	term record.Term
 	kind uint8
 	size uint32
-	// data holds the entry's bytes until they are flushed. Afterwards at is their WAL
-	// position, and chunk caches them until it is evicted.
+	// entry.data holds the entry's bytes until they are flushed. After the flush, entry.at is
+	// their WAL position, and entry.chunk caches them until the chunk is evicted.
 	data  atomic.Pointer[unwritten]
 	at    wal.Position
 	chunk atomic.Pointer[cache.Chunk]
@@ -33,8 +34,8 @@ type unwritten struct {
 	splices []Splice
 }
 
-// hold returns the chunk that has the entry's data, held for the caller; nil if
-// they are not in memory.
+// hold returns the cache chunk with the entry's data, held for the caller, or nil if the data
+// is not in memory.
 func (e *entry) hold() *cache.Chunk {
 	if c := e.chunk.Load(); c != nil && c.Hold() {
 		return c
@@ -68,16 +69,15 @@ type Log struct {
 	runFile *file
 }
 
-// HardState returns the last hard state given to Append, or, after Open, the
-// last one found; its commit index is at least the checkpoint's.
+// HardState returns the last hard state passed to Append or, before any Append, the last one
+// that Open recovered. Its commit index is at least the checkpoint's applied index.
 func (l *Log) HardState() HardState {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.hard
 }
 
-// FirstIndex returns the index of the first entry that the log still has, one
-// above LastIndex if it has none.
+// FirstIndex returns the index of the log's first entry, or LastIndex+1 if the log is empty.
 func (l *Log) FirstIndex() record.Index {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -124,9 +124,9 @@ func (l *Log) entry(i record.Index) *entry {
 	return l.entries[i-l.compacted-1]
 }
 
-// Entries returns entries [lo, hi) up to maxBytes of data, but at least one.
-// Those that left memory are read from the WAL. Errors: ErrCompacted,
-// ErrUnavailable, ErrDamaged.
+// Entries returns the entries [lo, hi), up to maxBytes of data but at least one entry. Entries
+// that are no longer in memory are read from the WAL. Errors: ErrCompacted, ErrUnavailable,
+// ErrDamaged.
 func (l *Log) Entries(lo, hi record.Index, maxBytes int) ([]Entry, error) {
 	found, err := l.slice(lo, hi, maxBytes)
 	if err != nil {
@@ -178,9 +178,9 @@ func (l *Log) slice(lo, hi record.Index, maxBytes int) ([]*entry, error) {
 	return append([]*entry(nil), all[:n]...), nil
 }
 
-// readEntries reads the data of found[cold:] that out lacks, coalescing adjacent reads.
-// It verifies the checksums; otherwise a damaged command could be replicated to every
-// member.
+// readEntries reads from the WAL the data of the entries in found[cold:] whose Data is still
+// missing in out, coalescing adjacent reads. It verifies the checksums; otherwise a damaged
+// command could be replicated to every member.
 func (s *Store) readEntries(found []*entry, out []Entry, cold int) error {
 	for i := cold; i < len(found); {
 		if out[i].Data != nil || found[i].size == 0 {

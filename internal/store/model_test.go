@@ -27,11 +27,11 @@ type world struct {
 	s    *Store
 	rng  *rand.Rand
 	logs []*modelLog
-	// inside is set during store calls that may touch files. Meanwhile mu guards the state that
-	// other goroutines read.
+	// world.inside is set during store calls that may touch files. While it is set, world.mu
+	// guards the state that other goroutines read.
 	mu     sync.Mutex
 	inside bool
-	// hurt says that an error was injected: the store may be dead.
+	// world.hurt is set once an error was injected, so the store may have failed.
 	hurt   bool
 	opened int
 }
@@ -46,11 +46,11 @@ type modelLog struct {
 	applied record.Index
 	term    record.Term
 
-	parts map[record.PartitionID]*modelPartition // as of applied
+	parts map[record.PartitionID]*modelPartition // state at the applied index
 	saved record.Index                           // applied index of the last checkpoint
-	pages map[string]string                      // as of applied
+	pages map[string]string                      // pages at the applied index
 	dirty map[string]bool
-	owed  bool // in a failed checkpoint, so the next must include it
+	owed  bool // the group was in a failed checkpoint; the next must include it
 }
 
 type modelEntry struct {
@@ -193,7 +193,7 @@ func (w *world) entry(l *modelLog) modelEntry {
 // append adds n entries to a group's log, at its end or replacing unapplied entries.
 func (w *world) append(l *modelLog, n int) {
 	if w.rng.IntN(6) == 0 && len(l.entries) > int(l.applied) {
-		// As after a change of leader: nothing applied is ever replaced.
+		// Truncate the log as a new leader would. Applied entries are never replaced.
 		keep := int(l.applied) + w.rng.IntN(len(l.entries)-int(l.applied)+1)
 		l.older = append(l.older, l.entries)
 		l.entries = slices.Clone(l.entries[:keep])
@@ -251,8 +251,8 @@ func (l *modelLog) part(p record.PartitionID) *modelPartition {
 	return l.parts[p]
 }
 
-// applyNext applies the next entry to the model and, unless it has it already,
-// to the store.
+// applyNext applies the next entry to the model and to the store. The store ignores runs that
+// it already has.
 func (w *world) applyNext(l *modelLog) {
 	runs, dropped := w.applyModel(l)
 	e := &l.entries[l.applied-1]
@@ -332,7 +332,7 @@ func (w *world) checkpoint() {
 			cuts = append(cuts, w.cut(l))
 		}
 	}
-	w.apply(w.rng.IntN(4)) // apply goes on between cut and checkpoint
+	w.apply(w.rng.IntN(4)) // entries are applied between capturing and committing the checkpoint
 	var err error
 	w.touch(func() { err = w.s.Checkpoint(cuts) })
 	if w.must(err); err != nil {
@@ -350,7 +350,7 @@ func (w *world) checkpoint() {
 }
 
 // reopen closes or crashes the store, and recovers it. Acknowledged data must survive;
-// unacknowledged data may.
+// unacknowledged data may or may not.
 func (w *world) reopen(crash bool) {
 	fs := w.fs
 	if crash {
@@ -386,8 +386,8 @@ func (w *world) recovered() {
 		for l.applied < applied {
 			w.applyModel(l)
 		}
-		// Records deleted only by entries above the checkpoint must still exist, because those
-		// entries may be lost with this member.
+		// Records deleted only by entries above the checkpoint must still exist, because this
+		// member may lose those entries.
 		w.checkLog(l, false)
 		for l.applied < was {
 			w.applyNext(l)
@@ -450,8 +450,8 @@ func (w *world) check() {
 	}
 }
 
-// checkLog checks the partitions of a group. Unless exact is set the store may
-// have more at their ends.
+// checkLog checks the partitions of a group. Unless exact is set, the store may have extra
+// records at the end of a partition.
 func (w *world) checkLog(l *modelLog, exact bool) {
 	w.tb.Helper()
 	var r Result

@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// recover loads the checkpoint and reads the WAL after it. Of retained data it reads
-// only the indexes' spans. It modifies and removes no data until it has verified that
+// recover loads the checkpoint and reads the WAL after it. For older data it reads only the
+// span lists of the run indexes. It modifies and removes no data until it has verified that
 // nothing is missing.
 func (s *Store) recover() error {
 	err := s.findBallast()
@@ -79,7 +79,8 @@ func (s *Store) openCheckpoint(used bool) (err error) {
 	if err != nil {
 		return fmt.Errorf("listing segments: %w", err)
 	}
-	// A Pebble that has failed cannot be closed. It must not keep the whole store in memory.
+	// A failed Pebble database cannot be closed, so it stays in memory. Use a weak pointer so
+	// that it does not keep the whole store in memory too.
 	self := weak.Make(s)
 	makeRoom := func() bool {
 		s := self.Value()
@@ -135,8 +136,8 @@ func (s *Store) restore(st *checkpoint.State) {
 	}
 }
 
-// removeOrphans deletes segment files that the checkpoint does not have: the
-// results of work that a crash has interrupted.
+// removeOrphans deletes segment files that the checkpoint does not list. They are left over
+// from work that a crash interrupted.
 func (s *Store) removeOrphans(st *checkpoint.State) error {
 	known := map[string]bool{}
 	for i := range st.Files {
@@ -210,7 +211,7 @@ func (s *Store) loadFiles(st *checkpoint.State) error {
 	return nil
 }
 
-// checkData checks that a level 1 data file is there with its length.
+// checkData checks that a level 1 data file exists and has the expected length.
 func (s *Store) checkData(f *file) error {
 	st, err := s.o.FS.Stat(f.path)
 	if err != nil {

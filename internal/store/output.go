@@ -103,12 +103,13 @@ func (d *finished) discard(s *Store) {
 	_ = s.o.FS.Remove(d.file.path)
 }
 
-// install attaches the spans of finished files to their partitions, replacing the given chains'
-// spans in the files old. s.cutting is held, so checkpoints see the change atomically.
+// install attaches the spans of finished files to their partitions. They replace the spans that
+// the given chains have in the old files. The caller holds s.cutting, so checkpoints see the
+// change atomically.
 func (s *Store) install(done []*finished, replaced []chainKey, old map[*file]bool) {
 	added := map[chainKey][]span{}
 	for _, k := range replaced {
-		added[k] = nil // even if it has no live records left
+		added[k] = nil // also if the chain has no live records left
 	}
 	for _, d := range done {
 		s.files.add(d.file)
@@ -123,7 +124,7 @@ func (s *Store) install(done []*finished, replaced []chainKey, old map[*file]boo
 	}
 }
 
-// replace replaces the spans that lie in the files old with the given spans.
+// replace replaces the spans of one priority that lie in the old files with the given spans.
 func (p *partition) replace(level uint8, spans []span, old map[*file]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -28,12 +28,13 @@ type partition struct {
 	drop     drop
 	// unsaved is set while the partition is in partitionTable.unsaved.
 	unsaved bool
-	// dead is the size of the spans below the log start offsets at the last call of passed.
+	// partition.dead is the size in bytes of the spans below the log start offsets, at the last
+	// call of partition.passed.
 	dead int64
 
 	compaction compaction
-	// settled is non-nil if settled records may be dropped. hasSettled is set if the last
-	// survey found any above the log start offset.
+	// partition.settled is non-nil if settled records may be dropped. hasSettled is set if
+	// Store.survey last found settled records above the log start offset.
 	settled    Settled
 	hasSettled atomic.Bool
 
@@ -55,8 +56,8 @@ type span struct {
 	maxTime     int64  // the largest timestamp
 	bytes       uint32 // total size of the runs' bodies
 	records     uint32 // live records when the index became final
-	// block is where the file's final index lists the runs. mem holds the runs until that index
-	// exists, and for as long as their records are in memory.
+	// span.block is the block of the file's final index that lists the span's runs. span.mem
+	// holds the runs until that index exists, and for as long as their records are in memory.
 	block uint32
 	mem   *runList
 }
@@ -64,9 +65,9 @@ type span struct {
 func compareSpans(a, b span) int { return cmp.Compare(a.first, b.first) }
 
 // logStart is a log start offset: records below it are deleted. It tracks both the applied and
-// the checkpointed value: a cut at index i may only use a value set at or before i. The first
-// value after the last cut is also kept, so that a constantly moving offset lags by at most one
-// checkpoint.
+// the checkpointed value, because a checkpoint at index i may only use a value set at or before
+// i. The first value set after the last checkpoint is also kept, so that the durable value of a
+// constantly moving offset lags by at most one checkpoint.
 type logStart struct {
 	now, old     record.Offset
 	nowAt, oldAt record.Index
@@ -190,8 +191,8 @@ func (p *partition) prune(all bool) {
 	p.dead = 0
 }
 
-// passed returns the bytes of spans that have become dead since the last call; p.mu is
-// held.
+// passed returns the bytes of the spans that have fallen below a log start offset, or were
+// dropped, since the last call. The caller holds p.mu.
 func (p *partition) passed() int64 {
 	var dead int64
 	for _, c := range p.chains {
@@ -214,8 +215,9 @@ func (s *span) release() {
 	s.file.spans.Add(-1)
 }
 
-// settle makes durable the changes that a cut covers, given each group's applied index.
-// It returns the partition's checkpoint record and whether changes remain.
+// settle marks the partition's changes that a checkpoint covers as durable, given each group's
+// applied index in that checkpoint. It returns the partition's checkpoint record, and whether
+// uncovered changes remain.
 func (p *partition) settle(applied func(record.ShardID) record.Index) (rec checkpoint.Partition, more bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,25 +12,26 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// pieces is the read cache for data files, shared by all catch-up readers. It holds a
-// bounded number of pieces. One reader, or read-ahead, loads a piece while the others
-// wait; its bytes are then immutable, and each batch in it is verified once. A piece in
-// use is never evicted. Readers bypass the cache (readPiece) if it has no room, or if
-// the range was already read twice, in which case they use the page cache.
+// pieces is the read cache for data files, shared by all catch-up readers. It holds a bounded
+// number of pieces, which are file ranges of at most pieces.size bytes. One reader, or
+// read-ahead, loads a piece while the other readers wait. Its bytes are then immutable, and
+// each batch in it is verified once. A piece in use is never evicted. Readers bypass this cache
+// (see readPiece) if it has no room, or if the range was already read twice; in the latter case
+// they use the page cache.
 //
-// Pieces are aligned to their size. In files of long runs, each run instead forms its
-// own pieces, so that nothing is read in vain when the readers of different partitions
-// are far apart.
+// Pieces are aligned to their size. In files of long runs, each run instead forms its own
+// pieces, so that no unneeded bytes are read when the readers of different partitions are far
+// apart.
 //
-// In a WAL file of short runs, a reader needs only one of many interleaved partitions.
-// Loading a whole piece pays only if the other partitions' readers are nearby, which is
-// known only in hindsight. So evicted and declined pieces record how much of them was
-// requested, and yield is the moving average. While it is low, readers bypass the
-// cache.
+// In a WAL file of short runs, a reader needs only one of many interleaved partitions. Loading
+// a whole piece is worthwhile only if the other partitions' readers are nearby, which is known
+// only afterwards. So the cache measures which fraction of each evicted or declined piece was
+// requested, and keeps the moving average in pieces.yield. While that average is low, readers
+// bypass the cache.
 type pieces struct {
 	size int64        // piece size in bytes; a multiple of the page size
 	max  int          // maximum number of pieces
-	kept atomic.Int32 // pieces pinned by lasting results; see keep
+	kept atomic.Int32 // pieces pinned by long-lived results; see pieces.keep
 
 	mu    sync.Mutex
 	mem   *memory // backs all pieces; allocated on first use
@@ -39,7 +40,7 @@ type pieces struct {
 	made  int
 	clock uint64 // counts calls of acquire
 	ahead int    // pieces that were read ahead and not used yet
-	// asked is a ring of the recent demand for uncached pieces.
+	// pieces.asked is a ring buffer of the bytes recently requested from uncached pieces.
 	asked   [askedPieces]asked
 	askedAt int
 	yield   float64 // average used fraction of a piece, 0 to 1
@@ -47,9 +48,9 @@ type pieces struct {
 	resting bool   // the idle timer is armed
 	rested  uint64 // clock at the last idle check
 
-	aheadQueue chan extent // to be read ahead
+	aheadQueue chan extent // pieces waiting to be read ahead
 
-	// cached is a ring of recent page cache prefetches.
+	// pieces.cached is a ring buffer of the pieces recently prefetched into the page cache.
 	cached   [askedCached]pieceKey
 	cachedAt int
 }
@@ -86,14 +87,14 @@ type piece struct {
 	loading sync.Mutex // held while the piece is read from disk
 	failed  bool       // the read failed; guarded by loading
 	buf     []byte     // guarded by loading, then immutable
-	// verified has one bit per stride bytes, set if a verified batch starts there. At
-	// most one batch starts in a stride.
+	// piece.verified has one bit for each block of stride bytes, set if a verified batch starts
+	// in that block. At most one batch starts in a block.
 	verified []atomic.Uint64
 }
 
 const stride = 32
 
-var _ [record.HeaderSize - stride - 1]struct{} // no batch is shorter
+var _ [record.HeaderSize - stride - 1]struct{} // asserts that every batch is longer than stride
 
 // newPieces scales the piece size to the WAL file size, so that the small files of
 // tests also have several pieces.
@@ -112,23 +113,23 @@ func (c *pieces) aligned(f *file, pos int64) extent {
 	return extent{pieceKey: pieceKey{f, pos &^ (c.size - 1)}, n: c.size}
 }
 
-// of returns the piece that holds position pos of a run.
+// The method of returns the extent of the piece that holds file position pos of a run.
 func (c *pieces) of(r *located, pos int64) extent {
 	if !r.f.hasLongRuns(c.size / longShare) {
 		return c.aligned(r.f, pos)
 	}
 	const page = wal.PageSize
-	most := c.size - 2*page // a run begins and ends within pages
+	most := c.size - 2*page // leave room to align both ends to pages
 	begin, end := int64(r.Pos), int64(r.Pos)+int64(r.Len)
 	begin += (pos - begin) / most * most
 	at := begin &^ (page - 1)
 	return extent{pieceKey{r.f, at}, (min(end, begin+most)+page-1)&^(page-1) - at, true}
 }
 
-// acquire pins a piece, of which the caller needs want bytes, until release. It returns
-// nil if the piece is uncached and either demand is too low or the cache has no room.
-// If load is set, the caller must read it and call loaded. next reports the first
-// sequential use of an aligned piece, which should trigger read-ahead.
+// acquire pins the piece x, of which the caller needs want bytes, until the caller releases it.
+// It returns nil if the piece is uncached and either demand is too low or the cache has no
+// room. If load is true, the caller must read the piece and then call piece.loaded. next is
+// true at the first sequential use of an aligned piece, which should trigger read-ahead.
 func (c *pieces) acquire(x extent, want int64) (p *piece, load, next bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -211,15 +212,17 @@ func (c *pieces) learn(wanted int64) {
 	}
 }
 
-// spent reports whether a piece may be evicted: nearly all of it was read, or it has
-// long been unused. Until then it is kept for lagging readers, and a reader far ahead
-// bypasses the cache; evicting their next pieces would make them lag further.
+// spent reports whether a piece may be evicted: nearly all of it was read, or it has long been
+// unused. Other pieces are kept for lagging readers, even if a reader far ahead then has to
+// bypass the cache. Evicting the pieces that lagging readers need next would make them lag
+// further.
 func (c *pieces) spent(p *piece) bool {
 	return p.wanted >= p.n-p.n/8 || c.clock-p.used > pieceMaxIdle
 }
 
-// take allocates a piece for x, evicting the least recently used spent piece if needed.
-// It returns the piece with loading locked, or nil.
+// take allocates a piece for x. If necessary it evicts the least recently used evictable piece
+// (see pieces.spent). It returns the piece with piece.loading locked, or nil if there is no
+// room.
 func (c *pieces) take(x extent) *piece {
 	var p *piece
 	switch n := len(c.free); {
@@ -304,7 +307,8 @@ func (p *piece) wait() bool {
 	return !p.failed
 }
 
-// keep reserves a pin for a lasting result. It reports false if their quota is used up.
+// keep reserves one pinned piece for a long-lived result (Result.Lasting). It reports false if
+// the quota for such results is used up.
 func (c *pieces) keep() bool {
 	if int(c.kept.Add(1)) > c.max/keptShare {
 		c.kept.Add(-1)
@@ -313,8 +317,8 @@ func (c *pieces) keep() bool {
 	return true
 }
 
-// leave corrects a piece's demand by the difference between bytes taken and bytes
-// announced.
+// leave corrects a piece's demand when a reader is done with it. The argument is the bytes that
+// the reader took minus the bytes that it announced to acquire.
 func (p *piece) leave(more int64) {
 	p.owner.mu.Lock()
 	p.wanted += more
@@ -352,7 +356,7 @@ func (c *pieces) forget(f *file) {
 	}
 }
 
-// armIdleCheck reports whether the caller must start the timer that calls rest.
+// armIdleCheck reports whether the caller must start the idle timer, which calls pieces.rest.
 func (c *pieces) armIdleCheck() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -361,8 +365,8 @@ func (c *pieces) armIdleCheck() bool {
 	return !was
 }
 
-// rest frees the cache if it was unused since the last call, and reports whether to
-// call again.
+// rest frees the cache if it was unused since the last call, and reports whether the caller
+// should schedule another call.
 func (c *pieces) rest() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -429,7 +433,7 @@ func (s *Store) acquirePiece(x extent, want, upTo int64) *piece {
 	return p
 }
 
-// again prefetches a previously read piece, and those after it, into the page cache.
+// again prefetches a previously read piece, and the following pieces, into the page cache.
 func (s *Store) again(x extent, want, upTo int64) {
 	for range cachedAhead {
 		if x.at >= upTo || !s.settled(x) {

@@ -261,8 +261,8 @@ func TestPieces(t *testing.T) {
 	}
 }
 
-// The cache soon stops loading pieces of which readers need little, and resumes when more
-// readers need them.
+// The cache soon stops loading pieces when readers need only a small part of each, and resumes
+// when more readers share them.
 func TestPiecesYield(t *testing.T) {
 	c := newPieces(8 * 64 << 10)
 	read := func(readers, pieces int) (whole int) {

@@ -2,17 +2,17 @@ package store
 
 import "slices"
 
-// Rewriting says when files are rewritten. The zero value means the defaults.
+// Rewriting configures when files are rewritten. The zero value selects the defaults.
 type Rewriting struct {
-	// ShortRun is the average length of a run, in bytes, below which a level 0
-	// file is worth rewriting: readers of old data would read it in too small
-	// pieces. Default 32 KiB.
+	// ShortRun is the average run length, in bytes, below which a level 0 file is worth
+	// rewriting, because readers of old data would need many small reads. Default 32 KiB.
 	ShortRun int64
-	// MinFiles is how many such files must accumulate, so that a rewrite makes much of
-	// each partition contiguous; MaxFiles bounds one rewrite. Defaults 4 and 8.
+	// MinFiles is how many files of short runs must accumulate before a rewrite, so that the
+	// rewrite produces long contiguous ranges per partition. MaxFiles bounds the files of one
+	// rewrite. Defaults 4 and 8.
 	MinFiles, MaxFiles int
-	// MaxDebt is the bytes of files worth rewriting at which Health.Debt is 1.
-	// Default 1 GiB.
+	// MaxDebt is the total size, in bytes, of the files awaiting a rewrite at which Health.Debt
+	// reaches 1. Default 1 GiB.
 	MaxDebt int64
 	// OwnFile is the size in bytes from which a partition's records get their own output file
 	// in a rewrite. Default 8 MiB.
@@ -44,7 +44,7 @@ func (r *Rewriting) defaults() {
 type candidate struct {
 	level   uint8
 	size    int64 // on disk
-	live    int64 // of live bodies, before subtracting settled
+	live    int64 // of live bodies, including settled records
 	settled int64
 	runs    int64
 	ready   bool // it may be rewritten now
@@ -56,8 +56,8 @@ func (c *candidate) dead() bool { return 2*c.wanted() < c.size }
 // wanted estimates the bytes that a rewrite would write.
 func (c *candidate) wanted() int64 { return max(c.live-c.settled, 0) }
 
-// short reports whether the file's runs are too short to be read well. A level
-// 1 file holds the runs of a partition together, however short they are.
+// short reports whether the file's runs are too short to be read efficiently. That never
+// applies to a level 1 file, which stores each partition's runs contiguously.
 func (c *candidate) short(r *Rewriting) bool {
 	return c.level == 0 && c.runs > 0 && c.live/c.runs < r.ShortRun
 }

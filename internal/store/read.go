@@ -169,10 +169,11 @@ type walker struct {
 	piece   *piece // nil if the window is a private buffer
 	pinned  bool   // the result pins the piece
 	copies  bool   // too little of the piece is needed to pin it
-	untold  int64  // bytes taken from the piece minus bytes announced
+	untold  int64  // bytes taken from the piece minus bytes announced to acquire
 	joined  int64  // file position where the last buffer's batch ends
 
-	// The file and position up to which the cache has declined this read.
+	// The read cache has declined to serve this read in the file w.toldOf, up to position
+	// w.told.
 	told   int64
 	toldOf *file
 }
@@ -191,7 +192,8 @@ func (w *walker) ahead(bytes int) {
 	}
 }
 
-// open replaces the current window, releasing its piece unless pinned.
+// open replaces the current window. It releases the old window's piece, unless the result has
+// pinned that piece.
 func (w *walker) open(chunk []byte, f *file, at int64, p *piece) {
 	if w.piece != nil {
 		if w.untold != 0 {
@@ -278,8 +280,8 @@ func (w *walker) memory(r *located) error {
 	return nil
 }
 
-// mayKeep reports whether a lasting result may pin a chunk for a batch of n bytes, and if
-// so counts the chunk against the quota of all such results.
+// mayKeep reports whether a long-lived result may pin a cache chunk for a batch of n bytes. If
+// so, it counts the chunk against the quota that all such results share.
 func (w *walker) mayKeep(c *cache.Chunk, n int) bool {
 	switch {
 	case n < keptBytes:
@@ -469,9 +471,9 @@ type resumes struct {
 	next int
 }
 
-// resumePoint says that the batch with offset base begins skip bytes into the
-// run whose body lies at pos of a file. Compaction may give the same offsets
-// another body, but never in the same place.
+// resumePoint locates a batch inside a run: the batch with offset base starts skip bytes into
+// the body at position pos of file f. Compaction may give the same offsets a new body, but
+// never at the same file position, so a stale resumePoint never matches.
 type resumePoint struct {
 	f    *file
 	base record.Offset
@@ -479,7 +481,8 @@ type resumePoint struct {
 	skip uint32
 }
 
-// resume returns where in the run to begin, and the offset of the batch there.
+// resume returns the offset of the batch at which to start reading a run, and that batch's byte
+// position within the run.
 func (w *walker) resume(r *located) (record.Offset, int) {
 	if w.from > r.Base {
 		rs := &w.p.resumes

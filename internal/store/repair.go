@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// Repair replaces a damaged range with a good copy of its records, which waits in new level
-// 1 files until Commit. It is not safe for concurrent use.
+// Repair replaces a damaged range with an intact copy of its records. The copy is staged in new
+// level 1 files until Commit. It is not safe for concurrent use.
 type Repair struct {
 	s     *Store
 	p     *partition
@@ -20,8 +20,8 @@ type Repair struct {
 	epoch      uint64
 }
 
-// NewRepair begins the repair of a range. It returns nil if the range is gone, or still
-// grows because it lies in the active WAL file (see RetireDamaged).
+// NewRepair starts the repair of a range. It returns nil if the range no longer exists, or if
+// it can still grow because it lies in the active WAL file (see RetireDamaged).
 func (s *Store) NewRepair(bad DamagedRange) *Repair {
 	if bad.file.level == 0 && wal.FileNum(bad.file.num) >= s.wal.Active() {
 		return nil
@@ -43,10 +43,10 @@ func (r *Repair) begin(from, next record.Offset) {
 // Range returns the offsets [from, next) whose records are to be added.
 func (r *Repair) Range() (from, next record.Offset) { return r.from, r.next }
 
-// Widen discards what was added, and extends the range to everything that compaction may have
-// touched. A compacted partition needs this before it takes records from another member:
-// members compact independently, so a mix of two copies could hold a key's old value without
-// the tombstone that deleted it.
+// Widen discards the records added so far, and extends the range to all offsets that compaction
+// may have touched. A compacted partition needs this before it takes records from another
+// member: members compact independently, so a mix of two copies could hold a key's old value
+// without the tombstone that deleted it.
 func (r *Repair) Widen() {
 	r.files.Abort()
 	r.p.mu.RLock()
@@ -92,7 +92,8 @@ func (r *Repair) Add(run Run, data []byte) error {
 	return r.files.Add(run, data)
 }
 
-// Finish syncs what was added and frees its buffers. No Add may follow.
+// Finish syncs the added records and frees the write buffers. Add must not be called
+// afterwards.
 func (r *Repair) Finish() error {
 	if r.files.out != nil {
 		if err := r.files.finishFile(); err != nil {
@@ -102,10 +103,11 @@ func (r *Repair) Finish() error {
 	return syncDir(r.s.o.FS, r.s.segmentDir())
 }
 
-// Commit makes readers use the added records after Finish; the next checkpoint makes that
-// durable. The copy may lack records that its source had deleted, compacted or settled. So
-// the group's durable checkpoint must cover all that the source had applied. ErrConflict
-// means that the range has changed meanwhile: abort, and start over.
+// Commit makes readers use the added records; the next checkpoint makes that durable. Finish
+// must have been called. The copy may lack records that the source member had deleted,
+// compacted or settled, so the group's durable checkpoint must cover every entry that the
+// source had applied. ErrConflict means that the range has changed during the repair: abort,
+// and start over.
 func (r *Repair) Commit() error {
 	s := r.s
 	s.rewriting.Lock()
@@ -115,7 +117,8 @@ func (r *Repair) Commit() error {
 	if x, ok := s.spanOf(r.bad); !ok || x.first < r.from || x.last >= r.next || r.straddled() || s.compactionEpoch(r.p) != r.epoch {
 		return ErrConflict
 	}
-	// A rewrite or compaction in progress would put the spans back that it has copied.
+	// Abort any rewrite or compaction in progress, which would later reinstall the spans that
+	// it has copied and undo the repair.
 	if s.job != nil {
 		s.job.abort()
 	}
@@ -150,7 +153,8 @@ func (s *Store) compactAgain(p *partition) {
 	p.mu.Lock()
 	c := &p.compaction
 	c.purges++
-	// Offset 0 supersedes nothing, and a checkpoint does not record the value 0.
+	// Restart at offset 1, because a checkpoint does not record the value 0. That is
+	// equivalent: the record at offset 0 cannot supersede any other.
 	c.cleaned, c.broken = min(c.cleaned, 1), false
 	save := c.cleaned > 0 && !p.unsaved && !p.drop.dropped
 	p.unsaved = p.unsaved || save
@@ -160,5 +164,5 @@ func (s *Store) compactAgain(p *partition) {
 	}
 }
 
-// Abort removes what was added. It does nothing after Commit.
+// Abort removes the added records. It does nothing after Commit.
 func (r *Repair) Abort() { r.files.Abort() }

@@ -214,8 +214,8 @@ func TestScrubAndRepair(t *testing.T) {
 	}
 }
 
-// Without a good copy the damaged range stays listed and refused. The others stay readable,
-// and the next start does not need the damaged entry.
+// Without an intact copy, the damaged range stays listed and reads of it fail. Other ranges
+// stay readable, and the next start does not need the damaged entry.
 func TestDamageWithoutACopy(t *testing.T) {
 	o := smallFiles(vfs.NewMem())
 	x := openSimple(t, o)
@@ -317,7 +317,7 @@ func TestIdleGroupIsCompactedInTheEnd(t *testing.T) {
 }
 
 // While a repair waits for its checkpoint, a compaction can merge the start of its range with
-// earlier records. Committing the repair then would drop those.
+// earlier records into one span. Committing the repair would then drop those earlier records.
 func TestRepairRefusesASpanAcrossItsStart(t *testing.T) {
 	x := mixedStore(t, smallFiles(vfs.NewMem()))
 	defer func() { x.s.Close() }()

@@ -9,14 +9,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// Idle caches are freed: pieces when no file is read, recent records when none is
-// written or read. An idle server thus shrinks, whatever its earlier load.
+// This file frees idle caches: the read cache (pieces) when no file is read, and the cache of
+// recent records (the tail) when no record is written or read. An idle server thus shrinks,
+// whatever its earlier load.
 
 // resting holds the timers that free idle caches.
 type resting struct {
 	watched atomic.Bool // evictIdleTail is scheduled
-	// The log end and the bytes read from memory at the last call of evictIdleTail, which owns
-	// them.
+	// The end of the WAL and the count of bytes read from memory, as of the last call of
+	// evictIdleTail. Only that method accesses these fields.
 	end  wal.Position
 	read uint64
 

@@ -12,8 +12,9 @@ import (
 // Result collects the batches that Read returns. The zero value is ready to use. Reuse a Result
 // where possible, since it keeps its memory. Reads add to a Result until Release.
 type Result struct {
-	// Lasting is set by a caller that may keep the result for long. Only large batches
-	// are then left in the caches' memory, and only up to a quota; the rest is copied.
+	// Lasting is set by a caller that may keep the result for a long time. The result then
+	// refers to cache memory only for large batches, and only up to a quota. All other batches
+	// are copied.
 	Lasting bool
 	// OnePriority, set by the caller, restricts reads to records with the given Priority.
 	OnePriority bool
@@ -24,11 +25,13 @@ type Result struct {
 	// Ahead, set by the caller, is how many bytes of long runs to read ahead, cache
 	// space permitting.
 	Ahead int
-	// MaxBatch, if the caller sets it above 0, bounds the first batch that a read with minOne
-	// takes beyond its byte limit. A larger one is not read: see Oversize.
+	// MaxBatch, if the caller sets it above 0, is the largest batch that a read with minOne
+	// takes in spite of its byte limit. A larger batch is not read; its size is reported in
+	// Oversize.
 	MaxBatch int
-	// Salvage, set by the caller, makes a read stop before a damaged batch, and pass over
-	// damaged batches before its first offset. It fails only if it can take no batch.
+	// Salvage, set by the caller, makes a read stop before a damaged batch, and skip damaged
+	// batches that precede its start offset. The read fails only if it can return no batch at
+	// all.
 	Salvage bool
 
 	// Buffers are the batches' bytes in order, shared and immutable.
@@ -39,7 +42,8 @@ type Result struct {
 	Next record.Offset
 	// More reports that the byte limit stopped the latest read before the end.
 	More bool
-	// Oversize is the size of the batch that MaxBatch kept the latest read from taking, or 0.
+	// Oversize is the size of the batch that the latest read did not take because it exceeded
+	// MaxBatch, or 0.
 	Oversize int
 	// Damaged describes the batch whose checksum ended the latest read; zero if there is none.
 	Damaged DamagedBatch
@@ -48,7 +52,7 @@ type Result struct {
 	Runs []Run
 
 	own    bool   // an internal read, counted separately in Stats
-	arena  []byte // where copies and patched headers go; never moved, only replaced
+	arena  []byte // holds copies and patched headers; replaced when full, never moved
 	small  []byte // the first arena, which outlives Release
 	open   bool   // the last buffer is arena[start:] and can grow
 	start  int
@@ -104,9 +108,9 @@ func (r *Result) Batches(yield func(run *Run, batch []byte) bool) {
 	r.each(func(run *Run, batch, rest []byte) bool { return yield(run, append(batch, rest...)) })
 }
 
-// Walk calls fn for every batch, with the run it belongs to, its header, and its
-// records as they were stored, perhaps compressed. The error is fn's
-// (record.SkipRest ends the walk without one), or says what is wrong with a header.
+// Walk calls fn for every batch, with its run, its header, and its records as stored, perhaps
+// compressed. It returns fn's error, or an error for a malformed header. If fn returns
+// record.SkipRest, the walk ends without an error.
 func (r *Result) Walk(fn func(run *Run, h *record.Header, records []byte) error) error {
 	var failed error
 	var joined [record.HeaderSize]byte
@@ -130,8 +134,8 @@ func (r *Result) Walk(fn func(run *Run, h *record.Header, records []byte) error)
 	return failed
 }
 
-// each calls yield for every batch until it returns false. For a split batch, rest is
-// the part after the patched header.
+// each calls yield for every batch until yield returns false. For a batch that is split over
+// two buffers, batch is the patched header and rest is the remainder.
 func (r *Result) each(yield func(run *Run, batch, rest []byte) bool) {
 	run, left := -1, 0
 	for i := 0; i < len(r.Buffers); i++ {
@@ -224,11 +228,11 @@ func (r *Result) grow(n int) []byte {
 	return r.arena[at:]
 }
 
-// headerPatch is how much of a batch is replaced: base offset, length and
-// epoch.
+// headerPatch is how many leading bytes of a batch are rewritten when it is read. They hold the
+// base offset, length and epoch.
 const headerPatch = 16
 
-// keeps reports whether c is the chunk that the result has kept last.
+// keeps reports whether c is the chunk that the result pinned most recently.
 func (r *Result) keeps(c *cache.Chunk) bool {
 	return len(r.chunks) > 0 && r.chunks[len(r.chunks)-1] == c
 }
@@ -300,7 +304,7 @@ func (r *Result) addRun(run *Run, n int) {
 // readBuffers keeps buffers for file reads, by size class.
 var readBuffers [8]sync.Pool
 
-// readClass is the smallest buffer, the next ones double.
+// readClass is the size of the smallest read buffer. Each further size class is twice as large.
 const readClass = 64 << 10
 
 func getRead(n int) *[]byte {

@@ -19,40 +19,42 @@ type job struct {
 	all  []chainKey        // chains with runs in the old files
 	many map[chainKey]bool // chains with bodies shared between partitions
 	keys []chainKey        // remaining chains; the first is in progress
-	// age is the age (cache.File.WAL) of the newest old file, which the new files inherit.
-	// cached is set if some old files are in the cache; the new files then replace them there.
+	// job.age is the age (cache.File.WAL) of the newest old file, which the new files inherit.
+	// job.cached is set if some old files are in the cache; the new files then replace them in
+	// the cache.
 	age    uint64
 	cached bool
 
 	// State of the chain in progress.
 	spans []span // its remaining spans in the old files
-	cuts  []bool // spans[i] does not follow the one before it directly
-	cut   bool   // likewise for the next run
+	cuts  []bool // spans[i] does not directly follow the previous span
+	cut   bool   // the next run does not directly follow the previous run
 	cur   *segment.Cursor
 	in    span
 	low   record.Offset // its log start offset
 	own   bool          // its records go to a file of their own
-	// settled reads its settled offsets; see SetSettled.
+	// job.settled reads the chain's settled offsets; see SetSettled.
 	settled settledPages
 	// skipsLeft is how many more runs this step may skip.
 	skipsLeft int
-	// left is the bytes of settled records dropped.
+	// job.left counts the bytes of settled records that the job has dropped.
 	left     int64
 	thinning record.Thinning
 	thinned  []byte
 
-	// For compaction jobs only. They cover one partition's runs in [lo, hi), and no run
-	// that starts at or above stop.
+	// The following fields are for compaction jobs only. Such a job covers one partition's runs
+	// in [j.lo, j.hi), and no run that starts at or above j.stop.
 	clean        *cleaning
 	dry          bool
-	purges       bool // it removes a tombstone or commit marker
+	purges       bool // the job removes a tombstone or commit marker
 	lo, stop, hi record.Offset
 	mem          [][]memRun // the span's remaining runs, if its index is not final
 	bytes, taken int64      // size of the spans, and of the runs taken so far
 
 	shared, single *output
 	done           []*finished
-	// moved maps shared bodies to their positions in the current shared output.
+	// job.moved maps bodies that several partitions share to their positions in the current
+	// multi-partition output file.
 	moved map[bodyKey]uint32
 	win   window
 }
@@ -171,7 +173,7 @@ func (s *Store) newJob() (*job, error) {
 		live += cs[i].wanted()
 	}
 	if uint64(live) > s.roomLeft(s.segmentDir())/2 {
-		return nil, nil // wait for space; only fully dead files are freed
+		return nil, nil // wait for space; until then only files without live data are freed
 	}
 	for _, i := range chosen {
 		f := fs[i]
@@ -207,7 +209,8 @@ func (s *Store) newJob() (*job, error) {
 	return j, nil
 }
 
-// markDamaged excludes a damaged file from later rewrites, so that they can proceed.
+// markDamaged excludes a file from later rewrites if err reports damage, so that other files
+// can still be rewritten. It returns err.
 func (j *job) markDamaged(f *file, err error) error {
 	if errors.Is(err, ErrDamaged) {
 		f.mu.Lock()
@@ -463,7 +466,7 @@ func (j *job) finish() error {
 	s.cutting.Lock()
 	defer s.cutting.Unlock()
 	if j.clean != nil && j.clean.p.leaves(j.hi) {
-		return errGone // a checkpoint has made the index final meanwhile
+		return errGone // a checkpoint made the index final while the job ran
 	}
 	for _, d := range j.done {
 		s.pending.files[d.file.id()] = d.file.info
@@ -481,7 +484,7 @@ func (j *job) finish() error {
 	return nil
 }
 
-// abort removes what the job has written.
+// abort removes the files that the job has written.
 func (j *job) abort() {
 	for _, out := range [...]*output{j.shared, j.single} {
 		if out != nil {

@@ -9,10 +9,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// Log and checkpoint writes must succeed, or nothing can be acknowledged or freed.
-// statfs only decides when to start refusing records; a write can still fail for lack
-// of space (osfs.Insist). It is then retried until it succeeds: first after deleting
-// the ballast and spare files, then while waiting for space to be freed externally.
+// WAL and checkpoint writes must succeed, or nothing can be acknowledged or freed. The free
+// space that statfs reports only decides when to start refusing records; a write can still fail
+// for lack of space. Such a write is retried until it succeeds (see osfs.Insist): first after
+// deleting the ballast and spare WAL files, then while waiting for space to be freed
+// externally.
 
 // makeRoom is called when a mandatory write fails for lack of space. It deletes a
 // reserve file, or waits briefly if none is left, and reports whether to retry. It
@@ -22,7 +23,7 @@ func (s *Store) makeRoom() bool {
 		s.o.Logger.Error("a write failed for lack of disk space, regardless of the reported free space: " +
 			"records are refused until there is room again; reads, commits and deletes go on")
 	}
-	defer s.wakeRewriter() // it detects when space is available again
+	defer s.wakeRewriter() // the rewriter detects when space is available again
 	if give := s.giveUpSpare.Load(); s.dropBallast() || give != nil && (*give)() {
 		return true
 	}
@@ -58,7 +59,7 @@ func (s *Store) dropSpare() bool {
 	return dropped && err == nil
 }
 
-// roomUnknown is more than any disk has.
+// roomUnknown stands for an unknown amount of free space. It is larger than any disk.
 const roomUnknown = 1 << 62
 
 // roomLeft returns the free bytes on dir's file system, or roomUnknown.
@@ -70,7 +71,7 @@ func (s *Store) roomLeft(dir string) uint64 {
 	return u.AvailBytes
 }
 
-// errNoRoom reports that a checkpoint was not tried.
+// errNoRoom reports that a checkpoint was not attempted, for lack of disk space.
 var errNoRoom = fmt.Errorf("there is no room for a checkpoint: %w", syscall.ENOSPC)
 
 // roomFor checks that a checkpoint fits on the disk, dropping the ballast if needed.

@@ -31,7 +31,8 @@ func (s *Store) Run(ctx context.Context) error {
 	return s.Err()
 }
 
-// filled starts polling the disk if the WAL had no space for another file.
+// filled is called when the WAL stops preallocating files. If the disk was full, it wakes the
+// rewriter, which then polls the disk.
 func (s *Store) filled() {
 	if s.wal.Space().Full {
 		s.wakeRewriter()
@@ -75,7 +76,7 @@ func (s *Store) runRewriter(ctx context.Context) {
 			if !IsReported(err) {
 				s.o.Logger.Warn("a segment rewrite failed and will be retried", "error", err)
 			}
-			if again == nil { // a full disk is polled sooner
+			if again == nil { // a full disk has already set a shorter delay
 				again = s.after(retryInterval)
 			}
 		}
@@ -85,7 +86,8 @@ func (s *Store) runRewriter(ctx context.Context) {
 	}
 }
 
-// pause waits for a wake-up or for again, and reports whether ctx is still active.
+// pause waits until the rewriter is woken or the given channel is closed, and reports whether
+// ctx is still active.
 func (s *Store) pause(ctx context.Context, again <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():
@@ -96,8 +98,8 @@ func (s *Store) pause(ctx context.Context, again <-chan struct{}) bool {
 	return ctx.Err() == nil
 }
 
-// rewriteAll rewrites until nothing is due. Under produce traffic it pauses twice as
-// long as it works, unless the debt is high.
+// rewriteAll rewrites until nothing is due. While producers are writing, it pauses twice as
+// long as it works, unless the rewrite backlog (Health.Debt) is high.
 func (s *Store) rewriteAll(ctx context.Context) error {
 	for ctx.Err() == nil {
 		appended, began := s.stats.Appended.Load(), s.o.Clock.Mono()

@@ -13,8 +13,8 @@ type memRun struct {
 	e *entry // nil if not known to be in memory
 }
 
-// runList holds the runs of a span in memory, in the order of offsets. It grows
-// by pieces, since a file may have a quarter of a million runs.
+// runList holds the runs of a span in memory, in offset order. It is a list of small slices, so
+// that growing it is cheap even though a file may have a quarter of a million runs.
 type runList struct{ pieces [][]memRun }
 
 func (l *runList) add(r *memRun) {
@@ -30,11 +30,11 @@ func (l *runList) add(r *memRun) {
 	l.pieces[n] = append(l.pieces[n], *r)
 }
 
-// snapshot returns what the list holds now, for use without a lock: runs are
-// only ever added.
+// snapshot returns the list's current runs. The result can be used without a lock, because runs
+// are only ever appended.
 func (l *runList) snapshot() [][]memRun { return slices.Clone(l.pieces) }
 
-// from calls yield for the runs that end at offset o or later, until it returns
+// The method from calls yield for the runs that end at offset o or later, until yield returns
 // false.
 func (l *runList) from(o record.Offset, yield func(r *memRun) bool) {
 	n := sort.Search(len(l.pieces), func(i int) bool {

@@ -9,9 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/segment"
 )
 
-// AddRuns makes an applied entry's records readable. A group must call it in log order,
-// with increasing offsets per partition and with runs that share a body adjacent. Runs
-// already present, as in replay, are ignored. runs is not retained.
+// AddRuns makes an applied entry's records readable. A group must call it in log order, with
+// increasing offsets per partition. Runs that share a body must be adjacent in the slice. Runs
+// that are already present, as during replay, are ignored. The slice is not retained.
 func (s *Store) AddRuns(g record.ShardID, i record.Index, runs []Run) {
 	if len(runs) == 0 {
 		return
@@ -38,7 +38,7 @@ func (s *Store) AddRuns(g record.ShardID, i record.Index, runs []Run) {
 	}
 }
 
-// shared reports whether the run beside runs[n] points to the same body.
+// shared reports whether a run adjacent to runs[n] points to the same body.
 func shared(runs []Run, n int) bool {
 	near := runs[max(n-1, 0):min(n+2, len(runs))]
 	same := 0
@@ -63,7 +63,8 @@ func (s *Store) SetLogStart(g record.ShardID, i record.Index, p record.Partition
 	part.group = g
 	raised := f.raise(i, o) && !part.unsaved && !part.drop.dropped
 	part.unsaved = part.unsaved || raised
-	// The log start offset applies even beyond the last record seen.
+	// If the log start offset is beyond the last stored record, the partition's end moves up to
+	// it.
 	part.next = max(part.next, part.logStart.now)
 	s.since.dead.Add(part.passed())
 	part.mu.Unlock()

@@ -23,15 +23,17 @@ func (d DamagedBatch) Matches(batch []byte) bool {
 	return err == nil && d == DamagedBatch{h.BaseOffset, h.LastOffset(), len(batch), h.CRC}
 }
 
-// endsAt reports whether a read ends with the batches that it has, instead of failing with err.
+// endsAt reports whether a read that hit err should succeed with the batches read so far,
+// instead of failing.
 func (w *walker) endsAt(err error) bool {
 	return w.next > w.from && (errors.Is(err, ErrOnDisk) || w.dst.Salvage && errors.Is(err, ErrDamaged))
 }
 
-// skipDamage returns the file position and the offset of the first wanted batch of a run, given
-// those of a damaged batch before it. Offsets are not stored, but follow from the headers, which
-// cannot be trusted here. So all batches from the result on must be intact and end exactly at the
-// run's last offset.
+// skipDamage skips from a damaged batch of a run, at file position pos and offset base, to the
+// first wanted batch. It returns that batch's position and offset. Offsets are not stored but
+// computed from the batch headers, and the damaged header cannot be trusted. The result is
+// therefore accepted only if all batches from there on are intact and end exactly at the run's
+// last offset.
 func (w *walker) skipDamage(r *located, pos int64, base record.Offset) (int64, record.Offset, bool) {
 	rest := make([]byte, int64(r.Pos)+int64(r.Len)-pos)
 	if w.s.readFile(r.f, rest, pos) != nil {

@@ -29,7 +29,7 @@ func TestSalvage(t *testing.T) {
 	}
 	x.checkpoint()
 	read := func(from, limit record.Offset) ([]byte, DamagedBatch, error) {
-		res := Result{Salvage: true, own: true} // own reads bypass the cache
+		res := Result{Salvage: true, own: true} // internal reads bypass the read cache
 		defer res.Release()
 		err := x.s.Read(&res, 1, from, limit, 1<<20, true)
 		return bytes.Join(res.Buffers, nil), res.Damaged, err

@@ -49,7 +49,7 @@ func (s *Store) Scrub() (bytes int64, passed bool) {
 	more := false
 	switch id := c.queue[0]; {
 	case !s.uses(id):
-	case s.damaged.reinspect(id): // the damage may have spread, or have been a passing I/O error
+	case s.damaged.reinspect(id): // the damage may have spread, or was a transient I/O error
 		s.wakeRewriter()
 	case c.data == nil:
 		bytes, err = s.scrubIndex(c, id)
@@ -71,8 +71,8 @@ func (s *Store) Scrub() (bytes int64, passed bool) {
 	return bytes, len(c.queue) == 0
 }
 
-// toScrub lists all data files. The first one depends on the time, so that a node that
-// restarts often does not verify the same files again and again.
+// toScrub lists all data files. The starting point of the list depends on the current time, so
+// that a node that restarts often does not verify the same files every time.
 func (s *Store) toScrub() []checkpoint.FileID {
 	var ids []checkpoint.FileID
 	for _, w := range s.wal.Sealed() {
@@ -134,7 +134,7 @@ func (s *Store) durableLength(n wal.FileNum) int64 {
 // scrubData verifies the next piece of a data file. It reads with direct I/O, which
 // checks the disk itself and leaves the page cache to the readers.
 func (s *Store) scrubData(c *scrubber) (bytes int64, err error) {
-	bytes = wal.PageSize // the header of a WAL file says how long it is
+	bytes = wal.PageSize // read the header first: it holds the WAL file's length
 	if size := c.data.Size(); size > 0 {
 		bytes = min(size-c.off, scrubBytes, s.pieces.size)
 	}
@@ -190,13 +190,13 @@ func (s *Store) readUncached(path string, b []byte, off int64) bool {
 	if err != nil {
 		return false
 	}
-	n, _ := f.ReadAt(pages, off) // the last page is short
+	n, _ := f.ReadAt(pages, off) // an error is expected if the last page is short
 	return f.Close() == nil && n >= len(b)
 }
 
 // scrubCheckpoint verifies the checkpoint's database, and lists the damage that it finds. It is
-// not a step of Scrub, because Pebble's background work decides which files there are, and a
-// simulation must not depend on that.
+// not a step of Scrub, because the set of files depends on Pebble's background work, which
+// would make simulations nondeterministic.
 func (s *Store) scrubCheckpoint(pace func(bytes int64) bool) {
 	replaced, err := s.db.Verify(func(bytes int64) bool {
 		s.stats.Scrubbed.Add(uint64(bytes))

@@ -12,8 +12,9 @@ import (
 )
 
 // Settled identifies queue records that are settled but still above the log start offset. It
-// decodes the pages of a group's checkpoint, so it needs no memory, and a rewrite never drops a
-// record that a restart would consider unsettled. It must be safe for concurrent use.
+// decodes the pages of a group's durable checkpoint. It therefore needs no state in memory, and
+// a rewrite never drops a record that a restart would consider unsettled. It must be safe for
+// concurrent use.
 type Settled interface {
 	// PageAt returns the key of the page that covers offset o of a partition. Keys sort
 	// by partition, then offset.
@@ -23,9 +24,9 @@ type Settled interface {
 	ReadPage(key, value []byte, yield func(p record.PartitionID, first, last record.Offset)) error
 }
 
-// SetSettled lets rewrites drop the settled records of a partition of group g; nil
-// keeps them from now on. A partition's last record is always kept, so that readers can
-// tell that they have reached the end.
+// SetSettled lets rewrites drop the settled records of a partition of group g. If by is nil,
+// rewrites keep settled records from now on. A partition's last record is always kept, so that
+// readers can tell that they have reached the end.
 func (s *Store) SetSettled(g record.ShardID, p record.PartitionID, by Settled) {
 	part := s.partitions.make(p)
 	part.mu.Lock()
@@ -34,8 +35,8 @@ func (s *Store) SetSettled(g record.ShardID, p record.PartitionID, by Settled) {
 	s.partitions.settle(part, by != nil)
 }
 
-// NoteSettled adds the approximate bytes of records settled above a log start offset. Enough of
-// them trigger a checkpoint.
+// NoteSettled reports the approximate size of records that were settled above a log start
+// offset. Once the total is large enough, NeedsCheckpoint returns true.
 func (s *Store) NoteSettled(bytes int64) { s.since.dead.Add(bytes) }
 
 // settle adds a partition to the settling set, or removes it.
@@ -85,7 +86,7 @@ type settledPages struct {
 	// low is the log start offset; end is the offset of the last record, which is always kept.
 	low, end record.Offset
 
-	// list caches the settled ranges in [at, upto).
+	// x.list caches the settled ranges within the offsets [x.at, x.upto).
 	at, upto record.Offset
 	list     []offsetRange
 }
@@ -186,8 +187,8 @@ func (t *tally) take(s *Store, p *partition) {
 	slices.SortFunc(t.spans, func(a, b talliedSpan) int { return compareSpans(a.span, b.span) })
 }
 
-// add counts a settled range, searching the spans from index from. Ranges must come in
-// order; next is the from for the next call.
+// add counts a settled range in the spans that it overlaps, searching t.spans from the given
+// index. Ranges must be added in order. add returns the index to pass to the next call.
 func (t *tally) add(first, last record.Offset, from int) (next int) {
 	y := t.pages.clip(first, last)
 	for from < len(t.spans) && t.spans[from].last < y.first {
@@ -199,8 +200,9 @@ func (t *tally) add(first, last record.Offset, from int) (next int) {
 	return from
 }
 
-// dead estimates a span's dead bytes. Live offsets of interleaved priorities count as the
-// span's own, so the estimate is never too high, and is zero right after a rewrite.
+// dead estimates the bytes of a span's settled or deleted records. Live offsets of other
+// priorities within the span's range are counted as the span's own, so the estimate is never
+// too high, and is zero right after a rewrite.
 func (x *talliedSpan) dead() int64 {
 	wanted := int64(x.last-x.first) + 1 - x.settled
 	if wanted >= int64(x.records) {
@@ -299,7 +301,7 @@ func (j *job) sift(it *item) (bool, error) {
 	all := int64(it.run.Last-it.run.Base) + 1
 	it.records = all - count(gone, it.run.Base, it.run.Last)
 	if it.run.Flags&segment.Control != 0 || it.records == all {
-		return true, nil // readers need markers to end aborted ranges
+		return true, nil // keep markers: readers need them to end aborted ranges
 	}
 	if it.run.Flags&segment.Shared == 0 || it.records*sharedShare < all {
 		it.gone = gone

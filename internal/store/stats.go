@@ -2,8 +2,7 @@ package store
 
 import "sync/atomic"
 
-// Stats counts what the store has done since Open. The counters only grow and
-// may be read at any time.
+// Stats counts the store's work since Open. The counters only grow and may be read at any time.
 type Stats struct {
 	// Appends counts calls of Append, Appended the bytes that they wrote to the WAL, and
 	// Flushes the group commits, each with one sync.
@@ -35,7 +34,7 @@ type Stats struct {
 	LastCompaction, DirtyPermille atomic.Int64
 }
 
-// Usage is what the store holds at this moment.
+// Usage describes the store's current contents.
 type Usage struct {
 	// WALFiles and SegmentFiles are numbers of files, WALBytes, SegmentBytes
 	// and IndexBytes their sizes.

@@ -33,15 +33,15 @@ type Options struct {
 	TailBytes int64
 	// OffHeap keeps the cached entries outside the Go heap; see cache.Options.
 	OffHeap bool
-	// CheckpointBytes is how much WAL may follow a checkpoint before
-	// NeedsCheckpoint says so, and so bounds recovery; default
+	// CheckpointBytes is how many bytes may be written to the WAL after a checkpoint before
+	// NeedsCheckpoint returns true. It thus bounds the work of recovery. Default
 	// DefaultCheckpointBytes.
 	CheckpointBytes int64
 	// CompactionBytes is the memory for the keys of a partition that is being
 	// compacted; default DefaultCompactionBytes.
 	CompactionBytes int64
-	// WarnBelow and FullBelow are the free bytes of the file system below which
-	// the store reports DiskWarn and DiskFull; 0 for a share of its size, see
+	// WarnBelow and FullBelow are the free bytes of the file system below which the store
+	// reports DiskWarn and DiskFull. 0 selects a fraction of the file system's size; see
 	// limits.go.
 	WarnBelow, FullBelow uint64
 	// Rewriting says when level 0 files are rewritten.
@@ -51,9 +51,9 @@ type Options struct {
 	// least time from the start of one pass over all files to the start of the next.
 	ScrubRate     int64
 	ScrubInterval time.Duration
-	// Replicated reports whether a group with the given GroupCut.Conf has other members. Open
-	// then survives damage in entries that the checkpoint covers. If it is nil, no group counts
-	// as replicated.
+	// Replicated reports whether a group with the given GroupCut.Conf has other members. For
+	// such a group, Open tolerates damage in entries that the checkpoint covers. If Replicated
+	// is nil, no group is treated as replicated.
 	Replicated func(conf []byte) bool
 	// Salt yields random bytes for file salts; default crypto/rand. A
 	// simulator injects its own.
@@ -116,15 +116,15 @@ type Store struct {
 	groupsMu sync.RWMutex
 	groups   map[record.ShardID]*Log
 
-	// since counts the activity since the last checkpoint: bytes and entries in the WAL, runs
-	// in memory, and bytes of records that fell below log start offsets. compact is set if
-	// compaction is waiting for a checkpoint.
+	// s.since counts the activity since the last checkpoint: bytes and entries in the WAL, runs
+	// in memory, and bytes of records that fell below log start offsets. s.since.compact is set
+	// if compaction is waiting for a checkpoint.
 	since struct {
 		bytes, entries, runs, dead atomic.Int64
 		compact                    atomic.Bool
 	}
 
-	// cutting serializes checkpoints.
+	// The mutex s.cutting serializes checkpoints.
 	cutting sync.Mutex
 	pending pending
 	ballast ballast
@@ -133,26 +133,27 @@ type Store struct {
 	// opened), and the context that bounds waiting for space.
 	giveUpSpare atomic.Pointer[func() bool]
 	running     atomic.Pointer[context.Context]
-	// short is set once a write has failed for lack of space, stuck once one has waited.
+	// s.short is set once a write has failed for lack of space. s.stuck is set once a write has
+	// had to wait for space.
 	short, stuck atomic.Bool
 	// durable holds each group's record in the last checkpoint. It is copy-on-write.
 	durableMu sync.RWMutex
 	durable   map[record.ShardID]checkpoint.Group
 
-	// rewriting serializes rewrite and compaction steps.
+	// The mutex s.rewriting serializes rewrite and compaction steps.
 	rewriting   sync.Mutex
 	nextSegment atomic.Uint64
 	job         *job
 	cleaning    *cleaning
 	inspection  *inspection
-	cleanFirst  bool // it is compaction's turn
+	cleanFirst  bool // compaction runs next, before another rewrite
 	surveyed    atomic.Bool
 	wake        chan struct{}
 
 	damaged  damagedFiles
 	scrubber scrubber
 	walFrom  atomic.Uint64 // the first WAL file that recovery would read
-	opened   uint64        // ns since the Unix epoch; see CompactionEpoch
+	opened   uint64        // time of Open, in Unix ns; see CompactionEpoch
 }
 
 // Open opens or creates the data directory and recovers it: the checkpoint,
@@ -214,7 +215,7 @@ func (s *Store) die(cause error) error {
 	return s.Err()
 }
 
-// Log returns a group's Raft log, which exists for every group.
+// Log returns a group's Raft log. It creates an empty log for an unknown group.
 func (s *Store) Log(g record.ShardID) *Log {
 	s.groupsMu.RLock()
 	l := s.groups[g]

@@ -124,8 +124,8 @@ func (x *simple) put(n, size int, ts int64, partitions ...record.PartitionID) {
 	x.s.AddRuns(0, x.last, runs)
 }
 
-// testBatch has n records with timestamps from ts on and values of size bytes
-// that begin with their number in the batch.
+// testBatch returns a batch of n records with timestamps from ts on. Each value has size bytes
+// and starts with the record's number in the batch.
 func testBatch(tb testing.TB, n, size int, ts int64) []byte {
 	tb.Helper()
 	var b record.Builder
@@ -149,7 +149,8 @@ func (x *simple) checkpoint() {
 	}
 }
 
-// read reads all from an offset on and returns the offsets of the batches.
+// read reads a partition from an offset to its end, and returns the base offsets of the
+// batches.
 func (x *simple) read(p record.PartitionID, from record.Offset) (bases []record.Offset) {
 	x.tb.Helper()
 	r := Result{Lasting: true}
@@ -393,7 +394,7 @@ func TestSharedBodiesAreWrittenOnce(t *testing.T) {
 	for range 40 {
 		x.put(4, 1000, 0, 1, 2, 3, 4, 5)
 	}
-	x.put(1, 30_000, 0, 1) // pushes the others out of the tail and of the active file
+	x.put(1, 30_000, 0, 1) // moves earlier records out of the cache and the active file
 	x.put(1, 30_000, 0, 1)
 	x.checkpoint()
 	for {
@@ -418,7 +419,7 @@ func TestSharedBodiesAreWrittenOnce(t *testing.T) {
 	}
 }
 
-// A drained queue's files go back to the pool without a second write.
+// A drained queue's files return to the WAL's pool without being rewritten.
 func TestDrainedFilesAreFreedUnwritten(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 32 << 10, TailBytes: 1})
 	defer x.s.Close()

@@ -38,8 +38,8 @@ func (w *window) reset() {
 
 func (w *window) body(it *item) []byte { return w.buf[it.buf : it.buf+int(it.run.Len)] }
 
-// add adds a run. Shared bodies listed in moved are not read again. Once moved is full,
-// further shared bodies are copied for each partition.
+// add adds a run to the window. Shared bodies that are already in the map moved are not read
+// again. Once that map is full, further shared bodies are copied for each partition.
 func (w *window) add(it *item, moved map[bodyKey]uint32) {
 	it.buf = w.bytes
 	here := false

@@ -1,7 +1,8 @@
 package cache
 
-// SetLimit bounds the budget, though not below Options.Least. Memory beyond it is returned
-// to the system before SetLimit returns, except for chunks that are held.
+// SetLimit sets the upper bound of the budget, which is never below Options.Least. Memory above
+// the limit is returned to the system before SetLimit returns, except for chunks that callers
+// still hold.
 func (c *Cache) SetLimit(bytes int64) {
 	c.mu.Lock()
 	c.limit = max(bytes, c.o.Least)
@@ -16,8 +17,8 @@ func (c *Cache) SetLimit(bytes int64) {
 	evictAll(gone)
 }
 
-// Want raises the budget to at least bytes at once, unless that is beyond the limit. The
-// writer then faults the memory in as it needs it.
+// Want raises the budget to at least bytes immediately, unless bytes exceeds the limit. Unlike
+// with Grow, the WAL's writer then takes the page faults as it uses the new memory.
 func (c *Cache) Want(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

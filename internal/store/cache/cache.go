@@ -12,13 +12,13 @@ import (
 type Options struct {
 	// Least is the smallest budget, in bytes, whatever the limit.
 	Least int64
-	// FileSize is the usual size of a WAL file in bytes, which bounds that of a chunk; 0
-	// for no bound.
+	// FileSize is the usual size of a WAL file in bytes. It bounds the chunk size; 0 means no
+	// bound.
 	FileSize int64
-	// OffHeap maps chunks from the operating system. They are most of a busy server's
-	// memory, and the garbage collector would let the heap grow to twice that. Without it
-	// they are on the Go heap, where an abandoned cache does not leak, and are overwritten
-	// when freed, which exposes a use after Release.
+	// OffHeap maps chunks directly from the operating system. Chunks are most of a busy
+	// server's memory, and the garbage collector would let the heap grow to twice their size.
+	// Without OffHeap, chunks are on the Go heap, where an abandoned cache does not leak, and
+	// they are overwritten when freed, which exposes a use after Release.
 	OffHeap bool
 }
 
@@ -34,8 +34,8 @@ type Cache struct {
 	limit  int64
 	budget int64
 	open   *Chunk   // being written; nil if evicted
-	filled []*Chunk // completed since the last Trim; not evictable until the next
-	chunks []*Chunk // the other complete ones, by file and offset
+	filled []*Chunk // completed since the last Trim; not evictable before the next Trim
+	chunks []*Chunk // all other complete chunks, sorted by file and offset
 	size   int64    // total memory of chunks, in bytes
 	spare  [][]byte // free buffers of chunkSize
 	closed bool
@@ -51,9 +51,9 @@ func New(o Options) *Cache {
 	return &Cache{o: o, chunkSize: int(size), crowded: make(chan struct{}, 1), limit: o.Least, budget: o.Least}
 }
 
-// Begin completes the open chunk and returns the next one, held for the caller. It begins
-// at offset base of a WAL file and has room for need bytes. Only Trim and Clear evict a
-// chunk before it has been through a Trim.
+// Begin completes the open chunk and returns a new open chunk, held for the caller. The new
+// chunk starts at offset base of a WAL file and has room for need bytes. Until the next Trim,
+// only Trim and Clear can evict a chunk that Begin has completed.
 func (c *Cache) Begin(wal uint64, base int64, need int) *Chunk {
 	next := c.newChunk(File{WAL: wal}, base, need)
 	next.state.Store(1)
@@ -75,8 +75,8 @@ func (c *Cache) insert(chunks ...*Chunk) {
 	}
 }
 
-// Trim evicts the oldest chunks until the rest is within the budget. The writer calls it
-// when all that it has appended is written.
+// Trim evicts the oldest chunks until the rest is within the budget. The WAL's writer calls it
+// once all appended bytes are written to the file.
 func (c *Cache) Trim() {
 	c.mu.Lock()
 	c.insert(c.filled...)
@@ -97,8 +97,9 @@ func (c *Cache) Trim() {
 	}
 }
 
-// cutOldest removes complete chunks until at most keep bytes remain. The caller holds
-// c.mu, and evicts them after unlocking it: unmapping must not block the writer.
+// cutOldest removes and returns the oldest complete chunks until at most keep bytes remain. The
+// caller holds c.mu, and evicts the returned chunks after unlocking c.mu, because unmapping
+// must not block the writer.
 func (c *Cache) cutOldest(keep int64) []*Chunk {
 	n := 0
 	for size := c.size; n < len(c.chunks) && size > keep; n++ {
@@ -170,8 +171,8 @@ func (c *Cache) Drop(f File) {
 	evictAll(gone)
 }
 
-// Clear evicts all chunks, returns all free memory to the system and resets the budget.
-// All that was appended to the open chunk must be written.
+// Clear evicts all chunks, returns all free memory to the system and resets the budget. All
+// bytes appended to the open chunk must already be written to the file.
 func (c *Cache) Clear() {
 	c.mu.Lock()
 	c.budget = c.o.Least
@@ -189,7 +190,7 @@ func (c *Cache) Clear() {
 	c.unmapAll(spare)
 }
 
-// Close is Clear, after which no memory is kept for reuse. Chunks that are held stay
+// Close is like Clear, and also stops keeping freed memory for reuse. Chunks that are held stay
 // valid until they are released.
 func (c *Cache) Close() {
 	c.mu.Lock()
@@ -198,8 +199,8 @@ func (c *Cache) Close() {
 	c.Clear()
 }
 
-// Tail returns the oldest WAL file among the newest Options.Least bytes; false if the
-// cache is empty.
+// Tail returns the oldest WAL file that has data within the newest Options.Least bytes of the
+// cache. ok is false if the cache is empty.
 func (c *Cache) Tail() (wal uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -76,7 +76,7 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// The memory of a dropped file is used again, unless the limit falls.
+// The memory of a dropped file is reused, unless the cache's limit is lowered.
 func TestDrop(t *testing.T) {
 	c := New(Options{Least: least})
 	c.SetLimit(100 * chunk)
@@ -124,8 +124,8 @@ func TestCopyAge(t *testing.T) {
 	}
 }
 
-// The writer's chunks are not evicted before it calls Trim, whatever other goroutines do
-// meanwhile.
+// The writer's chunks are not evicted before the writer calls Trim, whatever other goroutines
+// do concurrently.
 func TestUntrimmedChunksStay(t *testing.T) {
 	c := New(Options{Least: least})
 	large := c.Begin(1, 0, 2*least)

@@ -7,8 +7,8 @@ import (
 
 // File names a data file, and orders files by the age of their records.
 type File struct {
-	// WAL is the number of a WAL file. For a level 1 file it is the number of the newest
-	// WAL file that it was made from.
+	// WAL is the number of a WAL file. For a level 1 file it is the number of the newest WAL
+	// file that was rewritten into it.
 	WAL uint64
 	// Segment is the number of a level 1 file, 0 for a WAL file.
 	Segment uint64
@@ -30,7 +30,7 @@ type Chunk struct {
 	mem   []byte
 	n     int // used bytes of mem; owned by the writer while open
 
-	// state is the reference count, plus evicted after eviction.
+	// Chunk.state is the reference count. Eviction adds the constant evicted to it.
 	state atomic.Int64
 }
 
@@ -66,8 +66,8 @@ func (c *Chunk) Release() {
 	}
 }
 
-// Bytes returns the n bytes at file offset off, which must be in the chunk. The caller
-// must hold it.
+// Bytes returns the n bytes at file offset off, which must be in the chunk. The caller must
+// hold the chunk.
 func (c *Chunk) Bytes(off int64, n int) []byte {
 	if int32(c.state.Load()) <= 0 {
 		panic("cache: Bytes of a chunk that is not held")
@@ -98,8 +98,8 @@ func (c *Chunk) Base() int64 { return c.base }
 // Len returns how many bytes were appended.
 func (c *Chunk) Len() int { return c.n }
 
-// Buffer returns all of the chunk's memory. What lies beyond Len is arbitrary, and the
-// writer may change it.
+// Buffer returns all of the chunk's memory. The bytes beyond Len are arbitrary, and the writer
+// may change them.
 func (c *Chunk) Buffer() []byte { return c.mem }
 
 // Fits reports whether n more bytes can be appended: there is room, and the chunk is not

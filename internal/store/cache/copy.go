@@ -12,7 +12,8 @@ type Copy struct {
 // if the file is abandoned.
 func (c *Cache) NewCopy(f File) *Copy { return &Copy{cache: c, file: f} }
 
-// Append copies the body at offset off of the file, which is where the previous one ends.
+// Append copies a body that lies at offset off of the file. It must directly follow the
+// previously appended body.
 func (w *Copy) Append(off int64, body []byte) {
 	if w.chunk == nil || !w.chunk.Fits(len(body)) {
 		w.Flush()
@@ -21,7 +22,7 @@ func (w *Copy) Append(off int64, body []byte) {
 	w.chunk.Append(body)
 }
 
-// Flush makes what was appended available to Find, budget permitting.
+// Flush makes the appended bodies available to Find, if the cache's budget has room for them.
 func (w *Copy) Flush() {
 	k, c := w.chunk, w.cache
 	if k == nil {

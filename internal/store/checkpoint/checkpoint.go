@@ -35,7 +35,8 @@ type GroupCut struct {
 	Group
 	// Pages are the changed pages. They must be empty if Staged is set.
 	Pages []Page
-	// Staged, if not nil, is finished and replaces all of the group's pages.
+	// Staged, if not nil, replaces all of the group's pages. Staged.Finish must have been
+	// called.
 	Staged *Staged
 }
 
@@ -53,7 +54,7 @@ type File struct {
 	// Gen is the run index's version, Digest its checksum.
 	Gen    uint32
 	Digest uint32
-	// Final says that the index holds all runs the file will ever have.
+	// Final is set if the index holds all runs that the file will ever have.
 	Final bool
 	// Moved lists the indexed runs that compaction has moved or removed.
 	Moved []Moved
@@ -66,7 +67,8 @@ type Moved struct {
 	From, Below record.Offset
 }
 
-// MovedBelow returns the first valid offset of a span that starts at first.
+// MovedBelow returns the first offset that is still valid in this file for a span that starts
+// at offset first, skipping the runs that Moved invalidates.
 func (f *File) MovedBelow(p record.PartitionID, level uint8, first record.Offset) record.Offset {
 	for i := range f.Moved {
 		if m := &f.Moved[i]; m.Partition == p && m.Priority == level && first >= m.From && first < m.Below {
@@ -99,7 +101,7 @@ type State struct {
 	Partitions []Partition
 	// WALFrom is the first WAL file that recovery reads.
 	WALFrom uint64
-	// NextSegment is a number above those of all level 1 files.
+	// NextSegment is greater than the number of every level 1 file.
 	NextSegment uint64
 	// End is a position up to which the WAL was durable.
 	End End

@@ -10,11 +10,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// The keyspaces; that of the pages sorts last. Numbers in keys are big-endian,
-// so that they sort.
+// The first bytes of the keys. The pages' keys sort last. Numbers in keys are big-endian, so
+// that they sort numerically.
 const (
 	keyBounds    = 'b' // WALFrom, NextSegment
-	keyCut       = 'c' // the number of the cut
+	keyCut       = 'c' // the checkpoint's sequence number
 	keyEnd       = 'e' // End
 	keyMeta      = 'm' // Meta
 	keyGroup     = 'g' // group → Group
@@ -67,7 +67,8 @@ func appendBounds(walFrom, nextSegment uint64) []byte {
 	return binary.AppendUvarint(b, nextSegment)
 }
 
-// cutKey returns the key of cut n. Each cut writes its own key and deletes the previous cut's.
+// cutKey returns the key that marks checkpoint number n. Each checkpoint writes its own key and
+// deletes the previous checkpoint's key.
 func cutKey(n uint64) []byte { return binary.BigEndian.AppendUint64([]byte{keyCut}, n) }
 
 func appendEnd(e End) []byte {
@@ -123,7 +124,7 @@ type value struct {
 	bad bool
 }
 
-// open checks the version.
+// open returns a decoder for a stored value, after checking its version byte.
 func open(b []byte) *value {
 	v := &value{b: b}
 	if v.byte() != valueVersion {

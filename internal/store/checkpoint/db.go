@@ -21,8 +21,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// ErrFailed reports that the database could not write: what it holds is
-// unknown until it is opened again.
+// ErrFailed reports that a write to the database failed. Its contents are unknown until it is
+// reopened.
 var ErrFailed = errors.New("the checkpoint database has failed")
 
 // ErrMissing reports that there is no database where there must be one.
@@ -47,7 +47,7 @@ func IsDamage(err error) bool {
 type DB struct {
 	db  *pebble.DB
 	log *logger
-	cut uint64 // the number of the latest cut
+	cut uint64 // sequence number of the latest checkpoint
 
 	dir     string
 	options *pebble.Options
@@ -71,8 +71,8 @@ func openDB(fs vfs.FS, dir string, l *slog.Logger, more func(*pebble.Options)) (
 		FormatMajorVersion: writtenFormat,
 		Logger:             d.log,
 	}
-	// By default Pebble treats corruption as fatal on whichever goroutine finds it.
-	// Readers get the error anyway.
+	// By default Pebble treats corruption as fatal on whichever goroutine finds it. Fail the
+	// database instead; the read that found the corruption returns the error in any case.
 	o.EventListener = &pebble.EventListener{
 		DataCorruption: func(i pebble.DataCorruptionInfo) {
 			d.log.fail(fmt.Errorf("%w: %s: %w", ErrFailed, i.Path, i.Details))
@@ -83,7 +83,8 @@ func openDB(fs vfs.FS, dir string, l *slog.Logger, more func(*pebble.Options)) (
 	defer o.Cache.Unref()
 	o.Experimental.CompactionScheduler = newScheduler(d.log)
 	o.CompactionConcurrencyRange = func() (int, int) { return 1, 1 }
-	// This makes an ingested cut durable through the manifest alone, without Pebble's WAL.
+	// This makes an ingested checkpoint durable through the manifest alone, without Pebble's
+	// WAL.
 	o.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	o.EnsureDefaults()
 	d.options = o
@@ -155,8 +156,8 @@ func (d *DB) Close() error {
 	return nil
 }
 
-// Commit makes a cut durable, all of it or nothing. It returns the bytes written, without
-// those of staged pages.
+// Commit makes a checkpoint durable, atomically. It returns the number of bytes written,
+// excluding staged pages.
 func (d *DB) Commit(c *Cut) (written int, err error) {
 	if err := d.log.failure(); err != nil {
 		return 0, err
@@ -166,8 +167,8 @@ func (d *DB) Commit(c *Cut) (written int, err error) {
 	if c.Meta != nil {
 		set([]byte{keyMeta}, appendMeta(c.Meta))
 	}
-	// Each cut deletes the previous cut's number. If a Pebble log with intermediate cuts
-	// is lost, two numbers remain.
+	// Each checkpoint deletes the key with the previous checkpoint's number. If a Pebble log
+	// with intermediate checkpoints is lost, two such keys remain, which findCut detects.
 	_ = b.Delete(cutKey(d.cut), nil)
 	set(cutKey(d.cut+1), []byte{valueVersion})
 	set([]byte{keyBounds}, appendBounds(c.WALFrom, c.NextSegment))
@@ -236,7 +237,8 @@ func (d *DB) Load() (*State, error) {
 	return s, nil
 }
 
-// findCut loads the latest cut's number and checks that it is the only one.
+// findCut loads the latest checkpoint's number. It returns ErrMixed if the database holds more
+// than one such number.
 func (d *DB) findCut() error {
 	return d.scan([]byte{keyCut}, []byte{keyCut + 1}, func(k, _ []byte) error {
 		if len(k) != 9 || d.cut != 0 {
@@ -278,8 +280,8 @@ func (s *State) add(k, v []byte) (err error) {
 	return err
 }
 
-// Pages walks over a group's pages in the order of their keys, all of one
-// checkpoint. The slices are valid only during the call of yield.
+// Pages calls yield for a group's pages in key order. All pages come from the same checkpoint.
+// The slices are valid only during the call of yield.
 func (d *DB) Pages(g record.ShardID, yield func(key, value []byte) error) error {
 	prefix := pagePrefix(g)
 	return d.scan(prefix, pageEnd(g), func(k, v []byte) error { return yield(k[len(prefix):], v) })
@@ -338,7 +340,7 @@ type logger struct {
 	failed chan struct{} // closed with the first fatal error
 	exited chan struct{} // closed when a goroutine of Pebble's has been ended
 	once   sync.Once     // closes exited
-	// opening is set while pebble.Open runs, ingesting while Ingest does.
+	// logger.opening is set while pebble.Open runs, and logger.ingesting while Ingest runs.
 	opening, ingesting atomic.Bool
 
 	mu  sync.Mutex
@@ -363,10 +365,10 @@ func (l *logger) Errorf(format string, args ...any) {
 	l.l.Error("checkpoint database: " + fmt.Sprintf(format, args...))
 }
 
-// background handles errors of Pebble's background work. Once the database has failed
-// it ends the goroutine, because Pebble would retry a damaged table in a tight loop. A
-// failing disk, and a full one during Open, count as failures for the same reason, and so
-// does any error during Ingest, which waits for a flush.
+// background handles errors of Pebble's background work. Once the database has failed, it ends
+// the calling goroutine, because Pebble would retry a damaged table in a tight loop. For the
+// same reason, these errors fail the database: a disk error, a full disk during Open, and any
+// error during Ingest, which waits for a flush.
 func (l *logger) background(err error) {
 	failing := errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS)
 	if failing || l.opening.Load() && osfs.IsFull(err) || l.ingesting.Load() {

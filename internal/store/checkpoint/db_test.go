@@ -129,8 +129,8 @@ func TestRemovedAndForgotten(t *testing.T) {
 	}
 }
 
-// After a crash between two commits, the database holds exactly the first cut or exactly the
-// second.
+// After a crash between two commits, the database holds exactly the first checkpoint or exactly
+// the second.
 func TestACutIsAllOrNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")
@@ -223,8 +223,8 @@ func FuzzValues(f *testing.F) {
 	})
 }
 
-// Pebble switches logs when its memtable is full. Whichever operation on the old
-// or the new one fails, Commit must return.
+// Pebble switches logs when its memtable is full. Commit must return, whichever operation on
+// the old or the new log fails.
 func TestAFailureWhileLogsAreSwitched(t *testing.T) {
 	large := &Cut{Groups: []GroupCut{{Group: Group{ID: 1}, Pages: []Page{{Key: []byte("k"), Value: make([]byte, memTableBytes/4)}}}}}
 	for nth := int32(1); nth <= 16; nth++ {
@@ -252,8 +252,8 @@ func TestAFailureWhileLogsAreSwitched(t *testing.T) {
 	}
 }
 
-// A fatal error that ends a goroutine of Pebble's must not leave the caller
-// waiting for it: as when a flush fails while the database is being opened.
+// A fatal error that ends one of Pebble's goroutines must not leave the caller waiting for that
+// goroutine. This happens when a flush fails while the database is being opened.
 func TestAFatalErrorInTheBackgroundEndsTheWait(t *testing.T) {
 	d := &DB{log: newLogger(quiet)}
 	never := make(chan struct{})
@@ -288,8 +288,8 @@ func TestBackgroundWorkEndsWithTheDatabase(t *testing.T) {
 	}
 }
 
-// With an older manifest, Pebble accepts old tables and new logs as consistent although cuts
-// between them are missing. Open must detect that.
+// With an older manifest, Pebble accepts old tables and new logs as consistent, although the
+// checkpoints between them are missing. Open must detect that.
 func TestAPartOfAnotherMoment(t *testing.T) {
 	fs := crashfs.New()
 	var moments []*crashfs.FS

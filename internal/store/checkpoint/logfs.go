@@ -8,8 +8,8 @@ import (
 )
 
 // logFS fails the database when a file of Pebble's write-ahead log cannot be created or
-// written, and keeps the error from Pebble. Pebble panics if that happens while it switches
-// to a new log, and its deferred unlock turns the panic into a crash of the process.
+// written, and hides the error from Pebble. Pebble panics if it sees such an error while it
+// switches to a new log, and its deferred unlock turns the panic into a crash of the process.
 type logFS struct {
 	vfs.FS
 	log *logger
@@ -47,7 +47,8 @@ func (fs logFS) Rename(old, name string) error {
 	return err
 }
 
-// OpenDir watches the directory too, because a new log's name is synced there.
+// OpenDir intercepts errors on the directory too, because Pebble syncs the directory after
+// creating a new log.
 func (fs logFS) OpenDir(name string) (vfs.File, error) {
 	f, err := fs.FS.OpenDir(name)
 	if err != nil {

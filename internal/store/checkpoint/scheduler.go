@@ -6,9 +6,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// scheduler runs one compaction at a time, and none after a failure, when the same one
-// would be retried forever. Pebble's default scheduler polls ten times a second; this
-// one acts only on requests and completions.
+// scheduler runs one Pebble compaction at a time. It runs none after the database has failed,
+// because the failing compaction would be retried forever. Pebble's default scheduler polls ten
+// times a second; this one acts only on requests and completions.
 type scheduler struct {
 	log *logger
 	db  pebble.DBForCompaction // lock order: db's locks, then mu
@@ -17,7 +17,7 @@ type scheduler struct {
 	running bool // a compaction is running, or Done is starting one
 	refused bool // a request was refused and must be retried
 	closed  bool
-	asking  int // calls of db under way
+	asking  int // number of calls into db in progress
 	idle    *sync.Cond
 }
 

@@ -16,12 +16,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// stagedPrefix begins the names of the tables that are not part of the database yet.
+// stagedPrefix is the name prefix of table files that are not part of the database yet.
 const stagedPrefix = "STAGED-"
 
-// Staged holds all pages of a group in a table file outside the database. Committing a cut that
-// refers to it replaces the group's pages without loading them into memory. It is not safe for
-// concurrent use.
+// Staged holds all pages of a group in a table file outside the database. Committing a
+// checkpoint that refers to it replaces the group's pages without loading them into memory. It
+// is not safe for concurrent use.
 type Staged struct {
 	d    *DB
 	fs   vfs.FS
@@ -31,8 +31,9 @@ type Staged struct {
 	err  error           // error from completing the table
 }
 
-// Stage begins an empty set of pages. fs is the database's file system, and may fail on a
-// full disk where the database would wait. Call Remove when done, also after a Commit.
+// Stage creates an empty set of staged pages. fs must be the file system that holds the
+// database, but unlike the database's own it may return an error on a full disk instead of
+// waiting. Call Remove when done, even after a Commit.
 func (d *DB) Stage(fs vfs.FS, g record.ShardID) (*Staged, error) {
 	path, w, err := d.createTable(fs)
 	if err != nil {
@@ -121,7 +122,7 @@ func (d *DB) openTable(fs vfs.FS, path string) (*sstable.Reader, error) {
 // Remove deletes the table's file unless a Commit has taken it. If that fails, the next
 // Open deletes it.
 func (s *Staged) Remove() {
-	_ = s.Finish() // it closes the file
+	_ = s.Finish() // Finish closes the file
 	_ = s.fs.Remove(s.path)
 }
 

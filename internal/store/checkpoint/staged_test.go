@@ -55,8 +55,8 @@ func TestStagedKeysMustAscend(t *testing.T) {
 	}
 }
 
-// A cut's other changes have the same effect with and without staged pages, even if the cut
-// sets and deletes the same key.
+// A checkpoint's other changes have the same effect with and without staged pages, even if the
+// checkpoint sets and deletes the same key.
 func TestIngestedCutEqualsBatch(t *testing.T) {
 	load := func(staged bool) *State {
 		fs := vfs.NewMem()

@@ -19,8 +19,8 @@ var errChanged = errors.New("its checksum is wrong")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// fileKind is a kind of file of which the next Open reads the latest one. Pebble writes a new
-// one of each kind whenever it opens the database.
+// fileKind is a kind of Pebble file, such as a log or manifest. Open reads only the latest file
+// of each kind, and Pebble writes a new file of each kind whenever it opens the database.
 type fileKind int
 
 const (
@@ -32,7 +32,8 @@ const (
 )
 
 // writtenFiles holds the length and checksum of the latest file of each kind. Pebble's own
-// checksums would not do: its reader takes damage near the end of a log for a torn write.
+// checksums are not enough, because its reader mistakes damage near the end of a log for a torn
+// write.
 type writtenFiles struct {
 	mu     sync.Mutex
 	latest [fileKinds]*writtenFile
@@ -93,7 +94,7 @@ func (f trackedFile) Write(p []byte) (int, error) {
 	crc := crc32.Update(f.written.crc, castagnoli, p) // Write may modify p
 	f.mu.Unlock()
 	n, err := f.File.Write(p)
-	if err == nil { // otherwise the database fails
+	if err == nil { // after an error the database fails anyway
 		f.mu.Lock()
 		f.written.size, f.written.crc = f.written.size+int64(n), crc
 		f.mu.Unlock()
@@ -114,7 +115,7 @@ func (d *DB) Verify(pace func(bytes int64) bool) (replaced string, err error) {
 	for _, kind := range []fileKind{logKind, manifestKind, optionsKind} {
 		f := d.written.get(kind)
 		switch err := d.verifyWritten(f); {
-		case err == nil, d.written.get(kind).path != f.path: // Pebble has replaced it meanwhile
+		case err == nil, d.written.get(kind).path != f.path: // intact, or Pebble replaced it during the check
 		case kind == logKind && IsDamage(err):
 			if err := d.guard(func() error { _, err := d.db.AsyncFlush(); return err }); err != nil {
 				return "", fmt.Errorf("replacing %s: %w", f.path, err)
@@ -177,7 +178,7 @@ func (d *DB) verifyTables(pace func(bytes int64) bool) error {
 			if err != nil {
 				return err
 			}
-			if slices.Contains(now, t) { // else a compaction has removed it
+			if slices.Contains(now, t) { // otherwise a compaction has removed the table
 				return fmt.Errorf("verifying %s: %w", t.path, found)
 			}
 		}

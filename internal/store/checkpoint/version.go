@@ -15,9 +15,9 @@ import (
 // only in a release whose notes say that downgrading is impossible.
 const writtenFormat = pebble.FormatValueSeparation
 
-// Format returns the version of Pebble's files in a directory, 0 if there is none, and the
-// highest that this program can open. It changes nothing, and leaves it to Open to find
-// out what is damaged or missing.
+// Format returns the format version of Pebble's files in a directory (0 if there is no
+// database), and the highest version that this program can open. It changes nothing. Damaged or
+// missing files are left for Open to detect.
 func Format(fs vfs.FS, dir string) (found, known int, err error) {
 	text, err := atomicfs.ReadMarker(fs, dir, "format-version")
 	if err != nil && !oserror.IsNotExist(err) {

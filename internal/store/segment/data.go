@@ -21,7 +21,8 @@ type DataWriter struct {
 	err  error
 }
 
-// writeBuffers recycles the buffers of finished writers: many files are much smaller than one.
+// writeBuffers recycles the buffers of finished writers, because many files are much smaller
+// than one buffer.
 var writeBuffers = sync.Pool{New: func() any { return new([writeBuffer]byte) }}
 
 // CreateData creates level 1 data file num at path, which must not be in use.
@@ -36,8 +37,8 @@ func CreateData(fs vfs.FS, path string, num uint64) (*DataWriter, error) {
 	return w, nil
 }
 
-// Append adds a body and returns its position in the file. The bytes are
-// copied. An error is kept for Finish.
+// Append adds a body and returns its position in the file. The bytes are copied. Finish reports
+// any write error.
 func (w *DataWriter) Append(body []byte) uint32 {
 	pos := uint32(w.off)
 	w.off += int64(len(body))
@@ -82,5 +83,5 @@ func (w *DataWriter) Finish() (size int64, crc uint32, err error) {
 	return w.off, w.crc, nil
 }
 
-// Abort closes the file and leaves it to be removed.
+// Abort closes the file. The caller must remove it.
 func (w *DataWriter) Abort() { _ = w.f.Close() }

@@ -2,7 +2,7 @@ package segment
 
 import "fmt"
 
-// DamageError reports bytes of a file that are not what was written.
+// DamageError reports bytes of a file that differ from the bytes written.
 type DamageError struct {
 	Path   string
 	Offset int64 // where the damaged part begins, in bytes

@@ -63,9 +63,8 @@ type section struct {
 	crc uint32
 }
 
-// footer ends an index file. Its checksum covers the sections' checksums, and
-// the table section holds those of the blocks, so that it stands for the whole
-// file.
+// footer ends an index file. Its checksum covers the sections' checksums, and the table section
+// holds the blocks' checksums, so the footer's checksum indirectly covers the whole file.
 type footer struct {
 	header
 	table, spans section
@@ -124,8 +123,8 @@ func blockCRC(num uint64, block int, b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(seed[:], castagnoli), castagnoli, b)
 }
 
-// appendRun encodes r as differences to the run before it in the block, which
-// is the zero Run at its beginning.
+// appendRun encodes r as differences from prev, the previous run in the block. For the first
+// run of a block, prev is the zero Run.
 func appendRun(dst []byte, prev, r *Run) []byte {
 	dst = binary.AppendUvarint(dst, uint64(r.Partition-prev.Partition))
 	dst = append(dst, r.Priority, byte(r.Flags))

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// IndexInfo is what a checkpoint remembers of a run index.
+// IndexInfo describes a finished run index, for the checkpoint.
 type IndexInfo struct {
 	Size   int64  // of the index file, in bytes
 	Digest uint32 // covers the whole index file
@@ -47,7 +47,8 @@ func CreateIndex(fs vfs.FS, path string, level uint8, num uint64) (*IndexWriter,
 	return w, nil
 }
 
-// write leaves the error to bufio.Writer, which keeps it for Finish.
+// write appends b to the file. It ignores errors, because bufio.Writer keeps the first error
+// and Finish reports it.
 func (w *IndexWriter) write(b []byte) {
 	n, _ := w.w.Write(b)
 	w.off += uint64(n)
@@ -90,8 +91,8 @@ func (w *IndexWriter) AddOf(r *Run, records int64) {
 	}
 }
 
-// Cut makes the next run begin a span of its own, because runs that lie in
-// another file come between it and the last.
+// Cut makes the next run start a new span. Call it when runs in another file come between the
+// previous run and the next.
 func (w *IndexWriter) Cut() { w.cut = true }
 
 func (w *IndexWriter) endBlock() {
@@ -145,5 +146,5 @@ func (w *IndexWriter) section(b []byte) section {
 	return s
 }
 
-// Abort closes the file and leaves it to be removed.
+// Abort closes the file. The caller must remove it.
 func (w *IndexWriter) Abort() { _ = w.f.Close() }

@@ -72,7 +72,7 @@ func openIndex(fs vfs.FS, path string) (*Index, []Span, error) {
 	if size < headerSize+footerSize {
 		return nil, nil, damaged(path, size, "the file is too short to be a run index")
 	}
-	// One read usually fetches everything that is needed.
+	// One read of the file's end usually fetches both the footer and the spans.
 	tail := make([]byte, min(size, 8<<10))
 	at := size - int64(len(tail))
 	if err := c.readAt(path, tail, at); err != nil {
@@ -229,8 +229,8 @@ func (r *Reader) Seek(x *Index, s *Span, from record.Offset) (*Cursor, error) {
 	return c, nil
 }
 
-// Scan returns a cursor at the first run of a span that will be read whole: it
-// leaves the cache alone.
+// Scan returns a cursor at the first run of a span, for a caller that reads the whole span. The
+// cursor does not add blocks to the cache.
 func (r *Reader) Scan(x *Index, s *Span) (*Cursor, error) {
 	c, err := r.Seek(x, s, s.First)
 	if err == nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// RunFlags say what kind of records a run holds.
+// RunFlags describe the kind of records in a run.
 type RunFlags uint8
 
 const (
@@ -14,8 +14,8 @@ const (
 	Control RunFlags = 1 << iota
 	// Transactional marks a run written within a transaction.
 	Transactional
-	// ExplicitIDs marks records whose ids were given by the client and lie in
-	// the records themselves, so that FirstID holds for the first one only.
+	// ExplicitIDs marks a run whose entry ids were chosen by the client and are stored in the
+	// records themselves. FirstID is then valid for the first record only.
 	ExplicitIDs
 	// Shared marks a run whose body other partitions' runs point to as well.
 	// The store sets it.
@@ -40,8 +40,8 @@ type Run struct {
 	MaxTimestamp int64
 	// FirstID is the entry id of the first record; each following record increments Seq.
 	FirstID record.EntryID
-	// Pos and Len locate the body, in bytes: within the data of its entry when
-	// given to the store, within its file afterwards.
+	// Pos and Len locate the body, in bytes. In a run passed to the store, Pos is relative to
+	// the data of its Raft entry. In a stored run, it is relative to the file.
 	Pos, Len uint32
 }
 

@@ -6,7 +6,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// The chain equals the checksum of all bodies, whether or not their checksums were precomputed.
+// A file's chained checksum equals the checksum of all its bodies, whether or not the bodies'
+// checksums were precomputed.
 func TestChainIsTheChecksumOfBodies(t *testing.T) {
 	l, _ := open(t, testOptions(vfs.NewMem(), 1))
 	defer l.Close()

@@ -161,7 +161,7 @@ func (w *world) act() {
 	}
 }
 
-// free moves the checkpoint and frees what lies before it.
+// free advances the simulated checkpoint and frees the files before it.
 func (w *world) free() {
 	active := w.l.Active()
 	if active <= w.from {
@@ -200,7 +200,7 @@ func (w *world) reopen() {
 	o.From = w.from
 	o.PoolTarget, o.PoolMax = 3, 4
 	if w.seed%2 == 0 {
-		o.Salt = zeroReader{} // file numbers alone must tell stale frames apart
+		o.Salt = zeroReader{} // equal salts: only file numbers identify stale frames
 	}
 	l, got, err := tryOpen(o)
 	if err != nil {

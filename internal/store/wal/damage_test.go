@@ -17,15 +17,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// small builds a WAL of three files with hard states, a large frame and recycled bytes. With
-// mark, all of it is known to be durable; without, all but the last batch.
+// small builds a WAL of three files with hard states, a large frame and stale bytes from
+// recycled files. If mark is set, the WAL ends with a durability mark, so all frames are known
+// to be durable. Otherwise the last batch is not.
 func small(t *testing.T, mark bool) (fs *crashfs.FS, frames []seen, last int) {
 	t.Helper()
 	fs = crashfs.New()
 	o := testOptions(fs, 1)
 	o.FileSize = MinFileSize
 	l, _ := open(t, o)
-	for i := range 5 { // dirty files for the pool
+	for i := range 5 { // leave files with stale bytes in the pool
 		write(t, l, entry(9, record.Index(i+1), strings.Repeat("stale", 1500)))
 	}
 	old := l.Active()
@@ -328,9 +329,9 @@ func TestSyncThatFailedIsNotTrusted(t *testing.T) {
 	}
 }
 
-// The later frames of a torn write may survive without the first. If the first is then
-// rewritten identically, the stale frames would continue it validly, but they must not
-// reappear.
+// The later frames of a torn write may survive while its first frame is lost. If the first
+// frame is then rewritten identically, the stale frames after it would look valid, but recovery
+// must not return them.
 func TestTornFramesDoNotComeBack(t *testing.T) {
 	fs := crashfs.New()
 	l, _ := open(t, testOptions(fs, 1))
@@ -342,8 +343,8 @@ func TestTornFramesDoNotComeBack(t *testing.T) {
 	}
 	l.Close()
 	fs.Damage(path(1), func(b []byte) []byte {
-		clear(b[5*pageSize:])           // without the mark
-		clear(b[pageSize : 2*pageSize]) // and without the first frame
+		clear(b[5*pageSize:])           // erase the durability mark
+		clear(b[pageSize : 2*pageSize]) // and the first frame
 		return b
 	})
 	for i := 0; i < len(frames); i += 2 {

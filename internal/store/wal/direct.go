@@ -33,8 +33,8 @@ func Aligned(p []byte) bool {
 // Direct reports whether ReadDirect uses direct I/O.
 func (l *Log) Direct() bool { return l.direct != nil }
 
-// ReadDirect is ReadAt with direct I/O, which is cheaper for large one-time reads. It
-// falls back to ReadAt if direct I/O is unavailable or p and off are not page-aligned.
+// ReadDirect is like ReadAt, but uses direct I/O, which is cheaper for large one-time reads. It
+// falls back to ReadAt if direct I/O is unavailable, or if p or off is not page-aligned.
 func (l *Log) ReadDirect(n FileNum, p []byte, off int64) (int, error) {
 	if l.direct == nil || !Aligned(p) || off%pageSize != 0 {
 		return l.ReadAt(n, p, off)
@@ -51,7 +51,7 @@ func (l *Log) ReadDirect(n FileNum, p []byte, off int64) (int, error) {
 	if got == len(p) {
 		return got, nil
 	}
-	return l.ReadAt(n, p, off) // also yields the proper error
+	return l.ReadAt(n, p, off) // on failure, ReadAt returns the proper error
 }
 
 // probeName is the temporary file that tests direct I/O.

@@ -101,7 +101,7 @@ func FuzzHeader(f *testing.F) {
 	(&header{kind: KindEntry, length: 3, sequence: 9}).encode(&b, 5)
 	f.Add(b[:], uint32(5))
 	f.Fuzz(func(t *testing.T, data []byte, salt uint32) {
-		if len(data) >= headerSize { // let the checksum pass
+		if len(data) >= headerSize { // give the header a valid magic and checksum
 			copy(data, frameMagic[:])
 			sum := checksum(salt, data[8:headerSize])
 			data[4], data[5], data[6], data[7] = byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24)

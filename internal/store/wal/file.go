@@ -14,15 +14,16 @@ const formatVersion = 1
 
 var fileMagic = [8]byte{'P', 'O', 'L', 'Y', 'W', 'A', 'L', '\n'}
 
-// fileHeader starts every file. It and the following hard states are synced before the
-// file is renamed into place, so a bad head always means damage.
+// fileHeader starts every file. The header and the hard states after it (together, the file's
+// head) are synced before the file is renamed into place, so an invalid head always means
+// damage.
 type fileHeader struct {
 	version uint16
 	log     uint16
 	salt    uint32
 	num     FileNum
-	size    int64  // where the file ends when full
-	first   uint64 // the sequence of its first frame
+	size    int64  // the file's full size, in bytes
+	first   uint64 // sequence number of the file's first frame
 	heads   uint32 // how many hard states follow, repeated from earlier files
 }
 

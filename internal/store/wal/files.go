@@ -124,8 +124,8 @@ func (t *files) seal(info FileInfo) {
 	t.byNum[info.Num].info = info
 }
 
-// retire removes a file from the table and returns it acquired, or nil. gone runs after
-// the last release.
+// retire removes a file from the table and returns it with a reference that the caller must
+// release, or nil if the file is unknown. The callback gone runs after the last release.
 func (t *files) retire(n FileNum, gone func()) *file {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -164,7 +164,7 @@ func (t *files) close() {
 	defer t.mu.Unlock()
 	for _, f := range t.byNum {
 		if f.refs > 0 {
-			f.gone = func() {} // release shuts it
+			f.gone = func() {} // the last release closes the file
 			continue
 		}
 		t.shut(f)

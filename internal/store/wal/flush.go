@@ -13,9 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Flush writes up to about 4 MiB of queued batches, syncs once if any asks for it,
-// calls each Done, and reports whether there were any. If there were none, it writes
-// any outstanding durability mark, unsynced.
+// Flush writes up to about 4 MiB of queued batches, syncs once if any of them sets Sync, and
+// calls each batch's Done. It reports whether there were any batches. If there were none, it
+// writes any outstanding durability mark (see KindMark), without a sync.
 func (l *Log) Flush() bool {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
@@ -115,8 +115,8 @@ func (l *Log) write(b *Batch) error {
 	return nil
 }
 
-// plan checks a batch and returns how many new files it may need, and of which
-// size: the usual one, unless a frame needs more.
+// plan validates a batch. It returns how many new files the batch may need, and their size,
+// which is the usual file size unless a frame needs more.
 func (l *Log) plan(b *Batch) (rotations int, fileSize int64, err error) {
 	groups, largest := len(l.heads), 0
 	for i := range b.Frames {
@@ -218,10 +218,10 @@ func (l *Log) mark() {
 	_ = l.commit(false) // the error is kept for Err
 }
 
-// rotate seals the active file and continues in a new one of at least the given size.
-// Recovery relies on the order: the old file and the new file's head are durable before
-// the new file is renamed into place. The seal needs no sync; it only serves to detect
-// a later removal of the new file.
+// rotate seals the active file and continues in a new file of at least the given size. Recovery
+// relies on the order: the old file and the new file's head are durable before the new file is
+// renamed into place. The seal frame at the end of the old file needs no sync; it only lets
+// recovery detect that the new file was later removed.
 func (l *Log) rotate(size int64) error {
 	if err := l.w.sync(); err != nil {
 		return fmt.Errorf("sync wal file %d before the next: %w", l.w.num, err)
@@ -291,7 +291,7 @@ func (l *Log) writeHead(n FileNum, size int64) error {
 	if err := l.w.flush(); err != nil {
 		return err
 	}
-	if err := l.w.f.Sync(); err != nil { // its size may have changed too
+	if err := l.w.f.Sync(); err != nil { // full sync: the file's size may have changed too
 		return err
 	}
 	l.durable = l.sequence

@@ -95,7 +95,7 @@ func TestIdleMark(t *testing.T) {
 	}
 }
 
-// TestMarkFitsAtTheEnd: room for a mark is kept in a full file.
+// TestMarkFitsAtTheEnd: a full file still has room for a durability mark.
 func TestMarkFitsAtTheEnd(t *testing.T) {
 	l, _ := open(t, testOptions(vfs.NewMem(), 1))
 	room := int(testSize - 3*headerSize - endRoom)
@@ -300,7 +300,7 @@ func TestVisitEndsOpen(t *testing.T) {
 	}
 }
 
-// TestChangedFileSize: files keep the size they were made with.
+// TestChangedFileSize: existing files keep their size when Options.FileSize changes.
 func TestChangedFileSize(t *testing.T) {
 	fs := vfs.NewMem()
 	o := testOptions(fs, 1)

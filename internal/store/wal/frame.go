@@ -17,12 +17,13 @@ type FileNum uint64
 type Position struct {
 	File   FileNum
 	Offset int64
-	// Seed is the checksum chain's value before this frame, for Body.
+	// Seed is the file's running checksum before this frame. Position.Body needs it to verify
+	// the body.
 	Seed uint32
 }
 
-// Body returns the body of a whole frame, read from FrameSize(0) bytes before p. It reports
-// whether the body's checksum matches.
+// Body returns the body of a frame, and reports whether its checksum matches. The argument is
+// the whole frame, whose header starts FrameSize(0) bytes before p.
 func (p Position) Body(frame []byte) ([]byte, bool) {
 	if len(frame) < headerSize {
 		return nil, false
@@ -31,18 +32,20 @@ func (p Position) Body(frame []byte) ([]byte, bool) {
 	return body, checksum(p.Seed, body) == binary.LittleEndian.Uint32(frame[60:])
 }
 
-// Kind says what a frame is.
+// Kind is the type of a frame.
 type Kind uint8
 
 const (
 	// KindEntry is a Raft log entry. It discards every earlier entry of its
 	// group with an index at or above its own.
 	KindEntry Kind = 1
-	// KindHardState is a group's vote and term, opaque here; Index is the first index of the
-	// group's log and is not interpreted. The WAL repeats each group's last hard state at the
-	// head of every file. An empty body makes it forget the group.
+	// KindHardState is a group's vote and term, which the WAL does not interpret. Its Index is
+	// the first index of the group's log, and is not interpreted either. The WAL repeats each
+	// group's last hard state at the head of every file. A hard state with an empty body makes
+	// the WAL forget the group.
 	KindHardState Kind = 2
-	// KindMark only records the durable sequence. It is internal to the WAL.
+	// KindMark is a durability mark: a frame that only records the sequence number up to which
+	// frames are durable. It is internal to the WAL.
 	KindMark Kind = 3
 	// KindSeal ends a file and proves that the next one existed. It is internal to the WAL.
 	KindSeal Kind = 4
@@ -75,8 +78,8 @@ type Frame struct {
 	// change between Append and Done either. Only entries may have splices.
 	Splices []Splice
 
-	// Chunk is set by the WAL before it calls Done. It contains the body at its Position; Hold
-	// it to use it afterwards.
+	// Chunk is the cache chunk that contains the body at its Position. The WAL sets it before
+	// calling Done. To use the chunk after Done returns, call Chunk.Hold.
 	Chunk *cache.Chunk
 
 	sum uint32 // checksum of Body, if it has at least sumAhead bytes and no splices
@@ -124,11 +127,11 @@ var frameMagic = [4]byte{0xF5, 'P', 'L', 'W'}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksum continues a CRC32C over p. A file's salt is the first value of both
-// the headers' and the bodies' checksums.
+// checksum continues a CRC32C over p. A file's salt is the initial value of both the header
+// checksums and the body checksums.
 func checksum(crc uint32, p []byte) uint32 { return crc32.Update(crc, castagnoli, p) }
 
-// header is what precedes a frame's body; docs/format/wal.md draws it.
+// header precedes a frame's body. docs/format/wal.md shows its layout.
 type header struct {
 	log       uint16
 	kind      Kind
@@ -159,8 +162,8 @@ func (h *header) encode(dst *[headerSize]byte, salt uint32) {
 	le.PutUint32(dst[4:], checksum(salt, dst[8:]))
 }
 
-// decodeHeader reads the header at the start of b and reports whether it is
-// one that was written under this salt.
+// decodeHeader decodes the header at the start of b, and reports whether it is valid and was
+// written with this salt.
 func decodeHeader(b []byte, salt uint32) (h header, ok bool) {
 	le := binary.LittleEndian
 	if len(b) < headerSize || !bytes.Equal(b[:4], frameMagic[:]) || le.Uint32(b[4:]) != checksum(salt, b[8:headerSize]) {

@@ -28,8 +28,8 @@ type Options struct {
 	// FileSize is the size of new files in bytes, a multiple of 4 KiB; default
 	// DefaultFileSize. Files of another size that exist already keep theirs.
 	FileSize int64
-	// From is the first file that recovery reads; 0 means the first there is.
-	// Earlier files are left alone until freed.
+	// From is the first file that recovery reads; 0 means the oldest existing file. Earlier
+	// files are left alone until they are freed.
 	From FileNum
 	// End is a position known to have been durable, from Log.End. A WAL that ends earlier is
 	// damaged. The zero value disables the check.
@@ -38,8 +38,9 @@ type Options struct {
 	// modifies anything. Its error fails Open.
 	Accept func() error
 
-	// Skip, if set, is asked about an entry before End whose header is intact and whose body
-	// is damaged. If it returns true, recovery visits the entry as it is and goes on.
+	// Skip, if set, is called for an entry before Options.End whose header is intact and whose
+	// body is damaged. If it returns true, recovery visits the entry with its damaged body and
+	// continues.
 	Skip func(g record.ShardID, i record.Index, damage *CorruptionError) bool
 	// PoolTarget is how many files Fill keeps ready (default 2), of which
 	// PoolReserve (default 1) serve only batches with Reserve. Freed files
@@ -117,7 +118,7 @@ type Log struct {
 
 	// flushMu serializes flushes and guards the fields below.
 	flushMu  sync.Mutex
-	work     []*Batch // taken from the queue; those before done are finished
+	work     []*Batch // batches taken from the queue; l.work[:l.done] are finished
 	done     int
 	step     []outcome
 	pos      []Position
@@ -140,8 +141,8 @@ type outcome struct {
 // Batch is the unit of Append. The WAL owns it until Done is called.
 type Batch struct {
 	Frames []Frame
-	// Sync asks that Done wait for the sync; otherwise it only waits for the
-	// write, which a later sync makes durable.
+	// Sync delays Done until the batch is synced. Otherwise Done is called after the write, and
+	// a later sync makes the batch durable.
 	Sync bool
 	// Reserve lets the batch use the pool's reserve files. It is meant for writes that must
 	// succeed on a full disk: settles, hard states and writes needed by a checkpoint.
@@ -152,10 +153,9 @@ type Batch struct {
 	Done func(pos []Position, err error)
 }
 
-// Append queues a batch and never blocks. The order of Append is the order on
-// disk and the order of Done. A batch may be torn by a crash: some of its
-// frames, always the first ones, may survive without the rest. The caller
-// bounds what it has queued.
+// Append queues a batch and never blocks. Batches are written, and their Done callbacks called,
+// in the order of Append. A crash may tear a batch: a prefix of its frames may survive without
+// the rest. The queue is unbounded, so the caller must limit how much it appends.
 func (l *Log) Append(b *Batch) {
 	for i := range b.Frames {
 		if f := &b.Frames[i]; len(f.Body) >= sumAhead && len(f.Splices) == 0 {
@@ -178,9 +178,10 @@ func (l *Log) Pending() bool {
 // Ready receives a value after batches were queued.
 func (l *Log) Ready() <-chan struct{} { return l.ready }
 
-// Run drives Flush and Fill until ctx ends and returns the WAL's error, if any. A failed WAL
-// keeps failing batches. A new WAL fills its pool only once its first file is half used, so
-// that startup is fast and a barely used node stays small.
+// Run calls Flush and Fill until ctx ends, and returns the WAL's error, if any. After the WAL
+// has failed, Run continues, and completes each batch with that error. A new WAL fills its pool
+// only once its first file is half used, so that startup is fast and a barely used node stays
+// small.
 func (l *Log) Run(ctx context.Context) error {
 	var filler sync.WaitGroup
 	filler.Go(func() { l.RunFill(ctx, func() {}) })
@@ -261,10 +262,9 @@ type FileInfo struct {
 // order, those before Options.From included.
 func (l *Log) Sealed() []FileInfo { return l.files.before(l.Active()) }
 
-// ReadAt fills p from the file at offset off. It reads sealed files too, and
-// never bytes of a file that was freed and used again: a file being read is
-// not reused before the read is over, and after Free the answer is ErrNoFile.
-// A file that ends early yields io.EOF or io.ErrUnexpectedEOF.
+// ReadAt fills p from the active or a sealed file at offset off. It never returns bytes of a
+// file that was freed and reused: a file is not reused while a read is in progress, and after
+// Free, ReadAt returns ErrNoFile. A file that ends early yields io.EOF or io.ErrUnexpectedEOF.
 func (l *Log) ReadAt(n FileNum, p []byte, off int64) (int, error) {
 	f, err := l.files.acquire(n)
 	if err != nil {
@@ -297,9 +297,9 @@ func (l *Log) ClearCache() {
 	l.o.Cache.Clear()
 }
 
-// Free returns sealed files to the pool. On return they are durably removed from the WAL.
-// Freeing an unknown file is not an error. The caller's durable Options.From must be above
-// every file freed.
+// Free returns sealed files to the pool. When Free returns, they are durably removed from the
+// WAL. Freeing an unknown file is not an error. The caller must already have stored a value for
+// Options.From that is above every freed file.
 func (l *Log) Free(nums ...FileNum) error {
 	l.freeMu.Lock()
 	defer l.freeMu.Unlock()
@@ -426,7 +426,7 @@ func (l *Log) Close() error {
 
 func (l *Log) path(n FileNum) string { return l.o.FS.PathJoin(l.o.Dir, fileName(n)) }
 
-// signal leaves a value in a channel of capacity one.
+// signal sends on a channel of capacity one, without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

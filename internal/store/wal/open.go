@@ -117,8 +117,8 @@ func (l *Log) list() ([]FileNum, error) {
 	if err := fs.MkdirAll(l.o.Dir, 0o755); err != nil {
 		return nil, err
 	}
-	// A crash may have left names, the directory's own included, that are not
-	// durable yet.
+	// After a crash, directory entries may not be durable yet, including the entry of the WAL
+	// directory itself.
 	if err := errors.Join(syncDir(fs, fs.PathDir(l.o.Dir)), syncDir(fs, l.o.Dir)); err != nil {
 		return nil, err
 	}
@@ -214,8 +214,8 @@ func (l *Log) missing(n FileNum) error {
 	return &CorruptionError{File: n, Path: l.path(n), Reason: "the file is missing", Hint: hintDamage}
 }
 
-// scan reads one file; next is the sequence that the following one begins with,
-// 0 for the newest.
+// scan reads one file. next is the first sequence number of the following file, or 0 for the
+// newest file.
 func (l *Log) scan(h fileHeader, next uint64, visit func(pos Position, f Frame) error) (*scan, error) {
 	path := l.path(h.num)
 	f, err := l.o.FS.Open(path)
@@ -237,7 +237,7 @@ func (l *Log) scan(h fileHeader, next uint64, visit func(pos Position, f Frame) 
 		}
 		return visit(pos, *f)
 	})
-	info := FileInfo{Num: h.num} // for the newest file, the rest is set when it is sealed
+	info := FileInfo{Num: h.num} // the newest file gets its other fields when it is sealed
 	if next > 0 {
 		info.Length, info.MaxIndex = s.off, s.max
 	}

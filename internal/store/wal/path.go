@@ -67,5 +67,5 @@ func TakeRoom(fs vfs.FS, path string, size int64) error {
 // truncation.
 func DropNow(fs vfs.FS, path string) error { return vfs.Root(fs).Remove(path) }
 
-// Steps returns how often Flush has written something since Open.
+// Steps returns the number of calls of Flush that have written batches since Open.
 func (l *Log) Steps() uint64 { return l.steps.Load() }

@@ -15,14 +15,15 @@ import (
 // category labels the WAL's writes for the file system's statistics.
 const category = vfs.DiskWriteCategory("polylog-wal")
 
-// pool holds preallocated files for the WAL. Only their blocks matter: writing to them cannot
-// hit a full disk, and on copy-on-write file systems deleting them frees space.
+// pool holds preallocated files for the WAL. Their contents are irrelevant; only their disk
+// blocks matter. Writing to these files cannot hit a full disk, and on copy-on-write file
+// systems deleting them frees space.
 type pool struct {
 	fs      vfs.FS
 	dir     string
 	size    int64
-	target  int // Fill prepares up to this many
-	reserve int // how many of them are only for batches with Reserve
+	target  int // number of ready files that Fill maintains
+	reserve int // ready files that only batches with Reserve may use
 	max     int
 
 	mu    sync.Mutex
@@ -31,7 +32,7 @@ type pool struct {
 	next  uint64  // the next id
 	full  bool    // the disk was full at the last attempt
 
-	fillMu sync.Mutex // guards what follows
+	fillMu sync.Mutex // guards the fields below
 	file   spare      // being filled
 	h      vfs.File   // its handle, or nil
 	noise  []byte     // incompressible filler bytes
@@ -41,7 +42,8 @@ type pool struct {
 // spare is a file of the pool.
 type spare struct {
 	id uint64
-	// size is its length in bytes, once it is ready: the pool's, or more.
+	// spare.size is the file's length in bytes once it is ready: pool.size, or more for an
+	// oversized file.
 	size int64
 	// written is how far the file is known to have been written. Writes beyond it cost
 	// more than overwrites.
@@ -91,9 +93,9 @@ func (p *pool) newID() uint64 {
 	return p.next - 1
 }
 
-// take returns a file to write to: a ready one beyond the reserve, or else a newly
-// allocated one. It uses the reserve only if the disk is full and reserve is set. An
-// oversized file is always new, and is deleted when freed.
+// take returns a file to write to: a ready file if the pool has more than its reserve, or else
+// a newly allocated file. It uses a reserve file only if the disk is full and the parameter
+// reserve is set. An oversized file is always newly allocated, and is deleted when freed.
 func (p *pool) take(size int64, reserve bool) (spare, error) {
 	if size > p.size {
 		return p.extra(size)
@@ -171,7 +173,7 @@ func (p *pool) trim() error {
 	}
 }
 
-// unfilled returns a file that is not filled up, or the name of a new one.
+// unfilled returns a partly allocated spare file, or a spare with a new id if there is none.
 func (p *pool) unfilled() spare {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -185,8 +187,8 @@ func (p *pool) unfilled() spare {
 	return spare{id: p.next - 1, size: p.size}
 }
 
-// allocate gives a file its blocks at once, without writing them where the file
-// system can do that.
+// allocate allocates all of a file's blocks at once. It avoids writing them if the file system
+// supports preallocation.
 func (p *pool) allocate(s *spare) error {
 	h, err := p.fs.OpenReadWrite(p.path(s.id), category)
 	if err != nil {
@@ -215,8 +217,8 @@ func takeBlocks(h vfs.File, size int64) (written int64, err error) {
 	return written, err
 }
 
-// reserveBlocks gives a file its blocks without writing them; false if the file
-// system cannot.
+// reserveBlocks preallocates a file's blocks without writing them. able is false if the file
+// system does not support that.
 func reserveBlocks(h vfs.File, size int64) (able bool, err error) {
 	for {
 		err = h.Preallocate(0, size)
@@ -248,8 +250,8 @@ func writeNoise(h vfs.File, size int64) error {
 	return nil
 }
 
-// fill does one bounded step and reports whether there is more to do. An error
-// other than a full disk is serious.
+// fill does one bounded step of preparing a spare file, and reports whether there is more to
+// do. A full disk is not an error; any returned error fails the WAL.
 func (p *pool) fill() (more bool, err error) {
 	p.fillMu.Lock()
 	defer p.fillMu.Unlock()
@@ -328,7 +330,7 @@ func (p *pool) roomFor(n int64) bool {
 	return n == 0 || err != nil || u.TotalBytes == 0 || u.AvailBytes >= uint64(n+n/fillHeadroom)
 }
 
-// endFill makes the file durable under its name and ready.
+// endFill syncs the filled file and its directory, and adds the file to the ready list.
 func (p *pool) endFill() error {
 	err := errors.Join(p.h.Sync(), p.h.Close())
 	p.h = nil

@@ -282,7 +282,7 @@ func TestFillResumes(t *testing.T) {
 	for l.Fill() {
 		steps++
 	}
-	if steps != 6 { // two of the first file's four, four of the second's
+	if steps != 6 { // 2 remaining steps for the first file, 4 for the second
 		t.Errorf("%d steps of 1 MiB to fill what lacked", steps)
 	}
 	if s := l.Space(); s.Pool+s.Reserve != 8<<20 {

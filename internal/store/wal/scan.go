@@ -55,7 +55,7 @@ type scan struct {
 	r    reader
 	path string
 	h    fileHeader
-	next uint64 // the sequence that the following file begins with; 0 in the newest
+	next uint64 // first sequence number of the next file; 0 for the newest file
 	// survives, if set, reports whether the scan may go on after a frame with a damaged body.
 	survives func(h *header, damage *CorruptionError) bool
 
@@ -63,7 +63,7 @@ type scan struct {
 	sequence uint64 // sequence number of the next frame
 	chain    uint32
 	proof    uint64 // the largest durable sequence recorded in a frame
-	tail     int64  // offset of the first frame that recorded it; the rest may not be durable
+	tail     int64  // offset of the first frame with that proof; later frames may not be durable
 	torn     int64  // frames of a torn tail begin before this offset
 	max      []GroupIndex
 }
@@ -75,7 +75,7 @@ func newScan(f io.ReaderAt, path string, h fileHeader, next uint64) *scan {
 	}
 }
 
-// errBad says why there is no good frame at some place.
+// errBad describes why there is no valid frame at an offset.
 type errBad string
 
 const badBody = "the body's checksum is wrong"
@@ -116,7 +116,8 @@ func (s *scan) run(visit func(pos Position, f *Frame) error) error {
 	return nil
 }
 
-// unsealed returns the error for a seal in the newest file.
+// unsealed returns the error for a seal frame in the newest file, which proves that a later
+// file is missing.
 func (s *scan) unsealed() error {
 	return &CorruptionError{
 		File: s.h.num, Path: s.path, Offset: s.off, Hint: hintDamage,
@@ -162,10 +163,10 @@ func (s *scan) decode(b []byte) (header, bool) {
 	return h, ok && h.log == s.h.log && h.file == s.h.num
 }
 
-// judge decides whether the bad frame at s.off is damage or an unacknowledged torn
-// tail. It is damage if the frame is known to have been durable: it is part of the
-// file's head, there is a next file, or a later frame says so. Later frames are found
-// by their salted headers, whatever is in between.
+// judge decides whether the bad frame at s.off is damage or an unacknowledged torn tail. It is
+// damage if the frame is known to have been durable: it is part of the file's head, there is a
+// next file, or a later frame records it as durable. Later frames are found by searching for
+// their salted headers, so the bytes in between may be arbitrary.
 func (s *scan) judge(reason string) error {
 	damage := func(proof string, args ...any) error {
 		return &CorruptionError{

@@ -18,7 +18,7 @@ type Verifier struct {
 	left     int64  // bytes of the current frame's body that are still to come
 	sequence uint64 // of the next frame
 	chain    uint32
-	want     uint32 // the chain at the end of the current frame
+	want     uint32 // expected running checksum at the end of the current frame
 }
 
 // NewVerifier returns a verifier of the frames of file n that begin before offset end.
@@ -27,7 +27,8 @@ func (l *Log) NewVerifier(n FileNum, end int64) *Verifier {
 	return &Verifier{path: l.path(n), log: l.o.LogID, num: n, end: max(end, headerSize)}
 }
 
-// Size returns the length that the file's header states, 0 until that has been checked.
+// Size returns the file length stated in the file's header, or 0 until the header has been
+// checked.
 func (v *Verifier) Size() int64 { return v.file.size }
 
 // Done reports whether all frames have been checked.
@@ -61,7 +62,7 @@ func (v *Verifier) Check(b []byte) error {
 	return nil
 }
 
-// header checks the complete header in v.head, and returns what is wrong with it.
+// header checks the complete header in v.head, and returns the reason why it is invalid, or "".
 func (v *Verifier) header() (reason string) {
 	if v.frameAt = v.off - headerSize; v.frameAt == 0 {
 		if v.file, reason = decodeFileHeader(v.head); reason != "" {

@@ -110,7 +110,7 @@ func (w *writer) room(n int) error {
 		}
 	}
 	rest, dirty := old.Buffer()[whole:old.Len()], w.dirty
-	old.Share() // until the rest is copied
+	old.Share() // keep the old chunk until its last page is copied
 	w.enter(old.Base()+int64(whole), len(rest)+n)
 	w.add(rest)
 	w.dirty = dirty && len(rest) > 0
@@ -132,7 +132,7 @@ func (w *writer) put(p []byte) error {
 	return nil
 }
 
-// flush writes what is in the chunk. The bytes are not durable before sync.
+// flush writes the chunk's unwritten bytes to the file. They are not durable before sync.
 func (w *writer) flush() error {
 	if !w.dirty {
 		return nil
@@ -157,8 +157,8 @@ func (w *writer) write(end int) error {
 	return nil
 }
 
-// ahead extends a write's end within the chunk. A small write to unwritten blocks is
-// padded with zeros, so that the following ones need no extent metadata update.
+// ahead returns the chunk offset at which a write should end. It pads a small write to
+// unwritten blocks with zeros, so that the following writes need no extent metadata update.
 func (w *writer) ahead(end int) int {
 	c := w.chunk
 	if at := c.Base() + int64(end); at > w.grown && c.Len()-w.from < aheadBelow {
@@ -168,7 +168,7 @@ func (w *writer) ahead(end int) int {
 	return end
 }
 
-// sync writes what is in the chunk and returns once all that was written is durable.
+// sync writes the chunk's unwritten bytes, and returns once all written bytes are durable.
 func (w *writer) sync() error {
 	if err := w.flush(); err != nil || w.direct {
 		return err

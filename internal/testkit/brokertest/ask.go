@@ -159,7 +159,7 @@ func (n *Node) Values(p *shard.Partition, from record.Offset) []string {
 	return values
 }
 
-// ReadValues is Values without a node.
+// ReadValues is like Node.Values, but needs no node and returns any error.
 func ReadValues(p *shard.Partition, from record.Offset) ([]string, error) {
 	var values []string
 	var r shard.Result

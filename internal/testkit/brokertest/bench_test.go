@@ -17,7 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// live opens a broker as a server does, with goroutines of its own.
+// live opens a broker that runs on its own goroutines, as in a real server.
 func live(tb testing.TB, fs vfs.FS, dir string) *broker.Broker {
 	tb.Helper()
 	st, err := store.Open(store.Options{FS: fs, Dir: dir})

@@ -51,7 +51,7 @@ func (n *Node) roll(p *shard.Partition) {
 func (n *Node) compact() {
 	n.tb.Helper()
 	n.Advance(11 * time.Second)
-	for range 2 { // a checkpoint may bring more to do
+	for range 2 { // a checkpoint may enable more compaction
 		for {
 			did, err := n.Store.Rewrite(1 << 20)
 			if err != nil {
@@ -151,7 +151,7 @@ func TestCompactionKeepsTheLastOfEachKey(t *testing.T) {
 	if e, o := p.EpochEnd(p.Epoch()); e != p.Epoch() || o != 9 {
 		t.Errorf("epoch %d ends at %d", e, o)
 	}
-	for range 2 { // uncheckpointed compaction is undone, but the last record stays
+	for range 2 { // a crash undoes uncheckpointed compaction but keeps the last record
 		n = n.Crash(true)
 		n.Settle()
 		p = n.Metadata.Topic("t").Partitions[0]
@@ -188,7 +188,7 @@ func TestCompactionByRatioAndAge(t *testing.T) {
 	}
 	n.put(p, "a=1")
 	n.roll(p)
-	n.compact() // all of it is dirty
+	n.compact() // no record has been compacted yet
 	n.put(p, "a=2")
 	n.roll(p)
 	n.compact()
@@ -209,7 +209,7 @@ func TestTombstonesGoInTheEnd(t *testing.T) {
 	n.put(p, "a=1", "b=1")
 	n.put(p, "a", "c=1")
 	n.roll(p)
-	n.Advance(2 * time.Hour) // the time runs only from the first compaction
+	n.Advance(2 * time.Hour) // tombstone retention starts at the first compaction
 	n.compact()
 	n.want(p, "compacted once", "1:b=1 2:a 3:c=1")
 	n.Advance(30 * time.Minute)

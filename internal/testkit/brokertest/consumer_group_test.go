@@ -22,7 +22,7 @@ func TestConsumerThatHoldsUpOthersIsRemoved(t *testing.T) {
 		name            string
 		beats, releases bool
 		want            group.Reason
-		partitions, at  int // what b gets, and after how many seconds
+		partitions, at  int // partitions that member b gets, and after how many seconds
 	}{
 		{"silent", false, false, group.SessionExpired, 2, 49},
 		{"keeps its partitions", true, false, group.RebalanceTimedOut, 2, 63},

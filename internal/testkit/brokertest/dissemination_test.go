@@ -7,8 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 )
 
-// Declaring a queue takes two commits: the catalog's entry and the shard's. The shard's
-// confirmation is logged with the next declaration, or on its own a little later.
+// Declaring a queue takes two commits: one in the metadata group and one in the queue's shard.
+// The metadata group logs the shard's confirmation with the next declaration, or on its own a
+// little later.
 func TestDeclaringIsTwoCommits(t *testing.T) {
 	n := Start(t, Options{})
 	log := n.Store.Stats().Appends.Load

@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
-// drained declares a queue with records m0 to m(records-1), and starts a drain that covers all
-// but the last two.
+// drained declares a queue with records m0 to m(records-1), and starts a drain, which moves all
+// but the last two records to another queue.
 func drained(t *testing.T, n *Node, records int, change func(*queues.QueueSettings)) *queues.Queue {
 	t.Helper()
 	settings := queues.DefaultQueueSettings()

@@ -150,7 +150,8 @@ func TestExtendWithAnEarlierLease(t *testing.T) {
 	}
 }
 
-// Nodes of the previous release cannot read the settings that move delayed messages.
+// Before the upgrade is final, a new queue delay applies only to later messages. Nodes of the
+// previous release cannot read the settings that would reschedule already delayed messages.
 func TestChangeOfDelayBeforeTheUpgradeIsFinal(t *testing.T) {
 	q, l := startFIFO(t, func(s *queues.QueueSettings) { s.Delay = 100_000 })
 	found := &member.Found{
@@ -202,7 +203,7 @@ func (m *fifoModel) receive(most int) (got []string) {
 	return got
 }
 
-// Random sends, receives, deletions, returns and crashes give exactly what the model gives.
+// Random sends, receives, deletions, releases and crashes give the same results as fifoModel.
 func TestFIFOAgainstModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	q, l := startFIFO(t, nil)

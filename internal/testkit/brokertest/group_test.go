@@ -334,7 +334,7 @@ func TestMemberIDs(t *testing.T) {
 func TestDeletedTopicTakesItsOffsets(t *testing.T) {
 	n := Start(t, Options{})
 	old, other := n.Create("t", 1), n.Create("u", 1)
-	for i := range 20 { // in all shards
+	for i := range 20 { // enough groups to cover all shards
 		id := fmt.Sprint("g", i)
 		wantErr(t, "commit", n.commit(id, "", -1, old, 5), nil)
 		wantErr(t, "commit", n.commit(id, "", -1, other, 6), nil)
@@ -483,8 +483,8 @@ type consumer struct {
 	asked      bool
 }
 
-// step sends the request that the last answers call for, and forgets requests that a crash left
-// unanswered.
+// step sends the member's next request, based on the previous responses. It forgets requests
+// that a crash left unanswered.
 func (c *consumer) step(t *testing.T, n *Node) {
 	t.Helper()
 	switch {

@@ -59,8 +59,9 @@ func TestDeletingATenantDeletesItsItems(t *testing.T) {
 	}
 }
 
-// TestRefusedDeletionKeepsItems covers a tenant that does not exist too: an AWS account
-// has tables before its first queue or stream creates its tenant.
+// TestRefusedDeletionKeepsItems: a refused tenant deletion keeps the tenant's items. The test
+// also covers a tenant that does not exist, because an AWS account can have tables before its
+// first queue or stream creates its tenant.
 func TestRefusedDeletionKeepsItems(t *testing.T) {
 	n := Start(t, Options{})
 	createTenant(t, n, "protected")

@@ -27,7 +27,8 @@ func createStreams(t *testing.T, n *Node, names ...string) {
 	}
 }
 
-// wantKafkaNames fails unless Kafka clients see exactly these objects, by their own names.
+// wantKafkaNames fails unless the topics that Kafka clients see, and the objects' own names
+// behind them, are exactly those in want.
 func wantKafkaNames(t *testing.T, n *Node, want map[string]string) {
 	t.Helper()
 	listed := 0
@@ -64,7 +65,8 @@ func TestCollidingKafkaNames(t *testing.T) {
 	if _, err := n.TryCreate(want["chat:用户"], 1); !errors.Is(err, broker.ErrTopicExists) {
 		t.Errorf("creating a topic under an alias: %v", err)
 	}
-	// Deleting by a Kafka name hits the object that Kafka clients see, and renames no other.
+	// Deleting by a Kafka name deletes the object that Kafka clients see under that name. No
+	// other object is renamed.
 	if err := n.Delete("a.b"); err != nil {
 		t.Fatal(err)
 	}

@@ -129,7 +129,7 @@ func (n *Node) Step() bool {
 	return did
 }
 
-// Settle works until nothing is left to do at the present time.
+// Settle runs the node until it is idle, without advancing the clock.
 func (n *Node) Settle() {
 	n.tb.Helper()
 	for range maxSteps {
@@ -181,9 +181,9 @@ func (n *Node) Stop() {
 	n.Halt()
 }
 
-// Crash simulates a power cut. It returns a new node, not yet ready, on this node's synced
-// data, plus a random part of the unsynced data if unsynced is set. The old node must not be
-// used afterwards.
+// Crash simulates a power cut. It returns a new node, not yet ready, that has this node's
+// synced data. If the parameter unsynced is true, a random part of the unsynced data survives
+// too. The old node must not be used afterwards.
 func (n *Node) Crash(unsynced bool) *Node {
 	n.tb.Helper()
 	o := n.opts

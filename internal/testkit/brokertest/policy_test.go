@@ -57,7 +57,8 @@ func TestManyPoliciesLeaveTurnsToOthers(t *testing.T) {
 	}
 }
 
-// A queue obeys a new policy, however many loop turns after the policy request it is declared.
+// A new policy applies to a queue, however many event loop turns pass between the policy
+// request and the queue's declaration.
 func TestPolicyMadeWhileAQueueIsDeclared(t *testing.T) {
 	n := Start(t, Options{})
 	for turns := range 8 {

@@ -89,7 +89,8 @@ func TestIdempotentProducerAcrossCrash(t *testing.T) {
 	n := Start(t, Options{})
 	p := n.Create("t", 1).Partitions[0]
 	first, second := Sequenced(9, 0, 0, "x", "y"), Sequenced(9, 0, 2, "z")
-	// Sent twice before the first answer, as after a lost connection.
+	// Send the same batch twice before the first response, as a client does after a lost
+	// connection.
 	a, b := Begin(p, first), Begin(p, first)
 	n.Settle()
 	if a.Err != nil || b.Err != nil || a.Base != 0 || b.Base != 0 {

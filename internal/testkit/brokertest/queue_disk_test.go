@@ -37,7 +37,8 @@ func TestQueueDisk(t *testing.T) {
 	}
 }
 
-// diskCurve is a queue with a worker that settles all but one message in keep.
+// diskCurve is a queue with a worker that settles most messages, and leaves one in every
+// diskCurve.keep unsettled.
 type diskCurve struct {
 	n    *Node
 	dir  string

@@ -483,8 +483,8 @@ func TestConsumerTimeout(t *testing.T) {
 	want(t, "to the other", good.take(), "b c a*")
 }
 
-// A backlog that is no longer cached is read from disk off the event loop; cached records are
-// not.
+// A backlog that is no longer cached is read from disk outside the event loop. Cached records
+// are read on the event loop.
 func TestColdQueue(t *testing.T) {
 	reads := 0
 	var waiting []func()
@@ -588,7 +588,7 @@ func TestQueueGivesWhatHasLeftMemory(t *testing.T) {
 	}
 	w := work(t, n, q, func(s *queues.ConsumerSpec) { s.Credit, s.NoAck = 0, true })
 	fill(0, 120)
-	w.consumer.Grant(80) // reads more and more at a time
+	w.consumer.Grant(80) // the queue's reads grow with each round
 	n.Settle()
 	fill(120, 1200)
 	for i := 80; i < 1200; i++ {

@@ -25,7 +25,7 @@ func TestAQueueResumesAfterAReadError(t *testing.T) {
 	}))
 	n := Start(t, Options{FS: fs, Mem: mem, Store: func(o *store.Options) { o.TailBytes = 16 << 10 }})
 	q := n.CreateQueue("q")
-	for range 1000 { // the first ones leave memory
+	for range 1000 { // the first records are evicted from the cache
 		mustPublish(t, n, q, strings.Repeat("x", 2000))
 	}
 	failing.Store(true)

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// small makes files small, so that a short test fills many.
+// small configures small store files, so that a short test fills many of them.
 func small(o *store.Options) {
 	o.WALFileSize, o.TailBytes, o.CheckpointBytes = 64<<10, 32<<10, 48<<10
 	o.Rewriting = store.Rewriting{MinFiles: 2, MaxFiles: 4, OwnFile: 24 << 10}
@@ -128,7 +128,7 @@ func TestStuckRecordsDoNotPinTheDisk(t *testing.T) {
 			w.acceptBut(stuck)
 			n.tidy(t)
 			p := n.Metadata.Topic("q").Partitions[0]
-			want := kept(all, func(i int) bool { return stuck(i) || i == all-1 }) // the last one stays
+			want := kept(all, func(i int) bool { return stuck(i) || i == all-1 }) // a partition's last record is always kept
 			if got := n.numbers(t, p, 3); !slices.Equal(got, want) {
 				t.Fatalf("a replay shows %v, want %v", got, want)
 			}
@@ -174,7 +174,7 @@ func TestWhatIsNotSettledStaysOnTheDisk(t *testing.T) {
 		feed(t, n, f, i, i+5, q)
 	}
 	w := work(t, n, q, nil)
-	// These are in delivery order, which follows priority and not record number.
+	// The numbers are in delivery order, which follows priority and not record number.
 	numbers := w.numbers()
 	var back []int
 	var accept, release []queues.LeaseID

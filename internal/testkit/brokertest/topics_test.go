@@ -256,7 +256,7 @@ func TestProducerIDsAreNeverGivenTwice(t *testing.T) {
 		}
 		n.Settle()
 	}
-	take(2500) // more than two blocks
+	take(2500) // more than two blocks of ids
 	take(3)
 	n = n.Crash(false)
 	n.Settle()

@@ -17,7 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
-// transactor is a transactional producer of KIP-890.
+// transactor is a transactional producer that uses the protocol of KIP-890.
 type transactor struct {
 	id       string
 	producer int64

@@ -75,7 +75,7 @@ func (t *tearing) node(n *node, seen map[*node]*node) *node {
 	return c
 }
 
-// moves returns how many of n changes of a directory survive.
+// moves returns how many of a directory's n unsynced changes survive the crash.
 func (t *tearing) moves(n int) int {
 	switch t.style {
 	case nothing:

@@ -114,7 +114,7 @@ func (f *file) Sync() error {
 
 func (f *file) SyncData() error { return f.Sync() }
 
-// SyncTo promises nothing, and does nothing.
+// SyncTo does nothing, which vfs.File allows because SyncTo gives no durability guarantee.
 func (f *file) SyncTo(int64) (bool, error) { return false, nil }
 
 func (f *file) Prefetch(_ int64, _ int64) error { return nil }

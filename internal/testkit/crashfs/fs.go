@@ -63,7 +63,7 @@ func (m move) apply(names map[string]*node) {
 	}
 }
 
-// write is what was written to a file at an offset.
+// write is one unsynced write: the bytes and their file offset.
 type write struct {
 	off  int64
 	data []byte
@@ -114,7 +114,7 @@ func (fs *FS) FailSyncs(on bool) {
 
 func pathError(op, name string, err error) error { return &os.PathError{Op: op, Path: name, Err: err} }
 
-// split cuts a name into its directory's parts and the last one.
+// split splits a path into its directory components and its last element.
 func split(name string) (dirs []string, last string) {
 	name = strings.Trim(path.Clean("/"+name), "/")
 	if name == "" {
@@ -241,8 +241,8 @@ func (fs *FS) RemoveAll(name string) error {
 	return nil
 }
 
-// Rename renames within one directory; between two it fails, since that would
-// not be atomic here.
+// Rename renames a file within one directory. It fails across directories, because this file
+// system cannot make that atomic.
 func (fs *FS) Rename(from, to string) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

@@ -86,7 +86,8 @@ func amqpOperations(n *node, _ string) (all []operation) {
 	return all
 }
 
-// amqpRequest returns a method about name, in which the field called oversize is large.
+// amqpRequest returns an AMQP method frame that refers to the object called name. The field
+// that the parameter oversize names gets a large value.
 func amqpRequest(id wire.ID, name, oversize string) []byte {
 	m := wire.New(id)
 	for field, v := range reflect.ValueOf(m).Elem().Fields() {

@@ -14,7 +14,7 @@ import (
 
 func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 	n, service := start(t), sqs.New(sqs.Options{})
-	const guess = password + "?" // auditLog fails if it finds this
+	const guess = password + "?" // contains the password, which auditLog checks is never logged
 	asking := func(request []byte) func(net.Conn, string, string) string {
 		return func(c net.Conn, _, _ string) string { return n.ask(&httpProtocol, c.(*net.TCPConn), request) }
 	}

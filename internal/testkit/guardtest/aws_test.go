@@ -30,8 +30,9 @@ const (
 	shardID   = "shardId-000000000000"
 )
 
-// awsValues holds valid values for the fields where neither the topic's name nor 1 is valid.
-// Services validate a request before they authorize it. A field with an empty value is omitted.
+// awsValues holds valid values for the request fields that accept neither of the generated
+// defaults (the topic's name, or 1). Requests must be valid because services validate a request
+// before they authorize it. A field with an empty value is omitted.
 var awsValues = map[string]string{
 	"QueueUrl": queue, "QueueName": queue, "SourceArn": queueARN, "DestinationArn": queueARN, "QueueOwnerAWSAccountId": aws.DefaultAccount,
 	"TaskHandle": base64.StdEncoding.EncodeToString([]byte(`{"taskId":"1","sourceArn":"` + queueARN + `"}`)),
@@ -78,7 +79,7 @@ func awsOperations(n *node, user string) (all []operation) {
 			if o.Name == "GetRecords" {
 				f.values["ShardIterator"], f.values["StreamARN"] = strings.Trim(iterator, `"}`), ""
 			}
-			input := "table" // DynamoDB's requests have no shapes
+			input := "table" // DynamoDB's requests have no generated schema
 			f.structures[input] = []string{"TableName string"}
 			if strings.Contains(o.Name, "Resource") {
 				f.structures[input] = []string{"ResourceArn string"}
@@ -106,10 +107,10 @@ func awsOperations(n *node, user string) (all []operation) {
 	return all
 }
 
-// awsFiller writes a request that has every field of its shape.
+// awsFiller generates a request that sets every field of the operation's input schema.
 type awsFiller struct {
 	values     map[string]string   // see awsValues
-	structures map[string][]string // their members, as "Name type"
+	structures map[string][]string // each structure's members, as "Name type"
 	oversize   string              // the path of the one field that is made large
 	fields     map[string]bool     // collects all field paths
 }

@@ -11,8 +11,8 @@ import (
 // onlyLooks matches the operations whose names show that they are read-only.
 var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console) GET |redis \w+ HELP$)`)
 
-// sparesRecords lists the other operations that neither write records nor remove any, by
-// protocol. Spaces within a name are written as +.
+// sparesRecords lists, by protocol, the operations that onlyLooks does not match but that
+// neither write nor remove records. Spaces within a name are written as +.
 var sparesRecords = map[string]string{
 	"kafka": `Fetch Metadata ApiVersions SaslHandshake SaslAuthenticate FindCoordinator OffsetForLeaderEpoch CreateTopics CreatePartitions
 		JoinGroup Heartbeat LeaveGroup SyncGroup ConsumerGroupHeartbeat ConsumerGroupDescribe DeleteGroups OffsetCommit OffsetFetch OffsetDelete
@@ -45,8 +45,8 @@ var sparesRecords = map[string]string{
 		POST+/permit POST+/close`,
 }
 
-// sparingRoutes matches the routes that are about something other than queues, topics and
-// streams, or that only create those.
+// sparingRoutes matches the HTTP routes that touch no records: they either concern objects
+// other than queues, topics and streams, or only create such an object.
 var sparingRoutes = regexp.MustCompile(`^http (\w+ /(v1|api)/(access-keys|auth|bindings|cluster|cluster-name|connections|feature-flags|` +
 	`federation-links|global-parameters|groups|permissions|rebalance|rules|settings|shovels|tokens|topic-permissions|user-limits|users|` +
 	`vhost-limits|definitions)(/|$)|(PUT|DELETE) /(v1|api)/exchanges/|PUT /(v1|api)/(queues|tenants|vhosts)/|DELETE /api/parameters/|.*/protection$)`)
@@ -80,7 +80,7 @@ func servedOperations(n *node) (all []string) {
 	}
 	for _, p := range protocols {
 		if p == &httpProtocol {
-			continue // its operations have their wildcards filled in
+			continue // HTTP operations have their path wildcards filled in
 		}
 		for _, op := range p.operations(n, root) {
 			all = append(all, p.name+" "+op.name)
@@ -100,8 +100,8 @@ func servedOperations(n *node) (all []string) {
 	return all
 }
 
-// TestOperationsAreClassified fails for a new protocol or operation until it is a row of
-// writeWays or removals, or is listed here as one that touches no record.
+// TestOperationsAreClassified fails for a new protocol or operation until it is added to the
+// table writeWays or removals, or is listed in this file as touching no records.
 func TestOperationsAreClassified(t *testing.T) {
 	known := map[string]bool{}
 	for _, way := range writeWays {

@@ -1,9 +1,9 @@
-// Package guardtest walks every operation of every protocol against a whole server (test-only):
-// as a user without rights, with rules on each name of a topic, with rights withdrawn while it
-// waits, and with oversized and unfinished requests.
+// Package guardtest runs every operation of every protocol against a whole server (test-only):
+// as a user without permissions, with access rules on each name of a topic, with permissions
+// revoked while the operation waits, and with oversized and unfinished requests.
 //
 // Operations come from the protocols' own tables, directly or through the lists in
-// internal/testkit/compat, and requests are generated from their shapes. A new operation is therefore
-// covered without a change here. If it needs no permission, it must be named in its
-// protocol's list of open operations.
+// internal/testkit/compat, and requests are generated from their schemas. A new operation is
+// therefore covered without a change to this package. If it needs no permission, it must be
+// added to its protocol's pattern protocol.open.
 package guardtest

@@ -23,7 +23,8 @@ func httpRequest(route, headers, body string) []byte {
 	return fmt.Appendf(nil, "%s HTTP/1.1\r\nHost: localhost\r\n%sContent-Length: %d\r\n\r\n%s", route, headers, len(body), body)
 }
 
-// unfinished makes a request with the body "{" announce ten million bytes.
+// unfinished changes a request whose body is "{" so that its Content-Length announces ten
+// million bytes.
 func unfinished(request []byte) []byte {
 	return bytes.Replace(request, []byte("Content-Length: 1\r"), []byte("Content-Length: 10000000\r"), 1)
 }

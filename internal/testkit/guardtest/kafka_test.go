@@ -93,7 +93,7 @@ func kafkaOperations(n *node, user string) (all []operation) {
 			if n.target != "" {
 				break
 			}
-			if request := build(field); !slices.Equal(request, op.plain) { // else the version lacks the field
+			if request := build(field); !slices.Equal(request, op.plain) { // if they are equal, this version lacks the field
 				op.oversized[field] = request
 			}
 		}
@@ -106,7 +106,7 @@ func kafkaOperations(n *node, user string) (all []operation) {
 // kafkaFiller fills every field of a request, with one element per list.
 type kafkaFiller struct {
 	name     string
-	group    string // one per user, so that walks do not share members
+	group    string // one group per user, so that test runs do not share members
 	topicID  [16]byte
 	oversize string          // the path of the one field that is made large
 	fields   map[string]bool // collects all field paths

@@ -12,8 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
-// A client on this machine that uses another host name is refused and told which setting allows
-// it. All requests go to the test's own server; only their Host header differs.
+// A client on this machine that uses another host name is refused, with an error that names the
+// setting that would allow it. All requests go to the test's own server; only their Host header
+// differs.
 func TestOtherHostNames(t *testing.T) {
 	const free = "127.0.0.1:0"
 	c := config.Default()

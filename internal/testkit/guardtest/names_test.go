@@ -13,8 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// confidential is the body of the messages that denied users must not get. base64 encodes it the
-// same way wherever it stands alone.
+// confidential is the body of the messages that denied users must not receive.
+// confidentialBase64 is its encoding in protocols that send each body as base64.
 const (
 	confidential       = "confidential"
 	confidentialBase64 = "Y29uZmlkZW50aWFs"
@@ -61,7 +61,7 @@ func (o named) names() []string {
 	return list
 }
 
-// in returns the name that a protocol's clients use.
+// The method in returns the object's name as a protocol's clients use it.
 func (o named) in(p *protocol) string {
 	switch {
 	case p == &kafkaProtocol:
@@ -185,7 +185,7 @@ func (w *nameWalk) refusals(name string, deny bool) map[string]int {
 		if after := w.contents(); deny && (leaks(answer) || after != before) {
 			w.t.Errorf("%s on %s passes a denial on %s: %.300q\nbefore %s\nafter  %s", op.name, w.target, name, answer, before, after)
 		}
-		// Redis gets each command in many forms, some of which name other keys.
+		// Each Redis command is sent with many argument lists, some of which name other keys.
 		if counts[op.name] = strings.Count(answer, "-NOPERM "); w.p != &redisProtocol && w.p.refusal.MatchString(answer) {
 			counts[op.name] = 1
 		}
@@ -196,7 +196,8 @@ func (w *nameWalk) refusals(name string, deny bool) map[string]int {
 	return counts
 }
 
-// recreate creates the object with a message in it if it is missing, and reports whether it was.
+// recreate creates the object, with one message, if it is missing. It reports whether the
+// object was missing.
 func (w *nameWalk) recreate() bool {
 	if w.Broker().Metadata.TopicOf("", w.o.own) != nil {
 		return false
@@ -206,7 +207,7 @@ func (w *nameWalk) recreate() bool {
 	return true
 }
 
-// contents shows what a denied request must not change.
+// contents describes the state of the object that a denied request must not change.
 func (w *nameWalk) contents() string {
 	t := w.Broker().Metadata.TopicOf("", w.o.own)
 	if t == nil {

@@ -24,8 +24,9 @@ const (
 	root      = "root"
 	powerless = "powerless"
 	password  = "open-sesame"
-	// Requests refer to topic, wide and queue. No request refers to hidden, so no answer to the
-	// user powerless may mention it.
+	// Requests refer to the objects named by the constants topic, wide and queue. No request
+	// refers to the name in the constant hidden, so no response to the user "powerless" may
+	// mention it.
 	topic  = "orders"
 	wide   = "clicks" // has many partitions, so that describing it takes memory
 	queue  = "jobs"
@@ -39,12 +40,12 @@ type node struct {
 	*server.Server
 	t         *testing.T
 	auditFile string
-	// target, if not "", is the name that generated requests use for every topic and queue. They
-	// then have no oversized forms.
+	// node.target, if not "", is the name that generated requests use for every topic and
+	// queue. No oversized requests are generated in that case.
 	target string
 }
 
-// or returns the name that a generated request uses in place of the usual one.
+// The method or returns n.target if it is set, and otherwise the usual name.
 func (n *node) or(usual string) string { return cmp.Or(n.target, usual) }
 
 func start(t *testing.T) *node {

@@ -118,7 +118,7 @@ func (n *node) recordsIn(name string) (count int) {
 	}
 	for _, p := range t.Partitions {
 		var res shard.Result
-		if p.Read(&res, p.LogStartOffset(), p.HighWatermark(), 8<<20, true) == nil { // else it is being trimmed or deleted
+		if p.Read(&res, p.LogStartOffset(), p.HighWatermark(), 8<<20, true) == nil { // the read fails while the partition is trimmed or deleted
 			_ = res.Walk(func(_ *store.Run, h *record.Header, _ []byte) error { count += int(h.Count); return nil })
 		}
 		res.Release()
@@ -149,7 +149,7 @@ func (n *node) askKafka(version int16, req kmsg.Request) string {
 	defer c.Close()
 	frame := kafkaFrame(req)
 	_, _ = c.Write(frame)
-	return kafkaAnswer(c, frame[:8]) // its key and version
+	return kafkaAnswer(c, frame[:8]) // the request's API key and version
 }
 
 // askAMQP sends frames on an open channel. The answer begins with basic.qos-ok unless the
@@ -177,7 +177,7 @@ var awsServices = map[string]*aws.Service{
 	"sqs": new(sqs.New(sqs.Options{})), "kinesis": new(kinesis.New(kinesis.Options{})), "dynamodb": new(dynamodb.New(dynamodb.Options{})),
 }
 
-// askAWS takes the operation as service:Name.
+// askAWS sends an AWS request. The operation is given as service:Name.
 func (n *node) askAWS(operation, format string, args ...any) string {
 	service, name, _ := strings.Cut(operation, ":")
 	return n.ask(&awsProtocol, n.connect(&awsProtocol, ""), awsRequest(awsServices[service], name, fmt.Sprintf(format, args...), root, password))

@@ -75,8 +75,8 @@ func TestPasswordsChangedThroughKafka(t *testing.T) {
 	valid("the last credential deleted", 0)
 }
 
-// Each of two simultaneous credentials replaces the user's old password, but not the other
-// credential.
+// When two credentials are set at the same time, both replace the user's old password, and
+// neither replaces the other.
 func TestSimultaneousCredentialsAreBothKept(t *testing.T) {
 	n := start(t)
 	b := n.Broker()

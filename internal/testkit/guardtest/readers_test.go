@@ -80,7 +80,7 @@ var (
 var readers = []*reader{
 	{&kafkaProtocol, "Fetch, by name", logs, waitInFetch(12), regexp.MustCompile(`ErrorCode:29 `)},
 	{&kafkaProtocol, "Fetch, by id", logs, waitInFetch(16), regexp.MustCompile(`ErrorCode:29 `)},
-	{&kafkaProtocol, "ShareFetch", logs, waitInShareFetch, regexp.MustCompile(`ErrorCode:(29|30) `)}, // 30 if the request was late
+	{&kafkaProtocol, "ShareFetch", logs, waitInShareFetch, regexp.MustCompile(`ErrorCode:(29|30) `)}, // code 30 if the request began after the revocation
 	{&amqpProtocol, "basic.consume", []func(string) named{namedQueue, namedTopic, namedStream}, waitAsConsumer(false), amqpClosed},
 	{&amqpProtocol, "basic.consume, no-ack", queues, waitAsConsumer(true), amqpClosed},
 	{&redisProtocol, "XREAD", logs, waitBlocked("XREAD BLOCK 0 STREAMS %s 0"), noPerm},
@@ -90,10 +90,10 @@ var readers = []*reader{
 	{&httpProtocol, "GET /messages", logs, waitInLiveTail, regexp.MustCompile(`(^|\r\n)0\r\n\r\n$`)}, // the last chunk
 }
 
-// waitInKafka sends a long-polling request. The wait cannot be observed, so a Produce follows
-// on the same connection as a marker: it needs a commit, which takes longer than starting the
-// first request. If the first request is still late, it is simply authorized with the new
-// rights.
+// waitInKafka sends a long-polling request. The test cannot observe that the request is
+// waiting, so it sends a Produce on the same connection and waits for that: the Produce needs a
+// commit, which takes longer than starting the first request. If the first request starts late
+// anyway, it is simply authorized with the new permissions.
 func (n *node) waitInKafka(c net.Conn, user string, req kmsg.Request) func() string {
 	n.define("POST /v1/rules", `[{"principal":%q,"operation":"write","resource":"topic","name":%q}]`, user, topic)
 	marker := n.Broker().Metadata.Topic(topic).Partitions[0]

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// wantAnswers takes pairs of a Redis command and the beginning of its answer.
+// wantAnswers runs Redis commands and checks their responses. Its arguments alternate between a
+// command and the expected prefix of the response.
 func (n *node) wantAnswers(pairs ...string) {
 	n.t.Helper()
 	for i := 0; i < len(pairs); i += 2 {

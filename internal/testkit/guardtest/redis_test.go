@@ -18,13 +18,14 @@ var redisProtocol = protocol{
 		}
 	},
 	answer: func(c net.Conn, _ []byte) string {
-		_ = c.(*net.TCPConn).CloseWrite() // which also ends a command that blocks
+		_ = c.(*net.TCPConn).CloseWrite() // half-closing also ends a blocking command
 		text, _ := io.ReadAll(c)
 		return string(text)
 	},
 	// A refusal consists only of errors, at least one of them NOPERM.
 	refusal: regexp.MustCompile(`^(-.*\n)*-NOPERM .*\n(-.*\n)*$`),
-	// These concern the connection or the server's version, or list only permitted keys.
+	// These commands concern only the connection or the server's version, or list only
+	// permitted keys.
 	open: regexp.MustCompile(`^(AUTH|HELLO|PING|ECHO|QUIT|RESET|SELECT|READONLY|READWRITE|MULTI|EXEC|DISCARD|UNWATCH|WAIT.*|` +
 		`CLIENT (GETNAME|SETNAME|SETINFO|ID|INFO|REPLY|NO-.*)|(CLUSTER|COMMAND|FUNCTION|MODULE|SCRIPT) .*|.* HELP|INFO|LASTSAVE|TIME|` +
 		`DBSIZE|KEYS|RANDOMKEY|SCAN)$`),

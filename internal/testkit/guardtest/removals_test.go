@@ -56,8 +56,9 @@ func amqpRemoval(harms objectClass, methods func(name []byte) []wire.Method, cov
 	return removal{covers, harms, func(n *node, name string) string { return n.askAMQP(amqpMethods(methods([]byte(name))...)) }}
 }
 
-// The rule (docs/protocol/objects.md): an operation on queues removes no record from a log,
-// and one on streams none from a queue. To Kafka everything is a topic.
+// removals lists the destructive operations. The rule (docs/protocol/objects.md) is that a
+// queue operation removes no record from a topic or stream, and a stream operation removes none
+// from a queue. Kafka operations treat every object as a topic.
 var removals = []removal{
 	{[]string{"kafka DeleteTopics"}, allObjects, func(n *node, name string) string {
 		return n.askKafka(5, &kmsg.DeleteTopicsRequest{TopicNames: []string{name}})
@@ -82,7 +83,7 @@ var removals = []removal{
 	amqpRemoval(aQueue, func(q []byte) []wire.Method {
 		return []wire.Method{&wire.BasicGet{Queue: q}, &wire.BasicAck{DeliveryTag: 1}}
 	}, "amqp basic.get", "amqp basic.ack", "amqp basic.consume"),
-	amqpRemoval(0, func(q []byte) []wire.Method { // a queue that would end with the connection
+	amqpRemoval(0, func(q []byte) []wire.Method { // a queue that would be deleted with the connection
 		return []wire.Method{&wire.QueueDeclare{Queue: q, Exclusive: true, AutoDelete: true}}
 	}, "amqp queue.declare"),
 
@@ -155,7 +156,7 @@ func TestRemovalsSpareOtherKinds(t *testing.T) {
 	for i, r := range removals {
 		for _, kind := range objectKinds {
 			if kind.refuses == "large" || kind.refuses == "old" {
-				continue // the same as a plain topic here
+				continue // for removals, these behave like a plain topic
 			}
 			name := kind.newObject(n, strconv.Itoa(i))
 			for range records {

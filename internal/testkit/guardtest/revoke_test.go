@@ -18,8 +18,9 @@ type reader struct {
 	// name is the operation's name, optionally followed by a comma and a variant.
 	name    string
 	objects []func(name string) named
-	// wait sends the request on c, and returns once it has been authorized. next reads more of the
-	// answer; nil reads bytes as they come.
+	// reader.wait sends the request on c, and returns once the request has been authorized. The
+	// returned function reads more of the response; if it is nil, the test reads raw bytes from
+	// c.
 	wait func(n *node, c net.Conn, user string, o named) (next func() string)
 	// refused matches the last response to a reader that has lost its permission.
 	refused *regexp.Regexp
@@ -57,8 +58,9 @@ func withdrawals(r *reader, o named) []withdrawal {
 	return all
 }
 
-// TestWithdrawnRightsReachWaitingReaders has every reader wait on every kind of object that it can
-// read, withdraws its right in every way, and then writes a message.
+// TestWithdrawnRightsReachWaitingReaders lets every reader wait on every kind of object that it
+// can read, revokes its permission in every possible way, and then writes a message, which the
+// reader must not receive.
 func TestWithdrawnRightsReachWaitingReaders(t *testing.T) {
 	n, cases := start(t), 0
 	for _, r := range readers {

@@ -20,7 +20,8 @@ type protocol struct {
 	answer func(c net.Conn, request []byte) string
 	// refusal matches the protocol's own answer to a missing permission.
 	refusal *regexp.Regexp
-	// open matches the operations that need no permission, or show less without one.
+	// protocol.open matches the operations that need no permission, or that return a filtered
+	// result without one.
 	open *regexp.Regexp
 }
 
@@ -72,11 +73,12 @@ const (
 	// Oversized requests have lists of longList elements, or texts of longText bytes.
 	longList = 4000
 	longText = 30_000
-	// A request may make the process allocate fixedCost bytes, and byteCost for each byte sent.
-	// That includes garbage, and this test's copy of the answer.
+	// A request may make the process allocate at most fixedCost bytes, plus byteCost bytes for
+	// each byte sent. That includes garbage, and this test's copy of the response.
 	fixedCost = 8 << 20
 	byteCost  = 32
-	// stalledCost is what an unfinished request may cost, whatever it announces.
+	// stalledCost is how many bytes an unfinished request may allocate, whatever size it
+	// announces.
 	stalledCost = 256 << 10
 )
 
@@ -86,7 +88,8 @@ func TestOversizedRequests(t *testing.T) {
 		t.Run(p.name, func(t *testing.T) {
 			n, requests := start(t), 0
 			for _, op := range p.operations(n, root) {
-				// This one stays open: a slow writer must not hold up the rest of the walk.
+				// Keep this connection open: a stalled client must not block the remaining
+				// requests.
 				_, _ = n.connect(p, root).Write(op.unfinished)
 				n.bounded(p, op.name+", unfinished", stalledCost, func(c *net.TCPConn) {
 					_, _ = c.Write(op.unfinished)
@@ -104,8 +107,9 @@ func TestOversizedRequests(t *testing.T) {
 	}
 }
 
-// bounded fails if what send does on a new connection allocates more than limit bytes. It
-// takes the best of many tries, because the store also allocates now and then.
+// bounded calls send on a new connection, and fails if the process allocates more than limit
+// bytes during the call. It takes the best of many tries, because the store also allocates now
+// and then.
 func (n *node) bounded(p *protocol, what string, limit int, send func(*net.TCPConn)) {
 	n.t.Helper()
 	var before, after runtime.MemStats

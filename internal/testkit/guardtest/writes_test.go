@@ -23,7 +23,8 @@ type writeWay struct {
 	covers []string
 	// reaches selects the object classes that this path can write to.
 	reaches objectClass
-	// keyed means that the record keeps its key, dated that it keeps its timestamp.
+	// writeWay.keyed is set if the record keeps its key, and writeWay.dated if it keeps its
+	// timestamp.
 	keyed, dated bool
 	// write reports whether the write was acknowledged. It fails the test if a refusal gives no
 	// reason, or if a refused message has disappeared from its source.
@@ -48,10 +49,12 @@ func (n *node) acknowledged(answer, success string, refusals ...string) bool {
 	return true
 }
 
-// kinesisTooLarge is in Kinesis's own refusal, which it derives from the same setting.
+// kinesisTooLarge is a substring of Kinesis's own error for an oversized record, whose limit
+// comes from the same size setting.
 const kinesisTooLarge = "must have length less than"
 
-// sqsTooLarge is in SQS's own refusal, which also counts a message's attributes.
+// sqsTooLarge is a substring of SQS's own error for an oversized message, whose limit also
+// counts the message's attributes.
 const sqsTooLarge = "must be shorter than"
 
 const sqsReaches = aQueue | aTopic | aCompacted
@@ -132,7 +135,8 @@ var writeWays = []writeWay{
 	}},
 }
 
-// federate publishes to an exchange of another vhost, from which a link takes the message.
+// federate publishes to an exchange in another vhost, from which a federation link forwards the
+// message to target.
 func (n *node) federate(target string, r record.Record) (stored bool) {
 	n.askHTTP("PUT /api/vhosts/up", "{}")
 	n.askHTTP("PUT /api/parameters/federation-upstream/%2F/up", `{"value":{"uri":"amqp:///up"}}`)
@@ -221,7 +225,8 @@ func (n *node) sourceQueue(target, arguments string, records ...record.Record) (
 	return name
 }
 
-// moved waits until a source's one message has left or is refused, and reports which.
+// moved waits until the only message in a source queue has been moved out or refused by its
+// target, and reports whether it was moved.
 func (n *node) moved(source string, refused func() bool) (left bool) {
 	n.t.Helper()
 	n.until("the message of "+source+" is moved or refused", func() bool {
@@ -256,8 +261,8 @@ func testRecord(is string) record.Record {
 	return r
 }
 
-// TestEveryWriteIsChecked tries every way to write on every kind of object, with an
-// acceptable record and with each that some kind refuses.
+// TestEveryWriteIsChecked tries every way to write on every kind of object, with an acceptable
+// record and with each record that some kind of object refuses.
 func TestEveryWriteIsChecked(t *testing.T) {
 	for _, way := range writeWays {
 		t.Run(way.name, func(t *testing.T) {
@@ -279,7 +284,8 @@ func TestEveryWriteIsChecked(t *testing.T) {
 	}
 }
 
-// AMQP packs a burst of messages into one batch, which must not count against the limit.
+// The AMQP server packs a burst of messages into one batch. The size limit must apply to each
+// message, not to the batch.
 func TestSizeLimitIsForEachMessage(t *testing.T) {
 	n, body := start(t), bytes.Repeat([]byte("v"), 900)
 	topicWith(1, "max.message.bytes", "2000")(n, "small")
@@ -335,8 +341,8 @@ func TestRefusedDeadLetterLeavesOnceItsTargetAcceptsIt(t *testing.T) {
 	}
 }
 
-// After a refusal, the messages that did arrive must be gone from the source, or the next
-// attempt would duplicate them.
+// When the target refuses one message of a redrive, the messages that did arrive must be
+// removed from the source, or the next attempt would duplicate them.
 func TestConsoleRedriveKeepsOnlyWhatIsRefused(t *testing.T) {
 	n := start(t)
 	topicWith(1, "max.message.bytes", "2000")(n, "small")

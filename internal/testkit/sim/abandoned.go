@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
-// This file has the scenarios in which a client times out and continues at another node.
-// The request that it has given up must not take effect after the later ones.
+// This file has the scenarios in which a client times out and continues at another node. The
+// abandoned request must not take effect after the client's later requests.
 
 func withoutQueues(o *Options) { o.Queues, o.Safety = 0, 70*time.Second }
 
@@ -42,7 +42,7 @@ func (r *register) commit(b *broker.Broker, to record.Offset) group.Commit {
 	}
 }
 
-// set sets the offset at any node. It calls then with the answer, or with ErrUnknownFate
+// set sets the offset through node n. It passes the result to the callback, or ErrUnknownFate
 // after the timeout.
 func (r *register) set(n *node, to record.Offset, timeout time.Duration, then func(error)) {
 	r.w.ask(n, timeout, func(b *broker.Broker, reply func(func())) {
@@ -67,8 +67,8 @@ func (r *register) expect(want record.Offset) {
 // other returns a node that is not n.
 func (w *world) other(n *node) *node { return w.nodes[(slices.Index(w.nodes, n)+1)%len(w.nodes)] }
 
-// cutOff isolates a node for a time. Its connections end with the cut, as real ones do after
-// a stall.
+// cutOff isolates a node for the given time. When the partition heals, the node's connections
+// are reset, as real connections are after a stall.
 func (w *world) cutOff(n *node, lasts time.Duration) {
 	w.disturb(lasts)
 	for _, o := range w.nodes {
@@ -84,8 +84,8 @@ func (w *world) cutOff(n *node, lasts time.Duration) {
 	}
 }
 
-// abandonWrites sends a write to an isolated follower or leader. Some partitions end before the
-// node's own timeout, and some after it.
+// abandonWrites sends a write to an isolated follower or leader. Some of the network partitions
+// heal before the node's own timeout, and some after it.
 func (w *world) abandonWrites() {
 	r := w.newRegister()
 	for i, lasts := range []time.Duration{3 * time.Second, 4500 * time.Millisecond, 8 * time.Second, 8 * time.Second} {
@@ -150,8 +150,8 @@ func (w *world) abandonCommit() {
 	})
 }
 
-// loseMajority checks that a write waits out an election, and that without a majority it is
-// refused as unavailable within seconds, and then at once.
+// loseMajority checks that a write waits for an election to finish. Without a majority, the
+// first write must be refused as unavailable within seconds, and later writes immediately.
 func (w *world) loseMajority() {
 	r := w.newRegister()
 	expect := func(n *node, within time.Duration, want error) {

@@ -12,7 +12,7 @@ import (
 )
 
 // admin repeatedly creates and deletes topics under a few names and writes to them. It also
-// deletes records of the topic short.
+// deletes records of the topic "short".
 type admin struct {
 	w      *world
 	name   string
@@ -156,7 +156,7 @@ func (a *admin) write(name string) {
 	}, func() {})
 }
 
-// deleteRecords raises the log start offset of the topic short.
+// deleteRecords raises the log start offset of the topic "short".
 func (a *admin) deleteRecords() {
 	w := a.w
 	n := w.findLeader(a.short.name, 0)

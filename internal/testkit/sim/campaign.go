@@ -20,7 +20,7 @@ type Campaign struct {
 	// Nodes is 1 or 3; 0 runs each seed with both sizes.
 	Nodes  int
 	Safety time.Duration // 0: the default from Derive
-	// Twice runs everything twice and compares.
+	// Twice runs every seed twice and compares the traces.
 	Twice bool
 	// Clusters skips the runs that never have more than one node.
 	Clusters bool
@@ -40,7 +40,7 @@ type Summary struct {
 	Failures []*Failure
 
 	runs map[int]int // by size of cluster
-	// Virtual, divided by the kind of run.
+	// The virtual time, split by the kind of run: one node, growing cluster, three nodes.
 	single, growing, three time.Duration
 }
 
@@ -197,16 +197,16 @@ func Shrink(f *Failure, out io.Writer) *Failure {
 	return best
 }
 
-// Caught is how a planted bug was found.
+// Caught describes how a planted bug was detected.
 type Caught struct {
-	// By names the run that failed, and Failure is nil if none did.
+	// By names the run that failed. Failure is nil if no run failed.
 	By      string
 	Failure *Failure
 }
 
-// Plant enables one planted bug and tries to detect it: with the first seed, in the scenarios,
-// then with the other seeds, each with 1 and 3 nodes. A failing run counts as a detection only
-// if it passes without the bug.
+// Plant enables one planted bug and tries to detect it: first with the first seed, then in the
+// scenarios, then with the other seeds. Each seed runs with 1 and 3 nodes. A failing run is a
+// detection only if the same run passes without the bug.
 func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	catches := func(by string, run func() Result) bool {
 		fault.Plant(b)

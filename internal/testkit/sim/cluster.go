@@ -189,8 +189,8 @@ func (w *world) housekeeping() {
 	})
 }
 
-// heal ends all faults: every node that can run does, on a healthy disk, in a
-// network that loses nothing.
+// heal ends all faults: every node that can still run is resumed or restarted, disks become
+// healthy, and the network stops losing messages.
 func (w *world) heal() {
 	w.healed, w.loss = true, 0
 	clear(w.cut)
@@ -211,7 +211,7 @@ func (w *world) heal() {
 type actor interface {
 	// begin starts the client.
 	begin()
-	// finish tells it to complete its requests and start no more.
+	// finish tells the client to complete its requests and start no more.
 	finish()
 	// busy describes what the client is still waiting for, "" if nothing.
 	busy() string
@@ -288,9 +288,9 @@ type call struct {
 // clientLatency is how long a request or an answer travels.
 const clientLatency = time.Millisecond
 
-// ask sends a request to a node. do runs on the node, and answers by passing reply a function
-// to run at the client. If no answer arrives in time, or the node goes down, lost runs instead:
-// the outcome is unknown.
+// ask sends a request to a node. The function do runs on the node, and responds by calling
+// reply with a function to run at the client. If no response arrives in time, or the node goes
+// down, the function lost runs instead: the outcome is unknown.
 func (w *world) ask(n *node, timeout time.Duration, do func(b *broker.Broker, reply func(func())), lost func()) {
 	c := &call{w: w, lost: lost}
 	// Every request has the same latency, so one client's requests arrive in order, as on a

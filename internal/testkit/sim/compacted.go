@@ -50,8 +50,8 @@ func (w *world) sendKeyed(id uint64, r *record.Record) {
 	}
 }
 
-// missing checks offsets that compaction has removed: each known record there must have been
-// old enough.
+// missing checks a range of offsets that compaction has removed: each known record in the range
+// must have been older than compactionLag.
 func (w *world) missing(l *partitionLog, n *node, from, to record.Offset) {
 	for o := from; o < to && int(o) < len(l.cells) && w.failure == nil; o++ {
 		c := l.cells[o]

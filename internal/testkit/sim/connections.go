@@ -15,16 +15,16 @@ type connection struct {
 	ends    [2]*process
 	session uint64
 	latest  time.Duration // when the latest message arrives
-	// lost is when the last session ended. forgotten is when a session last began after
-	// a gap of proxyTimeout or more.
+	// x.lost is when the last session ended. x.forgotten is when a session last started after a
+	// gap of proxyTimeout or more.
 	lost, forgotten time.Duration
 }
 
 // proxyTimeout is how long a leader keeps the leases of a node that it has no connection to.
 const proxyTimeout = 5 * time.Second
 
-// silent reports whether, since the given time, some node was disconnected from this one long
-// enough to revoke its leases.
+// silent reports whether, since the given time, some node was disconnected from n for long
+// enough to revoke n's leases.
 func (n *node) silent(since time.Duration) bool {
 	now := n.w.clock.Mono()
 	for _, o := range n.w.nodes {
@@ -50,7 +50,8 @@ func (n *node) connectAll() {
 	}
 }
 
-// connect returns the connection to a node, and dials unless this process has done so.
+// connect returns the connection to a node, and dials that node unless this process has already
+// done so.
 func (p *process) connect(to record.NodeID) *connection {
 	w, key := p.n.w, [2]record.NodeID{p.n.id, to}
 	x := w.connections[key]
@@ -157,8 +158,8 @@ func (w *world) linked(n *node) map[*connection]uint64 {
 // awaitTimeout is how long a change of definitions waits for a node that does not apply it.
 const awaitTimeout = 5500 * time.Millisecond
 
-// known checks that a topic whose creation a node has just confirmed exists on every node
-// that it stayed connected to.
+// known checks that a topic whose creation a node has just confirmed exists on every node that
+// stayed connected to the confirming node.
 func (w *world) known(linked map[*connection]uint64, topic string) {
 	for _, o := range w.nodes {
 		for x, session := range linked {

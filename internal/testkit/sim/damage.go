@@ -21,7 +21,8 @@ func (w *world) scrub(n *node) {
 	if !n.damaged && !n.mayFail {
 		w.fail("node %d reports damage on a sound disk: %+v", n.id, damage[0])
 	}
-	// The real rewriter is woken by damage, and runs until nothing is due.
+	// Run the rewriter here, because a real server wakes it on damage and runs it until nothing
+	// is due.
 	for range 8 {
 		_, _ = n.store.Rewrite(1 << 20)
 	}
@@ -43,13 +44,15 @@ func (w *world) unrepaired() (what string) {
 			}
 		}
 		damage := n.store.Damage()
-		// A WAL file with overwritten entries stays until their group has written as many again.
+		// Late in the run, ignore damaged files without unreadable records: a WAL file with
+		// overwritten entries is freed only after their group has written as many entries
+		// again.
 		if w.clock.Mono() > w.o.Safety+w.o.Liveness/2 {
 			damage = slices.DeleteFunc(damage, func(d store.Damage) bool { return len(d.Ranges) == 0 })
 		}
 		if n.damaged = len(damage) > 0; n.damaged {
 			what = fmt.Sprintf("node %d has not repaired %+v", n.id, damage[0])
-		} else { // the clients were polled while it was still exempt
+		} else { // the clients were polled while the node was still exempt
 			what = fmt.Sprintf("node %d has only just been repaired", n.id)
 		}
 	})
@@ -57,7 +60,8 @@ func (w *world) unrepaired() (what string) {
 }
 
 // writeBackSeals syncs the sealed WAL files of a directory, as the kernel eventually does. The
-// server never syncs a seal, so flip would otherwise skip these files as still being written.
+// server never syncs a file's seal frame, so disk.flip would otherwise skip these files as
+// still being written.
 func (d *directory) writeBackSeals() {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(d.now)), func(name string) bool { return !strings.HasSuffix(name, ".wal") })
 	for _, name := range names[:max(len(names)-1, 0)] {
@@ -104,7 +108,7 @@ func (w *world) rotUncompacted() {
 	n.lazy = true
 	w.after(w.o.Safety-time.Second, func() {
 		n.damaged, n.mayFail = true, true
-		for file := 2; file < 100; file += 2 { // the files between stay as they are
+		for file := 2; file < 100; file += 2 { // odd-numbered files stay intact
 			for range 5 {
 				n.disk.flip(w.disks, fmt.Sprintf("/wal/%016d.wal", file))
 			}

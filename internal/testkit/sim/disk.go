@@ -32,13 +32,13 @@ type disk struct {
 	mu    sync.Mutex
 	dirs  map[string]*directory
 	locks map[string]bool
-	// used excludes Pebble's files, because the timing of its writes does not follow from the
-	// seed.
+	// disk.used is the allocated space in bytes. It excludes Pebble's files, because the timing
+	// of Pebble's writes does not follow from the seed.
 	used int64
 	// capacity is the disk's size in bytes; 0 means unlimited.
 	capacity int64
-	// before is called before every file operation, without the lock. If it returns an error,
-	// the operation fails with it.
+	// disk.before is a hook that is called before every file operation, without the lock. If it
+	// returns an error, the operation fails with that error.
 	before func(op diskOp, name string) error
 }
 
@@ -393,8 +393,8 @@ func (d *disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 // Unwrap implements vfs.FS.
 func (d *disk) Unwrap() vfs.FS { return nil }
 
-// flip inverts one bit of a random file that is fully synced, not all zeros, and has part in
-// its path. It returns the file and the byte's position.
+// flip inverts one bit of a random file that is fully synced, is not all zeros, and whose path
+// contains the given substring. It returns the file and the byte's position.
 func (d *disk) flip(rng *rand.Rand, part string) (name string, at int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -414,7 +414,7 @@ func (d *disk) flip(rng *rand.Rand, part string) (name string, at int) {
 	slices.Sort(names)
 	name = names[rng.IntN(len(names))]
 	_, _, f := d.find(name)
-	for range 20 { // most of a file that is not full is zeros
+	for range 20 { // avoid the zeros that fill the unused part of a file
 		if at = rng.IntN(len(f.data)); f.data[at] != 0 {
 			break
 		}

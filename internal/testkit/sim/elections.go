@@ -37,7 +37,7 @@ func (e *elections) init(w *world) {
 func (e *elections) sent(n *node, g record.ShardID, m *raftpb.Message) {
 	t := term{g, m.GetTerm()}
 	switch m.GetType() {
-	case raftpb.MsgVote: // its own vote counts only once it is durable
+	case raftpb.MsgVote: // a candidate's own vote is valid only once it is durable
 		e.cast(n)
 	case raftpb.MsgVoteResp:
 		if !m.GetReject() {

@@ -11,12 +11,12 @@ import (
 // expiresAfter is how long an expiryClient's queue may be unused.
 const expiresAfter = 40 * time.Second
 
-// expiryClient declares an expiring queue and keeps using it at its leader, invisibly to the
-// other nodes. The queue must not be deleted.
+// expiryClient declares an expiring queue and keeps using it at the queue's leader, so the
+// other nodes do not see the use. The queue must not be deleted.
 type expiryClient struct {
 	w *world
-	// used is when the queue was last used, 0 before it is declared. neglected is set after a
-	// pause so long that the queue may have expired.
+	// expiryClient.used is when the queue was last used, or 0 before it is declared.
+	// expiryClient.neglected is set after a pause so long that the queue may have expired.
 	used      time.Duration
 	neglected bool
 }

@@ -106,7 +106,7 @@ func (w *world) inject(f *plannedFault, n *node) bool {
 	case powerCut:
 		n.powerOff()
 		if f.b%2 == 0 {
-			n.cutOpening = 1 + f.a // and again while it recovers
+			n.cutOpening = 1 + f.a // cut the power again during recovery
 		}
 		until(n.restart)
 	case cutAtOperation:
@@ -206,8 +206,8 @@ func (w *world) injectInCluster(f *plannedFault, n *node, until func(func())) bo
 	return true
 }
 
-// cutAt cuts the node's power at its k-th operation on the WAL or the segments, counting
-// those of kind least or higher.
+// cutAt cuts the node's power at its k-th operation on the WAL or the segments. Only operations
+// with op >= least are counted.
 func (n *node) cutAt(k int, least diskOp) {
 	p := n.process
 	n.disk.before = func(op diskOp, name string) error {
@@ -268,7 +268,7 @@ func (n *node) failReads(f *plannedFault) {
 	})
 }
 
-// failOpening lets the k-th read of the WAL or of segments fail.
+// failOpening makes the k-th read of the WAL or of segments fail.
 func (n *node) failOpening(k int) {
 	n.disk.before = func(op diskOp, name string) error {
 		if op != opRead || strings.Contains(name+"/", pebbleDir) {
@@ -372,7 +372,8 @@ func (w *world) lag(f *plannedFault, n *node) {
 	w.disturb(2 * f.lasts)
 }
 
-// strictConsumer returns the node of a patient worker whose strict queue is led elsewhere, or nil.
+// strictConsumer returns the node of a worker that has worker.patient set and consumes a strict
+// queue (see queuePlan.strict) led by another node. It returns nil if there is no such worker.
 func (w *world) strictConsumer() *node {
 	for _, a := range w.actors {
 		if k, ok := a.(*worker); ok && k.queue.strict() && k.patient && k.p != nil && !k.p.over() && k.p.n != w.leaderOf(k.queue) {
@@ -385,8 +386,8 @@ func (w *world) strictConsumer() *node {
 // stallPause is long enough for a new leader to deliver without the paused node.
 const stallPause = 3 * time.Second
 
-// disturb records that a new leader may fail to adopt leases during a fault of this length and
-// for proxyTimeout after it.
+// disturb records a fault of the given length. During the fault, and for proxyTimeout after it,
+// the checks allow a new leader to fail to adopt leases.
 func (w *world) disturb(lasts time.Duration) {
 	w.disturbed = max(w.disturbed, w.clock.Mono()+lasts+proxyTimeout)
 }

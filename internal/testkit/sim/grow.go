@@ -17,13 +17,13 @@ import (
 // grow adds two nodes.
 func (w *world) grow() {
 	if w.healed {
-		return // too late to shrink again
+		return // the run has no time left to grow and shrink again
 	}
 	w.growing = true
 	victim := w.add()
 	w.add()
 	p := &reconfiguration{voters: w.ids(), then: func() {
-		if victim.lost == "" { // otherwise the growth ends with its successor
+		if victim.lost == "" { // otherwise loseNewcomer completes the growth with a replacement
 			w.grown()
 		}
 	}}
@@ -55,7 +55,7 @@ func (w *world) grown() {
 	})
 }
 
-// shrunk ends the nodes that have left, and may bring them back.
+// shrunk shuts down the nodes that have left the cluster, and may schedule them to rejoin.
 func (w *world) shrunk(last *node) {
 	left := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n == last })
 	for _, n := range left {
@@ -71,7 +71,7 @@ func (w *world) shrunk(last *node) {
 // rejoin grows the cluster again with nodes that have left it.
 func (w *world) rejoin(left []*node) {
 	if w.healed {
-		return // too late to shrink again
+		return // the run has no time left to grow and shrink again
 	}
 	w.growing = true
 	for _, old := range left {

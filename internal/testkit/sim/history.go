@@ -19,7 +19,7 @@ type history struct {
 	groups  groupHistory
 }
 
-// outcome is what a client knows of a record it has sent.
+// outcome is the result of sending a record, as far as the client knows it.
 type outcome uint8
 
 const (
@@ -41,7 +41,7 @@ type sent struct {
 	offset   record.Offset // -1 until it was acknowledged or seen
 }
 
-// partitionLog is what has been seen of a partition, by offset.
+// partitionLog holds the clients' observations of a partition, by offset.
 type partitionLog struct {
 	id     record.PartitionID
 	topic  *topicPlan
@@ -60,8 +60,8 @@ type partitionLog struct {
 	gone bool
 }
 
-// cell describes one offset: id is the record's id+1, or marker; size is the batch's size, set
-// on its first record.
+// cell describes one offset. cell.id is the record's id+1, or the constant marker. cell.size is
+// the batch's size, and is set only on a batch's first record.
 type cell struct {
 	id   uint64
 	size int32
@@ -104,8 +104,8 @@ func (h *history) ends(l *partitionLog, o record.Offset, how string) {
 	}
 }
 
-// seen returns how far the partition is known to reach. A member may have read beyond high,
-// at a node that had just stopped leading.
+// seen returns the highest known end offset of the partition. It can exceed l.high, because a
+// group member may have read from a node that had just stopped leading.
 func (l *partitionLog) seen() record.Offset { return max(l.high, record.Offset(len(l.cells))) }
 
 func (l *partitionLog) grow(o record.Offset) {
@@ -114,8 +114,8 @@ func (l *partitionLog) grow(o record.Offset) {
 	}
 }
 
-// at records that a record was seen at an offset; how describes the observation in failure
-// messages.
+// The method at records that a record was seen at an offset. The parameter how describes the
+// observation in failure messages.
 func (h *history) at(l *partitionLog, o record.Offset, id uint64, how string) {
 	if id >= uint64(len(h.records)) {
 		h.w.fail("%s: record %d at offset %d of %s was never sent", how, id, o, l.name)
@@ -143,8 +143,8 @@ func (l *partitionLog) batchSize(o record.Offset, size int) {
 	}
 }
 
-// leaderHigh records a leader's high watermark, which must not be below any seen in the same or
-// an earlier epoch.
+// leaderHigh records a leader's high watermark, which must not be below any high watermark seen
+// in the same or an earlier epoch.
 func (h *history) leaderHigh(l *partitionLog, n *node, epoch record.Epoch, high record.Offset) {
 	if epoch >= l.epoch && high < l.high {
 		h.w.fail("node %d leads %s in epoch %d with high watermark %d, after epoch %d had %d", n.id, l.name, epoch, high, l.epoch, l.high)

@@ -8,7 +8,7 @@ import (
 // sector is the unit in which unsynced data survives a crash or is lost.
 const sector = 512
 
-// inode is a file's content, and what is needed to undo the writes since its last sync.
+// inode holds a file's content, and the data needed to undo the writes since its last sync.
 type inode struct {
 	data []byte
 	// shared means that the inode of another disk has the same data, so it must be
@@ -16,7 +16,8 @@ type inode struct {
 	shared bool
 	synced int    // length of the file at the last sync
 	dirty  []span // written since the last sync, in order
-	// replaced lists the writes below synced, and undo holds what each has overwritten.
+	// f.replaced lists the unsynced writes that overwrote synced bytes, and f.undo holds the
+	// overwritten bytes.
 	replaced  []span
 	undo      []byte
 	reserved  int64
@@ -33,7 +34,7 @@ func (f *inode) size() int64 {
 	return max(int64(len(f.data)), f.reserved)
 }
 
-// unshare makes data safe to change.
+// unshare copies f.data if another inode shares it, so that it can be modified.
 func (f *inode) unshare() {
 	if f.shared {
 		f.data, f.shared = slices.Clone(f.data), false

@@ -77,8 +77,8 @@ func (r *resharding) busy() string {
 	return why
 }
 
-// repeat sends requests to random nodes in a loop, pausing after each answer. The function that
-// do passes to reply runs at the client.
+// repeat sends requests to random nodes in a loop, pausing after each response. The parameters
+// do and reply work as in world.ask.
 func (r *resharding) repeat(pause time.Duration, do func(b *broker.Broker, reply func(func()))) {
 	again := func() {
 		r.asking--

@@ -38,7 +38,7 @@ func (m *member) begin()       { m.w.after(around(m.w.clients, time.Second), m.j
 func (m *member) finish()      { m.ending = true }
 func (m *member) busy() string { return "" }
 
-// coordinator returns the node that the member takes for its coordinator.
+// coordinator returns the node that the member believes to be its coordinator.
 func (m *member) coordinator() *node {
 	if n := m.w.randomNode(); m.at == nil && !n.down && !n.paused {
 		if c, err := n.broker.CoordinatorNode(m.group); err == nil {
@@ -48,7 +48,7 @@ func (m *member) coordinator() *node {
 	return m.at
 }
 
-// later schedules a rejoin. With forget, the member drops its id.
+// later schedules a rejoin. If forget is set, the member drops its member id.
 func (m *member) later(d time.Duration, forget bool) {
 	m.joined, m.mine, m.at = false, nil, nil
 	if forget {
@@ -335,7 +335,7 @@ func (a *watcher) tick() {
 
 func groupName(i int) string { return fmt.Sprintf("group-%d", i%2) }
 
-// groupHistory is what was seen of the generations of groups.
+// groupHistory holds the clients' observations of group generations.
 type groupHistory struct {
 	w  *world
 	by map[string]*groupSeen

@@ -16,8 +16,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// TestWhatMakesNoDifference runs one script of operations on nodes that keep
-// their data differently, and reads back the same from all of them.
+// TestWhatMakesNoDifference runs one script of operations on nodes with different storage
+// settings, and checks that all of them return the same data.
 func TestWhatMakesNoDifference(t *testing.T) {
 	never := store.Rewriting{MinFiles: 1 << 20, MaxFiles: 1 << 20, ShortRun: 1, MaxDebt: 1 << 40}
 	atOnce := store.Rewriting{MinFiles: 1, MaxFiles: 8, ShortRun: 1 << 30, OwnFile: 4 << 10, MaxDebt: 1 << 40}
@@ -100,7 +100,7 @@ func (w *world) script(seed uint64) (string, error) {
 	return s.readBack(), nil
 }
 
-// scripted does one operation after the other, each until it has succeeded.
+// scripted runs operations one at a time, and retries each until it succeeds.
 type scripted struct {
 	w        *world
 	rng      *rand.Rand

@@ -24,8 +24,8 @@ type mixedMembers struct {
 	w       *world
 	topic   *topicPlan
 	members []*mixedMember
-	// tenures lists, by partition, the tenures that have an accepted commit and no successor
-	// yet.
+	// tenures lists, by partition, the ownership periods (see type tenure) that have an
+	// accepted commit and no successor yet.
 	tenures       map[int32][]*tenure
 	ending, ended bool
 }
@@ -99,7 +99,7 @@ type mixedMember struct {
 	starts       int
 	classic      bool
 	id           string
-	epoch        int32 // or generation; 0: it has to join
+	epoch        int32 // member epoch, or classic generation; 0 if the member must join
 	owned        map[int32]*tenure
 	reported     bool // the coordinator knows the member's partitions
 	beaten       time.Duration
@@ -134,8 +134,8 @@ func (m *mixedMember) step() {
 	}
 }
 
-// ask sends a request to the coordinator. do answers with an error, or with the function to run
-// next.
+// ask sends a request to the coordinator. The function do responds with an error, or with the
+// function to run next.
 func (m *mixedMember) ask(do func(b *broker.Broker, t *shard.Topic, answer func(err error, then func()))) {
 	var at *node
 	if n := m.w.randomNode(); !n.down && !n.paused {
@@ -264,7 +264,8 @@ func (m *mixedMember) leave() {
 	})
 }
 
-// commit commits for a partition, and checks the tenure if that is accepted.
+// commit commits an offset for a partition. If the commit is accepted, it checks that no later
+// owner of the partition has already committed.
 func (m *mixedMember) commit(p int32) {
 	own, earlier := m.owned[p], slices.Clone(m.tenures[p])
 	successor := own.successor

@@ -32,15 +32,15 @@ type node struct {
 	down   bool
 	lost   string // why it can never start again; "" if it can
 	paused bool
-	// cutOpening, if not 0, cuts the power at that disk operation of the next start.
+	// If cutOpening is k > 0, the power is cut at the k-th disk operation of the next start.
 	cutOpening int
-	// badOpening, if not 0, makes the read with that number fail during the next start.
+	// If badOpening is k > 0, the k-th read of the next start fails.
 	badOpening int
-	// votes, if set, cuts the node's power right after its next vote.
+	// If node.votes is set, the node's power is cut right after its next vote.
 	votes bool
 	slow  time.Duration // added to every sync
-	// mayFail is set if disk errors were injected since the node started, damaged if
-	// bits on its disk were flipped.
+	// mayFail is set if disk errors were injected since the node started. node.damaged is set
+	// if bits on its disk were flipped.
 	mayFail, damaged bool
 	lazy             bool // it neither rewrites nor compacts until it finds damage
 	touched          bool
@@ -51,7 +51,8 @@ type node struct {
 	rolledBack   bool
 	// diverged is set if the node has committed entries that the majority has lost.
 	diverged bool
-	// joins lists the data shards if the node began empty, and is nil for a founding member.
+	// node.joins lists the data shards if the node joined with an empty disk. It is nil for a
+	// founding member.
 	joins    []record.ShardID
 	listened bool // see listens
 	// revision counts how often a node of this id has left and returned without its data.
@@ -69,8 +70,8 @@ type process struct {
 	host        *replica.Host
 	broker      *broker.Broker
 	incarnation int
-	// dead is set once the power was cut during a disk operation; whatever the process
-	// does afterwards is ignored. left is the disk as of that moment.
+	// p.dead is set once the power was cut during a disk operation; whatever the process does
+	// afterwards is ignored. p.left is the disk as of that moment.
 	dead bool
 	left *disk
 	// ended is set once the process has closed its store.
@@ -79,7 +80,7 @@ type process struct {
 	failed   error
 	flushing bool
 	working  bool
-	// While the node is paused, deferred queues its timers and client requests, and arrived
+	// While the node is paused, p.deferred queues its timers and client requests, and p.arrived
 	// queues messages from other nodes.
 	deferred, arrived []func()
 	calls             []*call
@@ -252,7 +253,7 @@ func (p *process) run(f func()) {
 
 func (p *process) over() bool { return p.dead || p.n.process != p || p.n.down }
 
-// crash ends the process and replaces the node's disk with left.
+// crash ends the process and replaces the node's disk with the given post-crash disk.
 func (n *node) crash(left *disk) {
 	if n.down {
 		return
@@ -336,7 +337,8 @@ func (n *node) resume() {
 	}
 	n.w.note("node %d goes on", n.id)
 	n.paused = false
-	// A process reads its sockets in any order.
+	// A resumed process reads its sockets in any order, so randomly run either peer messages or
+	// other events first.
 	fs := slices.Concat(n.deferred, n.arrived)
 	if n.w.net.IntN(2) == 0 {
 		fs = slices.Concat(n.arrived, n.deferred)
@@ -405,8 +407,8 @@ func (t transport) Send(to record.NodeID, m replica.Message) {
 	}
 }
 
-// received returns a message as its receiver gets it. Raft changes the messages that it
-// forwards, so rare kinds are copied. The frequent ones are immutable, and shared.
+// received returns the message to hand to the receiver. Raft modifies the messages that it
+// forwards, so rare message types are copied. The frequent types are immutable and are shared.
 func received(m replica.Message) replica.Message {
 	switch m.Raft.GetType() {
 	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp:

@@ -44,7 +44,7 @@ type Options struct {
 	MixedMembers    int // members of a group that changes its protocol
 	Admins          int
 	Fuzzers         int
-	Putters         int // writers of a topic that is resharded meanwhile
+	Putters         int // writers of a topic that is resharded during the run
 	TxnProducers    int
 	Keyed           int           // producers of a compacted topic
 	Queues          int           // queue kinds besides "jobs"; 0 disables queues

@@ -47,7 +47,7 @@ func TestCrashAfterASnapshotLeavesNoPartition(t *testing.T) {
 		}
 	}
 	do(s.next) // creates t0
-	do(s.next) // and t1
+	do(s.next) // creates t1
 	fill("t0")
 	n := w.nodes[2]
 	deleted, kept := partitionAt(n.broker, "t0", 0).ID(), partitionAt(n.broker, "t1", 0).ID()

@@ -24,7 +24,7 @@ type producer struct {
 	id      int64 // -1 until a node has given it one
 	seq     int32
 	window  int
-	under   []*batch // not acknowledged, in order
+	under   []*batch // unacknowledged batches, in order
 	records int
 	batches int
 	target  *node
@@ -44,7 +44,7 @@ type batch struct {
 	first  uint64 // id of its first record
 	n      int
 	bytes  []byte
-	// flying is set while an answer is awaited; failed is set if the batch must be resent.
+	// b.flying is set while a response is awaited. b.failed is set if the batch must be resent.
 	flying, failed bool
 	tries          int
 }

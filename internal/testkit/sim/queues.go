@@ -14,8 +14,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Queue names. Publishers fill the queues and workers empty them; dead letters go to "dead" and
-// stay there. Every run with queues has "jobs", plus some of the kinds in queuePlans.
+// Queue names. Publishers fill the queues and workers empty them; dead letters go to the queue
+// "dead" and stay there. Every run with queues has the queue "jobs", plus some of the kinds in
+// queuePlans.
 const (
 	jobs = "jobs"
 	dead = "dead"
@@ -68,7 +69,7 @@ func queuePlans(seed uint64, more int) []*queuePlan {
 	return plans
 }
 
-// message is what is known of one message.
+// message holds the clients' observations of one message.
 type message struct {
 	queue             *queuePlan
 	publisher, number int
@@ -81,9 +82,9 @@ type message struct {
 	acked, refused bool
 	// unanswered is the process that has taken the publish and not completed it yet.
 	unanswered *process
-	// sent is when the message was first sent. place is its acknowledged or observed offset
-	// plus 1, or 0 if unknown; it is checked on deduplicating queues. copied is set if the
-	// message was stored twice because log time jumped; it is then exempt from checks.
+	// m.sent is when the message was first sent. m.place is its acknowledged or observed offset
+	// plus 1, or 0 if unknown; it is checked on deduplicating queues. m.copied is set if the
+	// message was stored twice because log time jumped; the message is then exempt from checks.
 	sent      time.Duration
 	place     record.Offset
 	copied    bool
@@ -101,9 +102,9 @@ type message struct {
 	acceptedAt, rejectedAt record.Term
 	rejecting              bool
 	rejected               bool
-	// returned is the number of confirmed releases that count toward the delivery limit, and
-	// returnedAt the latest term that committed one. A leader of an older term may have a stale
-	// delivery count and delay.
+	// m.returned is the number of confirmed releases that count toward the delivery limit, and
+	// m.returnedAt is the latest term that committed such a release. A leader of an older term
+	// may have a stale delivery count and delay.
 	returned   int
 	returnedAt record.Term
 	// hurried is when a client asked for immediate delivery.
@@ -118,12 +119,12 @@ type message struct {
 type ownership struct {
 	id    int
 	lease queues.LeaseID
-	// receive is the number of the receive that got the message, or 0 for a consumer, whose
-	// ownership may end with a leader change. until is the earliest time at which the lease can
-	// expire.
+	// o.receive is the number of the receive request that got the message. It is 0 for a
+	// consumer, whose ownership may end with a leader change. o.until is the earliest time at
+	// which the lease can expire.
 	receive int
 	until   time.Duration
-	at      *process // the consumer's process; its end ends the ownership
+	at      *process // the consumer's process; the ownership ends when it stops
 	since   time.Duration
 	over    bool // the worker has sent an outcome, or is gone
 }
@@ -136,7 +137,8 @@ func (o *ownership) lasts(w *world, t record.Term) bool {
 	case o.receive > 0:
 		return w.logged() < o.until
 	}
-	// Later leaders adopt the lease, unless something keeps them from hearing of it.
+	// Leaders of later terms adopt the lease, unless a fault, message loss or a reconfiguration
+	// keeps them from learning of it.
 	return o.lease.Term == t || o.since > w.disturbed && w.o.Loss == 0 && w.planned == nil && !w.o.Grows
 }
 
@@ -148,13 +150,14 @@ type queueHistory struct {
 	w        *world
 	plans    []*queuePlan
 	messages []message
-	// fresh holds each publisher's last first-time delivery, per leader and worker, or across
-	// all workers for a message group. (Deliveries to several workers at once are handed over
-	// one worker at a time.)
+	// h.fresh holds each publisher's latest message that was delivered for the first time. It
+	// is kept per leader and worker, or across all workers for a message group. (Deliveries to
+	// several workers at once are handed over one worker at a time, so they have no order
+	// across workers.)
 	fresh map[freshKey]firstDelivery
 	// latestTerm is the latest term in which each queue delivered to a consumer.
 	latestTerm map[*queuePlan]record.Term
-	// group is the latest message delivered of each group.
+	// h.group holds the most recently delivered messages of each message group.
 	group    map[groupKey][]int
 	receives int
 	ready    bool
@@ -169,8 +172,8 @@ type freshKey struct {
 	term      record.Term
 }
 
-// firstDelivery is a message's number, the receive that got it (0 for a consumer), and how many
-// receives had begun by then.
+// firstDelivery holds a message's number, the number of the receive request that got it (0 for
+// a consumer), and how many receive requests had started by then.
 type firstDelivery struct{ number, receive, begun int }
 
 type groupKey struct {
@@ -306,7 +309,8 @@ func (h *queueHistory) verifyOrder(who string, m *message, d *queues.Delivery, r
 		k.worker = ""
 	}
 	last := h.fresh[k]
-	// A receive that has timed out may still be answered. Those that overlap have no order.
+	// A receive that has timed out may still get a response. Overlapping receives have no
+	// defined order.
 	overlaps := receive != last.receive && receive <= last.begun && m.queue.keys == 0
 	switch {
 	case last.number <= m.number:
@@ -410,7 +414,7 @@ func (f *queueCreator) begin() {
 	f.left = []metadata.NewTopic{{Name: dead, Partitions: 1, Replication: -1, Queue: &rest}}
 	for _, p := range f.w.queues.plans {
 		t := metadata.NewTopic{Name: p.name, Partitions: 1, Replication: -1, Queue: &p.settings}
-		if p.settings.Delay > 0 { // only a declared queue can be altered
+		if p.settings.Delay > 0 { // only a declared queue's delay can be changed later
 			t.Attributes = (&route.Queue{Durable: true, Settings: p.settings.AppendTo(nil)}).AppendTo(nil)
 		}
 		f.left = append(f.left, t)

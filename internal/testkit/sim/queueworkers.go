@@ -143,7 +143,8 @@ type worker struct {
 	queue  *queuePlan
 	name   string
 	ending bool
-	// patient makes the worker stay with a paused node instead of looking for another leader.
+	// If worker.patient is set, the worker stays with a paused node instead of looking for
+	// another leader.
 	patient bool
 
 	p        *process // the process that it consumes from, or nil
@@ -152,8 +153,8 @@ type worker struct {
 	asking   bool
 	held     []*ownership
 	under    int
-	// stuck is the number of messages that the worker never settles; it has granted that much
-	// extra credit.
+	// worker.stuck is the number of messages that the worker leaves unsettled until the end of
+	// the run. It has granted extra credit for each of them.
 	stuck int
 	// widened is the session that has been given finalCredit.
 	widened *queues.Session
@@ -162,8 +163,8 @@ type worker struct {
 // finalCredit is the extra credit that a worker grants once the faults are healed.
 const finalCredit = 28
 
-// stuckEvery makes workers of the queue "jobs" keep one in this many messages unsettled until
-// the end, while later ones are settled.
+// Workers of the queue "jobs" leave one in every stuckEvery messages unsettled until the end of
+// the run, while they settle later messages.
 const stuckEvery = 40
 
 func (k *worker) begin()  { k.w.after(around(k.w.clients, k.w.o.Pace), k.tick) }
@@ -329,7 +330,7 @@ func (k *worker) settle() {
 			})
 		})
 		credit := len(ids)
-		if k.ending && k.widened != session { // a backlog must not wait for round trips
+		if k.ending && k.widened != session { // extra credit, so that the backlog drains without round trips
 			credit, k.widened = credit+finalCredit, session
 		}
 		consumer.Grant(int32(credit))
@@ -360,7 +361,8 @@ func (h *queueHistory) asked(v queues.Outcome, some []*ownership) (ids []queues.
 	return ids
 }
 
-// confirmed records that an outcome sent at the time asked was confirmed.
+// confirmed records that the broker has confirmed an outcome. The parameter asked is the time
+// at which the worker sent the outcome.
 func (h *queueHistory) confirmed(v queues.Outcome, some []*ownership, asked time.Duration) {
 	for _, o := range some {
 		m := &h.messages[o.id]
@@ -371,7 +373,7 @@ func (h *queueHistory) confirmed(v queues.Outcome, some []*ownership, asked time
 		case queues.Reject:
 			m.rejected, m.rejectedAt = true, max(m.rejectedAt, term)
 		case queues.ReleaseCounted:
-			if m.owner != o || !m.queue.counts() { // it was delivered again meanwhile
+			if m.owner != o || !m.queue.counts() { // it was redelivered before the confirmation
 				continue
 			}
 			m.returned, m.returnedAt = m.returned+1, max(m.returnedAt, term)
@@ -398,6 +400,6 @@ func (w *world) leadingTerm(p *queuePlan) (latest record.Term) {
 // counts reports whether releases increase the delivery count.
 func (p *queuePlan) counts() bool { return p.leaseTime > 0 || p.settings.DeliveryLimit >= 0 }
 
-// slow returns the minimum time that has passed when log time has advanced by d. Log time may
-// run a tenth faster.
+// slow returns the minimum simulated time that has passed when log time has advanced by d. Log
+// time may run a tenth faster than the clock.
 func slow(d time.Duration) time.Duration { return d * 85 / 100 }

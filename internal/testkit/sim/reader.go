@@ -126,9 +126,9 @@ func (r *reader) take(l *partitionLog, n *node, f fetched) {
 	}
 }
 
-// behind reports whether a node may lack records between its log start offset and first. That
-// happens if its snapshot came from a member with a higher log start offset. The gap is
-// harmless: the node's log start offset passes it before the node can lead.
+// behind reports whether a node may lack the records between its log start offset and the given
+// offset. That happens if its snapshot came from a member with a higher log start offset. The
+// gap is harmless: the node's log start offset moves past the gap before the node can lead.
 func (w *world) behind(l *partitionLog, n *node, first record.Offset) bool {
 	p := partitionAt(n.broker, l.topic.name, l.number)
 	return p != nil && p.Leader() != n.id && w.servedLogStarts[l.id] >= first

@@ -51,11 +51,12 @@ func (k *receiver) tick() {
 	}
 }
 
-// minQueueDelay is the shortest delay of a queue that has one. However that changes, no
-// message may come earlier.
+// minQueueDelay is the shortest delay of any queue that has a delay. However the delay is
+// changed, no message may be delivered sooner than this.
 const minQueueDelay = 200 * time.Millisecond
 
-// changeDelayAt changes the queue's delay, which moves the messages that are delayed.
+// changeDelayAt changes the queue's delay through node n, which also reschedules the messages
+// that are already delayed.
 func (k *receiver) changeDelayAt(n *node) {
 	settings := k.queue.settings
 	settings.Delay <<= k.w.clients.IntN(4)
@@ -104,8 +105,8 @@ func (k *receiver) receiveAt(n *node) {
 						k.held = append(k.held, o)
 					}
 				}
-				// A node may list a queue whose declaration is not answered yet, and that its
-				// shard does not have yet.
+				// A node may list a queue before its declaration is confirmed and before its
+				// shard has it, so ErrUnknownQueue is allowed until then.
 				if err != nil && !isTransient(err) && (declared || !is(err, broker.ErrUnknownQueue)) {
 					k.w.fail("%s cannot receive: %v", k.name, err)
 				}
@@ -207,7 +208,7 @@ func (s *scheduler) change(q *queues.Queue, list []queues.Scheduled, reply func(
 	h := &s.w.queues
 	x := list[s.w.clients.IntN(len(list))]
 	id, err := messageAt(q.Partition(), x.Offset)
-	if err != nil || id >= len(h.messages) { // its disk may be bad
+	if err != nil || id >= len(h.messages) { // the node's disk may be faulty
 		reply(func() { s.asking = false })
 		return
 	}

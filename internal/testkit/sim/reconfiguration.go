@@ -15,7 +15,7 @@ type reconfiguration struct {
 	voters []replica.MemberID
 	// settled lists the groups that have reached these voters.
 	settled map[record.ShardID]bool
-	// stepped, if any, is called after each step of a group.
+	// The callback p.stepped, if set, is called after each step of a group.
 	stepped func(g *replica.Group)
 	then    func()
 }

@@ -19,8 +19,9 @@ func restoring(histories bool) func(*Options) {
 	return func(o *Options) { o.Queues, o.Histories, o.KeepLog, o.Safety = 0, histories, 256<<10, 50*time.Second }
 }
 
-// restoreMajority returns a script that restores nodes 1 and 2 from earlier snapshots than node
-// 3. In between, leadership changes the given number of times.
+// restoreMajority returns a script that restores nodes 1 and 2 from disk copies that are older
+// than node 3's state. After the copies are taken, leadership changes the given number of
+// times.
 func restoreMajority(transfers int) func(*world) {
 	return func(w *world) {
 		orphan, copies := w.nodes[2], map[*node]*disk{}
@@ -99,11 +100,12 @@ func (w *world) startClientsAfterRestore() {
 	creator.begin()
 }
 
-// expectDiverged lets a node with lost entries run again, and fails the run unless it stops.
+// expectDiverged restarts or resumes a node that has entries which the majority has lost, and
+// fails the run unless that node stops.
 func (w *world) expectDiverged(n *node, run func()) {
 	n.diverged = true
 	run()
-	w.after(3*time.Second, func() { // must be soon, or its leader resends endlessly
+	w.after(3*time.Second, func() { // must stop soon, or its leader resends entries endlessly
 		if n.lost == "" {
 			w.fail("node %d still runs with entries that the majority does not have", n.id)
 		}

@@ -10,14 +10,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// rollBack copies the disk of a running node and later restarts the node from that copy,
-// as an operator does who restores a virtual machine. The node must be refused.
+// rollBack copies the disk of a running node and later restarts the node from that copy, like
+// an operator who restores a virtual machine. The cluster must refuse the node.
 func (w *world) rollBack(n *node, after time.Duration) bool {
 	if w.o.Grows || w.newest >= maxReplacements {
 		return false
 	}
 	p, old := n.process, n.disk.killed()
-	// Entries of a later term than any the node has seen cannot be in the copy.
+	// Force a new term by moving the leaders: entries of a later term than the node has seen so
+	// far cannot be in the copy.
 	_, term := n.host.Group(record.MetadataShard).Leader()
 	w.transfer(w.nodes[(slices.Index(w.nodes, n)+1)%len(w.nodes)].id)
 	w.after(after, func() {

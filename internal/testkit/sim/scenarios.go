@@ -51,7 +51,7 @@ func busy(o *Options) {
 
 // run runs the scenario.
 func (s *scenario) run() Result {
-	o := Derive(1, 3) // its second queue has message groups
+	o := Derive(1, 3) // with seed 1, the second queue has message groups
 	o.scenario, o.Mute, o.Safety = s.name, true, time.Minute
 	o.Queues, o.Shards, o.Loss, o.GroupBytes = 1, 1, 0, 0
 	s.adjust(&o)
@@ -134,7 +134,8 @@ func (w *world) fillLeader() {
 }
 
 // declareBehindLeader declares a queue while the shard's leader is paused. That node then
-// learns of the queue before it learns that it was deposed, and must not deny the queue.
+// learns of the queue before it learns that it was deposed, and must not report the queue as
+// unknown.
 func (w *world) declareBehindLeader() {
 	old := w.leader(1)
 	old.paused, old.deafTo = true, []record.ShardID{1}
@@ -156,8 +157,8 @@ func (w *world) declareBehindLeader() {
 	})
 }
 
-// leadWithoutMetadata lets a newcomer lead the data shard before it has any metadata, for so
-// long that an open transaction times out and its decision is due at a group.
+// leadWithoutMetadata lets a new node lead the data shard before it has any metadata. That
+// lasts until an open transaction times out and its outcome must be sent to a consumer group.
 func (w *world) leadWithoutMetadata() {
 	s := &incarnation{x: &txnProducer{w: w, id: "txn"}}
 	w.after(11*time.Second, func() {
@@ -194,8 +195,8 @@ func (w *world) floodLeader() {
 	w.flood(w.leaderOf(w.queues.plans[0]), 5*time.Second)
 }
 
-// floodUnheard floods the queues' leader from another node, while the leader's connection to
-// that node keeps breaking, and with it its requests to resend.
+// floodUnheard floods the queues' leader from another node while the leader's connection to
+// that node keeps breaking, so that the leader's requests to resend are lost.
 func (w *world) floodUnheard() {
 	leader := w.leaderOf(w.queues.plans[0])
 	other := w.nodes[(slices.Index(w.nodes, leader)+1)%len(w.nodes)]

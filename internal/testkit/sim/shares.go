@@ -37,8 +37,8 @@ type shareDelivery struct {
 	until time.Duration // earliest expiry of its lock; 0 once released
 }
 
-// sharedRecord is what is known of one record. Its deliveries are ordered by their counts,
-// not by time: a deposed leader may learn late of a commit.
+// sharedRecord holds the workers' observations of one record. Its deliveries are ordered by
+// delivery count, not by time, because a deposed leader may learn of a commit late.
 type sharedRecord struct {
 	deliveries [shareLimit + 1]*shareDelivery
 	asked      [lease.AckRenew + 1]bool // the acknowledgement types that were sent

@@ -15,7 +15,7 @@ type streamHistory struct {
 	setUp int // setup steps completed
 	jobs  []*streamJob
 	byID  map[record.EntryID]*streamJob
-	last  record.EntryID // the highest that a client has seen
+	last  record.EntryID // the highest entry id that a client has seen
 	// now is a logical clock that orders requests and answers.
 	now int
 	// done is how many jobs an audit has found in the second stream.
@@ -25,7 +25,8 @@ type streamHistory struct {
 // streamJob is an entry of the stream.
 type streamJob struct {
 	number int
-	// after is the highest id that was known when it was first sent.
+	// j.after is the highest entry id that was known when the job was first sent. j.id is the
+	// job's own entry id.
 	after, id record.EntryID
 	counts    []int64 // delivery counts that consumers have seen
 	acking    bool    // an acknowledgement was sent
@@ -86,7 +87,8 @@ func (h *streamHistory) acknowledged(jobs []*streamJob) {
 	}
 }
 
-// audit checks the state of a node, after a read barrier, against what clients knew before.
+// audit checks a node's state, after a read barrier, against the observations that clients had
+// made before the audit started.
 func (h *streamHistory) audit() streamStep {
 	asked, last := h.moment(), h.last
 	return func(at *streamCall) {

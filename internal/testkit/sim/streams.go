@@ -15,7 +15,7 @@ import (
 // and the consumers of one group move each job to a second stream, atomically with its
 // acknowledgement. streamhistory.go checks their observations.
 
-// The streams share a tag, and so a shard.
+// The streams' names have the same hash tag, so they are in the same shard.
 const (
 	jobStream  = "{work}jobs"
 	doneStream = "{work}done"
@@ -42,7 +42,7 @@ type streamCall struct {
 	b          *broker.Broker
 	jobs, done *shard.Partition
 	in         redisstream.In
-	// end answers the client. Unless err is set, the client runs the function then.
+	// streamCall.end responds to the client. If err is nil, the client runs the given function.
 	end func(err error, then func())
 }
 
@@ -102,7 +102,8 @@ func (c *streamClient) answered(err error, then func()) {
 	}
 }
 
-// open finds the streams. It creates one that is missing, which ends the call.
+// open looks up the two streams. If one is missing, open creates it, ends the call and returns
+// false.
 func (at *streamCall) open() bool {
 	var parts []*shard.Partition
 	for _, name := range []string{jobStream, doneStream} {
@@ -143,7 +144,7 @@ func (j *streamJob) entry(done func(*shard.Append)) *shard.Append {
 	var b record.Builder
 	b.Reset(record.Template(record.None))
 	b.Add(record.Record{Value: value})
-	batch, _ := b.Batch() // nothing is compressed
+	batch, _ := b.Batch() // cannot fail without compression
 	a := &shard.Append{Batch: batch, Done: done}
 	a.Conditions.Message.Producer[0] = 1 + byte(j.number%8)
 	copy(a.Conditions.Message.Key[:], value)
@@ -227,7 +228,7 @@ func (c *streamClient) read(at *streamCall) {
 			offered = append(offered, j)
 			return true
 		},
-		Done: func(t redisstream.Taken, _ error) { // ignore disk errors; a lasting one fails the final check
+		Done: func(t redisstream.Taken, _ error) { // ignore disk errors; a persistent one fails the final check
 			at.end(nil, func() {
 				c.held = offered[t.Skipped:][:t.N]
 				for _, j := range c.held {

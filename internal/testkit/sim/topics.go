@@ -17,9 +17,10 @@ type topicPlan struct {
 	retain     int64         // bytes that must be kept; 0: all
 	age        time.Duration // how long records must be kept; 0: for ever
 	config     []metadata.Config
-	// compacted says that of old records only the last one of each key is kept.
+	// topicPlan.compacted is set if the topic keeps only the last of the old records with each
+	// key.
 	compacted bool
-	// passing says that the topic may be deleted.
+	// topicPlan.passing is set if the topic may be deleted during the run.
 	passing bool
 }
 
@@ -140,8 +141,8 @@ func (w *world) randomNode() *node {
 	}
 }
 
-// listens reports whether the node has ever accepted clients. A newcomer does not before it
-// has the metadata.
+// listens reports whether the node has ever accepted clients. A joining node accepts none until
+// it has the metadata.
 func (n *node) listens() bool {
 	n.listened = n.listened || n.joins == nil || !n.down && n.host.Group(record.MetadataShard).Applied() > 0
 	return n.listened

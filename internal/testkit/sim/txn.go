@@ -26,7 +26,8 @@ type txnProducer struct {
 	// bumps makes the producer take a new epoch with every transaction (KIP-890), without
 	// adding partitions explicitly.
 	bumps bool
-	// timeout is how long it waits for an answer before it asks again, perhaps another node.
+	// x.timeout is how long the producer waits for a response before it retries, perhaps at
+	// another node.
 	timeout time.Duration
 
 	now    *incarnation
@@ -38,8 +39,8 @@ type txnProducer struct {
 	resting   bool
 }
 
-// txnTimeout is how long a transaction may take, in the time of the log, which
-// jumps with the clocks of leaders.
+// txnTimeout is the transaction timeout. It is measured in log time, which can jump when a
+// leader with a different clock takes over.
 const txnTimeout = 20 * time.Second
 
 func (x *txnProducer) begin() { x.w.after(around(x.w.clients, time.Second), x.incarnate) }
@@ -61,8 +62,8 @@ type incarnation struct {
 	seq      map[int32]int32
 	pos      record.Offset // position in its input
 	txn      *transaction
-	// replaced is set once a newer incarnation has its epoch, asleep while this one is paused,
-	// and dead once it has stopped.
+	// s.replaced is set once a newer incarnation has received its own epoch. s.asleep is set
+	// while this incarnation is paused, and s.dead once it has stopped.
 	replaced, asleep, dead bool
 }
 
@@ -384,7 +385,7 @@ func (s *incarnation) write(part int32, then func()) {
 	})
 }
 
-// commitInput makes the input part of the transaction.
+// commitInput commits the consumed input offset within the transaction.
 func (s *incarnation) commitInput(then func()) {
 	x := s.x
 	to := s.pos + 1 + record.Offset(x.w.clients.IntN(5))

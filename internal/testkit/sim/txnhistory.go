@@ -212,8 +212,8 @@ const (
 	visited
 )
 
-// cyclic reports whether a committed transaction can be reached from itself, along
-// what it read and what its producer committed before.
+// cyclic reports whether a committed transaction depends on itself. A transaction depends on
+// the transactions whose records it read, and on its producer's earlier committed transactions.
 func (t *transaction) cyclic() bool {
 	switch t.mark {
 	case onPath:

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// verify reads everything from every node and says what is missing.
+// verify reads all data from every node, and fails the run if anything is missing.
 func (w *world) verify() {
 	for _, id := range w.order {
 		if l := w.logs[id]; !l.gone {
@@ -20,8 +20,9 @@ func (w *world) verify() {
 	if w.reshards != nil {
 		w.reshards.verify()
 	}
-	// Check queues before transactions, whose check advances time. The run has not waited for a
-	// queue whose leader's disk is damaged, and that queue could get a new leader meanwhile.
+	// Check queues before transactions, because the transaction check advances time. The run
+	// has not waited for a queue whose leader's disk is damaged, and that queue could get a new
+	// leader as time advances.
 	w.verifyQueues()
 	w.shares.verify()
 	w.verifyTransactions()
@@ -116,7 +117,7 @@ func (w *world) readCommitted(n *node, p *shard.Partition, l *partitionLog) {
 	for at := p.LogStartOffset(); at < p.HighWatermark() && w.failure == nil; {
 		f := w.fetchCommitted(n, p, l, at)
 		if f.err != nil {
-			return // readAll has checked that
+			return // readAll has already checked read errors
 		}
 		w.takeCommitted(l, n, f)
 		at = f.next

@@ -48,7 +48,7 @@ type world struct {
 	planned         *reconfiguration
 	growing         bool
 	fastest         time.Duration // the most that any clock has been ahead
-	slowest         time.Duration // the most that any has been behind (negative)
+	slowest         time.Duration // the most that any clock has been behind (negative)
 	newest          record.NodeID // the latest node's id
 	variant         variant
 	plan            []plannedFault
@@ -56,7 +56,8 @@ type world struct {
 	loss            float64
 	disturbed       time.Duration // end of the current disturbance; see disturb
 	failure         error
-	// unrepeatable says that Pebble's files were made to fail.
+	// w.unrepeatable is set if errors were injected into Pebble's files; see
+	// Result.Unrepeatable.
 	unrepeatable bool
 }
 
@@ -169,7 +170,7 @@ func (w *world) phases() error {
 	w.note("--- healing")
 	w.heal()
 	end := w.o.Safety + w.o.Liveness
-	for w.failure == nil && !w.quiescent() { // asked once per step: it runs the scrubber
+	for w.failure == nil && !w.quiescent() { // called only once per step, because it runs the scrubber
 		if w.clock.Mono() >= end {
 			w.noteGroups()
 			w.fail("no progress: %v after all faults were healed: %s", w.o.Liveness, w.unfinished())
@@ -217,7 +218,7 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// after runs f as an event of its own.
+// after schedules f as a separate event after the delay d.
 func (w *world) after(d time.Duration, f func()) { w.clock.AfterFunc(d, f) }
 
 // upTo draws a time in (0, d].
@@ -228,8 +229,8 @@ func upTo(rng *rand.Rand, d time.Duration) time.Duration {
 	return time.Duration(rng.Int64N(int64(d))) + 1
 }
 
-// logged returns an upper bound of log time, which a change of leaders can move from the
-// slowest clock to the fastest.
+// logged returns an upper bound on log time, which can jump from the slowest node's clock to
+// the fastest when the leader changes.
 func (w *world) logged() time.Duration { return w.clock.Mono() + w.fastest - w.slowest }
 
 // around draws a time of mean d, between a quarter and seven quarters of it.

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Limits on length, in lines. A function counts from "func" to its closing
-// brace; there are no exceptions and there is no ratchet.
+// Limits on length, in lines. A function is measured from "func" to its closing brace. There
+// are no exceptions, not even for existing code.
 const (
 	maxFuncLines     = 70
 	maxFileLines     = 600
@@ -20,13 +20,14 @@ type ban struct {
 	path string
 	// names lists the package's functions that are banned; nil bans the import.
 	names []string
-	// in and except are folders of this repository; an empty in means everywhere.
+	// The ban applies in the repository folders listed in ban.in, or everywhere if that is
+	// empty, but not in the folders listed in ban.except.
 	in, except []string
 	// exceptFiles are the base names of exempt files.
 	exceptFiles []string
 	// tests selects the files that the ban covers; the default is non-test files only.
 	tests testScope
-	// because is the reason, which is printed with each violation.
+	// ban.because is the reason for the ban, which is printed with each violation.
 	because string
 }
 
@@ -134,8 +135,8 @@ var bans = []ban{
 	clientSDK("github.com/redis/"),
 }
 
-// pureStd are the parts of the standard library that pure state may use: nothing
-// that knows clocks, goroutines, sockets, files or random sources (ARCHITECTURE.md, "Pure state").
+// pureStd lists the standard library packages that pure state may use: none that gives access
+// to clocks, goroutines, sockets, files or random sources (ARCHITECTURE.md, "Pure state").
 var pureStd = []string{
 	"bytes", "cmp", "container/heap", "crypto/hmac", "crypto/md5", "crypto/pbkdf2", "crypto/sha256", "crypto/sha512", "crypto/subtle",
 	"encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt", "hash", "hash/crc32", "iter", "maps", "math", "math/bits", "regexp", "slices",

@@ -185,7 +185,7 @@ func (in *inspector) lengths(f *file) {
 		if long := f.line(n.End()) - f.line(n.Pos()) + 1; long > maxFuncLines {
 			in.report(f, n.Pos(), "function %s has %d lines; the limit is %d", name, long, maxFuncLines)
 		}
-		return false // nested functions are shorter
+		return false // a nested function is shorter than the one just checked
 	})
 }
 

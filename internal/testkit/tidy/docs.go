@@ -82,7 +82,8 @@ func followed(repo fs.FS, from, target, anchor string) string {
 	return "a link to #" + anchor + " of " + to + ", which has no such headline"
 }
 
-// uncited returns the pages that comments name and that do not exist.
+// uncited returns a violation for each documentation page that a comment cites but that does
+// not exist.
 func uncited(repo fs.FS, pkgs []pkg) (dead []violation) {
 	for _, p := range pkgs {
 		for _, f := range p.files {

@@ -26,7 +26,8 @@ type layer struct {
 	// package, and "*" is every child that is not named. A child includes its sub-packages.
 	// The members of one group never import each other.
 	order []string
-	// pure, if not nil, lists all that non-test files may import besides pureStd.
+	// layer.pure, if not nil, lists the only packages that non-test files may import besides
+	// pureStd.
 	pure []string
 	// private forbids all imports of the layer from outside.
 	private bool
@@ -98,7 +99,7 @@ func (l *layer) groupOf(name string) int {
 	return slices.IndexFunc(l.order, func(group string) bool { return slices.Contains(strings.Fields(group), name) })
 }
 
-// vacant returns the folders that a rule names although they contain none of the packages.
+// vacant returns the folders that the rules name but that contain none of the given packages.
 func vacant(pkgs []string) (folders []string) {
 	for _, l := range layers {
 		folders = append(append(folders, l.folder), l.pure...)
@@ -153,8 +154,8 @@ func mayImport(from, to string, inTest bool) string {
 	return "imports go only downward"
 }
 
-// testsMayImport lists the upward imports of tests: every test may use the test kit, and the
-// tests of operators' interfaces start a whole server.
+// testsMayImport reports whether a test may import a package of a higher layer. Every test may
+// use the test kit, and the tests of internal/web and internal/ops may start a whole server.
 func testsMayImport(from, to string) bool {
 	return under(to, "internal/testkit") ||
 		under(to, "internal/server") && (under(from, "internal/web") || under(from, "internal/ops"))

@@ -107,7 +107,7 @@ func (f *file) imports(visit func(name, target string, at token.Pos)) {
 	for _, spec := range f.ast.Imports {
 		target, err := strconv.Unquote(spec.Path.Value)
 		if err != nil {
-			continue // the parser has accepted it, so it cannot happen
+			continue // cannot happen: the parser accepted the literal
 		}
 		name := path.Base(target)
 		if rest, ok := strings.CutPrefix(name, "v"); ok && rest != "" && strings.Trim(rest, "0123456789") == "" {

@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// access returns rules, tokens, quotas and SCRAM credentials, and what each access key may do.
+// access returns the rules, tokens, quotas and SCRAM credentials, and the operations that each
+// access key may perform.
 func (n *node) access() object {
 	n.t.Helper()
 	list := func(path string) []any {

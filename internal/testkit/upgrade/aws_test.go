@@ -17,8 +17,8 @@ const (
 	dynamoDB = "DynamoDB_20120810."
 )
 
-// guestKey is the access key of the user who may do everything. A folder without access
-// keys accepts any.
+// guestKey is the access key of the user who may do everything. A server whose data folder has
+// no access keys accepts any key.
 const guestKey = "ALLACCESSKEY00000000"
 
 type object = map[string]any

@@ -62,7 +62,7 @@ func openCluster(t *testing.T, path string, after time.Duration) *node {
 		all.Go(func() { servers[i] = f.start(filepath.Join(f.dir, fmt.Sprint("node", i+1))) })
 	}
 	all.Wait()
-	t.Cleanup(func() { // together, or each would wait until it is safe to stop
+	t.Cleanup(func() { // stop concurrently, or each node waits until it is safe to stop
 		for _, s := range servers {
 			if s != nil {
 				all.Go(s.Stop)

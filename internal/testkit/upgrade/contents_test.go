@@ -81,8 +81,9 @@ func (n *node) call(user, method, path string, body, answer any) (status int) {
 	return resp.StatusCode
 }
 
-// definitions returns the exported definitions, and the names of the queues that are not read
-// through Kafka: all but streams and queues that retain settled messages.
+// definitions returns the exported definitions, and the names of the queues that the test does
+// not read through Kafka. Only streams, and queues that retain settled messages, are read
+// through Kafka.
 func (n *node) definitions() (all map[string][]any, queues map[string]bool) {
 	n.t.Helper()
 	var answer map[string]any

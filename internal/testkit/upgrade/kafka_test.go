@@ -59,7 +59,7 @@ func ask[R kmsg.Response](k *kafka, version int16, req kmsg.Request) R {
 	return resp.(R)
 }
 
-// topicContents is what is in a topic.
+// topicContents holds a topic's settings and partitions.
 type topicContents struct {
 	Settings   map[string]string   `json:"settings"`
 	Partitions []partitionContents `json:"partitions"`
@@ -74,13 +74,13 @@ type partitionContents struct {
 	Records []recordContent `json:"records"`
 }
 
-// aborted is a transaction that a reader leaves out.
+// aborted is an aborted transaction, whose records a read_committed consumer skips.
 type aborted struct {
 	By    string `json:"by"`
 	First int64  `json:"first"`
 }
 
-// writer is what is known of an idempotent producer.
+// writer is the broker's state for an idempotent producer.
 type writer struct {
 	By    string `json:"by,omitempty"` // its transactional id
 	Epoch int32  `json:"epoch"`
@@ -98,8 +98,8 @@ type recordContent struct {
 	Marker  bool        `json:"marker,omitempty"`
 }
 
-// topics returns the Kafka topics by name, with records only for the topics for which of is
-// true. by maps producer ids to transactional ids.
+// topics returns the Kafka topics by name. It includes records only for the topics that the
+// given predicate selects. The map by translates producer ids to transactional ids.
 func (n *node) topics(of func(name string) bool, by map[int64]string) map[string]topicContents {
 	n.t.Helper()
 	all := map[string]topicContents{}
@@ -215,7 +215,7 @@ func brief(b []byte) *string {
 	return &s
 }
 
-// groupContents is what is known of a consumer group.
+// groupContents describes a consumer group.
 type groupContents struct {
 	State   string                `json:"state"`
 	Kind    string                `json:"protocol-type"`
@@ -303,7 +303,8 @@ type txnContents struct {
 	Topics  []string `json:"topics"`
 }
 
-// transactions returns the transactional ids, and the names of their producers.
+// transactions returns the state of each transactional id, and a map from producer id to
+// transactional id.
 func (n *node) transactions() (all map[string]txnContents, by map[int64]string) {
 	n.t.Helper()
 	all, by = map[string]txnContents{}, map[int64]string{}

@@ -43,7 +43,8 @@ func (n *node) redisKeys() object {
 	return all
 }
 
-// reply reads a RESP2 value: a string, also for an integer, a list, or nil.
+// reply reads a RESP2 value, and returns a string, a list or nil. An integer is returned as a
+// string.
 func (n *node) reply(in *bufio.Reader) any {
 	n.t.Helper()
 	line, err := in.ReadString('\n')

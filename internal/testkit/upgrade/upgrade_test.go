@@ -63,8 +63,9 @@ func TestStoredByEarlierReleases(t *testing.T) {
 type folder struct {
 	t     *testing.T
 	dir   string
-	ended time.Time // when it was written last
-	// clock starts at a given time after ended, so nothing depends on today's date.
+	ended time.Time // time of the folder's last write
+	// folder.clock starts at a given time after folder.ended, so that nothing depends on
+	// today's date.
 	clock clock.Clock
 }
 
@@ -224,8 +225,8 @@ func writeList(t *testing.T, path string, found []byte) {
 	}
 }
 
-// dropVarying removes salted hashes, which logins test, and the coordinator's epoch in
-// transaction markers.
+// dropVarying removes the fields that vary between runs: salted password hashes, which
+// node.logins tests instead, and the coordinator's epoch in transaction markers.
 func dropVarying(v any) {
 	switch v := v.(type) {
 	case object:
