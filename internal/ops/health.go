@@ -70,8 +70,9 @@ const (
 	critical = apitypes.StatusCritical
 )
 
-// Health runs checks. The only error is that one of them does not exist. While the server
-// does not serve, every check is critical, and the first says what a start waits for.
+// Health runs the requested checks. It returns an error only if a requested check does not
+// exist. While the node is not serving, every check is critical, and the first check reports
+// what a starting node is waiting for.
 func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Health, error) {
 	var names []string
 	for _, c := range checks {
