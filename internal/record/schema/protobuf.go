@@ -19,9 +19,6 @@ import (
 // fileName is what errors call the schema.
 const fileName = "schema.proto"
 
-// maxDepth bounds the nesting of messages, as most Protobuf runtimes do.
-const maxDepth = 100
-
 func compileProtobuf(text, name string) (func([]byte) ([]byte, error), error) {
 	// This resolver returns only the schema itself, so that an import can never read a file
 	// from the server's disk.
@@ -43,7 +40,7 @@ func compileProtobuf(text, name string) (func([]byte) ([]byte, error), error) {
 	}
 	return func(value []byte) (text []byte, err error) {
 		kind := usual
-		if rest, framed := cutRegistryHeader(value); framed { // unambiguous: no Protobuf field starts with a zero byte
+		if _, rest, framed := CutID(value); framed { // unambiguous: no Protobuf field starts with a zero byte
 			if kind, value, err = cutIndexes(file.Messages(), rest); err != nil {
 				return nil, err
 			}

@@ -1,8 +1,7 @@
-// Package schema turns Avro and Protobuf values into JSON, so that people can read and
-// search them. It is for display only: the broker never checks a message against a schema.
 package schema
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -23,9 +22,6 @@ type Definition struct {
 	Message string `json:"message,omitempty"`
 }
 
-// MaxValue is the size in bytes of the largest value that is decoded.
-const MaxValue = 1 << 20
-
 // Schema decodes values. It may be used from any goroutine.
 type Schema struct {
 	Definition
@@ -34,8 +30,7 @@ type Schema struct {
 	decode func([]byte) ([]byte, error)
 }
 
-// Parse compiles a Definition that is given as JSON of at most maxLen bytes. It must come
-// from an administrator, because the schema determines the cost of decoding.
+// Parse compiles a Definition that is given as JSON of at most maxLen bytes.
 func Parse(value []byte, maxLen int) (*Schema, error) {
 	if len(value) > maxLen {
 		return nil, fmt.Errorf("a schema may have %d bytes as JSON, this one has %d", maxLen, len(value))
@@ -48,7 +43,7 @@ func Parse(value []byte, maxLen int) (*Schema, error) {
 	switch text := strings.TrimPrefix(s.Text, "\uFEFF"); s.Type {
 	case "avro":
 		s.Format = "Avro"
-		s.decode, err = compileAvro(text)
+		s.decode, err = avroValueDecoder(text)
 	case "protobuf":
 		s.Format = "Protobuf"
 		s.decode, err = compileProtobuf(text, s.Message)
@@ -64,17 +59,33 @@ func Parse(value []byte, maxLen int) (*Schema, error) {
 // JSON decodes a value, which may be bare or framed by a schema registry's serializer.
 func (s *Schema) JSON(value []byte) ([]byte, error) {
 	if len(value) > MaxValue {
-		return nil, fmt.Errorf("values of more than %d bytes are not decoded", MaxValue)
+		return nil, errTooLarge
 	}
 	return s.decode(value)
 }
 
-// cutRegistryHeader removes the header of Confluent's wire format: a zero byte and a four-byte
-// schema id.
-func cutRegistryHeader(value []byte) (rest []byte, found bool) {
-	const size = 5
-	if len(value) < size || value[0] != 0 {
-		return value, false
+// Avro's single-object encoding starts with this marker and a fingerprint of the schema.
+const (
+	singleObjectMarker     = "\xc3\x01"
+	singleObjectHeaderSize = 10
+)
+
+func avroValueDecoder(text string) (func([]byte) ([]byte, error), error) {
+	c, err := Compile(Source{Format: Avro, Text: text}, Options{Lenient: true})
+	if err != nil {
+		return nil, err
 	}
-	return value[size:], true
+	return func(value []byte) ([]byte, error) {
+		// An unframed value can start like a header, so accept a header only if the rest
+		// decodes.
+		_, rest, framed := CutID(value)
+		if len(value) >= singleObjectHeaderSize && bytes.HasPrefix(value, []byte(singleObjectMarker)) {
+			rest, framed = value[singleObjectHeaderSize:], true
+		}
+		text, err := c.Decode(rest)
+		if err != nil && framed {
+			return c.Decode(value)
+		}
+		return text, err
+	}, nil
 }

@@ -1,0 +1,232 @@
+package schema
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/big"
+	"strconv"
+)
+
+// avroEncoder converts JSON to Avro's binary encoding.
+type avroEncoder struct {
+	out   []byte
+	steps budget
+}
+
+func (t *avroType) encode(_ string, text []byte) ([]byte, error) {
+	n, err := parseJSON(document{text: string(text)})
+	if err != nil {
+		return nil, err
+	}
+	// The output is not nil even if it is empty, because a nil value is a tombstone.
+	e := avroEncoder{out: []byte{}, steps: maxSteps + valueBudget(len(text))}
+	if err := e.value(t, n, 0); err != nil {
+		return nil, err
+	}
+	return e.out, nil
+}
+
+// valueError is an error in a nested value.
+type valueError struct {
+	// segment is the key or index that leads to the fault.
+	segment string
+	cause   error
+}
+
+func (e *valueError) Unwrap() error { return e.cause }
+
+func (e *valueError) Error() string {
+	path, cause := "", error(e)
+	for nested := e; errors.As(cause, &nested); cause = nested.cause {
+		path += fmt.Sprintf("/%.100s", nested.segment)
+	}
+	return "at " + path + ": " + cause.Error()
+}
+
+// mismatchError formats its message late, because a union discards most of them.
+type mismatchError struct {
+	want *avroType
+	got  *jsonNode
+}
+
+func (e mismatchError) Error() string {
+	want := e.want.String()
+	if e.want.kind == avroUnion {
+		want = fmt.Sprint(e.want.branches)
+	}
+	return fmt.Sprintf("%.60s is not a value of type %.200s", e.got.appendTo(nil, false), want)
+}
+
+var (
+	errFieldMissing = errors.New("the field is missing and has no default")
+	errFieldUnknown = errors.New("the schema has no such field")
+)
+
+func (e *avroEncoder) long(v int) { e.out = binary.AppendVarint(e.out, int64(v)) }
+
+func (e *avroEncoder) text(s string) {
+	e.long(len(s))
+	e.out = append(e.out, s...)
+}
+
+func (e *avroEncoder) value(t *avroType, n *jsonNode, depth int) error {
+	switch {
+	case depth > maxDepth:
+		return errTooDeep
+	case !e.steps.spend(1 + len(n.keys) + len(n.text)/16):
+		return ErrTooComplex
+	case len(e.out) > maxDecoded:
+		return errTooLarge
+	case t.kind == avroUnion:
+		return e.union(t, n, depth)
+	case t.kind == avroRecord && n.is(jsonObject):
+		return e.record(t, n, depth)
+	case t.kind == avroArray && n.is(jsonArray), t.kind == avroMap && n.is(jsonObject):
+		return e.collection(t, n, depth)
+	case !e.scalar(t, n):
+		return mismatchError{t, n}
+	}
+	return nil
+}
+
+// union encodes {"type": value} as that branch, and a bare value as the first branch that fits.
+func (e *avroEncoder) union(t *avroType, n *jsonNode, depth int) error {
+	start := len(e.out)
+	attempt := func(branch int, value *jsonNode) error {
+		e.out = e.out[:start]
+		e.long(branch)
+		return e.value(t.branches[branch], value, depth)
+	}
+	if len(n.keys) == 1 {
+		if i, found := t.positions[n.keys[0]]; found && attempt(i, n.members[n.keys[0]]) == nil {
+			return nil
+		}
+	}
+	var best error = mismatchError{t, n}
+	for i := range t.branches {
+		err := attempt(i, n)
+		if err == nil || e.steps < 0 {
+			return err
+		}
+		if nested := (*valueError)(nil); errors.As(err, &nested) { // the branch fits, but a part of it does not
+			best = err
+		}
+	}
+	return best
+}
+
+func (e *avroEncoder) record(t *avroType, n *jsonNode, depth int) error {
+	for _, key := range n.keys {
+		if _, found := t.positions[key]; !found {
+			return &valueError{key, errFieldUnknown}
+		}
+	}
+	for _, f := range t.fields {
+		value := n.members[f.name]
+		if value == nil {
+			value = f.node.members["default"]
+		}
+		if value == nil {
+			return &valueError{f.name, errFieldMissing}
+		}
+		if err := e.value(f.typ, value, depth+1); err != nil {
+			return &valueError{f.name, err}
+		}
+	}
+	return nil
+}
+
+func (e *avroEncoder) collection(t *avroType, n *jsonNode, depth int) error {
+	if count := len(n.items) + len(n.keys); count > 0 {
+		e.long(count)
+	}
+	for i, item := range n.items {
+		if err := e.value(t.element, item, depth+1); err != nil {
+			return &valueError{strconv.Itoa(i), err}
+		}
+	}
+	for _, key := range n.keys {
+		e.steps.spend(len(key) / 16)
+		e.text(key)
+		if err := e.value(t.element, n.members[key], depth+1); err != nil {
+			return &valueError{key, err}
+		}
+	}
+	e.long(0)
+	return nil
+}
+
+// scalar reports whether n is a value of t. If it is not, the caller discards the output.
+func (e *avroEncoder) scalar(t *avroType, n *jsonNode) bool {
+	switch t.kind {
+	case avroNull:
+		return n.is(jsonNull)
+	case avroBoolean:
+		e.out = append(e.out, 0)
+		if n.text == "true" {
+			e.out[len(e.out)-1] = 1
+		}
+		return n.is(jsonBool)
+	case avroInt, avroLong:
+		v, err := strconv.ParseInt(n.text, 10, 64)
+		e.out = binary.AppendVarint(e.out, v)
+		return n.is(jsonNumber) && err == nil && (t.kind == avroLong || v == int64(int32(v)))
+	case avroFloat, avroDouble:
+		v, err := strconv.ParseFloat(n.text, 64)
+		if t.kind == avroFloat {
+			e.out = binary.LittleEndian.AppendUint32(e.out, math.Float32bits(float32(v)))
+		} else {
+			e.out = binary.LittleEndian.AppendUint64(e.out, math.Float64bits(v))
+		}
+		return err == nil && (n.is(jsonNumber) || n.text == "NaN" || n.text == "Infinity" || n.text == "-Infinity")
+	case avroString:
+		e.text(n.text)
+		return n.is(jsonString)
+	case avroEnum:
+		i, found := t.positions[n.text]
+		e.long(i)
+		return found && n.is(jsonString)
+	case avroBytes, avroFixed:
+		b, ok := t.bytesOf(n)
+		if t.kind == avroBytes {
+			e.long(len(b))
+		}
+		e.out = append(e.out, b...)
+		return ok && (t.kind == avroBytes || len(b) == t.size)
+	default:
+		return false
+	}
+}
+
+// bytesOf converts a string with one character per byte, or the number of a decimal.
+func (t *avroType) bytesOf(n *jsonNode) (b []byte, ok bool) {
+	if n.is(jsonNumber) && t.isNumber() {
+		return t.decimalBytes(n.text)
+	}
+	for _, r := range n.text {
+		if r > math.MaxUint8 {
+			return nil, false
+		}
+		b = append(b, byte(r))
+	}
+	return b, n.is(jsonString)
+}
+
+// decimalBytes returns the unscaled number in two's complement. It never rounds.
+func (t *avroType) decimalBytes(literal string) ([]byte, bool) {
+	v, ok := new(big.Rat).SetString(literal)
+	if !ok || !v.Mul(v, new(big.Rat).SetInt(t.scaleFactor())).IsInt() {
+		return nil, false
+	}
+	unscaled := v.Num()
+	if len(new(big.Int).Abs(unscaled).String()) > t.precision {
+		return nil, false
+	}
+	if unscaled.Sign() >= 0 {
+		return unscaled.FillBytes(make([]byte, max(t.size, unscaled.BitLen()/8+1))), true
+	}
+	size := max(t.size, new(big.Int).Not(unscaled).BitLen()/8+1)
+	return unscaled.Add(unscaled, new(big.Int).Lsh(big.NewInt(1), uint(8*size))).FillBytes(make([]byte, size)), true
+}

@@ -1,0 +1,58 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+)
+
+const (
+	// MaxText is the size in bytes of the largest schema.
+	MaxText = 1 << 20
+	// MaxReferences is the largest number of direct and indirect references of a schema.
+	MaxReferences = 1000
+	// MaxValue is the size in bytes of the largest value that is decoded or encoded.
+	MaxValue = 1 << 20
+
+	// maxTotalText bounds the bytes of a schema together with all that it references.
+	maxTotalText = 4 << 20
+	// maxNesting bounds the nesting of brackets in a schema or in JSON text.
+	maxNesting = 200
+	// maxDepth bounds the nesting of an Avro or Protobuf value, as most runtimes do.
+	maxDepth = 100
+	// maxDecoded bounds the bytes of the JSON text of one value.
+	maxDecoded = 16 << 20
+	// maxSteps bounds the work of one comparison, and of checking the defaults of one schema.
+	maxSteps = 2_000_000
+	// maxCompareDepth bounds the recursion of a comparison, which follows named types.
+	maxCompareDepth = 1000
+	// maxDifferences bounds the differences that one comparison reports.
+	maxDifferences = 100
+	// maxNameLen bounds the bytes of a qualified name. Nested types inherit a namespace or
+	// package, so a long one would be copied for each of them.
+	maxNameLen = 1000
+	// maxNumberLen bounds the characters of a JSON number and the value of its exponent, because
+	// exact arithmetic takes more than linear time.
+	maxNumberLen = 400
+)
+
+// ErrTooComplex means that a comparison or a value needs more work than its limit allows.
+var ErrTooComplex = errors.New("the work limit is exceeded: use less nesting, fewer alternatives or fewer empty items")
+
+var (
+	errTooDeep  = fmt.Errorf("the value is nested more than %d levels deep", maxDepth)
+	errTooLarge = fmt.Errorf("values of more than %d bytes are not decoded or encoded", MaxValue)
+	errTooLong  = fmt.Errorf("the value has more than %d bytes as JSON", maxDecoded)
+)
+
+// budget is the number of steps that an operation may still take.
+type budget int
+
+// valueBudget returns the budget for a value of size bytes. It is proportional to the size, so
+// that a batch of many small values cannot cost much more than one large value.
+func valueBudget(size int) budget { return budget(2000 + 32*size) }
+
+// spend takes steps from the budget and reports whether it had them.
+func (b *budget) spend(steps int) bool {
+	*b -= budget(steps)
+	return *b >= 0
+}
