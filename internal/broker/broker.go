@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
+	"github.com/polylog-mq/polylog/internal/broker/registry"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -34,6 +35,8 @@ type Broker struct {
 	RedisGroups *redisgroups.Groups
 	// Items holds Redis strings and DynamoDB items.
 	Items *items.Items
+	// Registry is the schema registry.
+	Registry *registry.Registry
 
 	opts    Options
 	cluster [16]byte
@@ -66,6 +69,7 @@ func Open(opts Options) (*Broker, error) {
 		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.Nodes()) }, DefaultPartitions: opts.DefaultPartitions,
 		Started: func() { b.ready.update(incarnationStep, 0, true) },
 	})
+	b.Registry = registry.New(b.Metadata, b.Authorize)
 	b.Queues, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks
 	b.Groups, groups = coordinator.New(b.node, b.metadataHooks, b.Metadata, opts.Groups)

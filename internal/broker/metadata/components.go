@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/subject"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -52,6 +53,11 @@ func (m *machine) listComponents() []component {
 		reset:   func() shard.Section { m.settings = dynamic.New(topic.ConfigDefs()); return m.settings },
 		apply:   m.applySettings,
 		publish: func() { m.meta.settings.Store(m.settings.Snapshot()) },
+	}, {
+		kind:    shard.KindSubject,
+		reset:   func() shard.Section { m.schemas = subject.New(); return m.schemas },
+		apply:   m.applySubject,
+		publish: func() { m.meta.schemas.Store(m.schemas.Snapshot()) },
 	}, {
 		kind:    shard.KindMember,
 		reset:   func() shard.Section { m.members = member.New(); return m.members },

@@ -92,6 +92,7 @@ func (m *machine) cascadeRoute(now record.LogTime, cmd route.Command) (deleted [
 	case *route.DeleteTenant:
 		m.users.TenantGone(cmd.Name)
 		m.parameters.TenantGone(cmd.Name)
+		m.schemas.TenantGone(cmd.Name)
 		for t := m.catalog.Next(0); t != nil; t = m.catalog.Next(t.ID) {
 			if t.Tenant == cmd.Name {
 				deleted = append(deleted, m.dropTopic(now, t.ID))

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/subject"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -30,6 +31,8 @@ type machine struct {
 	parameters *parameter.State
 	// settings are the dynamic broker and group settings.
 	settings *dynamic.State
+	// schemas is the schema registry.
+	schemas *subject.State
 	// members holds the nodes and the placement of shards.
 	members *member.State
 	pages   shard.Pages

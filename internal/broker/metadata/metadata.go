@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/subject"
 )
 
 // Options holds the dependencies of a node's Metadata. All are required.
@@ -54,6 +55,7 @@ type Metadata struct {
 
 	parameters atomic.Pointer[parameters]
 	settings   atomic.Pointer[dynamic.Snapshot]
+	schemas    atomic.Pointer[subject.Snapshot]
 	members    atomic.Pointer[members]
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has
 	// applied.

@@ -44,6 +44,7 @@ const (
 	KindParameter Kind = 34 // parameter.Command, in the metadata group
 	KindMember    Kind = 35 // member.Command, in the metadata group
 	KindSetting   Kind = 41 // dynamic.Alter, in the metadata group
+	KindSubject   Kind = 42 // subject.Command, in the metadata group
 )
 
 // ofMetadata reports whether commands of this kind are for the metadata group. All others are

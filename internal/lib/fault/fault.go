@@ -175,6 +175,8 @@ const (
 	ResendAbandoned
 	// ForwardCommit forwards a transaction's offsets from a node that is not their coordinator (broker).
 	ForwardCommit
+	// ReuseSchemaID assigns the highest id again after its schema was deleted (state/subject).
+	ReuseSchemaID
 	end
 )
 
@@ -196,7 +198,7 @@ var names = [...]string{
 	"skip-fence",
 	"skip-once", "forget-once",
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",
-	"resend-abandoned", "forward-commit",
+	"resend-abandoned", "forward-commit", "reuse-schema-id",
 }
 
 // String returns the bug's name.

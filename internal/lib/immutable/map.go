@@ -201,3 +201,52 @@ func (n *level[K, V]) all(yield func(K, V) bool) bool {
 	}
 	return true
 }
+
+// From returns a map with the given entries. It is several times faster than a Put for each.
+func From[K comparable, V any](entries map[K]V, hash func(K) uint64) Map[K, V] {
+	if len(entries) == 0 {
+		return Map[K, V]{}
+	}
+	slots := make([]slot[K, V], 0, len(entries))
+	for k, v := range entries {
+		slots = append(slots, slot[K, V]{hash: hash(k), key: k, value: v})
+	}
+	return Map[K, V]{build(slots, make([]slot[K, V], len(slots)), 0), len(slots)}
+}
+
+// build returns the level for entries whose hashes agree below shift. It overwrites entries and
+// scratch, which have the same length.
+func build[K comparable, V any](entries, scratch []slot[K, V], shift uint) *level[K, V] {
+	if shift > lastShift {
+		return &level[K, V]{slots: slices.Clone(entries)}
+	}
+	// Sort the entries into scratch by their digit at this level. Afterwards, next[d] is the end
+	// of the entries with digit d.
+	const digits = 1 << levelBits
+	var next [digits + 1]int
+	n := &level[K, V]{}
+	for i := range entries {
+		digit := entries[i].hash >> shift % digits
+		next[digit+1]++
+		n.bitmap |= 1 << digit
+	}
+	for digit := range digits {
+		next[digit+1] += next[digit]
+	}
+	for i := range entries {
+		digit := entries[i].hash >> shift % digits
+		scratch[next[digit]] = entries[i]
+		next[digit]++
+	}
+	n.slots = make([]slot[K, V], 0, bits.OnesCount32(n.bitmap))
+	start := 0
+	for _, end := range next[:digits] {
+		if end-start == 1 {
+			n.slots = append(n.slots, scratch[start])
+		} else if end > start {
+			n.slots = append(n.slots, slot[K, V]{sub: build(scratch[start:end], entries[start:end], shift+levelBits)})
+		}
+		start = end
+	}
+	return n
+}

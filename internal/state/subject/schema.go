@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/immutable"
 )
 
-// Hash is a SHA-256 of a schema's format, text and references.
+// Hash is a SHA-256 of a schema's format and text.
 type Hash [32]byte
 
 func (h Hash) hash() uint64 { return immutable.Hash(h[:8]) }
@@ -57,7 +57,8 @@ type Content struct {
 	References []Reference
 	// Metadata and RuleSet are JSON in a canonical form, or empty.
 	Metadata, RuleSet string
-	// Hash is computed from the printed text, and NormalHash from the normalized text.
+	// Hash covers the printed text and the references. NormalHash covers the normalized text, in
+	// which Avro's references are inlined.
 	Hash, NormalHash Hash
 	GUID             GUID
 }

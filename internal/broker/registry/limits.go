@@ -1,0 +1,21 @@
+package registry
+
+// Limits.
+const (
+	// maxSettingLen bounds a configuration, and a schema's metadata and rule set, each in bytes
+	// of JSON.
+	maxSettingLen = 64 << 10
+	// maxReferencedBytes bounds the texts of a schema and all that it references, in bytes.
+	maxReferencedBytes = 16 << 20
+	// maxMessages bounds the differences that one compatibility check reports.
+	maxMessages = 200
+
+	// maxAttempts bounds how often a change is planned again after a conflict.
+	maxAttempts = 100
+	// maxParsers bounds the requests that parse and compare schemas at the same time.
+	maxParsers = 4
+	// maxCachedBytes bounds each of the cache's two generations, in bytes of source text. A
+	// schema counts as at least minCachedBytes.
+	maxCachedBytes = 4 << 20
+	minCachedBytes = 1 << 10
+)
