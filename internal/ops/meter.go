@@ -41,7 +41,7 @@ const (
 // age returns how long ago the first record at or after offset o was appended, or 0 if there is
 // no such record.
 func (m *Meter) age(q *queues.Queue, o record.Offset) time.Duration {
-	return m.since(place{partition: q.ID(), offset: o}, func() int64 { return AppendTime(q, o) })
+	return m.since(place{partition: q.ID(), offset: o}, func() int64 { return q.AppendTime(o) })
 }
 
 // since returns the age of a cached timestamp. On a cache miss it calls find, which returns 0
@@ -83,24 +83,8 @@ func (m *Meter) OldestMessage(ctx context.Context, q *queues.Queue) time.Duratio
 		if err != nil || len(spans) == 0 {
 			return 0
 		}
-		return AppendTime(q, spans[0].First)
+		return q.AppendTime(spans[0].First)
 	})
-}
-
-// AppendTime returns when the first record at or after offset o was appended, in ms since the
-// Unix epoch, or 0 if no such record can be read. It may read the disk.
-func AppendTime(q *queues.Queue, o record.Offset) int64 {
-	r := q.Browse(o)
-	defer r.Close()
-	if more, err := r.Fill(); err != nil || !more {
-		return 0
-	}
-	for rec := r.Take(); rec != nil; rec = r.Take() {
-		if rec.Offset >= o {
-			return r.Appended()
-		}
-	}
-	return 0
 }
 
 // recountWindow is the number of queues that Recount queries concurrently.

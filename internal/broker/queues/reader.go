@@ -183,3 +183,20 @@ func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 	}
 	return max(p.LogStartOffset(), end-1), nil
 }
+
+// AppendTime returns when the first record at or after offset o was appended, in ms since the
+// Unix epoch, or 0 if no such record can be read. It may read the disk. Lag in seconds is
+// measured from this time, because producers can set any timestamp on a record.
+func (q *Queue) AppendTime(o record.Offset) int64 {
+	r := q.Browse(o)
+	defer r.Close()
+	if more, err := r.Fill(); err != nil || !more {
+		return 0
+	}
+	for rec := r.Take(); rec != nil; rec = r.Take() {
+		if rec.Offset >= o {
+			return r.Appended()
+		}
+	}
+	return 0
+}

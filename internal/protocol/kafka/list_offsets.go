@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -18,6 +19,9 @@ import (
 //	-3      the record with the largest timestamp (version 7)
 //	-4      the first local offset, which is the log start offset (version 8)
 //	-5, -6  always offset -1: there is no tiered storage (versions 9 and 11)
+//
+// A partition with the tagged field of wire.SetAppendTime gets, besides its answer, the time at
+// which the record at that field's offset was appended.
 
 // The special timestamps, and the version that each came with.
 const (
@@ -86,6 +90,9 @@ func (c *call) listOffset(p *shard.Partition, req *kmsg.ListOffsetsRequest,
 		return
 	}
 	answer.Offset, answer.Timestamp, answer.LeaderEpoch = int64(found.Offset), found.Timestamp, int32(found.Epoch)
+	if offset, ok := wire.AppendTimeIn(&asked.UnknownTags); ok && offset >= 0 {
+		wire.SetAppendTime(&answer.UnknownTags, c.server.opts.Broker.QueueOf(p).AppendTime(record.Offset(offset)))
+	}
 }
 
 // lookUp finds the offset that a timestamp stands for, below limit.

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -30,6 +31,9 @@ import (
 func serveMetadata(c *call, req *kmsg.MetadataRequest) {
 	m := &metadataCall{call: c, req: req, resp: kmsg.NewPtrMetadataResponse()}
 	c.confirmTopics(req.Topics)
+	if wire.WantsKafkaNames(&req.UnknownTags) {
+		m.translateNames()
+	}
 	m.cluster()
 	if missing := m.topics(); len(missing) > 0 {
 		c.server.opts.Broker.Metadata.CreateTopics(missing, false, m.created)
@@ -45,6 +49,20 @@ type metadataCall struct {
 	resp *kmsg.MetadataResponse
 	// creating are the indexes in resp.Topics of the topics being created.
 	creating []int
+}
+
+// translateNames replaces each requested name with the Kafka name of the stream that has it, if
+// the caller may describe that stream.
+func (m *metadataCall) translateNames() {
+	for i, asked := range m.req.Topics {
+		if asked.Topic == nil {
+			continue
+		}
+		t := m.server.opts.Broker.Metadata.TopicOf(metadata.DefaultTenant, *asked.Topic)
+		if t != nil && t.Spelled != nil && m.server.opts.Broker.Metadata.Topic(t.Spelled.Name) == t.Spelled && m.may(access.Describe, access.Topic, t.Spelled.Name) {
+			m.req.Topics[i].Topic = new(t.Spelled.Name)
+		}
+	}
 }
 
 // cluster fills in the nodes.

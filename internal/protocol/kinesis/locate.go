@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -154,7 +155,17 @@ func (r *request) noStream(name string) error {
 
 // refresh takes the latest view of the request's stream. It fails if the stream, the
 // consumer or the permission is gone.
-func (r *request) refresh() error { return r.find(r.stream.Name) }
+func (r *request) refresh() error {
+	if !r.byOperator {
+		return r.find(r.stream.Name)
+	}
+	t := r.Broker.Metadata.TopicOf(r.tenant, r.stream.Name)
+	if t == nil || t.ID != r.stream.ID {
+		return broker.ErrUnknownTopic
+	}
+	r.stream = streamOf(t)
+	return nil
+}
 
 // isStream reports whether Kinesis clients see a topic: it is not a queue, and its name is a
 // valid stream name.

@@ -50,6 +50,8 @@ type request struct {
 	*aws.Call
 	*service
 	needs access.Action
+	// byOperator marks a request of an Admin, which has no AWS caller to authorize.
+	byOperator bool
 
 	// The following fields are set by locate: the stream with its tenant and, if the request
 	// names them, a consumer and a token.

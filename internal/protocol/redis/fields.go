@@ -271,6 +271,10 @@ func unquote(b []byte) (s, rest []byte, ok bool) {
 	return s, b[1:], true
 }
 
+// Fields returns the fields that Redis clients see in a record, names and values in turn. They
+// alias the record.
+func Fields(r *record.Record) [][]byte { return unpack(nil, r) }
+
 // unpack appends the fields of a record to dst, names and values in turn. They alias the
 // record.
 func unpack(dst [][]byte, r *record.Record) [][]byte {

@@ -134,19 +134,36 @@ func (s *formatSource) wrong(err error) error {
 }
 
 // begin waits for the start of the next record. If the format has several fields, it skips
-// empty lines, because files often end with empty lines.
+// blank lines, because files often end with empty lines.
 func (s *formatSource) begin() error {
 	for {
-		next, err := s.in.Peek(1)
-		if err != nil {
+		if _, err := s.in.Peek(1); err != nil {
 			return err
 		}
 		s.count++
-		if next[0] != '\n' || !s.lines || len(s.parts) == 2 {
+		if !s.lines || len(s.parts) == 2 {
 			return nil
 		}
-		if _, err := s.in.Discard(1); err != nil {
+		blank := s.peekBlankLine()
+		// If the separator is itself white space, such a line is a record with blank fields.
+		if len(blank) == 0 || bytes.Contains(blank, []byte(s.parts[0].literal+s.parts[1].literal)) {
+			return nil
+		}
+		if _, err := s.in.Discard(len(blank)); err != nil {
 			return err
+		}
+	}
+}
+
+// peekBlankLine returns the next line, with its newline, if it has only white space.
+func (s *formatSource) peekBlankLine() []byte {
+	for n := 1; ; n++ {
+		line, err := s.in.Peek(n)
+		switch {
+		case errors.Is(err, io.EOF), err == nil && line[n-1] == '\n':
+			return line
+		case err != nil || line[n-1] != ' ' && line[n-1] != '\t' && line[n-1] != '\r':
+			return nil
 		}
 	}
 }

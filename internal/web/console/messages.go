@@ -11,7 +11,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 )
@@ -198,7 +197,7 @@ func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 func newestOf(parts []*queues.Queue) (newest int64) {
 	for _, x := range parts {
 		if o, err := x.Last(x.Partition().LastStable()); err == nil && o < x.Partition().HighWatermark() {
-			newest = max(newest, ops.AppendTime(x, o))
+			newest = max(newest, x.AppendTime(o))
 		}
 	}
 	return newest

@@ -1,0 +1,41 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Tagged fields with which Polylog's command line asks for more than Kafka's protocol has. Other
+// servers ignore them.
+const (
+	appendTimeTag = groupDetailsTag + 1 // in a partition of ListOffsets
+	kafkaNamesTag = groupDetailsTag + 2 // in a Metadata request
+)
+
+// SetAppendTime sets the append time field of a partition of ListOffsets. In a request the value
+// is an offset. In the response it is when the first record at or after that offset was appended,
+// in ms since the Unix epoch, or 0 if there is no such record.
+func SetAppendTime(tags *kmsg.Tags, value int64) {
+	tags.Set(appendTimeTag, binary.BigEndian.AppendUint64(nil, uint64(value)))
+}
+
+// AppendTimeIn returns the value that SetAppendTime has set, if any.
+func AppendTimeIn(tags *kmsg.Tags) (value int64, ok bool) {
+	tags.Each(func(tag uint32, b []byte) {
+		if tag == appendTimeTag && len(b) == 8 {
+			value, ok = int64(binary.BigEndian.Uint64(b)), true
+		}
+	})
+	return value, ok
+}
+
+// AskForKafkaNames marks a Metadata request whose topics may be streams under their own names,
+// such as orders:eu. The response lists each such stream under its Kafka name.
+func AskForKafkaNames(tags *kmsg.Tags) { tags.Set(kafkaNamesTag, []byte{}) }
+
+// WantsKafkaNames reports whether AskForKafkaNames has marked a request.
+func WantsKafkaNames(tags *kmsg.Tags) (wants bool) {
+	tags.Each(func(tag uint32, _ []byte) { wants = wants || tag == kafkaNamesTag })
+	return wants
+}
