@@ -24,10 +24,13 @@ func (a *App) groupAlter() *cobra.Command {
 				return usageError{err, cmd.CommandPath()}
 			}
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
-				if err := c.AlterGroup(cmd.Context(), args[0], set, reset); err != nil {
+				err := c.AlterGroup(cmd.Context(), args[0], set, reset)
+				if errors.Is(err, kafkaclient.InvalidConfig.Err()) {
+					return hinted{about("group", args[0], err), "'polylog group alter --help' has examples; 'polylog group describe NAME' shows the settings that were changed", exitRefused}
+				} else if err != nil {
 					return about("group", args[0], err)
 				}
-				_, err := fmt.Fprintf(a.Out, "group %s changed\n", args[0])
+				_, err = fmt.Fprintf(a.Out, "group %s changed\n", args[0])
 				return err
 			})
 		},

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -79,18 +80,15 @@ func connectFirst(ctx context.Context, opts Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	// kgo's handshake ignores the request's context, and repeats itself after a timeout.
 	limited, cancel := context.WithTimeout(ctx, opts.Timeout)
 	defer cancel()
-	stop := context.AfterFunc(limited, kafka.Close)
-	_, err = kafka.SeedBrokers()[0].Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
-	if !stop() {
-		silent := &connectionError{address: opts.Brokers[0], err: fmt.Errorf("no response within %s: is this a Kafka port?", opts.Timeout)}
-		return nil, cmp.Or[error](ctx.Err(), silent)
+	_, err = kafka.SeedBrokers()[0].Request(limited, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+	if timedOut(err) {
+		err = &connectionError{address: opts.Brokers[0], err: fmt.Errorf("no response within %s: the server is stalled, or this is not a Kafka port", opts.Timeout)}
 	}
 	if err != nil {
 		kafka.Close()
-		return nil, translateAt(opts.Brokers[0], err)
+		return nil, cmp.Or(ctx.Err(), translateAt(opts.Brokers[0], err))
 	}
 	admin := kadm.NewClient(kafka)
 	admin.SetTimeoutMillis(int32(opts.requestTimeout().Milliseconds()))
@@ -145,11 +143,39 @@ func (o *Options) dial(ctx context.Context, network, address string) (net.Conn, 
 	if o.TLS != nil {
 		dial = (&tls.Dialer{NetDialer: tcp, Config: o.TLS}).DialContext
 	}
+	failure := connectionError{address: address, advertised: !slices.Contains(o.Brokers, address)}
 	conn, err := dial(ctx, network, address)
 	if err != nil {
-		return nil, &connectionError{address: address, advertised: !slices.Contains(o.Brokers, address), err: err}
+		failure.err = err
+		return nil, &failure
 	}
-	return conn, nil
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	return &handshakeConn{Conn: conn, failure: failure, cause: ctx.Err, stop: stop}, nil
+}
+
+// handshakeConn is a connection that is closed if the request that opened it ends before the
+// server's first response. kgo's handshake ignores the request's context, so a frozen server
+// would otherwise hold the request beyond its deadline.
+type handshakeConn struct {
+	net.Conn
+	failure connectionError // describes the address
+	cause   func() error    // returns the error of the request's context
+	stop    func() bool     // cancels the closing; nil after the first Read
+}
+
+func (c *handshakeConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.stop == nil {
+		return n, err
+	}
+	if !c.stop() {
+		n, err = 0, c.cause()
+	}
+	if c.stop = nil; timedOut(err) {
+		c.failure.err = err
+		return n, &c.failure
+	}
+	return n, err
 }
 
 // bootstrap is a kmsg.Requestor that uses the first reachable bootstrap server. It works
@@ -166,23 +192,62 @@ func (b bootstrap) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Res
 	return resp, err
 }
 
+// responsive returns the known server that responds first, or the bootstrap servers if none
+// responds within the timeout.
+func (c *Client) responsive(ctx context.Context) kmsg.Requestor {
+	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
+	defer cancel()
+	servers := c.kafka.DiscoveredBrokers()
+	responded := make(chan *kgo.Broker, len(servers))
+	for _, server := range servers {
+		go func() {
+			if _, err := server.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err != nil {
+				server = nil
+			}
+			responded <- server
+		}()
+	}
+	for range servers {
+		if server := <-responded; server != nil {
+			return server
+		}
+	}
+	return bootstrap{c.kafka}
+}
+
 // backoff returns the pause after the given number of failures.
 func backoff(failures int) time.Duration {
 	return min(retryFirst<<min(max(failures-1, 0), 10), retryMost)
 }
 
 // retry runs op until it succeeds, the timeout has passed, or the function again returns false
-// for its error. It translates the errors of franz-go.
-func (c *Client) retry(ctx context.Context, again func(error) bool, op func() error) error {
-	limited, cancel := context.WithTimeout(ctx, c.opts.Timeout)
+// for its error. op's context ends responseGrace after the timeout. retry translates the errors of
+// franz-go.
+func (c *Client) retry(ctx context.Context, again func(error) bool, op func(context.Context) error) error {
+	expired := time.After(c.opts.Timeout)
+	limited, cancel := context.WithTimeout(ctx, c.opts.Timeout+responseGrace)
 	defer cancel()
+	var last error
 	for failures := 1; ; failures++ {
-		err := translate(op())
-		if err == nil || !again(err) {
+		err := translate(op(limited))
+		switch {
+		case err == nil:
+			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case limited.Err() != nil && timedOut(err): // an earlier attempt's error says more
+			if !errors.Is(err, ErrUnreachable) {
+				err = &connectionError{err: fmt.Errorf("no response within %s: %w", c.opts.Timeout, os.ErrDeadlineExceeded)}
+			}
+			return c.explainOutage(ctx, cmp.Or(last, err))
+		case !again(err):
 			return err
 		}
+		last = err
 		select {
-		case <-limited.Done():
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-expired:
 			return c.explainOutage(ctx, err)
 		case <-time.After(backoff(failures)):
 		}
@@ -195,6 +260,8 @@ func (c *Client) explainOutage(ctx context.Context, err error) error {
 	if !leaderless(err) {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, outageProbe)
+	defer cancel()
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
 	if resp, failed := req.RequestWith(ctx, bootstrap{c.kafka}); failed != nil || resp.ControllerID >= 0 {
 		return err

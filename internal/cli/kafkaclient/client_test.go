@@ -74,7 +74,7 @@ func TestNoController(t *testing.T) {
 	f := startFake(t, 1)
 	f.answer = func(kmsg.Request) kmsg.Response { return metadataOf([]*fakeServer{f}, -1) }
 	c := connect(t, f)
-	c.opts.Timeout = time.Millisecond
+	c.opts.Timeout = time.Second
 	err := c.CreateTopic(t.Context(), "t", 1, 1, nil, false)
 	if _, ok := errors.AsType[*UnavailableError](err); !ok {
 		t.Errorf("got %v", err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -43,17 +44,24 @@ type Delivery struct {
 // A Delivery is valid only until fn returns.
 //
 // In a group, the offsets of records passed to fn are committed every few seconds, before a
-// rebalance, and at the end.
+// rebalance, and at the end. If a commit is lost, the member does not pass these records to fn
+// again, but another member may receive them.
+//
+// Read fails if the server refuses connections or has no leader for the timeout. It waits two
+// to three times as long for a server that does not respond: the first timeout only detects
+// the silence, and the partitions may have moved by then.
 func (c *Client) Read(ctx context.Context, r Reading, fn func(*Delivery) error) error {
 	// The consumer outlives ctx, so that it can commit and leave its group after Ctrl-C.
 	lifetime, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
-	rd := &reader{Reading: r, client: c, fn: fn, wake: func() {}}
+	rd := &reader{Reading: r, client: c, fn: fn, wake: func() {}, delivered: map[int32]int64{}, committed: map[int32]int64{}}
 	kafka, err := c.opts.open(append(rd.options(), kgo.WithContext(lifetime))...)
 	if err != nil {
 		return err
 	}
 	defer kafka.Close()
+	ctx, stopChecks := context.WithCancel(ctx)
+	defer stopChecks()
 	for done := false; !done && err == nil; kafka.AllowRebalance() {
 		done, err = rd.poll(ctx, kafka)
 	}
@@ -79,6 +87,16 @@ type reader struct {
 	positions map[int32]int64
 	wake      func()    // interrupts the current poll
 	failing   time.Time // start of the current series of retriable errors; zero if there is none
+
+	// delivered holds the offset after the last record passed to fn, and committed the group's
+	// offset when the member last gave up the partition. Records between the two are fetched
+	// again after a rejoin, and skipped.
+	delivered, committed map[int32]int64
+
+	checking bool  // a check is running
+	received bool  // records have arrived since the last check started
+	silent   bool  // the last check timed out
+	fatal    error // the error of a check, which ends the read
 }
 
 func (o *Options) isolationLevel() kgo.IsolationLevel {
@@ -101,7 +119,7 @@ func (rd *reader) options() []kgo.Opt {
 			kgo.ConsumerGroup(rd.Group), kgo.ConsumeTopics(rd.Topic.Name), kgo.Balancers(kgo.RangeBalancer()),
 			kgo.SessionTimeout(groupTimeout), kgo.RebalanceTimeout(groupTimeout), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
 			kgo.OnPartitionsAssigned(rd.assigned), kgo.AdjustFetchOffsetsFn(rd.start), kgo.OnPartitionsRevoked(rd.revoked),
-			kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { rd.reposition(nil) }))
+			kgo.OnPartitionsLost(rd.lost))
 	}
 	rd.positions = map[int32]int64{}
 	maps.Copy(rd.positions, rd.From)
@@ -122,28 +140,41 @@ func (rd *reader) assigned(_ context.Context, kafka *kgo.Client, partitions map[
 // start receives the committed offsets of the assigned partitions, and returns where to read.
 func (rd *reader) start(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	positions := map[int32]int64{}
+	rd.mu.Lock()
 	for n, committed := range offsets[rd.Topic.Name] {
 		if positions[n] = committed.EpochOffset().Offset; positions[n] < 0 {
 			positions[n] = rd.From[n]
 		}
 		offsets[rd.Topic.Name][n] = kgo.NewOffset().At(positions[n])
+		if positions[n] < rd.committed[n] { // the group was rewound meanwhile
+			delete(rd.delivered, n)
+		}
 	}
+	rd.mu.Unlock()
 	rd.reposition(positions)
 	return offsets, nil
 }
 
-func (rd *reader) revoked(ctx context.Context, kafka *kgo.Client, _ map[string][]int32) {
+func (rd *reader) revoked(ctx context.Context, kafka *kgo.Client, partitions map[string][]int32) {
 	_ = kafka.CommitMarkedOffsets(ctx) // if it fails, the next owner reads these records again
-	rd.reposition(nil)
+	rd.lost(ctx, kafka, partitions)
+}
+
+func (rd *reader) lost(_ context.Context, kafka *kgo.Client, _ map[string][]int32) {
+	committed := kafka.CommittedOffsets()[rd.Topic.Name]
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	rd.positions = nil
+	for n, at := range committed {
+		rd.committed[n] = at.Offset
+	}
 }
 
 func (rd *reader) reposition(positions map[int32]int64) {
 	rd.mu.Lock()
 	defer rd.mu.Unlock()
-	if rd.positions = positions; positions != nil {
-		rd.failing = time.Time{}
-		rd.wake()
-	}
+	rd.positions, rd.failing = positions, time.Time{}
+	rd.wake()
 }
 
 // poll waits for one fetch and delivers its records, or reports that the read is done.
@@ -151,10 +182,12 @@ func (rd *reader) poll(ctx context.Context, kafka *kgo.Client) (done bool, err e
 	wait, cancel := context.WithTimeout(ctx, idleCheck)
 	defer cancel()
 	rd.mu.Lock()
-	rd.wake, done = cancel, rd.finish(kafka)
+	rd.wake, done, err = cancel, rd.finish(kafka), rd.fatal
 	rd.mu.Unlock()
 	if done {
 		return true, nil
+	} else if err != nil {
+		return false, cmp.Or(ctx.Err(), err)
 	}
 	fetches := kafka.PollFetches(wait)
 	rd.mu.Lock()
@@ -163,10 +196,11 @@ func (rd *reader) poll(ctx context.Context, kafka *kgo.Client) (done bool, err e
 	case ctx.Err() != nil:
 		return false, ctx.Err()
 	case wait.Err() != nil && errors.Is(err, wait.Err()):
-		if errors.Is(err, context.Canceled) {
-			return false, nil
+		if !errors.Is(err, context.Canceled) && !rd.checking {
+			rd.checking, rd.received = true, false
+			go rd.check(ctx, maps.Clone(rd.positions), rd.silent)
 		}
-		return false, rd.check(ctx)
+		return false, nil
 	}
 	return false, cmp.Or(rd.deliver(ctx, kafka, fetches), rd.failure(ctx, fetches))
 }
@@ -185,12 +219,30 @@ func (rd *reader) finish(kafka *kgo.Client) bool {
 // check runs when no records arrive, and finds two causes that kgo does not report. The server
 // may be down, which kgo would retry forever. Or compaction has removed the last records of
 // the range, so that no record will ever move the position to the end.
-func (rd *reader) check(ctx context.Context) error {
-	found, err := rd.client.peek(ctx, rd.Topic, rd.positions)
-	for n, p := range found {
-		rd.positions[n] = p.next
+//
+// It runs on its own goroutine, so that a silent server does not delay the records of others.
+func (rd *reader) check(ctx context.Context, from map[int32]int64, afterSilence bool) {
+	var server kmsg.Requestor = bootstrap{rd.client.kafka}
+	if afterSilence { // the silent server may be the bootstrap server
+		server = rd.client.responsive(ctx)
 	}
-	return cmp.Or(ctx.Err(), err)
+	found, err := rd.client.peek(ctx, server, rd.Topic, from)
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	defer rd.wake()
+	for n, p := range found {
+		if position, reading := rd.positions[n]; reading && position == from[n] {
+			rd.positions[n] = p.next
+		}
+	}
+	switch rd.checking = false; {
+	case err == nil || rd.received && retriable(err):
+		rd.silent = false
+	case timedOut(err) && !afterSilence:
+		rd.silent = true
+	default:
+		rd.fatal = err
+	}
 }
 
 // deliver passes the fetched records to fn and marks them for the next commit.
@@ -202,8 +254,12 @@ func (rd *reader) deliver(ctx context.Context, kafka *kgo.Client, fetches kgo.Fe
 		if _, reading := rd.positions[r.Partition]; !reading {
 			continue
 		}
-		rd.positions[r.Partition], rd.failing = r.Offset+1, time.Time{}
+		rd.positions[r.Partition], rd.failing, rd.received = r.Offset+1, time.Time{}, true
 		if end, bounded := rd.Until[r.Partition]; r.Attrs.IsControl() || bounded && r.Offset >= end {
+			continue
+		}
+		if rd.Group != "" && r.Offset < rd.delivered[r.Partition] {
+			last[r.Partition] = r
 			continue
 		}
 		d.Partition, d.Epoch, d.Offset = r.Partition, record.Epoch(r.LeaderEpoch), record.Offset(r.Offset)
@@ -216,6 +272,9 @@ func (rd *reader) deliver(ctx context.Context, kafka *kgo.Client, fetches kgo.Fe
 			d.Headers.Add(h.Key, h.Value)
 		}
 		err, last[r.Partition] = rd.fn(&d), r
+	}
+	for n, r := range last {
+		rd.delivered[n] = max(rd.delivered[n], r.Offset+1)
 	}
 	if rd.Idle != nil {
 		if err := rd.Idle(); err != nil {
@@ -237,13 +296,17 @@ func (rd *reader) failure(ctx context.Context, fetches kgo.Fetches) (final error
 		if p.Topic != "" { // errors of the group have no topic
 			err = fetchError(&p.FetchPartition, rd.positions[p.Partition])
 		}
+		patience := rd.client.opts.Timeout
+		if timedOut(err) {
+			patience *= 2
+		}
 		switch {
 		case rebalancing(err): // kgo rejoins
 		case !retriable(err):
 			final = err
 		case rd.failing.IsZero():
 			rd.failing = time.Now()
-		case time.Since(rd.failing) > rd.client.opts.Timeout:
+		case time.Since(rd.failing) > patience:
 			final = rd.client.explainOutage(ctx, err)
 		}
 	})

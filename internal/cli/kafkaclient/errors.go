@@ -204,6 +204,12 @@ func retriableIfExists(err error) bool {
 	return retriable(err) && codeOf(err) != UnknownTopic && codeOf(err) != UnknownTopicID
 }
 
+// timedOut reports whether err means that a server did not respond in time.
+func timedOut(err error) bool {
+	network, ok := errors.AsType[net.Error](err)
+	return ok && network.Timeout()
+}
+
 // leaderless reports whether err may mean that there is no leader, coordinator or controller.
 // kgo reports a missing controller without a code, which translate turns into ErrUnreachable.
 func leaderless(err error) bool {

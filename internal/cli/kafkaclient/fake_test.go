@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +19,8 @@ type fakeServer struct {
 	t    *testing.T
 	ln   net.Listener
 	node int32
+	// frozen makes the server accept connections and requests, but not respond.
+	frozen atomic.Bool
 
 	mu     sync.Mutex
 	answer func(req kmsg.Request) kmsg.Response // a nil response closes the connection
@@ -99,6 +102,9 @@ func (f *fakeServer) serve(nc net.Conn) {
 		if err := req.ReadFrom(body); err != nil {
 			f.t.Errorf("request %d v%d cannot be read: %v", key, version, err)
 			return
+		}
+		if f.frozen.Load() {
+			continue
 		}
 		resp := f.reply(req)
 		if resp == nil {

@@ -22,7 +22,7 @@ type GroupListing struct {
 // Groups lists the groups of all servers, sorted by name. The request bypasses kadm, which
 // would drop the group type.
 func (c *Client) Groups(ctx context.Context) (all []GroupListing, err error) {
-	err = c.retry(ctx, retriable, func() (err error) {
+	err = c.retry(ctx, retriable, func(ctx context.Context) (err error) {
 		all = nil
 		for _, server := range c.kafka.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 			if server.Err != nil {
@@ -63,7 +63,7 @@ func (c *Client) DescribeGroup(ctx context.Context, name string) (Group, error) 
 	var g Group
 	req := &kmsg.DescribeGroupsRequest{Groups: []string{name}}
 	new(wire.GroupDetails).AddTo(&req.UnknownTags)
-	err := c.retry(ctx, retriable, func() error {
+	err := c.retry(ctx, retriable, func(ctx context.Context) error {
 		coordinator := c.admin.FindGroupCoordinators(ctx, name)[name]
 		if coordinator.Err != nil {
 			return withMessage(coordinator.Err, coordinator.ErrMessage)
@@ -119,7 +119,7 @@ type Commit struct {
 // Commits returns all committed offsets of a group, sorted by topic and partition.
 func (c *Client) Commits(ctx context.Context, group string) (all []Commit, err error) {
 	var fetched kadm.OffsetResponses
-	err = c.retry(ctx, retriable, func() (err error) {
+	err = c.retry(ctx, retriable, func(ctx context.Context) (err error) {
 		fetched, err = c.admin.FetchOffsets(ctx, group)
 		return cmp.Or(err, fetched.Error())
 	})
@@ -132,7 +132,7 @@ func (c *Client) Commits(ctx context.Context, group string) (all []Commit, err e
 // SeekGroup commits offsets, by topic and partition, for a group that has no members. If only
 // some partitions fail, the error names them.
 func (c *Client) SeekGroup(ctx context.Context, group string, to map[string]map[int32]int64) error {
-	return c.retry(ctx, retriable, func() error {
+	return c.retry(ctx, retriable, func(ctx context.Context) error {
 		results, err := c.admin.CommitOffsets(ctx, group, adminOffsets(to))
 		var refused []string
 		all := results.Sorted()
@@ -150,7 +150,7 @@ func (c *Client) SeekGroup(ctx context.Context, group string, to map[string]map[
 
 // DeleteGroup deletes a group that has no members, and its committed offsets.
 func (c *Client) DeleteGroup(ctx context.Context, group string) error {
-	return c.retry(ctx, retriable, func() error {
+	return c.retry(ctx, retriable, func(ctx context.Context) error {
 		_, err := c.admin.DeleteGroup(ctx, group)
 		return err
 	})
@@ -162,7 +162,7 @@ func (c *Client) DeleteOffsets(ctx context.Context, group string, topic Topic) e
 	for _, p := range topic.Partitions {
 		partitions.Add(topic.Name, p.Number)
 	}
-	return c.retry(ctx, retriable, func() error {
+	return c.retry(ctx, retriable, func(ctx context.Context) error {
 		results, err := c.admin.DeleteOffsets(ctx, group, partitions)
 		results.EachError(func(_ string, _ int32, failed error) { err = cmp.Or(err, failed) })
 		return err

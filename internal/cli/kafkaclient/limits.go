@@ -12,6 +12,11 @@ const (
 	fetchWait = 500 * time.Millisecond
 	// idleCheck is how long a read waits for records before it checks the partitions itself.
 	idleCheck = time.Second
+	// responseGrace is how long after the timeout a response is still awaited, so that a server
+	// that was given the same timeout can report why it failed.
+	responseGrace = 500 * time.Millisecond
+	// outageProbe limits the request that looks for the cause of a missing leader.
+	outageProbe = 2 * time.Second
 	// peekBytes is how much of a partition is fetched to find its next record.
 	peekBytes = 64 << 10
 	// A producer flushes when one partition has buffered batchBytes, or all together flushBytes.

@@ -28,18 +28,18 @@ type Partition struct {
 // Topics returns the named topics, or all topics if none is named, sorted by name. A named
 // topic that does not exist is an error.
 func (c *Client) Topics(ctx context.Context, names ...string) ([]Topic, error) {
-	return c.topics(ctx, false, names)
+	return fetchTopics(ctx, bootstrap{c.kafka}, false, names...)
 }
 
-// topics is Topics. With create, a server that creates topics on first use does so.
-func (c *Client) topics(ctx context.Context, create bool, names []string) ([]Topic, error) {
+// fetchTopics is Topics at the given server. With create, a server that creates topics on first use does so.
+func fetchTopics(ctx context.Context, server kmsg.Requestor, create bool, names ...string) ([]Topic, error) {
 	req := &kmsg.MetadataRequest{AllowAutoTopicCreation: create}
 	for _, name := range names {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	resp, err := req.RequestWith(ctx, bootstrap{c.kafka})
+	resp, err := req.RequestWith(ctx, server)
 	if err != nil {
-		return nil, err
+		return nil, translate(err)
 	}
 	var topics []Topic
 	for _, t := range resp.Topics {
@@ -70,8 +70,8 @@ func (c *Client) Topic(ctx context.Context, name string, create bool) (found Top
 	if create {
 		again = retriable
 	}
-	err = c.retry(ctx, again, func() error {
-		topics, err := c.topics(ctx, create, []string{name})
+	err = c.retry(ctx, again, func(ctx context.Context) error {
+		topics, err := fetchTopics(ctx, bootstrap{c.kafka}, create, name)
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ type peeked struct {
 // Timestamps returns, by partition, the timestamp (ms) of the first record at or after an
 // offset. A partition is omitted if one fetch finds no record there.
 func (c *Client) Timestamps(ctx context.Context, topic Topic, at map[int32]int64) (map[int32]int64, error) {
-	found, err := c.peek(ctx, topic, at)
+	found, err := c.peek(ctx, bootstrap{c.kafka}, topic, at)
 	timestamps, times := map[int32]int64{}, exactTimestamps{client: c, topic: topic}
 	for n, p := range found {
 		if p.first == nil {
@@ -35,11 +35,11 @@ func (c *Client) Timestamps(ctx context.Context, topic Topic, at map[int32]int64
 }
 
 // peek looks for the first record at or after an offset in each partition, without waiting
-// for new records.
-func (c *Client) peek(ctx context.Context, topic Topic, at map[int32]int64) (map[int32]peeked, error) {
+// for new records. It asks server for the partitions' leaders.
+func (c *Client) peek(ctx context.Context, server kmsg.Requestor, topic Topic, at map[int32]int64) (map[int32]peeked, error) {
 	found, pending := map[int32]peeked{}, maps.Clone(at)
-	err := c.retry(ctx, retriable, func() error {
-		current, err := c.Topics(ctx, topic.Name)
+	err := c.retry(ctx, retriable, func(ctx context.Context) error {
+		current, err := fetchTopics(ctx, server, false, topic.Name)
 		for err == nil && len(pending) > 0 {
 			err = c.peekOnce(ctx, topic, current[0].Partitions, pending, found)
 		}

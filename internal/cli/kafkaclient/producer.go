@@ -81,7 +81,7 @@ func (p *Producer) Close() { p.kafka.Close() }
 
 // identify asks for a producer id.
 func (p *Producer) identify(ctx context.Context) error {
-	return p.client.retry(ctx, retriable, func() error {
+	return p.client.retry(ctx, retriable, func(ctx context.Context) error {
 		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, bootstrap{p.client.kafka})
 		if err != nil {
 			return err
@@ -150,9 +150,9 @@ func (p *Producer) Flush(ctx context.Context) error {
 	}
 	p.buffered = 0
 	p.rotation = (p.rotation + 1) % int32(len(p.open))
-	return p.client.retry(ctx, retriable, func() error {
-		var err error
-		waiting, err = p.send(ctx, waiting)
+	var failed int32
+	err := p.client.retry(ctx, retriable, func(ctx context.Context) (err error) {
+		waiting, failed, err = p.send(ctx, waiting)
 		if err != nil && retriable(err) {
 			if fresh, err := p.client.Topic(ctx, p.topic.Name, false); err == nil && len(fresh.Partitions) >= len(p.open) {
 				p.topic = fresh
@@ -160,11 +160,16 @@ func (p *Producer) Flush(ctx context.Context) error {
 		}
 		return err
 	})
+	if _, outage := errors.AsType[*UnavailableError](err); err == nil || outage {
+		return err
+	}
+	return fmt.Errorf("partition %d: %w", failed, err)
 }
 
-// send writes batches to their leaders and returns the unacknowledged batches. The error is
-// non-retriable if any batch failed with a non-retriable error.
-func (p *Producer) send(ctx context.Context, batches []sealedBatch) (left []sealedBatch, first error) {
+// send writes batches to their leaders and returns the unacknowledged batches, with the
+// partition and the error of one of them. The error is non-retriable if any batch failed
+// with a non-retriable error.
+func (p *Producer) send(ctx context.Context, batches []sealedBatch) (left []sealedBatch, failed int32, first error) {
 	byNode := map[int32][]sealedBatch{}
 	for _, b := range batches {
 		leader := p.topic.Partitions[b.partition].Leader
@@ -179,8 +184,8 @@ func (p *Producer) send(ctx context.Context, batches []sealedBatch) (left []seal
 			}
 			if reason != nil {
 				left = append(left, b)
-				if first == nil || !retriable(reason) {
-					first = fmt.Errorf("partition %d: %w", b.partition, reason)
+				if first == nil || !retriable(reason) && !timedOut(reason) {
+					failed, first = b.partition, reason
 				}
 				continue
 			}
@@ -189,7 +194,7 @@ func (p *Producer) send(ctx context.Context, batches []sealedBatch) (left []seal
 			}
 		}
 	}
-	return left, first
+	return left, failed, first
 }
 
 // produce sends batches to one leader and returns the error of each partition, nil on success.

@@ -67,7 +67,7 @@ func (c *Client) alter(ctx context.Context, kind kmsg.ConfigResourceType, name s
 		r.Configs = append(r.Configs, change{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: dryRun, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
-	return c.retry(ctx, retriableIfExists, func() error {
+	return c.retry(ctx, retriableIfExists, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, bootstrap{c.kafka})
 		if err != nil {
 			return err

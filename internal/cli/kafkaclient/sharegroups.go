@@ -27,7 +27,7 @@ type shareOffsets struct{ c *Client }
 // Commits returns the start offsets, with their lag.
 func (s shareOffsets) Commits(ctx context.Context, group string) (all []Commit, err error) {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
-	err = s.c.retry(ctx, retriable, func() error {
+	err = s.c.retry(ctx, retriable, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, s.c.kafka)
 		if err != nil {
 			return err
@@ -57,7 +57,7 @@ func (s shareOffsets) SeekGroup(ctx context.Context, group string, to map[string
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	return s.c.retry(ctx, retriable, func() error {
+	return s.c.retry(ctx, retriable, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, s.c.kafka)
 		if err != nil {
 			return err
@@ -75,7 +75,7 @@ func (s shareOffsets) SeekGroup(ctx context.Context, group string, to map[string
 // DeleteOffsets deletes the group's state for a topic.
 func (s shareOffsets) DeleteOffsets(ctx context.Context, group string, topic Topic) error {
 	req := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic.Name}}}
-	return s.c.retry(ctx, retriable, func() error {
+	return s.c.retry(ctx, retriable, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, s.c.kafka)
 		if err != nil {
 			return err

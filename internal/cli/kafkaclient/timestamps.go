@@ -35,7 +35,7 @@ func (e *exactTimestamps) of(ctx context.Context, r *kgo.Record) (int64, error) 
 		return ms, nil
 	}
 	e.stored, e.partition = map[int64]int64{}, r.Partition
-	if err := e.client.retry(ctx, retriable, func() error { return e.refetch(ctx, r.Offset) }); err != nil {
+	if err := e.client.retry(ctx, retriable, func(ctx context.Context) error { return e.refetch(ctx, r.Offset) }); err != nil {
 		return 0, err
 	}
 	ms, ok := e.stored[r.Offset]

@@ -19,7 +19,7 @@ func (c *Client) CreateTopic(ctx context.Context, name string, partitions int32,
 	if dryRun {
 		create = c.admin.ValidateCreateTopics
 	}
-	return c.retry(ctx, retriableIfExists, func() error {
+	return c.retry(ctx, retriableIfExists, func(ctx context.Context) error {
 		results, err := create(ctx, partitions, replicas, configs, name)
 		return cmp.Or(err, withMessage(results[name].Err, results[name].ErrMessage))
 	})
@@ -27,7 +27,7 @@ func (c *Client) CreateTopic(ctx context.Context, name string, partitions int32,
 
 // DeleteTopic deletes a topic and its records.
 func (c *Client) DeleteTopic(ctx context.Context, name string) error {
-	return c.retry(ctx, retriableIfExists, func() error {
+	return c.retry(ctx, retriableIfExists, func(ctx context.Context) error {
 		result, err := c.admin.DeleteTopic(ctx, name)
 		return withMessage(err, result.ErrMessage)
 	})
@@ -39,7 +39,7 @@ func (c *Client) GrowTopic(ctx context.Context, name string, total int32, dryRun
 	if dryRun {
 		grow = c.admin.ValidateUpdatePartitions
 	}
-	return c.retry(ctx, retriableIfExists, func() error {
+	return c.retry(ctx, retriableIfExists, func(ctx context.Context) error {
 		results, err := grow(ctx, int(total), name)
 		return cmp.Or(err, withMessage(results[name].Err, results[name].ErrMessage))
 	})
@@ -55,7 +55,7 @@ const (
 // least ts, or the high watermark if there is no such record. ts may also be AtStart or AtEnd.
 func (c *Client) Offsets(ctx context.Context, topic Topic, ts int64) (map[int32]int64, error) {
 	found := make(map[int32]int64, len(topic.Partitions))
-	err := c.retry(ctx, retriable, func() (err error) {
+	err := c.retry(ctx, retriable, func(ctx context.Context) (err error) {
 		var listed kadm.ListedOffsets
 		if ts == AtEnd && c.opts.ReadCommitted {
 			listed, err = c.admin.ListCommittedOffsets(ctx, topic.Name)
@@ -78,7 +78,7 @@ func (c *Client) DeleteRecords(ctx context.Context, topic Topic, before map[int3
 	pending := adminOffsets(map[string]map[int32]int64{topic.Name: before})
 	starts := make(map[int32]int64, len(before))
 	var refused error
-	err := c.retry(ctx, retriable, func() error {
+	err := c.retry(ctx, retriable, func(ctx context.Context) error {
 		results, again := c.admin.DeleteRecords(ctx, pending)
 		for _, r := range results.Sorted() {
 			if r.Err == nil {
