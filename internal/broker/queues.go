@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -190,4 +191,15 @@ func (b *Broker) PoliciesOf(queues []*queues.Queue, done func(user, operator []*
 		topics[i] = q.Topic()
 	}
 	b.Metadata.PoliciesOf(topics, done)
+}
+
+// TargetOf returns the target of a record sent to a queue or topic. For a topic
+// it is the partition chosen by the routing key or, without one, by the
+// record's key.
+func (b *Broker) TargetOf(to *queues.Queue, rec *record.Record) *queues.Queue {
+	key, ok := rec.Headers.Get(deadletter.HeaderRoutingKey)
+	if !ok {
+		key = rec.Key
+	}
+	return b.queueHooks.OfTopic(to.Topic(), key)
 }

@@ -103,7 +103,7 @@ func (a *App) root() *cobra.Command {
 	root.AddCommand(
 		a.serveCommand(), a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.groupCommand(), a.benchCommand(),
 		a.queueCommand(), a.exchangeCommand(), a.bindingCommand(), a.vhostCommand(), a.userCommand(), a.permissionCommand(), a.accessKeyCommand(), a.tokenCommand(),
-		a.scheduleCommand(), a.policyCommand(), a.shovelCommand(), a.federationCommand(), a.definitionsCommand(), a.connectionCommand(), a.clusterCommand(),
+		a.scheduleCommand(), a.jobCommand(), a.policyCommand(), a.shovelCommand(), a.federationCommand(), a.definitionsCommand(), a.connectionCommand(), a.clusterCommand(),
 		a.healthCommand(), a.checkCommand(), a.generateCommand(),
 		a.configCommand(), a.envCommand(), a.debugCommand(), a.versionCommand(),
 	)

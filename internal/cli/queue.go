@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,8 +18,8 @@ import (
 )
 
 func (a *App) queueCommand() *cobra.Command {
-	return noun("queue", "Create, list, describe, delete, purge, peek and redrive queues",
-		a.queueCreate(), a.queueList(), a.queueDescribe(), a.queueDelete(), a.queuePurge(), a.queuePeek(), a.queueRedrive())
+	return noun("queue", "Create, list, describe, alter, delete, purge, peek and redrive queues",
+		a.queueCreate(), a.queueList(), a.queueDescribe(), a.queueAlter(), a.queueDelete(), a.queuePurge(), a.queuePeek(), a.queueRedrive())
 }
 
 // queueArguments are the flags of 'queue create' that map to AMQP queue arguments.
@@ -26,6 +29,8 @@ type queueArguments struct {
 	maxLength, deliveryLimit, maxPriority int64
 	deadLetterQueue, deadLetterExchange   string
 	singleActive, transient, autoDelete   bool
+	kind                                  string
+	settings, tags                        []string
 }
 
 func (q *queueArguments) flags(cmd *cobra.Command) {
@@ -41,7 +46,45 @@ func (q *queueArguments) flags(cmd *cobra.Command) {
 	f.BoolVar(&q.singleActive, "single-active-consumer", false, "serve one consumer at a time (x-single-active-consumer)")
 	f.BoolVar(&q.transient, "transient", false, "the queue does not survive a restart")
 	f.BoolVar(&q.autoDelete, "auto-delete", false, "delete the queue when its last consumer leaves")
+	f.StringVar(&q.kind, "type", "", "queue (the default), stream or sqs; an SQS queue whose name ends in .fifo is a FIFO queue")
+	f.StringArrayVar(&q.settings, "set", nil, "a setting as for 'queue alter', name=value; can be given several times")
+	f.StringArrayVar(&q.tags, "tag", nil, "a tag of an SQS queue, name=value; can be given several times")
 	cmd.MarkFlagsMutuallyExclusive("dead-letter-queue", "dead-letter-exchange")
+}
+
+// declaration converts the flags to a request.
+func (q *queueArguments) declaration() (n apitypes.NewQueue, err error) {
+	n = apitypes.NewQueue{Type: q.kind, Durable: !q.transient, AutoDelete: q.autoDelete}
+	if n.Settings, err = parseAssignments(q.settings); err != nil {
+		return n, err
+	}
+	if n.Tags, err = parseAssignments(q.tags); err != nil {
+		return n, err
+	}
+	if q.kind == apitypes.TypeSQS || q.kind == apitypes.TypeFIFO { // these two flags make its redrive policy
+		if q.deadLetterQueue != "" {
+			n.Settings["dead-letter-target"] = q.deadLetterQueue
+		}
+		if q.deliveryLimit >= 0 {
+			n.Settings["delivery-limit"] = strconv.FormatInt(q.deliveryLimit, 10)
+		}
+		q.deadLetterQueue, q.deliveryLimit = "", -1
+	}
+	n.Arguments, err = q.arguments()
+	return n, err
+}
+
+// parseAssignments parses name=value pairs.
+func parseAssignments(texts []string) (map[string]string, error) {
+	values := map[string]string{}
+	for _, text := range texts {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok || name == "" {
+			return nil, fmt.Errorf("%q is not name=value", text)
+		}
+		values[name] = value
+	}
+	return values, nil
 }
 
 // arguments converts the flags to AMQP queue arguments.
@@ -78,13 +121,13 @@ func (a *App) queueCreate() *cobra.Command {
 		Use: "create NAME...", Short: "Create queues", Args: arguments(1, -1),
 		Long: "Create queues.\n\nA queue that exists already, with the same settings, is not an error.",
 		Example: "  polylog queue create failed\n" +
-			"  polylog queue create work --dead-letter-queue failed --delivery-limit 5 --max-priority 9",
+			"  polylog queue create work --dead-letter-queue failed --delivery-limit 5 --max-priority 9\n" +
+			"  polylog queue create orders.fifo --type sqs --set visibility-timeout=2m --set retention=24h",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			args, err := q.arguments()
+			n, err := q.declaration()
 			if err != nil {
 				return usageError{err, cmd.CommandPath()}
 			}
-			n := apitypes.NewQueue{Durable: !q.transient, AutoDelete: q.autoDelete, Arguments: args}
 			for _, name := range names {
 				var made apitypes.Queue
 				if err := c.ask(cmd.Context(), "PUT", c.path("queues", name, ""), n, &made); err != nil {
@@ -121,7 +164,7 @@ func (a *App) queueList() *cobra.Command {
 func writeQueues(w io.Writer, queues []apitypes.Queue, wide bool) error {
 	columns := []string{"NAME", "READY", "UNACKED", "CONSUMERS"}
 	if wide {
-		columns = append(columns, "SCHEDULED", "DYING", "BYTES", "FEATURES", "ARGUMENTS")
+		columns = append(columns, "SCHEDULED", "DYING", "BYTES", "FEATURES", "ARGUMENTS", "TYPE")
 	}
 	t := newTable(w, columns...)
 	for i := range queues {
@@ -129,7 +172,7 @@ func writeQueues(w io.Writer, queues []apitypes.Queue, wide bool) error {
 		cells := []any{q.Name, q.Ready, q.Unacked, q.Consumers}
 		if wide {
 			features := listed(yes("durable", q.Durable), yes("auto-delete", q.AutoDelete), yes("exclusive", q.Exclusive))
-			cells = append(cells, q.Scheduled, q.Dying, q.Bytes, features, words(q.Arguments))
+			cells = append(cells, q.Scheduled, q.Dying, q.Bytes, features, words(q.Arguments), q.Type)
 		}
 		t.row(cells...)
 	}
@@ -155,6 +198,8 @@ func writeQueue(w io.Writer, q *apitypes.Queue) error {
 	t := newTable(w, "name", q.Name)
 	for _, row := range [][2]any{
 		{"vhost", q.Tenant},
+		{"type", q.Type},
+		{"policies", listed(q.Policies...)},
 		{"features", listed(yes("durable", q.Durable), yes("auto-delete", q.AutoDelete), yes("exclusive", q.Exclusive))},
 		{"arguments", words(q.Arguments)},
 		{"ready", q.Ready},
@@ -171,7 +216,44 @@ func writeQueue(w io.Writer, q *apitypes.Queue) error {
 	} {
 		t.row(row[0], row[1])
 	}
+	for _, s := range q.Settings {
+		t.row(s.Name, cmp.Or(s.Value, s.Default)+map[string]string{"default": " (default)", "policy": " (by a policy)"}[s.Source])
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.Attributes)) {
+		t.row(name, q.Attributes[name])
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.Tags)) {
+		t.row("tag "+name, q.Tags[name])
+	}
 	return t.flush()
+}
+
+func (a *App) queueAlter() *cobra.Command {
+	var c adminClient
+	cmd := &cobra.Command{
+		Use: "alter NAME SETTING=VALUE...", Short: "Change a queue's settings", Args: arguments(2, -1),
+		Long: "Change a queue's settings, at once and whatever its clients declare.\n\n" +
+			"'polylog queue describe' lists the settings. An empty value restores the default. SQS attributes can also be set under Amazon's names.",
+		Example: "  polylog queue alter work delivery-limit=5 dead-letter-target=failed\n  polylog queue alter orders.fifo visibility-timeout=2m",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			settings, err := parseAssignments(args[1:])
+			if err != nil {
+				return usageError{err, cmd.CommandPath()}
+			}
+			var q apitypes.Queue
+			if err := c.ask(cmd.Context(), "PATCH", c.path("queues", args[0], ""), apitypes.QueueChange{Settings: settings}, &q); err != nil {
+				return err
+			}
+			fmt.Fprintf(a.Out, "queue %s altered\n", args[0])
+			for _, s := range q.Settings {
+				if _, changed := settings[s.Name]; changed && s.Source == "policy" {
+					fmt.Fprintf(a.Err, "warning: a policy overrides %s with %q\n", s.Name, s.Value)
+				}
+			}
+			return nil
+		},
+	}
+	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 
 func (a *App) queueDelete() *cobra.Command {
@@ -222,8 +304,13 @@ func (a *App) queuePurge() *cobra.Command {
 			return several(names, func(name string) error {
 				return c.disposable(cmd.Context(), name, false, false)
 			}, func(name string) error {
-				var n apitypes.Count
+				var n apitypes.Purged
 				if err := c.ask(cmd.Context(), "POST", c.path("queues", name, "purge"), nil, &n); err != nil {
+					return err
+				}
+				if n.Retained {
+					_, err := fmt.Fprintf(a.Out, "no record was deleted: %s is a topic or Kinesis stream. Its queue consumers skip %s; "+
+						"'polylog topic trim' deletes records\n", name, plural(int(n.Messages), "message"))
 					return err
 				}
 				var q apitypes.Queue
@@ -253,7 +340,7 @@ func (a *App) queuePeek() *cobra.Command {
 	var most int
 	cmd := &cobra.Command{
 		Use: "peek NAME", Short: "Show the first messages of a queue", Args: arguments(1, 1),
-		Long: "Show the first messages of a queue.\n\nThey are received and requeued: they keep their positions, and are marked as redelivered.",
+		Long: "Show the first messages of a queue.\n\nThey are read from the log, oldest first. Nothing changes: no delivery is counted.",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if most < 1 {
 				return usageError{fmt.Errorf("--num is %d", most), cmd.CommandPath()}
@@ -307,62 +394,4 @@ func legible(b *apitypes.Bytes) string {
 		return quoted
 	}
 	return b.Text
-}
-
-func (a *App) queueRedrive() *cobra.Command {
-	var c adminClient
-	var r apitypes.Redrive
-	cmd := &cobra.Command{
-		Use: "redrive NAME --to QUEUE", Short: "Move the messages of a dead-letter queue to another queue", Args: arguments(1, 1),
-		Long: "Move the messages of a queue to the end of another, unchanged.\n\n" +
-			"A message is removed only after it is committed in the destination, so a crash cannot lose it.",
-		RunE: func(cmd *cobra.Command, names []string) error {
-			if r.To == "" {
-				return usageError{errors.New("--to must name the destination queue"), cmd.CommandPath()}
-			}
-			if r.Max < 0 {
-				return usageError{fmt.Errorf("--num is %d", r.Max), cmd.CommandPath()}
-			}
-			moved, err := c.redrive(cmd.Context(), names[0], r)
-			if err != nil && moved > 0 {
-				return fmt.Errorf("%w; %s moved before", err, plural(int(moved), "message"))
-			}
-			if err != nil {
-				return err
-			}
-			fmt.Fprintf(a.Out, "%s moved from queue %s to %s\n", plural(int(moved), "message"), names[0], r.To)
-			return nil
-		},
-	}
-	cmd.Flags().StringVar(&r.To, "to", "", "the destination queue")
-	cmd.Flags().Int64VarP(&r.Max, "num", "n", 0, "maximum number of messages; 0: all")
-	return vhostFlag(a.adminFlags(cmd, &c), &c)
-}
-
-// redriveStep is how many messages one request moves, so that progress can be shown.
-const redriveStep = 10_000
-
-// redrive moves the messages that are ready when it starts, and returns how many it moved.
-func (c *adminClient) redrive(ctx context.Context, queue string, r apitypes.Redrive) (moved int64, err error) {
-	var from apitypes.Queue
-	if err := c.ask(ctx, "GET", c.path("queues", queue, ""), nil, &from); err != nil {
-		return 0, err
-	}
-	total := from.Ready
-	if r.Max > 0 {
-		total = min(total, r.Max)
-	}
-	defer c.progress.clear()
-	for {
-		r.Max = max(min(total-moved, redriveStep), 1) // at least 1, so that the server validates the request
-		var n apitypes.Count
-		if err := c.ask(ctx, "POST", c.path("queues", queue, "redrive"), r, &n); err != nil {
-			return moved, err
-		}
-		moved += n.Messages
-		if n.Messages == 0 || moved >= total {
-			return moved, nil
-		}
-		c.progress.show("%d of %d messages", moved, total)
-	}
 }

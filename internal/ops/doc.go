@@ -1,8 +1,9 @@
-// Package ops measures what operators need to know about a broker: how far consumers are
-// behind, which queues hold dead letters, and whether the node is healthy. The console, the
-// metrics and the health checks all take their numbers from this package, so they agree.
+// Package ops is what operators ask of a broker, and what they do to it. Each operation is one
+// method of Operator, which the console and the API under /v1/ both call. The command line calls
+// that API. The console, the metrics and the health checks also take their numbers from this
+// package, so they agree.
 //
-// Nothing runs in the background and nothing is counted per message: each call reads state that
-// the broker keeps anyway. Calls read this node's replicas, so every node can report on the
-// whole cluster.
+// Nothing is counted per message: each call reads state that the broker keeps anyway. Calls read
+// this node's replicas, so every node can report on the whole cluster. Only the Sampler and the
+// Jobs run in the background.
 package ops

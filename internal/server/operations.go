@@ -4,3 +4,9 @@ import "github.com/polylog-mq/polylog/internal/ops"
 
 // Meter returns the meter that the console, the APIs and the metrics share.
 func (s *Server) Meter() *ops.Meter { return &s.meter }
+
+// Sampler returns the sampler of queue rates.
+func (s *Server) Sampler() *ops.Sampler { return s.sampler }
+
+// Jobs returns the redrives that run on this node.
+func (s *Server) Jobs() *ops.Jobs { return &s.jobs }

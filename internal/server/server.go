@@ -86,6 +86,8 @@ type Server struct {
 	members    *membership.Manager
 	calls      membership.Calls
 	meter      ops.Meter
+	sampler    *ops.Sampler
+	jobs       ops.Jobs
 	haltLinks  func(context.Context) // returns once shovels and federation have stopped, or ctx is done
 
 	halt    context.CancelFunc // stops the background goroutines
@@ -150,6 +152,7 @@ func prepare(opts Options) *Server {
 	}
 	s := &Server{opts: opts, log: opts.Logger, started: time.Now(), failure: make(chan error, 1), halt: func() {}, haltLinks: func(context.Context) {}, begun: make(chan struct{})}
 	s.memory = newWatermark(os.ReadFile, s.giveBack, s.cached, s.log)
+	s.sampler = ops.NewSampler(s)
 	return s
 }
 

@@ -224,6 +224,18 @@ func (q *Queue) Waiting(from, to record.Offset, done func([]Span, error)) {
 	})
 }
 
+// Attempts answers with the number of counted returns of the record at each offset, according to
+// this node's replica. The slice must not change until then. The error is always nil.
+func (q *Queue) Attempts(offsets []record.Offset, done func([]int32, error)) {
+	q.owner.shard.Post(func() {
+		counts := make([]int32, len(offsets))
+		for i := 0; i < len(offsets) && q.set != nil; i++ {
+			counts[i] = q.set.Attempts(offsets[i])
+		}
+		done(counts, nil)
+	})
+}
+
 // CatchUp calls done once all earlier publishes from this node to the queue have committed or
 // failed; Stats then includes them, whichever node leads. Without CatchUp, Stats includes a
 // publish once it is committed. done must not block.

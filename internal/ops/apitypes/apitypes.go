@@ -126,54 +126,6 @@ type ChangedSetting struct {
 	Doc    string `json:"doc,omitempty"`
 }
 
-// NewQueue describes a queue to declare.
-type NewQueue struct {
-	Durable    bool      `json:"durable"`
-	AutoDelete bool      `json:"autoDelete"`
-	Arguments  Arguments `json:"arguments,omitempty"`
-}
-
-// Queue is a queue with its counts.
-type Queue struct {
-	Tenant     string    `json:"tenant" yaml:"tenant"`
-	Name       string    `json:"name" yaml:"name"`
-	Durable    bool      `json:"durable" yaml:"durable"`
-	AutoDelete bool      `json:"autoDelete" yaml:"autoDelete"`
-	Exclusive  bool      `json:"exclusive" yaml:"exclusive"`
-	Arguments  Arguments `json:"arguments,omitempty" yaml:"arguments,omitempty"`
-	// Topic is set for a topic that was not declared as a queue but can be used as one.
-	Topic bool `json:"topic,omitempty" yaml:"topic,omitempty"`
-
-	Ready     int64 `json:"ready" yaml:"ready"`
-	Unacked   int64 `json:"unacked" yaml:"unacked"`
-	Scheduled int64 `json:"scheduled" yaml:"scheduled"`
-	Dying     int64 `json:"dying" yaml:"dying"`
-	Bytes     int64 `json:"bytes" yaml:"bytes"`
-	Consumers int64 `json:"consumers" yaml:"consumers"`
-
-	Published   int64 `json:"published" yaml:"published"`
-	Delivered   int64 `json:"delivered" yaml:"delivered"`
-	Redelivered int64 `json:"redelivered" yaml:"redelivered"`
-	Settled     int64 `json:"settled" yaml:"settled"`
-
-	// FirstOffset and NextOffset bound the queue's log, from which it can be replayed.
-	FirstOffset int64 `json:"firstOffset" yaml:"firstOffset"`
-	NextOffset  int64 `json:"nextOffset" yaml:"nextOffset"`
-}
-
-// Count is the number of messages that an operation affected.
-type Count struct {
-	Messages int64 `json:"messages" yaml:"messages"`
-}
-
-// Redrive moves messages from a queue to another.
-type Redrive struct {
-	// To is the destination queue, in the same tenant.
-	To string `json:"to"`
-	// Max limits the number of messages; 0 means all ready messages.
-	Max int64 `json:"max"`
-}
-
 // Scheduled is a delayed message that is not due yet.
 type Scheduled struct {
 	At     int64 `json:"at" yaml:"at"` // ms since the Unix epoch
@@ -191,7 +143,8 @@ type Policy struct {
 	Definition Arguments `json:"definition" yaml:"definition"`
 }
 
-// Message is a message in a queue. Bytes that are not UTF-8 are in base64.
+// Message is a message in a queue. Bytes that are not UTF-8 are in base64. Attempts is the number
+// of failed deliveries, if the queue counts them, and Redelivered is set if there were any.
 type Message struct {
 	Offset      int64    `json:"offset" yaml:"offset"`
 	Timestamp   int64    `json:"timestamp" yaml:"timestamp"` // ms since the Unix epoch

@@ -32,7 +32,7 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 	if err != nil {
 		return nil, err
 	}
-	c.Account, c.Region, c.Caller = DefaultAccount, defaultRegion, listen.Caller(r, s.opts.LocalHosts...)
+	c.Account, c.Region, c.Caller = DefaultAccount, DefaultRegion, listen.Caller(r, s.opts.LocalHosts...)
 	if sig != nil {
 		c.Region, c.Key = sig.region, sig.key
 	}

@@ -90,8 +90,8 @@ type Call struct {
 // DefaultAccount is the account of the default tenant.
 const DefaultAccount = "000000000000"
 
-// defaultRegion is the region of unsigned requests.
-const defaultRegion = "us-east-1"
+// DefaultRegion is the region of unsigned requests.
+const DefaultRegion = "us-east-1"
 
 // TenantOf returns an account's tenant, which has the same name except for the default account.
 func TenantOf(account string) string {

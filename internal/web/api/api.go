@@ -21,10 +21,8 @@ import (
 const (
 	// maxBody bounds the body of a request.
 	maxBody = 1 << 20
-	// maxPeek bounds the messages that a peek returns. A peek also stops after maxPeekBytes of
-	// values.
-	maxPeek      = 1000
-	maxPeekBytes = 64 << 20
+	// maxPeek bounds the messages that a peek returns.
+	maxPeek = 1000
 	// maxSchedule bounds how many scheduled messages are listed.
 	maxSchedule = 100_000
 )

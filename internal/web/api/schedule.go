@@ -1,13 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/record"
 )
 
 func scheduleRoutes() []endpoint {
@@ -24,42 +21,20 @@ func scheduleRoutes() []endpoint {
 }
 
 func listSchedule(c *call) ([]apitypes.Scheduled, error) {
-	q, err := c.queue(c.name())
-	if err != nil {
+	from, errFrom := c.number("from", 0, 0, math.MaxInt64)
+	limit, errLimit := c.number("max", 100, 1, maxSchedule)
+	if err := cmp.Or(errFrom, errLimit); err != nil {
 		return nil, err
 	}
-	from, err := c.number("from", 0, 0, math.MaxInt64)
-	if err != nil {
-		return nil, err
-	}
-	most, err := c.number("max", 100, 1, maxSchedule)
-	if err != nil {
-		return nil, err
-	}
-	waiting, err := broker.AwaitValueContext(c.Context(), func(done func([]queues.Scheduled, error)) { q.Scheduled(from, int(most), done) })
-	list := []apitypes.Scheduled{}
-	for _, x := range waiting {
-		list = append(list, apitypes.Scheduled{At: x.At, Offset: int64(x.Offset), Level: x.Priority})
-	}
-	return list, err
+	return c.ops.Scheduled(c.Context(), c.name(), from, int(limit))
 }
 
 func cancelScheduled(c *call, x apitypes.Scheduled) error {
-	return c.reschedule(x, (*queues.Queue).CancelScheduled)
+	return c.ops.CancelScheduled(c.Context(), c.name(), x)
 }
 
 func deliverNow(c *call, x apitypes.Scheduled) error {
-	return c.reschedule(x, (*queues.Queue).DeliverNow)
-}
-
-func (c *call) reschedule(x apitypes.Scheduled, change func(*queues.Queue, queues.Scheduled, func(error))) error {
-	q, err := c.queue(c.name())
-	if err != nil {
-		return err
-	}
-	return broker.AwaitContext(c.Context(), func(done func(error)) {
-		change(q, queues.Scheduled{At: x.At, Offset: record.Offset(x.Offset), Priority: x.Level}, done)
-	})
+	return c.ops.DeliverNow(c.Context(), c.name(), x)
 }
 
 func listPolicies(c *call) ([]apitypes.Policy, error) {
@@ -67,14 +42,7 @@ func listPolicies(c *call) ([]apitypes.Policy, error) {
 	if err != nil {
 		return nil, err
 	}
-	policies, err := broker.AwaitValueContext(c.Context(), func(done func([]*metadata.Policy, error)) {
-		c.b.Metadata.Policies(c.tenant, operator, func(list []*metadata.Policy) { done(list, nil) })
-	})
-	list := []apitypes.Policy{}
-	for _, p := range policies {
-		list = append(list, apitypes.Policy{Name: p.Name, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: decode(p.Definition)})
-	}
-	return list, err
+	return c.ops.Policies(c.Context(), operator)
 }
 
 func putPolicy(c *call, p apitypes.Policy) error {
@@ -82,15 +50,7 @@ func putPolicy(c *call, p apitypes.Policy) error {
 	if err != nil {
 		return err
 	}
-	definition, err := encode(p.Definition)
-	if err != nil {
-		return err
-	}
-	policy := &metadata.Policy{
-		Tenant: c.tenant, Name: c.name(), Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: definition,
-	}
-	_, err = broker.AwaitValueContext(c.Context(), func(done func(bool, error)) { c.b.Metadata.PutPolicy(policy, done) })
-	return err
+	return c.ops.PutPolicy(c.Context(), c.name(), operator, &p)
 }
 
 func deletePolicy(c *call) error {
@@ -98,5 +58,5 @@ func deletePolicy(c *call) error {
 	if err != nil {
 		return err
 	}
-	return broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeletePolicy(c.tenant, c.name(), operator, done) })
+	return c.ops.DeletePolicy(c.Context(), c.name(), operator)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -56,7 +57,7 @@ type browsing struct {
 	parts   []*queues.Queue
 	back    bool
 	from    cursor // the start offset in each partition
-	match   filter
+	match   inspect.Filter
 	decoder decoder
 	// looked is the number of records read, next is the cursor of the next page, and more is
 	// set if records remain.
@@ -119,7 +120,7 @@ func (b *browsing) read(ctx context.Context, q *queues.Queue, most int) (some []
 		return some, next, err
 	}
 	next = p.LastStable()
-	err = forward(ctx, q, from, next, func(rec *record.Record, at int64) bool {
+	err = inspect.Forward(ctx, q, from, next, func(rec *record.Record, at int64) bool {
 		if most--; take(rec, at) && most > 0 {
 			return true
 		}

@@ -15,7 +15,6 @@ type console struct {
 	sessions sessions
 	notes    notes
 	history  *history
-	jobs     jobs
 	scans    scans
 	schemas  schemas
 }
@@ -26,7 +25,7 @@ var files embed.FS
 // New returns the console's handler. It samples statistics for its graphs until the node stops.
 func New(n ops.Node) http.Handler {
 	c := newConsole(n)
-	c.history.begin()
+	n.Sampler().Subscribe(c.history.look)
 	return c.handler()
 }
 

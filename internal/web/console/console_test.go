@@ -8,6 +8,7 @@ import (
 	"net/http/cookiejar"
 	"net/http/httptest"
 	"net/url"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +18,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
@@ -143,11 +146,7 @@ func (w *world) send(q *queues.Queue, value string, headers ...string) {
 	for i := 0; i < len(headers); i += 2 {
 		rec.Headers.Add(headers[i], []byte(headers[i+1]))
 	}
-	err := broker.AwaitContext(w.t.Context(), func(done func(error)) {
-		if err := console.Publish(w.s.Broker(), q, &rec, done); err != nil {
-			done(err)
-		}
-	})
+	err := broker.AwaitContext(w.t.Context(), func(done func(error)) { ops.PublishRecord(w.s.Broker(), q, &rec, done) })
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -188,7 +187,9 @@ func (w *world) kill(q *queues.Queue, n int) {
 func (w *world) work(path string, form url.Values, texts ...string) {
 	w.t.Helper()
 	w.do(path, form)
-	w.c.AwaitLastJob()
+	for strings.Contains(w.see("dead-letters"), `action="job"`) { // only a running job has this form
+		runtime.Gosched()
+	}
 	w.see("dead-letters", texts...)
 }
 
@@ -300,7 +301,7 @@ func TestRedrive(t *testing.T) {
 // first returns the first message of a queue, which stays there.
 func (w *world) first(q *queues.Queue) (value string) {
 	w.t.Helper()
-	err := console.Forward(w.t.Context(), q, 0, q.Partition().HighWatermark(), func(r *record.Record, _ int64) bool {
+	err := inspect.Forward(w.t.Context(), q, 0, q.Partition().HighWatermark(), func(r *record.Record, _ int64) bool {
 		value = string(r.Value)
 		return false
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -38,7 +39,7 @@ func (q *request) mayLook(name string) error { return q.may(access.Describe, acc
 func (q *request) mayRead(name string) error { return q.may(access.Consume, access.Topic, name) }
 
 func deadLetters(q *request) (*view, error) {
-	p := &deadPage{Find: strings.TrimSpace(q.FormValue("find")), Jobs: q.c.jobs.views(q)}
+	p := &deadPage{Find: strings.TrimSpace(q.FormValue("find")), Jobs: q.jobViews()}
 	var newest []*dead
 	for _, t := range q.c.history.targets(q) {
 		p.Of++
@@ -109,7 +110,7 @@ func (p *deadPage) choose(q *request, newest []*dead) error {
 	if err != nil {
 		return nil //nolint:nilerr // nothing is chosen
 	}
-	rec, appended, err := one(q.Context(), target, record.Offset(o))
+	rec, appended, err := inspect.One(q.Context(), target, record.Offset(o))
 	if rec != nil {
 		p.One = newDeadLetter(target, rec, appended, true)
 		q.c.decoder(target).apply(&p.One.message, rec)

@@ -2,11 +2,10 @@ package console
 
 import (
 	"cmp"
-	"iter"
-	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -94,23 +93,13 @@ const (
 // drawBindings draws the bindings of the named exchange, or all bindings that the user may see
 // if the name is "". It returns nil if there are no bindings.
 func (q *request) drawBindings(of string) (*drawing, error) {
-	all, err := await(q, func(done func([]metadata.Binding, error)) {
-		take := func(bindings iter.Seq[metadata.Binding]) { done(slices.Collect(bindings), nil) }
-		if of == "" {
-			q.b.Metadata.Bindings(q.vhost, take)
-			return
-		}
-		q.b.Metadata.BindingsFrom(q.vhost, of, take)
-	})
+	all, err := q.ops.Bindings(q.Context(), of)
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
-	bySource := map[string][]metadata.Binding{}
+	bySource := map[string][]apitypes.Binding{}
 	var sources []string
 	for _, b := range all {
-		if q.may(access.Describe, access.Exchange, b.Source) != nil {
-			continue
-		}
 		if bySource[b.Source] == nil {
 			sources = append(sources, b.Source)
 		}
@@ -139,13 +128,13 @@ func (q *request) drawBindings(of string) (*drawing, error) {
 	return d, nil
 }
 
-func (q *request) drawBinding(b *metadata.Binding, from, to int) boundLine {
+func (q *request) drawBinding(b *apitypes.Binding, from, to int) boundLine {
 	half := (drawnFrom + drawnTo) / 2
 	l := boundLine{
 		Path: "M" + count2(drawnFrom, from) + "C" + count2(half, from) + " " + count2(half, to) + " " + count2(drawnTo, to),
 		Y:    to, Key: b.Key, To: b.Destination, Href: q.link("queue", "name", b.Destination), Kind: "queue", Source: b.Source, Arguments: len(b.Arguments) > 0,
 	}
-	if b.ToExchange {
+	if b.DestinationType == "exchange" {
 		l.Kind, l.Href = "exchange", q.link("exchange", "name", b.Destination)
 	}
 	return l
@@ -181,8 +170,7 @@ func exchangeView(q *request) (*view, error) {
 
 func newExchange(q *request) (*view, error) {
 	name := strings.TrimSpace(q.FormValue("name"))
-	spec := &metadata.ExchangeSpec{Tenant: q.vhost, Name: name, Type: q.FormValue("type"), Durable: true}
-	if _, err := await(q, func(done func(bool, error)) { q.b.Metadata.DeclareExchange(spec, done) }); err != nil {
+	if _, _, err := q.ops.DeclareExchange(q.Context(), name, &apitypes.NewExchange{Type: q.FormValue("type"), Durable: true}); err != nil {
 		return nil, err
 	}
 	return q.done("exchange", []string{"name", name}, "The exchange %s was created.", name)
@@ -190,25 +178,21 @@ func newExchange(q *request) (*view, error) {
 
 func deleteExchange(q *request) (*view, error) {
 	name := q.FormValue("name")
-	if err := wait(q, func(done func(error)) { q.b.Metadata.DeleteExchange(q.vhost, name, false, done) }); err != nil {
+	if err := q.ops.DeleteExchange(q.Context(), name, false); err != nil {
 		return nil, err
 	}
 	return q.done("exchanges", nil, "The exchange %s was deleted.", name)
 }
 
-// bind adds or removes a binding. As in AMQP, the user needs permission to write to the queue
-// and to read from the exchange.
+// bind adds or removes a binding.
 func bind(q *request) (*view, error) {
 	name, to := q.FormValue("name"), strings.TrimSpace(q.FormValue("queue"))
-	if err := q.mayWrite(to); err != nil {
-		return nil, err
-	}
-	b := &metadata.Binding{Tenant: q.vhost, Source: name, Destination: to, Key: q.FormValue("key")}
-	change, did := q.b.Bind, "is now bound"
+	b := &apitypes.Binding{Source: name, Destination: to, DestinationType: q.FormValue("kind"), Key: q.FormValue("key")}
+	change, did := q.ops.Bind, "is now bound"
 	if q.FormValue("do") == "unbind" {
-		change, did = q.b.Unbind, "is no longer bound"
+		change, did = q.ops.Unbind, "is no longer bound"
 	}
-	if err := wait(q, func(done func(error)) { change(b, nil, done) }); err != nil {
+	if err := change(q.Context(), b); err != nil {
 		return nil, err
 	}
 	return q.done("exchange", []string{"name", name}, "The routing key %q %s to %s.", b.Key, did, to)

@@ -7,20 +7,16 @@ import (
 )
 
 // Manual is a console that samples its graphs only when a test says so.
-type Manual struct{ c *console }
+type Manual struct {
+	c       *console
+	sampler *ops.Sampler
+}
 
-func NewManual(n ops.Node) *Manual { return &Manual{newConsole(n)} }
+func NewManual(n ops.Node) *Manual { return &Manual{newConsole(n), ops.NewSampler(n)} }
 
 func (m *Manual) Handler() http.Handler { return m.c.handler() }
 
-func (m *Manual) Sample() { m.c.history.look() }
-
-func (m *Manual) AwaitLastJob() {
-	m.c.jobs.mu.Lock()
-	last := m.c.jobs.all[len(m.c.jobs.all)-1]
-	m.c.jobs.mu.Unlock()
-	<-last.ended
-}
+func (m *Manual) Sample() { m.c.history.look(m.sampler.Take()) }
 
 // GuardedRoutes returns the patterns of the routes that require a login. If loggedIn is set, it
 // returns only the routes that also require a permission.
@@ -32,7 +28,5 @@ func GuardedRoutes(loggedIn bool) (patterns []string) {
 	}
 	return patterns
 }
-
-var Forward, Publish = forward, publish
 
 const PageRows = pageRows

@@ -263,6 +263,7 @@ func (q *request) navigation(page string) []link {
 		{Href: "queues", Name: "Queues"},
 		{Href: "topics", Name: "Topics", Rare: true},
 		{Href: "exchanges", Name: "Exchanges", Rare: true},
+		{Href: "policies", Name: "Policies", Rare: true},
 		{Href: "connections", Name: "Connections", Rare: true},
 		{Href: "users", Name: "Users", Rare: true},
 		{Href: "node", Name: "This node", Rare: true},
@@ -276,7 +277,7 @@ func (q *request) navigation(page string) []link {
 		all[i].Href = q.link(all[i].Href)
 	}
 	if !q.all {
-		all = slices.DeleteFunc(all, func(l link) bool { return l.Name == "Users" })
+		all = slices.DeleteFunc(all, func(l link) bool { return l.Name == "Users" || l.Name == "Policies" })
 	}
 	return all
 }

@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -91,21 +90,8 @@ func newHistory(n ops.Node) *history {
 	}
 }
 
-// begin starts sampling, which continues until the node stops.
-func (h *history) begin() { time.AfterFunc(tick, h.tick) }
-
-func (h *history) tick() {
-	switch h.node.State() {
-	case ops.Stopping, ops.Failed:
-		return
-	case ops.Serving:
-		h.look()
-	case ops.Starting:
-	}
-	h.begin()
-}
-
-func (h *history) look() {
+// look adds a sample of the queues to the history, and samples topics and groups.
+func (h *history) look(sample *ops.Sample) {
 	b := h.node.Broker()
 	ctx, cancel := context.WithTimeout(context.Background(), actionTime)
 	defer cancel()
@@ -114,21 +100,16 @@ func (h *history) look() {
 	if h.count%groupTicks == 0 {
 		h.sampleGroups(ctx, b)
 	}
-	var queuesView []*queues.Queue
-	for vhost := range b.Metadata.Tenants() {
-		queuesView = slices.AppendSeq(queuesView, b.ListQueues(vhost))
-	}
-	_ = ops.Recount(ctx, queuesView) // if a leader does not respond, this replica's numbers are shown
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.count++
-	now := time.Now()
+	now := sample.At
 	seconds := float32(now.Sub(h.last).Seconds())
 	first := h.last.IsZero()
 	h.last = now
 	var written, handled float32
-	for _, q := range queuesView {
-		if t := h.sampleQueue(q, now, seconds); t != nil {
+	for q, x := range sample.Queues {
+		if t := h.sampleQueue(q, &x, now); t != nil {
 			written, handled = written+t.now[queueIn], handled+t.now[queueAcked]
 		}
 	}
@@ -152,8 +133,8 @@ func (h *history) look() {
 }
 
 // sampleQueue samples a queue. It returns nil if too many queues are tracked.
-func (h *history) sampleQueue(q *queues.Queue, now time.Time, seconds float32) *queueTrack {
-	s := q.Stats()
+func (h *history) sampleQueue(q *queues.Queue, x *ops.QueueSample, now time.Time) *queueTrack {
+	s := x.Stats
 	t := h.queues[q.ID()]
 	if t == nil {
 		if len(h.queues) >= maxTraced {
@@ -162,10 +143,9 @@ func (h *history) sampleQueue(q *queues.Queue, now time.Time, seconds float32) *
 		t = &queueTrack{before: s, first: h.count, settled: now, empty: now}
 		h.queues[q.ID()] = t
 	}
-	per := func(now, before int64) float32 { return float32(max(now-before, 0)) / seconds }
 	t.now = [queueNumbers]float32{
-		queueIn: per(s.Published, t.before.Published), queueAcked: per(s.Settled, t.before.Settled),
-		queueAgain: per(s.Redelivered, t.before.Redelivered), queueReady: float32(s.Ready), queueUnacked: float32(s.Unacked),
+		queueIn: float32(x.Rates.Published), queueAcked: float32(x.Rates.Settled),
+		queueAgain: float32(x.Rates.Redelivered), queueReady: float32(s.Ready), queueUnacked: float32(s.Unacked),
 	}
 	if s.Settled != t.before.Settled || s.Unacked == 0 {
 		t.settled = now

@@ -1,6 +1,10 @@
 package console
 
-import "time"
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+)
 
 const (
 	// sessionTime is how long a login lasts after the last request. Beyond maxSessions, the
@@ -15,7 +19,7 @@ const (
 	actionTime = 30 * time.Second
 
 	// tick is the interval between samples, and between refreshes of live pages.
-	tick = 5 * time.Second
+	tick = ops.SampleInterval
 	// groupTicks is the number of ticks between samples of consumer groups.
 	groupTicks = 3
 	// maxTraced bounds the queues and topics whose history is kept, and maxGroups bounds the
@@ -37,10 +41,6 @@ const (
 	// reads.
 	maxScan      = 10_000
 	maxScanBytes = 32 << 20
-	// scanStep is how many bytes a scan reads at a time, unless a batch is larger. The memory
-	// budget grants this amount without waiting, so a scan of small records never waits for
-	// memory.
-	scanStep = 16 << 10
 	// maxPayload is how many bytes of a payload are shown.
 	maxPayload = 1 << 20
 	// maxPreview is how many bytes of a payload a list shows.
@@ -49,6 +49,4 @@ const (
 	maxIndent = 20
 	// maxSchemas bounds the compiled schemas that are cached.
 	maxSchemas = 64
-	// maxJobs bounds the redrives that are remembered.
-	maxJobs = 20
 )

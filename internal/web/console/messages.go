@@ -11,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 )
@@ -267,7 +268,7 @@ func (p *messagesPage) choose(q *request, parts []*queues.Queue) error {
 	if errN != nil || errO != nil || number < 0 || number >= len(parts) {
 		return nil //nolint:nilerr // there is none
 	}
-	rec, _, err := one(q.Context(), parts[number], record.Offset(offset))
+	rec, _, err := inspect.One(q.Context(), parts[number], record.Offset(offset))
 	if err != nil || rec == nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -127,7 +128,7 @@ func pretty(text []byte) (out []token) {
 	deep := 0
 	line := func() { add("", "\n"+strings.Repeat("  ", min(deep, maxIndent))) }
 	for len(text) > 0 {
-		t, rest := nextToken(text)
+		t, rest := inspect.NextToken(text)
 		rest = bytes.TrimLeft(rest, " \t\r\n")
 		switch c := t[0]; {
 		case c == '{' || c == '[':
@@ -156,25 +157,6 @@ func pretty(text []byte) (out []token) {
 		text = rest
 	}
 	return out
-}
-
-// nextToken cuts the first token off valid JSON.
-func nextToken(text []byte) (t, rest []byte) {
-	end := 1
-	switch c := text[0]; {
-	case c == '"':
-		for ; text[end] != '"'; end++ {
-			if text[end] == '\\' {
-				end++
-			}
-		}
-		end++
-	case strings.IndexByte("{}[],:", c) < 0:
-		for end < len(text) && strings.IndexByte("{}[],: \t\r\n", text[end]) < 0 {
-			end++
-		}
-	}
-	return text[:end], text[end:]
 }
 
 // ownHeaders are the headers that a protocol or the broker adds. They are shown decoded.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/recordfmt"
 )
@@ -43,11 +45,7 @@ func produce(q *request) (*view, error) {
 		}
 		rec.Headers.Add(strings.TrimSpace(header), []byte(strings.TrimPrefix(text, " ")))
 	}
-	err := wait(q, func(done func(error)) {
-		if err := publish(q.b, parts[0], &rec, done); err != nil {
-			done(err)
-		}
-	})
+	err := wait(q, func(done func(error)) { ops.PublishRecord(q.b, parts[0], &rec, done) })
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +75,7 @@ func download(q *request) (*view, error) {
 	for _, x := range b.parts {
 		p := x.Partition()
 		var failed error
-		err := forward(q.Context(), x, b.from[p.Number()], p.LastStable(), func(rec *record.Record, at int64) bool {
+		err := inspect.Forward(q.Context(), x, b.from[p.Number()], p.LastStable(), func(rec *record.Record, at int64) bool {
 			if !b.match(rec) || why != "" && newDeadLetter(x, rec, at, false).Cause != why {
 				return true
 			}

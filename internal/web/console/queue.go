@@ -3,19 +3,18 @@ package console
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
-	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // queuePage is one queue.
@@ -25,19 +24,29 @@ type queuePage struct {
 	Rates, Waiting *chart
 	Consumers      []consumerRow
 	From           []bindingRow
-	Settings       []setting
-	Policy         string
-	Target         string // where its dead letters go
-	Delayed        []queues.Scheduled
-	Size           int64
-	Durable        bool
-	Kind           string
-	KafkaName      string // set if it differs from the queue's name
-	MayRead        bool
-	MayWrite       bool
-	MayAlter       bool
-	NextDelayed    string
+	// Described has the settings, the policies and the attributes of SQS.
+	Described   apitypes.Queue
+	Delayed     []apitypes.Scheduled
+	Size        int64
+	Kind        string
+	KafkaName   string // set if it differs from the queue's name
+	MayRead     bool
+	MayWrite    bool
+	MayAlter    bool
+	NextDelayed string
 }
+
+// queueKinds names the types of queues.
+var queueKinds = map[string]string{
+	apitypes.TypeQueue: "queue", apitypes.TypeStream: "stream", apitypes.TypeSQS: "SQS standard queue", apitypes.TypeFIFO: "SQS FIFO queue",
+}
+
+// settingForm is the data of the form that changes a setting. It has no JSON tags, because the key
+// "name" would replace the queue's name in that form.
+type settingForm struct{ Name, Value, Default, Source, Label, Help string }
+
+// Form returns the data of the form that changes a setting.
+func (*queuePage) Form(s apitypes.QueueSetting) settingForm { return settingForm(s) }
 
 // consumerRow is a consumer of a queue.
 type consumerRow struct {
@@ -62,11 +71,8 @@ func queueView(q *request) (*view, error) {
 		return nil, err
 	}
 	p := &queuePage{
-		queueRow: q.judge(x), Size: x.Partition().Size(), Durable: x.Definition().Durable, Kind: "queue",
+		queueRow: q.judge(x), Size: x.Partition().Size(), Kind: queueKinds[ops.QueueType(x)],
 		MayRead: q.mayRead(name) == nil, MayWrite: q.mayWrite(name) == nil, MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
-	}
-	if x.IsStream() {
-		p.Kind = "stream"
 	}
 	if alias := x.Topic().Spelled; alias != nil {
 		p.KafkaName = alias.Name
@@ -79,11 +85,11 @@ func queueView(q *request) (*view, error) {
 		}
 	})
 	p.Consumers = q.consumersOf(x)
-	return &view{page: "queue", Title: name, Data: p}, p.look(q, x)
+	return &view{page: "queue", Title: name, Data: p}, p.look(q)
 }
 
 // look fetches the details that need a call to the broker.
-func (p *queuePage) look(q *request, x *queues.Queue) error {
+func (p *queuePage) look(q *request) error {
 	bindings, err := await(q, func(done func([]bindingRow, error)) {
 		q.b.Metadata.BindingsTo(q.vhost, p.Name, false, func(all iter.Seq[metadata.Binding]) {
 			var list []bindingRow
@@ -99,29 +105,10 @@ func (p *queuePage) look(q *request, x *queues.Queue) error {
 		return err
 	}
 	p.From = bindings
-	p.Policy, err = await(q, func(done func(string, error)) {
-		q.b.PoliciesOf([]*queues.Queue{x}, func(user, operator []*metadata.Policy) {
-			var names []string
-			for _, policy := range slices.Concat(user, operator) {
-				if policy != nil {
-					names = append(names, policy.Name)
-				}
-			}
-			done(strings.Join(names, ", "), nil)
-		})
-	})
-	if err != nil {
+	if p.Described, err = q.ops.Queue(q.Context(), p.Name); err != nil || p.Scheduled == 0 {
 		return err
 	}
-	s := x.Settings()
-	if s == nil { // a stream has no queue settings
-		return nil
-	}
-	p.Settings, p.Target = settingsOf(s, x.OwnSettings()), deadTargetName(s)
-	if p.Scheduled == 0 {
-		return nil
-	}
-	if p.Delayed, err = await(q, func(done func([]queues.Scheduled, error)) { x.Scheduled(0, 20, done) }); err == nil && len(p.Delayed) > 0 {
+	if p.Delayed, err = q.ops.Scheduled(q.Context(), p.Name, 0, 20); err == nil && len(p.Delayed) > 0 {
 		p.NextDelayed = span(time.Until(time.UnixMilli(p.Delayed[0].At)))
 	}
 	return err
@@ -190,102 +177,106 @@ func newQueue(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := queues.DefaultQueueSettings()
-	s.DeliveryLimit = int32(limit)
-	if q.FormValue("failed") != "" {
-		s.DeadLetter, s.DeadLetterKey = true, name+".failed"
-		if err := q.may(createQueue.action, createQueue.on, s.DeadLetterKey); err != nil {
-			return nil, err
-		}
-		if err := q.declare(s.DeadLetterKey, queues.DefaultQueueSettings()); err != nil {
-			return nil, err
+	n := &apitypes.NewQueue{Type: q.FormValue("type"), Durable: true, Arguments: apitypes.Arguments{}, Settings: map[string]string{}}
+	isSQS, isStream := n.Type == apitypes.TypeSQS, n.Type == apitypes.TypeStream
+	for line := range strings.Lines(q.FormValue("settings")) {
+		if setting, value, _ := strings.Cut(line, "="); strings.TrimSpace(line) != "" {
+			n.Settings[strings.TrimSpace(setting)] = strings.TrimSpace(value)
 		}
 	}
-	if err := q.declare(name, s); err != nil {
+	if q.FormValue("failed") != "" && !isStream {
+		failed := deadLetterQueueName(name, isSQS)
+		if _, _, err := q.ops.DeclareQueue(q.Context(), failed, &apitypes.NewQueue{Type: n.Type, Durable: true}); err != nil {
+			return nil, err
+		}
+		if isSQS {
+			n.Settings["dead-letter-target"] = failed
+		} else { // as arguments, so that a client can declare the queue with the same ones
+			n.Arguments["x-dead-letter-exchange"], n.Arguments["x-dead-letter-routing-key"] = "", failed
+		}
+	}
+	switch {
+	case limit < 0 || isStream:
+	case !isSQS:
+		n.Arguments["x-delivery-limit"] = limit
+	case n.Settings["dead-letter-target"] != "":
+		n.Settings["delivery-limit"] = strconv.FormatInt(limit, 10)
+	}
+	_, created, err := q.ops.DeclareQueue(q.Context(), name, n)
+	switch {
+	case err != nil:
 		return nil, err
+	case !created:
+		return q.done("queues", nil, "%s exists already.", name)
 	}
 	return q.done("queue", []string{"name", name}, "The queue %s was created.", name)
 }
 
-// declare creates a queue as an AMQP client would. The settings are stored as arguments, so a
-// client can redeclare the queue with the same arguments.
-func (q *request) declare(name string, s queues.QueueSettings) error {
-	spec := &broker.QueueSpec{Tenant: q.vhost, Name: name, Durable: true, Arguments: argumentsOf(&s)}
-	if err := amqp.CompleteQueue(q.b, spec, "queue '"+name+"'"); err != nil {
-		return wrong("%w", err)
+// deadLetterQueueName names the dead-letter queue of a new queue. In SQS, the only dot that a name
+// may have is that of .fifo.
+func deadLetterQueueName(name string, isSQS bool) string {
+	if !isSQS {
+		return name + ".failed"
 	}
-	_, err := await(q, func(done func(bool, error)) {
-		q.b.DeclareQueue(spec, func(_ *queues.Queue, created bool, err error) { done(created, err) })
-	})
-	return err
+	base := strings.TrimSuffix(name, ".fifo")
+	return base + "-failed" + name[len(base):]
 }
 
-// theQueue returns the queue that an action is about.
-func (q *request) theQueue() (*queues.Queue, error) {
-	if x := q.b.Queue(q.vhost, q.FormValue("name")); x != nil {
-		return x, nil
+// alter changes one setting of a queue.
+func alter(q *request) (*view, error) {
+	name, setting := q.FormValue("name"), q.FormValue("setting")
+	changed, err := q.ops.ChangeQueue(q.Context(), name, map[string]string{setting: strings.TrimSpace(q.FormValue("value"))})
+	if err != nil {
+		return nil, err
 	}
-	return nil, missing("queue", q.FormValue("name"))
+	label, effect := setting, ""
+	for _, s := range changed.Settings {
+		if s.Name != setting {
+			continue
+		}
+		if label = s.Label; s.Source == "policy" {
+			effect = " A policy overrides it with " + s.Value + "."
+		}
+	}
+	return q.done("queue", []string{"name", name}, "“%s” was changed.%s", label, effect)
 }
 
 func purge(q *request) (*view, error) {
-	x, err := q.theQueue()
-	if err != nil {
+	name := q.FormValue("name")
+	purged, err := q.ops.PurgeQueue(q.Context(), name)
+	switch {
+	case err != nil:
 		return nil, err
+	case purged.Retained:
+		return q.done("messages", []string{"name", name}, "Queue consumers skip %s. The records stay in the topic.", count(purged.Messages, "message"))
 	}
-	n, err := await(q, x.Purge)
-	if err != nil {
-		return nil, err
-	}
-	return q.done("queue", []string{"name", x.Name()}, "%s deleted.", capital(count(n, "message")))
+	return q.done("queue", []string{"name", name}, "%s deleted.", capital(count(purged.Messages, "message")))
 }
 
 func removeQueue(q *request) (*view, error) {
-	x, err := q.theQueue()
+	name := q.FormValue("name")
+	n, err := q.ops.DeleteQueue(q.Context(), name, false, false)
 	if err != nil {
 		return nil, err
 	}
-	n, err := await(q, func(done func(int64, error)) { q.b.DeleteQueue(x, false, false, done) })
-	if err != nil {
-		return nil, err
-	}
-	return q.done("queues", nil, "The queue %s was deleted, with %s.", x.Name(), count(n, "message"))
+	return q.done("queues", nil, "The queue %s was deleted, with %s.", name, count(n, "message"))
 }
 
 // deliver makes a scheduled message due immediately, or cancels it.
 func deliver(q *request) (*view, error) {
-	x, err := q.theQueue()
-	if err != nil {
-		return nil, err
-	}
 	at, errA := q.number("at", 0, 0, math.MaxInt64)
 	offset, errO := q.number("offset", 0, 0, math.MaxInt64)
 	level, errL := q.number("level", 0, 0, math.MaxUint8)
-	for _, err := range []error{errA, errO, errL} {
-		if err != nil {
-			return nil, err
-		}
-	}
-	m := queues.Scheduled{At: at, Offset: record.Offset(offset), Priority: uint8(level)}
-	change, did := x.DeliverNow, "is ready for delivery"
-	if q.FormValue("do") == "cancel" {
-		change, did = x.CancelScheduled, "was cancelled"
-	}
-	if err := wait(q, func(done func(error)) { change(m, done) }); err != nil {
+	if err := cmp.Or(errA, errO, errL); err != nil {
 		return nil, err
 	}
-	return q.done("queue", []string{"name", x.Name()}, "Message %d %s.", offset, did)
-}
-
-// deadTargetName says where the dead letters of a queue go.
-func deadTargetName(s *queues.QueueSettings) string {
-	switch {
-	case !s.DeadLetter:
-		return ""
-	case s.DeadLetterExchange == "" && !s.KeepKeys:
-		return s.DeadLetterKey
-	case s.KeepKeys:
-		return fmt.Sprintf("exchange %s", s.DeadLetterExchange)
+	name := q.FormValue("name")
+	change, did := q.ops.DeliverNow, "is ready for delivery"
+	if q.FormValue("do") == "cancel" {
+		change, did = q.ops.CancelScheduled, "was cancelled"
 	}
-	return fmt.Sprintf("exchange %s, key %s", s.DeadLetterExchange, s.DeadLetterKey)
+	if err := change(q.Context(), name, apitypes.Scheduled{At: at, Offset: offset, Level: uint8(level)}); err != nil {
+		return nil, err
+	}
+	return q.done("queue", []string{"name", name}, "Message %d %s.", offset, did)
 }

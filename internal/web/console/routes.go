@@ -93,6 +93,10 @@ var routes = []pageRoute{
 	{pattern: "POST /delete-exchange", need: deleteExchangeNeed, handle: deleteExchange},
 	{pattern: "POST /bind", need: readExchange, handle: bind},
 
+	{pattern: "GET /policies", need: administrator, handle: policiesView, live: true},
+	{pattern: "POST /put-policy", need: administrator, handle: putPolicy},
+	{pattern: "POST /delete-policy", need: administrator, handle: deletePolicy},
+
 	{pattern: "GET /users", need: administrator, handle: users, live: true},
 	{pattern: "POST /put-user", need: administrator, handle: putUser},
 	{pattern: "POST /delete-user", need: administrator, handle: deleteUser},

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
@@ -67,8 +68,8 @@ func (d decoder) schemaFor(rec *record.Record) *schema.Schema {
 }
 
 // parseFilter returns a filter that sees decoded values.
-func (d decoder) parseFilter(text string) (filter, error) {
-	match, err := parseFilter(text)
+func (d decoder) parseFilter(text string) (inspect.Filter, error) {
+	match, err := inspect.ParseFilter(text)
 	if err != nil || strings.TrimSpace(text) == "" {
 		return match, err
 	}

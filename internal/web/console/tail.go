@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -82,7 +83,7 @@ func newer(q *request, b *browsing, next cursor) (rows []*message, err error) {
 		p := x.Partition()
 		end := p.LastStable()
 		from := max(next[p.Number()], end-maxScan/record.Offset(len(b.parts)))
-		err := forward(q.Context(), x, from, end, func(rec *record.Record, _ int64) bool {
+		err := inspect.Forward(q.Context(), x, from, end, func(rec *record.Record, _ int64) bool {
 			if b.match(rec) {
 				rows = append(rows, b.decoder.apply(newMessage(x, rec, false), rec))
 			}

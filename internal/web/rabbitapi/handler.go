@@ -18,6 +18,7 @@ type api struct {
 // New returns the handler of everything under /api/.
 func New(n ops.Node) http.Handler {
 	a := &api{node: n, rates: sampler{node: n}}
+	n.Sampler().Subscribe(a.rates.tick)
 	n.Calls().Handle(service, a.serveForwarded)
 	return http.HandlerFunc(a.serve)
 }

@@ -32,9 +32,6 @@ const (
 	clientTime = 30 * time.Second
 	// askTime bounds the wait for connections to report their state.
 	askTime = 2 * time.Second
-	// rateSpan is the interval over which rates are computed, like RabbitMQ's
-	// collect_statistics_interval.
-	rateSpan = 5 * time.Second
 	// watchTime is how long sampling continues after the last request for rates.
 	watchTime = 5 * time.Minute
 	// maxSamples is the number of samples kept per object.

@@ -193,8 +193,9 @@ func ageOf(r *http.Request, what string) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// sampler samples all queues and the server every rateSpan, until watchTime after the last
-// request. A rate covers the last complete span, however often clients poll.
+// sampler keeps the recent samples of ops.Sampler, and adds the counters of the AMQP server to
+// them, until watchTime after the last request. A rate covers the last complete interval, however
+// often clients poll.
 type sampler struct {
 	node ops.Node
 
@@ -223,7 +224,7 @@ func (s *sampler) of(object string, now numbers) series {
 	s.looked = time.Now()
 	if !s.ticking {
 		s.ticking = true
-		s.tickLocked(nil)
+		s.tickLocked(&ops.Sample{At: s.looked}, nil)
 	}
 	if past, ok := s.series[object]; ok {
 		return past
@@ -241,7 +242,7 @@ func (s *sampler) ofPeer(name string, now numbers) series {
 	return past
 }
 
-func (s *sampler) tick() {
+func (s *sampler) tick(latest *ops.Sample) {
 	s.mu.Lock()
 	wanted := time.Since(s.peersRequested) <= watchTime
 	s.mu.Unlock()
@@ -253,11 +254,14 @@ func (s *sampler) tick() {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tickLocked(peers)
+	// The first request takes a sample of its own. A rate over a moment after that would be noise.
+	if past := s.series[""]; s.ticking && latest.At.Sub(past[len(past)-1].at) > ops.SampleInterval/2 {
+		s.tickLocked(latest, peers)
+	}
 }
 
-func (s *sampler) tickLocked(peers []amqp.ConnectionInfo) {
-	b, now := s.node.Broker(), time.Now()
+func (s *sampler) tickLocked(latest *ops.Sample, peers []amqp.ConnectionInfo) {
+	b, now := s.node.Broker(), latest.At
 	if b == nil || s.node.State() != ops.Serving || now.Sub(s.looked) > watchTime {
 		s.series, s.ticking = nil, false
 		return
@@ -275,7 +279,11 @@ func (s *sampler) tickLocked(peers []amqp.ConnectionInfo) {
 	for tenant := range b.Metadata.Tenants() {
 		var own queueTotals
 		for q := range b.ListQueues(tenant) {
-			stats := q.Stats()
+			sampled, ok := latest.Queues[q]
+			stats := sampled.Stats
+			if !ok {
+				stats = q.Stats()
+			}
 			all.add(stats)
 			own.add(stats)
 			if len(next) < maxRated {
@@ -303,7 +311,6 @@ func (s *sampler) tickLocked(peers []amqp.ConnectionInfo) {
 		}
 	}
 	s.series = next
-	time.AfterFunc(rateSpan, s.tick)
 }
 
 // counts returns the AMQP server's counters, or zero if there is no AMQP server.

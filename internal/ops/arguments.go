@@ -1,4 +1,4 @@
-package api
+package ops
 
 import (
 	"encoding/base64"
@@ -11,14 +11,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// encode returns arguments as a field table, sorted by name.
-func encode(args map[string]any) (route.Table, error) { return encodeTable(args, 0) }
+// encodeArguments returns arguments as a field table, sorted by name.
+func encodeArguments(args map[string]any) (route.Table, error) { return encodeTable(args, 0) }
 
 func encodeTable(args map[string]any, depth int) (route.Table, error) {
 	var t []byte
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		if len(name) > math.MaxUint8 {
-			return nil, wrong("an argument's name is longer than 255 bytes")
+			return nil, Errorf(Invalid, "an argument's name is longer than 255 bytes")
 		}
 		t = append(append(t, byte(len(name))), name...)
 		var err error
@@ -31,7 +31,7 @@ func encodeTable(args map[string]any, depth int) (route.Table, error) {
 
 func encodeValue(t []byte, v any, depth int) ([]byte, error) {
 	if depth > route.MaxDepth { // checked early, because each nesting level copies all levels inside it
-		return nil, wrong("the arguments are nested deeper than %d", route.MaxDepth)
+		return nil, Errorf(Invalid, "the arguments are nested deeper than %d", route.MaxDepth)
 	}
 	switch v := v.(type) {
 	case nil:
@@ -60,15 +60,15 @@ func encodeValue(t []byte, v any, depth int) ([]byte, error) {
 		fields, err := encodeTable(v, depth+1)
 		return appendLong(append(t, route.TypeTable), fields), err
 	}
-	return nil, wrong("an argument of type %T", v)
+	return nil, Errorf(Invalid, "an argument of type %T", v)
 }
 
 func appendLong(t, v []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(t, uint32(len(v))), v...)
 }
 
-// decode converts a field table to arguments. Types that JSON lacks become strings.
-func decode(t route.Table) apitypes.Arguments {
+// decodeArguments converts a field table to arguments. Types that JSON lacks become strings.
+func decodeArguments(t route.Table) apitypes.Arguments {
 	if len(t) == 0 {
 		return nil
 	}
@@ -96,7 +96,7 @@ func decodeValue(v route.Value) any {
 	case route.TypeVoid:
 		return nil
 	case route.TypeTable:
-		return decode(v.Data)
+		return decodeArguments(v.Data)
 	case route.TypeArray:
 		list := []any{}
 		for e := range v.Elements() {

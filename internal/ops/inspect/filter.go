@@ -1,4 +1,4 @@
-package console
+package inspect
 
 import (
 	"bytes"
@@ -11,10 +11,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// filter reports whether a record matches a search.
-type filter func(*record.Record) bool
+// Filter reports whether a record matches a search.
+type Filter func(*record.Record) bool
 
-// parseFilter parses a search: a list of terms, all of which must match. A term is one of
+// ParseFilter parses a search: a list of terms, all of which must match. A term is one of
 //
 //	text              the value, the key or a header contains text, ignoring case
 //	key:text          the key contains text
@@ -22,8 +22,8 @@ type filter func(*record.Record) bool
 //	$.path=value      a JSON path has the value; also != > < >= <= and ~ (contains)
 //
 // Quotes group words into one term: "two words".
-func parseFilter(text string) (filter, error) {
-	var all []filter
+func ParseFilter(text string) (Filter, error) {
+	var all []Filter
 	for _, word := range words(text) {
 		f, err := parseWord(word)
 		if err != nil {
@@ -66,7 +66,7 @@ func words(text string) (all []string) {
 	return all
 }
 
-func parseWord(word string) (filter, error) {
+func parseWord(word string) (Filter, error) {
 	if strings.HasPrefix(word, "$") {
 		return parsePath(word)
 	}
@@ -111,7 +111,7 @@ func has(b []byte, want string) bool {
 var operators = []string{"!=", ">=", "<=", "=", ">", "<", "~"}
 
 // parsePath parses a search term such as $.a.b[0]=value.
-func parsePath(word string) (filter, error) {
+func parsePath(word string) (Filter, error) {
 	path, op, want := word, "", ""
 	if at := strings.IndexAny(word, "!=<>~"); at >= 0 {
 		for _, o := range operators {

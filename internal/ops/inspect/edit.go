@@ -1,47 +1,36 @@
-package console
+package inspect
 
 import (
 	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 )
 
-// change sets the value at a path in a JSON document.
-type change struct {
+// Change sets the value at a path in a JSON document.
+type Change struct {
 	Path []string `json:"path"`
 	// To is the new value as JSON text, so a string includes its quotes.
 	To string `json:"to"`
 }
 
-// parseChanges parses the JSON list of edits that the page submits.
-func parseChanges(text string) ([]change, error) {
-	if text == "" {
-		return nil, nil
+// Check returns an error unless the new value is valid JSON.
+func (c Change) Check() error {
+	if !json.Valid([]byte(c.To)) {
+		return fmt.Errorf("%s is not valid JSON", c.To)
 	}
-	var all []change
-	if err := json.Unmarshal([]byte(text), &all); err != nil {
-		return nil, wrong("invalid changes: %w", err)
-	}
-	for _, c := range all {
-		if !json.Valid([]byte(c.To)) {
-			return nil, wrong("%s is not valid JSON", c.To)
-		}
-	}
-	return all, nil
+	return nil
 }
 
-// apply applies the changes to a document and keeps all other bytes. It returns an error if a
-// path does not exist.
-func apply(doc []byte, changes []change) ([]byte, error) {
-	for _, c := range changes {
-		first, end, ok := place(doc, c.Path)
-		if !ok {
-			return nil, fmt.Errorf("the message has no field %q", c.Path)
-		}
-		doc = slices.Concat(doc[:first], []byte(c.To), doc[end:])
+// Apply returns a copy of a document with the change applied, and all other bytes kept. It returns
+// an error if the path does not exist.
+func (c Change) Apply(doc []byte) ([]byte, error) {
+	first, end, ok := place(doc, c.Path)
+	if !ok {
+		return nil, fmt.Errorf("the message has no field %q", c.Path)
 	}
-	return doc, nil
+	return slices.Concat(doc[:first], []byte(c.To), doc[end:]), nil
 }
 
 // place returns the byte range of the scalar value at a path in a JSON document.
@@ -67,7 +56,7 @@ func place(doc []byte, path []string) (first, end int, ok bool) {
 		return true
 	}
 	for rest := bytes.TrimLeft(doc, " \t\r\n"); len(rest) > 0; {
-		t, after := nextToken(rest)
+		t, after := NextToken(rest)
 		from := len(doc) - len(rest)
 		after = bytes.TrimLeft(after, " \t\r\n")
 		switch t[0] {
@@ -91,4 +80,23 @@ func place(doc []byte, path []string) (first, end int, ok bool) {
 		rest = after
 	}
 	return 0, 0, false
+}
+
+// NextToken cuts the first token off valid JSON.
+func NextToken(text []byte) (t, rest []byte) {
+	end := 1
+	switch c := text[0]; {
+	case c == '"':
+		for ; text[end] != '"'; end++ {
+			if text[end] == '\\' {
+				end++
+			}
+		}
+		end++
+	case strings.IndexByte("{}[],:", c) < 0:
+		for end < len(text) && strings.IndexByte("{}[],: \t\r\n", text[end]) < 0 {
+			end++
+		}
+	}
+	return text[:end], text[end:]
 }

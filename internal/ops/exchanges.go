@@ -1,0 +1,137 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"iter"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// The values of apitypes.Binding.DestinationType.
+const (
+	toQueue    = "queue"
+	toExchange = "exchange"
+)
+
+func (o *Operator) describeExchange(x *metadata.Exchange) apitypes.Exchange {
+	return apitypes.Exchange{
+		Tenant: o.Tenant, Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
+		Arguments: decodeArguments(x.Arguments),
+	}
+}
+
+// Exchanges lists the exchanges that the principal may describe.
+func (o *Operator) Exchanges() []apitypes.Exchange {
+	list := []apitypes.Exchange{}
+	for x := range o.broker.Metadata.Exchanges(o.Tenant) {
+		if o.Authorize(access.Describe, access.Exchange, x.Name) == nil {
+			list = append(list, o.describeExchange(x))
+		}
+	}
+	return list
+}
+
+// exchange checks a permission on an exchange, and describes the exchange.
+func (o *Operator) exchange(need access.Action, name string) (apitypes.Exchange, error) {
+	if err := o.Authorize(need, access.Exchange, name); err != nil {
+		return apitypes.Exchange{}, err
+	}
+	x := o.broker.Metadata.Exchange(o.Tenant, name)
+	if x == nil {
+		return apitypes.Exchange{}, Errorf(NotFound, "no exchange '%s' in vhost '%s'", name, o.Tenant)
+	}
+	return o.describeExchange(x), nil
+}
+
+// Exchange describes an exchange.
+func (o *Operator) Exchange(name string) (apitypes.Exchange, error) {
+	return o.exchange(access.Describe, name)
+}
+
+// DeclareExchange creates an exchange. If an equivalent one exists, created is false; one that
+// differs is a Conflict.
+func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes.NewExchange) (x apitypes.Exchange, created bool, err error) {
+	if err := o.Authorize(access.Create, access.Exchange, name); err != nil {
+		return x, false, err
+	}
+	spec := &metadata.ExchangeSpec{Tenant: o.Tenant, Name: name, Type: n.Type, Durable: n.Durable, AutoDelete: n.AutoDelete, Internal: n.Internal}
+	if spec.Arguments, err = encodeArguments(n.Arguments); err != nil {
+		return x, false, err
+	}
+	if created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.DeclareExchange(spec, done) }); err != nil {
+		return x, false, err
+	}
+	x, err = o.exchange(access.Create, name)
+	return x, created, err
+}
+
+// DeleteExchange deletes an exchange with its bindings.
+func (o *Operator) DeleteExchange(ctx context.Context, name string, ifUnused bool) error {
+	if _, err := o.exchange(access.Delete, name); err != nil {
+		return err
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.DeleteExchange(o.Tenant, name, ifUnused, done) })
+}
+
+// Bindings lists the bindings of the exchange named source or, if source is "", of all exchanges
+// that the principal may describe.
+func (o *Operator) Bindings(ctx context.Context, source string) ([]apitypes.Binding, error) {
+	bindings, err := broker.AwaitValueContext(ctx, func(done func(iter.Seq[metadata.Binding], error)) {
+		answer := func(all iter.Seq[metadata.Binding]) { done(all, nil) }
+		if source == "" {
+			o.broker.Metadata.Bindings(o.Tenant, answer)
+			return
+		}
+		o.broker.Metadata.BindingsFrom(o.Tenant, source, answer)
+	})
+	if err != nil {
+		return nil, err
+	}
+	list := []apitypes.Binding{}
+	for x := range bindings {
+		if o.Authorize(access.Describe, access.Exchange, x.Source) != nil {
+			continue
+		}
+		b := apitypes.Binding{Source: x.Source, Destination: x.Destination, DestinationType: toQueue, Key: x.Key, Arguments: decodeArguments(x.Arguments)}
+		if x.ToExchange {
+			b.DestinationType = toExchange
+		}
+		list = append(list, b)
+	}
+	return list, nil
+}
+
+// Bind adds a binding; an existing one is not an error. As in AMQP, the principal must be allowed
+// to read from the source and to write to the destination.
+func (o *Operator) Bind(ctx context.Context, b *apitypes.Binding) error {
+	return o.changeBinding(ctx, b, o.broker.Bind)
+}
+
+// Unbind removes a binding; a missing one is not an error. It needs the same permissions as Bind.
+func (o *Operator) Unbind(ctx context.Context, b *apitypes.Binding) error {
+	return o.changeBinding(ctx, b, o.broker.Unbind)
+}
+
+func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, change func(*metadata.Binding, *queues.Session, func(error))) error {
+	destination := access.Topic
+	switch b.DestinationType {
+	case toQueue, "":
+	case toExchange:
+		destination = access.Exchange
+	default:
+		return Errorf(Invalid, "destinationType is %s or %s", toQueue, toExchange)
+	}
+	arguments, err := encodeArguments(b.Arguments)
+	if err = cmp.Or(o.Authorize(access.Consume, access.Exchange, b.Source), o.Authorize(access.Produce, destination, b.Destination), err); err != nil {
+		return err
+	}
+	x := &metadata.Binding{
+		Tenant: o.Tenant, Source: b.Source, Destination: b.Destination, ToExchange: destination == access.Exchange, Key: b.Key, Arguments: arguments,
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { change(x, nil, done) })
+}

@@ -1,0 +1,103 @@
+// Package inspect reads the messages of queues and topics without delivering them, so that
+// nothing changes. It also has the filters and JSON edits that operators apply to messages.
+package inspect
+
+import (
+	"context"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+const (
+	// scanStep is how many bytes a scan reads at a time, unless a batch is larger. The memory
+	// budget grants this amount without waiting, so a scan of small records never waits for
+	// memory.
+	scanStep = 16 << 10
+	// waitingStep is how many offsets Waiting asks the queue's leader about at a time.
+	waitingStep = 1 << 16
+)
+
+// Visitor receives a record and its append time, in ms since the Unix epoch, and returns false to
+// end the scan. The record's bytes are valid only during the call.
+type Visitor func(rec *record.Record, appended int64) bool
+
+// Forward is Waiting for a queue. For a stream or a topic it visits all records in [from, to).
+func Forward(ctx context.Context, q *queues.Queue, from, to record.Offset, fn Visitor) error {
+	if !q.IsStream() && q.Definition() != nil {
+		return Waiting(ctx, q, from, to, fn)
+	}
+	if from = max(from, q.Partition().LogStartOffset()); from >= to {
+		return nil
+	}
+	_, err := among(ctx, q, []queues.Span{{First: from, Last: to - 1}}, fn)
+	return err
+}
+
+// Waiting visits, in log order, the records in [from, to) that a queue's consumers hold or can get.
+func Waiting(ctx context.Context, q *queues.Queue, from, to record.Offset, fn Visitor) error {
+	for from = max(from, q.Partition().LogStartOffset()); from < to; {
+		end := min(to, from+waitingStep)
+		spans, err := broker.AwaitValueContext(ctx, func(done func([]queues.Span, error)) { q.Waiting(from, end, done) })
+		if err != nil {
+			return err
+		}
+		if on, err := among(ctx, q, spans, fn); err != nil || !on {
+			return err
+		}
+		from = end
+	}
+	return nil
+}
+
+// among is like Forward for the records in the given spans. It also reads the gaps between
+// them, and reports whether fn wants more.
+func among(ctx context.Context, q *queues.Queue, spans []queues.Span, fn Visitor) (on bool, err error) {
+	if len(spans) == 0 {
+		return true, nil
+	}
+	r := q.Browse(spans[0].First)
+	defer r.Close()
+	memory, room := listen.AnswerMemoryOf(ctx), 0
+	defer func() { memory.Give(room) }()
+	for need := scanStep; ; {
+		if need > room {
+			if err := memory.Take(need - room); err != nil {
+				return false, err
+			}
+			room = need
+		}
+		more, oversize, err := r.FillWithin(room)
+		if need = oversize; oversize > 0 {
+			continue
+		}
+		if err != nil || !more {
+			return true, err
+		}
+		for rec := r.Take(); rec != nil; rec = r.Take() {
+			for spans[0].Last < rec.Offset {
+				if spans = spans[1:]; len(spans) == 0 {
+					return true, nil
+				}
+			}
+			if rec.Offset >= spans[0].First && !fn(rec, r.Appended()) {
+				return false, nil
+			}
+		}
+		if err := ctx.Err(); err != nil {
+			return false, err
+		}
+	}
+}
+
+// One returns the record at an offset, nil if it is gone.
+func One(ctx context.Context, q *queues.Queue, o record.Offset) (rec *record.Record, appended int64, err error) {
+	_, err = among(ctx, q, []queues.Span{{First: o, Last: o}}, func(r *record.Record, at int64) bool {
+		c := r.Clone()
+		rec, appended = &c, at
+		return false
+	})
+	return rec, appended, err
+}

@@ -1,0 +1,97 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/inspect"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// maxPeekBytes ends a peek, in bytes of values.
+const maxPeekBytes = 64 << 20
+
+// PeekQueue returns up to limit of the oldest messages that a queue's consumers hold or can get,
+// or the oldest records of a stream. It reads the log, and changes nothing. It returns fewer
+// messages if memory is short.
+func (o *Operator) PeekQueue(ctx context.Context, name string, limit int) ([]apitypes.Message, error) {
+	q, err := o.queue(access.Consume, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := catchUp(ctx, q); err != nil {
+		return nil, err
+	}
+	memory := listen.AnswerMemoryOf(ctx)
+	if err := memory.Expect(amqp.MessageSize(q)); err != nil {
+		return nil, err
+	}
+	scan, maxPriority := inspect.Waiting, q.OwnSettings().MaxPriority
+	if q.IsStream() {
+		scan = inspect.Forward
+	}
+	list, bytes := []apitypes.Message{}, 0
+	var offsets []record.Offset
+	var tooLarge error
+	err = scan(ctx, q, 0, q.Partition().LastStable(), func(rec *record.Record, _ int64) (more bool) {
+		m := describeMessage(rec, maxPriority)
+		more, tooLarge = memory.Add(m.Value.Len(), encodedSize(&m))
+		list, offsets, bytes = append(list, m), append(offsets, rec.Offset), bytes+m.Value.Len()
+		return more && len(list) < limit && bytes < maxPeekBytes
+	})
+	if err = cmp.Or(err, tooLarge); err != nil {
+		return nil, err
+	}
+	_, _ = memory.Add(0, 0) // cannot fail; restores the reservation that the scan reduced when it ended
+	attempts, err := broker.AwaitValueContext(ctx, func(done func([]int32, error)) { q.Attempts(offsets, done) })
+	for i, n := range attempts {
+		list[i].Attempts, list[i].Redelivered = n, n > 0
+	}
+	return list, err
+}
+
+func describeMessage(rec *record.Record, maxPriority uint8) apitypes.Message {
+	m := apitypes.Message{
+		Offset: int64(rec.Offset), Timestamp: rec.Timestamp, Key: bytesOf(rec.Key), Value: bytesOf(rec.Value),
+		Level: min(deadletter.PriorityOf(rec, 0), maxPriority),
+	}
+	for key, value := range rec.Headers.All() {
+		m.Headers = append(m.Headers, apitypes.Header{Key: string(key), Value: bytesOf(value)})
+	}
+	return m
+}
+
+// encodedSize returns about how many bytes the key, value and headers of a message take in JSON.
+func encodedSize(m *apitypes.Message) (n int) {
+	add := func(b *apitypes.Bytes) {
+		if b != nil {
+			n += listen.JSONSize([]byte(b.Text)) + listen.JSONSize(b.Base64)
+		}
+	}
+	add(m.Key)
+	add(m.Value)
+	for _, h := range m.Headers {
+		n += len(h.Key)
+		add(h.Value)
+	}
+	return n
+}
+
+// bytesOf copies b into its API form: text if b is valid UTF-8, and base64 otherwise. It returns
+// nil for nil.
+func bytesOf(b []byte) *apitypes.Bytes {
+	switch {
+	case b == nil:
+		return nil
+	case utf8.Valid(b):
+		return &apitypes.Bytes{Text: string(b)}
+	}
+	return &apitypes.Bytes{Base64: append([]byte(nil), b...)}
+}

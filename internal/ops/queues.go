@@ -1,0 +1,228 @@
+package ops
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/sqs"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// queue checks a permission on a queue, and returns the queue. A topic with one partition is a
+// queue too.
+func (o *Operator) queue(need access.Action, name string) (*queues.Queue, error) {
+	if err := o.Authorize(need, access.Topic, name); err != nil {
+		return nil, err
+	}
+	if q := o.broker.Queue(o.Tenant, name); q != nil {
+		return q, nil
+	}
+	if len(o.broker.QueuesOf(o.Tenant, name)) > 0 {
+		return nil, Errorf(NotFound, "no queue '%s' in vhost '%s', but a topic", name, o.Tenant)
+	}
+	return nil, Errorf(NotFound, "no queue '%s' in vhost '%s'", name, o.Tenant)
+}
+
+// catchUp waits until this node's counts of a queue are current, or its leader fails to answer.
+func catchUp(ctx context.Context, q *queues.Queue) error {
+	return broker.AwaitContext(ctx, func(done func(error)) { q.CatchUp(func() { done(nil) }) })
+}
+
+// QueueType returns the value of apitypes.Queue.Type for a queue.
+func QueueType(q *queues.Queue) string {
+	switch _, bySQS := sqs.DefinitionOf(q); {
+	case q.Definition() == nil:
+		return apitypes.TypeTopic
+	case q.IsStream():
+		return apitypes.TypeStream
+	case !bySQS:
+		return apitypes.TypeQueue
+	case q.OwnSettings().Grouped:
+		return apitypes.TypeFIFO
+	}
+	return apitypes.TypeSQS
+}
+
+// summarizeQueue describes a queue as a list does.
+func (o *Operator) summarizeQueue(q *queues.Queue) apitypes.Queue {
+	s, p, rates := q.Stats(), q.Partition(), o.node.Sampler().Rates(q)
+	out := apitypes.Queue{
+		Tenant: q.Tenant(), Name: q.Name(), Type: QueueType(q), Durable: true,
+		Ready: s.Ready, Unacked: s.Unacked, Scheduled: s.Scheduled, Dying: s.DeadLettering, Bytes: s.Bytes, Consumers: s.Consumers,
+		Published: s.Published, Delivered: s.Delivered, Redelivered: s.Redelivered, Settled: s.Settled,
+		PublishRate: rates.Published, SettleRate: rates.Settled,
+		FirstOffset: int64(p.LogStartOffset()), NextOffset: int64(p.HighWatermark()),
+	}
+	d := q.Definition()
+	if out.Topic = d == nil; !out.Topic {
+		out.Durable, out.AutoDelete, out.Exclusive, out.Arguments = d.Durable, d.AutoDelete, d.Exclusive, decodeArguments(d.Arguments)
+	}
+	return out
+}
+
+// Queues lists the queues and streams that the principal may describe, sorted by name.
+func (o *Operator) Queues() []apitypes.Queue {
+	list := []apitypes.Queue{}
+	for q := range o.broker.ListQueues(o.Tenant) {
+		if o.Authorize(access.Describe, access.Topic, q.Name()) == nil {
+			list = append(list, o.summarizeQueue(q))
+		}
+	}
+	return list
+}
+
+// Queue describes a queue, with its settings.
+func (o *Operator) Queue(ctx context.Context, name string) (apitypes.Queue, error) {
+	q, err := o.queue(access.Describe, name)
+	if err != nil {
+		return apitypes.Queue{}, err
+	}
+	return o.describeQueue(ctx, q)
+}
+
+// recountTime is how long a description waits for current counts from a queue's leader. During an
+// outage it shows the last known counts.
+const recountTime = time.Second
+
+func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes.Queue, error) {
+	brief, cancel := context.WithTimeout(ctx, recountTime)
+	defer cancel()
+	_ = Recount(brief, []*queues.Queue{q}) // see recountTime
+	out := o.summarizeQueue(q)
+	out.Settings = describeSettings(q)
+	if d, _ := sqs.DefinitionOf(q); d != nil {
+		out.Attributes, out.Tags = d.Effective(), d.Tags
+	}
+	policies, err := broker.AwaitValueContext(ctx, func(done func([]*metadata.Policy, error)) {
+		o.broker.PoliciesOf([]*queues.Queue{q}, func(user, operator []*metadata.Policy) { done(slices.Concat(user, operator), nil) })
+	})
+	for _, p := range policies {
+		if p != nil {
+			out.Policies = append(out.Policies, p.Name)
+		}
+	}
+	return out, err
+}
+
+// DeclareQueue creates a queue, a stream or an SQS queue. If an equivalent one exists, created is
+// false; one that differs is a Conflict.
+func (o *Operator) DeclareQueue(ctx context.Context, name string, n *apitypes.NewQueue) (_ apitypes.Queue, created bool, err error) {
+	if err := o.Authorize(access.Create, access.Topic, name); err != nil {
+		return apitypes.Queue{}, false, err
+	}
+	var q *queues.Queue
+	switch n.Type {
+	case "", apitypes.TypeQueue, apitypes.TypeStream:
+		q, created, err = o.declareAMQP(ctx, name, n)
+	case apitypes.TypeSQS, apitypes.TypeFIFO:
+		q, created, err = o.declareSQS(name, n)
+	default:
+		err = Errorf(Invalid, "there is no queue type %q: use queue, stream or sqs", n.Type)
+	}
+	if err != nil {
+		return apitypes.Queue{}, false, err
+	}
+	described, err := o.describeQueue(ctx, q)
+	return described, created, err
+}
+
+// declareAMQP declares a queue or stream as an AMQP client would.
+func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.NewQueue) (_ *queues.Queue, created bool, err error) {
+	arguments, stream := apitypes.Arguments{}, n.Type == apitypes.TypeStream
+	maps.Copy(arguments, n.Arguments)
+	if stream {
+		arguments["x-queue-type"] = "stream"
+	}
+	switch {
+	case len(n.Tags) > 0:
+		return nil, false, Errorf(Invalid, "only SQS queues have tags")
+	case len(n.Settings) > 0 && arguments["x-queue-type"] == "stream":
+		return nil, false, errStreamSettings
+	}
+	spec := &broker.QueueSpec{Tenant: o.Tenant, Name: name, Durable: n.Durable || stream, AutoDelete: n.AutoDelete}
+	if spec.Arguments, err = encodeArguments(arguments); err != nil {
+		return nil, false, err
+	}
+	if err := amqp.CompleteQueue(o.broker, spec, "queue '"+name+"'"); err != nil {
+		return nil, false, err
+	}
+	if err := o.applySettings(&spec.Settings, n.Settings); err != nil {
+		return nil, false, err
+	}
+	type declared struct {
+		queue   *queues.Queue
+		created bool
+	}
+	d, err := broker.AwaitValueContext(ctx, func(done func(declared, error)) {
+		o.broker.DeclareQueue(spec, func(q *queues.Queue, created bool, err error) { done(declared{q, created}, err) })
+	})
+	if err == nil && !d.created {
+		err = o.hasSettings(d.queue, n.Settings)
+	}
+	return d.queue, d.created, err
+}
+
+// DeleteQueue deletes a queue with its bindings, and returns how many messages were ready.
+func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmpty bool) (int64, error) {
+	q, err := o.queue(access.Delete, name)
+	if err != nil {
+		return 0, err
+	}
+	return broker.AwaitValueContext(ctx, func(done func(int64, error)) { o.broker.DeleteQueue(q, ifUnused, ifEmpty, done) })
+}
+
+// PurgeQueue deletes a queue's ready messages. A stream cannot be purged: that is a Conflict.
+func (o *Operator) PurgeQueue(ctx context.Context, name string) (apitypes.Purged, error) {
+	q, err := o.queue(access.Consume, name)
+	if err != nil {
+		return apitypes.Purged{}, err
+	}
+	if q.IsStream() {
+		return apitypes.Purged{}, Errorf(Conflict, "nothing was purged: '%s' is a stream, whose messages are removed only by retention or trimming", name)
+	}
+	n, err := broker.AwaitValueContext(ctx, q.Purge)
+	return apitypes.Purged{Messages: n, Retained: q.Definition() == nil}, err
+}
+
+// Scheduled lists up to limit scheduled messages of a queue that are due at or after from, in ms
+// since the Unix epoch.
+func (o *Operator) Scheduled(ctx context.Context, name string, from int64, limit int) ([]apitypes.Scheduled, error) {
+	q, err := o.queue(access.Describe, name)
+	if err != nil {
+		return nil, err
+	}
+	waiting, err := broker.AwaitValueContext(ctx, func(done func([]queues.Scheduled, error)) { q.Scheduled(from, limit, done) })
+	list := []apitypes.Scheduled{}
+	for _, x := range waiting {
+		list = append(list, apitypes.Scheduled{At: x.At, Offset: int64(x.Offset), Level: x.Priority})
+	}
+	return list, err
+}
+
+// CancelScheduled deletes a scheduled message.
+func (o *Operator) CancelScheduled(ctx context.Context, name string, x apitypes.Scheduled) error {
+	return o.reschedule(ctx, name, x, (*queues.Queue).CancelScheduled)
+}
+
+// DeliverNow makes a scheduled message ready.
+func (o *Operator) DeliverNow(ctx context.Context, name string, x apitypes.Scheduled) error {
+	return o.reschedule(ctx, name, x, (*queues.Queue).DeliverNow)
+}
+
+func (o *Operator) reschedule(ctx context.Context, name string, x apitypes.Scheduled, change func(*queues.Queue, queues.Scheduled, func(error))) error {
+	q, err := o.queue(access.Consume, name)
+	if err != nil {
+		return err
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		change(q, queues.Scheduled{At: x.At, Offset: record.Offset(x.Offset), Priority: x.Level}, done)
+	})
+}
