@@ -52,7 +52,13 @@ func (a *App) adminFlags(cmd *cobra.Command, c *adminClient) *cobra.Command {
 	f.DurationVar(&c.limit, "timeout", cmp.Or(a.httpTimeout, 10*time.Second), "how long to wait for the server; if not given, changes have no time limit")
 	c.timeout, c.progress = f.Lookup("timeout"), a.newProgress()
 	a.tlsFlags(cmd, &c.secured)
-	cmd.ValidArgsFunction = c.complete
+	f.Lookup("user").DefValue = "" // --help must not show the variable's password
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if a.applyProfile(cmd) != nil {
+			return nil, cobra.ShellCompDirectiveError
+		}
+		return c.complete(cmd, args, typed)
+	}
 	return cmd
 }
 
@@ -270,6 +276,9 @@ func refusedBy(answer *http.Response, body []byte) error {
 		}
 	case http.StatusUnauthorized:
 		e.hint = "log in with --user name:password"
+		if name, password, _ := answer.Request.BasicAuth(); name+":"+password == defaultUser {
+			e.hint = guestRefused
+		}
 	}
 	for text, hint := range refusals {
 		if strings.Contains(e.err.Error(), text) {
@@ -278,6 +287,12 @@ func refusedBy(answer *http.Response, body []byte) error {
 	}
 	return e
 }
+
+// guestRefused is the hint after the default login has failed.
+const guestRefused = "guest:guest works only on the server's machine, and only until that user is changed or deleted.\n" +
+	"  Give an administrator with --user NAME:PASSWORD, or save one with 'polylog profile create local --user NAME'.\n" +
+	"  To create an administrator, run on the server's machine:\n" +
+	"    polylog user create NAME --tag administrator && polylog permission set NAME"
 
 // declared returns the line that reports whether an object was created or already existed.
 func (c *adminClient) declared(what, name, otherwise string) string {

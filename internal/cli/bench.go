@@ -123,6 +123,7 @@ func (a *App) bench(ctx context.Context, c *kafkaclient.Client, o *benchOptions,
 	source := rand.NewChaCha8([32]byte{1})
 	_, _ = source.Read(value) // it never fails
 	b.value = value
+	line := a.newProgress()
 	for _, step := range []struct {
 		name string
 		run  func(context.Context, *kafkaclient.Client) error
@@ -140,16 +141,12 @@ func (a *App) bench(ctx context.Context, c *kafkaclient.Client, o *benchOptions,
 			return err
 		}},
 	} {
-		if terminal(a.Err) {
-			fmt.Fprintf(a.Err, "\r%s …\x1b[K", step.name)
-		}
+		line.show("%s …", step.name)
 		if err := step.run(ctx, c); err != nil {
 			return fmt.Errorf("%s: %w", step.name, err)
 		}
 	}
-	if terminal(a.Err) {
-		fmt.Fprint(a.Err, "\r\x1b[K")
-	}
+	line.clear()
 	return a.show(r, r.write)
 }
 

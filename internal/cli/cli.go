@@ -53,6 +53,9 @@ type App struct {
 // Run executes one command line (without the program's name) and returns the exit code. It
 // shuts down cleanly when ctx is done.
 func (a *App) Run(ctx context.Context, args []string) int {
+	stdout, stderr := a.Out, a.Err
+	a.Out, a.Err = &escapingWriter{raw: stdout}, &escapingWriter{raw: stderr}
+	defer func() { a.Out, a.Err = stdout, stderr }()
 	root := a.root()
 	root.SetArgs(args)
 	root.SetIn(a.In)
@@ -97,12 +100,14 @@ func (a *App) root() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.applyProfile(cmd) }
 	root.SetVersionTemplate(versionLine(a.Version))
 	root.SetFlagErrorFunc(flagError)
 	root.SuggestionsMinimumDistance = 2
 	root.AddCommand(
 		a.serveCommand(), a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.groupCommand(), a.benchCommand(),
 		a.queueCommand(), a.exchangeCommand(), a.bindingCommand(), a.vhostCommand(), a.userCommand(), a.permissionCommand(), a.accessKeyCommand(), a.tokenCommand(),
+		a.quotaCommand(), a.profileCommand(),
 		a.scheduleCommand(), a.jobCommand(), a.policyCommand(), a.shovelCommand(), a.federationCommand(), a.definitionsCommand(), a.connectionCommand(), a.clusterCommand(),
 		a.healthCommand(), a.checkCommand(), a.generateCommand(),
 		a.configCommand(), a.envCommand(), a.debugCommand(), a.versionCommand(),
@@ -345,6 +350,9 @@ func (u until) Read(p []byte) (int, error) {
 
 // terminal reports whether a stream is a terminal.
 func terminal(stream any) bool {
+	if w, ok := stream.(io.Writer); ok {
+		stream = unescaped(w)
+	}
 	f, ok := stream.(*os.File)
 	if !ok {
 		return false

@@ -73,6 +73,9 @@ func (a *App) completeOneTopic(cmd *cobra.Command, args []string, typed string) 
 
 // names asks the server for completions. It offers none if the server is unreachable.
 func (a *App) names(cmd *cobra.Command, ask func(context.Context, *kafkaclient.Client) ([]string, error)) ([]string, cobra.ShellCompDirective) {
+	if a.applyProfile(cmd) != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
 	a.timeout = min(a.timeout, completionTimeout)
 	var names []string
 	err := a.withClient(cmd.Context(), func(c *kafkaclient.Client) (err error) {

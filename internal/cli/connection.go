@@ -1,74 +1,86 @@
 package cli
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
-	"net/url"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) connectionCommand() *cobra.Command {
-	return noun("connection", "List and close AMQP connections", a.connectionList(), a.connectionClose())
-}
-
-// connectionLine is a connection as RabbitMQ's management API returns it.
-type connectionLine struct {
-	Name      string `json:"name" yaml:"name"`
-	User      string `json:"user" yaml:"user"`
-	Vhost     string `json:"vhost" yaml:"vhost"`
-	State     string `json:"state" yaml:"state"`
-	Channels  int    `json:"channels" yaml:"channels"`
-	Connected int64  `json:"connected_at" yaml:"connected_at"` // ms
-	Given     string `json:"user_provided_name,omitempty" yaml:"user_provided_name,omitempty"`
-	Received  int64  `json:"recv_oct" yaml:"recv_oct"` // bytes, from the client
-	Sent      int64  `json:"send_oct" yaml:"send_oct"`
+	return noun("connection", "List and close the connections of all protocols", a.connectionList(), a.connectionClose())
 }
 
 func (a *App) connectionList() *cobra.Command {
 	var c adminClient
+	var protocol string
+	protocols := []string{"kafka", "amqp", "redis", "aws"}
 	cmd := &cobra.Command{
-		Use: "list", Short: "List AMQP connections", Args: arguments(0, 0),
+		Use: "list", Short: "List the connections of all protocols and nodes", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			connections := []connectionLine{}
-			if err := c.ask(cmd.Context(), "GET", "/api/connections", nil, &connections); err != nil {
+			if protocol != "" && !slices.Contains(protocols, protocol) {
+				return usageError{fmt.Errorf("there is no protocol %q: kafka, amqp, redis or aws", protocol), cmd.CommandPath()}
+			}
+			connections := []apitypes.Connection{}
+			if err := c.ask(cmd.Context(), "GET", "/v1/connections", nil, &connections); err != nil {
 				return err
 			}
+			connections = slices.DeleteFunc(connections, func(x apitypes.Connection) bool { return protocol != "" && x.Protocol != protocol })
 			return a.show(connections, func(w io.Writer, wide bool) error { return writeConnections(w, connections, wide) })
 		},
 	}
-	return a.formatFlag(a.managementFlags(cmd, &c))
+	cmd.Flags().StringVar(&protocol, "protocol", "", "list only kafka, amqp, redis or aws (SQS and Kinesis) connections")
+	offers(cmd, "protocol", protocols...)
+	return a.formatFlag(a.adminFlags(cmd, &c))
 }
 
-func writeConnections(w io.Writer, connections []connectionLine, wide bool) error {
+func writeConnections(w io.Writer, connections []apitypes.Connection, wide bool) error {
 	columns := []string{"NAME", "USER", "VHOST", "CHANNELS", "SINCE", "CLIENT"}
 	if wide {
-		columns = append(columns, "STATE", "RECEIVED", "SENT")
+		columns = append(columns, "STATE", "RECEIVED", "SENT", "LIBRARY")
 	}
-	t := newTable(w, columns...)
+	t := newTable(w, append(columns, "PROTOCOL", "NODE")...)
 	for i := range connections {
 		x := &connections[i]
-		cells := []any{x.Name, x.User, x.Vhost, x.Channels, time.UnixMilli(x.Connected).UTC().Format(time.RFC3339), x.Given}
+		ifAMQP := func(n int64) string { return yes(strconv.FormatInt(n, 10), x.Protocol == "amqp") }
+		cells := []any{x.Name, x.User, x.Vhost, ifAMQP(int64(x.Channels)), time.UnixMilli(x.Connected).UTC().Format(time.RFC3339), cmp.Or(x.GivenName, x.Client)}
 		if wide {
-			cells = append(cells, x.State, x.Received, x.Sent)
+			cells = append(cells, x.State, ifAMQP(x.Received), ifAMQP(x.Sent), x.Software)
 		}
-		t.row(cells...)
+		t.row(append(cells, x.Protocol+yes("+tls", x.TLS), x.Node)...)
 	}
 	return t.flush()
 }
 
 func (a *App) connectionClose() *cobra.Command {
 	var c adminClient
+	var node uint64
 	cmd := &cobra.Command{
 		Use: "close NAME...", Short: "Close connections; most clients reconnect", Args: arguments(1, -1),
 		Example: "  polylog connection close '127.0.0.1:40112 -> 127.0.0.1:5672'",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			path := func(name string) string { return "/api/connections/" + url.PathEscape(name) }
+			var open []apitypes.Connection
+			if err := c.ask(cmd.Context(), "GET", "/v1/connections", nil, &open); err != nil {
+				return err
+			}
 			return several(names, func(name string) error {
-				return about("connection", name, c.ask(cmd.Context(), "GET", path(name), nil, nil))
+				if !slices.ContainsFunc(open, func(x apitypes.Connection) bool { return x.Name == name && (node == 0 || x.Node == node) }) {
+					return about("connection", name, hinted{errors.New("no open connection has this name"), "'polylog connection list' shows the open ones", exitNotFound})
+				}
+				return nil
 			}, func(name string) error {
-				if err := c.ask(cmd.Context(), "DELETE", path(name), nil, nil); err != nil {
+				path := c.path("connections", name, "")
+				if node != 0 {
+					path = with(path, "node", strconv.FormatUint(node, 10))
+				}
+				if err := c.ask(cmd.Context(), "DELETE", path, nil, nil); err != nil {
 					return about("connection", name, err)
 				}
 				_, err := fmt.Fprintf(a.Out, "connection %s closed\n", name)
@@ -76,7 +88,8 @@ func (a *App) connectionClose() *cobra.Command {
 			})
 		},
 	}
-	a.managementFlags(cmd, &c)
+	cmd.Flags().Uint64Var(&node, "node", 0, "the connection's node, if several nodes have a connection of this name")
+	a.adminFlags(cmd, &c)
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }

@@ -107,7 +107,7 @@ func (a *App) consume(ctx context.Context, c *kafkaclient.Client, topic string, 
 	if err := within(ctx, c, &reading, at, o.exit); err != nil {
 		return err
 	}
-	out := bufio.NewWriterSize(a.Out, 64<<10)
+	out := bufio.NewWriterSize(a.recordOutput(o.format), 64<<10)
 	reading.Group, reading.Idle = o.group, out.Flush
 	var buf []byte
 	var count int64

@@ -107,22 +107,18 @@ func (a *App) definitionsImport() *cobra.Command {
 // if the server is RabbitMQ, which sends none.
 func (a *App) importDefinitions(ctx context.Context, c *adminClient, path string, all json.RawMessage) (*apitypes.ImportReport, error) {
 	var report *apitypes.ImportReport
-	shown := false
 	err := c.follow(ctx, "POST", path, all, func(line json.RawMessage) error {
 		var l apitypes.ImportLine
 		if err := json.Unmarshal(line, &l); err != nil {
 			return fmt.Errorf("%s does not respond like a Polylog server: %w", c.base, err)
 		}
-		if l.Report == nil && terminal(a.Err) {
-			fmt.Fprintf(a.Err, "\r%s: %d of %d\x1b[K", l.Kind, l.Done, l.Total)
-			shown = true
+		if l.Report == nil {
+			c.progress.show("%s: %d of %d", l.Kind, l.Done, l.Total)
 		}
 		report = l.Report
 		return nil
 	})
-	if shown {
-		fmt.Fprint(a.Err, "\r\x1b[K")
-	}
+	c.progress.clear()
 	return report, err
 }
 

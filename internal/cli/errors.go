@@ -81,6 +81,8 @@ func explain(err error) (message, hint string, code int) {
 			code = exitNotFound
 		}
 		return err.Error(), hints[answer.Code], code
+	case errors.Is(err, kafkaclient.ErrLoginRequired):
+		return err.Error(), "log in with --user name:password, " + userEnv + " or a profile", exitUnreachable
 	case distrusted(err) != "":
 		return err.Error(), distrusted(err), exitUnreachable
 	case errors.Is(err, kafkaclient.ErrUnreachable):

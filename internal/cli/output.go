@@ -46,10 +46,11 @@ func newTable(w io.Writer, columns ...string) *table {
 	return t
 }
 
+// row adds a row. It also escapes tabs and newlines, with which a name could forge cells and rows.
 func (t *table) row(cells ...any) {
 	texts := make([]string, len(cells))
 	for i, c := range cells {
-		if texts[i] = fmt.Sprint(c); texts[i] == "" {
+		if texts[i] = escape(fmt.Sprint(c), ""); texts[i] == "" {
 			texts[i] = "-"
 		}
 	}

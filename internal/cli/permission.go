@@ -120,7 +120,7 @@ func (a *App) permissionRules() *cobra.Command {
 func (a *App) permissionRule(verb, short, path, permission string) *cobra.Command {
 	var c adminClient
 	var topics, groups, ids []string
-	var prefixed, cluster bool
+	var prefixed, regex, cluster bool
 	var host string
 	cmd := &cobra.Command{
 		Use: verb + " USER OPERATION...", Short: short, Args: arguments(2, -1),
@@ -137,6 +137,8 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 						r := apitypes.Rule{Principal: words[0], Permission: permission, Operation: operation, Resource: resource, Name: name, Host: host}
 						if prefixed && resource != "cluster" {
 							r.Pattern = "prefixed"
+						} else if regex && resource != "cluster" {
+							r.Pattern = "regex"
 						}
 						rules = append(rules, r)
 					}
@@ -167,6 +169,8 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 	f.StringArrayVar(&ids, "transactional-id", nil, "a transactional id")
 	f.BoolVar(&cluster, "cluster", false, "the cluster")
 	f.BoolVar(&prefixed, "prefix", false, "treat the names as prefixes")
+	f.BoolVar(&regex, "regex", false, "treat the names as unanchored regular expressions")
+	cmd.MarkFlagsMutuallyExclusive("prefix", "regex")
 	f.StringVar(&host, "from", "*", "the IP address that the user must connect from")
 	return a.adminFlags(cmd, &c)
 }

@@ -137,7 +137,9 @@ func (p *production) run(ctx context.Context, c *kafkaclient.Client, topic strin
 		}
 	}
 	if terminal(p.app.Err) {
-		fmt.Fprintf(p.app.Err, "\r%s to %s, acknowledged\x1b[K\n", plural(int(p.sent), "record"), topic)
+		line := p.app.newProgress()
+		line.show("%s to %s, acknowledged", plural(int(p.sent), "record"), topic)
+		fmt.Fprintln(p.app.Err)
 	}
 	return nil
 }
@@ -278,5 +280,6 @@ func (p *production) progress(count int64) {
 	}
 	p.shown = now
 	rate := float64(p.bytes) / (1 << 20) / now.Sub(p.began).Seconds()
-	fmt.Fprintf(p.app.Err, "\r%d records, %.1f MiB, %.1f MiB/s\x1b[K", p.sent, float64(p.bytes)/(1<<20), rate)
+	line := p.app.newProgress()
+	line.show("%d records, %.1f MiB, %.1f MiB/s", p.sent, float64(p.bytes)/(1<<20), rate)
 }

@@ -27,13 +27,15 @@ type secured struct {
 	ca, cert, key string // PEM files, "" for none
 }
 
-// tlsFlags adds the TLS flags.
+// tlsFlags adds the TLS flags and --profile, which every command that connects to a server has.
 func (a *App) tlsFlags(cmd *cobra.Command, s *secured) {
 	f := cmd.Flags()
 	f.BoolVar(&s.on, "tls", a.env(tlsEnv, "") != "", "use TLS; also "+tlsEnv+"=1. The other --tls flags imply it")
 	f.StringVar(&s.ca, "tls-ca", a.env(tlsCAEnv, ""), "PEM file of the certificate authorities to trust instead of the system's; also "+tlsCAEnv)
 	f.StringVar(&s.cert, "tls-cert", a.env(tlsCertEnv, ""), "PEM file of the client certificate; also "+tlsCertEnv)
 	f.StringVar(&s.key, "tls-key", a.env(tlsKeyEnv, ""), "PEM file of the client certificate's key; also "+tlsKeyEnv)
+	f.String("profile", a.env(profileEnv, ""), "take addresses, login and TLS from this profile instead of the current one; also "+profileEnv)
+	completeFlag(cmd, "profile", a.completeProfiles)
 }
 
 // config loads the certificate files. It returns nil if TLS is off.

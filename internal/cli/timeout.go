@@ -67,14 +67,14 @@ type progress struct {
 // newProgress returns a progress line on stderr, if that is a terminal.
 func (a *App) newProgress() progress {
 	if terminal(a.Err) {
-		return progress{w: a.Err}
+		return progress{w: unescaped(a.Err)}
 	}
 	return progress{}
 }
 
 func (p *progress) show(format string, args ...any) {
 	if p.w != nil {
-		fmt.Fprintf(p.w, "\r"+format+"\x1b[K", args...)
+		fmt.Fprint(p.w, "\r"+escape(fmt.Sprintf(format, args...), "")+"\x1b[K")
 		p.shown = true
 	}
 }

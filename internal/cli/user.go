@@ -57,6 +57,7 @@ func (a *App) vhostCreate() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&t.Description, "description", "", "a description of the vhost")
+	cmd.Flags().StringVar(&t.QueueType, "queue-type", "", "the type of queues that are declared without one: classic, quorum or stream")
 	cmd.Flags().StringVar(&t.Tags, "tags", "", "tags, separated by commas")
 	return a.adminFlags(cmd, &c)
 }
@@ -71,9 +72,9 @@ func (a *App) vhostList() *cobra.Command {
 				return err
 			}
 			return a.show(tenants, func(w io.Writer, _ bool) error {
-				t := newTable(w, "NAME", "DESCRIPTION", "TAGS")
+				t := newTable(w, "NAME", "DESCRIPTION", "TAGS", "QUEUE-TYPE", "PROTECTED")
 				for _, v := range tenants {
-					t.row(v.Name, v.Description, v.Tags)
+					t.row(v.Name, v.Description, v.Tags, v.QueueType, yes("yes", v.Protected))
 				}
 				return t.flush()
 			})

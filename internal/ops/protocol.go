@@ -3,8 +3,9 @@ package ops
 import (
 	"cmp"
 	"context"
-	"time"
+	"strings"
 
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
@@ -18,36 +19,14 @@ type Protocol struct {
 // Clients gives access to one protocol's connections at this node. It is safe for concurrent use.
 type Clients interface {
 	// Connections returns the open connections. It may omit connections that have not reported
-	// their state by the time ctx ends.
-	Connections(ctx context.Context) []Connection
+	// their state by the time ctx ends. The caller fills in Protocol and Node, and an empty State.
+	Connections(ctx context.Context) []apitypes.Connection
 	// CountConnections returns the number of open connections. Unlike Connections, it does not
 	// wait for connections to report their state.
 	CountConnections() int
 	// CloseConnection closes the named connection, and reports whether it existed. The client
 	// receives the reason if the protocol can carry one.
 	CloseConnection(name, reason string) bool
-}
-
-// Connection describes an open connection of any protocol.
-type Connection struct {
-	Name    string // "client -> server"
-	Address string // the client's host:port
-	// Client is the best name that is known for the client, and Software is its library. Both
-	// may be empty.
-	Client, Software string
-	User             string // "" without a login
-	Since            time.Time
-	TLS              bool
-	// Blocked is set while the client's publishes wait for disk space or memory.
-	Blocked bool
-	// Deliveries is nil if the protocol does not tie deliveries to a connection.
-	Deliveries *Deliveries
-}
-
-// Deliveries counts the messages that were delivered on a connection.
-type Deliveries struct {
-	Unacknowledged int
-	Acknowledged   int64
 }
 
 // Timed is implemented by Clients whose protocol measures how long its requests take.
@@ -74,4 +53,37 @@ func AMQPClientName(c *amqp.ConnectionInfo) string {
 		}
 	}
 	return cmp.Or(c.User, c.Client)
+}
+
+// DescribeAMQPConnection converts the AMQP server's description of a connection. It leaves Node 0.
+func DescribeAMQPConnection(c *amqp.ConnectionInfo) apitypes.Connection {
+	out := apitypes.Connection{
+		Name: c.Name, Protocol: "amqp", Address: c.Client, User: c.User, Client: AMQPClientName(c), Software: amqpSoftware(c),
+		State: apitypes.ConnectionRunning, TLS: c.TLS != nil, Connected: c.Since.UnixMilli(), Vhost: c.Vhost, Channels: len(c.Channels),
+		Received: c.Traffic.Received, Sent: c.Traffic.Sent, Deliveries: new(apitypes.Deliveries),
+	}
+	if c.Blocked {
+		out.State = apitypes.ConnectionBlocked
+	}
+	if v, ok := c.Properties.Get("connection_name"); ok {
+		name, _ := v.Str()
+		out.GivenName = string(name)
+	}
+	for _, ch := range c.Channels {
+		out.Deliveries.Unacknowledged += ch.Unacked
+		out.Deliveries.Acknowledged += ch.Counts.Acknowledged
+	}
+	return out
+}
+
+// amqpSoftware returns the name and version of a client's library, "" if it has not sent them.
+func amqpSoftware(c *amqp.ConnectionInfo) string {
+	name, ok := c.Properties.Get("product")
+	if !ok {
+		return ""
+	}
+	product, _ := name.Str()
+	version, _ := c.Properties.Get("version")
+	number, _ := version.Str()
+	return strings.TrimSpace(string(product) + " " + string(number))
 }

@@ -2,9 +2,9 @@ package server
 
 import (
 	"context"
-	"strings"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -42,32 +42,12 @@ func (s *Server) AMQP() *amqp.Server {
 type amqpService struct{ *amqp.Server }
 
 // Connections implements ops.Clients.
-func (a amqpService) Connections(ctx context.Context) (all []ops.Connection) {
+func (a amqpService) Connections(ctx context.Context) (all []apitypes.Connection) {
 	for _, c := range a.Server.Connections(ctx) {
-		deliveries := new(ops.Deliveries)
-		for _, ch := range c.Channels {
-			deliveries.Unacknowledged += ch.Unacked
-			deliveries.Acknowledged += ch.Counts.Acknowledged
-		}
-		all = append(all, ops.Connection{
-			Name: c.Name, Address: c.Client, Client: ops.AMQPClientName(&c), Software: amqpSoftware(&c), User: c.User,
-			Since: c.Since, TLS: c.TLS != nil, Blocked: c.Blocked, Deliveries: deliveries,
-		})
+		all = append(all, ops.DescribeAMQPConnection(&c))
 	}
 	return all
 }
 
 // CountConnections implements ops.Clients.
 func (a amqpService) CountConnections() int { return int(a.Counts().Connections) }
-
-// amqpSoftware returns the name and version of a client's library, "" if it has not sent them.
-func amqpSoftware(c *amqp.ConnectionInfo) string {
-	name, ok := c.Properties.Get("product")
-	if !ok {
-		return ""
-	}
-	product, _ := name.Str()
-	version, _ := c.Properties.Get("version")
-	number, _ := version.Str()
-	return strings.TrimSpace(string(product) + " " + string(number))
-}

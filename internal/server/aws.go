@@ -1,6 +1,9 @@
 package server
 
 import (
+	"context"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
@@ -19,9 +22,26 @@ func awsProtocol() *protocol {
 }
 
 func startAWS(s *Server) (service, error) {
-	return aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Definitions: s.Broker(), LocalHosts: s.localHosts(), Clock: s.opts.Clock, Budget: s.Budget(), Services: []aws.Service{
+	return awsService{aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Definitions: s.Broker(), LocalHosts: s.localHosts(), Clock: s.opts.Clock, Budget: s.Budget(), Services: []aws.Service{
 		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
 		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
 		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
-	}}), nil
+	}})}, nil
 }
+
+// awsService adapts the server of the AWS APIs to ops.Clients.
+type awsService struct{ *aws.Server }
+
+// Connections implements ops.Clients.
+func (a awsService) Connections(context.Context) (all []apitypes.Connection) {
+	for _, c := range a.Server.Connections() {
+		all = append(all, apitypes.Connection{Name: c.Name, Address: c.Client, Connected: c.Since.UnixMilli(), TLS: c.TLS})
+	}
+	return all
+}
+
+// CountConnections implements ops.Clients.
+func (a awsService) CountConnections() int { return len(a.Server.Connections()) }
+
+// CloseConnection implements ops.Clients.
+func (a awsService) CloseConnection(name, _ string) bool { return a.Server.CloseConnection(name) }

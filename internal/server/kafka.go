@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -43,10 +44,11 @@ func startKafka(s *Server) (service, error) {
 type kafkaService struct{ *kafka.Server }
 
 // Connections implements ops.Clients.
-func (k kafkaService) Connections(context.Context) (all []ops.Connection) {
+func (k kafkaService) Connections(context.Context) (all []apitypes.Connection) {
 	for _, c := range k.Server.Connections() {
-		all = append(all, ops.Connection{
-			Name: c.Name, Address: c.Client, Client: cmp.Or(c.ClientID, c.Software), Software: c.Software, User: c.User, Since: c.Since, TLS: c.TLS,
+		all = append(all, apitypes.Connection{
+			Name: c.Name, Address: c.Client, Client: cmp.Or(c.ClientID, c.Software), Software: c.Software, User: c.User,
+			Connected: c.Since.UnixMilli(), TLS: c.TLS,
 		})
 	}
 	return all

@@ -64,6 +64,7 @@ func (s *Server) startProtocols() error {
 		s.services = append(s.services, runningService{service, p})
 		s.accept(p.name, service.Serve)
 	}
+	ops.ServeConnections(s)
 	return nil
 }
 

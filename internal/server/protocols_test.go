@@ -57,6 +57,7 @@ func TestConnectionsOfEveryProtocolAreListedAndClosed(t *testing.T) {
 	connect := map[string]func(string) func(){
 		"kafka": raw("\x00\x00\x00\x0d\x00\x12\x00\x00\x00\x00\x00\x01\x00\x03app"), // ApiVersions v0
 		"redis": raw("CLIENT SETNAME app\r\n"),
+		"aws":   raw("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"),
 		"amqp": func(string) func() {
 			conn, err := s.AMQP().Connect(t.Context(), &client.Login{Vhost: "/", User: "guest", Password: "guest"})
 			if err != nil {
@@ -71,7 +72,7 @@ func TestConnectionsOfEveryProtocolAreListedAndClosed(t *testing.T) {
 	for _, p := range s.Protocols() {
 		awaitEnd := connect[p.Name](p.Name)
 		open := p.Connections(t.Context())
-		if len(open) != 1 || p.CountConnections() != 1 || open[0].Client == "" || (open[0].Deliveries != nil) != (p.Name == "amqp") {
+		if len(open) != 1 || p.CountConnections() != 1 || (open[0].Client == "") != (p.Name == "aws") || (open[0].Deliveries != nil) != (p.Name == "amqp") {
 			t.Fatalf("%s counts %d connections and lists %+v", p.Name, p.CountConnections(), open)
 		}
 		if p.CloseConnection("unknown", "test") || !p.CloseConnection(open[0].Name, "test") {

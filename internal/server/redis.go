@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/redis"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -29,10 +29,11 @@ func startRedis(s *Server) (service, error) {
 type redisService struct{ *redis.Server }
 
 // Connections implements ops.Clients.
-func (r redisService) Connections(context.Context) (all []ops.Connection) {
+func (r redisService) Connections(context.Context) (all []apitypes.Connection) {
 	for _, c := range r.Server.Connections() {
-		all = append(all, ops.Connection{
-			Name: c.Name, Address: c.Client, Client: cmp.Or(c.ClientName, c.Software), Software: c.Software, User: c.User, Since: c.Since,
+		all = append(all, apitypes.Connection{
+			Name: c.Name, Address: c.Client, Client: cmp.Or(c.ClientName, c.Software), Software: c.Software, User: c.User,
+			Connected: c.Since.UnixMilli(), TLS: c.TLS,
 		})
 	}
 	return all

@@ -13,6 +13,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -87,8 +88,14 @@ func connectFirst(ctx context.Context, opts Options) (*Client, error) {
 		err = &connectionError{address: opts.Brokers[0], err: fmt.Errorf("no response within %s: the server is stalled, or this is not a Kafka port", opts.Timeout)}
 	}
 	if err != nil {
-		kafka.Close()
-		return nil, cmp.Or(ctx.Err(), translateAt(opts.Brokers[0], err))
+		defer kafka.Close()
+		if err = translateAt(opts.Brokers[0], err); opts.User == "" && errors.Is(err, io.EOF) {
+			// A server that needs a login answers ApiVersions, and closes the connection at any other request.
+			if _, failed := kafka.SeedBrokers()[0].Request(limited, kmsg.NewPtrApiVersionsRequest()); failed == nil {
+				err = fmt.Errorf("%s: %w", opts.Brokers[0], ErrLoginRequired)
+			}
+		}
+		return nil, cmp.Or(ctx.Err(), err)
 	}
 	admin := kadm.NewClient(kafka)
 	admin.SetTimeoutMillis(int32(opts.requestTimeout().Milliseconds()))

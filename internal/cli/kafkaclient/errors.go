@@ -19,6 +19,9 @@ import (
 // timed out, or the host name does not resolve.
 var ErrUnreachable = errors.New("cannot reach the server")
 
+// ErrLoginRequired means that the server speaks Kafka, but disconnects a client without a login.
+var ErrLoginRequired = errors.New("the server closes connections that have not logged in")
+
 // connectionError is a failure to get a response.
 type connectionError struct {
 	address    string // "" if unknown

@@ -211,6 +211,8 @@ type Tenant struct {
 	Description string `json:"description,omitempty" yaml:"description,omitempty"`
 	Tags        string `json:"tags,omitempty" yaml:"tags,omitempty"` // separated by commas
 	QueueType   string `json:"queueType,omitempty" yaml:"queueType,omitempty"`
+	// Protected is set while the tenant cannot be deleted. It is ignored in requests.
+	Protected bool `json:"protected,omitempty" yaml:"protected,omitempty"`
 }
 
 // NewUser describes a user to create or change.

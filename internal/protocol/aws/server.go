@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync"
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
@@ -42,6 +43,7 @@ type Server struct {
 	buffers  buffers
 	http     *http.Server
 	halt     context.CancelFunc // makes waiting operations respond
+	open     sync.Map           // net.Conn to ConnectionInfo
 }
 
 // New returns a server that does not listen yet. Besides the given services it offers STS
@@ -67,13 +69,17 @@ func New(opts Options) *Server {
 	protocols.SetUnencryptedHTTP2(true)
 	ctx, halt := context.WithCancel(context.Background())
 	s.halt = halt
+	admit := listen.Clients().Watch(s.log)
 	s.http = &http.Server{
 		Handler: listen.Recover(s, s.log), Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: streams},
 		ReadHeaderTimeout: headerTime, IdleTimeout: idleTime, MaxHeaderBytes: headerBytes,
 		ErrorLog:    slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ConnContext: listen.WithConn,
-		ConnState:   listen.Clients().Watch(s.log),
+		ConnState: func(nc net.Conn, state http.ConnState) {
+			admit(nc, state)
+			s.track(nc, state)
+		},
 	}
 	return s
 }

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"crypto/tls"
 	"strings"
 	"time"
 )
@@ -15,6 +16,7 @@ type ConnectionInfo struct {
 	// User is "" for a client that has not logged in.
 	User  string
 	Since time.Time
+	TLS   bool
 }
 
 func (a *about) info() ConnectionInfo {
@@ -29,7 +31,9 @@ func (a *about) info() ConnectionInfo {
 // Connections returns the open connections, in no order.
 func (s *Server) Connections() (all []ConnectionInfo) {
 	for _, c := range s.gate.Open() {
-		all = append(all, c.session.about.info())
+		info := c.session.about.info()
+		_, info.TLS = c.nc.(*tls.Conn)
+		all = append(all, info)
 	}
 	return all
 }

@@ -1,12 +1,7 @@
 package api
 
 import (
-	"time"
-
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 func accessKeyRoutes() []endpoint {
@@ -17,34 +12,10 @@ func accessKeyRoutes() []endpoint {
 	}
 }
 
-// listAccessKeys lists the access keys, without their secrets.
-func listAccessKeys(c *call) ([]apitypes.AccessKey, error) {
-	list := []apitypes.AccessKey{}
-	for _, k := range c.b.Metadata.AccessKeys() {
-		tenant := k.Tenant
-		if tenant == "" {
-			tenant = metadata.DefaultTenant
-		}
-		list = append(list, apitypes.AccessKey{ID: k.ID, User: k.User, Tenant: tenant, Created: time.UnixMilli(k.Created).UTC()})
-	}
-	return list, nil
-}
+func listAccessKeys(c *call) ([]apitypes.AccessKey, error) { return c.ops.AccessKeys() }
 
-// createAccessKey creates an access key. The response is the only place where its secret is
-// shown.
 func createAccessKey(c *call, n apitypes.NewAccessKey) (apitypes.NewAccessKey, error) {
-	if c.b.Metadata.AccessKey(n.ID) != nil {
-		return apitypes.NewAccessKey{}, wrong("there is an access key '%s' already: delete it first", n.ID)
-	}
-	c.concerns("access key of user '%s'", n.User)
-	key := access.AccessKey{ID: n.ID, User: n.User, Tenant: c.tenant, Created: time.Now().UnixMilli()}
-	return broker.AwaitValueContext(c.Context(), func(done func(apitypes.NewAccessKey, error)) {
-		c.node.CreateAccessKey(key, n.Secret, func(id, secret string, err error) {
-			done(apitypes.NewAccessKey{ID: id, User: n.User, Secret: secret}, err)
-		})
-	})
+	return c.ops.CreateAccessKey(c.Context(), c.ops.Tenant, n)
 }
 
-func deleteAccessKey(c *call) error {
-	return broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeleteAccessKey(c.name(), done) })
-}
+func deleteAccessKey(c *call) error { return c.ops.DeleteAccessKey(c.Context(), c.name()) }

@@ -14,10 +14,12 @@ func allRoutes() []endpoint {
 	return slices.Concat(
 		accessKeyRoutes(),
 		clusterRoutes(),
+		connectionRoutes(),
 		exchangeRoutes(),
 		healthRoutes(),
 		nodeRoutes(),
 		queueRoutes(),
+		quotaRoutes(),
 		ruleRoutes(),
 		scheduleRoutes(),
 		settingRoutes(),

@@ -35,7 +35,7 @@ func whileStarting(n ops.Node, next http.Handler) http.Handler {
 		}
 		answer := apitypes.Cluster{Why: n.WaitsFor(), Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{}}
 		if n.Broker() != nil {
-			answer = describeCluster(n)
+			answer = ops.DescribeCluster(n)
 			if answer.Why == "" {
 				answer.Why = "this node is catching up"
 			}

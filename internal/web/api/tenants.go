@@ -1,8 +1,6 @@
 package api
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -16,39 +14,20 @@ func tenantRoutes() []endpoint {
 	}
 }
 
-func listTenants(c *call) ([]apitypes.Tenant, error) {
-	return broker.AwaitValueContext(c.Context(), func(done func([]apitypes.Tenant, error)) {
-		c.b.Metadata.DescribeTenants(func(names []string, infos []metadata.TenantInfo) {
-			list := []apitypes.Tenant{}
-			for i, name := range names {
-				list = append(list, apitypes.Tenant{Name: name, Description: infos[i].Description, Tags: infos[i].Tags, QueueType: infos[i].QueueType})
-			}
-			done(list, nil)
-		})
-	})
-}
+func listTenants(c *call) ([]apitypes.Tenant, error) { return c.ops.Vhosts(c.Context()) }
 
 func putTenant(c *call, t apitypes.Tenant) (apitypes.Tenant, error) {
 	if t.Name != "" && t.Name != c.name() {
 		return apitypes.Tenant{}, wrong("the body names another tenant, '%s'", t.Name)
 	}
-	t.Name = c.name()
-	info := metadata.TenantInfo{Description: t.Description, Tags: t.Tags, QueueType: t.QueueType}
-	created, err := broker.AwaitValueContext(c.Context(), func(done func(bool, error)) { c.b.Metadata.CreateTenant(t.Name, info, done) })
+	t.Name, t.Protected = c.name(), c.node.Broker().Metadata.TenantProtected(c.name())
+	created, err := c.ops.PutVhost(c.Context(), t)
 	c.existed = !created
 	return t, err
 }
 
-func deleteTenant(c *call) error {
-	err := broker.AwaitContext(c.Context(), func(done func(error)) { c.b.DeleteTenant(c.name(), done) })
-	if s := c.node.AMQP(); err == nil && s != nil {
-		s.EndVhost(c.name())
-	}
-	return err
-}
+func deleteTenant(c *call) error { return c.ops.DeleteVhost(c.Context(), c.name()) }
 
 func protectTenant(protected bool) func(*call) error {
-	return func(c *call) error {
-		return broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.ProtectTenant(c.name(), protected, done) })
-	}
+	return func(c *call) error { return c.ops.ProtectVhost(c.Context(), c.name(), protected) }
 }

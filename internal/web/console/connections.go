@@ -2,13 +2,15 @@ package console
 
 import (
 	"cmp"
-	"context"
+	"math"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 // connectionsTime bounds how long a page waits for connections to report their state.
@@ -21,30 +23,30 @@ type connectionRow struct {
 	Holds                                           int // unacknowledged messages; -1 if the protocol has none
 	Since                                           time.Time
 	TLS                                             bool
-	clients                                         ops.Clients
+	Node                                            uint64
 }
 
 type connectionsPage struct {
 	Headline, Rest string
 	table[*connectionRow]
 	Ports []port
-}
-
-// openConnections returns the connections of all protocols that the user may see. Users without
-// the monitoring or administrator tag see only their own.
-func (q *request) openConnections() (all []*connectionRow) {
-	ctx, cancel := context.WithTimeout(q.Context(), connectionsTime)
-	defer cancel()
-	for _, p := range q.c.node.Protocols() {
-		for _, c := range p.Connections(ctx) {
-			all = append(all, newConnectionRow(p, &c))
-		}
-	}
-	return slices.DeleteFunc(all, func(r *connectionRow) bool { return !q.sees && r.User != q.who.Name })
+	// Cluster is set if there are several nodes.
+	Cluster bool
 }
 
 func connections(q *request) (*view, error) {
-	p, all := &connectionsPage{}, q.openConnections()
+	list, err := q.ops.Connections(q.Context())
+	if err != nil {
+		return nil, err
+	}
+	p, titles := &connectionsPage{Cluster: len(q.b.Nodes()) > 1}, map[string]string{}
+	for _, protocol := range q.c.node.Protocols() {
+		titles[protocol.Name] = protocol.Title
+	}
+	var all []*connectionRow
+	for i := range list {
+		all = append(all, newConnectionRow(&list[i], cmp.Or(titles[list[i].Protocol], list[i].Protocol)))
+	}
 	for _, l := range q.c.node.Listening() {
 		p.Ports = append(p.Ports, portOf(l))
 	}
@@ -67,18 +69,18 @@ func connections(q *request) (*view, error) {
 	return &view{page: "connections", Title: "Connections", Data: p}, nil
 }
 
-func newConnectionRow(p ops.Protocol, c *ops.Connection) *connectionRow {
+func newConnectionRow(c *apitypes.Connection, protocol string) *connectionRow {
 	r := &connectionRow{
-		Name: c.Name, Client: cmp.Or(c.Client, "no name"), Protocol: p.Title, Address: hostOf(c.Address), User: c.User, Software: c.Software,
-		Holds: -1, Since: c.Since, TLS: c.TLS, Verdict: status{Word: "Running", rank: 2}, clients: p.Clients,
+		Name: c.Name, Client: cmp.Or(c.Client, "no name"), Protocol: protocol, Address: hostOf(c.Address), User: c.User, Software: c.Software,
+		Holds: -1, Since: time.UnixMilli(c.Connected), TLS: c.TLS, Verdict: status{Word: "Running", rank: 2}, Node: c.Node,
 	}
 	if c.Deliveries != nil {
 		r.Holds = c.Deliveries.Unacknowledged
 	}
 	switch {
-	case c.Blocked:
+	case c.State == apitypes.ConnectionBlocked:
 		r.Verdict = status{"warn", "Blocked", "it is publishing while the server is low on disk space or memory", 0}
-	case r.Holds > 0 && c.Deliveries.Acknowledged == 0 && time.Since(c.Since) > holdTime:
+	case r.Holds > 0 && c.Deliveries.Acknowledged == 0 && time.Since(r.Since) > holdTime:
 		r.Verdict = status{"warn", "Never acks", "", 1}
 	}
 	return r
@@ -106,13 +108,18 @@ func (p *connectionsPage) say(all []*connectionRow) {
 
 // closeConnection ends a connection that the user may see.
 func closeConnection(q *request) (*view, error) {
-	name := q.FormValue("connection")
-	for _, c := range q.openConnections() {
-		if c.Name == name && c.clients.CloseConnection(name, "closed in the console") {
-			return q.done("connections", nil, "The connection of %s was closed.", c.Client)
-		}
+	node, err := q.number("node", 0, 1, math.MaxInt32)
+	if err != nil {
+		return nil, err
 	}
-	return q.done("connections", nil, "The connection is already closed.")
+	c, err := q.ops.CloseConnection(q.Context(), q.FormValue("connection"), uint64(node), "closed in the console")
+	switch {
+	case err == nil:
+		return q.done("connections", nil, "The connection of %s was closed.", cmp.Or(c.Client, c.Address))
+	case ops.KindOf(err) == ops.NotFound:
+		return q.done("connections", nil, "The connection is already closed.")
+	}
+	return nil, err
 }
 
 // closing returns the texts of the dialog that confirms closing the connection.
@@ -121,5 +128,5 @@ func (r *connectionRow) closing() map[string]string {
 	if r.Holds > 0 {
 		holds = "The " + count(r.Holds, "message") + " that it holds will be requeued."
 	}
-	return map[string]string{"connection": r.Name, "title": "Close the connection of " + r.Client + "?", "holds": holds}
+	return map[string]string{"connection": r.Name, "node": strconv.FormatUint(r.Node, 10), "title": "Close the connection of " + r.Client + "?", "holds": holds}
 }

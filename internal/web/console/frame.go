@@ -8,7 +8,6 @@ import (
 	"html/template"
 	"io/fs"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -252,6 +251,17 @@ func (q *request) fail(err error) {
 	q.show(status, &view{page: "problem", Title: "Request failed", Data: problem{capital(err.Error()) + ".", back}})
 }
 
+// administration lists the pages that only administrators see.
+var administration = []link{
+	{Href: "policies", Name: "Policies", Rare: true},
+	{Href: "users", Name: "Users", Rare: true},
+	{Href: "acls", Name: "ACLs", Rare: true},
+	{Href: "credentials", Name: "Keys and tokens", Rare: true},
+	{Href: "quotas", Name: "Quotas", Rare: true},
+	{Href: "vhosts", Name: "Vhosts", Rare: true},
+	{Href: "cluster", Name: "Cluster", Rare: true},
+}
+
 // navigation lists the pages, with a count on those that need attention.
 func (q *request) navigation(page string) []link {
 	dead, behind := q.c.history.needing(q)
@@ -263,11 +273,12 @@ func (q *request) navigation(page string) []link {
 		{Href: "queues", Name: "Queues"},
 		{Href: "topics", Name: "Topics", Rare: true},
 		{Href: "exchanges", Name: "Exchanges", Rare: true},
-		{Href: "policies", Name: "Policies", Rare: true},
 		{Href: "connections", Name: "Connections", Rare: true},
-		{Href: "users", Name: "Users", Rare: true},
-		{Href: "node", Name: "This node", Rare: true},
 	}
+	if q.all {
+		all = append(all, administration...)
+	}
+	all = append(all, link{Href: "node", Name: "This node", Rare: true})
 	under := map[string]string{"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "places": "messages", "exchange": "exchanges"}
 	if over, ok := under[page]; ok {
 		page = over
@@ -275,9 +286,6 @@ func (q *request) navigation(page string) []link {
 	for i := range all {
 		all[i].Here = all[i].Href == page
 		all[i].Href = q.link(all[i].Href)
-	}
-	if !q.all {
-		all = slices.DeleteFunc(all, func(l link) bool { return l.Name == "Users" || l.Name == "Policies" })
 	}
 	return all
 }

@@ -102,6 +102,30 @@ var routes = []pageRoute{
 	{pattern: "POST /delete-user", need: administrator, handle: deleteUser},
 	{pattern: "POST /permit", need: administrator, handle: permit},
 
+	{pattern: "GET /acls", need: administrator, handle: acls, live: true},
+	{pattern: "POST /put-acl", need: administrator, handle: putACL},
+	{pattern: "POST /delete-acl", need: administrator, handle: deleteACL},
+
+	{pattern: "GET /credentials", need: administrator, handle: credentials, live: true},
+	{pattern: "POST /new-access-key", need: administrator, handle: newAccessKey},
+	{pattern: "POST /delete-access-key", need: administrator, handle: deleteAccessKey},
+	{pattern: "POST /new-token", need: administrator, handle: newToken},
+	{pattern: "POST /delete-token", need: administrator, handle: deleteToken},
+
+	{pattern: "GET /quotas", need: administrator, handle: quotas, live: true},
+	{pattern: "POST /put-quota", need: administrator, handle: putQuota},
+	{pattern: "POST /delete-quota", need: administrator, handle: deleteQuota},
+
+	{pattern: "GET /vhosts", need: administrator, handle: vhosts, live: true},
+	{pattern: "POST /put-vhost", need: administrator, handle: putVhost},
+	{pattern: "POST /protect-vhost", need: administrator, handle: protectVhost},
+	{pattern: "POST /delete-vhost", need: administrator, handle: deleteVhost},
+
+	{pattern: "GET /cluster", need: administrator, handle: clusterView, live: true},
+	{pattern: "POST /invite-node", need: administrator, handle: inviteNode},
+	{pattern: "POST /drain-node", need: administrator, handle: drainNode},
+	{pattern: "POST /finish-upgrade", need: administrator, handle: finishUpgrade},
+
 	{pattern: "GET /node", need: user, handle: nodeView, live: true},
 	{pattern: "GET /connections", need: user, handle: connections, live: true},
 	{pattern: "POST /close", need: user, handle: closeConnection},

@@ -2,10 +2,10 @@ package console
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -13,12 +13,9 @@ import (
 type userRow struct {
 	Name        string
 	Tags        string
-	Permissions []permissionRow
+	Permissions []apitypes.Permission
 	Rules       []string // Kafka ACLs, which apply to the default vhost
 }
-
-// permissionRow is a user's permission in one vhost.
-type permissionRow struct{ Vhost, Configure, Write, Read string }
 
 type usersPage struct {
 	table[*userRow]
@@ -27,13 +24,13 @@ type usersPage struct {
 
 func users(q *request) (*view, error) {
 	p := &usersPage{Guest: q.b.Metadata.Authenticate(access.GuestName, access.GuestName, true)}
+	list, err := q.ops.Users()
+	if err != nil {
+		return nil, err
+	}
 	var all []*userRow
-	for _, u := range q.b.Metadata.Users() {
-		r := &userRow{Name: u.Name, Tags: strings.Join(u.Tags, ", ")}
-		for i := range u.Permissions {
-			x := &u.Permissions[i]
-			r.Permissions = append(r.Permissions, permissionRow{cmp.Or(x.Tenant, metadata.DefaultTenant), x.Configure.String(), x.Write.String(), x.Read.String()})
-		}
+	for _, u := range list {
+		r := &userRow{Name: u.Name, Tags: strings.Join(u.Tags, ", "), Permissions: u.Permissions}
 		for _, rule := range q.b.Metadata.RulesOf(u.Name) {
 			r.Rules = append(r.Rules, rule.String())
 		}
@@ -49,26 +46,28 @@ func users(q *request) (*view, error) {
 // putUser creates a user, or changes an existing user's tags. An empty password keeps the
 // existing user's password.
 func putUser(q *request) (*view, error) {
-	spec := &metadata.UserSpec{Name: strings.TrimSpace(q.PostFormValue("user")), Password: q.PostFormValue("password")}
-	spec.KeepPassword = spec.Password == ""
+	name, n := strings.TrimSpace(q.PostFormValue("user")), apitypes.NewUser{}
+	if q.PostFormValue("shown") == name { // an empty field removes the tags only if the form showed them
+		n.Tags = []string{}
+	}
 	for tag := range strings.SplitSeq(q.PostFormValue("tags"), ",") {
 		if tag = strings.TrimSpace(tag); tag != "" {
-			spec.Tags = append(spec.Tags, tag)
+			n.Tags = append(n.Tags, tag)
 		}
 	}
-	// An empty field removes the tags only if the form showed this user's tags.
-	spec.KeepTags = len(spec.Tags) == 0 && q.PostFormValue("shown") != spec.Name
-	if spec.KeepPassword && q.b.Metadata.User(spec.Name) == nil {
+	if password := q.PostFormValue("password"); password != "" {
+		n.Password = &password
+	} else if q.b.Metadata.User(name) == nil {
 		return nil, wrong("a new user needs a password")
 	}
-	created, err := await(q, func(done func(bool, error)) { q.b.Metadata.PutUser(spec, done) })
+	created, err := q.ops.PutUser(q.Context(), name, n)
 	if err != nil {
 		return nil, err
 	}
 	if !created {
-		return q.done("users", nil, "The user %s was changed.", spec.Name)
+		return q.done("users", nil, "The user %s was changed.", name)
 	}
-	return q.done("users", nil, "The user %s was created. It has no access until you add permissions.", spec.Name)
+	return q.done("users", nil, "The user %s was created. It has no access until you add permissions.", name)
 }
 
 func deleteUser(q *request) (*view, error) {
@@ -76,11 +75,8 @@ func deleteUser(q *request) (*view, error) {
 	if name == q.who.Name {
 		return nil, wrong("you are logged in as %s", name)
 	}
-	if err := wait(q, func(done func(error)) { q.b.Metadata.DeleteUser(name, done) }); err != nil {
+	if err := q.ops.DeleteUser(q.Context(), name); err != nil {
 		return nil, err
-	}
-	if s := q.c.node.AMQP(); s != nil {
-		s.EndUser(name)
 	}
 	return q.done("users", nil, "The user %s was deleted, and its connections were closed.", name)
 }
@@ -88,14 +84,13 @@ func deleteUser(q *request) (*view, error) {
 // permit sets a user's permission in a vhost. Three empty patterns remove it.
 func permit(q *request) (*view, error) {
 	name, vhost := q.PostFormValue("user"), q.PostFormValue("in")
-	patterns := []string{q.PostFormValue("configure"), q.PostFormValue("write"), q.PostFormValue("read")}
-	err := wait(q, func(done func(error)) {
-		if slices.Equal(patterns, []string{"", "", ""}) {
-			q.b.Metadata.ClearPermission(name, vhost, done)
-			return
-		}
-		q.b.Metadata.SetPermission(name, vhost, patterns[0], patterns[1], patterns[2], done)
-	})
+	p := apitypes.Permission{Tenant: vhost, Configure: q.PostFormValue("configure"), Write: q.PostFormValue("write"), Read: q.PostFormValue("read")}
+	var err error
+	if p.Configure+p.Write+p.Read == "" {
+		err = q.ops.ClearPermission(q.Context(), name, vhost)
+	} else {
+		err = q.ops.SetPermission(q.Context(), name, p)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -106,8 +101,8 @@ func permit(q *request) (*view, error) {
 // permission.
 func permissionFields(user string, p any) map[string]string {
 	f := map[string]string{"user": user, "in": metadata.DefaultTenant, "configure": "", "write": "", "read": ""}
-	if r, ok := p.(permissionRow); ok {
-		f["in"], f["configure"], f["write"], f["read"] = r.Vhost, r.Configure, r.Write, r.Read
+	if r, ok := p.(apitypes.Permission); ok {
+		f["in"], f["configure"], f["write"], f["read"] = r.Tenant, r.Configure, r.Write, r.Read
 	}
 	return f
 }

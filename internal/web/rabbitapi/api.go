@@ -13,6 +13,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -210,9 +211,12 @@ var routes = []apiRoute{
 
 // request is an authorized request.
 type request struct {
-	w          http.ResponseWriter
-	r          *http.Request
-	broker     *broker.Broker // may be nil with needNothing
+	w      http.ResponseWriter
+	r      *http.Request
+	broker *broker.Broker // may be nil with needNothing
+	// request.ops acts for the user in the default vhost. It is nil with needNothing, and in
+	// forwarded requests.
+	ops        *ops.Operator
 	user, host string
 	admin      bool
 	sees       bool // the user sees all vhosts, even without access to them
@@ -250,6 +254,10 @@ func (a *api) guard(apiRoute *apiRoute, w http.ResponseWriter, r *http.Request) 
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 	q := &request{w: w, r: r, broker: b, user: who.Name, host: who.Host, admin: u.HasTag(access.AdministratorTag)}
+	if q.ops, err = ops.NewOperator(a.node, who, ""); err != nil {
+		q.refused(err)
+		return
+	}
 	q.sees = q.admin || apiRoute.need == needUserOrMonitor && slices.ContainsFunc(tags[needMonitoring], u.HasTag)
 	if vhost := r.PathValue("vhost"); vhost != "" && apiRoute.need <= needPolicymaker && b.Metadata.Tenant(vhost) && !q.maySee(vhost) {
 		fail(w, http.StatusUnauthorized, "not_authorised", "User not authorised to access virtual host")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
@@ -123,7 +124,7 @@ func (a *api) deleteUsers(q *request) {
 			fail(q.w, http.StatusBadRequest, "bad_request", "no_such_user: "+name)
 			return
 		}
-		if err := a.dropUser(q.broker, name); err != nil {
+		if err := q.ops.DeleteUser(q.r.Context(), name); err != nil {
 			q.refused(err)
 			return
 		}
@@ -175,22 +176,11 @@ func (a *api) deleteUser(q *request) {
 	if q.theUser() == nil {
 		return
 	}
-	if err := a.dropUser(q.broker, q.r.PathValue("user")); err != nil {
+	if err := q.ops.DeleteUser(q.r.Context(), q.r.PathValue("user")); err != nil {
 		q.refused(err)
 		return
 	}
 	q.done(false)
-}
-
-// dropUser deletes a user and closes the user's connections.
-func (a *api) dropUser(b *broker.Broker, name string) error {
-	if err := broker.Await(func(done func(error)) { b.Metadata.DeleteUser(name, done) }); err != nil {
-		return err
-	}
-	if s := a.node.AMQP(); s != nil {
-		s.EndUser(name)
-	}
-	return nil
 }
 
 // permissionInfo is a user's permission in one vhost.
@@ -294,7 +284,12 @@ func (q *request) both() (user, vhost string, ok bool) {
 
 // settled runs a change, waits for it, and writes the response.
 func (q *request) settled(created bool, start func(done func(error))) {
-	if err := broker.Await(start); err != nil {
+	q.changed(created, broker.Await(start))
+}
+
+// changed writes the response to a change that has ended with err.
+func (q *request) changed(created bool, err error) {
+	if err != nil {
 		q.refused(err)
 		return
 	}
@@ -311,9 +306,8 @@ func (a *api) putPermission(q *request) {
 		return
 	}
 	created := !slices.ContainsFunc(q.broker.Metadata.User(user).Permissions, func(p access.Permission) bool { return tenantName(p.Tenant) == vhost })
-	q.settled(created, func(done func(error)) {
-		q.broker.Metadata.SetPermission(user, vhost, *body.Configure, *body.Write, *body.Read, done)
-	})
+	p := apitypes.Permission{Tenant: vhost, Configure: *body.Configure, Write: *body.Write, Read: *body.Read}
+	q.changed(created, q.ops.SetPermission(q.r.Context(), user, p))
 }
 
 func (a *api) deletePermission(q *request) {
@@ -322,7 +316,7 @@ func (a *api) deletePermission(q *request) {
 		q.notFound()
 		return
 	}
-	q.settled(false, func(done func(error)) { q.broker.Metadata.ClearPermission(user, vhost, done) })
+	q.changed(false, q.ops.ClearPermission(q.r.Context(), user, vhost))
 }
 
 // topicPermissionInfo limits the routing keys of a user at a topic exchange.

@@ -160,7 +160,7 @@ func (a *api) deleteVhost(q *request) {
 		q.notFound()
 		return
 	}
-	err := broker.Await(func(done func(error)) { q.broker.DeleteTenant(name, done) })
+	err := q.ops.DeleteVhost(q.r.Context(), name)
 	switch {
 	case errors.Is(err, broker.ErrProtected):
 		fail(q.w, http.StatusPreconditionFailed, "precondition_failed", "Refusing to delete virtual host '"+name+"' because it is protected from deletion")
@@ -168,9 +168,6 @@ func (a *api) deleteVhost(q *request) {
 	case err != nil:
 		q.refused(err)
 		return
-	}
-	if s := a.node.AMQP(); s != nil {
-		s.EndVhost(name)
 	}
 	q.w.WriteHeader(http.StatusNoContent)
 }
@@ -182,7 +179,7 @@ func (a *api) exposeVhost(q *request) { q.protect(false) }
 // protect sets the deletion protection of the path's vhost.
 func (q *request) protect(protected bool) {
 	if _, ok := q.tenants(); ok {
-		q.settled(false, func(done func(error)) { q.broker.Metadata.ProtectTenant(q.r.PathValue("vhost"), protected, done) })
+		q.changed(false, q.ops.ProtectVhost(q.r.Context(), q.r.PathValue("vhost"), protected))
 	}
 }
 

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func TestEscapingWriter(t *testing.T) {
+	const text, want = "a\x1b[2J\r\u009b\x9bé世\x7f\t\n", `a\u001b[2J\u000d\u009b\x9bé世\u007f` + "\t\n"
+	for split := range len(text) {
+		var out strings.Builder
+		w := &escapingWriter{raw: &out}
+		for _, part := range []string{text[:split], text[split:]} {
+			if n, err := w.Write([]byte(part)); n != len(part) || err != nil {
+				t.Fatal(n, err)
+			}
+		}
+		if out.String() != want {
+			t.Errorf("split at %d: got %q, want %q", split, out.String(), want)
+		}
+	}
+}
+
+func TestEscapedJSONKeepsItsMeaning(t *testing.T) {
+	const name = "\\\u009b\x7f\x1b"
+	var out strings.Builder
+	if err := json.NewEncoder(&escapingWriter{raw: &out}).Encode(name); err != nil {
+		t.Fatal(err)
+	}
+	var got string
+	if err := json.Unmarshal([]byte(out.String()), &got); err != nil || got != name || strings.ContainsAny(out.String(), "\u009b\x7f\x1b") {
+		t.Errorf("%q decodes to %q: %v", out.String(), got, err)
+	}
+}
+
+func TestErrorsAreEscaped(t *testing.T) {
+	var errs strings.Builder
+	(&App{Out: &errs, Err: &errs}).Run(t.Context(), []string{"\x1b]0;title\a"})
+	if !strings.Contains(errs.String(), `\u001b]0;title\u0007`) {
+		t.Errorf("got %q", errs.String())
+	}
+}

@@ -1,0 +1,150 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// The services that nodes call on each other, from feature level 2 on.
+const (
+	serviceConnections     = "ops.connections"      // answered with []apitypes.Connection as JSON
+	serviceCloseConnection = "ops.close-connection" // takes a closeRequest as JSON; answered if the connection existed
+)
+
+// connectionReportTime is how long the connections of a node may take to report their state.
+// The other nodes get twice as long to answer.
+const connectionReportTime = time.Second
+
+// closeRequest asks a node to close one of its connections.
+type closeRequest struct{ Protocol, Name, Reason string }
+
+// ServeConnections lets the other nodes of the cluster list and close this node's connections.
+func ServeConnections(n Node) {
+	n.Calls().Handle(serviceConnections, func([]byte) []byte {
+		text, _ := json.Marshal(localConnections(context.Background(), n)) // plain structs always encode
+		return text
+	})
+	n.Calls().Handle(serviceCloseConnection, func(text []byte) []byte {
+		var r closeRequest
+		if json.Unmarshal(text, &r) != nil || !r.perform(n) {
+			return nil
+		}
+		return []byte{1}
+	})
+}
+
+// perform closes the connection, and reports whether it existed.
+func (r closeRequest) perform(n Node) bool {
+	return slices.ContainsFunc(n.Protocols(), func(p Protocol) bool { return p.Name == r.Protocol && p.CloseConnection(r.Name, r.Reason) })
+}
+
+func localConnections(ctx context.Context, n Node) (all []apitypes.Connection) {
+	ctx, cancel := context.WithTimeout(ctx, connectionReportTime)
+	defer cancel()
+	for _, p := range n.Protocols() {
+		for _, c := range p.Connections(ctx) {
+			c.Protocol, c.Node, c.State = p.Name, uint64(n.Broker().NodeID()), cmp.Or(c.State, apitypes.ConnectionRunning)
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// remoteConnections returns the connections of the other nodes that answer.
+func (o *Operator) remoteConnections(ctx context.Context) (all []apitypes.Connection) {
+	ctx, cancel := context.WithTimeout(ctx, 2*connectionReportTime)
+	defer cancel()
+	if o.broker.FeatureLevel() < member.Level2 {
+		return o.remoteAMQPConnections(ctx)
+	}
+	for _, text := range o.node.Calls().AskAll(ctx, serviceConnections, nil) {
+		var theirs []apitypes.Connection
+		if err := json.Unmarshal(text, &theirs); err != nil {
+			o.node.Logger().Warn("reading the connections of another node", "error", err)
+		}
+		all = append(all, theirs...)
+	}
+	return all
+}
+
+// remoteAMQPConnections is remoteConnections during an upgrade: nodes of feature level 1 report
+// only their AMQP connections.
+func (o *Operator) remoteAMQPConnections(ctx context.Context) (all []apitypes.Connection) {
+	s, others := o.node.AMQP(), map[string]record.NodeID{}
+	for _, n := range o.broker.Nodes() {
+		if n.ID != o.broker.NodeID() {
+			others[amqp.NameOfNode(n.ID)] = n.ID
+		}
+	}
+	if s == nil || len(others) == 0 {
+		return nil
+	}
+	for _, info := range s.ClusterConnections(ctx) {
+		if id, ok := others[info.Node]; ok {
+			c := DescribeAMQPConnection(&info)
+			c.Node = uint64(id)
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// Connections returns the connections of all protocols at all nodes that answer, sorted by name.
+// Administrators and users with the tag monitoring see all connections. Users with the tag
+// management or policymaker see their own.
+func (o *Operator) Connections(ctx context.Context) ([]apitypes.Connection, error) {
+	tagged := func(tags ...string) bool {
+		u := o.broker.Metadata.User(o.Who.Name)
+		return u != nil && slices.ContainsFunc(tags, u.HasTag)
+	}
+	seesAll := o.RequireAdministrator() == nil || tagged("monitoring")
+	if !seesAll && !tagged("management", "policymaker") {
+		return nil, Errorf(Denied, "user '%s' has none of the tags %s, monitoring, policymaker and management", o.Who.Name, access.AdministratorTag)
+	}
+	all := append([]apitypes.Connection{}, localConnections(ctx, o.node)...)
+	all = append(all, o.remoteConnections(ctx)...)
+	all = slices.DeleteFunc(all, func(c apitypes.Connection) bool { return !seesAll && c.User != o.Who.Name })
+	slices.SortFunc(all, func(a, b apitypes.Connection) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Node, b.Node))
+	})
+	return all, nil
+}
+
+// CloseConnection closes a connection that Connections returns, and returns its description. An
+// AMQP client receives the reason. Names are unique only within a node, so node selects one; it
+// may be 0 if only one node has the name.
+func (o *Operator) CloseConnection(ctx context.Context, name string, node uint64, reason string) (apitypes.Connection, error) {
+	all, err := o.Connections(ctx)
+	if err != nil {
+		return apitypes.Connection{}, err
+	}
+	found := slices.DeleteFunc(all, func(c apitypes.Connection) bool { return c.Name != name || node != 0 && c.Node != node })
+	if len(found) == 0 {
+		return apitypes.Connection{}, Errorf(NotFound, "no open connection has this name")
+	}
+	c := found[0]
+	if other := found[len(found)-1].Node; other != c.Node {
+		return c, Errorf(Conflict, "nodes %d and %d both have a connection of this name: say which node is meant", c.Node, other)
+	}
+	setAuditTarget(ctx, "connection '%s' at node %d", name, c.Node)
+	r, closed := closeRequest{c.Protocol, name, reason}, false
+	if c.Node == uint64(o.broker.NodeID()) || o.broker.FeatureLevel() < member.Level2 {
+		closed = r.perform(o.node) // the AMQP server passes an unknown name on to the other nodes
+	} else {
+		text, _ := json.Marshal(r) // strings always encode
+		closed = len(o.node.Calls().Ask(ctx, record.NodeID(c.Node), serviceCloseConnection, text)) > 0
+	}
+	if !closed {
+		return c, Errorf(Unavailable, "the connection has ended meanwhile, or node %d does not answer: list the connections again", c.Node)
+	}
+	return c, nil
+}

@@ -1,0 +1,96 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/security/audit"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// Users returns all users with their permissions, sorted by name. It needs an administrator, as
+// do all operations on users, ACLs, credentials, quotas, vhosts and the cluster.
+func (o *Operator) Users() ([]apitypes.User, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return nil, err
+	}
+	list := []apitypes.User{}
+	for _, u := range o.broker.Metadata.Users() {
+		out := apitypes.User{
+			Name: u.Name, Tags: append([]string{}, u.Tags...), Permissions: []apitypes.Permission{},
+			Login: loginOf(u), Rules: len(o.broker.Metadata.RulesOf(u.Name)),
+		}
+		for i := range u.Permissions {
+			p := &u.Permissions[i]
+			out.Permissions = append(out.Permissions, apitypes.Permission{
+				Tenant: cmp.Or(p.Tenant, metadata.DefaultTenant), Configure: p.Configure.String(), Write: p.Write.String(), Read: p.Read.String(),
+			})
+		}
+		list = append(list, out)
+	}
+	return list, nil
+}
+
+// loginOf returns which mechanisms can check the user's password.
+func loginOf(u *access.User) string {
+	switch {
+	case len(u.Verifiers) > 0:
+		return apitypes.LoginAny
+	case len(u.Hash) > 0:
+		return apitypes.LoginNoScram
+	}
+	return apitypes.LoginNone
+}
+
+// PutUser creates a user, or changes a user's password and tags.
+func (o *Operator) PutUser(ctx context.Context, name string, n apitypes.NewUser) (created bool, err error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return false, err
+	}
+	spec := &metadata.UserSpec{Name: name, KeepPassword: n.Password == nil, Tags: n.Tags, KeepTags: n.Tags == nil}
+	if n.Password != nil {
+		if spec.Password = *n.Password; spec.Password == "" {
+			return false, Errorf(Invalid, "the password is empty")
+		}
+	}
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutUser(spec, done) })
+}
+
+// DeleteUser deletes a user with its permissions, ACLs and credentials. The user's AMQP
+// connections are closed at once, and its other connections at their next request.
+func (o *Operator) DeleteUser(ctx context.Context, name string) error {
+	err := o.administer(ctx, func(done func(error)) { o.broker.Metadata.DeleteUser(name, done) })
+	if s := o.node.AMQP(); err == nil && s != nil {
+		s.EndUser(name)
+	}
+	return err
+}
+
+// SetPermission replaces a user's permission in the vhost p.Tenant.
+func (o *Operator) SetPermission(ctx context.Context, user string, p apitypes.Permission) error {
+	return o.administer(ctx, func(done func(error)) {
+		o.broker.Metadata.SetPermission(user, p.Tenant, p.Configure, p.Write, p.Read, done)
+	})
+}
+
+// ClearPermission removes a user's permission in a vhost.
+func (o *Operator) ClearPermission(ctx context.Context, user, vhost string) error {
+	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.ClearPermission(user, vhost, done) })
+}
+
+// administer starts a change that needs an administrator, and waits for its result.
+func (o *Operator) administer(ctx context.Context, start func(done func(error))) error {
+	if err := o.RequireAdministrator(); err != nil {
+		return err
+	}
+	return broker.AwaitContext(ctx, start)
+}
+
+// setAuditTarget names the object in the audit entry of the request that ctx belongs to.
+func setAuditTarget(ctx context.Context, format string, args ...any) {
+	audit.RequestOf(ctx).Target = fmt.Sprintf(format, args...)
+}

@@ -1,0 +1,29 @@
+package api
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+func connectionRoutes() []endpoint {
+	const permission = "the tag administrator or monitoring; for the user's own connections, management or policymaker"
+	return []endpoint{
+		withResult("GET /v1/connections", "List the connections of all protocols and nodes", listConnections).needs(permission),
+		plain("DELETE /v1/connections/{name}", "Close a connection", closeConnection,
+			numberParam("node", "The connection's node, needed only if several nodes have a connection of this name."),
+			textParam("reason", "The text that an AMQP client receives.")).needs(permission),
+	}
+}
+
+func listConnections(c *call) ([]apitypes.Connection, error) { return c.ops.Connections(c.Context()) }
+
+func closeConnection(c *call) error {
+	node, err := c.number("node", 0, 1, math.MaxInt32)
+	if err != nil {
+		return err
+	}
+	_, err = c.ops.CloseConnection(c.Context(), c.name(), uint64(node), cmp.Or(c.URL.Query().Get("reason"), "closed by an operator"))
+	return err
+}
