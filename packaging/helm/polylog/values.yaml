@@ -5,7 +5,10 @@ image:
   tag: ""
   pullPolicy: IfNotPresent
 
-# Size and class of the volume that holds everything the server keeps.
+# 1, or 3 for a cluster that survives the loss of a pod.
+replicas: 1
+
+# Size and class of each pod's volume, which holds everything the server keeps.
 storage:
   size: 20Gi
   className: ""
@@ -18,8 +21,43 @@ settings: {}
 # restricts them. false: clients must log in.
 insecure: true
 
-# The address advertised to Kafka clients. Empty: the pod's name within the cluster.
+firstUser:
+  # A Secret with the keys username and password. That administrator is created if no user but
+  # guest exists.
+  existingSecret: ""
+
+cluster:
+  # A Secret whose key "secret" holds at least 16 random bytes, by which the pods recognise each
+  # other. Empty: the chart generates one. Set it if you deploy with `helm template` or Argo CD,
+  # which would generate another each time.
+  existingSecret: ""
+
+tls:
+  # A Secret with the keys tls.crt and tls.key. It adds a TLS listener for each protocol.
+  existingSecret: ""
+
+# The address advertised to Kafka clients. Empty: the pod's name within the cluster. $(POD) stands
+# for the pod's name, and is required with three replicas.
 kafkaAdvertise: ""
+
+# Gives each pod a load balancer, for clients outside Kubernetes. With tls.existingSecret, only the
+# TLS ports are exposed.
+external:
+  enabled: false
+  # Kafka clients are sent to POD.DOMAIN, which must resolve to that pod's load balancer.
+  domain: ""
+  # Annotations of each Service. $(POD) stands for the pod's name.
+  annotations: {}
+  # Must be true to expose pods while insecure is true.
+  allowInsecure: false
+
+serviceMonitor:
+  # Needs the Prometheus Operator.
+  enabled: false
+  labels: {}
+  # A Secret with the username and password of a user with the tag monitoring. Required if
+  # insecure is false.
+  existingSecret: ""
 
 resources:
   requests: {cpu: 100m, memory: 256Mi}
@@ -29,6 +67,14 @@ service:
   type: ClusterIP
   annotations: {}
 
+# Added to the container and the pod, in Kubernetes' own form.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
 nodeSelector: {}
 tolerations: []
+# With three replicas, "required" puts each pod on another machine, and "preferred" does so if
+# possible. A podAntiAffinity under affinity replaces it.
+antiAffinity: required
 affinity: {}

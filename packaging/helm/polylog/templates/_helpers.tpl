@@ -13,3 +13,65 @@ app.kubernetes.io/version: {{ .Values.image.tag | default .Chart.AppVersion | qu
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
+
+{{/* The ports by name, as YAML. */}}
+{{- define "polylog.plainPorts" -}}
+kafka: 9092
+amqp: 5672
+aws: 4566
+redis: 6379
+http: 15672
+{{- end }}
+
+{{- define "polylog.tlsPorts" -}}
+kafka-tls: 9093
+amqp-tls: 5671
+aws-tls: 4567
+redis-tls: 6380
+http-tls: 15671
+{{- end }}
+
+{{- define "polylog.ports" -}}
+{{ include "polylog.plainPorts" . }}
+{{ if .Values.tls.existingSecret }}{{ include "polylog.tlsPorts" . }}{{ end }}
+{{- end }}
+
+{{/* A Service's list of ports, from one of the templates above. */}}
+{{- define "polylog.servicePorts" -}}
+{{- range $name, $port := fromYaml . }}
+- {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
+{{- end }}
+{{- end }}
+
+{{/* The domain of the pods' own DNS names. */}}
+{{- define "polylog.domain" -}}
+{{ include "polylog.name" . }}-nodes.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* Refuses values that would not work, or that would expose a server without logins by accident. */}}
+{{- define "polylog.validate" -}}
+{{- $v := .Values }}
+{{- if not (has (int $v.replicas) (list 1 3)) }}
+{{- fail "replicas must be 1 or 3" }}
+{{- end }}
+{{- if not (has $v.antiAffinity (list "required" "preferred")) }}
+{{- fail "antiAffinity must be required or preferred" }}
+{{- end }}
+{{- if and (gt (int $v.replicas) 1) $v.kafkaAdvertise (not (contains "$(POD)" $v.kafkaAdvertise)) }}
+{{- fail "each pod needs its own address: use $(POD) in kafkaAdvertise" }}
+{{- end }}
+{{- if and $v.external.enabled (not $v.external.domain) }}
+{{- fail "external.enabled needs external.domain, under which Kafka clients reach each pod" }}
+{{- end }}
+{{- if and $v.external.enabled (include "polylog.insecure" .) (ne (toString $v.external.allowInsecure) "true") }}
+{{- fail "external.enabled would expose a server that asks for no login: set insecure=false and firstUser.existingSecret, or external.allowInsecure=true" }}
+{{- end }}
+{{- if and $v.serviceMonitor.enabled (not (include "polylog.insecure" .)) (not $v.serviceMonitor.existingSecret) }}
+{{- fail "with insecure=false, Prometheus must log in: set serviceMonitor.existingSecret" }}
+{{- end }}
+{{- end }}
+
+{{/* "true" if clients need no login, and otherwise empty. */}}
+{{- define "polylog.insecure" -}}
+{{ if eq (toString .Values.insecure) "true" }}true{{ end }}
+{{- end }}

@@ -11,7 +11,6 @@ data:
     aws.listen: 0.0.0.0:4566
     redis.listen: 0.0.0.0:6379
     http.listen: 0.0.0.0:15672
-    insecure: {{ .Values.insecure }}
     {{- with .Values.settings }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

@@ -1,4 +1,9 @@
+{{- include "polylog.validate" . -}}
 {{- $name := include "polylog.name" . -}}
+{{- $domain := include "polylog.domain" . -}}
+{{- $clustered := gt (int .Values.replicas) 1 -}}
+{{- $tls := .Values.tls.existingSecret -}}
+{{- $outside := ternary .Values.external.domain $domain .Values.external.enabled -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -6,7 +11,10 @@ metadata:
   labels: {{- include "polylog.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-nodes
-  replicas: 1 # each has a log of its own
+  replicas: {{ .Values.replicas }}
+  {{- if $clustered }}
+  podManagementPolicy: Parallel # no pod is ready before the others have started
+  {{- end }}
   selector:
     matchLabels: {{- include "polylog.selector" . | nindent 6 }}
   template:
@@ -16,6 +24,7 @@ spec:
         checksum/settings: {{ include (print $.Template.BasePath "/configmap.yaml") . | sha256sum }}
     spec:
       terminationGracePeriodSeconds: 30
+      enableServiceLinks: false # their variables would start with POLYLOG_, like settings
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: polylog
@@ -24,15 +33,40 @@ spec:
           args:
             - serve
             - --config=/etc/polylog/polylog.yaml
-            - --kafka-advertise={{ .Values.kafkaAdvertise | default (printf "$(POD).%s-nodes.%s.svc:9092" $name .Release.Namespace) }}
+            # Flags, because the image's environment overrides the file.
+            - --insecure={{ include "polylog.insecure" . | default "false" }}
+            - --kafka-advertise={{ .Values.kafkaAdvertise | default (printf "$(POD).%s:9092" (ternary $outside $domain (empty $tls))) }}
+            {{- if $tls }}
+            - --kafka-tls-advertise=$(POD).{{ $outside }}:9093
+            {{- range $listener, $port := include "polylog.tlsPorts" . | fromYaml }}
+            - --{{ $listener }}-listen=0.0.0.0:{{ $port }}
+            - --{{ $listener }}-cert=/secrets/tls/tls.crt
+            - --{{ $listener }}-key=/secrets/tls/tls.key
+            {{- end }}
+            {{- end }}
+            {{- if $clustered }}
+            - --cluster-listen=0.0.0.0:7633
+            - --cluster-advertise=$(POD).{{ $domain }}:7633
+            - --cluster-seeds={{ range $i := until (int .Values.replicas) }}{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ $domain }}:7633{{ end }}
+            - --cluster-secret-file=/secrets/cluster/secret
+            {{- end }}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            {{- with .Values.firstUser.existingSecret }}
+            - {name: FIRST_USERNAME, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}}
+            - {name: FIRST_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}}
+            - {name: POLYLOG_FIRST_USER, value: "$(FIRST_USERNAME):$(FIRST_PASSWORD)"}
+            {{- end }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
-            - {name: kafka, containerPort: 9092}
-            - {name: amqp, containerPort: 5672}
-            - {name: aws, containerPort: 4566}
-            - {name: redis, containerPort: 6379}
-            - {name: http, containerPort: 15672}
+            {{- range $listener, $port := include "polylog.ports" . | fromYaml }}
+            - {name: {{ $listener }}, containerPort: {{ $port }}}
+            {{- end }}
+            {{- if $clustered }}
+            - {name: cluster, containerPort: 7633}
+            {{- end }}
           livenessProbe:
             httpGet: {path: /livez, port: http}
             failureThreshold: 6
@@ -44,15 +78,39 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: settings, mountPath: /etc/polylog}
+            {{- if $tls }}
+            - {name: tls, mountPath: /secrets/tls, readOnly: true}
+            {{- end }}
+            {{- if $clustered }}
+            - {name: cluster, mountPath: /secrets/cluster, readOnly: true}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - {name: settings, configMap: {name: {{ $name }}}}
+        {{- if $tls }}
+        - {name: tls, secret: {secretName: {{ quote $tls }}}}
+        {{- end }}
+        {{- if $clustered }}
+        - {name: cluster, secret: {secretName: {{ .Values.cluster.existingSecret | default (printf "%s-cluster" $name) | quote }}}}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .Values.tolerations }}
       tolerations: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.affinity }}
+      {{- $affinity := deepCopy (.Values.affinity | default dict) }}
+      {{- if and $clustered (not $affinity.podAntiAffinity) }}
+      {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "polylog.selector" . | fromYaml)) }}
+      {{- $rule := ternary $term (dict "weight" 100 "podAffinityTerm" $term) (eq .Values.antiAffinity "required") }}
+      {{- $_ := set $affinity "podAntiAffinity" (dict (printf "%sDuringSchedulingIgnoredDuringExecution" .Values.antiAffinity) (list $rule)) }}
+      {{- end }}
+      {{- with $affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
   volumeClaimTemplates:

@@ -1,0 +1,298 @@
+// Package helm tests the Helm chart without Kubernetes: it renders the chart, and starts real
+// processes as a kubelet would start the pods.
+package helm
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/polylog-mq/polylog/test/harness"
+	"github.com/polylog-mq/polylog/test/pki"
+)
+
+const chart = "../../packaging/helm/polylog"
+
+// everything turns on all options of the chart.
+const everything = "replicas=3,insecure=false,firstUser.existingSecret=admin,tls.existingSecret=certificate," +
+	"external.enabled=true,external.domain=mq.example.com,serviceMonitor.enabled=true,serviceMonitor.existingSecret=admin," +
+	"extraEnv[0].name=POLYLOG_AWS_SECRETS_KEY,extraEnv[0].value=/extra/key,settings.data\\.shards=2," +
+	"extraVolumes[0].name=extra,extraVolumes[0].secret.secretName=aws,extraVolumeMounts[0].name=extra,extraVolumeMounts[0].mountPath=/extra"
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// helm runs a command that needs no Kubernetes cluster.
+func helm(t *testing.T, args ...string) (string, error) {
+	t.Helper()
+	if _, err := exec.LookPath("helm"); err != nil {
+		harness.Missing(t, "there is no helm on PATH")
+	}
+	out, err := exec.CommandContext(t.Context(), "helm", args...).CombinedOutput()
+	return string(out), err
+}
+
+func TestLint(t *testing.T) {
+	for _, values := range []string{"replicas=1", "replicas=3,antiAffinity=preferred", everything} {
+		if out, err := helm(t, "lint", "--strict", chart, "--set", values); err != nil {
+			t.Errorf("%s: %s", values, out)
+		}
+	}
+}
+
+func TestRefusedValues(t *testing.T) {
+	for values, want := range map[string]string{
+		"replicas=2": "1 or 3",
+		"replicas=3,kafkaAdvertise=mq.example.com:9092":     "its own address",
+		"external.enabled=true,insecure=false":              "external.domain",
+		"external.enabled=true,external.domain=example.com": "asks for no login",
+		"serviceMonitor.enabled=true,insecure=false":        "must log in",
+	} {
+		if out, err := helm(t, "template", "mq", chart, "--set", values); err == nil || !strings.Contains(out, want) {
+			t.Errorf("%s: want an error with %q, got %.300s", values, want, out)
+		}
+	}
+}
+
+// resource has the fields of the rendered objects that starting a pod needs.
+type resource struct {
+	Kind     string
+	Metadata struct{ Name string }
+	Data     map[string]string
+	Spec     struct {
+		Replicas int
+		Template struct{ Spec podSpec }
+	}
+}
+
+type podSpec struct {
+	Containers []struct {
+		Args []string
+		Env  []struct {
+			Name, Value string
+			From        struct {
+				Field  *struct{}                   `yaml:"fieldRef"`
+				Secret *struct{ Name, Key string } `yaml:"secretKeyRef"`
+			} `yaml:"valueFrom"`
+		}
+		Mounts []struct {
+			Name string
+			Path string `yaml:"mountPath"`
+		} `yaml:"volumeMounts"`
+	}
+	Volumes []struct {
+		Name      string
+		ConfigMap struct{ Name string } `yaml:"configMap"`
+		Secret    struct {
+			Name string `yaml:"secretName"`
+		}
+	}
+}
+
+// kubelet runs pods as processes. It replaces each pod's addresses with loopback addresses of the
+// test's own, and its mount points with folders.
+type kubelet struct {
+	t *testing.T
+	// files holds the contents of ConfigMaps and Secrets, by name and key.
+	files map[string]map[string]string
+	ports map[string]string // loopback addresses, by "pod:port"
+	set   resource          // the StatefulSet
+}
+
+func (k *kubelet) apply(manifest string) {
+	for in := yaml.NewDecoder(strings.NewReader(manifest)); ; {
+		var r resource
+		if err := in.Decode(&r); errors.Is(err, io.EOF) {
+			return
+		} else if err != nil {
+			k.t.Fatal(err)
+		}
+		switch r.Kind {
+		case "StatefulSet":
+			k.set = r
+		case "Secret":
+			for key, encoded := range r.Data {
+				value, err := base64.StdEncoding.DecodeString(encoded)
+				check(k.t, err)
+				r.Data[key] = string(value)
+			}
+			fallthrough
+		case "ConfigMap":
+			k.files[r.Metadata.Name] = r.Data
+		}
+	}
+}
+
+func (k *kubelet) address(pod, port string) string {
+	key := pod + ":" + port
+	if k.ports[key] == "" {
+		k.ports[key] = harness.Reserve(k.t)
+	}
+	return k.ports[key]
+}
+
+var (
+	podAddress = regexp.MustCompile(`(?:0\.0\.0\.0|(mq-polylog-\d)\.(?:mq-polylog-nodes\.prod\.svc|mq\.example\.com)):(\d+)`)
+	variable   = regexp.MustCompile(`\$\((\w+)\)`)
+	imageEnv   = regexp.MustCompile(`"(POLYLOG_\w+)=([^"]*)"`)
+)
+
+// start starts a pod, without waiting until it is ready.
+func (k *kubelet) start(pod string) *exec.Cmd {
+	t, spec, root := k.t, &k.set.Spec.Template.Spec, k.t.TempDir()
+	container, env := &spec.Containers[0], map[string]string{}
+	var mounts []string
+	for _, m := range container.Mounts {
+		mounts = append(mounts, m.Path, root+m.Path)
+		check(t, os.MkdirAll(root+m.Path, 0o700))
+	}
+	local := func(text string) string {
+		return podAddress.ReplaceAllStringFunc(strings.NewReplacer(mounts...).Replace(text), func(address string) string {
+			if match := podAddress.FindStringSubmatch(address); match[1] != "" {
+				return k.address(match[1], match[2])
+			}
+			return k.address(pod, strings.TrimPrefix(address, "0.0.0.0:"))
+		})
+	}
+	expand := func(text string) string {
+		return variable.ReplaceAllStringFunc(text, func(v string) string { return env[v[2:len(v)-1]] })
+	}
+	for _, m := range container.Mounts {
+		for _, v := range spec.Volumes {
+			for name, content := range k.files[v.ConfigMap.Name+v.Secret.Name] {
+				if v.Name == m.Name {
+					check(t, os.WriteFile(filepath.Join(root, m.Path, name), []byte(local(content)), 0o600))
+				}
+			}
+		}
+	}
+	image, err := os.ReadFile("../../packaging/image/main.go")
+	check(t, err)
+	for _, match := range imageEnv.FindAllStringSubmatch(string(image), -1) {
+		env[match[1]] = match[2]
+	}
+	for _, e := range container.Env {
+		switch env[e.Name] = expand(e.Value); {
+		case e.From.Field != nil:
+			env[e.Name] = pod
+		case e.From.Secret != nil:
+			env[e.Name] = k.files[e.From.Secret.Name][e.From.Secret.Key]
+		}
+	}
+	cmd := exec.CommandContext(t.Context(), harness.Binary(t))
+	for _, arg := range container.Args {
+		cmd.Args = append(cmd.Args, local(expand(arg)))
+	}
+	for name, value := range env {
+		cmd.Env = append(cmd.Env, name+"="+local(value))
+	}
+	if line := strings.Join(cmd.Args, " "); strings.Contains(line, ".svc") || strings.Contains(line, "example.com") {
+		t.Fatalf("an address is not that of a pod: %s", line)
+	}
+	log := new(bytes.Buffer)
+	cmd.Stdout, cmd.Stderr = log, log
+	check(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Wait() // the test's context has killed it
+		if t.Failed() {
+			t.Logf("%s:\n%s", pod, log)
+		}
+	})
+	return cmd
+}
+
+// await repeats a GET, as a client on another machine, until the response has a status and a text.
+func await(t *testing.T, client *http.Client, url string, status int, text string) {
+	t.Helper()
+	poll, limit := time.NewTicker(100*time.Millisecond), time.After(2*time.Minute)
+	defer poll.Stop()
+	for {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, http.NoBody)
+		check(t, err)
+		r.Header.Set("Forwarded", "for=192.0.2.1")
+		var body []byte
+		response, err := client.Do(r)
+		if err == nil {
+			body, _ = io.ReadAll(response.Body)
+			_ = response.Body.Close()
+			if response.StatusCode == status && bytes.Contains(body, []byte(text)) {
+				return
+			}
+		}
+		select {
+		case <-poll.C:
+		case <-limit:
+			t.Fatalf("%s: want %d with %q, got %.500s (%v)", url, status, text, body, err)
+		}
+	}
+}
+
+// install renders the chart and starts its pods.
+func install(t *testing.T, values string, secrets map[string]map[string]string) (*kubelet, []*exec.Cmd) {
+	manifest, err := helm(t, "template", "mq", chart, "--namespace", "prod", "--set", values)
+	if err != nil {
+		t.Fatal(manifest)
+	}
+	k := &kubelet{t: t, files: secrets, ports: map[string]string{}}
+	k.apply(manifest)
+	var pods []*exec.Cmd
+	for i := range k.set.Spec.Replicas {
+		pods = append(pods, k.start(fmt.Sprint(k.set.Metadata.Name, "-", i)))
+	}
+	return k, pods
+}
+
+func TestDefaultsNeedNoLogin(t *testing.T) {
+	k, _ := install(t, "replicas=1", map[string]map[string]string{})
+	await(t, http.DefaultClient, "http://"+k.address("mq-polylog-0", "15672")+"/v1/queues", http.StatusOK, "[]")
+}
+
+func TestThreePodsFormACluster(t *testing.T) {
+	ca, err := pki.New(t.TempDir())
+	check(t, err)
+	read := func(name string) string {
+		text, err := os.ReadFile(ca.Path(name))
+		check(t, err)
+		return string(text)
+	}
+	k, pods := install(t, everything, map[string]map[string]string{
+		"admin":       {"username": "ann", "password": "pass:word"},
+		"certificate": {"tls.crt": read("server"), "tls.key": read("server-key")},
+		"aws":         {"key": strings.Repeat("ab", 32)},
+	})
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: ca.Client()}}
+	for i := range pods {
+		pod := fmt.Sprint("mq-polylog-", i)
+		await(t, client, "http://"+k.address(pod, "15672")+"/readyz", http.StatusOK, "ok")
+		await(t, client, "https://ann:pass%3Aword@"+k.address(pod, "15671")+"/v1/cluster", http.StatusOK, `"health": "ok"`)
+		await(t, client, "https://"+k.address(pod, "15671")+"/v1/queues", http.StatusUnauthorized, "")
+	}
+	producer, err := kgo.NewClient(kgo.SeedBrokers(k.address("mq-polylog-1", "9093")), kgo.DialTLSConfig(ca.Client()),
+		kgo.SASL(plain.Auth{User: "ann", Pass: "pass:word"}.AsMechanism()), kgo.AllowAutoTopicCreation(), kgo.RecordDeliveryTimeout(2*time.Minute))
+	check(t, err)
+	defer producer.Close()
+	check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	if brokers := producer.DiscoveredBrokers(); len(brokers) != 3 {
+		t.Errorf("Kafka clients see %d brokers", len(brokers))
+	}
+	check(t, pods[0].Process.Kill())
+	check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+}
