@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/security/audit"
+	"github.com/polylog-mq/polylog/internal/security/oauth"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -87,6 +88,8 @@ type Authenticator interface {
 	Identify(*http.Request) (access.Principal, error)
 	// CheckPassword is like Identify, for a name and password from a login form.
 	CheckPassword(r *http.Request, name, password string) error
+	// OpenID returns the provider for logins to the console, nil if none is configured.
+	OpenID() *oauth.OpenID
 }
 
 // State is the phase of a node's lifecycle.

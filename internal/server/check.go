@@ -46,6 +46,7 @@ func (s *Server) checkFiles() (errs []error) {
 		}
 	}
 	note(s.prepareOAuth())
+	note(s.prepareOpenID())
 	_, err := clusterSecret(c.Cluster.SecretFile)
 	note(err)
 	return errs

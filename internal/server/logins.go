@@ -27,6 +27,9 @@ func (s *Server) prepareLogins() error {
 		s.auditFile, out = f, slog.New(slog.NewJSONHandler(auditWriter{f, s.log}, nil))
 	}
 	s.audit = audit.New(out, s.opts.Clock)
+	if err := s.prepareOpenID(); err != nil {
+		return err
+	}
 	return s.prepareOAuth()
 }
 

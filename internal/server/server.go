@@ -33,6 +33,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/security/audit"
+	"github.com/polylog-mq/polylog/internal/security/oauth"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -72,6 +73,7 @@ type Server struct {
 	audit     *audit.Log
 	auditFile *os.File            // nil without log.audit-file
 	oauth     kafka.TokenVerifier // nil without kafka.oauth-jwks
+	openID    *oauth.OpenID       // nil without http.oidc-issuer
 
 	store  *store.Store
 	host   *replica.Host

@@ -3,6 +3,8 @@
 //
 // Only the configured key set is trusted. Keys and URLs in a token's header are ignored, and
 // unsigned tokens and symmetric signatures are refused.
+//
+// OpenID logs people in to the console through an OpenID Connect provider.
 package oauth
 
 import (

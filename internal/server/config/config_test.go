@@ -82,7 +82,7 @@ func TestOneMechanicalName(t *testing.T) {
 		"kafka.tls-listen": "127.0.0.1:8", "amqp.tls-listen": "127.0.0.1:8", "http.tls-listen": "127.0.0.1:8", "amqp.tls-login-from": "common_name", "amqp.product-version": "4.0.5",
 		"cluster.listen": "10.0.0.1:7633", "cluster.advertise": "host:7633", "cluster.seeds": "host:7,other:7",
 		"log.level": "error", "log.format": "json", "kafka.auto-create-topics": "false", "disk.warn-free": "3GiB", "kafka.tls-principal-mapping": "DEFAULT",
-		"tracing.endpoint": "http://localhost:7",
+		"tracing.endpoint": "http://localhost:7", "http.oidc-issuer": "https://a", "http.oidc-console-url": "https://b", "http.oidc-group-users": "a=b",
 	}
 	seen := map[string]string{}
 	for _, s := range settings {
@@ -113,6 +113,11 @@ func TestOneMechanicalName(t *testing.T) {
 		for _, other := range []string{"kafka.oauth-jwks", "kafka.oauth-issuer", "kafka.oauth-audience"} {
 			if strings.HasPrefix(s.key, "kafka.oauth-") && other != s.key {
 				needs = append(needs, "--"+flagName(other)+"=x")
+			}
+		}
+		for _, other := range []string{"http.oidc-issuer", "http.oidc-client-id", "http.oidc-console-url", "http.oidc-user-claim"} {
+			if strings.HasPrefix(s.key, "http.oidc-") && other != s.key {
+				needs = append(needs, "--"+flagName(other)+"=https://x")
 			}
 		}
 		switch s.key {

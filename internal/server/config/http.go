@@ -1,20 +1,24 @@
 package config
 
+import "errors"
+
 // HTTP holds the settings http.*.
 type HTTP struct {
 	Endpoint
 	MaxConnections int
+	OIDC           OIDC
 }
 
 func (h *HTTP) setDefaults() {
 	h.Listen = "localhost:15672"
 	h.MaxConnections = 10_000
+	h.OIDC.Scopes, h.OIDC.GroupsClaim = "profile,email", "groups"
 }
 
-func (h *HTTP) check() error { return h.TLS.check("http") }
+func (h *HTTP) check() error { return errors.Join(h.TLS.check("http"), h.OIDC.check()) }
 
 func (*HTTP) settings() []setting {
-	return []setting{
+	return append([]setting{
 		{
 			"http.listen", "address of health, metrics and the HTTP API; empty disables it, port 0 takes a free one",
 			func(c *Config) any { return &c.HTTP.Listen }, listenAddress,
@@ -39,5 +43,5 @@ func (*HTTP) settings() []setting {
 			"http.tls-client-ca", "PEM file of the CAs for client certificates: clients without one are refused; empty: no certificate is requested",
 			func(c *Config) any { return &c.HTTP.TLS.ClientCA }, nil,
 		},
-	}
+	}, oidcSettings()...)
 }

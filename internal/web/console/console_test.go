@@ -38,11 +38,14 @@ type world struct {
 	host string
 }
 
-func start(t *testing.T) *world {
+func start(t *testing.T, configure ...func(*config.Config)) *world {
 	t.Helper()
 	o := config.Default()
 	o.Data.Dir, o.Data.Shards, o.Kafka.Listen, o.AMQP.Listen, o.HTTP.Listen, o.AWS.Listen = "data", 2, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", ""
 	o.Redis.Listen = ""
+	for _, change := range configure {
+		change(&o)
+	}
 	s, err := server.Start(t.Context(), server.Options{Config: o, Logger: testlog.New(t), Version: "v1", FS: vfs.NewMem()})
 	if err != nil {
 		t.Fatal(err)

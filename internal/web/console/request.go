@@ -26,6 +26,8 @@ type request struct {
 	b     *broker.Broker // nil while the node starts
 
 	who access.Principal
+	// person is who acts as that user, after a login through OpenID Connect.
+	person string
 	// request.all is set for an administrator, who may do everything, as in the API under /v1/.
 	// request.sees is set if the user may see all vhosts.
 	all, sees bool
@@ -67,6 +69,9 @@ func (q *request) identify() bool {
 func (q *request) audit() {
 	e := audit.RequestOf(q.Context())
 	e.Who.Name, e.Who.Tenant, e.Target = q.who.Name, q.FormValue("vhost"), q.FormValue("name")
+	if q.person != "" {
+		e.Who.Name += " (" + q.person + ")"
+	}
 }
 
 // setUser sets the request's user, and reports whether that user may use the console.

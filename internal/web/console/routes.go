@@ -53,6 +53,8 @@ var routes = []pageRoute{
 	{pattern: "GET /login", need: nobody, handle: showLogin},
 	{pattern: "POST /login", need: nobody, handle: login},
 	{pattern: "POST /logout", need: nobody, handle: logout},
+	{pattern: "GET /oidc-login", need: nobody, handle: startOpenID},
+	{pattern: "GET /oidc-callback", need: nobody, handle: finishOpenID},
 
 	{pattern: "GET /{$}", need: user, handle: overview, live: true},
 	{pattern: "GET /dead-letters", need: user, handle: deadLetters, live: true},

@@ -18,6 +18,10 @@ type session struct {
 	user string
 	was  *access.User // the user's record at login
 	used time.Time
+	// After a login through OpenID Connect, person is who logged in, and ends is when the provider
+	// must be asked again.
+	person string
+	ends   time.Time
 }
 
 // sessions holds the open login sessions, keyed by their secret.
@@ -38,11 +42,11 @@ func (s *sessions) user(q *request) (name string, ok bool) {
 	if x == nil {
 		return "", false
 	}
-	if u := q.b.Metadata.User(x.user); u == nil || !u.SamePassword(x.was) || time.Since(x.used) > sessionTime {
+	if u := q.b.Metadata.User(x.user); u == nil || !u.SamePassword(x.was) || time.Since(x.used) > sessionTime || x.person != "" && time.Now().After(x.ends) {
 		delete(s.open, got.Value)
 		return "", false
 	}
-	x.used = time.Now()
+	x.used, q.person = time.Now(), x.person
 	return x.user, true
 }
 
@@ -75,6 +79,8 @@ type loginPage struct {
 	To, Name, Problem string
 	// Guest is set if the default user still exists. It may log in from this machine.
 	Guest bool
+	// OpenID is the URL that starts a login through OpenID Connect, "" if there is no provider.
+	OpenID string
 }
 
 func (q *request) toLogin() {
@@ -90,14 +96,26 @@ func showLogin(q *request) (*view, error) {
 	if why := q.c.node.Caller(q.Request).NotLocal; why != "" {
 		p.Problem = "A login is needed: " + why + "."
 	}
-	return &view{page: "login", Title: "Log in", Data: p}, nil
+	return q.loginView(p), nil
+}
+
+func (q *request) loginView(p loginPage) *view {
+	if q.c.node.OpenID() != nil {
+		p.OpenID = address("", "oidc-login", "to", p.To)
+	}
+	return &view{page: "login", Title: "Log in", Data: p}
+}
+
+// refuseLogin shows the login page again, with an error status.
+func (q *request) refuseLogin(status int, p loginPage) (*view, error) {
+	q.show(status, q.loginView(p))
+	return nil, nil
 }
 
 func login(q *request) (*view, error) {
 	name, password, to := q.PostFormValue("user"), q.PostFormValue("password"), q.PostFormValue("to")
 	again := func(why string) (*view, error) {
-		q.show(http.StatusUnauthorized, &view{page: "login", Title: "Log in", Data: loginPage{To: to, Name: name, Problem: why}})
-		return nil, nil
+		return q.refuseLogin(http.StatusUnauthorized, loginPage{To: to, Name: name, Problem: why})
 	}
 	if q.c.node.CheckPassword(q.Request, name, password) != nil {
 		if from := q.c.node.Caller(q.Request); name == access.GuestName && !from.Loopback {
@@ -110,15 +128,16 @@ func login(q *request) (*view, error) {
 		return again("This user may not use the console: it has none of the tags administrator, monitoring, policymaker and management.")
 	}
 	secret := q.c.sessions.add(&session{user: name, was: u, used: time.Now()})
-	q.setCookie(secret, 0)
+	q.setCookie(cookie, secret, 0, false)
 	q.redirect(local(to))
 	return nil, nil
 }
 
-// setCookie sets the session cookie until the browser closes, or deletes it if age is -1.
-func (q *request) setCookie(secret string, age int) {
+// setCookie sets a cookie for age seconds, or until the browser closes if age is 0. An age of -1
+// deletes it. behindTLS says that the browser uses TLS even if this connection does not.
+func (q *request) setCookie(name, value string, age int, behindTLS bool) {
 	http.SetCookie(q.w, &http.Cookie{ //nolint:gosec // Secure would lose the login where there is no TLS
-		Name: cookie, Value: secret, MaxAge: age, HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: q.TLS != nil,
+		Name: name, Value: value, MaxAge: age, HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: q.TLS != nil || behindTLS,
 	})
 }
 
@@ -126,7 +145,7 @@ func logout(q *request) (*view, error) {
 	if got, err := q.Cookie(cookie); err == nil {
 		q.c.sessions.end(got.Value)
 	}
-	q.setCookie("", -1)
+	q.setCookie(cookie, "", -1, false)
 	q.redirect("login")
 	return nil, nil
 }
