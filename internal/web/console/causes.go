@@ -59,7 +59,7 @@ func reasonOf(rec *record.Record, history []deadletter.Death) (why, how string) 
 	}
 	for _, name := range errorHeaders {
 		if said, ok := rec.Headers.Get(name); ok && len(said) > 0 {
-			first, _, _ := strings.Cut(strings.TrimSpace(shown(said, maxPreview)), "\n")
+			first, _, _ := strings.Cut(strings.TrimSpace(withoutColours(shown(said, maxPreview))), "\n")
 			return first, how
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -76,8 +77,14 @@ func newMessage(q *queues.Queue, rec *record.Record, whole bool) *message {
 
 // preview formats the start of a value as one line.
 func preview(value []byte) string {
-	return strings.Join(strings.Fields(shown(value, maxPreview)), " ")
+	return strings.Join(strings.Fields(withoutColours(shown(value, maxPreview))), " ")
 }
+
+// colourCode matches a terminal's control sequence, also one that was cut off.
+var colourCode = regexp.MustCompile(`\x1b(\[[0-9;]*[A-Za-z]?)?`)
+
+// withoutColours removes the colour codes that loggers put into error texts.
+func withoutColours(text string) string { return colourCode.ReplaceAllString(text, "") }
 
 // shown formats bytes as text, or as hex if they are not text.
 func shown(b []byte, most int) string {

@@ -30,7 +30,7 @@ func follow(q *request) {
 	for _, x := range b.parts {
 		next[x.Partition().Number()] = x.Partition().LastStable()
 	}
-	newest := &browsing{parts: b.parts, match: b.match, back: true, from: next}
+	newest := &browsing{parts: b.parts, match: b.match, decoder: b.decoder, back: true, from: next}
 	if rows, err := newest.rows(q.Context()); err != nil || !q.sendRows(e, "newest", rows) {
 		return // the rows include records written since the page was rendered
 	}
