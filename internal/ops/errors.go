@@ -26,6 +26,7 @@ const (
 	Denied                           // the user lacks a permission
 	NotFound                         // the object does not exist
 	Conflict                         // the object's state or settings do not allow the operation
+	Overloaded                       // the node or the queue is full; the client should slow down and retry
 )
 
 // HTTPStatus returns the status with which the API and the console answer this kind of error.
@@ -33,6 +34,7 @@ func (k ErrorKind) HTTPStatus() int {
 	return [...]int{
 		Unavailable: http.StatusServiceUnavailable, Invalid: http.StatusBadRequest, Unauthenticated: http.StatusUnauthorized,
 		Denied: http.StatusForbidden, NotFound: http.StatusNotFound, Conflict: http.StatusConflict,
+		Overloaded: http.StatusTooManyRequests,
 	}[k]
 }
 

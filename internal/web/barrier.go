@@ -46,7 +46,7 @@ func withBarrier(n ops.Node, h http.Handler) http.Handler {
 // and health requests never wait.
 func usesDefinitions(r *http.Request) bool {
 	path := r.URL.Path
-	for _, prefix := range [...]string{"/v1/cluster", "/v1/node", "/v1/health", "/api/health/", "/api/nodes"} {
+	for _, prefix := range [...]string{"/v1/cluster", "/v1/node", "/v1/health", "/v1/openapi.yaml", "/api/health/", "/api/nodes"} {
 		if strings.HasPrefix(path, prefix) {
 			return false
 		}

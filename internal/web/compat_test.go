@@ -11,6 +11,6 @@ import (
 
 // TestNoRouteIsRemoved covers all routes except RabbitMQ's API and the console's pages.
 func TestNoRouteIsRemoved(t *testing.T) {
-	has := slices.Collect(maps.Keys(routes(nil, nil)))
+	has := slices.Collect(maps.Keys(routes(nil, nil, nil)))
 	compat.Keep(t, "../testkit/compat/http.txt", has, flag.Lookup("rewrite").Value.String() == "true")
 }

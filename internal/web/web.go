@@ -24,7 +24,7 @@ import (
 // cross-origin requests that would change anything, even if the browser knows a password.
 func New(n ops.Node) http.Handler {
 	mux, rabbit, pages := http.NewServeMux(), rabbitapi.New(n), console.New(n)
-	for pattern, h := range routes(n, pages) {
+	for pattern, h := range routes(n, n.Meter(), pages) {
 		mux.Handle(pattern, h)
 	}
 	mux.HandleFunc("/v1/", api.NotFound)
@@ -44,8 +44,7 @@ func New(n ops.Node) http.Handler {
 
 // routes returns the handlers by pattern, except RabbitMQ's API and the console's pages. The
 // handler home serves browsers that request /.
-func routes(n ops.Node, home http.Handler) map[string]http.Handler {
-	meter := n.Meter()
+func routes(n ops.Node, meter *ops.Meter, home http.Handler) map[string]http.Handler {
 	all := api.Routes(n, meter)
 	all["GET /{$}"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.Header.Get("Accept"), "text/") {
@@ -76,5 +75,5 @@ func withSecurityHeaders(h http.Handler) http.Handler {
 // index lists the main paths, for clients that are not browsers.
 func index(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	fmt.Fprint(w, "Polylog\n\n/livez    is the process alive\n/readyz   may clients be sent here\n/healthz  disk, memory, cluster, certificates, lag, dead letters\n/metrics  for Prometheus; /metrics/per-object has each queue, partition and group\n/v1/node  what this node is\n/v1/...   queues, exchanges, bindings, tenants, users\n/api/     RabbitMQ's management API\n")
+	fmt.Fprint(w, "Polylog\n\n/livez    is the process alive\n/readyz   may clients be sent here\n/healthz  disk, memory, cluster, certificates, lag, dead letters\n/metrics  for Prometheus; /metrics/per-object has each queue, partition and group\n/v1/node  what this node is\n/v1/...   the HTTP API, described by /v1/openapi.yaml\n/api/     RabbitMQ's management API\n")
 }

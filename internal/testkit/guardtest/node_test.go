@@ -80,7 +80,8 @@ func (n *node) define(route, format string, args ...any) {
 	}
 }
 
-// restore creates the topics and queues that are missing.
+// restore creates the topics and queues that are missing. It empties the queue, so that a request is
+// not charged for returning the large messages of an earlier one.
 func (n *node) restore() {
 	n.t.Helper()
 	for _, name := range []string{queue, hidden + "-queue"} {
@@ -92,6 +93,9 @@ func (n *node) restore() {
 		if n.Broker().Metadata.Topic(name) == nil {
 			n.createTopic(name, partitions)
 		}
+	}
+	if q := n.Broker().Queue("", queue); q != nil && q.Partition().Len() > 0 {
+		n.await(func(done func(error)) { n.Broker().EmptyQueue(q, done) })
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -95,6 +97,14 @@ var writeWays = []writeWay{
 	{"management API", []string{"http POST /api/exchanges/{vhost}/{name}/publish"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
 		body := fmt.Sprintf(`{"routing_key":%q,"payload":%q,"properties":{}}`, target, r.Value)
 		return n.acknowledged(n.askHTTP("POST /api/exchanges/%2F/amq.default/publish", body), `"routed":true`)
+	}},
+	{"HTTP ingest, raw", []string{"http POST /v1/queues/{name}/messages"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askHTTP("POST /v1/queues/"+target+"/messages", string(r.Value)), `"offset"`)
+	}},
+	{"HTTP ingest, JSON", []string{"http POST /v1/topics/{name}/records"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
+		body, _ := json.Marshal([]apitypes.NewRecord{{KeyBase64: r.Key, ValueBase64: r.Value, Timestamp: &r.Timestamp}})
+		request := httpRequest("POST /v1/topics/"+target+"/records", basic(root, password)+"Content-Type: application/json\r\n", string(body))
+		return n.acknowledged(n.ask(&httpProtocol, n.connect(&httpProtocol, ""), request), `"offset"`)
 	}},
 	{"console", []string{"console POST /produce"}, allObjects, true, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askConsole("/produce", "name", target, "key", string(r.Key), "value", string(r.Value)), "303 ")

@@ -98,6 +98,9 @@ func guard(n ops.Node, rt endpoint) http.Handler {
 
 // fail answers with an error.
 func fail(w http.ResponseWriter, err error) {
+	if ops.KindOf(err) == ops.Overloaded {
+		w.Header().Set("Retry-After", "1")
+	}
 	writeJSON(w, ops.KindOf(err).HTTPStatus(), apitypes.Failure{Error: err.Error()})
 }
 

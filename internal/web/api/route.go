@@ -17,7 +17,9 @@ func allRoutes() []endpoint {
 		connectionRoutes(),
 		exchangeRoutes(),
 		healthRoutes(),
+		ingestRoutes(),
 		nodeRoutes(),
+		openAPIRoutes(),
 		queueRoutes(),
 		quotaRoutes(),
 		ruleRoutes(),
@@ -38,8 +40,14 @@ type endpoint struct {
 	summary string // one imperative phrase, without a full stop
 	// query lists the query parameters, except tenant and name, which the document adds.
 	query []parameter
+	// headers lists the request headers that the handler reads.
+	headers []parameter
 	// request and response are the types of the JSON bodies, or nil for none.
 	request, response reflect.Type
+	// requestMedia lists the media types that are accepted besides JSON. responseMedia is the
+	// media type of a response that is not JSON.
+	requestMedia  []string
+	responseMedia string
 	// permission describes what the operation requires of a user. Empty means an administrator.
 	permission string
 
@@ -92,7 +100,7 @@ func (r endpoint) needs(permission string) endpoint {
 	return r
 }
 
-// parameter is a query parameter.
+// parameter is a query parameter or a request header.
 type parameter struct {
 	name string
 	kind string // the JSON Schema type

@@ -1,0 +1,195 @@
+package ops
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// IngestRecord is a record to write, and optionally its partition.
+type IngestRecord struct {
+	record.Record
+	Partition *int32
+}
+
+// Ingest writes records to an existing topic, queue or stream, and returns their positions once
+// all are committed. It needs write permission.
+//
+// A record without a partition goes where Kafka's default partitioner puts its key. All records
+// without a key go to one partition. If the object's settings refuse any record, none is written
+// and the error is Invalid. After an Overloaded or Unavailable error some may be written: a
+// repeated call with the same user, records and non-empty idempotencyKey skips those, for five
+// minutes.
+func (o *Operator) Ingest(ctx context.Context, name string, records []IngestRecord, idempotencyKey string) (apitypes.Produced, error) {
+	if err := o.Authorize(access.Produce, access.Topic, name); err != nil {
+		return apitypes.Produced{}, err
+	}
+	t := o.broker.Metadata.TopicOf(o.Tenant, name)
+	if t == nil && o.Tenant == metadata.DefaultTenant {
+		t = o.broker.Metadata.Topic(name)
+	}
+	if t == nil {
+		return apitypes.Produced{}, Errorf(NotFound, "no topic or queue '%s' in vhost '%s': create it first", name, o.Tenant)
+	}
+	spread := rand.Uint32() //nolint:gosec // only balances load
+	if idempotencyKey != "" {
+		// A deduplication key is valid per partition, so a retry must choose the same one.
+		key := o.deduplicationKey(idempotencyKey, 0)
+		spread = binary.BigEndian.Uint32(key[:])
+	}
+	batches, err := packRecords(t, records, spread)
+	if err != nil {
+		return apitypes.Produced{}, err
+	}
+	answered := make(chan struct{}, len(batches))
+	for _, b := range batches {
+		p := &b.publish
+		p.Targets, p.Client = []*queues.Queue{o.broker.QueueOf(b.partition)}, requestClient{ctx.Done()}
+		p.Done = func(*queues.Publish) { answered <- struct{}{} }
+		if idempotencyKey != "" {
+			p.Conditions.DedupKey = o.deduplicationKey(idempotencyKey, b.indexes[0])
+		}
+		o.broker.Queues.Publish(p)
+	}
+	for range batches {
+		select {
+		case <-answered:
+		case <-ctx.Done():
+			return apitypes.Produced{}, ctx.Err()
+		}
+	}
+	return ingestResult(name, batches, len(records))
+}
+
+// deduplicationKey returns the key of the batch that starts with the request's record number
+// first. Users cannot suppress each other's writes, because the user's name is a part of it.
+func (o *Operator) deduplicationKey(idempotencyKey string, first int) [16]byte {
+	sum := sha256.Sum256(fmt.Appendf(nil, "http %q %q %d", o.Who.Name, idempotencyKey, first))
+	return [16]byte(sum[:16])
+}
+
+// requestClient is a shard.Client that is gone when its channel is closed.
+type requestClient struct{ done <-chan struct{} }
+
+// Gone implements shard.Client.
+func (c requestClient) Gone() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// ingestBatch holds records of one request that go to one partition together.
+type ingestBatch struct {
+	partition *shard.Partition
+	indexes   []int // of the records in the request
+	size      int   // an upper bound of the encoded size, in bytes
+	publish   queues.Publish
+}
+
+// Upper bounds of the bytes that the encoding adds to a batch, a record and a header.
+const (
+	batchOverhead  = 61
+	recordOverhead = 40
+	headerOverhead = 10
+)
+
+// packRecords groups records into batches that fit their partitions' size limits, and passes each
+// through the write check. spread chooses the partition of records without a key.
+func packRecords(t *shard.Topic, records []IngestRecord, spread uint32) ([]*ingestBatch, error) {
+	var batches []*ingestBatch
+	open := map[int32]*ingestBatch{}
+	for i := range records {
+		r, count := &records[i], len(t.Partitions)
+		number := int32(spread % uint32(count))
+		switch {
+		case r.Partition != nil:
+			if number = *r.Partition; number < 0 || int(number) >= count {
+				return nil, Errorf(Invalid, "record %d: '%s' has no partition %d", i+1, t.Name, number)
+			}
+		case r.Key != nil:
+			number = int32(keyHash(r.Key) % uint32(count))
+		}
+		if r.Partition == nil && t.Resting(number) {
+			number = 0 // always has an open Kinesis shard
+		}
+		size := recordOverhead + len(r.Key) + len(r.Value)
+		for name, value := range r.Headers.All() {
+			size += headerOverhead + len(name) + len(value)
+		}
+		b := open[number]
+		if b == nil || b.size+size > b.partition.MaxPublishBytes() {
+			b = &ingestBatch{partition: t.Partitions[number], size: batchOverhead}
+			open[number], batches = b, append(batches, b)
+		}
+		b.indexes, b.size = append(b.indexes, i), b.size+size
+	}
+	for _, b := range batches {
+		if err := b.encode(records); err != nil {
+			return nil, Errorf(Invalid, "%w", err)
+		}
+	}
+	return batches, nil
+}
+
+// keyHash is the hash of Kafka's default partitioner: MurmurHash2 with Kafka's seed, less the sign bit.
+func keyHash(key []byte) uint32 {
+	const seed, multiplier = 0x9747b28c, 0x5bd1e995
+	h := seed ^ uint32(len(key))
+	for ; len(key) >= 4; key = key[4:] {
+		word := binary.LittleEndian.Uint32(key) * multiplier
+		h = h*multiplier ^ (word^word>>24)*multiplier
+	}
+	if len(key) > 0 {
+		var tail [4]byte
+		copy(tail[:], key)
+		h = (h ^ binary.LittleEndian.Uint32(tail[:])) * multiplier
+	}
+	h = (h ^ h>>13) * multiplier
+	return (h ^ h>>15) &^ (1 << 31)
+}
+
+func (b *ingestBatch) encode(records []IngestRecord) (err error) {
+	var builder record.Builder
+	builder.Reset(record.Template(record.None))
+	for _, i := range b.indexes {
+		builder.Add(records[i].Record)
+		b.publish.Info.Bytes += int64(len(records[i].Value))
+	}
+	if b.publish.Batch, err = builder.Batch(); err != nil {
+		return err
+	}
+	return b.partition.CheckWrite(b.publish.Batch)
+}
+
+// ingestResult collects the outcomes of batches that have all been answered.
+func ingestResult(name string, batches []*ingestBatch, records int) (apitypes.Produced, error) {
+	positions := make([]apitypes.ProducedRecord, records)
+	for _, b := range batches {
+		switch err := b.publish.Err; {
+		case errors.Is(err, broker.ErrBusy), errors.Is(err, broker.ErrMemoryLow), errors.Is(err, broker.ErrRejected):
+			return apitypes.Produced{}, Errorf(Overloaded, "writing to '%s': %w; try again later", name, err)
+		case err != nil:
+			return apitypes.Produced{}, fmt.Errorf("writing to '%s': %w", name, err)
+		case b.partition.Deleted(): // a publish to a deleted queue succeeds
+			return apitypes.Produced{}, Errorf(NotFound, "'%s' was deleted during the write", name)
+		}
+		for n, i := range b.indexes {
+			positions[i] = apitypes.ProducedRecord{Partition: b.partition.Number(), Offset: int64(b.publish.Base) + int64(n), Duplicate: b.publish.Repeat}
+		}
+	}
+	return apitypes.Produced{Records: positions}, nil
+}

@@ -1,0 +1,209 @@
+package api
+
+import (
+	"cmp"
+	"encoding"
+	"encoding/json"
+	"net/http"
+	"reflect"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+func openAPIRoutes() []endpoint {
+	return []endpoint{{
+		pattern: "GET /v1/openapi.yaml", summary: "Get this document", permission: noPermission, responseMedia: "application/yaml",
+		unguarded: func(n ops.Node, _ *ops.Meter) http.Handler {
+			text := sync.OnceValues(func() ([]byte, error) { return yaml.Marshal(openAPI(allRoutes(), n.Version())) })
+			return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				document, err := text()
+				if err != nil {
+					fail(w, err)
+					return
+				}
+				w.Header().Set("Content-Type", "application/yaml")
+				_, _ = w.Write(document) // fails only if the client disconnected
+			})
+		},
+	}}
+}
+
+// noPermission marks a route that needs no login.
+const noPermission = "no login"
+
+// object is a mapping in the OpenAPI document.
+type object = map[string]any
+
+// openAPI returns the OpenAPI 3.1 document that describes the routes.
+func openAPI(routes []endpoint, version string) object {
+	types, paths := &schemaSet{byName: object{}, names: map[reflect.Type]string{}}, map[string]object{}
+	for i := range routes {
+		method, path, _ := strings.Cut(routes[i].pattern, " ")
+		if paths[path] == nil {
+			paths[path] = object{}
+		}
+		paths[path][strings.ToLower(method)] = describeOperation(&routes[i], method, path, types)
+	}
+	return object{
+		"openapi": "3.1.0",
+		"info": object{
+			"title": "Polylog", "version": version,
+			"description": "Manages a Polylog node or cluster, and writes messages to it. Clients on the server's own machine need no login.",
+		},
+		"paths":    paths,
+		"security": []object{{"password": []string{}}, {"token": []string{}}},
+		"components": object{
+			"schemas":         types.byName,
+			"securitySchemes": object{"password": object{"type": "http", "scheme": "basic"}, "token": object{"type": "http", "scheme": "bearer"}},
+			"responses": object{"Failure": object{
+				"description": "400: invalid request. 401: login required. 403: permission denied. 404: no such object. " +
+					"409: the object's state does not allow it. 429 and 503: try again later.",
+				"content": types.content(reflect.TypeFor[apitypes.Failure]()),
+			}},
+		},
+	}
+}
+
+var (
+	pathParameter = regexp.MustCompile(`\{(\w+)\}`)
+	pathWord      = regexp.MustCompile(`\w+`)
+)
+
+func describeOperation(r *endpoint, method, path string, types *schemaSet) object {
+	id := strings.ToLower(method)
+	for _, word := range pathWord.FindAllString(pathParameter.ReplaceAllString(path, "by-$1"), -1)[1:] {
+		id += capitalized(word)
+	}
+	responses := object{"default": object{"$ref": "#/components/responses/Failure"}}
+	switch {
+	case r.responseMedia != "":
+		responses["200"] = object{"description": "Success.", "content": object{r.responseMedia: object{}}}
+	case r.response != nil:
+		responses["200"] = object{"description": "Success.", "content": types.content(r.response)}
+	default:
+		responses["204"] = object{"description": "Success."}
+	}
+	operation := object{
+		"operationId": id, "summary": r.summary, "tags": []string{strings.Split(path, "/")[2]},
+		"description": "Requires " + cmp.Or(r.permission, "an administrator") + ".",
+		"parameters":  describeParameters(r, path), "responses": responses,
+	}
+	if r.permission == noPermission {
+		operation["security"] = []object{}
+	}
+	if r.request != nil {
+		content := types.content(r.request)
+		for _, media := range r.requestMedia {
+			content[media] = object{}
+		}
+		operation["requestBody"] = object{"content": content}
+	}
+	return operation
+}
+
+func describeParameters(r *endpoint, path string) []object {
+	var list []object
+	add := func(in string, parameters ...parameter) {
+		for _, p := range parameters {
+			list = append(list, object{"name": p.name, "in": in, "required": in == "path", "description": p.doc, "schema": object{"type": p.kind}})
+		}
+	}
+	for _, match := range pathParameter.FindAllStringSubmatch(path, -1) {
+		doc := "Percent-encoded."
+		if match[1] == "name" {
+			doc = `Percent-encoded. For a name that a path cannot hold, such as "/" or "..", send "_" here and ?name=NAME in the query.`
+		}
+		add("path", textParam(match[1], doc))
+	}
+	if r.unguarded == nil {
+		add("query", textParam("tenant", `The vhost, for objects that belong to one. The default is "/".`))
+	}
+	add("query", r.query...)
+	add("header", r.headers...)
+	return list
+}
+
+func capitalized(word string) string { return strings.ToUpper(word[:1]) + word[1:] }
+
+// schemaSet derives JSON Schemas from Go types, following the rules of encoding/json. It collects
+// the schemas of named structs, to which other schemas refer.
+type schemaSet struct {
+	byName object
+	names  map[reflect.Type]string
+}
+
+// content describes a JSON body.
+func (s *schemaSet) content(t reflect.Type) object {
+	return object{"application/json": object{"schema": s.of(t)}}
+}
+
+func (s *schemaSet) of(t reflect.Type) object {
+	switch {
+	case t.Kind() == reflect.Pointer:
+		return s.of(t.Elem())
+	case t == reflect.TypeFor[time.Time]():
+		return object{"type": "string", "format": "date-time"}
+	case t.Kind() == reflect.Interface, t.Implements(reflect.TypeFor[json.Marshaler]()):
+		return object{} // any value
+	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
+		return object{"type": "string"}
+	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+		return object{"type": "string", "contentEncoding": "base64"}
+	}
+	switch t.Kind() {
+	case reflect.String:
+		return object{"type": "string"}
+	case reflect.Bool:
+		return object{"type": "boolean"}
+	case reflect.Float32, reflect.Float64:
+		return object{"type": "number"}
+	case reflect.Slice, reflect.Array:
+		return object{"type": "array", "items": s.of(t.Elem())}
+	case reflect.Map:
+		return object{"type": "object", "additionalProperties": s.of(t.Elem())}
+	case reflect.Struct:
+		return s.ofStruct(t)
+	default:
+		return object{"type": "integer", "format": "int64"}
+	}
+}
+
+func (s *schemaSet) ofStruct(t reflect.Type) object {
+	if t.Name() == "" {
+		return object{"type": "object", "properties": s.properties(t)}
+	}
+	name, known := s.names[t]
+	if !known {
+		name = capitalized(t.Name())
+		for s.byName[name] != nil { // a type of another package has the same name
+			name += "_"
+		}
+		schema := object{"type": "object"}
+		s.names[t], s.byName[name] = name, schema // before the fields, which may refer to t
+		schema["properties"] = s.properties(t)
+	}
+	return object{"$ref": "#/components/schemas/" + name}
+}
+
+func (s *schemaSet) properties(t reflect.Type) object {
+	all := object{}
+	for _, f := range reflect.VisibleFields(t) {
+		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if !f.IsExported() || name == "-" || f.Anonymous && name == "" {
+			continue
+		}
+		schema, kind := s.of(f.Type), f.Type.Kind()
+		if (kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map) && !strings.Contains(options, "omit") && len(schema) > 0 {
+			schema = object{"anyOf": []object{schema, {"type": "null"}}}
+		}
+		all[cmp.Or(name, f.Name)] = schema
+	}
+	return all
+}
