@@ -70,6 +70,7 @@ func Open(opts Options) (*Broker, error) {
 		Started: func() { b.ready.update(incarnationStep, 0, true) },
 	})
 	b.Registry = registry.New(b.Metadata, b.Authorize)
+	b.node.Schemas = b.Registry
 	b.Queues, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks
 	b.Groups, groups = coordinator.New(b.node, b.metadataHooks, b.Metadata, opts.Groups)

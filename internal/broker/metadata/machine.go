@@ -192,7 +192,10 @@ func (m *machine) applyCatalog(now record.LogTime, payload []byte) error {
 	}
 	local := m.locals.Command()
 	var result topic.Result
-	if err = m.checkTenant(cmd); err == nil {
+	if topic.NamesValidation(cmd) && m.members.Snapshot().FeatureLevel() < member.Level2 {
+		// Older programs logged such commands and then refused them. So must a replay.
+		err = fmt.Errorf("%w: schema validation: %w", topic.ErrInvalidConfig, shard.ErrUpgradeUnfinished)
+	} else if err = m.checkTenant(cmd); err == nil {
 		result, err = m.catalog.Apply(now, cmd)
 	}
 	if local != nil {

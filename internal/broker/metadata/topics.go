@@ -126,7 +126,7 @@ func (x *Metadata) CreateTopics(topics []NewTopic, validateOnly bool, done func(
 			r.finishOne()
 			continue
 		}
-		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
+		r.changeConfig(i, topic.NamesValidation(cmd), func(c *topic.Catalog) (topic.CatalogCommand, error) {
 			cmd.Distinct = t.AnyKafkaName && x.node.FeatureLevel() >= member.Level2
 			switch {
 			case !cmd.Distinct && cmd.Tenant == "" && c.Lookup("", t.Name) == nil && c.KafkaNameTaken(t.Name):
@@ -256,7 +256,7 @@ func (x *Metadata) AlterTopics(topics []AlterTopic, validateOnly bool, done func
 	r := x.newRequest(len(topics), validateOnly, done)
 	for i, a := range topics {
 		r.results[i].Name = a.Name
-		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
+		r.changeConfig(i, topic.NamesValidation(&topic.AlterConfigs{Changes: a.Changes}), func(c *topic.Catalog) (topic.CatalogCommand, error) {
 			t, err := x.lookup(c, TopicRef{Name: a.Name, UUID: a.UUID})
 			if err == nil {
 				err = checkAlterable(t, &a)
@@ -287,6 +287,23 @@ func (x *Metadata) newRequest(n int, validateOnly bool, done func([]TopicResult)
 		done(r.results)
 	}
 	return r
+}
+
+// changeConfig is change for a command with settings. Those of schema validation need feature
+// level 2, which a request that only validates does not raise.
+func (r *request) changeConfig(i int, namesValidation bool, command func(*topic.Catalog) (topic.CatalogCommand, error)) {
+	if !namesValidation || r.validateOnly {
+		r.change(i, command)
+		return
+	}
+	r.meta.node.RequireLevel(member.Level2, func(err error) {
+		if err != nil {
+			r.results[i].Err = fmt.Errorf("%w: schema validation: %w", topic.ErrInvalidConfig, err)
+			r.finishOne()
+			return
+		}
+		r.change(i, command)
+	})
 }
 
 // change applies or validates a change of topic i and records the result. command runs

@@ -25,7 +25,7 @@ func (x *Metadata) view(t *topic.Topic, name string) *shard.Topic {
 		Tenant: route.TenantName(t.Tenant), Name: name, ID: t.ID, UUID: t.UUID,
 		Created: int64(t.Created), ProtocolAttributes: t.ProtocolAttributes, Resharded: t.Lineage,
 		Config: t.Config, Settings: t.Settings, Partitions: make([]*shard.Partition, len(t.Partitions)), Attributes: t.Attributes,
-		Hidden: t.Tenant != "",
+		Hidden: t.Tenant != "", Validation: topic.ValidationOf(t.Config),
 	}
 	for i, at := range t.Partitions {
 		view.Partitions[i] = x.node.Handle(at.ID, x.node.Shard(at.Shard))

@@ -283,7 +283,7 @@ func (d *dispatcher) Rejected(batch []byte) {
 		letter, err := d.buildDeadLetter(&rec, lease.Dead{Reason: lease.MaxLength})
 		if err == nil && len(letter.targets) > 0 {
 			d.q.all.Publish(&Publish{
-				Batch: letter.batch, Targets: letter.targets, Info: BatchInfo{Bytes: letter.bodySize}, Done: func(*Publish) {},
+				Batch: letter.batch, Targets: letter.targets, Info: BatchInfo{Bytes: letter.bodySize}, Schemas: shard.SkipSchemas, Done: func(*Publish) {},
 			})
 		}
 		return err

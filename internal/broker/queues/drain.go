@@ -2,6 +2,7 @@ package queues
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
@@ -118,7 +119,10 @@ func (d *dispatcher) drainLetter(r *record.Record) *checkedLetter {
 		return nil
 	}
 	out := deadletter.WithOrigin(r, d.part.ID(), r.Offset)
-	letter, _ := checkLetter(&out, []*Queue{to}) // nil if refused
+	letter, err := checkLetter(&out, []*Queue{to})
+	if err != nil || to.part.CheckSchemas(letter.batch, shard.LocalSchemas) != nil {
+		return nil
+	}
 	return letter
 }
 

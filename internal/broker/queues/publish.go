@@ -48,6 +48,8 @@ type Publish struct {
 	// Conditions are evaluated per queue. Their deduplication key applies to the batch as a
 	// whole.
 	Conditions shard.Conditions
+	// Schemas says whether the publish may wait for the schema registry.
+	Schemas shard.SchemaCheck
 	// Client is the publisher's connection. It is nil if the batch should be written even after
 	// the publisher has disconnected.
 	Client shard.Client
@@ -75,8 +77,8 @@ type publishState struct {
 	one  shard.Publication // for the first target's shard
 }
 
-// Publish appends a batch to queues. It never blocks. Publishes from one goroutine keep their
-// order in every queue. The bytes are stored once per shard.
+// Publish appends a batch to queues. It blocks only with shard.CurrentSchemas. Publishes from
+// one goroutine keep their order in every queue. The bytes are stored once per shard.
 func (x *Queues) Publish(p *Publish) { x.publish(p, false) }
 
 // PublishQuietly is Publish without waking the shard loops. The caller must call Help
@@ -101,7 +103,7 @@ func (x *Queues) publish(p *Publish, quiet bool) {
 // addTargets checks the batch against all targets before any of them gets it. It adds the
 // targets in the first target's shard to p.one, and returns a publication for each other shard.
 func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publication, err error) {
-	p.one.Reset(p.Batch)
+	p.one.Reset(p.Batch, p.Schemas)
 	var first *shardQueues
 	for _, q := range p.Targets {
 		if p.Info.Delay > 0 && q.Settings() == nil {
@@ -115,7 +117,7 @@ func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publ
 			}
 			if a = others[q.part.Shard()]; a == nil {
 				a = new(shard.Publication)
-				a.Reset(p.Batch)
+				a.Reset(p.Batch, p.Schemas)
 				others[q.part.Shard()] = a
 			}
 		}

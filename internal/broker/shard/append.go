@@ -22,6 +22,8 @@ type Append struct {
 	NoCopy bool
 	// Conditions can make apply skip or reject the batch.
 	Conditions Conditions
+	// Schemas says whether the append may wait for the schema registry.
+	Schemas SchemaCheck
 	// Client is the optional connection that the batch came from. Only AppendAnywhere uses it,
 	// and then clears it.
 	Client Client
@@ -48,7 +50,7 @@ type Append struct {
 	proposal appendProposal
 }
 
-// Append hands a batch to the partition's shard. It never blocks. Batches
+// Append hands a batch to the partition's shard. It blocks only with CurrentSchemas. Batches
 // appended one after the other by one goroutine keep their order. Errors:
 // ErrNotLeader, ErrUnknownFate, ErrBusy, ErrDiskFull, ErrStorage, ErrClosed,
 // ErrUnknownPartition, ErrTooLarge, ErrListTooLarge, ErrInvalidTimestamp,
@@ -116,7 +118,7 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 	if err != nil {
 		return err
 	}
-	w := p.shard.node.newWrite(a.Batch, &h, false)
+	w := p.shard.node.newWrite(a.Batch, &h, false, a.Schemas)
 	if err := w.check(p, settings); err != nil {
 		return err
 	}

@@ -78,6 +78,9 @@ type Node struct {
 		byID map[record.PartitionID]*Partition
 	}
 
+	// Schemas must be set before the first write to a topic that validates schemas.
+	Schemas SchemaValidator
+
 	// Topics and Routes are published by the metadata group.
 	Topics *Topics
 	Routes Routes

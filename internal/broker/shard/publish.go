@@ -31,20 +31,20 @@ type Publication struct {
 
 // Reset starts a publication of batch, without targets. The batch must not change before
 // the publisher is answered; a large one is spliced into the log, not copied.
-func (a *Publication) Reset(batch []byte) {
-	a.write, a.first, a.targets = write{batch: batch}, nil, a.targets[:0]
+func (a *Publication) Reset(batch []byte, schemas SchemaCheck) {
+	a.write, a.first, a.targets = write{batch: batch, schemas: schemas}, nil, a.targets[:0]
 	a.proposal.result = Answer{}
 }
 
 // Add adds a target with the priority that the records have there. All targets must be in
-// one shard. It fails as CheckWrite does if the partition refuses the batch.
+// one shard. It fails as CheckWrite and CheckSchemas do if the partition refuses the batch.
 func (a *Publication) Add(p *Partition, priority uint8) error {
 	if a.first == nil {
 		h, err := record.ParseHeader(a.write.batch)
 		if err != nil {
 			return err
 		}
-		a.write, a.first = p.shard.node.newWrite(a.write.batch, &h, true), p
+		a.write, a.first = p.shard.node.newWrite(a.write.batch, &h, true, a.write.schemas), p
 	}
 	if err := a.write.checkPublish(p); err != nil {
 		return err

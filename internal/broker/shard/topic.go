@@ -26,6 +26,8 @@ type Topic struct {
 	Config []topic.Config
 	// Settings is Config merged over the defaults, in typed form.
 	Settings *topic.Settings
+	// Validation is nil unless the topic checks records against the schema registry.
+	Validation *topic.Validation
 	// Partitions is indexed by partition number.
 	Partitions []*Partition
 	// Attributes is the encoded declaration of a queue or stream.

@@ -55,10 +55,20 @@ func (p *Partition) InTransaction() txn.Partition {
 
 // AppendIn is Append for a transactional batch whose client did not add the partition
 // to the transaction first (KIP-890): the first batch adds it. id is the transactional
-// id. Batches appended by one goroutine keep their order. Errors besides those of
+// id. It overwrites a.Schemas. Batches appended by one goroutine keep their order. Errors besides those of
 // Append: those of state/txn, ErrNotEnlisted.
 func (p *Partition) AppendIn(a *Append, id string) {
 	h, err := record.ParseHeader(a.Batch)
+	if err == nil && p.ValidatesSchemas() { // now, because the append may continue on a loop
+		if a.Err = p.CheckSchemas(a.Batch, a.Schemas); a.Err != nil {
+			a.Base, a.LogAppendTime, a.LogStartOffset = -1, -1, -1
+			a.Done(a)
+			return
+		}
+		a.Schemas = SkipSchemas
+	} else if a.Schemas == CurrentSchemas {
+		a.Schemas = LocalSchemas
+	}
 	w := &p.txnProducers
 	w.mu.Lock()
 	queue, joining := w.joining[h.ProducerID]

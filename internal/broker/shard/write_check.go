@@ -28,10 +28,11 @@ type write struct {
 	now                         record.LogTime
 	// published is set for a Publication or a dead letter; see limitsSize.
 	published bool
+	schemas   SchemaCheck
 }
 
-func (n *Node) newWrite(batch []byte, h *record.Header, published bool) write {
-	return write{batch, h.BaseTimestamp, h.MaxTimestamp, record.LogTime(n.Clock.Now().UnixMilli()), published}
+func (n *Node) newWrite(batch []byte, h *record.Header, published bool, schemas SchemaCheck) write {
+	return write{batch, h.BaseTimestamp, h.MaxTimestamp, record.LogTime(n.Clock.Now().UnixMilli()), published, schemas}
 }
 
 // check returns why a partition with these settings refuses the write, or nil.
@@ -47,6 +48,9 @@ func (w *write) check(p *Partition, s *topic.Settings) (err error) {
 	}
 	if err == nil && s.Compact {
 		err = requireKeys(w.batch)
+	}
+	if err == nil {
+		err = p.CheckSchemas(w.batch, w.schemas)
 	}
 	if err == nil {
 		return nil
@@ -151,13 +155,14 @@ func (w *write) checkPublish(p *Partition) error {
 }
 
 // CheckWrite returns why the partition refuses a batch that the broker itself moves there,
-// or nil: ErrTooLarge, ErrListTooLarge, ErrInvalidTimestamp, ErrInvalidRecord.
+// or nil: ErrTooLarge, ErrListTooLarge, ErrInvalidTimestamp, ErrInvalidRecord. It does not
+// validate schemas; see CheckSchemas.
 func (p *Partition) CheckWrite(batch []byte) error {
 	h, err := record.ParseHeader(batch)
 	if err != nil {
 		return err
 	}
-	w := p.shard.node.newWrite(batch, &h, true)
+	w := p.shard.node.newWrite(batch, &h, true, SkipSchemas)
 	return w.checkPublish(p)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -45,6 +46,7 @@ func (ch *channel) newBatchFor(targets []*queues.Queue, f queues.BatchInfo) *bat
 	b.Info.Bytes, b.limit = 0, math.MaxInt
 	for _, q := range targets {
 		b.limit = min(b.limit, q.Partition().MaxPublishBytes())
+		b.single = b.single || q.Partition().ValidatesSchemas()
 	}
 	b.builder.Reset(record.Template(record.None))
 	return b
@@ -203,6 +205,9 @@ func (ch *channel) send(b *batch) bool {
 		ch.server.recycle(b)
 		return true
 	}
+	if b.Schemas = shard.CurrentSchemas; ch.run.Polled {
+		b.Schemas = shard.LocalSchemas
+	}
 	for {
 		b.stage.Store(stageSubmitting)
 		if ch.quiet {
@@ -239,7 +244,9 @@ const (
 
 // done receives the broker's result.
 func (b *batch) done() {
-	if isBackPressure(b.Err) && b.stage.CompareAndSwap(stageSubmitting, stageBusy) {
+	// The poller cannot wait for the schema registry, so the connection's goroutine tries again.
+	retry := b.Err != nil && (isBackPressure(b.Err) || errors.Is(b.Err, shard.ErrSchemaUnconfirmed))
+	if retry && b.stage.CompareAndSwap(stageSubmitting, stageBusy) {
 		return
 	}
 	server := b.ch.server

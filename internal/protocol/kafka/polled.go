@@ -11,7 +11,7 @@ import (
 // This file is the poller's part of a connection, and the hand-back to the connection's
 // goroutine; see listen.Runner. The poller starts calls whose frames are complete. It
 // hands back on a partial or large frame, a full pipeline or memory budget, back-pressure,
-// a batch that needs decompression, and any error.
+// a batch that needs decompression or schema validation, and any error.
 
 // lendable reports whether the socket may be handed to the poller.
 func (c *conn) lendable() bool {

@@ -179,9 +179,12 @@ func (p *produceCall) begin(part *producePart, t *shard.Topic, records []byte) {
 	default:
 		p.pending.Add(1)
 		part.partition = t.Partitions[part.number]
-		part.Batch = records
+		part.Batch, part.Schemas = records, shard.LocalSchemas
+		if t.Validation != nil {
+			part.Schemas = shard.CurrentSchemas
+		}
 		part.joins = h.Transactional() && p.header.Version >= implicitVersion
-		if p.run.Polled && (len(p.slow) > 0 || looksInside(t.Settings, h)) {
+		if p.run.Polled && (len(p.slow) > 0 || t.Validation != nil || looksInside(t.Settings, h)) {
 			p.slow = append(p.slow, part)
 			return
 		}
@@ -275,7 +278,7 @@ func (p *produceCall) answer(c *call, out *wire.Output) bool {
 		for w.NextPartition() {
 			a := p.parts[next].answer()
 			if a.Code == errInvalidRecord {
-				a.BadRecords = p.parts[next].keyless(w.Records)
+				a.BadRecords = p.parts[next].badRecords(w.Records)
 			}
 			astray = astray || a.Leader.Node >= 0
 			b = enc.Partition(b, &a)
@@ -319,11 +322,14 @@ func (part *producePart) answer() wire.ProducedPartition {
 	return a
 }
 
-// keyless names the records of a refused batch that lack the key that a
-// compacted topic needs.
-func (part *producePart) keyless(batch []byte) (bad []wire.BadRecord) {
+// badRecords names the records of a refused batch that fail schema validation, or lack the key
+// that a compacted topic needs.
+func (part *producePart) badRecords(batch []byte) (bad []wire.BadRecord) {
 	if part.partition == nil {
 		return nil
+	}
+	if invalid, ok := errors.AsType[*shard.SchemaError](part.Err); ok {
+		return []wire.BadRecord{{Index: invalid.Index, Message: invalid.Reason}}
 	}
 	if s := part.partition.Settings(); s == nil || !s.Compact {
 		return nil

@@ -68,7 +68,8 @@ func (r *request) put(entries []entry) *put {
 
 func (s *service) release(p *put) { s.puts.Put(p) }
 
-// pack groups the records that have no outcome yet into batches.
+// pack groups the records that have no outcome yet into batches. In a stream that validates
+// schemas each record gets its own batch, so that it fails alone.
 func (r *request) pack(p *put, entries []entry) {
 	p.used = 0
 	clear(p.filling)
@@ -84,7 +85,7 @@ func (r *request) pack(p *put, entries []entry) {
 			continue
 		}
 		b := p.filling[s.Number]
-		if b == nil || b.builder.Size()+e.size()+batchSlack > limit {
+		if b == nil || r.stream.Validation != nil || b.builder.Size()+e.size()+batchSlack > limit {
 			b = p.begin(s)
 		}
 		b.builder.Add(record.Record{Timestamp: now, Key: e.Key, Value: e.Data})
@@ -109,7 +110,7 @@ func (r *request) shardFor(e *entry) *topic.KinesisShard {
 // begin returns an empty batch for a shard.
 func (p *put) begin(s *topic.KinesisShard) *batch {
 	if p.used == len(p.batches) {
-		p.batches = append(p.batches, &batch{Append: shard.Append{Done: func(*shard.Append) { p.pending.Done() }}})
+		p.batches = append(p.batches, &batch{Append: shard.Append{Schemas: shard.CurrentSchemas, Done: func(*shard.Append) { p.pending.Done() }}})
 	}
 	b := p.batches[p.used]
 	p.used++

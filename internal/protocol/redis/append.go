@@ -36,7 +36,7 @@ func (s *Server) newAdding() *adding {
 		return a
 	}
 	a := new(adding)
-	a.Done = func(*shard.Append) { a.answers.ended() }
+	a.Schemas, a.Done = shard.CurrentSchemas, func(*shard.Append) { a.answers.ended() }
 	return a
 }
 
@@ -57,7 +57,7 @@ func (s *session) add(st *stream, fields [][]byte, terms *shard.Conditions, alon
 	}
 	s.leave(a, a.builder.Count())
 	a.builder.Add(r)
-	if alone || a.builder.Count() >= maxBatchCount || a.builder.Size() >= maxBatchBytes || st.compacted() {
+	if alone || a.builder.Count() >= maxBatchCount || a.builder.Size() >= maxBatchBytes || st.checksEntries() {
 		s.send(a)
 	}
 }

@@ -25,11 +25,11 @@ func (st *stream) largest() int {
 	return maxBatchBytes
 }
 
-// compacted reports whether the topic is compacted, in which case each entry is accepted or
-// refused individually.
-func (st *stream) compacted() bool {
+// checksEntries reports whether the topic is compacted or validates schemas, in which case each
+// entry is accepted or refused individually.
+func (st *stream) checksEntries() bool {
 	s := st.part.Settings()
-	return s != nil && s.Compact
+	return s != nil && s.Compact || st.part.ValidatesSchemas()
 }
 
 // kind is what a key holds.

@@ -212,7 +212,7 @@ func (q *queue) Send(all []Outgoing) []Sent {
 		}
 		left.Add(1)
 		q.e.b.Queues.PublishQuietly(&queues.Publish{
-			Batch: batch, Targets: []*queues.Queue{q.q}, Client: m.Client,
+			Batch: batch, Targets: []*queues.Queue{q.q}, Client: m.Client, Schemas: shard.CurrentSchemas,
 			Info: queues.BatchInfo{Delay: q.delay(m), Bytes: int64(len(m.Record.Value))}, Conditions: shard.Conditions{DedupKey: m.DedupKey},
 			Done: func(p *queues.Publish) {
 				sent[i] = Sent{p.Base, p.Err}

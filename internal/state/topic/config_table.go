@@ -17,7 +17,7 @@ const (
 )
 
 // configDefs are the topic settings of Kafka 4.2, sorted by name, with its
-// types, defaults and bounds (its topic configuration reference).
+// types, defaults and bounds (its topic configuration reference), and those of schema validation.
 var configDefs = kafkaconfig.NewTable("topic", []kafkaconfig.Def{
 	{
 		Name: "cleanup.policy", Type: kafkaconfig.List, Default: "delete", Synonym: "log.cleanup.policy", Honoured: true,
@@ -43,6 +43,22 @@ var configDefs = kafkaconfig.NewTable("topic", []kafkaconfig.Def{
 		Name: "compression.zstd.level", Type: kafkaconfig.Int, Default: "3", Synonym: "compression.zstd.level",
 		Min: -131072, Max: 22,
 		Doc: "The compression level if compression.type is zstd: -131072 to 22.",
+	},
+	{
+		Name: keyValidationSetting, Type: kafkaconfig.Boolean, Default: "false", Honoured: true,
+		Doc: "Whether each key must name a schema of its subject in the schema registry. A null key passes.",
+	},
+	{
+		Name: keyStrategySetting, Type: kafkaconfig.String, Default: string(TopicNameStrategy), Honoured: true, OneOf: subjectStrategies,
+		Doc: "The subject that key validation requires: TOPIC-key, the name of the record type, or TOPIC- followed by that name.",
+	},
+	{
+		Name: valueValidationSetting, Type: kafkaconfig.Boolean, Default: "false", Honoured: true,
+		Doc: "Whether each value must name a schema of its subject in the schema registry. A null value passes.",
+	},
+	{
+		Name: valueStrategySetting, Type: kafkaconfig.String, Default: string(TopicNameStrategy), Honoured: true, OneOf: subjectStrategies,
+		Doc: "The subject that value validation requires: TOPIC-value, the name of the record type, or TOPIC- followed by that name.",
 	},
 	{
 		Name: "delete.retention.ms", Type: kafkaconfig.Long, Default: dayMs, Synonym: "log.cleaner.delete.retention.ms", Honoured: true,
@@ -129,6 +145,10 @@ var configDefs = kafkaconfig.NewTable("topic", []kafkaconfig.Def{
 		Name: "min.insync.replicas", Type: kafkaconfig.Int, Default: "1", Synonym: "min.insync.replicas",
 		Min: 1, Max: math.MaxInt32,
 		Doc: "How many replicas must hold a record that is acknowledged with acks=all. Polylog always waits for a majority.",
+	},
+	{
+		Name: depthSetting, Type: kafkaconfig.String, Default: "id", Honoured: true, OneOf: []string{"id", "payload"},
+		Doc: "What key and value validation check: \"id\" only the schema id, \"payload\" also that the bytes after it match the schema.",
 	},
 	{
 		Name: "preallocate", Type: kafkaconfig.Boolean, Default: "false", Synonym: "log.preallocate",

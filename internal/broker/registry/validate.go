@@ -1,0 +1,135 @@
+package registry
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/state/subject"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// ValidateBatch implements shard.SchemaValidator.
+func (r *Registry) ValidateBatch(t *shard.Topic, batch []byte) error {
+	// Serializers name subjects after the topic's Kafka name.
+	key := validator{tenant: r.Tenant(t.Tenant), topic: cmp.Or(t.Spelled, t).Name, payload: t.Validation.Payload}
+	value := key
+	key.part, key.header, key.strategy = "key", schema.KeyIDHeader, t.Validation.Key
+	value.part, value.header, value.strategy = "value", schema.ValueIDHeader, t.Validation.Value
+	index := int32(-1)
+	return record.Records(batch, func(rec record.Record) error {
+		var refusal *shard.SchemaError
+		if index++; key.strategy != "" && rec.Key != nil {
+			refusal = key.check(rec.Key, &rec.Headers)
+		}
+		if refusal == nil && value.strategy != "" && rec.Value != nil {
+			refusal = value.check(rec.Value, &rec.Headers)
+		}
+		if refusal == nil {
+			return nil
+		}
+		refusal.Index = index
+		return refusal
+	})
+}
+
+// validator checks the keys, or the values, of one batch.
+type validator struct {
+	tenant       Tenant
+	topic        string
+	part, header string
+	strategy     topic.SubjectStrategy
+	payload      bool
+
+	// The schema that the previous record named. Most batches have only one.
+	ref      schema.Ref
+	schema   *subject.Schema
+	compiled *schema.Compiled // nil unless the settings need it
+	// inSubject is set once the schema was found in the subject for the record type recordName.
+	inSubject  bool
+	recordName string
+}
+
+// check returns why a key or value is invalid, or nil.
+func (v *validator) check(data []byte, headers *record.Headers) *shard.SchemaError {
+	var header []byte
+	if headers.Len() > 0 {
+		header, _ = headers.Get(v.header)
+	}
+	ref, payload, found := schema.CutRef(header, data)
+	if !found {
+		return v.refuse(false, "has no schema id: write it with a schema registry serializer")
+	}
+	if v.schema == nil || ref != v.ref {
+		if refusal := v.load(ref); refusal != nil {
+			return refusal
+		}
+	}
+	if v.strategy != topic.TopicNameStrategy {
+		name, err := v.compiled.RecordName(payload)
+		if err != nil {
+			return v.refuse(false, "has no record name in %s: %v", ref, err)
+		}
+		v.inSubject, v.recordName = v.inSubject && name == v.recordName, name
+	}
+	if !v.inSubject {
+		if refusal := v.checkSubject(); refusal != nil {
+			return refusal
+		}
+	}
+	if v.payload {
+		if err := v.compiled.Validate(payload); err != nil {
+			return v.refuse(false, "does not match %s: %v", ref, err)
+		}
+	}
+	return nil
+}
+
+// load makes ref the validator's current schema.
+func (v *validator) load(ref schema.Ref) *shard.SchemaError {
+	v.ref, v.inSubject = ref, false
+	if v.schema = Find(v.tenant.Local(), ref); v.schema == nil {
+		return v.refuse(true, "names %s, which is not registered", ref)
+	}
+	if v.payload || v.strategy != topic.TopicNameStrategy {
+		var err error
+		if v.compiled, err = v.tenant.Compiled(v.schema); err != nil {
+			return v.refuse(false, "names %s, which cannot be used: %v", ref, err)
+		}
+	}
+	return nil
+}
+
+// checkSubject checks that the current schema is a version of the subject that the strategy names.
+func (v *validator) checkSubject() *shard.SchemaError {
+	name := subject.Name{Subject: v.recordName}
+	switch v.strategy {
+	case topic.TopicNameStrategy:
+		name.Subject = v.topic + "-" + v.part
+	case topic.TopicRecordNameStrategy:
+		name.Subject = v.topic + "-" + v.recordName
+	case topic.RecordNameStrategy:
+	}
+	name = v.tenant.Resolve(name)
+	if v.inSubject = v.tenant.Local().InSubject(v.schema, name); !v.inSubject {
+		return v.refuse(true, "names %s, which is not a version of the subject '%s'", v.ref, name)
+	}
+	return nil
+}
+
+func (v *validator) refuse(unregistered bool, format string, args ...any) *shard.SchemaError {
+	return &shard.SchemaError{Reason: "the " + v.part + " " + fmt.Sprintf(format, args...), Unregistered: unregistered}
+}
+
+// Find returns the schema that a record names, or nil. An id is one of the default context.
+func Find(view *subject.Registry, ref schema.Ref) *subject.Schema {
+	if !ref.HasGUID {
+		return view.Schema(subject.SchemaID{ID: ref.ID})
+	}
+	if ids := view.IDs(ref.GUID); len(ids) > 0 {
+		return view.Schema(ids[0])
+	}
+	return nil
+}

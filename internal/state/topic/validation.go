@@ -1,0 +1,70 @@
+package topic
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
+)
+
+// The topic settings of schema validation. They need feature level 2.
+const (
+	keyValidationSetting   = "confluent.key.schema.validation"
+	valueValidationSetting = "confluent.value.schema.validation"
+	keyStrategySetting     = "confluent.key.subject.name.strategy"
+	valueStrategySetting   = "confluent.value.subject.name.strategy"
+	depthSetting           = "polylog.schema.validation"
+)
+
+// SubjectStrategy says which subject a record's schema must belong to. Its values are the names
+// of Confluent's Java classes.
+type SubjectStrategy string
+
+// The strategies, for a topic T and a record type R.
+const (
+	TopicNameStrategy       SubjectStrategy = "io.confluent.kafka.serializers.subject.TopicNameStrategy"       // T-key or T-value
+	RecordNameStrategy      SubjectStrategy = "io.confluent.kafka.serializers.subject.RecordNameStrategy"      // R
+	TopicRecordNameStrategy SubjectStrategy = "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy" // T-R
+)
+
+var subjectStrategies = []string{string(TopicNameStrategy), string(RecordNameStrategy), string(TopicRecordNameStrategy)}
+
+// Validation says how a topic checks records against the schema registry. It is not part of
+// Settings, because shards never need it: records are checked before they are proposed.
+type Validation struct {
+	// Key and Value are empty for a part of the record that is not checked.
+	Key, Value SubjectStrategy
+	// Payload is set if the bytes after the schema id must also match the schema.
+	Payload bool
+}
+
+// ValidationOf returns the validation that a canonical config asks for, or nil.
+func ValidationOf(config []Config) *Validation {
+	strategy := func(validation, setting string) SubjectStrategy {
+		if on, _ := kafkaconfig.Get(config, validation); on != "true" {
+			return ""
+		}
+		if name, ok := kafkaconfig.Get(config, setting); ok {
+			return SubjectStrategy(name)
+		}
+		return TopicNameStrategy
+	}
+	key, value := strategy(keyValidationSetting, keyStrategySetting), strategy(valueValidationSetting, valueStrategySetting)
+	if key == "" && value == "" {
+		return nil
+	}
+	depth, _ := kafkaconfig.Get(config, depthSetting)
+	return &Validation{Key: key, Value: value, Payload: depth == "payload"}
+}
+
+// NamesValidation reports whether a command names a setting of schema validation. Programs of
+// feature level 1 refuse such a command.
+func NamesValidation(cmd CatalogCommand) bool {
+	names := [...]string{keyValidationSetting, valueValidationSetting, keyStrategySetting, valueStrategySetting, depthSetting}
+	switch cmd := cmd.(type) {
+	case *CreateTopic:
+		return slices.ContainsFunc(cmd.Config, func(c Config) bool { return slices.Contains(names[:], c.Name) })
+	case *AlterConfigs:
+		return slices.ContainsFunc(cmd.Changes, func(c ConfigChange) bool { return slices.Contains(names[:], c.Name) })
+	}
+	return false
+}
