@@ -29,12 +29,22 @@ type GroupID struct {
 	Tenant, Name string
 	// Stream is the stream that a Redis group belongs to, "" for other kinds.
 	Stream string
+	// Partition is the partition of Stream that a Redis group reads.
+	Partition int32
+}
+
+// StreamKey returns the Redis key of a Redis group's stream, and "" for other kinds.
+func (id GroupID) StreamKey() string {
+	if id.Partition > 0 {
+		return fmt.Sprintf("%s:{%d}", id.Stream, id.Partition)
+	}
+	return id.Stream
 }
 
 // String returns the group's display name, without its tenant.
 func (id GroupID) String() string {
 	if id.Stream != "" {
-		return id.Name + " on " + id.Stream
+		return id.Name + " on " + id.StreamKey()
 	}
 	return id.Name
 }
@@ -108,7 +118,7 @@ func (m *Meter) Groups(ctx context.Context, b *broker.Broker) ([]Group, error) {
 		all = append(all, some...)
 	}
 	slices.SortFunc(all, func(a, b Group) int {
-		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Stream, b.Stream))
+		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all, nil
 }
@@ -118,8 +128,8 @@ func (m *Meter) Group(ctx context.Context, b *broker.Broker, id GroupID) (g Grou
 	var some []Group
 	if id.Stream == "" {
 		some, err = m.kafkaGroups(ctx, b, id.Name)
-	} else if t := b.Metadata.TopicOf(id.Tenant, id.Stream); t != nil {
-		some, err = m.redisGroups(ctx, b, t.Partitions[0])
+	} else if t := b.Metadata.TopicOf(id.Tenant, id.Stream); t != nil && int(id.Partition) < len(t.Partitions) {
+		some, err = m.redisGroups(ctx, b, t.Partitions[id.Partition])
 	}
 	if i := slices.IndexFunc(some, func(g Group) bool { return g.GroupID == id }); i >= 0 {
 		return some[i], true, nil

@@ -49,7 +49,7 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 // event loop of the group's shard.
 func redisGroup(log *shard.Partition, from *redisstream.Group, ends shard.Ends) Group {
 	t, next := log.Topic(), max(from.Position().Next, ends.LogStartOffset)
-	g := Group{GroupID: GroupID{Tenant: t.Tenant, Name: from.Name(), Stream: t.Name}, Kind: Redis, Leader: log.Leader()}
+	g := Group{GroupID: GroupID{Tenant: t.Tenant, Name: from.Name(), Stream: t.Name, Partition: log.Number()}, Kind: Redis, Leader: log.Leader()}
 	g.Positions = []Position{{
 		Topic: t.Name, Number: log.Number(), Log: log, Start: int64(ends.LogStartOffset), At: int64(next), End: int64(ends.High),
 		Pending: int64(from.Pending()),

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -23,7 +25,7 @@ type Checkup struct {
 	Name string
 	// MaxLag is how long a record may remain unread by a group before the lag check warns.
 	MaxLag time.Duration
-	// MaxDeadLetters is how many messages a dead-letter queue may hold.
+	// MaxDeadLetters is how many dead letters a queue or a share group may hold.
 	MaxDeadLetters int64
 	// CertificateDays is the number of days for which certificates must remain valid to pass
 	// the check.
@@ -200,16 +202,29 @@ func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) 
 	if err != nil {
 		return warning, "checking dead letters: " + err.Error()
 	}
+	shares, err := broker.AwaitValueContext(ctx, func(done func([]sharegroups.Offset, error)) { c.node.Broker().ShareGroups.SurveyShares(c.Name, done) })
+	if err != nil {
+		return warning, "checking share groups: " + err.Error()
+	}
 	parking := ParkingQueues(ctx, c.node.Broker())
 	if c.Name != "" {
-		if parking = slices.DeleteFunc(parking, func(q *queues.Queue) bool { return q.Name() != c.Name }); len(parking)+len(found) == 0 {
-			return warning, fmt.Sprintf("there is no dead-letter queue %q", c.Name)
+		if parking = slices.DeleteFunc(parking, func(q *queues.Queue) bool { return q.Name() != c.Name }); len(parking)+len(found)+len(shares) == 0 {
+			return warning, fmt.Sprintf("there is no dead-letter queue %q, and no share group of that name", c.Name)
 		}
 	}
 	if err := Recount(ctx, parking); err != nil {
 		return warning, "counting dead letters: " + err.Error()
 	}
 	var total int64
+	archived := map[string]int64{}
+	for _, s := range shares {
+		archived[s.Group] += s.Archived
+	}
+	for group, n := range archived {
+		if total += n; n > c.MaxDeadLetters {
+			found = append(found, finding{n, fmt.Sprintf("share group %q has %d", group, n)})
+		}
+	}
 	for _, q := range parking {
 		n, err := countDeadLetters(q)
 		if err != nil {

@@ -16,6 +16,7 @@ func allRoutes() []endpoint {
 		clusterRoutes(),
 		connectionRoutes(),
 		exchangeRoutes(),
+		groupRoutes(),
 		healthRoutes(),
 		ingestRoutes(),
 		nodeRoutes(),
@@ -25,9 +26,10 @@ func allRoutes() []endpoint {
 		ruleRoutes(),
 		scheduleRoutes(),
 		settingRoutes(),
-		shareGroupRoutes(),
+		streamRoutes(),
 		tenantRoutes(),
 		tokenRoutes(),
+		topicRoutes(),
 		userRoutes(),
 	)
 }

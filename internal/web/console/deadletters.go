@@ -30,6 +30,7 @@ type deadPage struct {
 	To      []string // the possible redrive destinations
 	Fresh   int
 	Denied  bool
+	Shares  []*groupTrack // share groups that have dead letters
 }
 
 // mayLook returns nil if the user may see a queue in the request's vhost.
@@ -39,7 +40,7 @@ func (q *request) mayLook(name string) error { return q.may(access.Describe, acc
 func (q *request) mayRead(name string) error { return q.may(access.Consume, access.Topic, name) }
 
 func deadLetters(q *request) (*view, error) {
-	p := &deadPage{Find: strings.TrimSpace(q.FormValue("find")), Jobs: q.jobViews()}
+	p := &deadPage{Find: strings.TrimSpace(q.FormValue("find")), Jobs: q.jobViews(), Shares: q.c.history.shareDeadLetters(q)}
 	var newest []*dead
 	for _, t := range q.c.history.targets(q) {
 		p.Of++

@@ -272,6 +272,7 @@ func (q *request) navigation(page string) []link {
 		{Href: "groups", Name: "Groups", Count: behind},
 		{Href: "queues", Name: "Queues"},
 		{Href: "topics", Name: "Topics", Rare: true},
+		{Href: "streams", Name: "Streams", Rare: true},
 		{Href: "exchanges", Name: "Exchanges", Rare: true},
 		{Href: "connections", Name: "Connections", Rare: true},
 	}
@@ -279,7 +280,10 @@ func (q *request) navigation(page string) []link {
 		all = append(all, administration...)
 	}
 	all = append(all, link{Href: "node", Name: "This node", Rare: true})
-	under := map[string]string{"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "places": "messages", "exchange": "exchanges"}
+	under := map[string]string{
+		"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "stream": "streams",
+		"places": "messages", "exchange": "exchanges",
+	}
 	if over, ok := under[page]; ok {
 		page = over
 	}

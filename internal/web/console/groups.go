@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 // groupRow is a line of the list of groups.
@@ -115,6 +116,9 @@ type groupPage struct {
 	Stuck         *partTrack
 	Seek          *seekPlan
 	Topics        []string
+	Settings      map[string]string
+	// PendingEntries holds the oldest pending entries of a Redis group.
+	PendingEntries []apitypes.PendingEntry
 }
 
 // partRow is a partition of a group.
@@ -149,7 +153,11 @@ func groupView(q *request) (*view, error) {
 		p.Changes = slices.Insert(p.Changes, 0, last)
 	}
 	if q.FormValue("to") != "" && !q.live {
-		p.Seek, err = q.plan(g)
+		p.Seek, err = q.plan(g, true)
+	}
+	p.Settings = q.ops.DescribeGroup(&g.Group).Settings
+	if g.Kind == ops.Redis && g.Pending > 0 && err == nil {
+		p.PendingEntries, err = q.ops.PendingEntries(q.Context(), q.groupRef(), "", pageRows)
 	}
 	return &view{page: "group", Title: g.Name, Scripts: []string{"group.js"}, Data: p}, err
 }

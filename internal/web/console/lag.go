@@ -34,7 +34,7 @@ type partTrack struct {
 
 // Href is the address of the group's page.
 func (g *groupTrack) Href() string {
-	return address(g.Tenant, "group", "name", g.Name, "stream", g.Stream)
+	return address(g.Tenant, "group", "name", g.Name, "stream", g.StreamKey())
 }
 
 // sampleGroups measures all groups and adds a point to their graphs.
@@ -69,16 +69,16 @@ func (h *history) sampleGroups(ctx context.Context, b *broker.Broker) {
 
 // group measures the group that a request names.
 func (q *request) group() (*groupTrack, error) {
-	h, id := q.c.history, ops.GroupID{Tenant: q.vhost, Name: q.FormValue("name"), Stream: q.FormValue("stream")}
 	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
 	defer cancel()
-	now, found, err := h.meter.Group(ctx, q.b, id)
-	if !found {
-		return nil, cmp.Or(err, missing("group", id.String()))
+	now, err := q.ops.Group(ctx, q.groupRef())
+	if err != nil {
+		return nil, err
 	}
+	h := q.c.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return newGroupTrack(&now, h.groups[id]), nil
+	return newGroupTrack(now, h.groups[now.GroupID]), nil
 }
 
 // newGroupTrack combines a measurement with the group's previous state, which may be nil.
@@ -224,6 +224,7 @@ func (h *history) needing(q *request) (dead, groups string) {
 	}
 	bad := 0
 	for _, g := range h.groupsOf(q) {
+		n += g.Archived
 		h.mu.Lock()
 		v := g.status()
 		h.mu.Unlock()

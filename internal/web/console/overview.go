@@ -151,7 +151,13 @@ func (q *request) needOfGroup(g *groupTrack) *want {
 	headline, text := g.explain(v)
 	q.c.history.mu.Unlock()
 	if v.Mark != "bad" && v.Mark != "warn" {
-		return nil
+		if g.Archived == 0 {
+			return nil
+		}
+		return &want{
+			Mark: "warn", Word: "Dead letters", Rank: 1, Title: g.Name + ": " + count(g.Archived, "dead letter"), Count: g.Archived,
+			Text: "The share group rejected these records, or they reached its delivery limit.", Href: g.Href(), Do: "View group",
+		}
 	}
 	return &want{
 		Mark: v.Mark, Word: v.Word, Rank: v.rank, Title: g.Name + ": " + strings.ToLower(headline[:1]) + strings.TrimSuffix(headline[1:], "."),

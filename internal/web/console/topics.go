@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -104,7 +105,7 @@ func topicView(q *request) (*view, error) {
 	}
 	parts := q.b.QueuesOf(q.vhost, name)
 	p := &topicPage{
-		messagesPage: messagesPage{logRow: *q.logRow(parts)}, Keeps: keeps(t), Created: t.Created, KafkaName: q.kafkaName(name),
+		messagesPage: messagesPage{logRow: *q.logRow(parts)}, Keeps: keeps(t), Created: t.Created, KafkaName: cmp.Or(t.Spelled, t).Name,
 		MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
 	}
 	p.describe(q, parts)
@@ -158,72 +159,47 @@ func says(name, value string) string {
 	return ""
 }
 
-// topicResult waits for an answer about one topic.
-func topicResult(q *request, ask func(done func([]metadata.TopicResult))) error {
-	all, err := await(q, func(done func([]metadata.TopicResult, error)) {
-		ask(func(all []metadata.TopicResult) { done(all, nil) })
-	})
-	if err == nil && len(all) == 1 {
-		err = all[0].Err
-	}
-	return err
-}
-
 func newTopic(q *request) (*view, error) {
 	name := strings.TrimSpace(q.FormValue("name"))
-	partitions, err := q.number("partitions", -1, 1, math.MaxInt32)
+	partitions, err := q.number("partitions", 0, 1, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
-	t := metadata.NewTopic{Name: name, Partitions: int32(partitions), Replication: -1}
-	if keep := q.FormValue("keep"); keep != "" {
-		t.Config = []metadata.Config{{Name: "retention.ms", Value: keep}}
-		if keep == "compact" {
-			t.Config = []metadata.Config{{Name: "cleanup.policy", Value: keep}}
-		}
+	t := apitypes.NewTopic{Partitions: int32(partitions)}
+	if keep := q.FormValue("keep"); keep == "compact" {
+		t.Settings = map[string]string{"cleanup.policy": keep}
+	} else if keep != "" {
+		t.Settings = map[string]string{"retention.ms": keep}
 	}
-	if err := topicResult(q, func(done func([]metadata.TopicResult)) {
-		q.b.Metadata.CreateTopics([]metadata.NewTopic{t}, false, done)
-	}); err != nil {
+	if err := q.ops.CreateTopic(q.Context(), name, t); err != nil {
 		return nil, err
 	}
 	return q.done("topic", []string{"name", name}, "The topic %s was created.", name)
 }
 
-// kafkaName maps a topic's own name to its Kafka name, which the broker's topic operations
-// expect. The two differ if another object had that Kafka name first.
-func (q *request) kafkaName(name string) string {
-	if t := q.b.Metadata.TopicOf(metadata.DefaultTenant, name); t != nil && t.Spelled != nil {
-		return t.Spelled.Name
+// configChange reads a form that changes one setting. An empty value restores the default.
+func (q *request) configChange() apitypes.ConfigChange {
+	setting := strings.TrimSpace(q.FormValue("setting"))
+	if value := strings.TrimSpace(q.FormValue("value")); value != "" {
+		return apitypes.ConfigChange{Set: map[string]string{setting: value}}
 	}
-	return name
+	return apitypes.ConfigChange{Reset: []string{setting}}
 }
 
-// alterTopic changes a setting of a topic. An empty value restores the default.
 func alterTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	c := metadata.ConfigChange{Op: metadata.ConfigSet, Name: q.FormValue("setting"), Value: strings.TrimSpace(q.FormValue("value"))}
-	if c.Value == "" {
-		c.Op = metadata.ConfigDelete
-	}
-	err := topicResult(q, func(done func([]metadata.TopicResult)) {
-		q.b.Metadata.AlterTopics([]metadata.AlterTopic{{Name: q.kafkaName(name), Changes: []metadata.ConfigChange{c}}}, false, done)
-	})
-	if err != nil {
+	if err := q.ops.AlterTopic(q.Context(), name, apitypes.TopicChange{ConfigChange: q.configChange()}); err != nil {
 		return nil, err
 	}
-	return q.done("topic", []string{"name", name}, "%s was changed.", c.Name)
+	return q.done("topic", []string{"name", name}, "%s was changed.", q.FormValue("setting"))
 }
 
 func growTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
 	n, err := q.number("partitions", 0, 1, math.MaxInt32)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = q.ops.AlterTopic(q.Context(), name, apitypes.TopicChange{Partitions: int32(n)})
 	}
-	err = topicResult(q, func(done func([]metadata.TopicResult)) {
-		q.b.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: q.kafkaName(name), Partitions: int32(n)}}, false, done)
-	})
 	if err != nil {
 		return nil, err
 	}
@@ -232,26 +208,16 @@ func growTopic(q *request) (*view, error) {
 
 func deleteTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	err := topicResult(q, func(done func([]metadata.TopicResult)) {
-		q.b.Metadata.DeleteTopics([]metadata.TopicRef{{Name: q.kafkaName(name)}}, done)
-	})
-	if err != nil {
+	if err := q.ops.DeleteTopic(q.Context(), name); err != nil {
 		return nil, err
 	}
 	return q.done("topics", nil, "The topic %s was deleted.", name)
 }
 
-// emptyTopic deletes all records that a topic has.
 func emptyTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	t := q.b.Metadata.Topic(q.kafkaName(name))
-	if t == nil {
-		return nil, missing("topic", name)
-	}
-	for _, p := range t.Partitions {
-		if _, err := await(q, func(done func(record.Offset, error)) { p.DeleteRecords(-1, done) }); err != nil {
-			return nil, fmt.Errorf("partition %d: %w", p.Number(), err)
-		}
+	if err := q.ops.PurgeTopic(q.Context(), name); err != nil {
+		return nil, err
 	}
 	return q.done("topic", []string{"name", name}, "%s was purged.", name)
 }

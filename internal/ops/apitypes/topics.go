@@ -1,0 +1,41 @@
+package apitypes
+
+// Topic is a Kafka topic.
+type Topic struct {
+	Name string `json:"name" yaml:"name"`
+	// KafkaName differs from Name if Kafka forbids that name, or another object had it first.
+	KafkaName  string      `json:"kafkaName" yaml:"kafkaName"`
+	Partitions []Partition `json:"partitions" yaml:"partitions"`
+	// Settings holds the settings that differ from the defaults.
+	Settings map[string]string `json:"settings" yaml:"settings"`
+}
+
+// Partition is one log of a topic or stream. It holds the offsets [Start, End).
+type Partition struct {
+	Partition int32  `json:"partition" yaml:"partition"`
+	Leader    uint64 `json:"leader" yaml:"leader"`
+	Start     int64  `json:"start" yaml:"start"`
+	End       int64  `json:"end" yaml:"end"`
+	Bytes     int64  `json:"bytes" yaml:"bytes"`
+}
+
+// NewTopic creates a topic.
+type NewTopic struct {
+	// Partitions is 0 for the server's default.
+	Partitions int32             `json:"partitions"`
+	Settings   map[string]string `json:"settings"`
+}
+
+// TopicChange changes a topic.
+type TopicChange struct {
+	// Partitions is the new, higher number of partitions, or 0 to keep it.
+	Partitions int32 `json:"partitions"`
+	ConfigChange
+}
+
+// ConfigChange changes the Kafka settings of a topic or group.
+type ConfigChange struct {
+	Set map[string]string `json:"set"`
+	// Reset names the settings that return to their defaults.
+	Reset []string `json:"reset"`
+}

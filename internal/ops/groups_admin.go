@@ -1,0 +1,223 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+)
+
+// GroupRef names a group in a request.
+type GroupRef struct {
+	Name string
+	// Stream is the key of a Redis group's stream, and "" for the other kinds.
+	Stream string
+}
+
+// Groups returns the groups of all kinds that the principal may describe, sorted by name.
+func (o *Operator) Groups(ctx context.Context) ([]apitypes.Group, error) {
+	o.refreshShards(ctx)
+	measured, err := o.node.Meter().Groups(ctx, o.broker)
+	all := []apitypes.Group{}
+	for i := range measured {
+		g := &measured[i]
+		on, name := access.Group, g.Name
+		if g.Kind == Redis {
+			on, name = access.Topic, g.Stream
+		}
+		if g.Tenant == o.Tenant && o.Authorize(access.Describe, on, name) == nil {
+			all = append(all, o.DescribeGroup(g))
+		}
+	}
+	return all, err
+}
+
+// Group measures one group. The principal must be allowed to read as a member of it.
+func (o *Operator) Group(ctx context.Context, ref GroupRef) (*Group, error) {
+	id, err := o.groupID(ref)
+	if err != nil {
+		return nil, err
+	}
+	o.refreshShards(ctx)
+	return o.measureGroup(ctx, id)
+}
+
+// currentGroup is Group for an operation that changes the group, and so must not act on old state.
+func (o *Operator) currentGroup(ctx context.Context, ref GroupRef) (*Group, error) {
+	id, err := o.groupID(ref)
+	if err == nil {
+		err = o.syncShards(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return o.measureGroup(ctx, id)
+}
+
+// groupID checks that the principal may read as a member of a group, which need not exist. For a
+// Redis group, permission to read the stream is enough.
+func (o *Operator) groupID(ref GroupRef) (GroupID, error) {
+	id := GroupID{Tenant: o.Tenant, Name: ref.Name}
+	switch {
+	case ref.Name == "":
+		return id, Errorf(Invalid, "a group needs a name")
+	case ref.Stream == "" && o.Tenant != metadata.DefaultTenant:
+		return id, Errorf(NotFound, "no group '%s' in vhost '%s'; a Redis group needs its stream", ref.Name, o.Tenant)
+	case ref.Stream == "":
+		return id, o.Authorize(access.Consume, access.Group, ref.Name)
+	}
+	t, log, err := o.streamLog(access.Consume, ref.Stream)
+	if err != nil {
+		return id, err
+	}
+	id.Stream, id.Partition = t.Name, log.Number()
+	return id, nil
+}
+
+func (o *Operator) measureGroup(ctx context.Context, id GroupID) (*Group, error) {
+	g, found, err := o.node.Meter().Group(ctx, o.broker, id)
+	if !found {
+		return nil, cmp.Or(err, Errorf(NotFound, "no group '%s' in vhost '%s'", id, o.Tenant))
+	}
+	return &g, nil
+}
+
+// DescribeGroup returns a measured group in the form of the API.
+func (o *Operator) DescribeGroup(g *Group) apitypes.Group {
+	d := apitypes.Group{
+		Name: g.Name, Kind: string(g.Kind), Stream: g.StreamKey(), State: "Stable", Lag: g.Lag, LagSeconds: g.Behind.Seconds(),
+		Pending: g.Pending, DeadLetters: g.Archived, Members: []apitypes.GroupMember{}, Partitions: []apitypes.GroupPartition{},
+	}
+	if g.Rebalancing {
+		d.State = "Rebalancing"
+	} else if len(g.Members) == 0 {
+		d.State = "Empty"
+	}
+	for _, m := range g.Members {
+		d.Members = append(d.Members, apitypes.GroupMember{ID: m.ID, Client: m.Client, Host: m.Host, Pending: m.Pending, LastSeen: m.Seen.UTC()})
+	}
+	for _, p := range g.Positions {
+		d.Partitions = append(d.Partitions, apitypes.GroupPartition{
+			Topic: p.Topic, Partition: p.Number, Committed: p.At, End: p.End, Lag: p.Lag, LagSeconds: p.Behind.Seconds(), Client: p.Member,
+		})
+	}
+	if g.Kind != Redis && o.Authorize(access.DescribeConfigs, access.Group, g.Name) == nil {
+		d.Settings = map[string]string{}
+		for _, s := range o.broker.Metadata.DynamicSettings().Of(dynamic.Resource{Level: dynamic.Group, Name: g.Name}) {
+			d.Settings[s.Name] = s.Value
+		}
+	}
+	return d
+}
+
+// CreateGroup creates a Redis group, or a Kafka consumer group with an offset in each partition
+// of a topic. It fails with Conflict if the group exists. Share groups are created by their first
+// member.
+func (o *Operator) CreateGroup(ctx context.Context, ref GroupRef, spec apitypes.NewGroup) error {
+	if (ref.Stream == "") == (spec.Topic == "") {
+		return Errorf(Invalid, "a new group needs either a topic or a Redis stream")
+	}
+	id, err := o.groupID(ref)
+	if err == nil {
+		err = o.syncShards(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	exists := Errorf(Conflict, "the group '%s' exists already", id)
+	if _, found, err := o.node.Meter().Group(ctx, o.broker, id); found || err != nil {
+		return cmp.Or(err, exists)
+	}
+	g, err := o.unreadGroup(id, ref, spec.Topic)
+	if err != nil {
+		return err
+	}
+	spec.To = cmp.Or(spec.To, "start")
+	moves, err := o.planSeek(g, apitypes.Seek{Position: spec.Position})
+	switch {
+	case err != nil:
+		return err
+	case g.Kind == Kafka:
+		return o.commitOffsets(ctx, g.Name, moves)
+	}
+	if err = o.positionRedisGroup(ctx, g.Name, &moves[0], false); errors.Is(err, redisstream.ErrExists) {
+		return exists
+	}
+	return err
+}
+
+// unreadGroup returns a group that does not exist yet, with its positions at the log start
+// offsets of its stream or topic.
+func (o *Operator) unreadGroup(id GroupID, ref GroupRef, topic string) (*Group, error) {
+	g := &Group{GroupID: id, Kind: Kafka}
+	var logs []*shard.Partition
+	if ref.Stream == "" {
+		t, err := o.kafkaTopic(access.Consume, topic)
+		if err != nil {
+			return nil, err
+		}
+		topic, logs = o.kafkaNameOf(t), t.Partitions
+	} else {
+		t, log, err := o.streamLog(access.Consume, ref.Stream)
+		if err != nil {
+			return nil, err
+		}
+		g.Kind, topic, logs = Redis, t.Name, []*shard.Partition{log}
+	}
+	for _, log := range logs {
+		start := int64(log.LogStartOffset())
+		g.Positions = append(g.Positions, Position{Topic: topic, Number: log.Number(), Log: log, Start: start, At: start, End: int64(log.HighWatermark())})
+	}
+	return g, nil
+}
+
+// AlterGroup changes the settings of a Kafka consumer group or share group, which need not exist.
+func (o *Operator) AlterGroup(ctx context.Context, ref GroupRef, change apitypes.ConfigChange) error {
+	if err := o.RequireAdministrator(); err != nil {
+		return err
+	}
+	alter := &dynamic.Alter{Resource: dynamic.Resource{Level: dynamic.Group, Name: ref.Name}, Changes: configChanges(change)}
+	switch {
+	case ref.Stream != "" || o.Tenant != metadata.DefaultTenant:
+		return Errorf(Invalid, "Redis groups have no settings")
+	case ref.Name == "" || len(alter.Changes) == 0:
+		return Errorf(Invalid, "nothing to change: give a group, and settings to set or reset")
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.AlterSettings(alter, false, done) })
+}
+
+// RedriveGroup delivers a share group's dead letters to that group again, and returns how many.
+func (o *Operator) RedriveGroup(ctx context.Context, name string) (int64, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return 0, err
+	}
+	read, err := broker.AwaitValueContext(ctx, func(done func([]sharegroups.Offset, error)) { o.broker.ShareGroups.ShareOffsets(name, done) })
+	if err != nil {
+		return 0, err
+	}
+	if len(read) == 0 || name == "" || o.Tenant != metadata.DefaultTenant {
+		return 0, Errorf(NotFound, "no share group '%s' in vhost '%s'", name, o.Tenant)
+	}
+	return broker.AwaitValueContext(ctx, func(done func(int64, error)) { o.broker.ShareGroups.RedriveShares(name, done) })
+}
+
+// DeleteGroup deletes a group with its offsets. A Kafka group must have no members.
+func (o *Operator) DeleteGroup(ctx context.Context, ref GroupRef) error {
+	g, err := o.currentGroup(ctx, ref)
+	if err != nil {
+		return err
+	}
+	if g.Kind != Redis {
+		return broker.AwaitContext(ctx, func(done func(error)) { o.broker.DeleteGroup(g.Name, done) })
+	}
+	_, err = o.proposeToStream(ctx, g.Positions[0].Log, &redisstream.Destroy{In: g.redisAddress()})
+	return err
+}

@@ -1,0 +1,160 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+)
+
+// plannedMove is a group's new offset in one partition.
+type plannedMove struct {
+	apitypes.Move
+	log *shard.Partition
+}
+
+// SeekGroup moves a group, and returns its old and new offsets. The principal must be allowed to
+// read the affected topics. Except in a dry run, a Kafka group must have no members.
+func (o *Operator) SeekGroup(ctx context.Context, ref GroupRef, seek apitypes.Seek) ([]apitypes.Move, error) {
+	find := o.currentGroup
+	if seek.DryRun {
+		find = o.Group
+	}
+	g, err := find(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	planned, err := o.planSeek(g, seek)
+	switch {
+	case err != nil, seek.DryRun:
+	case g.Kind == Redis:
+		err = o.positionRedisGroup(ctx, g.Name, &planned[0], true)
+	case len(g.Members) > 0:
+		err = Errorf(Conflict, "the group '%s' has members: stop them first, or they would continue from their current offsets", g.Name)
+	case g.Kind == Share:
+		err = o.setShareOffsets(ctx, g.Name, planned)
+	default:
+		err = o.commitOffsets(ctx, g.Name, planned)
+	}
+	if err != nil {
+		return nil, err
+	}
+	moves := make([]apitypes.Move, len(planned))
+	for i := range planned {
+		moves[i] = planned[i].Move
+	}
+	return moves, nil
+}
+
+// planSeek returns at least one move, or an error.
+func (o *Operator) planSeek(g *Group, seek apitypes.Seek) (moves []plannedMove, err error) {
+	if seek.Shift < math.MinInt64/2 || seek.Shift > math.MaxInt64/2 || seek.Offset < 0 || seek.Offset > math.MaxInt64/2 {
+		return nil, Errorf(Invalid, "the offset or the shift is out of range")
+	}
+	for i := range g.Positions {
+		p := &g.Positions[i]
+		if seek.Topic != "" && p.Topic != seek.Topic || len(seek.Partitions) > 0 && !slices.Contains(seek.Partitions, p.Number) {
+			continue
+		}
+		if err := o.Authorize(access.Consume, access.Topic, p.Topic); err != nil {
+			return nil, err
+		}
+		to, err := p.offsetOf(seek.Position)
+		if err != nil {
+			return nil, err
+		}
+		to = min(max(to+seek.Shift, p.Start), p.End)
+		moves = append(moves, plannedMove{apitypes.Move{Topic: p.Topic, Partition: p.Number, From: p.At, To: to, Start: p.Start, End: p.End}, p.Log})
+	}
+	if len(moves) == 0 {
+		return nil, Errorf(Invalid, "the group has no committed offsets for that selection")
+	}
+	return moves, nil
+}
+
+// offsetOf returns the offset that at.To selects in the partition.
+func (p *Position) offsetOf(at apitypes.Position) (int64, error) {
+	switch at.To {
+	case "":
+		return p.At, nil
+	case "start":
+		return p.Start, nil
+	case "end":
+		return p.End, nil
+	case "offset":
+		return at.Offset, nil
+	case "id":
+		id, err := parseEntryID(at.ID)
+		if err != nil {
+			return 0, err
+		}
+		found, err := p.Log.FindID(id, record.Offset(p.End))
+		return int64(found), err
+	case "time":
+		found, err := p.Log.OffsetForTime(max(at.Time.UnixMilli(), 0), record.Offset(p.End))
+		if err != nil {
+			return 0, fmt.Errorf("looking for the time in %s: %w", p.Name(), err)
+		}
+		if found.Offset < 0 {
+			return p.End, nil
+		}
+		return int64(found.Offset), nil
+	}
+	return 0, Errorf(Invalid, "unknown position %q: use start, end, offset, time or id", at.To)
+}
+
+// commitOffsets sets the committed offsets of a Kafka consumer group, all or none.
+func (o *Operator) commitOffsets(ctx context.Context, name string, moves []plannedMove) error {
+	commit := &group.Commit{Group: name, Generation: -1, Retention: -1}
+	for _, m := range moves {
+		if n := len(commit.Topics); n == 0 || commit.Topics[n-1].Name != m.Topic {
+			commit.Topics = append(commit.Topics, group.CommitTopic{Topic: m.log.Topic().ID, Name: m.Topic})
+		}
+		t := &commit.Topics[len(commit.Topics)-1]
+		t.Partitions = append(t.Partitions, group.CommitPartition{Partition: m.Partition, Offset: record.Offset(m.To), Epoch: -1})
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Groups.ResetOffsets(commit, done) })
+}
+
+// setShareOffsets sets the start offsets of a share group, one partition at a time.
+func (o *Operator) setShareOffsets(ctx context.Context, name string, moves []plannedMove) error {
+	if err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.Groups.CheckShareGroupEmpty(name, done) }); err != nil {
+		return err
+	}
+	for _, m := range moves {
+		if m.To == m.From {
+			continue
+		}
+		err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.ShareGroups.SetShareOffset(name, m.log, record.Offset(m.To), done) })
+		if err != nil {
+			return fmt.Errorf("resetting the offset of %s: %w", partName(m.Topic, m.Partition), err)
+		}
+	}
+	return nil
+}
+
+// positionRedisGroup moves a Redis group as XGROUP SETID does, or creates it there. The group's
+// id is set just below the id of the first entry at or after the new offset, or to the end of the
+// stream if there is no such entry.
+func (o *Operator) positionRedisGroup(ctx context.Context, name string, m *plannedMove, exists bool) error {
+	c := &redisstream.Create{In: redisstream.In{Partition: m.log.ID(), Group: name}, Exists: exists, End: true, At: redisstream.Position{Read: -1}}
+	err := scanEntries(ctx, m.log, record.Offset(m.To), func(id record.EntryID, r *record.Record) bool {
+		if id.Seq--; id.Seq == math.MaxUint64 {
+			id.Time--
+		}
+		c.End, c.At.ID, c.At.Next = false, id, r.Offset
+		return false
+	})
+	if err == nil {
+		_, err = o.proposeToStream(ctx, m.log, c)
+	}
+	return err
+}

@@ -1,0 +1,131 @@
+package ops
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/protocol/redis"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// entryPageBytes is the size of fields after which StreamEntries stops, and the size of one read.
+const entryPageBytes = 1 << 20
+
+// StreamEntries returns up to limit entries of a stream, starting at the id from, which may be "".
+// It stops early after about 1 MiB, and changes nothing.
+func (o *Operator) StreamEntries(ctx context.Context, key, from string, limit int) ([]apitypes.StreamEntry, error) {
+	_, log, err := o.streamLog(access.Consume, key)
+	if err != nil {
+		return nil, err
+	}
+	first, err := parseEntryID(cmp.Or(from, "0"))
+	if err != nil {
+		return nil, err
+	}
+	o.refreshShards(ctx)
+	start, err := log.FindID(first, log.LastStable())
+	if err != nil {
+		return nil, err
+	}
+	all, total := []apitypes.StreamEntry{}, 0
+	err = scanEntries(ctx, log, start, func(id record.EntryID, r *record.Record) bool {
+		e := apitypes.StreamEntry{ID: formatEntryID(id), Offset: int64(r.Offset), Fields: []apitypes.StreamField{}}
+		for fields := redis.Fields(r); len(fields) >= 2; fields = fields[2:] {
+			e.Fields = append(e.Fields, apitypes.StreamField{Name: fieldBytes(fields[0]), Value: fieldBytes(fields[1])})
+			total += len(fields[0]) + len(fields[1])
+		}
+		all = append(all, e)
+		return len(all) < limit && total < entryPageBytes
+	})
+	return all, err
+}
+
+// fieldBytes copies a field's name or value.
+func fieldBytes(b []byte) apitypes.Bytes {
+	if utf8.Valid(b) {
+		return apitypes.Bytes{Text: string(b)}
+	}
+	return apitypes.Bytes{Base64: bytes.Clone(b)}
+}
+
+// streamLog checks a permission, and returns the partition that a Redis key names. The key
+// orders:{2} means partition 2 of orders, unless a stream has that whole name. Any other key
+// means the first partition.
+func (o *Operator) streamLog(a access.Action, key string) (*shard.Topic, *shard.Partition, error) {
+	name, number := key, uint64(0)
+	if i := strings.LastIndex(key, ":{"); i > 0 && strings.HasSuffix(key, "}") && o.broker.Metadata.TopicOf(o.Tenant, key) == nil {
+		if n, err := strconv.ParseUint(key[i+2:len(key)-1], 10, 31); err == nil {
+			name, number = key[:i], n
+		}
+	}
+	t, err := o.streamTopic(a, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if number >= uint64(len(t.Partitions)) {
+		return nil, nil, Errorf(NotFound, "the stream '%s' has no partition %d", name, number)
+	}
+	return t, t.Partitions[number], nil
+}
+
+// scanEntries calls visit for the entries from an offset on, until it returns false. The record is
+// valid only during the call.
+func scanEntries(ctx context.Context, log *shard.Partition, from record.Offset, visit func(record.EntryID, *record.Record) bool) error {
+	for more, end := true, log.LastStable(); more; {
+		if from = max(from, log.LogStartOffset()); from >= end {
+			return nil
+		}
+		var res shard.Result
+		next, err := log.Entries(&res, from, end, entryPageBytes, func(id record.EntryID, r *record.Record) error {
+			if more = visit(id, r); !more {
+				return record.SkipRest
+			}
+			return nil
+		})
+		res.Release()
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return fmt.Errorf("reading the entry at offset %d: %w", from, err)
+		}
+		from = max(next, from+1)
+	}
+	return nil
+}
+
+// entryIDRange returns the id of a partition's oldest entry and that of the last entry added. Each
+// is "" if there is no such entry.
+func entryIDRange(ctx context.Context, log *shard.Partition) (first, last string, err error) {
+	ends, err := broker.AwaitValueContext(ctx, log.Ends)
+	if err != nil || ends.LastID == (record.EntryID{}) {
+		return "", "", err
+	}
+	err = scanEntries(ctx, log, 0, func(id record.EntryID, _ *record.Record) bool {
+		first = formatEntryID(id)
+		return false
+	})
+	return first, formatEntryID(ends.LastID), err
+}
+
+func formatEntryID(id record.EntryID) string { return fmt.Sprintf("%d-%d", uint64(id.Time), id.Seq) }
+
+// parseEntryID parses MILLISECONDS-SEQUENCE. A missing sequence is 0.
+func parseEntryID(text string) (record.EntryID, error) {
+	msText, seqText, hasSeq := strings.Cut(text, "-")
+	ms, err := strconv.ParseUint(msText, 10, 64)
+	id := record.EntryID{Time: record.LogTime(ms)}
+	if hasSeq && err == nil {
+		id.Seq, err = strconv.ParseUint(seqText, 10, 64)
+	}
+	if err != nil {
+		return id, Errorf(Invalid, "%q is not an entry id such as 1767225600000-0", text)
+	}
+	return id, nil
+}

@@ -1,0 +1,218 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Streams returns the Kinesis streams and Redis streams that the principal may describe, sorted
+// by name. It includes a topic only if Kinesis or Redis clients have stored settings or groups
+// with it.
+func (o *Operator) Streams(ctx context.Context) []apitypes.Stream {
+	o.refreshShards(ctx)
+	hasGroups := map[record.TopicID]bool{}
+	for _, log := range o.broker.RedisGroups.Partitions() {
+		if t := log.Topic(); t != nil {
+			hasGroups[t.ID] = true
+		}
+	}
+	all := []apitypes.Stream{}
+	for t := range o.broker.Metadata.TopicsOf(o.Tenant) {
+		definition, _ := kinesis.DefinitionOf(t)
+		listed := definition != nil || hasGroups[t.ID] || t.Definition != nil && t.Definition.IsStream()
+		if listed && o.Authorize(access.Describe, access.Topic, t.Name) == nil {
+			all = append(all, o.summarizeStream(t))
+		}
+	}
+	return all
+}
+
+func (o *Operator) summarizeStream(t *shard.Topic) apitypes.Stream {
+	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t), RetentionMs: -1}
+	if t.Settings.Delete {
+		s.RetentionMs = t.Settings.RetentionMs
+	}
+	for _, log := range t.Partitions {
+		entries, err := log.CountEntries()
+		if err == nil { // otherwise the partition is being created or deleted, or is unreadable
+			s.Entries += entries.Len()
+		}
+		s.Bytes += log.Size()
+	}
+	if d, _ := kinesis.DefinitionOf(t); d != nil {
+		s.Type, s.Mode, s.OpenShards = apitypes.KinesisStream, d.Mode, len(t.Lineage().Open)
+		for _, c := range d.Consumers {
+			s.Consumers = append(s.Consumers, c.Name)
+		}
+	}
+	return s
+}
+
+// Stream describes a stream with its shards, consumers and Redis groups. Any topic can be
+// described as a stream.
+func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, err error) {
+	t, err := o.streamTopic(access.Describe, name)
+	if err != nil {
+		return s, err
+	}
+	o.refreshShards(ctx)
+	s = o.summarizeStream(t)
+	withGroups := o.broker.RedisGroups.Partitions()
+	for _, log := range t.Partitions {
+		if !slices.Contains(withGroups, log) {
+			continue
+		}
+		groups, err := o.node.Meter().redisGroups(ctx, o.broker, log)
+		if err != nil {
+			return s, err
+		}
+		for i := range groups {
+			s.Groups = append(s.Groups, o.DescribeGroup(&groups[i]))
+		}
+	}
+	if s.Type == apitypes.KinesisStream {
+		s.Shards = o.kinesisShards(ctx, t)
+	} else if len(t.Partitions) == 1 {
+		s.FirstID, s.LastID, err = entryIDRange(ctx, t.Partitions[0])
+	}
+	return s, err
+}
+
+func (o *Operator) kinesisShards(ctx context.Context, t *shard.Topic) (all []apitypes.StreamShard) {
+	for _, s := range kinesis.NewAdmin(ctx, o.broker, t).Shards() {
+		d := apitypes.StreamShard{ID: s.ID, Open: s.Closed == 0, Parents: s.ParentIDs, Partition: s.Partition, FirstKey: s.FirstKey, LastKey: s.LastKey}
+		if s.Partition != topic.NoPartition {
+			extent := t.Extent(s.KinesisShard)
+			d.Records = int64(max(extent.To-max(extent.From, t.Partitions[s.Partition].LogStartOffset()), 0))
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+// streamTopic checks a permission, and returns a stream or topic.
+func (o *Operator) streamTopic(a access.Action, name string) (*shard.Topic, error) {
+	if err := o.Authorize(a, access.Topic, name); err != nil {
+		return nil, err
+	}
+	switch t := o.broker.Metadata.TopicOf(o.Tenant, name); {
+	case t == nil:
+		return nil, Errorf(NotFound, "no stream '%s' in vhost '%s'", name, o.Tenant)
+	case t.Definition != nil && !t.Definition.IsStream():
+		return nil, Errorf(Conflict, "'%s' is not a stream, but a queue", name)
+	default:
+		return t, nil
+	}
+}
+
+// CreateStream creates a stream. It fails with Conflict if the name is taken.
+func (o *Operator) CreateStream(ctx context.Context, name string, spec apitypes.NewStream) error {
+	if err := o.Authorize(access.Create, access.Topic, name); err != nil {
+		return err
+	}
+	switch {
+	case o.broker.Metadata.TopicOf(o.Tenant, name) != nil:
+		return Errorf(Conflict, "a stream, topic or queue called '%s' exists already", name)
+	case spec.Type == apitypes.KinesisStream:
+		d := kinesis.Definition{Name: name, Tenant: o.Tenant, Shards: cmp.Or(spec.Shards, 1), RetentionHours: spec.RetentionHours}
+		return fromKinesis(d.Create(o.broker))
+	case spec.Type != apitypes.RedisStream:
+		return Errorf(Invalid, "the type of a stream is kinesis or redis, not %q", spec.Type)
+	case spec.StreamChange != apitypes.StreamChange{}:
+		return Errorf(Invalid, "only Kinesis streams take shards and a retention in hours")
+	}
+	_, err := broker.AwaitValueContext(ctx, func(done func(*shard.Topic, error)) { o.broker.CreateStream(o.Tenant, name, done) })
+	return err
+}
+
+// AlterStream reshards a Kinesis stream into shards of equal size, or changes its retention.
+func (o *Operator) AlterStream(ctx context.Context, name string, change apitypes.StreamChange) error {
+	if change == (apitypes.StreamChange{}) {
+		return Errorf(Invalid, "nothing to change: give the number of shards or the retention")
+	}
+	return o.withKinesis(ctx, access.Alter, name, func(a kinesis.Admin) error { return a.Change(change.Shards, change.RetentionHours) })
+}
+
+// RegisterStreamConsumer registers a consumer of a Kinesis stream for enhanced fan-out.
+func (o *Operator) RegisterStreamConsumer(ctx context.Context, name, consumer string) error {
+	return o.withKinesis(ctx, access.Alter, name, func(a kinesis.Admin) error { return a.RegisterConsumer(consumer) })
+}
+
+// DeregisterStreamConsumer deletes a registered consumer of a Kinesis stream.
+func (o *Operator) DeregisterStreamConsumer(ctx context.Context, name, consumer string) error {
+	return o.withKinesis(ctx, access.Alter, name, func(a kinesis.Admin) error { return a.DeregisterConsumer(consumer) })
+}
+
+func (o *Operator) withKinesis(ctx context.Context, a access.Action, name string, change func(kinesis.Admin) error) error {
+	t, err := o.streamTopic(a, name)
+	if err != nil {
+		return err
+	}
+	if d, _ := kinesis.DefinitionOf(t); d == nil {
+		return Errorf(Conflict, "'%s' is not a Kinesis stream", name)
+	}
+	return fromKinesis(change(kinesis.NewAdmin(ctx, o.broker, t)))
+}
+
+// fromKinesis gives an error of package kinesis its kind.
+func fromKinesis(err error) error {
+	refusal, ok := errors.AsType[*aws.Error](err)
+	switch {
+	case !ok:
+		return err
+	case kinesis.IsNotFound(err):
+		return Errorf(NotFound, "%s", refusal.Message)
+	case kinesis.IsConflict(err):
+		return Errorf(Conflict, "%s", refusal.Message)
+	}
+	return Errorf(Invalid, "%s", refusal.Message)
+}
+
+// TrimStream deletes all but the newest entries of each partition, and returns how many it
+// deleted.
+func (o *Operator) TrimStream(ctx context.Context, name string, trim apitypes.StreamTrim) (deleted int64, err error) {
+	t, err := o.streamTopic(access.Delete, name)
+	if err != nil {
+		return 0, err
+	}
+	if trim.Keep < 0 {
+		return 0, Errorf(Invalid, "the number of entries to keep must not be negative")
+	}
+	if err := o.syncShards(ctx); err != nil {
+		return 0, err
+	}
+	for _, log := range t.Partitions {
+		entries, err := log.CountEntries()
+		if err != nil {
+			return deleted, err
+		}
+		if surplus := entries.Len() - trim.Keep; surplus > 0 {
+			before := entries.Skip(entries.Start, surplus)
+			if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { log.DeleteRecords(before, done) }); err != nil {
+				return deleted, err
+			}
+			deleted += surplus
+		}
+	}
+	return deleted, nil
+}
+
+// DeleteStream deletes a stream with its entries, consumers and Redis groups.
+func (o *Operator) DeleteStream(ctx context.Context, name string) error {
+	t, err := o.streamTopic(access.Delete, name)
+	if err != nil {
+		return err
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.DeleteStream(t, done) })
+}

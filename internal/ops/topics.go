@@ -1,0 +1,190 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// Topics returns the topics that the principal may describe, sorted by name. It omits queues and
+// declared streams, although Kafka clients see those as topics too.
+func (o *Operator) Topics(ctx context.Context) []apitypes.Topic {
+	o.refreshShards(ctx)
+	all := []apitypes.Topic{}
+	for t := range o.broker.Metadata.TopicsOf(o.Tenant) {
+		if t.Definition == nil && o.Tenant == metadata.DefaultTenant && o.Authorize(access.Describe, access.Topic, t.Name) == nil {
+			all = append(all, o.describeTopic(t))
+		}
+	}
+	return all
+}
+
+// Topic describes a topic, which may be named by its own name or by its Kafka name.
+func (o *Operator) Topic(ctx context.Context, name string) (apitypes.Topic, error) {
+	t, err := o.kafkaTopic(access.Describe, name)
+	if err != nil {
+		return apitypes.Topic{}, err
+	}
+	o.refreshShards(ctx)
+	return o.describeTopic(t), nil
+}
+
+func (o *Operator) describeTopic(t *shard.Topic) apitypes.Topic {
+	d := apitypes.Topic{Name: t.Name, KafkaName: o.kafkaNameOf(t), Settings: map[string]string{}}
+	for _, c := range t.Config {
+		d.Settings[c.Name] = c.Value
+	}
+	for _, p := range t.Partitions {
+		d.Partitions = append(d.Partitions, apitypes.Partition{
+			Partition: p.Number(), Leader: uint64(p.Leader()), Start: int64(p.LogStartOffset()), End: int64(p.HighWatermark()), Bytes: p.Size(),
+		})
+	}
+	return d
+}
+
+// kafkaNameOf returns the name under which Kafka clients see an object, or "" if they do not.
+func (o *Operator) kafkaNameOf(t *shard.Topic) string {
+	if seen := o.broker.Metadata.TopicByID(t.UUID); seen != nil {
+		return seen.Name
+	}
+	return ""
+}
+
+// kafkaTopic checks a permission, and returns an object that Kafka clients see. An object's own
+// name takes precedence over another object's Kafka name.
+func (o *Operator) kafkaTopic(a access.Action, name string) (*shard.Topic, error) {
+	if err := o.Authorize(a, access.Topic, name); err != nil {
+		return nil, err
+	}
+	t := cmp.Or(o.broker.Metadata.TopicOf(o.Tenant, name), o.broker.Metadata.Topic(name))
+	if t == nil || o.Tenant != metadata.DefaultTenant || o.kafkaNameOf(t) == "" {
+		return nil, Errorf(NotFound, "no topic '%s' in vhost '%s'", name, o.Tenant)
+	}
+	return t, nil
+}
+
+// CreateTopic creates a topic. It fails with Conflict if the name is taken.
+func (o *Operator) CreateTopic(ctx context.Context, name string, spec apitypes.NewTopic) error {
+	if err := o.Authorize(access.Create, access.Topic, name); err != nil {
+		return err
+	}
+	if o.Tenant != metadata.DefaultTenant {
+		return Errorf(Invalid, "topics can be created only in the vhost %s", metadata.DefaultTenant)
+	}
+	t := metadata.NewTopic{Name: name, Partitions: cmp.Or(spec.Partitions, -1), Replication: -1}
+	for _, setting := range slices.Sorted(maps.Keys(spec.Settings)) {
+		t.Config = append(t.Config, metadata.Config{Name: setting, Value: spec.Settings[setting]})
+	}
+	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
+		o.broker.Metadata.CreateTopics([]metadata.NewTopic{t}, false, done)
+	})
+}
+
+// AlterTopic changes a topic's settings and adds partitions. It validates both before it changes
+// either.
+func (o *Operator) AlterTopic(ctx context.Context, name string, change apitypes.TopicChange) error {
+	t, err := o.kafkaTopic(access.Alter, name)
+	if err != nil {
+		return err
+	}
+	alter := []metadata.AlterTopic{{UUID: t.UUID, Changes: configChanges(change.ConfigChange)}}
+	grow := []metadata.GrowTopic{{Name: o.kafkaNameOf(t), Partitions: change.Partitions}}
+	if len(alter[0].Changes) == 0 && change.Partitions == 0 {
+		return Errorf(Invalid, "nothing to change: give partitions, or settings to set or reset")
+	}
+	for _, validateOnly := range []bool{true, false} {
+		if len(alter[0].Changes) > 0 {
+			err = awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) { o.broker.Metadata.AlterTopics(alter, validateOnly, done) })
+		}
+		if err == nil && change.Partitions != 0 {
+			err = awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) { o.broker.Metadata.CreatePartitions(grow, validateOnly, done) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func configChanges(c apitypes.ConfigChange) (changes []metadata.ConfigChange) {
+	for _, name := range slices.Sorted(maps.Keys(c.Set)) {
+		changes = append(changes, metadata.ConfigChange{Op: metadata.ConfigSet, Name: name, Value: c.Set[name]})
+	}
+	for _, name := range c.Reset {
+		changes = append(changes, metadata.ConfigChange{Op: metadata.ConfigDelete, Name: name})
+	}
+	return changes
+}
+
+// PurgeTopic deletes all records of a topic, one partition at a time.
+func (o *Operator) PurgeTopic(ctx context.Context, name string) error {
+	t, err := o.kafkaTopic(access.Delete, name)
+	if err != nil {
+		return err
+	}
+	for _, p := range t.Partitions {
+		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(-1, done) }); err != nil {
+			return fmt.Errorf("purging partition %d: %w", p.Number(), err)
+		}
+	}
+	return nil
+}
+
+// DeleteTopic deletes a topic with its records.
+func (o *Operator) DeleteTopic(ctx context.Context, name string) error {
+	t, err := o.kafkaTopic(access.Delete, name)
+	if err != nil {
+		return err
+	}
+	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
+		o.broker.Metadata.DeleteTopics([]metadata.TopicRef{{UUID: t.UUID}}, done)
+	})
+}
+
+// awaitTopicResult waits for a change of one topic.
+func awaitTopicResult(ctx context.Context, start func(done func([]metadata.TopicResult))) error {
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		start(func(results []metadata.TopicResult) { done(results[0].Err) })
+	})
+}
+
+// refreshTimeout bounds how long a read waits for the leaders of the shards.
+const refreshTimeout = 2 * time.Second
+
+// refreshShards is syncShards for operations that only read. If a shard has no leader, they show
+// this node's replica as it is.
+func (o *Operator) refreshShards(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	_ = o.syncShards(ctx)
+}
+
+// syncShards waits until this node has applied everything that the data shards had committed
+// before the call.
+func (o *Operator) syncShards(ctx context.Context) error {
+	shards := o.broker.Shards()
+	results := make(chan error, len(shards))
+	for _, id := range shards {
+		o.broker.ReadBarrier(id, func(err error) { results <- err })
+	}
+	var first error
+	for range shards {
+		select {
+		case err := <-results:
+			first = cmp.Or(first, err)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return first
+}

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+func groupRoutes() []endpoint {
+	stream := textParam("stream", "The stream of a Redis group. Omit it for a Kafka consumer group or share group.")
+	return []endpoint{
+		withResult("GET /v1/groups", "List groups of all kinds, with their lag", func(c *call) ([]apitypes.Group, error) { return c.ops.Groups(c.Context()) }),
+		withResult("GET /v1/groups/{name}", "Describe a group", describeGroup, stream),
+		withBody("PUT /v1/groups/{name}", "Create a Kafka consumer group or a Redis group", func(c *call, g apitypes.NewGroup) error {
+			return c.ops.CreateGroup(c.Context(), c.group(), g)
+		}, stream),
+		withBody("PATCH /v1/groups/{name}", "Change the settings of a Kafka group", func(c *call, change apitypes.ConfigChange) error {
+			return c.ops.AlterGroup(c.Context(), c.group(), change)
+		}),
+		plain("DELETE /v1/groups/{name}", "Delete a group", func(c *call) error { return c.ops.DeleteGroup(c.Context(), c.group()) }, stream),
+		withBodyAndResult("POST /v1/groups/{name}/seek", "Move a group's offsets", func(c *call, seek apitypes.Seek) ([]apitypes.Move, error) {
+			return c.ops.SeekGroup(c.Context(), c.group(), seek)
+		}, stream),
+		withResult("POST /v1/groups/{name}/redrive", "Deliver a share group's dead letters again", func(c *call) (apitypes.Count, error) {
+			return countOf(c.ops.RedriveGroup(c.Context(), c.name()))
+		}),
+		withResult("GET /v1/groups/{name}/pending", "List a Redis group's pending entries", listPending, append(entryPageParams(), stream)...),
+		withBodyAndResult("POST /v1/groups/{name}/ack", "Acknowledge pending entries", func(c *call, ids apitypes.EntryIDs) (apitypes.Count, error) {
+			return countOf(c.ops.AckEntries(c.Context(), c.group(), ids))
+		}, stream),
+		withBodyAndResult("POST /v1/groups/{name}/claim", "Give pending entries to a consumer", func(c *call, claim apitypes.Claim) (apitypes.Count, error) {
+			return countOf(c.ops.ClaimEntries(c.Context(), c.group(), claim))
+		}, stream),
+		plain("DELETE /v1/groups/{name}/consumers", "Delete a Redis consumer that has no pending entries", func(c *call) error {
+			return c.ops.DeleteGroupConsumer(c.Context(), c.group(), c.URL.Query().Get("consumer"))
+		}, stream, consumerParam()),
+	}
+}
+
+// group returns the group that the request names.
+func (c *call) group() ops.GroupRef {
+	return ops.GroupRef{Name: c.name(), Stream: c.URL.Query().Get("stream")}
+}
+
+func countOf(n int64, err error) (apitypes.Count, error) { return apitypes.Count{Messages: n}, err }
+
+func describeGroup(c *call) (apitypes.Group, error) {
+	g, err := c.ops.Group(c.Context(), c.group())
+	if err != nil {
+		return apitypes.Group{}, err
+	}
+	return c.ops.DescribeGroup(g), nil
+}
+
+func listPending(c *call) ([]apitypes.PendingEntry, error) {
+	from, limit, err := c.entryPage()
+	if err != nil {
+		return nil, err
+	}
+	return c.ops.PendingEntries(c.Context(), c.group(), from, limit)
+}

@@ -1,0 +1,52 @@
+package api
+
+import "github.com/polylog-mq/polylog/internal/ops/apitypes"
+
+// maxEntries bounds the entries or pending entries in one response.
+const maxEntries = 1000
+
+func streamRoutes() []endpoint {
+	return []endpoint{
+		withResult("GET /v1/streams", "List Kinesis and Redis streams", func(c *call) ([]apitypes.Stream, error) { return c.ops.Streams(c.Context()), nil }),
+		withResult("GET /v1/streams/{name}", "Describe a stream with its shards, consumers and groups", func(c *call) (apitypes.Stream, error) {
+			return c.ops.Stream(c.Context(), c.name())
+		}),
+		withBody("PUT /v1/streams/{name}", "Create a stream", func(c *call, s apitypes.NewStream) error {
+			return c.ops.CreateStream(c.Context(), c.name(), s)
+		}),
+		withBody("PATCH /v1/streams/{name}", "Change a Kinesis stream's shards or retention", func(c *call, change apitypes.StreamChange) error {
+			return c.ops.AlterStream(c.Context(), c.name(), change)
+		}),
+		plain("DELETE /v1/streams/{name}", "Delete a stream", func(c *call) error { return c.ops.DeleteStream(c.Context(), c.name()) }),
+		withResult("GET /v1/streams/{name}/entries", "List a stream's entries with their ids", listEntries, entryPageParams()...),
+		withBodyAndResult("POST /v1/streams/{name}/trim", "Delete a stream's oldest entries", func(c *call, trim apitypes.StreamTrim) (apitypes.Count, error) {
+			return countOf(c.ops.TrimStream(c.Context(), c.name(), trim))
+		}),
+		plain("PUT /v1/streams/{name}/consumers", "Register a Kinesis consumer", func(c *call) error {
+			return c.ops.RegisterStreamConsumer(c.Context(), c.name(), c.URL.Query().Get("consumer"))
+		}, consumerParam()),
+		plain("DELETE /v1/streams/{name}/consumers", "Deregister a Kinesis consumer", func(c *call) error {
+			return c.ops.DeregisterStreamConsumer(c.Context(), c.name(), c.URL.Query().Get("consumer"))
+		}, consumerParam()),
+	}
+}
+
+func consumerParam() parameter { return textParam("consumer", "The consumer's name.") }
+
+// entryPageParams describes the parameters that call.entryPage reads.
+func entryPageParams() []parameter {
+	return []parameter{textParam("from", "The lowest entry id."), numberParam("max", "The most entries to return. The default is 100.")}
+}
+
+func (c *call) entryPage() (from string, limit int, err error) {
+	n, err := c.number("max", 100, 1, maxEntries)
+	return c.URL.Query().Get("from"), int(n), err
+}
+
+func listEntries(c *call) ([]apitypes.StreamEntry, error) {
+	from, limit, err := c.entryPage()
+	if err != nil {
+		return nil, err
+	}
+	return c.ops.StreamEntries(c.Context(), c.name(), from, limit)
+}

@@ -1,0 +1,18 @@
+package api
+
+import "github.com/polylog-mq/polylog/internal/ops/apitypes"
+
+func topicRoutes() []endpoint {
+	return []endpoint{
+		withResult("GET /v1/topics", "List topics", func(c *call) ([]apitypes.Topic, error) { return c.ops.Topics(c.Context()), nil }),
+		withResult("GET /v1/topics/{name}", "Describe a topic", func(c *call) (apitypes.Topic, error) { return c.ops.Topic(c.Context(), c.name()) }),
+		withBody("PUT /v1/topics/{name}", "Create a topic", func(c *call, t apitypes.NewTopic) error {
+			return c.ops.CreateTopic(c.Context(), c.name(), t)
+		}),
+		withBody("PATCH /v1/topics/{name}", "Change a topic's settings, or add partitions", func(c *call, change apitypes.TopicChange) error {
+			return c.ops.AlterTopic(c.Context(), c.name(), change)
+		}),
+		plain("POST /v1/topics/{name}/purge", "Delete all records of a topic", func(c *call) error { return c.ops.PurgeTopic(c.Context(), c.name()) }),
+		plain("DELETE /v1/topics/{name}", "Delete a topic", func(c *call) error { return c.ops.DeleteTopic(c.Context(), c.name()) }),
+	}
+}

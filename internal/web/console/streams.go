@@ -1,0 +1,137 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// streamRow is a stream in the list of streams, or on its own page.
+type streamRow struct{ apitypes.Stream }
+
+// Kinesis reports whether the stream is a Kinesis stream.
+func (s *streamRow) Kinesis() bool { return s.Type == apitypes.KinesisStream }
+
+// Retention returns the retention in words.
+func (s *streamRow) Retention() string {
+	if s.RetentionMs < 0 {
+		return "unlimited"
+	}
+	return millis(s.RetentionMs)
+}
+
+// RetentionHours returns the retention in the unit of Kinesis.
+func (s *streamRow) RetentionHours() int64 { return s.RetentionMs / time.Hour.Milliseconds() }
+
+func streamsView(q *request) (*view, error) {
+	var all []*streamRow
+	for _, s := range q.ops.Streams(q.Context()) {
+		all = append(all, &streamRow{s})
+	}
+	p := arrange(q, all, columns[*streamRow]{
+		"stream":  func(a, b *streamRow) int { return compareNames(a.Name, b.Name) },
+		"entries": func(a, b *streamRow) int { return cmp.Compare(a.Entries, b.Entries) },
+		"size":    func(a, b *streamRow) int { return cmp.Compare(a.Bytes, b.Bytes) },
+	}, "stream", func(s *streamRow) string { return s.Name + " " + s.Type })
+	return &view{page: "streams", Title: "Streams", Data: p}, nil
+}
+
+// streamPage is one stream.
+type streamPage struct {
+	streamRow
+	Rows                         []entryRow // of a Redis stream
+	MayRead, MayAlter, MayDelete bool
+}
+
+// entryRow is an entry of a Redis stream, with the start of its fields.
+type entryRow struct {
+	ID, Fields string
+	Offset     int64
+}
+
+func streamView(q *request) (*view, error) {
+	name := q.FormValue("name")
+	s, err := q.ops.Stream(q.Context(), name)
+	if err != nil {
+		return nil, err
+	}
+	p := &streamPage{
+		streamRow: streamRow{s}, MayRead: q.mayRead(name) == nil,
+		MayAlter: q.may(access.Alter, access.Topic, name) == nil, MayDelete: q.may(access.Delete, access.Topic, name) == nil,
+	}
+	if p.MayRead && !p.Kinesis() {
+		entries, err := q.ops.StreamEntries(q.Context(), name, strings.TrimSpace(q.FormValue("from")), pageRows)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			p.Rows = append(p.Rows, entryRow{e.ID, fmt.Sprintf("%.200s", e.FieldText()), e.Offset})
+		}
+	}
+	return &view{page: "stream", Title: name, Data: p}, nil
+}
+
+// streamChange reads the settings of a Kinesis stream from a form.
+func (q *request) streamChange() (c apitypes.StreamChange, err error) {
+	if c.Shards, err = q.number("shards", 0, 1, math.MaxInt64); err == nil {
+		c.RetentionHours, err = q.number("hours", 0, 1, math.MaxInt64)
+	}
+	return c, err
+}
+
+// doneWithStream reports an error, or else a success on the page of the request's stream.
+func (q *request) doneWithStream(err error, format string, args ...any) (*view, error) {
+	if err != nil {
+		return nil, err
+	}
+	return q.done("stream", []string{"name", q.FormValue("name")}, format, args...)
+}
+
+func newStream(q *request) (*view, error) {
+	name := q.FormValue("name")
+	settings, err := q.streamChange()
+	if err == nil {
+		err = q.ops.CreateStream(q.Context(), name, apitypes.NewStream{Type: q.FormValue("type"), StreamChange: settings})
+	}
+	return q.doneWithStream(err, "The stream %s was created.", name)
+}
+
+func alterStream(q *request) (*view, error) {
+	change, err := q.streamChange()
+	if err == nil {
+		err = q.ops.AlterStream(q.Context(), q.FormValue("name"), change)
+	}
+	return q.doneWithStream(err, "The stream was changed.")
+}
+
+func trimStream(q *request) (*view, error) {
+	var deleted int64
+	keep, err := q.number("keep", -1, 0, math.MaxInt64) // ops refuses the default
+	if err == nil {
+		deleted, err = q.ops.TrimStream(q.Context(), q.FormValue("name"), apitypes.StreamTrim{Keep: keep})
+	}
+	return q.doneWithStream(err, "Deleted %s.", count(deleted, "record"))
+}
+
+func registerConsumer(q *request) (*view, error) {
+	consumer := strings.TrimSpace(q.FormValue("consumer"))
+	return q.doneWithStream(q.ops.RegisterStreamConsumer(q.Context(), q.FormValue("name"), consumer), "%s was registered.", consumer)
+}
+
+func deregisterConsumer(q *request) (*view, error) {
+	consumer := q.FormValue("consumer")
+	return q.doneWithStream(q.ops.DeregisterStreamConsumer(q.Context(), q.FormValue("name"), consumer), "%s was deregistered.", consumer)
+}
+
+func deleteStream(q *request) (*view, error) {
+	name := q.FormValue("name")
+	if err := q.ops.DeleteStream(q.Context(), name); err != nil {
+		return nil, err
+	}
+	return q.done("streams", nil, "The stream %s was deleted.", name)
+}
