@@ -113,8 +113,8 @@ func TestLag(t *testing.T) {
 	if err := json.Unmarshal([]byte(s.ok("", "group", "describe", "g", "-o", "json")), &d); err != nil {
 		t.Fatal(err)
 	}
-	if d.Lag != 2 || d.LagSeconds == nil || *d.LagSeconds < 1e9 {
-		t.Errorf("a record of 1970 waits: lag %d, %v s", d.Lag, d.LagSeconds)
+	if d.Lag != 2 || d.LagSeconds == nil || *d.LagSeconds > 1e9 {
+		t.Errorf("a record with a timestamp of 1970 was appended just now: lag %d, %v s", d.Lag, d.LagSeconds)
 	}
 	s.ok("", "group", "seek", "g", "--to", "end")
 	if err := json.Unmarshal([]byte(s.ok("", "group", "describe", "g", "-o", "json")), &d); err != nil {

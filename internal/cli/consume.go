@@ -100,6 +100,10 @@ func recordWriter(format string) (func(dst []byte, r *recordfmt.Record) ([]byte,
 func (a *App) consume(ctx context.Context, c *kafkaclient.Client, topic string, o *consumeOptions, at span,
 	write func([]byte, *recordfmt.Record) ([]byte, error),
 ) error {
+	topic, err := c.KafkaName(ctx, topic)
+	if err != nil {
+		return err
+	}
 	reading, err := plan(ctx, c, topic, o.partitions, at)
 	if err != nil {
 		return err

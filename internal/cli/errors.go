@@ -54,7 +54,7 @@ var hints = map[kafkaclient.Code]string{
 	kafkaclient.InvalidConfig:      "'polylog topic describe NAME --format wide' shows all settings and their values",
 	kafkaclient.OffsetOutOfRange:   "'polylog topic describe' shows which offsets are kept; --offset start begins at the first",
 	kafkaclient.StorageError:       "if the server's disk is full, delete topics or files and it resumes by itself; otherwise see its log",
-	kafkaclient.GroupIDNotFound:    "'polylog group list' shows the existing ones",
+	kafkaclient.GroupIDNotFound:    "'polylog group list' shows the existing ones; a Redis group needs --stream",
 	kafkaclient.NonEmptyGroup:      "stop its consumers first; 'polylog group describe' shows them",
 	kafkaclient.UnknownMemberID:    "stop its consumers first; 'polylog group describe' shows them",
 }

@@ -18,8 +18,9 @@ import (
 )
 
 func (a *App) groupCommand() *cobra.Command {
-	return noun("group", "List, describe, alter, seek, redrive and delete groups",
-		a.groupList(), a.groupDescribe(), a.groupAlter(), a.groupSeek(), a.groupRedrive(), a.groupDelete())
+	return noun("group", "Manage consumer groups, share groups and Redis groups",
+		a.groupCreate(), a.groupList(), a.groupDescribe(), a.groupAlter(), a.groupSeek(), a.groupRedrive(), a.groupDelete(),
+		a.groupPending(), a.groupAck(), a.groupClaim(), a.groupDeleteConsumer())
 }
 
 // groupLine is a group in a list.
@@ -29,42 +30,8 @@ type groupLine struct {
 	Protocol    string `json:"protocolType" yaml:"protocolType"`
 	Coordinator int32  `json:"coordinator" yaml:"coordinator"`
 	Type        string `json:"type" yaml:"type"`
-}
-
-func (a *App) groupList() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "list", Short: "List all groups", Args: arguments(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
-				found, err := c.Groups(cmd.Context())
-				if err != nil {
-					return err
-				}
-				groups := []groupLine{}
-				for _, g := range found {
-					groups = append(groups, groupLine{g.Name, g.State, g.ProtocolType, g.Coordinator, g.Type})
-				}
-				return a.show(groups, func(w io.Writer, wide bool) error { return writeGroups(w, groups, wide) })
-			})
-		},
-	}
-	return a.formatFlag(a.clientFlags(cmd))
-}
-
-func writeGroups(w io.Writer, groups []groupLine, wide bool) error {
-	columns := []string{"NAME", "STATE"}
-	if wide {
-		columns = append(columns, "PROTOCOL", "COORDINATOR", "TYPE")
-	}
-	t := newTable(w, columns...)
-	for _, g := range groups {
-		cells := []any{g.Name, g.State}
-		if wide {
-			cells = append(cells, g.Protocol, g.Coordinator, g.Type)
-		}
-		t.row(cells...)
-	}
-	return t.flush()
+	// Stream is set for a Redis group.
+	Stream string `json:"stream,omitempty" yaml:"stream,omitempty"`
 }
 
 // groupDetail is the output of 'group describe'.
@@ -80,6 +47,8 @@ type groupDetail struct {
 	Rebalance *rebalanceLine `json:"lastRebalance,omitempty" yaml:"lastRebalance,omitempty"`
 	// Settings omits defaults.
 	Settings map[string]string `json:"settings,omitempty" yaml:"settings,omitempty"`
+	// Pending counts a Redis group's pending entries.
+	Pending int64 `json:"pending,omitempty" yaml:"pending,omitempty"`
 }
 
 // rebalanceLine says when and why the last rebalance began.
@@ -94,11 +63,14 @@ type memberLine struct {
 	Instance string `json:"instance,omitempty" yaml:"instance,omitempty"`
 	Client   string `json:"client" yaml:"client"`
 	Host     string `json:"host" yaml:"host"`
+	// Pending and LastSeen are set in a Redis group.
+	Pending  int       `json:"pending,omitempty" yaml:"pending,omitempty"`
+	LastSeen time.Time `json:"lastSeen,omitzero" yaml:"lastSeen,omitempty"`
 }
 
-// lagLine is one partition that the group reads. Committed is -1 if the group has no committed
-// offset; the lag is then measured from the log start offset. LagSeconds is the age of the
-// first uncommitted record, by its timestamp, or nil if unknown.
+// lagLine is one partition that the group reads. LagSeconds is how long ago the first uncommitted
+// record was appended, or nil if unknown. Without a committed offset, Committed is -1, Lag is
+// measured from the log start offset, and LagSeconds is unknown.
 type lagLine struct {
 	Topic      string   `json:"topic" yaml:"topic"`
 	Partition  int32    `json:"partition" yaml:"partition"`
@@ -112,20 +84,35 @@ type lagLine struct {
 }
 
 func (a *App) groupDescribe() *cobra.Command {
+	var r redisGroups
 	cmd := &cobra.Command{
 		Use: "describe NAME", Short: "Show a group's members, offsets and lag", Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
-				d, err := describeGroup(cmd.Context(), c, args[0])
-				if err != nil {
-					return about("group", args[0], err)
-				}
-				return a.show(d, d.write)
-			})
+			d, err := a.describeAnyGroup(cmd, &r, args[0])
+			if err != nil {
+				return err
+			}
+			return a.show(d, d.write)
 		},
 	}
 	cmd.ValidArgsFunction = a.completeGroups
-	return a.formatFlag(a.clientFlags(cmd))
+	return a.formatFlag(a.redisFlags(a.clientFlags(cmd), &r))
+}
+
+// describeAnyGroup describes the Redis group of --stream, or else a Kafka group, or else the only
+// Redis group of that name.
+func (a *App) describeAnyGroup(cmd *cobra.Command, r *redisGroups, name string) (d *groupDetail, err error) {
+	if r.stream != "" {
+		return r.describe(cmd.Context(), name)
+	}
+	err = a.withClient(cmd.Context(), func(c *kafkaclient.Client) (err error) {
+		d, err = describeGroup(cmd.Context(), c, name)
+		if errors.Is(err, kafkaclient.GroupIDNotFound.Err()) && r.sameServer(cmd, a.brokers) {
+			d, err = r.find(cmd.Context(), name, err)
+		}
+		return about("group", name, err)
+	})
+	return d, err
 }
 
 func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*groupDetail, error) {
@@ -141,8 +128,8 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 		return nil, kafkaclient.GroupIDNotFound.Err()
 	}
 	d := &groupDetail{
-		groupLine: groupLine{g.Name, g.State, g.ProtocolType, g.Coordinator, g.Type}, Assignor: g.Protocol,
-		Members: []memberLine{}, Partitions: []lagLine{}, Epoch: g.Epoch, Settings: map[string]string{},
+		groupLine: groupLine{Name: g.Name, State: g.State, Protocol: g.ProtocolType, Coordinator: g.Coordinator, Type: g.Type},
+		Assignor:  g.Protocol, Members: []memberLine{}, Partitions: []lagLine{}, Epoch: g.Epoch, Settings: map[string]string{},
 	}
 	if g.Cause != "" {
 		d.Rebalance = &rebalanceLine{time.UnixMilli(g.At).UTC(), g.Reason, g.Cause}
@@ -154,7 +141,7 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 		}
 	}
 	for _, m := range g.Members {
-		d.Members = append(d.Members, memberLine{m.ID, m.Instance, m.Client, m.Host})
+		d.Members = append(d.Members, memberLine{ID: m.ID, Instance: m.Instance, Client: m.Client, Host: m.Host})
 	}
 	return d, d.measure(ctx, c, merge(commits, g.Members))
 }
@@ -239,11 +226,11 @@ func (d *groupDetail) measure(ctx context.Context, c *kafkaclient.Client, reads 
 func age(ctx context.Context, c *kafkaclient.Client, topic kafkaclient.Topic, lines []lagLine, start map[int32]int64) error {
 	behind := map[int32]int64{}
 	for _, l := range lines {
-		if l.Lag > 0 {
+		if l.Lag > 0 && l.Committed >= 0 {
 			behind[l.Partition] = max(l.Committed, start[l.Partition])
 		}
 	}
-	stamps, err := c.Timestamps(ctx, topic, behind)
+	stamps, err := c.AppendTimes(ctx, topic, behind)
 	if err != nil {
 		return err
 	}
@@ -306,13 +293,16 @@ func (d *groupDetail) write(w io.Writer, wide bool) error {
 	fmt.Fprintf(w, "name         %s\nstate        %s\nmembers      %d\nlag          %d offsets, %s\n",
 		d.Name, d.State, len(d.Members), d.Lag, ago(d.LagSeconds))
 	fmt.Fprintf(w, "type         %s\n", d.Type)
+	if d.Stream != "" {
+		fmt.Fprintf(w, "stream       %s\npending      %d\n", d.Stream, d.Pending)
+	}
 	if r := d.Rebalance; r != nil {
 		fmt.Fprintf(w, "rebalanced   %s ago: %s\n", ago(new(max(0, time.Since(r.At).Seconds()))), strings.Trim(strconv.Quote(r.Cause), `"`))
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Settings)) {
 		fmt.Fprintf(w, "setting      %s=%s\n", name, d.Settings[name])
 	}
-	if wide {
+	if wide && d.Stream == "" {
 		fmt.Fprintf(w, "assignor     %s\ncoordinator  %d\nepoch        %d\n", d.Assignor, d.Coordinator, d.Epoch)
 	}
 	fmt.Fprintln(w)
@@ -332,5 +322,8 @@ func (d *groupDetail) write(w io.Writer, wide bool) error {
 		}
 		t.row(cells...)
 	}
-	return t.flush()
+	if err := t.flush(); err != nil || d.Stream == "" {
+		return err
+	}
+	return d.writeConsumers(w)
 }

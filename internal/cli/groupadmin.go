@@ -24,16 +24,21 @@ type seekOptions struct {
 
 func (a *App) groupSeek() *cobra.Command {
 	var o seekOptions
+	var r redisGroups
 	cmd := &cobra.Command{
 		Use: "seek NAME", Short: "Move a group's committed offsets", Args: arguments(1, 1),
-		Long: "Move a group's committed offsets, in all topics that it reads or in those of\n--topic. The group must have no members: stop its consumers first.",
+		Long: "Move a group's committed offsets, in all topics that it reads or in those of\n--topic. A Kafka group must have no members: stop its consumers first.",
 		Example: "  polylog group seek billing --to start\n" +
 			"  polylog group seek billing --topic orders --to @-1h --dry-run\n" +
-			"  polylog group seek billing --topic orders --shift -100 -p 3",
+			"  polylog group seek billing --topic orders --shift -100 -p 3\n" +
+			"  polylog group seek workers --stream events:eu --to 1767225600000-0",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			byShift := cmd.Flags().Changed("shift")
 			if byShift == (o.to != "") {
 				return usageError{errors.New("give one of --to and --shift"), cmd.CommandPath()}
+			}
+			if r.stream != "" {
+				return a.seekRedisGroup(cmd, &r, args[0], &o)
 			}
 			var at place
 			if !byShift {
@@ -49,14 +54,14 @@ func (a *App) groupSeek() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringSliceVarP(&o.topics, "topic", "t", nil, "only these topics; a topic that the group has not read yet can be named")
-	f.StringVar(&o.to, "to", "", "start, end, N, +N (after the first), -N (before the end) or @TIME")
+	f.StringVar(&o.to, "to", "", "start, end, N, +N (after the first), -N (before the end), @TIME or a Redis entry id")
 	f.Int64Var(&o.shift, "shift", 0, "move by this many offsets; negative moves back")
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "only these partitions")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show what would be committed")
 	completeFlag(cmd, "topic", a.completeTopics)
 	offers(cmd, "to", "start", "end")
 	cmd.ValidArgsFunction = a.completeGroups
-	return a.formatFlag(a.clientFlags(cmd))
+	return a.formatFlag(a.redisFlags(a.clientFlags(cmd), &r))
 }
 
 // seekLine is one offset that moves. From is -1 where nothing was committed.
@@ -125,7 +130,8 @@ func (r *read) seek(ctx context.Context, c *kafkaclient.Client, o *seekOptions, 
 		return nil, err
 	}
 	var to map[int32]int64
-	if o.to != "" {
+	byShift := at == place{}
+	if !byShift {
 		if to, err = resolve.offsets(ctx, at); err != nil {
 			return nil, err
 		}
@@ -139,7 +145,7 @@ func (r *read) seek(ctx context.Context, c *kafkaclient.Client, o *seekOptions, 
 			from = -1
 		}
 		target := to[p.Number]
-		if o.to == "" {
+		if byShift {
 			if !committed {
 				continue // nothing to shift
 			}
@@ -165,11 +171,17 @@ func writeSeek(w io.Writer, lines []seekLine) error {
 
 func (a *App) groupDelete() *cobra.Command {
 	var topics []string
+	var r redisGroups
 	cmd := &cobra.Command{
 		Use: "delete NAME...", Short: "Delete groups, or their committed offsets for some topics", Args: arguments(1, -1),
 		Example: "  polylog group delete billing\n" +
 			"  polylog group delete billing --topic orders    only its offsets for that topic",
 		RunE: func(cmd *cobra.Command, names []string) error {
+			if r.stream != "" && len(topics) > 0 {
+				return usageError{errors.New("--topic and --stream exclude each other"), cmd.CommandPath()}
+			} else if r.stream != "" {
+				return a.deleteRedisGroups(cmd.Context(), &r, names)
+			}
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
 				return several(names, func(name string) error {
 					return about("group", name, unused(cmd.Context(), c, name, topics))
@@ -182,7 +194,7 @@ func (a *App) groupDelete() *cobra.Command {
 	cmd.Flags().StringSliceVarP(&topics, "topic", "t", nil, "only the offsets of these topics")
 	completeFlag(cmd, "topic", a.completeTopics)
 	cmd.ValidArgsFunction = a.completeGroups
-	return a.clientFlags(cmd)
+	return a.redisFlags(a.clientFlags(cmd), &r)
 }
 
 // unused checks in advance that a group, or its offsets for the given topics, can be deleted.

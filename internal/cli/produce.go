@@ -120,6 +120,10 @@ func (a *App) newProduction(o *produceOptions, command string) (*production, err
 // run produces all files and, on a terminal, prints a summary.
 func (p *production) run(ctx context.Context, c *kafkaclient.Client, topic string, files []string) error {
 	p.options.Delivered = func(count int) { p.progress(int64(count)) }
+	topic, err := c.KafkaName(ctx, topic)
+	if err != nil {
+		return err
+	}
 	producer, err := c.NewProducer(ctx, topic, p.options)
 	if err != nil {
 		return err

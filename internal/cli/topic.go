@@ -175,6 +175,10 @@ func (a *App) topicDescribe() *cobra.Command {
 }
 
 func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*topicDetail, error) {
+	name, err := c.KafkaName(ctx, name)
+	if err != nil {
+		return nil, err
+	}
 	topic, err := c.Topic(ctx, name, false)
 	if err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package console
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -53,8 +54,13 @@ func TestSkipMovesOnePartition(t *testing.T) {
 		{Position: &ops.Position{Topic: "t", Number: 0, At: 5, End: 9, Lag: 4}, Moved: now},
 		{Position: &ops.Position{Topic: "t", Number: 1, At: 5, End: 9, Lag: 4, Behind: time.Hour}, Moved: now.Add(-time.Hour)},
 	}}
-	p, err := (&request{Request: &http.Request{Form: url.Values{"to": {"skip"}}}, all: true}).plan(g)
-	if err != nil || p.Skipped != 1 || !strings.Contains(p.Shell, "--topic t --partition 1 --shift=1") {
-		t.Errorf("%+v, %v", p, err)
+	q := &request{Request: &http.Request{Form: url.Values{"to": {"skip"}}}}
+	p, err := q.seekForm(g)
+	if err != nil {
+		t.Fatal(err)
+	}
+	seek, err := p.request(q)
+	if p.describe(g); err != nil || seek.Shift != 1 || !slices.Equal(seek.Partitions, []int32{1}) || !strings.Contains(p.Shell, "--topic t --partition 1 --shift=1") {
+		t.Errorf("%+v, %+v, %v", p, seek, err)
 	}
 }

@@ -30,13 +30,9 @@ type move struct {
 
 // plan resets a group's offsets as the request says or, in a dry run, only computes the effect.
 func (q *request) plan(g *groupTrack, dryRun bool) (*seekPlan, error) {
-	p := &seekPlan{To: q.FormValue("to"), Topic: q.FormValue("topic"), Part: q.FormValue("part"), Time: q.FormValue("time"), Shift: q.FormValue("shift")}
-	if p.To == "skip" && p.Part == "" {
-		stuck := g.stalled()
-		if stuck == nil {
-			return nil, wrong("the group is not stuck at a record any more")
-		}
-		p.Topic, p.Part = stuck.Topic, strconv.Itoa(int(stuck.Number))
+	p, err := q.seekForm(g)
+	if err != nil {
+		return nil, err
 	}
 	seek, err := p.request(q)
 	if err != nil {
@@ -56,6 +52,19 @@ func (q *request) plan(g *groupTrack, dryRun bool) (*seekPlan, error) {
 		}
 	}
 	p.describe(g)
+	return p, nil
+}
+
+// seekForm returns a plan with only its form fields. A skip selects the partition that is stuck.
+func (q *request) seekForm(g *groupTrack) (*seekPlan, error) {
+	p := &seekPlan{To: q.FormValue("to"), Topic: q.FormValue("topic"), Part: q.FormValue("part"), Time: q.FormValue("time"), Shift: q.FormValue("shift")}
+	if p.To == "skip" && p.Part == "" {
+		stuck := g.stalled()
+		if stuck == nil {
+			return nil, wrong("the group is not stuck at a record any more")
+		}
+		p.Topic, p.Part = stuck.Topic, strconv.Itoa(int(stuck.Number))
+	}
 	return p, nil
 }
 
@@ -122,7 +131,7 @@ func (p *seekPlan) describe(g *groupTrack) {
 	if g.Kind == ops.Redis {
 		shell += " --stream " + quoted(g.StreamKey())
 	}
-	if g.Tenant != metadata.DefaultTenant {
+	if g.Kind == ops.Redis && g.Tenant != metadata.DefaultTenant {
 		shell += " --vhost " + quoted(g.Tenant)
 	}
 	if p.Topic != "" {
