@@ -195,12 +195,12 @@ func showShareDeadLetters(n *node) {
 	n.eventually("the console shows the dead letter", func() bool { return strings.Contains(n.page("/dead-letters"), "sharers") })
 	n.contains(n.page("/"), "sharers: 1 dead letter")
 	n.contains(n.api("GET", "/v1/groups/sharers", ""), `"deadLetters": 1`)
-	if out, _, code := n.tryCLI("", "health", "dead-letters", "sharers"); code == 0 || !strings.Contains(out, `share group "sharers" has 1`) {
+	if out, _, code := n.tryCLI("", "check", "dead-letters", "sharers"); code == 0 || !strings.Contains(out, `share group "sharers" has 1`) {
 		n.t.Errorf("health: exit %d, %s", code, out)
 	}
 	n.contains(n.submit("/redrive-group", "name", "sharers"), "1 record again")
 	n.wantLag("sharers", "", 1)
-	n.cli("health", "dead-letters", "sharers")
+	n.cli("check", "dead-letters", "sharers")
 	n.api("POST", "/v1/groups/sharers/seek", `{"to":"end"}`)
 	n.api("DELETE", "/v1/groups/sharers", "")
 }
