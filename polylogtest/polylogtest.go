@@ -33,6 +33,8 @@ type Server struct {
 	AWS string
 	// Redis is the URL for Redis Streams clients.
 	Redis string
+	// Registry is the URL of the schema registry.
+	Registry string
 	// HTTP is the base URL of /readyz, /metrics, /v1/ and RabbitMQ's management API.
 	HTTP string
 }
@@ -55,11 +57,12 @@ func Start(t testing.TB) *Server {
 	}
 	t.Cleanup(s.Stop)
 	return &Server{
-		Kafka: s.Address("kafka", false),
-		AMQP:  "amqp://guest:guest@" + s.Address("amqp", false) + "/%2f",
-		AWS:   "http://" + s.Address("aws", false),
-		Redis: "redis://" + s.Address("redis", false),
-		HTTP:  "http://" + s.Address("http", false),
+		Kafka:    s.Address("kafka", false),
+		AMQP:     "amqp://guest:guest@" + s.Address("amqp", false) + "/%2f",
+		AWS:      "http://" + s.Address("aws", false),
+		Redis:    "redis://" + s.Address("redis", false),
+		Registry: "http://" + s.Address("registry", false),
+		HTTP:     "http://" + s.Address("http", false),
 	}
 }
 

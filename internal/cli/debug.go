@@ -20,6 +20,7 @@ func (a *App) debugCommand() *cobra.Command {
 		a.dumpNoun("wal", "Files of the write-ahead log (*.wal)", "FILE...", wal.Dump),
 		a.dumpNoun("segment", "Data files and run indexes of segments", "FILE...", segment.Dump),
 		a.dumpNoun("checkpoint", "The checkpoint, a folder; the server must be stopped", "FOLDER", checkpoint.Dump),
+		a.dumpNoun("registry", "The schema registry in a checkpoint folder; the server must be stopped", "FOLDER", dumpRegistry),
 	)
 }
 

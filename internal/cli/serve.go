@@ -161,12 +161,12 @@ func (a *App) welcome(s *server.Server, c *config.Config) error {
 	listeners := slices.CompactFunc(s.Listening(), func(a, b ops.Listener) bool { return a.Protocol == b.Protocol && a.TLS == b.TLS })
 	for _, l := range listeners {
 		if !l.TLS {
-			fmt.Fprintln(&text, strings.TrimRight(fmt.Sprintf("  %-6s %s   %s", l.Protocol, l.Address, l.Hint), " "))
+			fmt.Fprintln(&text, strings.TrimRight(fmt.Sprintf("  %-9s %s   %s", l.Protocol, l.Address, l.Hint), " "))
 		}
 	}
 	for _, l := range listeners {
 		if l.TLS {
-			fmt.Fprintf(&text, "  %-6s %s   TLS\n", l.Protocol+"s", l.Address)
+			fmt.Fprintf(&text, "  %-9s %s   TLS\n", l.Protocol+"s", l.Address)
 		}
 	}
 	kafka := s.Address("kafka", false)

@@ -19,7 +19,8 @@ func TestSecretsOfAccessKeys(t *testing.T) {
 	fs := vfs.NewMem()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards = "data", 2
-	c.Kafka.Listen, c.AMQP.Listen, c.AWS.Listen, c.HTTP.Listen, c.Redis.Listen = "", "", "127.0.0.1:0", "", ""
+	c.ListenOn("")
+	c.AWS.Listen = "127.0.0.1:0"
 	start := func() *Server {
 		t.Helper()
 		s, err := Start(t.Context(), Options{Config: c, FS: fs})

@@ -25,16 +25,20 @@ func (s *Server) serveHTTP() {
 	if len(s.of(protocolHTTP)) == 0 {
 		return
 	}
+	s.http = s.newHTTPServer(web.New(s))
+	s.accept(protocolHTTP, s.http.Serve)
+}
+
+// newHTTPServer returns a server for h with the limits on connections, time and memory.
+func (s *Server) newHTTPServer(h http.Handler) *http.Server {
 	versions := new(http.Protocols)
 	versions.SetHTTP1(true)
 	versions.SetHTTP2(true)
 	versions.SetUnencryptedHTTP2(true)
-	s.http = &http.Server{
-		Handler: paced(budgeted(web.New(s), s.Budget()), httpBodyTime), ConnContext: listen.WithConn,
+	return &http.Server{
+		Handler: listen.Recover(paced(budgeted(h, s.Budget()), httpBodyTime), s.log), ConnContext: listen.WithConn,
 		Protocols: versions, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
 		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
 		ConnState: newConnLimiter(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,
 	}
-	s.http.Handler = listen.Recover(s.http.Handler, s.log)
-	s.accept(protocolHTTP, s.http.Serve)
 }

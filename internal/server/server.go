@@ -165,6 +165,7 @@ func (s *Server) start(ctx context.Context) error {
 	if err := s.prepareLogins(); err != nil {
 		return err
 	}
+	mayUseRegistryPort := s.chooseRegistryPort()
 	if err := s.listen(ctx); err != nil {
 		return err
 	}
@@ -175,6 +176,9 @@ func (s *Server) start(ctx context.Context) error {
 	e, err := s.open(ctx)
 	if err != nil {
 		return err
+	}
+	if mayUseRegistryPort {
+		s.markRegistryPort()
 	}
 	if err := s.awaitShards(ctx); err != nil {
 		return err

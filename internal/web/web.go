@@ -3,6 +3,7 @@
 //
 //	/livez, /readyz   probes.go
 //	/v1/, /healthz    api
+//	/v1/registry/     registry
 //	/api/             rabbitapi
 //	/metrics          metrics
 //	all other paths   console
@@ -39,7 +40,7 @@ func New(n ops.Node) http.Handler {
 		mux.ServeHTTP(w, r)
 	})
 	h = withSecurityHeaders(withBarrier(n, h))
-	return audited(n.Audit(), http.NewCrossOriginProtection().Handler(h))
+	return withRegistry(n, audited(n.Audit(), http.NewCrossOriginProtection().Handler(h)))
 }
 
 // routes returns the handlers by pattern, except RabbitMQ's API and the console's pages. The

@@ -15,12 +15,13 @@ type Config struct {
 		Dir    string
 		Shards int
 	}
-	Kafka   Kafka
-	AMQP    AMQP
-	AWS     AWS
-	Redis   Redis
-	HTTP    HTTP
-	Cluster struct {
+	Kafka    Kafka
+	AMQP     AMQP
+	AWS      AWS
+	Redis    Redis
+	Registry Registry
+	HTTP     HTTP
+	Cluster  struct {
 		UpgradeAfter time.Duration
 		Listen       string
 		Advertise    string

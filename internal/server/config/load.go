@@ -54,6 +54,7 @@ func Load(flags *pflag.FlagSet, environ []string) (*Loaded, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
+	l.Registry.ListenGiven = l.origins[registryListen] != ""
 	if err := l.check(); err != nil {
 		return nil, err
 	}

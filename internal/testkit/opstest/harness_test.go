@@ -52,7 +52,7 @@ func startNode(t *testing.T, invitation string) *node {
 	t.Helper()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Cluster.Listen, c.Cluster.Join = "data", 2, anyPort, invitation
-	c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen, c.AWS.Listen, c.Redis.Listen = anyPort, anyPort, anyPort, anyPort, anyPort
+	c.ListenOn(anyPort)
 	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), Version: "test", FS: vfs.NewMem(), Embedded: true})
 	if err != nil {
 		t.Fatal(err)

@@ -65,6 +65,9 @@ func (w *world) makeActors() {
 		w.reshards = &resharding{w: w}
 		w.actors = append(w.actors, w.reshards)
 	}
+	if w.o.Schemas {
+		w.actors = append(w.actors, newRegistrar(w))
+	}
 	for range w.o.Fuzzers {
 		w.actors = append(w.actors, &fuzzer{w: w})
 	}

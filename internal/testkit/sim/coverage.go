@@ -15,6 +15,7 @@ type Coverage struct {
 	Commits, Rebalances           int
 	Handovers                     int // partition handovers in the mixed-protocol group
 	Changes                       int // topic changes
+	Schemas                       int // registrations
 	TxnsCommitted, TxnsAborted    int
 	Zombies, Fenced               int // incarnations of transactional producers
 	LeftOut                       int // aborted records skipped by read_committed readers
@@ -80,6 +81,7 @@ func (c *Coverage) counters() []counter {
 		{"rebalances", &c.Rebalances, 2, 2},
 		{"handovers", &c.Handovers, 5, 5},
 		{"topic changes", &c.Changes, 2, 2},
+		{"schemas", &c.Schemas, 1, 1},
 		{"transactions committed", &c.TxnsCommitted, 10, 10},
 		{"aborted", &c.TxnsAborted, 5, 5},
 		{"zombies", &c.Zombies, 1, 1},

@@ -30,6 +30,7 @@ var scenarios = []scenario{
 	{"leader-without-metadata", func(o *Options) { o.Safety = 70 * time.Second }, (*world).leadWithoutMetadata},
 	{"abandoned-write", withoutQueues, (*world).abandonWrites},
 	{"abandoned-commit", withoutQueues, (*world).abandonCommit},
+	{"schema-ids", withoutQueues, (*world).registerSchemas},
 	{"lost-majority", withoutQueues, (*world).loseMajority},
 	{"restored-majority", restoring(false), restoreMajority(0)},
 	{"restored-terms", restoring(true), restoreMajority(4)},

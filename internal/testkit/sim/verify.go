@@ -17,6 +17,11 @@ func (w *world) verify() {
 			return
 		}
 	}
+	for _, a := range w.actors {
+		if r, ok := a.(*registrar); ok {
+			r.verify()
+		}
+	}
 	if w.reshards != nil {
 		w.reshards.verify()
 	}

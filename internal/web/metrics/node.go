@@ -25,6 +25,7 @@ func writeNode(s *scrape) {
 	writeResources(s)
 	writeStore(s)
 	writeCluster(s)
+	writeRegistry(s)
 	writeTracing(s)
 	writeRabbit(s, queues, false)
 }
