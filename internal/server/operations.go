@@ -6,7 +6,10 @@ import "github.com/polylog-mq/polylog/internal/ops"
 func (s *Server) Meter() *ops.Meter { return &s.meter }
 
 // Sampler returns the sampler of queue rates.
-func (s *Server) Sampler() *ops.Sampler { return s.sampler }
+func (s *Server) Sampler() *ops.Sampler {
+	s.newSampler.Do(func() { s.sampler = ops.NewSampler(s) })
+	return s.sampler
+}
 
 // Jobs returns the redrives that run on this node.
 func (s *Server) Jobs() *ops.Jobs { return &s.jobs }

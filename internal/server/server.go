@@ -89,6 +89,7 @@ type Server struct {
 	calls      membership.Calls
 	meter      ops.Meter
 	sampler    *ops.Sampler
+	newSampler sync.Once
 	jobs       ops.Jobs
 	haltLinks  func(context.Context) // returns once shovels and federation have stopped, or ctx is done
 
@@ -154,7 +155,6 @@ func prepare(opts Options) *Server {
 	}
 	s := &Server{opts: opts, log: opts.Logger, started: time.Now(), failure: make(chan error, 1), halt: func() {}, haltLinks: func(context.Context) {}, begun: make(chan struct{})}
 	s.memory = newWatermark(os.ReadFile, s.giveBack, s.cached, s.log)
-	s.sampler = ops.NewSampler(s)
 	return s
 }
 

@@ -12,11 +12,11 @@ import (
 func TestTopicPages(t *testing.T) {
 	w := start(t)
 	w.do("new-topic", url.Values{"name": {"orders"}, "partitions": {"2"}, "keep": {"86400000"}}, "The topic orders was created", "Retention: 24 h", "retention.ms", "default: 604800000")
-	w.refused(http.MethodPost, "new-topic", url.Values{"name": {"a b"}}, 409, "")
+	w.refused(http.MethodPost, "new-topic", url.Values{"name": {"a b"}}, 400, "")
 	w.do("produce", url.Values{"name": {"orders"}, "value": {"x"}}, "1 message was written")
 	w.do("alter-topic", url.Values{"name": {"orders"}, "setting": {"cleanup.policy"}, "value": {"compact"}}, "Retention: latest record per key")
 	w.do("alter-topic", url.Values{"name": {"orders"}, "setting": {"cleanup.policy"}}, "Retention: 24 h")
-	w.refused(http.MethodPost, "alter-topic", url.Values{"name": {"orders"}, "setting": {"colour"}, "value": {"red"}}, 409, "colour")
+	w.refused(http.MethodPost, "alter-topic", url.Values{"name": {"orders"}, "setting": {"colour"}, "value": {"red"}}, 400, "colour")
 	w.do("grow-topic", url.Values{"name": {"orders"}, "partitions": {"3"}}, "orders has 3 partitions")
 	w.do("empty-topic", url.Values{"name": {"orders"}}, "3 partitions, 0 records")
 	w.see("topics", "orders", ">3<", "24 h")
@@ -42,7 +42,7 @@ func TestUserPages(t *testing.T) {
 	w.do("put-user", url.Values{"user": {"app"}, "password": {"geheim"}, "tags": {"management, monitoring"}}, "The user app was created", "management, monitoring")
 	w.do("permit", url.Values{"user": {"app"}, "in": {"/"}, "write": {"^app"}}, "The permissions of app in / were changed", "write <code>^app</code>")
 	w.refused(http.MethodPost, "put-user", url.Values{"user": {"new"}}, 400, "needs a password")
-	w.refused(http.MethodPost, "permit", url.Values{"user": {"app"}, "in": {"/"}, "write": {"("}}, 409, "")
+	w.refused(http.MethodPost, "permit", url.Values{"user": {"app"}, "in": {"/"}, "write": {"("}}, 400, "")
 	if !b.Metadata.Authenticate("app", "geheim", false) {
 		t.Error("app cannot log in")
 	}

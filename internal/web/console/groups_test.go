@@ -59,13 +59,13 @@ func TestQueuePages(t *testing.T) {
 	alter := func(name, value string) url.Values {
 		return url.Values{"name": {"mails"}, "setting": {name}, "value": {value}}
 	}
-	w.do("alter-queue", alter("ttl", "15m"), "“Message TTL” was changed", "<dd>15m")
-	w.do("alter-queue", alter("limit", ""), "was changed", "unlimited <span")
+	w.do("alter-queue", alter("message-ttl", "15m"), "“Message TTL” was changed", "<dd>15m")
+	w.do("alter-queue", alter("delivery-limit", ""), "was changed", "unlimited <span")
 	if s := q.Settings(); s.MessageTTL != 900_000 || s.DeliveryLimit != -1 || s.DeadLetterKey != "mails.failed" {
 		t.Errorf("%+v", s)
 	}
-	w.refused(http.MethodPost, "alter-queue", alter("ttl", "soon"), 400, "is not a valid value")
-	w.refused(http.MethodPost, "alter-queue", alter("dead", "nowhere"), 404, "nowhere")
+	w.refused(http.MethodPost, "alter-queue", alter("message-ttl", "soon"), 400, "is not a valid value")
+	w.refused(http.MethodPost, "alter-queue", alter("dead-letter-target", "nowhere"), 404, "nowhere")
 	w.refused(http.MethodPost, "alter-queue", alter("colour", "red"), 400, "colour")
 	w.see("queues", "mails.failed", "Dead letters")
 	w.do("purge", url.Values{"name": {"mails"}}, "1 message deleted")
