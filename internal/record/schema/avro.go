@@ -112,6 +112,8 @@ type avroParser struct {
 	defined map[string]bool
 	// withDefault lists the fields whose default is checked once all types are complete.
 	withDefault []*avroField
+	// forward holds placeholders for the types that a lenient document uses before it defines them.
+	forward []*avroType
 }
 
 func (p *avroParser) parseDocument(doc document, lenient bool) (*avroType, error) {
@@ -121,8 +123,17 @@ func (p *avroParser) parseDocument(doc document, lenient bool) (*avroType, error
 		return nil, err
 	}
 	t, err := p.parse(n, "")
-	if err != nil || lenient {
-		return t, err
+	if err != nil {
+		return nil, err
+	}
+	for _, placeholder := range p.forward {
+		if !p.defined[placeholder.name] {
+			return nil, p.unknownType(placeholder.node)
+		}
+		*placeholder = *p.named[placeholder.name]
+	}
+	if lenient {
+		return t, nil
 	}
 	e := avroEncoder{steps: maxSteps}
 	for _, f := range p.withDefault {
@@ -206,7 +217,15 @@ func (p *avroParser) lookUp(n *jsonNode, namespace string) (*avroType, error) {
 	if t := cmp.Or(p.named[qualify(namespace, n.text)], p.named[n.text]); t != nil {
 		return t, nil
 	}
-	return nil, p.errorAt(n.offset, "unknown type %.200q: define it before its first use, or add a reference to it", n.text)
+	if name := qualify(namespace, n.text); p.lenient && name != "" {
+		p.forward = append(p.forward, &avroType{kind: avroRecord, node: n, name: name})
+		return p.forward[len(p.forward)-1], nil
+	}
+	return nil, p.unknownType(n)
+}
+
+func (p *avroParser) unknownType(n *jsonNode) error {
+	return p.errorAt(n.offset, "unknown type %.200q: define it before its first use, or add a reference to it", n.text)
 }
 
 func (p *avroParser) parseUnion(n *jsonNode, namespace string) (*avroType, error) {
@@ -322,7 +341,7 @@ func (p *avroParser) parseFields(t *avroType) (err error) {
 		if !t.addPosition(f.name) {
 			return p.errorAt(n.offset, "the record %s has two fields named %q", t, f.name)
 		}
-		if f.typ, err = p.parse(n.members["type"], namespace); err != nil {
+		if f.typ, err = p.parse(p.typeOfField(n), namespace); err != nil {
 			return err
 		}
 		if f.aliases, err = p.aliases(n); err != nil {
@@ -334,6 +353,16 @@ func (p *avroParser) parseFields(t *avroType) (err error) {
 		t.fields = append(t.fields, f)
 	}
 	return nil
+}
+
+// typeOfField returns the node that defines a field's type. Some libraries allow a flat form, in
+// which the field itself has the type's attributes: {"name": "a", "type": "array", "items": "int"}.
+func (p *avroParser) typeOfField(field *jsonNode) *jsonNode {
+	attribute := map[string]string{"record": "fields", "error": "fields", "enum": "symbols", "fixed": "size", "array": "items", "map": "values"}[field.stringAt("type")]
+	if p.lenient && attribute != "" && field.members[attribute] != nil {
+		return field
+	}
+	return field.members["type"]
 }
 
 func (p *avroParser) parseSymbols(t *avroType) error {

@@ -87,7 +87,7 @@ func (d *avroDecoder) value(t *avroType, depth int) {
 	case depth > maxDepth:
 		d.fail(errTooDeep)
 	case !d.steps.spend(1):
-		d.fail(ErrTooComplex)
+		d.fail(errTooComplex)
 	case len(d.out) > maxDecoded:
 		d.fail(errTooLong)
 	case t.kind == avroUnion:

@@ -76,7 +76,7 @@ func (e *avroEncoder) value(t *avroType, n *jsonNode, depth int) error {
 	case depth > maxDepth:
 		return errTooDeep
 	case !e.steps.spend(1 + len(n.keys) + len(n.text)/16):
-		return ErrTooComplex
+		return errTooComplex
 	case len(e.out) > maxDecoded:
 		return errTooLarge
 	case t.kind == avroUnion:

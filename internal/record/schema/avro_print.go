@@ -102,6 +102,10 @@ func (p *avroPrinter) printFields(t *avroType, namespace string) {
 			p.attributes(f.node, "order")
 		}
 		p.attributes(f.node, "aliases")
+		if f.typ.node == f.node { // the flat form: the type has printed the other attributes
+			p.out = append(p.out, '}')
+			continue
+		}
 		p.close(f.node, "name", "type", "doc", "default", "order", "aliases")
 	}
 	p.out = append(p.out, ']')

@@ -30,7 +30,7 @@ func (d Difference) String() string { return d.Path + ": " + d.Problem + "; " + 
 
 // Compare returns the reasons, at most 100, why reader cannot read all data written with
 // writer. For backward compatibility the new schema is the reader; for forward compatibility
-// it is the writer. The only error is ErrTooComplex.
+// it is the writer. It fails only if the comparison exceeds its work limit.
 func Compare(reader, writer *Compiled, policy Policy) ([]Difference, error) {
 	c := &comparison{policy: policy, steps: maxSteps}
 	if reader.format == writer.format {
@@ -39,7 +39,7 @@ func Compare(reader, writer *Compiled, policy Policy) ([]Difference, error) {
 		c.report("keep the schema type, or use another subject", "the reader is %s and the writer is %s", reader.format, writer.format)
 	}
 	if c.steps < 0 {
-		return nil, ErrTooComplex
+		return nil, errTooComplex
 	}
 	return c.differences, nil
 }
@@ -54,15 +54,17 @@ type comparison struct {
 	failures int
 	// trials is the number of enclosing calls of try.
 	trials int
+	// baseline is the value of failures at the start of the innermost try.
+	baseline int
 }
 
 // at runs compare one level deeper, with segment added to the path unless it is "". It does
-// nothing once the budget is exhausted.
+// nothing once the budget is exhausted or the current trial has failed.
 func (c *comparison) at(segment string, compare func()) {
-	if len(c.path) >= maxCompareDepth {
+	if len(c.path) >= maxRecursion {
 		c.steps = -1
 	}
-	if !c.steps.spend(1) {
+	if !c.steps.spend(1+len(segment)/64) || c.trials > 0 && c.failures > c.baseline {
 		return
 	}
 	c.path = append(c.path, segment)
@@ -72,12 +74,13 @@ func (c *comparison) at(segment string, compare func()) {
 
 // try reports whether compare finds no difference, and records none.
 func (c *comparison) try(compare func()) bool {
-	before := c.failures
+	before, outer := c.failures, c.baseline
+	c.baseline = before
 	c.trials++
 	c.at("", compare)
 	c.trials--
 	passed := c.failures == before
-	c.failures = before
+	c.failures, c.baseline = before, outer
 	return passed
 }
 

@@ -91,7 +91,7 @@ type Compiled struct {
 }
 
 // Compile parses and checks a schema. Every error is an *Error.
-func Compile(src Source, opts Options) (*Compiled, error) {
+func Compile(src Source, opts Options) (c *Compiled, err error) {
 	all := sources{format: src.Format, seen: map[document]bool{}}
 	if err := all.add("", src); err != nil {
 		return nil, err
@@ -100,10 +100,18 @@ func Compile(src Source, opts Options) (*Compiled, error) {
 	root, references := all.documents[last], all.documents[:last]
 	switch src.Format {
 	case Avro:
-		return compileAvro(root, references, opts)
+		c, err = compileAvro(root, references, opts)
+	case Protobuf:
+		c, err = compileProtobuf(root, references)
+	case JSON:
+		c, err = compileJSONSchema(root, references, opts)
 	default:
-		return nil, &Error{Message: fmt.Sprintf("the schema type is AVRO, PROTOBUF or JSON, not %.40q", src.Format)}
+		err = &Error{Message: fmt.Sprintf("the schema type is AVRO, PROTOBUF or JSON, not %.40q", src.Format)}
 	}
+	if err == nil && len(c.text) > MaxText { // the stored text must compile too
+		return nil, errPrintedTooLong
+	}
+	return c, err
 }
 
 // sources flattens a tree of references: each document appears once, after those that it uses.
@@ -192,6 +200,6 @@ func (c *Compiled) EncodeMessage(name string, text []byte) ([]byte, error) {
 	return c.codec.encode(name, text)
 }
 
-// Validate returns an error unless payload is a value of the schema. It takes a payload of any
-// size, and does work in proportion to that size.
+// Validate returns an error unless payload is a value of the schema. Its work is in proportion
+// to the size of the payload, which for JSON Schema may be at most MaxValue bytes.
 func (c *Compiled) Validate(payload []byte) error { return c.codec.validate(payload) }

@@ -23,8 +23,23 @@ const (
 	maxDecoded = 16 << 20
 	// maxSteps bounds the work of one comparison, and of checking the defaults of one schema.
 	maxSteps = 2_000_000
-	// maxCompareDepth bounds the recursion of a comparison, which follows named types.
-	maxCompareDepth = 1000
+	// maxRecursion bounds the recursion of a comparison and of a JSON Schema validation, which
+	// follow references.
+	maxRecursion = 2000
+	// maxSubschemas bounds the subschemas of a JSON schema and its references.
+	maxSubschemas = 50_000
+	// maxDeclarations bounds the messages, fields, enum values and so on of a Protobuf schema and
+	// its references.
+	maxDeclarations = 50_000
+	// maxRanges bounds the oneofs, the ranges and the reserved names of one message or enum,
+	// because the compiler checks each against all fields.
+	maxRanges = 2000
+	// maxLineScan bounds the sum of the columns of all separators in .proto text.
+	maxLineScan = 1 << 28
+	// maxPatternLen bounds the bytes of one regular expression, and maxPatternSize the compiled
+	// instructions of all regular expressions of a schema.
+	maxPatternLen  = 8 << 10
+	maxPatternSize = 200_000
 	// maxDifferences bounds the differences that one comparison reports.
 	maxDifferences = 100
 	// maxNameLen bounds the bytes of a qualified name. Nested types inherit a namespace or
@@ -35,21 +50,22 @@ const (
 	maxNumberLen = 400
 )
 
-// ErrTooComplex means that a comparison or a value needs more work than its limit allows.
-var ErrTooComplex = errors.New("the work limit is exceeded: use less nesting, fewer alternatives or fewer empty items")
+// errTooComplex means that a comparison or a value needs more work than its limit allows.
+var errTooComplex = errors.New("the work limit is exceeded: use less nesting, fewer alternatives or fewer empty items")
 
 var (
-	errTooDeep  = fmt.Errorf("the value is nested more than %d levels deep", maxDepth)
-	errTooLarge = fmt.Errorf("values of more than %d bytes are not decoded or encoded", MaxValue)
-	errTooLong  = fmt.Errorf("the value has more than %d bytes as JSON", maxDecoded)
+	errTooDeep        = fmt.Errorf("the value is nested more than %d levels deep", maxDepth)
+	errTooLarge       = fmt.Errorf("values of more than %d bytes are not decoded or encoded", MaxValue)
+	errPrintedTooLong = &Error{Message: fmt.Sprintf("the schema has more than %d bytes when it is printed: split it with references", MaxText)}
+	errTooLong        = fmt.Errorf("the value has more than %d bytes as JSON", maxDecoded)
 )
 
 // budget is the number of steps that an operation may still take.
 type budget int
 
-// valueBudget returns the budget for a value of size bytes. It is proportional to the size, so
-// that a batch of many small values cannot cost much more than one large value.
-func valueBudget(size int) budget { return budget(2000 + 32*size) }
+// valueBudget returns the budget for a value of size bytes. It grows with the size, so that
+// the cost of a batch is bounded by its bytes and its number of records.
+func valueBudget(size int) budget { return budget(2000 + min(32*size, maxSteps) + 4*size) }
 
 // spend takes steps from the budget and reports whether it had them.
 func (b *budget) spend(steps int) bool {

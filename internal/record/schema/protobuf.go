@@ -1,98 +1,261 @@
 package schema
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
-	"encoding/json"
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/bufbuild/protocompile"
-	"google.golang.org/protobuf/encoding/protojson"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/protoutil"
+	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// fileName is what errors call the schema.
-const fileName = "schema.proto"
+// rootFile is the file name of the schema itself.
+const rootFile = "default"
 
-func compileProtobuf(text, name string) (func([]byte) ([]byte, error), error) {
-	// This resolver returns only the schema itself, so that an import can never read a file
-	// from the server's disk.
-	only := protocompile.ResolverFunc(func(path string) (protocompile.SearchResult, error) {
-		if path != fileName {
-			return protocompile.SearchResult{}, fmt.Errorf("only google/protobuf files can be imported: paste the messages of %q into the schema", path)
-		}
-		return protocompile.SearchResult{Source: strings.NewReader(text)}, nil
-	})
-	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(only)}
-	files, err := compiler.Compile(context.Background(), fileName)
+// protoSchema is a linked Protobuf file.
+type protoSchema struct {
+	file protoreflect.FileDescriptor
+	// types finds the messages and extensions of the file and of all its imports.
+	types *dynamicpb.Types
+}
+
+func compileProtobuf(root document, references []document) (*Compiled, error) {
+	if strings.TrimSpace(root.text) == "" {
+		return nil, root.errorAt(0, "the schema is empty")
+	}
+	s, file, err := linkProto(root, references)
 	if err != nil {
 		return nil, err
 	}
-	file, types := files[0], files.AsResolver()
-	usual := findMessage(file.Messages(), name)
-	if usual == nil {
-		return nil, errors.New(strings.TrimSpace("it defines no message " + name))
+	text := printProto(file, s.types)
+	if len(text) > MaxText {
+		return nil, errPrintedTooLong
 	}
-	return func(value []byte) (text []byte, err error) {
-		kind := usual
-		if _, rest, framed := CutID(value); framed { // unambiguous: no Protobuf field starts with a zero byte
-			if kind, value, err = cutIndexes(file.Messages(), rest); err != nil {
-				return nil, err
+	// The printed text is what gets stored, so the result must be what that text compiles to.
+	if text != root.text {
+		if s, file, err = linkProto(document{text: text}, references); err != nil {
+			return nil, &Error{Message: "the schema has no valid form as .proto text: " + err.Error()}
+		}
+	}
+	serialized, err := proto.MarshalOptions{Deterministic: true}.Marshal(file)
+	if err != nil {
+		return nil, &Error{Message: err.Error()}
+	}
+	c := &Compiled{format: Protobuf, codec: s, text: text, normalized: text}
+	if !slices.IsSorted(file.GetDependency()) {
+		sortImports(file)
+		c.normalized = printProto(file, s.types)
+	}
+	c.inlined, c.serialized = c.normalized, base64.StdEncoding.EncodeToString(serialized)
+	return c, nil
+}
+
+func sortImports(file *descriptorpb.FileDescriptorProto) {
+	sorted := slices.Sorted(slices.Values(file.GetDependency()))
+	for _, indexes := range [][]int32{file.GetPublicDependency(), file.GetWeakDependency()} {
+		for i, old := range indexes {
+			indexes[i] = int32(slices.Index(sorted, file.GetDependency()[old]))
+		}
+	}
+	file.Dependency = sorted
+}
+
+// linkProto compiles a schema and its imports. The caller owns the returned descriptor.
+func linkProto(root document, references []document) (*protoSchema, *descriptorpb.FileDescriptorProto, error) {
+	documents := map[string]document{}
+	for _, doc := range references {
+		documents[doc.name] = doc
+	}
+	documents[rootFile] = root
+	var declarations atomic.Int64
+	// The resolver knows only these documents, so that an import can never read a file.
+	resolver := protocompile.ResolverFunc(func(path string) (protocompile.SearchResult, error) {
+		if file := standardImport(path); file != nil {
+			return protocompile.SearchResult{Desc: file}, nil
+		}
+		if doc, found := documents[path]; found {
+			return parseProto(path, doc, &declarations)
+		}
+		if text, found := builtInImport(path); found {
+			return parseProto(path, document{path, text}, &declarations)
+		}
+		return protocompile.SearchResult{}, fmt.Errorf("%.200q is not built in: add a reference with this name, or paste the messages into the schema", path)
+	})
+	linked, err := (&protocompile.Compiler{Resolver: resolver, MaxParallelism: 1}).Compile(context.Background(), rootFile)
+	if err != nil {
+		return nil, nil, protoError(err)
+	}
+	files := new(protoregistry.Files)
+	file, err := registerFile(files, linked[0])
+	if err != nil {
+		return nil, nil, protoError(err)
+	}
+	return &protoSchema{file, dynamicpb.NewTypes(files)}, protoutil.ProtoFromFileDescriptor(linked[0]), nil
+}
+
+// registerFile adds a file and its imports to files. It rebuilds them as the Protobuf runtime's
+// own descriptors, which finds the faults of a file that came as a descriptor, and which look
+// up a field in constant time.
+func registerFile(files *protoregistry.Files, linked protoreflect.FileDescriptor) (protoreflect.FileDescriptor, error) {
+	if file, err := files.FindFileByPath(linked.Path()); err == nil {
+		return file, nil
+	}
+	for i := range linked.Imports().Len() {
+		if _, err := registerFile(files, linked.Imports().Get(i).FileDescriptor); err != nil {
+			return nil, err
+		}
+	}
+	file := standardImport(linked.Path())
+	if file == nil {
+		var err error
+		if file, err = protodesc.NewFile(protoutil.ProtoFromFileDescriptor(linked), files); err != nil {
+			return nil, err
+		}
+	}
+	return file, files.RegisterFile(file)
+}
+
+func protoError(err error) error {
+	if own := (*Error)(nil); errors.As(err, &own) {
+		return own
+	}
+	e := &Error{}
+	if placed := reporter.ErrorWithPos(nil); errors.As(err, &placed) {
+		position := placed.GetPosition()
+		e.Line, e.Column, err = position.Line, position.Col, placed.Unwrap()
+		if position.Filename != rootFile {
+			e.Reference = position.Filename
+		}
+	}
+	e.Message = fmt.Sprintf("%.1000s", err)
+	return e
+}
+
+// parseProto parses .proto text or a descriptor in base64, and checks its limits.
+func parseProto(path string, doc document, declarations *atomic.Int64) (result protocompile.SearchResult, err error) {
+	file := new(descriptorpb.FileDescriptorProto)
+	// Text is never valid base64, because each statement has a semicolon or a brace.
+	if raw, notBase64 := base64.StdEncoding.DecodeString(strings.TrimSpace(doc.text)); notBase64 == nil {
+		if (proto.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(raw, file) != nil {
+			return result, doc.errorAt(0, "the schema is neither .proto text nor a FileDescriptorProto in base64")
+		}
+		file.Name, file.SourceCodeInfo = &path, nil
+		result.Proto = file
+	} else {
+		if err := checkProtoText(doc); err != nil {
+			return result, err
+		}
+		handler := reporter.NewHandler(nil)
+		if result.AST, err = parser.Parse(path, strings.NewReader(doc.text), handler); err != nil {
+			return result, protoError(err)
+		}
+		parsed, err := parser.ResultFromAST(result.AST, false, handler)
+		if err != nil {
+			return result, protoError(err)
+		}
+		if file = parsed.FileDescriptorProto(); adoptMapEntries(file.GetMessageType()) {
+			result = protocompile.SearchResult{Proto: file}
+		}
+	}
+	if problem := checkDescriptor(file.ProtoReflect(), 0, declarations); problem != "" {
+		return result, &Error{Reference: doc.name, Message: problem}
+	}
+	return result, nil
+}
+
+// checkDescriptor returns the limit that a descriptor exceeds, or "". nameLen is the length of
+// the enclosing full name, and declarations counts those of all files.
+func checkDescriptor(descriptor protoreflect.Message, nameLen int, declarations *atomic.Int64) string {
+	if declarations.Add(1) > maxDeclarations {
+		return fmt.Sprintf("a schema and its references may have %d declarations", maxDeclarations)
+	}
+	var lists []protoreflect.List
+	for field, value := range descriptor.Range {
+		switch name := field.Name(); {
+		case field.Kind() == protoreflect.StringKind && (name == "package" || name == "name"):
+			nameLen += 1 + len(value.String())
+		case !field.IsList():
+		case value.List().Len() > maxRanges && (name == "oneof_decl" || name == "extension_range" || strings.HasPrefix(string(name), "reserved_")):
+			return fmt.Sprintf("a message or enum may have %d oneofs, ranges or reserved names", maxRanges)
+		case field.Message() != nil:
+			lists = append(lists, value.List())
+		}
+	}
+	if nameLen > maxNameLen {
+		return fmt.Sprintf("a full name may have %d bytes", maxNameLen)
+	}
+	for _, list := range lists {
+		for i := range list.Len() {
+			if problem := checkDescriptor(list.Get(i).Message(), nameLen, declarations); problem != "" {
+				return problem
 			}
 		}
-		m := dynamicpb.NewMessage(kind)
-		if err := (proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxDepth}).Unmarshal(value, m); err != nil {
-			return nil, err
-		}
-		if len(value) > 0 && len(m.GetUnknown()) == len(value) {
-			return nil, fmt.Errorf("it has no field of %s", kind.FullName())
-		}
-		if text, err = (protojson.MarshalOptions{Resolver: types, UseProtoNames: true, EmitDefaultValues: true}).Marshal(m); err != nil {
-			return nil, err
-		}
-		var compact bytes.Buffer // protojson varies its spaces on purpose
-		err = json.Compact(&compact, text)
-		return compact.Bytes(), err
-	}, nil
+	}
+	return ""
 }
 
-// findMessage returns the message with the given short or full name, or nil. The name ""
-// selects the first message.
-func findMessage(among protoreflect.MessageDescriptors, name string) (nested protoreflect.MessageDescriptor) {
-	for i := range among.Len() {
-		m := among.Get(i)
-		if name == "" || strings.HasSuffix("."+string(m.FullName()), "."+name) {
-			return m
+// adoptMapEntries interprets "option map_entry = true", and reports whether it found any. Java
+// serializers write a map in this form, which a Protobuf compiler refuses in text.
+func adoptMapEntries(messages []*descriptorpb.DescriptorProto) (found bool) {
+	for _, m := range messages {
+		for _, option := range m.GetOptions().GetUninterpretedOption() {
+			if name := option.GetName(); len(name) == 1 && name[0].GetNamePart() == "map_entry" && option.GetIdentifierValue() == "true" {
+				m.Options, found = &descriptorpb.MessageOptions{MapEntry: new(true)}, true
+			}
 		}
-		if nested == nil {
-			nested = findMessage(m.Messages(), name)
-		}
+		found = adoptMapEntries(m.GetNestedType()) || found
 	}
-	return nested
+	return found
 }
 
-var errIndexes = errors.New("its header names no message of the schema")
-
-// cutIndexes reads the message type that follows a registry header: a count and that many
-// indexes into nested messages, as zigzag varints. A count of 0 means the first message.
-func cutIndexes(among protoreflect.MessageDescriptors, value []byte) (m protoreflect.MessageDescriptor, rest []byte, err error) {
-	count, n := binary.Varint(value)
-	if n <= 0 || count < 0 {
-		return nil, nil, errIndexes
-	}
-	m, rest = among.Get(0), value[n:]
-	for range count {
-		i, n := binary.Varint(rest)
-		if n <= 0 || i < 0 || i >= int64(among.Len()) {
-			return nil, nil, errIndexes
+// checkProtoText bounds what the parser does not: the nesting of brackets, and the work on long
+// lines, which the parser scans from their start for each position that it records.
+func checkProtoText(doc document) error {
+	skipPast := func(from int, end string) int {
+		if n := strings.Index(doc.text[from:], end); n >= 0 {
+			return from + n + len(end) - 1
 		}
-		m, rest = among.Get(int(i)), rest[n:]
-		among = m.Messages()
+		return len(doc.text)
 	}
-	return m, rest, nil
+	lineStart, scanned := 0, 0
+	for i, depth := 0, 0; i < len(doc.text); i++ {
+		switch c := doc.text[i]; {
+		case strings.HasPrefix(doc.text[i:], "//"):
+			i = skipPast(i, "\n")
+			lineStart = i
+		case c == '\n':
+			lineStart = i
+		case c == ';' || c == ',' || c == '=':
+			if scanned += i - lineStart; scanned > maxLineScan {
+				return doc.errorAt(i, "the line is too long: put each declaration on its own line")
+			}
+		case strings.HasPrefix(doc.text[i:], "/*"):
+			i = skipPast(i+2, "*/")
+		case c == '"' || c == '\'':
+			for i++; i < len(doc.text) && doc.text[i] != c && doc.text[i] != '\n'; i++ {
+				if doc.text[i] == '\\' {
+					i++
+				}
+			}
+		case c == '{' || c == '[' || c == '<':
+			if depth++; depth > maxNesting {
+				return doc.errorAt(i, "the text is nested more than %d levels deep", maxNesting)
+			}
+		case c == '}' || c == ']' || c == '>':
+			depth = max(depth-1, 0)
+		}
+	}
+	return nil
 }

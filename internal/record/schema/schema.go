@@ -46,7 +46,7 @@ func Parse(value []byte, maxLen int) (*Schema, error) {
 		s.decode, err = avroValueDecoder(text)
 	case "protobuf":
 		s.Format = "Protobuf"
-		s.decode, err = compileProtobuf(text, s.Message)
+		s.decode, err = protobufValueDecoder(text, s.Message)
 	default:
 		return nil, fmt.Errorf("the type of a schema is avro or protobuf, not %q", s.Type)
 	}
@@ -87,5 +87,32 @@ func avroValueDecoder(text string) (func([]byte) ([]byte, error), error) {
 			return c.Decode(value)
 		}
 		return text, err
+	}, nil
+}
+
+func protobufValueDecoder(text, message string) (func([]byte) ([]byte, error), error) {
+	s, _, err := linkProto(document{text: text}, nil)
+	if err != nil {
+		return nil, err
+	}
+	usual, err := s.findMessage(message)
+	if err != nil {
+		return nil, err
+	}
+	return func(value []byte) (text []byte, err error) {
+		kind := usual
+		if _, payload, framed := CutID(value); framed { // unambiguous: no Protobuf field starts with a zero byte
+			if kind, value, err = s.cutIndexes(payload); err != nil {
+				return nil, err
+			}
+		}
+		m, err := s.unmarshal(kind, value)
+		if err != nil {
+			return nil, err
+		}
+		if len(value) > 0 && len(m.GetUnknown()) == len(value) {
+			return nil, fmt.Errorf("it has no field of %s", kind.FullName())
+		}
+		return s.toJSON(m)
 	}, nil
 }

@@ -75,7 +75,7 @@ func TestBadSchemas(t *testing.T) {
 	for want, d := range map[string]Definition{
 		"avro or protobuf":        {Type: "thrift"},
 		"lnog":                    {Type: "avro", Text: `"lnog"`},
-		"schema.proto:2:":         {Type: "protobuf", Text: "message A {\n oops }"},
+		"line 2, column":          {Type: "protobuf", Text: "message A {\n oops }"},
 		"defines no message":      {Type: "protobuf"},
 		"defines no message rder": {Type: "protobuf", Text: shop.Text, Message: "rder"},
 		"paste the messages":      {Type: "protobuf", Text: `import "schema.go";`},
