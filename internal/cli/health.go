@@ -102,6 +102,7 @@ func (a *App) checkCommand() *cobra.Command {
 		a.check("certificates", "Succeed if no TLS certificate expires soon", func(f *pflag.FlagSet) {
 			f.Uint16("days", apitypes.DefaultCertificateDays, "how many days they must stay valid")
 		}),
+		a.check("schemas", "Succeed if the schema registry is below 80 % of its limits", nil),
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),

@@ -62,6 +62,9 @@ var checks = []struct {
 	{"certificates", func(_ context.Context, c *checkup) (string, string) {
 		return checkCertificates(c.node.Listening(), time.Now(), c.CertificateDays)
 	}},
+	{"schemas", func(_ context.Context, c *checkup) (string, string) {
+		return checkSchemas(c.node.Broker().Registry.Usage())
+	}},
 	{"lag", checkLag},
 	{"dead-letters", checkDeadLetters},
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/registry"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
-	"github.com/polylog-mq/polylog/internal/web"
+	rest "github.com/polylog-mq/polylog/internal/web/registry"
 )
 
 // filled returns a stopped server's files with the given number of versions, five per subject.
@@ -69,7 +69,7 @@ func BenchmarkVersions(b *testing.B) {
 			b.ReportMetric(used.Seconds()*1e3/float64(b.N), "cpu-ms/op")
 		})
 		b.Run(fmt.Sprint("id/", versions), func(b *testing.B) {
-			h := web.NewRegistry(start(b, fs, testlog.New(b)).Server)
+			h := rest.New(start(b, fs, testlog.New(b)).Server, "")
 			before, n := cpuTime(b), 0
 			for b.Loop() {
 				n = (n + 7919) % versions

@@ -24,7 +24,7 @@ const (
 	codeUnauthenticated = 40101
 	codeInvalidVersion  = 42202
 	codeStore           = 50001
-	codeTimeout         = 50002
+	codeUnavailable     = 50002
 )
 
 // codes maps the errors of lower layers to the API's codes. All others get codeStore.
@@ -54,13 +54,13 @@ var codes = []struct {
 	{registry.ErrIDMismatch, 42207},
 	{subject.ErrInvalidSubject, 42208},
 	{registry.ErrSchemaTooLarge, 42209},
-	{subject.ErrConflict, codeTimeout},
-	{broker.ErrUnavailable, codeTimeout},
-	{broker.ErrNotLeader, codeTimeout},
-	{broker.ErrUnknownFate, codeTimeout},
-	{broker.ErrBusy, codeTimeout},
-	{broker.ErrClosed, codeTimeout},
-	{context.DeadlineExceeded, codeTimeout},
+	{subject.ErrConflict, codeUnavailable},
+	{broker.ErrUnavailable, codeUnavailable},
+	{broker.ErrNotLeader, codeUnavailable},
+	{broker.ErrUnknownFate, codeUnavailable},
+	{broker.ErrBusy, codeUnavailable},
+	{broker.ErrClosed, codeUnavailable},
+	{context.DeadlineExceeded, codeUnavailable},
 }
 
 func failureOf(err error) *failure {

@@ -149,7 +149,7 @@ func (h *Handler) match(r *http.Request) (*call, error) {
 // admit authenticates the client, and checks the route's right on the request's subject.
 func (c *call) admit() (err error) {
 	if err := c.node.Await(c.Context()); err != nil {
-		return &failure{codeTimeout, err.Error()}
+		return &failure{codeUnavailable, err.Error()}
 	}
 	if c.who, err = c.node.Identify(c.Request); err != nil {
 		return &failure{codeUnauthenticated, err.Error()}
