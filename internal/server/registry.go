@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -25,6 +26,15 @@ func registryProtocol() *protocol {
 
 // registryService adapts an HTTP server to the interface service.
 type registryService struct{ *http.Server }
+
+// Serve implements service. A node closes its listeners before it calls Shutdown, which net/http
+// reports as an error.
+func (r registryService) Serve(l net.Listener) error {
+	if err := r.Server.Serve(l); !errors.Is(err, net.ErrClosed) {
+		return err
+	}
+	return nil
+}
 
 // Shutdown implements service.
 func (r registryService) Shutdown(ctx context.Context) {
