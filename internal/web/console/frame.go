@@ -48,7 +48,7 @@ type frame struct {
 // link is an entry in the navigation menu.
 type link struct {
 	Href, Name string
-	Here, Rare bool
+	Here       bool
 	Count      string
 }
 
@@ -253,13 +253,13 @@ func (q *request) fail(err error) {
 
 // administration lists the pages that only administrators see.
 var administration = []link{
-	{Href: "policies", Name: "Policies", Rare: true},
-	{Href: "users", Name: "Users", Rare: true},
-	{Href: "acls", Name: "ACLs", Rare: true},
-	{Href: "credentials", Name: "Keys and tokens", Rare: true},
-	{Href: "quotas", Name: "Quotas", Rare: true},
-	{Href: "vhosts", Name: "Vhosts", Rare: true},
-	{Href: "cluster", Name: "Cluster", Rare: true},
+	{Href: "policies", Name: "Policies"},
+	{Href: "users", Name: "Users"},
+	{Href: "acls", Name: "ACLs"},
+	{Href: "credentials", Name: "Keys and tokens"},
+	{Href: "quotas", Name: "Quotas"},
+	{Href: "vhosts", Name: "Vhosts"},
+	{Href: "cluster", Name: "Cluster"},
 }
 
 // navigation lists the pages, with a count on those that need attention.
@@ -271,15 +271,15 @@ func (q *request) navigation(page string) []link {
 		{Href: "messages", Name: "Messages"},
 		{Href: "groups", Name: "Groups", Count: behind},
 		{Href: "queues", Name: "Queues"},
-		{Href: "topics", Name: "Topics", Rare: true},
-		{Href: "streams", Name: "Streams", Rare: true},
-		{Href: "exchanges", Name: "Exchanges", Rare: true},
-		{Href: "connections", Name: "Connections", Rare: true},
+		{Href: "topics", Name: "Topics"},
+		{Href: "streams", Name: "Streams"},
+		{Href: "exchanges", Name: "Exchanges"},
+		{Href: "connections", Name: "Connections"},
 	}
 	if q.all {
 		all = append(all, administration...)
 	}
-	all = append(all, link{Href: "node", Name: "This node", Rare: true})
+	all = append(all, link{Href: "node", Name: "This node"})
 	under := map[string]string{
 		"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "stream": "streams",
 		"places": "messages", "exchange": "exchanges",

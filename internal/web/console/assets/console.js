@@ -10,6 +10,7 @@ export const make = (name, props = {}, ...kids) => { const node = Object.assign(
 // as text, since drawing changes the page.
 const sent = new Map($$("[data-live]").map((node) => [node.id, node.innerHTML]));
 charts();
+$(".side [aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" }); // on a phone, the navigation scrolls sideways
 
 // swap replaces the live parts of the page, or the named ones, with those of a newer rendering.
 export function swap(html, ids) {
