@@ -116,7 +116,7 @@ func types(t *testing.T, p *pki.Authority, s *harness.Server) {
 		{[]string{"topic", "list", kafka}, 3, "add or remove --tls"},
 		{[]string{"topic", "list", kafka, "--tls"}, 3, "--tls-ca"},
 		{[]string{"topic", "list", ca}, 3, "add or remove --tls"},
-		{[]string{"topic", "list", kafka, "--tls-ca=" + p.Path("server-key")}, 2, "no certificate"},
+		{[]string{"topic", "list", kafka, "--tls-ca=" + p.Path("server-key")}, 2, "no PEM certificate"},
 		{[]string{"queue", "create", "typed-q", https, ca, "--tls-cert=" + p.Path("guest"), "--tls-key=" + p.Path("guest-key"), "--user=guest:guest"}, 0, "typed-q"},
 		{[]string{"queue", "list", https, ca, "--user=guest:guest"}, 3, ""},
 		{[]string{"queue", "list", "--http=" + s.Address("https"), ca, "--tls-cert=" + p.Path("guest"), "--tls-key=" + p.Path("guest-key")}, 0, "typed-q"},

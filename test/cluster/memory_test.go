@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"net"
+	"strconv"
 	"sync/atomic"
 	"testing"
 
@@ -22,7 +23,7 @@ func (c gatedConn) Read(p []byte) (int, error) {
 }
 
 // Consumers that wait at a follower and then do not read get only what its budget allows. They
-// get the rest once they read.
+// get the rest once they read, unless the follower has disconnected them as stalled.
 func TestAFollowerPausesDeliveriesBeyondItsBudget(t *testing.T) {
 	t.Parallel()
 	const consumers, size, most = 40, 8 << 20, 160 << 20
@@ -36,8 +37,8 @@ func TestAFollowerPausesDeliveriesBeyondItsBudget(t *testing.T) {
 		t.Fatal(errs)
 	}
 	var gate atomic.Pointer[chan struct{}]
-	arrived := make(chan struct{}, 2*consumers)
-	for range consumers {
+	arrived := make(chan string, consumers*consumers)
+	connect := func() {
 		conn, err := amqp.DialConfig(follower.AMQP(), amqp.Config{Dial: func(network, address string) (net.Conn, error) {
 			c, err := new(net.Dialer).DialContext(t.Context(), network, address)
 			return gatedConn{c, &gate}, err
@@ -51,17 +52,21 @@ func TestAFollowerPausesDeliveriesBeyondItsBudget(t *testing.T) {
 		go func() {
 			for d := range deliveries {
 				_ = d.Ack(false)
-				arrived <- struct{}{}
+				arrived <- d.MessageId
 			}
 		}()
+	}
+	for range consumers {
+		connect()
 	}
 	open := make(chan struct{})
 	gate.Store(&open)
 	publisher := channelAt(t, servers[2])
 	check(t, publisher.Confirm(false))
 	var peak float64
-	for range consumers {
-		confirm, err := publisher.PublishWithDeferredConfirm("", "large", false, false, amqp.Publishing{Body: make([]byte, size)})
+	for i := range consumers {
+		m := amqp.Publishing{MessageId: strconv.Itoa(i), Body: make([]byte, size)}
+		confirm, err := publisher.PublishWithDeferredConfirm("", "large", false, false, m)
 		check(t, err)
 		confirm.Wait()
 		peak = max(peak, storeMetric(t, follower, `polylog_memory_reserved_bytes{for="answers"}`))
@@ -70,7 +75,8 @@ func TestAFollowerPausesDeliveriesBeyondItsBudget(t *testing.T) {
 	if peak < size || peak > most {
 		t.Errorf("the follower has reserved %.0f MiB for answers", peak/(1<<20))
 	}
-	for range consumers {
-		next(t, arrived)
+	connect() // on a slow machine, all the others have stalled for long enough to be disconnected
+	for seen := map[string]bool{}; len(seen) < consumers; {
+		seen[next(t, arrived)] = true
 	}
 }

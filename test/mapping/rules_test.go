@@ -151,10 +151,8 @@ func storedEntry(fields []header) (key, value []byte, headers []header, taken []
 		value, _ = json.Marshal(object)
 		return key, value, layout, taken
 	}
-	if taken = []string{"key", "value", fields[payload].Key}; hasReserved(headers, taken...) {
-		taken = nil
-	}
-	if fields[payload].Key != "value" || payload != keyAt+1 || keyAt > 0 || taken == nil {
+	taken = []string{"key", "value", fields[payload].Key}
+	if fields[payload].Key != "value" || payload != keyAt+1 || keyAt > 0 || hasReserved(headers, taken...) {
 		headers = append(layout, headers...)
 	}
 	return key, fields[payload].Value, headers, taken
@@ -166,13 +164,31 @@ var (
 	groupID       = regexp.MustCompile(`^[!-~]{1,128}$`)
 )
 
+// addedField returns the field name of a header that a forwarding program adds to a Redis entry.
+func addedField(entry []header, name string) string {
+	_, _, own, taken := storedEntry(entry)
+	own = slices.DeleteFunc(own, named("redis.fields"))
+	if !hasReserved(own, taken...) {
+		return escaped(name, taken...)
+	}
+	// The entry's own fields are never escaped, so the added header avoids their names.
+	hides := slices.Contains(taken, name)
+	if slices.ContainsFunc(own, func(h header) bool { return slices.Contains(taken, h.Key) }) {
+		hides = name == "key" && !slices.ContainsFunc(entry, named("key")) // the entry repeats a reserved name
+	}
+	for hides {
+		name = "header." + name
+		hides = slices.ContainsFunc(own, named(name))
+	}
+	return name
+}
+
 // wantRedis returns the fields that a Redis client reads.
 func (m *message) wantRedis() string {
 	if m.writer == "redis" {
-		_, _, _, taken := storedEntry(m.headers)
 		fields := slices.Clone(m.headers)
 		for _, h := range m.added {
-			fields = append(fields, header{Key: escaped(h.Key, taken...), Value: h.Value})
+			fields = append(fields, header{Key: addedField(m.headers, h.Key), Value: h.Value})
 		}
 		return fmt.Sprint(showHeaders(fields))
 	}
