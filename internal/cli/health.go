@@ -106,7 +106,7 @@ func (a *App) checkCommand() *cobra.Command {
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),
-		a.check("dead-letters [QUEUE]", "Succeed if the dead-letter queues are empty", func(f *pflag.FlagSet) {
+		a.check("dead-letters [QUEUE]", "Succeed if no queue or share group has dead letters", func(f *pflag.FlagSet) {
 			f.Uint32("max-messages", 0, "how many messages each may hold")
 		}),
 	)

@@ -3,14 +3,11 @@ package opstest
 import (
 	"bufio"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
@@ -70,11 +67,7 @@ func (n *node) wantStatus(want int, method, path, body string) {
 // redisCommand sends a Redis command that must succeed.
 func (n *node) redisCommand(args ...string) {
 	n.t.Helper()
-	c, err := new(net.Dialer).DialContext(n.t.Context(), "tcp", n.Address("redis", false))
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	defer c.Close()
+	c := n.dial(n.Address("redis", false))
 	fmt.Fprintf(c, "*%d\r\n", len(args))
 	for _, arg := range args {
 		fmt.Fprintf(c, "$%d\r\n%s\r\n", len(arg), arg)
@@ -179,19 +172,7 @@ func agreeOnLag(n *node) {
 func showShareDeadLetters(n *node) {
 	n.produceLines("poison\n", "jobs")
 	n.cli("group", "alter", "sharers", "-c", "share.auto.offset.reset=earliest")
-	c, err := kgo.NewClient(kgo.SeedBrokers(n.Address("kafka", false)), kgo.ConsumeTopics("jobs"), kgo.ShareGroup("sharers"))
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	var records []*kgo.Record
-	for len(records) == 0 && n.t.Context().Err() == nil {
-		records = c.PollFetches(n.t.Context()).Records()
-	}
-	records[0].Ack(kgo.AckReject)
-	if err := c.FlushAcks(n.t.Context()); err != nil {
-		n.t.Fatal(err)
-	}
-	c.Close()
+	n.rejectFirstRecord("sharers", "jobs")
 	n.eventually("the console shows the dead letter", func() bool { return strings.Contains(n.page("/dead-letters"), "sharers") })
 	n.contains(n.page("/"), "sharers: 1 dead letter")
 	n.contains(n.api("GET", "/v1/groups/sharers", ""), `"deadLetters": 1`)
