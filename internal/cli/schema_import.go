@@ -1,0 +1,221 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+const (
+	importMode    = "IMPORT"
+	sourceUserEnv = "POLYLOG_SOURCE_USER"
+)
+
+func (a *App) schemaImport() *cobra.Command {
+	var c registryClient
+	source := registryClient{foreign: true}
+	cmd := &cobra.Command{
+		Use: "import URL|FILE", Short: "Copy a running registry, or an exported one, with its ids", Args: arguments(1, 1),
+		Long: "Copy a running registry, or a file of 'schema export', with its ids, versions, deleted\n" +
+			"versions and settings. The source is only read. The modes of contexts and the global mode\n" +
+			"are not copied, so the source can be made read-only first.\n\n" +
+			"Running it again copies what has changed. It stops at an id or a version that means\n" +
+			"something else here.",
+		Example: "  polylog schema import http://old-registry:8081\n  polylog schema import schemas.json",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			source.limit, source.progress, source.keep = c.limit, c.progress, true
+			wanted, err := a.readRegistry(cmd.Context(), &source, args[0])
+			if err != nil {
+				return err
+			}
+			existing, err := c.export(cmd.Context())
+			if err != nil {
+				return err
+			}
+			plan, err := planImport(wanted, existing)
+			if err != nil {
+				return hinted{fmt.Errorf("%w; nothing was changed", err), "import into an empty registry, or into another vhost with --vhost", exitRefused}
+			}
+			if err := plan.run(cmd.Context(), &c); err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(a.Out, "%s imported, %d already present\n", plural(plan.added, "version"), len(plan.wanted)-plan.added)
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&source.user, "source-user", "", "name:password for the source registry; also "+sourceUserEnv)
+	cmd.Flags().StringVar(&source.secured.ca, "source-ca", "", "PEM file of the source registry's certificate authorities")
+	a.registryFlags(cmd, &c).ValidArgsFunction = nil
+	return cmd
+}
+
+// readRegistry reads the registry at a URL, or an exported one from a file.
+func (a *App) readRegistry(ctx context.Context, source *registryClient, from string) (all registryExport, err error) {
+	if !strings.Contains(from, "://") {
+		text, err := a.readDocument(ctx, from)
+		if err != nil {
+			return all, hinted{err, "the source is a file, or a URL that starts with http:// or https://", exitFailed}
+		}
+		if err := json.Unmarshal(text, &all); err != nil || all.Subjects == nil {
+			return all, errors.Join(fmt.Errorf("%s is not a file of 'polylog schema export'", from), err)
+		}
+		return all, nil
+	}
+	address, err := url.Parse(from)
+	if err != nil {
+		return all, hinted{errors.New("the source is not a valid URL"), "give a password with --source-user", exitUsage}
+	}
+	if password, ok := address.User.Password(); ok {
+		source.user = address.User.Username() + ":" + password
+	} else if source.user == "" {
+		source.user = a.env(sourceUserEnv, "")
+	}
+	address.User = nil // errors show the address
+	source.base = address.String()
+	if all, err = source.export(ctx); err != nil {
+		_, _, code := explain(err)
+		return all, hinted{fmt.Errorf("the source registry: %w", err), "check the URL; --source-user logs in, and --source-ca names a certificate authority", code}
+	}
+	return all, nil
+}
+
+// importPlan holds the changes that make this registry contain another one.
+type importPlan struct {
+	wanted, existing map[versionKey]*schemaVersion
+	visited          map[versionKey]bool
+	// steps lists the versions to register or delete, each after the versions that it references.
+	steps []*schemaVersion
+	// added counts the versions that do not exist here.
+	added int
+	// subjects lists the subjects and scopes that change. Their Config is nil if it stays the same.
+	subjects []exportedSubject
+}
+
+func (e registryExport) versionsByKey() map[versionKey]*schemaVersion {
+	versions := map[versionKey]*schemaVersion{}
+	for _, s := range e.Subjects {
+		for i := range s.Versions {
+			s.Versions[i].Subject = s.Name
+			versions[s.Versions[i].key()] = &s.Versions[i]
+		}
+	}
+	return versions
+}
+
+func planImport(wanted, existing registryExport) (*importPlan, error) {
+	p := &importPlan{wanted: wanted.versionsByKey(), existing: existing.versionsByKey(), visited: map[versionKey]bool{}}
+	for _, s := range wanted.Subjects {
+		for i := range s.Versions {
+			if err := p.visit(&s.Versions[i]); err != nil {
+				return nil, err
+			}
+		}
+	}
+	changed, own := map[string]bool{}, map[string]exportedSubject{}
+	for _, v := range p.steps {
+		changed[v.Subject] = true
+	}
+	for _, s := range existing.Subjects {
+		own[s.Name] = s
+	}
+	for _, s := range wanted.Subjects {
+		if s.Mode == importMode {
+			s.Mode = ""
+		}
+		if reflect.DeepEqual(s.Config, own[s.Name].Config) {
+			s.Config = nil
+		}
+		if changed[s.Name] || s.Config != nil || s.Mode != own[s.Name].Mode {
+			p.subjects = append(p.subjects, s)
+		}
+	}
+	return p, nil
+}
+
+// visit plans a version after those that it references.
+func (p *importPlan) visit(v *schemaVersion) error {
+	if v == nil || p.visited[v.key()] {
+		return nil
+	}
+	p.visited[v.key()] = true
+	for _, ref := range v.References {
+		if err := p.visit(p.wanted[v.target(ref)]); err != nil {
+			return err
+		}
+	}
+	switch own := p.existing[v.key()]; {
+	case own == nil:
+		p.added++
+	case own.ID != v.ID:
+		return fmt.Errorf("version %d of %s has id %d in the source, but %d here", v.Version, v.Subject, v.ID, own.ID)
+	case own.Deleted == v.Deleted && own.Text == v.Text && slices.Equal(own.References, v.References) &&
+		reflect.DeepEqual(own.Metadata, v.Metadata) && reflect.DeepEqual(own.RuleSet, v.RuleSet):
+		return nil
+	}
+	p.steps = append(p.steps, v) // the server decides whether a different text is the same schema
+	return nil
+}
+
+// run carries out the plan. The subjects leave the mode IMPORT even if it fails.
+func (p *importPlan) run(ctx context.Context, c *registryClient) (err error) {
+	defer c.progress.clear()
+	var importing []exportedSubject
+	defer func() {
+		for _, s := range importing {
+			if failed := c.setMode(context.WithoutCancel(ctx), s.Name, s.Mode); failed != nil {
+				err = errors.Join(err, fmt.Errorf("some subjects are left in mode %s; run the import again: %w", importMode, failed))
+				return
+			}
+		}
+	}()
+	for i, s := range p.subjects {
+		if len(s.Versions) == 0 {
+			continue
+		}
+		c.progress.show("preparing subject %d of %d", i+1, len(p.subjects))
+		if err := c.setMode(ctx, s.Name, importMode); err != nil {
+			return about("subject", s.Name, err)
+		}
+		importing = append(importing, s)
+	}
+	if err := p.copyVersions(ctx, c); err != nil {
+		return err
+	}
+	for _, s := range p.subjects {
+		if s.Config == nil {
+			continue
+		}
+		if err := c.call(ctx, http.MethodPut, settingPath("config", s.Name), s.Config, nil); err != nil {
+			return fmt.Errorf("the settings of %q: %w", s.Name, err)
+		}
+	}
+	return nil
+}
+
+// copyVersions registers all versions of the plan, and then deletes those that are deleted in
+// the source, each before the versions that it references.
+func (p *importPlan) copyVersions(ctx context.Context, c *registryClient) error {
+	for i, v := range p.steps {
+		c.progress.show("importing version %d of %d", i+1, len(p.steps))
+		if err := c.call(ctx, http.MethodPost, subjectPath(v.Subject)+"/versions", v, nil); err != nil {
+			return fmt.Errorf("version %d of %s, with id %d: %w; %s imported before", v.Version, v.Subject, v.ID, err, plural(i, "version"))
+		}
+	}
+	for _, v := range slices.Backward(p.steps) {
+		if !v.Deleted {
+			continue
+		}
+		if err := c.call(ctx, http.MethodDelete, versionPath(v.Subject, v.Version), nil, nil); err != nil && !isNotFound(err) {
+			return fmt.Errorf("deleting version %d of %s: %w", v.Version, v.Subject, err)
+		}
+	}
+	return nil
+}

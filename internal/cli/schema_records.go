@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/schema"
+)
+
+// recordRegistryFlag adds --http to produce and consume, which otherwise use only Kafka's protocol.
+func (a *App) recordRegistryFlag(cmd *cobra.Command, c *registryClient) {
+	cmd.Flags().StringVar(&c.base, "http", a.env(httpEnv, defaultHTTP), "HTTP address of the server, for its schemas; also "+httpEnv)
+}
+
+// useKafkaFlags gives a registry client the login, TLS and timeout of the Kafka connection.
+func (a *App) useKafkaFlags(c *registryClient) *registryClient {
+	c.user, c.secured, c.limit, c.keep = cmp.Or(a.user, a.env(userEnv, "")), a.secured, a.timeout, true
+	return c
+}
+
+// recordEncoder turns JSON into the keys, or the values, of one schema. A nil encoder changes
+// nothing.
+type recordEncoder struct {
+	id       int32
+	compiled *schema.Compiled
+	message  string
+}
+
+// encoder returns the encoder that --key-schema or --value-schema selects: an id, a subject, or
+// latest for the usual subject. It returns nil if the flag is empty.
+func (c *registryClient) encoder(ctx context.Context, flag, usual, message string) (_ *recordEncoder, err error) {
+	var v schemaVersion
+	switch id, notNumber := strconv.ParseInt(flag, 10, 32); {
+	case flag == "":
+		return nil, nil
+	case notNumber == nil:
+		v, err = c.schema(ctx, schema.Ref{ID: int32(id)}, usual)
+	case flag == latest:
+		v, err = c.version(ctx, usual, latest, false)
+	default:
+		v, err = c.version(ctx, flag, latest, false)
+	}
+	if err != nil {
+		return nil, err
+	}
+	compiled, err := c.compile(ctx, &v)
+	return &recordEncoder{v.ID, compiled, message}, err
+}
+
+// encode returns the framed form of a JSON text. Null stays null.
+func (e *recordEncoder) encode(text []byte) ([]byte, error) {
+	if e == nil || text == nil {
+		return text, nil
+	}
+	payload, err := e.compiled.EncodeMessage(e.message, text)
+	if err != nil {
+		return nil, fmt.Errorf("%.60q does not match schema %d: %w", text, e.id, err)
+	}
+	return append(schema.AppendID(nil, e.id), payload...), nil
+}
+
+// recordDecoder turns the keys and values that name a schema into JSON.
+type recordDecoder struct {
+	registry *registryClient
+	topic    string
+	warnings io.Writer
+	// schemas holds nil for a schema that is not registered.
+	schemas map[schema.Ref]*schema.Compiled
+}
+
+// maxDecoderSchemas bounds the schemas that consume remembers. Keys that merely look framed, such
+// as small big-endian numbers, may each name another one.
+const maxDecoderSchemas = 1000
+
+// decode replaces a record's key and value. It fails only if the registry does not answer.
+func (d *recordDecoder) decode(ctx context.Context, r *record.Record) (err error) {
+	if r.Key, err = d.decodePart(ctx, r, "key", schema.KeyIDHeader, r.Key); err != nil {
+		return err
+	}
+	r.Value, err = d.decodePart(ctx, r, "value", schema.ValueIDHeader, r.Value)
+	return err
+}
+
+// decodePart returns data as JSON. Data that cannot be decoded is returned unchanged, with a
+// warning if it names a schema.
+func (d *recordDecoder) decodePart(ctx context.Context, r *record.Record, part, headerName string, data []byte) ([]byte, error) {
+	header, _ := r.Headers.Get(headerName)
+	ref, payload, found := schema.CutRef(header, data)
+	if !found || data == nil {
+		return data, nil
+	}
+	compiled, known := d.schemas[ref]
+	if !known {
+		v, err := d.registry.schema(ctx, ref, d.topic+"-"+part)
+		if err == nil {
+			compiled, err = d.registry.compile(ctx, &v)
+		}
+		if isNotFound(err) {
+			fmt.Fprintf(d.warnings, "warning: the %s at offset %d is not decoded: %v\n", part, r.Offset, err)
+		} else if err != nil {
+			return nil, fmt.Errorf("%s: %w", ref, err)
+		}
+		if d.schemas == nil || len(d.schemas) == maxDecoderSchemas {
+			d.schemas = map[schema.Ref]*schema.Compiled{}
+		}
+		d.schemas[ref] = compiled
+	}
+	if compiled == nil {
+		return data, nil
+	}
+	text, err := compiled.Decode(payload)
+	if err != nil {
+		fmt.Fprintf(d.warnings, "warning: the %s at offset %d does not match %s: %v\n", part, r.Offset, ref, err)
+		return data, nil
+	}
+	return text, nil
+}

@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/record/schema"
+)
+
+// schemaFile holds the flags that describe a schema in a file.
+type schemaFile struct {
+	format     string
+	references []string
+	normalize  bool
+}
+
+func (s *schemaFile) flags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVarP(&s.format, "type", "t", "", "avro, protobuf or json; by default from the file's name: .avsc, .proto or .json")
+	f.StringArrayVarP(&s.references, "reference", "r", nil, "an imported schema, NAME=SUBJECT or NAME=SUBJECT@VERSION; can be given several times")
+	f.BoolVar(&s.normalize, "normalize", false, "ignore the order of keys, imports and options")
+	offers(cmd, "type", "avro", "protobuf", "json")
+}
+
+// schemaFormats maps the values of --type, and the extensions of files, to formats.
+var schemaFormats = map[string]schema.Format{
+	"avro": schema.Avro, ".avsc": schema.Avro, "protobuf": schema.Protobuf, ".proto": schema.Protobuf, "json": schema.JSON, ".json": schema.JSON,
+}
+
+// readSchema returns the request for the schema in a file, or on stdin for "-".
+func (a *App) readSchema(cmd *cobra.Command, s *schemaFile, name string) (v schemaVersion, err error) {
+	if s.format == "" {
+		s.format = filepath.Ext(name)
+	}
+	if v.Format = schemaFormats[strings.ToLower(s.format)]; v.Format == "" {
+		return v, usageError{fmt.Errorf("the type of %s is not known: give --type avro, protobuf or json", name), cmd.CommandPath()}
+	}
+	for _, text := range s.references {
+		ref := schemaReference{Version: -1}
+		if ref.Name, ref.Subject, _ = strings.Cut(text, "="); ref.Name == "" || ref.Subject == "" {
+			return v, usageError{fmt.Errorf("--reference %q is not NAME=SUBJECT or NAME=SUBJECT@VERSION", text), cmd.CommandPath()}
+		}
+		if at := strings.LastIndexByte(ref.Subject, '@'); at > 0 {
+			if number, err := strconv.ParseInt(ref.Subject[at+1:], 10, 32); err == nil {
+				ref.Subject, ref.Version = ref.Subject[:at], int32(number)
+			}
+		}
+		v.References = append(v.References, ref)
+	}
+	text, err := a.readDocument(cmd.Context(), name)
+	v.Text = string(text)
+	return v, err
+}
+
+// readDocument reads a text file, or stdin for "-".
+func (a *App) readDocument(ctx context.Context, name string) ([]byte, error) {
+	if name == "-" {
+		return textfile.Read(until{ctx, a.In})
+	}
+	return textfile.ReadFile(name)
+}
+
+func (a *App) schemaRegister() *cobra.Command {
+	var c registryClient
+	var file schemaFile
+	cmd := &cobra.Command{
+		Use: "register SUBJECT FILE", Short: "Add a schema to a subject, unless the subject has it", Args: arguments(2, 2),
+		Example: "  polylog schema register orders-value order.avsc\n" +
+			"  polylog schema register orders-value order.proto --reference address.proto=address",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			v, err := a.readSchema(cmd, &file, args[1])
+			if err != nil {
+				return err
+			}
+			path := with(subjectPath(args[0])+"/versions", "normalize", strconv.FormatBool(file.normalize))
+			if err := c.call(cmd.Context(), http.MethodPost, path, v, &v); err != nil {
+				return fmt.Errorf("%s: %w", args[1], err)
+			}
+			return a.show(v, func(w io.Writer, _ bool) error {
+				_, err := fmt.Fprintf(w, "%s is version %d of %s, with id %d\n", args[1], v.Version, v.Subject, v.ID)
+				return err
+			})
+		},
+	}
+	file.flags(cmd)
+	return a.formatFlag(a.registryFlags(cmd, &c))
+}
+
+func (a *App) schemaCheck() *cobra.Command {
+	var c registryClient
+	var file schemaFile
+	cmd := &cobra.Command{
+		Use: "check SUBJECT FILE", Short: "Check whether a subject would accept a schema; exit with 5 if not", Args: arguments(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			v, err := a.readSchema(cmd, &file, args[1])
+			if err != nil {
+				return err
+			}
+			var result struct {
+				Compatible bool     `json:"is_compatible" yaml:"is_compatible"`
+				Messages   []string `json:"messages" yaml:"messages"`
+			}
+			path := with("/compatibility"+subjectPath(args[0])+"/versions?verbose=true", "normalize", strconv.FormatBool(file.normalize))
+			if err := c.call(cmd.Context(), http.MethodPost, path, v, &result); err != nil {
+				return fmt.Errorf("%s: %w", args[1], err)
+			}
+			err = a.show(result, func(w io.Writer, _ bool) error {
+				lines := result.Messages
+				if result.Compatible {
+					lines = []string{args[1] + " is compatible with " + args[0]}
+				}
+				_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
+				return err
+			})
+			if err != nil || result.Compatible {
+				return err
+			}
+			return hinted{errors.New(args[1] + " is not compatible with " + args[0]), "", exitRefused}
+		},
+	}
+	file.flags(cmd)
+	return a.formatFlag(a.registryFlags(cmd, &c))
+}
