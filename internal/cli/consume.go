@@ -26,6 +26,8 @@ type consumeOptions struct {
 	offset, format, group string
 	partitions            []int32
 	num                   int64
+	registry              registryClient
+	decode                bool
 	exit                  bool
 }
 
@@ -59,6 +61,11 @@ func (a *App) consumeCommand() *cobra.Command {
 			if o.exit && at.to == nil {
 				at.to = &place{kind: 'e'}
 			}
+			if o.decode {
+				if write, err = a.decoding(cmd.Context(), &o.registry, args[0], write); err != nil {
+					return err
+				}
+			}
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
 				return about("topic", args[0], a.consume(cmd.Context(), c, args[0], &o, at, write))
 			})
@@ -72,6 +79,8 @@ func (a *App) consumeCommand() *cobra.Command {
 	f.Int64VarP(&o.num, "num", "n", 0, "stop after this many records; 0: do not stop")
 	f.BoolVarP(&o.exit, "exit", "e", false, "stop at the current end of the topic")
 	f.BoolVar(&a.readCommitted, "read-committed", false, "skip aborted transactions, and read only up to the first open one")
+	f.BoolVar(&o.decode, "decode", false, "show keys and values that carry a schema id as JSON")
+	a.recordRegistryFlag(cmd, &o.registry)
 	cmd.ValidArgsFunction = a.completeTopics
 	offers(cmd, "offset", "start", "end")
 	offers(cmd, "format", formatText, formatWide, formatJSON)

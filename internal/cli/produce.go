@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type produceOptions struct {
 	separator, format, key, compress, acks string
 	headers                                []string
 	partition                              int32
+	encoding                               encodingFlags
 	whole, tombstone                       bool
 }
 
@@ -46,6 +48,9 @@ func (a *App) produceCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if job.keys, job.values, err = a.encoders(cmd.Context(), &o.encoding, args[0]); err != nil {
+				return err
+			}
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
 				return about("topic", args[0], job.run(cmd.Context(), c, args[0], args[1:]))
 			})
@@ -61,6 +66,7 @@ func (a *App) produceCommand() *cobra.Command {
 	f.StringVar(&o.acks, "acks", "all", "all, 1 or 0")
 	f.BoolVar(&o.whole, "whole", false, "each file is one record")
 	f.BoolVarP(&o.tombstone, "tombstone", "Z", false, "an empty value is null: it deletes its key from a compacted topic")
+	a.addEncodingFlags(cmd, &o.encoding)
 	cmd.ValidArgsFunction = a.completeOneTopic
 	offers(cmd, "compress", codecs()...)
 	offers(cmd, "acks", "all", "1", "0")
@@ -69,16 +75,17 @@ func (a *App) produceCommand() *cobra.Command {
 
 // production is one run of produce.
 type production struct {
-	app     *App
-	o       *produceOptions
-	options kafkaclient.ProducerOptions
-	format  string
-	headers record.Headers
-	sent    int64
-	bytes   int64
-	began   time.Time
-	shown   time.Time
-	dated   bool // the warning about timestamps in seconds was printed
+	app          *App
+	o            *produceOptions
+	options      kafkaclient.ProducerOptions
+	format       string
+	headers      record.Headers
+	keys, values *recordEncoder
+	sent         int64
+	bytes        int64
+	began        time.Time
+	shown        time.Time
+	dated        bool // the warning about timestamps in seconds was printed
 }
 
 func (a *App) newProduction(o *produceOptions, command string) (*production, error) {
@@ -256,6 +263,12 @@ func (p *production) add(ctx context.Context, producer *kafkaclient.Producer, r 
 	if p.o.tombstone && len(r.Value) == 0 {
 		r.Value = nil
 	}
+	key, keyErr := p.keys.encode(r.Key)
+	value, valueErr := p.values.encode(r.Value)
+	if err := cmp.Or(keyErr, valueErr); err != nil {
+		return errors.Join(err, producer.Flush(ctx)) // the records before it are written
+	}
+	r.Key, r.Value = key, value
 	if r.Timestamp == record.NoTimestamp {
 		r.Timestamp = time.Now().UnixMilli()
 	}

@@ -212,7 +212,9 @@ func (a *App) schemaConfig() *cobra.Command {
 }
 
 // noEmptySubject keeps an unset shell variable from selecting the global settings.
-func noEmptySubject(cmd *cobra.Command, args []string) error { return arguments(len(args), -1)(cmd, args) }
+func noEmptySubject(cmd *cobra.Command, args []string) error {
+	return arguments(len(args), -1)(cmd, args)
+}
 
 // apply makes the changes that the flags ask for.
 func (s *schemaSettings) apply(cmd *cobra.Command, c *registryClient, subject string) error {

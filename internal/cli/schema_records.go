@@ -3,26 +3,75 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/recordfmt"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 )
 
 // recordRegistryFlag adds --http to produce and consume, which otherwise use only Kafka's protocol.
 func (a *App) recordRegistryFlag(cmd *cobra.Command, c *registryClient) {
-	cmd.Flags().StringVar(&c.base, "http", a.env(httpEnv, defaultHTTP), "HTTP address of the server, for its schemas; also "+httpEnv)
+	cmd.Flags().StringVar(&c.base, "http", a.env(httpEnv, ""), "HTTP address of the server, for its schemas; also "+httpEnv+". Needed unless --brokers is the default")
 }
 
 // useKafkaFlags gives a registry client the login, TLS and timeout of the Kafka connection.
-func (a *App) useKafkaFlags(c *registryClient) *registryClient {
+func (a *App) useKafkaFlags(c *registryClient) error {
+	if c.base == "" && !slices.Equal(a.brokers, []string{defaultBrokers}) { // another server's ids mean other schemas
+		return hinted{errors.New("the address of the server's schemas is not known"), "give --http or " + httpEnv + " as well as the brokers", exitUsage}
+	}
+	c.base = cmp.Or(c.base, defaultHTTP)
 	c.user, c.secured, c.limit, c.keep = cmp.Or(a.user, a.env(userEnv, "")), a.secured, a.timeout, true
-	return c
+	return nil
 }
+
+// encodingFlags are the flags of produce that select schemas.
+type encodingFlags struct {
+	registry                        registryClient
+	keySchema, valueSchema, message string
+}
+
+func (a *App) addEncodingFlags(cmd *cobra.Command, e *encodingFlags) {
+	f := cmd.Flags()
+	f.StringVar(&e.valueSchema, "value-schema", "", "encode JSON values with this schema: an id, a subject, or latest for the subject TOPIC-value")
+	f.StringVar(&e.keySchema, "key-schema", "", "the same for keys; latest is the subject TOPIC-key")
+	f.StringVar(&e.message, "message", "", "the Protobuf message of the values; by default the schema's first")
+	a.recordRegistryFlag(cmd, &e.registry)
+}
+
+// encoders returns the encoders of a topic's keys and values.
+func (a *App) encoders(ctx context.Context, e *encodingFlags, topic string) (key, value *recordEncoder, err error) {
+	if e.keySchema == "" && e.valueSchema == "" {
+		return nil, nil, nil
+	}
+	if err := a.useKafkaFlags(&e.registry); err != nil {
+		return nil, nil, err
+	}
+	if key, err = e.registry.encoder(ctx, e.keySchema, topic+"-key", ""); err == nil {
+		value, err = e.registry.encoder(ctx, e.valueSchema, topic+"-value", e.message)
+	}
+	return key, value, err
+}
+
+// decoding returns a function that decodes a record and then passes it to write.
+func (a *App) decoding(ctx context.Context, c *registryClient, topic string, write appendRecord) (appendRecord, error) {
+	d := &recordDecoder{registry: c, topic: topic, warnings: a.Err}
+	return func(dst []byte, r *recordfmt.Record) ([]byte, error) {
+		if err := d.decode(ctx, &r.Record); err != nil {
+			return dst, err
+		}
+		return write(dst, r)
+	}, a.useKafkaFlags(c)
+}
+
+// appendRecord appends a record to dst in the format of consume.
+type appendRecord = func(dst []byte, r *recordfmt.Record) ([]byte, error)
 
 // recordEncoder turns JSON into the keys, or the values, of one schema. A nil encoder changes
 // nothing.

@@ -27,7 +27,7 @@ var registryFiles embed.FS
 func serializers() suite {
 	return suite{
 		name: "serializers", about: "Confluent's Python, Go and JavaScript serializers read each other's Avro, Protobuf and JSON",
-		needs: []tool{toolGo, toolPython, toolNode, toolNPM},
+		needs: []tool{toolGo, toolGCC, toolPython, toolNode, toolNPM},
 		run: func(e *env, _ []string) (results, error) {
 			programs, err := e.installSerializers()
 			if err != nil {
@@ -79,10 +79,17 @@ func (e *env) installSerializers() ([][]string, error) {
 	if err := os.Rename(program+".go.txt", source); err != nil {
 		return nil, err
 	}
-	if err := e.command(module, "go", "build", "-o", program, source).Run(); err != nil {
+	if err := e.goWithC(module, "build", "-o", program, source); err != nil {
 		return nil, fmt.Errorf("compile the Go serializers: %w", err)
 	}
 	return [][]string{{program}, {filepath.Join(venv, "bin", "python"), "interop.py"}, {"node", "interop.js"}}, nil
+}
+
+// goWithC runs the go command with cgo, because the Go client asks librdkafka for its version.
+func (e *env) goWithC(dir string, args ...string) error {
+	cmd := e.command(dir, "go", args...)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
+	return cmd.Run()
 }
 
 func copyRegistryFiles(dir string) error {

@@ -21,7 +21,7 @@ import (
 // registrygo is the tests of Confluent's Go client that use a schema registry.
 func registrygo() suite {
 	return suite{
-		name: "registrygo", about: "confluent-kafka-go v2.14.1, schemaregistry and its serializers", needs: []tool{toolGo},
+		name: "registrygo", about: "confluent-kafka-go v2.14.1, schemaregistry and its serializers", needs: []tool{toolGo, toolGCC},
 		run: func(e *env, skipped []string) (results, error) {
 			module, err := e.goModule(registryGoModule)
 			if err != nil {
@@ -64,7 +64,7 @@ func (r *registry) runGoTests(dir string, tests, skipped []string, all results) 
 	if err != nil {
 		return fmt.Errorf("-run: %w", err)
 	}
-	if err := e.command(dir, "go", "test", "-c", "-vet=off", "-o", program).Run(); err != nil {
+	if err := e.goWithC(dir, "test", "-c", "-vet=off", "-o", program); err != nil {
 		return fmt.Errorf("compile the tests in %s: %w", dir, err)
 	}
 	for _, test := range tests {

@@ -273,6 +273,7 @@ func (q *request) navigation(page string) []link {
 		{Href: "queues", Name: "Queues"},
 		{Href: "topics", Name: "Topics"},
 		{Href: "streams", Name: "Streams"},
+		{Href: "schemas", Name: "Schemas"},
 		{Href: "exchanges", Name: "Exchanges"},
 		{Href: "connections", Name: "Connections"},
 	}
@@ -282,7 +283,7 @@ func (q *request) navigation(page string) []link {
 	all = append(all, link{Href: "node", Name: "This node"})
 	under := map[string]string{
 		"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "stream": "streams",
-		"places": "messages", "exchange": "exchanges",
+		"places": "messages", "exchange": "exchanges", "subject": "schemas",
 	}
 	if over, ok := under[page]; ok {
 		page = over

@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/subject"
 )
 
 // message is a record as pages show it.
@@ -34,6 +35,8 @@ type message struct {
 	Tokens []token
 	Raw    string
 	Cut    bool
+	// Schema is the registered schema that the value names, or nil.
+	Schema *subject.Schema
 	// Misfit says why the schema could not decode the value.
 	Misfit string
 	// Headers were set by the sender. Properties were added by a protocol.

@@ -32,6 +32,11 @@ func produce(q *request) (*view, error) {
 			return nil, wrong("the value is not hexadecimal: %w", err)
 		}
 		rec.Value = b
+	case "schema":
+		rec.Value = []byte(value)
+		if err := q.encodeRecord(name, &rec); err != nil {
+			return nil, err
+		}
 	default:
 		rec.Value = []byte(value)
 	}

@@ -103,6 +103,9 @@ var routes = []pageRoute{
 	{pattern: "POST /empty-topic", need: deleteQueue, handle: emptyTopic, kafka: true},
 	{pattern: "POST /delete-topic", need: deleteQueue, handle: deleteTopic, kafka: true},
 
+	{pattern: "GET /schemas", need: user, handle: subjectsView, live: true},
+	{pattern: "GET /subject", need: user, handle: subjectView},
+
 	{pattern: "GET /exchanges", need: user, handle: exchanges, live: true},
 	{pattern: "GET /exchange", need: seeExchange, handle: exchangeView},
 	{pattern: "POST /new-exchange", need: createExchange, handle: newExchange},

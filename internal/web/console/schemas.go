@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
+	"github.com/polylog-mq/polylog/internal/state/subject"
 )
 
 // schemas caches compiled schemas by their stored text, so a change needs no invalidation.
@@ -52,7 +53,7 @@ type decoder struct {
 
 func (c *console) decoder(q *queues.Queue) decoder { return decoder{c, q.Tenant(), q.Name()} }
 
-// schemaFor returns the schema of a record's value, or nil. If a dead letter's current queue
+// schemaFor returns the attached schema for a record's value, or nil. If a dead letter's current queue
 // has no schema, that of its original queue is used.
 func (d decoder) schemaFor(rec *record.Record) *schema.Schema {
 	if rec.Value == nil {
@@ -67,7 +68,41 @@ func (d decoder) schemaFor(rec *record.Record) *schema.Schema {
 	return nil
 }
 
-// parseFilter returns a filter that sees decoded values.
+// decodedValue is the result of decoding a record's value.
+type decodedValue struct {
+	// format is "" if the value has no schema.
+	format string
+	// registered is nil unless the schema is from the registry.
+	registered *subject.Schema
+	json       []byte
+	err        error
+}
+
+// value decodes a record's value with the registered schema that it names. If there is none, or
+// that fails, it tries the schema that is attached to the topic or queue.
+func (d decoder) value(rec *record.Record) (v decodedValue) {
+	if v.registered, v.json, v.err = d.decodeByID(rec, schema.ValueIDHeader, rec.Value); v.registered != nil {
+		if v.format = formatNames[schema.Format(v.registered.Format)]; v.err == nil {
+			return v
+		}
+	}
+	if s := d.schemaFor(rec); s != nil {
+		if text, err := s.JSON(rec.Value); err == nil || v.registered == nil {
+			return decodedValue{format: s.Format, json: text, err: err}
+		}
+	}
+	return v
+}
+
+// key returns a record's key as JSON if it matches a registered schema, and otherwise unchanged.
+func (d decoder) key(rec *record.Record) (key []byte, decoded bool) {
+	if s, text, err := d.decodeByID(rec, schema.KeyIDHeader, rec.Key); s != nil && err == nil {
+		return text, true
+	}
+	return rec.Key, false
+}
+
+// parseFilter returns a filter that sees decoded keys and values.
 func (d decoder) parseFilter(text string) (inspect.Filter, error) {
 	match, err := inspect.ParseFilter(text)
 	if err != nil || strings.TrimSpace(text) == "" {
@@ -75,30 +110,31 @@ func (d decoder) parseFilter(text string) (inspect.Filter, error) {
 	}
 	return func(rec *record.Record) bool {
 		decoded := *rec
-		if s := d.schemaFor(rec); s != nil {
-			if value, err := s.JSON(rec.Value); err == nil {
-				decoded.Value = value
-			}
+		decoded.Key, _ = d.key(rec)
+		if v := d.value(rec); v.format != "" && v.err == nil {
+			decoded.Value = v.json
 		}
 		return match(&decoded)
 	}, nil
 }
 
-// apply replaces m's displayed value with the value as decoded by its schema, or sets m.Misfit
-// if decoding fails. It returns m.
+// apply replaces m's displayed key and value with their decoded forms, or sets m.Misfit if the
+// value cannot be decoded. It returns m.
 func (d decoder) apply(m *message, rec *record.Record) *message {
-	s := d.schemaFor(rec)
-	if s == nil {
+	if key, decoded := d.key(rec); decoded {
+		m.Key = shown(key, maxPreview)
+	}
+	v := d.value(rec)
+	if m.Schema = v.registered; v.format == "" {
 		return m
 	}
-	text, err := s.JSON(rec.Value)
-	if err != nil {
-		m.Misfit = "The value does not match the " + s.Format + " schema: " + shown([]byte(err.Error()), maxPreview)
+	if v.err != nil {
+		m.Misfit = "The value does not match the " + strings.TrimSuffix(v.format, " Schema") + " schema: " + shown([]byte(v.err.Error()), maxPreview)
 		return m
 	}
-	if m.Preview = preview(text); m.As != "" { // the whole value is shown
-		m.decode(text)
-		m.As, m.hex = s.Format, hex.EncodeToString(rec.Value)
+	if m.Preview = preview(v.json); m.As != "" { // the whole value is shown
+		m.decode(v.json)
+		m.As, m.hex = v.format, hex.EncodeToString(rec.Value)
 	}
 	return m
 }

@@ -1,0 +1,145 @@
+package opstest
+
+import (
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf16"
+)
+
+const (
+	orderV1 = `{"type":"record","name":"Order","fields":[{"name":"id","type":"int"},{"name":"total","type":"int"}]}`
+	// orderV2 has the fields in another order, so only the right schema decodes a value correctly.
+	orderV2 = `{"type":"record","name":"Order","fields":[{"name":"total","type":"int"},{"name":"id","type":"int"},{"name":"note","type":"string","default":""}]}`
+)
+
+// file writes a temporary file and returns its path.
+func (n *node) file(name, content string) string {
+	path := filepath.Join(n.t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		n.t.Fatal(err)
+	}
+	return path
+}
+
+// exits runs a command, and checks its exit code and parts of its output.
+func (n *node) exits(want int, stdin, commandLine string, parts ...string) {
+	n.t.Helper()
+	out, errs, code := n.tryCLI(stdin, strings.Fields(commandLine)...)
+	if code != want {
+		n.t.Errorf("polylog %s: exit %d, want %d: %s", commandLine, code, want, errs)
+	}
+	n.contains(out+errs, parts...)
+}
+
+func TestSchemaCommands(t *testing.T) {
+	everywhere(t, map[string]func(*node){
+		"versions": schemaVersions, "records": recordsByID, "files": schemaFilesAsSaved, "references": protobufWithReference,
+	})
+}
+
+func schemaVersions(n *node) {
+	const name = "orders:eu/<b>заказ"
+	n.contains(n.cli("schema", "register", name, n.file("1.avsc", orderV1)), "version 1 of "+name)
+	n.exits(5, strings.Replace(orderV2, `,"default":""`, "", 1), "schema check "+name+" - --type avro", "note", "not compatible")
+	n.exits(0, orderV2, "schema check "+name+" - --type avro", "is compatible")
+	n.exits(5, `{"type":`, "schema register "+name+" - --type avro", "invalid schema")
+	n.exits(0, orderV2, "schema register "+name+" - --type avro", "version 2 of")
+	n.contains(n.cli("schema", "config", name, "--compatibility", "FULL", "--mode", "READONLY"), "FULL", "READONLY")
+	n.exits(5, "", "schema delete "+name, "READONLY")
+	n.contains(n.page("/schemas"), name, "FULL")
+	n.contains(n.cli("schema", "config", name, "--reset"), "BACKWARD", "READWRITE")
+	n.contains(n.cli("schema", "diff", name), "--- "+name+" version 1", `+      "name": "note"`)
+	n.contains(n.page("/subject", "name", name), "Version 2, compared with version 1", `<ins>+       "name": "note"`)
+	n.contains(n.page("/subject", "name", name, "version", "1", "base", "2"), `<del>-       "name": "note"`)
+	n.cli("schema", "delete", name, "2")
+	if got := n.cli("schema", "get", name); strings.Contains(got, "note") {
+		n.t.Errorf("the deleted version is still the latest: %s", got)
+	}
+	n.contains(n.cli("schema", "list", name, "--deleted"), "deleted")
+	n.contains(n.cli("schema", "list"), name, "AVRO")
+	n.cli("schema", "delete", name, "2", "--permanent")
+	n.exits(4, "", "schema get "+name+" 2")
+	n.exits(4, "", "schema get nothing", "polylog schema list")
+}
+
+func recordsByID(n *node) {
+	n.cli("topic", "create", "sales", "-c", "confluent.value.schema.validation=true")
+	n.exits(0, `"string"`, "schema register sales-key - --type avro")
+	n.exits(0, orderV1, "schema register sales-value - --type avro")
+	n.exits(0, `"a"={"id":1,"total":10}`, "produce sales -k = --key-schema latest --value-schema latest")
+	n.exits(0, orderV2, "schema register sales-value - --type avro")
+	n.submit("/produce", "name", "sales", "as", "schema", "key", `"b"`, "value", `{"id":2,"total":20,"note":"x"}`)
+	n.exits(1, `{"id":"one"}`, "produce sales --value-schema sales-value", "does not match schema")
+	// In a cluster, these refusals come after the barrier.
+	n.exits(5, "\x00\x00\x00\x7f\x7f\x02", "produce sales", "schema 32639, which is not registered")
+	_, answer := n.as("guest:guest").tryAPI("POST", "/api/exchanges/%2F/amq.default/publish",
+		`{"routing_key":"sales","payload":"AAAAf38C","payload_encoding":"base64","properties":{}}`)
+	n.contains(answer, "schema 32639, which is not registered")
+
+	first, second := `{"id":1,"total":10}`, `{"total":20,"id":2,"note":"x"}`
+	if got, want := n.cli("consume", "sales", "-e", "--decode", "-f", `%k=%v\n`), `"a"=`+first+"\n"+`"b"=`+second+"\n"; got != want {
+		n.t.Errorf("consumed %q, want %q", got, want)
+	}
+	n.contains(n.cli("consume", "sales", "-e", "-f", "%v{hex} "), "0214 ", "28040278 ")
+	n.eventually("the follower has both records", func() bool { return strings.Contains(n.page("/messages", "name", "sales"), second) })
+	n.contains(n.page("/messages", "name", "sales", "one", "0/0", "find", "$.total<15"), first, `"a"`, "1 message.", "version 1 of sales-value")
+}
+
+func schemaFilesAsSaved(n *node) {
+	text := strings.ReplaceAll(orderV1, ",", ",\r\n")
+	wide := []byte{0xff, 0xfe}
+	for _, unit := range utf16.Encode([]rune(text)) {
+		wide = binary.LittleEndian.AppendUint16(wide, unit)
+	}
+	for _, content := range []string{orderV1, "\uFEFF" + text, string(wide)} {
+		n.contains(n.cli("schema", "register", "saved", n.file("ORDER.AVSC", content)), "version 1 of saved")
+	}
+	n.exits(1, "\"caf\xe9\"", "schema register saved - --type avro", "not UTF-8")
+}
+
+func protobufWithReference(n *node) {
+	n.exits(0, `syntax = "proto3"; message City { string name = 1; }`, "schema register city - --type protobuf")
+	n.exits(0, `syntax = "proto3"; import "city.proto"; message First {} message Trip { City to = 1; }`,
+		"schema register trips-value - --type protobuf --reference city.proto=city@1")
+	n.exits(0, `{"to":{"name":"Oslo"}}`, "produce trips --value-schema latest --message Trip")
+	n.exits(0, "plain\n\x00\x00\x00\x7f\x7f", "produce trips")
+	n.exits(0, "", "consume trips -e --decode", `{"to":{"name":"Oslo"}}`+"\nplain\n", "offset 2 is not decoded")
+}
+
+func TestSchemaImport(t *testing.T) {
+	source, target, restored, other := single(t), follower(t), single(t), single(t)
+	for _, step := range []struct{ stdin, commandLine string }{
+		{`"long"`, "register gone - --type avro"},
+		{`{"type":"enum","name":"Size","symbols":["S"]}`, "register z-size - --type avro"},
+		{`{"type":"array","items":"Size"}`, "register a-sizes - --type avro -r Size=z-size"},
+		{orderV1, "register orders-value - --type avro"},
+		{orderV2, "register orders-value - --type avro"},
+		{`"int"`, "register :.test:numbers - --type avro"},
+		{"", "delete gone"}, {"", "delete gone --permanent"}, {"", "delete a-sizes"}, {"", "delete z-size"}, {"", "delete orders-value 1"},
+		{"", "config --compatibility NONE"}, {"", "config :.test: --normalize"}, {"", "config orders-value --compatibility FULL --mode READONLY"},
+	} {
+		source.exits(0, step.stdin, "schema "+step.commandLine)
+	}
+	url := "http://" + source.Address("http", false) + "/v1/registry"
+	target.contains(target.cli("schema", "import", url), "5 versions imported, 0 already present")
+	source.exits(0, `"long"`, "schema register :.test:numbers - --type avro")
+	target.contains(target.cli("schema", "import", url), "1 version imported, 5 already present")
+	want := source.cli("schema", "export")
+	restored.cli("schema", "import", source.file("all.json", want))
+	for _, n := range []*node{target, restored} {
+		if got := n.cli("schema", "export"); got != want {
+			t.Errorf("the copy is\n%s\nand its source\n%s", got, want)
+		}
+	}
+
+	// An id that means something else stops the import, and leaves the subjects usable.
+	other.exits(0, `"int"`, "schema register mine - --type avro")
+	other.exits(0, `"long"`, "schema register mine - --type avro")
+	other.exits(5, "", "schema import "+url, "z-size, with id 2")
+	other.contains(other.cli("schema", "get", "--id", "2"), "long")
+	other.exits(0, `"int"`, "schema register z-size - --type avro")
+	other.exits(5, "", "schema import "+url, "has id 2 in the source, but 1 here; nothing was changed")
+}

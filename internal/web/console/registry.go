@@ -1,0 +1,234 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker/registry"
+	"github.com/polylog-mq/polylog/internal/lib/linediff"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/state/subject"
+)
+
+// formatNames holds the display names of the registry's formats.
+var formatNames = map[schema.Format]string{schema.Avro: "Avro", schema.Protobuf: "Protobuf", schema.JSON: "JSON Schema"}
+
+// versionRow is a version of a subject as pages show it.
+type versionRow struct {
+	registry.Version
+	Format string
+}
+
+func newVersionRow(view *subject.Registry, name subject.Name, v subject.Version) versionRow {
+	version := registry.VersionOf(view, name, v)
+	return versionRow{version, formatNames[schema.Format(version.Schema.Format)]}
+}
+
+// subjectRow is a row of the list of subjects.
+type subjectRow struct {
+	Name     string
+	Latest   versionRow
+	Versions int
+	Level    registry.Level
+}
+
+// registry returns the schema registry of the request's vhost, if the user may read it.
+func (q *request) registry() (registry.Tenant, error) {
+	tenant := q.b.Registry.Tenant(q.vhost)
+	if q.all {
+		return tenant, nil
+	}
+	return tenant, tenant.Authorize(q.who, registry.RightRead, subject.Name{})
+}
+
+// latestVersion returns a subject's latest live version, or else its latest deleted one.
+func latestVersion(s subject.Subject) (subject.Version, error) {
+	return s.Version(subject.Latest, !s.Live())
+}
+
+func subjectsView(q *request) (*view, error) {
+	tenant, err := q.registry()
+	if err != nil {
+		return nil, err
+	}
+	var all []*subjectRow
+	snapshot := tenant.Local()
+	for _, s := range snapshot.Subjects(subject.Name{Context: subject.AnyContext}) {
+		if v, err := latestVersion(*s); err == nil { // some names have only settings
+			all = append(all, &subjectRow{Name: s.Name.String(), Latest: newVersionRow(snapshot, s.Name, v), Versions: len(s.Versions)})
+		}
+	}
+	t := arrange(q, all, columns[*subjectRow]{
+		"subject":  func(a, b *subjectRow) int { return compareNames(a.Name, b.Name) },
+		"versions": func(a, b *subjectRow) int { return cmp.Compare(a.Versions, b.Versions) },
+		"id":       func(a, b *subjectRow) int { return cmp.Compare(a.Latest.Schema.ID, b.Latest.Schema.ID) },
+	}, "subject", func(r *subjectRow) string { return r.Name + " " + r.Latest.Format })
+	for _, r := range t.Rows {
+		r.Level = registry.EffectiveConfig(snapshot, r.Latest.Subject).Level
+	}
+	return &view{page: "schemas", Title: "Schemas", Data: t}, nil
+}
+
+// subjectPage shows one version of a subject, and how it differs from another.
+type subjectPage struct {
+	Name     string
+	Level    registry.Level
+	Mode     subject.Mode
+	Versions table[versionRow]
+	Shown    versionRow
+	// Base is the version that Shown is compared with, or 0.
+	Base  int32
+	Lines []linediff.Line
+	// Topic is the topic or queue that the subject is named after, if that exists.
+	Topic string
+}
+
+func subjectView(q *request) (*view, error) {
+	tenant, err := q.registry()
+	if err != nil {
+		return nil, err
+	}
+	p := &subjectPage{Name: q.FormValue("name")}
+	name := subject.ParseName(p.Name, "")
+	if _, err := tenant.Versions(name, true); err != nil { // waits for a subject that was just created elsewhere
+		return nil, registryError(err)
+	}
+	snapshot := tenant.Local()
+	s := snapshot.Subject(name)
+	p.Level, p.Mode = registry.EffectiveConfig(snapshot, name).Level, snapshot.Mode(name)
+	var rows []versionRow
+	for _, v := range s.Versions {
+		rows = append(rows, newVersionRow(snapshot, name, v))
+	}
+	if err := p.compare(q, s, rows); err != nil {
+		return nil, err
+	}
+	p.Versions = arrange(q, rows, columns[versionRow]{
+		"version": func(a, b versionRow) int { return cmp.Compare(a.Number, b.Number) },
+	}, "-version", func(r versionRow) string { return fmt.Sprint(r.Number) })
+	if topic := strings.TrimSuffix(strings.TrimSuffix(p.Name, "-value"), "-key"); q.mayRead(topic) == nil && q.b.Metadata.TopicOf(q.vhost, topic) != nil {
+		p.Topic = topic
+	}
+	return &view{page: "subject", Title: p.Name, Data: p}, nil
+}
+
+// compare compares the version in the parameter "version", by default the latest, with the one
+// in "base", by default the one before it. rows is in ascending order.
+func (p *subjectPage) compare(q *request, s subject.Subject, rows []versionRow) error {
+	find := func(parameter string, otherwise int32) (int, error) {
+		number, err := q.number(parameter, int64(otherwise), 1, math.MaxInt32)
+		i := slices.IndexFunc(rows, func(r versionRow) bool { return int64(r.Number) == number })
+		if err == nil && i < 0 {
+			err = ops.Errorf(ops.NotFound, "%s has no version %d", p.Name, number)
+		}
+		return i, err
+	}
+	latest, _ := latestVersion(s) // find reports a subject that was deleted meanwhile
+	shown, err := find("version", latest.Number)
+	if err != nil {
+		return err
+	}
+	base, err := find("base", rows[max(shown-1, 0)].Number)
+	if err != nil {
+		return err
+	}
+	if p.Shown = rows[shown]; base != shown {
+		p.Base = rows[base].Number
+	}
+	before, baseErr := describeSchema(rows[base].Schema)
+	after, err := describeSchema(p.Shown.Schema)
+	p.Lines = linediff.Compare(before, after)
+	return cmp.Or(err, baseErr)
+}
+
+// describeSchema returns all that identifies a schema, as lines.
+func describeSchema(s *subject.Schema) (string, error) {
+	var lines []string
+	for _, ref := range s.References {
+		lines = append(lines, fmt.Sprintf("reference %s: %s version %d", ref.Name, ref.Subject, ref.Version))
+	}
+	text, err := registry.Text(s.Content)
+	lines = append(lines, linediff.Indent(text))
+	if s.Metadata != "" {
+		lines = append(lines, "metadata: "+linediff.Indent(s.Metadata))
+	}
+	if s.RuleSet != "" {
+		lines = append(lines, "rules: "+linediff.Indent(s.RuleSet))
+	}
+	return strings.Join(lines, "\n"), err
+}
+
+func registryError(err error) error {
+	if registry.NotFound(err) {
+		return ops.Errorf(ops.NotFound, "%w", err)
+	}
+	return err
+}
+
+// encodeRecord replaces a record's JSON value by its framed form. The parameter "schema" is an
+// id or a subject, by default TOPIC-value. If the subject TOPIC-key exists, a key is encoded too.
+func (q *request) encodeRecord(topic string, rec *record.Record) error {
+	tenant, err := q.registry()
+	if err != nil {
+		return err
+	}
+	if t := q.b.Metadata.TopicOf(q.vhost, topic); t != nil && t.Spelled != nil {
+		topic = t.Spelled.Name
+	}
+	if rec.Key != nil && tenant.Local().Subject(subject.Name{Subject: topic + "-key"}).Live() {
+		if rec.Key, err = encode(tenant, "key", topic+"-key", rec.Key); err != nil {
+			return err
+		}
+	}
+	rec.Value, err = encode(tenant, "value", cmp.Or(strings.TrimSpace(q.FormValue("schema")), topic+"-value"), rec.Value)
+	return err
+}
+
+// encode frames a JSON text with the schema that has the given id, or is a subject's latest.
+func encode(tenant registry.Tenant, part, idOrSubject string, text []byte) (framed []byte, err error) {
+	var v registry.Version
+	if id, notNumber := strconv.ParseInt(idOrSubject, 10, 32); notNumber == nil {
+		v.Schema, err = tenant.SchemaByID(int32(id), subject.Name{})
+	} else {
+		v, err = tenant.Version(tenant.Resolve(subject.ParseName(idOrSubject, "")), subject.Latest, false)
+	}
+	if err != nil {
+		return nil, registryError(err)
+	}
+	compiled, err := tenant.Compiled(v.Schema)
+	if err != nil {
+		return nil, err
+	}
+	payload, err := compiled.Encode(text)
+	if err != nil {
+		return nil, wrong("the %s does not match schema %d: %w", part, v.Schema.ID, err)
+	}
+	return append(schema.AppendID(nil, v.Schema.ID), payload...), nil
+}
+
+// decodeByID decodes a key or value with the registered schema that it names. The schema is nil
+// if it names none that this node knows.
+func (d decoder) decodeByID(rec *record.Record, headerName string, data []byte) (*subject.Schema, []byte, error) {
+	header, _ := rec.Headers.Get(headerName)
+	ref, payload, found := schema.CutRef(header, data)
+	if !found || data == nil {
+		return nil, nil, nil
+	}
+	tenant := d.c.node.Broker().Registry.Tenant(d.vhost)
+	s := registry.Find(tenant.Local(), ref)
+	if s == nil {
+		return nil, nil, nil
+	}
+	compiled, err := tenant.Compiled(s)
+	if err != nil {
+		return s, nil, err
+	}
+	text, err := compiled.Decode(payload)
+	return s, text, err
+}
