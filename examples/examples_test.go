@@ -53,6 +53,13 @@ func TestChanges(t *testing.T) {
 	}
 }
 
+func TestSchemas(t *testing.T) {
+	out := example(t, "schemas").python("schemas.py")
+	if !strings.HasPrefix(out, "refused: ") || !strings.Contains(out, "customer") || !strings.HasSuffix(out, "\n20 EUR\n35 NOK\n") {
+		t.Error(out)
+	}
+}
+
 func TestJobs(t *testing.T) {
 	e := example(t, "jobs")
 	python := e.installPython()
@@ -97,7 +104,7 @@ func example(t *testing.T, folder string) *program {
 	t.Helper()
 	s := polylogtest.Start(t)
 	return &program{t: t, dir: folder, env: append(os.Environ(),
-		"KAFKA_BOOTSTRAP_SERVERS="+s.Kafka, "AMQP_URL="+s.AMQP, "AWS_ENDPOINT_URL_SQS="+s.AWS,
+		"KAFKA_BOOTSTRAP_SERVERS="+s.Kafka, "SCHEMA_REGISTRY_URL="+s.HTTP+"/v1/registry", "AMQP_URL="+s.AMQP, "AWS_ENDPOINT_URL_SQS="+s.AWS,
 		"AWS_ACCESS_KEY_ID=any", "AWS_SECRET_ACCESS_KEY=any", "AWS_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true",
 	)}
 }
