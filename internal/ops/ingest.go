@@ -138,7 +138,9 @@ func packRecords(t *shard.Topic, records []IngestRecord, spread uint32) ([]*inge
 		b.indexes, b.size = append(b.indexes, i), b.size+size
 	}
 	for _, b := range batches {
-		if err := b.encode(records); err != nil {
+		if err := b.encode(records); errors.Is(err, broker.ErrUnavailable) || errors.Is(err, broker.ErrClosed) {
+			return nil, err
+		} else if err != nil {
 			return nil, Errorf(Invalid, "%w", err)
 		}
 	}
@@ -172,7 +174,14 @@ func (b *ingestBatch) encode(records []IngestRecord) (err error) {
 	if b.publish.Batch, err = builder.Batch(); err != nil {
 		return err
 	}
-	return b.partition.CheckWrite(b.publish.Batch)
+	if err := b.partition.CheckWrite(b.publish.Batch); err != nil {
+		return err
+	}
+	err = b.partition.CheckSchemas(b.publish.Batch, shard.CurrentSchemas)
+	if invalid, ok := errors.AsType[*shard.SchemaError](err); ok {
+		return fmt.Errorf("%q refuses the write: record %d: %w", b.partition.Topic().Name, b.indexes[invalid.Index]+1, err)
+	}
+	return err
 }
 
 // ingestResult collects the outcomes of batches that have all been answered.

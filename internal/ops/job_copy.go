@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -140,7 +141,7 @@ func (j *Job) editedValue(rec *record.Record) (value []byte, err error) {
 }
 
 // PublishRecord sends a record to a queue or topic, without a permission check. It calls done once
-// the record is committed or refused; done must not block.
+// the record is committed or refused; done must not block. It may wait for the schema registry.
 func PublishRecord(b *broker.Broker, to *queues.Queue, rec *record.Record, done func(error)) {
 	var batch record.Builder
 	batch.Reset(record.Template(record.None))
@@ -151,7 +152,7 @@ func PublishRecord(b *broker.Broker, to *queues.Queue, rec *record.Record, done 
 		return
 	}
 	b.Queues.Publish(&queues.Publish{
-		Batch: bytes, Targets: []*queues.Queue{b.TargetOf(to, rec)},
+		Batch: bytes, Targets: []*queues.Queue{b.TargetOf(to, rec)}, Schemas: shard.CurrentSchemas,
 		Info: queues.BatchInfo{Priority: deadletter.PriorityOf(rec, 0), Bytes: int64(len(rec.Value))},
 		Done: func(p *queues.Publish) { done(p.Err) },
 	})
