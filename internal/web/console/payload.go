@@ -35,8 +35,10 @@ type message struct {
 	Tokens []token
 	Raw    string
 	Cut    bool
-	// Schema is the registered schema that the value names, or nil.
-	Schema *subject.Schema
+	// Schema is the registered schema that the value names, or nil. SchemaVersion is one of its
+	// versions, if possible in the topic's own subject.
+	Schema        *subject.Schema
+	SchemaVersion subject.VersionName
 	// Misfit says why the schema could not decode the value.
 	Misfit string
 	// Headers were set by the sender. Properties were added by a protocol.

@@ -3,6 +3,7 @@ package console
 import (
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"strings"
 	"sync"
 
@@ -125,7 +126,11 @@ func (d decoder) apply(m *message, rec *record.Record) *message {
 		m.Key = shown(key, maxPreview)
 	}
 	v := d.value(rec)
-	if m.Schema = v.registered; v.format == "" {
+	if m.Schema = v.registered; m.Schema != nil {
+		own := slices.IndexFunc(m.Schema.Uses, func(use subject.VersionName) bool { return use.Name.Subject == d.name+"-value" })
+		m.SchemaVersion = m.Schema.Uses[max(own, 0)]
+	}
+	if v.format == "" {
 		return m
 	}
 	if v.err != nil {
