@@ -48,15 +48,15 @@ type candidate struct {
 	text string
 	// normalize and importing follow from the request, the configuration and the mode.
 	normalize, importing bool
-	// anyContract is set if the request has neither metadata nor rules.
-	anyContract bool
+	// anyMetadata and anyRules are set for the parts of a contract that the request leaves out.
+	anyMetadata, anyRules bool
 }
 
 // parse compiles a request. If lenient is set, it accepts what an import would accept.
 func (t Tenant) parse(ctx context.Context, view *subject.Registry, name subject.Name, req Request, lenient bool) (*candidate, error) {
 	c := &candidate{
 		view: view, subject: view.Subject(name), config: EffectiveConfig(view, name),
-		importing: view.Mode(name) == subject.Import, anyContract: absent(req.Metadata) && absent(req.RuleSet),
+		importing: view.Mode(name) == subject.Import, anyMetadata: absent(req.Metadata), anyRules: absent(req.RuleSet),
 	}
 	c.normalize = req.Normalize || c.config.Normalize != nil && *c.config.Normalize && !c.importing
 	lenient = lenient || c.importing
@@ -77,7 +77,7 @@ func (c *candidate) complete(req *Request) (err error) {
 	if c.importing {
 		config = Config{}
 	} else if _, latest, missing := c.view.Version(c.subject.Name, subject.Latest, false); missing == nil {
-		if req.Text == "" && !c.anyContract {
+		if req.Text == "" && (!c.anyMetadata || !c.anyRules) {
 			if req.Text, err = Text(latest.Content); err != nil {
 				return err
 			}
@@ -183,7 +183,7 @@ func (c *candidate) stored(guid subject.GUID) *subject.Content {
 }
 
 // find returns the subject's highest version that is the candidate's schema. A version with the
-// same metadata and rules is preferred; a request without them also finds one that has others.
+// same metadata and rules is preferred; a request that omits either also finds one with others.
 func (c *candidate) find(deleted bool) (found Version, ok bool) {
 	for _, v := range slices.Backward(c.subject.Versions) {
 		s := c.view.SchemaOf(c.subject.Name, v)
@@ -191,7 +191,7 @@ func (c *candidate) find(deleted bool) (found Version, ok bool) {
 		case v.Deleted && !deleted || !c.sameText(s):
 		case s.Metadata == c.content.Metadata && s.RuleSet == c.content.RuleSet:
 			return VersionOf(c.view, c.subject.Name, v), true
-		case c.anyContract && !ok:
+		case !ok && (c.anyMetadata || s.Metadata == c.content.Metadata) && (c.anyRules || s.RuleSet == c.content.RuleSet):
 			found, ok = VersionOf(c.view, c.subject.Name, v), true
 		}
 	}

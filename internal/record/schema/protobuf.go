@@ -152,6 +152,7 @@ func parseProto(path string, doc document, declarations *atomic.Int64) (result p
 			return result, doc.errorAt(0, "the schema is neither .proto text nor a FileDescriptorProto in base64")
 		}
 		file.Name, file.SourceCodeInfo = &path, nil
+		dropEmptyJSONNames(file.MessageType)
 		result.Proto = file
 	} else {
 		if err := checkProtoText(doc); err != nil {
@@ -258,4 +259,17 @@ func checkProtoText(doc document) error {
 		}
 	}
 	return nil
+}
+
+// dropEmptyJSONNames unsets the empty json_name that the JavaScript client writes for a field
+// without one.
+func dropEmptyJSONNames(messages []*descriptorpb.DescriptorProto) {
+	for _, m := range messages {
+		for _, f := range m.Field {
+			if f.GetJsonName() == "" {
+				f.JsonName = nil
+			}
+		}
+		dropEmptyJSONNames(m.NestedType)
+	}
 }
