@@ -96,8 +96,7 @@ func TestProduceValidatesSchemas(t *testing.T) {
 }
 
 // BenchmarkProduceWithValidation sends batches of 16 KiB, the Java client's default, with five
-// requests in flight. The store is in memory and the client does no work, so the share of
-// validation is the largest possible.
+// requests in flight. The store is in memory, and the client does no work.
 func BenchmarkProduceWithValidation(b *testing.B) {
 	for _, c := range []struct {
 		name   string

@@ -152,7 +152,7 @@ func parseProto(path string, doc document, declarations *atomic.Int64) (result p
 			return result, doc.errorAt(0, "the schema is neither .proto text nor a FileDescriptorProto in base64")
 		}
 		file.Name, file.SourceCodeInfo = &path, nil
-		dropEmptyJSONNames(file.MessageType)
+		fillJSONNames(file.MessageType)
 		result.Proto = file
 	} else {
 		if err := checkProtoText(doc); err != nil {
@@ -261,15 +261,15 @@ func checkProtoText(doc document) error {
 	return nil
 }
 
-// dropEmptyJSONNames unsets the empty json_name that the JavaScript client writes for a field
-// without one.
-func dropEmptyJSONNames(messages []*descriptorpb.DescriptorProto) {
+// fillJSONNames gives each field without a json_name the default one. Otherwise the linker
+// takes two such fields for a conflict.
+func fillJSONNames(messages []*descriptorpb.DescriptorProto) {
 	for _, m := range messages {
 		for _, f := range m.Field {
 			if f.GetJsonName() == "" {
-				f.JsonName = nil
+				f.JsonName = new(defaultJSONName(f.GetName()))
 			}
 		}
-		dropEmptyJSONNames(m.NestedType)
+		fillJSONNames(m.NestedType)
 	}
 }

@@ -1,5 +1,6 @@
 // The client's end-to-end tests carry their values through Confluent's Kafka client, which takes
 // minutes to compile. This module gives them KafkaJS under the same interface.
+const crypto = require('node:crypto');
 const kafkajs = require('kafkajs');
 
 class Kafka {
@@ -12,7 +13,8 @@ class Kafka {
   }
 
   consumer({ kafkaJS: { groupId, fromBeginning } }) {
-    const consumer = this.kafka.consumer({ groupId, maxWaitTimeInMs: 100 });
+    // KafkaJS cannot assign a group whose members read different topics.
+    const consumer = this.kafka.consumer({ groupId: `${groupId}-${crypto.randomUUID()}`, maxWaitTimeInMs: 100 });
     return { ...consumer, subscribe: (topics) => consumer.subscribe({ ...topics, fromBeginning }) };
   }
 }
