@@ -69,7 +69,7 @@ func (j *Job) followDrain(ctx context.Context, before int64) (complete bool, err
 		case j.from.Draining() == queues.Drained:
 			return true, nil
 		case j.from.Draining() == queues.DrainStuck && j.from.Stats().DeadLettering == 0:
-			return false, Errorf(Conflict, "'%s' was deleted, or refuses the next message because of its size, key or timestamp", j.spec.To)
+			return false, Errorf(Conflict, "'%s' was deleted, or refuses the next message because of its size, key, timestamp or schema", j.spec.To)
 		case time.Since(progressed) > drainStallTime:
 			return false, Errorf(Conflict, "'%s' accepts no messages: %d wait for it, and the others stay in '%s'", j.spec.To, j.from.Stats().DeadLettering, j.from.Name())
 		}

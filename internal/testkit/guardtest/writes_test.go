@@ -36,6 +36,9 @@ type writeWay struct {
 // refusedWrite appears in every refusal from the write check that all protocols share.
 const refusedWrite = "refuses the write"
 
+// refusedDrain appears when the redrive of a whole queue stops at a message that the check refuses.
+const refusedDrain = "was deleted, or refuses the next message"
+
 // acknowledged reports whether an answer is a success or a refusal by the write check. Any
 // other answer fails the test.
 func (n *node) acknowledged(answer, success string, refusals ...string) bool {
@@ -112,12 +115,15 @@ var writeWays = []writeWay{
 	{"redrive", []string{"http POST /v1/queues/{name}/redrive"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
 		source := n.sourceQueue(target, "", r)
 		answer := n.askHTTP("POST /v1/queues/"+source+"/redrive", fmt.Sprintf(`{"to":%q}`, target))
-		return n.moved(source, func() bool { return !n.acknowledged(answer, "200 ") })
+		return n.moved(source, func() bool { return !n.acknowledged(answer, "200 ", refusedDrain) })
 	}},
 	{"console redrive", []string{"console POST /redrive"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
 		source := n.sourceQueue(target, "", r)
 		n.askConsole("/redrive", "name", source, "to", target)
-		return n.moved(source, func() bool { return strings.Contains(n.askHTTP("GET /dead-letters", ""), target+"&#34; "+refusedWrite) })
+		return n.moved(source, func() bool {
+			page := n.askHTTP("GET /dead-letters", "")
+			return strings.Contains(page, target+"&#34; "+refusedWrite) || strings.Contains(page, target+"&#39; "+refusedDrain)
+		})
 	}},
 	{"dead letter", []string{"amqp basic.nack", "amqp basic.reject"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
 		source := n.sourceQueue(target, fmt.Sprintf(`"x-dead-letter-exchange":"","x-dead-letter-routing-key":%q`, target), r)
