@@ -34,7 +34,7 @@ func Bare(addr, dir string) error {
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	runtime.GOMAXPROCS(bareLoops + 1) // a waiting loop keeps its processor
+	runtime.GOMAXPROCS(bareLoops + 1) // a loop occupies a Go processor even while it waits
 	failed := make(chan error, bareLoops+1)
 	var q bareQueue
 	var loops [bareLoops]bareLoop

@@ -26,7 +26,7 @@ type bareClient struct {
 	messages []byte // encoded deliveries, reused with new tags
 	length   int    // bytes per delivery
 	tagAt    int    // offset of the tag in a delivery
-	out      []byte // unwritten part of messages
+	out      []byte // the part of c.messages that is not yet written
 	name     string // consumer tag
 }
 

@@ -252,8 +252,8 @@ func Delete(addr, prefix string, n int) error {
 	return nil
 }
 
-// perSource is how many connections Idle opens from one address: ports are
-// limited, and closed connections occupy theirs for a minute.
+// perSource is how many connections Idle opens from one source address. An address has a
+// limited number of ports, and a closed connection occupies its port for a minute.
 const perSource = 4000
 
 // Idle opens n idle connections from several 127.0.0.x addresses, and returns a function that

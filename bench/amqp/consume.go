@@ -76,7 +76,7 @@ var ack = appendMethod(nil, 1, basicAck, args{}.u64(0).u8(0))
 
 const ackTag = 11
 
-// turn reads and acknowledges up to c.most deliveries, and returns their number.
+// turn reads and acknowledges up to c.most deliveries, and returns how many it read.
 func (c *consumer) turn() (n int, err error) {
 	c.dry = false
 	for n < c.most {

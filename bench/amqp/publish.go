@@ -171,8 +171,8 @@ func (p *publisher) send() error {
 // time returns the slot for the send time of message n, counted from 0.
 func (p *publisher) time(n uint64) *int64 { return &p.times[n&uint64(len(p.times)-1)] }
 
-// confirm records the confirm of message tag, counted from 1. With multiple, it covers all
-// earlier messages too.
+// confirm records the confirm of the message with the given tag; tags start at 1. If the
+// argument multiple is true, the confirm covers all earlier messages too.
 func (p *publisher) confirm(tag uint64, multiple bool) error {
 	if tag <= p.done || tag > p.sent || !multiple && *p.time(tag - 1) == 0 {
 		return fmt.Errorf("unexpected confirm of message %d: %d of %d messages are confirmed", tag, p.done, p.sent)

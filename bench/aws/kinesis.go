@@ -100,7 +100,7 @@ func (s *Stream) Putter(worker, n int) func() error {
 // worker's number. After the last record it starts again at the first.
 func (s *Stream) Getter(worker, limit int) (func() (int, error), error) {
 	c := s.conns[worker]
-	defer c.Close() // a slow server would close it while the other workers get ready
+	defer c.Close() // a slow server would close the idle connection while the other workers get ready
 	answer, err := c.Call("GetShardIterator", fmt.Appendf(nil, `{"StreamName":%q,"ShardId":"shardId-%012d","ShardIteratorType":"TRIM_HORIZON"}`, s.name, worker))
 	start := firstString(answer, "ShardIterator")
 	next := start

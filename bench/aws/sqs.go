@@ -67,7 +67,7 @@ func (q *Queue) Delete() error {
 	return err
 }
 
-// Sent returns how many messages its clients have sent, or are sending.
+// Sent returns how many messages the queue's clients have sent, or are sending.
 func (q *Queue) Sent() int { return int(q.sent.Load()) }
 
 // begin starts the body of a request.

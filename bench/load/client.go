@@ -22,7 +22,8 @@ type Client struct {
 	Duration    time.Duration
 }
 
-// Run drives the load; see Produce.Run. Latency stays zero: the client batches.
+// Run drives the load; see Produce.Run. It does not measure latency, because the client library
+// batches the records.
 func (c Client) Run(ctx context.Context, onCount, onEnd func()) (Result, error) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addr), kgo.DefaultProduceTopic(c.Topic),
 		kgo.MaxBufferedRecords(200_000), kgo.ProducerBatchCompression(kgo.NoCompression()))

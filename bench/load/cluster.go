@@ -78,8 +78,8 @@ type Probe struct {
 
 const probeEvery = 10 * time.Millisecond
 
-// During probes while event runs and until each partition has answered after it. It returns
-// each partition's longest wait for an acknowledgement.
+// During runs the probe while the function event runs, and afterwards until every partition has
+// acknowledged another record. It returns each partition's longest wait for an acknowledgement.
 func (p Probe) During(ctx context.Context, event func() error) ([]time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, 6*time.Minute)
 	defer cancel()

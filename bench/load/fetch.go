@@ -13,8 +13,9 @@ import (
 )
 
 // Fetch is a load of Fetch requests, each for one partition, with one in flight per connection.
-// Connection i reads partition i modulo Partitions from offset 0, and starts again at the end.
-// With Once, it stops at the end, and the whole pass is measured.
+// Connection i reads partition i modulo Partitions from offset 0, and starts over when it
+// reaches the partition's end. If the field Once is set, it stops there instead, and the whole
+// pass is measured.
 type Fetch struct {
 	Addr        string
 	Security    Security

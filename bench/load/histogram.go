@@ -14,7 +14,8 @@ func NewHistogram() *hdr.Histogram { return hdr.New(1, int64(100*time.Second/tim
 func Record(h *hdr.Histogram, d time.Duration) {
 	us := max(d.Microseconds(), 1)
 	if h.RecordValue(us) != nil {
-		// Beyond the range: count it at the top rather than lose it.
+		// The latency is beyond the histogram's range. Record the highest value rather than
+		// lose the sample.
 		_ = h.RecordValue(h.HighestTrackableValue())
 	}
 }

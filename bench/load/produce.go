@@ -100,9 +100,10 @@ func (p Produce) Run(ctx context.Context, onCount, onEnd func()) (Result, error)
 // onceLimit is the time limit of a load with a fixed amount of work.
 const onceLimit = 5 * time.Minute
 
-// timed schedules onCount after warmup, and onEnd after a further duration. If all is set,
-// onCount runs immediately and onEnd runs in finish. Call finish when the work is done; it
-// returns the measured seconds.
+// timed schedules onCount after warmup, and onEnd after a further duration. If the argument all
+// is true, the whole run is measured: onCount runs immediately, and onEnd runs when the
+// returned function is called. Call that function when the work is done; it returns the
+// measured seconds.
 func timed(all bool, warmup, duration time.Duration, onCount, onEnd func()) (finish func() float64) {
 	if all {
 		onCount()
@@ -190,7 +191,8 @@ func (w *producer) send(c *conn, sent chan<- time.Time, slots chan<- struct{}) e
 	next := time.Now()
 	if w.load.Rate > 0 {
 		gap = time.Duration(float64(time.Second) / w.load.Rate)
-		// Spread the connections over one gap, so that they do not march in step.
+		// Stagger the connections' first requests over one send interval, so that they do not
+		// all send at the same moment.
 		next = next.Add(gap * time.Duration(w.id) / time.Duration(w.load.Connections))
 	}
 	for i := uint32(0); w.load.Requests == 0 || i < uint32(w.load.Requests); i++ {
@@ -264,7 +266,8 @@ func (w *producer) answer(c *conn, t time.Time) error {
 // request is a reusable frame, with slices of the parts that change between sends.
 type request struct{ frame, partition, batch []byte }
 
-// next returns the frame of request number i, which is scheduled for now.
+// next returns the frame of request number i. The argument now is the request's scheduled send
+// time.
 func (r *request) next(w *producer, i uint32, now time.Time) []byte {
 	binary.BigEndian.PutUint32(r.frame[8:], i)
 	if w.load.Spread {

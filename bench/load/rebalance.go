@@ -19,7 +19,7 @@ import (
 // second and is read whenever it has an owner. Members send heartbeats as the server tells
 // them, and acknowledge a new assignment at once.
 type Rebalance struct {
-	Addr, Topic string // the topic is empty, and names the group too
+	Addr, Topic string // the topic must hold no records; its name is also the group id
 	Partitions  int
 	Joins       int // number of measured joins
 }
@@ -40,8 +40,8 @@ type rebalancing struct {
 }
 
 // Run returns two results: the time from a member's first request to its assignment, and the
-// end-to-end latency of the records sent meanwhile. It fails if a partition has two owners, or
-// if a join moves more than one partition.
+// end-to-end latency of the records sent during the joins. It fails if a partition has two
+// owners, or if a join moves more than one partition.
 func (r Rebalance) Run(ctx context.Context, onCount, onEnd func()) (joins, records Result, err error) {
 	ctx, stop := context.WithTimeout(ctx, 2*time.Minute+time.Duration(r.Joins)*20*time.Second)
 	defer stop()
@@ -118,7 +118,8 @@ func (g *rebalancing) await(members int) {
 }
 
 // member runs one group member. The initial members (founders) stagger their heartbeats, like
-// processes that started at different times. The offsets are the same on every server.
+// processes that started at different times. The stagger is the same for every server under
+// test.
 func (g *rebalancing) member(c *conn, id int, founder bool) error {
 	// Kafka creates its offsets topic on the first FindCoordinator request.
 	if err := c.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: g.Topic}, 2, new(kmsg.FindCoordinatorResponse)); err != nil {
@@ -209,7 +210,8 @@ func (g *rebalancing) startRecords() {
 	})
 }
 
-// read follows a partition. Its records count as read only while it has an owner.
+// read consumes one partition. A record counts as read only while the partition is assigned to
+// a member.
 func (g *rebalancing) read(c *conn, p int32, due func(int32, int64) time.Time) error {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes = 5000, 1

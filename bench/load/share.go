@@ -23,8 +23,8 @@ type Share struct {
 	// record's scheduled send time until a consumer has it. Otherwise latency is the duration
 	// of a fetch.
 	Feed *Produce
-	// If Backlog is not 0, Warmup ends early after a tenth of Backlog records, and Duration
-	// after half of them, so that no partition runs empty.
+	// If Backlog is not 0, the warm-up ends early after Backlog/10 records, and the measured
+	// time after Backlog/2 records, so that no partition runs empty.
 	Warmup, Duration time.Duration
 	Backlog          int64
 }

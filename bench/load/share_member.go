@@ -13,7 +13,7 @@ import (
 )
 
 // shareMember is one consumer of a share group. It sends no heartbeats once the group has
-// formed: a load is shorter than a session.
+// formed, because a load is shorter than the session timeout.
 type shareMember struct {
 	*conn
 	beat kmsg.ShareGroupHeartbeatRequest
@@ -94,8 +94,8 @@ func (m *shareMember) heartbeat() error {
 	return nil
 }
 
-// fetch accepts the records of the previous call and acquires new ones. It returns their number
-// and their batches by partition, which are valid until the next call.
+// fetch accepts the records of the previous call and acquires new ones. It returns the number
+// of new records, and their batches by partition. The batches are valid until the next call.
 func (m *shareMember) fetch() (records int64, batches [][]byte, err error) {
 	var resp kmsg.ShareFetchResponse
 	if err := m.ask(&m.next, 2, &resp); err != nil || resp.ErrorCode != 0 {

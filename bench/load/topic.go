@@ -140,8 +140,8 @@ func (c *conn) endOffsets(topic string, first, n int32) ([]int64, error) {
 	return ends, nil
 }
 
-// DeleteTopic removes a topic, so that what one line wrote does not burden the
-// next.
+// DeleteTopic removes a topic, so that one workload's data does not slow down the next
+// workload.
 func DeleteTopic(addr, name string) error {
 	c, err := dial(addr)
 	if err != nil {

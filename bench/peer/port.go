@@ -10,8 +10,8 @@ import (
 // nextPort is the next port that freePort tries. If it is 0, the kernel chooses.
 var nextPort atomic.Int64
 
-// UsePortsFrom gives all servers that start from now on free ports from first up. With 0, the
-// kernel chooses the ports.
+// UsePortsFrom makes all servers that start after this call use free ports, counting up from
+// the given port. If that is 0, the kernel chooses the ports.
 func UsePortsFrom(first int) { nextPort.Store(int64(first)) }
 
 // freePort returns a loopback address that nothing listens on.

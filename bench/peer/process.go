@@ -160,7 +160,7 @@ func (s *Server) terminate() error {
 	}
 	select {
 	case <-s.exited:
-		err := s.signal(syscall.SIGKILL) // children that outlive a start script
+		err := s.signal(syscall.SIGKILL) // kills child processes that outlive a start script
 		s.stopHelpers()
 		return err
 	case <-time.After(20 * time.Second):
@@ -307,7 +307,7 @@ func (s *Server) DropCache() {
 	s.files(func(path string, _ *syscall.Stat_t) {
 		f, err := os.Open(path)
 		if err != nil {
-			return // deleted meanwhile
+			return // the file was deleted during the walk
 		}
 		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 		_ = f.Close()
@@ -318,9 +318,9 @@ func (s *Server) DropCache() {
 // server has written.
 func Settle() { unix.Sync() }
 
-// Rewritten waits until the files in the server's subfolder called name hold at least the given
-// number of bytes, and have not grown for two seconds. It fails if ctx ends first. It uses file
-// sizes, because the kernel allocates blocks later.
+// Rewritten waits until the files in the named subfolder of the server's folder hold at least
+// the given number of bytes, and have not grown for two seconds. It fails if ctx ends first. It
+// adds up file sizes rather than allocated blocks, because the kernel delays block allocation.
 func (s *Server) Rewritten(ctx context.Context, name string, least int64) error {
 	look := time.NewTicker(time.Second)
 	defer look.Stop()

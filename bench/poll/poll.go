@@ -88,8 +88,8 @@ func (s *Set) Close() error { return unix.Close(s.fd) }
 // called while another goroutine is in Wait.
 func (s *Set) Add(c Conn, number int) error { return s.watch(unix.EPOLL_CTL_ADD, c, number) }
 
-// Again has Wait return a connection once more, if there is still something to
-// read or room to write.
+// Again makes Wait report a connection once more, if there is still something to read or room
+// to write.
 func (s *Set) Again(c Conn, number int) error { return s.watch(unix.EPOLL_CTL_MOD, c, number) }
 
 func (s *Set) watch(how int, c Conn, number int) error {
@@ -123,16 +123,17 @@ func (s *Set) Wait(d time.Duration) ([]int, error) {
 	return s.ready, nil
 }
 
-// tick is the longest interval between Drive's calls to over. silence is how long Drive waits
-// for any connection to become ready.
+// tick is the longest interval between two of Drive's calls to over(). silence is how long
+// Drive waits for any connection to become ready.
 const (
 	tick    = 5 * time.Millisecond
 	silence = 60 * time.Second
 )
 
-// Drive calls turn once for each connection, and again whenever the connection is ready, until
-// over returns true. A turn must either drain the socket or return more. Drive closes the
-// connections. It fails if turn fails, or if no connection is ready for a minute.
+// Drive calls turn() once for each connection, and again whenever the connection is ready,
+// until over() returns true. Each call of turn() must either drain the socket or return more =
+// true. Drive closes the connections. It fails if turn() fails, or if no connection is ready
+// for a minute.
 func Drive(conns []Conn, turn func(number int) (more bool, err error), over func() bool) error {
 	defer func() {
 		for _, c := range conns {

@@ -33,8 +33,8 @@ func (f Figure) of() func(Sample) float64 {
 	}
 }
 
-// Goal is a target for the first column on a line: a bound on its figure divided by another
-// column's. Exactly one of the two bounds is set.
+// Goal is a target for one workload: a bound on the ratio of the first column's figure
+// (Polylog's) to another column's. Exactly one of the two bounds is set.
 type Goal struct {
 	Figure  Figure  `json:"figure"`
 	Over    string  `json:"over"` // the other column
@@ -42,10 +42,10 @@ type Goal struct {
 	AtMost  float64 `json:"at_most,omitempty"`
 }
 
-// AtLeast returns a goal with a lower bound on the ratio to the column over.
+// AtLeast returns a goal with a lower bound on the ratio to the named column.
 func AtLeast(f Figure, over string, v float64) Goal { return Goal{Figure: f, Over: over, AtLeast: v} }
 
-// AtMost returns a goal with an upper bound on the ratio to the column over.
+// AtMost returns a goal with an upper bound on the ratio to the named column.
 func AtMost(f Figure, over string, v float64) Goal { return Goal{Figure: f, Over: over, AtMost: v} }
 
 // Aim sets the goals of a line, whether or not it will be run.

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// columns returns all columns in the order in which they came.
+// columns returns all columns in the order in which they were first added.
 func (r *Report) columns() (all []string) {
 	for i := range r.Lines {
 		for _, c := range r.Lines[i].Columns {

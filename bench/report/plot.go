@@ -11,7 +11,7 @@ import (
 // plot is a drawing of horizontal bars on a logarithmic scale, in groups.
 type plot struct {
 	name, title, unit string
-	reference         float64 // a line is drawn here, if above 0
+	reference         float64 // if positive, a reference line is drawn at this value
 	groups            []group
 }
 

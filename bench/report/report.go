@@ -108,7 +108,7 @@ type Server struct {
 	IdleCPU float64 `json:"idle_cpu_share,omitempty"`
 }
 
-// Line is a row: samples by column.
+// Line is one row of the report: the samples of one workload, by column.
 type Line struct {
 	Name    string              `json:"name"`
 	Limit   Limit               `json:"limit,omitempty"`

@@ -24,7 +24,8 @@ type Target struct {
 }
 
 // Load runs a workload once against one server. It creates the topics or queues that it needs,
-// calls count and end at the start and the end of the measured time, and deletes what it created.
+// calls count() when the measured time starts and end() when it ends, and deletes what it
+// created.
 type Load func(ctx context.Context, t Target, count, end func()) (load.Result, error)
 
 // Line is one workload, and one row of the report.
@@ -48,7 +49,7 @@ type Line struct {
 	Without []string
 }
 
-// cell is one line on one column.
+// cell is one workload (line) on one server (column) of the report.
 type cell struct {
 	Target
 	work    Load
@@ -120,8 +121,8 @@ func (r *run) line(ctx context.Context, l Line, expired func() bool) error {
 	return r.fatal(ctx)
 }
 
-// record adds a line's samples to the report. A peer that fails a line is a finding, which the
-// report lists. A line that Polylog fails makes the report partial.
+// record adds a line's samples to the report. If another server fails the line, the report only
+// notes the failure. If Polylog fails it, the report also becomes partial.
 func (r *run) record(l Line, cells []*cell) {
 	r.report.Aim(l.Name, l.Goals...)
 	for _, c := range cells {
@@ -180,7 +181,7 @@ func measure(ctx context.Context, work Load, t Target) (report.Sample, error) {
 		s.Result, err = work(ctx, t, count, end)
 		return err
 	})
-	if err != nil { // count or end may still run, so their results must not be read
+	if err != nil { // count() or end() may still be running, so their results must not be read
 		return report.Sample{}, err
 	}
 	s.CPUSeconds, s.ClientSeconds = (after.CPU - before.CPU).Seconds(), own.Seconds()

@@ -82,7 +82,7 @@ type run struct {
 	targets []Target
 	report  *report.Report
 	warmed  map[*peer.Server]bool // servers that have had their first, longer warm-up
-	// measure and now are replaced by tests.
+	// Tests replace these two functions.
 	measure func(context.Context, Load, Target) (report.Sample, error)
 	now     func() time.Time
 }
@@ -158,7 +158,8 @@ func (p Peer) startBelow(dir string) (*peer.Server, error) {
 	return p.Start(folder)
 }
 
-// polylog returns a Polylog binary as a column.
+// polylog returns a Peer that starts the given Polylog binary and appears under the given
+// column name.
 func (c *Comparison) polylog(column, program string) Peer {
 	return Peer{[]string{column}, func(dir string) (*peer.Server, error) {
 		if c.Start != nil {

@@ -6,7 +6,8 @@ import "context"
 // without a goroutine for each. The functions here block until that callback is called. They
 // must not be used on a shard's loop, or inside another callback.
 
-// Await calls start, which must call done exactly once, and returns done's error.
+// Await calls start(done), waits for done to be called, and returns the error passed to it.
+// done must be called exactly once.
 func Await(start func(done func(error))) error {
 	answered := make(chan error, 1)
 	start(func(err error) { answered <- err })

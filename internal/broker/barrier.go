@@ -12,7 +12,8 @@ var (
 	// ErrNotLeader if nothing happened, and with ErrUnknownFate otherwise. AMQP: 320, Redis:
 	// CLUSTERDOWN, HTTP: 503.
 	ErrUnavailable = shard.ErrUnavailable
-	// ErrAbandoned means that the client left while its request waited; nothing happened.
+	// ErrAbandoned means that the client disconnected while its request waited; the request had
+	// no effect.
 	ErrAbandoned = errors.New("the client disconnected while this node was out of contact with its cluster")
 )
 
@@ -42,7 +43,7 @@ func (b *Broker) Lookup(find func() bool) (found bool, err error) {
 // AdmitRequest is called before a client's request is executed. It returns nil at once unless
 // Metadata.Delayed reports a recent gap in this node's contact with the cluster. After such a
 // gap the request may have waited in its socket for a long time, and the client may have
-// continued at another node, so AdmitRequest returns ErrAbandoned if gone reports that the
+// continued at another node, so AdmitRequest returns ErrAbandoned if gone() reports that the
 // client no longer waits. A node that is OutOfContact first waits for current definitions.
 // Other errors: ErrUnavailable, ErrClosed. It blocks like Lookup.
 func (b *Broker) AdmitRequest(gone func() bool) (err error) {
@@ -60,8 +61,8 @@ func (b *Broker) AdmitRequest(gone func() bool) (err error) {
 
 // AdmitChange is called before proposing a client's command that would undo later commands if
 // it were applied late. It waits for the shard's read barrier, so that the command goes only to
-// a leader that has just answered. If the barrier is slow and gone then reports that the client
-// no longer waits, AdmitChange returns ErrAbandoned. Other errors: ErrUnavailable, ErrClosed.
+// a leader that has just answered. If the barrier was slow, AdmitChange calls gone(), and
+// returns ErrAbandoned if the client no longer waits. Other errors: ErrUnavailable, ErrClosed.
 // It blocks like Lookup.
 func (b *Broker) AdmitChange(id record.ShardID, gone func() bool) (err error) {
 	if !b.Replicated(id) {

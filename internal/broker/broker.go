@@ -164,7 +164,7 @@ func (b *Broker) Nodes() []Node {
 		for _, a := range m.Addresses {
 			n.Addresses[a.Protocol] = a.Address
 		}
-		if m.ID == b.opts.Node && len(b.opts.Nodes) == 1 { // without an address, the one that the client connected to is used
+		if m.ID == b.opts.Node && len(b.opts.Nodes) == 1 { // if none is configured, the address that the client connected to is used
 			n.Addresses = b.opts.Nodes[0].Addresses
 		}
 		seen.nodes = append(seen.nodes, n)
@@ -198,7 +198,7 @@ func (b *Broker) CoordinatorNode(key string) (Node, error) {
 type Quorum struct {
 	Leader record.NodeID // 0 if none is known
 	Term   record.Term
-	// Applied is the last entry applied here.
+	// Applied is the index of the last entry that this node has applied.
 	Applied          record.Index
 	Voters, Learners []record.NodeID
 }

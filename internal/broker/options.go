@@ -30,9 +30,9 @@ type Options struct {
 	// Joins lists the cluster's data shards for a joining node, whose store has an identity but
 	// no data yet: the other nodes will send the data.
 	Joins []record.ShardID
-	// Store is open, and stays open until after Close.
+	// Store must be open, and must stay open until after Close.
 	Store *store.Store
-	// Host has no groups yet and runs after Open.
+	// Host must have no Raft groups yet. The caller starts it after Open.
 	Host *replica.Host
 	// Clock is the time that sessions and long polls are measured by. Default:
 	// the system's.
@@ -79,8 +79,8 @@ type Node struct {
 	ID record.NodeID
 	// Rack is its failure domain, "" if none.
 	Rack string
-	// Addresses maps a protocol's name (kafka, kafka+tls, ...) to host:port;
-	// none or "": the address that a client connected to.
+	// Addresses maps a protocol's name (kafka, kafka+tls, ...) to host:port. A missing entry or
+	// "" stands for the address that the client connected to.
 	Addresses map[string]string
 }
 

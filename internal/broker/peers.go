@@ -23,8 +23,9 @@ func (b *Broker) Connect(l Links, incarnation uint64) {
 // EndIncarnation for it.
 const IncarnationTimeout = metadata.IncarnationTimeout
 
-// WhileController calls run whenever this node begins to lead the metadata group, with a
-// context that ends when it stops leading. It returns when ctx is done and run has returned.
+// WhileController calls run() whenever this node becomes the metadata group's leader, with a
+// context that ends when the node stops leading. It returns when ctx is done and run() has
+// returned.
 func (b *Broker) WhileController(ctx context.Context, run func(context.Context)) {
 	await := func(leads bool) {
 		for changed := b.controller.Watch(); ctx.Err() == nil && (b.Metadata.Controller() == b.NodeID()) != leads; changed = b.controller.Watch() {
@@ -52,7 +53,7 @@ func (b *Broker) Linked(node record.NodeID, session uint64) { b.node.Linked(node
 func (b *Broker) Received(from record.NodeID, body []byte) error { return b.node.Received(from, body) }
 
 // HandOver transfers the leadership of a group that this node leads, without consumers
-// noticing; to and done are as for replica.Group.HandOver.
+// noticing. The arguments "to" and "done" are as for replica.Group.HandOver.
 func (b *Broker) HandOver(id record.ShardID, to record.NodeID, done func(error)) {
 	b.node.HandOver(id, to, done)
 }

@@ -134,8 +134,8 @@ func (b *Broker) EndExclusive(s *queues.Session, done func()) {
 	b.Metadata.EndExclusive(s.Number(), done)
 }
 
-// Queue returns the queue, or the topic of one partition, of this name in a
-// tenant, nil if there is none. It takes no lock.
+// Queue returns a tenant's queue or single-partition topic by name, or nil if there is none. It
+// takes no lock.
 func (b *Broker) Queue(tenant, name string) *queues.Queue {
 	t := b.node.Topics.ByName(tenant, name)
 	if t == nil || len(t.Partitions) > 1 {
@@ -173,7 +173,8 @@ func (b *Broker) ListQueues(tenant string) iter.Seq[*queues.Queue] {
 // Bind adds a binding; an existing one is not an error. Source and destination must exist:
 // ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which). ErrReserved for the
 // default exchange, ErrInvalidArgument for a binding that the exchange's type does not accept.
-// Only its own session may bind an exclusive queue: ErrLocked. by may be nil.
+// An exclusive queue may be bound only by the session that owns it: ErrLocked. The caller's
+// session may be nil.
 func (b *Broker) Bind(x *metadata.Binding, by *queues.Session, done func(err error)) {
 	b.Metadata.Bind(x, by.Number(), done)
 }

@@ -23,7 +23,7 @@ func (b *Broker) DeleteTenant(name string, done func(error)) {
 	}))
 }
 
-// then returns a callback that passes an error to fail, and otherwise calls next.
+// then returns a callback that calls fail(err) if it receives an error, and next() otherwise.
 func then(fail func(error), next func()) func(error) {
 	return func(err error) {
 		if err != nil {

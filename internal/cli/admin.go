@@ -35,13 +35,13 @@ type adminClient struct {
 	user     string // name:password, "" for none
 	tenant   string
 	limit    time.Duration
-	timeout  *pflag.Flag // the flag that sets limit
+	timeout  *pflag.Flag // the --timeout flag, which sets c.limit
 	secured  secured
 	progress progress
 	existed  bool // the object that the last request declared already existed
 	keep     bool // keep the connection open for further requests
 	carrier  sync.Once
-	client   http.Client // initialised once, under carrier
+	client   http.Client // initialised on first use, through c.carrier
 }
 
 // adminFlags adds the flags of commands that call the HTTP API.
@@ -52,7 +52,7 @@ func (a *App) adminFlags(cmd *cobra.Command, c *adminClient) *cobra.Command {
 	f.DurationVar(&c.limit, "timeout", cmp.Or(a.httpTimeout, 10*time.Second), "how long to wait for the server; if not given, changes have no time limit")
 	c.timeout, c.progress = f.Lookup("timeout"), a.newProgress()
 	a.tlsFlags(cmd, &c.secured)
-	f.Lookup("user").DefValue = "" // --help must not show the variable's password
+	f.Lookup("user").DefValue = "" // --help must not show a password from the environment
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if a.applyProfile(cmd) != nil {
 			return nil, cobra.ShellCompDirectiveError

@@ -61,7 +61,7 @@ func (a *App) Run(ctx context.Context, args []string) int {
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
-	strictVerbs(root) // after SetOut: these commands capture the writer
+	strictVerbs(root) // must follow SetOut: cobra's built-in commands capture the writer
 	began := watchBegin(root)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
@@ -115,8 +115,8 @@ func (a *App) root() *cobra.Command {
 	return root
 }
 
-// watchBegin returns a flag that is set when a command's RunE starts. Earlier errors are usage
-// errors.
+// watchBegin returns a pointer to a boolean that becomes true when a command's RunE starts.
+// Errors before that point are usage errors.
 func watchBegin(root *cobra.Command) *bool {
 	began := new(bool)
 	var watch func(*cobra.Command)

@@ -115,7 +115,7 @@ func (a *App) clusterFinishUpgrade() *cobra.Command {
 	return a.adminFlags(cmd, &c)
 }
 
-// healthMeanings explains the kinds of health for which the server gives no reason.
+// healthMeanings explains the cluster health states for which the server sends no reason.
 var healthMeanings = map[string]string{
 	"alone": "there is one node; 'polylog cluster invite' lets another one join",
 	"ok":    "any one node can be lost",

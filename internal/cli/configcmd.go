@@ -39,8 +39,8 @@ type valueLine struct {
 	Origin string `json:"origin" yaml:"origin"`
 }
 
-// changedSettings adds to values the changes that 'config set' has made in the server at
-// --http, if that server is running.
+// changedSettings extends the given values with the settings that 'config set' has changed in
+// the server at --http, if that server is running.
 func (a *App) changedSettings(cmd *cobra.Command, c *adminClient, values []config.Value) ([]config.Value, error) {
 	named := cmd.Flags().Changed("http")
 	if !named && !c.timeout.Changed {

@@ -146,8 +146,8 @@ func (a *App) consume(ctx context.Context, c *kafkaclient.Client, topic string, 
 }
 
 // within checks explicit offsets against each partition's range. A start beyond the end is
-// moved to the end, and a start that was deleted is an error. With exit, the read stops at the
-// current end at the latest.
+// moved to the end, and a start that was deleted is an error. With --exit, the read does not go
+// past the partition's current end.
 func within(ctx context.Context, c *kafkaclient.Client, r *kafkaclient.Reading, at span, exit bool) error {
 	if at.from.kind != '=' && (!exit || at.to.kind == 'e') {
 		return nil

@@ -14,8 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 )
 
-// dumpRegistry lists the schema registry in a checkpoint folder. It reads a copy in memory,
-// because opening a checkpoint writes to it.
+// dumpRegistry lists the schema registry in a checkpoint folder. It reads an in-memory copy,
+// because opening a checkpoint writes to the folder.
 func dumpRegistry(fs vfs.FS, dir string, w io.Writer) error {
 	const name = "checkpoint"
 	if _, err := fs.Stat(dir); err != nil {

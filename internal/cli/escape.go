@@ -38,7 +38,8 @@ func (w *escapingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// escape replaces invalid UTF-8, and all control characters that are not in keep.
+// escape replaces invalid UTF-8 and control characters with escape sequences, except for the
+// characters in the parameter keep.
 func escape(text, keep string) string {
 	var b strings.Builder
 	for text != "" {

@@ -45,7 +45,7 @@ type groupDetail struct {
 	// Epoch is the generation of a classic group.
 	Epoch     int32          `json:"epoch" yaml:"epoch"`
 	Rebalance *rebalanceLine `json:"lastRebalance,omitempty" yaml:"lastRebalance,omitempty"`
-	// Settings omits defaults.
+	// Settings holds only the settings that do not have their default value.
 	Settings map[string]string `json:"settings,omitempty" yaml:"settings,omitempty"`
 	// Pending counts a Redis group's pending entries.
 	Pending int64 `json:"pending,omitempty" yaml:"pending,omitempty"`
@@ -146,7 +146,7 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 	return d, d.measure(ctx, c, merge(commits, g.Members))
 }
 
-// read holds a group's committed offsets and assigned members for one topic, by partition.
+// A read holds a group's committed offsets and assigned members for one topic, by partition.
 type read struct {
 	topic     string
 	committed map[int32]int64

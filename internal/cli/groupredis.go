@@ -60,7 +60,8 @@ func (r *redisGroups) list(ctx context.Context) (all []apitypes.Group, err error
 	return slices.DeleteFunc(all, func(g apitypes.Group) bool { return g.Stream == "" || r.stream != "" && g.Stream != r.stream }), err
 }
 
-// find returns the only Redis group with a name. If there is none, it returns notFound.
+// find returns the Redis group with the given name, which must be unique across streams. If
+// there is no such group, it returns the error notFound.
 func (r *redisGroups) find(ctx context.Context, name string, notFound error) (*groupDetail, error) {
 	all, _ := r.list(ctx) // a user who may not use the API gets the Kafka error
 	all = slices.DeleteFunc(all, func(g apitypes.Group) bool { return g.Name != name })
@@ -155,7 +156,7 @@ func (a *App) deleteRedisGroups(ctx context.Context, r *redisGroups, names []str
 	})
 }
 
-// reportOn prints a line about a success, unless err is not nil.
+// reportOn prints a success message if err is nil, and otherwise returns err.
 func (a *App) reportOn(err error, format string, args ...any) error {
 	if err == nil {
 		_, err = fmt.Fprintf(a.Out, format, args...)

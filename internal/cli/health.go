@@ -40,7 +40,8 @@ func (a *App) healthCommand() *cobra.Command {
 	return a.formatFlag(a.adminFlags(cmd, &c))
 }
 
-// reportHealth prints the checks that a query asks for, and returns failure if they fail.
+// reportHealth prints the health checks that the query selects. If they fail, it returns the
+// error that the caller has passed.
 func (a *App) reportHealth(ctx context.Context, c *adminClient, query url.Values, failure error) error {
 	var h apitypes.Health
 	if err := c.ask(ctx, "GET", "/v1/health?"+query.Encode(), nil, &h); err != nil {

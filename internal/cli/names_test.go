@@ -119,8 +119,8 @@ func TestImportOfAnyLength(t *testing.T) {
 	}
 }
 
-// Without --timeout a change waits as long as the server is alive. A query always has a time
-// limit.
+// Without --timeout, a command that changes something waits as long as the server is alive. A
+// read-only command always has a time limit.
 func TestChangesAreWaitedFor(t *testing.T) {
 	for _, c := range []struct {
 		name string

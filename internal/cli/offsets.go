@@ -19,7 +19,7 @@ type place struct {
 	n    int64
 }
 
-// span is a range of offsets. It is unbounded if to is nil.
+// span is a range of offsets. It has no upper bound if span.to is nil.
 type span struct {
 	from place
 	to   *place

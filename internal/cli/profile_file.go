@@ -44,7 +44,7 @@ func (a *App) loadProfiles() (*profileFile, error) {
 		file.path = filepath.Join(home, ".config", "polylog", "profiles.yaml")
 	}
 	info, err := os.Stat(file.path)
-	if err != nil { // also an inaccessible home folder, which services and containers often have
+	if err != nil { // includes an inaccessible home folder, common for services and containers
 		return file, nil //nolint:nilerr // there are no profiles
 	}
 	if info.Mode().Perm()&0o077 != 0 {
@@ -139,7 +139,7 @@ func (a *App) applyProfile(cmd *cobra.Command) error {
 		return err
 	}
 	given := func(key string) bool { return flags.Changed(key) || a.env(profileSettings[key], "") != "" }
-	hasAddress := p["brokers"] == "" && p["http"] == "" // such a profile is for the default addresses
+	hasAddress := p["brokers"] == "" && p["http"] == "" // a profile without addresses applies to the default addresses
 	for _, key := range []string{"brokers", "http"} {
 		f := flags.Lookup(key)
 		if f == nil {

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// echoLogin starts an API whose only user is named after the server and the request's login.
+// echoLogin starts a fake HTTP API that lists one user, whose name contains the server's name
+// and the request's credentials.
 func echoLogin(t *testing.T, server string) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -44,7 +45,7 @@ func TestProfiles(t *testing.T) {
 	expect("POLYLOG_USER=env:1", "user list", 0, "prod(env:1)")
 	expect("POLYLOG_USER=env:1", "user list --user flag:2", 0, "prod(flag:2)")
 	expect("", "user list --http "+prod, 0, "prod(ops:typed)")
-	expect("POLYLOG_HTTP="+stage, "user list", 0, "stage(:)") // the password stays with its server
+	expect("POLYLOG_HTTP="+stage, "user list", 0, "stage(:)") // a profile's password is not sent to another server
 	expect("", "user list --profile prod --http "+stage, 0, "stage(ops:typed)")
 	expect("", "user list --profile nope", exitNotFound, "there is no profile nope")
 	expect("", "quota list --profile stage --tls-ca missing.pem", exitUsage, "--tls-ca")

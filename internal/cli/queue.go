@@ -61,7 +61,7 @@ func (q *queueArguments) declaration() (n apitypes.NewQueue, err error) {
 	if n.Tags, err = parseAssignments(q.tags); err != nil {
 		return n, err
 	}
-	if q.kind == apitypes.TypeSQS || q.kind == apitypes.TypeFIFO { // these two flags make its redrive policy
+	if q.kind == apitypes.TypeSQS || q.kind == apitypes.TypeFIFO { // the dead-letter queue and delivery limit form an SQS redrive policy
 		if q.deadLetterQueue != "" {
 			n.Settings["dead-letter-target"] = q.deadLetterQueue
 		}

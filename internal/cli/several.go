@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// several calls act once for each distinct name, but only after check has passed for all of
-// them: a typo in the last name must be found before the first object is deleted. If act still
-// fails, because something changed or a server went down, several stops and the error lists the
-// remaining names.
+// several calls the function act once for each distinct name, but only after the function check
+// has accepted all names: a typo in the last name must be found before the first object is
+// deleted. If an action still fails, because something changed or a server went down, no
+// further action runs and the error lists the remaining names.
 func several(names []string, check, act func(name string) error) error {
 	names = distinct(names)
 	for _, name := range names {

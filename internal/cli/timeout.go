@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// requestContext returns a request's context and its cancel function. Queries are limited
-// by --timeout, and so are changes if the flag was given. Otherwise a change is waited for
-// as long as the server is alive, since it would continue there anyway: deleting a vhost
-// with thousands of queues takes a while. Progress is shown on a terminal.
+// requestContext returns a request's context and its cancel function. Read-only requests are
+// limited by --timeout, and so are modifying requests if the flag was given. Otherwise the
+// client waits for a modifying request as long as the server is alive, since the server would
+// complete it anyway: deleting a vhost with thousands of queues takes a while. Progress is
+// shown on a terminal.
 func (c *adminClient) requestContext(ctx context.Context, question bool) (context.Context, context.CancelFunc) {
 	if question || c.timeout.Changed {
 		return context.WithTimeout(ctx, c.limit)

@@ -7,7 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
-// longWait is how long a request or an answer waits for the memory budget before health warns.
+// longWait is how long a request or a response may wait for the memory budget before the health
+// check warns.
 const longWait = 5 * time.Second
 
 func checkMemoryAndBudget(s Node) (status, message string) {

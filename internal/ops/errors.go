@@ -14,8 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// ErrorKind classifies the errors of all operations, so that front ends need no tables of
-// their own.
+// ErrorKind classifies the errors of all operations, so that the API and the console need not
+// classify errors themselves.
 type ErrorKind int
 
 // The kinds of errors.

@@ -17,7 +17,8 @@ import (
 
 // This file holds the operations on the consumers and pending entries of Redis groups.
 
-// errNeedsStream refuses such an operation on another kind of group.
+// errNeedsStream is returned when an operation for Redis groups is requested on another kind of
+// group.
 var errNeedsStream = Errorf(Invalid, "only Redis groups have this operation: name the group's stream")
 
 // PendingEntries returns up to limit pending entries of a Redis group, starting at the id from,

@@ -141,9 +141,9 @@ func (o *Operator) setShareOffsets(ctx context.Context, name string, moves []pla
 	return nil
 }
 
-// positionRedisGroup moves a Redis group as XGROUP SETID does, or creates it there. The group's
-// id is set just below the id of the first entry at or after the new offset, or to the end of the
-// stream if there is no such entry.
+// positionRedisGroup moves a Redis group to a new offset as XGROUP SETID does, or creates the
+// group at that offset. The group's last delivered id is set just below the id of the first
+// entry at or after the offset, or to the end of the stream if there is no such entry.
 func (o *Operator) positionRedisGroup(ctx context.Context, name string, m *plannedMove, exists bool) error {
 	c := &redisstream.Create{In: redisstream.In{Partition: m.log.ID(), Group: name}, Exists: exists, End: true, At: redisstream.Position{Read: -1}}
 	err := scanEntries(ctx, m.log, record.Offset(m.To), func(id record.EntryID, r *record.Record) bool {

@@ -44,7 +44,8 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 	}
 	spread := rand.Uint32() //nolint:gosec // only balances load
 	if idempotencyKey != "" {
-		// A deduplication key is valid per partition, so a retry must choose the same one.
+		// A deduplication key is valid only within one partition, so a retry must choose the
+		// same partition.
 		key := o.deduplicationKey(idempotencyKey, 0)
 		spread = binary.BigEndian.Uint32(key[:])
 	}
@@ -72,8 +73,9 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 	return ingestResult(name, batches, len(records))
 }
 
-// deduplicationKey returns the key of the batch that starts with the request's record number
-// first. Users cannot suppress each other's writes, because the user's name is a part of it.
+// deduplicationKey returns the key of one batch of a request. The parameter first is the index
+// of the batch's first record in the request. The key includes the user's name, so users cannot
+// suppress each other's writes.
 func (o *Operator) deduplicationKey(idempotencyKey string, first int) [16]byte {
 	sum := sha256.Sum256(fmt.Appendf(nil, "http %q %q %d", o.Who.Name, idempotencyKey, first))
 	return [16]byte(sum[:16])
@@ -95,7 +97,7 @@ func (c requestClient) Gone() bool {
 // ingestBatch holds records of one request that go to one partition together.
 type ingestBatch struct {
 	partition *shard.Partition
-	indexes   []int // of the records in the request
+	indexes   []int // positions of the batch's records in the request
 	size      int   // an upper bound of the encoded size, in bytes
 	publish   queues.Publish
 }
@@ -107,8 +109,9 @@ const (
 	headerOverhead = 10
 )
 
-// packRecords groups records into batches that fit their partitions' size limits, and passes each
-// through the write check. spread chooses the partition of records without a key.
+// packRecords groups records into batches that fit their partitions' size limits, and passes
+// each batch through the write check. The parameter spread selects the partition for records
+// without a key.
 func packRecords(t *shard.Topic, records []IngestRecord, spread uint32) ([]*ingestBatch, error) {
 	var batches []*ingestBatch
 	open := map[int32]*ingestBatch{}
@@ -124,7 +127,7 @@ func packRecords(t *shard.Topic, records []IngestRecord, spread uint32) ([]*inge
 			number = int32(keyHash(r.Key) % uint32(count))
 		}
 		if r.Partition == nil && t.Resting(number) {
-			number = 0 // always has an open Kinesis shard
+			number = 0 // partition 0 always has an open Kinesis shard
 		}
 		size := recordOverhead + len(r.Key) + len(r.Value)
 		for name, value := range r.Headers.All() {

@@ -49,8 +49,8 @@ func (j *Job) copyMessages(ctx context.Context) error {
 	return nil
 }
 
-// selectBatch returns up to limit selected records from offset from on, and the offset at which to
-// continue.
+// selectBatch returns up to limit records that the job selects, starting at the given offset.
+// It also returns the offset at which to continue.
 func (j *Job) selectBatch(ctx context.Context, from record.Offset, limit int) (batch []record.Record, next record.Offset, err error) {
 	s, end, size := &j.spec, j.end, 0
 	if n := len(s.Offsets); n > 0 {

@@ -40,8 +40,9 @@ func (j *Job) drain(ctx context.Context) error {
 	}
 }
 
-// setDrain drains the offsets less than below. The destination stays set after the drain is
-// switched off, for the messages in transit.
+// setDrain tells the queue's shard to move the messages whose offsets are less than the given
+// offset. The destination stays set after the drain is switched off, because messages in
+// transit still need it.
 func (j *Job) setDrain(ctx context.Context, below record.Offset) error {
 	return alterSettings(ctx, j.node.Broker(), j.from, func(s *queues.QueueSettings) error {
 		s.Drain = queues.Drain{Below: below, To: j.to.Name(), Rate: int32(j.spec.Rate)}

@@ -326,7 +326,7 @@ func (j *Job) describe(ctx context.Context) apitypes.Job {
 	case j.state == apitypes.JobDone:
 		d.Total = j.done
 	case j.finished.IsZero() && j.state != apitypes.JobPaused:
-		d.State = apitypes.JobRunning // until the batch in flight is complete
+		d.State = apitypes.JobRunning // the job counts as running until the batch in flight is complete
 	}
 	return d
 }

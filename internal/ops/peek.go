@@ -15,12 +15,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// maxPeekBytes ends a peek, in bytes of values.
+// maxPeekBytes is the total size of message values, in bytes, at which a peek stops.
 const maxPeekBytes = 64 << 20
 
-// PeekQueue returns up to limit of the oldest messages that a queue's consumers hold or can get,
-// or the oldest records of a stream. It reads the log, and changes nothing. It returns fewer
-// messages if memory is short.
+// PeekQueue returns up to limit of a queue's oldest messages that are in flight or can still be
+// delivered, or the oldest records of a stream. It reads the log, and changes nothing. It
+// returns fewer messages if memory is short.
 func (o *Operator) PeekQueue(ctx context.Context, name string, limit int) ([]apitypes.Message, error) {
 	q, err := o.queue(access.Consume, name)
 	if err != nil {

@@ -19,7 +19,8 @@ type Protocol struct {
 // Clients gives access to one protocol's connections at this node. It is safe for concurrent use.
 type Clients interface {
 	// Connections returns the open connections. It may omit connections that have not reported
-	// their state by the time ctx ends. The caller fills in Protocol and Node, and an empty State.
+	// their state by the time ctx ends. The caller fills in the fields Protocol and Node, and
+	// also State if it is empty.
 	Connections(ctx context.Context) []apitypes.Connection
 	// CountConnections returns the number of open connections. Unlike Connections, it does not
 	// wait for connections to report their state.

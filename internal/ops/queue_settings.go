@@ -210,7 +210,8 @@ func formatLimit(n, least int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// parseLimit parses a number that is not negative. The empty text gives none.
+// parseLimit parses a number that is not negative. For an empty text it stores the value of the
+// parameter none.
 func parseLimit[N int32 | int64](text string, none N, into *N) bool {
 	if *into = none; text == "" {
 		return true
@@ -220,7 +221,8 @@ func parseLimit[N int32 | int64](text string, none N, into *N) bool {
 	return err == nil && n >= 0 && int64(*into) == n
 }
 
-// parseMillis parses a duration, or a number of seconds, into ms. The empty text gives none.
+// parseMillis parses a duration, or a number of seconds, into ms. For an empty text it stores
+// the value of the parameter none.
 func parseMillis(text string, none int64, into *int64) bool {
 	if *into = none; text == "" {
 		return true

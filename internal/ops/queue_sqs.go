@@ -79,8 +79,9 @@ func describeSQSSettings(d *sqs.Definition) (all []apitypes.QueueSetting) {
 	return all
 }
 
-// splitSettings separates the settings that are SQS attributes from the rest. d and bySQS are the
-// queue's sqs.DefinitionOf, and own holds its current settings.
+// splitSettings separates the settings that are SQS attributes from the rest. The parameters d
+// and bySQS are the results of sqs.DefinitionOf for the queue, and the parameter own holds the
+// queue's current settings.
 func (o *Operator) splitSettings(
 	settings map[string]string, d *sqs.Definition, bySQS bool, own *queues.QueueSettings,
 ) (attributes, rest map[string]string, err error) {
@@ -164,7 +165,7 @@ func (o *Operator) declareSQS(name string, n *apitypes.NewQueue) (q *queues.Queu
 	return q, created, nil
 }
 
-// fromSQS gives a kind to a refusal of package sqs.
+// fromSQS converts an error of package sqs to an error with an ErrorKind.
 func fromSQS(err error) error {
 	switch refusal, ok := errors.AsType[*aws.Error](err); {
 	case !ok || refusal.Receiver:

@@ -51,7 +51,7 @@ func QueueType(q *queues.Queue) string {
 	return apitypes.TypeSQS
 }
 
-// summarizeQueue describes a queue as a list does.
+// summarizeQueue returns the short description of a queue that is used in lists of queues.
 func (o *Operator) summarizeQueue(q *queues.Queue) apitypes.Queue {
 	s, p, rates := q.Stats(), q.Partition(), o.node.Sampler().Rates(q)
 	out := apitypes.Queue{

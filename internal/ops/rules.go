@@ -52,8 +52,9 @@ func (o *Operator) RemoveRules(ctx context.Context, list []apitypes.Rule) error 
 	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.DeleteRules(rules, done) })
 }
 
-// ReplaceRule adds next and then deletes old, so that a denial has no gap. If the deletion fails,
-// both ACLs are in effect and the call can be repeated.
+// ReplaceRule adds the new ACL before it deletes the old one, so that replacing a deny rule
+// never allows access in between. If the deletion fails, both ACLs are in effect and the call
+// can be repeated.
 func (o *Operator) ReplaceRule(ctx context.Context, old, next apitypes.Rule) error {
 	rules, err := readRules([]apitypes.Rule{old, next})
 	if err != nil {

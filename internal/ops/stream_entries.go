@@ -17,7 +17,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// entryPageBytes is the size of fields after which StreamEntries stops, and the size of one read.
+// entryPageBytes is the total size of entry fields, in bytes, after which StreamEntries stops.
+// It is also the size of one read from the log.
 const entryPageBytes = 1 << 20
 
 // StreamEntries returns up to limit entries of a stream, starting at the id from, which may be "".

@@ -165,7 +165,7 @@ func (o *Operator) withKinesis(ctx context.Context, a access.Action, name string
 	return fromKinesis(change(kinesis.NewAdmin(ctx, o.broker, t)))
 }
 
-// fromKinesis gives an error of package kinesis its kind.
+// fromKinesis converts an error of package kinesis to an error with an ErrorKind.
 func fromKinesis(err error) error {
 	refusal, ok := errors.AsType[*aws.Error](err)
 	switch {

@@ -161,8 +161,8 @@ func awaitTopicResult(ctx context.Context, start func(done func([]metadata.Topic
 // refreshTimeout bounds how long a read waits for the leaders of the shards.
 const refreshTimeout = 2 * time.Second
 
-// refreshShards is syncShards for operations that only read. If a shard has no leader, they show
-// this node's replica as it is.
+// refreshShards is like syncShards, but ignores failure, for operations that only read. If a
+// shard has no leader, such an operation shows this node's possibly stale replica.
 func (o *Operator) refreshShards(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()

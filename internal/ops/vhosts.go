@@ -33,7 +33,7 @@ func (o *Operator) PutVhost(ctx context.Context, t apitypes.Tenant) (created boo
 	if err := o.RequireAdministrator(); err != nil {
 		return false, err
 	}
-	if t.Name == "" { // the broker would take it for the default vhost
+	if t.Name == "" { // the broker would treat "" as the default vhost
 		return false, Errorf(Invalid, "a vhost needs a name")
 	}
 	info := metadata.TenantInfo{Description: t.Description, Tags: t.Tags, QueueType: t.QueueType}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// build makes a batch of the given values, dated from 1000 on.
+// build returns a batch of the given values, with timestamps that start at 1000.
 func build(tb testing.TB, h Header, values ...string) []byte {
 	tb.Helper()
 	var b Builder

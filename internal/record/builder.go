@@ -12,11 +12,11 @@ import (
 // safe for concurrent use.
 type Builder struct {
 	header Header
-	// batch is room for the header, then the records.
+	// batch holds space for the header, followed by the records.
 	batch   []byte
 	started bool
-	// sum is the checksum of the records up to summed, computed incrementally while they
-	// are in the CPU cache.
+	// sum is the checksum of the records in b.batch[:b.summed], computed incrementally while
+	// they are in the CPU cache.
 	sum    uint32
 	summed int
 }

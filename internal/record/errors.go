@@ -11,7 +11,8 @@ var (
 	ErrCorrupt = errors.New("corrupt record batch")
 	// ErrUnsupportedMagic: a message format from before Kafka 0.11.
 	ErrUnsupportedMagic = errors.New("unsupported record format")
-	// ErrInvalid: intact, but it breaks a rule of the format or of producing.
+	// ErrInvalid means that the batch is intact, but breaks a rule of the format or a rule for
+	// batches from producers.
 	ErrInvalid = errors.New("invalid record batch")
 	// ErrTooLarge: larger than the limit it was checked against.
 	ErrTooLarge = errors.New("record batch too large")

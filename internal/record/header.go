@@ -178,8 +178,8 @@ func SetEpoch(batch []byte, e Epoch) {
 	binary.BigEndian.PutUint32(batch[posEpoch:posMagic], uint32(e))
 }
 
-// SetLogAppendTime dates every record of a valid batch to ts and recomputes
-// the checksum, which reads the whole batch.
+// SetLogAppendTime sets the timestamp of every record of a valid batch to ts. It recomputes the
+// checksum, which reads the whole batch.
 func SetLogAppendTime(batch []byte, ts int64) {
 	batch[posAttr+1] |= attrLogAppendTime
 	binary.BigEndian.PutUint64(batch[posMaxTime:], uint64(ts))

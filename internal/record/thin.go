@@ -11,8 +11,9 @@ import (
 type Thinning struct {
 	// Keep reports whether to keep a record, whose bytes are valid only during the call.
 	Keep func(*Record) bool
-	// Horizon, if not 0, is the time in ms from which tombstones may be removed (KIP-534). It
-	// is stored in a batch without a horizon if the batch keeps a tombstone or Always is set.
+	// Horizon, if not 0, is the time in ms from which tombstones may be removed (KIP-534). A
+	// batch that has no delete horizon yet gets this one if it keeps a tombstone or if t.Always
+	// is set.
 	Horizon int64
 	Always  bool
 

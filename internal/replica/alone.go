@@ -28,7 +28,8 @@ import (
 
 var errNotElected = errors.New("the only member was not elected")
 
-// sole is the state of the Raft bypass, valid while Group.node is nil.
+// The type sole is the state of a group while it bypasses Raft. It is valid while Group.node is
+// nil.
 type sole struct {
 	last    record.Index // last entry passed to the store
 	durable record.Index

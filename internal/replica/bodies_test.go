@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// Buffers of large entries are recycled (and overwritten in this test) only once nothing reads
-// them, including members that join meanwhile.
+// The buffer of a large entry is recycled (and overwritten in this test) only once nothing
+// reads it, not even replication to a member that has just joined.
 func TestMemoryOfEntriesIsUsedAgain(t *testing.T) {
 	c := newCluster(t, 71, 1, func(c *cluster) {
 		o := smallStore(c.clock)

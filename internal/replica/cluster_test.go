@@ -33,10 +33,11 @@ type cluster struct {
 	patience        time.Duration
 
 	newStore func() testStore
-	// histories is for Host.AllowHistories. restored is set once a majority has forgotten entries.
+	// c.histories is the value for Host.AllowHistories. c.restored is set once a majority has
+	// lost entries through a restore.
 	histories, restored bool
 
-	// The network.
+	// The simulated network.
 	delay func() time.Duration
 	drop  func(from, to record.NodeID, m Message) bool
 	cut   map[[2]record.NodeID]bool // one way
@@ -316,7 +317,8 @@ func (c *cluster) run(d time.Duration) {
 	}
 }
 
-// until runs the cluster until ok holds, and fails the test after c.patience of virtual time.
+// until runs the cluster until ok() returns true, and fails the test after c.patience of
+// virtual time.
 func (c *cluster) until(what string, ok func() bool) {
 	c.t.Helper()
 	end := c.clock.Mono() + c.patience
@@ -359,7 +361,7 @@ func (c *cluster) others(n *node) (out []*node) {
 	return out
 }
 
-// isolate cuts a node off, both ways; heal joins everything again.
+// isolate cuts a node off from all others, in both directions. c.heal reconnects all nodes.
 func (c *cluster) isolate(n *node) {
 	for _, o := range c.others(n) {
 		c.cut[[2]record.NodeID{n.id, o.id}] = true
@@ -375,7 +377,8 @@ func (c *cluster) nextID() uint64 {
 	return 1<<50 + c.ids
 }
 
-// propose proposes n commands of the given size on a node, from id on.
+// propose proposes count commands of the given size on a node, with consecutive ids that start
+// at the given one.
 func (n *node) propose(from uint64, count, size int) (out []*command) {
 	for i := range count {
 		p := newCommand(from+uint64(i), int(from+uint64(i))%partitions, size)
@@ -401,7 +404,7 @@ func settled(ps []*command) bool {
 }
 
 // converge waits until all live members have applied the same index, and compares their states
-// at every index that two of them share.
+// at every index that at least two of them have applied.
 func (c *cluster) converge() {
 	c.t.Helper()
 	c.until("all members at the same index", func() bool {

@@ -65,8 +65,8 @@ func (l *loop) considerCut() {
 	}
 }
 
-// startCut starts a checkpoint unless one is in progress. ended is closed when that
-// checkpoint is durable.
+// startCut starts a checkpoint unless one is in progress. The returned channel is closed when
+// the new or running checkpoint is durable.
 func (h *Host) startCut() (ended <-chan struct{}, begun bool) {
 	c := &h.cuts
 	c.mu.Lock()
@@ -108,7 +108,8 @@ func (l *loop) startCuts() {
 	}
 }
 
-// encodeCuts does one slice of encoding and reports whether there was any.
+// encodeCuts encodes checkpoint pages for one time slice, and reports whether there was
+// anything to encode.
 func (l *loop) encodeCuts() bool {
 	c := &l.cuts
 	if !c.active || l.stopped {
@@ -276,8 +277,8 @@ const (
 	maxMarks = 512
 )
 
-// grew adds the size of appended entries to the total, and records a mark after every step
-// bytes.
+// grew adds the size of appended entries to the total, and records a mark each time the log has
+// grown by the given step, in bytes.
 func (c *groupCut) grew(ents []*raftpb.Entry, step uint64) {
 	l := &c.log
 	for n := len(l.marks); n > 0 && l.marks[n-1].index >= record.Index(ents[0].GetIndex()); n-- {
@@ -294,7 +295,8 @@ func (c *groupCut) grew(ents []*raftpb.Entry, step uint64) {
 	}
 }
 
-// before returns the last marked index followed by at least the given bytes, or 0.
+// before returns the last marked index that is followed by at least the given number of log
+// bytes, or 0.
 func (l *logMarks) before(bytes uint64) record.Index {
 	for _, m := range slices.Backward(l.marks) {
 		if l.total-m.total >= bytes {

@@ -39,7 +39,8 @@ func (l *loop) watchDisk() {
 	}
 }
 
-// left reports whether some group has committed entries that this node could not write.
+// left reports whether this node is left behind: some group has committed entries that this
+// node could not write.
 func (l *loop) left() bool {
 	for _, g := range l.groups {
 		if !g.stopped && g.node != nil && g.node.BasicStatus().GetCommit() > uint64(g.durable) {

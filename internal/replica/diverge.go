@@ -36,11 +36,11 @@ type comparison struct {
 	node record.NodeID
 	// member is the node's Raft id, known once a conflict is proven.
 	member MemberID
-	// heard is the tick at which the node's latest message arrived, and told is the tick at
-	// which this member last sent it the history.
+	// c.heard is the tick at which the node's latest message arrived. c.told is the tick at
+	// which this member last sent its history to the node.
 	heard, told int
 	// conflict is the number of remaining ticks during which this member neither follows the
-	// node nor votes for it. proven is set if both members have committed the entries that
+	// node nor votes for it. c.proven is set if both members have committed the entries that
 	// differ.
 	conflict int
 	proven   bool
@@ -99,8 +99,9 @@ func (g *Group) screen(from record.NodeID, message *Message) bool {
 }
 
 // screenAck drops an acknowledgement of entries that this leader does not have: the follower
-// has committed them under another leader of the same term number. The leader steps down, so
-// that either the follower wins with its longer log, or a new term contradicts it.
+// has committed them under another leader of the same term number. The leader then steps down,
+// so that either the follower wins the election with its longer log, or a new leader's entries
+// conflict with that log and expose the divergence.
 func (g *Group) screenAck(c *comparison, m *raftpb.Message) bool {
 	if g.isLeader && record.Term(m.GetTerm()) == g.term && record.Index(m.GetIndex()) > g.log.end() {
 		g.stepDown(m.GetFrom())
@@ -114,7 +115,7 @@ func (g *Group) screenAck(c *comparison, m *raftpb.Message) bool {
 }
 
 // findConflict reports whether a message contradicts an entry that this member has committed.
-// proven is set if the sender has committed its version too.
+// The second result is true if the sender has committed its version too.
 func (g *Group) findConflict(message *Message) (found, proven bool) {
 	if message.History != nil {
 		differs, err := g.contradictedBy(message.History)

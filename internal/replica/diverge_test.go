@@ -31,9 +31,8 @@ func (c *cluster) changeLeader() {
 	c.leader()
 }
 
-// fork copies the disks of nodes 1 and 2, calls the function lost, and then restarts these two
-// nodes from the copies. Node 3 stays down, and is the only node with the entries that the
-// function wrote.
+// fork copies the disks of nodes 1 and 2, calls lost(), and then restarts these two nodes from
+// the copies. Node 3 stays down, and is the only node with the entries that lost() wrote.
 func (c *cluster) fork(lost func()) (orphan *node) {
 	c.write(3)
 	c.converge()
@@ -232,7 +231,8 @@ func TestHistoryInACheckpoint(t *testing.T) {
 	}
 }
 
-// TestNoHistoryBelowTheFeatureLevel: older programs would refuse the messages and the checkpoint.
+// Below feature level 2 no history is sent or stored, because older versions would refuse the
+// messages and the checkpoint.
 func TestNoHistoryBelowTheFeatureLevel(t *testing.T) {
 	for _, histories := range []bool{false, true} {
 		sent := false

@@ -41,10 +41,10 @@ type Group struct {
 	lead  record.NodeID
 	term  record.Term
 	conf  *raftpb.ConfState
-	// campaign is set if this was the group's only member when the group was opened, and it has
-	// not been leader since.
+	// campaign is set if this member was the group's only member when the group was opened, and
+	// has not been leader since.
 	campaign   bool
-	startIndex record.Index // commit index at open; a sole member applies up to here first
+	startIndex record.Index // commit index when opened; a sole member applies up to it first
 
 	// Values from the last applied entry.
 	appliedTerm record.Term

@@ -18,7 +18,7 @@ type handOver struct {
 	to    MemberID
 	done  []func(error)
 	asked bool // TransferLeader was called
-	ticks int  // since the start; reset by TransferLeader
+	ticks int  // ticks since the transfer began; reset by TransferLeader
 }
 
 // HandOver transfers leadership to a node; 0 picks the most up-to-date voter. done runs
@@ -120,8 +120,8 @@ func (h *handOver) successorOf(err error) error {
 	return err
 }
 
-// abdicate steps down when nothing commits although a majority responds: another member
-// may reach a majority that can write.
+// abdicate steps down when nothing commits although a majority responds, because another member
+// might be able to reach a majority that can write.
 func (g *Group) abdicate() {
 	others := slices.DeleteFunc(slices.Clone(g.conf.GetVoters()), func(v uint64) bool { return v == uint64(g.self) })
 	if len(others) == 0 || len(g.offers) > 0 { // a member that receives a snapshot will soon be able to write

@@ -70,8 +70,8 @@ func TestHelperIsAnsweredWithoutWaking(t *testing.T) {
 	}
 }
 
-// A caller does not step a loop that is already being stepped, serves many callers or encodes a
-// checkpoint, nor after Run has returned.
+// Help does not step a loop that is already being stepped, that serves many callers, or that is
+// encoding a checkpoint. It also does nothing after Run has returned.
 func TestHelperLeavesALoopThatIsBusy(t *testing.T) {
 	h, l := stepping(t, 1)
 	busy := map[string]func(yes bool){

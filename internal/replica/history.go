@@ -28,7 +28,8 @@ type mark struct {
 	time  record.LogTime // 0 for Raft's own entries
 }
 
-// note records the entry that is being applied. h must not be empty.
+// note records the entry that is being applied. The history must already have at least one
+// mark.
 func (h *history) note(m mark) {
 	if last := (*h)[len(*h)-1]; m.term == last.term && (m.time == 0 || last.time != 0) {
 		return

@@ -70,7 +70,7 @@ type Host struct {
 	// flushing is set while the flush goroutine is writing. flushWake wakes that goroutine.
 	flushing  atomic.Bool
 	flushWake chan struct{}
-	running   atomic.Bool // Run is active, so callers may help
+	running   atomic.Bool // Run is active, so Help may step the loops
 	rest      rest
 	work      workQueue
 	cuts      cutter
@@ -78,7 +78,7 @@ type Host struct {
 	moves     pace
 	repairs   *repairer // nil without a real store
 
-	// installed and fetched are the counters behind Installed and Fetched.
+	// The counters that Host.Installed and Host.Fetched return.
 	installed, fetched atomic.Uint64
 	warned             atomic.Int64 // monotonic time of the latest warnStep message, +1
 	groupsMu           struct {
@@ -185,7 +185,8 @@ func (h *Host) Loops() int { return len(h.loops) }
 func (h *Host) Step(loop int) bool { return h.loops[loop].step() }
 
 // StepWork runs one job that may block on the disk (a checkpoint, a snapshot's data) and
-// reports whether there was any. It may run concurrently with Step, but not with itself.
+// reports whether there was a job. It may run concurrently with Step, but not with another call
+// of StepWork.
 func (h *Host) StepWork() bool { return h.work.step() }
 
 // Working reports whether StepWork has something to do.
@@ -264,8 +265,8 @@ func (h *Host) stepAndFlush(l *loop) bool {
 	return true
 }
 
-// flushAppended flushes a loop's appends or wakes the flush goroutine. If the argument here is
-// true, the flush may run on, and block, the calling goroutine.
+// flushAppended flushes a loop's appends or wakes the flush goroutine. If the boolean argument
+// is true, the flush may run on the calling goroutine and block it.
 func (h *Host) flushAppended(l *loop, here bool) {
 	appended := l.unflushed
 	l.unflushed = 0
@@ -278,14 +279,14 @@ func (h *Host) flushAppended(l *loop, here bool) {
 	}
 }
 
-// rest detects that the log has become idle. To keep writes cheap, activity only increments a
-// counter; the timer is rearmed only after it fires.
+// The type rest detects that the log has become idle. To keep writes cheap, activity only
+// increments a counter; the timer is rearmed only after it fires.
 type rest struct {
 	count atomic.Uint64
 	armed atomic.Bool
 	timer clock.Timer
 	due   chan struct{} // signaled when the timer fires
-	seen  uint64        // count at the last call of idle
+	seen  uint64        // r.count at the last call of r.idle
 }
 
 func (r *rest) init(c clock.Clock) {
@@ -327,7 +328,8 @@ func signal(wake chan<- struct{}) {
 	}
 }
 
-// drive steps until there is nothing to do, and again whenever woken.
+// drive calls step() until there is nothing to do, and starts again after each signal on the
+// wake channel.
 func drive(ctx context.Context, step func() bool, wake <-chan struct{}) {
 	for ctx.Err() == nil {
 		if step() {

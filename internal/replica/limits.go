@@ -17,8 +17,8 @@ const (
 	maxMessageBytes     = 1 << 20
 	maxInflightMessages = 256
 	maxInflightBytes    = 16 << 20
-	// maxApplyBytes bounds the entries applied per Ready, and maxRounds a group's
-	// consecutive Readys before others get a turn.
+	// maxApplyBytes bounds the entries applied per raft.Ready. maxRounds bounds how many of
+	// them one group handles in a row before other groups get a turn.
 	maxApplyBytes = 4 << 20
 	maxRounds     = 4
 
@@ -51,8 +51,8 @@ const (
 	stuckTicks = 10 * electionTicks
 	// handOverTicks is how long a leadership transfer waits for the entries in flight.
 	handOverTicks = 5
-	// slowDiskTicks is how long writes may stall before a node transfers its
-	// leaderships, hungDiskTicks before it exits (disk.go).
+	// slowDiskTicks is how long writes may stall before a node transfers its leaderships.
+	// hungDiskTicks is how long they may stall before the process exits (disk.go).
 	slowDiskTicks = 10
 	hungDiskTicks = 200
 	// peerTicks is how often Status.Peers is refreshed.
@@ -121,8 +121,8 @@ const (
 	// snapshotAliveTicks is how often a member tells the leader that it is still fetching a
 	// snapshot.
 	snapshotAliveTicks = 10
-	// repairRetryTicks is how long a repair waits for an answer before it asks another member,
-	// repairRounds how often it asks each of them before it pauses.
+	// repairRetryTicks is how long a repair waits for an answer before it asks another member.
+	// repairRounds is how often it asks each member before it pauses.
 	repairRetryTicks = 20
 	repairRounds     = 3
 	// minRepairPause and maxRepairPause bound the pause before a failed repair is tried again.
@@ -146,13 +146,14 @@ type tuning struct {
 	// entryBytes is the size at which no more proposals are added to an entry.
 	entryBytes int
 	// entriesInFlight and bytesInFlight bound a group's entries that are proposed and not yet
-	// applied. Entries smaller than worthBytes are limited to smallInFlight, or to one in a
-	// single-member group.
+	// applied. At most smallInFlight entries smaller than worthBytes may be in flight, and only
+	// one in a single-member group.
 	entriesInFlight int
 	bytesInFlight   int
 	worthBytes      int
 	smallInFlight   int
-	// flushHere is the largest append, in bytes, that a host's only loop flushes itself.
+	// flushHere applies to a host with a single loop. That loop flushes appends of up to this
+	// many bytes itself, and leaves larger ones to the flush goroutine.
 	flushHere int
 	// uncommittedBytes is Raft's own limit.
 	uncommittedBytes uint64

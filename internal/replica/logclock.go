@@ -7,11 +7,10 @@ import (
 )
 
 const (
-	// slewShare is the part of elapsed time by which log time may run faster
-	// or slower to approach wall time: one tenth.
+	// Log time may run faster or slower by 1/slewShare of the elapsed time, to approach wall
+	// time.
 	slewShare = 10
-	// maxGapTime is how long log time may stay behind wall time before it
-	// steps.
+	// maxGapTime is how long log time may stay behind wall time before it jumps forward.
 	maxGapTime = time.Minute
 	// A forward jump of more than bigStep suspends expiry for holdTime.
 	bigStep  = time.Hour
@@ -24,16 +23,17 @@ const (
 // everything nor stops time. It reads no clock itself: callers pass wall and monotonic time.
 // The zero value has not started.
 type LogClock struct {
-	at      int64         // log time at mono, in nanoseconds since the Unix epoch
+	at      int64         // log time at the moment c.mono, in ns since the Unix epoch
 	mono    time.Duration // monotonic time of the latest reading
 	gap     bool          // wall time is too far ahead for slewing
-	gapAt   time.Duration // monotonic time at which gap was set
+	gapAt   time.Duration // monotonic time at which c.gap was set
 	held    bool          // expiry is suspended
 	heldTil time.Duration
 }
 
-// Start begins a leadership term. Log time continues from last, the latest in the
-// group's log (0: none), or steps to wall time if that is later. It returns the step.
+// Start begins a leadership term. Log time continues from the given value, which is the latest
+// log time in the group's log (0: none), or jumps to wall time if that is later. It returns the
+// size of the jump.
 func (c *LogClock) Start(last record.LogTime, wall time.Time, mono time.Duration) (step time.Duration) {
 	*c = LogClock{at: int64(last) * int64(time.Millisecond), mono: mono}
 	if ahead := wall.UnixNano() - c.at; ahead > 0 {
@@ -46,8 +46,8 @@ func (c *LogClock) Start(last record.LogTime, wall time.Time, mono time.Duration
 	return step
 }
 
-// Now reads the clock. It never returns less than before. step is how far it
-// stepped at this reading, usually 0.
+// Now reads the clock. The result never decreases. The second result is how far log time jumped
+// at this reading, usually 0.
 func (c *LogClock) Now(wall time.Time, mono time.Duration) (now record.LogTime, step time.Duration) {
 	elapsed := max(mono-c.mono, 0)
 	c.mono = max(mono, c.mono)

@@ -22,7 +22,7 @@ func newTicker(last record.LogTime) (*ticker, time.Duration) {
 	return k, k.c.Start(last, k.wall, 0)
 }
 
-// pass lets d go by in n readings and returns the last.
+// pass advances time by d, reading the clock n times on the way, and returns the last reading.
 func (k *ticker) pass(d time.Duration, n int) (now record.LogTime, steps time.Duration) {
 	for range n {
 		k.wall, k.mono = k.wall.Add(d/time.Duration(n)), k.mono+d/time.Duration(n)
@@ -69,7 +69,8 @@ func TestLogClockStepsWhenAGapHolds(t *testing.T) {
 	if now, steps := k.pass(2*time.Second, 2); steps < 29*time.Minute || k.behind(now) != 0 || k.c.Holding() {
 		t.Fatalf("after a minute: step %v, %v behind, holding %v", steps, k.behind(now), k.c.Holding())
 	}
-	// An idle clock notices a gap at its next reading and waits from there.
+	// A clock that has not been read for a while notices a gap to wall time only at its next
+	// reading, and starts to wait from that reading.
 	k.wall = k.wall.Add(30 * time.Minute)
 	if _, steps := k.pass(time.Hour, 1); steps != 0 {
 		t.Fatalf("stepped by %v at the first reading", steps)

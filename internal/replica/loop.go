@@ -11,9 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// loop drives a fixed subset of the groups. Input from clients, other members, the
-// store and timers arrives as events in its inbox. step drains the inbox, advances
-// every affected group, and passes all their appends to the store at once.
+// loop drives a fixed subset of the groups. Input from clients, other members, the store and
+// timers arrives as events in its inbox. Each call of l.step drains the inbox, advances every
+// affected group, and passes all their appends to the store at once.
 type loop struct {
 	host   *Host
 	index  int
@@ -29,8 +29,8 @@ type loop struct {
 		wanted   int // number of events that ends the wait in loop.await
 	}
 
-	// driver is held, while Run is active, by the goroutine that steps the loop: its own, or a
-	// caller of Help.
+	// driver is held, while Run is active, by the goroutine that steps the loop: either the
+	// loop's own goroutine or a caller of Help.
 	driver sync.Mutex
 	// driven is set while the stepping goroutine is certain to recheck the inbox, so that new
 	// events need no wake-up.
@@ -99,7 +99,7 @@ func (l *loop) put(e event) bool {
 	return ok
 }
 
-// leave is put without the wake-up; it reports whether one is needed.
+// leave is like l.put, but does not wake the loop; it reports whether a wake-up is needed.
 func (l *loop) leave(e event) (wake, ok bool) {
 	l.inbox.Lock()
 	if l.inbox.closed {
@@ -134,7 +134,7 @@ func (l *loop) hasPlace(m *Message) bool {
 	return true
 }
 
-// call runs fn on the loop and then advances g, if not nil.
+// call runs fn on the loop and then advances g, unless g is nil.
 func (l *loop) call(g *Group, fn func()) bool { return l.put(event{kind: evCall, g: g, fn: fn}) }
 
 func (l *loop) receive(g *Group, from record.NodeID, m Message) {
@@ -231,8 +231,8 @@ func (l *loop) tick() {
 	l.startTicks()
 }
 
-// startTicks arms the ticker if a group needs it. Single-member leaders do not, so an
-// idle node sets no timers.
+// startTicks arms the ticker if a group needs it. The leader of a single-member group needs no
+// ticks, so an idle node sets no timers.
 func (l *loop) startTicks() {
 	if l.ticking || l.stopped {
 		return

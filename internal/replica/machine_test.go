@@ -24,11 +24,11 @@ type machine struct {
 	count uint64
 	pages *page.Set[byte]
 
-	// Since the last Restore.
+	// What was applied since the last Restore.
 	applied []appliedCommand
-	chains  map[record.Index]uint32 // after each entry
-	times   []record.LogTime        // of the entries
-	ticks   []record.LogTime        // of the entries without commands
+	chains  map[record.Index]uint32 // the chained checksum after each entry
+	times   []record.LogTime        // log time of each entry
+	ticks   []record.LogTime        // log time of each entry without commands
 	holds   int                     // entries with Hold
 
 	leads   []bool         // the self arguments of LeaderChanged
@@ -73,7 +73,7 @@ func newCommand(id uint64, partition, size int) *command {
 
 func (c *command) Size() int { return len(c.body) }
 
-// Bulk has two out of three large commands referenced instead of copied.
+// Bulk makes two out of three large commands spliced (referenced) instead of copied.
 func (c *command) Bulk() int {
 	if len(c.body) < 2000 || c.id%3 == 0 {
 		return 0

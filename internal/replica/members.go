@@ -27,27 +27,27 @@ type Place struct{ Voters, Learners []MemberID }
 // the new members that the change is committed. For a joint change, that further entry follows
 // the entry with which Raft leaves the joint configuration.
 type memberChange struct {
-	// asked is the deferred request for a change. It is called once the suspended Raft has
-	// resumed (alone.go).
+	// asked holds a postponed request for a membership change. It is called once the suspended
+	// Raft has resumed (alone.go).
 	asked func()
 	done  func(error)
 	mark  []byte // identifies the change in the log
 	next  uint64
-	// applied is set once the change is applied; sealed is set once the empty entry that
+	// c.applied is set once the change is applied. c.sealed is set once the empty entry that
 	// follows the change is proposed.
 	applied, sealed bool
 }
 
-// Place takes one step from the current membership toward p, so any leader can continue
-// another's change. New members first become learners. Once all future voters have
-// caught up, promotions and removals happen together. A leader that is to be removed
-// first transfers leadership.
+// Place takes one step from the current membership toward p, so any leader can continue another
+// leader's change. New members first become learners. Once all future voters have caught up,
+// promotions and removals happen together. A leader that is to be removed first transfers
+// leadership.
 //
-// done runs on the group's loop. settled means that the membership is durably p; only
-// then may a removed member be destroyed. Neither settled nor an error means that
-// another step is needed. Errors: ErrRefused (a change is in progress, a member has not
-// caught up, or p is invalid; nothing changed), ErrNotLeader, ErrStopped, and
-// ErrUnknown if leadership was lost meanwhile.
+// done runs on the group's loop. settled = true means that the membership durably equals p;
+// only then may a removed member be destroyed. If done receives neither that nor an error,
+// another step is needed. Errors: ErrRefused (a change is in progress, a member has not caught
+// up, or p is invalid; nothing changed), ErrNotLeader, ErrStopped, and ErrUnknown if leadership
+// was lost during the step.
 func (g *Group) Place(p Place, done func(settled bool, err error)) {
 	if !g.loop.call(g, func() { g.place(&p, done) }) {
 		done(false, ErrStopped)
@@ -93,8 +93,8 @@ func (p *Place) valid() bool {
 	return len(p.Voters)%2 == 1
 }
 
-// next returns the next step's changes, if any. votes is set if they change voters or
-// remove members.
+// next returns the next step's changes, if any. The second result is true if they change voters
+// or remove members.
 func (p *Place) next(conf *raftpb.ConfState) (changes []*raftpb.ConfChangeSingle, votes bool) {
 	add := func(t raftpb.ConfChangeType, m uint64) {
 		changes = append(changes, &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: new(m)})
@@ -174,8 +174,8 @@ func (g *Group) leaveTo(p *Place, done func(settled bool, err error)) {
 	})
 }
 
-// change proposes a membership change. If changes is empty, it only ensures that a majority
-// knows that the latest change is committed.
+// change proposes a membership change. Given no changes, it only ensures that a majority knows
+// that the latest change is committed.
 func (g *Group) change(changes []*raftpb.ConfChangeSingle, done func(error)) {
 	c := &g.members
 	c.next++

@@ -244,7 +244,7 @@ func TestTheLastVoterRestartsAlone(t *testing.T) {
 	c := newCluster(t, 29, 3)
 	l := c.leader()
 	one := c.of([]record.NodeID{l.id})
-	l.group().Post(func() { // as an earlier leader did: nobody waits for the outcome
+	l.group().Post(func() { // like an earlier leader's change: no caller waits for it
 		changes, _ := one.next(l.group().conf)
 		if err := l.group().node.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes}); err != nil {
 			t.Error(err)
@@ -473,7 +473,7 @@ func TestAFewEntriesCanBeTooMany(t *testing.T) {
 		c.run(x.after)
 		g := l.group()
 		g.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-			p.RecentActive = true // Raft clears it now and then
+			p.RecentActive = true // Raft clears this flag periodically
 			if node := MemberID(id).Node(); !g.follows(&p) || node != l.id && g.inSync(&p) != (node != stuck.id) {
 				t.Errorf("%s is missing on node %d: node %d is %v, and in sync: %t", name, stuck.id, node, &p, g.inSync(&p))
 			}

@@ -14,9 +14,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// memStore is an in-memory store that can lose unflushed writes. now is the state that the
-// running node sees, disk the state that survives a crash, and queue the writes between the
-// two.
+// memStore is an in-memory store that can lose unflushed writes. s.now is the state that the
+// running node sees, s.disk is the state that survives a crash, and s.queue holds the writes
+// that are in s.now but not yet in s.disk.
 type memStore struct {
 	keepFrom map[record.ShardID]record.LogTime // see KeepTombstones
 
@@ -470,7 +470,7 @@ func (im *memImport) Commit(cut store.GroupCut) error {
 	return nil
 }
 
-// first returns the first offset that was added of a partition.
+// first returns the first offset of a partition that was added to the import.
 func (im *memImport) first(p record.PartitionID) record.Offset {
 	for _, r := range im.runs {
 		if r.run.Partition == p {

@@ -37,8 +37,8 @@ func (h *Host) Recovered() map[record.ShardID]Position {
 
 // Promises records the positions that another node has acknowledged as durable, so that the
 // node can be refused if it restarts with an older state: such a node could vote twice, or
-// elect a leader that lacks committed entries. The zero value is ready, and safe for concurrent
-// use.
+// elect a leader that lacks committed entries. The zero value is ready to use, and safe for
+// concurrent use.
 type Promises struct {
 	mu   sync.Mutex
 	made map[record.ShardID]Position

@@ -26,7 +26,7 @@ type leading struct {
 	isReady  bool // it has also applied all entries of earlier terms
 	clock    LogClock
 
-	queue    []Proposal // valid from index head
+	queue    []Proposal // the valid proposals are queue[head:]
 	head     int
 	queued   int // bytes in queue
 	waiting  int // unanswered proposals
@@ -35,7 +35,7 @@ type leading struct {
 	blocked  bool // Raft dropped the held batch; retried after a state change
 	inFlight []*batch
 	flying   int // bytes in flight
-	stuck    int // ticks since an entry was applied, while some are in flight
+	stuck    int // ticks spent waiting for an entry to be applied
 	spare    []*batch
 
 	timer    clock.Timer
@@ -47,8 +47,8 @@ type leading struct {
 	onTimer  func()
 }
 
-// catching is a pending CatchUp call; left is the number of proposals that must still be
-// answered.
+// catching is a pending CatchUp call. Its field left is the number of proposals that must still
+// be answered.
 type catching struct {
 	left int
 	done func()
@@ -93,7 +93,7 @@ func Fits(size int) error {
 	return nil
 }
 
-// bring is Propose without the wake-up; it reports whether one is needed.
+// bring is like Propose, but does not wake the loop; it reports whether a wake-up is needed.
 func (g *Group) bring(p Proposal) (wake bool) {
 	size := p.Size()
 	e := event{kind: evPropose, g: g, p: p}
@@ -383,9 +383,9 @@ func (g *Group) landed() *batch {
 	return b
 }
 
-// tickFlying times out proposals and steps down when nothing has committed for
-// stuckTicks. That can happen with a live quorum if one member needs a snapshot first.
-// The entries stay in flight.
+// tickFlying times out proposals and steps down when nothing has committed for stuckTicks. That
+// can happen even with a live quorum, if a member of that quorum needs a snapshot first. The
+// timed-out entries stay in flight.
 func (g *Group) tickFlying() {
 	if !g.isLeader || g.isReady && len(g.inFlight) == 0 && g.held == nil {
 		g.stuck = 0
@@ -458,8 +458,8 @@ func (g *Group) refuseWaiting(err error) {
 	g.passed(len(queue))
 }
 
-// endLeadership handles the loss of leadership: proposals in the log get ErrUnknown, and the
-// rest err.
+// endLeadership handles the loss of leadership. Proposals that are in the log fail with
+// ErrUnknown, and all others fail with the given error.
 func (g *Group) endLeadership(err error) {
 	g.isLeader, g.isReady = false, false
 	flying := g.inFlight
@@ -489,8 +489,8 @@ func (g *Group) armDeadline() {
 	now, mono := g.logTime()
 	wait := time.Duration(min(deadline-now, maxDeadlineWait)) * time.Millisecond
 	if deadline <= g.ticked {
-		// The deadline was already due at the latest tick, which did not move it, so space out
-		// further ticks.
+		// The deadline was already due at the latest tick, and that tick did not clear it, so
+		// space out further ticks.
 		wait = max(wait, g.tickedAt+minTickSpacing-mono)
 	}
 	if wait <= 0 {

@@ -79,7 +79,8 @@ func TestEntriesHaveABound(t *testing.T) {
 	c.must(n.propose(100, 1, 5000)) // an oversized proposal gets its own entry
 }
 
-// TestProposalCausedByALargeOne proposes while an entry is applied that has used up the budget.
+// TestProposalCausedByALargeOne makes a proposal during the Apply of an entry that has used up
+// the group's byte limit.
 func TestProposalCausedByALargeOne(t *testing.T) {
 	c := newCluster(t, 1, 3, func(c *cluster) { c.tune.groupBytes = 10_000 })
 	n := c.leader()
@@ -122,7 +123,8 @@ func TestBackPressureByBytes(t *testing.T) {
 }
 
 func TestDroppedProposalsGoFirst(t *testing.T) {
-	// Raft drops proposals beyond its own limit; nothing commits meanwhile.
+	// Raft drops the proposals that exceed its limit of uncommitted bytes, because nothing
+	// commits during this part of the test.
 	c := newCluster(t, 5, 3, func(c *cluster) {
 		c.tune.uncommittedBytes, c.tune.entryBytes, c.tune.entriesInFlight, c.tune.worthBytes = 2000, 500, 1000, 1
 	})
@@ -145,8 +147,8 @@ func TestDroppedProposalsGoFirst(t *testing.T) {
 	inOrder(t, l.machine())
 }
 
-// A sole member gets no ticks on which to retry a dropped entry. Raft drops it here because the
-// unapplied membership change uses up its limit.
+// A sole member gets no ticks on which to retry a dropped entry. In this test Raft drops the
+// entry because an unapplied membership change uses up Raft's limit of uncommitted bytes.
 func TestDroppedProposalsAlone(t *testing.T) {
 	c := newCluster(t, 12, 1, func(c *cluster) { c.tune.uncommittedBytes = 1 })
 	n := c.leader()
@@ -180,7 +182,7 @@ func TestProposalsWaitForATransferThatFails(t *testing.T) {
 	if settled(ps) {
 		t.Fatal("the transfer does not hold proposals up")
 	}
-	c.must(ps) // given up after an election timeout
+	c.must(ps) // the transfer is abandoned after an election timeout
 	if !errors.Is(a.err, ErrRefused) {
 		t.Fatalf("the transfer ends with %v", a.err)
 	}
@@ -381,7 +383,7 @@ func TestACommitBeyondTheLogEndsTheHost(t *testing.T) {
 	c.must(l.propose(1, 10, 10))
 	c.converge()
 	_, term := l.group().Leader()
-	// A leader that says more is committed than this member has.
+	// A heartbeat whose commit index is beyond the end of this member's log.
 	f.host.Receive(l.id, Message{Group: 1, Raft: &raftpb.Message{
 		Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(l.id)), To: new(uint64(f.id)), Term: new(uint64(term)), Commit: new(uint64(1 << 40)),
 	}})

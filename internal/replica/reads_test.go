@@ -70,8 +70,8 @@ func TestReadIndexGivesUp(t *testing.T) {
 	}
 }
 
-// TestReadIndexAfterARestart delivers the answer to a question that was asked
-// before the restart.
+// TestReadIndexAfterARestart delivers, after a restart, the response to a ReadIndex request
+// from before the restart.
 func TestReadIndexAfterARestart(t *testing.T) {
 	c := newCluster(t, 27, 3)
 	l := c.leader()
@@ -115,8 +115,8 @@ func TestReadIndexAlone(t *testing.T) {
 	}
 }
 
-// TestReadIndexOfASoleVoter crashes a voter that has only a learner. It leads again before it
-// knows what it had committed.
+// TestReadIndexOfASoleVoter crashes the only voter of a group that also has a learner. The
+// voter becomes leader again before it knows its earlier commit index.
 func TestReadIndexOfASoleVoter(t *testing.T) {
 	c := newCluster(t, 28, 1)
 	voter, learner := c.leader(), c.addNode(2)

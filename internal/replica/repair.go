@@ -47,7 +47,7 @@ type repairer struct {
 // repairFailure says when to try a range again.
 type repairFailure struct {
 	retryAt, pause time.Duration
-	local          bool // the local store has failed to supply it
+	local          bool // the local store has failed to supply the range
 }
 
 // repairJob is the repair of one range.
@@ -61,18 +61,18 @@ type repairJob struct {
 	// of the damaged batch is accepted, so that data from different compaction passes is not
 	// mixed.
 	twin *store.DamagedBatch
-	// whole is set once the range was widened to everything that compaction may have touched.
-	// All records must then come from the current source, within one compaction epoch. epoch is
-	// that epoch, 0 until the first answer.
+	// j.whole is set once the range was widened to everything that compaction may have touched.
+	// All records must then come from the current source, within one compaction epoch. j.epoch
+	// is that epoch, 0 until the first answer.
 	whole bool
 	epoch uint64
-	// fetching is set while the next records are to come from another member. asked is set
+	// j.fetching is set while the next records are to come from another member. j.asked is set
 	// while a request is unanswered.
 	fetching, asked bool
 	turn            int // selects the source
 	refusals        int // since the last progress
 	ticks           int // since the request, or since the job was complete
-	// need is the log index that the checkpoint must cover; known is set once that index is
+	// j.need is the log index that the checkpoint must cover. j.known is set once that index is
 	// final.
 	need  record.Index
 	known bool
@@ -289,7 +289,7 @@ func (r *repairer) take(g *Group, from record.NodeID, m *SnapshotMessage) {
 		if j.whole {
 			j.epoch = epoch
 		} else {
-			j.refusals = 0 // not for a widened range, which may start over forever
+			j.refusals = 0 // not reset for a widened range, which could start over forever
 		}
 		r.add(j, m)
 	}
@@ -316,7 +316,8 @@ func (r *repairer) add(j *repairJob, m *SnapshotMessage) {
 	}
 }
 
-// finish lets a complete job wait for its checkpoint, and begins the next.
+// finish puts a complete job on the list of jobs that wait for a checkpoint, and starts the
+// next job.
 func (r *repairer) finish(j *repairJob) {
 	if err := j.into.Finish(); err != nil {
 		r.giveUp(j, err)

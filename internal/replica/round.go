@@ -12,14 +12,14 @@ import "github.com/polylog-mq/polylog/internal/lib/clock"
 //
 // Only Host.Run uses rounds; Step does not.
 type round struct {
-	// While open is set, entries are applied and their callers answered, but nothing is
+	// While r.open is set, entries are applied and their callers answered, but nothing is
 	// proposed.
 	open     bool
-	answered int // proposals answered since the last call of try
+	answered int // proposals answered since the last call of r.try
 	full     chan struct{}
 	timer    clock.Timer
 	skip     int // commits to skip before the next round
-	skipped  int // the previous value of skip, for backoff
+	skipped  int // the previous value of r.skip, for backoff
 }
 
 // try opens a round if the last commit answered enough callers for a round to help, but not so
@@ -48,8 +48,8 @@ func (r *round) filled(yes bool) {
 	r.skip = r.skipped
 }
 
-// stepRound is step, but waits for the answered callers if they are likely to send
-// again at once.
+// stepRound is like l.step, but then waits for the callers that it has answered, if they are
+// likely to send again at once.
 func (l *loop) stepRound() bool {
 	r := &l.round
 	if !r.try() {
@@ -63,8 +63,8 @@ func (l *loop) stepRound() bool {
 	return l.step() || worked
 }
 
-// await waits until n events are in the inbox, but no longer than roundTime, and
-// reports whether at least half of them are.
+// await waits until n events are in the inbox, but no longer than roundTime. It reports whether
+// at least n/2 events have arrived.
 func (l *loop) await(n int) bool {
 	select {
 	case <-l.round.full: // stale signal from a late timer

@@ -132,7 +132,7 @@ func TestAnIdleLogIsFlushedOnceMore(t *testing.T) {
 		var drivers sync.WaitGroup
 		drivers.Go(func() { h.Run(ctx) })
 		for range 3 {
-			<-idle.idle // it was idle before
+			<-idle.idle // from an earlier idle period
 			for err := ErrNotLeader; err != nil; {
 				answered := make(chan error, 1)
 				c := newCommand(1, 0, 10)

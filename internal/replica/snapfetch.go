@@ -30,13 +30,13 @@ type fetch struct {
 	applied record.Index    // this member's applied index at the last check
 	phase   fetchPhase
 
-	// into is the import that receives pages and data on the work queue. While adding is set
-	// nothing more is requested, so only one snapshot message is in memory at a time.
+	// f.into is the import that receives pages and data on the work queue. While f.adding is
+	// set nothing more is requested, so only one snapshot message is in memory at a time.
 	into   importer
 	adding bool
 
-	// at is the index of the checkpoint whose pages are being received, term and conf are its
-	// metadata, and after is the last key received.
+	// f.at is the index of the checkpoint whose pages are being received, f.term and f.conf are
+	// that checkpoint's metadata, and f.after is the last key received.
 	at    record.Index
 	term  record.Term
 	conf  []byte
@@ -61,7 +61,7 @@ const (
 	// fetchWait: everything has arrived; the group's pending writes and checkpoint must finish
 	// first.
 	fetchWait
-	// fetchCommit: the snapshot is being made durable. The group is paused meanwhile.
+	// fetchCommit: the snapshot is being made durable. The group is paused during this phase.
 	fetchCommit
 )
 
@@ -75,7 +75,7 @@ func (g *Group) offered(from record.NodeID, m *raftpb.Message) {
 	}
 	index := record.Index(m.GetSnapshot().GetMetadata().GetIndex())
 	if index <= g.Applied() {
-		// The offer is stale; log replication can continue from here.
+		// The offer is stale; log replication can continue from this member's applied index.
 		if g.writing > 0 {
 			return // a reply would wrongly claim a durable term; the leader retries
 		}
@@ -253,13 +253,13 @@ func (g *Group) takePages(from record.NodeID, m *SnapshotMessage) {
 	})
 }
 
-// addedPages continues the fetch after pages were written. After the last pages, needed and err
-// are the results of StateMachine.SnapshotRanges.
+// addedPages continues the fetch after pages were written. After the last pages, the last two
+// arguments are the results of StateMachine.SnapshotRanges.
 func (g *Group) addedPages(from record.NodeID, m *SnapshotMessage, needed []Range, err error) {
 	f := g.fetch
 	g.host.fetched.Add(uint64((&Message{Snapshot: m}).Size()))
 	switch f.adding = false; {
-	case m.At != f.at: // a later snapshot was offered meanwhile
+	case m.At != f.at: // a later snapshot was offered during the write
 	case !m.Last:
 		if n := len(m.Pages); n > 0 {
 			f.after = bytes.Clone(m.Pages[n-1].Key)
@@ -448,7 +448,7 @@ func (g *Group) install() {
 	g.stepRaft(f.offer)
 }
 
-// pace limits the combined rate at which a node's groups fetch data.
+// The type pace limits the combined rate at which a node's groups fetch data.
 type pace struct {
 	rate int64 // bytes per second
 

@@ -62,9 +62,9 @@ func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
 	c.sameData()
 }
 
-// A member is offered a snapshot whose entries it already has, followed by more, without
-// knowing that they are committed. It must keep its log, whether the entries arrive before the
-// offer or during the fetch.
+// A member is offered a snapshot. Its log already has the snapshot's entries and some later
+// ones, but it does not know that they are committed. It must keep its log, whether the entries
+// arrive before the offer or during the fetch.
 func TestASnapshotTakesNothingAcknowledged(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		c := newCluster(t, 5, 3)
@@ -515,7 +515,7 @@ func TestMoveRateIsPerNode(t *testing.T) {
 	var began, last time.Duration
 	c.drop = func(_, _ record.NodeID, m Message) bool {
 		if m.Snapshot != nil && m.Snapshot.Kind == SendData {
-			if now := c.clock.Mono(); now > last+tickInterval/2 { // another round of questions
+			if now := c.clock.Mono(); now > last+tickInterval/2 { // a new burst of requests
 				began, last, beforeLast = cmp.Or(began, now), now, received
 			}
 			received += m.Size()

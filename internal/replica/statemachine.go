@@ -27,8 +27,8 @@ type StateMachine interface {
 	// every Apply, every LeaderChanged and every function given to Post, and must be cheap.
 	NextDeadline() (record.LogTime, bool)
 
-	// LeaderChanged reports the leader, 0 if unknown. If self is true, this member leads
-	// and has applied all entries of earlier terms.
+	// LeaderChanged reports the leader, 0 if unknown. If the argument self is true, this member
+	// leads and has applied all entries of earlier terms.
 	LeaderChanged(self bool, leader record.NodeID, term record.Term)
 
 	// Freeze captures the current state for a checkpoint. It is called only after the
@@ -36,13 +36,12 @@ type StateMachine interface {
 	Freeze()
 
 	// EncodePages emits pages of the frozen state, with a nil value for a page that no longer
-	// exists. It stops when the function more returns false or all pages are emitted, and
-	// reports whether all were. The emitted slices belong to the receiver.
+	// exists. It stops when more() returns false or all pages are emitted, and reports whether
+	// all pages were emitted. The emitted slices belong to the receiver.
 	EncodePages(emit func(key, value []byte), more func() bool) (done bool)
 
-	// Restore replaces the whole state by that of a checkpoint. The slices
-	// given to yield are valid only during the call; an error of yield must be
-	// returned.
+	// Restore replaces the whole state by that of a checkpoint. The slices passed to yield()
+	// are valid only during that call, and an error from yield() must be returned.
 	Restore(pages PageSource) error
 
 	// SnapshotRanges lists the records that a member needs, in addition to the pages, to hold
@@ -99,8 +98,9 @@ type Proposal interface {
 // with only such proposals is recycled.
 type Bulk interface {
 	Proposal
-	// Bulk returns how many bytes Splice references instead of copying. They must not
-	// change before Done, nor ever after ErrUnknown, since they may still be written.
+	// Bulk returns how many bytes Splice references instead of copying. Those bytes must not
+	// change before Done is called. After ErrUnknown they must never change, since they may
+	// still be written.
 	Bulk() (spliced int)
 }
 

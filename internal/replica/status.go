@@ -122,7 +122,7 @@ func (g *Group) tickPeers() {
 	}
 }
 
-// inSync returns Peer.CaughtUp.
+// inSync computes the value of Peer.CaughtUp for a member.
 func (g *Group) inSync(p *tracker.Progress) bool {
 	match, log := record.Index(p.Match), &g.cut.log
 	return g.follows(p) && match >= g.appliedEarlier[0] && log.upTo(g.Applied()) <= log.upTo(match)+lagBytes

@@ -17,15 +17,15 @@ import (
 
 // replicated tracks the part of the log that all members have.
 type replicated struct {
-	// until is a log time before which every member has all entries.
+	// r.until is a log time such that every member has all entries before it.
 	until record.LogTime
 	// Once every member has the entry at r.index, the leader sets r.until to r.time.
 	index record.Index
 	time  record.LogTime
 }
 
-// resetReplicated sets replicated.until at a start or after a membership change: unbounded for
-// a sole member, otherwise at most limit.
+// resetReplicated sets replicated.until at a start or after a membership change. For a sole
+// member it becomes unbounded; otherwise it is capped at the given limit.
 func (g *Group) resetReplicated(limit record.LogTime) {
 	g.replicated = replicated{until: min(g.replicated.until, limit)}
 	if g.alone() {

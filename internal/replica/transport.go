@@ -72,14 +72,16 @@ func (m *Message) Size() (n int) {
 type SnapshotKind uint8
 
 const (
-	// WantPages requests the pages of the durable checkpoint at index At, starting after the
-	// key in After (empty: all pages). If that checkpoint no longer exists, or At is 0, the
-	// answering member starts over with a checkpoint at index Least or later.
+	// WantPages requests the pages of the durable checkpoint whose index is in the field At,
+	// starting after the key in the field After (empty: all pages). If that checkpoint no
+	// longer exists, or the field At is 0, the answering member starts over with a checkpoint
+	// whose index is no lower than the field Least.
 	WantPages SnapshotKind = iota + 1
-	// SendPages answers WantPages with Pages of the checkpoint At, its Term and Conf. Last is
-	// set if no page follows.
+	// SendPages answers WantPages. It carries Pages, and the checkpoint's index, term and
+	// configuration in the fields At, Term and Conf. The field Last is set if no page follows.
 	SendPages
-	// WantData asks for records of Range, from a member that has applied At.
+	// WantData asks for the records of Range. Only a member that has applied the index in the
+	// field At may answer.
 	WantData
 	// SendData carries Runs, with their bytes in Body: all records from the requested offset
 	// (From) to Range.Next. Records of that range that are absent were deleted, so the receiver
@@ -87,11 +89,12 @@ const (
 	SendData
 	// Fetching tells the leader that the snapshot it offered is being fetched.
 	Fetching
-	// WantRepair asks for the records of Range from offset From on, to replace damaged ones.
-	// It needs feature level 2.
+	// WantRepair asks for the records of Range, starting at the offset in the field From, to
+	// replace damaged ones. It needs feature level 2.
 	WantRepair
-	// SendRepair answers WantRepair like SendData. At is the sender's applied index, and Least
-	// its compaction epoch for the partition. Last is set if the sender has no good copy.
+	// SendRepair answers WantRepair like SendData. The field At holds the sender's applied
+	// index, and the field Least its compaction epoch for the partition. The field Last is set
+	// if the sender has no good copy.
 	SendRepair
 )
 

@@ -37,9 +37,9 @@ const vaultKey = 32
 // goroutine.
 type accessKeys struct {
 	broker *broker.Broker
-	key    []byte // the AES key that seal uses
+	key    []byte // the AES key from which v.seal was built
 	seal   cipher.AEAD
-	opened sync.Map // *secret by the id of its key
+	opened sync.Map // decrypted *secret, by access key id
 }
 
 // secret is an access key's decrypted secret.
@@ -171,8 +171,8 @@ func (v *accessKeys) unseal(k *access.AccessKey) ([]byte, error) {
 }
 
 // CreateAccessKey creates an access key for a user in a tenant, and passes its id and secret to
-// done. The secret is never shown again. An empty id or secret is generated. Errors:
-// ErrUnknownUser, ErrUnknownTenant, ErrInvalidUser, ErrPolicy.
+// done. The secret is never shown again. If the given id or secret is "", a random one is
+// generated. Errors: ErrUnknownUser, ErrUnknownTenant, ErrInvalidUser, ErrPolicy.
 func (s *Server) CreateAccessKey(k access.AccessKey, text string, done func(id, secret string, err error)) {
 	v := s.keys
 	random := make([]byte, 8+30+v.seal.NonceSize())

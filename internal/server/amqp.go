@@ -29,8 +29,8 @@ func startAMQP(s *Server) (service, error) {
 	return amqpService{s.amqp}, nil
 }
 
-// AMQP returns the AMQP server, nil until the node serves and once it has failed. It
-// exists even without a listener, for clients within the process.
+// AMQP returns the AMQP server. It returns nil before the node serves, and after the node has
+// failed. The AMQP server exists even without a listener, for clients within the process.
 func (s *Server) AMQP() *amqp.Server {
 	if !s.protocolsStarted() {
 		return nil

@@ -69,8 +69,8 @@ func TestCacheInterval(t *testing.T) {
 	}
 }
 
-// The cache is a share of what would be free without it, and shrinks as others take
-// memory.
+// The cache's limit is a share of the memory that would be free without the cache, and shrinks
+// as other processes take memory.
 func TestCacheSize(t *testing.T) {
 	const mib = 1 << 20
 	meminfo := func(available int64) string {

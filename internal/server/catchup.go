@@ -16,8 +16,8 @@ func (s *Server) awaitShards(ctx context.Context) error {
 	ticker := time.NewTicker(progressEvery)
 	defer ticker.Stop()
 	w := startWait{log: s.log, ticks: ticker.C, failure: s.failure, fetched: s.host.Fetched}
-	// No timeout applies to a node that has just joined, which has nothing to serve, or to a
-	// single node.
+	// No timeout applies to a single node, or to a node that has just joined and so has nothing
+	// to serve yet.
 	applied, _, _, _ := s.store.Applied(record.MetadataShard)
 	err := w.until(ctx, s.Broker().Ready(), applied > 0 && s.members.Address() != "")
 	if errors.Is(err, errNoProgress) {
@@ -54,9 +54,9 @@ type startWait struct {
 	fetched func() uint64
 }
 
-// until waits for done and logs the progress of copying, in MiB. After shardTime without
-// progress it returns errNoProgress if limited is set; otherwise it logs that it is still
-// waiting.
+// until waits for the channel done to close, and logs the progress of copying, in MiB. After
+// shardTime without progress it returns errNoProgress if the argument limited is true;
+// otherwise it logs that it is still waiting.
 func (w *startWait) until(ctx context.Context, done <-chan struct{}, limited bool) error {
 	copied, idle := w.fetched()>>20, time.Duration(0)
 	for {

@@ -10,13 +10,13 @@ import (
 
 // cgroup is a control group that may limit memory: the server's own or an ancestor.
 type cgroup struct {
-	limit, usage string // files; the limit is a number of bytes, or "max"
-	stat         string // says how much of the usage is files in the page cache
+	limit, usage string // file paths; the limit file holds a number of bytes, or "max"
+	stat         string // path of the file that says how much of the usage is page cache
 	// subtree is the prefix of the fields in the stat file that include descendant cgroups, as
 	// the usage file does. Only cgroup v1 has separate fields for that.
 	subtree string
-	// cgroup v2 only: high is the file with the usage above which the group is throttled, and
-	// pressure is the file that reports its memory stalls.
+	// File paths for cgroup v2 only. g.high holds the usage above which the group is throttled,
+	// and g.pressure reports the group's memory stalls.
 	high, pressure string
 }
 
@@ -123,7 +123,7 @@ func readBytes(readFile func(string) ([]byte, error), name string) int64 {
 	return n
 }
 
-// field returns the number behind a name at the beginning of a line.
+// field returns the number that follows the given name at the start of a line.
 func field(text []byte, name string) (int64, bool) {
 	for line := range bytes.Lines(text) {
 		if f := bytes.Fields(line); len(f) > 1 && string(f[0]) == name {

@@ -27,7 +27,8 @@ func Check(ctx context.Context, opts Options) []error {
 	return found
 }
 
-// checkFiles returns the errors of the other files that the settings name. It creates none.
+// checkFiles returns the errors of the files that the settings name, apart from the data
+// folder. It creates no files.
 func (s *Server) checkFiles() (errs []error) {
 	c := &s.opts.Config
 	note := func(err error) {

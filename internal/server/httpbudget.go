@@ -38,7 +38,7 @@ func budgeted(h http.Handler, b *budget.Budget) http.Handler {
 				out.refuse()
 				return
 			}
-			defer out.noteSize(0) // if nothing was written
+			defer out.noteSize(0) // in case the handler writes nothing
 		}
 		h.ServeHTTP(out, r)
 	})
@@ -78,8 +78,8 @@ type budgetedAnswer struct {
 	http.ResponseWriter
 	client *budget.Client
 	memory budget.Reservation
-	// learn receives the size of the first write. It is set only for a GET, whose response can
-	// safely be dropped, and is cleared after the first write.
+	// learn is called with the size of the first write. It is set only for a GET, whose
+	// response can safely be dropped, and is cleared after the first write.
 	learn   func(size int)
 	status  int  // 0 until the handler sets it
 	sent    bool // the status was passed on

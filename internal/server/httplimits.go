@@ -19,7 +19,7 @@ type connLimiter struct {
 
 	mu     sync.Mutex
 	open   map[net.Conn]string // the address of each admitted connection
-	from   map[string]int      // their number, by address
+	from   map[string]int      // number of open connections, by address
 	warned time.Time
 }
 
@@ -27,7 +27,7 @@ func newConnLimiter(limit int, log *slog.Logger) *connLimiter {
 	return &connLimiter{limit: limit, log: log, open: map[net.Conn]string{}, from: map[string]int{}}
 }
 
-// note is for http.Server.ConnState. It closes a connection that exceeds a limit.
+// note is the callback for http.Server.ConnState. It closes a connection that exceeds a limit.
 func (c *connLimiter) note(nc net.Conn, is http.ConnState) {
 	switch is {
 	case http.StateNew:

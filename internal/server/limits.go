@@ -33,13 +33,14 @@ const (
 	httpBodyTime = 30 * time.Second
 	// httpLargestBody is the most bytes of an HTTP request's body that any route accepts.
 	httpLargestBody = 64 << 20
-	// httpFirstBody is how many bytes of an HTTP request's body are read before all of it is
-	// reserved from the memory budget.
+	// httpFirstBody is how many bytes of an HTTP request's body are read before memory for the
+	// whole body is reserved from the memory budget.
 	httpFirstBody = 8 << 10
-	// httpBodyCopies is the multiple of its size that an HTTP request's body reserves from the
-	// memory budget: it is read, decoded and passed on.
+	// An HTTP request reserves httpBodyCopies times the size of its body from the memory
+	// budget, because the body is read, decoded and passed on.
 	httpBodyCopies = 3
-	// httpAnswerCopies is the multiple of its size that an HTTP answer reserves while it is built.
+	// An HTTP response reserves httpAnswerCopies times its size from the memory budget while it
+	// is built.
 	httpAnswerCopies = 3
 	// httpGuessedAnswer is the bytes assumed for an HTTP answer while the first one for its URL
 	// is being built.

@@ -42,9 +42,10 @@ func (s *Server) listen(ctx context.Context) error {
 	return nil
 }
 
-// listenAll binds every address that it can, and returns the errors of the others.
+// listenAll binds every address that it can, and returns an error for each address that it
+// cannot bind.
 func (s *Server) listenAll(ctx context.Context) (errs []error) {
-	settings := map[string]string{} // by address
+	settings := map[string]string{} // setting key by address
 	bind := func(p *protocol, setting, address string, secured *tls.Config) {
 		key := p.name + "." + setting
 		err := s.bind(ctx, p, setting, address, secured)
@@ -73,7 +74,7 @@ func (s *Server) listenAll(ctx context.Context) (errs []error) {
 	return errs
 }
 
-// bind listens on an address, unless it is empty.
+// bind listens on an address, unless the address is "".
 func (s *Server) bind(ctx context.Context, p *protocol, setting, address string, secured *tls.Config) error {
 	if address == "" {
 		return nil

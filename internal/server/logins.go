@@ -37,8 +37,8 @@ func refuseAuditFile(err error) error {
 	return &Refusal{Setting: "log.audit-file", Err: err, Way: "name a file that the server may write, or none"}
 }
 
-// auditWriter writes to the audit file. A line that the file refuses goes to the server's log,
-// since slog would drop it silently.
+// auditWriter writes to the audit file. A line that cannot be written there goes to the
+// server's log, since slog would drop it silently.
 type auditWriter struct {
 	file *os.File
 	log  *slog.Logger

@@ -18,7 +18,7 @@ func protocols() []*protocol {
 type protocol struct {
 	// name is the prefix of the protocol's settings, and its label in logs, metrics and /v1/node.
 	name string
-	// title and hint are those of ops.Listener.
+	// title and hint supply ops.Listener's Title and Hint.
 	title, hint string
 	endpoint    func(*config.Config) config.Endpoint
 

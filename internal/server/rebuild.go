@@ -8,10 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// MarkForRebuild takes the error with which a server has ended or refused to start. If that is
-// damage, and the node has other nodes to get its data from, it marks the data folder and returns
-// true: the next start then rebuilds the node. That start needs a new process, because a
-// checkpoint database that has failed cannot be closed.
+// MarkForRebuild takes the error with which a server has ended or refused to start. If the
+// error reports damaged data, and the node has other nodes to get its data from, it marks the
+// data folder and returns true: the next start then rebuilds the node. That start needs a new
+// process, because a checkpoint database that has failed cannot be closed.
 func MarkForRebuild(opts Options, cause error) (marked bool, err error) {
 	if !store.IsDamage(cause) {
 		return false, nil
@@ -31,7 +31,7 @@ func MarkForRebuild(opts Options, cause error) (marked bool, err error) {
 func (s *Server) rebuild(ctx context.Context) error {
 	dir := s.opts.Config.Data.Dir
 	if f, _ := membership.OpenFolder(s.opts.FS, dir); f == nil || f.Damage == "" {
-		return nil // opening the data reports an unreadable folder
+		return nil // an unreadable folder is reported later, when it is opened
 	}
 	err := s.withLockedFolder(func(data *store.Locked, f *membership.Folder) error {
 		if f.Damage == "" { // another process has rebuilt it
@@ -50,7 +50,7 @@ func (s *Server) rebuild(ctx context.Context) error {
 	return err
 }
 
-// withLockedFolder calls do while the data folder is locked, but not opened.
+// withLockedFolder calls do() while the data folder is locked, but not opened.
 func (s *Server) withLockedFolder(do func(*store.Locked, *membership.Folder) error) error {
 	data, err := store.Lock(s.storeOptions())
 	if err != nil {

@@ -24,7 +24,7 @@ func registryProtocol() *protocol {
 	}
 }
 
-// registryService adapts an HTTP server to the interface service.
+// registryService adapts an HTTP server to the service interface.
 type registryService struct{ *http.Server }
 
 // Serve implements service. A node closes its listeners before it calls Shutdown, which net/http
@@ -43,16 +43,17 @@ func (r registryService) Shutdown(ctx context.Context) {
 	}
 }
 
-// The user may run another schema registry on the default port. If an empty one took that port,
-// say after a reboot, it would assign ids that stored records already use. So the default applies
-// only to a data folder that has had it from the start, which an empty file marks.
+// The user may run another schema registry on the default port. If Polylog's empty registry
+// took that port, say after a reboot, it would assign ids that stored records already use. So
+// the default port is used only with a data folder that has had it from the start. An empty
+// file with this name marks such a folder.
 const registryMarker = "REGISTRY"
 
 // formatFile exists in every data folder that a server has used.
 const formatFile = "FORMAT"
 
 // chooseRegistryPort turns the registry's default address off unless the data folder is new or
-// marked, and reports whether it is one of those.
+// has the registryMarker file. It reports whether the folder may use the default address.
 func (s *Server) chooseRegistryPort() (allowed bool) {
 	exists := func(name string) bool {
 		_, err := s.opts.FS.Stat(s.opts.FS.PathJoin(s.opts.Config.Data.Dir, name))
@@ -67,8 +68,9 @@ func (s *Server) chooseRegistryPort() (allowed bool) {
 	return allowed
 }
 
-// markRegistryPort marks the open data folder, unless another program has the default port. A
-// failure only leaves the port off at the next start.
+// markRegistryPort creates the registryMarker file in the open data folder, unless another
+// program has the default port. If that fails, the only effect is that the port stays off at
+// the next start.
 func (s *Server) markRegistryPort() {
 	fs, c := s.opts.FS, &s.opts.Config
 	path := fs.PathJoin(c.Data.Dir, registryMarker)

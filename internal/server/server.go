@@ -65,7 +65,8 @@ type Server struct {
 	failure chan error // the first fatal error
 	memory  *watermark
 	changed sync.Map // settings changed by Set, by key
-	// rebuilding is what a damaged node waits for, nil unless it is being rebuilt.
+	// rebuilding says what a damaged node is waiting for. It is nil unless the node is being
+	// rebuilt.
 	rebuilding atomic.Pointer[string]
 
 	listeners []listener
@@ -77,7 +78,7 @@ type Server struct {
 
 	store  *store.Store
 	host   *replica.Host
-	broker atomic.Pointer[broker.Broker] // nil while the folder is opened
+	broker atomic.Pointer[broker.Broker] // nil until the data folder is open
 	amqp   *amqp.Server
 	keys   *accessKeys
 	http   *http.Server
@@ -336,7 +337,7 @@ func (s *Server) Stop() {
 	s.stop.Do(s.close)
 }
 
-// close releases everything that start has created.
+// close releases everything that s.start has created.
 func (s *Server) close() {
 	if s.members != nil && s.State() != ops.Failed {
 		s.members.Leave()
@@ -416,7 +417,7 @@ func (s *Server) Logger() *slog.Logger { return s.log }
 // State returns the server's lifecycle state.
 func (s *Server) State() ops.State { return ops.State(s.state.Load()) }
 
-// Broker returns the broker, nil while the data folder is opened.
+// Broker returns the broker, or nil until the data folder is open.
 func (s *Server) Broker() *broker.Broker { return s.broker.Load() }
 
 // Store returns the store. Like Broker, it returns nil until the data folder is open.

@@ -35,9 +35,9 @@ type watermark struct {
 	cached   func() int64 // reclaimable bytes, which do not count
 	budget   *budget.Budget
 	log      *slog.Logger
-	total    uint64 // of the machine or the container; 0: not known
+	total    uint64 // bytes of memory of the machine or container; 0 if unknown
 
-	mu    sync.Mutex // held during look
+	mu    sync.Mutex // held during w.look
 	again time.Time  // the earliest time for the next giveBack
 	last  atomic.Pointer[shard.Memory]
 	waits int64 // the budget's wait count when the last overload ended
@@ -76,7 +76,7 @@ func (w *watermark) set(to config.Amount) error {
 // planned returns the bytes that the budget is derived from: the lowest of the alarm's limit,
 // the machine's memory and the collector's limit, or 0 if none is known.
 func (w *watermark) planned(limit uint64) (least uint64) {
-	for _, n := range [...]uint64{limit, w.total, uint64(debug.SetMemoryLimit(-1))} { // -1 only reads
+	for _, n := range [...]uint64{limit, w.total, uint64(debug.SetMemoryLimit(-1))} { // SetMemoryLimit(-1) only reads the limit
 		if n > 1 && n < math.MaxInt64 && (least == 0 || n < least) { // a limit of 0% gives 1, and is meant only to block publishers
 			least = n
 		}
@@ -152,7 +152,7 @@ func (w *watermark) exceeded(m shard.Memory) bool {
 	return m.Limit > 0 && m.Used-reserved > limit
 }
 
-// used returns the process's resident bytes without the cache, and the cache's.
+// used returns the process's resident bytes without the cache, and the size of the cache.
 func (w *watermark) used() (used, cache uint64) {
 	all := w.resident()
 	cache = min(uint64(w.cached()), all)

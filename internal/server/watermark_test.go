@@ -53,7 +53,7 @@ func testMemoryWatermark(t *testing.T) {
 		used, spare int
 		takes       time.Duration
 		low         bool
-		given       int // in all
+		given       int // calls of giveBack so far
 	}{
 		{"little", 100, 0, 0, false, 0},
 		{"just as much as it may", 400, 0, 0, false, 0},

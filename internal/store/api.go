@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// Run locates consecutive records of a partition. For AddRuns and Import.Add, Pos is
-// relative to the entry's data or to the bytes added.
+// Run locates consecutive records of a partition. In AddRuns, Run.Pos is relative to the
+// entry's data; in Import.Add, it is relative to the bytes added.
 type Run = segment.Run
 
 // RunFlags describe the kind of records in a run.
@@ -123,8 +123,8 @@ type Health struct {
 	Free, Total uint64
 	// FullBelow is the free space in bytes below which the disk counts as full.
 	FullBelow uint64
-	// Debt is the size of the files awaiting a rewrite, as a fraction of the limit. At 1
-	// or more, record appends must wait.
+	// Debt is the size of the files awaiting a rewrite, divided by the maximum allowed for that
+	// size. At 1 or more, record appends must wait.
 	Debt float64
 	// Damaged counts the files that Store.Damage lists. FirstDamaged is the path of one of
 	// those files. Unreadable is set if that file holds needed data that cannot be read.

@@ -31,8 +31,8 @@ func (s *Store) Append(batch []Append, done func(error)) {
 		a.batch.Done = a.finish // bind only once: a method value allocates
 	}
 	// Entries that Raft has accepted must not be refused, or overtaken by later frames of the
-	// group, so every batch may use the WAL's reserve files. Callers refuse new records before
-	// that point, based on Store.Health.
+	// group, so every batch may use the WAL's reserve files. On a full disk, callers check
+	// Store.Health and refuse new records before proposing them to Raft.
 	a.batch.Reserve = true
 	a.batch.Sync = false
 	for i := range batch {

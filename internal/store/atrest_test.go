@@ -116,8 +116,8 @@ func (r *rest) must(err error) {
 	}
 }
 
-// fill writes a directory with level 1 files, WAL files that are segments, WAL
-// files that recovery reads, and a log above the checkpoint.
+// fill writes a directory that has level 1 files, WAL files that serve as segments, and WAL
+// files that recovery reads. The Raft log has entries above the checkpoint.
 func (r *rest) fill() {
 	some := func(n int) {
 		for range n {

@@ -29,7 +29,7 @@ func (s *Store) missed(f *file) {
 	}
 	files := int64(uint64(s.wal.Active())-f.cached.WAL) + 1
 	if f.level > 0 {
-		files += int64(s.o.Rewriting.MaxFiles) // f.cached.WAL is only its newest input file
+		files += int64(s.o.Rewriting.MaxFiles) // f.cached.WAL is only the newest WAL file rewritten into f
 	}
 	bytes := files * s.o.WALFileSize
 	s.cache.Want(bytes + bytes/missedSlack)
@@ -60,7 +60,7 @@ func (s *Store) runCacheGrowth(ctx context.Context) {
 
 // dutyCycle limits work to 1/growthShare of the time, with bursts of growthBurst.
 type dutyCycle struct {
-	paid time.Duration // time at which the work done so far is back within its share
+	paid time.Duration // earliest time at which the work done so far is within the allowed share
 }
 
 // worked records a period of work between two readings of a monotonic clock, and returns how

@@ -66,7 +66,7 @@ type cut struct {
 	sealed  []wal.FileInfo
 	free    []wal.FileNum // WAL files to recycle
 	removed []*file       // files to forget
-	// restarts is set if the groups' logs restart from a snapshot.
+	// cut.restarts is set if the groups' logs restart from a snapshot.
 	restarts bool
 }
 
@@ -281,8 +281,8 @@ func (p *partition) indexed(f *file, s *segment.Span) {
 	}
 }
 
-// settlePartitions adds to the checkpoint the log start offsets and partition drops that were
-// set by the entries that it covers.
+// settlePartitions adds log start offsets and partition drops to a checkpoint, if the
+// checkpoint covers the entries that set them.
 func (s *Store) settlePartitions(c *cut) {
 	for _, p := range s.partitions.takeUnsaved() {
 		rec, more := p.settle(func(g record.ShardID) record.Index { return c.groups[g].Applied })
@@ -409,8 +409,8 @@ func (s *Store) oldestInMemory() wal.FileNum {
 	return s.wal.Active()
 }
 
-// shedRuns frees the in-memory runs whose index is final and whose records have been
-// evicted.
+// shedRuns frees the in-memory runs of each WAL file whose index is final and whose records are
+// older than Store.oldestInMemory.
 func (s *Store) shedRuns() {
 	oldest := s.oldestInMemory()
 	for _, f := range s.files.all() {

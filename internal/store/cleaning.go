@@ -29,8 +29,8 @@ type cleaning struct {
 	// rewriting, and c.next is the next offset to rewrite.
 	at, next record.Offset
 	some     bool // the round has scanned a batch
-	// c.open holds the producers that have records since their last transaction marker. c.begun
-	// is the value that c.open had at offset c.next.
+	// c.open holds the producers that have records since their last transaction marker. The
+	// field c.begun is a snapshot of c.open at offset c.next.
 	open, begun map[int64]bool
 
 	thin    record.Thinning
@@ -96,7 +96,7 @@ func (c *cleaning) read(budget int) error {
 		return fmt.Errorf("reading its keys: %w", err)
 	}
 	if res.Next == c.at {
-		c.at = c.upto // no records remain below upto
+		c.at = c.upto // no records remain below c.upto
 		return nil
 	}
 	c.at = res.Next
@@ -328,7 +328,8 @@ func (j *job) thinRun(it *item, body []byte) (changed bool, err error) {
 	return changed, nil
 }
 
-// toOwn opens the single-partition output if needed.
+// toOwn opens j.single, the output file that holds only one partition, unless it is open
+// already.
 func (j *job) toOwn() (err error) {
 	if j.single == nil {
 		j.single, err = j.s.newOutput()

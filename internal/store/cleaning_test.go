@@ -218,8 +218,8 @@ func TestCompactionOfSharedFiles(t *testing.T) {
 	}
 }
 
-// The range that is recorded as moved out of a file does not cover lower runs that stay in the
-// file.
+// The offset range that is recorded as moved out of a file must not include runs at lower
+// offsets that stay in the file.
 func TestGapsOfAFile(t *testing.T) {
 	f, g, h := &file{}, &file{num: 1}, &file{num: 2}
 	p := &partition{id: 1}

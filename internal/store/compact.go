@@ -108,7 +108,8 @@ type compaction struct {
 	// compaction.broken is set after compaction found damage. It stops further attempts, which
 	// would hit the same damage.
 	broken bool
-	// purges counts the changes that end a compaction epoch; see Store.CompactionEpoch.
+	// compaction.purges counts the changes that end a compaction epoch; see
+	// Store.CompactionEpoch.
 	purges uint64
 }
 
@@ -126,8 +127,8 @@ func (c *compaction) put(i record.Index, v *Compaction) {
 	c.now, c.nowAt = v, i
 }
 
-// cut marks the newest settings from an entry at or before index i as durable, for a checkpoint
-// at that index. It reports whether those are the current settings.
+// cut is called for a checkpoint at index i. It marks as durable the newest settings that an
+// entry at or before i has set, and reports whether those are the current settings.
 func (c *compaction) cut(i record.Index) bool {
 	switch {
 	case c.nowAt <= i:
@@ -289,8 +290,8 @@ func (s *Store) cleaned(p *partition, below record.Offset) {
 	s.since.compact.Store(true)
 }
 
-// leaves reports whether hi splits a span in a file whose index is final. Such a span
-// can only be moved whole.
+// leaves reports whether offset hi falls inside a span whose file has a final index. Such a
+// span cannot be split; it can only be moved whole.
 func (p *partition) leaves(hi record.Offset) bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -343,7 +344,7 @@ func (p *partition) exchange(level uint8, lo, hi record.Offset, spans []span) (g
 	return gaps
 }
 
-// trim takes the runs below hi out of a span whose runs are in memory.
+// trim removes the runs below offset hi from the span. The span's runs must be in memory.
 func (s *span) trim(hi record.Offset) {
 	was, all := int64(s.bytes), s.mem
 	s.mem, s.bytes, s.maxTime = new(runList), 0, math.MinInt64

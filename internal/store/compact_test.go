@@ -461,14 +461,14 @@ func (w *keyed) recovered() {
 		w.tell(0, id, p)
 		w.s.SetEnd(id, p.next)
 	}
-	// Compaction allowed only by entries above the checkpoint must not have happened yet,
-	// because those entries may be lost with this member.
+	// The store must not yet have done any compaction that only entries above the checkpoint
+	// allow, because this member may lose those entries.
 	w.check(false)
 	w.apply(int(max(was, w.applied) - w.applied))
 }
 
-// check reads every partition. Only removable records may be missing; with exact, all of them
-// must be missing.
+// check reads every partition. Only records that compaction may remove are allowed to be
+// missing. If the parameter exact is set, all such records must be missing.
 func (w *keyed) check(exact bool) {
 	w.tb.Helper()
 	for _, id := range slices.Sorted(maps.Keys(w.now.parts)) {

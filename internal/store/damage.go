@@ -42,7 +42,7 @@ type damagedFiles struct {
 	mu     sync.Mutex
 	files  []*damagedFile // in the order in which they were found
 	notify func()
-	open   atomic.Bool // recovery has got far enough for damage to be survivable
+	open   atomic.Bool // set once recovery is far enough along for the store to survive damage
 }
 
 // damagedFile is a damaged data file, or one with a damaged index. damagedFiles.mu guards

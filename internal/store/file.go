@@ -33,7 +33,7 @@ type file struct {
 	// file.settled is how many of the live bytes belong to settled queue records, as last
 	// computed by Store.survey.
 	settled atomic.Int64
-	dirty   atomic.Bool // runs were added that no durable index has
+	dirty   atomic.Bool // the file has runs that are in no durable index yet
 
 	// Bitmaps with one bit per lookBytes block of a WAL file. file.seen marks the blocks that
 	// were read once, and file.again those read twice.

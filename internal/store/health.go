@@ -93,10 +93,10 @@ func (s *Store) HasRoom(entryBytes int) bool {
 	return err != nil || u.TotalBytes == 0 || u.AvailBytes >= s.o.fullBelow(u.TotalBytes)+largeRoom*uint64(entryBytes)
 }
 
-// TakesEntries reports whether this node should accept replicated entries. It returns false
-// while writes fail for lack of space, while the WAL has used half of the last file that it can
-// allocate, and while free space is below half the threshold for a full disk. A follower can
-// catch up later, but a blocked write would stall all groups.
+// TakesEntries reports whether this node should accept replicated entries. It returns false in
+// three cases: writes are failing for lack of space; the WAL has used half of the last file
+// that it can allocate; or free space is below half the threshold for a full disk. Refusing is
+// safer, because a follower can catch up later, but a blocked write would stall all groups.
 func (s *Store) TakesEntries() bool {
 	if sp := s.wal.Space(); s.short.Load() || sp.Full && sp.Pool+sp.Reserve == 0 && sp.Active < s.o.WALFileSize/2 {
 		return false

@@ -24,7 +24,7 @@ type Import struct {
 	group record.ShardID
 	pages *checkpoint.Staged // nil until first used
 	out   *output
-	runs  []Run // runs written to out
+	runs  []Run // runs written to Import.out
 	done  []*finished
 	next  map[record.PartitionID]record.Offset
 	ended bool

@@ -118,7 +118,8 @@ type log struct {
 	part    *member
 }
 
-// put appends an entry with a batch and makes it durable; apply adds its run.
+// put appends an entry with one batch and makes the entry durable. The batch's run is added
+// later, by the method apply.
 func (l *log) put(t *testing.T, s *store.Store, commit record.Index, n int) {
 	t.Helper()
 	l.last++
@@ -170,7 +171,7 @@ func staged(t *testing.T, fs vfs.FS) (files []string) {
 	return files
 }
 
-// snapshot is an import that is tried again until it is done.
+// snapshot holds the contents of an import, which the test retries until it succeeds.
 type snapshot struct {
 	runs   []store.Run
 	bodies [][]byte

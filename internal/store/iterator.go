@@ -24,7 +24,7 @@ type runIter struct {
 	level uint8
 	// runIter.from is the offset at which the next lookup starts.
 	from record.Offset
-	// inMemory is set if the iterator must not read files.
+	// runIter.inMemory is set if the iterator must not read files.
 	inMemory bool
 
 	buf []located // runs looked up and not yet taken
@@ -87,8 +87,8 @@ func (it *runIter) cached(l *located) {
 	l.body = l.chunk.Bytes(pos, n)
 }
 
-// head returns the next run, or nil at the end. want bounds the look-ahead, in body
-// bytes.
+// head returns the next run, or nil at the end. The parameter want limits how many bytes of run
+// bodies the iterator looks up in advance.
 func (it *runIter) head(want int) (*located, error) {
 	for it.pos == len(it.buf) {
 		if it.end {

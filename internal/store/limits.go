@@ -40,16 +40,16 @@ const (
 	lookBytes         = 64 << 10         // block size of file.seen
 	maxLooked         = 1024             // blocks tracked in file.seen
 	pieceBytes        = 1 << 20          // size of a piece; see type pieces
-	maxShared         = 1024             // later pieces of a level 1 file are not cached
+	maxShared         = 1024             // a level 1 file's pieces beyond this number are not cached
 	maxPieces         = 24               // pieces in the read cache: 24 MiB in total
 	askedPieces       = 64               // uncached pieces whose recent demand is tracked
-	worthShare        = 16               // a piece is loaded only if 1/16 of it is needed
+	worthShare        = 16               // a piece is loaded only if at least 1/16 of it is needed
 	longShare         = 2                // runs that average half a piece are cached individually
 	aheadBytes        = 1 << 20          // default limit on read-ahead of long runs
 	yieldSpan         = 8                // window of the moving average pieces.yield
 	pieceMaxIdle      = 512              // cache accesses after which an unused piece may be evicted
 	pinShare          = 8                // a result that needs under 1/8 of a piece copies instead of pinning
-	keptShare         = 3                // lasting results hold a third of the pieces at most
+	keptShare         = 3                // long-lived results pin at most a third of the pieces
 	maxJoined         = 4                // a batch that spans more pieces bypasses the cache
 	cachedAhead       = 4                // pieces prefetched into the page cache on a repeated read
 	askedCached       = 64               // recent page cache prefetches remembered
@@ -58,7 +58,8 @@ const (
 	aheadReads        = 2                // concurrent read-ahead goroutines
 	findBytes         = 1 << 20          // read size of a search by time
 
-	// An import starts a new file when it exceeds either of these.
+	// An import starts a new file when its current file exceeds importBytes bytes or importRuns
+	// runs.
 	importBytes = 256 << 20
 	importRuns  = 128 << 10
 

@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// entry is one Raft entry. Its Log, the cache of recent entries and the runs that point into it
-// share this one value.
+// entry is one Raft entry. The same value is shared by the Log, by the cache of recent entries,
+// and by the runs that point into the entry.
 type entry struct {
 	term record.Term
 	kind uint8
@@ -62,7 +62,7 @@ type Log struct {
 	hard          HardState
 	compacted     record.Index // the last compacted index
 	compactedTerm record.Term
-	entries       []*entry // entries with an index above compacted
+	entries       []*entry // entries with an index above Log.compacted
 	reset         wal.Position
 
 	// runFile is the file of the last run added; only AddRuns touches it.
@@ -224,7 +224,7 @@ func (l *Log) push(first record.Index, es []*entry) {
 	l.entries = append(l.entries[:first-l.compacted-1], es...)
 }
 
-// compact forgets entries up to i, of the given term.
+// compact forgets the entries up to index i. The parameter t is the term of entry i.
 func (l *Log) compact(i record.Index, t record.Term) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

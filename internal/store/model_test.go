@@ -39,8 +39,8 @@ type world struct {
 type modelLog struct {
 	id      record.ShardID
 	entries []modelEntry // entry i is entries[i-1]
-	// older holds earlier versions of entries, from before a truncation, while a crash may
-	// still restore them.
+	// modelLog.older holds the log's contents from before each truncation, for as long as a
+	// crash may still restore them.
 	older   [][]modelEntry
 	acked   record.Index // last index that Append reported durable
 	applied record.Index
@@ -56,7 +56,7 @@ type modelLog struct {
 type modelEntry struct {
 	term     record.Term
 	data     []byte
-	runs     []modelRun // Pos and Len; offsets are given at apply
+	runs     []modelRun // only Pos and Len are set; offsets are assigned on apply
 	logStart []modelLogStart
 	drop     []record.PartitionID
 	page     string
@@ -450,8 +450,8 @@ func (w *world) check() {
 	}
 }
 
-// checkLog checks the partitions of a group. Unless exact is set, the store may have extra
-// records at the end of a partition.
+// checkLog checks the partitions of a group. Unless the parameter exact is set, the store may
+// have extra records at the end of a partition.
 func (w *world) checkLog(l *modelLog, exact bool) {
 	w.tb.Helper()
 	var r Result

@@ -276,9 +276,9 @@ func newSpan(f *file, in *segment.Span) span {
 	return span{file: f, first: in.First, last: in.Last, maxTime: in.MaxTimestamp, bytes: uint32(in.Bytes), records: uint32(in.Records), block: in.Block}
 }
 
-// arrange sorts a loaded partition's spans and drops those below its log start offsets. Indexes
-// list such spans as long as their file exists, even if an earlier compaction has replaced
-// them.
+// arrange sorts a loaded partition's spans and drops those below its log start offsets. A
+// file's index lists such spans for as long as the file exists, even if an earlier compaction
+// has replaced the spans.
 func (p *partition) arrange() error {
 	for _, c := range p.chains {
 		low := max(p.logStart.durable, c.logStart.durable)

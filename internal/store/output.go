@@ -109,7 +109,7 @@ func (d *finished) discard(s *Store) {
 func (s *Store) install(done []*finished, replaced []chainKey, old map[*file]bool) {
 	added := map[chainKey][]span{}
 	for _, k := range replaced {
-		added[k] = nil // also if the chain has no live records left
+		added[k] = nil // replace the old spans even if the chain has no live records left
 	}
 	for _, d := range done {
 		s.files.add(d.file)

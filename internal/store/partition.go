@@ -19,14 +19,14 @@ type partition struct {
 	mu sync.RWMutex
 	// group is the Raft group whose entries raise the log start offsets.
 	group record.ShardID
-	// next is one above the last offset ever added.
+	// partition.next is one above the last offset ever added.
 	next record.Offset
 	// chains has one element per priority, in order; nearly always one.
 	chains []*chain
 	// logStart applies to all priorities.
 	logStart logStart
 	drop     drop
-	// unsaved is set while the partition is in partitionTable.unsaved.
+	// partition.unsaved is set while the partition is in partitionTable.unsaved.
 	unsaved bool
 	// partition.dead is the size in bytes of the spans below the log start offsets, at the last
 	// call of partition.passed.
@@ -170,12 +170,13 @@ func (p *partition) start() record.Offset {
 	return first
 }
 
-// find returns the first span that ends at offset o or later.
+// find returns the index of the first span that ends at offset o or later.
 func (c *chain) find(o record.Offset) int {
 	return sort.Search(len(c.spans), func(i int) bool { return c.spans[i].last >= o })
 }
 
-// prune drops the spans below the durable log start offset, or all spans; p.mu is held.
+// prune drops the spans below the durable log start offset, or every span if the parameter all
+// is set. The caller holds p.mu.
 func (p *partition) prune(all bool) {
 	for _, c := range p.chains {
 		low := max(p.logStart.durable, c.logStart.durable)

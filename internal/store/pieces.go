@@ -46,7 +46,7 @@ type pieces struct {
 	yield   float64 // average used fraction of a piece, 0 to 1
 
 	resting bool   // the idle timer is armed
-	rested  uint64 // clock at the last idle check
+	rested  uint64 // pieces.clock at the last idle check
 
 	aheadQueue chan extent // pieces waiting to be read ahead
 
@@ -85,8 +85,8 @@ type piece struct {
 	lost   bool   // it was removed from byKey
 
 	loading sync.Mutex // held while the piece is read from disk
-	failed  bool       // the read failed; guarded by loading
-	buf     []byte     // guarded by loading, then immutable
+	failed  bool       // the read failed; guarded by piece.loading
+	buf     []byte     // guarded by piece.loading, then immutable
 	// piece.verified has one bit for each block of stride bytes, set if a verified batch starts
 	// in that block. At most one batch starts in a block.
 	verified []atomic.Uint64
@@ -126,10 +126,11 @@ func (c *pieces) of(r *located, pos int64) extent {
 	return extent{pieceKey{r.f, at}, (min(end, begin+most)+page-1)&^(page-1) - at, true}
 }
 
-// acquire pins the piece x, of which the caller needs want bytes, until the caller releases it.
-// It returns nil if the piece is uncached and either demand is too low or the cache has no
-// room. If load is true, the caller must read the piece and then call piece.loaded. next is
-// true at the first sequential use of an aligned piece, which should trigger read-ahead.
+// acquire pins the piece x until the caller releases it. The parameter want is how many of its
+// bytes the caller needs. It returns nil if the piece is uncached and either demand is too low
+// or the cache has no room. If the result load is true, the caller must read the piece and then
+// call piece.loaded. The result next is true at the first sequential use of an aligned piece,
+// which should trigger read-ahead.
 func (c *pieces) acquire(x extent, want int64) (p *piece, load, next bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -175,8 +176,8 @@ func (c *pieces) use(p *piece, want int64) {
 	}
 }
 
-// worth adds want bytes to a piece's recent demand. It returns the total and whether
-// that justifies loading the piece.
+// worth adds the given number of bytes to a piece's recent demand. It returns the total demand
+// and whether that justifies loading the piece.
 func (c *pieces) worth(k pieceKey, want int64) (all int64, worth bool) {
 	at := -1
 	for i := range c.asked {
@@ -204,8 +205,8 @@ func (c *pieces) worth(k pieceKey, want int64) (all int64, worth bool) {
 	return all, false
 }
 
-// learn updates yield with a piece's demand. Demand too small to cause a load is
-// ignored.
+// learn updates the moving average c.yield with the bytes requested from one piece. Demand too
+// small to cause a load is ignored.
 func (c *pieces) learn(wanted int64) {
 	if wanted >= c.size/worthShare {
 		c.yield += (min(float64(wanted)/float64(c.size), 1) - c.yield) / yieldSpan
@@ -449,8 +450,8 @@ func (s *Store) again(x extent, want, upTo int64) {
 	}
 }
 
-// uncached reports whether a read of want bytes should prefetch x into the page cache,
-// and if so records the prefetch.
+// uncached reports whether a read of the given size should prefetch x into the page cache, and
+// if so records the prefetch.
 func (c *pieces) uncached(x extent, want int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -493,8 +494,8 @@ func (s *Store) loadPiece(p *piece) {
 	p.loaded(n, err)
 }
 
-// queueFollowing queues the pieces after x for read-ahead, up to file position upTo. From a
-// WAL file it continues into the next.
+// queueFollowing queues the pieces after x for read-ahead, up to file position upTo. At the end
+// of a WAL file, it continues with the next WAL file.
 func (s *Store) queueFollowing(x extent, upTo int64) {
 	for range aheadPieces {
 		if x.at += x.n; x.at >= upTo {

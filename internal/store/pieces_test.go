@@ -72,8 +72,8 @@ func TestReadersShare(t *testing.T) {
 		}
 	}
 	step.Wait()
-	// An evicted piece is read a second time for a late reader, but never a third time. Files
-	// are slightly larger than their batches.
+	// An evicted piece is read a second time for a late reader, but never a third time. The
+	// bound has some slack, because files are slightly larger than the batches that they hold.
 	if read := x.s.stats.PiecesRead.Load(); read < uint64(all)/2 || read > 2*uint64(all)+uint64(all)/10 {
 		t.Errorf("read %d bytes of files for readers of %d", read, all)
 	}

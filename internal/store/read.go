@@ -88,8 +88,8 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 	if dst.Next = w.next; w.full && !dst.own {
 		w.ahead(max(dst.Ahead, min(maxBytes, aheadBytes)))
 	}
-	// The log start offset may have risen above from during the read. Records at or above it
-	// never disappear.
+	// The log start offset may have risen above the requested offset during the read. Records
+	// at or above the log start offset never disappear.
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.readable(from)
@@ -168,7 +168,7 @@ type walker struct {
 	chunkOf *file
 	piece   *piece // nil if the window is a private buffer
 	pinned  bool   // the result pins the piece
-	copies  bool   // too little of the piece is needed to pin it
+	copies  bool   // copy instead of pinning, because little of the piece is needed
 	untold  int64  // bytes taken from the piece minus bytes announced to acquire
 	joined  int64  // file position where the last buffer's batch ends
 
@@ -341,8 +341,8 @@ func (w *walker) file(r *located, it *runIter) error {
 	return nil
 }
 
-// take verifies a batch, unless another reader of the piece already has, and adds it if
-// it is in range.
+// take verifies a batch, unless another reader of the piece already has, and adds the batch to
+// the result if it is in the requested range.
 func (w *walker) take(r *located, it *runIter, pos int64, n int, base record.Offset) error {
 	batch, err := w.view(it, pos, int64(n))
 	if err != nil {

@@ -14,8 +14,8 @@ type Repair struct {
 	p     *partition
 	bad   DamagedRange
 	files *Import
-	// The repair replaces the spans in [from, next). epoch is the partition's compaction
-	// epoch when that range was chosen.
+	// The repair replaces the spans in [r.from, r.next). The field r.epoch is the partition's
+	// compaction epoch at the time when that range was chosen.
 	from, next record.Offset
 	epoch      uint64
 }

@@ -15,8 +15,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// mixedStore has three partitions in level 1 files, old WAL files, WAL files that recovery
-// reads and the active one. Some bodies are shared.
+// mixedStore returns a store with three partitions. Their records lie in four kinds of files:
+// level 1 files, old WAL files, sealed WAL files that recovery reads, and the active WAL file.
+// Some bodies are shared between partitions.
 func mixedStore(t *testing.T, o Options) *simple {
 	t.Helper()
 	x := openSimple(t, o)
@@ -325,7 +326,7 @@ func TestRepairRefusesASpanAcrossItsStart(t *testing.T) {
 	spans := x.s.partitions.get(3).chain(0).spans
 	before, bad := spans[0], spans[1]
 	r := x.s.NewRepair(DamagedRange{Partition: 3, First: bad.first, Last: bad.last, file: bad.file})
-	r.begin(before.last-2, bad.last+1) // the last batch of the span before
+	r.begin(before.last-2, bad.last+1) // start at the last batch of the preceding span
 	copyInto(t, r, x.s)
 	if err := r.Commit(); !errors.Is(err, ErrConflict) {
 		t.Errorf("committing: %v", err)

@@ -135,7 +135,7 @@ func (r *Result) Walk(fn func(run *Run, h *record.Header, records []byte) error)
 }
 
 // each calls yield for every batch until yield returns false. For a batch that is split over
-// two buffers, batch is the patched header and rest is the remainder.
+// two buffers, the argument batch is the patched header and the argument rest is the remainder.
 func (r *Result) each(yield func(run *Run, batch, rest []byte) bool) {
 	run, left := -1, 0
 	for i := 0; i < len(r.Buffers); i++ {
@@ -181,7 +181,7 @@ func (r *Result) Replace(since Mark, fn func(batch []byte) ([]byte, error)) erro
 		}
 		whole := batch
 		if rest != nil {
-			whole = append(batch, rest...) // copies, since batch has no spare capacity
+			whole = append(batch, rest...) // copies, since the slice has no spare capacity
 		}
 		other, err := fn(whole)
 		switch {
@@ -274,8 +274,8 @@ func (r *Result) addCopy(b []byte, base record.Offset, epoch record.Epoch) {
 	r.Buffers = append(r.Buffers, r.arena[r.start:])
 }
 
-// addOwn adds the batch at chunk[at:end], which the result owns. If joined, it directly
-// follows the last buffer, which is extended.
+// addOwn adds the batch at chunk[at:end], which the result owns. If the parameter joined is
+// set, the batch directly follows the last buffer in memory, and that buffer is extended.
 func (r *Result) addOwn(chunk []byte, at, end int, joined bool) {
 	r.Size += end - at
 	r.open = false

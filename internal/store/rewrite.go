@@ -26,13 +26,13 @@ type job struct {
 	cached bool
 
 	// State of the chain in progress.
-	spans []span // its remaining spans in the old files
+	spans []span // the chain's remaining spans in the old files
 	cuts  []bool // spans[i] does not directly follow the previous span
 	cut   bool   // the next run does not directly follow the previous run
 	cur   *segment.Cursor
 	in    span
-	low   record.Offset // its log start offset
-	own   bool          // its records go to a file of their own
+	low   record.Offset // the chain's log start offset
+	own   bool          // the chain's records go to a separate file
 	// job.settled reads the chain's settled offsets; see SetSettled.
 	settled settledPages
 	// skipsLeft is how many more runs this step may skip.
@@ -183,7 +183,7 @@ func (s *Store) newJob() (*job, error) {
 		}
 		j.age = max(j.age, f.cached.WAL)
 		if onDisk > 0 {
-			s.prefetch(f, 0, onDisk) // the job reads it in partition order, not sequentially
+			s.prefetch(f, 0, onDisk) // the job reads the file in partition order, not sequentially
 		}
 		_, spans, err := s.reader.Open(f.index.Path, f.index.Digest)
 		if err != nil {
@@ -227,7 +227,7 @@ func (j *job) indexFailed(err error) error {
 	return j.markDamaged(f, j.s.indexError(f, f.final.Load(), err))
 }
 
-// begin starts on the chain keys[0].
+// begin prepares the job to process the chain j.keys[0].
 func (j *job) begin() error {
 	k := j.keys[0]
 	j.take(k)

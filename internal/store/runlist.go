@@ -10,7 +10,7 @@ import (
 // memRun is a run whose Pos is relative to its file.
 type memRun struct {
 	Run
-	e *entry // nil if not known to be in memory
+	e *entry // the entry that holds the body; nil if not known to be in memory
 }
 
 // runList holds the runs of a span in memory, in offset order. It is a list of small slices, so

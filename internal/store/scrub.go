@@ -92,7 +92,7 @@ func (s *Store) toScrub() []checkpoint.FileID {
 func (s *Store) scrubIndex(c *scrubber, id checkpoint.FileID) (bytes int64, err error) {
 	var x *segment.Index
 	if c.f = s.files.get(id); c.f == nil {
-		c.f = &file{level: id.Level, num: id.Num} // it holds log entries, but no records
+		c.f = &file{level: id.Level, num: id.Num} // a WAL file with log entries, but no records
 	}
 	current := func() *segment.Index {
 		c.f.mu.Lock()

@@ -9,7 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// cachedReadFS fails the test if a level 1 file is read through the page cache while refuse is set.
+// cachedReadFS fails the test if a level 1 file is read through the page cache while its field
+// refuse points to true.
 type cachedReadFS struct {
 	crashfs.Direct
 	t      *testing.T

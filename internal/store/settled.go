@@ -24,9 +24,9 @@ type Settled interface {
 	ReadPage(key, value []byte, yield func(p record.PartitionID, first, last record.Offset)) error
 }
 
-// SetSettled lets rewrites drop the settled records of a partition of group g. If by is nil,
-// rewrites keep settled records from now on. A partition's last record is always kept, so that
-// readers can tell that they have reached the end.
+// SetSettled lets rewrites drop the settled records of a partition of group g. If the Settled
+// argument is nil, rewrites keep settled records from now on. A partition's last record is
+// always kept, so that readers can tell that they have reached the end.
 func (s *Store) SetSettled(g record.ShardID, p record.PartitionID, by Settled) {
 	part := s.partitions.make(p)
 	part.mu.Lock()
@@ -83,7 +83,8 @@ type settledPages struct {
 	p     record.PartitionID
 	group record.ShardID
 	by    Settled // nil if no records are settled
-	// low is the log start offset; end is the offset of the last record, which is always kept.
+	// x.low is the log start offset, and x.end is the offset of the last record, which is
+	// always kept.
 	low, end record.Offset
 
 	// x.list caches the settled ranges within the offsets [x.at, x.upto).
@@ -200,9 +201,9 @@ func (t *tally) add(first, last record.Offset, from int) (next int) {
 	return from
 }
 
-// dead estimates the bytes of a span's settled or deleted records. Live offsets of other
-// priorities within the span's range are counted as the span's own, so the estimate is never
-// too high, and is zero right after a rewrite.
+// dead estimates the bytes of a span's settled or deleted records. Live records of other
+// priorities within the span's offset range are counted as if they were in the span. The
+// estimate is therefore never too high, and is zero right after a rewrite.
 func (x *talliedSpan) dead() int64 {
 	wanted := int64(x.last-x.first) + 1 - x.settled
 	if wanted >= int64(x.records) {

@@ -87,11 +87,12 @@ func (o *Options) defaults() error {
 	return nil
 }
 
-// Store is the open log of one node. All methods may be called from any
-// goroutine unless they say otherwise.
+// Store is the open log of one node. All methods may be called from any goroutine unless they
+// say otherwise.
 //
-// Lock order: scrubber; rewriting; cutting; partition; file; then the leaf locks of the tables,
-// the tail, the logs and the disk state. Only the first three are held during file I/O.
+// Lock order: scrubber.mu, Store.rewriting, Store.cutting, partition.mu, file.mu, and then the
+// leaf locks of the tables, the cache, the logs and the disk state. Only the first three are
+// held during file I/O.
 type Store struct {
 	o      Options
 	lock   io.Closer
@@ -136,7 +137,7 @@ type Store struct {
 	// s.short is set once a write has failed for lack of space. s.stuck is set once a write has
 	// had to wait for space.
 	short, stuck atomic.Bool
-	// durable holds each group's record in the last checkpoint. It is copy-on-write.
+	// s.durable holds each group's record in the last checkpoint. The map is copy-on-write.
 	durableMu sync.RWMutex
 	durable   map[record.ShardID]checkpoint.Group
 

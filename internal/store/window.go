@@ -9,11 +9,11 @@ import (
 
 // item is a run to be moved.
 type item struct {
-	run Run // Pos as in the old file
+	run Run // run.Pos is the position in the old file
 	f   *file
 	cut bool
 	buf int // offset of its body in the window, if not yet moved
-	// records is the number of live records; gone lists the offsets to drop.
+	// item.records is the number of live records, and item.gone lists the offsets to drop.
 	records int64
 	gone    []offsetRange
 }
@@ -38,8 +38,9 @@ func (w *window) reset() {
 
 func (w *window) body(it *item) []byte { return w.buf[it.buf : it.buf+int(it.run.Len)] }
 
-// add adds a run to the window. Shared bodies that are already in the map moved are not read
-// again. Once that map is full, further shared bodies are copied for each partition.
+// add adds a run to the window. The parameter moved maps the shared bodies that are already in
+// the output, which are not read again. Once that map is full, further shared bodies are copied
+// for each partition.
 func (w *window) add(it *item, moved map[bodyKey]uint32) {
 	it.buf = w.bytes
 	here := false

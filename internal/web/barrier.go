@@ -16,7 +16,7 @@ import (
 // withBarrier makes a cluster node wait until its metadata is current (the metadata barrier)
 // before h handles a request about definitions. If the node cannot reach a majority, changes
 // fail with 503. Reads are then served from the local replica, since operators need them most
-// in an outage, but they get 503 instead of reporting an object or user as unknown.
+// in an outage. A read that would report an object or user as unknown gets 503 instead.
 func withBarrier(n ops.Node, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if n.State() != ops.Serving || !usesDefinitions(r) {
@@ -66,7 +66,8 @@ func unavailable(w http.ResponseWriter, r *http.Request, why error) {
 	}
 }
 
-// unconfirmed replaces a 404 or 401 that may be due to outdated definitions with 503.
+// unconfirmed is a ResponseWriter that replaces the statuses 404 and 401 with 503, because the
+// node's definitions may be outdated.
 type unconfirmed struct {
 	http.ResponseWriter
 	request  *http.Request

@@ -60,8 +60,8 @@ func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 		}
 	}
 
-	// The HTTP body reserves more than the half of the memory budget that is for requests, and
-	// publishing the message needs memory from that same half.
+	// Half of the memory budget is for requests. This HTTP body alone reserves more than that
+	// half, and publishing the message needs further memory from the same half.
 	send("POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"many","payload":"`+strings.Repeat("x", 11<<20)+`"}`, 200)
 	if stats := c.b.Queue("/", "huge").Stats(); stats.Settled != 0 {
 		t.Errorf("the message that was too large is gone: %+v", stats)

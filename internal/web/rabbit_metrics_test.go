@@ -13,8 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/web"
 )
 
-// overview lists the families of RabbitMQ's Overview dashboard that apply to Polylog. Those for
-// Erlang and its memory alarm do not.
+// overview lists the metric families of RabbitMQ's Overview dashboard that apply to Polylog. It
+// omits the families about Erlang and its memory alarm.
 var overview = strings.Fields(`
 	rabbitmq_queue_messages_ready rabbitmq_queue_messages_unacked rabbitmq_queues rabbitmq_connections rabbitmq_channels
 	rabbitmq_global_messages_received_total rabbitmq_global_messages_received_confirm_total rabbitmq_global_messages_confirmed_total

@@ -44,7 +44,7 @@ func New(n ops.Node) http.Handler {
 }
 
 // routes returns the handlers by pattern, except RabbitMQ's API and the console's pages. The
-// handler home serves browsers that request /.
+// parameter home is the handler for browsers that request /.
 func routes(n ops.Node, meter *ops.Meter, home http.Handler) map[string]http.Handler {
 	all := api.Routes(n, meter)
 	all["GET /{$}"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

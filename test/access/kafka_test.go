@@ -47,8 +47,8 @@ func client(t *testing.T, address string, opts ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// TestKafkaLogins has franz-go log in by each mechanism that takes a password. Users made
-// before a restart are there after it.
+// TestKafkaLogins logs in with franz-go through each password-based SASL mechanism. Users
+// survive a server restart.
 func TestKafkaLogins(t *testing.T) {
 	s := harness.Start(t)
 	run(t, s, "s3cret\n", "user", "create", "app")

@@ -145,7 +145,7 @@ func TestPublishConfirmConsume(t *testing.T) {
 	}
 }
 
-// TestLargeMessages: a body of every size comes back, however many frames it has.
+// TestLargeMessages: bodies of all sizes are delivered intact, however many frames they span.
 func TestLargeMessages(t *testing.T) {
 	s := harness.Start(t)
 	ch := channel(t, dial(t, s))
@@ -281,7 +281,7 @@ func TestDeadLettersAndRetry(t *testing.T) {
 	}
 }
 
-// deaf is a client connection that stops reading when now is set.
+// deaf is a client connection that stops reading once its field now is set.
 type deaf struct {
 	net.Conn
 	now atomic.Bool

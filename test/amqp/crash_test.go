@@ -33,9 +33,8 @@ type ledger struct {
 	confirmed map[int]bool
 	delivered map[int]int
 	dead      map[int]int
-	// unmarked lists redeliveries that lacked the redelivered flag, early lists messages
-	// delivered before their delay ended, and astray lists dead letters that were never
-	// rejected.
+	// l.unmarked lists redeliveries that lacked the redelivered flag. l.early lists messages
+	// delivered before their delay ended. l.astray lists dead letters that were never rejected.
 	unmarked, early, astray []int
 	changed                 chan struct{}
 }
@@ -143,7 +142,7 @@ func (l *ledger) undertaker(c *amqp.Connection) {
 	})
 }
 
-// consume calls take for each delivery from a queue, under the ledger's lock.
+// consume calls the given function for each delivery from a queue, under the ledger's lock.
 func (l *ledger) consume(c *amqp.Connection, queue string, take func(n int, d *amqp.Delivery) error) {
 	ch, err := c.Channel()
 	if err != nil || ch.Qos(50, 0, false) != nil {

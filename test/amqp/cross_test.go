@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// run runs a CLI command, which must succeed and print the text in says.
+// run runs a CLI command, which must succeed and print the given text.
 func run(t *testing.T, s *harness.Server, says string, args ...string) {
 	t.Helper()
 	out, errs, code := s.CLI("", args...)
@@ -43,7 +43,8 @@ func read(t *testing.T, k *kgo.Client, n int) map[string]bool {
 	return seen
 }
 
-// drain receives n distinct messages from the workers, and rejects those that reject selects.
+// drain receives n distinct messages from the workers, and rejects each message for which the
+// given function returns true.
 func drain(t *testing.T, n int, reject func(body string) bool, workers ...<-chan amqp.Delivery) {
 	t.Helper()
 	seen := map[string]bool{}

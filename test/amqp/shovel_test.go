@@ -43,8 +43,8 @@ func TestShovelLosesNothing(t *testing.T) {
 	}
 }
 
-// await waits until the number of messages that wait in the queue work satisfies
-// holds.
+// await waits until the given function accepts the number of ready messages in the queue
+// "work".
 func await(t *testing.T, s *harness.Server, holds func(waiting int) bool) {
 	t.Helper()
 	ch := channel(t, dial(t, s))

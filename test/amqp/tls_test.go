@@ -128,7 +128,8 @@ func types(t *testing.T, p *pki.Authority, s *harness.Server) {
 	}
 }
 
-// shovels has a shovel fetch a message over TLS, authenticated by its certificate.
+// shovels checks that a shovel can fetch a message over TLS, authenticated by its client
+// certificate.
 func shovels(t *testing.T, p *pki.Authority, s *harness.Server) {
 	t.Helper()
 	ch := channel(t, dial(t, s))

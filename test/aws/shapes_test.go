@@ -65,7 +65,8 @@ func TestShapes(t *testing.T) {
 	s.compare(t, "SubscribeToShard event", s.operations["SubscribeToShard"][1], reflect.TypeFor[kinesistypes.SubscribeToShardEvent]())
 }
 
-// compareClient compares all operations but those with one of the absent words in their names.
+// compareClient compares the operations of an SDK client with shapes.txt. It skips operations
+// whose names contain one of the given words.
 func (s shapes) compareClient(t *testing.T, client reflect.Type, absent ...string) {
 	found := 0
 	for m := range client.Methods() {

@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// snapshotRefusals are the errors for the snapshots whose placeholders are no valid
-// values. The others succeed.
+// snapshotRefusals lists the expected error for each recorded SDK request whose placeholder
+// values are invalid. The other requests must succeed.
 var snapshotRefusals = map[string]string{
 	"AddPermission":                "InvalidParameterValue",
 	"CancelMessageMoveTask":        "InvalidParameterValue",
@@ -33,8 +33,8 @@ var snapshotRefusals = map[string]string{
 	"GetQueueUrl":                  "AWS.SimpleQueueService.NonExistentQueue",
 }
 
-// TestRequestSnapshots sends the requests that the Go SDK's module records for each
-// action, with every member set. Each must be decoded and judged by its values.
+// TestRequestSnapshots sends the sample requests that ship with the Go SDK, one per action with
+// every field set. The server must decode each request, and may reject it only for its values.
 func TestRequestSnapshots(t *testing.T) {
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/aws/aws-sdk-go-v2/service/sqs").Output()
 	if err != nil {
@@ -58,8 +58,8 @@ func TestRequestSnapshots(t *testing.T) {
 	}
 }
 
-// replaySnapshot sends a request line, headers and a body, which empty lines separate,
-// and returns the error that answers them.
+// replaySnapshot sends a recorded request (request line, headers and body, separated by empty
+// lines), and returns the error code and message of the response.
 func replaySnapshot(t *testing.T, s *harness.Server, snapshot string) (code, message string) {
 	t.Helper()
 	parts := strings.SplitN(snapshot, "\n\n", 3)

@@ -212,7 +212,7 @@ func TestLongPoll(t *testing.T) {
 	}
 }
 
-// TestWithAMQP: one queue, two protocols.
+// TestWithAMQP uses one queue through both SQS and AMQP.
 func TestWithAMQP(t *testing.T) {
 	s := harness.Start(t)
 	c := client(s)

@@ -17,7 +17,7 @@ import (
 const clientTimeout = 3 * time.Second
 
 // overtaking is a scenario: a client abandons a request at one node and sends later requests to
-// another. The response to look must then contain want.
+// another. The response to the request o.look must then contain o.want.
 type overtaking struct {
 	name      string
 	setUp     request
@@ -25,7 +25,7 @@ type overtaking struct {
 	later     request
 	look      request
 	want      string
-	// ok is part of the answers of setUp and later when they succeed.
+	// ok is text that the responses to o.setUp and o.later contain when those requests succeed.
 	ok string
 }
 
@@ -235,7 +235,7 @@ func TestANodeThatWasFrozen(t *testing.T) {
 		}, "<nil>"},
 		"AMQP login": {dialAMQP("ann:secret-enough", "tenant"), "<nil>"},
 	}
-	// Resume the frozen node after a delay, by which the requests are usually waiting in its
+	// Resume the frozen node after 500 ms. By then the requests are usually waiting in its
 	// sockets.
 	defer time.AfterFunc(500*time.Millisecond, frozen.Thaw).Stop()
 	for name, got := range askAll(t.Context(), askersOf(t, servers)[3], lookups) {
@@ -247,7 +247,7 @@ func TestANodeThatWasFrozen(t *testing.T) {
 	checkOvertakings(t, frozen, other)
 }
 
-// expectation is a request and a part of its answer.
+// expectation is a request and text that its response must contain.
 type expectation struct {
 	request request
 	want    string

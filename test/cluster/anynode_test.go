@@ -36,7 +36,7 @@ func TestAnyNode(t *testing.T) { //nolint:tparallel // the cases share one clust
 		{"transactions in a queue", transactionsInQueue},
 		{"connections", connections},
 		{"shovel", oneShovel},
-		{"queues of a dead node", queuesOfADeadNode}, // last: it kills the follower
+		{"queues of a dead node", queuesOfADeadNode}, // must run last, because it kills the follower
 	} {
 		t.Run(c.name, func(t *testing.T) { c.test(t, servers[1], servers[2]) })
 	}

@@ -20,7 +20,7 @@ var (
 // failure is a fault around node a; b and c are the other nodes.
 type failure struct {
 	name string
-	// total says that no majority is left, so clients cannot work while it lasts.
+	// total is set if the fault leaves no majority, so clients cannot work while it lasts.
 	total  bool
 	inject func(l *lab, a, b, c uint64) (undo func())
 }
@@ -58,7 +58,8 @@ var failures = []failure{
 	{"disk stalled", false, func(l *lab, a, _, _ uint64) func() { return l.stallDisk(a) }},
 }
 
-// kill kills nodes. They start again together, since each waits for a majority.
+// kill kills nodes. The returned function restarts them together, since each waits for a
+// majority.
 func (l *lab) kill(ids ...uint64) (undo func()) {
 	for _, id := range ids {
 		l.servers[id].Kill()

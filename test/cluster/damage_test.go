@@ -254,7 +254,8 @@ func TestRandomBitFlips(t *testing.T) {
 	l.check(victim.Kafka())
 }
 
-// TestNoGoodCopy: the status shows the damage for as long as no node has a good copy.
+// TestNoGoodCopy: the cluster status reports a damaged record for as long as no node has an
+// intact copy of it.
 func TestNoGoodCopy(t *testing.T) {
 	t.Parallel()
 	servers := three(t, eagerScrubber...)
@@ -316,7 +317,8 @@ func TestUpgradeWithDamage(t *testing.T) {
 	awaitRepair(t, s)
 }
 
-// TestScrubberOfASingleNode: nobody reads the damaged record, and there is no other copy.
+// TestScrubberOfASingleNode: the scrubber of a single node reports a damaged record that no
+// client reads and that has no other copy.
 func TestScrubberOfASingleNode(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, eagerScrubber...)

@@ -13,7 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// withAnotherSecret returns a token that is well-formed, and that the cluster has not given.
+// withAnotherSecret returns a well-formed invitation token with a secret that the cluster never
+// issued.
 func withAnotherSecret(t *testing.T, token string) string {
 	t.Helper()
 	const prefix, secretAt, checksumSize = "polylog1-", 48, 4
@@ -95,7 +96,8 @@ func TestSeeds(t *testing.T) {
 	until(t, one, "healthy", healthy)
 }
 
-// TestTheMajorityIsLost: the node that is left goes on alone, and the cluster grows again.
+// TestTheMajorityIsLost: after two nodes are lost, the third is recovered as a single-node
+// cluster, which then grows again.
 func TestTheMajorityIsLost(t *testing.T) {
 	t.Parallel()
 	servers := three(t)

@@ -17,7 +17,8 @@ import (
 // whose firewall rules and routes stay untouched.
 
 const (
-	// labVariable names the router's namespace to the test binary that runs in it.
+	// labVariable is the environment variable that passes the router's network namespace to the
+	// test binary that runs in it.
 	labVariable = "CHAOS_LAB"
 	peerPort    = "25633"
 	labUser     = "lab:password-of-the-lab"
@@ -110,7 +111,8 @@ func mountDisk(t *testing.T) string {
 
 func (l *lab) nft(command string) { run(l.t, "ip", "netns", "exec", l.router, "nft", command) }
 
-// drop silently drops the packets from one node to another that match, until reconnect.
+// drop silently drops the matching packets from one node to another, until l.reconnect is
+// called.
 func (l *lab) drop(from, to uint64, match string) {
 	l.nft(fmt.Sprintf("add rule ip lab cuts ip saddr %s ip daddr %s %s drop", hostOf(from), hostOf(to), match))
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// throttle forwards connections to a node. While it is on, each carries 80 KiB/s toward the
-// node: enough for heartbeats and reports, which have their own connections, but not for the log.
+// throttle is a proxy in front of a node. While it is on, each connection carries 80 KiB/s
+// towards the node: enough for heartbeats and reports, which have their own connections, but
+// not for log replication.
 type throttle struct {
 	address string
 	on      atomic.Bool

@@ -22,8 +22,9 @@ func (c gatedConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// Consumers that wait at a follower and then do not read get only what its budget allows. They
-// get the rest once they read, unless the follower has disconnected them as stalled.
+// A follower sends only as much as its memory budget allows to consumers that do not read. The
+// consumers get the remaining messages once they read, unless the follower has disconnected
+// them as stalled.
 func TestAFollowerPausesDeliveriesBeyondItsBudget(t *testing.T) {
 	t.Parallel()
 	const consumers, size, most = 40, 8 << 20, 160 << 20
@@ -75,7 +76,7 @@ func TestAFollowerPausesDeliveriesBeyondItsBudget(t *testing.T) {
 	if peak < size || peak > most {
 		t.Errorf("the follower has reserved %.0f MiB for answers", peak/(1<<20))
 	}
-	connect() // on a slow machine, all the others have stalled for long enough to be disconnected
+	connect() // on a slow machine, the other consumers may all have been disconnected as stalled
 	for seen := map[string]bool{}; len(seen) < consumers; {
 		seen[next(t, arrived)] = true
 	}

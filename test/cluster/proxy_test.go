@@ -29,7 +29,7 @@ type partition struct {
 	// severs reports whether the connections from one node to another are cut.
 	severs func(from, to uint64) bool
 	pids   map[uint64]int
-	// ports are the local ports that each node had when the partition began.
+	// ports are the local ports that each node had when the network partition began.
 	ports  map[uint64]map[int]bool
 	began  time.Time
 	healed chan struct{}
@@ -42,7 +42,7 @@ type proxiedConn struct {
 	accepted time.Time
 
 	mu      sync.Mutex
-	checked *partition // the partition for which crosses was computed
+	checked *partition // the partition for which c.crosses was computed
 	crosses bool
 }
 

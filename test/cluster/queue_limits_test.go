@@ -33,7 +33,8 @@ func askSQS(t *testing.T, s *harness.Server, operation, body string) error {
 	return nil
 }
 
-// limitedWriter writes a message with a body of 10 bytes. refusal is in its error at a full queue.
+// limitedWriter writes a message with a body of 10 bytes. If the queue is full, the error must
+// contain the text in its refusal field.
 type limitedWriter struct {
 	refusal string
 	write   func(target string) error

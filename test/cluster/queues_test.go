@@ -24,7 +24,7 @@ const queuesPerNode = 3
 // and its consumers always hold a message that they have not acknowledged yet.
 type queueLoad struct {
 	t *testing.T
-	// shared has every client consume all queues, not only its own.
+	// If l.shared is set, every client consumes all queues, not only its own.
 	shared bool
 	ending atomic.Bool
 
@@ -96,7 +96,7 @@ func (l *queueLoad) work(ctx context.Context, node uint64, url string) {
 				l.publish(ctx, ch, node)
 				l.locked(func() { l.noticed[node].closes++ })
 			}
-			_ = conn.CloseDeadline(time.Now().Add(time.Second)) // it is broken already
+			_ = conn.CloseDeadline(time.Now().Add(time.Second)) // the connection is already broken
 		}
 		<-time.After(100 * time.Millisecond)
 	}
@@ -181,8 +181,8 @@ func (l *queueLoad) consume(deliveries <-chan amqp.Delivery, node uint64) {
 	}
 }
 
-// progress waits until a new message from each of these nodes to each queue has been
-// confirmed and, if one of them consumes that queue, delivered.
+// progress waits until each of the given nodes has had a new message to each queue confirmed.
+// If one of those nodes consumes the queue, the message must also have been delivered.
 func (l *queueLoad) progress(nodes ...uint64) {
 	l.t.Helper()
 	var from int
@@ -199,7 +199,8 @@ func (l *queueLoad) progress(nodes ...uint64) {
 	}
 }
 
-// find returns the position after from of the first message that matches, or -1.
+// find searches l.all, starting at the given index, for the first matching message. It returns
+// the position relative to that index, or -1.
 func (l *queueLoad) find(from int, match func(fate) bool) (i int) {
 	l.locked(func() { i = slices.IndexFunc(l.all[from:], match) })
 	return i

@@ -26,7 +26,8 @@ func TestRedisAtEveryNode(t *testing.T) {
 	t.Run("transactions are not counted", func(t *testing.T) { transactionsAndTrims(t, clients, servers[1].Kafka()) })
 }
 
-// freshReads sends each command to another node than the one before.
+// freshReads sends each command to a different node than the previous command, and checks that
+// reads see the earlier writes.
 func freshReads(t *testing.T, clients []*redis.Client) {
 	turn := 0
 	for round := range 9 {

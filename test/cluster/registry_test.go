@@ -121,7 +121,8 @@ func TestSchemaIDsSurviveKills(t *testing.T) {
 		}
 	}
 
-	// Without a majority, a node serves the ids that it knows, and denies no other.
+	// Without a majority, a node serves the schema ids that it knows, and never answers "not
+	// found" for other ids.
 	servers[2].Kill()
 	servers[3].Kill()
 	if status, response := askRegistry(t, h.addresses[0], "GET", "/schemas/ids/1", ""); status != http.StatusOK {

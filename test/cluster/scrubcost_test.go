@@ -14,10 +14,11 @@ import (
 // BenchmarkScrubCost compares a producer's throughput with the scrubber off, and with the
 // scrubber at its default rate and never pausing between passes. It needs a quiet machine.
 //
-// A machine's speed drifts by more than the cost within seconds. So two servers take turns in
-// short rounds, and the one that waits is frozen. Two processes also differ by chance, so each pair
-// of servers gives one sample, and the verdict is taken from the samples' confidence interval.
-// The scrubber's pause runs out while it is frozen, so the result errs on the high side.
+// Within seconds, a machine's speed drifts by more than the scrubber costs. So two servers take
+// turns in short rounds, and the idle server is frozen. Two processes also differ by chance, so
+// each pair of servers gives one sample, and the result is judged by the samples' confidence
+// interval. The scrubber's pause keeps elapsing while its server is frozen, so the measured
+// cost errs on the high side.
 func BenchmarkScrubCost(b *testing.B) {
 	const (
 		pairs    = 20

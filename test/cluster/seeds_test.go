@@ -102,7 +102,7 @@ func TestAllAddressesChange(t *testing.T) {
 	for _, s := range servers {
 		s.Kill()
 	}
-	f.seeds = []string{harness.Reserve(t), f.seeds[0], harness.Reserve(t)} // one gets another's address
+	f.seeds = []string{harness.Reserve(t), f.seeds[0], harness.Reserve(t)} // one node gets another node's old address
 	servers = f.startAll()
 	until(t, servers[1], "known by its new addresses", func(s *status) bool {
 		for _, n := range s.Nodes {
@@ -122,7 +122,7 @@ func TestAllAddressesChange(t *testing.T) {
 func TestStatusWhileNodesAreMissing(t *testing.T) {
 	t.Parallel()
 	f, http := newFleet(t), harness.Reserve(t)
-	client := harness.Start(t, fewShards...) // only its command line is used
+	client := harness.Start(t, fewShards...) // this server is used only to run CLI commands
 	statusSays := func(words ...string) {
 		t.Helper()
 		eventually(t, "the status says "+strings.Join(words, " and "), func() bool {

@@ -126,8 +126,8 @@ func TestACutBetweenTwoNodesIsAPause(t *testing.T) {
 	})
 }
 
-// expectUnavailable checks the answers to requests. It gives up well before the 30 s for which
-// a command waits for a leader that can be reached.
+// expectUnavailable sends requests and checks their answers. It times out after 20 s, well
+// below the 30 s for which a command may wait for a reachable leader.
 func expectUnavailable(t *testing.T, a *asker, requests map[string]expectation) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

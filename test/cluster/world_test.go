@@ -42,7 +42,7 @@ func statusOf(t *testing.T, s *harness.Server) (st status) {
 	return st
 }
 
-// until polls a node's cluster status until ok accepts it.
+// until polls a node's cluster status until the given function accepts it.
 func until(t *testing.T, s *harness.Server, what string, ok func(*status) bool) status {
 	t.Helper()
 	tick := time.NewTicker(50 * time.Millisecond)
@@ -105,7 +105,7 @@ func three(t *testing.T, flags ...string) map[uint64]*harness.Server {
 	return map[uint64]*harness.Server{1: first, 2: second, 3: third}
 }
 
-// safe waits until the node ask reports that node id is safe to stop.
+// safe waits until the given server reports that the node with the given id is safe to stop.
 func safe(t *testing.T, ask *harness.Server, id uint64) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("node %d is safe to stop", id), func() bool {

@@ -87,7 +87,7 @@ func (b *browser) to(page, text string) {
 	b.see(text)
 }
 
-// reach opens a page again and again until it has a text.
+// reach reloads a page until it shows the given text.
 func (b *browser) reach(page, text string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, patience)
@@ -138,7 +138,7 @@ func (b *browser) see(text string) {
 	b.until("document.readyState === 'complete' && document.body.innerText.includes(" + quote(text) + ")")
 }
 
-// press clicks what a selector finds, once it is there and can be pressed.
+// press clicks the element that a selector matches, once it is visible and enabled.
 func (b *browser) press(selector string) {
 	b.t.Helper()
 	b.until(fmt.Sprintf("(() => { const x = document.querySelector(%s); if (!x || x.disabled || !x.checkVisibility()) return false; x.click(); return true; })()", quote(selector)))

@@ -45,7 +45,7 @@ func TestEveryPageAndForm(t *testing.T) {
 		create(t, s)
 	}
 	b.reach("dead-letters", "PaymentDeclined: com.example")
-	b.reach("groups", "share.") // groups are sampled
+	b.reach("groups", "share.") // retry, because the console samples groups periodically
 	for _, name := range []string{longestTopic, "stream " + awkward} {
 		b.to("messages?name="+url.QueryEscape(name), "")
 		b.press(".tail")
@@ -94,8 +94,9 @@ func inPage[T any](b *browser, function string) T {
 	return result
 }
 
-// isNew reports whether a request is for a new object on its page, or has a parameter that the
-// page has not had. That keeps sort orders and offsets from multiplying the visits.
+// isNew reports whether a request names an object, or uses a parameter, that the crawler has
+// not yet seen on this route. Other parameter values are ignored, so that sort orders and
+// offsets do not multiply the visits.
 func (c *crawler) isNew(route string, values url.Values) (isNew bool) {
 	variants := []string{fmt.Sprint(route, values["name"], values["stream"])}
 	for parameter := range values {

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// awkward has what URLs, HTML, JSON and terminals treat specially.
+	// awkward contains characters that are special in URLs, HTML, JSON and terminals.
 	awkward = `заказы:eu/a b?&#%"'<img src=x onerror=throw(1)>`
 	// colouredError is an error text as a logger writes it to a terminal.
 	colouredError = "\x1b[31mPaymentDeclined\x1b[0m: com.example.payments.gateway.AcquirerTimeoutException@" + longName + longName

@@ -1,6 +1,6 @@
-// Package corpus carries real input through the real binary: every stanza of
-// the machine's Debian package index is a record, produced by kcat and consumed
-// by a group of three processes, of which one is killed half-way.
+// Package corpus sends real input through the real binary. Every stanza of the machine's Debian
+// package index is a record, produced by kcat and consumed by a group of three processes, one
+// of which is killed half-way.
 package corpus
 
 import (

@@ -128,7 +128,7 @@ func (c *crew) check(t errorer, read map[int32][]found) {
 	}
 }
 
-// committed asks for the offsets of the readers.
+// committed returns the committed offsets of the group "readers".
 func committed(t *testing.T, address string) map[int32]int64 {
 	return groupOffsets(t, address, "readers")
 }

@@ -12,7 +12,7 @@ type history struct {
 	acked book
 	sent  map[int][partitions]int // by producer: how many to each partition
 	total int
-	left  int // acknowledgements until goal is closed
+	left  int // acknowledgements still needed before h.goal is closed
 	goal  chan struct{}
 }
 
@@ -143,7 +143,7 @@ type complaints struct{ said []string }
 
 func (c *complaints) Errorf(format string, _ ...any) { c.said = append(c.said, format) }
 
-// TestChecker shows that each kind of damage is seen.
+// TestChecker verifies that history.check detects each kind of data loss or corruption.
 func TestChecker(t *testing.T) {
 	good := func() (*history, map[int32][]found) {
 		h, read := newHistory(), map[int32][]found{}

@@ -72,10 +72,9 @@ const (
 	paceTime    = 10 * time.Millisecond
 )
 
-// produce writes until ctx is done, waits for every acknowledgement, and notes
-// each in the history. Retries are the client's and idempotent; an error means
-// that the client believes records to be lost. No more than ahead records wait
-// for their acknowledgement.
+// produce writes until ctx is done, waits for every acknowledgement, and records each in the
+// history. The client retries idempotently, so an error means that it believes records to be
+// lost. The argument ahead limits the number of unacknowledged records.
 func produce(ctx context.Context, address, topic string, producer, ahead int, h *history) error {
 	c, err := client(address,
 		kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
@@ -127,8 +126,7 @@ func produce(ctx context.Context, address, topic string, producer, ahead int, h 
 	}
 }
 
-// readAll reads every partition of a topic from its first record to its end:
-// what is committed only, should there be transactions.
+// readAll reads every partition of a topic from start to end, with read_committed isolation.
 func readAll(t *testing.T, address, topic string) map[int32][]found {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// topic is written at full speed and read by a group. orders is written slowly, and
-	// transactions copy it to ledger.
+	// The topic "crash" is written at full speed and read by a group. The topic "orders" is
+	// written slowly, and transactions copy it to the topic "ledger".
 	topic, orders, ledger = "crash", "orders", "ledger"
 
 	partitions = 6
-	producers  = 10 // of topic
-	clerks     = 2  // producers of orders
+	producers  = 10 // producers of the topic "crash"
+	clerks     = 2  // producers of the topic "orders"
 	readers    = 3
 	copiers    = 2
 
@@ -34,8 +34,8 @@ const (
 type world struct {
 	t       *testing.T
 	server  *harness.Server
-	written *history // of topic
-	ordered *history // of orders
+	written *history // history of the topic "crash"
+	ordered *history // history of the topic "orders"
 	crew    *crew
 	copied  tally
 
@@ -74,7 +74,7 @@ func begin(t *testing.T) *world {
 	return w
 }
 
-// progress waits until n more records of topic are acknowledged.
+// progress waits until n more records of the topic "crash" are acknowledged.
 func (w *world) progress(round, n int) {
 	w.t.Helper()
 	select {
@@ -170,7 +170,7 @@ func (w *world) end() {
 	w.server.Stop()
 }
 
-// settled waits until a group has committed the ends of a topic.
+// settled waits until a group has committed the given end offsets of a topic's partitions.
 func (w *world) settled(ctx context.Context, group string, ends map[int32]int64) {
 	w.t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)

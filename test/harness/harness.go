@@ -74,7 +74,7 @@ type Server struct {
 	t    testing.TB
 	args []string
 	dir  string
-	// Machine applies from the next start on.
+	// Machine is where the server runs. A change takes effect at the next start.
 	Machine Machine
 	// bound holds the addresses by protocol. A restart keeps them, so that
 	// clients find the server again.
@@ -85,8 +85,8 @@ type Server struct {
 	ended chan error
 }
 
-// Start starts a server with more flags than the harness's own. The test's end
-// kills it; its log shows when the test failed.
+// Start starts a server, with the given flags added to the harness's own. The server is killed
+// when the test ends, and its log is printed if the test failed.
 func Start(t testing.TB, flags ...string) *Server {
 	t.Helper()
 	return StartIn(t, t.TempDir(), flags...)

@@ -37,7 +37,7 @@ func TestIdleClientsLeaveTheLogItsFiles(t *testing.T) {
 	for _, address := range []string{s.Kafka(), s.Address("amqp")} {
 		dial(t, address, 700)
 	}
-	for range 200 { // files of the log have 64 MiB
+	for range 200 { // enough to fill a 64 MiB WAL file
 		if err := c.ProduceSync(ctx, &kgo.Record{Value: big.Value}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}

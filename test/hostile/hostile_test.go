@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// maxRoundTrip bounds what a polite client waits for a record to be
-	// acknowledged and read, on a machine that is busy with the attack.
+	// maxRoundTrip bounds how long the well-behaved client may wait for a record to be
+	// acknowledged and read back during an attack.
 	maxRoundTrip = 5 * time.Second
 	// maxGrowth bounds what an attack adds to the server's memory.
 	maxGrowth = 256 << 20
@@ -319,7 +319,7 @@ func closed(t *testing.T, c net.Conn) {
 	}
 }
 
-// fillBait writes the records that the clients in deaf fetch and never read.
+// fillBait writes the records that the clients of the attack named deaf fetch and never read.
 func fillBait(t *testing.T, s *harness.Server) {
 	t.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic(bait),

@@ -214,8 +214,8 @@ func (c *redisClient) largeAnswer() []byte {
 	return []byte("XRANGE " + bait + " - +\r\n")
 }
 
-// ask makes an HTTP request: of the management API, or of Kinesis if it has a target. Any
-// status from 300 on is an error.
+// ask sends an HTTP request to the management API or, if a target is given, to Kinesis. A
+// status of 300 or above is an error.
 func ask(ctx context.Context, method, url, target, body string) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {

@@ -101,8 +101,9 @@ type flood struct {
 	rounds  int
 }
 
-// run opens the slow connections, each of which sends the script and then does nothing. It
-// closes them once the server has disconnected some, and has served a large message of p.
+// run opens the slow connections, each of which sends the given bytes and then does nothing. It
+// closes them once the server has disconnected some of them and has completed a large round
+// trip for the client p.
 func (f *flood) run(ctx context.Context, script []byte, p protocol, half func(nodeMemory) budgetHalf) {
 	f.t.Helper()
 	var clients sync.WaitGroup

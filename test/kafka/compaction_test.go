@@ -55,7 +55,7 @@ type updates struct {
 	c     *kgo.Client
 	topic string
 	rng   *rand.ChaCha8
-	// wrote is the key and value of every offset, "" for a tombstone.
+	// u.wrote holds the key and value written at every offset. The value is "" for a tombstone.
 	wrote map[int64][2]string
 	last  map[string]int64
 }
@@ -116,7 +116,7 @@ func (u *updates) read(s *harness.Server) (left []int64) {
 	return left
 }
 
-// until rereads the topic until ok accepts the remaining offsets.
+// until rereads the topic until the given function accepts the remaining offsets.
 func (u *updates) until(s *harness.Server, what string, ok func(left []int64) bool) []int64 {
 	u.t.Helper()
 	tick := time.NewTicker(500 * time.Millisecond)

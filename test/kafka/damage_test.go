@@ -45,8 +45,9 @@ func flip(t *testing.T, path string, at int) {
 	}
 }
 
-// TestDamage flips one byte of an acknowledged record: the server refuses to
-// start, says where and what to do, and starts again once the byte is back.
+// TestDamage corrupts one byte of an acknowledged record. The server must refuse to start, with
+// an error that gives the location and a remedy, and must start again once the byte is
+// restored.
 func TestDamage(t *testing.T) {
 	s := harness.Start(t)
 	c := newClient(t, s, kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -75,8 +76,8 @@ func TestDamage(t *testing.T) {
 	expectOnce(t, seen, "middle", 3)
 }
 
-// TestTornTail writes rubbish behind the last frame, as a crash in the middle
-// of a write may leave it: it is repaired, and nothing acknowledged is missing.
+// TestTornTail writes garbage after the WAL's last frame, as a crash during a write may do. The
+// server must repair the WAL and lose no acknowledged record.
 func TestTornTail(t *testing.T) {
 	s := harness.Start(t)
 	produce(t, newClient(t, s, kgo.ProducerBatchCompression(kgo.NoCompression())), "t", "kept", 5)

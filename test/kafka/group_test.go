@@ -23,7 +23,7 @@ type crew struct {
 
 	mu       sync.Mutex
 	seen     map[string]int // value → how often
-	assigned int            // calls of OnPartitionsAssigned that brought something
+	assigned int            // calls of OnPartitionsAssigned with at least one partition
 	revoked  int            // partitions taken away
 	lost     int
 	changed  chan struct{}
@@ -163,8 +163,8 @@ func balancers() map[string]kgo.GroupBalancer {
 	}
 }
 
-// TestRollingRestartOfMembers: members that leave in good order, one after the
-// other, lose nothing and read nothing twice, with every balancer.
+// TestRollingRestartOfMembers: when members leave cleanly, one after the other, no record is
+// lost or read twice, with any balancer.
 func TestRollingRestartOfMembers(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(balancers())) {
 		t.Run(name, func(t *testing.T) {

@@ -65,7 +65,8 @@ func (g generator) nullable() []byte {
 	return g.bytes()
 }
 
-// headers returns up to five headers that ok accepts, given those before.
+// headers returns up to five random headers. The filter sees each candidate with the headers
+// chosen so far, and must accept it.
 func (g generator) headers(value func() []byte, ok func(before []header, h header) bool) (list []header) {
 	for range g.IntN(6) {
 		if h := (header{Key: names[g.IntN(len(names))], Value: value()}); ok(list, h) {

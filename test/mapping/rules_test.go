@@ -24,8 +24,8 @@ type message struct {
 	writer    string
 	key, body []byte
 	headers   []header
-	// stored is the record that a Kafka client read. added is the header that it added when
-	// it forwarded the record.
+	// m.stored is the record that a Kafka client read. m.added holds the header that the client
+	// added when it forwarded the record.
 	stored *kgo.Record
 	added  []header
 }
@@ -36,7 +36,8 @@ func internal(name string) bool {
 
 func named(name string) func(header) bool { return func(h header) bool { return h.Key == name } }
 
-// reserved reports whether a header name is one of fields, after any number of "header.".
+// reserved reports whether a header name, without any leading "header." prefixes, is one of the
+// given field names.
 func reserved(name string, fields ...string) bool {
 	rest, prefixed := strings.CutPrefix(name, "header.")
 	if prefixed {
@@ -80,7 +81,7 @@ func showStored(writer string, key, value []byte, headers []header) string {
 			headers[i].Value = nil
 		}
 	}
-	if writer == "sqs" { // it depends on the access key
+	if writer == "sqs" { // sqs.sender depends on the access key
 		headers = slices.DeleteFunc(headers, named("sqs.sender"))
 	}
 	list := showHeaders(headers)

@@ -27,7 +27,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// request returns a page, which must be there.
+// request sends an HTTP request, which must succeed, and returns the response body.
 func request(t *testing.T, s *harness.Server, method, path string) string {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, s.HTTP()+path, nil)

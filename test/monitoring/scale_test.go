@@ -22,7 +22,7 @@ import (
 var scale = flag.String("scale", "", "measure console and metrics with 10,000 topics and queues, and write the results to this file (Linux)")
 
 const (
-	objects     = 5000 // topics, and as many queues
+	objects     = 5000 // number of topics, and also of queues
 	groups      = 500
 	connections = 1000
 	interval    = 15 * time.Second // of scrapes

@@ -122,7 +122,7 @@ func values(words []string) map[string]string {
 
 // content is a partly received message.
 type content struct {
-	text string // the method, and once the header is there the properties
+	text string // the method, followed by the properties once the header has arrived
 	left uint64
 	body []byte
 }
@@ -227,7 +227,8 @@ func describe(m *method, fields []string) string {
 const clientProperties = `{product:S:oracle,capabilities:F:{consumer_cancel_notify:t:true,basic.nack:t:true,` +
 	`publisher_confirms:t:true,authentication_failure_close:t:true,connection.blocked:t:true}}`
 
-// opening is a handshake: the commands, each after the answer to the one before.
+// opening holds the client's handshake commands. Each is sent after the server has answered the
+// previous one.
 var opening = []string{
 	"connection.start-ok client-properties=" + clientProperties + ` mechanism=PLAIN response="\x00guest\x00guest" locale=en_US`,
 	"connection.tune-ok channel-max=2047 frame-max=131072 heartbeat=0\nconnection.open virtual-host=",

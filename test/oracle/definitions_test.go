@@ -51,7 +51,7 @@ func api(t *testing.T, method, url, body string) string {
 	return got
 }
 
-// ask is api for requests that may be refused.
+// ask is like the function api, but the request may fail.
 func ask(t *testing.T, method, url, body string) (status int, got string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
@@ -104,8 +104,8 @@ func listed(t *testing.T, definitions string) map[string][]string {
 	return lists
 }
 
-// TestDefinitionsMove has the definitions of a real RabbitMQ imported, and brings
-// them back to another.
+// TestDefinitionsMove imports the definitions of a real RabbitMQ into Polylog, and then imports
+// Polylog's export into another RabbitMQ.
 func TestDefinitionsMove(t *testing.T) {
 	if !*moving {
 		t.Skip("-definitions starts RabbitMQ")

@@ -1,8 +1,8 @@
-// Package oracle records dialogues between an AMQP client and RabbitMQ, frame by
-// frame, and replays them against Polylog.
+// Package oracle records dialogues between an AMQP client and RabbitMQ, frame by frame, and
+// replays them against Polylog.
 //
-// A dialogue is a text (testdata/*.txt): what the client sends, and below it
-// what RabbitMQ answered when it was recorded.
+// A dialogue is a text (testdata/*.txt): what the client sends, and below it what RabbitMQ
+// answered when it was recorded.
 //
 //	== a queue that is not there
 //	a1 channel.open
@@ -10,14 +10,15 @@
 //	a1 queue.declare queue=$q passive=1
 //	< a1 channel.close reply-code=404 reply-text="NOT_FOUND - no queue '$q' in vhost '/'" class-id=50 method-id=10
 //
-// A line begins with a connection (a letter) and a channel; the connection is
-// opened when it is first named, unless "a dial" leaves the handshake to the
-// dialogue. Then comes a method with the fields that are not zero, and behind a
-// bar a content. "a bytes HEX" sends bytes, "a hangup" closes the socket, "wait
-// 50ms" lets time pass, "a vhost $v" opens the connection in that vhost, and
-// "management PUT vhosts/$v {}" asks the management API. Names with a dollar sign
-// are the dialogue's own; names that a server chose are numbered. The codec here
-// is written from a table of its own (methods.txt), apart from the product's.
+// A line begins with a connection (a letter) and a channel. The connection is opened when it is
+// first named, unless "a dial" leaves the handshake to the dialogue. Then comes a method with
+// its nonzero fields, optionally followed by "|" and the message content.
+//
+// "a bytes HEX" sends bytes, "a hangup" closes the socket, "wait 50ms" pauses, "a vhost $v"
+// opens the connection in that vhost, and "management PUT vhosts/$v {}" calls the management
+// API. A dollar sign stands for a prefix that is unique to the run; server-generated names are
+// replaced with numbered placeholders. The package has its own AMQP codec, built from
+// methods.txt and independent of the product's.
 package oracle
 
 import (
@@ -109,14 +110,14 @@ type run struct {
 	prefix  string // what "$" stands for
 	events  chan event
 	clients map[string]*client
-	// made maps server-generated names to their numbered placeholders.
+	// r.made maps server-generated names to their numbered placeholders.
 	made map[string]string
 	// patience is how long to wait for an expected answer. After a silence of r.quiet, the
 	// server is assumed to have finished answering.
 	patience, quiet time.Duration
 }
 
-// begin readies the run; stop hangs up.
+// begin prepares the run. The returned function closes its connections.
 func (r *run) begin() (stop func()) {
 	r.events, r.clients, r.made = make(chan event, 1024), map[string]*client{}, map[string]string{}
 	return func() {
@@ -229,10 +230,10 @@ func (r *run) resolve(text string) string {
 var (
 	numbered = regexp.MustCompile(`amq\.(gen|ctag)-\d+\b`)
 	chosen   = regexp.MustCompile(`amq\.(gen|ctag)-[A-Za-z0-9_-]+`)
-	// later matches the headers that RabbitMQ adds only since version 3.13.
+	// The pattern later matches the headers that RabbitMQ adds only since version 3.13.
 	later  = regexp.MustCompile(`,x-last-death-[a-z]+:S:[^,}]*`)
 	recent = regexp.MustCompile(`\bT:\d{10}\b|timestamp=\d{10}\b`)
-	// theirs matches the names of connections and nodes in trace messages.
+	// The pattern theirs matches the names of connections and nodes in trace messages.
 	theirs = regexp.MustCompile(`\b(connection|node):S:("[^"]*"|[^,}]*)`)
 )
 
@@ -253,8 +254,9 @@ func (r *run) readable(text string) string {
 	return recent.ReplaceAllStringFunc(text, func(t string) string { return t[:len(t)-10] + "now" })
 }
 
-// listen collects the wanted number of events. If wanted is negative, it waits for the recorded
-// number of events and then keeps collecting until the server is quiet.
+// listen collects events until it has the number in its first argument. If that number is
+// negative, it waits for the recorded number of events and then keeps collecting until the
+// server is quiet.
 func (r *run) listen(wanted, recorded int) []string {
 	var got []event
 	timer := time.NewTimer(0)

@@ -56,7 +56,7 @@ func round(t *testing.T, ring [3]broker, hops int, want [3]string) {
 		api(t, "PUT", b.api+"parameters/federation-upstream/"+vhost(i)+"/u", fmt.Sprintf(`{"value":{"uri":"%s","max-hops":%d}}`, ring[(i+2)%3].address+vhost(i+2), hops))
 		api(t, "PUT", b.api+"policies/"+vhost(i)+"/p", `{"pattern":"^x$","definition":{"federation-upstream-set":"all"}}`)
 	}
-	for i, b := range ring { // its own binding, and one for each other queue that is within reach
+	for i, b := range ring { // a vhost has its own binding, plus one for each other queue within max-hops
 		eventually(t, "the bindings", func() (string, bool) {
 			got := api(t, "GET", b.api+"exchanges/"+vhost(i)+"/x/bindings/source", "")
 			return got, strings.Count(got, `"routing_key":"k"`) == 1+min(hops, 2)
@@ -92,7 +92,7 @@ func waiting(t *testing.T, b broker, vhost string) string {
 	return strings.Join(all, " ")
 }
 
-// eventually waits until look returns true.
+// eventually waits until the given function returns true.
 func eventually(t *testing.T, what string, look func() (got string, ok bool)) {
 	t.Helper()
 	for began := time.Now(); ; <-time.After(20 * time.Millisecond) {

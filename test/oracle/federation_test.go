@@ -69,7 +69,7 @@ func TestFederation(t *testing.T) {
 	}
 }
 
-// own matches the fields that vary between servers and between runs.
+// The pattern own matches the fields that vary between servers and between runs.
 var own = regexp.MustCompile(`"(node|timestamp|id|local_connection|properties_key)":"[^"]*",|"forwarded":\d+,|oracle\d+@[a-zA-Z0-9.-]+|polylog(-[0-9a-f]{8})?|127\.0\.0\.1:\d+`)
 
 // federated returns the messages that arrived over a federated exchange and a federated queue,

@@ -166,7 +166,8 @@ func (m *managed) look(t *testing.T, path string) (status int, fields map[string
 }
 
 // TestManagementFields compares every read-only path on both servers. The statuses must match,
-// and every RabbitMQ field must be present with the same type, or be listed in absent.
+// and every RabbitMQ field must be present with the same type, or be listed in the variable
+// absent.
 func TestManagementFields(t *testing.T) {
 	if !*shaping {
 		t.Skip("-management starts RabbitMQ")

@@ -47,7 +47,7 @@ func files(t *testing.T) map[string][]*dialogue {
 	return all
 }
 
-// each calls fn for every dialogue, several at once, with a number of its own.
+// each calls fn for every dialogue, several at once, and passes each call a unique number.
 func each(all map[string][]*dialogue, fn func(file string, d *dialogue, n int)) {
 	var wg sync.WaitGroup
 	places := make(chan struct{}, *together)

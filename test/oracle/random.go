@@ -237,7 +237,7 @@ func (g *random) arguments() string {
 		" arguments={x-single-active-consumer:t:true}", " arguments={x-message-ttl:I:-1}", " arguments={x-queue-mode:S:lazy,x-whatever:S:y}")
 }
 
-// kind is the type of an exchange, and perhaps its alternate.
+// kind returns a random exchange type, sometimes with an alternate exchange.
 func (g *random) kind() string {
 	return " type=" + g.pick("direct", "fanout", "topic", "headers") + g.pick("", "", " arguments={alternate-exchange:S:"+g.name("x")+"}")
 }
@@ -274,7 +274,7 @@ func (g *random) name(kind string) string { return "$" + kind + g.pick("1", "2")
 
 func (g *random) key() string { return g.pick("a", "a.b", "#", "*.b") }
 
-// flags sets each of the flags in one case of four.
+// flags sets each of the named flags with a probability of 1/4.
 func (g *random) flags(names ...string) (set string) {
 	for _, n := range names {
 		if g.rng.IntN(4) == 0 {

@@ -29,8 +29,8 @@ var shovelValues = []string{
 	`"src-queue":"q","src-protocol":"amqp091","dest-protocol":"amqp091"`,
 }
 
-// moves are shovels that move a message from a queue, or from an exchange, to the
-// queue to.
+// moves are shovel definitions that move a message from a queue or an exchange to the queue
+// named "to".
 var moves = []string{
 	`"src-queue":"from","dest-queue":"to"`,
 	`"src-queue":"from","dest-queue":"to","src-delete-after":1,"ack-mode":"on-publish"`,
@@ -105,8 +105,8 @@ func moved(t *testing.T, base, value string) string {
 	return said + "\n" + message
 }
 
-// until repeats a request until the response contains has, and returns the response with its
-// fields sorted.
+// until repeats a request until the response contains the given text, and returns the response
+// with its fields sorted.
 func until(t *testing.T, base, method, path, body, has string) string {
 	t.Helper()
 	for began := time.Now(); ; <-time.After(20 * time.Millisecond) {

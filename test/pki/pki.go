@@ -35,8 +35,9 @@ func New(dir string) (a *Authority, err error) {
 	return a, err
 }
 
-// Issue makes a certificate for a common name. It overwrites file with it, and then file-key
-// with its key, neither atomically.
+// Issue creates a certificate for a common name. It overwrites the named file with the
+// certificate, and then the file with the suffix "-key" with the private key. Neither write is
+// atomic.
 func (a *Authority) Issue(name, file string) (tls.Certificate, error) {
 	return a.sign(file, &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},

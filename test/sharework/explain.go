@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// clientLog keeps the end of a client's log. A client that is stuck repeats itself, so of
-// each kind of message only the last few stay.
+// clientLog keeps the end of a client's log. A stuck client repeats its messages, so only the
+// last few of each kind are kept.
 type clientLog struct {
 	mu     sync.Mutex
 	byText map[string][]logLine

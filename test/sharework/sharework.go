@@ -1,6 +1,6 @@
-// Package sharework is a load for tests that kill servers: a share group of franz-go clients
-// that accept, release, reject, renew and vanish, and a history of the responses that they
-// received.
+// Package sharework is a workload for tests that kill servers. A share group of franz-go
+// clients accepts, releases, rejects and renews records, and its members crash at random. The
+// package keeps a history of the responses that the clients received.
 package sharework
 
 import (

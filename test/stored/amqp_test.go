@@ -19,7 +19,8 @@ import (
 //go:embed definitions.json
 var definitions string
 
-// define declares users, whose passwords are "secret", and all the rest.
+// define imports definitions.json: users, whose passwords are "secret", and one of every other
+// kind of object.
 func (w *world) define(era string) {
 	w.t.Helper()
 	salted := []byte("saltsecret")
@@ -31,8 +32,8 @@ func (w *world) define(era string) {
 	}
 }
 
-// channel opens a channel with confirms on a connection of its own, which is there
-// until the server has ended.
+// channel opens a channel with confirms on a new connection, which stays open until the server
+// has exited.
 func (w *world) channel(vhost string) *amqp.Channel {
 	w.t.Helper()
 	c, err := amqp.DialConfig(w.server.AMQP(), amqp.Config{Vhost: vhost})
@@ -138,7 +139,7 @@ func (w *world) queues(era string) {
 	w.shop(era)
 }
 
-// later leaves messages whose timers fire within the hour.
+// later publishes messages whose timers fire within the hour.
 func (w *world) later(ch *amqp.Channel, era string) {
 	w.t.Helper()
 	w.send(ch, "", era+".ttl", amqp.Publishing{Body: []byte("expired"), Expiration: "1"})
@@ -179,7 +180,8 @@ func (w *world) settled(ch *amqp.Channel, era string) {
 	w.holds(ch, era+".gaps", 0)
 }
 
-// settleMore settles messages of an earlier era, commits offsets and deletes things.
+// settleMore settles messages that an earlier call of fill wrote under the given name prefix.
+// It also commits offsets and deletes objects.
 func (w *world) settleMore(era string) {
 	w.t.Helper()
 	ch := w.channel("/")

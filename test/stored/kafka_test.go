@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// then is the records' timestamp.
+// The variable then is the timestamp of all test records.
 var then = time.UnixMilli(1_700_000_000_000)
 
 func (w *world) client(opts ...kgo.Opt) *kgo.Client {
@@ -160,7 +160,7 @@ func (w *world) groups(era string) {
 	})))
 }
 
-// transactions commits one, aborts one, and leaves one open.
+// transactions commits one transaction, aborts one, and leaves one open.
 func (w *world) transactions(era string) {
 	w.t.Helper()
 	topic := era + ".transactions"
@@ -188,7 +188,8 @@ func (w *world) transactions(era string) {
 	w.must(w.kafka.ProduceSync(w.ctx, &kgo.Record{Topic: topic, Value: []byte("no transaction"), Timestamp: then}).FirstErr())
 }
 
-// commitWithin commits an offset of the transaction's own group as part of it.
+// commitWithin commits a group's offset within the client's open transaction. The group has the
+// same name as the transactional id.
 func (w *world) commitWithin(c *kgo.Client, name, topic string) {
 	w.t.Helper()
 	id, epoch, err := c.ProducerID(w.ctx)

@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// shareGroup accepts, rejects and releases one record each, and accepts one beyond the
-// released one.
+// shareGroup makes a share group accept one record, reject one and release one, and then accept
+// a record after the released one.
 func (w *world) shareGroup(era string) {
 	w.t.Helper()
 	name := era + ".shared"

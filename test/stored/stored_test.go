@@ -1,14 +1,13 @@
-// Package stored writes data folders that later releases must open whole. It
-// fills a server through real clients with something of everything that is
-// stored, twice: what comes first is in the checkpoint, what follows only in the
-// log. Then the server ends, once in good order and once by SIGKILL. The same is
-// done with three nodes.
+// Package stored writes data folders that later releases must open without loss. It uses real
+// clients to fill a server with every kind of stored object, twice: the first set ends up in
+// the checkpoint, and the second only in the WAL. The server is then stopped cleanly in one
+// run, and killed with SIGKILL in another. The same is done with three nodes.
 //
 //	cd test && POLYLOG_BINARY=/path/to/the/release go test ./stored -write ../../internal/testkit/upgrade/testdata/RELEASE
 //
-// puts the packed folders into a folder of that release. Without the flag they are
-// made with the binary under test and thrown away, which shows that this works.
-// internal/testkit/upgrade holds the test that opens them.
+// puts the archived data folders into that release's testdata folder. Without the flag, the
+// folders are written by the binary under test and discarded, which checks that this package
+// still works. internal/testkit/upgrade holds the test that opens the folders.
 package stored
 
 import (
@@ -86,7 +85,8 @@ func begin(t *testing.T, flags ...string) *world {
 	return w
 }
 
-// fill stores one of every kind of object and record, under names that start with era.
+// fill stores one of every kind of object and record, under names that start with the given
+// prefix.
 func (w *world) fill(era string) {
 	w.t.Helper()
 	w.table(era) // first: compaction may ask for a checkpoint

@@ -30,8 +30,8 @@ type Load struct {
 // NewLoad returns a load that has not started.
 func NewLoad() *Load { return &Load{answered: make(chan struct{}), acknowledged: map[string]string{}} }
 
-// Start starts the writers, each of which takes the clients in turn. stop waits for the
-// requests under way; the load may then be started again.
+// Start starts the writers, each of which uses the clients in turn. The returned function stops
+// them and waits for their requests in flight; the load may then be started again.
 func (l *Load) Start(t *testing.T, clients ...*kinesis.Client) (stop func()) {
 	var stopped atomic.Bool
 	var all sync.WaitGroup
@@ -87,8 +87,9 @@ func (l *Load) Await(t *testing.T, requests int) {
 	}
 }
 
-// Check reads the stream once the load has stopped. Every acknowledged record must be there
-// once, under its sequence number, and those of a key in order. It returns how many they are.
+// Check reads the stream once the load has stopped. Every acknowledged record must appear once,
+// under its sequence number, and each key's records must be in order. Check returns the number
+// of acknowledged records that it found.
 func (l *Load) Check(t *testing.T, c *kinesis.Client) (found int) {
 	t.Helper()
 	last := map[string]types.Record{}

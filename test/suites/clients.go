@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 )
 
-// The versions of the clients whose packages carry no tests; we drive them.
+// The versions of the clients whose packages include no tests. Our own scripts exercise these
+// clients.
 const (
 	kafkajsPackage     = "kafkajs@2.2.4"
 	confluentjsPackage = "@confluentinc/kafka-javascript@1.10.1"

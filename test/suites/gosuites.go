@@ -92,7 +92,7 @@ func kafkago() suite {
 				if err != nil {
 					return nil, err
 				}
-				// Its go.sum does not name all that its tests need.
+				// The suite's go.sum lacks some modules that its tests need.
 				environ := []string{"GOFLAGS=-mod=mod " + os.Getenv("GOFLAGS"), "KAFKA_VERSION=" + kafkaVersion}
 				r, err := e.goTest(dir, environ, skipped)
 				if err != nil {

@@ -32,8 +32,8 @@ func (e *env) goModule(module string) (string, error) {
 	return dir, nil
 }
 
-// goTest runs the Go tests of a package folder and returns their outcomes.
-// Tests of names in skipped are not run.
+// goTest runs the Go tests of a package folder, except those listed as skipped, and returns
+// their outcomes.
 func (e *env) goTest(dir string, environ, skipped []string, args ...string) (results, error) {
 	args = append([]string{"test", "-json", "-count=1", "-timeout=30m"}, args...)
 	if e.match != "" {

@@ -37,7 +37,7 @@ func (e *env) jars(name string, artifacts ...string) (string, error) {
 	})
 }
 
-// fetchJars copies what a project of Maven's needs into the folder lib within dir.
+// fetchJars copies the dependencies of a Maven project into the subfolder "lib" of dir.
 func (e *env) fetchJars(dir, pom string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("fetch jars: %w", err)
@@ -69,8 +69,8 @@ func pom(name string, artifacts []string) string {
 	return b.String()
 }
 
-// javaCase is one run of a tool, which must succeed, print want and not print ban. Cases run in
-// order and depend on earlier ones.
+// javaCase is one run of a tool, which must succeed. Its output must contain every text in
+// c.want, and must not contain c.ban. Cases run in order and depend on earlier ones.
 type javaCase struct {
 	name, class, args, stdin string
 	want                     []string
@@ -132,7 +132,7 @@ func javaCases(addr string, nodes int) []javaCase {
 }
 
 // javaToolCases returns the cases for the admin tools. They run after the basic cases and use
-// their topics. at holds the flag with the server's address.
+// the topics of those cases. The first argument is the flag with the server's address.
 func javaToolCases(at string, nodes int) []javaCase {
 	return []javaCase{
 		{name: "config-alter", class: configCommand, args: at + "--alter --entity-type topics --entity-name c --add-config retention.ms=1234567,max.message.bytes=2000000"},

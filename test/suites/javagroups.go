@@ -1,7 +1,7 @@
 package main
 
 // javaGroupCases returns the cases for the consumer protocol (KIP-848) and dynamic settings.
-// They use the basic cases' topics. at holds the flag with the server's address.
+// They use the basic cases' topics. The argument is the flag with the server's address.
 func javaGroupCases(at string) []javaCase {
 	consume := at + "--topic v --group-protocol consumer --reset-policy earliest --max-messages 6000 "
 	done := []string{`"name":"partitions_assigned"`, `"success":true`, `"name":"shutdown_complete"`}

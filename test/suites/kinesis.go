@@ -68,8 +68,8 @@ func kcl() suite {
 	}
 }
 
-// kcl1 is an application of version 1, which states its conditions on leases in DynamoDB's
-// legacy form.
+// kcl1 runs an application of version 1 of the Kinesis Client Library, which updates its leases
+// with DynamoDB's legacy condition syntax.
 func kcl1() suite {
 	return suite{
 		name: "kcl1", about: "the Kinesis Client Library " + kcl1Version + ", resuming from its checkpoint",
@@ -80,8 +80,8 @@ func kcl1() suite {
 	}
 }
 
-// runKCL compiles a class against a version of KCL from a Maven group, and runs it
-// against a fresh server. A test that it does not report has failed.
+// runKCL compiles a class against a version of KCL from a Maven group, and runs it against a
+// fresh server. A test for which the class prints no outcome is treated as failed.
 func (e *env) runKCL(group, version, class, source string, tests ...string) (results, error) {
 	dir := filepath.Join(e.cache, "kcl-"+version)
 	err := once(dir+".done", func() error {

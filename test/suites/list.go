@@ -55,7 +55,7 @@ func (r results) count() (passed, skipped, failed int) {
 	return passed, skipped, failed
 }
 
-// list is what is expected of a suite: the tests that do not pass.
+// list holds the expected outcomes of a suite's tests that do not pass.
 type list map[string]expectation
 
 type expectation struct {
@@ -63,7 +63,8 @@ type expectation struct {
 	reason  string
 }
 
-// listOf returns a suite's expectations. With follower it adds those that differ in a cluster.
+// listOf returns a suite's expectations. If the second argument is true, it adds the
+// expectations for a run against a cluster follower.
 func listOf(suite string, follower bool) (list, error) {
 	l, err := readList(suite + ".txt")
 	if err != nil || !follower {

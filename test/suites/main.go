@@ -1,15 +1,15 @@
-// Command suites runs other people's tests against the real binary: it takes a
-// suite from its package registry, copies it to a temporary folder, runs it
-// against a freshly started server, and compares the outcome, test by test,
-// with the list that lies beside this file under the suite's name.
+// Command suites runs third-party test suites against the real binary. It downloads a suite
+// from its package registry, copies it to a temporary folder, and runs it against a freshly
+// started server. It then compares each test's outcome with the suite's list, a file in this
+// folder that is named after the suite.
 //
 //	suites -binary bin/polylog              every suite
 //	suites -binary bin/polylog kgo sarama   these two
 //
-// A list holds what does not pass, each with its reason; see parseList. With
-// -follower the list of the same name in follower/ is added. A suite that wants
-// a tool this machine lacks is left out with a sentence that says what to
-// install. The exit code is 1 after any outcome but the expected.
+// A list names the tests that do not pass, each with its reason; see parseList. With -follower,
+// the list of the same name in follower/ is added. A suite that needs a missing tool is
+// skipped, with a message that says what to install. The exit code is 1 if any outcome is
+// unexpected.
 package main
 
 import (

@@ -34,8 +34,8 @@ func kombu() suite {
 	}
 }
 
-// pytest runs the tests under path of the source package of a client, against a
-// fresh server, and returns their outcomes.
+// pytest runs the tests at the given path in a client's source package against a fresh server,
+// and returns their outcomes.
 func (e *env) pytest(client, path string, skipped []string) (results, error) {
 	python, source, err := e.pythonSource(client, client)
 	if err != nil {
@@ -60,8 +60,8 @@ func (e *env) pytest(client, path string, skipped []string) (results, error) {
 	})
 }
 
-// pythonSource installs packages and what tests need, and returns that Python and the
-// folder with a client's source package, tests included.
+// pythonSource installs the given packages and pytest in a virtual environment. It returns that
+// environment's Python, and the folder with the client's source package, including its tests.
 func (e *env) pythonSource(client string, packages ...string) (python, source string, err error) {
 	venv := filepath.Join(e.cache, "pytest-"+e.suite)
 	python = filepath.Join(venv, "bin", "python")

@@ -18,8 +18,8 @@ func moto() suite {
 	}
 }
 
-// moto runs some of moto's tests. forget is Python code that deletes the server's state; it is
-// appended to motoSetup as the body of its last function.
+// moto runs some of moto's tests. The first argument is Python code that deletes the server's
+// state; it is appended to motoSetup as the body of the last function there.
 func (e *env) moto(forget, folder string, files, skipped []string) (results, error) {
 	python, source, err := e.pythonSource("moto==5.2.7", "moto[sqs]==5.2.7", "freezegun==1.5.5", "flask==3.1.2", "flask_cors==6.0.1", "setuptools")
 	if err != nil {

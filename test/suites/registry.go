@@ -116,7 +116,8 @@ func (e *env) validateAndDecode(s *server, topic string) outcome {
 	return pass
 }
 
-// registry is a server whose schema registry keeps its address when it is emptied.
+// registry is a server that can be replaced by an empty one without changing the address of its
+// schema registry.
 type registry struct {
 	env    *env
 	server *server // nil after a failed start
@@ -124,7 +125,7 @@ type registry struct {
 	flags  []string
 }
 
-// withRegistry runs f against a fresh server, and stops that.
+// withRegistry runs f against a fresh server, and then stops the server.
 func (e *env) withRegistry(f func(*registry) (results, error)) (results, error) {
 	port, err := freePorts(2)
 	if err != nil {

@@ -14,9 +14,10 @@ import (
 	"sync"
 )
 
-// The clients' serializer tests name an in-process mock of the registry; these suites point them
-// at Polylog. Polylog has no key registry, so the encryption tests keep the client's mock of that,
-// and its local key service. The drivers of cloud key services are removed.
+// The clients' serializer tests use an in-process mock of the schema registry; these suites
+// point them at Polylog instead. Polylog has no registry of encryption keys, so the encryption
+// tests keep the client's mock key registry and its local key service. The drivers of cloud key
+// services are removed.
 
 // registrygo is the tests of Confluent's Go client that use a schema registry.
 func registrygo() suite {
@@ -114,7 +115,8 @@ func registryjs() suite {
 				err := errors.Join(
 					rewrite(filepath.Join(dist, "test", "test-constants.js"), `http://localhost:8081`, r.url, `basicAuthCredentials: basicAuthCredentials,`, ""),
 					rewrite(filepath.Join(dist, "e2e", "*.spec.js"), `localhost:9092`, r.server.kafka),
-					// afterEach cleans up a subject that not every test creates.
+					// Disable afterEach, because it deletes a subject that not every test
+					// creates.
 					rewrite(filepath.Join(dist, "test", "serde", "*.spec.js"), `mock://`, r.url,
 						`(?m)^.*\b(aws|azure|gcp|hcvault)_driver_1\b.*$`, "", `\(0, globals_1\.afterEach\)`, "void "),
 					rewrite(filepath.Join(dist, "rules", "encryption", "dekregistry", "dekregistry-client.js"), `mock://`, r.url))

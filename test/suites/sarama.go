@@ -61,8 +61,8 @@ func sarama() suite {
 	}
 }
 
-// oneBroker rewrites the suite's environment in the copy: the brokers' ports
-// follow port, and its topics have one replica.
+// oneBroker patches the copied suite, so that its brokers use the ports after the given one,
+// and its topics have one replica.
 func oneBroker(file string, port int) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -115,8 +115,8 @@ func (e *env) toxiproxy() (string, error) {
 	})
 }
 
-// proxy starts the proxy: its API on port, and all of the suite's brokers, on
-// the ports after it, leading to the nodes in turn. Call end to end it.
+// proxy starts Toxiproxy with its API on the given port. The following ports stand for the
+// suite's brokers, and forward to the nodes in turn. The returned function stops the proxy.
 func (e *env) proxy(program string, port int, nodes []*server) (end func(), err error) {
 	cmd := exec.Command(program, "-host", "127.0.0.1", "-port", fmt.Sprint(port))
 	cmd.Env = append(os.Environ(), "LOG_LEVEL=error")

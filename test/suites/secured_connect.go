@@ -47,7 +47,8 @@ func (x *securedRun) runUntil(class, properties string, steps ...func() error) e
 	return nil
 }
 
-// connect has a distributed worker copy a file to a topic, and that to another file.
+// connect makes a distributed Connect worker copy a file to a topic, and the topic to another
+// file.
 func (x *securedRun) connect(s *server) error {
 	port, err := freePorts(1)
 	if err := errors.Join(err, x.topic(s, "lines", 1), x.write("in.txt", "through Connect\n")); err != nil {

@@ -35,8 +35,8 @@ type server struct {
 	others   []*server // the rest of its cluster
 }
 
-// start starts a server on free ports, with flags beside those, and waits
-// until it is ready. Its log goes to the suite's.
+// start starts a server on free ports, with the given additional flags, and waits until it is
+// ready. The server writes to the suite's log.
 func (e *env) start(flags ...string) (*server, error) {
 	args := append([]string{
 		"serve", "--data-dir", filepath.Join(e.dir, "data"), "--http-listen", "127.0.0.1:0", "--registry-listen", "127.0.0.1:0",
@@ -71,7 +71,7 @@ func (e *env) start(flags ...string) (*server, error) {
 				break
 			}
 		}
-		_, _ = io.Copy(io.Discard, out) // the pipe's end is the process's end
+		_, _ = io.Copy(io.Discard, out) // the pipe closes when the process exits
 		s.ended <- s.cmd.Wait()
 	}()
 	select {
@@ -126,7 +126,8 @@ func (e *env) fresh(flags ...string) (*server, error) {
 	return e.start(flags...)
 }
 
-// restart kills a server and starts it again on its folder. After an error nothing runs.
+// restart kills a server and starts it again on its data folder. If it returns an error, no
+// server process is left running.
 func (e *env) restart(old *server, flags ...string) (*server, error) {
 	_ = old.cmd.Process.Kill() // it may have ended
 	<-old.ended
@@ -143,7 +144,7 @@ func (e *env) restart(old *server, flags ...string) (*server, error) {
 	return s, nil
 }
 
-// serving runs f against a fresh server, and stops that.
+// serving runs f against a fresh server, and then stops the server.
 func (e *env) serving(f func(s *server) (results, error), flags ...string) (results, error) {
 	s, err := e.fresh(flags...)
 	if err != nil {

@@ -62,8 +62,8 @@ func (e *env) output(cmd *exec.Cmd) (string, error) {
 	return out.String(), nil
 }
 
-// once runs install unless an earlier run has finished it; mark is a file that
-// remembers that.
+// once runs the install function unless an earlier run has completed it. The first argument is
+// the path of a marker file that records the completion.
 func once(mark string, install func() error) error {
 	if _, err := os.Stat(mark); err == nil {
 		return nil

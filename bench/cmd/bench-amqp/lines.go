@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
-// workload is a load on the queues whose names start with prefix. It calls count and end at the
-// start and the end of the measured time.
+// workload is a load on the queues whose names start with prefix. It calls count() when the
+// measured time starts, and end() when it ends.
 type workload func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error)
 
 // line is one row of the comparison.
@@ -117,7 +117,8 @@ func consume(size int) workload {
 	}
 }
 
-// both publishes and consumes at the same time. The result counts the consumed messages.
+// both returns a workload that publishes and consumes at the same time. The result counts the
+// consumed messages.
 func both(size int) workload {
 	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -184,8 +185,8 @@ func fanout() workload {
 	}
 }
 
-// queued publishes -queued messages, or until -queuing has passed. The main result is the
-// server's memory.
+// queued publishes as many messages as the flag -queued says, but for no longer than the flag
+// -queuing allows. The main result is the server's memory use.
 func queued(o options) workload {
 	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
 		var total load.Result

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
-// The columns of the peers.
+// The report's column names for the servers that Polylog is compared with.
 const (
 	kinesisMock = "kinesis-mock"
 	kinesalite  = "kinesalite"
@@ -43,7 +43,7 @@ func kinesisComparison(o *runner.Options) *runner.Comparison {
 
 func kinesisLoad(shards, workers int, work kinesisWork) runner.Load {
 	return func(ctx context.Context, t runner.Target, count, end func()) (_ load.Result, err error) {
-		s, err := aws.CreateStream(t.Server.AWS, shards, workers+1) // one more for a subscription
+		s, err := aws.CreateStream(t.Server.AWS, shards, workers+1) // one extra connection for a subscription
 		if err != nil {
 			return load.Result{}, err
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
-// The columns of the peers.
+// The report's column names for the servers that Polylog is compared with.
 const (
 	elasticMQ = "elasticmq"
 	moto      = "moto"
@@ -26,7 +26,7 @@ const (
 	pollHeadStart = 3 * time.Millisecond
 )
 
-// sqsLoads builds the SQS lines.
+// sqsLoads builds the SQS workloads, each of which is one line of the report.
 type sqsLoads struct {
 	*runner.Options
 	filling time.Duration

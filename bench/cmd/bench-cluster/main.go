@@ -36,7 +36,7 @@ var (
 	singles = load.Produce{Connections: 64, InFlight: 1, Records: 1, Size: 100}
 )
 
-// loads builds the lines.
+// loads builds the workloads, each of which is one line of the report.
 type loads struct {
 	*runner.Options
 	events int
@@ -89,7 +89,8 @@ func (l *loads) newTopic(t runner.Target, partitions int) (name string, leaders 
 	return name, leaders, err
 }
 
-// produce returns a load of producers, and of readers too if its batches are stamped.
+// produce returns a load of producers. If p.Stamp is set, the load also has consumers, which
+// measure end-to-end latency.
 func (l *loads) produce(p load.Produce) runner.Load {
 	return func(ctx context.Context, t runner.Target, count, end func()) (r load.Result, err error) {
 		p.Partitions, p.Warmup, p.Duration = partitions, t.Warmup, t.Duration

@@ -47,7 +47,8 @@ func lines(members, joins int) []runner.Line {
 		joined, records, err = r.Run(ctx, count, end)
 		return joined, records, errors.Join(err, load.DeleteTopic(r.Addr, r.Topic))
 	}
-	// The time of a join depends mostly on the heartbeat interval, so the warm-up watches the records.
+	// The time of a join depends mostly on the heartbeat interval, so the warm-up uses the
+	// records' results to decide when the server has stopped getting faster.
 	warm := func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
 		_, records, err := rebalance(ctx, t, 1, count, end)
 		return records, err

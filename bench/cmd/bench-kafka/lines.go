@@ -33,7 +33,7 @@ var (
 	records1KB  = load.Produce{Connections: 6, InFlight: 5, Records: 64, Size: 1000}
 )
 
-// The columns of Apache Kafka.
+// The report's column names for Apache Kafka.
 const (
 	unsynced = "kafka"
 	synced   = "kafka, synced"
@@ -106,7 +106,8 @@ func (o options) lines() (rows []runner.Line) {
 // spread is a load whose cost should not grow with the number of partitions.
 var spread = load.Produce{Connections: 16, InFlight: 2, Records: 16, Size: 100, Spread: true}
 
-// small writes a few records to each partition at a time, which Polylog later rewrites into segments.
+// small is a load that writes a few records to each partition at a time. Polylog later rewrites
+// these small batches into segments.
 var small = load.Produce{Connections: 64, InFlight: 2, Records: 5, Size: 1000, Spread: true}
 
 // retention keeps 64 MiB of each partition.

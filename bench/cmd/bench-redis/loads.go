@@ -29,7 +29,7 @@ const (
 
 var fields = []any{"data", strings.Repeat("x", entrySize)}
 
-// loads builds the lines.
+// loads builds the workloads, each of which is one line of the report.
 type loads struct {
 	*runner.Options
 	millions      int
@@ -127,7 +127,7 @@ func (o loads) group(batch int64, backlog int) work {
 			pass := passes.Load()
 			got, err := c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: key, Consumer: strconv.Itoa(worker), Streams: []string{key, ">"}, Count: batch, Block: -1}).Result()
 			if errors.Is(err, redis.Nil) {
-				if err = nil; pass%2 == 0 && passes.CompareAndSwap(pass, pass+1) { // odd during a rewind
+				if err = nil; pass%2 == 0 && passes.CompareAndSwap(pass, pass+1) { // the counter is odd during a rewind
 					err = c.XGroupSetID(ctx, key, key, "0").Err()
 					passes.Add(1)
 				}

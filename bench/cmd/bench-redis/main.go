@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
-// The columns of Redis.
+// The report's column names for Redis, one per durability setting.
 const (
 	always   = "redis always"
 	everysec = "redis everysec"

@@ -22,7 +22,7 @@ const (
 	backlogTopic = "backlog"
 )
 
-// loads builds the lines.
+// loads builds the workloads, each of which is one line of the report.
 type loads struct {
 	*runner.Options
 	backlog int

@@ -24,7 +24,8 @@ const (
 type upstream struct {
 	vhost string        // the local vhost
 	uris  []*client.URI // the link connects to any reachable URI
-	// exchange and queue are the upstream names; "" means the local name.
+	// The fields exchange and queue hold the names at the upstream; "" means the same name as
+	// locally.
 	exchange, queue string
 	tag             string // consumer tag, for a federated queue
 	prefetch        uint16

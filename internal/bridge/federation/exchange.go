@@ -135,7 +135,7 @@ func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) err
 		old, next = next, old
 	} else if second, err := exists(c, next); err != nil {
 		return err
-	} else if second { // after an interrupted session, both may be incomplete
+	} else if second { // after an interrupted session, both relays may lack bindings
 		x.mirror(ctx, c, old)
 	}
 	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(next)}, &wire.ExchangeDeleteOk{}); err != nil {
@@ -177,8 +177,8 @@ func (x *exchangeEnd) mirror(ctx context.Context, c link.End, name string) {
 	x.reconcile(ctx)
 }
 
-// reconcile updates the relay to match the local bindings, without waiting for replies. If
-// the upstream refuses one it closes the channel, and the next session starts over.
+// reconcile updates the relay to match the local bindings, without waiting for replies. If the
+// upstream refuses a change, it closes the channel, and the next session creates a new relay.
 func (x *exchangeEnd) reconcile(ctx context.Context) {
 	x.mirroring.Lock()
 	defer x.mirroring.Unlock()

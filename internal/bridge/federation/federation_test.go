@@ -66,8 +66,8 @@ func TestPolicyNamesUpstreams(t *testing.T) {
 	}
 }
 
-// Changing an upstream keeps its links' upstream backlog, unless the change points to another
-// server.
+// When an upstream's settings change, its links keep their queues at the upstream, unless the
+// new settings name another server.
 func TestLinksOfChangedUpstream(t *testing.T) {
 	keyed := func(value string) key {
 		all := upstreamsOf([]metadata.Parameter{{Key: metadata.ParameterKey{Component: Upstream, Name: "u"}, Value: []byte(value)}})

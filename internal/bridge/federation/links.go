@@ -49,7 +49,7 @@ type Status struct {
 	Moved uint64
 }
 
-// New returns the links, none of which runs yet.
+// New creates a Links. No link runs until Run is called.
 func New(o Options) *Links { return &Links{opts: o} }
 
 // Run maintains the configured links until ctx is done, and returns once all have

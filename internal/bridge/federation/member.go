@@ -65,7 +65,7 @@ type member struct {
 	end   end
 
 	mu    sync.Mutex
-	uri   string // address of the upstream that is connected, was last connected or is tried first
+	uri   string // address of the current or last upstream connection; initially the first configured URI
 	local string // display name of the local connection
 }
 
@@ -130,8 +130,8 @@ func (k key) id() string {
 	return fmt.Sprintf("%08x", h.Sum32())
 }
 
-// publisher returns a Publisher that calls the function to, which sets each message's exchange,
-// routing key and properties. If the function returns false, an unroutable empty message is
+// publisher returns a Publisher that uses the given callback to set each message's exchange,
+// routing key and properties. If the callback returns false, an unroutable empty message is
 // published instead, because every delivery needs exactly one publish.
 func (m *member) publisher(s *link.Session, to func(*wire.BasicPublish, *wire.BasicDeliver, *wire.Properties) bool) link.Publisher {
 	frameMax := s.Dest.FrameMax()

@@ -29,7 +29,7 @@ func (q *queueEnd) prepare(ctx context.Context, s *link.Session) (link.Publisher
 	name := []byte(q.key.name)
 	from := wire.Table(nil).AppendString("uri", s.Source.URI.String()).AppendString("queue", q.key.name)
 	return q.publisher(s, func(to *wire.BasicPublish, d *wire.BasicDeliver, p *wire.Properties) bool {
-		// Without mandatory, messages to a deleted queue would be dropped silently.
+		// Without the mandatory flag, messages to a deleted queue would be dropped silently.
 		to.Mandatory, to.RoutingKey = true, name
 		note(p, from, d)
 		return true

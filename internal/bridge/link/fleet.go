@@ -26,9 +26,10 @@ type fleetEntry[W comparable, M Member] struct {
 	member M
 }
 
-// Adjust stops members that were removed or reconfigured and starts new ones, which run
-// until ctx is done. New members wait for the stopped ones to end, since they may use
-// the same queues. Once ctx is done it does nothing, because wanted may be incomplete.
+// Adjust stops members that were removed or reconfigured and starts new ones, which run until
+// ctx is done. New members wait for the stopped ones to end, since they may use the same
+// queues. Once ctx is done, Adjust does nothing, because the map of wanted members may be
+// incomplete.
 func (f *Fleet[K, W, M]) Adjust(ctx context.Context, wanted map[K]W, build func(K, W, *Runner) M) {
 	if ctx.Err() != nil {
 		return

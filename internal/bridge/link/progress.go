@@ -17,7 +17,7 @@ type progress struct {
 	sent    uint64 // messages published
 	settled uint64 // publishes acked or nacked
 	moved   uint64 // publishes acked
-	limit   uint64 // maximum value of sent
+	limit   uint64 // maximum number of messages to publish
 	stopped bool
 	over    bool
 	refused bool // a nack arrived since the last call of pause

@@ -51,8 +51,8 @@ func newRunner(ctx context.Context) *Runner {
 	return r
 }
 
-// Leave calls tidy if the link was removed, rather than replaced or shut down. tidy's
-// context expires after within, or shortly after the fleet stops.
+// Leave calls the cleanup function if the link was removed, rather than replaced or shut down.
+// The function's context expires after the given duration, or shortly after the fleet stops.
 func (r *Runner) Leave(within time.Duration, tidy func(context.Context)) {
 	if !errors.Is(context.Cause(r.ctx), errUnwanted) {
 		return
@@ -93,8 +93,8 @@ func (r *Runner) Restart() {
 	r.restart()
 }
 
-// Try calls the function once repeatedly, until it returns nil or the runner is stopped. After
-// a failure it waits for delay, or for Restart if delay is 0.
+// Try calls the given function repeatedly, until the function returns nil or the runner is
+// stopped. After a failure Try waits for the delay, or for a call of Restart if the delay is 0.
 func (r *Runner) Try(log *slog.Logger, delay time.Duration, once func(context.Context) error) {
 	for told := ""; r.ctx.Err() == nil; {
 		ctx, restart := context.WithCancel(r.ctx)

@@ -81,7 +81,7 @@ func NotFound(err error) bool {
 	return is && closed.Code == 404
 }
 
-// Close performs the close handshake, bounded by the timeout set with Within.
+// Close performs the close handshake, bounded by the timeout that Conn.Within has set.
 func (e End) Close() {
 	defer e.Abort()
 	e.Finish()
@@ -102,7 +102,7 @@ const (
 	NoAck     AckMode = "no-ack"
 )
 
-// Publisher appends the publish for a delivery to b. It must append exactly one, to
+// Publisher appends the publish for a delivery to b. It must append exactly one publish, to
 // keep delivery tags and publish sequence numbers equal.
 type Publisher func(b []byte, d *wire.BasicDeliver, m client.Content) ([]byte, error)
 
@@ -241,7 +241,7 @@ next:
 		for !s.take() {
 			flush()
 			if !s.wait() {
-				continue next // the source will requeue it
+				continue next // the source will requeue the message
 			}
 		}
 		if err := d.Parse(args); err != nil {
@@ -269,7 +269,7 @@ func (s *Session) published(last, n uint64) {
 
 // settleAll relays the destination's confirms to the source as acknowledgements.
 func (s *Session) settleAll() error {
-	var out []byte // the encoded acks and nacks for the messages counted in moved and refused
+	var out []byte // encoded acks and nacks that are not yet written to the source
 	var moved, refused uint64
 	var answered tally
 	for {

@@ -33,7 +33,8 @@ func ReadFields(value []byte) (Fields, error) {
 // Has reports whether the named field is present.
 func (f Fields) Has(name string) bool { _, there := f[name]; return there }
 
-// Settings maps each allowed field to the function that applies it to a C.
+// Settings maps each allowed field name to the function that applies the field's value to a
+// configuration of type C.
 type Settings[C any] map[string]func(*C, any) error
 
 // Apply applies the fields of the named parameter, longer field names last. Errors use
@@ -132,7 +133,7 @@ func OneOf[T ~string](to *T, v any, words ...T) error {
 	return Actually("one of "+strings.Join(list, ", "), v)
 }
 
-// URIs parses one URI or a list of them, with vhost as the default.
+// URIs parses one URI or a list of them. The given vhost applies to URIs that name none.
 func URIs(to *[]*client.URI, v any, vhost string) error {
 	list, ok := v.([]any)
 	if !ok {

@@ -52,7 +52,8 @@ type Destination struct {
 	Predeclared          bool
 	// Properties override the properties of each message.
 	Properties wire.Properties
-	// ForwardHeaders adds the x-shovelled header, Timestamp x-shovelled-timestamp.
+	// ForwardHeaders adds the header x-shovelled, and Timestamp adds the header
+	// x-shovelled-timestamp.
 	ForwardHeaders, Timestamp bool
 }
 
@@ -211,6 +212,6 @@ func publishProperties(c *Config, v any) error {
 	return nil
 }
 
-// Vhosts returns the local vhosts that the shovel connects to. The user who sets it
-// must have access to them.
+// Vhosts returns the local vhosts that the shovel connects to. The user who configures the
+// shovel must have access to these vhosts.
 func (c *Config) Vhosts() []string { return link.Vhosts(c.Source.URIs, c.Destination.URIs) }

@@ -27,7 +27,7 @@ type publisher struct {
 func newPublisher(to *Destination, frameMax uint32, hop wire.Table) *publisher {
 	p := &publisher{to: to, frameMax: frameMax, hop: hop}
 	if to.Queue != nil {
-		// Without mandatory, messages to a deleted queue would be dropped silently.
+		// Without the mandatory flag, messages to a deleted queue would be dropped silently.
 		p.method.Mandatory, p.method.RoutingKey = true, []byte(*to.Queue)
 	}
 	if to.Exchange != nil {

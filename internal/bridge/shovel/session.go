@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// prepare declares a session's queues and returns how many messages to move. left has
-// the meaning of Source.Count.
+// prepare declares a session's queues and returns how many messages to move. The parameter left
+// is the number of messages still to move, or Never or QueueLength, as in Source.Count.
 func (c *Config) prepare(s *link.Session, left int64) (count uint64, err error) {
 	to := &c.Destination
 	if to.Queue != nil {

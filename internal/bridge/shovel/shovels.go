@@ -41,7 +41,7 @@ type Status struct {
 	Moved uint64
 }
 
-// New returns the shovels, none of which runs yet.
+// New creates a Shovels. No shovel runs until Run is called.
 func New(o Options) *Shovels { return &Shovels{opts: o} }
 
 // Run runs a shovel for each parameter until ctx is done. It returns once all have

@@ -109,8 +109,8 @@ func (co *Coordinator) EndWaits() {
 	}
 }
 
-// onLeader runs fn on a shard's loop, or calls refused if this node is closing or does not
-// lead.
+// onLeader runs fn on a shard's loop, or calls refused() if this node is closing or does not
+// lead the shard.
 func onLeader(s Shard, fn func(), refused func(error)) {
 	if s.Closed() {
 		refused(replica.ErrStopped)

@@ -23,9 +23,9 @@ func (co *Coordinator) CoordinatorOf(key string) record.NodeID {
 func (co *Coordinator) GroupSettings() group.Settings { return co.settings }
 
 // JoinGroup adds the sender of j to a group, or rejoins it for the next rebalance, and may wait
-// for that rebalance. A join without a member id gets a new one; j.New is set here. The command
-// is not retained. Errors are in the reply: those of state/group, ErrNotLeader, ErrUnknownFate,
-// ErrBusy, ErrClosed.
+// for that rebalance. A join without a member id gets a new one. JoinGroup sets j.New itself,
+// and does not retain j. Errors are in the reply: those of state/group, ErrNotLeader,
+// ErrUnknownFate, ErrBusy, ErrClosed.
 func (co *Coordinator) JoinGroup(j *group.Join, done func(group.JoinReply)) *GroupWait {
 	reply := func(r group.Reply) { done(r.Join) }
 	if j.New = j.Member == ""; j.New {
@@ -129,8 +129,8 @@ func (co *Coordinator) DeleteOffsets(d *group.DeleteOffsets, done func(each []er
 	co.localGroupCommand(d.Group, d, func(r group.Reply, err error) { done(r.Each, err) })
 }
 
-// onLeader runs fn on the loop of a group's shard, or calls refused if this node is closing
-// or does not lead.
+// onLeader runs fn on the loop of a group's shard, or calls refused() if this node is closing
+// or does not lead the shard.
 func (co *Coordinator) onLeader(id string, fn func(*groups), refused func(error)) {
 	home := co.node.Home(id)
 	onLeader(co.node.Shard(home), func() { fn(co.groups[home]) }, refused)

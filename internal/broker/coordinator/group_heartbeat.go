@@ -8,10 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// GroupHeartbeat answers the heartbeat of a member of a consumer or share group. A join
-// without a member id gets a new one. h belongs to the call until done, which must not
-// block. Errors are in the reply: those of state/group, ErrNotLeader, ErrUnknownFate,
-// ErrBusy, ErrClosed.
+// GroupHeartbeat answers the heartbeat of a member of a consumer or share group. A join without
+// a member id gets a new one. The caller must not use h until done is called, and done must not
+// block. Errors are in the reply: those of state/group, ErrNotLeader, ErrUnknownFate, ErrBusy,
+// ErrClosed.
 func (co *Coordinator) GroupHeartbeat(h *group.Heartbeat, done func(group.HeartbeatReply)) {
 	co.GroupHeartbeatAs(h, func(string) bool { return true }, done)
 }
@@ -75,7 +75,7 @@ func (b *heartbeat) begin(g *groups) {
 }
 
 // apply passes the heartbeat to the group's state, through the log if the heartbeat changes the
-// state. It calls next unless the heartbeat is refused.
+// state. It calls next() unless the heartbeat is refused.
 func (b *heartbeat) apply(next func(group.HeartbeatReply)) {
 	g := b.g
 	answered := func(r group.HeartbeatReply) {

@@ -16,8 +16,8 @@ type planner struct {
 	id string
 	// visible maps each pattern to a filter for the topics that its latest subscriber may see.
 	visible map[string]func(topic string) bool
-	// checked is the version of the topics that the last assignor run saw, and ranAt is when
-	// that run began. Both are meaningful only if valid is set.
+	// checked is the version of the topic list that the last assignor run saw, and ranAt is
+	// when that run began. Both are meaningful only if the field valid is true.
 	valid   bool
 	checked uint64
 	ranAt   time.Duration
@@ -53,7 +53,7 @@ func (p *planner) setVisibility(pattern string, visible func(string) bool) {
 	p.visible[pattern] = visible
 }
 
-// due reports whether the target may be out of date.
+// due reports whether the group's target assignment may be out of date.
 func (p *planner) due() bool {
 	n := p.g.all.node
 	_, outdated := p.g.state.Target(p.id)
@@ -67,8 +67,8 @@ func (p *planner) due() bool {
 	}
 }
 
-// await calls done after a run that begins now or later. On success done runs on the shard's
-// loop.
+// await calls done after the next assignor run; a run that is already in progress does not
+// count. On success done runs on the shard's loop.
 func (p *planner) await(done func(error)) {
 	if p.waiting = append(p.waiting, done); !p.running {
 		p.run()

@@ -25,9 +25,10 @@ type sessionTimer struct {
 	deadline.Place
 	key memberKey
 	due time.Duration // when the session expires
-	at  time.Duration // the next check, never after due
-	// limit, if not 0, is the member's rebalance deadline: by then its group.Session.Seen must
-	// differ from seen. See group.Session.RebalanceTimeout.
+	at  time.Duration // when it is next checked; at <= due
+	// limit, if not 0, is the member's rebalance deadline. By then the member's
+	// group.Session.Seen must have changed from the value saved in the field seen. See
+	// group.Session.RebalanceTimeout.
 	limit time.Duration
 	seen  uint64
 }

@@ -21,9 +21,9 @@ type listing[T any] struct {
 	done func([]T, error)
 }
 
-// list answers with the items of the shards that this node leads. For each shard, the
-// function what returns the names and a function that describes one; both run on the
-// shard's loop. Items created or deleted meanwhile may be missing.
+// list answers with the items of the shards that this node leads. For each shard, what()
+// returns the items' names and a function that describes one item; both functions run on the
+// shard's loop. Items created or deleted during the listing may be missing.
 func list[T any](co *Coordinator, done func([]T, error), what func(record.ShardID) (names []string, describe func(string) (T, bool))) {
 	l := &listing[T]{open: len(co.node.Shards()), done: done}
 	for _, id := range co.node.Shards() {

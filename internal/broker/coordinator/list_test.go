@@ -42,7 +42,7 @@ func TestListYields(t *testing.T) {
 		}}
 		describe := func(name string) (string, bool) {
 			described++
-			return name, name != "7" // 7 was deleted meanwhile
+			return name, name != "7" // as if 7 was deleted during the listing
 		}
 		l.describe(s, names, describe)
 		for len(s.posted) > 0 {

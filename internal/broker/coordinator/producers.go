@@ -60,7 +60,8 @@ func (co *Coordinator) requestProducerIDs() {
 	})
 }
 
-// distribute assigns ids from a new block to the waiters and reports whether any remain.
+// distribute assigns ids from a new block to the waiting requests, and reports whether any
+// requests are still waiting.
 func (x *producerIDs) distribute(first, end int64) (more bool) {
 	x.mu.Lock()
 	x.next, x.end = first, end

@@ -14,8 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
-// InitTransactions begins a new incarnation of a transactional producer; c.Spare
-// is set here. The reply has the id and epoch that it is to use. Errors: those of
+// InitTransactions starts a new incarnation of a transactional producer. It sets c.Spare
+// itself. The reply has the id and epoch that the producer must use. Errors: those of
 // state/txn, ErrNotLeader, ErrUnknownFate, ErrBusy, ErrClosed.
 func (co *Coordinator) InitTransactions(c *txn.Init, done func(txn.Reply, error)) {
 	if err := txn.Check(c); err != nil {
@@ -77,9 +77,9 @@ func (co *Coordinator) join(at shard.Proposer, c *txn.Add, done func(number uint
 }
 
 // AddToTransaction adds partitions and groups to a producer's transaction, starting one if
-// necessary, and allows the producer to write to them. each has one error per partition, then
-// one per group. err applies to the whole request, and is ErrNotLeader unless this node is the
-// coordinator; see localGroupCommand.
+// necessary, and allows the producer to write to them. done receives a slice with one error per
+// partition, then one per group. Its second argument applies to the whole request, and is
+// ErrNotLeader unless this node is the coordinator; see localGroupCommand.
 func (co *Coordinator) AddToTransaction(c *txn.Add, done func(each []error, err error)) {
 	co.join(co.node.Shard(co.node.Home(c.ID)), c, func(number uint64, err error) {
 		if err != nil {
@@ -138,7 +138,8 @@ func (e *targetErrors) add() {
 	e.mu.Unlock()
 }
 
-// answered records the errors of the targets at these indexes, or err for all of them.
+// answered records the errors of the partitions or groups at the given indexes. If err is not
+// nil, it is recorded for all of them.
 func (e *targetErrors) answered(at []int, each []error, err error) {
 	e.mu.Lock()
 	for i, place := range at {
@@ -154,10 +155,10 @@ func (e *targetErrors) answered(at []int, each []error, err error) {
 	}
 }
 
-// EndTransaction commits or aborts a producer's transaction; c.Spare is set here. It
-// answers once the decision is applied everywhere, so that readers see the committed
-// records, or after endTimeout. The reply has the id and epoch to use next. Errors:
-// those of state/txn, ErrNotLeader, ErrUnknownFate, ErrBusy, ErrClosed.
+// EndTransaction commits or aborts a producer's transaction. It sets c.Spare itself. It answers
+// once the decision is applied everywhere, so that readers see the committed records, or after
+// endTimeout. The reply has the id and epoch to use next. Errors: those of state/txn,
+// ErrNotLeader, ErrUnknownFate, ErrBusy, ErrClosed.
 func (co *Coordinator) EndTransaction(c *txn.End, done func(txn.Reply, error)) {
 	if err := txn.Check(c); err != nil {
 		done(txn.Reply{}, err)
@@ -228,7 +229,7 @@ func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done f
 	}
 	add := &txn.Add{ID: id, Producer: c.Producer, Epoch: c.Epoch, Bumps: true, Groups: []string{c.Group}}
 	co.join(co.node.Proposer(co.node.Home(id)), add, func(number uint64, err error) {
-		if err == nil && home.Term() != term { // another coordinator may have taken later commits
+		if err == nil && home.Term() != term { // another coordinator may have accepted later commits
 			err = replica.ErrNotLeader
 		}
 		if err != nil {

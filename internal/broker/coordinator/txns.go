@@ -59,8 +59,9 @@ func newTxns(all *Coordinator, s Shard) *txns {
 // Kinds implements shard.Component.
 func (*txns) Kinds() []shard.Kind { return []shard.Kind{shard.KindTxn} }
 
-// Apply implements shard.Component. A local End whose decision has to be applied first
-// is parked; all other commands are answered by the reply in local.Result.
+// Apply implements shard.Component. If this node proposed a txn.End, the request is parked
+// until the transaction's partitions and groups have applied the decision. All other commands
+// are answered by the reply in local.Result.
 func (t *txns) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, local *shard.Command) error {
 	c, err := txn.Decode(payload)
 	if err != nil {
@@ -250,8 +251,9 @@ func (x *decisionSender) retry(err error) {
 // errPartitionPending means that a partition is not known yet.
 var errPartitionPending = errors.New("a partition is not known on this node yet")
 
-// checkAllDeleted answers nil if all the given topics were deleted. A partition without a local
-// handle may be either deleted or not known here yet. Any goroutine may call it.
+// checkAllDeleted answers nil if all the given topics were deleted. The check is needed because
+// a partition that this node cannot find may be either deleted or too new for this node to
+// know. Any goroutine may call it.
 func (co *Coordinator) checkAllDeleted(topics []record.TopicID, done func(error)) {
 	co.catalog.Gone(topics, func(gone []record.TopicID) {
 		if len(gone) < len(topics) {

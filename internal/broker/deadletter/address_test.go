@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// encode writes AMQP's properties with a content type, if it is not empty,
-// and a headers table.
+// encode returns encoded AMQP properties with a headers table and, unless contentType is "", a
+// content type.
 func encode(contentType string, headers route.Table) []byte {
 	p := []byte{0x20, 0}
 	if contentType != "" {
@@ -36,8 +36,8 @@ func FuzzTableIn(f *testing.F) {
 	})
 }
 
-// The priority is found whichever properties precede it. Without one, the priority from the
-// queue is used.
+// PriorityOf finds the priority regardless of which properties precede it. For a message
+// without a priority, it returns the fallback.
 func TestPriorityOf(t *testing.T) {
 	headers := route.Table(route.AppendText(nil, "priority", "no"))
 	mode := encode("text/plain", headers)

@@ -16,7 +16,7 @@ import (
 // any goroutine.
 type Items struct {
 	node *shard.Node
-	// growing is how many bytes the writes in flight will add.
+	// growing is the number of bytes that the writes in flight will add to the items.
 	growing atomic.Int64
 }
 
@@ -26,8 +26,8 @@ func New(n *shard.Node) (*Items, func(*shard.Shard) shard.Component) {
 	return &Items{node: n}, func(*shard.Shard) shard.Component { return &component{state: item.New()} }
 }
 
-// home returns the shard of an item. A table's items share one shard, unless
-// spread places each by its name.
+// home returns the shard of an item. A table's items share one shard, unless spread is true:
+// then each item's name determines its shard.
 func (x *Items) home(k item.Key, spread bool) record.ShardID {
 	place := k.Tenant + "\x00" + k.Table
 	if spread {

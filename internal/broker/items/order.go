@@ -16,9 +16,9 @@ type shardCursor struct {
 	next  item.Position // order.At(rank)
 }
 
-// ItemsFrom iterates in order over the positions of a table's items, in all shards, whose
-// hashes are at least from. Each step takes logarithmic time. An item that exists throughout is
-// yielded exactly once.
+// ItemsFrom iterates in order over the positions of a table's items in all shards, starting at
+// the given hash. Each step takes logarithmic time. An item that exists during the whole
+// iteration is yielded exactly once.
 func (x *Items) ItemsFrom(tenant, table string, from uint64) iter.Seq[item.Position] {
 	return func(yield func(item.Position) bool) {
 		var cursors []*shardCursor

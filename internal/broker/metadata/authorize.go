@@ -11,8 +11,9 @@ import (
 )
 
 // A topic can be addressed by its own name, by its Kafka name, and partition by partition as a
-// Redis key. This file resolves whichever a client used and authorizes the object under all of
-// them, so that the answer does not depend on the protocol. Nothing here takes a lock.
+// Redis key. This file resolves the name that a client used, and authorizes the object under
+// all of its names, so that the answer does not depend on the protocol. No function in this
+// file takes a lock.
 
 // AuthorizeUser returns nil if the user's rights allow action a on the object that r names,
 // otherwise an error wrapping access.ErrDenied. If no object has the name, the name itself is
@@ -100,7 +101,7 @@ func (x *Metadata) deniedPartitions(users *access.Snapshot, who access.Principal
 // when rights change, and when a name resolves to another topic.
 func (x *Metadata) AccessVersion() uint64 { return x.node.Routes.Version() }
 
-// appendAliases appends all names of t except asked. t may be nil.
+// appendAliases appends all names of t except the one that the client asked for. t may be nil.
 func (x *Metadata) appendAliases(dst []string, t *shard.Topic, asked string) []string {
 	if t == nil {
 		return dst

@@ -32,7 +32,7 @@ func (m *machine) listComponents() []component {
 	return []component{{
 		kind:  shard.KindCatalog,
 		reset: func() shard.Section { m.catalog = topic.NewCatalog(); return m.catalog },
-		apply: m.applyCatalog, // it publishes each topic when the topic's shards have applied it
+		apply: m.applyCatalog, // no publish function: a topic is published when its shards have applied it
 	}, {
 		kind:    shard.KindRoute,
 		reset:   func() shard.Section { m.routes = route.New(); return m.routes },

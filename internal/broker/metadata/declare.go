@@ -105,7 +105,7 @@ func (m *machine) cascadeRoute(now record.LogTime, cmd route.Command) (deleted [
 			deleted = append(deleted, m.dropTopic(now, id))
 		}
 	case *route.StartNode:
-		if cmd.Node == m.meta.node.ID && m.meta.incarnation.Load() != 0 { // by EndIncarnation
+		if cmd.Node == m.meta.node.ID && m.meta.incarnation.Load() != 0 { // another node called EndIncarnation for this node
 			m.meta.contact.lapsed.Notify()
 		}
 		var ids []topic.ID
@@ -339,8 +339,8 @@ func (d *declaration) equivalent(t *topic.Topic, tenant *route.Tenant) error {
 	return current.Equivalent(&d.queue, d.tenant, d.name, tenant.Info.QueueType)
 }
 
-// queueConfig is the initial config of a queue's topic: only settled records are
-// removed, and a message may be as large as an entry.
+// queueConfig is the initial config of a queue's topic. There is no time-based retention, so
+// only settled records are removed, and a message may be as large as a Raft entry.
 var queueConfig = []topic.Config{{Name: "max.message.bytes", Value: "17825792"}, {Name: "retention.ms", Value: "-1"}}
 
 func (m *machine) createQueue(d *declaration) {
@@ -406,8 +406,7 @@ func (m *machine) deleteQueue(t *shard.Topic, done func(error)) {
 	})
 }
 
-// whenSettled calls done when the shards have applied the last change of a
-// topic.
+// whenSettled calls done when the shards have applied the latest change of a topic.
 func (m *machine) whenSettled(t *topic.Topic, done func(*topic.Topic, error)) {
 	if m.catalog.Settled(t.ID) {
 		done(t, nil)
@@ -416,7 +415,8 @@ func (m *machine) whenSettled(t *topic.Topic, done func(*topic.Topic, error)) {
 	m.waiting[t.ID] = append(m.waiting[t.ID], done)
 }
 
-// whenAllSettled calls done when the shards have applied all of these changes.
+// whenAllSettled calls done when the shards have applied the latest change of each of the
+// topics.
 func (m *machine) whenAllSettled(topics []*topic.Topic, done func(error)) {
 	left, failed := len(topics), error(nil)
 	if left == 0 {

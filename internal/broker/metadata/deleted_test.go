@@ -23,7 +23,7 @@ func TestDeletions(t *testing.T) {
 		{"a", time.Minute, true},
 		{"a", time.Minute + recentDeletionWindow - 1, true},
 		{"a", time.Minute + recentDeletionWindow, false},
-		{"b", time.Minute, false}, // Kafka's clients do not see it
+		{"b", time.Minute, false}, // a topic of another tenant, which Kafka clients do not see
 	} {
 		if got := d.recent(c.name, c.now); got != c.want {
 			t.Errorf("%s at %s: %v", c.name, c.now, got)

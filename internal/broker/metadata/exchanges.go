@@ -28,10 +28,10 @@ type ExchangeSpec struct {
 // defaultExchange is every tenant's default exchange, to which each queue is bound by its name.
 var defaultExchange = &Exchange{Type: route.Direct.String(), Kind: route.Direct, Durable: true}
 
-// DeclareExchange creates an exchange unless it exists; then it must be
-// equivalent (a *NotEquivalentError otherwise, which wraps ErrNotEquivalent).
-// ErrUnknownTenant, ErrUnknownExchangeType, ErrInvalidArgument, ErrReserved
-// (names that begin with "amq.", and the default exchange), ErrPolicy.
+// DeclareExchange creates an exchange. If the exchange exists, the declaration must be
+// equivalent to it, or the error is a *NotEquivalentError, which wraps ErrNotEquivalent. Other
+// errors: ErrUnknownTenant, ErrUnknownExchangeType, ErrInvalidArgument, ErrReserved (names that
+// begin with "amq.", and the default exchange), ErrPolicy.
 func (x *Metadata) DeclareExchange(s *ExchangeSpec, done func(created bool, err error)) {
 	cmd := &route.DeclareExchange{
 		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: s.Type,
@@ -90,9 +90,9 @@ func (x *Binding) ends() route.Ends {
 
 // Bind adds a binding; an existing one is not an error. Source and destination must exist:
 // ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which). ErrReserved for the
-// default exchange, ErrInvalidArgument for a binding that the exchange's type rejects. Only its
-// own session may bind an exclusive queue: ErrLocked. by is the caller's session number, 0 for
-// none.
+// default exchange, ErrInvalidArgument for a binding that the exchange's type rejects. An
+// exclusive queue may be bound only by the session that owns it: ErrLocked. The argument "by"
+// is the caller's session number, 0 for none.
 func (x *Metadata) Bind(b *Binding, by uint64, done func(err error)) {
 	x.machine.bind(&route.Bind{Ends: b.ends()}, b, by, done)
 }

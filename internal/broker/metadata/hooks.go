@@ -52,8 +52,8 @@ func (h Hooks) Gone(ids []record.TopicID, done func(gone []record.TopicID)) {
 	})
 }
 
-// DeleteUnused deletes a queue unless the function used, which is called on the group's loop,
-// returns true. The leader of the queue's shard calls DeleteUnused, since that node knows the
+// DeleteUnused deletes a queue unless used() returns true; that callback runs on the metadata
+// group's loop. The leader of the queue's shard calls DeleteUnused, since that node knows the
 // consumers. Failures are ignored.
 func (h Hooks) DeleteUnused(queue *shard.Topic, used func() bool) {
 	m := h.meta.machine

@@ -28,8 +28,9 @@ func (c *claims) claim(kafkaName, owner string) bool {
 func (c *claims) release(kafkaName, owner string) { c.owners.CompareAndDelete(kafkaName, owner) }
 
 // nameAndPropose proposes the creation of a declared queue or stream, with an alias if its
-// Kafka name is taken. During a cluster's upgrade it is created without one, or refused if it
-// needs one. It runs on the group's loop.
+// Kafka name is taken. While the cluster's upgrade is unfinished no alias is possible, so the
+// queue is created without one, or is refused if d.needsKafkaName is set. It runs on the
+// metadata group's loop.
 func (m *machine) nameAndPropose(d *declaration, cmd *topic.CreateTopic) {
 	node, name := m.meta.node, cmd.KafkaName()
 	switch {

@@ -193,7 +193,8 @@ func (m *machine) applyCatalog(now record.LogTime, payload []byte) error {
 	local := m.locals.Command()
 	var result topic.Result
 	if topic.NamesValidation(cmd) && m.members.Snapshot().FeatureLevel() < member.Level2 {
-		// Older programs logged such commands and then refused them. So must a replay.
+		// Older versions logged such a command and refused it when they applied it, so a replay
+		// must refuse it too.
 		err = fmt.Errorf("%w: schema validation: %w", topic.ErrInvalidConfig, shard.ErrUpgradeUnfinished)
 	} else if err = m.checkTenant(cmd); err == nil {
 		result, err = m.catalog.Apply(now, cmd)
@@ -224,7 +225,7 @@ func (m *machine) afterCatalogCommand(cmd topic.CatalogCommand, result *topic.Re
 		}
 	}
 	for _, t := range result.Settled {
-		if !m.Leads() { // the leader published it earlier
+		if !m.Leads() { // the leader has already published the topic
 			m.publishLive(t)
 		}
 		m.notifySettled(t)
@@ -236,7 +237,7 @@ func (m *machine) afterCatalogCommand(cmd topic.CatalogCommand, result *topic.Re
 func (m *machine) NextDeadline() (record.LogTime, bool) {
 	m.confirms = m.catalog.Unconfirmed(m.confirms[:0])
 	if m.Group() != nil && m.Group().Shared() {
-		return m.now, len(m.confirms) > 0 // other nodes are waiting for it
+		return m.now, len(m.confirms) > 0 // other nodes are waiting for the confirmations
 	}
 	return m.now + confirmDelay, len(m.confirms) > 0
 }

@@ -60,7 +60,8 @@ type Metadata struct {
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has
 	// applied.
 	queuesCreated, queuesDeleted atomic.Int64
-	// incarnation counts the starts of this node, 0 until it is known.
+	// incarnation is the number of times that this node has started. It is 0 until the current
+	// start is registered.
 	incarnation atomic.Uint64
 	// verifierChanges orders this node's changes of SCRAM credentials below feature level 2.
 	verifierChanges serialQueue

@@ -62,8 +62,8 @@ const (
 // policyPass compares queues and topics with the policies, in the order of their
 // ids and a few at a time.
 type policyPass struct {
-	// scopes are the scopes of the current pass, and next are those of the following pass. A
-	// nil scope means all queues and topics.
+	// scopes are the scopes of the current pass; the field next holds those of the following
+	// pass. A nil scope means all queues and topics.
 	scopes, next []*route.QueueScope
 	running      bool
 	last         topic.ID // the last topic checked
@@ -233,7 +233,8 @@ var overflows = []string{"drop-head", "reject-publish", "reject-publish-dlx"}
 // clampInt32 caps n at math.MaxInt32.
 func clampInt32(n int64) int32 { return int32(min(n, math.MaxInt32)) }
 
-// lowerLimit lowers *v to n. In both, the value none means no limit.
+// lowerLimit lowers *v to n. For both *v and n, a value equal to the argument "none" means that
+// there is no limit.
 func lowerLimit[N cmp.Ordered](v *N, none, n N) {
 	if n != none && (*v == none || n < *v) {
 		*v = n

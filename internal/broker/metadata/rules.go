@@ -26,7 +26,7 @@ func (x *Metadata) PutRules(list []access.Rule, done func(error)) {
 	finish := func(_ bool, err error) { done(err) }
 	list = slices.Clone(list)
 	for i, r := range list {
-		if err := r.Check(); err != nil { // first, so that an invalid rule does not raise the feature level
+		if err := r.Check(); err != nil { // checked first, so that an invalid rule does not raise the feature level
 			done(err)
 			return
 		}

@@ -54,7 +54,7 @@ func (m *machine) send(id record.ShardID) {
 func (m *machine) shardApplied(id record.ShardID, r topic.Revision) {
 	for _, t := range m.catalog.Heard(id, r) {
 		m.publishLive(t)
-		if !m.Group().Shared() { // otherwise every node answers once this is logged
+		if !m.Group().Shared() { // in a cluster, every node answers once the revision is logged
 			m.notifySettled(t)
 		}
 	}

@@ -53,7 +53,7 @@ func visible(t *shard.Topic) *shard.Topic {
 	return t
 }
 
-// kafkaView returns a topic as Kafka's clients see it, nil if they do not.
+// kafkaView returns a topic as Kafka clients see it, or nil if it is hidden from them.
 func (x *Metadata) kafkaView(t *shard.Topic) *shard.Topic {
 	if t == nil || !t.Hidden {
 		return t
@@ -96,7 +96,7 @@ type NewTopic struct {
 	AnyKafkaName bool
 }
 
-// TopicRef names a topic by name or, if the name is empty, by uuid.
+// TopicRef identifies a topic by Name or, if Name is "", by UUID.
 type TopicRef struct {
 	Name string
 	UUID [16]byte
@@ -105,8 +105,8 @@ type TopicRef struct {
 // TopicResult is the result for one topic of a request. Results are in the request's order.
 type TopicResult struct {
 	TopicRef
-	// Topic is its view after the change; nil after a deletion, an error or a
-	// validation.
+	// Topic is the topic's view after the change. It is nil after a deletion, after an error,
+	// and if the request only validates.
 	Topic *shard.Topic
 	Err   error
 }
@@ -242,7 +242,7 @@ func (x *Metadata) CreatePartitions(topics []GrowTopic, validateOnly bool, done 
 // AlterTopic changes settings of a topic.
 type AlterTopic struct {
 	Name string
-	// UUID names the topic, of any tenant, if Name is empty.
+	// UUID identifies the topic, which may be in any tenant, if Name is "".
 	UUID [16]byte
 	// Replace drops every setting that Changes does not set (Kafka's old
 	// AlterConfigs).
@@ -289,8 +289,9 @@ func (x *Metadata) newRequest(n int, validateOnly bool, done func([]TopicResult)
 	return r
 }
 
-// changeConfig is change for a command with settings. Those of schema validation need feature
-// level 2, which a request that only validates does not raise.
+// changeConfig is like r.change, for a command that contains topic settings. Settings for
+// schema validation need feature level 2, so changeConfig raises the level first, unless the
+// request only validates.
 func (r *request) changeConfig(i int, namesValidation bool, command func(*topic.Catalog) (topic.CatalogCommand, error)) {
 	if !namesValidation || r.validateOnly {
 		r.change(i, command)
@@ -306,8 +307,8 @@ func (r *request) changeConfig(i int, namesValidation bool, command func(*topic.
 	})
 }
 
-// change applies or validates a change of topic i and records the result. command runs
-// on the group's loop, where it may read the catalog.
+// change applies or validates a change of topic i and records the result. The callback
+// command() runs on the metadata group's loop, where it may read the catalog.
 func (r *request) change(i int, command func(*topic.Catalog) (topic.CatalogCommand, error)) {
 	if err := r.meta.node.Admit(shard.ProposalOverhead); err != nil {
 		r.results[i].Err = err

@@ -177,7 +177,7 @@ func (x *Metadata) changeUser(name string, cmd access.Command, done func(error),
 // serialQueue runs asynchronous operations one at a time. It is safe for concurrent use.
 type serialQueue struct {
 	mu     sync.Mutex
-	starts []func() // the first one is running
+	starts []func() // starts[0] is the running operation
 }
 
 // add calls start once all earlier operations have called finish.
@@ -202,7 +202,7 @@ func (q *serialQueue) finish() {
 }
 
 // changeInTwoSteps proposes cmd. If the user has a password hash, all its verifiers derive from
-// that password, and the command returned by before, if any, is applied first. If only that
+// that password, and the command that before() returns, if any, is applied first. If only that
 // first command is applied, the old password still works and the request can be repeated.
 func (x *Metadata) changeInTwoSteps(name string, cmd access.Command, done func(error), before func(*User) access.Command) {
 	m := x.machine

@@ -9,7 +9,8 @@ import (
 )
 
 // receiveAttempts maps the attempt id of each repeatable Receive to its leases, which have that
-// id as their owner. It is rebuilt from the log, so the next leader recognizes a repeat too.
+// id as their owner. The map is rebuilt from the log, so the next leader also recognizes a
+// repeated Receive.
 type receiveAttempts map[string][]LeaseID
 
 // openAttempts returns the attempts whose records are still leased.

@@ -40,7 +40,7 @@ func (p *proxy) clockStamp(q *Queue) time.Duration {
 	return reading
 }
 
-// recordClock stores a clock reading and echoes it.
+// recordClock stores another node's clock reading, and echoes it back to that node.
 func (p *proxy) recordClock(reading time.Duration) {
 	if len(p.clocks) == keptClockReadings {
 		p.clocks = append(p.clocks[:0], p.clocks[1:]...)
@@ -58,8 +58,8 @@ func (q *Queue) strict() bool {
 	return s != nil && (s.Grouped || s.SingleActive)
 }
 
-// sendClock periodically sends this node's clock readings to the leader while it has strict
-// consumers.
+// sendClock periodically sends this node's clock readings to the leader, for as long as this
+// node has consumers of strict queues.
 func (f *forwarder) sendClock() {
 	if f.sendingClock {
 		return

@@ -57,7 +57,7 @@ func (q *Queue) DeadLetterRefusal(done func(waiting int64, reason error)) {
 			return
 		}
 		dead, settings := q.set.Deaths(0, 1)[0], *q.set.Settings()
-		if dead.Reason == lease.Moved { // drainedRecord never leaves one waiting
+		if dead.Reason == lease.Moved { // a record moved by a drain is never stuck; see drainedRecord
 			done(0, nil)
 			return
 		}

@@ -31,11 +31,12 @@ type movedLetter struct {
 	targets  []shard.Target
 	bodySize int64 // size of the record's value
 	batch    []byte
-	// at is the position of batch within the decoded payload.
+	// at is the byte position of the field batch within the decoded payload.
 	at int
 }
 
-// add adds one of a dead letter's targets, in which it has the given priority.
+// add adds one target queue of a dead letter, with the priority that the dead letter has in
+// that queue.
 func (m *move) add(number uint64, letter *checkedLetter, to *Queue, priority uint8) {
 	if n := len(m.letters); n == 0 || m.letters[n-1].number != number {
 		m.letters = append(m.letters, movedLetter{number: number, bodySize: letter.bodySize, batch: letter.batch})
@@ -85,7 +86,8 @@ func decodeMove(payload []byte) (*move, error) {
 	return m, nil
 }
 
-// applyMove applies a move, whose payload ends at byte end of the entry's data.
+// applyMove applies a move command. The argument end is the position in the entry's data at
+// which the payload ends.
 func (q *shardQueues) applyMove(e *replica.Entry, payload []byte, end int, local *shard.Command) error {
 	m, err := decodeMove(payload)
 	if err != nil {

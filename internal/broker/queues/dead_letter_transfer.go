@@ -260,7 +260,8 @@ func (t *deadLetterTransfer) retry(err error) {
 	d.retryTransfer(shard.ResendDelay)
 }
 
-// retryTransfer ends the current transfer after a delay, which starts the next one.
+// retryTransfer waits for the given delay, then ends the current transfer and starts the next
+// one.
 func (d *dispatcher) retryTransfer(after time.Duration) {
 	d.notifyAllWaiters()
 	d.q.clock.AfterFunc(after, func() {

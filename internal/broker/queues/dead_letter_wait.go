@@ -5,7 +5,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// deadWaiter waits until a queue's dead letters up to sequence number last have been moved.
+// deadWaiter waits until a queue's dead letters have been moved, up to the sequence number in
+// its field last.
 type deadWaiter struct {
 	last uint64
 	done func(error)

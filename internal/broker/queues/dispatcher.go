@@ -24,13 +24,13 @@ type dispatcher struct {
 
 	// holders is keyed by session number.
 	holders map[uint64]*holder
-	// requests are to be answered at once. waiting holds the Receives (*request) that wait
-	// for their first record.
+	// requests holds the Gets and Receives that are to be answered at once. The list d.waiting
+	// holds the Receives (*request) that wait for their first record.
 	requests   []*request
 	waiting    list.List
 	attempts   receiveAttempts // nil until first needed
 	reads      []readBuffer    // by priority
-	readAhead  readAhead       // serves one element of reads
+	readAhead  readAhead       // reads ahead for one of the buffers in d.reads
 	redelivery readBuffer      // for records that were requeued
 	deadRead   readBuffer      // for dead letters
 	// transferring is set during a dead-letter transfer. deadRouter routes the
@@ -198,7 +198,8 @@ func (d *dispatcher) close(reason error) {
 	d.memory.close()
 }
 
-// workNow is work for callers that are not applying an entry: it also sends the report.
+// workNow calls d.work and then sends the report. It is for callers that are not applying an
+// entry.
 func (d *dispatcher) workNow() {
 	d.work()
 	d.q.sendReport()
@@ -414,7 +415,7 @@ func (d *dispatcher) overReceiveLimit(f *bufferedRecord) bool {
 // expiry.
 func (d *dispatcher) expire() { d.expireBy(d.q.now) }
 
-// expireBy is expire at a time that may be later than the last entry's.
+// expireBy is like d.expire, for a given time that may be later than the last entry's log time.
 func (d *dispatcher) expireBy(now record.LogTime) {
 	if !d.Set().Expires() && d.Set().Settings().Age == 0 {
 		return
@@ -442,7 +443,8 @@ func (d *dispatcher) expirePriority(n uint8, now record.LogTime) record.LogTime 
 		if !ok {
 			return never
 		}
-		// A later record never reaches the maximum age before an earlier one.
+		// Records reach the maximum age in offset order, so a later record cannot expire by age
+		// before the cached one.
 		if (w.From == head.offset || !d.Set().Expires() && head.offset >= 0 && w.From > head.offset) && (head.deadline > now || d.q.holdExpiry) {
 			return head.deadline
 		}

@@ -30,10 +30,10 @@ type fakeShard struct {
 	proposed []replica.Proposal
 	confirms []func(error)
 	alone    bool
-	sent     []sent // to other shards
+	sent     []sent // commands sent to other shards
 
 	index  record.Index
-	body   []byte // of the last entry
+	body   []byte // body of the last entry
 	stored []storedRun
 	letter uint64
 }

@@ -11,8 +11,8 @@ import (
 )
 
 // Consumers keep their unacknowledged messages when a shard changes its leader. Session leases
-// are not in the log, so each node sends the new leader the leases that its clients hold, and
-// the leader neither delivers nor settles them until it has these lists.
+// are not in the log, so each node sends the new leader a list of the leases that its clients
+// hold. The leader neither delivers nor settles records until it has these lists.
 
 // failoverTimeout bounds how long a new leader waits for the nodes it is connected to.
 const failoverTimeout = 1250 * time.Millisecond
@@ -21,7 +21,7 @@ const failoverTimeout = 1250 * time.Millisecond
 type failover struct {
 	// leases are the leases to adopt, by the node whose sessions hold them; 0 is this one.
 	leases map[record.NodeID][]sessionLease
-	// deferred runs, in order, once the leases are adopted.
+	// deferred holds the functions to run, in order, once the leases are adopted.
 	deferred []func()
 }
 
@@ -39,7 +39,7 @@ func (q *shardQueues) beginFailover() {
 	}
 	t := &failover{leases: map[record.NodeID][]sessionLease{0: q.forwarder.heldLeases()}}
 	q.failover, q.unattached = t, q.shard.Others()
-	q.shard.Post(func() { q.shard.Post(q.checkFailover) }) // after this node's consumers, which are posted next
+	q.shard.Post(func() { q.shard.Post(q.checkFailover) }) // posted twice, to run after this node's consumers have attached
 	q.clock.AfterFunc(failoverTimeout, func() {
 		q.shard.Post(func() {
 			if q.failover == t {
@@ -55,7 +55,7 @@ func (q *shardQueues) markAttached(node record.NodeID) {
 	q.checkFailover()
 }
 
-// checkFailover ends the wait if no connected node is missing.
+// checkFailover ends the new leader's wait if every connected node has attached.
 func (q *shardQueues) checkFailover() {
 	if q.failover != nil && !slices.ContainsFunc(q.unattached, q.all.node.Connected) {
 		q.finishFailover()

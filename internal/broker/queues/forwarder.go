@@ -31,8 +31,8 @@ type forwarder struct {
 	// consumers are this node's consumers, whichever node leads.
 	consumers map[uint64]*Consumer
 	sessions  map[*Session][]*Consumer // the same consumers, by session
-	// held are the leases granted by another leader, and leases whose outcome is not committed
-	// yet.
+	// held holds the leases that another leader granted to this node's sessions, and the leases
+	// whose outcome is not committed yet.
 	held map[*Session]map[LeaseID]heldLease
 	// echoed is the latest reading of this node's clock that the leader has
 	// echoed.
@@ -52,7 +52,7 @@ type call struct {
 	done func(r *codec.Reader, err error)
 	// postpone is set for a long poll, and is called in place of sending it during a pause.
 	postpone func()
-	// atMostOnce is set if the call must not run twice. sent is set if the call may already
+	// atMostOnce is set if the call must not run twice. c.sent is set if the call may already
 	// have run.
 	atMostOnce, sent bool
 	// background is set if no client waits for the call. Such a call does not fail when the
@@ -85,7 +85,8 @@ func (f *forwarder) run(c *call) {
 	}
 }
 
-// track keeps a call, for later rounds too, until it is answered, and returns its number.
+// track stores a call until it is answered, so that it can be resent after a leader change or a
+// reconnect, and returns the call's number.
 func (f *forwarder) track(c *call) uint64 {
 	f.lastNumber++
 	f.calls[f.lastNumber] = c
@@ -110,7 +111,8 @@ func (f *forwarder) leaderChanged(leader record.NodeID, term record.Term) {
 	f.reattach()
 }
 
-// reattach begins a new round.
+// reattach starts a new round (see forwarder): it attaches this node's consumers to the leader
+// again and resends the unanswered calls.
 func (f *forwarder) reattach() {
 	f.round++
 	leads := f.q.shard.Leads()
@@ -127,7 +129,7 @@ func (f *forwarder) reattach() {
 	for _, n := range shard.SortedKeys(f.calls) {
 		c := f.calls[n]
 		switch {
-		case c == nil: // answered meanwhile
+		case c == nil: // answered earlier in this loop
 		case c.harmsWhenLate() && f.q.shard.Overdue(c.since):
 			delete(f.calls, n)
 			c.done(nil, shard.UnavailableError(c.sent))
@@ -161,7 +163,7 @@ func (f *forwarder) arm() {
 			f.armed = false
 			for _, n := range shard.SortedKeys(f.calls) {
 				switch c := f.calls[n]; {
-				case c == nil: // answered meanwhile
+				case c == nil: // answered earlier in this loop
 				case !c.background && f.q.shard.Unavailable():
 					delete(f.calls, n)
 					c.done(nil, shard.UnavailableError(c.sent))

@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// Each node records the leases that its sessions hold, so that any leader can learn
-// them. All of it runs on the shard's loop.
+// Each node records the leases that its sessions hold, so that any leader can learn them. All
+// code in this file runs on the shard's loop.
 
 // heldLease is a lease that one of this node's sessions holds.
 type heldLease struct {
@@ -131,7 +131,7 @@ func (f *forwarder) revokeStrict() {
 	}
 }
 
-// evict cancels a consumer, here and at the leader.
+// evict cancels a consumer, both on this node and at the leader.
 func (f *forwarder) evict(c *Consumer) {
 	f.send(reqCancel, 0, codec.AppendUvarint(nil, c.number))
 	c.cancel(func() { f.attached(c, errLeaseRevoked) })
@@ -172,8 +172,8 @@ func appendSessionLeases(dst []byte, leases []sessionLease) []byte {
 	return dst
 }
 
-// readSessionLeases decodes what appendSessionLeases wrote; session returns the proxy
-// for a session of the other node.
+// readSessionLeases decodes what appendSessionLeases wrote. The callback session() returns the
+// local proxy for a session of the other node.
 func readSessionLeases(r *codec.Reader, session func(number uint64) *Session) []sessionLease {
 	leases := make([]sessionLease, r.Count(math.MaxInt32, 9))
 	for i := range leases {

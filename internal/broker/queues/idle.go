@@ -14,9 +14,9 @@ import (
 // the queue, but the shard's leader decides: it sees every use, and measures idle time from no
 // earlier than the start of its leadership. Only a committed command deletes the queue.
 type idleExpiry struct {
-	// after is how many ms the queue may stay unused; 0 means no limit.
+	// after is the idle time in ms after which the queue is deleted; 0 means no limit.
 	after atomic.Int64
-	// used is when it was last used, on the monotonic clock.
+	// used is the monotonic time of the queue's last use.
 	used atomic.Int64
 	// watched is set while an expiry timer runs.
 	watched atomic.Bool

@@ -27,7 +27,7 @@ func (q *Queue) ReservesDeliveries() bool { return q.owner.all.budget != nil && 
 func (d *dispatcher) answers() *budget.Account {
 	m := &d.memory
 	if m.client == nil {
-		m.client = d.q.all.budget.Open("a queue", nil, func() {}) // it never stalls
+		m.client = d.q.all.budget.Open("a queue", nil, func() {}) // this budget client never stalls
 		m.reserved = m.client.Answers.NewReservation()
 	}
 	return &m.client.Answers

@@ -10,9 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// This file holds the clients' queue operations. They run locally if this node
-// leads the shard or no other node can; otherwise they are forwarded to the
-// leader.
+// This file holds the clients' queue operations. They run locally if this node leads the shard,
+// or if no other node can lead it; otherwise they are forwarded to the leader.
 
 // Consume starts a consumer. done is called before the first delivery, with ErrUnknownQueue,
 // ErrExclusive, ErrNotLeader or ErrClosed if it fails.
@@ -102,9 +101,9 @@ func (c *Consumer) Cancel(done func()) {
 	})
 }
 
-// Get fetches one record; ok reports whether one was ready. remaining is the number of ready
-// records after it. The delivery's bytes are valid only until done returns. Errors as for
-// Consume.
+// Get fetches one record. done receives the delivery, the number of ready records that remain,
+// and whether a record was ready at all. The delivery's bytes are valid only until done
+// returns. Errors as for Consume.
 func (q *Queue) Get(s *Session, noAck bool, done func(d *Delivery, remaining int64, ok bool, err error)) {
 	if !q.owner.shard.Shared() {
 		q.get(s, noAck, done)
@@ -149,8 +148,8 @@ func (q *Queue) forward(c *call) {
 	q.owner.forwarder.post(c)
 }
 
-// retryIfNotLeader wraps done so that again is called instead if this node turned out to no
-// longer lead.
+// retryIfNotLeader wraps done so that again() is called instead if it turns out that this node
+// no longer leads.
 func retryIfNotLeader[T any](done func(T, error), again func()) func(T, error) {
 	return func(result T, err error) {
 		if isNotLeader(err) {
@@ -224,8 +223,9 @@ func (q *Queue) Waiting(from, to record.Offset, done func([]Span, error)) {
 	})
 }
 
-// Attempts answers with the number of counted returns of the record at each offset, according to
-// this node's replica. The slice must not change until then. The error is always nil.
+// Attempts answers, for each offset, how often the record was returned to the queue in a way
+// that counts as a failed delivery, according to this node's replica. The slice must not change
+// until done is called. The error is always nil.
 func (q *Queue) Attempts(offsets []record.Offset, done func([]int32, error)) {
 	q.owner.shard.Post(func() {
 		counts := make([]int32, len(offsets))
@@ -325,11 +325,12 @@ func (q *Queue) SettleTimedLease(v Outcome, strict bool, leases []LeaseID, done 
 	})
 }
 
-// Extend makes leases expire ms from now, at most ten years. With a negative ms the leases
-// never expire; with 0 the records are requeued, which counts as a return. If the argument most
-// is not 0, a lease whose total duration would exceed that many ms is left unchanged, with
-// ErrTooLong. Unless the queue has message groups, the id of a record's earlier lease is
-// accepted in place of the current one. done is as for SettleTimedLease.
+// Extend makes leases expire ms milliseconds from now, at most ten years. With a negative ms
+// the leases never expire; with 0 the records are requeued, which counts as a return. The
+// argument "most", unless it is 0, limits a lease's total duration in ms: a lease that would
+// exceed it is left unchanged, with ErrTooLong. Unless the queue has message groups, the id of
+// a record's earlier lease is accepted in place of the current one. done is as for
+// SettleTimedLease.
 func (q *Queue) Extend(leases []LeaseID, ms, most int64, done func(each []error, err error)) {
 	if !q.owner.shard.Shared() {
 		q.extend(leases, ms, most, done)

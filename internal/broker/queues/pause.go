@@ -23,8 +23,9 @@ func (f *forwarder) pauseIfOverdrawn() {
 	f.paused = true
 	f.sendCredits()
 	f.endLongPolls()
-	// No consumer has the number 0. The reply follows the deliveries in transit, which must be
-	// subtracted from the credit before it is restored.
+	// This request cancels nothing, because no consumer has the number 0; only its reply
+	// matters. The reply arrives after the deliveries in transit, which must be subtracted from
+	// the credit before the credit is restored.
 	f.run(&call{
 		typ: reqCancel, body: codec.AppendUvarint(nil, uint64(0)), background: true,
 		local: f.resumeLater, done: func(*codec.Reader, error) { f.resumeLater() },
@@ -67,7 +68,8 @@ func (f *forwarder) sendCredits() {
 	}
 }
 
-// endLongPolls makes the leader answer the long polls, without records unless it has assigned some.
+// endLongPolls makes the leader answer this node's long polls now. Each answer has only the
+// records already assigned to that poll, if any.
 func (f *forwarder) endLongPolls() {
 	for _, n := range shard.SortedKeys(f.calls) {
 		if f.calls[n].postpone != nil {

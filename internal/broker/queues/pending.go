@@ -17,8 +17,8 @@ import (
 type pendingDelivery struct {
 	consumer   *Consumer // nil: it is for a Get or a Receive
 	get        *request
-	done       func([]Delivery, error) // used instead of consumer and get
-	deliveries []Delivery              // own their bytes
+	done       func([]Delivery, error) // if set, replaces x.consumer and x.get
+	deliveries []Delivery              // deep copies, not slices of a read buffer
 	size       int
 
 	report    uint64 // number of the report that logs them; 0 if none yet
@@ -124,7 +124,8 @@ func (d *dispatcher) deliverConfirmed() {
 	}
 }
 
-// deliverPending hands over the deliveries whose leases were not revoked meanwhile.
+// deliverPending hands over the deliveries whose leases were not revoked while they were
+// pending.
 func (d *dispatcher) deliverPending(x *pendingDelivery) {
 	d.confirmedAt = x.ledAt
 	holder := x.holder()

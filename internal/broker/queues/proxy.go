@@ -132,7 +132,7 @@ func (p *proxy) retain(round uint64, consumers map[uint64]bool, leases []session
 	q.runTouched()
 }
 
-// retainLeases releases all of a session's leases except ids.
+// retainLeases releases all of a session's leases except those with the given ids.
 func (q *shardQueues) retainLeases(s *Session, ids []LeaseID) {
 	at := q.sessions[s.number]
 	if at == nil {
@@ -245,7 +245,7 @@ func (p *proxy) serve(typ msgType, number uint64, r *codec.Reader) {
 		p.closeSession(number, r.Uvarint(math.MaxUint64))
 		return
 	case reqAttached:
-		p.q.shard.Post(func() { // runs after its consumers have attached
+		p.q.shard.Post(func() { // runs after the other node's consumers have attached
 			if p.q.proxies[p.from] == p {
 				p.q.markAttached(p.from)
 			}
@@ -322,7 +322,8 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 		from, to := record.Offset(r.Varint(0, math.MaxInt64)), record.Offset(r.Varint(0, math.MaxInt64))
 		q.unsettled(from, to, func(list []Span, err error) { p.reply(number, err, appendSpans(nil, list)) })
 	case reqStats:
-		// The other node may have applied entries that this one has not yet.
+		// The other node may have applied entries that this node has not applied yet, so catch
+		// up first.
 		q.owner.shard.CatchUp(func() {
 			q.awaitLocalCounts(func(err error) { p.reply(number, err, q.appendCounts(nil)) })
 		})
@@ -372,7 +373,7 @@ func (p *proxy) consume(q *Queue, number uint64, r *codec.Reader) {
 // nextGrant returns how many records the dispatcher may deliver in addition to those
 // in flight.
 func (x *remoteConsumer) nextGrant() int64 {
-	window := min(max(maxInFlightBytes/x.size, 1), maxInFlightRecords) // one record may be of any size
+	window := min(max(maxInFlightBytes/x.size, 1), maxInFlightRecords) // at least one record, however large
 	n := max(window-x.inFlight, 0)
 	if x.credit >= 0 {
 		n = min(n, x.credit)
@@ -422,8 +423,8 @@ func (p *proxy) cancel(number uint64) {
 	}
 }
 
-// requeue releases deliveries that the other node did not hand over. x is nil if their
-// consumer has gone meanwhile.
+// requeue releases deliveries that the other node did not pass to their consumer. x is nil if
+// that consumer no longer exists.
 func (p *proxy) requeue(x *remoteConsumer, ids []LeaseID) {
 	if x == nil {
 		for _, n := range shard.SortedKeys(p.sessions) {

@@ -36,13 +36,13 @@ func (f *BatchInfo) logged() shard.BatchInfo {
 }
 
 // Publish is a request to append one batch to queues (or single-partition topics). The caller
-// fills the fields up to Done, and may reuse the struct after Done is called.
+// fills the fields from Batch to Done, and may reuse the struct after Done is called.
 type Publish struct {
 	// Batch is one record batch with a valid checksum. The broker references it until
 	// Done and never modifies it. A large batch is spliced into the log.
 	Batch []byte
-	// Targets are the queues, without duplicates. A queue that was deleted meanwhile counts as
-	// a success.
+	// Targets are the queues, without duplicates. A queue that is deleted before the batch
+	// reaches it counts as a success.
 	Targets []*Queue
 	Info    BatchInfo
 	// Conditions are evaluated per queue. Their deduplication key applies to the batch as a

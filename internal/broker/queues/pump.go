@@ -2,7 +2,7 @@ package queues
 
 import "github.com/polylog-mq/polylog/internal/state/lease"
 
-// pump delivers records while there are some and consumers have credit, up to
+// pump delivers records for as long as records are ready and consumers have credit, up to
 // pumpRecords at a time. It reports whether it stopped at that limit.
 func (d *dispatcher) pump() (more bool) {
 	d.memory.pumped = 0

@@ -58,7 +58,7 @@ type Queue struct {
 	announcedSettings atomic.Pointer[QueueSettings]
 
 	stats queueStats
-	// behind is the result of Behind.
+	// behind holds the value that Queue.Behind returns.
 	behind atomic.Bool
 	// unusedCredit is the result of UnusedCredit; creditChanged signals its changes.
 	unusedCredit  atomic.Bool
@@ -71,8 +71,8 @@ type Queue struct {
 	// readers counts the open Readers from Read.
 	readers atomic.Int64
 
-	// Only the shard's loop uses the remaining fields. set is the lease set, nil if there is
-	// none; dispatcher is nil except on the leader.
+	// Only the shard's loop uses the remaining fields. q.set is the lease set, nil if there is
+	// none; q.dispatcher is nil except on the leader.
 	set        *lease.Set
 	dispatcher *dispatcher
 }
@@ -154,9 +154,8 @@ type queueStats struct {
 // would no longer help.
 func (q *Queue) Behind() bool { return q.behind.Load() }
 
-// UnusedCredit reports whether consumers wait for records while there are none,
-// not counting consumers of a negative priority. changed is closed when the
-// result changes.
+// UnusedCredit reports whether consumers are waiting while no record is ready. Consumers with a
+// negative priority are ignored. The returned channel is closed when the result changes.
 func (q *Queue) UnusedCredit() (is bool, changed <-chan struct{}) {
 	changed = q.creditChanged.Watch() // watch first, so that no change is missed
 	return q.unusedCredit.Load(), changed

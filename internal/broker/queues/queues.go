@@ -47,8 +47,8 @@ func (h Hooks) Shown(t *shard.Topic, settings []byte) {
 	h.x.watchExpiry(h.x.of(t.Partitions[0]), settings)
 }
 
-// PoliciesChanged applies the current policies to a topic's partition that is consumed
-// as a queue. settings is called only if there is such a queue.
+// PoliciesChanged applies the current policies to a topic's partition that is consumed as a
+// queue. It calls settings() only if the partition is consumed that way.
 func (h Hooks) PoliciesChanged(p *shard.Partition, settings func() *QueueSettings) {
 	q := h.x.of(p)
 	if q.Settings() == nil {
@@ -58,7 +58,7 @@ func (h Hooks) PoliciesChanged(p *shard.Partition, settings func() *QueueSetting
 	q.owner.shard.Post(func() { q.owner.changeSettings(q, s) })
 }
 
-// Of returns a partition as a queue.
+// Of returns the Queue handle of a partition.
 func (h Hooks) Of(p *shard.Partition) *Queue { return h.x.of(p) }
 
 // OfTopic returns the target of messages for a topic: the queue, or the

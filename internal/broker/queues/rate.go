@@ -16,8 +16,8 @@ func (d *dispatcher) rateLimited() bool {
 	return d.limited(&d.rate, float64(d.Set().Settings().RateLimit))
 }
 
-// limited refills r at limit tokens per second (0: unlimited) and reports whether it is
-// empty. If so, a timer resumes the dispatcher.
+// limited refills the bucket r at the given rate in tokens per second (0: unlimited), and
+// reports whether the bucket is empty. If so, a timer resumes the dispatcher.
 func (d *dispatcher) limited(r *tokenBucket, limit float64) bool {
 	if limit == 0 {
 		return false

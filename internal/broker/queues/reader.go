@@ -165,8 +165,9 @@ func (r *Reader) Close() {
 	r.release()
 }
 
-// Last returns the offset of the last readable record before end, or end if the log is empty.
-// end must not exceed the last stable offset. It may read the disk.
+// Last returns the offset of the last readable record below the offset given as end, or that
+// offset itself if the log is empty. The given offset must not exceed the last stable offset.
+// Last may read the disk.
 func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 	p := q.part
 	l := readRequest{from: max(p.LogStartOffset(), end-lastRecordScan), limit: end, size: streamReadBytes}

@@ -14,9 +14,9 @@ import (
 type ReceiveSpec struct {
 	// Owner names the receiver, in at most 255 bytes; it may be empty.
 	Owner string
-	// Again makes Owner an attempt id. A Receive repeated with the same id within five minutes
-	// gets the same records and leases, with the lease durations restarted, unless one of those
-	// leases has changed or ended.
+	// Again, if true, makes Owner an attempt id. A Receive repeated with the same id within
+	// five minutes gets the same records and leases, with the lease durations restarted, unless
+	// one of those leases has changed or ended.
 	Again bool
 	// Max is the maximum number of records, from 1 to 4,096. Fewer are returned if they are
 	// large.
@@ -171,7 +171,7 @@ func (q *Queue) applyToTimedLeases(leases []LeaseID, judge func(*dispatcher, Lea
 	})
 }
 
-// onLeader runs fn on the shard's loop, or calls refuse with the reason why it cannot.
+// onLeader runs fn on the shard's loop, or calls refuse() with the reason why fn cannot run.
 func (q *Queue) onLeader(refuse func(error), fn func(*dispatcher)) {
 	s := q.owner.shard
 	s.Post(func() {

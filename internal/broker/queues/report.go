@@ -14,7 +14,7 @@ import (
 type report struct {
 	shard.Position
 	q *shardQueues
-	// changes is nil until it is encoded.
+	// changes is nil until the report is encoded.
 	changes     []lease.Change
 	dispatchers []*dispatcher
 	waiters     []func(error)
@@ -50,8 +50,8 @@ func (q *shardQueues) report(d *dispatcher) {
 	}
 }
 
-// sendReport proposes a report, unless one waits already. If no caller waits for it, it is
-// delayed by reportDelay, so that more settles share a commit.
+// sendReport proposes a report, unless one is already proposed but not yet encoded. A report
+// that no caller waits for is delayed by reportDelay, so that more settlements share a commit.
 func (q *shardQueues) sendReport() {
 	switch {
 	case len(q.dirty) == 0 || q.proposed != nil || !q.shard.Leads():

@@ -26,8 +26,8 @@ type Router struct {
 	found  route.Found
 	key    []byte
 	random *rand.ChaCha8 // nil until it is needed
-	// cache holds the routes found at version; cachedTargets is the total number of their
-	// targets.
+	// cache holds the routes that were found at r.version of the routing table; cachedTargets
+	// is the total number of their targets.
 	version       uint64
 	cache         map[string]Routes
 	cachedTargets int

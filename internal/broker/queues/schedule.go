@@ -26,8 +26,8 @@ type Scheduled struct {
 // ErrNotScheduled means that the record is not, or no longer, scheduled for that time.
 var ErrNotScheduled = fmt.Errorf("the record is not scheduled for this time")
 
-// Scheduled lists up to limit scheduled records due at or after from (ms),
-// roughly in time order. Every node has the schedule. It fails with
+// Scheduled lists scheduled records that are due at or after the given time (ms), roughly in
+// time order, up to the given limit. Every node has the schedule. It fails with
 // ErrUnknownQueue.
 func (q *Queue) Scheduled(from int64, limit int, done func([]Scheduled, error)) {
 	s := q.owner
@@ -61,7 +61,7 @@ func (q *Queue) changeSchedule(x Scheduled, now bool, done func(error)) {
 
 // scheduleChange is the command that ends a scheduled record's wait early.
 type scheduleChange struct {
-	now   bool // make it deliverable; otherwise settle it
+	now   bool // true: deliver the record now; false: settle it
 	entry schedule.Entry
 }
 

@@ -172,9 +172,8 @@ func (q *Queue) consume(c *Consumer, done func(error)) {
 	})
 }
 
-// withDispatcher runs a queue operation on the shard's loop, or calls refuse with the
-// reason why it cannot. session may be nil. A partition that has no lease set
-// gets one.
+// withDispatcher runs a queue operation on the shard's loop, or calls refuse() with the reason
+// why it cannot run. The session may be nil. If the partition has no lease set, one is created.
 func (q *shardQueues) withDispatcher(queue *Queue, session *Session, refuse func(error), fn func(*dispatcher)) {
 	if q.shard.Closed() || session != nil && !session.join(q, queue.part.Shard()) {
 		refuse(replica.ErrStopped)
@@ -200,7 +199,8 @@ func (q *shardQueues) withDispatcher(queue *Queue, session *Session, refuse func
 	})
 }
 
-// grant, limit and cancel are Grant, Limit and Cancel at the leader, on the shard's loop.
+// grant implements Consumer.Grant at the leader, on the shard's loop. c.limit and c.cancel do
+// the same for Limit and Cancel.
 func (c *Consumer) grant(n int64) {
 	if d := c.dispatcher; d != nil {
 		d.Grant(&c.lease, n)
@@ -311,9 +311,9 @@ func (q *shardQueues) applyOutcomes(s *Session, v Outcome, ids []LeaseID) (lost 
 	return lost
 }
 
-// commitOutcomes is applyOutcomes, and calls done when the outcomes are committed; urgent sends
-// the report at once. After ErrNotLeader the caller must resend the outcomes to the next
-// leader.
+// commitOutcomes is like applyOutcomes, and calls done when the outcomes are committed. If
+// urgent is true, the report is sent at once. After ErrNotLeader the caller must resend the
+// outcomes to the next leader.
 func (q *shardQueues) commitOutcomes(s *Session, v Outcome, ids []LeaseID, urgent bool, done func(error)) {
 	q.afterFailover(func() {
 		lost := q.applyOutcomes(s, v, ids)
@@ -402,8 +402,8 @@ func (q *Queue) unsettled(from, to record.Offset, done func([]Span, error)) {
 	})
 }
 
-// asQueue runs fn on the shard's loop, or calls refuse with the reason why it cannot. A
-// topic that was never consumed as a queue becomes one.
+// asQueue runs fn on the shard's loop, or calls refuse() with the reason why fn cannot run. A
+// topic that was never consumed as a queue gets a lease set first.
 func (q *Queue) asQueue(refuse func(error), fn func(*dispatcher)) {
 	s := q.owner
 	s.shard.Post(func() {

@@ -56,7 +56,8 @@ func (q *shardQueues) proposeOpen(x *Queue, s *QueueSettings, done func(error)) 
 	q.shard.Propose(shard.KindLease, c.AppendTo(nil), func(_ any, err error) { done(err) })
 }
 
-// reconcile reconciles a newly led partition's lease set with the policies.
+// reconcile brings a partition's lease set in line with the policies, after this node has
+// become the leader.
 func (q *shardQueues) reconcile(x *Queue) {
 	q.all.definitions.SettingsFor(x.part, func(settings *QueueSettings) {
 		if settings != nil {

@@ -41,8 +41,8 @@ type shardQueues struct {
 	// clients here.
 	forwarder forwarder
 	proxies   map[record.NodeID]*proxy
-	// earlyPeers are the nodes whose requests arrived before this node led, with their
-	// incarnation and round.
+	// earlyPeers are the nodes whose requests arrived before this node became the leader, each
+	// with its incarnation and round.
 	earlyPeers map[record.NodeID][2]uint64
 	// failover is set while a new leader waits for other nodes. unattached are the nodes that
 	// have not attached in the current term. paused is set while this node is about to transfer
@@ -66,13 +66,13 @@ type shardQueues struct {
 	// lazyWaiters are called when the next report is applied. They do not cause that report to
 	// be sent early.
 	lazyWaiters []func(error)
-	// urgent means that a caller waits for the next report; otherwise a timer sends the
-	// report, and delayed is set.
+	// urgent means that a caller waits for the next report. Otherwise a timer sends the report,
+	// and q.delayed is set while that timer runs.
 	urgent  bool
 	delayed atomic.Bool
 
-	// now is the log time of the last entry, and nowAt the monotonic time at
-	// which it was applied.
+	// q.now is the log time of the last entry, and q.nowAt the monotonic time at which that
+	// entry was applied.
 	now        record.LogTime
 	nowAt      time.Duration
 	holdExpiry bool
@@ -381,7 +381,7 @@ func (q *shardQueues) EntryApplied() error {
 
 // runTouched runs the touched dispatchers.
 func (q *shardQueues) runTouched() {
-	for i := 0; i < len(q.touched); i++ { // the list may grow meanwhile
+	for i := 0; i < len(q.touched); i++ { // the list may grow during the loop
 		d := q.touched[i]
 		d.touched = false
 		if d.closed {

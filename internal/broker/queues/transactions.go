@@ -13,15 +13,20 @@ import (
 // around them; see lease.Gap. It sees the markers that are appended while it exists. Earlier
 // markers, and all aborted records, are searched for in the store, outside the loop.
 type transactions struct {
-	// unseenBelow is an offset above all markers and withheld records that precede the dispatcher.
+	// unseenBelow is an offset above all transaction markers and withheld records that were
+	// appended before the dispatcher was created.
 	unseenBelow record.Offset
-	// markers are the later markers that are not admitted yet, ascending.
+	// markers holds, in ascending order, the markers that were appended after the dispatcher
+	// was created and are not admitted yet.
 	markers []record.Offset
-	// withheld divides the later records from the last stable offset on at the first record of
-	// each transaction, which is where that offset can stop. withheldBytes is their total size.
+	// withheld lists the records at or above the last stable offset that were appended after
+	// the dispatcher was created. A new run starts at the first record of each transaction,
+	// because the last stable offset can stop only there. withheldBytes is the total size of
+	// the runs.
 	withheld      []withheldRun
 	withheldBytes int64
-	// searching is set while a search runs; waiters are called when no further one is needed.
+	// searching is set while the store is being searched for gaps. The waiters are called once
+	// no further search is needed.
 	searching bool
 	waiters   []func()
 }
@@ -29,7 +34,7 @@ type transactions struct {
 // withheldRun is consecutive records that wait for an open transaction.
 type withheldRun struct {
 	first record.Offset
-	bytes int64 // of their bodies
+	bytes int64 // total size of the records' bodies
 }
 
 // TransactionEnded implements shard.Listener.
@@ -92,8 +97,9 @@ func (t *transactions) takeMarkers(below record.Offset) []record.Offset {
 	return taken
 }
 
-// searchGaps admits a first part of [from, limit) once its gaps are known. If the store cannot
-// be read, the part is admitted as it is: delivery skips gaps too.
+// searchGaps searches the store for the gaps in a first part of [from, limit), and then admits
+// that part. If the store cannot be read, the part is admitted without its gaps being known,
+// which is safe because delivery skips gaps too.
 func (d *dispatcher) searchGaps(from, limit record.Offset) {
 	d.txns.searching = true
 	d.q.shard.Expect(1)
@@ -120,16 +126,17 @@ func (d *dispatcher) searchGaps(from, limit record.Offset) {
 }
 
 // occupied returns the number and the body size of the records that count against the limits of
-// a queue that refuses publishes. Withheld records count, or a transaction could exceed the
-// limits at will.
+// a queue that refuses publishes. Withheld records are included, because otherwise a
+// transaction could exceed the limits by any amount.
 func (d *dispatcher) occupied() (records, bytes int64) {
 	records, bytes = d.Withheld()
 	markers, _ := slices.BinarySearch(d.txns.markers, d.Set().Next())
 	return d.Ready() + records - int64(markers) + d.inFlight, d.ReadyBytes() + bytes + d.inFlightBytes
 }
 
-// exceedsLimits reports whether the ready records certainly exceed the queue's limits. That is
-// unknown during a search, and for bytes while a transaction from before the dispatcher is open.
+// exceedsLimits reports whether the ready records certainly exceed the queue's limits. It
+// returns false during a search for gaps, when the counts are unknown. The byte count is also
+// unknown while a transaction that began before the dispatcher was created is open.
 func (d *dispatcher) exceedsLimits(s *QueueSettings) bool {
 	if d.txns.searching {
 		return false

@@ -14,7 +14,7 @@ import (
 // Delivery is a consumer's request for the next entries of a group.
 type Delivery struct {
 	Consumer string
-	// Most bounds the number of entries; at least 1.
+	// Most is the maximum number of entries to deliver; at least 1.
 	Most int
 	// Settled means that the entries need no acknowledgement (NOACK).
 	Settled bool
@@ -33,14 +33,15 @@ type Delivery struct {
 type distributor struct {
 	mu     sync.Mutex
 	result shard.Result
-	// next is the position once the deliveries in flight are committed.
+	// next is the position that the group will have once the deliveries in flight are
+	// committed.
 	next redisstream.Position
 	// entrySize is the approximate size of an entry in the latest read, in bytes.
 	entrySize int
 
 	// The remaining fields are atomic: the shard's loop changes them and cannot wait for mu.
 	inFlight atomic.Int32
-	failed   atomic.Bool // a delivery failed, so next is too far ahead
+	failed   atomic.Bool // a delivery failed, so the position in the field next is too far ahead
 	// spare is how many more entries than requested a delivery proposes, in case consumers at
 	// other nodes take some of them first.
 	spare atomic.Int32
@@ -103,8 +104,8 @@ func (g *Group) finishDelivery(cmd *redisstream.Read, t redisstream.Taken, err e
 	return nil
 }
 
-// read fills a command with the entries after distributor.next, and advances next past the
-// requested ones.
+// read fills a command with the entries after distributor.next, and advances that position past
+// the requested entries.
 func (g *Group) read(cmd *redisstream.Read, d *Delivery) error {
 	k := &g.distributor
 	limit, from := g.part.LastStable(), max(k.next.Next, g.part.LogStartOffset())

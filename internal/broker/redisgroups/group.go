@@ -84,9 +84,9 @@ func (g *Group) end() {
 	g.waiters.wakeAll()
 }
 
-// Propose proposes a command, as part of a bundle unless that is nil, and calls done with
-// the result of applying it; see the commands of package redisstream and redisstream.Encode for
-// results and errors. done is called as by shard.Proposer.
+// Propose proposes a command, as part of the given bundle unless the bundle is nil, and calls
+// done with the result of applying it; see the commands of package redisstream and
+// redisstream.Encode for results and errors. done is called as by shard.Proposer.
 func (x *Groups) Propose(p *shard.Partition, with *shard.Bundle, c redisstream.Command, done func(result any, err error)) {
 	switch body, err := redisstream.Encode(c); {
 	case err != nil:

@@ -27,8 +27,8 @@ type key struct {
 	name      string
 }
 
-// New returns the groups of a node, and the constructor of each shard's
-// component. remove deletes a topic, without blocking.
+// New returns the groups of a node, and the constructor of each shard's component. The callback
+// remove() deletes a topic, and must not block.
 func New(n *shard.Node, remove func(*shard.Topic, func(error))) (*Groups, func(*shard.Shard) shard.Component) {
 	x := &Groups{node: n, remove: remove, groups: map[key]*Group{}}
 	return x, func(s *shard.Shard) shard.Component { return &component{x: x, shard: s, state: redisstream.New()} }

@@ -99,8 +99,8 @@ func (c *candidate) complete(req *Request) (err error) {
 	return nil
 }
 
-// setReferences replaces subject.Latest in references by a number. They may name soft-deleted
-// versions only if deleted is set.
+// setReferences replaces subject.Latest in the references by a version number. A reference may
+// name a soft-deleted version only if the argument deleted is true.
 func (c *candidate) setReferences(refs []subject.Reference, deleted bool) error {
 	if len(refs) > schema.MaxReferences {
 		return errTooManyReferences
@@ -147,7 +147,7 @@ func (c *candidate) compile(req Request, lenient bool) (err error) {
 	c.content.Hash = c.hash(c.text, c.content.References)
 	c.content.NormalHash = c.hash(c.compiled.Inlined(), nil)
 	if c.importing && !c.normalize && (src.Format != schema.Protobuf || strings.ContainsAny(req.Text, ";{")) {
-		c.text = req.Text // but a descriptor in base64 is stored as .proto text
+		c.text = req.Text // keep the text as sent, unless it is a Protobuf descriptor in base64
 	}
 	// The stored text must compile again under the same limits.
 	if len(c.text) > schema.MaxText {
@@ -168,7 +168,8 @@ func (c *candidate) hash(text string, refs []subject.Reference) subject.Hash {
 	return sha256.Sum256(b)
 }
 
-// stored returns the content to propose. An import may give its GUID.
+// stored returns the content to propose. During an import, the client may supply the schema's
+// GUID.
 func (c *candidate) stored(guid subject.GUID) *subject.Content {
 	content := c.content
 	content.Compressed = string(s2.EncodeSnappyBetter(nil, []byte(c.text)))
@@ -211,7 +212,7 @@ func (c *candidate) sameText(s *subject.Schema) bool {
 	return c.normalize && slices.Equal(sortedReferences(s.References), c.content.References)
 }
 
-// reads returns the revisions of all that the candidate depends on.
+// reads returns the revisions of all subjects and scopes that the candidate depends on.
 func (c *candidate) reads() []subject.Read {
 	scopes := c.subject.Name.Scopes()
 	names := scopes[:]

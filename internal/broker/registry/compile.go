@@ -9,8 +9,8 @@ import (
 )
 
 // Compiled returns a stored schema compiled with its references, from a bounded cache. It never
-// waits for the cluster, but compiling may take milliseconds. Error: ErrInvalidSchema, if the
-// schema has been deleted meanwhile together with a reference.
+// waits for the cluster, but compiling may take milliseconds. Error: ErrInvalidSchema, if both
+// the schema and one of its references were deleted after the caller found the schema.
 func (t Tenant) Compiled(s *subject.Schema) (*schema.Compiled, error) {
 	return t.compiled(t.Local(), s)
 }

@@ -43,14 +43,15 @@ type Config struct {
 	// Alias is the subject that this one stands for. It is not inherited.
 	Alias string `json:"alias,omitempty"`
 
-	// A new version's metadata and rules are merged over the defaults, and under the overrides.
+	// A new version's own metadata and rules take precedence over the defaults, and the
+	// overrides take precedence over both.
 	DefaultMetadata  json.RawMessage `json:"defaultMetadata,omitempty"`
 	OverrideMetadata json.RawMessage `json:"overrideMetadata,omitempty"`
 	DefaultRuleSet   json.RawMessage `json:"defaultRuleSet,omitempty"`
 	OverrideRuleSet  json.RawMessage `json:"overrideRuleSet,omitempty"`
 }
 
-// over returns c with the fields that it does not set taken from base.
+// over returns a copy of c in which every unset field is taken from base.
 func (c Config) over(base Config) Config {
 	pick := func(own, inherited json.RawMessage) json.RawMessage {
 		if absent(own) {
@@ -181,8 +182,8 @@ func (t Tenant) DeleteMode(ctx context.Context, name subject.Name) (before subje
 	return before, err
 }
 
-// nothingToDelete returns the error for deleting a setting that a name does not have. For a
-// context, and globally, that is no error.
+// nothingToDelete returns the error for deleting a setting that a subject does not have. For a
+// context, or for the global settings, it returns nil.
 func nothingToDelete(name subject.Name, setting string) error {
 	if name.Subject == "" {
 		return nil

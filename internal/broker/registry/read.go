@@ -32,8 +32,8 @@ func Text(c *subject.Content) (string, error) {
 	return string(text), nil
 }
 
-// Version returns a version by its number, or subject.Latest. It finds soft-deleted versions only
-// if deleted is set. Errors: ErrUnknownSubject, ErrUnknownVersion.
+// Version returns a version by its number, or subject.Latest. It finds soft-deleted versions
+// only if the argument deleted is true. Errors: ErrUnknownSubject, ErrUnknownVersion.
 func (t Tenant) Version(name subject.Name, number int32, deleted bool) (Version, error) {
 	return Read(t, func(view *subject.Registry) (Version, error) {
 		v, err := view.Subject(name).Version(number, deleted)
@@ -41,8 +41,8 @@ func (t Tenant) Version(name subject.Name, number int32, deleted bool) (Version,
 	})
 }
 
-// Versions returns a subject's versions in order, with the soft-deleted ones if deleted is set.
-// Error: ErrUnknownSubject.
+// Versions returns a subject's versions in order, including the soft-deleted ones if the
+// argument deleted is true. Error: ErrUnknownSubject.
 func (t Tenant) Versions(name subject.Name, deleted bool) ([]Version, error) {
 	return Read(t, func(view *subject.Registry) (list []Version, err error) {
 		s := view.Subject(name)

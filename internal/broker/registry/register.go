@@ -18,7 +18,7 @@ func (t Tenant) Register(ctx context.Context, name subject.Name, req Request) (V
 	if err := name.Check(); err != nil {
 		return Version{}, err
 	}
-	// Parsing leniently lets a client register what an import has stored.
+	// Parse leniently, so that a client can register again a schema that an import has stored.
 	if view := t.Local(); view.Subject(name).Live() && view.Mode(name) != subject.Import {
 		if c, err := t.parse(ctx, view, name, req, true); err == nil {
 			if v, ok, err := c.known(req); ok && err == nil {
@@ -80,9 +80,9 @@ func (t Tenant) planRegister(ctx context.Context, c *candidate, req Request) (*s
 	return cmd, err
 }
 
-// Lookup finds the version of a subject that has a schema. It finds soft-deleted versions only if
-// deleted is set. Errors: ErrUnknownSubject, ErrUnknownSchema, ErrInvalidSchema,
-// ErrSchemaTooLarge.
+// Lookup finds the version of a subject that has the given schema. It finds soft-deleted
+// versions only if the argument deleted is true. Errors: ErrUnknownSubject, ErrUnknownSchema,
+// ErrInvalidSchema, ErrSchemaTooLarge.
 func (t Tenant) Lookup(ctx context.Context, name subject.Name, req Request, deleted bool) (Version, error) {
 	return Read(t, func(view *subject.Registry) (Version, error) {
 		if _, err := view.Subject(name).Version(subject.Latest, deleted); err != nil {

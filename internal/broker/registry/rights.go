@@ -13,13 +13,15 @@ type Right uint8
 
 // The rights. An administrator has all of them.
 const (
-	// RightRead belongs to every user of the tenant: consumers need references, and subjects
-	// that are named after records.
+	// RightRead is granted to every user of the tenant, because a consumer must also read
+	// referenced schemas, and subjects that are named after a record type instead of a topic.
 	RightRead Right = iota + 1
-	// RightWrite, to register, is the permission to produce to the subject's topic.
+	// RightWrite is needed to register a schema. It requires the permission to produce to the
+	// subject's topic.
 	RightWrite
-	// RightAlter, to delete and configure, is the permission to alter the subject's topic. For
-	// the settings of a context and the global ones, it is RightAdmin.
+	// RightAlter is needed to delete or configure a subject. It requires the permission to
+	// alter the subject's topic. Changing a context's settings or the global settings requires
+	// RightAdmin.
 	RightAlter
 	// RightAdmin is needed to import.
 	RightAdmin

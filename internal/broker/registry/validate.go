@@ -123,7 +123,8 @@ func (v *validator) refuse(unregistered bool, format string, args ...any) *shard
 	return &shard.SchemaError{Reason: "the " + v.part + " " + fmt.Sprintf(format, args...), Unregistered: unregistered}
 }
 
-// Find returns the schema that a record names, or nil. An id is one of the default context.
+// Find returns the schema that a record names, or nil. A numeric id is looked up in the default
+// context.
 func Find(view *subject.Registry, ref schema.Ref) *subject.Schema {
 	if !ref.HasGUID {
 		return view.Schema(subject.SchemaID{ID: ref.ID})

@@ -20,7 +20,7 @@ type Append struct {
 	// reusing its checksum. That memory must then stay unchanged even after ErrUnknownFate,
 	// because the write may still happen.
 	NoCopy bool
-	// Conditions can make apply skip or reject the batch.
+	// Conditions can cause the batch to be skipped or rejected when its entry is applied.
 	Conditions Conditions
 	// Schemas says whether the append may wait for the schema registry.
 	Schemas SchemaCheck
@@ -92,7 +92,8 @@ func (p *Partition) AppendAnywhere(a *Append) {
 // prepare builds an append's proposal, or completes the append with an error.
 func (p *Partition) prepare(a *Append) bool { return p.prepareFor(a, false) }
 
-// prepareFor is prepare; anywhere means that this node need not lead.
+// prepareFor is like p.prepare. If the argument anywhere is true, this node need not lead the
+// shard.
 func (p *Partition) prepareFor(a *Append, anywhere bool) bool {
 	a.proposal = appendProposal{owner: a, partition: p, batch: a.Batch}
 	a.proposal.conds = a.Conditions
@@ -148,7 +149,7 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 
 // appendProposal is the internal state of an Append or a Publication.
 type appendProposal struct {
-	owner     *Append    // nil if it has a publisher
+	owner     *Append    // nil for a Publication
 	partition *Partition // the first target
 	// batch is the data to log: Append.Batch, or a copy recompressed with the topic's
 	// codec.
@@ -161,8 +162,9 @@ type appendProposal struct {
 	publishState
 }
 
-// targetQueue makes an Append to a queue, or to a limited topic, subject to the queue's limits
-// like a publish: the Gate may refuse it, and it counts with the size of its bodies.
+// targetQueue subjects an Append to the length limits of its queue or topic, as if it were a
+// publish: the Gate may refuse the batch, and the size of the records' bodies counts toward the
+// limit.
 func (p *appendProposal) targetQueue() error {
 	p.toQueue, p.targets, p.info = true, []Target{{Partition: p.partition.id}}, BatchInfo{TTL: -1}
 	return record.Records(p.batch, func(r record.Record) error {

@@ -14,8 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// applyAppend gives the batches of a command their offsets. The command's
-// payload ends at byte end of the entry's data.
+// applyAppend gives the batches of a command their offsets. The argument end is the position in
+// the entry's data at which the command's payload ends.
 func (s *Shard) applyAppend(e *replica.Entry, payload []byte, end int) error {
 	targets, info, conds, batches, err := splitAppend(payload)
 	if err != nil {
@@ -53,7 +53,7 @@ type appender struct {
 	encodedConds codec.Reader
 	hasConds     bool
 	conds        Conditions
-	part         *Partition // nil if it is not defined here
+	part         *Partition // nil if this shard does not have the partition
 	// answers is set for the command's first target, whose results are returned to the
 	// proposers of the batches.
 	answers bool
@@ -222,9 +222,9 @@ func (a *appender) notifyListener(h *record.Header, n int, base record.Offset) {
 	a.part.listener.Appended(a.e, b)
 }
 
-// Deliver appends a batch, which lies at pos of the stored entry, to a partition, as
-// part of another command. It is called on the shard's loop while it applies e. A
-// deleted partition is skipped.
+// Deliver appends a batch to a partition as part of another command. pos is the batch's byte
+// position in the stored entry. Deliver is called on the shard's loop while the loop applies e.
+// A deleted partition is skipped.
 func (s *Shard) Deliver(e *replica.Entry, t Target, batch []byte, pos uint32, bytes int64) error {
 	p := s.parts[t.Partition]
 	if p == nil || p.state.Dropped() {
@@ -281,8 +281,8 @@ func (a *appender) flush() {
 	a.run.Len = 0
 }
 
-// answerDuplicate answers a batch that was not appended: a duplicate with the first copy's
-// result, any other with its epoch or sequence error.
+// answerDuplicate answers a batch that was not appended. A duplicate gets the result of the
+// first copy; any other batch gets its epoch or sequence error.
 func (p *appendProposal) answerDuplicate(s *topic.Partition, seen dedup.Outcome, err error) {
 	if err != nil {
 		p.fail(err)

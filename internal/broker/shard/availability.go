@@ -39,8 +39,8 @@ func (e unavailableError) Error() string {
 	return fmt.Sprintf("%v; try again, or at another node", ErrUnavailable)
 }
 
-// UnavailableError returns ErrUnavailable for a request. sent means that it may have reached
-// a leader.
+// UnavailableError returns ErrUnavailable for a request. The argument sent is true if the
+// request may have reached a leader.
 func UnavailableError(sent bool) error {
 	if sent {
 		return unavailableError{replica.ErrUnknown}

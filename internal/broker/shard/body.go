@@ -18,7 +18,8 @@ const BodyVersion = 1
 // numbers are logged: they never change their meaning.
 type Kind uint8
 
-// The kinds of commands. New ones are below 32 for data shards, and above for the metadata group.
+// The kinds of commands. A new kind must have a number below 32 if it is for data shards, and
+// 32 or more if it is for the metadata group.
 const (
 	KindAppend   Kind = 1 // record batches for partitions
 	KindTopic    Kind = 2 // topic.ShardCommand
@@ -148,8 +149,8 @@ func OpenBody(data []byte) (Body, error) {
 // More reports whether a command follows.
 func (b *Body) More() bool { return b.pos < len(b.data) }
 
-// Next returns the next command. The payload aliases the body and ends where
-// pos is afterwards.
+// Next returns the next command. The payload aliases the entry's body, and ends at the new
+// value of b.pos.
 func (b *Body) Next() (Kind, []byte, error) {
 	rest := b.data[b.pos:]
 	if len(rest) < commandHeader {

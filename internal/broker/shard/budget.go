@@ -15,13 +15,13 @@ type budget struct {
 	// debt returns the store's Health.Debt: how far the store is behind with rewriting its
 	// files, where 1 is the limit.
 	debt func() float64
-	// pause is the threshold from which connections stop reading, limit the one from which
-	// appends are refused.
+	// When the bytes in flight reach b.pause, connections stop reading. When they reach
+	// b.limit, appends are refused.
 	pause, limit int64
 
 	used atomic.Int64
 
-	// waiting is len(mu.resume). draining is set once drained has been called.
+	// waiting is len(mu.resume). b.draining is set once b.drained has been called.
 	waiting  atomic.Int32
 	draining atomic.Bool
 	mu       struct {
@@ -29,7 +29,7 @@ type budget struct {
 		resume []func()
 		timer  clock.Timer
 		armed  bool
-		empty  chan struct{} // the channel that drained returns
+		empty  chan struct{} // the channel that b.drained returns
 		closed bool
 	}
 }
@@ -72,8 +72,8 @@ func (b *budget) threshold() int64 {
 	return b.pause
 }
 
-// accepting reports whether a connection may keep reading; if not, resume will be
-// called once.
+// accepting reports whether a connection may keep reading. If it may not, resume() will be
+// called once, when it may continue.
 func (b *budget) accepting(resume func()) bool {
 	if b.used.Load() <= b.threshold() {
 		return true

@@ -93,8 +93,8 @@ func (b *Bundle) Abandon(err error) {
 	}
 }
 
-// applyBundle applies the parts of a bundle, whose payload ends at byte end of the entry's
-// data.
+// applyBundle applies the parts of a bundle. The argument end is the position in the entry's
+// data at which the payload ends.
 func (s *Shard) applyBundle(e *replica.Entry, payload []byte, end int) error {
 	local := s.locals.Command()
 	parts, err := OpenBody(payload)

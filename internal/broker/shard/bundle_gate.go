@@ -5,8 +5,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// gatedBundle is the leader's decision on a bundle that appends to partitions with a Gate. The
-// methods accept nil, which stands for any other command.
+// gatedBundle is the leader's decision on a bundle that appends to partitions with a Gate. Its
+// methods may be called on a nil pointer, which stands for a command that no Gate applies to.
 type gatedBundle struct {
 	appends []gatedAppend
 	// refused means that a queue is full. Otherwise the gates count the appends as in flight.

@@ -10,10 +10,10 @@ import (
 type Component interface {
 	// Kinds returns the kinds of commands that the component applies.
 	Kinds() []Kind
-	// Apply applies a command, whose payload ends at byte end of the entry's data. Results go
-	// into local, which is nil unless this node proposed the command. A returned error means
-	// that the command could not be decoded, which stops the process; refusals go into
-	// local.Err.
+	// Apply applies a command. The argument end is the position in the entry's data at which
+	// the payload ends. Results go into the Command passed as local, which is nil unless this
+	// node proposed the command. A returned error means that the command could not be decoded,
+	// which stops the process; refusals go into local.Err.
 	Apply(e *replica.Entry, kind Kind, payload []byte, end int, local *Command) error
 	// Tick is called after the commands of every entry; e.Hold forbids expiry.
 	Tick(e *replica.Entry)
@@ -51,8 +51,8 @@ type PartitionComponent interface {
 	// Named is called on the leader when the topic of an already defined partition
 	// becomes known.
 	Named(p *Partition)
-	// EntryApplied is called at the end of an entry, when its records can be read. An error
-	// ends the program.
+	// EntryApplied is called at the end of an entry, when its records can be read. If it
+	// returns an error, the process exits.
 	EntryApplied() error
 	// Durable reports that the last checkpoint is durable; see replica.Spiller.
 	Durable()

@@ -52,8 +52,9 @@ func (s *Shard) Splice(dst []byte, splices []store.Splice, now record.LogTime, b
 	return dst, splices
 }
 
-// needsOwnCommand reports whether a publish needs its own command: it has several targets, or one
-// that may refuse it. An Append needs one if it goes to a queue.
+// needsOwnCommand reports whether a proposal must be encoded as a command of its own. A publish
+// must if it has several targets, or a target that may refuse it. An Append must if it goes to
+// a queue.
 func (p *appendProposal) needsOwnCommand(s *Shard) bool {
 	if p.publisher == nil {
 		return p.toQueue
@@ -130,8 +131,8 @@ func (s *Shard) chain(a *appendProposal) {
 	c.last = a
 }
 
-// encodeAppends encodes the chained appends, one command per partition. at is the index of the
-// first batch among the entry's proposals.
+// encodeAppends encodes the chained appends, one command per partition. The argument "at" is
+// the index of the first batch among the entry's proposals.
 func (s *Shard) encodeAppends(dst []byte, now record.LogTime, at int) ([]byte, int) {
 	for i, p := range s.chains {
 		start, splicedBytes := len(dst), 0
@@ -159,8 +160,8 @@ func (s *Shard) encodeAppends(dst []byte, now record.LogTime, at int) ([]byte, i
 	return dst, at
 }
 
-// appendBatch appends a's batch to dst and returns how many bytes were spliced instead
-// of copied.
+// appendBatch appends the proposal's batch to dst, and returns how many bytes were spliced
+// instead of copied.
 func (s *Shard) appendBatch(dst []byte, a *appendProposal) (_ []byte, splicedBytes int) {
 	if !s.splicing || !a.spliced {
 		return append(dst, a.batch...), 0

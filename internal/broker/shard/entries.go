@@ -42,12 +42,12 @@ func (p *Partition) Entries(res *Result, from, limit record.Offset, maxBytes int
 		return from, err
 	}
 	aborted := p.Aborted(nil, from, min(res.Next, limit))
-	var current record.Record // reused, since it escapes
+	var current record.Record // reused, because it escapes to the heap
 	err := res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
 		if h.Control() || h.Transactional() && IsAborted(aborted, h) {
 			return nil
 		}
-		var ended error // Records swallows SkipRest
+		var ended error // saved here, because h.Records does not return SkipRest
 		err := h.Records(records, func(r record.Record) error {
 			if r.Offset < from {
 				return nil

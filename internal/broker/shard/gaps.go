@@ -17,13 +17,13 @@ import (
 // records, which do not count as stream entries; see topic.Gaps. It is filled on demand, so it
 // costs nothing for a partition whose entries are never counted.
 type gapIndex struct {
-	// logged and lastMarker are published by the shard's loop. lastMarker is at least the
-	// offset of the newest marker.
+	// The shard's loop publishes the fields logged and lastMarker. logged holds the gaps that
+	// are in the Raft log; lastMarker is at least the offset of the newest marker.
 	logged     atomic.Pointer[topic.Gaps]
 	lastMarker atomic.Int64
 
-	// found holds the gaps that this node has found in its store. search serializes the
-	// searches that extend it.
+	// The field found holds the gaps that this node has found in its store. The mutex
+	// serializes the searches that extend them.
 	found  atomic.Pointer[topic.Gaps]
 	search sync.Mutex
 }
@@ -31,7 +31,7 @@ type gapIndex struct {
 // LastMarker returns an upper bound of the offset of the newest transaction marker.
 func (p *Partition) LastMarker() record.Offset { return record.Offset(p.gaps.lastMarker.Load()) }
 
-// known returns the logged or the found gaps, whichever reach further.
+// known returns x.logged or x.found, whichever covers more of the log.
 func (x *gapIndex) known() *topic.Gaps {
 	logged, found := x.logged.Load(), x.found.Load()
 	if logged != nil && logged.Through() >= found.Through() {
@@ -84,7 +84,7 @@ func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
 			})
 		}
 		switch {
-		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.LogStartOffset() > from: // trimmed meanwhile
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.LogStartOffset() > from: // the log was trimmed during the search
 		case err != nil:
 			return nil, err
 		default:
@@ -94,16 +94,17 @@ func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
 }
 
 // FindGaps returns the transaction markers, aborted records and trimmed offsets in [from, to),
-// ascending. It chooses to, in (from, limit], to bound its work, also if it fails. limit must not
-// exceed LastStable. It may read the disk, and any goroutine may call it. Errors are those of
-// Partition.Read, except ErrOffsetOutOfRange.
+// ascending. To bound its work it chooses the end of that range itself, with from < to <=
+// limit, and returns that end even if it fails. limit must not exceed LastStable. It may read
+// the disk, and any goroutine may call it. Errors are those of Partition.Read, except
+// ErrOffsetOutOfRange.
 func (s *Shard) FindGaps(p *Partition, from, limit record.Offset) (gaps []lease.Gap, to record.Offset, err error) {
 	for {
 		start := min(max(from, p.LogStartOffset()), limit)
 		to = min(limit, start+gapSearchOffsets)
 		gaps, err = p.gapsIn(start, to)
 		switch {
-		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.LogStartOffset() > start: // trimmed meanwhile
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.LogStartOffset() > start: // the log was trimmed during the search
 			continue
 		case err != nil:
 			return nil, to, err

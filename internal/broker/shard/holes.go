@@ -8,8 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// filterDeleted removes individually deleted records from the batches read since a mark,
-// starting at offset from. Other batches are unchanged.
+// filterDeleted removes individually deleted records from the batches that were added to dst
+// after the given store.Mark, by a read that began at the given offset. Batches without deleted
+// records are unchanged.
 func (p *Partition) filterDeleted(dst *Result, since store.Mark, from record.Offset) error {
 	holes := p.holes.Load()
 	if !holes.Within(from, dst.Next) {

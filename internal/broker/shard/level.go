@@ -17,8 +17,8 @@ var ErrUpgradeUnfinished = errors.New("this needs the new data format: upgrade a
 // featureLevel is a node's view of the logged feature level.
 type featureLevel struct {
 	members atomic.Pointer[member.Snapshot]
-	// raising is set from the first waiter until the last one is answered, so that no
-	// later call overtakes them. mu guards waiters and changes of raising.
+	// raising is set from the arrival of the first waiter until the last waiter is answered, so
+	// that no later call overtakes the waiters. mu guards l.waiters and changes of l.raising.
 	raising atomic.Bool
 	mu      sync.Mutex
 	waiters []levelWaiter
@@ -92,7 +92,7 @@ func (n *Node) raiseLevel() {
 }
 
 // answerLevelWaiters answers all waiters: with nil if the level that they need is logged, and
-// otherwise with refusal.
+// otherwise with the given error.
 func (n *Node) answerLevelWaiters(refusal error) {
 	l := &n.level
 	for {

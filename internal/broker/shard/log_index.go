@@ -72,9 +72,9 @@ func (v *Topics) NthLog(tenant string, n int) record.TopicID {
 	return 0
 }
 
-// LogsFrom iterates, in order of id, over a tenant's plain topics and streams whose ids are at
-// least from. It is not a snapshot, but a topic that exists during the whole iteration is
-// yielded exactly once.
+// LogsFrom iterates over a tenant's plain topics and streams in order of id, starting at the
+// given id. It is not a snapshot, but a topic that exists during the whole iteration is yielded
+// exactly once.
 func (v *Topics) LogsFrom(tenant string, from record.TopicID) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
 		var ids []record.TopicID
@@ -100,16 +100,16 @@ type idSet struct {
 	n      int
 }
 
-// find returns the chunk that has id or the next higher one, else the last, and the position
-// of id in it. The set is not empty.
+// find returns the chunk that holds id or the next higher id (the last chunk if there is
+// neither), and the position of id in that chunk. The set must not be empty.
 func (s *idSet) find(id record.TopicID) (chunk, i int, found bool) {
 	chunk = sort.Search(len(s.chunks)-1, func(c int) bool { return s.chunks[c][len(s.chunks[c])-1] >= id })
 	i, found = slices.BinarySearch(s.chunks[chunk], id)
 	return chunk, i, found
 }
 
-// from returns the lowest ids that are at least id, up to the end of their chunk. A nil set has
-// none.
+// from returns the ids >= id, but only up to the end of the first chunk that has any. A nil set
+// has no ids.
 func (s *idSet) from(id record.TopicID) []record.TopicID {
 	if s == nil {
 		return nil

@@ -105,8 +105,8 @@ func coordinatorEpoch(batch []byte) (epoch int32, err error) {
 	return epoch, err
 }
 
-// applyMark applies a mark, whose payload ends at byte end of the entry's data. A local mark's
-// result is one error per partition.
+// applyMark applies a mark. The argument end is the position in the entry's data at which the
+// payload ends. If this node proposed the mark, its result is one error per partition.
 func (s *Shard) applyMark(e *replica.Entry, payload []byte, end int) error {
 	m, err := decodeMark(payload)
 	if err != nil {

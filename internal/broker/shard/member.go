@@ -15,7 +15,7 @@ import (
 type Member struct {
 	node *Node
 	id   record.ShardID
-	// group is set once, right after its machine was restored.
+	// group is set once, right after the group's state machine was restored.
 	group *replica.Group
 
 	leadership atomic.Pointer[leadership]
@@ -33,7 +33,7 @@ type Member struct {
 type leadership struct {
 	leader record.NodeID
 	term   record.Term
-	since  time.Duration // when leader last changed, on the monotonic clock
+	since  time.Duration // when the leader last changed, on the monotonic clock
 }
 
 func (m *Member) init(n *Node, id record.ShardID) {

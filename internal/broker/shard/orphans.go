@@ -28,9 +28,9 @@ type orphanSweep struct {
 	logEnds   map[record.ShardID]record.Index
 }
 
-// DropOrphans drops, in the background, those of the stored partitions that were deleted. It is
-// called once, when all shards are open and the host does not run yet; logEnd returns the last
-// index of a shard's log. It takes ownership of stored.
+// DropOrphans checks the given stored partitions in the background, and drops each one that was
+// deleted. It is called once, when all shards are open and the host does not run yet; logEnd
+// returns the last index of a shard's log. It takes ownership of the slice.
 func (n *Node) DropOrphans(stored []record.PartitionID, logEnd func(record.ShardID) record.Index) {
 	o := &orphanSweep{node: n, unclaimed: stored, logEnds: map[record.ShardID]record.Index{}}
 	slices.Sort(stored)
@@ -42,8 +42,8 @@ func (n *Node) DropOrphans(stored []record.PartitionID, logEnd func(record.Shard
 	}
 }
 
-// visit removes the partitions of the given shards from o.unclaimed, one shard at a time.
-// replayed is set if all shards visited so far had replayed their logs.
+// visit removes the partitions of the given shards from o.unclaimed, one shard at a time. The
+// argument replayed is true if all shards visited so far had replayed their logs.
 func (o *orphanSweep) visit(shards []record.ShardID, replayed bool) {
 	n := o.node
 	switch {

@@ -50,8 +50,8 @@ func (p *Pages) Freeze() {
 	p.encoding = 0
 }
 
-// Encode emits changed pages while more returns true, and reports whether it finished.
-// The next call resumes where it stopped.
+// Encode emits changed pages for as long as more() returns true, and reports whether it
+// finished. The next call resumes where this one stopped.
 func (p *Pages) Encode(emit func(key, value []byte), more func() bool) bool {
 	for ; p.encoding < len(p.sections); p.encoding++ {
 		prefix := byte(p.kinds[p.encoding])

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// cut encodes a shard's current state into a map, one page at a time, and calls change between
-// pages to alter the state.
+// cut encodes a shard's current state into a map, one page at a time, and calls change()
+// between pages to alter the state.
 func cut(s *Shard, into map[string][]byte, change func()) {
 	s.Freeze()
 	for done := false; !done; {

@@ -27,8 +27,8 @@ type Partition struct {
 	size          atomic.Int64
 	epochBase     atomic.Int32
 	epochs        atomic.Pointer[topic.Epochs]
-	// settings is nil while the partition is not defined here, and once it is
-	// dropped.
+	// settings is nil until this node has applied the partition's creation, and again after the
+	// partition is dropped.
 	settings atomic.Pointer[topic.Settings]
 	dropped  atomic.Bool
 
@@ -78,10 +78,10 @@ type Partition struct {
 // ID returns the id that the metadata group gave the partition.
 func (p *Partition) ID() record.PartitionID { return p.id }
 
-// Number returns its number within the topic, from 0.
+// Number returns the partition's number within its topic, from 0.
 func (p *Partition) Number() int32 { return p.number }
 
-// Shard returns the Raft group that orders it.
+// Shard returns the id of the Raft group that the partition belongs to.
 func (p *Partition) Shard() record.ShardID { return p.shard.id }
 
 // HighWatermark returns the offset after the last committed record.
@@ -153,13 +153,14 @@ func (p *Partition) Settings() *topic.Settings { return p.settings.Load() }
 // Result holds the batches that Read returns; see store.Result.
 type Result = store.Result
 
-// Read adds whole batches to dst, starting with the one that holds offset from and staying
-// below limit (pass HighWatermark or LastStable), until maxBytes are gathered; with minOne the
-// first batch is added even if it is larger. Base offsets and leader epochs are those of the
-// log. The first batch may begin below from. It may read the disk: call it from a goroutine
-// that may wait. dst.Release must be called once the buffers have been written out. Errors:
-// ErrOffsetOutOfRange if from lies outside [LogStartOffset, HighWatermark],
-// ErrUnknownPartition, ErrDamaged, ErrStorage.
+// Read adds whole batches to dst until maxBytes are gathered. It starts with the batch that
+// holds the offset "from", and stays below the offset "limit" (pass HighWatermark or
+// LastStable). With minOne the first batch is added even if it exceeds maxBytes. Base offsets
+// and leader epochs are those of the log. The first batch may begin below the requested offset.
+//
+// Read may read the disk: call it from a goroutine that may wait. dst.Release must be called
+// once the buffers have been written out. Errors: ErrOffsetOutOfRange if the requested offset
+// lies outside [LogStartOffset, HighWatermark], ErrUnknownPartition, ErrDamaged, ErrStorage.
 func (p *Partition) Read(dst *Result, from, limit record.Offset, maxBytes int, minOne bool) error {
 	if p.settings.Load() == nil {
 		return topic.ErrUnknownPartition
@@ -257,9 +258,9 @@ func (p *Partition) EpochAt(o record.Offset) record.Epoch {
 	return l.At(o)
 }
 
-// DeleteRecords raises the log start offset to before (-1: the high watermark) and answers with
-// the new log start offset. It fails with ErrOffsetOutOfRange if before is above the high
-// watermark.
+// DeleteRecords raises the log start offset to the given offset (-1: the high watermark), and
+// answers with the new log start offset. It fails with ErrOffsetOutOfRange if the given offset
+// is above the high watermark.
 func (p *Partition) DeleteRecords(before record.Offset, done func(logStart record.Offset, err error)) {
 	c := topic.DeleteRecords{Partition: p.id, Before: before}
 	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) {
@@ -291,8 +292,8 @@ func (p *Partition) Queue(create func() Listener) Listener {
 	return *p.queue.Load()
 }
 
-// State returns the partition's state, nil if it is not defined here. It belongs to the
-// shard's loop, as do SetListener and SetGate.
+// State returns the partition's state, or nil if this node has not applied the partition's
+// creation or has dropped it. Only the shard's loop may call State, SetListener and SetGate.
 func (p *Partition) State() *topic.Partition { return p.state }
 
 // SetListener sets the Listener that is notified of appends and trims; nil removes it.

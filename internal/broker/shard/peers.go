@@ -148,9 +148,10 @@ func (n *Node) send(to record.NodeID, id record.ShardID, x *peerMessage) bool {
 // leader, or for AwaitMembers.
 type peerMessage struct {
 	typ byte
-	// incarnation is the start count of the proposal queue's node. attachment numbers the
-	// requests to open the proposal queue, and number is a sequence number. For AwaitMembers
-	// they are the request's id and the index of the entry.
+	// incarnation is the start count of the proposal queue's node, attachment identifies a
+	// request to open the proposal queue, and the field number is a sequence number. In the
+	// messages of AwaitMembers, attachment is the request's id and number is the index of the
+	// entry.
 	incarnation, attachment uint64
 	number                  uint64
 	// The remaining fields describe a command.

@@ -62,7 +62,7 @@ func (c *Command) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// AppendCommands appends the commands of a batch that holds nothing else.
+// AppendCommands encodes a batch of proposals that are all Encodable, and appends them to dst.
 func AppendCommands(dst []byte, batch []replica.Proposal) []byte {
 	for i, p := range batch {
 		c := p.(Encodable)
@@ -77,9 +77,10 @@ func AppendCommands(dst []byte, batch []replica.Proposal) []byte {
 type Locals struct {
 	order []replica.Proposal
 	next  int
-	// viaProposalQueue is set if the current command came through a proposal queue; local is
-	// its waiting proposal on this node, if any. applied are the entry's commands from this
-	// node's proposal queue, which are answered at its end.
+	// viaProposalQueue is set if the current command came through a proposal queue; l.local is
+	// then the proposal that waits for it on this node, if any. l.applied holds the entry's
+	// commands from this node's proposal queue, which are answered after the whole entry is
+	// applied.
 	viaProposalQueue bool
 	local            replica.Proposal
 	applied          []*sequencedCommand
@@ -103,11 +104,11 @@ func (l *Locals) Begin(batch []replica.Proposal) {
 	}
 }
 
-// beginSequencedCommand records that the next command came through a proposal queue. fresh
-// means that it will be applied.
+// beginSequencedCommand records that the next command came through a proposal queue. The
+// argument fresh is true if the command will be applied rather than skipped.
 func (l *Locals) beginSequencedCommand(fresh bool) {
 	l.viaProposalQueue, l.local = true, nil
-	if l.next < len(l.order) { // proposed here, from any node's proposal queue
+	if l.next < len(l.order) { // this node proposed the entry, whichever node the command came from
 		l.order[l.next].(*sequencedCommand).skipped = !fresh
 		l.next++
 	}

@@ -39,9 +39,9 @@ func (l *proposalQueue) expire() (callbacks []func()) {
 	return callbacks
 }
 
-// withdrawOverdue withdraws the clients' commands from a sequence number on that must not be
-// sent to the leader any more, because they are Overdue or their client has gone. It returns
-// callbacks that answer their callers. mu is held.
+// withdrawOverdue withdraws the clients' commands that must no longer be sent to the leader,
+// because they are Overdue or their client has gone. It considers only commands at or above the
+// given sequence number. It returns callbacks that answer the commands' callers. mu is held.
 func (l *proposalQueue) withdrawOverdue(from uint64) (callbacks []func()) {
 	now := l.m.node.Clock.Mono()
 	for i, p := range l.pending {

@@ -21,22 +21,23 @@ type proposalQueue struct {
 	used atomic.Bool
 
 	mu sync.Mutex
-	// pending are the commands not known to be applied, in order; next is the next sequence
-	// number to assign.
+	// pending holds the commands that are not known to be applied, in order. l.next is the next
+	// sequence number to assign.
 	pending []*sequencedCommand
 	next    uint64
-	// leader is the group's leader, 0 if unknown. requested is set while the leader is being
-	// asked which sequence number it expects, and open is set once it has answered. sent counts
-	// the pending commands sent to the leader, and sentBytes is their size. attachment numbers
-	// the requests to open the queue, so that stale replies are ignored.
+	// leader is the group's leader, 0 if unknown. l.requested is set while the leader is being
+	// asked which sequence number it expects, and l.open is set once it has answered. l.sent
+	// counts the pending commands sent to the leader, and l.sentBytes is their size.
+	// l.attachment numbers the requests to open the queue, so that stale replies are ignored.
 	leader     record.NodeID
 	attachment uint64
 	requested  bool
 	open       bool
 	sent       int
 	sentBytes  int
-	// inFlight counts the undecided commands proposed on this node. failed is set if one of
-	// them was not applied; those after it are then skipped too.
+	// inFlight counts the commands that were proposed on this node and have no outcome yet.
+	// l.failed is set if one of them was not applied; the commands after it are then skipped
+	// too.
 	inFlight int
 	failed   bool
 

@@ -67,7 +67,8 @@ func (m *Member) ProposeAdmitted(kind Kind, body []byte, done func(result any, e
 	m.forward(kind, body, false, done)
 }
 
-// forward submits a command without admission checks; own is as in sequencedCommand.
+// forward submits a command without admission checks. The argument own is true for the broker's
+// own command, and false for a client's.
 func (m *Member) forward(kind Kind, body []byte, own bool, done func(result any, err error)) {
 	if !m.takes(kind) {
 		done(nil, replica.ErrNotLeader)
@@ -87,6 +88,6 @@ func (m *Member) forward(kind Kind, body []byte, own bool, done func(result any,
 func (m *Member) Shared() bool { return m.node.links.Load() != nil && m.group.Shared() }
 
 // usesProposalQueue reports whether a new command must go through the proposal queue. After the
-// group has shrunk to this node it must until the queue is empty, or it would overtake earlier
-// commands.
+// group has shrunk to this node alone, commands still go through the queue until it is empty;
+// otherwise they would overtake earlier commands.
 func (m *Member) usesProposalQueue() bool { return m.Shared() || m.proposalQueue.hasPending() }

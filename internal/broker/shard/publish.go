@@ -94,11 +94,12 @@ type publishState struct {
 }
 
 // Publish appends the batch to its targets, of which there must be at least one, and logs it
-// once. Unless it returns an error, the publisher is answered after the commit. With quiet, the
-// caller must call replica.Host.Help after its last publish.
+// once. Unless it returns an error, the publisher is answered after the commit. If quiet is
+// true, the shard's loop is not woken, and the caller must call replica.Host.Help after its
+// last publish.
 func (a *Publication) Publish(by Publisher, f BatchInfo, quiet bool) error {
 	s, x, batch := a.first.shard, &a.proposal, a.write.batch
-	a.write.batch = nil // a pooled publication must not keep it alive
+	a.write.batch = nil // a pooled publication must not keep the batch alive
 	shared := s.usesProposalQueue()
 	*x = appendProposal{
 		partition: a.first, batch: batch, spliced: len(batch) >= minSpliceBytes && !shared,

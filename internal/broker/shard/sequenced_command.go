@@ -23,15 +23,16 @@ type sequencedCommand struct {
 
 	kind Kind
 	body []byte
-	// pub, if set, replaces kind and body with a batch for partitions of shard.
+	// pub, if set, is a batch for partitions of p.shard, and is used instead of p.kind and
+	// p.body.
 	pub   *appendProposal
 	shard *Shard
 	// gated is set on the leader for a bundle that a full queue may refuse.
 	gated *gatedBundle
 
-	// These fields are used on the originating node. local is the waiting proposal, nil once
-	// answered; since is when it was submitted; sent is set if it was ever sent; own is set for
-	// the broker's own command, as opposed to a client's.
+	// These fields are used on the originating node. p.local is the waiting proposal, nil once
+	// answered; p.since is when the command was submitted; p.sent is set if it was ever sent;
+	// p.own is set for the broker's own command, as opposed to a client's.
 	local replica.Proposal
 	since time.Duration
 	sent  bool

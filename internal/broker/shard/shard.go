@@ -34,7 +34,7 @@ type Shard struct {
 	partitionComponent PartitionComponent
 	peerHandler        PeerHandler // nil if there is none
 
-	// parts holds the handles of the partitions that are defined here.
+	// parts holds the handles of the partitions that this replica of the shard has.
 	parts map[record.PartitionID]*Partition
 
 	// Reused from entry to entry.
@@ -222,8 +222,8 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 }
 
 // addedStableBytes returns how many bytes the current entry made visible to read_committed
-// consumers; was is the previous last stable offset. The end of a transaction exposes
-// earlier records too, so it counts as enough to wake every waiter.
+// consumers. The argument is the previous last stable offset. The end of a transaction exposes
+// earlier records too, so in that case the result is large enough to wake every waiter.
 func (p *Partition) addedStableBytes(was record.Offset) int {
 	switch now := p.LastStable(); {
 	case now == was:

@@ -62,8 +62,9 @@ func (n *Node) NewWaiter(wake func()) *Waiter {
 	return &Waiter{wake: wake, clock: n.Clock}
 }
 
-// Wait starts waiting for need more bytes (at least 1) in the partitions, for at most timeout.
-// The previous wait must have ended. The slice is not retained.
+// Wait starts waiting until the given number of bytes (at least 1) has been appended to the
+// partitions, or until the timeout. The previous wait must have ended. The slice is not
+// retained.
 func (w *Waiter) Wait(parts []Interest, need int, timeout time.Duration) {
 	w.unlink()
 	w.need.Store(int64(max(need, 1)))
@@ -96,9 +97,9 @@ func (w *Waiter) Wait(parts []Interest, need int, timeout time.Duration) {
 	}
 }
 
-// Cancel ends the wait without waking, and takes the waiter out of its
-// partitions' lists. It reports whether there was a wait to end: false means
-// that wake has been or is being called, or that no wait was under way.
+// Cancel ends the wait without waking, and takes the waiter out of its partitions' lists. It
+// reports whether there was a wait to end: false means that wake() has been or is being called,
+// or that no wait was under way.
 func (w *Waiter) Cancel() bool {
 	generation := w.generation.Load()
 	ended := generation&1 == 1 && w.generation.CompareAndSwap(generation, generation+1)
@@ -106,7 +107,8 @@ func (w *Waiter) Cancel() bool {
 	return ended
 }
 
-// unlink leaves all lists. Afterwards no loop holds a node of the waiter.
+// unlink removes the waiter from all wait lists. Afterwards no shard's loop references any of
+// its waitNodes.
 func (w *Waiter) unlink() {
 	if w.timer != nil {
 		w.timer.Stop()

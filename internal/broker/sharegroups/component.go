@@ -10,7 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// component holds the shares of one shard.
+// component holds the shares of one shard. A share is the state of one share group in one
+// partition.
 type component struct {
 	*Options
 	shard *shard.Shard
@@ -124,7 +125,7 @@ func (c *component) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 	}
 }
 
-// release releases a member's locks, or all locks of the share if member is empty.
+// release releases a member's locks, or all locks of the share if the member id is "".
 func (c *component) release(id lease.ShareID, member string, done func(error)) {
 	cmd := lease.ReleaseLocks{Share: id, Member: member}
 	c.shard.ProposeOwn(shard.KindShare, cmd.AppendTo(nil), func(_ any, err error) { done(err) })

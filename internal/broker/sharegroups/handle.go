@@ -21,7 +21,8 @@ type handle struct {
 	// queue is nil before the first request.
 	queue atomic.Pointer[queueSettings]
 
-	// reading lets one fetch at a time choose, read and reserve.
+	// reading is held while a fetch chooses, reads and reserves records, so that only one fetch
+	// does so at a time.
 	reading sync.Mutex
 	waiting waitList
 
@@ -29,13 +30,14 @@ type handle struct {
 
 	share *lease.Share // nil once it is dropped, or this node no longer leads
 	rules rules        // from the latest request
-	// reserved holds the ranges that commands in flight acquire or skip, in ascending order;
-	// taking counts the records that they acquire.
+	// reserved holds the ranges that commands in flight acquire or skip, in ascending order.
+	// h.taking counts the records that those commands acquire.
 	reserved []lease.Range
 	taking   int64
 	// appends is the long poll that wakes the first waiting fetch when the log grows.
 	appends *shard.Waiter
-	// sending is set during a dead-letter transfer, stuck if the last transfer failed.
+	// h.sending is set during a dead-letter transfer. h.stuck is set if the last transfer
+	// failed.
 	sending, stuck bool
 }
 
@@ -73,8 +75,8 @@ func (h *handle) free(limit record.Offset) iter.Seq[lease.Acquired] {
 	}
 }
 
-// choose returns the first ranges of free records below limit that together hold want records;
-// the last range may hold more. c.mu is held.
+// choose returns the first ranges of free records below limit that together hold the wanted
+// number of records; the last range may hold more. c.mu is held.
 func (h *handle) choose(want int64, limit record.Offset) (chosen []lease.Range) {
 	for a := range h.free(limit) {
 		switch n := len(chosen); {

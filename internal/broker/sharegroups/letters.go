@@ -97,7 +97,7 @@ func (t *transfer) end(err error) {
 	next()
 }
 
-// checkedLetter is letter, and fails if a target refuses the result.
+// checkedLetter is like t.letter, but fails if a target refuses the dead letter.
 func (t *transfer) checkedLetter(dead lease.Dead) (shard.Letter, error) {
 	l, err := t.letter(dead)
 	if err == nil {

@@ -49,7 +49,8 @@ func ofGroup(group string) func(*lease.Shares) []*lease.Share {
 	return func(s *lease.Shares) []*lease.Share { return s.OfGroup(group) }
 }
 
-// gatherOffsets reads each shard when enter calls back without an error, on the shard's loop.
+// gatherOffsets collects the offsets of the chosen shares from all shards. It calls enter() for
+// each shard, and reads that shard, on its loop, when enter() calls back without an error.
 func (x *Shares) gatherOffsets(choose func(*lease.Shares) []*lease.Share, enter func(*shard.Shard, func(error)), done func([]Offset, error)) {
 	ids := x.opts.Node.Shards()
 	found := make([][]Offset, len(ids))
@@ -82,9 +83,9 @@ func (c *component) offsets(shares []*lease.Share) (found []Offset) {
 	return found
 }
 
-// SetShareOffset restarts a share group in a partition at start, or the nearest offset in the
-// log, and discards its locks, delivery counts and archived records there. The caller must
-// ensure that the group exists and has no members.
+// SetShareOffset restarts a share group in a partition at the given offset, or the nearest
+// offset in the log, and discards its locks, delivery counts and archived records there. The
+// caller must ensure that the group exists and has no members.
 func (x *Shares) SetShareOffset(group string, p *shard.Partition, start record.Offset, done func(error)) {
 	cmd := &lease.OpenShare{ShareKey: lease.ShareKey{Group: group, Partition: p.ID()}, From: start, Reset: true}
 	x.propose(p.Shard(), group, cmd, func(_ any, err error) { done(err) })

@@ -16,8 +16,8 @@ type reading struct {
 	dst       *shard.Result
 	limit     record.Offset
 	committed bool
-	// want is the requested number of records. To complete a batch, more may be acquired, up to
-	// the limit in the field most.
+	// r.want is the requested number of records. To complete a batch, more may be acquired, up
+	// to r.most.
 	want, most int64
 	maxBytes   int
 	// memory bounds the bytes of dst, whole batches included; 0 means no bound.
@@ -105,8 +105,9 @@ func (r *reading) deliverable(from, end record.Offset) (batches []lease.Range, e
 	return batches, err
 }
 
-// divide splits the chosen offsets below end in two. take holds the offsets that lie within
-// batches, up to the count given by most; skip holds the offsets that lie outside all batches.
+// divide splits the chosen offsets below the given end offset into two lists. The first list
+// holds offsets that lie within batches, up to the given maximum count. The second holds the
+// offsets that lie outside all batches, which are skipped.
 func divide(chosen, batches []lease.Range, end record.Offset, most int64) (take, skip []lease.Range) {
 	for _, c := range chosen {
 		for c.Last = min(c.Last, end-1); c.First <= c.Last && most > 0; {

@@ -42,8 +42,9 @@ func (x *Shares) ShareRefusals(done func([]Refusal)) {
 	}
 }
 
-// oldestLetters returns the shares with waiting dead letters, and for each a transfer of the
-// oldest one, which must not be run. It is called on the shard's loop.
+// oldestLetters returns the shares that have waiting dead letters. For each share it also
+// returns a transfer that holds the oldest dead letter; the caller may inspect that transfer
+// but must not run it. It is called on the shard's loop.
 func (c *component) oldestLetters() (waiting []Refusal, transfers []*transfer) {
 	for _, x := range c.state.All() {
 		if x.Set().DeadLettering() == 0 {

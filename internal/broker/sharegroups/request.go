@@ -13,8 +13,9 @@ import (
 )
 
 // Request holds a member's acknowledgements and the partitions to fetch from. Pass it to
-// Session.Prepare and then Session.Exchange. While nothing is acquired, the caller may call
-// Wait and repeat those two. Finally it must call Release. One goroutine at a time uses it.
+// Session.Prepare and then Session.Exchange. If no record was acquired, the caller may call
+// Wait and then repeat Prepare and Exchange. Finally it must call Release. One goroutine at a
+// time uses a Request.
 type Request struct {
 	// Parts are served in order, until the limits are reached. Each is for a different
 	// partition.

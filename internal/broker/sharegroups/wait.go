@@ -74,11 +74,11 @@ func (h *handle) offer() {
 	}
 }
 
-// Wait is called after an Exchange that acquired no records. It arranges for wake to be called
-// when another Exchange may acquire some. wake may be called more than once, from any goroutine
-// or before Wait returns, and must not block. The wait ends with the next Exchange or with
-// Release; one of them must follow soon after wake, since the next waiting member is woken only
-// then.
+// Wait is called after an Exchange that acquired no records. It arranges for wake() to be
+// called when another Exchange may acquire some. wake() may be called more than once, from any
+// goroutine or before Wait returns, and must not block. The wait ends with the next Exchange or
+// with Release; one of them must follow soon after wake(), since the next waiting member is
+// woken only then.
 func (r *Request) Wait(wake func()) {
 	for i := range r.Parts {
 		if p := &r.Parts[i]; p.Fetch && p.Err == nil {

@@ -110,8 +110,8 @@ func (o *Options) requestTimeout() time.Duration {
 	return min(max(o.Timeout, 100*time.Millisecond), 15*time.Minute)
 }
 
-// open returns a new kgo client. Unless extra overrides it, the client does not retry:
-// Client.retry does.
+// open returns a new kgo client. Unless the extra options enable retries, the kgo client does
+// not retry, because Client.retry does that.
 func (o *Options) open(extra ...kgo.Opt) (*kgo.Client, error) {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(int16(kmsg.DescribeGroups), 5) // the last version that describes groups of every type
@@ -167,7 +167,7 @@ type handshakeConn struct {
 	net.Conn
 	failure connectionError // describes the address
 	cause   func() error    // returns the error of the request's context
-	stop    func() bool     // cancels the closing; nil after the first Read
+	stop    func() bool     // cancels the automatic close; nil after the first Read
 }
 
 func (c *handshakeConn) Read(p []byte) (int, error) {
@@ -227,9 +227,9 @@ func backoff(failures int) time.Duration {
 	return min(retryFirst<<min(max(failures-1, 0), 10), retryMost)
 }
 
-// retry runs op until it succeeds, the timeout has passed, or the function again returns false
-// for its error. op's context ends responseGrace after the timeout. retry translates the errors of
-// franz-go.
+// retry runs op until it succeeds, the timeout has passed, or the given predicate rejects op's
+// error as not retriable. The context of op expires at the timeout plus responseGrace. Errors
+// of franz-go are translated.
 func (c *Client) retry(ctx context.Context, again func(error) bool, op func(context.Context) error) error {
 	expired := time.After(c.opts.Timeout)
 	limited, cancel := context.WithTimeout(ctx, c.opts.Timeout+responseGrace)
@@ -242,7 +242,7 @@ func (c *Client) retry(ctx context.Context, again func(error) bool, op func(cont
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case limited.Err() != nil && timedOut(err): // an earlier attempt's error says more
+		case limited.Err() != nil && timedOut(err): // an earlier attempt's error is more informative
 			if !errors.Is(err, ErrUnreachable) {
 				err = &connectionError{err: fmt.Errorf("no response within %s: %w", c.opts.Timeout, os.ErrDeadlineExceeded)}
 			}

@@ -88,12 +88,12 @@ type reader struct {
 	wake      func()    // interrupts the current poll
 	failing   time.Time // start of the current series of retriable errors; zero if there is none
 
-	// delivered holds the offset after the last record passed to fn, and committed the group's
-	// offset when the member last gave up the partition. Records between the two are fetched
-	// again after a rejoin, and skipped.
+	// For each partition, rd.delivered holds the offset after the last record passed to fn, and
+	// rd.committed holds the group's offset when the member last gave up the partition. Records
+	// between the two offsets are fetched again after a rejoin, and skipped.
 	delivered, committed map[int32]int64
 
-	checking bool  // a check is running
+	checking bool  // reader.check is running
 	received bool  // records have arrived since the last check started
 	silent   bool  // the last check timed out
 	fatal    error // the error of a check, which ends the read
@@ -146,7 +146,7 @@ func (rd *reader) start(_ context.Context, offsets map[string]map[int32]kgo.Offs
 			positions[n] = rd.From[n]
 		}
 		offsets[rd.Topic.Name][n] = kgo.NewOffset().At(positions[n])
-		if positions[n] < rd.committed[n] { // the group was rewound meanwhile
+		if positions[n] < rd.committed[n] { // the group's offset was rewound since the member last had the partition
 			delete(rd.delivered, n)
 		}
 	}
@@ -285,7 +285,8 @@ func (rd *reader) deliver(ctx context.Context, kafka *kgo.Client, fetches kgo.Fe
 	return err
 }
 
-// failure returns the first error in fetches that is final, or has lasted for the timeout.
+// failure returns the first fetch error that is not retriable, or that has persisted for the
+// whole timeout.
 func (rd *reader) failure(ctx context.Context, fetches kgo.Fetches) (final error) {
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		_, truncated := errors.AsType[*kgo.ErrDataLoss](p.Err) // kgo continues after the truncation

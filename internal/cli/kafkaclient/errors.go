@@ -202,7 +202,7 @@ func retriable(err error) bool {
 	return kerr.IsRetriable(kerr.ErrorForCode(int16(codeOf(err)))) || errors.Is(err, ErrUnreachable)
 }
 
-// retriableIfExists is retriable, except that a missing topic is a final error.
+// retriableIfExists is like the function retriable, except that a missing topic is not retried.
 func retriableIfExists(err error) bool {
 	return retriable(err) && codeOf(err) != UnknownTopic && codeOf(err) != UnknownTopicID
 }

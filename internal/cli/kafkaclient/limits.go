@@ -19,7 +19,8 @@ const (
 	outageProbe = 2 * time.Second
 	// peekBytes is how much of a partition is fetched to find its next record.
 	peekBytes = 64 << 10
-	// A producer flushes when one partition has buffered batchBytes, or all together flushBytes.
+	// A producer flushes when it has buffered batchBytes for one partition, or flushBytes in
+	// total.
 	batchBytes = 512 << 10
 	flushBytes = 2 << 20
 	// groupTimeout is a group member's session timeout and rebalance timeout.

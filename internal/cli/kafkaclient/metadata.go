@@ -31,7 +31,8 @@ func (c *Client) Topics(ctx context.Context, names ...string) ([]Topic, error) {
 	return fetchTopics(ctx, bootstrap{c.kafka}, false, names...)
 }
 
-// fetchTopics is Topics at the given server. With create, a server that creates topics on first use does so.
+// fetchTopics is like Client.Topics, but asks the given server. If create is true, the server
+// may auto-create missing topics.
 func fetchTopics(ctx context.Context, server kmsg.Requestor, create bool, names ...string) ([]Topic, error) {
 	req := &kmsg.MetadataRequest{AllowAutoTopicCreation: create}
 	for _, name := range names {
@@ -63,8 +64,8 @@ func fetchTopics(ctx context.Context, server kmsg.Requestor, create bool, names 
 	return topics, nil
 }
 
-// Topic returns one topic, waiting while it is being created or a partition has no leader.
-// With create, a server that creates topics on first use does so.
+// Topic returns one topic, waiting while it is being created or a partition has no leader. If
+// create is true, the server may auto-create the topic.
 func (c *Client) Topic(ctx context.Context, name string, create bool) (found Topic, err error) {
 	again := retriableIfExists
 	if create {

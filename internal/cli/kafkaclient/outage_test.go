@@ -113,8 +113,8 @@ func TestRejoinRepeatsNoRecord(t *testing.T) {
 	}
 }
 
-// The timeout ends an operation that waits for a frozen server. kgo's own timeouts are minutes
-// here, so the test hangs if an operation relies on them.
+// The timeout ends an operation that waits for a frozen server. In this test kgo's own timeouts
+// are several minutes, so the test hangs if an operation relies on them.
 func TestTimeoutEndsRequests(t *testing.T) {
 	topic := Topic{Name: "t", ID: topicID}
 	for name, x := range map[string]struct {

@@ -12,7 +12,8 @@ import (
 // peeked is the result of one small fetch from a partition.
 type peeked struct {
 	first *kgo.Record // nil if the response held no record
-	// next is the offset of first, or else the offset up to which there are no records.
+	// next is the offset of the record p.first. If there is no record, it is the offset up to
+	// which the partition is known to have none.
 	next int64
 }
 
@@ -49,7 +50,7 @@ func (c *Client) peek(ctx context.Context, server kmsg.Requestor, topic Topic, a
 }
 
 // peekOnce sends one fetch to one leader. Unless it fails, it removes at least one partition
-// from pending.
+// from the map of pending partitions.
 func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partition, pending map[int32]int64, found map[int32]peeked) error {
 	partitions = slices.DeleteFunc(slices.Clone(partitions), func(p Partition) bool { _, ok := pending[p.Number]; return !ok })
 	if len(partitions) == 0 {
@@ -100,8 +101,9 @@ func (c *Client) fetch(ctx context.Context, topic Topic, leader int32, from map[
 	return resp, codeError(resp.ErrorCode, nil)
 }
 
-// collectPeeked moves the partitions for which resp holds a whole batch from pending to found,
-// and reports whether there were any.
+// collectPeeked records a result for each pending partition for which resp holds a whole batch,
+// and removes that partition from the pending map. It reports whether there was such a
+// partition.
 func (c *Client) collectPeeked(resp *kmsg.FetchResponse, pending map[int32]int64, found map[int32]peeked) (progress bool, err error) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {

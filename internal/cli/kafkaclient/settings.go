@@ -25,7 +25,8 @@ func (c *Client) GroupSettings(ctx context.Context, name string) ([]Setting, err
 	return c.settings(ctx, kmsg.ConfigResourceTypeGroupConfig, name, kmsg.ConfigSourceGroupConfig)
 }
 
-// settings builds its own request, as does alter, because kadm does not cover group settings.
+// settings returns the settings of a topic or a group. Like Client.alter, it builds the request
+// itself, because kadm does not cover group settings.
 func (c *Client) settings(ctx context.Context, kind kmsg.ConfigResourceType, name string, own kmsg.ConfigSource) ([]Setting, error) {
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}}
 	resp, err := req.RequestWith(ctx, bootstrap{c.kafka})
@@ -46,8 +47,8 @@ func (c *Client) settings(ctx context.Context, kind kmsg.ConfigResourceType, nam
 	return settings, codeError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }
 
-// AlterTopic applies the settings in set and restores the defaults of those named in reset.
-// With dryRun the server only validates the request.
+// AlterTopic applies the given settings, and restores the defaults of the settings named in the
+// list reset. With dryRun the server only validates the request.
 func (c *Client) AlterTopic(ctx context.Context, name string, set []Setting, reset []string, dryRun bool) error {
 	return c.alter(ctx, kmsg.ConfigResourceTypeTopic, name, set, reset, dryRun)
 }

@@ -45,7 +45,7 @@ func (e *exactTimestamps) of(ctx context.Context, r *kgo.Record) (int64, error) 
 	return ms, nil
 }
 
-// refetch fills stored from one fetch.
+// refetch fetches records from the given offset once, and saves their timestamps in e.stored.
 func (e *exactTimestamps) refetch(ctx context.Context, from int64) error {
 	current, err := e.client.Topics(ctx, e.topic.Name)
 	if err != nil {

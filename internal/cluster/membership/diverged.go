@@ -55,15 +55,15 @@ func (m *Manager) addDivergence(s *Status) {
 }
 
 // rememberDiverged saves the list of diverged nodes in the data folder, because a diverged node
-// stops and so cannot be detected again. A node is removed from the list when it is retired, or
-// when it is back and in sync.
+// stops, so its divergence cannot be detected again. A node is removed from the list when it is
+// retired, or when it is back and in sync.
 func (m *Manager) rememberDiverged(s *Status, members *member.Snapshot) {
 	before := *m.diverged.Load()
 	now := slices.DeleteFunc(slices.Clone(before), func(id record.NodeID) bool {
 		if n := s.node(id); n != nil {
 			return n.State.counts() && n.State != Behind
 		}
-		return members.Node(id) != nil // keep it if not yet known: the log is still being replayed
+		return members.Node(id) != nil // keep an unknown node listed: the log is still being replayed
 	})
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.State == Diverged && !slices.Contains(now, n.ID) {

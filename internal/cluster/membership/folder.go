@@ -35,7 +35,8 @@ type identity struct {
 	Key         []byte `json:"key"`
 	Certificate []byte `json:"certificate,omitempty"`
 	Authority   []byte `json:"authority,omitempty"`
-	// Founding holds the certificate authority's private key until that key is in the log.
+	// Founding holds the certificate authority's private key while this node founds a cluster,
+	// until that key is in the metadata log.
 	Founding []byte `json:"founding,omitempty"`
 	// Starts counts the node's starts; see member.Start.
 	Starts uint64 `json:"starts"`
@@ -180,7 +181,7 @@ func (f *Folder) admitted(a *transport.Admission) error {
 	return f.save()
 }
 
-// found makes the node the founding member of a new cluster. Until Folder.founded is called,
+// found makes the node the founding member of a new cluster. Until the founding is complete,
 // the certificate authority's key is stored only in the folder.
 func (f *Folder) found(id [16]byte, node record.NodeID) (member.Authority, error) {
 	if err := f.needKey(); err != nil {

@@ -20,8 +20,8 @@ func TestHealthWhileVotersChange(t *testing.T) {
 	}
 }
 
-// A cluster with one voter and a learner is "copying", and "degraded" if the voter is
-// unreachable. The learner never campaigns, so the shard's leader stays known.
+// The health of a cluster with one voter and one learner is "copying", or "degraded" if the
+// voter is unreachable. The learner never campaigns, so the shard's leader stays known.
 func TestHealthOfACopy(t *testing.T) {
 	for state, want := range map[State]string{Alive: HealthCopying, Unreachable: HealthDegraded} {
 		s := Status{

@@ -179,7 +179,7 @@ func (m *Manager) admit(ctx context.Context, s *member.Snapshot, cmd *member.Joi
 
 // refusePlace returns the reason why a node cannot join the cluster, or nil if it can.
 func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transport.Refusal {
-	if s.ByKey(r.Key) != nil { // it was admitted, and the answer was lost
+	if s.ByKey(r.Key) != nil { // the node was already admitted, but the reply was lost
 		return nil
 	}
 	if r.Info.Level < s.FeatureLevel() {
@@ -209,7 +209,8 @@ func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transpo
 	return nil
 }
 
-// empty builds the reply that says this node is also still looking for a cluster.
+// empty builds the reply to a join request that says that this node is also still looking for a
+// cluster.
 func (m *Manager) empty() (*transport.Admission, error) {
 	public, err := transport.PublicKey(m.o.Folder.Key)
 	return &transport.Admission{Empty: true, Key: public}, err

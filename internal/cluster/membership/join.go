@@ -101,9 +101,9 @@ func wait(ctx context.Context, d time.Duration) {
 }
 
 // Gather joins the cluster that a seed belongs to. If all seeds have answered and none is in a
-// cluster, the seed with the lowest address founds a new cluster: begin is true on that node. A
-// node that reaches only some seeds waits, since the others may have a cluster already. While
-// Gather runs, the node must answer other nodes' requests (Manager.Look).
+// cluster, the seed with the lowest address founds a new cluster, and Gather returns true on
+// that node. A node that reaches only some seeds waits, since the others may have a cluster
+// already. While Gather runs, the node must answer other nodes' requests (Manager.Look).
 func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error) {
 	if err := f.needKey(); err != nil {
 		return false, err

@@ -37,7 +37,7 @@ func (r *report) rank() int {
 	return 4
 }
 
-// in returns the report as it applies to one group, ignoring damage in other groups.
+// in returns the report as it applies to the given group: damage in other groups is ignored.
 func (r *report) in(id record.ShardID) *report {
 	if !r.Unreadable || slices.Contains(r.UnreadableGroups, id) {
 		return r
@@ -47,9 +47,10 @@ func (r *report) in(id record.ShardID) *report {
 	return &c
 }
 
-// successor returns the node that should take over a group from this node, 0 if none. own is
-// this node's report, and others are the other live voters. A leader yields at once to a node
-// of higher rank. At equal rank it yields only to the preferred node, once that node is Steady.
+// successor returns the node that should take over a group from this node, 0 if none. Its
+// arguments are this node's report, the other live voters, and the group's preferred leader. A
+// leader yields at once to a node of higher rank. At equal rank it yields only to the preferred
+// node, once that node is Steady.
 func successor(own *report, others []candidate, preferred record.NodeID) (to record.NodeID) {
 	best := 0
 	for _, c := range others {

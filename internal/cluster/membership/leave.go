@@ -60,7 +60,8 @@ func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 	if n := m.members().Node(id); id != self && (n == nil || n.Retired) {
 		return fmt.Errorf("%w: %d", member.ErrUnknownNode, id)
 	}
-	// Without a majority the node leads nothing, or soon will not, which would pass for success.
+	// Confirm first that a majority is reachable. Without one the node loses its leaderships
+	// anyway, which would look like a successful drain.
 	confirm, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	if err := m.CatchUp(confirm); err != nil {

@@ -76,7 +76,8 @@ func (m *Manager) allUpgraded(s *member.Snapshot) error {
 	return nil
 }
 
-// awaitAll waits until field has reached the program's level in the reports of all nodes.
+// awaitAll waits until, in every node's report, the value that field() selects has reached this
+// program's feature level.
 func (m *Manager) awaitAll(ctx context.Context, what string, field func(upgrade) uint32) error {
 	for _, n := range m.members().Nodes() {
 		for r := m.reports.get(n.ID); r == nil || field(r.upgrade) < member.HighestLevel; r = m.reports.get(n.ID) {

@@ -34,7 +34,7 @@ var ErrNoAdvertise = errors.New("the server would listen on all interfaces, and 
 // ErrListen wraps the error from binding the peer address.
 var ErrListen = errors.New("listening for other nodes")
 
-// Listen binds the address for other nodes and remembers it, but does not save it.
+// Listen binds the address for other nodes, and records it in f without saving f to disk.
 func (f *Folder) Listen(ctx context.Context, a Addresses) (net.Listener, error) {
 	l, err := f.bind(ctx, a)
 	if err != nil && !errors.Is(err, ErrNoAddress) {
@@ -75,7 +75,7 @@ func (f *Folder) bind(ctx context.Context, a Addresses) (net.Listener, error) {
 	if address != "" {
 		l, err := lc.Listen(ctx, "tcp", address)
 		moved := a.Listen == "" && len(a.Seeds) > 0 && errors.Is(err, syscall.EADDRNOTAVAIL)
-		if !moved { // moved: the machine no longer has the saved address
+		if !moved { // moved is true if the machine no longer has the saved address
 			return l, err
 		}
 		a.Toward = a.Seeds[0]
@@ -120,7 +120,7 @@ func isLocal(ip netip.Addr) bool {
 	})
 }
 
-// ownHost returns the local IP address that this machine uses to reach the address toward.
+// ownHost returns the local IP address that this machine uses to reach the given address.
 func ownHost(ctx context.Context, toward string) (string, error) {
 	if toward == "" {
 		return "", ErrNoAddress

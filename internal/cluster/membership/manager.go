@@ -90,7 +90,7 @@ type Manager struct {
 	metadata Metadata
 	open     atomic.Bool
 
-	folder    sync.Mutex // guards o.Folder and listening
+	folder    sync.Mutex // guards m.o.Folder and m.listening
 	listening bool
 	serving   sync.WaitGroup
 	wake      chan struct{}
@@ -107,7 +107,7 @@ type Manager struct {
 	starting      atomic.Bool
 	planning      atomic.Bool
 	draining      atomic.Bool
-	placing       sync.Map // record.ShardID: a step is under way
+	placing       sync.Map // record.ShardID: a placement step or hand-over is under way
 	settled       sync.Map // record.ShardID: the placement that was carried out
 	refused       sync.Map // record.ShardID: when a hand-over failed
 	ready         atomic.Bool
@@ -119,7 +119,7 @@ type Manager struct {
 	formatFailed bool
 	// triedRebuild is when the node last checked whether it has room for a rebuild.
 	triedRebuild time.Time
-	// warning, advice and split are the latest findings of logFindings.
+	// The latest configuration warning, divergence advice and split advice; see logFindings.
 	warning, advice, split finding
 	// began is when the process started. missingSince is when this node lost contact with a
 	// peer that other nodes still reach (zero if there is no such peer). troubledAt is when
@@ -163,7 +163,7 @@ func (h hostOf) Unreachable(node record.NodeID) {
 	}
 }
 
-// nobody is the empty member list used before Attach.
+// nobody is the empty member list that is used before Attach is called.
 var nobody = member.New().Snapshot()
 
 func (m *Manager) members() *member.Snapshot {
@@ -303,7 +303,7 @@ func (m *Manager) follow(s *member.Snapshot) {
 	maps.DeleteFunc(known, func(id record.NodeID, address string) bool { return m.peerAddresses[id] == address })
 	for id := range m.peerAddresses {
 		if now[id] == "" {
-			known[id] = "" // it has left
+			known[id] = "" // the node has left the cluster
 		}
 	}
 	m.Know(known)

@@ -57,9 +57,10 @@ type DamagedData interface {
 	SetAside(name string, format uint32) error
 }
 
-// Rebuild replaces a node that is marked as damaged with a new, empty one. If the cluster does not
-// agree within rebuildTime, it only removes the mark. Either way the data can be opened after
-// it has returned nil. Meanwhile waiting receives what the node waits for, on the caller's goroutine.
+// Rebuild replaces a node that is marked as damaged with a new, empty one. If the cluster does
+// not agree within rebuildTime, Rebuild only removes the mark. In both cases the data can be
+// opened after Rebuild has returned nil. While it runs, Rebuild calls waiting() on the caller's
+// goroutine with the reason why the node is waiting.
 func (f *Folder) Rebuild(ctx context.Context, data DamagedData, info func(peers string) member.Info, waiting func(reason string), log *slog.Logger) error {
 	x := &rebuild{f: f, info: f.info(info), waiting: waiting, log: log}
 	waiting("this node's data is damaged, and it asks the other nodes to rebuild it")
@@ -116,8 +117,8 @@ type rebuild struct {
 	logged  time.Time
 }
 
-// ask repeats a request, whenever ready returns nil, until a member agrees. It returns nil once
-// ctx is done.
+// ask repeats a rebuild request until a member agrees, and skips each attempt for which ready()
+// returns an error. It returns nil once ctx is done.
 func (x *rebuild) ask(ctx context.Context, successor []byte, ready func() error) *transport.Admission {
 	applicant := transport.Applicant{
 		Key: x.f.Key, Token: &transport.Token{Authority: sha256.Sum256(x.f.Authority)},
@@ -153,7 +154,7 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 		return nil, &transport.Refusal{Reason: "it is not the member that it claims to be"}
 	}
 	cmd := &member.Join{Vouched: true, Key: r.Successor, Replaces: old.ID, Info: r.Info}
-	if n := s.ByKey(r.Successor); n != nil && n.Replaces == old.ID { // the answer was lost
+	if n := s.ByKey(r.Successor); n != nil && n.Replaces == old.ID { // already admitted, but the reply was lost
 		return m.admit(ctx, s, cmd)
 	}
 	switch {

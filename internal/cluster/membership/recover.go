@@ -32,7 +32,7 @@ func (f *Folder) RunningPeers(ctx context.Context) (string, error) {
 }
 
 // Alone abandons the other nodes permanently, and durably stores a certificate with a new
-// recovery id, signed by the cluster's certificate authority a.
+// recovery id, signed by the given certificate authority.
 func (f *Folder) Alone(a member.Authority) error {
 	public, err := transport.PublicKey(f.Key)
 	if err != nil {

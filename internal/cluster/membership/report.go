@@ -54,7 +54,7 @@ type condition struct {
 	Steady bool `json:"steady,omitempty"`
 }
 
-// led is a leader's report on one of its groups.
+// The type led is a leader's report on one of its groups.
 type led struct {
 	// Holds lists the members that have caught up.
 	Holds []record.NodeID `json:"holds,omitempty"`

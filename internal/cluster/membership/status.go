@@ -27,8 +27,8 @@ type NodeStatus struct {
 	State   State
 	Version string
 	Stalled int64 // ms
-	// Leads is the number of groups that the node leads, and Keeps the number that it has a
-	// replica of.
+	// Leads is the number of groups that the node leads. Keeps is the number of groups of which
+	// it has a replica.
 	Leads, Keeps int
 	// differs lists the peers whose committed entries the node has found to differ from its
 	// own.
@@ -153,7 +153,7 @@ func (s *Status) addUnreadable(id record.NodeID, groups []record.ShardID) {
 	}
 }
 
-// The kinds of health.
+// The values of the cluster's health.
 const (
 	HealthAlone    = "alone"    // one node: losing it stops everything
 	HealthCopying  = "copying"  // one voter; the other nodes are learners
@@ -264,8 +264,8 @@ func (s *Status) working(shard *ShardStatus) []record.NodeID {
 	})
 }
 
-// leftWithout returns how many working voters of a shard one leader could reach, itself
-// included, if the given node were stopped.
+// leftWithout returns the largest number of a shard's working voters that a leader could reach,
+// counting the leader itself, if the given node were stopped.
 func (s *Status) leftWithout(shard *ShardStatus, stopped record.NodeID) (most int) {
 	left := slices.DeleteFunc(s.working(shard), func(v record.NodeID) bool { return v == stopped })
 	for _, leader := range left {

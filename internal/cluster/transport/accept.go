@@ -129,8 +129,8 @@ func (p *Peers) serveConn(raw net.Conn) {
 }
 
 // bufferedSocket is the socket below an accepted TLS connection. TLS reads one record at a
-// time, so once the peer is identified, from is replaced by a buffered reader to save system
-// calls.
+// time, so once the peer is identified, the reader c.from is replaced by a buffered one to save
+// system calls.
 type bufferedSocket struct {
 	net.Conn
 	from io.Reader
@@ -254,7 +254,8 @@ func anyAnswers(conns []*inboundConn, timeout time.Duration) bool {
 	return false // all connections have ended
 }
 
-// answers pings over one connection; false means that the connection has ended.
+// answers sends a ping over one connection and waits for the reply. It returns false if the
+// connection has ended.
 func (v *inboundConn) answers(timeout time.Duration) bool {
 	if v.send(framePong, timeout) != nil {
 		return false

@@ -22,7 +22,7 @@ type contact struct {
 	refuses atomic.Bool
 }
 
-// changeContact applies change to a node's contact, and notifies the Worker if change returns
+// changeContact calls change() on a node's contact, and notifies the Worker if change() returns
 // true.
 func (p *Peers) changeContact(id record.NodeID, change func(*contact) bool) {
 	n := (*p.known.Load())[id]
@@ -74,7 +74,7 @@ func (p *Peers) Refuses(id record.NodeID) bool {
 	return n != nil && n.contact.refuses.Load()
 }
 
-// past records the Raft positions that another node has acknowledged to this process.
+// The type past records the Raft positions that another node has acknowledged to this process.
 type past struct {
 	replica.Promises
 	nonce uint64 // nonce of the node's last accepted process; guarded by Peers.mu

@@ -52,8 +52,8 @@ func (l *link) run(ctx context.Context) {
 	}
 }
 
-// wanted waits until there is a message to send. The work class always connects, because the
-// Worker sends only while a connection exists.
+// wanted waits until there is a message to send. For the traffic class "work" it returns at
+// once, because the Worker sends only while a connection exists.
 func (l *link) wanted(ctx context.Context) bool {
 	if l.queue.class == work {
 		return true
@@ -161,8 +161,8 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 				return err
 			}
 		case <-beat.C:
-			// Release the buffers only here, not whenever the queue is empty: a busy link would
-			// reallocate them for every entry.
+			// Release the buffers only at a heartbeat, not whenever the queue is empty: a busy
+			// link would reallocate them for every entry.
 			buffer = nil
 			conn.raw.dropBuffer()
 			if err := conn.send([]byte{frameBeat}); err != nil {
@@ -174,8 +174,8 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 	return context.Cause(ctx)
 }
 
-// errOverrun ends a work connection that has dropped a message: only a new connection
-// makes its users resend.
+// errOverrun closes a work connection that has dropped a message, because senders resend their
+// messages only after a new connection is reported.
 var errOverrun = errors.New("the send queue is full")
 
 // listen reads the peer's pings, and returns when the peer closes or falls silent.

@@ -30,8 +30,8 @@ type Host interface {
 // Worker receives the messages of other nodes' brokers. Its methods are called from any
 // goroutine, serially for each connection, and must not block for long.
 type Worker interface {
-	// Linked reports a new work connection to or from a node, or with session 0 that one
-	// of the two is down. Earlier messages may or may not have arrived.
+	// Linked reports a new work connection to or from a node. Session 0 means that the inbound
+	// or the outbound connection is down. Earlier messages may or may not have arrived.
 	Linked(node record.NodeID, session uint64)
 	// Received handles a message and takes ownership of body. session identifies the
 	// sender's connection; no message of an earlier session follows.
@@ -111,7 +111,7 @@ type Peers struct {
 	running     sync.WaitGroup
 
 	known atomic.Pointer[map[record.NodeID]*peer] // copy-on-write
-	mu    sync.Mutex                              // guards replacing known, and the fields below
+	mu    sync.Mutex                              // guards stores to p.known, and the fields below
 	// addresses includes nodes that were never dialled.
 	addresses    map[record.NodeID]string
 	incoming     map[record.NodeID]*remoteProcess
@@ -215,10 +215,10 @@ func (p *Peers) Send(to record.NodeID, m replica.Message) {
 	n.links[classOf(&m)].queue.add(uint32(m.Group), outgoing{m: m, size: m.Size() + overhead})
 }
 
-// Work queues a message for another node's broker. Messages of one stream arrive in
-// order; after a loss, no later one arrives on the same connection. It returns false,
-// without queueing, if that session has ended (for 0: if there is none) or the queue is
-// full. body is immutable from then on.
+// Work queues a message for another node's broker. Messages of one stream arrive in order;
+// after a loss, no later one arrives on the same connection. It returns false, without
+// queueing, if the given session has ended or the queue is full. Session 0 stands for the
+// current session, and fails if there is none. The caller must not change body afterwards.
 func (p *Peers) Work(to record.NodeID, session uint64, stream uint32, body []byte) bool {
 	n := (*p.known.Load())[to]
 	return n != nil && len(body) > 0 && n.contact.up.Load() && n.links[work].queue.addTo(session, stream, outgoing{body: body, size: len(body)})
@@ -286,7 +286,8 @@ func (p *Peers) dropped(l *link) {
 	}
 }
 
-// complain logs a warning about a peer, the same one at most once per complainEvery.
+// complain logs a warning about a peer. The same warning is logged at most once per
+// complainEvery.
 func (p *Peers) complain(what, key string, whom any, why error) {
 	text := fmt.Sprint(what, whom, why)
 	p.mu.Lock()
@@ -300,8 +301,8 @@ func (p *Peers) complain(what, key string, whom any, why error) {
 	p.o.Logger.Warn(what, key, whom, "reason", why)
 }
 
-// expect returns the check that the node which answers is the given member. The other side of a
-// split can have a node with the same id and another key.
+// expect returns a function that checks that the answering node is the given member. The other
+// side of a cluster split can have a node with the same id and another key.
 func (p *Peers) expect(id record.NodeID) func(subject) error {
 	return func(s subject) error {
 		if n := p.o.Members().Node(id); s.node != id || n != nil && !slices.Equal(n.Key, s.key) {
@@ -311,7 +312,8 @@ func (p *Peers) expect(id record.NodeID) func(subject) error {
 	}
 }
 
-// client returns the TLS configuration for dialling a node of this cluster that passes check.
+// client returns the TLS configuration for dialling a node of this cluster. The node's
+// certificate must also pass check().
 func (i *identity) client(check func(subject) error) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{protocolPeer}, Certificates: []tls.Certificate{i.shown},

@@ -141,7 +141,7 @@ func vote(term uint64) replica.Message {
 	return replica.Message{Group: 1, Raft: &raftpb.Message{Type: raftpb.MsgVote.Enum(), Term: new(term)}}
 }
 
-// until sends until a message arrives: the first ones may be lost.
+// until sends m repeatedly until a message arrives, because the first attempts may be lost.
 func (n *node) until(to *node, m replica.Message) heard {
 	for {
 		n.Send(to.id, m)

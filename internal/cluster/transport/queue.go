@@ -14,7 +14,7 @@ type queue struct {
 	wake  chan struct{} // a message was queued or dropped
 
 	mu       sync.Mutex
-	closed   bool   // messages are dropped until open
+	closed   bool   // messages are dropped until q.open is called
 	session  uint64 // of the current connection, 0 if none
 	streams  map[uint32]*stream
 	turns    []*stream // streams with messages to send
@@ -27,7 +27,8 @@ type queue struct {
 type stream struct {
 	id      uint32
 	waiting []outgoing
-	// sending is the rest of the first message once a part of it is sent.
+	// sending holds the unsent rest of the first message, once a part of that message has been
+	// sent.
 	sending [][]byte
 	left    int
 }
@@ -75,7 +76,8 @@ func (q *queue) add(id uint32, o outgoing) bool {
 	return true
 }
 
-// addTo is add for one session, or with 0 for the current one. It fails without a connection.
+// addTo is like q.add, but only for the given session; 0 stands for the current session. It
+// fails if there is no connection.
 func (q *queue) addTo(session uint64, id uint32, o outgoing) bool {
 	q.mu.Lock()
 	now := q.session
@@ -174,7 +176,7 @@ func (q *queue) open(session uint64) {
 	q.closed, q.session = false, session
 }
 
-// close drops the queued messages and accepts no more until open.
+// close drops the queued messages and accepts no more until q.open is called.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 type reader struct {
 	in      *bufio.Reader
 	partial map[uint32]partial // by stream
-	held    int                // bytes of memory in partial
+	held    int                // bytes of memory that incomplete messages hold
 }
 
 // partial holds the frames of an incomplete message. They are joined after the last frame, so

@@ -85,7 +85,7 @@ func (p *Peers) probeOutsider(address string) {
 	}
 	p.noteOutsider(Outsider{other.node, address})
 	if conn.ConnectionState().NegotiatedProtocol == protocolProbe && conn.SetDeadline(time.Now().Add(handshakeTime)) == nil {
-		_ = writeBlock(conn, []byte(self.Address)) // the next probe repeats it
+		_ = writeBlock(conn, []byte(self.Address)) // on failure, the next probe sends it again
 	}
 }
 
@@ -103,7 +103,7 @@ func (p *Peers) answerProbe(conn *tls.Conn) {
 // probe connects to an address, and fails unless a node with this cluster's identity answers.
 func (i *identity) probe(ctx context.Context, address string) (conn *gathered, other subject, err error) {
 	config := i.client(func(s subject) error { other = s; return nil })
-	config.NextProtos = append(config.NextProtos, protocolProbe) // older versions know only the first
+	config.NextProtos = append(config.NextProtos, protocolProbe) // older versions know only protocolPeer
 	conn, err = dialBriefly(ctx, address, config)
 	return conn, other, err
 }

@@ -19,10 +19,10 @@ var errStalled = errors.New("it was stalled, so its messages may be out of date"
 type stallGuard struct {
 	from  io.Reader
 	began time.Time
-	heard atomic.Int64 // the time from began to the latest read
+	heard atomic.Int64 // time of the latest read, relative to g.began
 }
 
-// quiet returns how long nothing has been read. Any goroutine may call it.
+// quiet returns the time since the latest read. Any goroutine may call it.
 func (g *stallGuard) quiet() time.Duration {
 	return time.Since(g.began) - time.Duration(g.heard.Load())
 }

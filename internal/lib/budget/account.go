@@ -2,7 +2,7 @@ package budget
 
 import "sync/atomic"
 
-// Account is what one client holds in one pool. It is safe for concurrent use.
+// Account tracks the memory that one client holds in one pool. It is safe for concurrent use.
 //
 // Invariant: pool.used = Σ pooled(account.held).
 type Account struct {
@@ -43,7 +43,7 @@ func (a *Account) Scarce() bool {
 // Closed reports whether the client was closed.
 func (a *Account) Closed() bool { return a.held.Load() < 0 }
 
-// try adds n bytes if the allowance or the pool has room for them and nobody waits.
+// try adds n bytes if they fit the allowance, or if the pool has room for them and no waiters.
 func (a *Account) try(n int64) bool {
 	for {
 		held := a.held.Load()

@@ -53,8 +53,9 @@ func (b *Budget) Limit() int64 { return b.requests.limit.Load() + b.answers.limi
 // sent.
 func (b *Budget) LargestAnswer() int64 { return max(overdrawFactor*b.Limit(), 3*minLimit) }
 
-// AnswersOverdrawn reports whether answers hold more memory than waiting for it would have given
-// them. Sources of answers that are accounted for only on arrival must then pause.
+// AnswersOverdrawn reports whether answers hold more memory than the pool would have granted
+// through Await. Callers that reserve memory for an answer only after it has arrived must then
+// stop requesting answers.
 func (b *Budget) AnswersOverdrawn() bool {
 	p := &b.answers
 	limit := p.limit.Load()
@@ -98,9 +99,10 @@ type Client struct {
 // clients would deadlock. Call it before the first reservation.
 func (c *Client) Nest() { c.nested = true }
 
-// Open returns a client, which the caller must close. name identifies it in the log.
-// Closing cancel, which may be nil, ends its waits. disconnect is called on a new goroutine
-// if the client stalls, and must make the caller drop the client's memory.
+// Open returns a client, which the caller must close. name identifies the client in the log.
+// Closing the channel cancel, which may be nil, ends the client's waits. The function
+// disconnect is called on a new goroutine if the client stalls, and must make the caller drop
+// the client's memory.
 func (b *Budget) Open(name string, cancel <-chan struct{}, disconnect func()) *Client {
 	c := &Client{name: name, cancel: cancel, disconnect: disconnect}
 	c.Requests.client, c.Requests.pool = c, &b.requests
@@ -108,8 +110,8 @@ func (b *Budget) Open(name string, cancel <-chan struct{}, disconnect func()) *C
 	return c
 }
 
-// Close releases all reservations of the client and ends its waits. Afterwards they cannot
-// grow, and releasing them has no effect. Any goroutine may call it, more than once.
+// Close releases all reservations of the client and ends its waits. Afterwards the reservations
+// cannot grow, and releasing them has no effect. Any goroutine may call Close, more than once.
 func (c *Client) Close() {
 	c.Requests.close()
 	c.Answers.close()

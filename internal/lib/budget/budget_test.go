@@ -44,7 +44,8 @@ func run(t *testing.T, test func(t *testing.T, b *Budget, open func() *client)) 
 	})
 }
 
-// await starts a wait, and returns once it has ended or blocks.
+// await calls r.Await on a new goroutine, and returns once that call has finished or is
+// blocked.
 func await(r *Reservation, size int) <-chan error {
 	result := make(chan error, 1)
 	go func() { result <- r.Await(size) }()

@@ -46,8 +46,8 @@ const (
 	leastProgress = 32 << 10
 	// fewClients is the number of competing clients above which contendedStallTime shrinks.
 	fewClients = 64
-	// stuckTime is how long an oversize holder that waits for the server excludes oversize
-	// reservations of the other pool.
+	// stuckTime is how long a client that holds more than a pool's limit, and is waiting for
+	// the server, may block oversize reservations in the other pool (see oversize.go).
 	stuckTime = 30 * time.Second
 	// progressDivisor defines progress: a client has made progress once it has transferred
 	// 1/progressDivisor of its reserved bytes.

@@ -40,8 +40,8 @@ func (p *pool) excluded(w *waiter, rival int64) bool {
 	return total > limit && total+rival > oversizeFactor*(limit+p.other.limit.Load())
 }
 
-// firstInQueueLocked returns the first waiter that is not excluded, counted from the end of the
-// queue whose turn it is. It returns nil if there is none.
+// firstInQueueLocked returns the first waiter that is not excluded, or nil. It searches from
+// the back of the queue if p.newestNext is set, and otherwise from the front.
 func (p *pool) firstInQueueLocked(rival int64) *waiter {
 	e, step := p.queue.Front(), (*list.Element).Next
 	if p.newestNext {
@@ -55,7 +55,8 @@ func (p *pool) firstInQueueLocked(rival int64) *waiter {
 	return nil
 }
 
-// admitOtherLocked admits the other pool's waiters that p may no longer exclude.
+// admitOtherLocked admits the other pool's oversize waiters if no oversize holder of p blocks
+// them any longer.
 func (p *pool) admitOtherLocked() {
 	if p.other.oversizeWaiters.Load() > 0 {
 		p.other.admitLocked(nil)

@@ -128,8 +128,8 @@ func (p *pool) wake(a *Account) {
 	}
 }
 
-// admitLocked admits the waiters that can proceed. Waiters of the changed account, which may be
-// nil, skip the queue if they now fit its allowance.
+// admitLocked admits the waiters that can proceed. The argument, which may be nil, is an
+// account whose size has changed: its waiters skip the queue if they now fit its allowance.
 func (p *pool) admitLocked(changed *Account) {
 	if changed != nil {
 		for _, w := range slices.Clone(changed.waiters) {
@@ -145,9 +145,9 @@ func (p *pool) admitLocked(changed *Account) {
 		}
 		used, limit := p.used.Load(), p.limit.Load()
 		fits := used+w.wants <= limit
-		large := used-w.pinned() <= limit/2 // a large waiter would otherwise need an empty pool, or never fit
+		large := used-w.pinned() <= limit/2 // admit a large waiter once the pool is half empty, or it might never fit
 		if !fits && !large {
-			if passed, largest := p.surveyLocked(); used-passed > pinned { // else all holders wait: a deadlock
+			if passed, largest := p.surveyLocked(); used-passed > pinned { // otherwise every holder is waiting, which is a deadlock
 				p.admitModestLocked(passed, largest)
 				return
 			}

@@ -7,9 +7,9 @@ import (
 )
 
 // Stalls are found by sampling. While any account holds pool memory, a sweep runs every
-// sweepInterval and counts the time against each holder whose client the server is waiting
-// for. Time spent on the server's own work never counts, and neither does time in which the
-// server was too busy to sweep.
+// sweepInterval. If the server is waiting for an account's client, the sweep adds the interval
+// to that account's stall time. Time spent on the server's own work is never added, and neither
+// is time in which the server was too busy to sweep.
 
 // stallState is the part of an account that detects stalls.
 type stallState struct {
@@ -114,7 +114,7 @@ func (p *pool) sweep() {
 	urgent := p.modestHeldUpLocked()
 	p.holders = slices.DeleteFunc(p.holders, func(a *Account) bool {
 		s := &a.stall
-		s.watched.Store(false) // before held is read, so that a concurrent watch is not lost
+		s.watched.Store(false) // clear it before reading a.held, so that a concurrent call of watch is not lost
 		held := a.held.Load()
 		if pooled(held) == 0 {
 			a.passed = false

@@ -19,7 +19,7 @@ type Clock interface {
 
 // Timer is a scheduled function call.
 type Timer interface {
-	// Stop keeps the function from running; false if it has started already.
+	// Stop cancels the call. It returns false if the function has already started.
 	Stop() bool
 	// Reset makes the function run d from now, whether or not it ran before.
 	Reset(d time.Duration) bool

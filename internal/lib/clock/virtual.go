@@ -37,8 +37,8 @@ func (v *Virtual) AfterFunc(d time.Duration, f func()) Timer {
 	return t
 }
 
-// Next returns how long it is until a function is due, 0 if one is overdue;
-// false if none waits.
+// Next returns the time until the next function is due, or 0 if one is overdue. It returns
+// false if no function is scheduled.
 func (v *Virtual) Next() (time.Duration, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -68,8 +68,8 @@ const (
 	// CompactIgnoresDirtyPoint compacts up to the log end, including open transactions and
 	// records that are not yet durable (store).
 	CompactIgnoresDirtyPoint
-	// SkipRevocation gives a member of a consumer group a partition that another one has
-	// not been asked to give up (state/group).
+	// SkipRevocation assigns a partition to a consumer group member without asking the current
+	// owner to revoke it (state/group).
 	SkipRevocation
 	// ForgetClaims converts a classic group without its members' assignments (state/group).
 	ForgetClaims
@@ -109,12 +109,13 @@ const (
 	KeepCancelled
 	// LoseAck confirms some share group acknowledgements without applying them (state/lease).
 	LoseAck
-	// ForeignAck takes acknowledgements of records that another member has acquired
-	// (state/lease).
+	// ForeignAck accepts a member's acknowledgements of records that another member has
+	// acquired (state/lease).
 	ForeignAck
 	// ShortLock ends the locks of share groups long before their time (state/lease).
 	ShortLock
-	// SettleAbandoned settles a record of every lock that ends unacknowledged (state/lease).
+	// SettleAbandoned settles one of the records of a share group lock whenever the lock ends
+	// without an acknowledgement (state/lease).
 	SettleAbandoned
 	// ForgetLast makes a node that becomes leader again omit to tell Raft about the last entry
 	// that it wrote bypassing Raft (replica).
@@ -134,7 +135,8 @@ const (
 	AcceptGap
 	// ForgetLeases makes a new leader ignore the leases that earlier leaders granted (broker).
 	ForgetLeases
-	// OldAttachment accepts messages that a leader sent before the node reattached (broker).
+	// OldAttachment makes a node accept messages that a leader sent before the node reattached
+	// to that leader (broker).
 	OldAttachment
 	// LateDelivery hands deliveries from strict queues to consumers however long ago the leader
 	// sent them (broker).
@@ -167,11 +169,14 @@ const (
 	// ForgetMessages leaves the messages of idempotent producers out of checkpoints
 	// (state/redisstream).
 	ForgetMessages
-	// TrimPending lets a trim of acknowledged entries remove pending ones (state/redisstream).
+	// TrimPending also removes pending entries in a trim that should remove only acknowledged
+	// entries (state/redisstream).
 	TrimPending
-	// SkipBarrier reads a node's own state without asking the majority (broker).
+	// SkipBarrier reads a node's local state without first confirming with a majority that the
+	// state is current (broker).
 	SkipBarrier
-	// ResendAbandoned forwards clients' commands after a network cut, however old they are (broker).
+	// ResendAbandoned forwards clients' commands after a network partition, however old the
+	// commands are (broker).
 	ResendAbandoned
 	// ForwardCommit forwards a transaction's offsets from a node that is not their coordinator (broker).
 	ForwardCommit

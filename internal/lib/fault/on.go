@@ -10,6 +10,6 @@ var planted Bug
 // On reports whether a bug is planted.
 func On(b Bug) bool { return planted == b }
 
-// Plant switches a bug on, and any other off; None switches all off. It must
-// not be called while anything of the product runs.
+// Plant switches one bug on and all others off; None switches all off. It must not be called
+// while any product code is running.
 func Plant(b Bug) { planted = b }

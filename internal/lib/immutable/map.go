@@ -22,7 +22,7 @@ type level[K comparable, V any] struct {
 	slots  []slot[K, V]
 }
 
-// slot is an entry, or the level below if sub is not nil.
+// slot is a key with its value or, if sub is not nil, a pointer to a child node.
 type slot[K comparable, V any] struct {
 	sub   *level[K, V]
 	hash  uint64
@@ -87,7 +87,8 @@ func (m Map[K, V]) Get(hash uint64, key K) (v V, ok bool) {
 	return v, false
 }
 
-// Find is Get in a map of strings by the bytes of a key. It allocates nothing.
+// Find is like Get for a map with string keys, but takes the key as bytes. It allocates
+// nothing.
 func Find[V any](m Map[string, V], hash uint64, key []byte) (v V, ok bool) {
 	entries := m.entries(hash)
 	for i := range entries {

@@ -76,8 +76,8 @@ type Table struct {
 	defs []Def // sorted by name
 }
 
-// NewTable returns the table for one kind of resource; of names that kind in errors. It keeps
-// defs.
+// NewTable returns the table for one kind of resource. The first argument names that kind in
+// error messages. The table retains defs.
 func NewTable(of string, defs []Def) *Table {
 	slices.SortFunc(defs, func(a, b Def) int { return strings.Compare(a.Name, b.Name) })
 	return &Table{of, defs}
@@ -287,7 +287,7 @@ func (t *Table) change(config, inherited []Pair, ch Change) ([]Pair, error) {
 	return slices.Insert(config, i, Pair{ch.Name, v}), nil
 }
 
-// changeList adds the elements of delta to the list present, or removes them from it.
+// changeList adds the elements of delta to a comma-separated list, or removes them from it.
 func changeList(present, delta string, add bool) string {
 	list := SplitList(present)
 	for _, e := range SplitList(delta) {
@@ -309,8 +309,8 @@ func Get(config []Pair, name string) (value string, ok bool) {
 	return "", false
 }
 
-// Overlay merges two canonical lists. If both have a setting, the value in own is used. The
-// result may alias own.
+// Overlay merges two canonical lists. If both have a setting, the value in the first list is
+// used. The result may alias the first list.
 func Overlay(own, inherited []Pair) []Pair {
 	for _, p := range inherited {
 		if i, ok := find(own, p.Name); !ok {

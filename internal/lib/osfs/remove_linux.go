@@ -32,7 +32,8 @@ const (
 	freedPause = time.Millisecond
 	// maxQueuedFiles is the most files that may wait to be freed.
 	maxQueuedFiles = 64
-	// With less than 1/scarce of the disk free, files are freed at once.
+	// scarce sets the threshold for a nearly full disk: if less than the fraction 1/scarce is
+	// free, files are freed at once.
 	scarce = 16
 )
 

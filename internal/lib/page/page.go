@@ -1,10 +1,10 @@
-// Package page tracks which bounded pieces ("pages") of a state machine changed
-// since its last checkpoint, so that a checkpoint costs what changed and not
-// what exists (ARCHITECTURE.md, "Checkpoints and recovery").
+// Package page tracks which bounded pieces ("pages") of a state machine changed since its last
+// checkpoint, so that the cost of a checkpoint depends on the changes and not on the size of
+// the state (ARCHITECTURE.md, "Checkpoints and recovery").
 //
-// A cut freezes the pages that are dirty at one instant. Writing them out may
-// then take its time: the first later change to a frozen page encodes it
-// first, so what is written is exactly the state at the cut.
+// A checkpoint starts by freezing the pages that are dirty at that instant. They can then be
+// written gradually: a frozen page is encoded before its next change, so the checkpoint holds
+// exactly the state at the instant of the freeze.
 package page
 
 // Set tracks the pages of one kind, named by K. It is not safe for concurrent
@@ -12,9 +12,9 @@ package page
 type Set[K comparable] struct {
 	encode  func(dst []byte, k K) ([]byte, bool)
 	dirty   map[K]struct{}
-	touched []K // the keys of dirty in the order of their first change
+	touched []K // the keys of s.dirty, in the order of their first change
 	frozen  map[K]struct{}
-	order   []K // the keys of frozen, those already written included
+	order   []K // the keys of s.frozen, including pages already written
 	done    []encoded[K]
 }
 

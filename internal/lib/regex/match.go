@@ -17,9 +17,9 @@ const anywhere = -1
 // state is an instruction that is to be tried at a position of the text.
 type state struct{ at, pos int }
 
-// reaches reports whether the program matches text that starts between first and last and ends
-// at end. It tries each instruction at each position at most once. The result is valid only if
-// m.steps has not run out.
+// reaches reports whether the program matches a substring that starts at a position in [first,
+// last] and stops at the position end. It tries each instruction at each position at most once.
+// The result is valid only if m.steps has not run out.
 func (m *matcher) reaches(p *program, first, last, end int) bool {
 	width := len(m.text) + 1
 	seen := make([]uint64, (len(p.code)*width+63)/64)

@@ -62,8 +62,8 @@ type program struct {
 	looks []look
 }
 
-// look is a look-around assertion. Its expression must match (or must not, if not is set) right
-// after a position, or right before it if behind is set.
+// look is a look-around assertion. Its expression must match right after a position or, if
+// l.behind is set, right before it. l.not negates the assertion.
 type look struct {
 	behind, not bool
 	program     *program

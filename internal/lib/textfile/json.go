@@ -38,7 +38,7 @@ func UnmarshalJSON(text []byte, into any) error {
 	return &JSONError{1 + bytes.Count(text[:min(max(place, 0), len(text))], []byte("\n")), reason, err}
 }
 
-// JSONStream decodes JSON values that follow each other, as a rule one a line.
+// JSONStream decodes consecutive JSON values, usually one per line.
 type JSONStream struct {
 	text *strictReader
 	dec  *json.Decoder
@@ -52,8 +52,9 @@ func NewJSONStream(r io.Reader) *JSONStream {
 	return &JSONStream{text, dec}
 }
 
-// Next decodes the next value into the pointer into; unknown fields are an error. It returns
-// io.EOF after the last value. After a JSONError or an EncodingError the stream is unusable.
+// Next decodes the next value into its argument, a pointer; unknown fields are an error. It
+// returns io.EOF after the last value. After a JSONError or an EncodingError the stream is
+// unusable.
 func (s *JSONStream) Next(into any) error {
 	begin := s.dec.InputOffset()
 	s.text.line(begin)
@@ -77,7 +78,8 @@ func (s *JSONStream) Next(into any) error {
 	return &JSONError{s.text.line(begin + int64(place)), reason, err}
 }
 
-// shifted returns a copy of the syntax error with its offset relative to begin.
+// shifted returns a copy of the syntax error whose offset is relative to the given start
+// offset.
 func shifted(e *json.SyntaxError, begin int64) *json.SyntaxError {
 	moved := *e
 	moved.Offset -= begin

@@ -12,7 +12,7 @@ func NewLineReader(r io.Reader) io.Reader {
 
 type lineReader struct {
 	text   io.Reader
-	err    error  // from text; returned after the data that preceded it
+	err    error  // from l.text; returned after the data that preceded it
 	buffer []byte // input, after one byte reserved for a held-back "\r"
 	held   int    // 1 if a trailing "\r" was held back
 	rest   []byte // the part of buffer not yet returned

@@ -16,8 +16,8 @@ type strictReader struct {
 
 	part  []byte  // the first bytes of an incomplete character
 	read  int64   // bytes returned so far
-	ends  []int64 // offsets after each newline since the last call of line
-	above int     // number of earlier newlines
+	ends  []int64 // the offset after each newline that s.line has not yet passed
+	above int     // the number of newlines before those in s.ends
 }
 
 func newStrictReader(r io.Reader) *strictReader { return &strictReader{text: NewReader(r)} }

@@ -120,8 +120,8 @@ type Setting struct {
 type ChangedSetting struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
-	// Stored is "broker setting" or "cluster default" for one of Kafka's dynamic settings,
-	// which survive a restart. Doc describes such a setting.
+	// Stored is set for one of Kafka's dynamic settings, which survive a restart: it is "broker
+	// setting" or "cluster default". Doc describes such a setting.
 	Stored string `json:"stored,omitempty"`
 	Doc    string `json:"doc,omitempty"`
 }

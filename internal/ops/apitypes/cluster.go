@@ -27,8 +27,8 @@ type Cluster struct {
 	// Health is "alone", "copying", "ok", "degraded" or ClusterStarting; Why explains it.
 	Health string `json:"health" yaml:"health"`
 	Why    string `json:"why,omitempty" yaml:"why,omitempty"`
-	// Unavailable is set, in addition to the Health "degraded", if the answering node cannot
-	// reach the leader of any shard.
+	// Unavailable is set if the answering node can reach no shard's leader. Health is then
+	// "degraded".
 	Unavailable bool `json:"unavailable,omitempty" yaml:"unavailable,omitempty"`
 	// Warning describes a mistake in the nodes' settings.
 	Warning string         `json:"warning,omitempty" yaml:"warning,omitempty"`

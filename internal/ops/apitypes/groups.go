@@ -50,8 +50,8 @@ type GroupPartition struct {
 type Position struct {
 	// To is start, end, offset, time, id, or "" for the group's current offset.
 	To string `json:"to"`
-	// Offset, Time and ID go with the value of To that has their name. ID is a Redis entry id,
-	// and means the first entry with at least that id.
+	// Offset is used if To is "offset", Time if To is "time", and ID if To is "id". ID is a
+	// Redis entry id, and selects the first entry with at least that id.
 	Offset int64     `json:"offset"`
 	Time   time.Time `json:"time,omitzero"`
 	ID     string    `json:"id"`

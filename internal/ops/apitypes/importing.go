@@ -3,8 +3,8 @@ package apitypes
 // ImportLine is one line of the response to POST /api/definitions?report=true: the import's
 // progress or, in the last line, the report.
 type ImportLine struct {
-	// Kind is the kind of object being imported, in the plural. Done of Total such definitions
-	// have been processed.
+	// Kind is the kind of object being imported, in the plural. Total is the number of
+	// definitions of that kind, and Done is how many have been processed.
 	Kind  string `json:"kind,omitempty"`
 	Done  int64  `json:"done,omitempty"`
 	Total int64  `json:"total,omitempty"`

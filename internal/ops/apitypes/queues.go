@@ -33,7 +33,7 @@ type Queue struct {
 	Arguments  Arguments `json:"arguments,omitempty" yaml:"arguments,omitempty"`
 	// Topic is set for a topic that was not declared as a queue but can be used as one.
 	Topic bool `json:"topic,omitempty" yaml:"topic,omitempty"`
-	// Type is one of the constants TypeQueue to TypeTopic.
+	// Type is TypeQueue, TypeStream, TypeSQS, TypeFIFO or TypeTopic.
 	Type string `json:"type" yaml:"type"`
 	// Settings are the effective settings that can be changed, and Policies the names of the
 	// policies that apply. Lists of queues omit both.
@@ -139,8 +139,8 @@ type Job struct {
 	// State is one of the constants JobRunning to JobFailed. Error explains JobFailed.
 	State string `json:"state" yaml:"state"`
 	Error string `json:"error,omitempty" yaml:"error,omitempty"`
-	// Done of an estimated Total messages have been processed. Again counts those that the
-	// destination has dead-lettered again.
+	// Done is the number of messages processed, and Total the estimated number to process.
+	// Again counts the messages that the destination has dead-lettered again.
 	Done  int64 `json:"done" yaml:"done"`
 	Total int64 `json:"total" yaml:"total"`
 	Again int64 `json:"again" yaml:"again"`

@@ -24,7 +24,8 @@ const (
 // end the scan. The record's bytes are valid only during the call.
 type Visitor func(rec *record.Record, appended int64) bool
 
-// Forward is Waiting for a queue. For a stream or a topic it visits all records in [from, to).
+// Forward visits the records in [from, to) in log order. For a stream or a topic it visits all
+// of them; for a queue it visits the same records as the function Waiting.
 func Forward(ctx context.Context, q *queues.Queue, from, to record.Offset, fn Visitor) error {
 	if !q.IsStream() && q.Definition() != nil {
 		return Waiting(ctx, q, from, to, fn)
@@ -36,7 +37,8 @@ func Forward(ctx context.Context, q *queues.Queue, from, to record.Offset, fn Vi
 	return err
 }
 
-// Waiting visits, in log order, the records in [from, to) that a queue's consumers hold or can get.
+// Waiting visits, in log order, a queue's records in [from, to) that are in flight or can still
+// be delivered.
 func Waiting(ctx context.Context, q *queues.Queue, from, to record.Offset, fn Visitor) error {
 	for from = max(from, q.Partition().LogStartOffset()); from < to; {
 		end := min(to, from+waitingStep)
@@ -52,8 +54,8 @@ func Waiting(ctx context.Context, q *queues.Queue, from, to record.Offset, fn Vi
 	return nil
 }
 
-// among is like Forward for the records in the given spans. It also reads the gaps between
-// them, and reports whether fn wants more.
+// among calls fn for the records in the given spans, and reports whether fn wants more. The
+// records between the spans are read but skipped.
 func among(ctx context.Context, q *queues.Queue, spans []queues.Span, fn Visitor) (on bool, err error) {
 	if len(spans) == 0 {
 		return true, nil

@@ -35,7 +35,8 @@ type event struct {
 	partition   *shard.Partition
 	start, end  time.Time
 	redelivered bool
-	// Either message or batch is set. Only the batch's records at offsets >= from are traced.
+	// Either e.message or e.batch is set. In a batch, only the records at offsets >= e.from are
+	// traced.
 	message    message
 	batch      []byte
 	base, from record.Offset

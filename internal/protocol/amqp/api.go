@@ -97,8 +97,8 @@ var methods = []methodRow{
 	{id: wire.IDTxRollback, channel: on(txRollback)},
 }
 
-// on adapts fn, which takes a decoded method, to a channel handler. The method's byte slices
-// alias the frame.
+// The function on adapts fn, which takes a decoded method, to a channel handler. The method's
+// byte slices alias the frame.
 func on[T any, M interface {
 	*T
 	wire.Method

@@ -15,7 +15,8 @@ import (
 // argument is a row of the table of arguments of queue.declare.
 type argument struct {
 	name string
-	// values and means are the columns of the generated documentation.
+	// The fields values and means hold the allowed values and the meaning, for the generated
+	// documentation.
 	values, means string
 	// apply validates the value and stores it in the settings.
 	apply func(d *declaration, v wire.Value) error
@@ -171,8 +172,8 @@ var invalidArguments = map[string][]string{
 	},
 }
 
-// settingsOf converts a queue's arguments to settings. where names the queue in errors,
-// which use RabbitMQ's wording.
+// settingsOf converts a queue's arguments to settings. The last parameter names the queue in
+// errors, which use RabbitMQ's wording.
 func settingsOf(args wire.Table, where string) (*queues.QueueSettings, error) {
 	d := declaration{QueueSettings: queues.DefaultQueueSettings()}
 	kind := queueType(args)
@@ -259,8 +260,8 @@ func text(set func(*declaration, string)) func(*declaration, wire.Value) error {
 	}
 }
 
-// oneOf returns an apply function for an enumerated string. what names it in errors; ""
-// selects RabbitMQ's special message for x-overflow.
+// oneOf returns an apply function for an enumerated string. The first parameter names the
+// argument in errors; "" selects RabbitMQ's special message for x-overflow.
 func oneOf(what string, values map[string]func(*declaration)) func(*declaration, wire.Value) error {
 	return func(d *declaration, v wire.Value) error {
 		s, ok := v.Str()
@@ -332,8 +333,8 @@ func typeName(tag byte) string {
 	return "void"
 }
 
-// CompleteQueue fills in the vhost's default queue type and the settings derived from
-// the arguments, for a queue declared outside AMQP. where names the queue in errors
+// CompleteQueue fills in the vhost's default queue type and the settings derived from the
+// arguments, for a queue declared outside AMQP. The last parameter names the queue in errors
 // about invalid arguments.
 func CompleteQueue(b *broker.Broker, q *broker.QueueSpec, where string) error {
 	q.Arguments = b.Metadata.QueueArguments(q.Tenant, &queues.QueueDefinition{Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: q.Arguments})

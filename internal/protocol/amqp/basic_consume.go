@@ -110,8 +110,8 @@ func (c *consumer) setOptions(m *wire.BasicConsume) {
 	}
 }
 
-// attachConsumer registers a consumer at the broker, with its current credit. joined, if
-// not nil, is called before the first delivery.
+// attachConsumer registers a consumer at the broker, with its current credit. The callback, if
+// not nil, runs before the first delivery.
 func (ch *channel) attachConsumer(c *consumer, exclusive bool, priority int32, joined func()) error {
 	spec := &queues.ConsumerSpec{
 		Session: ch.leaseSession(), Exclusive: exclusive, NoAck: c.noAck, Priority: priority, Credit: int32(c.credit),

@@ -47,9 +47,9 @@ func basicGet(ch *channel, m *wire.BasicGet) error {
 	return err
 }
 
-// catchUp waits until other connections' pending publishes to the queues are committed.
-// A publisher may have told this client about a message, which it then expects to find,
-// as in RabbitMQ.
+// catchUp waits until other connections' pending publishes to the queues are committed. A
+// publisher may have told this client about a message by other means, and the client then
+// expects to find the message, as it would in RabbitMQ.
 func (ch *channel) catchUp(queues []*queues.Queue) {
 	for _, q := range queues {
 		ch.await(q.CatchUp)

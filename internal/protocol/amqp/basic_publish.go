@@ -188,7 +188,8 @@ func (ch *channel) checkProperties(p *wire.Properties, body []byte) (queues.Batc
 	return f, nil
 }
 
-// parseExpiration parses a TTL in ms. If it is invalid, why is RabbitMQ's error text.
+// parseExpiration parses a TTL in ms. If the TTL is invalid, the second result is RabbitMQ's
+// error text.
 func parseExpiration(s []byte) (ttl int64, why string) {
 	digits := 0
 	for digits < len(s) && (s[digits] >= '0' && s[digits] <= '9' || digits == 0 && len(s) > 1 && (s[0] == '-' || s[0] == '+')) {
@@ -221,7 +222,8 @@ func checkCopies(name string, v wire.Value) error {
 	return nil
 }
 
-// rewrite re-encodes the properties without the BCC header. p keeps it for routing.
+// rewrite re-encodes the properties without the BCC header. The parsed properties p keep the
+// header, for routing.
 func (ch *channel) rewrite(p *wire.Properties) {
 	c := &ch.content
 	kept := *p

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// batch holds a channel's messages for the same queues.
+// batch holds messages of one channel that are all routed to the same queues.
 type batch struct {
 	queues.Publish
 
@@ -78,12 +78,12 @@ func (b *batch) accepts(queues []*queues.Queue, f queues.BatchInfo) bool {
 		len(queues) == len(b.Targets) && (&queues[0] == &b.Targets[0] || slices.Equal(queues, b.Targets))
 }
 
-// openBatches holds a channel's open batches, so that publishes that alternate between
-// queues are still batched. The reader owns it.
+// openBatches holds a channel's open batches, so that publishes that alternate between queues
+// are still batched. Only the connection's reader uses it.
 type openBatches struct {
-	// open lists the batches in creation order, which is also the order of submission. latest
-	// is the batch that received the last message, and run is the number of consecutive
-	// messages just added to it.
+	// The field open lists the batches in creation order, which is also the order of
+	// submission. The field latest is the batch that received the last message, and the field
+	// run counts the consecutive messages just added to that batch.
 	open   []*batch
 	latest *batch
 	run    int
@@ -169,7 +169,7 @@ func (ch *channel) flushBatches() bool {
 	p := &ch.batches
 	ch.endRun()
 	open := p.open
-	p.open, p.latest = nil, nil // send may re-enter this function
+	p.open, p.latest = nil, nil // ch.send may re-enter this function
 	clear(p.last)
 	for i, b := range open {
 		if !ch.send(b) {
@@ -236,10 +236,10 @@ func (ch *channel) send(b *batch) bool {
 
 // The stages of a submitted batch, which determine its owner.
 const (
-	stageSubmitting int32 = iota // send has not returned
-	stageInFlight                // in flight; done recycles it
-	stageBusy                    // back-pressure: send retries
-	stageDone                    // completed before send returned; send recycles it
+	stageSubmitting int32 = iota // channel.send has not returned
+	stageInFlight                // batch.done recycles the batch
+	stageBusy                    // back-pressure: channel.send retries
+	stageDone                    // completed before channel.send returned; channel.send recycles the batch
 )
 
 // done receives the broker's result.

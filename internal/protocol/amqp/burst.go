@@ -17,7 +17,7 @@ type burst struct {
 	time  int64      // when it began, in ms since the Unix epoch
 	dirty []*channel // channels with work for endBurst
 	quiet bool       // the reader runs the broker's loop itself (shouldHelp), so publishes wake no other goroutine
-	// behind is a queue that the burst published to and whose consumers lag.
+	// behind is a queue with lagging consumers to which the burst has published.
 	behind *queues.Queue
 	// deadLettering lists the queues in which this connection may have caused dead letters
 	// since the last call of awaitPending.

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// channel is one channel of a connection. The reader owns it, except for confirms,
-// which has its own lock, and the fields guarded by mu.
+// channel is one channel of a connection. Only the connection's reader uses it, except for
+// ch.confirms, which has its own lock, and the fields guarded by ch.mu.
 type channel struct {
 	*session
 	number  uint16
@@ -39,17 +39,17 @@ type channel struct {
 	closed    bool // nothing is delivered any more
 	unacked   unacked
 	consumers map[string]*consumer
-	// limit is the channel-wide prefetch count, 0 for unlimited; counted is the number
-	// of deliveries that count against it.
+	// ch.limit is the channel-wide prefetch count, 0 for unlimited; ch.counted is the number of
+	// deliveries that count against that limit.
 	limit, counted int
-	// held lists, in order, the deliveries that the channel-wide prefetch count holds back.
-	// parked lists the consumers that got no credit because of that limit.
+	// ch.held lists, in order, the deliveries that the channel-wide prefetch count holds back.
+	// ch.parked lists the consumers that got no credit because of that limit.
 	held    []heldDelivery
 	parked  []*consumer
 	deliver wire.BasicDeliver
-	// deleting is set during queue.delete. Cancel notifications for the channel's own
-	// consumers wait in deferredCancels until after the reply, as in RabbitMQ: clients like
-	// py-amqp treat an earlier one as an error.
+	// deleting is set during queue.delete. Cancel notifications for the channel's own consumers
+	// wait in deferredCancels until after the reply, as in RabbitMQ: clients like py-amqp treat
+	// a notification before the reply as an error.
 	deleting        bool
 	deferredCancels []*consumer
 }
@@ -115,8 +115,8 @@ func (ch *channel) flush() bool {
 	return true
 }
 
-// release submits pending publishes, cancels consumers and requeues unacknowledged
-// deliveries. It returns once other consumers can receive them.
+// release submits pending publishes, cancels consumers and requeues unacknowledged deliveries.
+// It returns once other consumers can receive the requeued messages.
 func (ch *channel) release() {
 	if ch.closing {
 		return
@@ -163,7 +163,8 @@ func (ch *channel) leaseSession() *queues.Session {
 	return ch.leases
 }
 
-// timedOut closes the channel after a delivery was unacknowledged for timeout ms.
+// timedOut closes the channel because a delivery has stayed unacknowledged for the consumer
+// timeout, which is given in ms.
 func (ch *channel) timedOut(timeout int64) {
 	if ch.closing || ch.phase != running {
 		return

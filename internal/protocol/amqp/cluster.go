@@ -80,8 +80,8 @@ func (s *Server) ClusterConnections(ctx context.Context) []ConnectionInfo {
 	return sorted(all)
 }
 
-// CloseConnection closes the connection of this name, at any node, with
-// CONNECTION_FORCED. It reports whether there is one.
+// CloseConnection closes the connection of this name, at any node, with CONNECTION_FORCED. It
+// reports whether the connection existed.
 func (s *Server) CloseConnection(name, reason string) bool {
 	return s.closeConnection(name, reason) || len(s.opts.Cluster.AskAll(context.Background(), serviceClose, []byte(name+"\x00"+reason))) > 0
 }

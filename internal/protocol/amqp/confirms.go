@@ -125,8 +125,8 @@ func (c *confirms) appendTo(b []byte, channel uint16) []byte {
 	return b
 }
 
-// end appends the last confirms. None may follow the channel's close, when its number
-// may be reused.
+// end appends the channel's last confirms. No confirm may be sent after the channel has closed,
+// because the client may reuse the channel number.
 func (c *confirms) end(b []byte, channel uint16) []byte {
 	b = c.appendTo(b, channel)
 	c.mu.Lock()

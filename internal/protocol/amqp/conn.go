@@ -69,8 +69,8 @@ type conn struct {
 	// Traffic counters of the reader and the writer.
 	received, reads int64
 	sent, writes    atomic.Int64
-	armed           time.Time // the read deadline that is set, if hasArmed
-	armedAt         int64     // value of reads when it was set
+	armed           time.Time // the deadline last set on the socket; valid if c.hasArmed
+	armedAt         int64     // value of c.reads when c.armed was set
 	hasArmed        bool
 
 	// Writer state.
@@ -109,9 +109,9 @@ func (c *conn) Serve() {
 	c.Abort()
 }
 
-// linger lets the client read the final output, which closing a socket with unread
-// input could discard. If the client closed the AMQP connection, it gets to close the
-// socket first: some clients treat the reverse as a failure.
+// linger lets the client read the final output, which closing a socket with unread input could
+// discard. If the client closed the AMQP connection, the server waits for the client to close
+// the socket: some clients report a failure if the server closes it first.
 func (c *conn) linger(closed bool) {
 	t, ok := c.nc.(interface{ CloseWrite() error }) // TCP, or TLS over it
 	if !ok || !closed && t.CloseWrite() != nil || c.nc.SetReadDeadline(time.Now().Add(c.server.times.linger)) != nil {
@@ -279,9 +279,9 @@ func (c *conn) lend() error {
 		c.writing.Unlock()
 	}
 	c.silent, c.session.deferred = true, false
-	// c.wakeReader signals that functions were posted to the reader. When the timer late fires,
-	// the connection has timed out only if handlePolled has not extended the deadline in the
-	// meantime.
+	// c.wakeReader signals that functions were posted to the reader. When the read deadline's
+	// timer fires, the connection has timed out only if handlePolled has not extended the
+	// deadline since the timer was set.
 	if left := c.session.run.Lend(c.aborted, c.wakeReader, late); len(left) > 0 {
 		c.buf = make([]byte, max(minReadBuffer, len(left)))
 		c.end = copy(c.buf, left)
@@ -463,8 +463,8 @@ func (c *conn) runWriter() {
 	close(c.finished)
 }
 
-// writeLoop writes the outbox until the reader has ended and it is empty. It returns
-// early, with idle set, after an idle period.
+// writeLoop writes the outbox until the reader has ended and the outbox is empty. After an idle
+// period it returns early, with true as its first result.
 func (c *conn) writeLoop() (idle bool, err error) {
 	tick := time.NewTicker(c.server.times.idle)
 	defer tick.Stop()

@@ -36,7 +36,7 @@ type consumer struct {
 	prefetch int // 0: unlimited
 	broker   *queues.Consumer
 	topic    *topicConsumer // shared state, if it consumes a topic's partition
-	stream   *stream        // set instead of broker, if it reads a log
+	stream   *stream        // set instead of c.broker if the consumer reads a log
 
 	unacked   int // delivered, or held, and not acknowledged
 	credit    int // deliveries that the broker may still send
@@ -55,7 +55,8 @@ type consumer struct {
 	arguments wire.Table
 }
 
-// window is how many deliveries may be on their way to the outbox.
+// window returns the maximum number of deliveries that may be in transit from the broker to the
+// outbox.
 func (c *consumer) window() int {
 	if c.average == 0 {
 		return minWindow
@@ -94,7 +95,7 @@ func (c *consumer) requestCreditLocked() {
 // grantCredit grants credit to the queued consumers, unless the outbox is congested.
 func (s *session) grantCredit() {
 	if s.out.congested() {
-		return // the writer will call again
+		return // the writer calls grantCredit again later
 	}
 	s.streamer.resume()
 	for _, c := range s.creditRequests.take() {

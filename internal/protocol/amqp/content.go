@@ -14,9 +14,9 @@ type content struct {
 	// allowedBy is the access snapshot that allowed publishing to that exchange with any
 	// routing key, or nil.
 	allowedBy *access.Snapshot
-	// in and out count messages that have not yet been added to the exchange's counters
-	// (exchange_counts.go). count points to those counters, and is nil until they are looked
-	// up.
+	// The fields in and out count messages that have not yet been added to the exchange's
+	// counters (exchange_counts.go). The field count points to those counters, and is nil until
+	// they are looked up.
 	in, out              int64
 	count                *exchangeCount
 	mandatory, immediate bool

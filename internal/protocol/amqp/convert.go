@@ -76,8 +76,8 @@ func textProperties(p *wire.Properties) [8]textProperty {
 	}
 }
 
-// toRecord returns the record of a message. It aliases the converter and what it
-// was given, and is valid until the next call.
+// toRecord converts a message to a record. The record aliases the converter's buffers and the
+// arguments, and is valid until the next call.
 func (c *converter) toRecord(exchange, key, encoded []byte, p *wire.Properties, body []byte, now int64) record.Record {
 	c.setHeaders(exchange, key, encoded, p)
 	return record.Record{Timestamp: now, Value: notNil(body), Headers: c.headers}

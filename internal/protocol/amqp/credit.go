@@ -22,7 +22,7 @@ type creditMemory struct {
 	reserved budget.Reservation
 	promised int  // the part of the reservation, in bytes, that backs granted credit
 	waiting  bool // a goroutine waits for the budget
-	admitted bool // the wait succeeded: the next consumer gets credit
+	admitted bool // the wait for the budget succeeded: the next consumer gets credit
 }
 
 // take reserves memory for up to n messages of size bytes each, and returns the number of
@@ -91,13 +91,13 @@ func (c *consumer) affordableLocked(n int) (affordable, size int) {
 		return n, size
 	}
 	if n = s.creditMemory.take(n, size); n > 0 {
-		s.out.startWriter() // it releases the reservation if no delivery comes
+		s.out.startWriter() // the writer releases the reservation if no delivery comes
 	}
 	return n, size
 }
 
-// grantLocked adjusts the consumer's credit towards its target. It returns false if the
-// consumer has none for lack of memory, and must ask again.
+// grantLocked adjusts the consumer's credit towards its target. It returns false if a lack of
+// memory leaves the consumer without credit; the consumer must then request credit again.
 func (c *consumer) grantLocked() bool {
 	want := c.creditDeltaLocked()
 	n, size := c.affordableLocked(want)
@@ -124,7 +124,7 @@ func (c *consumer) deliveredLocked() {
 }
 
 // awaitOutput waits until there is memory for n more bytes of output that the client has asked
-// for. The caller releases the result once the outbox holds them.
+// for. The caller releases the reservation once the bytes are in the outbox.
 func (s *session) awaitOutput(n int) (r budget.Reservation, err error) {
 	r = s.memory.Answers.NewReservation()
 	if s.run.Polled || r.Try(n) {

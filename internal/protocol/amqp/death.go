@@ -52,9 +52,9 @@ func (c *converter) annotate(m *message, history []deadletter.Death, returned in
 	m.properties = c.encoded
 }
 
-// appendDeaths appends the history to t, which the caller owns. The CC keys are listed among
-// the routing keys of the first x-death entry, and the CC header is removed if dead-lettering
-// replaced the routing key.
+// appendDeaths appends the dead-letter history to the table t, which the caller must own. The
+// CC keys are listed among the routing keys of the first x-death entry, and the CC header is
+// removed if dead-lettering replaced the routing key.
 func appendDeaths(t wire.Table, p *wire.Properties, history []deadletter.Death) wire.Table {
 	first, rekeyed := len(history)-1, false
 	for i := range history {
@@ -140,8 +140,8 @@ func deathKey(entry wire.Table) (key [2]string) {
 	return key
 }
 
-// takeDeath removes and returns the client's entry for d's queue and reason, with d's count
-// added, or nil.
+// takeDeath removes the client-supplied x-death entry that has d's queue and reason, and
+// returns it with d.Count added to its count. It returns nil if there is no such entry.
 func takeDeath(earlier *[]wire.Table, d *deadletter.Death) wire.Table {
 	for i, old := range *earlier {
 		if deathKey(old) != [2]string{d.Queue, d.Reason} {

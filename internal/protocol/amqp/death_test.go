@@ -71,7 +71,8 @@ func TestDeathsToldTwice(t *testing.T) {
 	}
 }
 
-// The x-death entries of a dead letter that a client republishes keep counting.
+// When a client republishes a dead letter, the counts in its x-death entries continue from
+// their earlier values.
 func TestDeathsThatAClientTellsOf(t *testing.T) {
 	entry := func(queue, reason string, count int64) wire.Value {
 		return wire.Value{Tag: wire.TagTable, Raw: wire.Table(nil).AppendInt("count", count).AppendString("queue", queue).AppendString("reason", reason)}

@@ -11,7 +11,8 @@ import (
 // This file keeps a cluster node from answering with stale definitions, and from executing
 // methods that clients abandoned while the node was frozen or partitioned.
 
-// admit is Broker.AdmitRequest for this connection. It returns errClosed if the client has gone.
+// admit calls Broker.AdmitRequest, which holds a request back while the node is out of contact
+// with its cluster. It returns errClosed if the client has disconnected.
 func (s *session) admit() error {
 	b := s.server.opts.Broker
 	if !b.Metadata.Interrupted() {
@@ -25,7 +26,8 @@ func (s *session) admit() error {
 	return err
 }
 
-// admitChange is Broker.AdmitChange for this connection. It returns errClosed if the client has gone.
+// admitChange calls Broker.AdmitChange, which waits until the shard's leader responds. It
+// returns errClosed if the client has disconnected.
 func (s *session) admitChange(id record.ShardID) error {
 	b := s.server.opts.Broker
 	if !b.Replicated(id) {
@@ -57,8 +59,9 @@ func (s *session) admitMethod(id wire.ID) error {
 	}
 }
 
-// admitPublish is admit for a publisher, which is blocked rather than refused while there is
-// no majority. The channel may be closed when it returns.
+// admitPublish is like session.admit, but while the cluster has no majority it blocks the
+// publisher instead of refusing the message. The channel may have been closed by the time
+// admitPublish returns.
 func (ch *channel) admitPublish() error {
 	if ch.run.Polled { // the poller has already checked, in session.unblocked
 		return nil
@@ -73,8 +76,9 @@ func (ch *channel) admitPublish() error {
 }
 
 // confirmed runs the handler of a method that names a queue, exchange or vhost. If the handler
-// fails with not found or access refused, which changes nothing, it is retried after the
-// metadata barrier. The poller cannot wait for the barrier, and gets the first result.
+// fails with NOT_FOUND or ACCESS_REFUSED, it has changed nothing, and is run again after the
+// node has caught up with the cluster's metadata. The poller cannot wait for that, so on the
+// poller the first result is final.
 func (s *session) confirmed(handle func() error) (err error) {
 	if s.run.Polled {
 		return handle()

@@ -14,7 +14,7 @@ type ExchangeCounts struct{ In, Out int64 }
 type exchangeCounters struct {
 	mu     sync.Mutex
 	counts map[exchangeKey]*exchangeCount
-	// kept is the size of counts after the last pruning of deleted exchanges.
+	// kept is the number of entries in the map after the last pruning of deleted exchanges.
 	kept int
 }
 
@@ -26,7 +26,7 @@ type exchangeKey struct {
 
 type exchangeCount struct{ in, out atomic.Int64 }
 
-// key returns the key of an exchange; ok is false if there is none.
+// exchangeKey returns the key of an exchange; ok is false if the exchange does not exist.
 func (s *Server) exchangeKey(vhost, name string) (k exchangeKey, ok bool) {
 	x := s.opts.Broker.Metadata.Exchange(vhost, name)
 	if x == nil {
@@ -87,7 +87,8 @@ func (c *content) routed(queues int) {
 	c.out += int64(queues)
 }
 
-// countExchange adds the channel's pending counts to its last exchange.
+// countExchange adds the channel's pending counts to the counters of the exchange that the
+// channel last published to.
 func (ch *channel) countExchange() {
 	c := &ch.content
 	if c.in == 0 {

@@ -1,8 +1,9 @@
 package amqp
 
-// Flush writes the outbox without blocking, which is cheaper than waking the writer.
-// Large output, and bytes that the socket does not accept, are left to the writer. A
-// helping reader and the flushers call it; it is safe for concurrent use.
+// Flush writes the outbox without blocking, which is cheaper than waking the writer. Large
+// output, and bytes that the socket does not accept, are left to the writer. Flush is called by
+// the shared flushers, and by the reader after it has run the broker's loop itself. It is safe
+// for concurrent use.
 func (c *conn) Flush() {
 	if !c.writing.TryLock() {
 		c.wakeWriter() // the writer may already have drained the outbox
@@ -15,7 +16,8 @@ func (c *conn) Flush() {
 	}
 }
 
-// flushLocked reports whether nothing is left for the writer.
+// flushLocked writes pending output without blocking, and reports whether nothing is left for
+// the writer.
 func (c *conn) flushLocked() bool {
 	if len(c.unwritten) > 0 {
 		return false

@@ -107,8 +107,8 @@ func (ch *channel) handOver(b *batch) {
 	}
 }
 
-// releaseMessage releases the memory still reserved for the channel's message, except for kept
-// bytes, which pass to the open transaction.
+// releaseMessage releases the memory still reserved for the channel's message, except for the
+// given number of bytes, which pass to the open transaction.
 func (ch *channel) releaseMessage(kept int) {
 	if c := &ch.content; c.reserved > 0 {
 		ch.assembling -= c.reserved
@@ -126,8 +126,8 @@ func (ch *channel) releaseTransaction() {
 	ch.settleInput()
 }
 
-// growBody makes room for need bytes of the channel's message, whose memory is already
-// reserved.
+// growBody grows the buffer of the channel's message to at least the given number of bytes. The
+// message's memory is already reserved.
 func (ch *channel) growBody(need int) {
 	c := &ch.content
 	size := int(c.size)

@@ -24,8 +24,8 @@ const (
 	// shutdownReadTime at the latest.
 	shutdownQuietTime = 20 * time.Millisecond
 	shutdownReadTime  = 200 * time.Millisecond
-	// writeTimeout is how long a client may take to accept the next maxWrite
-	// bytes. One that does not read is disconnected.
+	// writeTimeout is how long a client may take to accept the next maxWrite bytes. A client
+	// that takes longer is disconnected.
 	writeTimeout = 30 * time.Second
 	maxWrite     = 1 << 20
 
@@ -91,8 +91,9 @@ const (
 	// outboxHigh by at least windowBytes; otherwise a busy consumer would allocate a new buffer
 	// for each write.
 	maxKeptOutput = 2 * (outboxHigh + windowBytes)
-	// smallOutput is the largest outbox buffer, in bytes, that is kept while the connection is idle
-	// or memory is scarce, and how many bytes of credit a consumer gets without reserving them.
+	// smallOutput is the largest outbox buffer, in bytes, that is kept while the connection is
+	// idle or memory is scarce. It is also the total size of the deliveries for which a
+	// consumer gets credit without a memory reservation.
 	smallOutput = 8 << 10
 	// A consumer's window is the number of deliveries that may be in transit from the broker to
 	// the outbox, regardless of the prefetch count. It is windowBytes divided by the average
@@ -107,8 +108,8 @@ const (
 	// little to give some to every partition.
 	replanInterval = 20 * time.Millisecond
 
-	// streamQuantum is how many bytes a consumer of a stream is given before others of
-	// its connection have their turn.
+	// streamQuantum is how many bytes a stream consumer receives before the connection's other
+	// stream consumers have their turn.
 	streamQuantum = 64 << 10
 	// minStreamRead and maxStreamRead bound the bytes that are reserved for one read of a stream,
 	// unless its next batch is larger.

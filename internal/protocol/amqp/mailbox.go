@@ -5,12 +5,12 @@ import "sync"
 // mailbox carries functions from other goroutines to the reader, and the broker replies that
 // the reader waits for.
 type mailbox struct {
-	mu         sync.Mutex // guards posted
+	mu         sync.Mutex // guards m.posted
 	posted     []func()
 	wakeReader func() // wakes the reader to run posted functions
 
 	answer   chan struct{} // see await
-	answered func()        // sends on answer; made once, since await is called often
+	answered func()        // sends on m.answer; allocated once, since m.await is called often
 }
 
 // post schedules fn on the reader. Any goroutine may call it.
@@ -33,7 +33,8 @@ func (m *mailbox) runPosted() bool {
 	return len(fns) > 0
 }
 
-// await runs start and blocks until done is called, which must happen exactly once.
+// await runs the given function and blocks until that function's callback is called, which must
+// happen exactly once.
 func (m *mailbox) await(start func(done func())) {
 	start(m.answered)
 	<-m.answer

@@ -60,8 +60,8 @@ type ChannelInfo struct {
 	// limit.
 	PerConsumer int
 	Unacked     int
-	// Unconfirmed counts publishes awaiting a confirm. Uncommitted messages and
-	// UncommittedAcks await tx.commit.
+	// Unconfirmed counts publishes awaiting a confirm. Uncommitted and UncommittedAcks count
+	// the messages and acknowledgements that await tx.commit.
 	Unconfirmed, Uncommitted, UncommittedAcks int
 	Counts                                    Counts
 	Consumers                                 []ConsumerInfo
@@ -73,7 +73,7 @@ type ConsumerInfo struct {
 	Queue     string
 	NoAck     bool
 	Exclusive bool
-	// Active is false while it waits to become the single active consumer.
+	// Active is false while the consumer waits to become the single active consumer.
 	Active    bool
 	Prefetch  int // 0: no limit
 	Arguments wire.Table
@@ -118,8 +118,8 @@ func NodeName(b *broker.Broker) string { return NameOfNode(b.NodeID()) }
 // NameOfNode is like NodeName, for any node ID.
 func NameOfNode(id record.NodeID) string { return fmt.Sprintf("polylog@node-%d", id) }
 
-// closeConnection closes the connection of this name with CONNECTION_FORCED. It
-// reports whether there is one.
+// closeConnection closes the connection of this name with CONNECTION_FORCED. It reports whether
+// the connection existed.
 func (s *Server) closeConnection(name, reason string) bool {
 	for _, c := range s.gate.Open() {
 		if c.name() == name {
@@ -173,7 +173,7 @@ func (c *conn) tls() *TLSInfo {
 	return info
 }
 
-// describe runs on the reader.
+// describe returns the connection's ConnectionInfo. It must run on the connection's reader.
 func (c *conn) describe() ConnectionInfo {
 	s := c.session
 	info := ConnectionInfo{

@@ -21,14 +21,15 @@ type outbox struct {
 	memory  budget.Reservation
 	taken   int
 
-	// wake signals the writer. wakeWriter sends on it and starts a writer if needed.
+	// The channel o.wake signals the writer. The function o.wakeWriter sends on that channel
+	// and starts a writer if needed.
 	wake       chan struct{}
 	wakeWriter func()
 	// startWriter starts a writer if there is none.
 	startWriter func()
 	// scheduleFlush schedules a write of pending confirms.
 	scheduleFlush func()
-	held          bool // do not wake the writer; the caller of hold will write
+	held          bool // do not wake the writer; the caller of outbox.hold will write
 }
 
 func newOutbox(account *budget.Account) *outbox {
@@ -72,7 +73,7 @@ func (o *outbox) confirm(ch *channel) {
 	}
 }
 
-// hold suppresses wake-ups until unhold, which reports whether there is output.
+// hold stops the outbox from waking the writer, until outbox.unhold is called.
 func (o *outbox) hold() {
 	o.mu.Lock()
 	o.held = true
@@ -93,9 +94,9 @@ func (o *outbox) congested() bool {
 	return len(o.b) >= outboxHigh || len(o.b) > budget.Allowance/2 && o.account.Scarce()
 }
 
-// take returns the pending output and makes spare the new output buffer. Confirms are encoded
-// only now, so a frame that was appended before a publish committed is always sent before the
-// ack of that publish.
+// take returns the pending output and installs the given buffer as the new output buffer.
+// Confirms are encoded only at this point, so a frame that was appended before a publish
+// committed is always sent before the ack of that publish.
 func (o *outbox) take(spare []byte) []byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()

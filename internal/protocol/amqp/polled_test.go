@@ -104,7 +104,7 @@ func (d *dialer) next() (wire.ID, []byte) {
 	}
 }
 
-// until reads up to a method.
+// until reads frames until the given method arrives, and returns that method's arguments.
 func (d *dialer) until(want wire.ID) (args []byte) {
 	d.t.Helper()
 	for {

@@ -129,8 +129,8 @@ func (ch *channel) isReply() bool {
 }
 
 // sendDirectReply delivers the channel's message to the reply consumer that its routing key
-// names. A reply that is forwarded to another node is treated as routed, even if that consumer
-// is gone.
+// names. A reply that is forwarded to another node is treated as routed, even if the reply
+// consumer is gone.
 func (ch *channel) sendDirectReply(body []byte) {
 	c, s := &ch.content, ch.server
 	if r := s.replies.find(c.key); r != nil {

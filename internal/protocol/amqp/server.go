@@ -40,8 +40,8 @@ type Options struct {
 	Audit *audit.Log
 	// Logger; default slog.Default().
 	Logger *slog.Logger
-	// Product and Version are reported to clients. Several adapt to them, so they
-	// default to the RabbitMQ release that the server imitates.
+	// Product and Version are reported to clients. Several clients adapt their behaviour to
+	// these values, so the defaults name the RabbitMQ release that the server imitates.
 	Product, Version string
 	// LoginFrom selects the certificate field that names the user; default FromNothing.
 	LoginFrom LoginFrom
@@ -140,7 +140,8 @@ func (s *Server) Connect(ctx context.Context, l *client.Login) (*client.Conn, er
 }
 
 // ConnectFor is Connect on behalf of a client at an IP address, so that access rules for that
-// address apply. The caller reserves memory for the messages: the connection never waits for it.
+// address apply. The caller reserves the memory for the messages, so the connection never waits
+// for the memory budget.
 func (s *Server) ConnectFor(ctx context.Context, host string, l *client.Login) (*client.Conn, error) {
 	return s.connect(ctx, host, true, l)
 }

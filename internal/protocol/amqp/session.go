@@ -110,9 +110,9 @@ func newSession(s *Server, client string, loopback bool) *session {
 	return x
 }
 
-// feed handles the complete frames at the start of b. It returns their length and that
-// of the next frame, 0 if unknown. After an error it must not be called again, but the
-// outbox must still be written.
+// feed handles the complete frames at the start of b. It returns their total length, and the
+// length of the next frame or 0 if that is unknown. After feed has returned an error, the
+// caller must not call it again, but must still write the outbox.
 func (s *session) feed(b []byte) (n, need int, err error) {
 	s.time = s.server.opts.Clock.Now().UnixMilli()
 	if s.phase == greeting {
@@ -232,8 +232,9 @@ func (s *session) removeChannel(ch *channel) {
 	s.server.stats.close(s.principal.Name, ch.counts)
 }
 
-// fail reports a method's error by closing ch (nil: channel 0), or the connection if
-// hard is set or the error requires it. A non-nil result ends the connection at once.
+// fail reports a method's error to the client by closing the channel ch, which is nil for
+// channel 0. It closes the whole connection instead if the parameter hard is true or the error
+// requires that. A non-nil result ends the connection at once.
 func (s *session) fail(ch *channel, id wire.ID, err error, hard bool) error {
 	if errors.Is(err, errClosed) || errors.Is(err, errSilent) {
 		return err
@@ -271,10 +272,10 @@ func (s *session) fail(ch *channel, id wire.ID, err error, hard bool) error {
 	return nil
 }
 
-// failDeferred is fail for an error that the poller deferred.
+// failDeferred calls session.fail for an error that the poller deferred.
 func (s *session) failDeferred(ch *channel, id wire.ID, err error, hard bool) {
 	if s.phase == running && (ch == nil || !ch.closing) {
-		_ = s.fail(ch, id, err, hard) // always nil in this phase
+		_ = s.fail(ch, id, err, hard) // the result is always nil in this phase
 	}
 }
 

@@ -45,8 +45,9 @@ func (s *session) settleDone(err error) {
 	s.finish(0)
 }
 
-// settle applies an outcome to one delivery tag, or all up to it. In a transaction it is
-// deferred until commit, except for basic.recover's Release, as in RabbitMQ.
+// settle applies an outcome to one delivery tag, or to all tags up to that one. In a
+// transaction the settlement is deferred until the commit, except for the requeue that
+// basic.recover causes, as in RabbitMQ.
 func (ch *channel) settle(tag uint64, multiple bool, v queues.Outcome) error {
 	waits := ch.tx != nil && v != queues.Release
 	ch.mu.Lock()

@@ -15,13 +15,13 @@ type serverStats struct {
 
 	mu                      sync.Mutex
 	vhosts, users, channels map[string]int64
-	// logins, failed, connected, disconnected and opened count since startup. live holds the
-	// open channels' counters, and closed the sum for closed ones.
+	// The next five counters are totals since startup. The map c.live holds the open channels'
+	// counters, and c.closed holds the sum for all closed channels.
 	logins, failed                  int64
 	connected, disconnected, opened int64
 	live                            map[*counterSet]string // values are the vhosts
 	closed                          counterSet
-	// closedByVhost splits closed by vhost.
+	// closedByVhost holds the counters of closed channels, summed per vhost.
 	closedByVhost map[string]*counterSet
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
 
-// limited sets a limit.
+// limited sets the named limit of a user or a vhost to n.
 func limited(t *testing.T, b *broker.Broker, component, whose, name string, n int) {
 	t.Helper()
 	p := &metadata.Parameter{Key: metadata.ParameterKey{Component: component, Tenant: whose, Name: name}, Value: []byte(strconv.Itoa(n))}

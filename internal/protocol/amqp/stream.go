@@ -127,7 +127,8 @@ func streamStart(q *queues.Queue, args wire.Table, where string, now int64) (sta
 	return nil, refuse(codePreconditionFailed, "invalid arg '%s' for %s: {invalid_stream_offset_arg,{%s,<<%q>>}}", argOffset, where, typeName(v.Tag), v.Raw)
 }
 
-// offsetAt returns the first offset before end that is not older than a time in ms, or else end.
+// offsetAt returns the offset of the first record whose timestamp is at least ms. If no such
+// record lies below the given end offset, it returns the end offset.
 func offsetAt(p *shard.Partition, ms int64, end record.Offset) (record.Offset, error) {
 	found, err := p.OffsetForTime(ms, end)
 	if err != nil || found.Offset < 0 {
@@ -141,9 +142,10 @@ func offsetAt(p *shard.Partition, ms int64, end record.Offset) (record.Offset, e
 type stream struct {
 	reader *queues.Reader
 	waiter *shard.Waiter
-	start  startLookup // not nil while damage keeps the first offset unknown
-	// filters are the wanted values of headerFilter; empty means all. unfiltered also accepts
-	// messages without that header.
+	start  startLookup // set while corrupt data prevents finding the start offset
+	// s.filters holds the wanted values of the header x-stream-filter-value; an empty list
+	// accepts all messages. If s.unfiltered is set, messages without that header are accepted
+	// too.
 	filters    []string
 	unfiltered bool
 	table      wire.Table // see stamp

@@ -10,15 +10,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
-// streamer serves a connection's stream consumers round-robin, within their prefetch
-// counts and the outbox limit. It has its own goroutine, started with the first
-// consumer, because it may block on the disk, which shard loops and the reader must
-// not.
+// streamer serves a connection's stream consumers round-robin, within their prefetch counts and
+// the outbox limit. It has its own goroutine, started with the first consumer, because reading
+// a stream may block on the disk, and neither the shard loops nor the connection's reader may
+// block.
 type streamer struct {
 	session *session
 	wake    chan struct{}
 	done    chan struct{} // closed when the goroutine has ended; nil before it began
-	// stopped tells the goroutine to exit; parked is set while it waits for the writer.
+	// x.stopped tells the goroutine to exit; x.parked is set while the goroutine waits for the
+	// writer.
 	stopped, parked atomic.Bool
 	// memory is reserved for the records that were read for all consumers. The goroutine owns it.
 	memory budget.Reservation

@@ -20,7 +20,7 @@ type topicConsumer struct {
 	priority  int32
 
 	unacked int // unacknowledged deliveries of all parts
-	holding int // how many of unacked are held back
+	holding int // how many of the unacknowledged deliveries are held back
 
 	turn      int  // rotates which parts get credit first
 	replanDue bool // a replan is scheduled
@@ -210,7 +210,8 @@ func (ch *channel) addPartition(c *consumer, q *queues.Queue) error {
 	return nil
 }
 
-// getFrom gets a message from one of the partitions, starting with each in turn.
+// getFrom gets a message from one of the partitions. Each call starts its search at the next
+// partition.
 func (ch *channel) getFrom(targets []*queues.Queue, noAck bool) (got bool, err error) {
 	ch.turn++
 	for i := range targets {

@@ -22,8 +22,8 @@ func (p *peer) topic(name string, partitions int32) {
 	expect[wire.QueueBindOk](p, 1)
 }
 
-// spread publishes messages with keys from..to-1 and their number as body, on a
-// connection of its own.
+// spread publishes one message for each number in the given half-open range, with that number
+// as routing key and body. It uses a separate connection.
 func (p *peer) spread(from, to int) {
 	p.tb.Helper()
 	p = open(p.tb, p.s.server)

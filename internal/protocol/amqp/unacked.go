@@ -6,13 +6,14 @@ import "github.com/polylog-mq/polylog/internal/broker/queues"
 // delivery's index is its tag minus base.
 type unacked struct {
 	base uint64     // tag of ring[0]
-	ring []delivery // deliveries from base on; settled ones are zeroed
+	ring []delivery // deliveries starting at tag u.base; settled ones are zeroed
 	live int
 	// keep is set while settled deliveries must keep their slots, since a rollback may restore them.
 	keep bool
 }
 
-// delivery is an entry of unacked. live is set until it is settled.
+// delivery is an entry in a channel's list of unacknowledged deliveries. Its field live is true
+// until the delivery is settled.
 type delivery struct {
 	lease queues.LeaseID
 	// consumer is the recipient, nil for basic.get.
@@ -43,9 +44,9 @@ func (u *unacked) add(d delivery) (tag uint64) {
 	return tag
 }
 
-// take removes the delivery with this tag, or all up to it, and calls fn for each in order. It
-// reports whether the tag was outstanding. Tag 0 with multiple takes all deliveries, and
-// succeeds even if there are none.
+// take removes the delivery with this tag, or all deliveries up to the tag if the multiple flag
+// is set, and calls fn for each in order. It reports whether the tag was outstanding. Tag 0
+// with the multiple flag removes all deliveries, and succeeds even if there are none.
 func (u *unacked) take(tag uint64, multiple bool, fn func(tag uint64, d delivery)) bool {
 	switch {
 	case tag == 0 && !multiple:
@@ -73,7 +74,7 @@ func (u *unacked) take(tag uint64, multiple bool, fn func(tag uint64, d delivery
 	return true
 }
 
-// restore brings back a delivery that was taken while keep was set.
+// restore puts back a delivery that was removed while u.keep was set.
 func (u *unacked) restore(tag uint64, d delivery) {
 	u.ring[tag-u.base] = d
 	u.live++

@@ -99,7 +99,7 @@ func TestUnackedRestores(t *testing.T) {
 	}
 }
 
-// TestUnackedAgainstAMap compares unacked with a map-based model.
+// TestUnackedAgainstAMap compares the type unacked with a map-based model.
 func TestUnackedAgainstAMap(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	var u unacked

@@ -53,7 +53,7 @@ func (m *buffers) empty(x *buffer) {
 }
 
 // grow gives a buffer a capacity of at least size bytes, which the caller has reserved. It uses
-// a recycled buffer if the reservation can grow to that one's size.
+// a recycled buffer if the reservation can grow to the recycled buffer's capacity.
 func (m *buffers) grow(x *buffer, size int) {
 	if size > keptBuffer {
 		if b, ok := m.large.Get().(*[]byte); ok && cap(*b) >= size && x.reserved.Try(cap(*b)+x.reading) {
@@ -69,7 +69,7 @@ func errNoMemory() error {
 	return ErrUnavailable.Say("The server's memory budget is used up. Try again.")
 }
 
-// readBody reads the body of the request into in.
+// readBody reads the body of the request into the buffer x.in.
 func (x *exchange) readBody() error {
 	in := x.in
 	if x.r.ContentLength > maxBody {
@@ -131,9 +131,9 @@ func (w *Writer) Reserve(n int) bool {
 	return false
 }
 
-// ReserveRead reserves memory for reading and encoding between least and most bytes of a log,
-// and returns the bytes granted. If least is not available, it returns 0, or blocks if wait is
-// set.
+// ReserveRead reserves memory for reading and encoding records from a log, and returns how many
+// bytes may be read, which is within the given minimum and maximum. If there is no memory for
+// the minimum, it returns 0, or blocks if the parameter wait is true.
 func (w *Writer) ReserveRead(least, most int, wait bool) (int, error) {
 	out := w.out
 	if size := len(out.b) + readCopies*least; !out.reserved.Try(size) {
@@ -150,8 +150,9 @@ func (w *Writer) ReserveRead(least, most int, wait bool) (int, error) {
 	return out.reading, nil
 }
 
-// ReserveMessages reserves memory for a response with between 1 and most messages of size
-// bytes, and returns their number. It blocks until there is memory for one.
+// ReserveMessages reserves memory for a response with up to the given number of messages of the
+// given size in bytes, and returns how many messages fit. It blocks until there is memory for
+// at least one message.
 func (c *Call) ReserveMessages(most, size int) (int, error) {
 	room, err := c.exchange.writer().ReserveRead(size, most*size, true)
 	return room / size, err
@@ -168,7 +169,8 @@ func (c *Call) HoldMessages(bytes int) {
 // ReleaseMessages undoes ReserveMessages, before a long poll.
 func (c *Call) ReleaseMessages() { c.exchange.s.buffers.empty(c.exchange.out) }
 
-// send writes the answer that is in out, whose reservation shrinks to what it still needs.
+// send writes the response in x.out, after shrinking its memory reservation to the buffer's
+// capacity.
 func (x *exchange) send() error {
 	x.out.reserved.Resize(cap(x.out.b))
 	setWriteDeadline(x.w, transferTimeout(int64(len(x.out.b))))

@@ -43,9 +43,10 @@ func (c *Call) AdmitChange(id record.ShardID) error {
 	return nil
 }
 
-// Find looks up a queue, stream, access key or permission with find, and retries after the node
-// has caught up with its cluster. If catching up fails, the client receives ServiceUnavailable,
-// whichever error the operation returns. Only the request's own goroutine may call it.
+// Find calls the given function, which looks up a queue, stream, access key or permission. If
+// the lookup fails, Find repeats it after the node has caught up with its cluster. If catching
+// up fails, the client receives ServiceUnavailable, whichever error the operation returns. Only
+// the request's own goroutine may call Find.
 func (c *Call) Find(find func() bool) bool {
 	if c.definitions == nil {
 		return find()

@@ -133,7 +133,7 @@ func (x *exchange) byTarget(target string) error {
 }
 
 // byAction finds the operation named by the parameter Action, in the service that the request
-// was signed for, or else in the first service that has it.
+// was signed for, or else in the first service that has such an operation.
 func (x *exchange) byAction(sig *signature) error {
 	all, err := parseForm(nil, []byte(x.r.URL.RawQuery))
 	if err == nil && hasFormBody(x.r) {
@@ -240,7 +240,7 @@ func (x *exchange) refuse(err error) {
 	x.write(e.status())
 }
 
-// write sends the answer that is in out.
+// write sends the response in x.out with the given HTTP status.
 func (x *exchange) write(status int) {
 	if status == http.StatusOK && !x.out.reserved.Overdraw(len(x.out.b)) {
 		x.s.buffers.empty(x.out)

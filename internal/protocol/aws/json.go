@@ -86,8 +86,8 @@ func (r *jsonReader) null() bool {
 	return false
 }
 
-// each calls visit for every element of an object or a list that begins with open,
-// until there is an error.
+// each calls the given function for every element of a JSON object or list with the given
+// delimiters, and stops at the first error.
 func (r *jsonReader) each(open, end byte, visit func(i int)) {
 	if !r.expect(open) || r.take(end) {
 		return
@@ -349,7 +349,8 @@ func (r *jsonReader) word() string {
 	return string(r.b[start:r.at])
 }
 
-// expectKind takes the first byte of a value.
+// expectKind consumes c, the first byte of a value of the named type. If the next byte is not
+// c, it records a type mismatch and returns false.
 func (r *jsonReader) expectKind(c byte, name string) bool {
 	if r.take(c) {
 		return true

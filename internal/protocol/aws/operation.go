@@ -31,13 +31,13 @@ type Operation struct {
 	// Input and Output describe the request and the answer; nil with OnJSON.
 	Input, Output *Shape
 	run           func(c *Call, read func(*Shape, reflect.Value) error) (reflect.Value, error)
-	// direct is used instead of run if the operation writes its own response.
+	// direct is used instead of op.run if the operation writes its own response.
 	direct func(*exchange) error
 }
 
-// On returns the named operation with the handler do, which may be called concurrently. The
-// handler owns its input until it returns, and its output is encoded before the next request's.
-// Any error but an *Error is reported as an internal failure.
+// On returns the named operation with the given handler, which may be called concurrently. The
+// handler owns its input until it returns, and its output is encoded before the next request's
+// output. Any error but an *Error is reported as an internal failure.
 func On[In, Out any](name string, do func(*Call, *In) (*Out, error)) Operation {
 	op := Operation{Name: name, Input: ShapeOf[In](), Output: ShapeOf[Out]()}
 	op.run = func(c *Call, read func(*Shape, reflect.Value) error) (reflect.Value, error) {
@@ -81,8 +81,8 @@ type Call struct {
 	denied, change question
 
 	exchange *exchange // gives access to the response's memory reservation
-	// definitions is set to nil once Find has tried to catch up with the cluster's metadata.
-	// unconfirmed is the error if catching up failed.
+	// c.definitions is set to nil once Find has tried to catch up with the cluster's metadata.
+	// c.unconfirmed holds the error if catching up failed.
 	definitions Definitions
 	unconfirmed error
 }

@@ -42,7 +42,7 @@ type Server struct {
 	services []*Service
 	buffers  buffers
 	http     *http.Server
-	halt     context.CancelFunc // makes waiting operations respond
+	halt     context.CancelFunc // cancels the requests' contexts, so that waiting operations respond
 	open     sync.Map           // net.Conn to ConnectionInfo
 }
 

@@ -74,7 +74,7 @@ func signatureOf(r *http.Request) (*signature, error) {
 	return s, s.parse(credential, headers)
 }
 
-// parse takes credential and headers apart.
+// parse splits and validates the signature's Credential and SignedHeaders values.
 func (s *signature) parse(credential, headers string) error {
 	scope := strings.Split(credential, "/") // an access key id contains no slash
 	if len(scope) != 5 || scope[4] != terminator {

@@ -9,8 +9,8 @@ import (
 )
 
 // Direct is like On, for an operation that writes its own response: an event stream, or too
-// many records to build a struct for each. Out only describes the response. If do returns an
-// error, its unsent output is dropped.
+// many records to build a struct for each. The type Out only describes the response. If the
+// handler returns an error, its unsent output is dropped.
 func Direct[In, Out any](name string, do func(*Call, *In, *Writer) error) Operation {
 	op := Operation{Name: name, Input: ShapeOf[In](), Output: ShapeOf[Out]()}
 	op.direct = func(x *exchange) error {
@@ -49,8 +49,8 @@ func OnJSON[In, Out any](name string, do func(*Call, *In) (*Out, error)) Operati
 	}}
 }
 
-// Writer writes an answer in the encoding of the request, JSON or CBOR. Names of members
-// must need no escaping. It belongs to the operation until that returns.
+// Writer writes a response in the encoding of the request, JSON or CBOR. Member names must not
+// need escaping. The operation may use the Writer only until the operation returns.
 type Writer struct {
 	x    *exchange
 	out  *buffer
@@ -93,8 +93,9 @@ func (w *Writer) Begin() {
 // End ends a structure.
 func (w *Writer) End() { w.mark(w.out.b, '}', cborBreak) }
 
-// EndWith appends the members of *rest, of shape s, to a non-empty structure and ends it. At
-// least one member of rest must be present.
+// EndWith appends more members to a non-empty structure and ends the structure. The last
+// parameter points to a struct of shape s that holds these members; at least one of them must
+// be present.
 func (w *Writer) EndWith(s *Shape, rest any) {
 	v, at := reflect.ValueOf(rest).Elem(), len(w.out.b)
 	if w.follows = true; w.cbor {

@@ -10,8 +10,8 @@ import (
 // condition reports whether a row satisfies a condition. A missing row is nil.
 type condition func(row) bool
 
-// conditionOf compiles a condition, a filter or the condition on a key. An empty one holds
-// always.
+// conditionOf compiles a condition, a filter or a key condition. An empty expression is always
+// true.
 func (ph *placeholders) conditionOf(text string) (condition, error) {
 	if text == "" {
 		return func(row) bool { return true }, nil

@@ -20,8 +20,8 @@ type parser struct {
 	tokens []string
 	err    error
 	// equalities maps each attribute that is compared with "=" to the value it is compared
-	// with. A row must satisfy all of them, unless branches is set, which means that the
-	// expression contains OR or NOT.
+	// with. A row must satisfy all these equalities unless p.branches is set, which means that
+	// the expression contains OR or NOT.
 	equalities row
 	branches   bool
 }
@@ -31,7 +31,7 @@ var (
 	plainName    = regexp.MustCompile(`^[a-zA-Z]\w*$`)
 )
 
-// parse reads the whole of text by a rule.
+// parse parses the whole text with the given grammar rule.
 func parse[T any](ph *placeholders, text string, rule func(*parser) T) (result T, err error) {
 	if len(text) > maxExpression {
 		return result, errValidation.Say("An expression has at most %d bytes.", maxExpression)
@@ -69,7 +69,7 @@ func (p *parser) peek() string {
 	return p.tokens[0]
 }
 
-// take takes the next token if it is this one, in any case.
+// take consumes the next token if it equals the given token, ignoring case.
 func (p *parser) take(token string) bool {
 	if len(p.tokens) == 0 || !strings.EqualFold(p.tokens[0], token) {
 		return false

@@ -48,7 +48,8 @@ func between(v, low, high *value) bool {
 	return comparators[">="](v, low) && comparators["<="](v, high)
 }
 
-// contains reports whether part is a substring of v, or an element of a set or a list.
+// contains reports whether the second value is a substring of v, or an element of v if v is a
+// set or a list.
 func contains(v, part *value) bool {
 	switch v.kind() + " " + part.kind() {
 	case "S S":
@@ -101,7 +102,7 @@ func invalidParameter(format string, args ...any) error {
 	return errValidation.Say("One or more parameter values were invalid: "+format, args...)
 }
 
-// comparisons are conditions by the name of their attribute.
+// comparisons maps attribute names to their conditions.
 type comparisons map[string]comparison
 
 // condition joins the comparisons with a ConditionalOperator, by default AND.

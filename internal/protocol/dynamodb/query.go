@@ -84,7 +84,8 @@ func (r *request) query(in *queryInput) (*page, error) {
 	return p, nil
 }
 
-// partition returns the rows in which an attribute has a value, without reading the others.
+// partition returns the rows in which the given attribute equals v, without reading the other
+// rows.
 func (r *request) partition(t *table, attribute string, v *value) ([]*item.Item, error) {
 	key, err := encode(row{attribute: v}, maxKey)
 	if err == nil {

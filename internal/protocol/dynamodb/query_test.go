@@ -45,7 +45,7 @@ func TestQueryFollowsWrites(t *testing.T) {
 	}
 }
 
-// Allocated memory stands for cost here, because it does not depend on the machine's load.
+// The test measures cost as allocated memory, which does not depend on the machine's load.
 func TestCostDoesNotGrowWithTheTable(t *testing.T) {
 	c := newClient(t)
 	c.want("UpdateTable", ownerIndex, active)

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// ignored is a parameter that is accepted because it makes no difference here, such as
+// ignored is the type of a parameter that is accepted but has no effect on this server, such as
 // ConsistentRead.
 type ignored = json.RawMessage
 
@@ -47,8 +47,8 @@ func (k keySchema) names() (names []string) {
 	return names
 }
 
-// index is a global secondary index. Nothing is logged for it: each node indexes the rows in
-// memory when they are first queried.
+// index is a global secondary index. Its entries are not written to the log: each node builds
+// the index in memory when the rows are first queried.
 type index struct {
 	IndexName  string
 	KeySchema  keySchema

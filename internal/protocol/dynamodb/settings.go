@@ -117,7 +117,7 @@ func (w *warmThroughput) described() (out warmThroughput) {
 	return out
 }
 
-// changeSettings applies change to the table's settings and stores them.
+// changeSettings applies the given function to the table's settings and stores the result.
 func (r *request) changeSettings(change func(*settings) error) (*table, error) {
 	return modify(r, definitions, r.name, func(t *table) (*table, error) {
 		if t == nil {

@@ -45,8 +45,9 @@ func load[T *table | row](r *request, table, name string) (T, error) {
 	return decode[T](r.Broker.Items.Item(r.key(table, name), false))
 }
 
-// modify replaces an item's value with the result of change; nil means no item. After a
-// concurrent write, change is called again. The result is durable.
+// modify replaces an item's value with the result of the given function; a nil value means that
+// the item does not exist. After a concurrent write, the function is called again. The new
+// value is durable when modify returns.
 func modify[T *table | row](r *request, table, name string, change func(old T) (T, error)) (T, error) {
 	if err := r.fresh(table); err != nil {
 		return nil, err

@@ -52,8 +52,8 @@ func (r *request) describeTable(*tableRef) (*describeTableOutput, error) {
 
 type changeOutput struct{ TableDescription description }
 
-// define applies change to the table's definition, stores the result and returns its
-// description.
+// define applies the given function to the table's definition, stores the result and returns
+// its description.
 func (r *request) define(change func(*table) (*table, error)) (*changeOutput, error) {
 	t, err := modify(r, definitions, r.name, change)
 	if err != nil {

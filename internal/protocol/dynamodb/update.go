@@ -34,7 +34,8 @@ func (p *parser) update() update {
 	return u
 }
 
-// clause reads a comma-separated list of attributes, calling rest to parse the text after each.
+// clause reads a comma-separated list of attributes, and calls the given function to parse the
+// text after each attribute name.
 func (p *parser) clause(u update, rest func(name string) assignment) {
 	for more := true; more; more = p.take(",") {
 		name := p.attribute()

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// value is an attribute's value: exactly one member is set. After normalize, equal values
-// have equal members, and it is not changed any more.
+// value is an attribute's value: exactly one member is set. Once value.normalize has run, the
+// value is immutable, and equal values have identical members.
 type value struct {
 	S    *string  `json:",omitzero"`
 	N    *string  `json:",omitzero"`

@@ -49,7 +49,8 @@ func (in *writeInput) failed(old row) (err error) {
 	return e
 }
 
-// write replaces a key's row with the result of change, if the condition holds.
+// write replaces the row that has the given key with the result of the given function, if the
+// request's condition holds.
 func (r *request) write(t *table, in *writeInput, key row, change func(old row) (row, error)) (*writeOutput, error) {
 	name, err := t.nameOf(key)
 	if err != nil {

@@ -59,7 +59,7 @@ func addPartitionsToTxn(c *call, req *kmsg.AddPartitionsToTxnRequest) {
 type adding struct {
 	*call
 	req    *kmsg.AddPartitionsToTxnRequestTransaction
-	old    bool // the request is older than the code PRODUCER_FENCED
+	old    bool // the request version predates the error code PRODUCER_FENCED
 	topics []kmsg.AddPartitionsToTxnResponseTransactionTopic
 	parts  []txn.Partition
 	done   func()
@@ -159,7 +159,7 @@ func (a *adding) all(code int16) {
 	a.done()
 }
 
-// rest is like all, but keeps the error codes that are already set.
+// rest is like the method all, but keeps the error codes that are already set.
 func (a *adding) rest(code int16) {
 	for i := range a.topics {
 		for j := range a.topics[i].Partitions {

@@ -114,8 +114,8 @@ func (s *configChanges) refusal(r configResource) (code int16, why string) {
 	return errNone, ""
 }
 
-// run asks the broker to apply the changes. It calls the function each once per change, with
-// the change's index in the request, and then calls finish.
+// run asks the broker to apply the changes. It calls the first callback once per change, with
+// the change's index in the request, and the second callback at the end.
 func (s *configChanges) run(validateOnly bool, each func(i int, err error), finish func()) {
 	b := s.server.opts.Broker
 	var left countdown

@@ -18,7 +18,7 @@ type api struct {
 	// advertised is the version range that ApiVersions lists. It is wider than the served range
 	// only where an existing client requires that; a comment on the row names the client.
 	advertised versions
-	// when selects the goroutine that handles the call.
+	// The field when selects the goroutine that handles the call.
 	when stage
 	// needs lists the required permissions; empty means unrestricted. The handler checks each
 	// of them, once per resource, through call.allows. A test enforces this for every row.

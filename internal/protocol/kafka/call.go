@@ -18,7 +18,7 @@ type call struct {
 	number uint64 // sequence number within the pipeline
 	api    *api
 	header wire.Header
-	body   []byte // aliases frame
+	body   []byte // aliases c.frame
 	frame  *wire.Frame
 	// frameMemory is reserved for frame.
 	frameMemory budget.Reservation
@@ -31,7 +31,7 @@ type call struct {
 	response kmsg.Response
 	write    step
 	failure  error
-	// last, if set, ends the connection once the response is written.
+	// last, if set, is the error with which the connection ends once the response is written.
 	last error
 	// busy is the processing time spent on the call, measured only if quotas exist.
 	busy time.Duration
@@ -46,12 +46,13 @@ type call struct {
 	release func()
 }
 
-// step encodes a call's response directly into out, on the writer's goroutine. It returns false
-// if the response must wait; the step is then run again when the call next becomes ready.
+// step encodes a call's response directly into the output buffer, on the writer's goroutine. It
+// returns false if the response must wait; the step is then run again when the call next
+// becomes ready.
 type step func(c *call, out *wire.Output) (done bool)
 
-// on adapts fn, which takes a decoded request, to a handler. The request's byte slices alias
-// the frame; its strings do not.
+// The function on adapts fn, which takes a decoded request, to a handler. The request's byte
+// slices alias the frame; its strings do not.
 func on[T any, R interface {
 	*T
 	kmsg.Request
@@ -73,8 +74,8 @@ func on[T any, R interface {
 	}
 }
 
-// reply answers the call. It may be called from any goroutine, once; the
-// response belongs to the call from then on.
+// reply answers the call. It may be called only once, from any goroutine, and takes ownership
+// of the response.
 func (c *call) reply(r kmsg.Response) {
 	r.SetVersion(c.header.Version)
 	c.response = r
@@ -82,8 +83,8 @@ func (c *call) reply(r kmsg.Response) {
 	c.pipe.ready(c)
 }
 
-// then lets fn write the answer on the writer's goroutine, in the call's turn.
-// It may be called from any goroutine, once.
+// The method then schedules fn to write the response on the writer's goroutine, after all
+// earlier calls are answered. It may be called only once, from any goroutine.
 func (c *call) then(fn step) {
 	c.write = fn
 	c.pipe.ready(c)
@@ -97,8 +98,8 @@ func (c *call) fail(err error) {
 }
 
 // advance runs the next step of the call at the head of the pipeline, on the writer's
-// goroutine. It reports whether the response is in out, or returns an error that ends the
-// connection.
+// goroutine. It reports whether the response has been appended to the output buffer, or returns
+// an error that ends the connection.
 func (c *call) advance(out *wire.Output) (done bool, err error) {
 	defer c.time()()
 	switch {

@@ -70,14 +70,14 @@ type conn struct {
 	last   int           // bytes of the last frame, up to trustedRead
 	idle   time.Time     // the read deadline while idle
 	resume func()        // the broker calls it when backpressure ends
-	paused atomic.Bool   // set until resume is called
+	paused atomic.Bool   // set until c.resume is called
 
 	// Owned by the goroutine that has claimed the pipeline for writing.
 	out    wire.Output
 	slow   time.Time      // the write deadline
-	done   []*call        // calls whose responses are in out; freed once out is written
-	part   net.Buffers    // the part of out being written; a field to avoid allocating
-	sent   int            // bytes of out that are written already
+	done   []*call        // calls whose responses are in c.out; freed once c.out is written
+	part   net.Buffers    // the part of c.out being written; a field to avoid allocating
+	sent   int            // bytes of c.out that are written already
 	socket *listen.Socket // for non-blocking writes; nil if writes must go through nc
 }
 
@@ -305,8 +305,8 @@ func (c *conn) readFull(b []byte) error {
 	return nil
 }
 
-// awaitFrame waits for the first bytes of a frame, and returns how long it is without
-// its prefix, which is still to be read.
+// awaitFrame waits for the first bytes of a frame without consuming them, and returns the
+// frame's length, not counting the length prefix.
 func (c *conn) awaitFrame() (int, error) {
 	if c.session.login.bare {
 		head, err := c.await(wire.LengthSize)
@@ -352,8 +352,8 @@ func (c *conn) await(enough int) ([]byte, error) {
 	}
 }
 
-// writeLoop answers calls in order until the connection closes or fails. Prompt calls
-// may be answered by another goroutine.
+// writeLoop answers calls in order until the connection closes or fails. Calls with cheap,
+// non-blocking responses (call.prompt) may be answered by another goroutine instead.
 func (c *conn) writeLoop() error {
 	for {
 		if !c.pipe.claim() {
@@ -384,8 +384,8 @@ func (c *conn) awaitWork() bool {
 	return c.pipe.wait()
 }
 
-// work answers the ready calls (only prompt ones with promptOnly) and writes the
-// responses. The caller must have claimed the pipeline.
+// work answers the ready calls and writes the responses. With promptOnly it answers only calls
+// that have call.prompt set. The caller must have claimed the pipeline.
 func (c *conn) work(promptOnly bool) error {
 	for {
 		x := c.pipe.take(promptOnly)
@@ -409,8 +409,8 @@ func (c *conn) work(promptOnly bool) error {
 	}
 }
 
-// flush writes the answers gathered and frees their calls. With promptOnly it
-// does not wait: what the socket does not take stays in out.
+// flush writes the buffered responses and frees their calls. With promptOnly it does not block:
+// bytes that the socket does not accept stay in c.out.
 func (c *conn) flush(promptOnly bool) error {
 	if promptOnly {
 		n, err := c.socket.Write(c.out.B[c.sent:])
@@ -426,8 +426,8 @@ func (c *conn) flush(promptOnly bool) error {
 }
 
 // write writes the rest of c.out. The calls have already reserved memory for the record bytes
-// in it; the other response bytes are reserved here, because their size is known only after
-// encoding.
+// in c.out; write reserves memory for the other response bytes, because their size is known
+// only after encoding.
 func (c *conn) write() error {
 	if c.out.Size() == 0 {
 		return nil

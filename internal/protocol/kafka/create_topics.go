@@ -83,7 +83,8 @@ func (c *call) newTopic(req *kmsg.CreateTopicsRequest, asked *kmsg.CreateTopicsR
 	return t, errNone, ""
 }
 
-// mayCreate reports whether the caller may create a topic: that one, or any.
+// mayCreate reports whether the caller has the create permission on the named topic or on the
+// whole cluster.
 func (c *call) mayCreate(name string) bool {
 	if c.may(access.Create, access.Cluster, "") && !c.may(access.Create, access.Topic, name) {
 		c.changes(audit.Of(access.Topic, name))

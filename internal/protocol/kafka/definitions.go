@@ -82,8 +82,8 @@ func (c *call) confirmTopics(asked []kmsg.MetadataRequestTopic) {
 	c.unconfirmed = err != nil
 }
 
-// notFound returns the code for a topic that this node does not have: the given one, or a
-// retriable one if the node cannot confirm that.
+// notFound returns the error code for a topic that this node does not know. That is the given
+// code, or a retriable code if the node's metadata may be stale.
 func (c *call) notFound(code int16) int16 {
 	if c.unconfirmed {
 		return errLeaderNotAvailable

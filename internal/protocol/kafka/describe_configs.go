@@ -104,7 +104,7 @@ func (c *call) settingsOf(kind kmsg.ConfigResourceType, name string) (out []conf
 	}
 }
 
-// topicSettings returns every setting of a topic that has config on top of the
+// topicSettings returns every setting of a topic, with the given values overriding the
 // defaults.
 func (c *call) topicSettings(config []metadata.Config, inherits bool) []configEntry {
 	set := &dynamic.Snapshot{}
@@ -114,8 +114,9 @@ func (c *call) topicSettings(config []metadata.Config, inherits bool) []configEn
 	return entriesOf(topic.ConfigDefs(), config, kmsg.ConfigSourceDynamicTopicConfig, set)
 }
 
-// entriesOf returns an entry for every setting in defs. own holds, in any order, the values
-// that are set on the topic or group itself; they are reported with the given source.
+// entriesOf returns an entry for every setting in defs. The second parameter holds, in any
+// order, the values that are set on the topic or group itself; these values are reported with
+// the given source.
 func entriesOf(defs iter.Seq[*kafkaconfig.Def], own []kafkaconfig.Pair, source kmsg.ConfigSource, set *dynamic.Snapshot) (out []configEntry) {
 	for d := range defs {
 		var values []synonym
@@ -141,8 +142,8 @@ func inheritedValues(set *dynamic.Snapshot, d *kafkaconfig.Def) (values []synony
 	return append(values, synonym{d.Synonym, d.Default, kmsg.ConfigSourceDefaultConfig})
 }
 
-// entryOf builds the entry for a setting. Its value is the first of values, or the setting's
-// default if values is empty.
+// entryOf builds the entry for a setting. The entry has the first of the given values, or the
+// setting's default if none is given.
 func entryOf(d *kafkaconfig.Def, values []synonym) configEntry {
 	e := configEntry{
 		name: d.Name, value: d.Default, source: kmsg.ConfigSourceDefaultConfig,

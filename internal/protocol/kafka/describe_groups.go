@@ -38,10 +38,10 @@ func describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 	})
 }
 
-// describeEach runs a request that describes groups, and replies with resp when all are
-// answered. begin initializes the answer for group i and returns the fields that
-// authorization sets. If the caller may describe the group, fill gets its description, on
-// any goroutine.
+// describeEach runs a request that describes groups, and replies with resp when all groups are
+// answered. The first callback initializes the answer for group i and returns the fields that
+// authorization sets. If the caller may describe the group, the second callback receives the
+// group's description, on any goroutine.
 func (c *call) describeEach(ids []string, withOperations bool, resp kmsg.Response,
 	begin func(i int) (code *int16, operations *int32), fill func(i int, d *group.Description, err error),
 ) {

@@ -54,7 +54,7 @@ type topicPages struct {
 	refused []kmsg.DescribeTopicPartitionsResponseTopic
 	all     bool
 	room    int // partitions that still fit in the response
-	// from and first are the cursor's topic and partition.
+	// d.from and d.first are the cursor's topic and partition.
 	from  string
 	first int32
 }

@@ -36,8 +36,9 @@ func endTxn(c *call, req *kmsg.EndTxnRequest) {
 	})
 }
 
-// transactionCode is like coordinatorCode, for the transaction coordinator's errors. old is set
-// for request versions that predate PRODUCER_FENCED, which get INVALID_PRODUCER_EPOCH instead.
+// transactionCode is like coordinatorCode, for the transaction coordinator's errors. The
+// boolean is true for request versions that predate PRODUCER_FENCED, which get
+// INVALID_PRODUCER_EPOCH instead.
 func transactionCode(err error, old bool) int16 {
 	if old && errors.Is(err, txn.ErrFenced) {
 		return errInvalidProducerEpoch

@@ -64,7 +64,8 @@ type fetchFound struct {
 	diverges      bool
 	diverging     wire.EpochEnd
 	result        shard.Result
-	// aborted lists the aborted transactions in result, for read_committed.
+	// aborted lists the aborted transactions among the records that were read, for
+	// read_committed.
 	aborted []topic.Aborted
 }
 
@@ -233,8 +234,8 @@ func (f *fetchCall) read() (ready bool) {
 	return f.lacks == 0 && (ready || readable == 0 || size >= min(f.minBytes, max(maxBytes, 1)))
 }
 
-// readPart reads at most left bytes of one partition. If first is set, the first batch is
-// returned whatever its size.
+// readPart reads one partition, up to the given number of bytes. If the boolean is true, the
+// first batch is returned even if it exceeds that limit.
 func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 	a := &p.found
 	if a.code = f.checkEpoch(p.partition, p.leaderEpoch); a.code != errNone {
@@ -277,7 +278,7 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 
 func (f *fetchCall) committed() bool { return f.req.Isolation == 1 }
 
-// diverging checks whether the client's log diverges from this one before the fetch
+// diverging checks whether the client's log diverges from the partition's log before the fetch
 // offset.
 func (f *fetchCall) diverging(p *fetchPart) (code int16) {
 	epoch, end := p.partition.EpochEnd(record.Epoch(p.lastEpoch))

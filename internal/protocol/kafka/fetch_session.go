@@ -27,8 +27,8 @@ type fetchSession struct {
 	byTopicID  bool // requests name topics by id (version 13)
 	element    *list.Element
 	created    time.Duration // on the monotonic clock
-	used       time.Duration // guarded by the cache
-	partitions int           // count included in the cache's total; guarded by the cache
+	used       time.Duration // guarded by the cache's lock
+	partitions int           // count included in the cache's total; guarded by the cache's lock
 
 	mu      sync.Mutex
 	epoch   int32 // expected in the next request

@@ -212,7 +212,7 @@ func TestFetchWaitEnds(t *testing.T) {
 	if got := r.fetch(req); len(got.RecordBatches) == 0 {
 		t.Errorf("%+v", got)
 	}
-	// The fetch does not wait if a batch was left out for its size.
+	// The fetch does not wait if a batch was left out because it exceeded the size limit.
 	first := len(r.fetch(req).RecordBatches)
 	r.write("t", "b")
 	req.MaxWaitMillis, req.Topics[0].Partitions[0].PartitionMaxBytes = 60_000, int32(first+10)

@@ -19,7 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// openBroker runs a broker on a store in fs, until end is called.
+// openBroker runs a broker on a store in fs, until the returned function is called.
 func openBroker(tb testing.TB, fs vfs.FS) (b *broker.Broker, st *store.Store, end func()) {
 	tb.Helper()
 	st, err := store.Open(store.Options{FS: fs, Dir: "data", WALFileSize: 4 << 20})

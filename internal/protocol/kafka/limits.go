@@ -21,7 +21,8 @@ const (
 	// of readGrowth as it fills, so a client cannot claim memory just by announcing a frame.
 	firstRead  = 16 << 10
 	readGrowth = 4
-	// trustedRead caps the initial size taken from the previous frame.
+	// trustedRead caps a frame's initial buffer size when that size is based on the previous
+	// frame.
 	trustedRead = 4 << 20
 
 	// idleTimeout closes a connection that has no request in flight and sends nothing (Kafka's
@@ -29,9 +30,9 @@ const (
 	idleTimeout = 10 * time.Minute
 	// readTimeout is how long a client may take to fill its current frame buffer.
 	readTimeout = 30 * time.Second
-	// writeTimeout is how long a client may take to accept the next maxWrite
-	// bytes of its answers, or up to twice as long. One that does not read is
-	// disconnected.
+	// writeTimeout is how long a client may take to accept the next maxWrite bytes of its
+	// responses; the actual deadline is up to twice as far away. A client that misses the
+	// deadline is disconnected.
 	writeTimeout = 30 * time.Second
 	// maxWrite is how many bytes are written under one deadline.
 	maxWrite = 1 << 20

@@ -19,7 +19,7 @@ type login struct {
 	// after SaslHandshake version 0.
 	bare bool
 	done bool // the client has logged in with SASL
-	// until is the deadline for re-authentication, zero for none.
+	// The field until is the deadline for re-authentication, or zero for none.
 	until time.Time
 }
 
@@ -79,7 +79,8 @@ func (c *call) logIn(who *identity) (lifetime int64, err error) {
 	return max(1, l.until.Sub(now).Milliseconds()), nil
 }
 
-// refuseLogin audits a failed login, calls answer after its delay, and then ends the connection.
+// refuseLogin audits a failed login, calls the given function after the login delay, and then
+// ends the connection.
 func (c *call) refuseLogin(err error, answer func()) {
 	e := c.entry(c.login.mechanism, "", err.Error())
 	e.Who.Name = c.login.dialogue.claimed()
@@ -87,7 +88,7 @@ func (c *call) refuseLogin(err error, answer func()) {
 	c.server.opts.Clock.AfterFunc(c.server.opts.Audit.LoginFailed(e), answer)
 }
 
-// certified returns the principal for a client whose certificate maps to the user name name. A
+// certified returns the principal for a client whose certificate maps to the given user name. A
 // client that is trusted without a login stays anonymous and trusted if no user or rule has
 // that name. A remote client never becomes the default user guest through a certificate.
 func (s *Server) certified(who access.Principal, name string) access.Principal {

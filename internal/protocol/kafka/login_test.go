@@ -34,7 +34,7 @@ func (l foreign) Accept() (net.Conn, error) {
 	return foreignConn{nc}, nil
 }
 
-// abroad returns an address at which the server treats clients as remote.
+// abroad starts a listener whose clients the server treats as remote, and returns its address.
 func (r *rig) abroad() string {
 	r.t.Helper()
 	var lc net.ListenConfig

@@ -51,8 +51,8 @@ type metadataCall struct {
 	creating []int
 }
 
-// translateNames replaces each requested name with the Kafka name of the stream that has it, if
-// the caller may describe that stream.
+// translateNames replaces each requested name that belongs to a stream with the name under
+// which Kafka clients see that stream, if the caller may describe the stream.
 func (m *metadataCall) translateNames() {
 	for i, asked := range m.req.Topics {
 		if asked.Topic == nil {
@@ -89,7 +89,8 @@ func (m *metadataCall) cluster() {
 // topics fills in the requested topics and returns those to create.
 func (m *metadataCall) topics() (missing []metadata.NewTopic) {
 	b := m.server.opts.Broker
-	// Null means all, and in version 0, which has no null, so does empty.
+	// A null list of topics means all topics. Version 0 has no null, so there an empty list
+	// means all topics.
 	if m.req.Topics == nil || m.req.Version == 0 && len(m.req.Topics) == 0 {
 		for t := range b.Metadata.Topics() {
 			if m.may(access.Describe, access.Topic, t.Name) {
@@ -124,8 +125,8 @@ func (m *metadataCall) add(t kmsg.MetadataResponseTopic) {
 	m.resp.Topics = append(m.resp.Topics, t)
 }
 
-// byName returns the response for a topic name; create is set if the topic is missing and must
-// be created.
+// byName returns the response for a topic name. The second result is true if the topic is
+// missing and must be created.
 func (m *metadataCall) byName(name string) (answer kmsg.MetadataResponseTopic, create bool) {
 	answer = kmsg.NewMetadataResponseTopic()
 	answer.Topic = &name

@@ -32,7 +32,8 @@ func (s *Server) Connections() []ConnectionInfo {
 	return all
 }
 
-// CloseConnection ends the connection of this name at once. It reports whether there is one.
+// CloseConnection ends the connection of this name at once. It reports whether the connection
+// existed.
 func (s *Server) CloseConnection(name string) bool {
 	for _, c := range s.gate.Open() {
 		if about := c.session.about.Load(); about != nil && about.Name == name {

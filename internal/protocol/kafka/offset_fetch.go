@@ -143,7 +143,7 @@ func (f *fetchingOffsets) topic(asked *kmsg.OffsetFetchRequestGroupTopic, answer
 }
 
 // all fills the response with all of a group's committed offsets, except for topics that are
-// deleted or that the caller may not describe. found is sorted by topic.
+// deleted or that the caller may not describe. The given offsets must be sorted by topic.
 func (f *fetchingOffsets) all(found []group.Offset, answer *kmsg.OffsetFetchResponseGroup) {
 	for i := range found {
 		o := &found[i]

@@ -31,8 +31,8 @@ func (r *rig) committing(req *kmsg.OffsetCommitRequest) int16 {
 	return resp.Topics[0].Partitions[0].ErrorCode
 }
 
-// offsetsRequest asks for partitions of a topic, in the shape of a version; no
-// partitions ask for all topics.
+// offsetsRequest builds an OffsetFetch request of the given version for partitions of a topic.
+// Without partitions, the request asks for all topics.
 func offsetsRequest(version int16, group, topic string, id [16]byte, partitions ...int32) *kmsg.OffsetFetchRequest {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version = version

@@ -19,10 +19,10 @@ type pipeline struct {
 	polling *call
 	claimed bool // a goroutine is the writer
 	owed    bool // the last writer left unwritten bytes
-	// prompt, if set, passes the claimed pipeline to a shared flusher. It is called
-	// with the lock held.
+	// p.prompt, if set, passes the claimed pipeline to a shared flusher. It is called with the
+	// lock held.
 	prompt func()
-	// here, if set, answers prompt calls on the current goroutine rather than on a shared
+	// p.here, if set, answers prompt calls on the current goroutine rather than on a shared
 	// flusher.
 	here func()
 	// drained is set if no input is buffered after the latest call. The reader owns it.
@@ -30,7 +30,7 @@ type pipeline struct {
 
 	work chan struct{} // wakes the connection's own writer
 	room chan struct{} // wakes the reader
-	over chan struct{} // closed once no call is taken any more
+	over chan struct{} // closed once the pipeline accepts no more calls
 }
 
 type slot struct {
@@ -91,7 +91,8 @@ func (p *pipeline) ready(c *call) {
 	p.mu.Unlock()
 }
 
-// readyHere is like ready, but answers c on this goroutine if it is prompt and at the head.
+// readyHere is like pipeline.ready, but answers c on the calling goroutine if c is the head and
+// c.prompt is set.
 func (p *pipeline) readyHere(c *call) {
 	p.mu.Lock()
 	p.slots[c.number%maxInFlight].ready = true
@@ -108,8 +109,8 @@ func (p *pipeline) readyHere(c *call) {
 	}
 }
 
-// only reports whether the latest call is the only one in flight and no further input is
-// buffered. Only the reader calls it.
+// The method only reports whether the latest call is the sole call in flight and no further
+// input is buffered. It must be called by the reader.
 func (p *pipeline) only() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -146,8 +147,9 @@ func (p *pipeline) headReadyLocked() bool {
 	return p.next != p.first && p.slots[p.first%maxInFlight].ready
 }
 
-// yield releases the claim, or returns false if the writer has more to do. With
-// promptOnly only prompt calls count. owed means that unwritten bytes remain.
+// yield releases the writer's claim on the pipeline, or returns false if the writer has more
+// calls to answer. With promptOnly it considers only calls that have call.prompt set. The
+// second parameter says whether unwritten bytes remain.
 func (p *pipeline) yield(promptOnly, owed bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,7 +182,7 @@ func (p *pipeline) polls() bool {
 	return p.polling != nil
 }
 
-// wake makes the call that polls ready. Any goroutine may call it.
+// wake marks the call that is in a long poll as ready. Any goroutine may call it.
 func (p *pipeline) wake() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -195,9 +197,9 @@ func (p *pipeline) wakeLocked() {
 	}
 }
 
-// take returns the head if it can be worked on, else nil; with promptOnly only
-// if it is prompt. A call must become ready again before it is returned again.
-// The caller has the claim.
+// take returns the head if it is ready, and otherwise nil. With promptOnly the head must also
+// have call.prompt set. A call must become ready again before it is returned again. The caller
+// must have claimed the pipeline.
 func (p *pipeline) take(promptOnly bool) *call {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -220,9 +222,8 @@ func (p *pipeline) pop() {
 	signal(p.room)
 }
 
-// wait blocks until claim may succeed. It returns false when there is nothing
-// left to do: the connection is given up, or it has ended and all calls are
-// answered.
+// wait blocks until pipeline.claim may succeed. It returns false when there is nothing left to
+// do: the connection was aborted, or it has ended and all calls are answered.
 func (p *pipeline) wait() bool {
 	p.mu.Lock()
 	over := !p.claimed && (p.gone || p.ended && p.next == p.first && !p.owed)
@@ -261,7 +262,7 @@ func (p *pipeline) overLocked() {
 	}
 }
 
-// stopped reports whether no call is taken any more.
+// stopped reports whether the pipeline has stopped accepting calls.
 func (p *pipeline) stopped() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

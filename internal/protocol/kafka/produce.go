@@ -47,7 +47,7 @@ type produceCall struct {
 	// pending counts the batches without a result, plus one for the handler.
 	pending atomic.Int32
 	quiet   bool        // do not wake the broker's loop: the reader will run it (Help)
-	kept    atomic.Bool // the log may still read the frame after the response
+	kept    atomic.Bool // the log may still read the frame after the response is sent
 
 	// Method values, stored once to avoid an allocation per request.
 	answerFn  step

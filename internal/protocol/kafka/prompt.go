@@ -1,7 +1,8 @@
 package kafka
 
-// Flush answers the ready prompt calls. It leaves other calls, and bytes that the socket does
-// not accept at once, to the connection's own writer. The pipeline must be claimed for it.
+// Flush answers the ready calls that have call.prompt set. It leaves other calls, and bytes
+// that the socket does not accept at once, to the connection's own writer. The pipeline must
+// already be claimed on the caller's behalf.
 func (c *conn) Flush() {
 	for {
 		err := c.work(true)

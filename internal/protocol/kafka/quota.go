@@ -10,9 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Quotas limit a client's produced bytes, fetched bytes and request time. A client that
-// exceeds one second's allowance is answered at once with throttle_time_ms, and is not
-// read for that long.
+// Quotas limit a client's produced bytes, fetched bytes and request time. A client that exceeds
+// one second's allowance is answered at once with throttle_time_ms, and the server does not
+// read from its connection for that time.
 
 // meters tracks the clients' quota usage. It is safe for concurrent use.
 type meters struct {
@@ -155,8 +155,8 @@ func (c *call) time() (done func()) {
 	return func() { c.busy += c.server.opts.Clock.Mono() - begun }
 }
 
-// throttle counts the time spent on a call against the client's quota, and tells it how
-// long to wait.
+// throttle counts the time spent on a call against the client's quota, and sets the throttle
+// time in the response.
 func (c *call) throttle() {
 	if c.busy == 0 {
 		return

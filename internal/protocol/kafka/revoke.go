@@ -23,7 +23,8 @@ func (f *fetchCall) refuseRevoked() (some bool) {
 	return some
 }
 
-// refuseRevoked is the same for a ShareFetch that is about to acquire records.
+// refuseRevoked is like fetchCall.refuseRevoked, for a ShareFetch that is about to acquire
+// records.
 func (s *shareCall) refuseRevoked() (some bool) {
 	was := s.rights
 	if s.rights = s.server.opts.Broker.Metadata.AccessSnapshot(); s.rights == was {

@@ -27,8 +27,8 @@ type identity struct {
 
 // dialogue is one SASL exchange.
 type dialogue interface {
-	// step processes a client token and returns the reply. A non-nil who means success,
-	// an error failure.
+	// step processes a client token and returns the reply. A non-nil identity means that the
+	// login succeeded, and an error means that it failed.
 	step(token []byte) (answer []byte, who *identity, err error)
 	// claimed returns the name that the client has given so far, proven or not.
 	claimed() string

@@ -40,7 +40,7 @@ type session struct {
 
 	// softwareName and softwareVersion are from ApiVersions v3, or "".
 	softwareName, softwareVersion string
-	// about is the connection's description for Server.Connections.
+	// s.about is the connection's description for Server.Connections.
 	about atomic.Pointer[ConnectionInfo]
 
 	// names are topic names that were seen in requests; nameMu lets the reader
@@ -59,7 +59,8 @@ type session struct {
 	// Owned by the writer, for its long polls, which run one at a time.
 	waiter    *shard.Waiter
 	interests []shard.Interest
-	// member is the latest JoinGroup or SyncGroup, which may be waiting.
+	// member is the connection's latest JoinGroup or SyncGroup request, which may still be
+	// waiting for its response.
 	member *coordinator.GroupWait
 	// sharing is the latest ShareFetch or ShareAcknowledge call, until its response is written.
 	// shareFetches counts the connection's requests that asked for records.

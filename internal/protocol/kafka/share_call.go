@@ -19,13 +19,13 @@ import (
 )
 
 // shareCall is a ShareFetch or ShareAcknowledge in progress. Each step runs on the connection's
-// writer, and schedules the next for when the broker is ready.
+// writer, and schedules the next step to run once the broker is ready.
 type shareCall struct {
 	*call
 	who    shareMember
 	epoch  int32
 	renews bool // the request says that it renews locks
-	// named lists the partitions of the request, and later those of the response. s.resolve
+	// s.named lists the partitions of the request, and later those of the response. s.resolve
 	// sorts them.
 	named []sharePart
 	// answer is the final step, which writes the response.
@@ -48,9 +48,9 @@ type sharePart struct {
 	topicPartition
 	fetch  bool
 	acks   []lease.Ack
-	ackErr error // rejects the acks before they reach the broker
-	// refused is the error code for an unknown or unauthorized partition. Other partitions have
-	// a part in the broker's request.
+	ackErr error // if set, the acks are rejected without reaching the broker
+	// p.refused is the error code for an unknown or unauthorized partition. For every other
+	// partition, p.part is its entry in the request to the broker.
 	refused int16
 	part    *sharegroups.Part
 }
@@ -188,8 +188,8 @@ func (s *shareCall) answerOrWait(c *call, out *wire.Output) bool {
 		return false
 	}
 	left := s.deadline - s.server.opts.Clock.Mono()
-	// Even without time left, a second round picks up the records that the acknowledgements
-	// freed.
+	// Even if max_wait has passed, a second call to the broker picks up the records that the
+	// acknowledgements freed.
 	if !fetches || news || left <= 0 && s.rounds > 1 || s.pipe.stopped() {
 		return s.answer(c, out)
 	}

@@ -106,7 +106,7 @@ func (s *shareCall) answerFetch(c *call, out *wire.Output) bool {
 	return true
 }
 
-// fetched is like outcome, but includes the records and counts them as sent.
+// fetched is like sharePart.outcome, but includes the records and counts them as sent.
 func (p *sharePart) fetched() wire.SharedPartition {
 	a := p.outcome()
 	if p.part == nil || len(p.part.Acquired) == 0 {

@@ -75,7 +75,7 @@ func (t *shareSessions) remove(who shareMember, s *shareSession) {
 }
 
 // advance applies a request to its session, and returns a copy of the updated session. After
-// the final epoch the caller must close its locks.
+// the final epoch the caller must close the session's record locks.
 func (t *shareSessions) advance(who shareMember, epoch int32, add, forget []topicPartition) (_ shareSession, code int16) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -98,8 +98,8 @@ func (t *shareSessions) advance(who shareMember, epoch int32, add, forget []topi
 	return *s, errNone
 }
 
-// withPartitions returns the sorted list parts plus add and minus forget. It returns parts
-// itself if there is nothing to add or forget.
+// withPartitions returns a sorted list of the first list's partitions, plus those of the second
+// list, minus those of the third. If that changes nothing, it returns the first list itself.
 func withPartitions(parts, add, forget []topicPartition) []topicPartition {
 	has := func(list []topicPartition, p topicPartition) bool {
 		_, ok := slices.BinarySearchFunc(list, p, topicPartition.compare)

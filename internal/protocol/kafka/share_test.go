@@ -266,7 +266,7 @@ func TestShareDeadLettersAndRedrive(t *testing.T) {
 	a := r.join("a")
 	r.is(a.take(9), "a1 b1 c1")
 	r.is(a.with(0, 2, reject, release, release).take(9), "b2 c2")
-	r.is(a.with(1, 2, release).take(9), "b3") // a last attempt is delivered alone
+	r.is(a.with(1, 2, release).take(9), "b3") // a record on its last attempt is delivered alone
 	r.is(a.with(1, 1, release).take(9), "c3")
 	r.is(r.progress(), "0 3") // dead letters wait for a target topic
 	r.configure("errors.deadletterqueue.topic.name=dlq.t")

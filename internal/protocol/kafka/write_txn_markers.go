@@ -39,7 +39,7 @@ type marking struct {
 	req    *kmsg.WriteTxnMarkersRequestMarker
 	answer *kmsg.WriteTxnMarkersResponseMarker
 	parts  []*shard.Partition
-	at     []place // positions of parts in the response
+	at     []place // position in the response of each element of m.parts
 }
 
 // list fills in the answer and finds the partitions.

@@ -16,7 +16,7 @@ import (
 // return an *aws.Error or an error of the broker. It is not safe for concurrent use.
 type Admin struct{ r *request }
 
-// NewAdmin returns an Admin for a topic that DefinitionOf knows.
+// NewAdmin returns an Admin for a topic. DefinitionOf must return a definition for that topic.
 func NewAdmin(ctx context.Context, b *broker.Broker, t *shard.Topic) Admin {
 	s := &service{Options: Options{Broker: b, Clock: clock.System()}}
 	return Admin{&request{Call: &aws.Call{Context: ctx}, service: s, byOperator: true, tenant: t.Tenant, stream: streamOf(t)}}

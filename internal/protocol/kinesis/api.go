@@ -55,7 +55,7 @@ func (s *service) operations() []aws.Operation {
 // subset is the explanation that clients receive for an unsupported operation.
 const subset = "Polylog has the streams of Kinesis, but neither its channels, which deliver to S3, nor its queues."
 
-// nothing is an answer without members.
+// The type nothing is a response without members.
 type nothing struct{}
 
 // input is a request as it was decoded.
@@ -78,7 +78,7 @@ func (s *service) begin(c *aws.Call, needs access.Action, in input) (*request, e
 	return r, in.locate(r)
 }
 
-// on returns an operation whose handler returns the answer.
+// The function on builds an operation whose handler returns the response.
 func on[In, Out any, P interface {
 	*In
 	input

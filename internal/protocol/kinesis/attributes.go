@@ -81,8 +81,8 @@ func decodeAttributes(b []byte) (attributes, error) {
 	return all.Kinesis, nil
 }
 
-// encode returns the protocol attributes old with n as their Kinesis part. The SQS part is
-// preserved.
+// encode returns a copy of the given protocol attributes with n as their Kinesis part. The SQS
+// part is preserved.
 func (n *attributes) encode(old []byte) ([]byte, error) {
 	var others map[string]json.RawMessage
 	if len(old) > 0 {
@@ -125,8 +125,8 @@ func streamOf(t *shard.Topic) *stream {
 	}).(*stream)
 }
 
-// change applies edit to a copy of the stream's attributes, and stores them. After a concurrent
-// change, edit is called again.
+// change applies the given function to a copy of the stream's attributes, and stores the
+// result. After a concurrent change, the function is called again.
 func (r *request) change(edit func(*attributes) error) error {
 	for {
 		t := r.stream.Topic
@@ -151,7 +151,8 @@ func (r *request) change(edit func(*attributes) error) error {
 	}
 }
 
-// set is like change, for an edit that cannot fail and an operation with an empty response.
+// set is like request.change, for an edit that cannot fail and an operation with an empty
+// response.
 func (r *request) set(edit func(*attributes)) (*nothing, error) {
 	return &nothing{}, r.change(func(n *attributes) error {
 		edit(n)

@@ -14,8 +14,8 @@ import (
 type put struct {
 	// outcomes are in the order of the request.
 	outcomes []outcome
-	// batches[:used] are the batches of the current attempt. filling maps each shard to its
-	// newest batch.
+	// p.batches[:p.used] are the batches of the current attempt. p.filling maps each shard to
+	// its newest batch.
 	batches []*batch
 	used    int
 	filling map[int32]*batch
@@ -48,7 +48,7 @@ func (r *request) put(entries []entry) *put {
 	p := r.puts.Get().(*put)
 	p.outcomes = append(p.outcomes[:0], make([]outcome, len(entries))...)
 	for {
-		if r.stream.Writable() { // check once, before packing: a change between two batches would reorder them
+		if r.stream.Writable() { // check once, before packing: a change between two batches would reorder records
 			r.pack(p, entries)
 			r.send(p)
 			if p.collect() {

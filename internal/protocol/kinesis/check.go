@@ -38,7 +38,7 @@ func (v *violations) add(at, value, constraint string) {
 	}
 }
 
-// unshown is the show function for a value too large to quote in a message.
+// unshown formats a value as "", for values that are too large to quote in an error message.
 func unshown() string { return "" }
 
 func quoted(s aws.Text) string { return fmt.Sprintf("'%.1024s'", s) }
@@ -49,7 +49,8 @@ func (v *violations) required(at string, present bool) {
 	}
 }
 
-// bounds checks n, a member's value or length. show formats the member for the message.
+// bounds checks that n, a member's value or length, is in range. The given function formats the
+// member for the error message.
 func (v *violations) bounds(at, what string, n, least, most int64, show func() string) {
 	switch {
 	case n < least:
@@ -72,7 +73,7 @@ func (v *violations) length(at string, s aws.Text, least, most int64) {
 	}
 }
 
-// count checks that a list or a map has 1 to most items.
+// count checks that a list or a map has at least one item and at most the given number.
 func (v *violations) count(at string, n int, most int64) {
 	v.bounds(at, "length", int64(n), 1, most, unshown)
 }
@@ -116,7 +117,7 @@ func (v *violations) oneOf(at string, s aws.Text, values ...string) {
 	}
 }
 
-// limitOf returns the page size: the client's limit, capped at most.
+// limitOf returns the page size: the client's limit, capped at the given maximum.
 func limitOf(asked *int64, most int) int {
 	if asked == nil {
 		return most

@@ -42,8 +42,9 @@ type consumerDefinition struct {
 	labels
 }
 
-// DefinitionOf returns a topic's Kinesis settings, nil if it has none. whole means that the
-// topic's settings are those of CreateStream, so that the definition is enough to recreate it.
+// DefinitionOf returns a topic's Kinesis settings, or nil if it has none. The second result is
+// true if the topic has the settings that CreateStream gives it, so that the definition is
+// enough to recreate the topic.
 func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 	var members struct{ Kinesis json.RawMessage }
 	if !isStream(t) || json.Unmarshal(t.ProtocolAttributes, &members) != nil || members.Kinesis == nil {
@@ -71,8 +72,8 @@ func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 	return d, whole
 }
 
-// plan checks the definition, and returns its attributes and shard count. Consumers are
-// registered at now, in s since the Unix epoch.
+// plan checks the definition, and returns its attributes and shard count. The given time, in s
+// since the Unix epoch, becomes the consumers' registration time.
 func (d *Definition) plan(now int64) (n attributes, shards int64, err error) {
 	in := createStreamInput{StreamName: aws.Text(d.Name), WarmMiBps: d.WarmMiBps, Tags: d.tagsAfter("")}
 	if d.Mode == provisioned || d.Mode != onDemand && d.Shards != 0 { // CreateStream takes no count for an on-demand stream
@@ -155,8 +156,8 @@ func (d *Definition) Create(b *broker.Broker) error {
 	return err
 }
 
-// compare returns an error if an existing topic differs from the definition. wanted holds the
-// definition's attributes.
+// compare returns an error if an existing topic differs from the definition, whose attributes
+// are given as the last parameter.
 func (d *Definition) compare(t *shard.Topic, wanted *attributes) error {
 	if !isStream(t) {
 		return errors.New("a queue has that name")

@@ -39,8 +39,9 @@ const (
 	tokenLife   = 5 * time.Minute
 	maxTokenLen = 512
 
-	// A subscription lasts subscriptionLife, and cannot be taken over in its first
-	// takeoverPause. Without records it gets an event every heartbeat.
+	// A subscription lasts subscriptionLife. A new subscription cannot replace it until
+	// takeoverPause has passed. While there are no records, it receives an empty event at the
+	// heartbeat interval.
 	subscriptionLife = 5 * time.Minute
 	takeoverPause    = 5 * time.Second
 	heartbeat        = 5 * time.Second

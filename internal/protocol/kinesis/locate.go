@@ -173,7 +173,7 @@ func isStream(t *shard.Topic) bool {
 	return t != nil && t.Settings.Lease == "" && len(t.Name) <= maxNameLen && isName(t.Name)
 }
 
-// anyStream is a request about all streams that the caller may see; see streams.
+// anyStream is a request about all streams that the caller may see; see request.streams.
 type anyStream struct{}
 
 func (*anyStream) check(*violations)       {}

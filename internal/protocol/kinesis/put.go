@@ -23,8 +23,8 @@ func (e *entry) check(v *violations) {
 	v.required("data", e.Data != nil)
 }
 
-// admit runs the checks that depend on the stream, so that a request with one bad record puts
-// none. listed is set for PutRecords, whose errors name the record's number.
+// admit runs the checks that depend on the stream, so that a request with one invalid record
+// writes no records. The boolean is true for PutRecords, whose errors name the record's number.
 func (r *request) admit(entries []entry, listed bool) error {
 	var v violations
 	most := min(r.stream.attributes.recordKiB()<<10, int64(r.stream.batchLimit()-record.HeaderSize-batchSlack))

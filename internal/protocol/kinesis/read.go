@@ -13,7 +13,7 @@ import (
 // cursor is a reader's position in a shard.
 type cursor struct {
 	shard *topic.KinesisShard
-	// next is the offset to read from. It may lie below the shard's first.
+	// next is the offset to read from. It may be lower than the shard's first offset.
 	next record.Offset
 }
 
@@ -49,9 +49,9 @@ type page struct {
 	// bound for that record's arrival time.
 	full   bool
 	unread int64
-	// lacks is the size in bytes of the batch, or of the page's first record, that the latest
-	// read had no memory for. p.waited is the largest such size so far, which the next read
-	// reserves at least.
+	// p.lacks is the size in bytes of the batch, or of the page's first record, that the latest
+	// read had no memory for. p.waited is the largest such size so far; the next read reserves
+	// at least that much.
 	lacks, waited int
 }
 

@@ -12,8 +12,8 @@ import (
 
 var errTooManyShards = errLimit.Say("This request would exceed the shard limit: a stream has at most %d open shards.", maxOpenShards)
 
-// reshard executes the steps that plan derives from the stream's lineage. After a concurrent
-// reshard, plan is called again.
+// reshard executes the steps that the given function derives from the stream's history of
+// splits and merges. After a concurrent reshard, the function is called again.
 func (r *request) reshard(plan func() ([]topic.Step, error)) error {
 	for {
 		if r.stream.attributes.OnDemand {

@@ -48,8 +48,8 @@ func (n wide) appendTo(dst []byte) []byte {
 	for i := range n {
 		n[i], rest = bits.Div64(rest, n[i], chunk)
 	}
-	// To keep the leading zeros of rest, it is printed with a 1 in front. That 1 overwrites the
-	// previous digit, which is restored afterwards.
+	// To keep the remainder's leading zeros, the remainder is printed with a 1 in front. That 1
+	// overwrites the previous digit, which is restored afterwards.
 	dst = n.appendTo(dst)
 	at := len(dst) - 1
 	digit := dst[at]
@@ -97,7 +97,7 @@ type sequence struct {
 	index record.Offset
 	// behind marks the position just after that record, rather than the record itself.
 	behind bool
-	second int64 // when the record arrived
+	second int64 // when the record arrived, in s since the Unix epoch
 	shard  int32
 }
 

@@ -72,7 +72,7 @@ func (r *request) allowed(t access.Type, name string) error {
 }
 
 // retry waits briefly for a stream change in progress, and refreshes the request's view of the
-// stream. It returns cause once the request has waited too long.
+// stream. Once the request has waited too long, it returns the given error.
 func (r *request) retry(cause error) error {
 	now := r.Clock.Mono()
 	if r.giveUp == 0 {

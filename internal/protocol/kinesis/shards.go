@@ -87,14 +87,14 @@ func passes(l *topic.Lineage, s *topic.KinesisShard, filter string, at record.Lo
 	switch {
 	case s.Closed != 0 && (s.Closed < at || filter == atLatest):
 		return false
-	case filter == atTrimHorizon || filter == atTimestamp: // the shards that were open then, or the oldest that are known
+	case filter == atTrimHorizon || filter == atTimestamp: // the shards that were open at that time, or the oldest known shards
 		return s.Opened < at || len(s.Parents) == 0 || l.KinesisShard(s.Parents[0]) == nil
 	}
 	return true
 }
 
-// shardPage describes up to limit shards, from the token's position and with its filter. next
-// is the first shard left out, or nil.
+// shardPage describes up to limit shards, starting at the token's position and applying its
+// filter. The second result is the first shard that did not fit, or nil.
 func (r *request) shardPage(from token, limit int) (page []shardDescription, next *topic.KinesisShard) {
 	at := max(record.LogTime(from.at), r.horizon())
 	l := r.stream.Lineage()
@@ -111,7 +111,7 @@ func (r *request) shardPage(from token, limit int) (page []shardDescription, nex
 	return page, nil
 }
 
-// firstAfter returns the first number whose shard's id sorts after a string.
+// firstAfter returns the lowest shard number whose shard id sorts after the given string.
 func (r *request) firstAfter(id aws.Text) int32 {
 	return int32(sort.Search(int(r.stream.Lineage().Next()), func(n int) bool { return shardID(int32(n)) > string(id) }))
 }

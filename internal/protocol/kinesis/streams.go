@@ -106,7 +106,8 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 	return nil, errInUse.Say("Stream %s already exists.", r.under(t.Name))
 }
 
-// createTopic creates a stream's topic, under another Kafka name if its own is taken.
+// createTopic creates a stream's topic. If the stream's name is already taken as a Kafka topic
+// name, the topic gets a different Kafka name.
 func createTopic(b *broker.Broker, t metadata.NewTopic) error {
 	t.AnyKafkaName = true
 	if err := broker.Await(func(done func(error)) { b.Metadata.PrepareKafkaName(t.Tenant, t.Name, done) }); err != nil {

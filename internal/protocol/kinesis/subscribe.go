@@ -24,12 +24,12 @@ type subscriptionKey struct {
 // subscription pushes the records of a shard to a client, from the goroutine of its request.
 type subscription struct {
 	*cursor
-	// since is when the subscription started, and due is when it must send an event even if
+	// s.since is when the subscription started, and s.due is when it must send an event even if
 	// there are no records. Both are on the monotonic clock.
 	since, due time.Duration
 	waiter     *shard.Waiter
 	woken      chan struct{}
-	replaced   chan struct{} // closed when another one takes over
+	replaced   chan struct{} // closed when a newer subscription replaces this one
 }
 
 // add makes s the current subscription. It returns false if the previous one is too recent to
@@ -138,7 +138,7 @@ func (r *request) serve(s *subscription, w *aws.Writer) (more bool, err error) {
 			return false, err
 		}
 		return r.sendEvent(s, w)
-	case s.shard.Closed != 0: // the local replica will apply the close without a wake-up
+	case s.shard.Closed != 0: // poll: applying the shard's closing locally wakes no waiter
 		timeout = retryPause
 	}
 	s.waiter.Wait([]shard.Interest{{Partition: r.stream.Partitions[s.shard.Partition], Seen: x.Stable, Stable: true}}, 1, timeout)

@@ -21,7 +21,7 @@ type token struct {
 	topic  record.TopicID
 	stream string
 	shard  int32
-	// at is the offset in a shard iterator, or the ShardFilter's timestamp in a ListShards
+	// t.at is the offset in a shard iterator, or the ShardFilter's timestamp in a ListShards
 	// token.
 	at int64
 	// word is the ShardFilter's type in a ListShards token, or the last name of the previous

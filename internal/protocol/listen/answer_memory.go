@@ -10,7 +10,8 @@ import (
 
 // AnswerMemory reserves memory for the stored messages that an HTTP handler reads to build its
 // response. The first write of the response replaces this reservation with one for the written
-// bytes. It belongs to the handler's goroutine. A nil AnswerMemory limits nothing.
+// bytes. Only the handler's goroutine may use an AnswerMemory. A nil AnswerMemory limits
+// nothing.
 type AnswerMemory struct {
 	budget   *budget.Budget
 	reserved *budget.Reservation
@@ -49,9 +50,9 @@ func (m *AnswerMemory) Give(n int) {
 // message's estimated size in bytes.
 func (m *AnswerMemory) Expect(size int) error { return m.Take(messageCost(size, size)) }
 
-// Add accounts for a message of size bytes whose JSON form has encoded bytes, and reports
-// whether there is memory for another message of that size. It fails if the message is too
-// large for this process to encode.
+// Add accounts for a message, given its size and the size of its JSON form in bytes, and
+// reports whether there is memory for another message of that size. It fails if the message is
+// too large for this process to encode.
 func (m *AnswerMemory) Add(size, encoded int) (more bool, err error) {
 	if m == nil {
 		return true, nil

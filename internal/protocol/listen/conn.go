@@ -44,8 +44,8 @@ type admitted[C Conn] struct {
 	ready bool
 }
 
-// New returns a gate that admits connections up to room's limit and calls open for each
-// after the TLS handshake.
+// New returns a gate that admits connections up to the Room's limit. After the TLS handshake,
+// the gate calls the given function to wrap each socket in a Conn.
 func New[C Conn](room *Room, log *slog.Logger, open func(net.Conn) C) *Gate[C] {
 	return &Gate[C]{open: open, room: room, log: log, conns: make(map[net.Conn]*admitted[C])}
 }
@@ -76,7 +76,8 @@ func (g *Gate[C]) Serve(l net.Listener) error {
 // Shutdown. It does not count against the connection limit.
 func (g *Gate[C]) Admit(nc net.Conn) { g.admit(nc, func() {}) }
 
-// admit serves a connection on a new goroutine, and calls leave when the connection has ended.
+// admit serves a connection on a new goroutine, and calls the given function when the
+// connection has ended.
 func (g *Gate[C]) admit(nc net.Conn, leave func()) {
 	g.mu.Lock()
 	ok := !g.closing

@@ -2,6 +2,5 @@
 
 package listen
 
-// OpenFiles returns how many files the process may have open, 0 if that is not
-// known, as here.
+// OpenFiles returns 0, because the limit on open files is not known on this platform.
 func OpenFiles() int64 { return 0 }

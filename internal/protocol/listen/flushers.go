@@ -9,7 +9,7 @@ import "sync"
 type Flushers struct {
 	all  []Flusher
 	mu   sync.Mutex
-	next int // index in all for the next connection
+	next int // index in a.all for the next connection
 }
 
 // NewFlushers returns a pool of n flushers.

@@ -36,7 +36,7 @@ func (e *echo) Drain() { _ = e.nc.SetReadDeadline(time.Unix(1, 0)) }
 
 func (e *echo) Abort() { e.once.Do(func() { close(e.stuck) }) }
 
-// gate serves echoes on an address until the test ends.
+// gate runs an echo server until the test ends, and returns its Gate and address.
 func gate(t *testing.T, limit int64, deaf bool, config *tls.Config) (*Gate[*echo], string) {
 	t.Helper()
 	g := New(NewRoom(limit), slog.New(slog.DiscardHandler), func(nc net.Conn) *echo {

@@ -11,10 +11,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Caller returns the anonymous sender of an HTTP request. It counts as loopback only if it comes
-// from a loopback address, has no forwarding headers, and its Host is localhost, a loopback
-// address, one of localHosts, or empty (browsers always send one). This
-// excludes DNS rebinding and requests forwarded by a local proxy.
+// Caller returns the anonymous sender of an HTTP request. The sender is treated as local only
+// if the request comes from a loopback address, has no forwarding headers, and names a local
+// host. The Host header must be localhost, a loopback address, one of localHosts, or empty
+// (browsers never leave it empty). These checks exclude DNS rebinding and requests forwarded by
+// a local proxy.
 func Caller(r *http.Request, localHosts ...string) access.Principal {
 	who := Peer(r.RemoteAddr)
 	if !who.Loopback {

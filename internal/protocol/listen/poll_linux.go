@@ -54,9 +54,9 @@ func (p *poll) control(s *Socket, op int, id uint64) error {
 	return errors.Join(err, gone, refused)
 }
 
-// run polls until p.close is called. For each batch of events it calls the function tell once
-// per socket, passing whether the peer has closed the socket, and then calls the function read
-// once.
+// run polls until p.close is called. For each batch of events it calls the first callback once
+// per socket, passing whether the peer has closed the socket, and then calls the second
+// callback once.
 func (p *poll) run(tell func(id uint64, ended bool), read func()) {
 	events := make([]syscall.EpollEvent, maxEvents)
 	_ = p.raw.Read(func(fd uintptr) (done bool) { // ends with an error when the file is closed

@@ -77,8 +77,9 @@ func (w *Watch) Lend() bool {
 	return w.lent
 }
 
-// Returned receives when the poller hands the socket back: handle returned false, or the
-// read hit EOF or an error, which the owner's next read will see too.
+// Returned returns a channel that is signalled when the poller hands the socket back. That
+// happens when the handle function returns false, or when the poller's read hits EOF or an
+// error, which the owner's next read will see too.
 func (w *Watch) Returned() <-chan struct{} { return w.returned }
 
 // Reclaim takes the socket back from the poller. Once it returns, the handle function is not

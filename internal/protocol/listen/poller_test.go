@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// watched is one end of a connection that a poller reads, with the bytes that take received.
+// watched is one end of a connection that a poller reads, with the bytes that the poller's
+// callback has received.
 type watched struct {
 	*Watch
 	peer *net.TCPConn
@@ -16,8 +17,8 @@ type watched struct {
 
 	mu     sync.Mutex
 	got    []byte
-	alone  bool // as passed to the last call of take
-	deny   bool // makes take return false, which hands the socket back
+	alone  bool // as passed to the last call of w.take
+	deny   bool // makes w.take return false, which hands the socket back
 	behind chan struct{}
 }
 
@@ -61,7 +62,8 @@ func (w *watched) send(t *testing.T, b []byte) {
 	}
 }
 
-// wants waits until take has received exactly b since the last call.
+// wants waits until the poller's callback has received exactly b since the previous call of
+// wants.
 func (w *watched) wants(t *testing.T, b []byte) {
 	t.Helper()
 	late := time.After(20 * time.Second)

@@ -139,9 +139,9 @@ func (r *Runner) Lend(closed, wake <-chan struct{}, timeout <-chan time.Time) (l
 	return left
 }
 
-// MayHelp reports whether the reader may step the broker's loop for a client's only
-// outstanding request, of n bytes. If so, submit it quietly (without waking the loop)
-// and call Help.
+// MayHelp reports whether the reader may run a step of the broker's loop for a client's only
+// outstanding request, which has n bytes. If so, the caller submits the request without waking
+// the loop, and then calls Help.
 func (r *Runner) MayHelp(n int) bool { return !r.Polled && n <= maxHelpedBytes }
 
 // Help runs a step of the broker's loops on the calling goroutine, or wakes their own

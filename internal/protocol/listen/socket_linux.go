@@ -60,7 +60,8 @@ func (s *Socket) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// run makes the system call. The result waits is true if the call would have blocked (EAGAIN).
+// run makes the system call. The boolean result is true if the call would have blocked
+// (EAGAIN).
 func (t *transfer) run(raw syscall.RawConn, b []byte) (n int, waits bool, err error) {
 	t.b, t.n, t.err = b, 0, nil
 	err = raw.Control(t.call)

@@ -22,7 +22,7 @@ func DistinguishedName(c *x509.Certificate) (string, error) {
 // (ssl.principal.mapping.rules). The zero value returns the subject unchanged.
 type Mapping []subjectRule
 
-// subjectRule is DEFAULT if it has no pattern.
+// subjectRule is one rule of a Mapping. A rule without a pattern is the rule DEFAULT.
 type subjectRule struct {
 	pattern    *regexp.Regexp // of the whole subject
 	replace    string         // in the form of package regexp

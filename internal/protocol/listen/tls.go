@@ -16,13 +16,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
-// Files names a TLS listener's PEM files. When one changes, they are reloaded for the
+// Files names a TLS listener's PEM files. When any file changes, all files are reloaded for the
 // next connection.
 type Files struct {
 	// Cert is the certificate chain, Key its private key.
 	Cert, Key string
-	// ClientCA are the authorities of the clients' certificates. If it is empty
-	// clients are not asked for one.
+	// ClientCA is the file of certificate authorities for client certificates. If it is "",
+	// clients are not asked for a certificate.
 	ClientCA string
 	// Require refuses clients without a certificate. Otherwise they must authenticate in
 	// another way.

@@ -10,7 +10,7 @@ import (
 
 // answers holds the replies to a pipeline's commands, in order. A reply that depends on the
 // broker leaves a gap, which is filled once all of the pipeline's operations have completed.
-// The connection's goroutine owns it; other goroutines may call only the method ended.
+// The connection's goroutine owns this struct; other goroutines may call only a.ended.
 type answers struct {
 	resp.Writer
 	ids idWriter
@@ -25,8 +25,8 @@ type answers struct {
 	answering *command
 
 	gaps []gap
-	// under counts the operations in flight, plus one while a.wait is not running. The call of
-	// a.ended that brings it to 0 sends on the channel a.all.
+	// a.under is the number of operations in flight, plus one while a.wait is not running. The
+	// call of a.ended that brings the count to 0 sends on the channel a.all.
 	under atomic.Int32
 	all   chan struct{}
 	spare []byte
@@ -63,7 +63,8 @@ func (a *answers) ended() {
 	}
 }
 
-// wait blocks until no operation is in flight. It first calls help, which may complete some.
+// wait blocks until no operation is in flight. It first calls the given function, which may
+// complete some operations.
 func (a *answers) wait(help func()) {
 	if a.under.Load() == 1 {
 		return
@@ -92,7 +93,8 @@ func (a *answers) complete() {
 	a.gaps = a.gaps[:0]
 }
 
-// written resets the replies after they were sent. It keeps buffers of up to kept bytes.
+// written resets the replies after they were sent. It keeps buffers of up to the given number
+// of bytes.
 func (a *answers) written(kept int) {
 	a.B = a.B[:0]
 	if cap(a.B) > kept {
@@ -110,9 +112,10 @@ func (a *answers) cost(n int) int { return budget.Cost(len(a.B)+n, copies) }
 // mayGrow reports whether the answers can grow without waiting for the memory budget.
 func (a *answers) mayGrow() bool { return a.memory.Try(a.cost(0)) }
 
-// reserveRead reserves memory for reading between least and most bytes of a log and replying
-// with them, and returns the bytes granted. It blocks until least bytes are available. If the
-// reply is already large, it blocks until most bytes are, so that fewer reads are needed.
+// reserveRead reserves memory for reading records from a log and replying with them, and
+// returns how many bytes may be read, given a minimum and a maximum. It blocks until there is
+// memory for the minimum. If the reply is already large, it blocks until there is memory for
+// the maximum, so that fewer reads are needed.
 func (a *answers) reserveRead(least, most int) (int, error) {
 	if len(a.B) > budget.Allowance/2 {
 		least = max(least, most)

@@ -85,7 +85,7 @@ func (s *session) beginBatch(st *stream) *adding {
 	if len(s.open) == maxOpen {
 		s.sendAll()
 	}
-	s.bundle(st.part) // fixes the shard's position in the commit order
+	s.bundle(st.part) // sets the shard's position in the transaction's commit order
 	a := s.server.newAdding()
 	a.answers, a.part = &s.answers, st.part
 	a.builder.Reset(record.Template(record.None))
@@ -134,7 +134,7 @@ func (s *session) settle() {
 		s.flying[i] = nil
 		a.answers, a.part = nil, nil
 		if errors.Is(a.Err, broker.ErrUnknownFate) {
-			continue // its memory may yet be written to the log
+			continue // do not reuse the batch: the log may still write from its buffer
 		}
 		if a.Err = nil; cap(a.Batch) <= maxKeptBatch {
 			s.server.batches.Put(a)

@@ -18,8 +18,8 @@ type waiting struct {
 	woken bool
 	// pause is how long to wait at most until the next try.
 	pause time.Duration
-	// groups are the groups whose next entries the command waits for. places holds the client's
-	// position among each group's waiters.
+	// w.groups lists the consumer groups whose next entries the command waits for. w.places
+	// holds the client's position among each group's waiters.
 	groups []*redisgroups.Group
 	places map[*redisgroups.Group]*redisgroups.Place
 }
@@ -46,7 +46,8 @@ func (w *waiting) leave() {
 	}
 }
 
-// add makes the command retry when the stream has entries after offset seen, or is deleted.
+// add makes the command retry when the stream has entries after the given offset, or is
+// deleted.
 func (w *waiting) add(p *shard.Partition, seen record.Offset) {
 	w.parts = append(w.parts, shard.Interest{Partition: p, Seen: seen, Stable: true})
 }
@@ -57,9 +58,9 @@ const (
 	unblockError
 )
 
-// block calls try until it reports that it has replied: immediately, after each awaited event,
-// and a last time at the timeout. On timeout the reply is null. Inside a transaction, or with a
-// negative timeout, there is only one attempt.
+// block calls the given function until the function reports that it has replied: immediately,
+// after each awaited event, and a last time at the timeout. On timeout the reply is null.
+// Inside a transaction, or with a negative timeout, there is only one attempt.
 func (s *session) block(x *reads, try func(w *waiting) bool) {
 	clock, timeout := s.server.opts.Clock, x.timeout
 	var w waiting
@@ -100,8 +101,9 @@ func (s *session) block(x *reads, try func(w *waiting) bool) {
 	}
 }
 
-// restUntil blocks until there may be new entries, or for the duration left. It returns false
-// if the command has ended; it has then replied, unless the client is gone.
+// restUntil blocks until there may be new entries, or at most for the given duration. It
+// returns false if the command has ended; the reply has then been written, unless the client
+// has disconnected.
 func (s *session) restUntil(w *waiting, routes <-chan struct{}, left time.Duration) bool {
 	if s.waiter == nil {
 		s.waiter = s.server.opts.Broker.NewWaiter(s.rouse)

@@ -13,8 +13,8 @@ import (
 
 // This file submits stream and group commands to their shards.
 
-// in returns the target of a shard command: a stream and, unless group is nil, one of its
-// groups.
+// The function in returns the target of a shard command: a stream and, unless group is nil, one
+// of its groups.
 func in(st *stream, group []byte) redisstream.In {
 	return redisstream.In{Partition: st.part.ID(), Group: string(group)}
 }
@@ -95,8 +95,8 @@ func (s *session) look(st *stream, fn func(redisgroups.View)) error {
 	return s.await(func(done func(error)) { s.server.opts.Broker.RedisGroups.View(st.part, fn, done) })
 }
 
-// lookAtGroup is like look, for one group. It returns redisstream.ErrUnknown if the group does
-// not exist.
+// lookAtGroup is like session.look, for one group. It returns redisstream.ErrUnknown if the
+// group does not exist.
 func (s *session) lookAtGroup(st *stream, name []byte, fn func(*redisstream.Group, redisstream.Log)) error {
 	missing := redisstream.ErrUnknown
 	err := s.look(st, func(v redisgroups.View) {
@@ -108,8 +108,8 @@ func (s *session) lookAtGroup(st *stream, name []byte, fn func(*redisstream.Grou
 	return cmp.Or(err, missing)
 }
 
-// seek returns the first offset whose entry has at least this id. If that is the end of the
-// log, it first waits for entries still in flight from this pipeline or from the leader.
+// seek returns the first offset whose entry has at least this id. If no entry does, it first
+// waits for entries still in flight from this pipeline or from the leader, and searches again.
 func (s *session) seek(st *stream, i id) (record.Offset, error) {
 	end := st.part.HighWatermark()
 	if o, err := st.part.FindID(i, end); err != nil || o < end {
@@ -147,7 +147,7 @@ func (s *session) entriesOf(st *stream, ids []id, locate bool) ([]redisstream.Ru
 	return runs, nil
 }
 
-// failed answers with an error unless it is nil, and reports whether it did.
+// failed writes an error reply if err is not nil, and reports whether it did.
 func (s *session) failed(err error) bool {
 	if err != nil {
 		s.Error(errorText(err))
@@ -155,7 +155,7 @@ func (s *session) failed(err error) bool {
 	return err != nil
 }
 
-// refused answers with the text of an error unless it is empty, and reports whether it did.
+// refused writes the text as an error reply if the text is not "", and reports whether it did.
 func (s *session) refused(text string) bool {
 	if text != "" {
 		s.Error(text)

@@ -9,9 +9,9 @@ type command struct {
 	arity int
 	// run executes the command and writes its reply. args alias the connection's buffer.
 	run func(s *session, args [][]byte)
-	// keys locates the key arguments. needs is the permission required on each key's topic, and
-	// cluster the permission required on the cluster. With neither, any admitted client may run
-	// the command.
+	// c.keys locates the key arguments. c.needs is the permission required on each key's topic,
+	// and c.cluster is the permission required on the cluster. If neither permission is set,
+	// any admitted client may run the command.
 	keys    keys
 	needs   access.Action
 	cluster access.Action
@@ -27,8 +27,9 @@ type command struct {
 	stats *commandStats
 }
 
-// keys locates a command's key arguments: every step-th from first to last, where a negative
-// index counts from the end. If the function of is set, it finds the keys instead.
+// keys locates a command's key arguments by a first index, a last index and a step; a negative
+// index counts from the end. If the function keys.of is set, that function finds the keys
+// instead.
 type keys struct {
 	first, last, step int
 	of                func(args [][]byte) [][]byte
@@ -53,14 +54,14 @@ const (
 	// prompt marks commands that run without waiting for the pipeline's earlier writes. Such a
 	// command either does not depend on those writes, or waits for them itself.
 	prompt
-	// overriding marks prompt commands that would undo the effect of later commands if they
-	// were applied late.
+	// The flag overriding marks commands that have the flag prompt and would undo the effect of
+	// later commands if they were applied late.
 	overriding
 	// immediate commands run at once after MULTI instead of being queued.
 	immediate
 	// anybody marks commands that are allowed before authentication.
 	anybody
-	// keyspace commands look at all keys.
+	// The flag keyspace marks commands that look at all keys.
 	keyspace
 )
 

@@ -202,7 +202,7 @@ func (c *conn) write() error {
 }
 
 // kept returns the size of the largest buffer that the connection keeps between commands. That
-// is the argument usual, or only firstBuffer if there are too many connections for the memory
+// is the given size, or only firstBuffer if there are too many connections for the memory
 // budget.
 func (c *conn) kept(usual int) int {
 	if s := c.session.server; s.open.Load()*keptBytes*keptDivisor > s.opts.Budget.Limit() {
@@ -320,8 +320,8 @@ func (c *conn) flush() bool {
 	return true
 }
 
-// rest implements peer. Input that arrives meanwhile is buffered for later. The blocked
-// command's arguments alias the buffer, so its contents must not be moved.
+// rest implements the interface peer. Input that arrives during the wait is buffered for later.
+// The blocked command's arguments alias the buffer, so the buffer's contents must not be moved.
 func (c *conn) rest(over <-chan struct{}, watch bool) bool {
 	s := c.session
 	c.memory.Requests.Park()
@@ -390,8 +390,8 @@ func (c *conn) broken() error {
 	return nil
 }
 
-// listen is like rest for sockets that the poller cannot read: it reads in a separate
-// goroutine. It returns false if the client is gone.
+// listen is like conn.rest, for sockets that the poller cannot read: it reads in a separate
+// goroutine. It returns false if the client has disconnected.
 func (c *conn) listen(over <-chan struct{}) bool {
 	var b [512]byte
 	var n int

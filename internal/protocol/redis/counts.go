@@ -31,8 +31,8 @@ func transactional(st *stream, e *topic.Entries) bool {
 }
 
 // logGaps records in the shard's log which offsets of a stream hold no entry, so that a
-// following trim by count skips them. It returns immediately if all of them are recorded
-// already. adding is the number of entries that the command adds before it trims.
+// following trim by count skips them. It returns immediately if all such offsets are recorded
+// already. The last parameter is the number of entries that the command adds before it trims.
 func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 	b := s.server.opts.Broker
 	for {

@@ -102,7 +102,7 @@ func formatDialogue(steps []step) string {
 	return b.String()
 }
 
-// play runs a dialogue against a server and passes each reply to heard.
+// play runs a dialogue against a server and passes each reply to the given function.
 func play(t *testing.T, address, version string, steps []step, heard func(s *step, got []string)) {
 	clients := map[string]*client{}
 	waiting := map[string][]string{}

@@ -89,7 +89,8 @@ func (p *packer) pack(fields [][]byte) record.Record {
 	return r
 }
 
-// ownReserved returns which reserved names the fields that become headers have.
+// ownReserved returns ownAny, ownNone or ownEscaped, depending on which reserved names occur
+// among the fields that are stored as record headers.
 func ownReserved(fields [][]byte, payload, key int) int {
 	own := ownNone
 	for i := 0; i < len(fields); i += 2 {
@@ -104,13 +105,14 @@ func ownReserved(fields [][]byte, payload, key int) int {
 	return own
 }
 
-// hidesField reports whether a header has the very name of the record's key or value.
+// hidesField reports whether a header has exactly the name of a field that holds the record's
+// key or value.
 func hidesField(name, payload []byte) bool {
 	return bytes.Equal(name, keyField) || bytes.Equal(name, valueField) || bytes.Equal(name, payload)
 }
 
-// reservedField reports whether a header's name must be escaped when the record's value is the
-// field named payload; see record.RenamedPrefix.
+// reservedField reports whether a header's name must be escaped. The second parameter is the
+// name of the field that holds the record's value; see record.RenamedPrefix.
 func reservedField(name, payload []byte) bool {
 	stem := record.Stem(name)
 	return bytes.Equal(stem, keyField) || bytes.Equal(stem, valueField) || bytes.Equal(stem, payload)
@@ -293,7 +295,7 @@ func unpack(dst [][]byte, r *record.Record) [][]byte {
 		if ok {
 			return appendAdded(dst, start, r, layout[0] != layoutPlaces)
 		}
-		dst = dst[:start] // the header was not written by pack
+		dst = dst[:start] // the layout header was not written by packer.pack
 	}
 	if r.Key != nil {
 		dst = append(dst, keyField, r.Key)

@@ -43,7 +43,8 @@ func (s *session) client() shard.Client {
 // Gone implements shard.Client.
 func (s *session) Gone() bool { return s.peer.hungUp() }
 
-// admit is Broker.AdmitRequest for this connection, which ends if the client has gone.
+// admit calls Broker.AdmitRequest, which holds a request back while the node is out of contact
+// with its cluster. The connection ends if the client has disconnected.
 func (s *session) admit() error {
 	b := s.server.opts.Broker
 	if s.quiet == silent && !b.Metadata.Interrupted() { // with replies off, a disconnect must not cancel commands
@@ -57,9 +58,9 @@ func (s *session) admit() error {
 // hungUp implements peer.
 func (c *conn) hungUp() bool { return listen.HungUp(c.nc) }
 
-// refresh brings this node up to date for a command's keys. A command with the flag prompt is
-// validated by the shard, so the node only needs to know that the stream exists, unless the
-// command also has the flag overriding.
+// refresh brings this node up to date for a command's keys. A command that has the "prompt"
+// flag is validated by the shard, so the node only needs to know that the stream exists, unless
+// the command also has the "overriding" flag.
 func (s *session) refresh(c *command, args [][]byte) error {
 	if !s.server.opts.Broker.Replicated(record.MetadataShard) {
 		return nil

@@ -52,7 +52,8 @@ func previous(i id) (_ id, ok bool) {
 	return i, false
 }
 
-// parseID parses an id. If it has no sequence part, the sequence is set to missing.
+// parseID parses an id. If the id has no sequence part, the second parameter is used as its
+// sequence number.
 func parseID(b []byte, missing uint64) (i id, ok bool) {
 	if len(b) > maxID {
 		return id{}, false
@@ -86,8 +87,8 @@ func parsePart(b []byte) (uint64, bool) {
 	return v, ok && b[0] != '-'
 }
 
-// parseBound parses a range bound; a leading "(" makes it exclusive. ok is false for an invalid
-// id. empty is set if no id lies beyond an exclusive bound.
+// parseBound parses a range bound; a leading "(" makes it exclusive. The second result is false
+// for an invalid id. The third result is true if no id lies beyond an exclusive bound.
 func parseBound(b []byte, last bool) (i id, ok, empty bool) {
 	open := len(b) > 1 && b[0] == '('
 	if open {

@@ -91,7 +91,7 @@ func wait(s *session, args [][]byte) {
 	}
 }
 
-// waitAOF implements WAITAOF. Like wait, it replies at once.
+// waitAOF implements WAITAOF. Like WAIT, it replies at once.
 func waitAOF(s *session, args [][]byte) {
 	_, badLocal := parseBetween(args[1], 0, 1, "ERR value is out of range, value must between 0 and 1")
 	_, badCount := parseBetween(args[2], 0, math.MaxInt64, "ERR value is out of range, must be positive")

@@ -25,8 +25,8 @@ type keyOf struct {
 // values is the bit that is set in the positions of string keys.
 const values = 1 << item.HashBits
 
-// keysFrom iterates over the keys in SCAN order, starting at position from. A key costs at most
-// logarithmic time.
+// keysFrom iterates over the keys in SCAN order, starting at the given position. Finding each
+// key takes at most logarithmic time.
 func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
 	return func(yield func(keyOf) bool) {
 		for t := range s.server.opts.Broker.Metadata.LogsFrom(s.tenant, record.TopicID(min(from, values))) {
@@ -42,8 +42,8 @@ func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
 	}
 }
 
-// randomKey returns the first key that the client may describe from a random place on, and
-// false if there is none.
+// randomKey starts at a random position and returns the first key that the client may describe.
+// It returns false if there is no such key.
 func (s *session) randomKey() (string, bool) {
 	b := s.server.opts.Broker
 	streams := b.Metadata.CountLogs(s.tenant)

@@ -33,7 +33,8 @@ const (
 	gathered = 64 << 10
 	// maxReply bounds one answer, in bytes, as does the memory budget.
 	maxReply = 256 << 20
-	// briefReply is the most bytes that a command adds to the reply of an EXEC beyond maxReply.
+	// briefReply is the most bytes that each further command may add to the reply of an EXEC
+	// once that reply has reached maxReply.
 	briefReply = 128
 	// maxListed bounds the pending entries that one answer lists.
 	maxListed = 1 << 20

@@ -124,8 +124,9 @@ func execCommand(s *session, _ [][]byte) {
 	s.multi.running = false
 }
 
-// runBriefly runs a command of a transaction whose reply has reached its size limit. The
-// transaction must run to its end, so an error replaces the command's reply unless that is brief.
+// runBriefly runs one command of a transaction after the EXEC reply has reached its size limit.
+// The transaction must run to its end, so the command still runs, but an error replaces its
+// reply if that reply exceeds briefReply bytes.
 func (s *session) runBriefly(c *command, args [][]byte) {
 	lastGap := func() int {
 		if len(s.gaps) == 0 {
@@ -135,7 +136,8 @@ func (s *session) runBriefly(c *command, args [][]byte) {
 	}
 	mark, gaps, last := len(s.B), len(s.gaps), lastGap()
 	c.run(s, args)
-	// If the gaps have changed, the command is a write with a brief reply, and mark may be stale.
+	// If s.gaps has changed, the command is a write with a short reply, and the saved buffer
+	// position may be stale.
 	if len(s.B)-mark > briefReply && len(s.gaps) == gaps && lastGap() == last {
 		s.B = s.B[:mark]
 		s.Error("ERR the command has run, but the reply of EXEC is too large: use smaller transactions")

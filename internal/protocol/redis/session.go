@@ -12,7 +12,7 @@ import (
 )
 
 // session is a connection's protocol state. The connection's goroutine owns it, except for
-// about, which other connections read.
+// s.about, which other connections read.
 type session struct {
 	answers
 
@@ -52,15 +52,15 @@ type session struct {
 type peer interface {
 	// flush writes the pending replies, and reports whether that succeeded.
 	flush() bool
-	// rest blocks until the session is woken or the channel over is closed; it may also return
-	// early. It returns false if the connection must end or, if watch is set, the client has
-	// disconnected.
+	// rest blocks until the session is woken or the given channel is closed; it may also return
+	// early. It returns false if the connection must end. If the boolean parameter is true, it
+	// also returns false when the client disconnects.
 	rest(over <-chan struct{}, watch bool) bool
 	// hungUp reports whether the client has closed the connection.
 	hungUp() bool
 }
 
-// about is the description of a session that other clients see, as in CLIENT LIST.
+// The type about is the description of a session that other clients see, as in CLIENT LIST.
 type about struct {
 	id      int64
 	address string
@@ -204,13 +204,13 @@ func (s *session) arity(name string) {
 	s.Error("ERR wrong number of arguments for '" + name + "' command")
 }
 
-// is reports whether arg equals word, ignoring case.
+// The function is reports whether arg equals word, ignoring case.
 func is(arg []byte, word string) bool {
 	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
 }
 
-// parseBetween parses an integer between least and most. The argument outside is the error
-// reply for a value out of that range.
+// parseBetween parses an integer within the given bounds. The last parameter is the error reply
+// for a value out of that range.
 func parseBetween(arg []byte, least, most int64, outside string) (n int64, refused string) {
 	n, ok := resp.Int(arg)
 	switch {

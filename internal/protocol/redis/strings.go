@@ -112,8 +112,9 @@ func (x *setting) parse(s *session, args [][]byte) (refused string) {
 	return ""
 }
 
-// endOf returns the expiry time for n seconds or ms, counted from now or, if at is set, from
-// the Unix epoch. ok is false if n is not positive or overflows.
+// endOf returns the expiry time for n seconds or ms. The time is counted from now, or from the
+// Unix epoch if the first boolean is true. The result ok is false if n is not positive or
+// overflows.
 func endOf(now, n int64, at, inSeconds bool) (ms int64, ok bool) {
 	if n <= 0 || inSeconds && n > math.MaxInt64/1000 {
 		return 0, false

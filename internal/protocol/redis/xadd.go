@@ -15,8 +15,8 @@ import (
 type adds struct {
 	dontMake bool
 	trim     trim
-	// id is the client's entry id, if explicit is set. anySeq is set for ms-*, where the server
-	// chooses the sequence.
+	// a.id is the entry id that the client chose, if a.explicit is set. a.anySeq is set for the
+	// form ms-*, where the server chooses the sequence.
 	id               id
 	explicit, anySeq bool
 	fields           [][]byte
@@ -31,8 +31,8 @@ type trim struct {
 	roughly, limited, referring bool
 }
 
-// prepare fills in a trim's remaining parameters before it is proposed to the shard. adding is
-// the number of entries that the command adds before it trims.
+// prepare fills in a trim's remaining parameters before it is proposed to the shard. The last
+// parameter is the number of entries that the command adds before it trims.
 func (s *session) prepare(st *stream, t *trim, adding int64) (err error) {
 	if t.By == redisstream.TrimNothing {
 		return nil
@@ -109,8 +109,8 @@ func xtrim(s *session, args [][]byte) {
 	}
 }
 
-// parse parses the options of XADD, returning the index of the id, or the options of XTRIM.
-// refused is the error reply, or "".
+// parse parses the options of XADD or XTRIM. For XADD it returns the index of the id argument.
+// The second result is the error reply, or "".
 func (a *adds) parse(args [][]byte, adding bool) (at int, refused string) {
 	for at = 2; at < len(args) && refused == ""; at++ {
 		opt, more := args[at], len(args)-1-at

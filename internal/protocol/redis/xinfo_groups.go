@@ -28,7 +28,8 @@ type consumerInfo struct {
 }
 
 // describe copies a group's state for XINFO, with at most the given number of pending entries
-// for the group and for each consumer. left counts down the total that may still be listed.
+// for the group and for each consumer. The last parameter points to the total number of entries
+// that may still be listed, and is decremented.
 func (s *session) describe(st *stream, g *redisstream.Group, maxPending int, left *int) groupInfo {
 	list := func(of *redisstream.Consumer) []pending {
 		some := listPending(g, redisstream.Filter{Of: of}, min(maxPending, *left))
@@ -51,7 +52,8 @@ type streamInfo struct {
 	groups []groupInfo // by name
 }
 
-// survey collects a stream's state for XINFO; see describe for the limit on pending entries.
+// survey collects a stream's state for XINFO; see session.describe for the limit on pending
+// entries.
 func (s *session) survey(st *stream, maxPending int) (*streamInfo, error) {
 	x, left := &streamInfo{}, maxListed
 	err := s.look(st, func(v redisgroups.View) {

@@ -66,7 +66,8 @@ func xpending(s *session, args [][]byte) {
 	s.pendingList(st, args, &x, of, idle, min(count, maxListed))
 }
 
-// pendingList replies with the pending entries in a range, of one consumer unless of is nil.
+// pendingList replies with the pending entries in a range. If a consumer name is given, it
+// lists only that consumer's entries.
 func (s *session) pendingList(st *stream, args [][]byte, x *rangeOf, of []byte, idle, count int64) {
 	now := s.server.opts.Clock.Now().UnixMilli()
 	var list []pending

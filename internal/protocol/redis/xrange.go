@@ -14,13 +14,13 @@ import (
 // errMuch ends an answer that would be too large.
 var errMuch = errors.New("the answer would be too large: ask for fewer entries at a time with COUNT")
 
-// walk calls fn for the entries of a stream in the offsets [from, to), until it returns
-// false. The record is valid only during the call. want is about how many will be needed.
-// It waits while the memory budget has no room for the next entry.
+// walk calls fn for the entries of a stream in the offsets [from, to), until fn returns false.
+// The record is valid only during the call. The parameter want estimates how many entries will
+// be needed. walk waits while the memory budget has no room for the next entry.
 func (s *session) walk(p *shard.Partition, from, to record.Offset, want int64, fn func(id, *record.Record) bool) error {
 	defer func() { s.memory.Resize(min(s.memory.Size(), len(s.B))) }()
 	limit := p.LastStable()
-	slack, lacks := leastRead, 0 // lacks is the bytes of a batch or an entry that did not fit
+	slack, lacks := leastRead, 0 // the variable lacks is the size of a batch or entry that did not fit
 	for from = max(from, p.LogStartOffset()); from < min(to, limit); {
 		size := min(int(min(max(want, 0), int64(to-from), mostRead))*s.entrySize+slack, mostRead)
 		room, err := s.reserveRead(max(lacks, leastRead), size)
@@ -101,7 +101,8 @@ func insertArray(w *resp.Writer, mark, n int) {
 }
 
 // writeEntries writes the entries in [from, to) as an array, and returns their number. It stops
-// after count entries, or once the reply buffer has grown to full bytes.
+// after count entries, or once the reply buffer has reached the size in bytes given by the last
+// parameter.
 func (s *session) writeEntries(p *shard.Partition, from, to record.Offset, count int64, full int) (n int, err error) {
 	mark := len(s.B)
 	if err := s.walk(p, from, to, count, func(i id, r *record.Record) bool {
@@ -132,7 +133,7 @@ type rangeOf struct {
 	count       int64
 }
 
-// parse parses a range whose bounds are args[2] and args[3]. refused is the error reply, or "".
+// parse parses a range whose bounds are args[2] and args[3]. It returns the error reply, or "".
 func (x *rangeOf) parse(args [][]byte, reverse bool) (refused string) {
 	first, last := args[2], args[3]
 	if reverse {

@@ -12,8 +12,8 @@ import (
 
 // reads are the options of XREAD and XREADGROUP.
 type reads struct {
-	// count bounds the entries of each stream, maxCount those of all. No entry is added once
-	// the reply has maxSize bytes.
+	// x.count limits the entries per stream, and x.maxCount the entries of all streams
+	// together. No entry is added once the reply has x.maxSize bytes.
 	count, maxCount, maxSize int64
 	// timeout is how long to wait for entries, 0 forever, negative: not at all.
 	timeout time.Duration
@@ -35,7 +35,7 @@ func keysOfRead(args [][]byte) [][]byte {
 	return nil
 }
 
-// parse parses the arguments of XREAD, or of XREADGROUP if g is not nil. refused is the error
+// parse parses the arguments of XREAD, or of XREADGROUP if g is not nil. It returns the error
 // reply, or "".
 func (x *reads) parse(args [][]byte, g *groupRead) (refused string) {
 	x.count, x.maxCount, x.maxSize, x.timeout = math.MaxInt64, math.MaxInt64, maxReply, -1
@@ -82,9 +82,9 @@ func (x *reads) parseStreams(args [][]byte, group bool) (refused string) {
 	return ""
 }
 
-// readStreams writes a read's reply, and reports whether there is one. The callback each writes
-// the entries of stream i, with the same bounds as writeEntries, and returns their number, or
-// -1 to omit the stream.
+// readStreams writes a read's reply, and reports whether there is one. The callback writes the
+// entries of stream i, with the same bounds as writeEntries, and returns their number, or -1 to
+// omit the stream.
 func (s *session) readStreams(x *reads, each func(i int, count int64, full int) (int, error)) (bool, error) {
 	mark, found, left := len(s.B), 0, x.maxCount
 	if mark >= s.maxReply() { // earlier replies of a transaction have used up the limit
@@ -132,7 +132,7 @@ func parseTimeout(b []byte) (d time.Duration, refused string) {
 // readPosition is the position from which XREAD continues in one stream.
 type readPosition struct {
 	after id
-	// end is set for the id $ (only new entries), last for + (the last entry).
+	// c.end is set for the id $ (only new entries), and c.last for the id + (the last entry).
 	end, last bool
 	// c.at and c.next cache the stream and the offset that c.after resolved to. They are valid
 	// while the key names the same stream.

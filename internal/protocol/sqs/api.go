@@ -42,7 +42,7 @@ func (s *service) actions() []action {
 	}
 }
 
-// at returns an operation on the queue that a request names.
+// The function at builds an operation on the queue that a request names.
 func at[In, Out any, P interface {
 	*In
 	url() string

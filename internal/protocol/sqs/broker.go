@@ -87,10 +87,10 @@ func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error)
 	return &queue{e, a.q}, a.created, nil
 }
 
-// ask updates the queue settings s for the attributes of c that differ from the previous
-// Config, was. Settings that another protocol has set are preserved.
+// ask updates the queue settings s for the attributes in which c differs from the previous
+// Config, which is the last parameter. Settings that another protocol has set are preserved.
 func (c *Config) ask(s *queues.QueueSettings, was *Config) {
-	if c.Created != was.Created { // it is being created
+	if c.Created != was.Created { // the queue is being created
 		s.Grouped, s.Fair, s.InFlightLimit = c.FIFO(), !c.FIFO(), maxInFlight
 		s.DeliveryLimit = -1
 		s.Age = c.Number(retentionPeriod) * 1000
@@ -321,8 +321,8 @@ func (q *queue) Extend(all []Extension) []error {
 	return errs
 }
 
-// collect returns a callback, counted in left, that stores the outcome for each lease
-// of a command in errs.
+// collect returns a callback that stores the outcome for each lease of a command in errs. The
+// WaitGroup waits until that callback has run.
 func collect(errs []error, left *sync.WaitGroup) func(each []error, err error) {
 	left.Add(1)
 	return func(each []error, err error) {

@@ -23,8 +23,9 @@ type Definition struct {
 	Attributes, Tags map[string]string
 }
 
-// DefinitionOf returns what SQS has set on a queue or topic, nil if nothing. whole means that
-// SQS created it, so that the definition is all that is needed to create it again.
+// DefinitionOf returns the attributes and tags that SQS has set on a queue or topic, or nil if
+// there are none. The second result is true if SQS created the queue, so that the definition is
+// enough to recreate it.
 func DefinitionOf(q *queues.Queue) (d *Definition, whole bool) {
 	t := q.Topic()
 	c, err := DecodeConfig(t.ProtocolAttributes)

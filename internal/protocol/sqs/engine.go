@@ -21,7 +21,7 @@ type Engine interface {
 	// Queues iterates over a tenant's queues, sorted by name.
 	Queues(tenant string) iter.Seq[Queue]
 	// Create creates a queue, and its tenant if needed. If the queue already exists, Create
-	// returns it with created set to false. It fails if a topic or a stream has the name.
+	// returns it with false as the second result. It fails if a topic or a stream has the name.
 	Create(tenant, name string, c *Config) (q Queue, created bool, err error)
 }
 
@@ -52,8 +52,8 @@ type Queue interface {
 	// Receive returns the available messages. If there are none, it waits until spec.Wait has
 	// passed or ctx is done, and may then return none.
 	Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, error)
-	// Accept deletes messages that were received; strict refuses leases whose time has
-	// passed. The errors are broker.ErrSettled, ErrLeaseOver and ErrLeaseLost.
+	// Accept deletes messages that were received. If the boolean is true, it refuses expired
+	// leases. The errors are broker.ErrSettled, ErrLeaseOver and ErrLeaseLost.
 	Accept(leases []queues.LeaseID, strict bool) []error
 	// Extend sets new deadlines for leases, in order, and returns the outcome of each when all
 	// are durable: broker.ErrTooLong if a message would be invisible for longer than Amazon

@@ -88,8 +88,9 @@ func (r *request) startMove(in *startMoveInput) (*startMoveOutput, error) {
 	return &startMoveOutput{handleOf(&m, in.SourceArn)}, nil
 }
 
-// destination resolves a move's target. Without one, messages return to their source queue; if
-// there are several sources, each message records its own.
+// destination resolves a move task's target queue. If the task names none, messages return to
+// their source queue; if there are several source queues, each message records which one it
+// came from.
 func (r *request) destination(m *Move, sources []Queue) error {
 	if m.Destination == "" {
 		if len(sources) == 1 {

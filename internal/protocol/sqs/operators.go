@@ -66,8 +66,9 @@ func RedrivePolicyTo(tenant, target string, maxReceives int64, previous string) 
 	return (&RedrivePolicy{arn(cmp.Or(region, aws.DefaultRegion), tenant, target), maxReceives}).String()
 }
 
-// SettleMove stores the outcome of a queue's message move task, if that has ended. It must be
-// called before anything else sets the queue's drain, which the task would take for its own.
+// SettleMove stores the outcome of a queue's message move task, if the task has ended. It must
+// be called before other code changes the queue's Drain setting, because the task would
+// otherwise report that drain's progress as its own.
 func SettleMove(b *broker.Broker, q *queues.Queue) {
 	if r := (&Definition{Tenant: q.Tenant(), Name: q.Name()}).request(b); r.queue != nil {
 		r.settleMove()

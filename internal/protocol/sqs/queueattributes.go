@@ -40,7 +40,7 @@ type queueAttr struct {
 	// fallback is the default value; the attribute is not shown if it is
 	// "".
 	fallback string
-	// fifo says that only a FIFO queue has it.
+	// fifo is true for an attribute that only FIFO queues have.
 	fifo bool
 	// valid validates a value. It is nil for a read-only attribute.
 	valid func(string) bool
@@ -245,7 +245,8 @@ func (p *RedrivePolicy) String() string {
 	return string(b)
 }
 
-// parseRedrive reads a redrive policy, nil if it is empty. Its number may be a string.
+// parseRedrive parses a redrive policy, and returns nil for "". The member maxReceiveCount may
+// be a number or a string.
 func parseRedrive(text string) (*RedrivePolicy, error) {
 	if text == "" {
 		return nil, nil

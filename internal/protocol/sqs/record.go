@@ -93,7 +93,7 @@ type received struct {
 	// firstReceive is when it was first received before being dead-lettered, in ms; 0 if
 	// unknown.
 	firstReceive int64
-	// partition and offset are where it was written first.
+	// partition and offset are where the message was originally written.
 	partition record.PartitionID
 	offset    record.Offset
 }
@@ -120,7 +120,7 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 	if encoded, ok := r.Headers.Get(headerNamedTypes); ok && json.Unmarshal(encoded, &named) != nil {
 		named = nil // another program's header
 	}
-	var types []string // types of the following headers, by position; used if named is nil
+	var types []string // types of the following headers, by position; used if there are no types by name
 	for name, value := range r.Headers.All() {
 		if named != nil && m.addNamed(named, name, value) {
 			continue
@@ -162,9 +162,9 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 	return m
 }
 
-// addNamed adds a header as a message attribute, with the type that the map named lists for it,
-// and reports whether it did. It refuses a value that is invalid for that type, which happens
-// if a program that forwarded the record changed the header.
+// addNamed adds a header as a message attribute, with the type that the given map lists for the
+// header, and reports whether it did. It refuses a value that is invalid for that type, which
+// happens if a program that forwarded the record changed the header.
 func (m *received) addNamed(named map[string]string, name, value []byte) bool {
 	dataType, ok := named[typeKey(name, value)]
 	if !ok || !canBeAttribute(string(name), dataType, value) || m.has(string(name)) ||

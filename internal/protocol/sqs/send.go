@@ -190,8 +190,8 @@ func checkBatch[E any](entries []E, what string, id func(*E) string) error {
 	return nil
 }
 
-// failed returns the result of a failed batch entry. Both encodings use the Query error codes
-// here.
+// failed returns the result of a failed batch entry. Batch entries carry the Query protocol's
+// error codes, even in JSON.
 func failed(id string, err error) failure {
 	e := aws.AsError(ofBroker(err))
 	return failure{ID: id, SenderFault: !e.Receiver, Code: e.QueryCode(), Message: e.Message}

@@ -93,7 +93,7 @@ func parseURL(text, account string) (tenant, name string, ok bool) {
 }
 
 // find looks up the request's queue by its URL, or else by the request path, and checks the
-// permission need.
+// given permission.
 func (r *request) find(queueURL string, need access.Action) error {
 	if queueURL == "" && r.Path != "/" {
 		queueURL = r.Path

@@ -23,7 +23,7 @@ func (r *request) lease(handle string) (queues.LeaseID, error) {
 
 func (r *request) deleteMessage(in *deleteMessageInput) (*none, error) {
 	id, err := r.lease(in.ReceiptHandle)
-	if errors.Is(err, errHandle) { // Amazon words this error differently than in a batch request
+	if errors.Is(err, errHandle) { // Amazon words this error differently for single and batch requests
 		return nil, errHandle.Say("The input receipt handle is invalid.")
 	}
 	if err != nil {

@@ -60,7 +60,8 @@ func (c *client) must(action, request string) map[string]any {
 	return answer
 }
 
-// refused expects a request to fail with code and a message that contains says.
+// refused expects a request to fail with the given code and a message that contains the given
+// text.
 func (c *client) refused(action, request, code, says string) {
 	c.t.Helper()
 	answer, gotCode, gotSays := c.ask(action, request)

@@ -94,7 +94,7 @@ type formatSource struct {
 	bufs  [][]byte     // one per part
 	lines bool         // a record is a line
 	unit  string       // what is counted: "line" or "record"
-	doubt func(string) // nil after its first call
+	doubt func(string) // the warning callback; nil after its first call
 }
 
 func (s *formatSource) Next(r *Record) error {
@@ -145,7 +145,8 @@ func (s *formatSource) begin() error {
 			return nil
 		}
 		blank := s.peekBlankLine()
-		// If the separator is itself white space, such a line is a record with blank fields.
+		// If the field separator is itself white space, a blank line that contains it is a
+		// record with blank fields.
 		if len(blank) == 0 || bytes.Contains(blank, []byte(s.parts[0].literal+s.parts[1].literal)) {
 			return nil
 		}

@@ -10,7 +10,8 @@ import (
 
 type avroKind uint8
 
-// The primitive kinds come first, and the numbers are in the order of promotion.
+// The primitive kinds come first, and the numeric kinds are in the order of Avro's type
+// promotion.
 const (
 	avroNull avroKind = iota
 	avroBoolean
@@ -40,7 +41,7 @@ type avroType struct {
 	name string
 	// aliases holds the aliases without their namespaces.
 	aliases map[string]bool
-	// referenced is set if a reference defines the type.
+	// referenced is set if the type is defined in a referenced schema.
 	referenced bool
 	fields     []*avroField
 	symbols    []string
@@ -61,7 +62,7 @@ type avroField struct {
 	node    *jsonNode
 }
 
-// String returns the name by which a union knows the type.
+// String returns the name that identifies the type as a branch of a union.
 func (t *avroType) String() string { return cmp.Or(t.name, avroKindNames[t.kind]) }
 
 func (t *avroType) recordName([]byte) (string, error) { return t.String(), nil }
@@ -81,7 +82,8 @@ func qualify(namespace, name string) string {
 func compileAvro(root document, references []document, opts Options) (*Compiled, error) {
 	p := avroParser{named: map[string]*avroType{}}
 	for _, doc := range references {
-		// A reference was checked when it was registered or imported.
+		// Parse a referenced schema leniently: it was checked when it was registered or
+		// imported.
 		if _, err := p.parseDocument(doc, true); err != nil {
 			return nil, err
 		}

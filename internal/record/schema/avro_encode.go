@@ -45,7 +45,8 @@ func (e *valueError) Error() string {
 	return "at " + path + ": " + cause.Error()
 }
 
-// mismatchError formats its message late, because a union discards most of them.
+// mismatchError is a value of the wrong type. Its message is formatted lazily, because most of
+// these errors are discarded while the branches of a union are tried.
 type mismatchError struct {
 	want *avroType
 	got  *jsonNode
@@ -200,7 +201,8 @@ func (e *avroEncoder) scalar(t *avroType, n *jsonNode) bool {
 	}
 }
 
-// bytesOf converts a string with one character per byte, or the number of a decimal.
+// bytesOf returns the bytes for a JSON string with one character per byte, or for a JSON number
+// if t is a decimal.
 func (t *avroType) bytesOf(n *jsonNode) (b []byte, ok bool) {
 	if n.is(jsonNumber) && t.isNumber() {
 		return t.decimalBytes(n.text)

@@ -8,7 +8,7 @@ import "slices"
 type avroPrinter struct {
 	// normalize qualifies all names and sorts custom attributes.
 	normalize bool
-	// inline prints the definitions of referenced types.
+	// inline makes the printer include the definitions of referenced types.
 	inline  bool
 	printed map[string]bool
 	out     []byte
@@ -22,7 +22,7 @@ func printAvro(t *avroType, p avroPrinter) string {
 
 func (p *avroPrinter) print(t *avroType, namespace string) {
 	switch {
-	case len(p.out) > maxDecoded: // the caller refuses the schema
+	case len(p.out) > maxDecoded: // too long: stop printing, the caller rejects the schema
 	case t.name != "":
 		p.printNamed(t, namespace)
 	case t.kind == avroUnion:

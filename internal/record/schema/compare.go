@@ -52,9 +52,9 @@ type comparison struct {
 	differences []Difference
 	// failures counts the differences, including those that are not recorded.
 	failures int
-	// trials is the number of enclosing calls of try.
+	// trials is the number of calls of c.try that are in progress.
 	trials int
-	// baseline is the value of failures at the start of the innermost try.
+	// baseline is the value that c.failures had when the innermost call of c.try started.
 	baseline int
 }
 

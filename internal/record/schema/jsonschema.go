@@ -86,8 +86,8 @@ const (
 	above = 1
 )
 
-// admits reports whether b, which excludes numbers in the given direction, allows all that
-// other allows.
+// admits reports whether b allows every number that the other bound allows. direction says
+// whether they are lower or upper bounds.
 func (b bound) admits(other bound, direction int) bool {
 	if b.value == nil || other.value == nil {
 		return b.value == nil
@@ -133,7 +133,7 @@ type jsonResource struct {
 // jsonRoot is a compiled JSON Schema.
 type jsonRoot struct {
 	schema *jsonSchema
-	// subschemas counts those of the schema and of its references.
+	// subschemas is the number of subschemas in the schema and in its references.
 	subschemas int
 }
 

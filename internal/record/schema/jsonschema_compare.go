@@ -7,14 +7,16 @@ import (
 	"slices"
 )
 
-// jsonComparison checks that a reader accepts every value that a writer allows. It errs on the
-// side of refusing, with these exceptions: the branches of a reader's "oneOf" are assumed not to
-// overlap, a property with a default may become required, what any branch evaluates counts as
-// evaluated for the reader, and a dynamic reference is compared by its static target.
+// jsonComparison checks that a reader accepts every value that a writer allows. When in doubt
+// it reports a difference, with four exceptions. The branches of a reader's "oneOf" are assumed
+// not to overlap. A property with a default may become required. A property or item that any
+// branch of the reader evaluates is exempt from the reader's "unevaluated" keywords. A dynamic
+// reference is compared by its static target.
 type jsonComparison struct {
 	*comparison
-	// assumed holds the pairs of reader and writer that were entered, which ends recursion.
-	// entered lists them in order, so that a failed trial can take its assumptions back.
+	// c.assumed holds the (reader, writer) pairs whose comparison has started; they are assumed
+	// compatible, which ends recursion. c.entered lists them in order, so that a failed trial
+	// can undo its assumptions.
 	assumed map[jsonPair]bool
 	entered []jsonPair
 	// failed holds the pairs that are known to differ.
@@ -38,7 +40,8 @@ func (r *jsonRoot) compare(c *comparison, writer codec) {
 	j.schemas("", r.schema, writer.(*jsonRoot).schema)
 }
 
-// holds is like try, and forgets what a failed trial assumed.
+// holds is like c.try, but if the trial fails it also removes the pairs that the trial added to
+// c.assumed.
 func (c *jsonComparison) holds(compare func()) bool {
 	mark := len(c.entered)
 	if c.try(compare) {
@@ -152,7 +155,7 @@ func (c *jsonComparison) union(branches []*jsonSchema, writer conjunction, next 
 		}
 		candidates := slices.DeleteFunc(slices.Clone(branches), func(b *jsonSchema) bool { return c.flatten(b).types&w.types == 0 })
 		if len(candidates) == 1 {
-			c.at("", func() { c.accepts(candidates[0], w) }) // for a precise report
+			c.at("", func() { c.accepts(candidates[0], w) }) // compare again, to report the exact difference
 		} else {
 			c.report("keep a branch for it in the reader", `no branch of the reader's "anyOf" or "oneOf" accepts the writer's %s`, w.types)
 		}

@@ -8,8 +8,8 @@ import (
 
 const lenientHint = `, or set "compatibilityPolicy" to LENIENT`
 
-// inPlace returns the subschemas that may apply to the same value as s. What they evaluate is
-// exempt from "unevaluatedProperties" and "unevaluatedItems" of s.
+// inPlace returns the subschemas that may apply to the same value as s. The properties and
+// items that they evaluate are exempt from "unevaluatedProperties" and "unevaluatedItems" of s.
 func (c *jsonComparison) inPlace(s *jsonSchema) (list []*jsonSchema) {
 	seen := map[*jsonSchema]bool{nil: true}
 	for pending := []*jsonSchema{s}; len(pending) > 0 && c.steps.spend(1); pending = pending[1:] {
@@ -139,7 +139,7 @@ func (c *jsonComparison) property(name string, r *jsonSchema, writer conjunction
 	c.steps.spend(len(writer.parts))
 	added, removed := !declared, r.properties[name] == nil
 	if c.policy == Lenient && (added || removed && !c.requires(writer, name)) {
-		return // requirements reports an added property that is required
+		return // c.requirements reports an added property that is required
 	}
 	for _, read := range c.propertySchemas(r, name) {
 		switch {
@@ -171,8 +171,8 @@ func (c *jsonComparison) unnamedProperties(r *jsonSchema, writer conjunction) {
 		return nil
 	}
 	readers := c.listers(r)
-	// against compares read with the writer's other properties, and with its patterns that the
-	// reader lacks.
+	// The function against compares one schema of the reader with the writer's schema for
+	// unlisted properties, and with the writer's "patternProperties" that the reader lacks.
 	against := func(segment string, read, w *jsonSchema) {
 		if others := c.otherProperties(w); !c.covers(others, nil) {
 			c.schemas(segment, read, others)

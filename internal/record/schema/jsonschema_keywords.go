@@ -202,7 +202,8 @@ func (p keywordParser) pattern(text string, at *jsonNode) *pattern {
 	text = unicodeEscape.ReplaceAllString(text, `\x{$1}`)
 	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
-		// Most other errors mean features of JavaScript's patterns that Go lacks.
+		// Report only these errors. Most others come from features of JavaScript's patterns
+		// that Go lacks.
 		mistakes := []syntax.ErrorCode{syntax.ErrMissingBracket, syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrMissingRepeatArgument, syntax.ErrTrailingBackslash}
 		if invalid := (*syntax.Error)(nil); errors.As(err, &invalid) && slices.Contains(mistakes, invalid.Code) {
 			p.fault(p.s.resource, at, "invalid pattern: %s", invalid.Code)

@@ -53,7 +53,8 @@ type jsonValidator struct {
 // "unevaluatedProperties" or "unevaluatedItems" needs it.
 type evaluated map[*jsonNode]bool
 
-// keywordError formats its message late, because alternatives discard most of them.
+// keywordError is a violation of a schema keyword. Its message is formatted lazily, because
+// most of these errors are discarded while alternatives are tried.
 type keywordError struct {
 	schema *jsonSchema
 	// keywords lists the spellings of the violated rule.
@@ -75,7 +76,8 @@ func violation(s *jsonSchema, n *jsonNode, keywords ...string) error {
 
 var errPropertyMissing = errors.New("the required property is missing")
 
-// check validates n, and on success adds what it evaluated to outer, unless that is nil.
+// check validates n. On success it adds the properties or items that it evaluated to the set
+// outer, unless that is nil.
 func (v *jsonValidator) check(s *jsonSchema, n *jsonNode, outer evaluated) (err error) {
 	if s == nil {
 		return nil
@@ -282,7 +284,8 @@ func (v *jsonValidator) checkAll(s *jsonSchema, n *jsonNode, seen evaluated) err
 }
 
 func (v *jsonValidator) checkAlternatives(s *jsonSchema, n *jsonNode, seen evaluated) error {
-	// matches counts the matching branches up to enough, or all if they must mark what they evaluate.
+	// The function matches counts the matching branches. It stops at the given count, unless
+	// every branch must run to mark the properties and items that it evaluates.
 	matches := func(branches []*jsonSchema, enough int) (count int) {
 		for i := 0; i < len(branches) && *v.steps >= 0 && (count < enough || seen != nil); i++ {
 			if v.check(branches[i], n, seen) == nil {

@@ -43,7 +43,8 @@ func compileProtobuf(root document, references []document) (*Compiled, error) {
 	if len(text) > MaxText {
 		return nil, errPrintedTooLong
 	}
-	// The printed text is what gets stored, so the result must be what that text compiles to.
+	// The printed text is stored instead of the original, so compile the printed text and
+	// return that result.
 	if text != root.text {
 		if s, file, err = linkProto(document{text: text}, references); err != nil {
 			return nil, &Error{Message: "the schema has no valid form as .proto text: " + err.Error()}
@@ -105,9 +106,9 @@ func linkProto(root document, references []document) (*protoSchema, *descriptorp
 	return &protoSchema{file, dynamicpb.NewTypes(files)}, protoutil.ProtoFromFileDescriptor(linked[0]), nil
 }
 
-// registerFile adds a file and its imports to files. It rebuilds them as the Protobuf runtime's
-// own descriptors, which finds the faults of a file that came as a descriptor, and which look
-// up a field in constant time.
+// registerFile adds a file and its imports to the registry. It rebuilds them as the Protobuf
+// runtime's own descriptors. Rebuilding validates a file that was supplied as a descriptor, and
+// the runtime's descriptors look up a field in constant time.
 func registerFile(files *protoregistry.Files, linked protoreflect.FileDescriptor) (protoreflect.FileDescriptor, error) {
 	if file, err := files.FindFileByPath(linked.Path()); err == nil {
 		return file, nil
@@ -176,8 +177,9 @@ func parseProto(path string, doc document, declarations *atomic.Int64) (result p
 	return result, nil
 }
 
-// checkDescriptor returns the limit that a descriptor exceeds, or "". nameLen is the length of
-// the enclosing full name, and declarations counts those of all files.
+// checkDescriptor returns a description of the limit that a descriptor exceeds, or "". nameLen
+// is the length of the enclosing full name. The last argument is the running count of
+// declarations in all files.
 func checkDescriptor(descriptor protoreflect.Message, nameLen int, declarations *atomic.Int64) string {
 	if declarations.Add(1) > maxDeclarations {
 		return fmt.Sprintf("a schema and its references may have %d declarations", maxDeclarations)
@@ -221,8 +223,9 @@ func adoptMapEntries(messages []*descriptorpb.DescriptorProto) (found bool) {
 	return found
 }
 
-// checkProtoText bounds what the parser does not: the nesting of brackets, and the work on long
-// lines, which the parser scans from their start for each position that it records.
+// checkProtoText enforces two limits that the parser lacks: on the nesting of brackets, and on
+// the work for long lines. The parser rescans a line from its start for each position that it
+// records.
 func checkProtoText(doc document) error {
 	skipPast := func(from int, end string) int {
 		if n := strings.Index(doc.text[from:], end); n >= 0 {

@@ -9,7 +9,7 @@ import (
 // protoComparison compares messages by name and their fields by number.
 type protoComparison struct {
 	*comparison
-	// seen holds the pairs of messages that were entered.
+	// seen holds the pairs of messages whose comparison has started.
 	seen map[[2]protoreflect.MessageDescriptor]bool
 }
 

@@ -26,7 +26,8 @@ func bracketed(options []string) string {
 	return " [" + strings.Join(options, ", ") + "]"
 }
 
-// fieldOptions includes the default and the JSON name, which text writes like options.
+// fieldOptions returns a field's options, including its default and its JSON name, which .proto
+// text writes as options.
 func (p *protoPrinter) fieldOptions(f *fieldProto) (list []string) {
 	if f.DefaultValue != nil {
 		value := f.GetDefaultValue()
@@ -71,7 +72,8 @@ func (p *protoPrinter) options(options proto.Message) []string {
 		if !f.IsExtension() {
 			return string(f.Name()) + " = "
 		}
-		// A leading dot is unusual, so it is used only where a nearer name may hide this one.
+		// A leading dot is unusual in an option's name, so print it only if a name in an inner
+		// scope could shadow the option.
 		first, _, qualified := strings.Cut(string(f.FullName()), ".")
 		if !qualified || first != strings.ToLower(first) || strings.Contains(p.file.GetPackage()+".", "."+first+".") {
 			return "(." + string(f.FullName()) + ") = "

@@ -142,9 +142,9 @@ func (s *protoSchema) toJSON(m proto.Message) ([]byte, error) {
 // protoWalker checks a binary message without building it.
 type protoWalker struct {
 	types *dynamicpb.Types
-	// decoding means that the message is built and printed next. The steps then estimate the
-	// bytes of memory and JSON, and a field with the wrong wire type counts as unknown, as it
-	// does for Protobuf runtimes.
+	// decoding is set if the message will be built and printed after the walk. w.steps then
+	// estimates the bytes of memory and JSON, and a field with the wrong wire type is treated
+	// as unknown, as in Protobuf runtimes.
 	decoding bool
 	steps    budget
 }

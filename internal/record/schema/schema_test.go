@@ -86,7 +86,8 @@ func TestBadSchemas(t *testing.T) {
 	}
 }
 
-// FuzzJSON: the console's printer relies on valid JSON.
+// FuzzJSON checks that decoded values are valid JSON, which the console relies on to print
+// them.
 func FuzzJSON(f *testing.F) {
 	var all []*Schema
 	for _, d := range []Definition{order, list, shop} {

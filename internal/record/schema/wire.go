@@ -2,7 +2,8 @@ package schema
 
 import "encoding/binary"
 
-// The record headers that carry the GUID of a schema. Readers try them before the prefix.
+// The record headers that carry the GUID of a schema. Readers check these headers before they
+// look for a schema id at the start of the key or value.
 const (
 	KeyIDHeader   = "__key_schema_id"
 	ValueIDHeader = "__value_schema_id"

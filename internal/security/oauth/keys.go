@@ -28,7 +28,7 @@ type keyCache struct {
 
 	current atomic.Pointer[keySet] // nil before the first load that succeeds
 	loading sync.Mutex
-	nextTry time.Duration // monotonic time; guarded by loading
+	nextTry time.Duration // monotonic time; guarded by c.loading
 }
 
 // keySet is the result of one load. It never changes.
@@ -67,7 +67,8 @@ func (c *keyCache) reload() *keySet {
 	return c.loadIfDue()
 }
 
-// loadIfDue loads the set unless that was tried within reloadPause. The caller holds loading.
+// loadIfDue loads the key set unless a load was tried within reloadPause. The caller holds the
+// mutex c.loading.
 func (c *keyCache) loadIfDue() *keySet {
 	if c.clock.Mono() >= c.nextTry {
 		switch err := c.load(); {

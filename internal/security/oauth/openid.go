@@ -97,8 +97,8 @@ func (o *OpenID) Start(ctx context.Context) (string, Attempt, error) {
 	return o.config(p).AuthCodeURL(a.State, oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier)), a, nil
 }
 
-// Finish completes the login that Start returned a for. state and code are the parameters with
-// which the provider has redirected the browser.
+// Finish completes the login for which Start returned the given Attempt. The last two
+// parameters are the state and code with which the provider has redirected the browser.
 func (o *OpenID) Finish(ctx context.Context, a Attempt, state, code string) (Identity, error) {
 	if a.State == "" || a.Nonce == "" || a.State != state {
 		return Identity{}, errors.New("the login has expired, or was started in another browser or at another address")
@@ -132,7 +132,8 @@ func (o *OpenID) identity(subject string, all map[string]any) Identity {
 	if email, ok := all["email"].(string); ok {
 		id.Name += " <" + email + ">"
 	}
-	// Many providers let people enter any address, so an unverified one proves nothing.
+	// Many providers let people enter any email address, so an unverified address proves
+	// nothing.
 	if user, ok := all[o.opts.UserClaim].(string); ok && o.opts.UserClaim != "" && (o.opts.UserClaim != "email" || all["email_verified"] == true) {
 		id.Users = append(id.Users, user)
 	}
@@ -155,8 +156,8 @@ func (o *OpenID) config(p *oidc.Provider) *oauth2.Config {
 	}
 }
 
-// discover fetches the provider's description once. After a failure it waits reloadPause, because
-// anybody can start a login.
+// discover fetches the provider's description once. After a failure it does not try again for
+// reloadPause, because anybody can start a login.
 func (o *OpenID) discover(ctx context.Context) (*oidc.Provider, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

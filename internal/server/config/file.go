@@ -31,7 +31,7 @@ func (l *Loaded) fromFile(path string) error {
 	if err := yaml.Unmarshal(text, &root); err != nil {
 		return f.wrong(err)
 	}
-	if len(root.Content) > 0 { // not an empty file, or one of comments
+	if len(root.Content) > 0 { // the file is neither empty nor only comments
 		if err := f.section("", root.Content[0], 0); err != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ type yamlFile struct {
 	seen   map[string]*yaml.Node // the value of each key
 }
 
-// section reads the node under a key, or the whole file for "".
+// section reads the YAML node under a key. The key "" stands for the whole file.
 func (f *yamlFile) section(key string, n *yaml.Node, depth int) error {
 	for n.Kind == yaml.AliasNode {
 		n = n.Alias
@@ -104,7 +104,7 @@ func sameValue(key string, a, b *yaml.Node) bool {
 	return store(x, a.Value) == nil && store(y, b.Value) == nil && load(x) == load(y)
 }
 
-// value takes the value of a key.
+// value reads the value of one key.
 func (f *yamlFile) value(key string, n *yaml.Node) error {
 	var value any
 	if err := n.Decode(&value); err != nil {

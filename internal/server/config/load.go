@@ -74,7 +74,7 @@ func filePath(flags *pflag.FlagSet, environ []string) string {
 	return ""
 }
 
-// given is a setting's value from one source.
+// The type given is a setting's value from one source.
 type given struct {
 	key    string
 	value  any    // nil for none
@@ -101,7 +101,7 @@ func (l *Loaded) fromEnv(environ []string) error {
 
 func (l *Loaded) fromFlags(flags *pflag.FlagSet) error {
 	var values []given
-	flags.Visit(func(f *pflag.Flag) { // those that were given
+	flags.Visit(func(f *pflag.Flag) { // visits only the flags that were set
 		if key := keyBy(flagName, f.Name); key != "" {
 			values = append(values, given{key, f.Value.String(), "flag --" + f.Name, "flag --" + f.Name})
 		}
@@ -180,7 +180,7 @@ func (t *TLS) check(protocol string) error {
 	return errors.Join(needed(protocol, "tls-cert", t.Cert), needed(protocol, "tls-key", t.Key))
 }
 
-// needed returns an error if a required TLS setting is empty.
+// needed returns an error if a required TLS setting has no value.
 func needed(protocol, name, value string) error {
 	if value != "" {
 		return nil

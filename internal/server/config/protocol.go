@@ -10,7 +10,8 @@ type protocol interface {
 	// endpoint is implemented by embedding Endpoint.
 	endpoint() *Endpoint
 	setDefaults()
-	// settings returns the protocol's rows of the table. It does not read the receiver.
+	// settings returns the protocol's rows of the settings table. It does not read the
+	// receiver.
 	settings() []setting
 	// check validates settings that depend on each other.
 	check() error

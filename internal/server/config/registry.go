@@ -3,7 +3,8 @@ package config
 // Registry holds the settings registry.*.
 type Registry struct {
 	Endpoint
-	// ListenGiven is set if a file, a variable or a flag gave the address, even the default one.
+	// ListenGiven is set if a file, a variable or a flag gave the listen address, even if that
+	// address equals the default.
 	ListenGiven bool
 }
 

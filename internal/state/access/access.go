@@ -19,7 +19,7 @@ import (
 // ErrDenied is wrapped by every refusal.
 var ErrDenied = errors.New("access denied")
 
-// Action is what somebody wants to do to a resource.
+// Action is an operation that a client wants to perform on a resource.
 type Action uint8
 
 // The actions. Each protocol maps its own permissions onto them.
@@ -111,7 +111,7 @@ type Principal struct {
 	// certificate. The principal loses every right when that user is deleted, also if
 	// the name is created again. Snapshot.LoggedIn sets it.
 	Stored      bool
-	incarnation *incarnation // of the stored user at login
+	incarnation *incarnation // identifies the stored user as of the login
 	// AccessKey is the id of the key that signed the request, "" for none. The principal loses
 	// every right when that key is deleted.
 	AccessKey string
@@ -128,15 +128,15 @@ func (p Principal) String() string {
 // Policy authorizes anonymous clients. The zero value trusts only loopback. It is immutable and
 // safe for concurrent use.
 type Policy struct {
-	// Insecure trusts everybody: the server's explicit flag.
+	// Insecure trusts every anonymous client. It is set by the server's insecure flag.
 	Insecure bool
 }
 
 // Trusts reports whether an anonymous client has full access.
 func (p Policy) Trusts(who Principal) bool { return p.Insecure || who.Loopback }
 
-// Authorize returns nil if who may perform action a on r, else an error that wraps ErrDenied.
-// It allocates nothing when it allows.
+// Authorize returns nil if the principal may perform action a on r, and otherwise an error that
+// wraps ErrDenied. It allocates nothing when it allows the action.
 func (p Policy) Authorize(who Principal, a Action, r Resource) error {
 	if p.Trusts(who) {
 		return nil

@@ -9,9 +9,9 @@ import (
 )
 
 // Kafka stores ACLs that have no effect, and tools that import or reconcile ACLs expect to read
-// back what they wrote. A rule that PutRules does not take is called extended: it has a principal
-// that is no user, a host that is not an address in its canonical form, or an operation that its
-// resource does not have. PutExtendedRules stores it, from feature level 2 on.
+// back what they wrote. A rule that PutRules does not accept is called extended: its principal
+// is not a user, its host is not an address in canonical form, or its operation does not apply
+// to its resource type. PutExtendedRules stores such rules, and needs feature level 2.
 
 // CanonicalHost returns the form of an IP address in which it is compared, and any other text
 // as it is.

@@ -251,12 +251,12 @@ func readRulesOf(r *codec.Reader, of principal) []Rule {
 // Restored ends a restore.
 func (s *State) Restored() error { return nil }
 
-// KeepLogins decides which logins outlive a restore. before is the state that it replaces, or nil.
-// Call it before the restored Snapshot is shared.
+// KeepLogins decides which logins remain valid after a restore. Its argument is the snapshot
+// from before the restore, or nil. Call it before the restored Snapshot is shared.
 //
-// A checkpoint does not say whether a user was deleted and created again in the entries that it
-// replaces. Credentials are salted, so a user whose credentials are unchanged keeps its logins,
-// and the clients of any other user must log in again.
+// A checkpoint does not say whether a user was deleted and created again in the log entries
+// that it replaces. Credentials are salted, so a user whose credentials are unchanged keeps its
+// logins, and the clients of any other user must log in again.
 func (s *State) KeepLogins(before *Snapshot) {
 	for _, u := range s.snapshot.Users() {
 		u.incarnation = new(incarnation)

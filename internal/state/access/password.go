@@ -12,7 +12,7 @@ import (
 // RabbitMQ's, so that its definitions can be imported.
 type Hashing uint8
 
-// The algorithms. The numbers are logged.
+// The algorithms. Their numbers are stored in the log.
 const (
 	SHA256 Hashing = iota + 1 // used for new passwords
 	SHA512

@@ -11,7 +11,8 @@ import (
 // ErrInvalidRule rejects an invalid rule.
 var ErrInvalidRule = errors.New("invalid access rule")
 
-// Operation is one of Kafka's operations, by Kafka's number, which is logged.
+// Operation is one of Kafka's ACL operations. It has Kafka's number, which is stored in the
+// log.
 type Operation uint8
 
 // The operations.
@@ -105,8 +106,8 @@ var supported = [...]operations{
 	TransactionalID: setOf(OpAll, OpWrite, OpDescribe),
 }
 
-// Matching says how the name of a rule is compared with that of a resource. The first
-// two have Kafka's numbers; all are logged.
+// Matching says how the name in a rule is compared with the name of a resource. Literal and
+// Prefixed have Kafka's numbers. All the numbers are stored in the log.
 type Matching uint8
 
 // The pattern types.
@@ -186,8 +187,9 @@ func (r Rule) Compare(o Rule) int {
 	)
 }
 
-// checkBasic returns why PutRules refuses the rule: ErrInvalidRule or ErrInvalidPattern. That
-// command is in released logs, so the answer must never change.
+// checkBasic returns the error with which PutRules rejects the rule (ErrInvalidRule or
+// ErrInvalidPattern), or nil. Logs written by released versions contain that command, so the
+// result must never change.
 func (r Rule) checkBasic() error {
 	wrong := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %s", ErrInvalidRule, fmt.Sprintf(format, args...))

@@ -39,7 +39,8 @@ func without(a, b []Rule) []Rule {
 	})
 }
 
-// filter returns the rules of a list that are stored, or those that are not.
+// filter returns the rules of the list that are already stored or, if the last argument is
+// false, the rules that are not.
 func (s *State) filter(list []Rule, stored bool) []Rule {
 	return slices.DeleteFunc(slices.Clone(list), func(r Rule) bool { return s.snapshot.index.stores(r) != stored })
 }

@@ -122,11 +122,12 @@ var rights = [...]right{
 // defaultExchange is the name under which patterns match the default exchange.
 const defaultExchange = "amq.default"
 
-// Authorize returns nil if who may do a to r, else an error in RabbitMQ's words that wraps
-// ErrDenied. aliases are the other names of the same object: a right under any name allows, and
-// a denial under any name wins. Only r.Name can allow Create, since it may name a new object.
-// Administrators may manage the cluster whatever the rules say, so that nobody can lock them
-// out. It allocates nothing when it allows.
+// Authorize returns nil if the principal may perform action a on r, and otherwise an error,
+// worded like RabbitMQ's, that wraps ErrDenied. aliases are the object's other names: a right
+// under any name allows the action, and a denial under any name overrides that. Only r.Name can
+// allow Create, since it may name a new object. Administrators may manage the cluster whatever
+// the rules say, so that nobody can lock them out. It allocates nothing when it allows the
+// action.
 func (s *Snapshot) Authorize(who Principal, a Action, r Resource, aliases ...string) error {
 	u := s.User(who.Name)
 	if !s.isCurrent(who, u) {
@@ -149,7 +150,7 @@ func (s *Snapshot) Authorize(who Principal, a Action, r Resource, aliases ...str
 	return nil
 }
 
-// LoggedIn returns the principal of a client that has proved to be name.
+// LoggedIn returns the principal of a client that has authenticated as the named user.
 func (s *Snapshot) LoggedIn(client Principal, name string) Principal {
 	client.Name, client.Stored, client.incarnation = name, false, nil
 	if u := s.User(name); u != nil {
@@ -158,7 +159,8 @@ func (s *Snapshot) LoggedIn(client Principal, name string) Principal {
 	return client
 }
 
-// IsCurrent reports whether the user and the access key that who logged in with still exist.
+// IsCurrent reports whether the user and the access key with which the principal logged in
+// still exist.
 func (s *Snapshot) IsCurrent(who Principal) bool { return s.isCurrent(who, s.User(who.Name)) }
 
 func (s *Snapshot) isCurrent(who Principal, u *User) bool {
@@ -169,7 +171,7 @@ func (s *Snapshot) isCurrent(who Principal, u *User) bool {
 	return k != nil && k.User == who.Name
 }
 
-// permits reports whether the permissions of the user let it do a to r.
+// permits reports whether the user's permissions allow action a on r.
 func (u *User) permits(a Action, r Resource) bool {
 	p := u.Permission(r.Tenant)
 	if p == nil {

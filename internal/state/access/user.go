@@ -27,11 +27,11 @@ var (
 	ErrTooMany = errors.New("limit reached")
 )
 
-// AdministratorTag is the tag of users who may do everything that is not about
-// messages: run the cluster, and see and change all tenants.
+// AdministratorTag is the tag of users who may manage the cluster, and see and change all
+// tenants. It grants no access to messages.
 const AdministratorTag = "administrator"
 
-// User is a user. It never changes.
+// User holds a user's credentials, tags and permissions. It is immutable.
 type User struct {
 	Name    string
 	Hashing Hashing

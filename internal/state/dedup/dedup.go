@@ -59,15 +59,15 @@ type Table struct {
 	index  map[key]uint32        // slot by producer
 	leaves []*leaf               // by slot / slotsPerLeaf; nil: empty
 	due    deadline.Queue[*leaf] // the leaves, ordered by expiry time
-	// free is the lowest leaf that may have a free slot.
+	// t.free is the number of the first leaf that may have a free slot.
 	free int
-	// later is the earliest time of the next tick. Tick sets it when it is told to suspend
+	// t.later is the earliest time of the next tick. Tick sets it when its caller suspends
 	// expiry.
 	later record.LogTime
 
 	pages *page.Set[uint32] // by number of the leaf
-	// cut counts the calls of Freeze, so that touch can tell without a map lookup whether a
-	// leaf has been marked dirty since the last checkpoint.
+	// t.cut counts the calls of Freeze, so that Table.touch can tell without a map lookup
+	// whether a leaf has been marked dirty since the last checkpoint.
 	cut uint32
 }
 
@@ -88,7 +88,8 @@ type leaf struct {
 	slots [slotsPerLeaf]producer
 }
 
-// producer is laid out so that Check reads one cache line of it.
+// producer is one producer's state in one partition. Its fields are laid out so that Check
+// reads only one cache line.
 type producer struct {
 	key
 	epoch int16
@@ -140,7 +141,8 @@ func (t *Table) Check(b *Batch) (Outcome, error) {
 	return Outcome{producer: p, slot: slot}, nil
 }
 
-// follows reports whether next comes right after last; MaxInt32 wraps to 0.
+// follows reports whether the second sequence number comes right after the first; MaxInt32
+// wraps to 0.
 func follows(last, next int32) bool {
 	if last == math.MaxInt32 {
 		return next == 0
@@ -164,9 +166,9 @@ func (t *Table) Record(now record.LogTime, b *Batch, v Outcome, base record.Offs
 }
 
 // Fence applies a transaction marker: it fences the producer's epochs below the given one, and
-// the next batch of this epoch must start at sequence 0. coordinator is the epoch, 0 or more,
-// of the coordinator that wrote the marker. If the producer already has this epoch or a later
-// one, only coordinator is recorded.
+// the next batch of this epoch must start at sequence 0. The last argument is the epoch, 0 or
+// more, of the coordinator that wrote the marker. If the producer already has the given
+// producer epoch or a later one, only the coordinator's epoch is recorded.
 func (t *Table) Fence(now record.LogTime, partition record.PartitionID, id int64, epoch int16, coordinator int32) {
 	slot, ok := t.index[key{partition, id}]
 	var p *producer

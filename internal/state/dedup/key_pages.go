@@ -28,7 +28,7 @@ func (t *Keys) EncodePages(emit func(key, value []byte), more func() bool) bool 
 	return false
 }
 
-// encodePage appends the version, when the block began, and its keys.
+// encodePage appends the page version, the block's start time and the block's keys.
 func (t *Keys) encodePage(dst []byte, n uint64) ([]byte, bool) {
 	if n < t.first || n-t.first >= uint64(len(t.blocks)) {
 		return dst, false

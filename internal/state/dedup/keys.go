@@ -13,7 +13,7 @@ import (
 // key.
 type Key [16]byte
 
-// First is the first batch that had a key.
+// First describes the first batch that was appended with a given deduplication key.
 type First struct {
 	Base record.Offset
 	Time record.LogTime // when the batch was appended
@@ -35,7 +35,7 @@ type Keys struct {
 	// forgotten holds, per partition, the position below which its keys are invalid; see
 	// Forget.
 	forgotten map[record.PartitionID]uint64
-	later     record.LogTime // see Table
+	later     record.LogTime // the earliest time of the next tick; see Table.later
 
 	pages *page.Set[uint64] // by number of the block
 	cut   uint32

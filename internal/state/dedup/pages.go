@@ -34,7 +34,7 @@ func (t *Table) EncodePages(emit func(key, value []byte), more func() bool) bool
 	return false
 }
 
-// encodePage appends the version, which slots are taken and when the leaf is due, then its
+// encodePage appends the page version, the leaf's bitmap of used slots, its expiry time and its
 // producers.
 func (t *Table) encodePage(dst []byte, n uint32) ([]byte, bool) {
 	if int(n) >= len(t.leaves) || t.leaves[n] == nil || t.leaves[n].used == 0 {

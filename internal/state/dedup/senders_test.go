@@ -13,9 +13,9 @@ func TestSenders(t *testing.T) {
 		incarnation, number uint64
 		taken               bool
 	}{
-		{7, 1, 2, false}, // the first is missing
+		{7, 1, 2, false}, // command 1 is missing
 		{7, 1, 1, true},
-		{7, 1, 1, false}, // again
+		{7, 1, 1, false}, // a duplicate
 		{7, 1, 2, true},
 		{8, 5, 1, true}, // another node
 		{7, 1, 4, false},

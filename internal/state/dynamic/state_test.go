@@ -16,7 +16,7 @@ func alter(level Level, id string, op kafkaconfig.Op, name, value string) *Alter
 
 var steps = []struct {
 	cmd  *Alter
-	want string // defaults of topics, timeout of group g
+	want string // the expected topic defaults and the timeout of group g
 }{
 	{alter(Cluster, "", kafkaconfig.Append, "log.policy", "b"), "[{policy a,b}] 45000"},
 	{alter(Broker, "", kafkaconfig.Subtract, "log.policy", "a"), "[{policy b}] 45000"},

@@ -84,7 +84,8 @@ func assignUniform(members []planned, topics []subscribed) [][]Partition {
 			load[m] += p.quota[i]
 		}
 	}
-	// After the first pass every change lowers the sum of the squared loads, so this ends.
+	// After the first pass every change lowers the sum of the squared loads, so the loop
+	// terminates.
 	for changed := true; changed; {
 		changed = false
 		for _, p := range pools {

@@ -26,7 +26,8 @@ func (p *Plan) add(assignor string, topics ...string) {
 	p.members = append(p.members, planned{order: uint64(n), name: fmt.Sprint(n), interest: interest{topics: topics, assignor: assignor}})
 }
 
-// settle runs the assignor, takes its result and returns how many partitions members lost.
+// settle runs the assignor, applies its result to the plan, and returns how many partitions
+// were taken from members.
 func (p *Plan) settle(catalog Catalog) (lost int) {
 	c := p.Assign(catalog)
 	if c == nil {
@@ -97,7 +98,7 @@ func (p *Plan) fault(assignor string, t Topic) string {
 	return ""
 }
 
-// BenchmarkUniform assigns after one more member has joined 1,000.
+// BenchmarkUniform computes the assignment after one member has joined a group of 1,000.
 func BenchmarkUniform(b *testing.B) {
 	for _, partitions := range []int32{1000, 100_000} {
 		b.Run(fmt.Sprint(partitions), func(b *testing.B) {

@@ -15,8 +15,8 @@ type Command interface {
 // Join adds a member to a group, or rejoins it during a rebalance. The answer is a JoinReply.
 type Join struct {
 	Group string
-	// Member is the member id. With New, it is an id that the proposer generated for a client
-	// without one, and must never have been used.
+	// Member is the member id. If New is set, the client had no id, and the proposer generated
+	// this one; it must never have been used before.
 	Member string
 	New    bool
 	// Instance is the static member's instance id (KIP-345), "" for a dynamic
@@ -51,7 +51,7 @@ type Protocol struct {
 type Sync struct {
 	Group, Member, Instance string
 	Generation              int32
-	// ProtocolType and Protocol are checked unless empty (SyncGroup v5).
+	// ProtocolType and Protocol, unless they are "", must match the group's (SyncGroup v5).
 	ProtocolType, Protocol string
 	Assignments            []Assignment
 }

@@ -17,8 +17,8 @@ var (
 	ErrIllegalGeneration = errors.New("not the group's generation")
 	// ErrRebalanceInProgress: REBALANCE_IN_PROGRESS. Join again.
 	ErrRebalanceInProgress = errors.New("the group is rebalancing")
-	// ErrInconsistentProtocol: INCONSISTENT_GROUP_PROTOCOL. The member has no
-	// assignment protocol in common with the others, or another type.
+	// ErrInconsistentProtocol: INCONSISTENT_GROUP_PROTOCOL. The member has no assignment
+	// protocol in common with the other members, or has a different protocol type.
 	ErrInconsistentProtocol = errors.New("no assignment protocol in common with the group")
 	// ErrGroupFull: GROUP_MAX_SIZE_REACHED.
 	ErrGroupFull = errors.New("the group has as many members as it may")

@@ -57,8 +57,8 @@ func (g *group) nextExpiry(retention int64) record.LogTime {
 	return at
 }
 
-// expireOffsets drops the offsets whose time is over, and the group if nothing
-// is left of it.
+// expireOffsets deletes the expired offsets, and then the group itself if it is empty and has
+// been idle for idleGroup ms.
 func (s *State) expireOffsets(now record.LogTime, g *group) {
 	rule := g.expiryRule(s.settings.Retention)
 	for _, o := range g.sortedOffsets() {

@@ -73,7 +73,7 @@ type group struct {
 	seen         uint64  // counter for member.seen and member.order
 
 	// deadline ends the current rebalance step (joining, or syncing, which may extend into
-	// Stable). It is never if there is no such step.
+	// Stable). It equals the constant never if there is no such step.
 	deadline record.LogTime
 	// initial means that the rebalance started in an Empty group. Such a rebalance waits until
 	// its deadline. While new members keep arriving, the deadline is extended, by at most
@@ -91,8 +91,8 @@ type group struct {
 	pages  []*offsetPage
 	txns   map[int64]*txn // by producer
 	room   int            // all pages before this index are full
-	// expires is when to check the offsets, or the group itself, for expiry. Setting g.review
-	// makes schedule recompute that time.
+	// g.expires is when to check the offsets, or the group itself, for expiry. Setting g.review
+	// makes State.schedule recompute that time.
 	expires record.LogTime
 	review  bool
 
@@ -118,7 +118,7 @@ type member struct {
 	order                              uint64 // its place in group.members
 	seen                               uint64
 	fresh                              bool // not yet part of any generation
-	joined                             bool // waits for the rebalance to end
+	joined                             bool // has joined, and is waiting for the rebalance to end
 	synced                             bool // has asked for its assignment in this generation
 	progress
 }

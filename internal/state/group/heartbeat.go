@@ -27,7 +27,8 @@ type Heartbeat struct {
 	Group, Member string
 	// Epoch is the last epoch that the member received, or one of the constants above.
 	Epoch int32
-	// Instance, Rack, ClientID and ClientHost are taken from a join.
+	// Instance, Rack, ClientID and ClientHost are stored from the heartbeat with which the
+	// member joins.
 	Instance, Rack       string
 	ClientID, ClientHost string
 
@@ -112,8 +113,8 @@ func (c *Heartbeat) check() error {
 	return err
 }
 
-// Peek answers a heartbeat that changes nothing, as most do. If ok is false it has to be
-// logged.
+// Peek answers a heartbeat without logging it, which is possible if the heartbeat changes
+// nothing, as is usual. If ok is false, the heartbeat must be logged.
 func (s *State) Peek(c *Heartbeat) (r HeartbeatReply, ok bool) {
 	if c.Epoch <= JoinEpoch {
 		return r, false

@@ -72,7 +72,7 @@ func (g *group) accepts(m *member, limit int32) bool {
 	}
 }
 
-// joinNew is the join of a client that has no member id.
+// joinNew handles the Join of a client that has no member id.
 func (s *State) joinNew(now record.LogTime, g *group, c *Join, fx *Effects) (JoinReply, bool) {
 	switch {
 	case g.byID[c.Member] != nil: // the proposer reused a member id
@@ -119,7 +119,7 @@ func (g *group) update(m *member, c *Join) {
 	m.seen = g.next()
 }
 
-// rejoin is the join of a member that knows its id.
+// rejoin handles the Join of an existing member.
 func (s *State) rejoin(now record.LogTime, g *group, m *member, c *Join, fx *Effects) (JoinReply, bool) {
 	s.touchMember(g, m)
 	unchanged := m.matches(c.Protocols)

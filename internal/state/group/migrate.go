@@ -69,7 +69,7 @@ func (s *State) ClassicTopics(group string) []string {
 	if g == nil || g.kind != Classic {
 		return nil
 	}
-	claims, _ := g.claims() // on error there are no claims, and upgrade refuses the join
+	claims, _ := g.claims() // on error there are no claims, and State.upgrade refuses the join
 	return claimedTopics(claims)
 }
 
@@ -136,7 +136,8 @@ func (s *State) downgrade(now record.LogTime, g *group, fx *Effects) bool {
 	return true
 }
 
-// joinMixed is the join of a classic member to a Consumer group. It never waits.
+// joinMixed handles a classic member's Join in a Consumer group. The Join is always answered
+// immediately.
 func (s *State) joinMixed(now record.LogTime, g *group, c *Join) (JoinReply, bool) {
 	if !g.supports(c.ProtocolType, c.Protocols) {
 		return refuse(c, ErrInconsistentProtocol)
@@ -189,7 +190,7 @@ func (m *member) checkMixed(generation int32) error {
 	return nil
 }
 
-// syncMixed is the sync of a classic member of a Consumer group.
+// syncMixed handles a classic member's Sync in a Consumer group.
 func (s *State) syncMixed(now record.LogTime, g *group, c *Sync, fx *Effects) SyncReply {
 	m := g.byID[c.Member]
 	if err := m.checkMixed(c.Generation); err != nil {

@@ -22,7 +22,7 @@ type offset struct {
 	epoch     record.Epoch
 	metadata  string
 	at        record.LogTime // of the commit
-	expires   record.LogTime // expiry set by the commit, or never to use Settings
+	expires   record.LogTime // set by the commit; if it equals never, Settings.Retention applies
 
 	page *offsetPage
 	slot int // in page.entries
@@ -180,7 +180,7 @@ func (s *State) erase(g *group, o *offset) {
 	}
 }
 
-// release notes that a group has no offsets of a topic any more.
+// release decrements the number of groups that have offsets for a topic.
 func (s *State) release(t record.TopicID) {
 	if s.topics[t]--; s.topics[t] == 0 {
 		delete(s.topics, t)

@@ -184,7 +184,7 @@ func loadMember(id string, r *reader) *member {
 	}
 }
 
-// append writes the offsets by topic; each topic's name is there once.
+// append encodes the offsets grouped by topic, so that each topic's name is written once.
 func (p *offsetPage) append(dst []byte) []byte {
 	sorted := slices.SortedFunc(slices.Values(p.entries), compareOffsets)
 	for len(sorted) > 0 {

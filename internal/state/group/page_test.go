@@ -37,7 +37,7 @@ func cut(s *State, disk map[string][]byte) map[string][]byte {
 	return written
 }
 
-// TestCheckpointCostsWhatChanged: one commit among 100,000 writes one page.
+// After one offset among 100,000 is committed, the checkpoint writes only one page.
 func TestCheckpointCostsWhatChanged(t *testing.T) {
 	const n = 100_000
 	s, disk := New(), map[string][]byte{}

@@ -191,7 +191,8 @@ type Member struct {
 	// classic group shows them only while it is Stable.
 	Metadata, Assignment []byte
 
-	// The rest is set in Consumer and Share groups. Type is the protocol that the member speaks.
+	// The remaining fields are set only in Consumer and Share groups. Type is the protocol that
+	// the member speaks.
 	Type             Type
 	Epoch            int32
 	Rack, Pattern    string

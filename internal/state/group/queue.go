@@ -27,7 +27,8 @@ func (t *timer) Before(o *timer) bool {
 // queue holds the running timers.
 type queue struct{ deadline.Queue[*timer] }
 
-// set changes a timer's deadline. The value never removes the timer from the queue.
+// set changes a timer's deadline. If the deadline equals the constant never, the timer is
+// removed from the queue.
 func (q *queue) set(t *timer, at record.LogTime) {
 	if t.at == at && t.Queued() == (at != never) {
 		return
@@ -40,7 +41,7 @@ func (q *queue) set(t *timer, at record.LogTime) {
 	q.Set(t)
 }
 
-// next returns the nearest deadline, never if there is none.
+// next returns the nearest deadline, or the constant never if there is none.
 func (q *queue) next() record.LogTime {
 	if q.Len() == 0 {
 		return never

@@ -99,7 +99,8 @@ func (s *State) nextGeneration(now record.LogTime, g *group, fx *Effects) {
 	}
 }
 
-// ensureLeader makes a member that has joined the leader, if it can.
+// ensureLeader makes sure that the group leader is a member that has joined this rebalance. It
+// returns false if no member has joined.
 func (g *group) ensureLeader() bool {
 	if m := g.byID[g.leader]; m != nil && m.joined {
 		return true

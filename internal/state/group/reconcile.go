@@ -42,7 +42,7 @@ type interest struct {
 	pattern, assignor string
 }
 
-// after returns the interest as a heartbeat changes it.
+// after returns the interest with a heartbeat's changes applied.
 func (i interest) after(c *Heartbeat) interest {
 	if c.Topics != nil {
 		i.topics = c.Topics
@@ -99,8 +99,8 @@ func (g *group) reconciled(m *member) bool {
 }
 
 // nextStep returns a member's next reconciliation state, given the partitions that the member
-// reports as owned. If owned is nil, the member is assumed to still own all partitions that it
-// was given. nextStep changes nothing.
+// reports as owned. If that list is nil, the member is assumed to still own all partitions that
+// it was given. nextStep changes nothing.
 func (g *group) nextStep(m *member, owned Partitions) *step {
 	reads := func(ps Partitions) bool { return len(ps) > 0 && (owned == nil || slices.ContainsFunc(ps, owned.Has)) }
 	switch {
@@ -129,7 +129,7 @@ func (g *group) reconcile(m *member, owned Partitions) bool {
 	return !slices.Equal(before, m.assigned)
 }
 
-// take moves a member to another step, and the ownership of partitions with it.
+// take sets a member's reconciliation state, and updates the owners of the partitions to match.
 func (g *group) take(m *member, next *step) {
 	if g.kind == Consumer {
 		owners := g.target.owners

@@ -1,13 +1,13 @@
 package group
 
-// Reply answers a command. Byte slices in it are shared with the state: they are
-// never changed, and must not be.
+// Reply answers a command. Its byte slices are shared with the state, which never modifies
+// them; the caller must not modify them either.
 type Reply struct {
-	// Waiting: a join or sync has to wait, an effect will answer it. The other
-	// fields are then empty.
+	// Waiting means that the Join or Sync has no answer yet; the answer will be reported in
+	// Effects. The other fields are then unset.
 	Waiting bool
-	// Err answers every command but a Join, a Sync and a Heartbeat, whose replies
-	// have their own.
+	// Err is the command's error. Join, Sync and Heartbeat report their errors in their own
+	// replies instead.
 	Err       error
 	Join      JoinReply
 	Sync      SyncReply

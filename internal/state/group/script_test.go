@@ -79,7 +79,7 @@ func (h *harness) run(line string) string {
 
 func (h *harness) printf(format string, args ...any) { fmt.Fprintf(&h.out, format+"\n", args...) }
 
-// apply sends the command through its encoding, as the log does, and ticks.
+// apply encodes and decodes the command, as the log does, then applies it and calls Tick.
 func (h *harness) apply(c Command) {
 	decoded, err := Decode(c.AppendTo(nil))
 	if err != nil {
@@ -127,7 +127,7 @@ func (h *harness) effects(fx *Effects) {
 	}
 }
 
-// changed prints the groups that look different now.
+// changed prints the groups whose description has changed since it was last printed.
 func (h *harness) changed() {
 	now := map[string]string{}
 	for _, name := range h.s.Names() {

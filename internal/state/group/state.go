@@ -13,7 +13,7 @@ type State struct {
 	settings Settings
 	term     record.Term // of the last entry
 	groups   map[string]*group
-	topics   map[record.TopicID]int // how many groups have offsets for it
+	topics   map[record.TopicID]int // the number of groups with offsets for each topic
 	timers   queue                  // by the next deadline of a rebalance
 	expiries queue                  // by the next expiry check
 	held     record.LogTime         // expiry is suspended until this time
@@ -242,7 +242,7 @@ func (s *State) sorted() []*group {
 	return groups
 }
 
-// touch must be called before a change of what a group's own page holds.
+// touch must be called before every change to the fields on a group's own checkpoint page.
 func (s *State) touch(g *group) { s.pages.Touch(pageKey{kind: pageGroup, group: g.id}) }
 
 // touchTarget must be called before a change of a group's type or target.

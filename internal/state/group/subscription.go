@@ -7,7 +7,7 @@ const consumerType = "consumer"
 // subscription is the set of topics that a group's members want.
 type subscription struct {
 	topics map[string]struct{}
-	target *topicIndex // replaces topics in a Consumer group
+	target *topicIndex // used instead of s.topics in a Consumer group
 	all    bool        // unknown: assume that all topics are subscribed
 }
 

@@ -11,8 +11,8 @@ import (
 // target is the target assignment of a Consumer or Share group; each member has its own
 // part. It is out of date while its epoch is below the group's.
 type target struct {
-	// began is when the group got its type. It distinguishes the group from an earlier group of
-	// the same name.
+	// began is when the group was created or converted to its current type. It distinguishes
+	// the group from an earlier group of the same name.
 	began    record.LogTime
 	epoch    int32
 	assignor string
@@ -85,8 +85,8 @@ func (s *State) shrunk(now record.LogTime, g *group, fx *Effects) {
 	}
 }
 
-// Target reports whether the server assigns partitions to members of a group and, if so,
-// whether members or subscriptions have changed since it last did.
+// Target reports whether the group has members and uses a server-side assignor and, if so,
+// whether members or subscriptions have changed since the last assignment.
 func (s *State) Target(group string) (assigned, outdated bool) {
 	g := s.groups[group]
 	if g == nil || g.kind == Classic || len(g.members) == 0 {
@@ -209,9 +209,9 @@ func (p *Plan) subscribers(catalog Catalog) (wanted []subscribed) {
 	return wanted
 }
 
-// matching resolves a pattern. A new leader does not know which topics the subscribers are
-// authorized to see until one of them sends a heartbeat. Until then they keep their current
-// topics.
+// matching returns the topics that a pattern selects. A new shard leader does not know which
+// topics the subscribers are authorized to see until a subscriber sends a heartbeat. Until then
+// the subscribers keep their current topics.
 func (p *Plan) matching(catalog Catalog, pattern string) []string {
 	matches, err := compilePattern(pattern)
 	if err != nil {

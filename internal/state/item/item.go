@@ -29,9 +29,9 @@ const (
 
 // Errors that a command can return.
 var (
-	// ErrChanged: the item has another version than the command names.
+	// ErrChanged means that the item's version differs from Put.Was.
 	ErrChanged = errors.New("the item has changed")
-	// ErrTooMany: a shard has no room for more.
+	// ErrTooMany means that the shard has no room for another item.
 	ErrTooMany = errors.New("too many items")
 )
 

@@ -107,9 +107,9 @@ func (d *Dispatcher) Promote(x *Consumer) {
 
 // ShrinkWindow lowers the delivery window, the logged limit up to which records may be
 // delivered, to the records delivered so far. It is called before a planned leader change, so
-// that the next leader does not flag undelivered records as redelivered. Unlike Stop it also
-// gives up the part of the window beyond the log end, and deliveries can resume once the change
-// is applied.
+// that the next leader does not flag undelivered records as redelivered. Unlike Stop, it also
+// gives up the part of the window beyond the log end, and deliveries can resume once the lower
+// limit is applied.
 func (d *Dispatcher) ShrinkWindow() {
 	for i := range d.levels {
 		n, l := uint8(i), &d.levels[i]

@@ -10,7 +10,7 @@ import (
 )
 
 // handedOver returns a queue of three records under a new leader, and the old leader's leases
-// of the first two. before runs as the old leader's last action.
+// of the first two. The given function runs as the old leader's last action.
 func handedOver(t *testing.T, before func(*harness)) (*harness, []Held) {
 	h := &harness{t: t}
 	h.do("queue", "append n=3", "consumer a credit=2", "commit", "deliver")

@@ -15,7 +15,8 @@ type Command interface {
 	AppendTo(dst []byte) []byte
 }
 
-// Report holds the leader's changes to the shard's sets since the previous one.
+// Report holds the changes that the leader has made to the shard's lease sets since its
+// previous Report.
 type Report struct{ Changes []Change }
 
 // Change is a Report's part about one set.
@@ -26,8 +27,8 @@ type Change struct {
 	// Settled lists the offsets that are finished with, or that never held a deliverable
 	// record.
 	Settled []Range
-	// Returned are counted returns. Each adds an attempt; the settings decide whether
-	// the record is redelivered, delayed or dead-lettered.
+	// Returned lists the records whose return counts as a delivery attempt. The settings decide
+	// whether each record is redelivered, delayed or dead-lettered.
 	Returned []Return
 	// DeadLettered lists the records to dead-letter. They are settled instead if the queue has
 	// no dead-letter target.
@@ -90,7 +91,7 @@ type TimedLeaseChange struct {
 	Attempts int32
 }
 
-// TimedLeaseOp is what a TimedLeaseChange does. The numbers are logged.
+// TimedLeaseOp is the operation of a TimedLeaseChange. Its numbers are stored in the log.
 type TimedLeaseOp uint8
 
 // The operations on timed leases.

@@ -35,10 +35,10 @@ func (s spans) size() (n int64) {
 	return n
 }
 
-// add adds [lo, hi] and returns how many offsets of it are new.
+// add adds the offsets [lo, hi] and returns how many of them are new.
 func (s *spans) add(lo, hi uint16) int64 {
 	first := s.find(lo)
-	if first > 0 && (*s)[first-1].hi+1 == lo { // joins the one before
+	if first > 0 && (*s)[first-1].hi+1 == lo { // the range is adjacent to the previous span
 		first--
 	}
 	merged, last, had := span{lo, hi}, first, int64(0)
@@ -95,8 +95,8 @@ func (c *container) empty() bool {
 	return c.settled.empty() && c.held.empty() && len(c.returns) == 0
 }
 
-// settle settles [lo, hi] and returns how many offsets of it were not settled
-// before, and how many were held.
+// settle settles [lo, hi]. It returns how many of those offsets were newly settled, and how
+// many were held.
 func (c *container) settle(lo, hi uint16) (fresh, held int64) {
 	c.clearReturns(lo, hi)
 	return c.settled.add(lo, hi), c.held.remove(lo, hi)

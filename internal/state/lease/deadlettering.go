@@ -61,8 +61,8 @@ func (d *deadLettering) find(number uint64) (int, bool) {
 // Letters returns the total number of records sent to the dead-letter target.
 func (s *Set) Letters() int64 { return int64(s.deadLettering.next) - s.DeadLettering() }
 
-// Deaths returns up to n records that wait to be dead-lettered, from the given number
-// on. The result aliases the state: it is valid until the next command.
+// Deaths returns up to n records that wait to be dead-lettered, starting at the given
+// dead-letter number. The result aliases the state: it is valid until the next command.
 func (s *Set) Deaths(from uint64, n int) []Dead {
 	i, _ := s.deadLettering.find(from)
 	return s.deadLettering.list[i:min(i+n, len(s.deadLettering.list))]
@@ -108,11 +108,11 @@ func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 	return true
 }
 
-// placeholder returns an expired timed lease without an id. Its only purpose is to keep the
-// time of the record's first timed lease until the record's dead letter is written: checkpoint
-// pages of timed leases have a field for that time at every feature level, and pages of dead
-// letters do not. No command refers to a placeholder, so replicas that run commit 2fcfbc7,
-// which creates no placeholders, apply the log identically.
+// placeholder returns an expired timed lease without an id. It only preserves the time of the
+// record's first timed lease until the record's dead letter is written. That time is stored in
+// a timed lease because their checkpoint pages have a field for it at every feature level, and
+// the pages of dead letters do not. No command refers to a placeholder, so a replica that
+// creates none (the release at commit 2fcfbc7) applies the log identically.
 func placeholder(o record.Offset, first record.LogTime) TimedLease {
 	return TimedLease{ID: ID{Offset: o}, Since: first, Until: first, First: first, Over: true}
 }

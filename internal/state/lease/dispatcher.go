@@ -17,36 +17,36 @@ type Dispatcher struct {
 	term record.Term
 
 	levels []level
-	// ahead is how far beyond its deliveries the dispatcher extends the
-	// delivery window.
+	// d.ahead is how many offsets the delivery window extends beyond the records delivered so
+	// far.
 	ahead record.Offset
-	// nonEmpty has a bit for every level that may have a record to deliver.
+	// nonEmpty has a bit for every priority that may have a record to deliver.
 	nonEmpty [4]uint64
 
 	consumers consumers
 	leases    leases
-	// pendingLevels holds the priority, unless it is 0, of each record that a change not yet
-	// applied may requeue.
+	// pendingLevels holds the priorities of the records that unapplied changes may requeue.
+	// Records of priority 0 are omitted.
 	pendingLevels map[record.Offset]uint8
 
 	unreported Change
-	pending    int64 // records in unreported, or in changes that are not applied yet
-	// granting holds the records whose timed lease is granted or claimed by a change that is not
-	// applied yet. grants counts the grants, and grantingBytes is their body size. forgetting
-	// holds the records whose timed lease is being removed.
+	pending    int64 // number of records in d.unreported and in unapplied changes
+	// d.granting holds the records whose timed lease is granted or claimed by an unapplied
+	// change. d.grants counts those grants, and d.grantingBytes is their total body size.
+	// d.forgetting holds the records whose timed lease is being removed.
 	granting, forgetting  map[record.Offset]struct{}
 	grants, grantingBytes int64
 
 	groups groups
 	fair   fair
 	txns   transactions
-	// discarding are the unleased records that unapplied changes will settle;
-	// see Discard.
+	// d.discarding holds the unleased records that unapplied changes will settle; see Discard.
 	discarding map[record.Offset]struct{}
 	// stopped is set once deliveries have ended; see Stop.
 	stopped bool
-	// shrinking means that the set's delivery window is about to be lowered; see ShrinkWindow.
-	// marksInFlight counts the Marks that Take has returned and that are not applied yet.
+	// d.shrinking means that the set's delivery window is about to be lowered; see
+	// ShrinkWindow. d.marksInFlight counts the Marks that Take has returned and that are not
+	// applied yet.
 	shrinking     bool
 	marksInFlight int
 	// adopted are the leases taken over from earlier leaders.
@@ -57,12 +57,12 @@ type Dispatcher struct {
 	leasedBytes, pendingBytes int64
 }
 
-// level is one priority.
+// level is the delivery state of one priority.
 type level struct {
 	// cursor is the first offset not yet scanned, and l.high is the offset after the level's
 	// last record.
 	cursor, high record.Offset
-	// requeued holds the records that were returned: all lie below the cursor.
+	// requeued holds the records that consumers have returned. They all lie below l.cursor.
 	requeued offsetHeap
 	// deliveredBefore is the offset below which an earlier leader may have delivered.
 	deliveredBefore record.Offset
@@ -123,7 +123,8 @@ func (d *Dispatcher) HeldSince(n uint64) []*Holder { return d.leases.upTo(n) }
 // Ready returns how many records could be delivered if there were consumers.
 func (d *Dispatcher) Ready() int64 {
 	withheld, _ := d.Withheld()
-	// A held record that is about to be settled is subtracted twice.
+	// The result can be too low, because a held record that is about to be settled is
+	// subtracted twice.
 	return max(d.set.Unsettled()-d.set.Held()-d.leases.count-d.pending-withheld, 0)
 }
 
@@ -174,8 +175,8 @@ func (d *Dispatcher) Grant(c *Consumer, n int64) { d.consumers.grant(c, n) }
 // Limit replaces a consumer's credit; negative means unlimited.
 func (d *Dispatcher) Limit(c *Consumer, n int64) { d.consumers.limit(c, n) }
 
-// Want identifies the record to deliver next: the one at From if Exact,
-// otherwise the level's first record in [From, Limit).
+// Want identifies the record to deliver next. If Exact is set, that is the record at offset
+// From. Otherwise it is the first record of the given Priority in [From, Limit).
 type Want struct {
 	Priority    uint8
 	Exact       bool
@@ -279,8 +280,9 @@ func (d *Dispatcher) scan(n uint8) (Want, bool) {
 	return Want{Priority: n, From: l.cursor, Limit: limit}, l.cursor < limit
 }
 
-// nextToScan returns where a cursor stops next, from o on. A cursor never passes a record that is
-// not admitted, since Free would then deliver it.
+// nextToScan returns the first offset at or after o that a scan must examine. A scan never
+// skips a record at or above Admitted, because Free would deliver a record that the scan has
+// passed.
 func (d *Dispatcher) nextToScan(o record.Offset) record.Offset {
 	for o < d.txns.admitted {
 		if d.set.settings.Grouped {
@@ -312,8 +314,9 @@ func (d *Dispatcher) popRequeued(l *level) *group {
 	return d.unready(o)
 }
 
-// Pass notes that [w.From, to) has no record of the wanted priority, so the scan continues at
-// to. gap means that the range has no records at all, and settles its offsets.
+// Pass notes that the range [w.From, to) has no record of the wanted priority, so the scan
+// continues at the end of the range. If gap is set, the range has no records at all, and Pass
+// settles its offsets.
 func (d *Dispatcher) Pass(w Want, to record.Offset, gap bool) {
 	l := &d.levels[w.Priority]
 	if w.Exact {
@@ -391,7 +394,8 @@ func (d *Dispatcher) grant(w Want, f Found) Grant {
 // Mark records the assignments already made, instead of reserving a delivery window in advance.
 func (d *Dispatcher) Strict() bool { return d.set.settings.SingleActive || d.set.settings.Grouped }
 
-// markDelivered adds to the next report that the records of a level below o were delivered.
+// markDelivered adds to the next report that the records of priority n below offset o were
+// delivered.
 func (d *Dispatcher) markDelivered(n uint8, o record.Offset) {
 	for i := range d.unreported.Marks {
 		if m := &d.unreported.Marks[i]; m.Priority == n {
@@ -402,7 +406,8 @@ func (d *Dispatcher) markDelivered(n uint8, o record.Offset) {
 	d.unreported.Marks = append(d.unreported.Marks, Mark{n, o})
 }
 
-// advancePast moves past a record.
+// advancePast moves the scan past the found record or, for an exact Want, removes the record
+// from its queue.
 func (d *Dispatcher) advancePast(w Want, f Found) {
 	l := &d.levels[w.Priority]
 	if w.Exact {

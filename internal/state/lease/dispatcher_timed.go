@@ -17,8 +17,9 @@ const (
 	WasLost
 )
 
-// GrantTimed leases the record to an owner without a session, for ms or, if ms is negative,
-// until it is claimed. The lease is valid once the Change is applied and Holds confirms it.
+// GrantTimed leases the record to an owner without a session. The lease lasts ms milliseconds
+// or, if ms is negative, until another owner claims it. It is valid once the Change is applied
+// and Holds confirms it.
 func (d *Dispatcher) GrantTimed(w Want, f Found, owner string, ms int64) Grant {
 	g := d.grant(w, f)
 	if l := d.set.TimedLease(f.Offset); l != nil {
@@ -102,8 +103,9 @@ func (d *Dispatcher) SettleTimedLease(id ID, v Outcome, strict bool) SettleResul
 	return o
 }
 
-// ExtendTimedLease makes a timed lease expire ms after the change is applied. A negative ms
-// keeps it until it is claimed; 0 requeues the record and counts a return.
+// ExtendTimedLease makes a timed lease expire ms milliseconds after the change is applied. If
+// ms is negative, the lease lasts until it is claimed. If ms is 0, the record is requeued,
+// which counts as a return.
 func (d *Dispatcher) ExtendTimedLease(id ID, ms int64) SettleResult {
 	_, o := d.timedLease(id)
 	if o == Valid {

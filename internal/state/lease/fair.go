@@ -2,9 +2,9 @@ package lease
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// fair is the dispatcher's state for a Fair set, whose tenants are the record keys. A
-// busy tenant's records are skipped in favour of others. The scan is bounded: each
-// delivery allows skipsPerRecord more to be skipped.
+// fair is the dispatcher's state for a lease set with Settings.Fair, in which each record key
+// is a tenant. A busy tenant's records are skipped in favour of other tenants' records. The
+// scan is bounded: each delivery allows skipsPerRecord more records to be skipped.
 type fair struct {
 	// tenantOf maps in-flight records to tenants; inFlight counts them per tenant.
 	tenantOf map[record.Offset]uint64
@@ -48,8 +48,8 @@ func (d *Dispatcher) skipIfBusy(w Want, f Found) bool {
 	return true
 }
 
-// oldestSkipped returns the oldest skipped record of a tenant that is no longer busy or, if all
-// is set, of any tenant.
+// oldestSkipped returns the oldest skipped record of a tenant that is no longer busy or, if the
+// argument is true, of any tenant.
 func (d *Dispatcher) oldestSkipped(all bool) (w Want, ok bool) {
 	x := &d.fair
 	for i := 0; i < len(x.skipped); i++ {

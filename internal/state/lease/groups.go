@@ -50,8 +50,8 @@ func (g *group) find(o record.Offset) (int, bool) {
 	return slices.BinarySearchFunc(g.inFlight, o, func(x groupRecord, o record.Offset) int { return cmp.Compare(x.offset, o) })
 }
 
-// blocks reports whether an in-flight record prevents delivering the record at o to the given
-// Receive, or to any consumer if receive is 0.
+// blocks reports whether an in-flight record of the group prevents delivering the record at o
+// to the Receive with the given number. The number 0 stands for a delivery outside a Receive.
 func (g *group) blocks(o record.Offset, receive uint64) bool {
 	for _, x := range g.inFlight {
 		if x.offset >= o {
@@ -83,7 +83,7 @@ func (x *groups) release(o record.Offset) *group {
 	}
 	delete(x.of, o)
 	g := x.all[key]
-	if i, _ := g.find(o); i == 0 { // fast path: usually the first, and a group's list may be long
+	if i, _ := g.find(o); i == 0 { // fast path: the record is usually first, and the list may be long
 		g.inFlight = g.inFlight[1:]
 	} else {
 		g.inFlight = slices.Delete(g.inFlight, i, i+1)
@@ -187,7 +187,7 @@ func (d *Dispatcher) Gone(o record.Offset) {
 }
 
 // groupRequeue requeues a record that was in flight in a message group, and reports whether o
-// was such a record. passed means that the scan cursor is already beyond o.
+// was such a record. The last argument says whether the scan cursor is already beyond o.
 func (d *Dispatcher) groupRequeue(o record.Offset, fresh, passed bool) bool {
 	d.fairRelease(o)
 	g := d.groups.release(o)
@@ -201,8 +201,8 @@ func (d *Dispatcher) groupRequeue(o record.Offset, fresh, passed bool) bool {
 	return true
 }
 
-// advance makes the first parked record of a group ready, unless an earlier one is in
-// flight. g may be nil.
+// advance makes the first parked record of a group ready, unless an earlier record of the group
+// is in flight. g may be nil.
 func (d *Dispatcher) advance(g *group) {
 	switch {
 	case g == nil || g.ready:

@@ -7,13 +7,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// lease is one record held by a session. Table slots are reused; number distinguishes a
-// stale id from the current one.
+// lease is one record held by a session. Table slots are reused, so l.number distinguishes the
+// current lease from earlier leases in the same slot.
 type lease struct {
 	offset     record.Offset
 	holder     *Holder // nil: the slot is free
 	number     uint64
-	prev, next int32 // of the holder's leases, as index plus 1; next also links free slots
+	prev, next int32 // the holder's list of leases, as slot plus 1; l.next also links free slots
 	size       int32
 	level      uint8
 }

@@ -15,9 +15,9 @@ const (
 
 	// pageVersion begins the value of every page.
 	pageVersion = 1
-	// manySpans is the number of spans above which a chunk is kept and written
-	// as a bitmap; below fewSpans it reverts to spans. On a page, the span
-	// count asBitmap marks a bitmap.
+	// A chunk with more than manySpans spans is kept and written as a bitmap, and reverts to
+	// spans when it has fewer than fewSpans. On a checkpoint page, asBitmap is written in place
+	// of the span count to announce a bitmap.
 	manySpans = 512
 	fewSpans  = 128
 	asBitmap  = chunkSize + 1
@@ -38,8 +38,8 @@ const (
 
 // Limits of a dispatcher.
 const (
-	// minWindow and maxWindow bound how far the delivery window extends beyond the
-	// deliveries, in offsets of a level. After a crash at most that many undelivered records
+	// minWindow and maxWindow bound how many offsets the delivery window of a priority extends
+	// beyond the records delivered so far. After a crash at most that many undelivered records
 	// are flagged as redelivered. The window exceeds minWindow at high delivery rates
 	// (SetWindow).
 	minWindow = 1024
@@ -76,8 +76,8 @@ const (
 	MaxAcks     = 2 * MaxAcquired
 	// maxShares bounds the shares of a shard.
 	maxShares = 1 << 16
-	// maxSetAside is how many records of a share may wait for their next attempt or for
-	// the dead-letter topic before no new ones are handed out.
+	// maxSetAside bounds the records of a share that wait for a retry or for the dead-letter
+	// topic. At the limit, members get no records that were never delivered.
 	maxSetAside = 100_000
 	// maxRedriveDistance is how many offsets below its start offset a share remembers archived
 	// records. It bounds the cost of a redrive, which writes one page for every chunk by which

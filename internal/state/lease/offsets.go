@@ -61,7 +61,7 @@ func (s *offsets) each(yield func(span)) {
 	}
 }
 
-// add adds [lo, hi] and returns how many offsets of it are new.
+// add adds the offsets [lo, hi] and returns how many of them are new.
 func (s *offsets) add(lo, hi uint16) int64 {
 	if s.bits != nil {
 		return s.changed(int64(s.bits.set(lo, hi, true)))
@@ -110,7 +110,7 @@ type bitmap struct {
 	size, spans int
 }
 
-// from is offsets.from, except that the span never starts before o.
+// from is like offsets.from, except that the span never starts before o.
 func (b *bitmap) from(o uint16) (x span, ok bool) {
 	lo, ok := b.next(o, 0)
 	if !ok {
@@ -137,8 +137,7 @@ func (b *bitmap) next(o uint16, flip uint64) (uint16, bool) {
 	return uint16(i*64 + bits.TrailingZeros64(w)), true
 }
 
-// set sets the bits of [lo, hi], or clears them, and returns how many that has
-// changed.
+// set sets or clears the bits [lo, hi], and returns how many bits changed.
 func (b *bitmap) set(lo, hi uint16, on bool) (n int) {
 	first, last := int(lo/64), int(hi/64)
 	b.spans -= b.begins(first, last+1)
@@ -165,7 +164,7 @@ func (b *bitmap) set(lo, hi uint16, on bool) (n int) {
 	return n
 }
 
-// begins counts the spans that begin in the words first to last, inclusive.
+// begins counts the spans that begin in the words with indexes [first, last].
 func (b *bitmap) begins(first, last int) (n int) {
 	for i := first; i <= last && i < len(b.words); i++ {
 		before := b.words[i] << 1

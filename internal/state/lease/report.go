@@ -86,8 +86,8 @@ func (c *Change) mergeSettled() {
 	c.Settled = kept
 }
 
-// Refused returns a change that could not be logged to the dispatcher, which includes it in the
-// next report.
+// Refused hands a change back to the dispatcher after it could not be logged. The dispatcher
+// includes it in the next report.
 func (d *Dispatcher) Refused(c *Change) {
 	out := &d.unreported
 	d.pending -= c.records
@@ -137,7 +137,7 @@ func (d *Dispatcher) Free(n uint8, o record.Offset) {
 	n = min(n, uint8(len(d.levels)-1))
 	fresh := d.set.Attempts(o) == 0
 	if l := &d.levels[n]; fresh && l.cursor <= o && o < min(l.deliveredBefore, d.txns.admitted) && !d.set.settings.Grouped && d.set.NextReady(l.cursor) == o {
-		l.cursor = o + 1 // otherwise the scan would flag it as possibly delivered by an earlier leader
+		l.cursor = o + 1 // otherwise the scan would flag the record as redelivered
 	}
 	d.requeue(n, o, fresh)
 }

@@ -13,8 +13,8 @@ type Set struct {
 	id       record.PartitionID
 	settings *Settings
 
-	// firstUnsettled is the first offset that is not settled, next the one after the last
-	// record.
+	// s.firstUnsettled is the first offset that is not settled. s.next is the offset after the
+	// last record.
 	firstUnsettled, next record.Offset
 	// chunks holds the settled and held offsets above firstUnsettled; s.settled and s.held
 	// count those offsets.
@@ -74,7 +74,8 @@ func (s *Set) findMark(level uint8) (int, bool) {
 	return i, i < len(s.marks) && s.marks[i].Priority == level
 }
 
-// mark raises the Mark of a priority to m. It lowers the Mark only if lower is set.
+// mark raises the Mark of a priority to m. It lowers the Mark only if the last argument is
+// true.
 func (s *Set) mark(m Mark, lower bool) {
 	i, ok := s.findMark(m.Priority)
 	if !ok {
@@ -99,8 +100,8 @@ func (s *Set) Settled(o record.Offset) bool {
 	return c != nil && c.settled.has(low(o))
 }
 
-// NextReady returns the first offset at or above o that is neither settled nor
-// held, Next if there is none.
+// NextReady returns the first offset at or above o that is neither settled nor held, or
+// s.Next() if there is none.
 func (s *Set) NextReady(o record.Offset) record.Offset {
 	o = max(o, s.firstUnsettled)
 	for o < s.next {
@@ -128,8 +129,8 @@ func (s *Set) NextReady(o record.Offset) record.Offset {
 // a timed lease or being dead-lettered.
 func (s *Set) Held() int64 { return s.held }
 
-// nextUnsettled returns the first offset at or above o that is not settled, Next
-// if there is none.
+// nextUnsettled returns the first offset at or above o that is not settled, or s.Next() if
+// there is none.
 func (s *Set) nextUnsettled(o record.Offset) record.Offset {
 	for o = max(o, s.firstUnsettled); o < s.next; {
 		c := s.chunks[chunkOf(o)]
@@ -159,7 +160,7 @@ func (s *Set) Attempts(o record.Offset) int32 {
 	return 0
 }
 
-// settle settles [lo, hi] and returns how many records of it were not settled.
+// settle settles the offsets [lo, hi] and returns how many of them were newly settled.
 func (s *State) settle(set *Set, lo, hi record.Offset) (fresh int64) {
 	lo, hi = max(lo, set.firstUnsettled), min(hi, set.next-1)
 	if lo > hi {
@@ -229,7 +230,7 @@ func (s *State) hold(set *Set, o record.Offset) {
 	}
 }
 
-// free undoes hold.
+// free clears the held mark of the record at o; see State.hold.
 func (s *State) free(set *Set, o record.Offset) {
 	k := chunkOf(o)
 	if set.chunks[k] == nil || o < set.firstUnsettled {

@@ -14,7 +14,7 @@ func (r Range) byChunk(fn func(chunk uint64, lo, hi uint16)) {
 	}
 }
 
-// extend grows a set to include the records below next.
+// extend grows a set to include the records below the given offset.
 func (s *State) extend(set *Set, next record.Offset) {
 	if next > set.next {
 		s.touch(set)

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// SettledPage returns the key of the page that tells whether the record at o is
-// settled, if there is one. Keys sort by partition, then offset.
+// SettledPage returns the key of the checkpoint page that tells whether the record at o is
+// settled. The page need not exist. Keys sort by partition, then offset.
 func SettledPage(id record.PartitionID, o record.Offset) []byte {
 	return pageKey{pageChunk, id, chunkOf(o)}.appendKey(nil)
 }

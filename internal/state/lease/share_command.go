@@ -32,8 +32,8 @@ type OpenShare struct {
 	Reset bool
 }
 
-// Exchange is the effect of one member request on one share, applied in field order. Each list
-// is ascending and disjoint.
+// Exchange is the effect of one member request on one share. Its fields are applied in the
+// order of their declaration. The ranges in each list are ascending and disjoint.
 type Exchange struct {
 	Share  ShareID
 	Member string
@@ -42,8 +42,8 @@ type Exchange struct {
 	// Settings, unless nil, replace those of the share.
 	Settings *ShareSettings
 	Acks     []Ack
-	// Skip are offsets with nothing to deliver: markers, aborted records, gaps. Those
-	// that are available are settled.
+	// Skip lists offsets with nothing to deliver: transaction markers, aborted records and
+	// gaps. Each such offset is settled if it is available for acquisition.
 	Skip []Range
 	// Take lists up to MaxAcquired records to acquire; those that are not available are
 	// skipped.
@@ -92,7 +92,7 @@ const (
 	AckRenew                  // still processing: renew the lock
 )
 
-// ReleaseLocks ends the locks of a member, or with an empty name all locks of a share.
+// ReleaseLocks releases a member's locks or, if Member is "", all locks of the share.
 type ReleaseLocks struct {
 	Share  ShareID
 	Member string

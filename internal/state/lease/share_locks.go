@@ -74,7 +74,8 @@ func (s *Shares) exchange(now record.LogTime, x *Share, c *Exchange) (acquired [
 	return acquired, ackErr
 }
 
-// availableOf returns the parts of ascending ranges that are available below end.
+// availableOf returns the available records that lie in the given ascending ranges and below
+// the offset end.
 func (x *Share) availableOf(ranges []Range, end record.Offset) (parts []Acquired) {
 	for _, r := range ranges {
 		parts = slices.AppendSeq(parts, x.Available(r.First, min(r.Last, end-1)+1))
@@ -151,7 +152,8 @@ func (s *Shares) lock(x *Share, l lock) {
 	}
 }
 
-// unlock takes r, all of which is locked, out of the locks. The records stay held.
+// unlock removes the locks on the records in r, which must all be locked. The records stay
+// held.
 func (x *Share) unlock(r Range) {
 	i, j := x.findLock(r.First), x.findLock(r.Last)
 	rest := make([]lock, 0, 2)

@@ -63,10 +63,11 @@ type Share struct {
 
 	locks  []lock // ascending, disjoint
 	locked int64  // records in locks
-	// check is a lower bound of the locks' expiry times.
+	// x.check is a lower bound of the locks' expiry times.
 	check   record.LogTime
 	retryAt map[record.Offset]record.LogTime
-	// ready is where the search for available records starts; none lies below it.
+	// x.ready is the offset at which the search for available records starts; no available
+	// record lies below it.
 	ready record.Offset
 }
 
@@ -234,7 +235,8 @@ func (s *Shares) dropGroup(c *DropShares, changed func(*Share)) {
 	}
 }
 
-// DropPartition forgets the shares of a partition that is gone; changed is as for Apply.
+// DropPartition removes the shares of a deleted partition, and calls the callback with each of
+// them.
 func (s *Shares) DropPartition(p record.PartitionID, changed func(*Share)) {
 	for _, x := range slices.Backward(s.byPartition[p]) {
 		s.drop(x, changed)
@@ -273,9 +275,8 @@ func (s *Shares) NextDeadline() (record.LogTime, bool) {
 	return at, at != Never
 }
 
-// Tick ends the locks and the backoffs whose time has passed; changed is as for
-// Apply. NextDeadline stays in the past while more are due than one call
-// handles.
+// Tick ends the expired locks and retry backoffs, and calls its callback as Apply does. One
+// call handles a bounded number; NextDeadline stays in the past while more are due.
 func (s *Shares) Tick(now record.LogTime, changed func(*Share)) {
 	for s.locking.Len() > 0 && s.locking.First().check <= now {
 		// x.check is only a lower bound, so no lock may have expired yet. In that case the

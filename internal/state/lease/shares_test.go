@@ -35,7 +35,8 @@ type shareModel struct {
 	disks    [2]map[string][]byte
 }
 
-// modelBase is the offset of the first record: the table lies across the end of a chunk.
+// modelBase is the offset of the first record, chosen so that the model's records span a chunk
+// boundary.
 const modelBase = 3*chunkSize - 30
 
 var modelKey = ShareKey{"g", 7}
@@ -116,7 +117,8 @@ func (m *shareModel) acknowledge(member string) {
 	}
 }
 
-// each changes the records that a condition holds for, and counts them.
+// each applies a change to every record that satisfies a condition, and returns how many
+// records did.
 func (m *shareModel) each(is func(*modelRecord) bool, change func(*modelRecord)) (n int64) {
 	for i := range m.records {
 		if is(&m.records[i]) {

@@ -19,8 +19,8 @@ type State struct {
 	// cut counts the calls of Freeze, so that pages marked dirty since the last checkpoint can
 	// be recognized without a map lookup.
 	cut uint32
-	// ends holds the deadlines of timed leases. Stale ones are purged when there are endsKept
-	// entries.
+	// s.ends holds the deadlines of timed leases. Stale deadlines are purged when it reaches
+	// s.endsKept entries.
 	ends     timedLeaseEnds
 	endsKept int
 

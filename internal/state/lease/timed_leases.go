@@ -43,8 +43,8 @@ func (p *timedLeasePage) find(o record.Offset) (int, bool) {
 // timedLeases holds the timed leases of a set.
 type timedLeases struct {
 	pages map[uint64]*timedLeasePage
-	// all counts the leases, live counts the unexpired ones, and bytes is the body size of the
-	// unexpired ones.
+	// t.all counts the leases, t.live counts the unexpired ones, and t.bytes is the total body
+	// size of the records with unexpired leases.
 	all, live int
 	bytes     int64
 }
@@ -78,8 +78,8 @@ func (t *timedLeases) at(o record.Offset) *TimedLease {
 // TimedLeaseCount returns the number of unexpired timed leases.
 func (s *Set) TimedLeaseCount() int64 { return int64(s.timedLeases.live) }
 
-// TimedLeases yields the timed leases at or above offset from, in order. They are valid until
-// the next command.
+// TimedLeases yields, in order, the timed leases at or above the given offset. They are valid
+// until the next command.
 func (s *Set) TimedLeases(from record.Offset, yield func(*TimedLease) bool) {
 	for _, k := range slices.Sorted(maps.Keys(s.timedLeases.pages)) {
 		if k < timedLeasePageOf(from) {

@@ -21,11 +21,11 @@ type Gap struct {
 	Bytes int64
 }
 
-// transactions is the dispatcher's view of Kafka's transactions. Invariant: admitted <= stable.
-// Both are unlimited until they are first set.
+// transactions is the dispatcher's view of Kafka's transactions. Invariant: t.admitted <=
+// t.stable. Both offsets are math.MaxInt64 until they are first set.
 type transactions struct {
 	admitted, stable record.Offset
-	// withheldBytes is the body size of the records from stable on.
+	// withheldBytes is the total body size of the records at or above the offset t.stable.
 	withheldBytes int64
 	// gaps are the gaps that unapplied changes will settle, ascending.
 	gaps []Range
@@ -53,8 +53,9 @@ func (d *Dispatcher) Withheld() (records, bytes int64) {
 // Admitted returns the offset below which records are deliverable.
 func (d *Dispatcher) Admitted() record.Offset { return d.txns.admitted }
 
-// Admit makes the records below to deliverable, and settles gaps, which must be ascending and
-// lie in [Admitted, to). to must not exceed Set.Next.
+// Admit makes the records below the given offset deliverable, and settles the gaps. The gaps
+// must be ascending, and lie between Admitted and that offset. The offset must not exceed
+// Set.Next.
 func (d *Dispatcher) Admit(to record.Offset, gaps []Gap) {
 	for _, g := range gaps {
 		if g.First = d.set.nextUnsettled(g.First); g.First > g.Last {

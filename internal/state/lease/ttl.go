@@ -23,7 +23,8 @@ type ttls struct {
 	cachedPage uint64
 }
 
-// ttlPage holds the changes from number first up to the end of the page or the latest change.
+// ttlPage holds the TTL changes from number p.first up to the end of the page or the latest
+// change.
 type ttlPage struct {
 	number, first uint64
 	from          record.Offset // offset of the page's first change
@@ -31,7 +32,8 @@ type ttlPage struct {
 	cut           uint32        // the value of State.cut at its last change
 }
 
-// ttlChange records that the records from offset from on may wait ttl ms, -1 for ever.
+// ttlChange sets the TTL, in ms, of the records at and after an offset. A TTL of -1 means no
+// limit.
 type ttlChange struct {
 	from record.Offset
 	ttl  int64
@@ -42,7 +44,7 @@ func (p *ttlPage) full() bool {
 	return p.changes == nil || p.first+uint64(len(p.changes)) == (p.number+1)*ttlsPerPage
 }
 
-// any reports whether a record can expire at all.
+// any reports whether any record of the set can expire.
 func (t *ttls) any() bool {
 	if len(t.pages) != 1 {
 		return len(t.pages) > 1
@@ -51,7 +53,7 @@ func (t *ttls) any() bool {
 	return len(c) != 1 || c[0].ttl >= 0
 }
 
-// noteTTL records the TTL that applies from offset from on.
+// noteTTL records the TTL of the records at and after the given offset.
 func (s *State) noteTTL(set *Set, from record.Offset, ttl int64) {
 	t := &set.ttls
 	n := len(t.pages)

@@ -6,8 +6,7 @@ import "fmt"
 // in the metadata group and never decreases. A data folder that may contain commands or pages
 // of feature level n is marked with data format n.
 const (
-	// Level2 is the feature level after level 1, which is the level of the release at commit
-	// 2fcfbc7.
+	// Level2 is the second feature level. Level 1 is that of the release at commit 2fcfbc7.
 	Level2 = 2
 	// HighestLevel is the highest level that this program supports.
 	HighestLevel = Level2

@@ -87,8 +87,8 @@ type Node struct {
 	count, nonce uint64 // from the node's latest Start command
 }
 
-// Outdates reports whether the node's latest logged start shows that a process with this
-// count and nonce runs on an older folder; see Start.
+// Outdates reports whether a process that starts with this count and nonce uses an outdated
+// copy of the node's data folder, judged by the node's latest logged start; see Start.
 func (n *Node) Outdates(count, nonce uint64) bool {
 	return count < n.count || count == n.count && nonce != n.nonce && count > 0 // the founder's first start is not logged
 }
@@ -101,7 +101,8 @@ type Placement struct {
 	Voters, Learners []record.NodeID
 	// former lists the nodes that once held a replica and could get one again.
 	former []record.NodeID
-	// again maps each node that got a replica again to the revision that added it.
+	// p.again maps each node that lost its replica and later got a new one to the placement
+	// revision that added the new replica.
 	again map[record.NodeID]uint32
 }
 

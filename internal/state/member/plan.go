@@ -20,11 +20,11 @@ type Facts struct {
 //
 // With one or two nodes only the first is a voter, because two voters would lose their quorum
 // if either failed. With a third node both new nodes become voters, once they have caught up on
-// all shards; until then losing them does no harm. A node that finds all three positions taken,
-// and replaces no node, is retired.
+// all shards; until then losing them does no harm.
 //
 // A position is one node together with any nodes that are replacing it. The newest replacement
-// takes over shard by shard, as soon as it has caught up on each.
+// takes over shard by shard, as soon as it has caught up on each. There are three positions; a
+// further node that replaces no node is retired.
 func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 	if !s.Founded() {
 		return nil, nil
@@ -77,7 +77,8 @@ func (s *Snapshot) line(id record.NodeID) (line []record.NodeID) {
 	return line
 }
 
-// position returns the node whose position this one takes, or itself.
+// position returns the oldest unretired node that the given node replaces, or the given node if
+// it replaces none.
 func (s *Snapshot) position(id record.NodeID) record.NodeID {
 	return slices.Min(append(s.line(id), id))
 }

@@ -25,7 +25,7 @@ type operator struct {
 var planShards = []record.ShardID{0, 1, 2}
 
 // TestReplacementsEnd checks that each node's latest replacement becomes a voter and all its
-// predecessors are retired, whichever predecessor it names.
+// predecessors are retired, whichever predecessor the replacement gave in Join.Replaces.
 func TestReplacementsEnd(t *testing.T) {
 	for seed := range uint64(500) {
 		o := &operator{t: t, rng: rand.New(rand.NewPCG(seed, 1)), s: New(), holds: map[[2]uint64]bool{}}

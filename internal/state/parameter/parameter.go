@@ -1,6 +1,6 @@
-// Package parameter stores RabbitMQ-style runtime parameters: per component and tenant,
-// global ones, and tenant and user limits. Values are JSON; only limits are interpreted
-// here.
+// Package parameter stores RabbitMQ-style runtime parameters: those of a component in a tenant,
+// global parameters, and the limits of tenants and users. Values are JSON, and this package
+// interprets only the limits.
 //
 // State belongs to the metadata group. The values that it returns are immutable.
 package parameter
@@ -63,7 +63,7 @@ var (
 	ErrTooMany = errors.New("too many parameters")
 )
 
-// Parameter is a parameter. It never changes.
+// Parameter is a runtime parameter's key and value. It is immutable.
 type Parameter struct {
 	Key
 	Value []byte // JSON

@@ -37,19 +37,19 @@ type Create struct {
 // Destroy deletes a group. The result is the int 1. Errors: ErrUnknown.
 type Destroy struct{ In }
 
-// Join creates a consumer or, with Leave, deletes it and its pending entries. The result is an
-// int: 1 if the consumer was created or, with Leave, its number of pending entries. Errors:
-// ErrUnknown, ErrTooMany.
+// Join creates a consumer or, if Leave is set, deletes the consumer and its pending entries.
+// The result is an int: 1 if the consumer was created or, for a deletion, its number of pending
+// entries. Errors: ErrUnknown, ErrTooMany.
 type Join struct {
 	In
 	Consumer string
 	Leave    bool
 }
 
-// Read delivers to a consumer up to Most of the listed Entries, starting after the group's
-// position. Other consumers may have taken some entries since the command was proposed. With no
-// entries it only updates the consumer's last-seen time. The result is a Taken. Errors:
-// ErrUnknown, ErrMoved, ErrTooMany.
+// Read delivers to a consumer the listed Entries that come after the group's position, up to
+// the number in Read.Most. Other consumers may have taken some entries since the command was
+// proposed. With no entries it only updates the consumer's last-seen time. The result is a
+// Taken. Errors: ErrUnknown, ErrMoved, ErrTooMany.
 type Read struct {
 	In
 	Consumer string
@@ -62,8 +62,8 @@ type Read struct {
 	Settled bool
 }
 
-// Taken says which entries of a Read were delivered: the first Skipped entries were not, and
-// the next N were.
+// Taken says which entries of a Read were delivered: Skipped counts the leading entries that
+// were left out, and N counts the delivered entries that follow them.
 type Taken struct{ Skipped, N int }
 
 // Run is N entries with consecutive ids and offsets.
@@ -84,13 +84,13 @@ type Ack struct {
 type Claim struct {
 	In
 	Consumer string
-	Entries  []Run // one entry each; offsets are used only with Force
+	Entries  []Run // one entry per Run; offsets are used only if Force is set
 	// MinIdle is how many ms must have passed since the last delivery.
 	MinIdle int64
 	Redelivery
 	// Force also claims entries that are not pending.
 	Force bool
-	// Last moves the group's position forward if Last is beyond the current position.
+	// Last becomes the group's position if it is beyond the current position.
 	Last Position
 }
 

@@ -25,9 +25,9 @@ const (
 // Delete removes single entries. The result is an Outcome for each, as []Outcome.
 type Delete struct {
 	In
-	// Ack makes the group acknowledge the entries first. Entries that are not pending in the
-	// group are Absent, and the offsets come from the pending entries. Without Ack the command
-	// names no group.
+	// Ack makes the group acknowledge the entries before they are deleted. The offsets are then
+	// taken from the group's pending entries, and an entry that is not pending gets the outcome
+	// Absent. If Ack is false, In.Group is unused.
 	Ack     bool
 	Refs    Refs
 	Entries []Run // one entry each; Offset is -1 if it is not in the log
@@ -82,7 +82,8 @@ func (x *Delete) apply(s *State, _ record.LogTime, log Log) (any, error) {
 	return outcomes, nil
 }
 
-// referring returns the groups of a partition that a removal must look at.
+// referring returns the partition's groups whose references affect a removal: none for
+// KeepRefs, and otherwise all.
 func (s *State) referring(p record.PartitionID, refs Refs) []*Group {
 	if refs == KeepRefs {
 		return nil

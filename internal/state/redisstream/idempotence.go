@@ -48,7 +48,8 @@ func readWindow(r *codec.Reader) Window {
 	return Window{r.Varint(0, MaxWindowSeconds), r.Varint(0, MaxWindowSize)}
 }
 
-// producer is the messages of one producer that a stream remembers: at least one.
+// producer holds the messages that a stream remembers of one idempotent producer. It exists
+// only while there is at least one.
 type producer struct {
 	deadline.Place
 	number uint64 // unique within the shard, never reused
@@ -156,8 +157,8 @@ func (s *State) forgetProducers(st *stream) {
 	}
 }
 
-// Configure sets the nonzero fields of a stream's window; it names no group. Changing the
-// window clears all remembered messages. The result is nil.
+// Configure sets the nonzero fields of a stream's deduplication window; In.Group is unused.
+// Changing the window clears all remembered messages. The result is nil.
 type Configure struct {
 	In
 	Window Window
@@ -177,7 +178,7 @@ func (x *Configure) apply(s *State, _ record.LogTime, _ Log) (any, error) {
 	return nil, nil
 }
 
-// Record associates a message with an existing entry of the stream; it names no group. The
+// Record associates a message with an existing entry of the stream; In.Group is unused. The
 // result is nil. Errors: ErrExists if the message is associated with another entry, ErrTooMany.
 type Record struct {
 	In

@@ -13,12 +13,12 @@ type Log interface {
 	Ends() Ends
 	// Has reports whether there is an entry at an offset.
 	Has(o record.Offset) bool
-	// Skip returns the offset of the entry that follows the first n entries from an offset
-	// on, the log's end if there is none.
+	// Skip starts at the given offset, skips n entries, and returns the offset of the next
+	// entry, or the log's end if there is none.
 	Skip(from record.Offset, n int64) record.Offset
 	// Trim removes the entries below an offset.
 	Trim(to record.Offset)
-	// Delete removes single entries, and raises Ends.Deleted to highest.
+	// Delete removes single entries, and raises Ends.Deleted to the given id.
 	Delete(offsets []record.Offset, highest record.EntryID)
 }
 

@@ -20,7 +20,8 @@ type PendingEntry struct {
 	Consumer  uint32         // the consumer's number in the group; 0 once released
 }
 
-// age is the order in which Reclaim takes pending entries: by delivery time, then by turn.
+// age is the order in which Reclaim takes pending entries: by delivery time, then by
+// PendingEntry.turn.
 type age struct {
 	delivered record.LogTime
 	turn      int64
@@ -135,7 +136,8 @@ func (l *pendingEntries) dropPage(at int) {
 	l.pages = without(l.pages, at)
 }
 
-// without removes an element of a list, moving the shorter side.
+// without removes element i of a list by shifting the elements before it or those after it,
+// whichever are fewer.
 func without[T any](list []T, i int) []T {
 	if i > len(list)/2 {
 		return slices.Delete(list, i, i+1)
@@ -227,8 +229,8 @@ func (l *pendingEntries) next(o record.Offset) (PendingEntry, bool) {
 	return PendingEntry{}, false
 }
 
-// oldest returns up to n (positive) pending entries that were delivered no later than until,
-// oldest first. It skips entries that are no longer in the log.
+// oldest returns up to n pending entries that were delivered at or before the given time,
+// oldest first. n must be positive. It skips entries that are no longer in the log.
 func (l *pendingEntries) oldest(log Log, until record.LogTime, n int) (best []PendingEntry) {
 	start, limit := log.Ends().Start, age{until, math.MaxInt64}
 	byAge := func(a, b PendingEntry) int { return a.age().compare(b.age()) }

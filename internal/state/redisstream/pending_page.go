@@ -38,7 +38,7 @@ func (p *pendingEntryPage) set(list []PendingEntry) {
 	p.n, p.firstID, p.firstOffset = len(list), list[0].ID, list[0].Offset
 }
 
-// summarize brings owners, oldest and lastOffset up to date.
+// summarize updates p.owners, p.oldest and p.lastOffset.
 func (p *pendingEntryPage) summarize() {
 	if p.summarized {
 		return
@@ -91,8 +91,8 @@ func (u *unpacked) open(p *pendingEntryPage) []PendingEntry {
 	return p.list
 }
 
-// successor returns the pending entry that follows l if both were appended and delivered
-// together.
+// successor returns the pending entry that would follow l if the two had been appended and
+// delivered together.
 func (l *PendingEntry) successor() PendingEntry {
 	next := *l
 	next.ID.Seq++

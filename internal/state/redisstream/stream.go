@@ -78,7 +78,7 @@ func (s *State) changeStream(p record.PartitionID) *stream {
 // that are set must hold.
 type Condition uint8
 
-// The conditions. No expiry counts as later than any time.
+// The conditions. A stream without an expiry time is treated as expiring later than any time.
 const (
 	IfNone Condition = 1 << iota
 	IfSome
@@ -93,8 +93,8 @@ func (c Condition) Holds(was, at record.LogTime) bool {
 		(c&IfLater == 0 || was != 0 && at > was) && (c&IfSooner == 0 || was == 0 || at < was)
 }
 
-// Expire sets when a stream is deleted, 0 for never; it names no group. The result is an int: 1
-// if the time was set, otherwise 0.
+// Expire sets the time at which a stream is deleted, 0 for never; In.Group is unused. The
+// result is an int: 1 if the time was set, otherwise 0.
 type Expire struct {
 	In
 	At record.LogTime

@@ -59,8 +59,8 @@ func ReadTrim(r *codec.Reader) Trim {
 	return t
 }
 
-// Shorten trims a log; it names no group. The result is how many entries that removed, as
-// an int.
+// Shorten trims a log; In.Group is unused. The result is the number of entries removed, as an
+// int.
 type Shorten struct {
 	In
 	Trim Trim
@@ -105,7 +105,7 @@ func (t *Trim) end(log Log, e *Ends) record.Offset {
 	case t.By == TrimByCount:
 		to = log.Skip(e.Start, max(e.Len-t.Keep, 0))
 	case e.LastID.Compare(t.Least) < 0:
-		to = e.End // including what was appended after Before was found
+		to = e.End // also trim the entries appended since the proposer computed t.Before
 	}
 	if t.Limit > 0 && t.Limit < e.Len {
 		to = min(to, log.Skip(e.Start, t.Limit))

@@ -297,7 +297,7 @@ func (s *State) TopicGone(id record.TopicID) bool {
 	return true
 }
 
-// resolve finds the ends of a binding.
+// resolve looks up a binding's source and destination by name.
 func (s *State) resolve(e *Ends, topics Topics) (*Exchange, *Binding, error) {
 	if s.tenants[e.Tenant] == nil {
 		return nil, nil, fmt.Errorf("%w: '%s'", ErrUnknownTenant, e.Tenant)

@@ -22,7 +22,7 @@ func (d Dest) Compare(o Dest) int {
 	return cmp.Or(cmp.Compare(d.Topic, o.Topic), cmp.Compare(d.Exchange, o.Exchange))
 }
 
-// Binding is a binding. It never changes.
+// Binding connects a source exchange to a destination. It is immutable.
 type Binding struct {
 	// Number is the binding's sequence number, never reused.
 	Number uint64
@@ -32,8 +32,8 @@ type Binding struct {
 	// Arguments are those of the bind, byte for byte. Read only.
 	Arguments Table
 
-	pattern pattern // of headers exchanges
-	weight  int     // of consistent hashing
+	pattern pattern // for headers exchanges only
+	weight  int     // for consistent-hash exchanges only
 }
 
 // Compare orders bindings by creation.
@@ -77,7 +77,8 @@ func (b *Binding) interpret(k Kind) error {
 	return err
 }
 
-// newWeight reads the key of a binding of consistent hashing.
+// newWeight parses the binding key of a consistent-hash exchange, which is the binding's
+// weight.
 func newWeight(key string) (int, error) {
 	n, err := strconv.Atoi(key)
 	switch {

@@ -37,7 +37,8 @@ var (
 	ErrInternal = errors.New("the exchange is internal")
 )
 
-// DefaultTenantName is how the default tenant, "" here, is shown.
+// DefaultTenantName is the display name of the default tenant, whose name in this package is
+// "".
 const DefaultTenantName = "/"
 
 // TenantName returns a tenant's name as it is shown.

@@ -58,7 +58,7 @@ func parseKind(name string) (Kind, error) {
 	return 0, refuse(ErrUnknownType, "unknown exchange type '%s'", name)
 }
 
-// Exchange is an exchange. It never changes.
+// Exchange is the definition of an exchange. It is immutable.
 type Exchange struct {
 	ID           ID
 	Tenant, Name string // tenant "" is the default one
@@ -105,7 +105,8 @@ var predeclared = [...]struct {
 	{"amq.topic", Topic, false},
 }
 
-// predeclaredExchange returns a tenant's predeclared exchange i; first is the id of exchange 0.
+// predeclaredExchange returns a tenant's predeclared exchange number i, given the id of its
+// first predeclared exchange.
 func predeclaredExchange(tenant string, first ID, i int) *Exchange {
 	p := &predeclared[i]
 	return &Exchange{
@@ -175,8 +176,8 @@ func (x *Exchange) interpretHash() error {
 	return nil
 }
 
-// Owner bounds the lifetime of an exchange or queue: a node incarnation (Number is 0)
-// or one of its sessions. The zero value means no owner.
+// Owner is the node incarnation (if Number is 0) or session whose end deletes an exchange or
+// queue. The zero value means no owner.
 type Owner struct {
 	Node        record.NodeID
 	Incarnation uint64

@@ -25,12 +25,12 @@ type Found struct {
 	// name (message_id), or nil.
 	Draw     func() uint64
 	Property func(name string) []byte
-	// Inside is an input. It means that the broker itself publishes the message, so internal
-	// exchanges are allowed.
+	// Inside is set by the caller if the broker itself publishes the message, which allows
+	// publishing to internal exchanges.
 	Inside bool
-	// More, an input, holds additional routing keys (CC and BCC). An alternate exchange
-	// is used only if no key matches. Exchanges that pick one destination use only the
-	// first key.
+	// More is set by the caller to additional routing keys (CC and BCC). An alternate exchange
+	// is used only if no key matches. Exchanges that pick one destination use only the first
+	// key.
 	More [][]byte
 
 	tables []*table // exchanges visited or still to visit, in order
@@ -49,7 +49,7 @@ const manyDests = 16
 
 // take adds the destinations of a key, and reports whether there are any.
 func (f *Found) take(s *Snapshot, dests *destSet) bool {
-	if page := dests.Page(); len(page) > 0 { // nearly always
+	if page := dests.Page(); len(page) > 0 { // the usual case: the set fits one page
 		f.add(s, page)
 	} else if dests.Len() == 0 {
 		return false
@@ -60,7 +60,7 @@ func (f *Found) take(s *Snapshot, dests *destSet) bool {
 	return true
 }
 
-// takeOne is take for one destination.
+// takeOne is like Found.take, for a single destination.
 func (f *Found) takeOne(s *Snapshot, d Dest) bool {
 	f.add(s, []Dest{d})
 	f.lists++

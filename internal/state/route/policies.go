@@ -26,8 +26,8 @@ func (p *Policy) rank(o *Policy) int {
 	return cmp.Or(cmp.Compare(o.Priority, p.Priority), cmp.Compare(p.Name, o.Name))
 }
 
-// setPolicy replaces old with next, which has the same key. old is nil for a creation, and next
-// is nil for a deletion.
+// setPolicy replaces a policy with a new one that has the same key. The first argument is nil
+// for a creation, and the second is nil for a deletion.
 func (s *State) setPolicy(old, next *Policy) {
 	if old != nil {
 		l := old.list()
@@ -94,8 +94,8 @@ func (s *State) QueuePolicies(tenant, name string, q *Queue) (user, operator *Po
 // QueueScope selects a tenant's queues whose policy a command may have changed.
 type QueueScope struct {
 	tenant string
-	// changed holds the old and new policy; if empty, all of the tenant's queues are
-	// selected.
+	// changed holds the old and the new version of the policy. If the list is empty, all of the
+	// tenant's queues are selected.
 	changed []*Policy
 }
 
@@ -139,8 +139,8 @@ func (s *State) deletePolicy(cmd *DeletePolicy) (Result, error) {
 	return Result{Queues: s.changePolicy(old, nil)}, nil
 }
 
-// changePolicy replaces old with next (either may be nil) and updates the exchanges'
-// policies. It always creates a new snapshot, to notify watchers of queue policies.
+// changePolicy replaces a policy as setPolicy does, and updates the exchanges' policies. It
+// always creates a new snapshot, to notify watchers of queue policies.
 func (s *State) changePolicy(old, next *Policy) *QueueScope {
 	scope := &QueueScope{}
 	for _, p := range [...]*Policy{old, next} {

@@ -34,9 +34,8 @@ func nameOf(p *Policy) string {
 	return fmt.Sprint(p.Name, " ", p.Definition.Text("alternate-exchange"), p.Pattern)
 }
 
-// TestPoliciesChangeOnlyWhatTheySay changes policies at random. Exchanges must have
-// the one that applies, and queues outside of the scope that a command returns must
-// keep theirs.
+// TestPoliciesChangeOnlyWhatTheySay changes policies at random. Every exchange must have the
+// policy that applies to it, and a queue outside the command's QueueScope must keep its policy.
 func TestPoliciesChangeOnlyWhatTheySay(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newWorld(t)
@@ -103,7 +102,7 @@ func TestPoliciesChangeOnlyWhatTheySay(t *testing.T) {
 	})
 }
 
-// BenchmarkPutPolicy changes a policy for queues beside 1,000 others and 10,000
+// BenchmarkPutPolicy changes one queue policy in a state with 1,000 other policies and 10,000
 // exchanges.
 func BenchmarkPutPolicy(b *testing.B) {
 	w := &world{s: New(), topics: map[string]record.TopicID{}}

@@ -59,7 +59,7 @@ var policyKeys = map[string]struct {
 	"max-age":                       {wantAge, true},
 	"stream-max-segment-size-bytes": {wantCount, false},
 
-	// Federation; mutually exclusive.
+	// Federation settings; a policy may have only one of the three.
 	"federation-upstream":         {wantText, false},
 	"federation-upstream-set":     {wantText, false},
 	"federation-upstream-pattern": {wantPattern, false},

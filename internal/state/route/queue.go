@@ -121,8 +121,8 @@ func (q *Queue) MayUse(by Owner, tenant, name string) error {
 	return locked(tenant, name)
 }
 
-// DeclaredBy is MayUse for a redeclaration; it also refuses a different exclusive flag
-// (rabbit_amqqueue:check_exclusive_access, strict).
+// DeclaredBy is like MayUse, for a redeclaration. It also refuses a different exclusive flag,
+// as RabbitMQ's rabbit_amqqueue:check_exclusive_access does in strict mode.
 func (q *Queue) DeclaredBy(again *Queue, tenant, name string) error {
 	if q.Exclusive != again.Exclusive || q.Exclusive && q.Owner != again.Owner {
 		return locked(tenant, name)

@@ -59,8 +59,9 @@ func (t *table) add(b *Binding) {
 	}
 }
 
-// remove removes a binding from a table that is not in a snapshot yet. last means that no other
-// binding has the same destination and key; for a fanout, all keys count as the same.
+// remove removes a binding from a table that is not in a snapshot yet. The second argument is
+// true if no other binding has the same destination and key; for a fanout, all keys count as
+// the same.
 func (t *table) remove(b *Binding, last bool) {
 	t.bindings--
 	switch t.exchange.Kind {

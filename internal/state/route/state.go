@@ -17,7 +17,7 @@ type Topics interface {
 	TopicID(tenant, name string) record.TopicID
 }
 
-// Tenant is a tenant. It never changes.
+// Tenant is a tenant, which RabbitMQ calls a vhost. It is immutable.
 type Tenant struct {
 	Name string // "" is the default one
 	Info TenantInfo
@@ -54,13 +54,13 @@ type State struct {
 	transient map[Owner]map[ID]struct{}
 
 	snapshot *Snapshot
-	// edited are the tables that the present command changes, in the order of their
-	// first change; publish makes a snapshot of them.
+	// s.edited holds the tables that the current command changes, and s.order lists them in the
+	// order of their first change. State.publish puts them into a snapshot.
 	edited map[ID]*table
 	order  []*table
 
-	// leftovers are the bindings of deleted exchanges, invisible and awaiting Sweep;
-	// left is their total.
+	// s.leftovers holds the bindings of deleted exchanges, which are invisible and wait for
+	// Sweep. s.left counts those bindings.
 	leftovers []leftover
 	left      int
 }
@@ -111,8 +111,8 @@ func (s *State) Tenant(name string) *Tenant { return s.tenants[name] }
 // which they were made.
 func (s *State) BindingsFrom(id ID) immutable.Set[*Binding] { return s.from[id] }
 
-// BindingsTo returns the bindings to a destination, in the order in which they were made.
-// The sources of some may be deleted.
+// BindingsTo returns the bindings to a destination, oldest first. The result may include
+// bindings of deleted exchanges that have not been swept yet.
 func (s *State) BindingsTo(d Dest) immutable.Set[*Binding] { return s.to[d] }
 
 // ExchangeByID returns the exchange with a number, nil if there is none.
@@ -122,7 +122,7 @@ func (s *State) ExchangeByID(id ID) *Exchange { return s.exchanges[id] }
 // started.
 func (s *State) Incarnation(n record.NodeID) uint64 { return s.incarnations[n] }
 
-// show makes next the current snapshot.
+// show makes the given snapshot the current one.
 func (s *State) show(next *Snapshot) {
 	next.Version = s.snapshot.Version + 1
 	s.snapshot = next
@@ -216,8 +216,8 @@ func (s *State) forget(b *Binding, source Kind) (last bool) {
 	return true
 }
 
-// runs groups consecutive bindings that have the same source or destination, as selected by
-// end, so that each group can be removed from that end's index in one step.
+// runs groups consecutive bindings that have the same source or the same destination, whichever
+// the given function returns, so that each group can be removed from an index in one step.
 func runs[K comparable](list iter.Seq[*Binding], end func(*Binding) K) iter.Seq[[]*Binding] {
 	return func(yield func([]*Binding) bool) {
 		var run []*Binding

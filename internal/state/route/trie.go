@@ -8,9 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/immutable"
 )
 
-// trie holds the bindings of a topic exchange by the words of their keys, which
-// dots separate; '*' stands for one word and '#' for any number of them. The
-// empty key has no words. A node never changes once it is in a snapshot.
+// trie indexes the bindings of a topic exchange by the dot-separated words of their keys; '*'
+// stands for one word and '#' for any number of words. The empty key has no words. A node never
+// changes once it is in a snapshot.
 type trie struct {
 	words immutable.Map[string, *trie]
 	star  *trie
@@ -97,8 +97,8 @@ type walk struct {
 // manyNodes is the number of nodes from which a map is faster than a linear search.
 const manyNodes = 32
 
-// enter adds a node to the next set, unless present, with the nodes that '#' reaches from it
-// without consuming a word.
+// enter adds a node to w.then, unless it is there already, together with the nodes that '#'
+// reaches from it without consuming a word.
 func (w *walk) enter(n *trie) {
 	for ; n != nil; n = n.hash {
 		if !w.fresh(n) {
@@ -127,14 +127,14 @@ func (w *walk) fresh(n *trie) bool {
 	return true
 }
 
-// turn makes the entered nodes the current set.
+// turn makes the nodes in w.then the current set, w.now.
 func (w *walk) turn() {
 	w.now, w.then = w.then, w.now[:0]
 	clear(w.seen)
 }
 
-// match calls found with the destinations of every node that the key reaches.
-// Those of two nodes may overlap.
+// match calls the given function with the destinations of every node that the key reaches. A
+// destination may occur in several calls.
 func (n *trie) match(w *walk, key []byte, found func(*destSet)) {
 	w.now, w.then = w.now[:0], w.then[:0]
 	w.enter(n)

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// pageKey names a chunk of a bucket, or the root. A key is the number of the
-// bucket (8 bytes, big endian) and that of the chunk (4 bytes).
+// pageKey identifies the page of a bucket's chunk, or the root page. It is encoded as the
+// bucket number (8 bytes, big endian) and the chunk number (4 bytes).
 type pageKey struct {
 	bucket uint64
 	chunk  uint32

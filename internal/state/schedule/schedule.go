@@ -54,7 +54,7 @@ type State struct {
 	// its first error.
 	source Source
 	err    error
-	// cut counts the calls of Freeze. warm holds the buckets with chunks in memory.
+	// s.cut counts the calls of Freeze. s.warm holds the buckets that have chunks in memory.
 	cut  uint32
 	warm map[uint64]struct{}
 }
@@ -161,7 +161,7 @@ func (s *State) NextDeadline() (record.LogTime, bool) {
 	return record.LogTime(s.order[0] * bucketSpan), true
 }
 
-// Tick appends up to firePerTick due entries to due. NextDeadline stays in the past
+// Tick appends up to firePerTick due entries to the given slice. NextDeadline stays in the past
 // while more remain.
 func (s *State) Tick(now record.LogTime, due []Entry) []Entry {
 	for range firePerTick {
@@ -248,7 +248,7 @@ func (s *State) Remove(e Entry) bool {
 	return false
 }
 
-// Take removes and returns the entries that are due at or before until and that match.
+// Take removes and returns the matching entries that are due at or before the given time.
 func (s *State) Take(until record.LogTime, match func(Entry) bool) (taken []Entry) {
 	takes := func(e Entry) bool { return e.At <= until && compare(e, s.fired) > 0 && match(e) }
 	for _, k := range s.order {

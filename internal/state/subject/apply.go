@@ -117,8 +117,8 @@ func (r *Registry) liveVersion(s *Schema, name Name) int32 {
 	return 0
 }
 
-// findOrAddSchema returns the schema with the given content and id. If id.ID is 0, any id of
-// the context will do.
+// findOrAddSchema returns the schema with the given content and id, and adds it if needed. If
+// id.ID is 0, a schema with that content and any id in the context is accepted.
 func (e *edit) findOrAddSchema(id SchemaID, c *Content) (*Schema, error) {
 	last := e.lastIDs.get(text(id.Context))
 	if id.ID == 0 {
@@ -154,8 +154,9 @@ func (e *edit) findOrAddSchema(id SchemaID, c *Content) (*Schema, error) {
 	return s, nil
 }
 
-// withUniqueGUID returns c, with another GUID if its own names a different schema. That happens
-// because a GUID does not cover the format: {"type":"string"} is both Avro and JSON Schema.
+// withUniqueGUID returns a copy of c, with a new GUID if c's GUID already identifies a
+// different schema. That happens because a GUID does not cover the format: {"type":"string"} is
+// both Avro and JSON Schema.
 func (e *edit) withUniqueGUID(c *Content) *Content {
 	unique := *c
 	for ids := e.IDs(unique.GUID); len(ids) > 0 && !e.Schema(ids[0]).Equal(c); ids = e.IDs(unique.GUID) {
@@ -175,7 +176,8 @@ func (e *edit) indexSchema(s *Schema) {
 	e.touch(schemaPage(s.SchemaID))
 }
 
-// removeUse removes a version from its schema, and the schema with its last version.
+// removeUse removes a version from the schema's Uses, and deletes the schema if that was its
+// last version.
 func (e *edit) removeUse(s *Schema, use VersionName) {
 	if len(s.Uses) > 1 {
 		e.schemas.put(s.SchemaID, &Schema{s.SchemaID, s.Content, without(s.Uses, use)})

@@ -32,7 +32,8 @@ func (c *Delete) apply(e *edit, name Name) (Result, error) {
 		s.Config, s.Mode = "", ""
 	}
 	e.putSubject(s)
-	// Checking last lets versions that reference each other be deleted together.
+	// Check the references after the deletion, so that versions that reference each other can
+	// be deleted together.
 	for _, number := range numbers {
 		if err := e.checkUnreferenced(VersionName{name, number}, c.Permanent); err != nil {
 			return Result{}, err

@@ -81,7 +81,7 @@ func (r *Registry) SchemaOf(name Name, v Version) *Schema {
 	return r.Schema(SchemaID{name.Context, v.ID})
 }
 
-// IDs returns the ids that a GUID has, in order.
+// IDs returns the sorted ids of the schemas with this GUID.
 func (r *Registry) IDs(g GUID) []SchemaID { return r.byGUID.get(g) }
 
 // Subject returns a subject. If there is none, only the result's Name is set.

@@ -118,8 +118,8 @@ func (s Subject) Live() bool {
 	return slices.ContainsFunc(s.Versions, func(v Version) bool { return !v.Deleted })
 }
 
-// Version finds a version by its number, or the Latest. It finds soft-deleted versions only if
-// deleted is set. Errors: ErrUnknownSubject, ErrUnknownVersion.
+// Version finds a version by its number, which may be Latest. It finds soft-deleted versions
+// only if the second argument is true. Errors: ErrUnknownSubject, ErrUnknownVersion.
 func (s Subject) Version(number int32, deleted bool) (Version, error) {
 	if number == Latest {
 		for _, v := range slices.Backward(s.Versions) {

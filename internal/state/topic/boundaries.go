@@ -10,8 +10,8 @@ import (
 
 // Generation says which Kinesis shard a partition serves, and only increases. It is 0 for the
 // Kinesis shard that the topic was created with, and 2n while the partition serves the later
-// Kinesis shard number n. It increases by one, to an odd number, when the Kinesis shard is
-// closed, until another one replaces it.
+// Kinesis shard number n. Closing the Kinesis shard adds one, so the generation is odd until
+// the partition serves another Kinesis shard.
 type Generation uint32
 
 // Resting reports whether the partition has no open Kinesis shard. It then accepts no records.
@@ -20,7 +20,7 @@ func (g Generation) Resting() bool { return g%2 == 1 }
 // Boundaries says at which offsets the generations of a partition begin. It never changes,
 // and may be handed to any goroutine. nil is a partition in generation 0.
 type Boundaries struct {
-	// list ascends. Generations without records may be missing.
+	// list is in ascending order. Generations without records may be missing.
 	list []boundary
 }
 

@@ -43,8 +43,8 @@ type Topic struct {
 	Settings *Settings
 	// Partitions is indexed by partition number.
 	Partitions []Placement
-	// Lease is the settings of the topic's lease set, in the encoding of package
-	// lease; nil if the topic is no queue. Settings carries it to the shard.
+	// Lease holds the settings of the topic's lease set, in the encoding of package lease, or
+	// nil if the topic is not a queue. The shard receives them as part of Topic.Settings.
 	Lease []byte
 	// Attributes are opaque data that a protocol stores with a queue or stream. They are nil
 	// for other topics.
@@ -77,8 +77,7 @@ type Result struct {
 	Topic *Topic
 	// Revision is the catalog's revision after the command.
 	Revision Revision
-	// FirstProducerID is the first of the block that AllocateProducerIDs asked
-	// for.
+	// FirstProducerID is the first id of the block that AllocateProducerIDs reserved.
 	FirstProducerID int64
 	// Settled lists, for Confirm, the topics whose last change all their shards have now
 	// applied, so that waiting requests can be answered.
@@ -99,10 +98,10 @@ type Catalog struct {
 	pages  *page.Set[catalogPage]
 
 	// The following fields are derived from those above.
-	byName     map[name]*Topic // excludes tombstones, as do the next two
+	byName     map[name]*Topic // has no tombstones; nor do c.byUUID and c.folded
 	byUUID     map[UUID]*Topic
 	folded     map[name][]*Topic // names with '.' or '_', by folded name
-	derived    map[string]int    // how many topics have a Kafka name that is not their own
+	derived    map[string]int    // topic count per Kafka name, for topics whose Kafka name differs from Name
 	waiting    map[ID]int        // how many shards have not confirmed the last change
 	partitions int               // partition count of all topics, tombstones included
 	ids        []ID              // ascending; some may have been deleted, see sweepIDs
@@ -167,8 +166,8 @@ func (c *Catalog) Lookup(tenant, topic string) *Topic { return c.byName[name{ten
 // ByUUID returns the topic with this uuid, nil if there is none.
 func (c *Catalog) ByUUID(u UUID) *Topic { return c.byUUID[u] }
 
-// ByID returns the topic with this number, nil if there is none. A tombstone
-// is returned until its shards have confirmed it.
+// ByID returns the topic with this number, nil if there is none. For a deleted topic it returns
+// the tombstone until the topic's shards have confirmed the deletion.
 func (c *Catalog) ByID(id ID) *Topic { return c.topics[id] }
 
 // Next returns the topic with the lowest number above id, nil if there is none, so

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Check returns what Apply would return as error, and changes nothing.
+// Check returns the error that Apply would return, and changes nothing.
 func (c *Catalog) Check(cmd CatalogCommand) error {
 	switch cmd := cmd.(type) {
 	case *Bootstrap:

@@ -16,10 +16,10 @@ import (
 type courier struct {
 	catalog, restarted *Catalog
 	shards             map[record.ShardID]*Partitions
-	defines            []sent // all ever built; any may arrive at any time
+	defines            []sent // every Define built so far; each may arrive at any time
 	confirms           []*Confirm
 	life               int64
-	revisions          map[ID]Revision // the last change of each topic answered as settled
+	revisions          map[ID]Revision // per topic, the revision last reported as settled
 	cut                *cut
 }
 

@@ -28,22 +28,23 @@ type CreateTopic struct {
 	// Lease, if not nil, makes the topic a queue: it has one partition, and any
 	// name of up to MaxQueueNameLen bytes. See Topic.Lease.
 	Lease []byte
-	// Attributes are those of a queue; see Topic.Attributes. Without Lease they make the topic
-	// a stream, which has one partition and the naming rules of a queue.
+	// Attributes become Topic.Attributes. If they are set and Lease is nil, the topic is a
+	// stream, which has one partition and the naming rules of a queue.
 	Attributes []byte
 	// ProtocolAttributes are opaque data that only one protocol needs; see
 	// Topic.ProtocolAttributes.
 	ProtocolAttributes []byte
-	// Affinity, if not empty, places the topic in the same shard as all other topics with this
-	// affinity.
+	// Affinity, unless it is "", places the topic in the same shard as all other topics with
+	// this affinity.
 	Affinity string
 	// Distinct gives the topic an Alias if its Kafka name is taken. It needs feature level 2.
 	Distinct bool
 }
 
-// Annotate atomically replaces a topic's ProtocolAttributes and, if they are not nil, its Lease
-// settings and Attributes. Errors: ErrUnknownTopic, ErrStale if the topic has changed since
-// revision After, ErrInvalidConfig if Lease is given for a topic that is not a queue.
+// Annotate atomically replaces a topic's ProtocolAttributes. It also replaces the topic's Lease
+// and Attributes if the command has non-nil values for them. Errors: ErrUnknownTopic, ErrStale
+// if the topic has changed since the revision in Annotate.After, ErrInvalidConfig if Lease is
+// given for a topic that is not a queue.
 type Annotate struct {
 	UUID               UUID
 	After              Revision
@@ -81,8 +82,8 @@ type CreatePartitions struct {
 // given again.
 type AllocateProducerIDs struct{ Count int64 }
 
-// Confirm says that a shard has applied every definition up to Revision: the
-// value of Partitions.Revision there.
+// Confirm records that a shard has applied every definition up to Revision, which is the
+// shard's Partitions.Revision.
 type Confirm struct {
 	Shard    record.ShardID
 	Revision Revision
@@ -129,15 +130,16 @@ type PartitionDefinition struct {
 	Generation Generation
 }
 
-// DeleteRecords raises the log start of a partition to Before, -1 for its high
-// watermark.
+// DeleteRecords raises a partition's log start offset to the offset in Before, or to the high
+// watermark if Before is -1.
 type DeleteRecords struct {
 	Partition record.PartitionID
 	Before    record.Offset
 }
 
-// SetID sets a partition's last entry id, from which later ids continue. Least is the id of the
-// log's last record. It fails with ErrStale if the log end is not At, or if ID is below Least.
+// SetID sets a partition's last entry id, from which later ids continue. SetID.Least is the id
+// of the log's last record. The command fails with ErrStale if the log end offset differs from
+// SetID.At, or if SetID.ID is below SetID.Least.
 type SetID struct {
 	Partition record.PartitionID
 	At        record.Offset

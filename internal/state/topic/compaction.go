@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Compaction keeps the last record of each key. As with retention, ticks decide here which
+// Compaction keeps the last record of each key. As with retention, Tick decides which offset
 // range may be compacted, from the log and log time alone, so all replicas agree. Each
 // replica's store then rewrites its own files (docs/adr/0011-log-compaction.md).
 
@@ -18,8 +18,8 @@ type Compaction struct {
 	// last stable offset or inside the active segment, and records younger than
 	// min.compaction.lag.ms lie above it.
 	Below record.Offset
-	// Overdue is at most Below. Records below it are older than max.compaction.lag.ms, and must
-	// be compacted however few they are.
+	// Overdue is the offset below which records are older than max.compaction.lag.ms. They must
+	// be compacted however few they are. Overdue <= Below.
 	Overdue record.Offset
 	// At is the log time at which the two offsets were last changed.
 	At record.LogTime
@@ -28,8 +28,9 @@ type Compaction struct {
 // Compaction returns the latest compaction bounds, even if the topic is no longer compacted.
 func (p *Partition) Compaction() Compaction { return p.compaction }
 
-// compactable returns how far p may be compacted at log time now, and when that will next
-// change through time alone (never if only appends can change it).
+// compactable returns how far p may be compacted at the given log time, and the time at which
+// that bound will next advance without an append. That time is the constant never if only an
+// append can advance the bound.
 func (p *Partition) compactable(now record.LogTime) (c Compaction, next record.LogTime) {
 	c, next = p.compaction, never
 	set := p.topic.settings
@@ -65,7 +66,7 @@ func (p *Partition) segmentAfter(o record.Offset) int {
 	return i
 }
 
-// later adds two times that are not negative; the sum may be never.
+// later adds two non-negative times. It returns the constant never if the sum would overflow.
 func later(at, ms int64) record.LogTime {
 	if ms > math.MaxInt64-at {
 		return never

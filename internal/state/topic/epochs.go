@@ -19,10 +19,10 @@ type EpochStart struct {
 type Epochs []EpochStart
 
 // End returns the largest epoch not above e that wrote records, and the offset after its last
-// record (KIP-101, Kafka's OffsetForLeaderEpoch). current is the partition's current epoch,
-// which ends at the high watermark high. End returns (-1, -1) if e is negative or above
-// current. If e is older than all remembered epochs, it returns e and the first offset of a
-// later epoch.
+// record (KIP-101, Kafka's OffsetForLeaderEpoch). The first two arguments are the partition's
+// current epoch and its high watermark, at which that epoch ends. End returns (-1, -1) if e is
+// negative or above the current epoch. If e is older than all remembered epochs, it returns e
+// and the first offset of a later epoch.
 func (l Epochs) End(current record.Epoch, high record.Offset, e record.Epoch) (record.Epoch, record.Offset) {
 	if e < 0 || e > current {
 		return -1, -1
@@ -51,9 +51,9 @@ func (l Epochs) At(o record.Offset) record.Epoch {
 	return l[above-1].Epoch
 }
 
-// begin returns the list after epoch e has written from offset o on; usually that is l itself.
-// Only the last maxEpochs are kept. A client that asks for an older epoch gets an end offset
-// that is too late, which is harmless because committed records are never truncated.
+// begin returns the list with epoch e added at offset o, or l itself if e is not new. Only the
+// last maxEpochs are kept. A client that asks for an older epoch gets an end offset that is too
+// late, which is harmless because committed records are never truncated.
 func (l Epochs) begin(e record.Epoch, o record.Offset) Epochs {
 	n := len(l)
 	if n > 0 && l[n-1].Epoch >= e {

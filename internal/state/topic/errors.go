@@ -16,8 +16,8 @@ var (
 	ErrUnknownTopic = errors.New("unknown topic")
 	// ErrInvalidName refuses a name that Kafka would refuse.
 	ErrInvalidName = errors.New("invalid topic name")
-	// ErrInvalidPartitions refuses a partition count: below 1, above
-	// MaxPartitionsPerTopic, or not more than there are.
+	// ErrInvalidPartitions refuses a partition count that is below 1, above
+	// MaxPartitionsPerTopic, or not above the topic's current count.
 	ErrInvalidPartitions = errors.New("invalid number of partitions")
 	// ErrInvalidConfig refuses an unknown setting, a value of the wrong type or
 	// range, or an operation that the setting's type does not have.

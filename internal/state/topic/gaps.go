@@ -16,11 +16,11 @@ import (
 // have been examined yet.
 type Gaps struct {
 	offsets *Holes        // disjoint from the partition's deleted offsets (holes)
-	start   record.Offset // offsets.Len counts the gaps from this offset on
+	start   record.Offset // g.offsets.Len() counts the gaps at or above this offset
 	through record.Offset // all gaps below it are known; at most the last stable offset
 	total   int64         // gaps ever found, including those below the log start offset
-	// lastMarker is at least the offset of the newest marker. Only a partition's logged
-	// gaps maintain it.
+	// lastMarker is an upper bound of the offset of the newest transaction marker. It is
+	// maintained only in the Gaps that Partition.Gaps returns.
 	lastMarker record.Offset
 }
 
@@ -32,9 +32,9 @@ func (g *Gaps) Through() record.Offset {
 	return g.through
 }
 
-// With returns a copy of g that knows all gaps below the offset through. The offsets argument
-// must list all gaps from g.Through on. Gaps below start, the log start offset, and gaps that
-// are also holes are omitted.
+// With returns a copy of g that is complete up to the offset in the argument through. The first
+// argument must list all gaps at or above g.Through(). Gaps below the given log start offset,
+// and gaps that are also holes, are omitted.
 func (g *Gaps) With(offsets []record.Offset, start, through record.Offset, holes *Holes) *Gaps {
 	var next Gaps
 	if g != nil {
@@ -64,8 +64,9 @@ func (g *Gaps) From(start record.Offset) *Gaps {
 	return &next
 }
 
-// complete reports whether g knows all gaps of a log that begins at start. An aborted record
-// precedes its marker, so no stable offset after the newest marker is a gap.
+// complete reports whether g includes all gaps of a log with the given start offset. Aborted
+// records precede their marker, so that is the case if the newest marker lies below g.through
+// or below the log start offset.
 func (g *Gaps) complete(start record.Offset) bool { return g.lastMarker < max(g.through, start) }
 
 // Entries describes which of the offsets [Start, End) of a partition hold an entry: a record
@@ -78,7 +79,7 @@ type Entries struct {
 	holes, gaps *Holes
 }
 
-// NewEntries returns the entries of a log. gaps must be known up to end.
+// NewEntries returns the entries of a log. All gaps below the given end offset must be known.
 func NewEntries(start, end record.Offset, holes *Holes, gaps *Gaps) Entries {
 	e := Entries{Start: start, End: max(end, start, gaps.Through()), holes: holes}
 	if gaps != nil {
@@ -123,8 +124,8 @@ func (e *Entries) Skip(from record.Offset, n int64) record.Offset {
 	return e.End
 }
 
-// Exclusion returns the next command that extends a partition's logged gaps towards e.End, or
-// nil if they are complete. logged is nil if no gaps were logged yet.
+// Exclusion returns the next Exclude command that extends a partition's logged gaps towards
+// e.End, or nil if they are complete. The argument is nil if no gaps were logged yet.
 func (e *Entries) Exclusion(logged *Gaps) *Exclude {
 	if logged != nil && (logged.complete(e.Start) || logged.through >= e.End) {
 		return nil
@@ -211,9 +212,9 @@ func (p *Partition) LastMarker() record.Offset {
 	return p.gaps.lastMarker
 }
 
-// Entries returns the partition's entries as far as its logged gaps, which must not be nil, are
-// known. That is up to the last stable offset, or only up to Gaps.Through if a transaction has
-// ended since the last Exclude.
+// Entries returns the partition's entries, up to the offset to which its gaps are known. That
+// is the last stable offset, or only Gaps.Through if a transaction has ended since the last
+// Exclude. p.Gaps() must not be nil.
 func (p *Partition) Entries() Entries {
 	end := p.gaps.through
 	if p.gaps.complete(p.start) {

@@ -14,7 +14,7 @@ func (k HashKey) Compare(o HashKey) int {
 	return cmp.Or(cmp.Compare(k.High, o.High), cmp.Compare(k.Low, o.Low))
 }
 
-// Previous returns k-1; that of 0 is the highest key.
+// Previous returns k-1, wrapping from 0 to the highest key.
 func (k HashKey) Previous() HashKey {
 	low, borrow := bits.Sub64(k.Low, 1, 0)
 	return HashKey{k.High - borrow, low}
@@ -29,8 +29,8 @@ func (k HashKey) near(o HashKey) bool {
 	return k.High-borrow == o.High && low <= MaxPartitionsPerTopic
 }
 
-// evenRange returns the first and last key of range i of n equal ones. The last range
-// takes the remainder.
+// evenRange divides the key space into n equal ranges, and returns the first and last key of
+// range i. The last range takes the remainder.
 func evenRange(i, n int) (first, last HashKey) {
 	last = HashKey{math.MaxUint64, math.MaxUint64}
 	if n == 1 {

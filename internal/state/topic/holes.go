@@ -65,7 +65,7 @@ func (h *Holes) From(o record.Offset) (n int64) {
 	return n
 }
 
-// all yields the holes at or above from, in ascending order.
+// all yields the holes at or above the given offset, in ascending order.
 func (h *Holes) all(from record.Offset) iter.Seq[record.Offset] {
 	return func(yield func(record.Offset) bool) {
 		if h == nil {
@@ -233,7 +233,8 @@ func (p *Partition) Holes() *Holes { return p.holes }
 type Marks struct {
 	// Deleted is the highest entry id that was deleted individually.
 	Deleted record.EntryID
-	// Added is the count of records ever added minus the number of offsets used.
+	// Added is the difference between the stream's count of records ever added and its log end
+	// offset.
 	Added int64
 }
 

@@ -22,8 +22,9 @@ type KinesisShard struct {
 	Parents []int32
 	// Opened and Closed are log times; Closed is 0 while the Kinesis shard is open.
 	Opened, Closed record.LogTime
-	// Second is Opened in seconds, raised above each parent's Second. Sequence numbers start
-	// with it, so a key's sequence numbers increase from parent to child.
+	// Second is the opening time in seconds, raised if necessary to exceed each parent's value.
+	// Sequence numbers start with it, so a key's sequence numbers increase from parent to
+	// child.
 	Second int64
 }
 
@@ -62,7 +63,7 @@ func EvenLineage(partitions int, created record.LogTime) *Lineage {
 	return l
 }
 
-// index derives Open.
+// index computes l.Open from l.KinesisShards.
 func (l *Lineage) index() {
 	for i := range l.KinesisShards {
 		if s := &l.KinesisShards[i]; s.Closed == 0 {

@@ -15,7 +15,7 @@ type Partition struct {
 	epochBase record.Epoch // leader epoch = epochBase + the shard's term
 	dropped   bool
 
-	start, next record.Offset  // the log is [start, next)
+	start, next record.Offset  // the log holds the offsets [p.start, p.next)
 	keep        record.Offset  // queues only: retention removes nothing at or above this offset
 	keepFor     int64          // queues only: retention in ms of settled records; 0 disables it
 	lastID      record.EntryID // of the last record ever appended
@@ -39,7 +39,7 @@ type Partition struct {
 	due     record.LogTime // time of the next retention or compaction check, if queued
 	touched uint32         // the value of Partitions.cut when last marked dirty
 
-	wantSealed int // what a restore expects len(sealed) to become
+	wantSealed int // during a restore, the expected length of p.sealed
 }
 
 // segment is an offset range that retention removes as a whole, as in Kafka. It is purely
@@ -47,10 +47,10 @@ type Partition struct {
 type segment struct {
 	base  record.Offset
 	bytes int64
-	// first is the timestamp of the first batch, from which segment.ms counts.
+	// first is the timestamp of the first batch. segment.ms is measured from it.
 	first int64
-	// stamp is the largest timestamp: retention.ms counts from it. Log time
-	// stands in for batches without a timestamp.
+	// stamp is the segment's largest timestamp; retention.ms is measured from it. Log time is
+	// used for batches without a timestamp.
 	stamp int64
 }
 
@@ -61,8 +61,8 @@ type Batch struct {
 	Offsets int32
 	// Size is the batch's length in bytes, at least 1.
 	Size int32
-	// MaxTimestamp is the batch's largest timestamp in ms, -1 if it has none;
-	// log time where the leader stamped it.
+	// MaxTimestamp is the batch's largest timestamp in ms, or -1 if it has none. For a batch
+	// with LogAppendTime it is the log time.
 	MaxTimestamp int64
 	// ID, if not zero, is the entry id of the first record. It must be above LastID.
 	ID record.EntryID
@@ -74,7 +74,7 @@ type Batch struct {
 type Outcome struct {
 	Base    record.Offset
 	Epoch   record.Epoch
-	FirstID record.EntryID // the batch's records get consecutive sequences from it
+	FirstID record.EntryID // entry id of the first record; the others follow consecutively
 }
 
 // Append adds a batch to partition p, which must not be dropped, at the shard's term. It
@@ -112,8 +112,9 @@ func (s *Partitions) Append(now record.LogTime, term record.Term, p *Partition, 
 	return v
 }
 
-// nextID returns the id of the first of a batch's n records: the log time, or the last id plus
-// one if log time has not advanced past the last id, which a client may have chosen.
+// nextID returns the entry id for the first of a batch's n records. That is the log time with
+// sequence 0, unless the log time has not passed the last id, which a client may have chosen;
+// then it is the last id plus one.
 func nextID(last record.EntryID, now record.LogTime, n int32) record.EntryID {
 	switch {
 	case uint64(now) > uint64(last.Time):

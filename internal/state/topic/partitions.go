@@ -141,8 +141,8 @@ func (s *Partitions) define(now record.LogTime, term record.Term, cmd *Define, f
 	return nil
 }
 
-// defineTopic applies a topic's definition. Its partitions' leader epochs are at least base
-// plus the shard's term.
+// defineTopic applies a topic's definition. The leader epochs of its partitions are at least
+// the argument base plus the shard's term.
 func (s *Partitions) defineTopic(now record.LogTime, base record.Epoch, d *Definition, fx *Effects) {
 	t := s.topics[d.Topic]
 	if t != nil && d.Revision <= t.revision {

@@ -14,15 +14,16 @@ type Reshard struct {
 	// Next is Lineage.Next as the proposer saw it; the command fails with ErrStale if that has
 	// changed. Steps may therefore name the children of earlier steps.
 	Next int32
-	// Expired drops the Kinesis shards that were closed before this time.
+	// Expired is a log time. The command drops the Kinesis shards that were closed before it.
 	Expired record.LogTime
 	Steps   []Step
 }
 
 func (*Reshard) catalog() {}
 
-// Step splits an open Kinesis shard so that the second child starts at key At. With Merge, it
-// instead merges the Kinesis shard with the adjacent one, With.
+// Step is one split or merge. A split divides an open Kinesis shard so that the second child
+// starts at the hash key in Step.At. If Step.Merge is set, the Kinesis shard is instead merged
+// with the adjacent one whose number is in Step.With.
 type Step struct {
 	KinesisShard int32
 	At           HashKey

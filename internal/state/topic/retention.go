@@ -61,9 +61,9 @@ func (p *Partition) oldestEnd() record.Offset {
 	return p.next
 }
 
-// Keep tells a queue's partition that the records below o are settled. If retention is not 0,
-// they are removed once they are that many ms old. The values are not checkpointed: the lease
-// set supplies them again after a restore.
+// Keep tells a queue's partition that the records below o are settled. If the retention is not
+// 0, those records are removed once they are that many ms old. Neither value is checkpointed:
+// the lease set supplies both again after a restore.
 func (p *Partition) Keep(o record.Offset, retention int64) { p.keep, p.keepFor = o, max(retention, 0) }
 
 // retention returns for how many ms the partition keeps records, and false if it
@@ -76,7 +76,7 @@ func (p *Partition) retention() (ms int64, ok bool) {
 	return set.RetentionMs, set.Delete
 }
 
-// oldest returns the first segment; there is one while bytes > 0.
+// oldest returns the first segment. It exists if p.bytes > 0.
 func (p *Partition) oldest() *segment {
 	if len(p.sealed) > 0 {
 		return &p.sealed[0]
@@ -97,7 +97,7 @@ func (p *Partition) oversize(set *Settings) bool {
 	return set.Delete && keep >= 0 && p.bytes-p.oldest().bytes >= keep
 }
 
-// never is later than any log time.
+// The constant never is later than any log time.
 const never = record.LogTime(math.MaxInt64)
 
 // nextLook returns when a tick should next check p: after now, and rounded up so that many
@@ -123,8 +123,8 @@ func (p *Partition) nextLook(now record.LogTime) record.LogTime {
 	return (at/retentionInterval + 1) * retentionInterval
 }
 
-// schedule ensures that a tick checks p in time. It never postpones a check; only ticks do
-// that, or a busy partition would never be checked.
+// schedule ensures that a tick checks p in time. It only moves the check earlier: if appends
+// could postpone it, a busy partition would never be checked.
 func (s *Partitions) schedule(now record.LogTime, p *Partition) {
 	if at := p.nextLook(now); at != never && (!p.Queued() || at < p.due) {
 		s.touch(p)

@@ -203,7 +203,8 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkAppendByID adds the look-up that a logged command needs.
+// BenchmarkAppendByID measures Append together with the partition lookup that a logged command
+// needs.
 func BenchmarkAppendByID(b *testing.B) {
 	for _, n := range []int{16, 10_000} {
 		b.Run(fmt.Sprintf("partitions=%d", n), func(b *testing.B) {

@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Settings are the effective settings of a topic, typed: what the catalog
-// sends to shards. It never changes once built.
+// Settings holds a topic's effective settings in parsed form, as the catalog sends them to
+// shards. It is immutable.
 type Settings struct {
 	Delete  bool // cleanup.policy has "delete"
 	Compact bool // cleanup.policy has "compact"
@@ -42,8 +42,8 @@ type Settings struct {
 	// MinCleanableDirtyPermille is min.cleanable.dirty.ratio in thousandths.
 	MinCleanableDirtyPermille int32
 
-	// Lease is the settings of a queue's lease set (see Topic.Lease), empty if
-	// the topic is no queue.
+	// Lease holds the encoded settings of a queue's lease set (see Topic.Lease). It is "" if
+	// the topic is not a queue.
 	Lease string
 }
 
@@ -86,8 +86,8 @@ func NewSettings(config []Config) (*Settings, error) {
 	return typed(config)
 }
 
-// typed is NewSettings of a canonical config. Topics without settings of their
-// own share the defaults.
+// typed is like NewSettings for a config that is already canonical. Topics without settings of
+// their own share the defaults.
 func typed(config []Config) (*Settings, error) {
 	if len(config) == 0 {
 		return defaultSettings, nil

@@ -31,7 +31,7 @@ type Transaction struct {
 	Epoch    int16
 	// Number is the coordinator's sequence number for this producer's transactions.
 	Number uint64
-	// First is the offset of its first record, -1 before that.
+	// First is the offset of the transaction's first record, or -1 if it has written none.
 	First record.Offset
 }
 
@@ -55,7 +55,7 @@ type transactions struct {
 	aborted []Aborted
 	// firstAborted is the number of aborted[0].
 	firstAborted uint64
-	// wantAborted is what a restore expects len(aborted) to become.
+	// wantAborted is the expected length of the aborted list during a restore.
 	wantAborted int
 }
 
@@ -116,8 +116,8 @@ func (p *Partition) Ends(producer int64, epoch int16, number uint64) (enlisted, 
 	return true, t.First >= 0
 }
 
-// End closes a transaction that Ends has found. The marker was appended at offset
-// marker, unless nothing was written.
+// End closes a transaction for which Partition.Ends reported true. The last argument is the
+// offset of its marker, and is unused if the transaction wrote no records.
 func (s *Partitions) End(now record.LogTime, p *Partition, producer int64, commit bool, marker record.Offset) {
 	s.touchOpen(p)
 	t := p.txns.enlisted[producer]
@@ -166,7 +166,7 @@ func (p *Partition) Transactions() []Transaction {
 }
 
 // AbortedIn appends to dst the aborted transactions that have records in [from, limit). The
-// list all must be ordered as Partition.Aborted returns it.
+// list to search must be ordered as Partition.Aborted returns it.
 func AbortedIn(dst, all []Aborted, from, limit record.Offset) []Aborted {
 	for _, a := range all[sort.Search(len(all), func(i int) bool { return all[i].Last >= from }):] {
 		if a.First < limit {

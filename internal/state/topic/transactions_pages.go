@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// encodeOpen appends the range of aborted transactions stored on other pages, and the enlisted
-// transactions.
+// encodeOpen appends a page with the partition's enlisted transactions. The page starts with
+// the first number and the count of the aborted transactions, which are stored on other pages.
 func (p *Partition) encodeOpen(dst []byte) ([]byte, bool) {
 	all, x := p.Transactions(), &p.txns
 	if len(all) == 0 && x.firstAborted == 0 && len(x.aborted) == 0 {

@@ -31,7 +31,8 @@ var subjectStrategies = []string{string(TopicNameStrategy), string(RecordNameStr
 // Validation says how a topic checks records against the schema registry. It is not part of
 // Settings, because shards never need it: records are checked before they are proposed.
 type Validation struct {
-	// Key and Value are empty for a part of the record that is not checked.
+	// Key and Value are the strategies for a record's key and value. "" means that this part of
+	// the record is not checked.
 	Key, Value SubjectStrategy
 	// Payload is set if the bytes after the schema id must also match the schema.
 	Payload bool

@@ -26,7 +26,8 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 
 func refuse(err error) Reply { return Reply{Err: err, Producer: -1, Epoch: -1} }
 
-// init begins an incarnation: Kafka's initProducerId and prepareInitProducerId.
+// init starts a new incarnation of a producer, as Kafka's initProducerId and
+// prepareInitProducerId do.
 func (s *State) init(now record.LogTime, c *Init, fx *Effects) Reply {
 	t := s.ids[c.ID]
 	switch {

@@ -1,24 +1,22 @@
 // Package txn is the state machine of Kafka's transaction coordinator (KIP-98, with the
 // producer epochs of KIP-890).
 //
-// It is pure: a [State] takes a [Command] and the log time and answers with a
-// [Reply] and with [Effects]. It lives in the shard that the transactional id's
-// slot maps to.
+// It is pure: a [State] takes a [Command] and the log time and answers with a [Reply] and with
+// [Effects]. It lives in the shard that the transactional id's slot maps to.
 //
 // # Two phases
 //
-// A transaction is Ongoing from the first partition or group that is added to it.
-// An [End], a timeout or a new incarnation of the producer decides it: it is then
-// PrepareCommit or PrepareAbort, and its fate is settled, whatever crashes. The
-// shard's leader sends the decision to every partition and group that is part of
-// it, again and again until all have applied it, and proposes [Complete]. The
-// number of the transaction goes with the decision, so that one that arrives
-// twice, or late, changes nothing.
+// A transaction is Ongoing once the first partition or group is added to it. An [End], a
+// timeout or a new incarnation of the producer decides it: it is then PrepareCommit or
+// PrepareAbort, and no crash can change that outcome. The shard's leader resends the decision
+// to the transaction's partitions and groups until all have applied it, and then proposes
+// [Complete]. The decision carries the transaction's number, so a duplicate or late decision
+// changes nothing.
 //
 // # Epochs
 //
-// A request with an older epoch is fenced. A KIP-890 client (transaction version 2)
-// gets a new epoch with every transaction; the decision carries it to the partitions,
-// so that no write of the old transaction can follow. An abort by the coordinator,
-// after a timeout or a producer restart, always bumps the epoch.
+// A request with an older epoch is fenced. A KIP-890 client (transaction version 2) gets a new
+// epoch with every transaction; the decision carries that epoch to the partitions, so that no
+// write of the old transaction can follow. An abort by the coordinator, after a timeout or a
+// producer restart, always bumps the epoch.
 package txn

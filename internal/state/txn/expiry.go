@@ -55,7 +55,8 @@ func (s *State) Tick(now record.LogTime, hold bool, fx *Effects) {
 	}
 }
 
-// firstDue returns the id with the earliest deadline, or nil. With hold only timeouts count.
+// firstDue returns the transactional id with the earliest deadline, or nil. If hold is set, it
+// considers only transaction timeouts, and not the expiry of idle ids.
 func (s *State) firstDue(hold bool) (first *txn) {
 	if !hold && s.expiries.Len() > 0 {
 		first = s.expiries.First()

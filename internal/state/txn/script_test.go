@@ -259,7 +259,7 @@ func FuzzRestorePage(f *testing.F) {
 	})
 }
 
-// TestRefusals: Check and the limits that scripts cannot show.
+// TestRefusals tests Check, and the limits that the scripts cannot reach.
 func TestRefusals(t *testing.T) {
 	for _, c := range []struct {
 		cmd  Command

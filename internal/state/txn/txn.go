@@ -68,7 +68,7 @@ type txn struct {
 	partitions []Partition // ordered by id
 	groups     []string    // ordered
 
-	deadline.Place // in State.timeouts if timed is set, otherwise in State.expiries
+	deadline.Place // in State.timeouts if t.timed is set, otherwise in State.expiries
 
 	timed bool
 	due   record.LogTime
@@ -99,8 +99,8 @@ type Reply struct {
 	Epoch    int16
 	// Number is the transaction's number, in the reply to Add.
 	Number uint64
-	// Waiting says that an End was accepted and its decision is being applied:
-	// an effect tells when that is done.
+	// Waiting means that an End was accepted and its decision is still being applied.
+	// Effects.Completed reports when that is done.
 	Waiting bool
 }
 

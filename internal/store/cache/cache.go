@@ -33,7 +33,7 @@ type Cache struct {
 	mu     sync.Mutex
 	limit  int64
 	budget int64
-	open   *Chunk   // being written; nil if evicted
+	open   *Chunk   // the chunk being written; nil if it was evicted
 	filled []*Chunk // completed since the last Trim; not evictable before the next Trim
 	chunks []*Chunk // all other complete chunks, sorted by file and offset
 	size   int64    // total memory of chunks, in bytes

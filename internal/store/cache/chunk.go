@@ -28,7 +28,7 @@ type Chunk struct {
 	file  File
 	base  int64 // the file offset of mem[0]
 	mem   []byte
-	n     int // used bytes of mem; owned by the writer while open
+	n     int // used bytes of mem; only the writer accesses it while the chunk is open
 
 	// Chunk.state is the reference count. Eviction adds the constant evicted to it.
 	state atomic.Int64

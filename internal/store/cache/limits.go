@@ -12,8 +12,9 @@ const (
 
 	// spareChunks is how many free chunks are kept for reuse beyond the budget.
 	spareChunks = 4
-	// headroomChunks is how many chunks Grow keeps the budget above the memory in use. That is
-	// enough for the WAL's writer while Grow's goroutine waits for a processor.
+	// headroomChunks is the margin, in chunks, that Grow keeps between the memory in use and
+	// the budget. The margin lets the WAL's writer continue while Grow's goroutine waits for a
+	// processor.
 	headroomChunks = 8
 
 	// poison is the byte that overwrites freed heap chunks. Repeated, it is not a valid frame,

@@ -16,7 +16,7 @@ type Meta struct {
 type Group struct {
 	ID      record.ShardID
 	Applied record.Index
-	Term    record.Term // of the entry Applied
+	Term    record.Term // term of the entry at index Applied
 	Conf    []byte
 	// Compacted is the last index removed from the log, CompactedTerm its term.
 	Compacted     record.Index
@@ -67,8 +67,8 @@ type Moved struct {
 	From, Below record.Offset
 }
 
-// MovedBelow returns the first offset that is still valid in this file for a span that starts
-// at offset first, skipping the runs that Moved invalidates.
+// MovedBelow takes the first offset of a span in this file, and returns the span's first offset
+// that f.Moved does not invalidate.
 func (f *File) MovedBelow(p record.PartitionID, level uint8, first record.Offset) record.Offset {
 	for i := range f.Moved {
 		if m := &f.Moved[i]; m.Partition == p && m.Priority == level && first >= m.From && first < m.Below {

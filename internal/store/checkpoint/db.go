@@ -51,7 +51,7 @@ type DB struct {
 
 	dir     string
 	options *pebble.Options
-	tables  atomic.Uint64 // numbers the staged tables
+	tables  atomic.Uint64 // counter for naming staged table files
 	written writtenFiles
 }
 
@@ -339,7 +339,7 @@ type logger struct {
 	l      *slog.Logger
 	failed chan struct{} // closed with the first fatal error
 	exited chan struct{} // closed when a goroutine of Pebble's has been ended
-	once   sync.Once     // closes exited
+	once   sync.Once     // closes logger.exited
 	// logger.opening is set while pebble.Open runs, and logger.ingesting while Ingest runs.
 	opening, ingesting atomic.Bool
 
@@ -385,7 +385,7 @@ func (l *logger) Fatalf(format string, args ...any) {
 	l.exit()
 }
 
-// exit ends the goroutine, which is one of Pebble's.
+// exit ends the calling goroutine, which must be one of Pebble's.
 func (l *logger) exit() {
 	l.once.Do(func() { close(l.exited) })
 	runtime.Goexit()

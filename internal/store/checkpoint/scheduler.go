@@ -62,7 +62,8 @@ func (s *scheduler) UpdateGetAllowedWithoutPermission() {}
 func (s *scheduler) Done() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// Loop, because the database does not repeat a request that was refused during begin.
+	// Loop, because the database does not repeat a request that was refused during the call of
+	// s.begin.
 	for s.refused = true; s.refused && !s.over(); {
 		s.refused = false
 		if s.begin() {

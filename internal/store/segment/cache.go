@@ -9,7 +9,7 @@ import (
 // blockKey names a decoded piece of an index: a block, or the block table.
 type blockKey struct {
 	x     *Index
-	block int // tableBlock for the table
+	block int // the constant tableBlock stands for the block table
 }
 
 const tableBlock = -1

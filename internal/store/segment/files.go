@@ -33,7 +33,7 @@ type handle struct {
 	f       vfs.File
 	users   int
 	dropped bool
-	elem    *list.Element // in lru while users is 0
+	elem    *list.Element // element of files.lru while the handle has no users
 }
 
 func newFiles(fs vfs.FS, limit int) *files {

@@ -26,7 +26,7 @@ type IndexWriter struct {
 	level  uint8
 	off    uint64
 	block  []byte
-	inRuns int  // runs in block
+	inRuns int  // number of runs in the current block
 	prev   Run  // the last run added
 	cut    bool // the next run begins a span
 

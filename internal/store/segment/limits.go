@@ -8,9 +8,9 @@ const (
 	// is damaged.
 	MaxBlockRuns = 4096
 
-	blockBytes   = 4 << 10 // a block is closed once its encoding holds this much
+	blockBytes   = 4 << 10 // a block is closed once its encoding has this many bytes
 	writeBuffer  = 1 << 20 // data files are written in pieces of this size
 	indexBuffer  = 64 << 10
 	bytesPerSync = 4 << 20 // start write-back after this many bytes
-	maxSection   = 1 << 30 // a section that claims more is damaged
+	maxSection   = 1 << 30 // a section whose stated length is larger is damaged
 )

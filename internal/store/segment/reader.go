@@ -28,8 +28,8 @@ func NewReader(fs vfs.FS, handles, cacheBytes int) *Reader {
 // Close closes the open files.
 func (r *Reader) Close() { r.files.close() }
 
-// Index is a run index that can be searched. It holds no file open and no
-// block in memory.
+// Index is a run index that can be searched. It does not keep its file open, and holds none of
+// its blocks in memory.
 type Index struct {
 	Path   string
 	Level  uint8
@@ -199,14 +199,14 @@ type Cursor struct {
 	cached bool
 }
 
-// Seek returns a cursor at the first run of span s that ends at offset from or
-// later.
+// Seek returns a cursor at the first run of span s that ends at or after the given offset.
 func (r *Reader) Seek(x *Index, s *Span, from record.Offset) (*Cursor, error) {
 	refs, err := r.blockTable(x)
 	if err != nil {
 		return nil, err
 	}
-	// The wanted run is in the last block whose first run starts at or before from.
+	// The wanted run is in the last block whose first run starts at or before the requested
+	// offset.
 	first := int(s.Block)
 	if first >= len(refs) {
 		return nil, damaged(x.Path, int64(x.table.off), "a span names block %d of %d", first, len(refs))

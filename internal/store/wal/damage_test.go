@@ -18,8 +18,8 @@ import (
 )
 
 // small builds a WAL of three files with hard states, a large frame and stale bytes from
-// recycled files. If mark is set, the WAL ends with a durability mark, so all frames are known
-// to be durable. Otherwise the last batch is not.
+// recycled files. If the parameter mark is set, the WAL ends with a durability mark, so all
+// frames are known to be durable. Otherwise the last batch is not known to be durable.
 func small(t *testing.T, mark bool) (fs *crashfs.FS, frames []seen, last int) {
 	t.Helper()
 	fs = crashfs.New()

@@ -15,7 +15,7 @@ type file struct {
 	path string
 
 	h    vfs.File // open for reading, or nil
-	d    vfs.File // for direct reads, or nil; open only while h is
+	d    vfs.File // open for direct reads, or nil; set only while file.h is open
 	refs int      // reads under way
 	used uint64   // files.reads at the last read
 	gone func()   // set once freed; runs after the last read

@@ -89,7 +89,7 @@ type Frame struct {
 type Splice struct {
 	At    int
 	Bytes []byte
-	Sum   uint32 // CRC32C of Bytes, with seed 0
+	Sum   uint32 // CRC32C of Splice.Bytes, with seed 0
 }
 
 // Spliced returns the size of a body with its splices, in bytes.
@@ -121,8 +121,8 @@ func FrameSize(n int) int64 { return headerSize + int64(n) }
 // headerSize is the size of a frame's header, and of a file's.
 const headerSize = 64
 
-// frameMagic begins every frame. Its first byte is rare in text and in zeros,
-// which keeps the search for frames behind a bad one fast.
+// frameMagic begins every frame. Its first byte is not zero and is rare in text, which keeps
+// the search for the next frame after a bad one fast.
 var frameMagic = [4]byte{0xF5, 'P', 'L', 'W'}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

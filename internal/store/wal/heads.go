@@ -12,7 +12,7 @@ import (
 type heads []head
 
 type head struct {
-	frame Frame // without its body
+	frame Frame // the hard state frame, without its body
 	body  [MaxHardState]byte
 	n     int
 }

@@ -18,21 +18,21 @@ const (
 	// room for frames.
 	MaxGroups = 1024
 
-	stepBytes = 4 << 20 // a flush takes no more batches once it holds this much
-	// A write smaller than aheadBelow to unwritten blocks is padded with zeros to the
-	// next multiple of aheadBytes.
+	stepBytes = 4 << 20 // a flush takes no more batches once it holds this many bytes
+	// When a write is smaller than aheadBelow and goes to disk blocks that were never written,
+	// it is padded with zeros to the next multiple of aheadBytes.
 	aheadBelow = 64 << 10
 	aheadBytes = 256 << 10
 	// sumAhead is the body size from which Append computes the checksum. Combining two
 	// checksums costs as much as checksumming 5 KB.
 	sumAhead  = 8 << 10
 	fillChunk = 1 << 20 // bytes per write when filling a file or erasing a torn tail
-	// Fill requires 1/fillHeadroom more free space than it allocates. For a whole file
-	// that leaves enough for a checkpoint.
+	// Fill allocates n bytes only if n + n/fillHeadroom bytes are free. When it allocates a
+	// whole file, that margin is enough for a checkpoint.
 	fillHeadroom = 8
 	maxHandles   = 64             // sealed files kept open for reading
 	readAhead    = 1 << 20        // read size during recovery
-	endRoom      = 2 * headerSize // at the end of a file, for a mark and the seal
+	endRoom      = 2 * headerSize // bytes reserved at the end of a file for a durability mark and the seal frame
 	pageSize     = cache.PageSize // writes end on a page boundary, so that no page is read back first
 	maxFileSize  = 1 << 30        // offsets within an entry are 32 bits wide
 )

@@ -42,9 +42,9 @@ type Options struct {
 	// body is damaged. If it returns true, recovery visits the entry with its damaged body and
 	// continues.
 	Skip func(g record.ShardID, i record.Index, damage *CorruptionError) bool
-	// PoolTarget is how many files Fill keeps ready (default 2), of which
-	// PoolReserve (default 1) serve only batches with Reserve. Freed files
-	// beyond PoolMax (default 8) are deleted. A negative value means 0.
+	// PoolTarget is how many spare files Fill keeps ready (default 2). PoolReserve is how many
+	// of those files only batches with Batch.Reserve may use (default 1). Freed files beyond
+	// PoolMax (default 8) are deleted. A negative value means 0.
 	PoolTarget, PoolReserve, PoolMax int
 
 	// Cache provides the buffers that frames are assembled in, and keeps them afterwards (see
@@ -105,7 +105,7 @@ type Log struct {
 	// mu guards the queue and the fields of this block.
 	mu     sync.Mutex
 	queue  []*Batch
-	left   bool // the last flush left batches in work
+	left   bool // the last flush left batches in l.work
 	active FileNum
 	end    Position // the durable end
 	room   int64    // bytes left in the active file
@@ -197,8 +197,8 @@ func (l *Log) Run(ctx context.Context) error {
 	}
 }
 
-// RunFill drives only Fill until ctx ends. It calls rested whenever Fill runs out of
-// work or disk space.
+// RunFill calls Fill, but not Flush, until ctx ends. It calls the callback rested whenever Fill
+// runs out of work or disk space.
 func (l *Log) RunFill(ctx context.Context, rested func()) {
 	for {
 		select {
@@ -250,8 +250,8 @@ type GroupIndex struct {
 // FileInfo describes a sealed file.
 type FileInfo struct {
 	Num FileNum
-	// Length is where its last frame ends, in bytes; 0 for a file before
-	// Options.From, which was not read.
+	// Length is the byte offset at which the file's last frame ends. It is 0 for a file before
+	// Options.From, which recovery did not read.
 	Length int64
 	// MaxIndex has the largest index of each group with entries in the file,
 	// sorted by group; nil for a file that was not read.

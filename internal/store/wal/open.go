@@ -159,8 +159,7 @@ func (l *Log) create() error {
 	return l.commit(false)
 }
 
-// headers reads the headers of the files to recover, which must be without
-// gaps.
+// headers reads the headers of the files to recover, whose numbers must be consecutive.
 func (l *Log) headers(named []FileNum) ([]fileHeader, error) {
 	all := make([]fileHeader, 0, len(named))
 	want := l.o.From
@@ -214,8 +213,8 @@ func (l *Log) missing(n FileNum) error {
 	return &CorruptionError{File: n, Path: l.path(n), Reason: "the file is missing", Hint: hintDamage}
 }
 
-// scan reads one file. next is the first sequence number of the following file, or 0 for the
-// newest file.
+// scan reads one file. The parameter next is the first sequence number of the following file,
+// or 0 for the newest file.
 func (l *Log) scan(h fileHeader, next uint64, visit func(pos Position, f Frame) error) (*scan, error) {
 	path := l.path(h.num)
 	f, err := l.o.FS.Open(path)

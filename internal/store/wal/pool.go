@@ -33,8 +33,8 @@ type pool struct {
 	full  bool    // the disk was full at the last attempt
 
 	fillMu sync.Mutex // guards the fields below
-	file   spare      // being filled
-	h      vfs.File   // its handle, or nil
+	file   spare      // the spare file being filled
+	h      vfs.File   // that file's handle, or nil
 	noise  []byte     // incompressible filler bytes
 	closed bool
 }
@@ -45,8 +45,8 @@ type spare struct {
 	// spare.size is the file's length in bytes once it is ready: pool.size, or more for an
 	// oversized file.
 	size int64
-	// written is how far the file is known to have been written. Writes beyond it cost
-	// more than overwrites.
+	// spare.written is how far the file is known to have been written. Writes beyond that
+	// offset cost more than overwrites.
 	written int64
 }
 
@@ -136,7 +136,7 @@ func (p *pool) extra(size int64) (spare, error) {
 	return spare{}, fmt.Errorf("allocate a wal file of %d bytes: %w", size, err)
 }
 
-// pop takes a ready file if there are more than keep.
+// pop takes a ready file, unless that would leave fewer than the given number of ready files.
 func (p *pool) pop(keep int) (spare, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -217,7 +217,7 @@ func takeBlocks(h vfs.File, size int64) (written int64, err error) {
 	return written, err
 }
 
-// reserveBlocks preallocates a file's blocks without writing them. able is false if the file
+// reserveBlocks preallocates a file's blocks without writing them. It returns false if the file
 // system does not support that.
 func reserveBlocks(h vfs.File, size int64) (able bool, err error) {
 	for {

@@ -56,14 +56,15 @@ type scan struct {
 	path string
 	h    fileHeader
 	next uint64 // first sequence number of the next file; 0 for the newest file
-	// survives, if set, reports whether the scan may go on after a frame with a damaged body.
+	// The callback scan.survives, if set, reports whether the scan may continue after a frame
+	// with a damaged body.
 	survives func(h *header, damage *CorruptionError) bool
 
-	off      int64  // offset of the next frame; finally, the end of the log
+	off      int64  // offset of the next frame; after the scan, the end of the log
 	sequence uint64 // sequence number of the next frame
 	chain    uint32
 	proof    uint64 // the largest durable sequence recorded in a frame
-	tail     int64  // offset of the first frame with that proof; later frames may not be durable
+	tail     int64  // offset of the first frame that records s.proof; later frames may not be durable
 	torn     int64  // frames of a torn tail begin before this offset
 	max      []GroupIndex
 }
@@ -192,7 +193,7 @@ func (s *scan) judge(reason string) error {
 	})
 }
 
-// ahead calls found for every frame header from offset off to the end.
+// ahead calls the callback for every frame header between offset off and the end of the file.
 func (s *scan) ahead(off int64, found func(at int64, h header) error) error {
 	for {
 		b, err := s.r.window(off)

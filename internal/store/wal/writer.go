@@ -15,8 +15,8 @@ type writer struct {
 	f vfs.File
 	// direct is set if f uses direct I/O, where every write is durable.
 	direct bool
-	// grown is how far the file has ever been written. Writing beyond it costs an extent
-	// metadata update.
+	// writer.grown is how far the file has ever been written. Writing beyond that offset costs
+	// an extent metadata update.
 	grown int64
 	num   FileNum
 	size  int64
@@ -97,7 +97,7 @@ func (f *Frame) chained(chain uint32) uint32 {
 	return checksum(chain, f.Body[from:])
 }
 
-// room ensures that the next n bytes fit in the current chunk and that it is not evicted.
+// room ensures that the current chunk has room for the next n bytes and is not evicted.
 func (w *writer) room(n int) error {
 	old := w.chunk
 	if old.Fits(n) {
@@ -157,8 +157,9 @@ func (w *writer) write(end int) error {
 	return nil
 }
 
-// ahead returns the chunk offset at which a write should end. It pads a small write to
-// unwritten blocks with zeros, so that the following writes need no extent metadata update.
+// ahead returns the chunk offset at which a write should end. If a small write goes to disk
+// blocks that were never written, it is padded with zeros, so that the following writes need no
+// extent metadata update.
 func (w *writer) ahead(end int) int {
 	c := w.chunk
 	if at := c.Base() + int64(end); at > w.grown && c.Len()-w.from < aheadBelow {

@@ -23,7 +23,7 @@ type joining struct {
 	wait    *coordinator.GroupWait
 }
 
-// join starts a JoinGroup; member is "" for a new member.
+// join starts a JoinGroup request. The member id is "" for a new member.
 func (n *Node) join(id, member string, change ...func(*group.Join)) *joining {
 	j := &group.Join{
 		Group: id, Member: member, ClientID: "client", ClientHost: "/127.0.0.1", SessionTimeout: 10_000,

@@ -27,8 +27,8 @@ func createStreams(t *testing.T, n *Node, names ...string) {
 	}
 }
 
-// wantKafkaNames fails unless the topics that Kafka clients see, and the objects' own names
-// behind them, are exactly those in want.
+// wantKafkaNames fails the test unless Kafka clients see exactly the expected topics. The
+// expected map pairs each object's Kafka name with its own name.
 func wantKafkaNames(t *testing.T, n *Node, want map[string]string) {
 	t.Helper()
 	listed := 0

@@ -20,8 +20,8 @@ func (n *Node) putPolicy(name, pattern string, maxLength int64) {
 	}
 }
 
-// With 500 queues and 1,000 policies, a new policy needs half a million pattern matches. They
-// must not all run in one turn of the event loop.
+// With 500 queues and 1,000 policies, a new policy needs half a million pattern matches. That
+// work must be spread over several turns of the event loop.
 func TestManyPoliciesLeaveTurnsToOthers(t *testing.T) {
 	n := Start(t, Options{FS: vfs.NewMem(), Broker: func(o *broker.Options) { o.InFlight = 1 << 30 }})
 	for i := range 500 {

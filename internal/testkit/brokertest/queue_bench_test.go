@@ -89,8 +89,8 @@ func batchOf(n int) []byte {
 	return batch
 }
 
-// fill publishes a backlog of n records. If keep is above 0, it then consumes the records and
-// leaves one in every keep records unsettled.
+// fill publishes a backlog of n records. If the parameter keep is above 0, it then consumes the
+// records and leaves a fraction of 1/keep unsettled.
 func (c *curve) fill(n, keep int) {
 	batch := batchOf(1000)
 	for range n / 1000 {

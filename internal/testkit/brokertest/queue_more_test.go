@@ -536,8 +536,8 @@ func TestColdQueue(t *testing.T) {
 	want(t, "done", counts(q), "ready 0 unacked 0")
 }
 
-// TestQueuesOfTenantsShareAShard: a queue with a backlog and a greedy consumer does
-// not keep another tenant's message in the same shard waiting until it is empty.
+// TestQueuesOfTenantsShareAShard: one tenant's queue has a backlog and a greedy consumer.
+// Another tenant's message in the same shard must not have to wait until that queue is empty.
 func TestQueuesOfTenantsShareAShard(t *testing.T) {
 	n := Start(t, Options{})
 	if err := n.Ask(func(done func(error)) {

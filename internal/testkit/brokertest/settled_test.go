@@ -61,8 +61,8 @@ func (n *Node) tidy(t *testing.T) {
 	}
 }
 
-// numbers returns the numbers of the records from feed that a partition holds, from an offset
-// on.
+// numbers reads a partition from an offset on, and returns the numbers that the function feed
+// gave to its records.
 func (n *Node) numbers(t *testing.T, p *shard.Partition, from record.Offset) (got []int) {
 	t.Helper()
 	for _, v := range n.Values(p, from) {
@@ -75,7 +75,7 @@ func (n *Node) numbers(t *testing.T, p *shard.Partition, from record.Offset) (go
 	return got
 }
 
-// kept returns the numbers below n for which keep is true.
+// kept returns the numbers below n that satisfy the predicate.
 func kept(n int, keep func(i int) bool) (list []int) {
 	for i := range n {
 		if keep(i) {
@@ -95,7 +95,7 @@ func (w *worker) numbers() (got []int) {
 	return got
 }
 
-// acceptBut accepts all deliveries except those for which stuck is true.
+// acceptBut accepts all deliveries except those that satisfy the predicate.
 func (w *worker) acceptBut(stuck func(i int) bool) {
 	w.t.Helper()
 	var ids []queues.LeaseID

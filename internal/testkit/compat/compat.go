@@ -13,9 +13,10 @@ import (
 	"testing"
 )
 
-// Keep compares the current items (has) with the list in the file at path. It fails the test if
-// a listed item is missing, or if a current item is not listed. If add is set, it adds unlisted
-// items to the file instead of failing; it never removes a line.
+// Keep compares the current items (the parameter has) with the list in the file at path. It
+// fails the test if a listed item is missing, or if a current item is not listed. If the
+// parameter add is set, it adds unlisted items to the file instead of failing; it never removes
+// a line.
 func Keep(t testing.TB, path string, has []string, add bool) {
 	t.Helper()
 	text, err := os.ReadFile(path)

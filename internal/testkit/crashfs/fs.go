@@ -49,8 +49,8 @@ type node struct {
 	reserved     int64 // bytes allocated beyond data
 }
 
-// move is a change to a directory: a file created (from is empty), renamed, or removed (to is
-// empty).
+// move is a change to a directory: a file was created (move.from is ""), renamed, or removed
+// (move.to is "").
 type move struct {
 	from, to string
 	n        *node
@@ -124,8 +124,8 @@ func split(name string) (dirs []string, last string) {
 	return parts[:len(parts)-1], parts[len(parts)-1]
 }
 
-// dir returns the directory that contains name, and name's last element, which is empty for the
-// root. Like all helpers that take a name, it requires fs.mu.
+// dir returns the directory that contains the given path, and the path's last element, which is
+// "" for the root. As with all helpers that take a path, the caller holds fs.mu.
 func (fs *FS) dir(name string) (*node, string, error) {
 	dirs, last := split(name)
 	d := fs.root

@@ -47,7 +47,8 @@ func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 	}
 }
 
-// creation is a request that creates the topic or queue name, and its line in the audit log.
+// creation holds a request that creates a topic or queue, and the line that the request must
+// add to the audit log.
 type creation struct {
 	*protocol
 	request []byte

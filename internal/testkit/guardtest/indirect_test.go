@@ -8,7 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// addPolicymaker creates a policymaker whose three permissions are pattern, and stores rules.
+// addPolicymaker creates a user with the tag policymaker, and stores the given rules. The
+// pattern becomes the user's configure, write and read permission.
 func (n *node) addPolicymaker(name, pattern string, rules ...access.Rule) {
 	n.t.Helper()
 	n.define("PUT /v1/users/"+name, `{"password":%q,"tags":["policymaker"]}`, password)

@@ -27,7 +27,8 @@ func leaks(answer string) bool {
 // named is a topic, queue or stream with all its names.
 type named struct {
 	own, kafka string
-	// partition is the Redis key of its first partition, "" if it has only one.
+	// named.partition is the Redis key of the object's first partition, or "" if the object has
+	// only one partition.
 	partition string
 	create    func(n *node)
 }
@@ -157,7 +158,8 @@ type nameWalk struct {
 	users int
 }
 
-// compare checks that a rule on name has the same effect as want.
+// compare checks that a rule on the given name produces the expected number of refusals for
+// each operation.
 func (w *nameWalk) compare(name string, deny bool, want map[string]int) {
 	for op, got := range w.refusals(name, deny) {
 		if got != want[op] && (deny && name != w.o.partition || !creates.MatchString(op)) {
@@ -166,8 +168,8 @@ func (w *nameWalk) compare(name string, deny bool, want map[string]int) {
 	}
 }
 
-// refusals counts the refusals of each operation for a user who is allowed only name, or is
-// allowed everything but name.
+// refusals counts the refusals of each operation for a new user. The user may access only the
+// given name or, if the parameter deny is set, everything except that name.
 func (w *nameWalk) refusals(name string, deny bool) map[string]int {
 	w.users++
 	user := fmt.Sprint(strings.ReplaceAll(w.o.kafka, ".", "-"), w.users)

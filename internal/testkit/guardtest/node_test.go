@@ -80,8 +80,9 @@ func (n *node) define(route, format string, args ...any) {
 	}
 }
 
-// restore creates the topics and queues that are missing. It empties the queue, so that a request is
-// not charged for returning the large messages of an earlier one.
+// restore creates the topics and queues that are missing. It also empties the queue, so that
+// the memory measured for one request does not include large messages that an earlier request
+// has left.
 func (n *node) restore() {
 	n.t.Helper()
 	for _, name := range []string{queue, hidden + "-queue"} {
@@ -138,7 +139,8 @@ func (n *node) auditLog() string {
 	return string(text)
 }
 
-// connect opens a connection and logs in as user, unless that is "".
+// connect opens a connection and logs in as the given user. If the user name is "", it does not
+// log in.
 func (n *node) connect(p *protocol, user string) *net.TCPConn {
 	n.t.Helper()
 	c, err := net.Dial("tcp", n.Address(p.name, false))

@@ -24,7 +24,8 @@ type objectKind struct {
 	name   string // also the prefix of its objects' names
 	create func(n *node, name string)
 	class  objectClass
-	// refuses names the kind of testRecord that the object rejects, "" if it accepts all.
+	// objectKind.refuses names the kind of testRecord that the object rejects, or is "" if it
+	// accepts all records.
 	refuses string
 }
 

@@ -100,7 +100,7 @@ func (s *queueScript) run(step string) {
 }
 
 // Only committed records are messages: markers and aborted records are neither delivered nor
-// counted, and an open transaction displaces nothing.
+// counted. The records of an open transaction do not push other messages out of the queue.
 func TestTransactionsInQueues(t *testing.T) {
 	for name, c := range map[string]struct{ arguments, steps string }{
 		"commit": {``, "send a, ready 0, empty, commit, ready 1, receive a, empty, ready 0"},

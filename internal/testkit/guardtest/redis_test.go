@@ -57,7 +57,7 @@ func redisOperations(n *node, _ string) (all []operation) {
 	served := n.promised("redis")
 	for _, command := range served {
 		if slices.Contains(served, command+"|help") {
-			continue // its subcommands follow
+			continue // each subcommand is tested separately
 		}
 		name := strings.ToUpper(strings.ReplaceAll(command, "|", " "))
 		inEveryForm := func(key, number string) (b []byte) {

@@ -22,7 +22,7 @@ type reader struct {
 	// returned function reads more of the response; if it is nil, the test reads raw bytes from
 	// c.
 	wait func(n *node, c net.Conn, user string, o named) (next func() string)
-	// refused matches the last response to a reader that has lost its permission.
+	// reader.refused matches the last response to a reader that has lost its permission.
 	refused *regexp.Regexp
 }
 
@@ -89,8 +89,8 @@ func TestWithdrawnRightsReachWaitingReaders(t *testing.T) {
 	t.Logf("%d cases", cases)
 }
 
-// readAcross returns what a reader gets, up to a message or a refusal, when its rights change
-// while it waits and a message is written afterwards.
+// readAcross starts a waiting reader, changes its permissions, and then writes a message. It
+// returns everything that the reader receives, up to the message or a refusal.
 func (n *node) readAcross(r *reader, o named, user string, change withdrawal) (answer string) {
 	n.t.Helper()
 	o.create(n)
@@ -124,7 +124,7 @@ func readSome(c net.Conn) string {
 	return string(b[:k])
 }
 
-// readUntil reads a connection until text has come.
+// readUntil reads from a connection until the given text has arrived.
 func (n *node) readUntil(c net.Conn, text string) {
 	n.t.Helper()
 	for got := ""; !strings.Contains(got, text); {

@@ -32,9 +32,10 @@ type operation struct {
 	name string // as in the audit log
 	// plain is an ordinary request.
 	plain []byte
-	// oversized are requests with long texts, large numbers or long lists, by description.
+	// operation.oversized holds requests with long texts, large numbers or long lists. Each key
+	// describes its request.
 	oversized map[string][]byte
-	// unfinished announces a large request and stops after its first bytes.
+	// operation.unfinished is the first few bytes of a request that announces a large size.
 	unfinished []byte
 }
 

@@ -25,7 +25,7 @@ func (n *node) requireSchema(target string) []byte {
 }
 
 // TestEveryWriteIsValidated tries every way to write on every kind of object that validates
-// schemas, with and without a schema id. Only dead letters need none.
+// schemas, with and without a schema id. Only dead letters are accepted without a schema id.
 func TestEveryWriteIsValidated(t *testing.T) {
 	for _, way := range writeWays {
 		t.Run(way.name, func(t *testing.T) {
@@ -50,7 +50,8 @@ func TestEveryWriteIsValidated(t *testing.T) {
 	}
 }
 
-// Protocols that pack messages into batches must not refuse valid ones with an invalid one.
+// When a protocol packs messages into one batch, an invalid message must not cause the valid
+// messages of that batch to be refused.
 func TestValidationIsForEachMessage(t *testing.T) {
 	n := start(t)
 	for _, name := range []string{"by-amqp", "by-redis", "by-kinesis"} {

@@ -180,8 +180,8 @@ func amqpMessages(target string, bodies ...[]byte) (frames []byte) {
 	return frames
 }
 
-// publishConfirmed sends publishes in confirm mode. It returns "confirmed" once publish number
-// last is confirmed, or else the reason why the channel was closed.
+// publishConfirmed sends publishes in confirm mode. It returns "confirmed" once the publish
+// with the given sequence number is confirmed, or else the reason why the channel was closed.
 func (n *node) publishConfirmed(frames []byte, last uint64) string {
 	c := n.connect(&amqpProtocol, root)
 	defer c.Close()
@@ -263,7 +263,8 @@ func (n *node) healthShowsRefusal(source string) bool {
 	return strings.HasPrefix(answer, "503 ") && strings.Contains(answer, refusedWrite)
 }
 
-// testRecord returns a record that is "keyless", "large", "old", or otherwise acceptable everywhere.
+// testRecord returns a record of the given kind: "keyless", "large" or "old". For any other
+// kind it returns a record that every object accepts.
 func testRecord(is string) record.Record {
 	r := record.Record{Timestamp: time.Now().UnixMilli(), Key: []byte("k"), Value: []byte("v")}
 	switch is {

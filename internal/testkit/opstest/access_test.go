@@ -30,7 +30,8 @@ type listing struct {
 	command    []string
 }
 
-// shows fails the test unless each front end lists each of the texts, or none of them.
+// shows checks whether the three front ends list the given texts. If the parameter want is
+// true, each front end must list all the texts; otherwise it must list none.
 func (l listing) shows(n *node, want bool, texts ...string) {
 	n.t.Helper()
 	api := fmt.Sprint(decoded[any](n, n.api("GET", l.path, "")))
@@ -219,7 +220,8 @@ func (n *node) openConnection(protocol string) (name string, awaitClose func()) 
 
 func connectionParity(n *node) { closeEverywhere(n, n) }
 
-// closeEverywhere opens connections at one node, and lists and closes them through n.
+// closeEverywhere opens connections to one node (the parameter at), and lists and closes them
+// through the front ends of node n.
 func closeEverywhere(n, at *node) {
 	connections := listing{"/v1/connections", "/connections", []string{"connection", "list"}}
 	for _, protocol := range []string{"kafka", "redis", "aws"} {

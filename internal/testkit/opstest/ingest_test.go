@@ -25,8 +25,9 @@ func (n *node) refusesIngest(path, body string, want int, text string) {
 	}
 }
 
-// consumed waits until a topic's records, printed in a format, are as wanted. The leader may apply
-// a write a moment after the follower that acknowledged it.
+// consumed waits until a topic's records, printed in the given format, equal the expected text.
+// It has to wait because the leader may apply a write a moment later than the follower that
+// acknowledged the write.
 func (n *node) consumed(topic, format, want string) {
 	n.t.Helper()
 	n.eventually(fmt.Sprintf("%s has %q", topic, want), func() bool { return n.cli("consume", topic, "-e", "-f", format) == want })

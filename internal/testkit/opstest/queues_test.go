@@ -223,7 +223,8 @@ func purgeOfALog(n *node) {
 	n.contains(n.api("POST", "/v1/queues/purged-topic/purge", ""), `"retained": true`)
 }
 
-// numberedMessages creates the queues name and name-to, and fills the first with JSON messages.
+// numberedMessages creates a queue with the given name and fills it with JSON messages. It also
+// creates an empty queue whose name has the suffix "-to".
 func (n *node) numberedMessages(name string, count int) (values []string) {
 	n.cli("queue", "create", name, name+"-to")
 	for i := range count {

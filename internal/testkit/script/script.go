@@ -48,9 +48,9 @@ func (c *Command) Int(name string, def int64) int64 {
 	return n
 }
 
-// Run executes every script that matches pattern (testdata/*.txt), each as a subtest. start is
-// called once per script, and returns the function that executes one command and returns its
-// output.
+// Run executes every script that matches pattern (testdata/*.txt), each as a subtest. The
+// callback start is called once per script, and returns a function that executes one command
+// and returns the command's output.
 func Run(t *testing.T, pattern string, start func(t *testing.T) func(c *Command) string) {
 	t.Helper()
 	paths, err := filepath.Glob(pattern)

@@ -86,8 +86,9 @@ func (a *admin) change(op *operation, do func(*broker.Broker, func([]metadata.To
 				case is(err, broker.ErrUnknownTopic) && op.kind == deleteOp:
 					w.linear.end(op, true)
 				case is(err, broker.ErrUnknownTopic, broker.ErrUnknownFate, broker.ErrStorage):
-					// A topic may be deleted before all shards have it. It was then created,
-					// but the time of its deletion is unknown.
+					// Another client may delete a topic before its creation has reached all
+					// shards. In that case the topic was created, but the time of its deletion
+					// is unknown.
 				case isTransient(err):
 					w.linear.end(op, false)
 				default:

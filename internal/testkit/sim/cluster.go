@@ -288,9 +288,9 @@ type call struct {
 // clientLatency is how long a request or an answer travels.
 const clientLatency = time.Millisecond
 
-// ask sends a request to a node. The function do runs on the node, and responds by calling
-// reply with a function to run at the client. If no response arrives in time, or the node goes
-// down, the function lost runs instead: the outcome is unknown.
+// ask sends a request to a node. The callback "do" runs on the node, and responds by passing
+// "reply" a function to run at the client. If no response arrives in time, or the node goes
+// down, the callback "lost" runs instead: the outcome is unknown.
 func (w *world) ask(n *node, timeout time.Duration, do func(b *broker.Broker, reply func(func())), lost func()) {
 	c := &call{w: w, lost: lost}
 	// Every request has the same latency, so one client's requests arrive in order, as on a

@@ -6,12 +6,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// connection carries requests from one node's broker to another's, like TCP: in order, and
-// after a loss nothing more arrives.
+// connection carries requests from one node's broker to another's. Like TCP, it delivers
+// messages in order, and once a message is lost no later message of that session arrives.
 type connection struct {
 	w        *world
 	from, to record.NodeID
-	// ends are the two connected processes; session is 0 while disconnected.
+	// x.ends are the two connected processes. The field x.session is 0 while they are
+	// disconnected.
 	ends    [2]*process
 	session uint64
 	latest  time.Duration // when the latest message arrives
@@ -20,7 +21,7 @@ type connection struct {
 	lost, forgotten time.Duration
 }
 
-// proxyTimeout is how long a leader keeps the leases of a node that it has no connection to.
+// proxyTimeout is how long a leader keeps the leases of a disconnected node.
 const proxyTimeout = 5 * time.Second
 
 // silent reports whether, since the given time, some node was disconnected from n for long
@@ -116,7 +117,8 @@ func (x *connection) broken() bool {
 	return x.w.cut[[2]record.NodeID{x.from, x.to}] || x.ends[0].over() || x.ends[1].over()
 }
 
-// tell notifies the sender of a new session, or with 0 that the session has ended.
+// tell notifies the sending broker of a new session. A session of 0 means that the previous
+// session has ended.
 func (x *connection) tell(session uint64) {
 	x.w.disturb(0)
 	if p := x.ends[0]; p != nil {

@@ -7,8 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Coverage counts the events of a run. A run that passes with too few of them proves
-// nothing.
+// Coverage counts the events of a run. A run that passes with too few events proves nothing.
 type Coverage struct {
 	Acked, Unknown, Refused, Read int // records
 	Resent                        int // batches
@@ -61,8 +60,8 @@ func (c *Coverage) collect(p *process) {
 	c.Installs += int(p.host.Installed())
 }
 
-// counter is one coverage counter, with the minimum average per run that a campaign must reach
-// with one node and with three.
+// counter is one coverage counter. The fields one and three hold the minimum average per run
+// that a campaign must reach with one node and with three nodes.
 type counter struct {
 	name       string
 	n          *int

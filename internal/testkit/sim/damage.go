@@ -44,9 +44,9 @@ func (w *world) unrepaired() (what string) {
 			}
 		}
 		damage := n.store.Damage()
-		// Late in the run, ignore damaged files without unreadable records: a WAL file with
-		// overwritten entries is freed only after their group has written as many entries
-		// again.
+		// Late in the run, ignore damaged files whose records are all readable. A WAL file that
+		// holds overwritten Raft entries is freed only after the group has written the same
+		// number of new entries.
 		if w.clock.Mono() > w.o.Safety+w.o.Liveness/2 {
 			damage = slices.DeleteFunc(damage, func(d store.Damage) bool { return len(d.Ranges) == 0 })
 		}
@@ -100,8 +100,8 @@ func (w *world) rot() {
 	})
 }
 
-// rotUncompacted flips bits on a node that has not compacted a topic from which the others
-// have long removed tombstones.
+// rotUncompacted flips bits on a node that has not compacted a topic, long after the other
+// nodes have removed that topic's tombstones.
 func (w *world) rotUncompacted() {
 	w.writeTo("latest")
 	n := w.nodes[0]

@@ -206,8 +206,8 @@ func (w *world) injectInCluster(f *plannedFault, n *node, until func(func())) bo
 	return true
 }
 
-// cutAt cuts the node's power at its k-th operation on the WAL or the segments. Only operations
-// with op >= least are counted.
+// cutAt cuts the node's power at its k-th operation on the WAL or the segments. Operations
+// whose diskOp value is below the given one are not counted.
 func (n *node) cutAt(k int, least diskOp) {
 	p := n.process
 	n.disk.before = func(op diskOp, name string) error {
@@ -244,8 +244,8 @@ func (n *node) failDisk(f *plannedFault) {
 	})
 }
 
-// failReads makes reads of the WAL or of segments fail: all for a while, or a single one
-// during the next recovery.
+// failReads makes reads of the WAL or of segments fail. Either all reads fail for a while, or a
+// single read fails during the next recovery.
 func (n *node) failReads(f *plannedFault) {
 	if f.b%2 == 0 {
 		n.powerOff()

@@ -13,9 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
-// fuzzer sends invalid requests. Commands are logged before they are validated, so one that
-// made apply panic would crash every node at every start. The only check is that the
-// nodes survive.
+// fuzzer sends invalid requests. Commands are logged before they are validated, so a command
+// that panics when it is applied would crash every node at every start. The only check is that
+// the nodes survive.
 type fuzzer struct {
 	w      *world
 	ending bool

@@ -11,7 +11,7 @@ import (
 // reported at once; verify reports losses at the end.
 type history struct {
 	w       *world
-	records []sent // by id
+	records []sent // indexed by record id
 	txns    []*transaction
 	logs    map[record.PartitionID]*partitionLog
 	order   []record.PartitionID
@@ -35,8 +35,8 @@ type sent struct {
 	state    outcome
 	part     record.PartitionID
 	txn      *transaction  // nil if not transactional
-	at       time.Duration // when it was sent, its timestamp
-	key      string        // in a compacted topic
+	at       time.Duration // when it was sent; also its timestamp
+	key      string        // set only in a compacted topic
 	delete   bool          // a tombstone
 	offset   record.Offset // -1 until it was acknowledged or seen
 }
@@ -45,18 +45,18 @@ type sent struct {
 type partitionLog struct {
 	id     record.PartitionID
 	topic  *topicPlan
-	number int32 // among the topic's partitions
+	number int32 // the partition's number in its topic
 	name   string
 	cells  []cell
-	// high is the largest high watermark that a leader has reported or an acknowledgement
-	// implies; epoch is that leader's epoch.
+	// l.high is the largest high watermark that a leader has reported or that an
+	// acknowledgement implies. The field l.epoch is that leader's epoch.
 	high  record.Offset
 	epoch record.Epoch
-	// deleted is the offset below which clients have asked to delete records.
+	// l.deleted is the offset below which clients have asked to delete records.
 	deleted record.Offset
-	// aged is the offset up to which removals by age have been checked.
+	// l.aged is the offset up to which removals by age have been checked.
 	aged record.Offset
-	// gone is set if a client may have deleted the topic.
+	// l.gone is set if a client may have deleted the topic.
 	gone bool
 }
 
@@ -94,7 +94,7 @@ func (h *history) send(s *producer) uint64 {
 	return uint64(len(h.records) - 1)
 }
 
-// ends records that a transaction marker is at an offset.
+// ends records that a transaction marker was seen at an offset.
 func (h *history) ends(l *partitionLog, o record.Offset, how string) {
 	l.grow(o)
 	if c := &l.cells[o]; c.id != 0 && c.id != marker {

@@ -11,8 +11,8 @@ const sector = 512
 // inode holds a file's content, and the data needed to undo the writes since its last sync.
 type inode struct {
 	data []byte
-	// shared means that the inode of another disk has the same data, so it must be
-	// copied before a write. Most files never change between two crashes.
+	// f.shared is set if an inode of another disk uses the same data slice, which must then be
+	// copied before a write. Sharing pays because most files never change between two crashes.
 	shared bool
 	synced int    // length of the file at the last sync
 	dirty  []span // written since the last sync, in order
@@ -75,9 +75,9 @@ func (f *inode) clone() *inode {
 	return &c
 }
 
-// crash returns the file after a power cut: what was synced, and each unsynced sector with
-// the given probability. A lost write before a surviving one reads as zeros if it
-// extended the file.
+// crash returns the file after a power cut: the synced data, and each unsynced sector with the
+// given probability. If a write that extended the file is lost and a later write survives, the
+// lost range reads as zeros.
 func (f *inode) crash(rng *rand.Rand, chance float64) *inode {
 	if len(f.dirty) == 0 {
 		return f.clone()

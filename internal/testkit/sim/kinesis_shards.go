@@ -16,16 +16,17 @@ const (
 	keysPerPutter  = 4
 )
 
-// resharding simulates Kinesis clients: it splits and merges a topic's Kinesis shards while its
-// putters write to them at any node. It records the answers that they receive.
+// resharding simulates Kinesis clients: it splits and merges a topic's Kinesis shards while
+// writers (type putter) put records through any node. It records the responses that the writers
+// receive.
 type resharding struct {
 	w      *world
 	ending bool
 	asking int
 	puts   []put
-	// next is the highest Lineage.Next returned by a reshard.
+	// r.next is the highest Lineage.Next that a reshard has returned.
 	next int32
-	// ends holds the final end offset of each closed Kinesis shard, as reported by any node.
+	// r.ends holds the final end offset of each closed Kinesis shard, as reported by any node.
 	ends map[int32]record.Offset
 }
 
@@ -40,7 +41,7 @@ type put struct {
 // putter writes one record at a time under keys of its own.
 type putter struct {
 	keys [keysPerPutter]topic.HashKey
-	// views caches each broker's topic snapshot until a put is refused, to imitate slow
+	// p.views caches each broker's topic snapshot until a put is refused, to imitate slow
 	// requests.
 	views map[*broker.Broker]*shard.Topic
 }

@@ -17,7 +17,7 @@ import (
 type linear struct {
 	w    *world
 	ops  []*operation
-	acks map[string]record.Offset // the largest commit answered, by object
+	acks map[string]record.Offset // the highest acknowledged commit, by object
 }
 
 // operation is one call. An operation with an unknown outcome never ends, and may or may not
@@ -25,9 +25,9 @@ type linear struct {
 type operation struct {
 	object     string
 	kind       opKind
-	value      record.Offset // committed or fetched; for topics unused
+	value      record.Offset // the offset committed or fetched; unused for topics
 	exists     bool          // for topics: the answer was that the topic exists
-	from, to   time.Duration // to is 0 if unanswered
+	from, to   time.Duration // op.to is 0 if there was no response
 	happened   bool
 	atLeast    record.Offset // the committed offset when a fetch began
 	attributed int           // the operation's index, used as a unique client id

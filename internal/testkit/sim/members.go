@@ -31,7 +31,7 @@ type member struct {
 	asleep     bool // a rejoin is already scheduled
 	ending     bool
 	beats      int
-	stalled    time.Duration // frozen until this time, without noticing
+	stalled    time.Duration // the member is frozen until this time, and does not notice
 }
 
 func (m *member) begin()       { m.w.after(around(m.w.clients, time.Second), m.join) }
@@ -48,7 +48,7 @@ func (m *member) coordinator() *node {
 	return m.at
 }
 
-// later schedules a rejoin. If forget is set, the member drops its member id.
+// later schedules a rejoin. If the parameter forget is set, the member drops its member id.
 func (m *member) later(d time.Duration, forget bool) {
 	m.joined, m.mine, m.at = false, nil, nil
 	if forget {
@@ -175,8 +175,8 @@ func (m *member) assigned(data []byte) {
 	m.w.after(around(m.w.clients, m.w.o.Pace), func() { m.tick(generation, id) })
 }
 
-// tick is a round of heartbeat, reading and committing, as long as the
-// assignment holds.
+// tick sends a heartbeat, reads and commits. It repeats for as long as the member keeps its
+// assignment.
 func (m *member) tick(generation int32, id string) {
 	if m.ending || !m.joined || m.generation != generation || m.id != id {
 		return
@@ -371,8 +371,8 @@ func (s *groupSeen) at(generation int32) *generationSeen {
 	return gs
 }
 
-// joined records the generation that a join returned. known is the newest generation that any
-// member had seen when the join was sent.
+// joined records the generation that a join returned. The parameter known is the newest
+// generation that any member had seen when the join was sent.
 func (g *groupHistory) joined(id string, r group.JoinReply, known int32) {
 	s := g.of(id)
 	if r.Generation < known {

@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// mixedGroup is the group whose members choose between the classic protocol and that of
-// KIP-848 at each of their starts, so that it is converted back and forth.
+// mixedGroup names a group whose members pick the classic protocol or the KIP-848 protocol each
+// time they start, so that the group is converted back and forth.
 const mixedGroup = "mixed"
 
 // mixedMembers holds the members of mixedGroup and checks their ownership of partitions.
@@ -75,7 +75,8 @@ func (g *mixedMembers) begin() {
 
 func (g *mixedMembers) finish() { g.ending = true }
 
-// busy waits until every partition has one owner whose commits are accepted.
+// busy reports unfinished work until every partition has exactly one owner whose commits are
+// accepted.
 func (g *mixedMembers) busy() string {
 	for p := range g.topic.partitions {
 		owners := 0

@@ -30,7 +30,7 @@ type node struct {
 	*process
 
 	down   bool
-	lost   string // why it can never start again; "" if it can
+	lost   string // why the node can never start again; "" if it can
 	paused bool
 	// If cutOpening is k > 0, the power is cut at the k-th disk operation of the next start.
 	cutOpening int
@@ -42,22 +42,22 @@ type node struct {
 	// mayFail is set if disk errors were injected since the node started. node.damaged is set
 	// if bits on its disk were flipped.
 	mayFail, damaged bool
-	lazy             bool // it neither rewrites nor compacts until it finds damage
+	lazy             bool // the node neither rewrites nor compacts until it finds damage
 	touched          bool
 	incarnations     int
-	// acknowledged is the latest term in which the node acknowledged entries of the metadata
-	// group. rolledBack is set if its disk is an old copy.
+	// n.acknowledged is the latest term in which the node acknowledged entries of the metadata
+	// group. The field n.rolledBack is set if the node's disk is an old copy.
 	acknowledged record.Term
 	rolledBack   bool
-	// diverged is set if the node has committed entries that the majority has lost.
+	// n.diverged is set if the node has committed entries that the majority has lost.
 	diverged bool
 	// node.joins lists the data shards if the node joined with an empty disk. It is nil for a
 	// founding member.
 	joins    []record.ShardID
-	listened bool // see listens
+	listened bool // see the method listens
 	// revision counts how often a node of this id has left and returned without its data.
 	revision uint32
-	// stalled is the time until which connections to the node deliver nothing.
+	// n.stalled is the time until which connections to the node deliver nothing.
 	stalled time.Duration
 	// deafTo lists the groups whose Raft messages do not reach the node.
 	deafTo []record.ShardID
@@ -74,9 +74,9 @@ type process struct {
 	// afterwards is ignored. p.left is the disk as of that moment.
 	dead bool
 	left *disk
-	// ended is set once the process has closed its store.
+	// p.ended is set once the process has closed its store.
 	ended bool
-	// failed is the fatal error that the host reported.
+	// p.failed is the fatal error that the host reported.
 	failed   error
 	flushing bool
 	working  bool

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Options fully determine a run. Derive computes all but the first few from the seed, and any
-// of them can be overridden.
+// Options fully determine a run. Derive computes most fields from the seed, and the caller may
+// override any of them.
 type Options struct {
 	Seed uint64
 	// Nodes is 1 or 3.
@@ -47,7 +47,7 @@ type Options struct {
 	Putters         int // writers of a topic that is resharded during the run
 	TxnProducers    int
 	Keyed           int           // producers of a compacted topic
-	Queues          int           // queue kinds besides "jobs"; 0 disables queues
+	Queues          int           // number of queues besides "jobs"; 0 disables all queues
 	Streams         bool          // clients of Redis' streams
 	Schemas         bool          // a client of the schema registry
 	Pace            time.Duration // mean time between two sends of a producer

@@ -21,7 +21,7 @@ type producer struct {
 	topic   *topicPlan
 	part    int32
 	plain   bool
-	id      int64 // -1 until a node has given it one
+	id      int64 // the producer id; -1 until a node has assigned it
 	seq     int32
 	window  int
 	under   []*batch // unacknowledged batches, in order
@@ -29,8 +29,8 @@ type producer struct {
 	batches int
 	target  *node
 	ending  bool
-	resting bool // waits before it sends again
-	// last describes the most recently acknowledged record.
+	resting bool // the producer is pausing before it sends again
+	// s.last describes the most recently acknowledged record.
 	last struct {
 		order  int
 		offset record.Offset
@@ -79,8 +79,9 @@ func (s *producer) tick() {
 		s.askID()
 	case s.resting:
 	case !s.plain && len(s.under) > 0 && s.under[0].number == 0:
-		// A partition lets an unknown producer start with any sequence number. If the second
-		// batch overtook the first, the first would be refused permanently.
+		// A partition lets an unknown producer start with any sequence number. The first batch
+		// must therefore be written before a second one is sent: if the second overtook it, the
+		// first would be refused permanently.
 	case len(s.under) == 0, s.batches-s.under[0].number < s.window:
 		// A node remembers a producer's last five batches. The oldest unacknowledged batch must
 		// stay among them, whichever of the others are acknowledged.

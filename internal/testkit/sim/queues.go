@@ -26,15 +26,15 @@ const (
 type queuePlan struct {
 	name     string
 	settings queues.QueueSettings
-	// keys is the number of message groups, 0 if the queue has none.
+	// p.keys is the number of message groups, or 0 if the queue has none.
 	keys int
 	// leaseTime is the lease duration in ms for workers that poll with receives; 0 means that
 	// they are consumers.
 	leaseTime int64
-	// delays makes publishers delay some messages.
+	// If p.delays is set, publishers delay some messages.
 	delays bool
-	// dedup makes publishers resend messages, each with its own deduplication key. Each must be
-	// stored only once.
+	// If p.dedup is set, publishers give each message its own deduplication key, and resend
+	// some messages. Each message must be stored only once.
 	dedup bool
 }
 
@@ -80,7 +80,7 @@ type message struct {
 	notBefore time.Duration
 
 	acked, refused bool
-	// unanswered is the process that has taken the publish and not completed it yet.
+	// m.unanswered is the process that has received the publish and has not responded yet.
 	unanswered *process
 	// m.sent is when the message was first sent. m.place is its acknowledged or observed offset
 	// plus 1, or 0 if unknown; it is checked on deduplicating queues. m.copied is set if the
@@ -89,8 +89,9 @@ type message struct {
 	place     record.Offset
 	copied    bool
 	delivered int
-	// dispatched is how often a leader has sent the message to a worker. A delivery that is
-	// lost in transit, or reaches a worker that has gone, counts toward the delivery limit too.
+	// m.dispatched is how often a leader has sent the message to a worker. A delivery counts
+	// toward the delivery limit even if it is lost in transit, or reaches a worker that has
+	// gone.
 	dispatched int
 	first      bool        // a delivery was not flagged as redelivered
 	latest     record.Term // highest term of a leader that delivered it
@@ -107,10 +108,10 @@ type message struct {
 	// may have a stale delivery count and delay.
 	returned   int
 	returnedAt record.Term
-	// hurried is when a client asked for immediate delivery.
+	// m.hurried is when a client asked for immediate delivery.
 	hurried time.Duration
-	// cancelling is set once a client has asked to cancel the message, and cancelled once that
-	// is confirmed.
+	// m.cancelling is set once a client has asked to cancel the message, and m.cancelled once
+	// the cancellation is confirmed.
 	cancelling, cancelled bool
 	dead                  int // copies in the dead-letter queue
 }
@@ -129,7 +130,8 @@ type ownership struct {
 	over    bool // the worker has sent an outcome, or is gone
 }
 
-// lasts reports whether a leader of term t must still treat the message as owned.
+// lasts reports whether a leader of term t must still treat the message as in flight with this
+// worker.
 func (o *ownership) lasts(w *world, t record.Term) bool {
 	switch {
 	case o == nil || o.over || o.at != nil && (o.at.over() || o.at.n.silent(o.since)):
@@ -187,7 +189,8 @@ func newQueueHistory(w *world) queueHistory {
 	}
 }
 
-// deliveredTo checks one delivery. receive is the number of the receive, or 0 for a consumer.
+// deliveredTo checks one delivery. The parameter receive is the number of the receive request,
+// or 0 for a consumer.
 func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, until time.Duration) *ownership {
 	id := int(binary.LittleEndian.Uint64(d.Record.Value))
 	if id >= len(h.messages) {
@@ -235,8 +238,9 @@ func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, 
 	return o
 }
 
-// verifyAnswered checks that a node that has applied its own publish has also completed it. A
-// proposal queue completes its commands in order, so a gap would leave all later ones waiting.
+// verifyAnswered checks that a node that has applied its own publish has also responded to the
+// publisher. A proposal queue completes its commands in order, so one missed command would
+// leave all later commands waiting.
 func (h *queueHistory) verifyAnswered(id int, at record.Offset) {
 	m := &h.messages[id]
 	p := m.unanswered
@@ -251,8 +255,8 @@ func (h *queueHistory) verifyAnswered(id int, at record.Offset) {
 // dedupWindow is how long a queue remembers a deduplication key.
 const dedupWindow = 5 * time.Minute
 
-// placed records a message's offset, and checks that a deduplicating queue stores it at only
-// one.
+// placed records a message's offset, and checks that a deduplicating queue stores the message
+// at only one offset.
 func (h *queueHistory) placed(id int, o record.Offset) {
 	m := &h.messages[id]
 	switch {
@@ -290,7 +294,8 @@ func (h *queueHistory) verifyOwners(who string, m *message, o *ownership, redeli
 			continue
 		}
 		kept = append(kept, id)
-		// A released message may be redelivered while a receiver holds later ones.
+		// A released message may be redelivered while a receiver holds later messages of the
+		// same group.
 		returned := other.receive != 0 && other.lease.Offset > o.lease.Offset && redelivered
 		if p.keys > 0 && id != o.id && !returned && (o.receive == 0 || other.receive != o.receive) {
 			h.w.fail("%s is given message %d, while somebody has message %d of its group", who, o.id, id)

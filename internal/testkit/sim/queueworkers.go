@@ -120,7 +120,8 @@ func (p *publisher) send(n *node, id int, batch []byte, facts queues.BatchInfo, 
 	}, func() { answer(broker.ErrUnknownFate) })
 }
 
-// answered records the result of publishing a message; times is how often it has been sent.
+// answered records the result of publishing a message. The parameter times is how often the
+// message has been sent.
 func (p *publisher) answered(id int, base record.Offset, err error, times int) {
 	switch m := &p.w.queues.messages[id]; {
 	case err == nil:
@@ -156,7 +157,7 @@ type worker struct {
 	// worker.stuck is the number of messages that the worker leaves unsettled until the end of
 	// the run. It has granted extra credit for each of them.
 	stuck int
-	// widened is the session that has been given finalCredit.
+	// k.widened is the session that has already been granted finalCredit.
 	widened *queues.Session
 }
 
@@ -170,7 +171,7 @@ const stuckEvery = 40
 func (k *worker) begin()  { k.w.after(around(k.w.clients, k.w.o.Pace), k.tick) }
 func (k *worker) finish() { k.ending = true }
 
-// busy waits until the queue is empty.
+// busy reports unfinished work until the queue is empty.
 func (k *worker) busy() string {
 	n := k.w.leaderOf(k.queue)
 	switch {

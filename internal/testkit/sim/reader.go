@@ -135,7 +135,7 @@ func (w *world) behind(l *partitionLog, n *node, first record.Offset) bool {
 }
 
 // check checks batches against the history. It returns the next offset, and the number of
-// records at or after from.
+// records at or after the given offset.
 func (w *world) check(l *partitionLog, n *node, from record.Offset, batches [][]byte) (next record.Offset, count int) {
 	next = from
 	for i, b := range batches {

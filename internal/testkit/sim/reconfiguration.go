@@ -13,7 +13,7 @@ import (
 type reconfiguration struct {
 	w      *world
 	voters []replica.MemberID
-	// settled lists the groups that have reached these voters.
+	// p.settled lists the groups whose voters already equal p.voters.
 	settled map[record.ShardID]bool
 	// The callback p.stepped, if set, is called after each step of a group.
 	stepped func(g *replica.Group)
@@ -76,7 +76,7 @@ func (p *reconfiguration) prepared(g record.ShardID, before, now []record.NodeID
 	}
 }
 
-// maxVoterLag is how many entries a newcomer may lack when it gets a vote.
+// maxVoterLag is how many entries a new node may lack when it becomes a voter.
 const maxVoterLag = 64
 
 // add starts a node with a new id, which is in no group yet.

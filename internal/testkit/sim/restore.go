@@ -11,10 +11,11 @@ import (
 )
 
 // The scenarios in this file restore old copies of disks, so that the majority forgets
-// committed entries. The node that still has them must stop, and no other. Clients start only
-// after the restore, since their earlier acknowledged writes would be lost.
+// committed entries. The node that still has those entries must stop, and all other nodes must
+// keep running. Clients start only after the restore, because writes acknowledged before it
+// would be lost.
 
-// restoring prepares a run for these scenarios.
+// restoring returns a function that adjusts the options for the scenarios in this file.
 func restoring(histories bool) func(*Options) {
 	return func(o *Options) { o.Queues, o.Histories, o.KeepLog, o.Safety = 0, histories, 256<<10, 50*time.Second }
 }
@@ -112,7 +113,8 @@ func (w *world) expectDiverged(n *node, run func()) {
 	})
 }
 
-// stoppedAsDiverged reports whether the node has stopped for the divergence that a scenario gave it.
+// stoppedAsDiverged reports whether the node has stopped with ErrDiverged, and the scenario
+// expected that.
 func (n *node) stoppedAsDiverged() bool {
 	return n.diverged && errors.Is(n.failed, replica.ErrDiverged)
 }

@@ -190,8 +190,8 @@ func (w *world) leadWithoutMetadata() {
 	})
 }
 
-// floodLeader publishes at the queues' leader faster than it commits, so that it refuses
-// commands in the middle of its own proposal queue and accepts later ones.
+// floodLeader publishes at the queues' leader faster than the leader can commit. The leader
+// then refuses some commands from its own proposal queue while it accepts later ones.
 func (w *world) floodLeader() {
 	w.flood(w.leaderOf(w.queues.plans[0]), 5*time.Second)
 }
@@ -235,8 +235,8 @@ func (w *world) flood(n *node, lasts time.Duration) {
 	}
 }
 
-// shrinkToLeader makes the queues' leader the only member. Its publishes must stay in order
-// when they start to bypass its proposal queue.
+// shrinkToLeader makes the queues' leader the only member. A single member appends without its
+// proposal queue, and publishes must stay in order across that switch.
 func (w *world) shrinkToLeader() {
 	last := w.leaderOf(w.queues.plans[0])
 	w.reconfigure(&reconfiguration{voters: []replica.MemberID{last.member()}, then: func() {

@@ -15,9 +15,9 @@ import (
 // finds an acknowledged id after a read barrier.
 type registrar struct {
 	w *world
-	// texts holds the schema that each id was first seen with.
+	// r.texts holds the schema text that each id was first seen with.
 	texts map[int32]string
-	// kept holds the acknowledged ids of subjects that are never deleted.
+	// r.kept holds the acknowledged schema ids of the subjects that are never deleted.
 	kept   []int32
 	sent   int
 	ending bool
@@ -81,7 +81,7 @@ func (r *registrar) register(name string) {
 	})
 }
 
-// delete soft-deletes the passing subject, and then deletes it permanently.
+// delete soft-deletes the subject named by passingSubject, and then deletes it permanently.
 func (r *registrar) delete(permanent bool) {
 	r.change(subject.Name{Subject: passingSubject}, &subject.Delete{Permanent: permanent}, func(subject.Result) {
 		if !permanent {

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// One share group works through the topic "log", and has a dead-letter topic.
+// The run has one share group. It consumes the topic "log", and has a dead-letter topic.
 const (
 	shareGroup   = "sharers"
 	shareLetters = "dlq.log"
@@ -42,7 +42,7 @@ type shareDelivery struct {
 type sharedRecord struct {
 	deliveries [shareLimit + 1]*shareDelivery
 	asked      [lease.AckRenew + 1]bool // the acknowledgement types that were sent
-	// final is the delivery whose acceptance or rejection was confirmed.
+	// r.final is the delivery whose acceptance or rejection was confirmed.
 	final    *shareDelivery
 	accepted bool
 	letters  int

@@ -16,9 +16,9 @@ type streamHistory struct {
 	jobs  []*streamJob
 	byID  map[record.EntryID]*streamJob
 	last  record.EntryID // the highest entry id that a client has seen
-	// now is a logical clock that orders requests and answers.
+	// h.now is a logical clock that orders requests and responses.
 	now int
-	// done is how many jobs an audit has found in the second stream.
+	// h.done is how many jobs an audit has found in the stream doneStream.
 	done int64
 }
 
@@ -67,7 +67,8 @@ func (h *streamHistory) added(j *streamJob, id record.EntryID) {
 	}
 }
 
-// delivered records the nth delivery of a job, requested at the logical time asked.
+// delivered records the nth delivery of a job. The parameter asked is the logical time of the
+// request.
 func (h *streamHistory) delivered(j *streamJob, n int64, asked int) {
 	switch {
 	case slices.Contains(j.counts, n):

@@ -255,7 +255,8 @@ func (c *streamClient) reclaim() streamStep {
 	}
 }
 
-// move adds jobs to the second stream and acknowledges them, perhaps deleting them too.
+// move adds jobs to doneStream and acknowledges them in jobStream. If the parameter deleting is
+// set, it also deletes them from jobStream.
 func (c *streamClient) move(jobs []*streamJob, deleting bool) streamStep {
 	return func(at *streamCall) {
 		bundle, ack := at.b.NewBundle(at.jobs.Shard()), &redisstream.Ack{In: at.in}

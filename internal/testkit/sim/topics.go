@@ -90,7 +90,7 @@ func (f *topicCreator) busy() string {
 	return ""
 }
 
-// next creates the first topic that is not there.
+// next creates the next missing topic. Once all topics exist, it starts the other clients.
 func (f *topicCreator) next() {
 	if len(f.todo) == 0 {
 		f.ready = true

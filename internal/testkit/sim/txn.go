@@ -23,8 +23,8 @@ type txnProducer struct {
 	id    string
 	topic *topicPlan // output topic
 	input *topicPlan // the topic whose offsets it commits
-	// bumps makes the producer take a new epoch with every transaction (KIP-890), without
-	// adding partitions explicitly.
+	// If x.bumps is set, the producer takes a new epoch with every transaction (KIP-890), and
+	// does not add partitions explicitly.
 	bumps bool
 	// x.timeout is how long the producer waits for a response before it retries, perhaps at
 	// another node.
@@ -33,7 +33,7 @@ type txnProducer struct {
 	now    *incarnation
 	before *transaction // its latest transaction
 	count  int
-	// committed is the highest input offset known to be committed.
+	// x.committed is the highest input offset known to be committed.
 	committed record.Offset
 	ending    bool
 	resting   bool
@@ -224,8 +224,8 @@ func (s *incarnation) try(what string, do func(*broker.Broker, answer), then fun
 	s.tryAt(func() *node { return s.x.w.coordinator(s.x.id) }, what, do, then)
 }
 
-// tryAt retries a request at the node that at returns, until it succeeds or the incarnation is
-// fenced.
+// tryAt retries a request until it succeeds or the incarnation is fenced. The first argument
+// chooses the node for each attempt.
 func (s *incarnation) tryAt(at func() *node, what string, do func(*broker.Broker, answer), then func()) {
 	x, late := s.x, s.replaced
 	again := func() {
@@ -260,8 +260,8 @@ func (s *incarnation) tryAt(at func() *node, what string, do func(*broker.Broker
 	}, again)
 }
 
-// fenced stops an incarnation whose transaction has timed out or that a newer incarnation has
-// replaced.
+// fenced stops an incarnation, either because its transaction has timed out or because a newer
+// incarnation has replaced it.
 func (s *incarnation) fenced(what string, err error) {
 	x := s.x
 	x.w.note("%s, epoch %d, %s: %v", x.id, s.epoch, what, err)
@@ -272,7 +272,8 @@ func (s *incarnation) fenced(what string, err error) {
 	}
 }
 
-// read reads committed records, on which the transaction depends from now on.
+// read reads committed records. The current transaction then depends on the transactions that
+// wrote them.
 func (s *incarnation) read(part int32, then func()) {
 	w, n := s.x.w, s.x.w.findLeader(s.x.topic.name, part)
 	w.ask(n, 0, func(b *broker.Broker, reply func(func())) {

@@ -19,15 +19,15 @@ type transaction struct {
 	name   string
 	by     *txnProducer
 	before *transaction // the same producer's previous transaction
-	// asked is set once the producer has asked to commit. Until then no reader may see the
+	// t.asked is set once the producer has asked to commit. Until then no reader may see the
 	// transaction's records.
 	asked      bool
 	txnOutcome txnOutcome
 	why        string // the evidence for its outcome
-	// from and to are the input offsets that the transaction consumed; from is -1 if it has no
-	// input.
+	// t.from and t.to bound the input offsets that the transaction consumed; t.from is -1 if it
+	// has no input.
 	from, to record.Offset
-	// reads are the transactions whose records it has read.
+	// t.reads holds the transactions whose records this transaction has read.
 	reads map[*transaction]bool
 	mark  int // state in the search for cycles
 }
@@ -105,8 +105,8 @@ func (w *world) takeCommitted(l *partitionLog, n *node, f fetched) (shown []*tra
 	return shown
 }
 
-// verifyRecord checks a record that a read_committed reader returns or skips against its
-// transaction's known outcome.
+// verifyRecord checks a record against the known outcome of its transaction. The parameter
+// leftOut says whether a read_committed reader skipped the record or returned it.
 func (w *world) verifyRecord(l *partitionLog, n *node, o record.Offset, id uint64, h *record.Header, leftOut bool) []*transaction {
 	t := w.records[id].txn
 	switch {
@@ -180,7 +180,7 @@ func (w *world) verifyInput(x *txnProducer) {
 			continue
 		}
 		if t.txnOutcome == undecided {
-			return // the evidence was compacted away
+			return // compaction removed the records that would show the outcome
 		}
 		if t.from != at {
 			w.fail("%s has committed input %d to %d, and the one before it ends at %d", t.name, t.from, t.to, at)

@@ -65,11 +65,12 @@ type world struct {
 type variant struct {
 	cast      func() // creates actors in place of the default ones
 	rewriting store.Rewriting
-	// folder, if set, is a real directory that the node uses instead of a simulated disk.
+	// variant.folder, if set, is a real directory that the node uses instead of a simulated
+	// disk.
 	folder string
 	// direct makes the WAL use direct I/O.
 	direct bool
-	// cutEvery, if not 0, cuts the power after this many syncs, repeatedly.
+	// If cutEvery is n > 0, the power is cut after every n syncs.
 	cutEvery int
 }
 
@@ -233,7 +234,7 @@ func upTo(rng *rand.Rand, d time.Duration) time.Duration {
 // the fastest when the leader changes.
 func (w *world) logged() time.Duration { return w.clock.Mono() + w.fastest - w.slowest }
 
-// around draws a time of mean d, between a quarter and seven quarters of it.
+// around returns a random duration between d/4 and 7d/4, so its mean is d.
 func around(rng *rand.Rand, d time.Duration) time.Duration {
 	return d/4 + time.Duration(rng.Int64N(int64(d)*3/2+1))
 }

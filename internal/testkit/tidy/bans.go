@@ -52,7 +52,8 @@ var (
 	socketCalls = []string{
 		"Conn", "Dial", "DialTCP", "DialTimeout", "Dialer", "Listen", "ListenConfig", "ListenTCP", "Listener", "TCPConn",
 	}
-	// simulated are the layers that the simulator must be able to drive from one goroutine.
+	// The variable simulated lists the layers that the simulator must be able to drive from one
+	// goroutine.
 	simulated = []string{
 		"internal/record", "internal/lib/page", "internal/lib/amqpdata", "internal/store", "internal/replica", "internal/state",
 		"internal/broker", "internal/protocol",
@@ -143,7 +144,7 @@ var pureStd = []string{
 	"sort", "strconv", "strings", "unicode/utf8",
 }
 
-// vague matches file names that say nothing about their contents.
+// The pattern vague matches file names that say nothing about a file's contents.
 var vague = regexp.MustCompile(`^(utils?|misc|helpers?|common|stuff|shared)(_|\.)`)
 
 // clientSDK bans a client library everywhere except in test/, bench/ and the allowed folders.

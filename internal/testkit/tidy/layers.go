@@ -29,7 +29,7 @@ type layer struct {
 	// layer.pure, if not nil, lists the only packages that non-test files may import besides
 	// pureStd.
 	pure []string
-	// private forbids all imports of the layer from outside.
+	// If layer.private is set, no other layer may import this layer.
 	private bool
 }
 
@@ -70,7 +70,8 @@ func shipped(pkg string) bool {
 // place is a package's position in layers.
 type place struct {
 	layer, group int
-	// unit is the layer's own package, or the child of its folder that contains the package.
+	// place.unit is the layer's direct child folder that contains the package, or the layer's
+	// own folder for its top package.
 	unit string
 }
 
@@ -127,7 +128,7 @@ func under(pkg, folder string) bool {
 // noLayer is the violation of a package that layers does not list.
 const noLayer = "is in no layer: add it to internal/testkit/tidy/layers.go"
 
-// mayImport returns why package from must not import package to, or "" if it may.
+// mayImport returns why the first package must not import the second, or "" if it may.
 func mayImport(from, to string, inTest bool) string {
 	a, okA := placeOf(from)
 	b, okB := placeOf(to)

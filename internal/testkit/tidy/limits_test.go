@@ -163,8 +163,8 @@ var standardConstants = map[string]time.Duration{
 	"time.Millisecond": time.Millisecond, "time.Second": time.Second, "time.Minute": time.Minute, "time.Hour": time.Hour,
 }
 
-// value evaluates a constant. It is unknown unless it is made of numbers, durations,
-// operators and other such constants.
+// value evaluates a constant. The result is unknown unless the constant's expression consists
+// only of numbers, durations, operators and other such constants.
 func (all constants) value(name string) constant.Value {
 	if d, ok := standardConstants[name]; ok {
 		return constant.MakeInt64(int64(d))

@@ -7,9 +7,10 @@ import (
 	"strings"
 )
 
-// answered lists the packages that map errors of lower layers to protocol error codes, each
-// with the sentinel errors that it may ignore. It must refer to every other sentinel of
-// sentinelFolders: a forgotten one reaches clients as an unhelpful internal error.
+// The table answered lists the packages that map errors of lower layers to protocol error
+// codes, each with the sentinel errors that it may ignore. Each package must refer to every
+// other sentinel error declared in sentinelFolders, because a forgotten error reaches clients
+// as an unhelpful internal error.
 var answered = []struct {
 	pkg      string
 	excepted []exception
@@ -165,8 +166,8 @@ func (f *file) selected(e ast.Expr) (s sentinel, ok bool) {
 	return s, s.pkg != ""
 }
 
-// unanswered returns the sentinels that a package neither refers to nor is exempt from, and the
-// unused exceptions.
+// unanswered returns the sentinel errors that a package does not refer to and has no exception
+// for. It also returns the exceptions that are unused.
 func unanswered(pkgs []pkg, in string, excepted []exception) (missing []sentinel, idle []exception) {
 	stands := sentinels(pkgs)
 	named := map[sentinel]bool{}

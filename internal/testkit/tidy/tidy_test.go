@@ -66,7 +66,8 @@ func TestArchitectureShowsTheLayers(t *testing.T) {
 	}
 }
 
-// TestVacant removes a package and keeps its sub-package.
+// TestVacant checks the function vacant on a package list from which one package is removed
+// while its sub-package stays.
 func TestVacant(t *testing.T) {
 	var all []string
 	for _, folder := range vacant(nil) {
@@ -118,8 +119,8 @@ func lines(n int) string { return strings.Repeat("\n", n) }
 
 const doc = "// Package p is planted.\n"
 
-// planted holds a deliberate violation of every rule, with the expected message. An empty want
-// means that the code is valid.
+// The table planted holds a deliberate violation of every rule, with the expected message. An
+// empty message means that the code is valid.
 var planted = []struct {
 	name, file, src, want string
 }{
@@ -226,7 +227,7 @@ func TestSecondPackageComment(t *testing.T) {
 	}
 }
 
-// TestEveryBanIsPlanted fails if a ban has no violation in planted.
+// TestEveryBanIsPlanted fails if the table planted has no violation of some ban.
 func TestEveryBanIsPlanted(t *testing.T) {
 	for _, b := range bans {
 		hit := false

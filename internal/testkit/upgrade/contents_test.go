@@ -160,7 +160,7 @@ type message struct {
 	Redelivered bool `json:"redelivered,omitempty"`
 }
 
-// messages takes everything out of all queues but streams.
+// messages consumes and returns all messages of all queues, except streams.
 func (n *node) messages() map[string][]message {
 	n.t.Helper()
 	all := map[string][]message{}

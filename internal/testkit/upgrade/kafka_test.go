@@ -99,7 +99,7 @@ type recordContent struct {
 }
 
 // topics returns the Kafka topics by name. It includes records only for the topics that the
-// given predicate selects. The map by translates producer ids to transactional ids.
+// given predicate selects. The map argument translates producer ids to transactional ids.
 func (n *node) topics(of func(name string) bool, by map[int64]string) map[string]topicContents {
 	n.t.Helper()
 	all := map[string]topicContents{}

@@ -28,8 +28,8 @@ import (
 
 var rewrite = flag.String("rewrite", "", "release whose lists of contents are written anew")
 
-// latest is the longest simulated downtime before a folder is opened. After more than an hour
-// of downtime, a server holds back expiry at first.
+// The constant latest is the longest simulated downtime before a folder is opened. It is under
+// an hour, because after a longer downtime a server postpones expiry at first.
 const latest = 55 * time.Minute
 
 // TestStoredByEarlierReleases opens each folder and compares the data that clients see with the
@@ -102,7 +102,7 @@ type node struct {
 	kafka *kafka
 }
 
-// client connects to a server, unless one has failed to start.
+// client connects to a server. It ends the test if any server has failed to start.
 func (f *folder) client(s *server.Server) *node {
 	f.t.Helper()
 	if f.t.Failed() {
@@ -181,9 +181,9 @@ func unpackFile(r io.Reader, to string, size int64) error {
 	return errors.Join(err, f.Truncate(size), f.Close())
 }
 
-// compare checks the found contents against a list. A later release may report extra fields,
-// but the listed fields must match, and no item may be missing or added. With write, the list
-// is written instead.
+// compare checks the found contents against the expected list at path. A later release may
+// report extra fields, but the listed fields must match, and no item may be missing or added.
+// If the parameter write is set, compare writes the list instead.
 func compare(t *testing.T, path string, found any, write bool) {
 	t.Helper()
 	text, err := json.MarshalIndent(found, "", " ")

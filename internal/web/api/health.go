@@ -29,8 +29,8 @@ func healthRoutes() []endpoint {
 }
 
 // Health returns a handler, behind RequireMonitor, that runs the checks that a request names.
-// failed is the HTTP status to use when a check fails: probes need an error status, while API
-// clients need the report.
+// The parameter failed is the HTTP status to use when a check fails: probes need an error
+// status, while API clients need the report.
 func Health(s ops.Node, m *ops.Meter, failed int) http.Handler {
 	return RequireMonitor(s, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked, err := readCheckup(r.URL.Query())

@@ -186,7 +186,7 @@ func (s *schemaSet) ofStruct(t reflect.Type) object {
 			name += "_"
 		}
 		schema := object{"type": "object"}
-		s.names[t], s.byName[name] = name, schema // before the fields, which may refer to t
+		s.names[t], s.byName[name] = name, schema // register t before its fields, which may refer to t
 		schema["properties"] = s.properties(t)
 	}
 	return object{"$ref": "#/components/schemas/" + name}

@@ -34,13 +34,14 @@ func allRoutes() []endpoint {
 	)
 }
 
-// endpoint is one route of the API. Create one with plain, withResult, withBody or
-// withBodyAndResult, which take the types of the bodies from the handler's signature. A route
-// needs an administrator, unless it is marked with needs.
+// endpoint is one route of the API. Create one with the functions plain, withResult, withBody
+// or withBodyAndResult, which take the types of the bodies from the handler's signature. A
+// route requires an administrator, unless endpoint.needs has been called on it.
 type endpoint struct {
 	pattern string // for http.ServeMux, with the method
 	summary string // one imperative phrase, without a full stop
-	// query lists the query parameters, except tenant and name, which the document adds.
+	// endpoint.query lists the query parameters, except "tenant" and "name", which are added to
+	// the OpenAPI document automatically.
 	query []parameter
 	// headers lists the request headers that the handler reads.
 	headers []parameter
@@ -55,8 +56,8 @@ type endpoint struct {
 
 	// handle returns the response body, or nil for an empty response.
 	handle func(*call) (any, error)
-	// unguarded replaces handle in routes that also answer while the node starts. Its handler
-	// checks permissions itself.
+	// endpoint.unguarded replaces endpoint.handle in routes that also answer while the node
+	// starts. The handler that it returns checks permissions itself.
 	unguarded func(ops.Node, *ops.Meter) http.Handler
 }
 

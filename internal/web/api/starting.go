@@ -18,9 +18,9 @@ const (
 	startingTime = 2 * time.Second
 )
 
-// whileStarting answers clusterRoute for a server that waits for other nodes, and otherwise
-// calls next. Users cannot be checked before the metadata is current, so only trusted clients
-// get the details.
+// whileStarting answers clusterRoute while the server is waiting for other nodes, and otherwise
+// calls the next handler. Users cannot be checked before the metadata is current, so only
+// trusted clients get the details.
 func whileStarting(n ops.Node, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), startingTime)

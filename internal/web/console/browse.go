@@ -51,16 +51,16 @@ func parseCursor(text string) (cursor, error) {
 	return c, nil
 }
 
-// browsing is a scan of a topic or queue from a cursor: forwards, or newest first if back is
-// set.
+// browsing is a scan of a topic or queue from a cursor. It runs oldest first, or newest first
+// if b.back is set.
 type browsing struct {
 	parts   []*queues.Queue
 	back    bool
 	from    cursor // the start offset in each partition
 	match   inspect.Filter
 	decoder decoder
-	// looked is the number of records read, next is the cursor of the next page, and more is
-	// set if records remain.
+	// b.looked is the number of records read, b.next is the cursor of the next page, and b.more
+	// is set if records remain.
 	looked int
 	next   cursor
 	more   bool

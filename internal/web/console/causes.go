@@ -137,7 +137,7 @@ type scan struct {
 	schemas <-chan struct{} // identifies the version of the parameters, which include the schemas
 	causes  map[string]*cause
 	newest  []*dead // the newest pageRows dead letters of each cause
-	// looked is the number of records read.
+	// scan.looked is the number of records read.
 	looked int
 }
 

@@ -127,8 +127,8 @@ func (w *world) refused(method, path string, form url.Values, want int, text str
 	}
 }
 
-// queue declares a queue whose dead-letter target is the queue named dead, or that has no
-// target if dead is "".
+// queue declares a queue. The second argument names its dead-letter queue, or is "" for no
+// dead-letter target.
 func (w *world) queue(name, dead string) *queues.Queue {
 	w.t.Helper()
 	s := queues.DefaultQueueSettings()
@@ -301,7 +301,7 @@ func TestRedrive(t *testing.T) {
 	}
 }
 
-// first returns the first message of a queue, which stays there.
+// first returns the value of a queue's first message, without consuming the message.
 func (w *world) first(q *queues.Queue) (value string) {
 	w.t.Helper()
 	err := inspect.Forward(w.t.Context(), q, 0, q.Partition().HighWatermark(), func(r *record.Record, _ int64) bool {

@@ -17,7 +17,7 @@ type deadTarget struct {
 	queue *queues.Queue
 	// The source queues that have this queue as their dead-letter target.
 	from []queueName
-	// next is the first offset whose dead letter has not been counted.
+	// deadTarget.next is the first offset whose dead letter has not been counted.
 	next record.Offset
 }
 
@@ -45,7 +45,7 @@ func (d *deadLetterTrack) take(seconds float32) float32 {
 	return d.now
 }
 
-// quiet is how long a dead letter is shown as recent.
+// The constant quiet is how long a dead letter is shown as recent.
 const quiet = 10 * time.Minute
 
 // findTargets finds the queues that dead letters go to, if queues, policies or bindings have

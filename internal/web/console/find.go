@@ -45,8 +45,8 @@ func find(q *request) (*view, error) {
 	return nil, nil
 }
 
-// everything yields the searchable pages and objects in the request's vhost. With places set,
-// it yields only objects that accept messages.
+// everything yields the searchable pages and objects in the request's vhost. If the parameter
+// places is set, it yields only the objects that messages can be sent to.
 func (q *request) everything(places bool) iter.Seq[hit] {
 	return func(yield func(hit) bool) {
 		if !places {

@@ -40,7 +40,7 @@ type frame struct {
 	Out    bool
 	Vhost  string
 	Vhosts []string
-	// Bare says that nobody is logged in: there is no navigation.
+	// Bare is set if no user is logged in. The page then has no navigation menu.
 	Bare bool
 	q    *request
 }
@@ -125,8 +125,8 @@ var functions = template.FuncMap{
 	"tail":   func(name string) string { return name[headOf(name):] },
 }
 
-// headOf returns the index at which a name's tail starts. The tail stays visible when the name
-// is truncated.
+// headOf splits a long name for display: it returns the index at which the name's tail starts.
+// The tail stays visible when the browser truncates the name.
 func headOf(name string) int {
 	const kept = 14
 	if len(name) <= 2*kept {

@@ -83,8 +83,8 @@ func deleteGroupConsumer(q *request) (*view, error) {
 	return q.doneWithGroup("The consumer %s was deleted.", q.FormValue("consumer"))
 }
 
-// shareDeadLetters returns the share groups with dead letters that the user may see, as of the
-// latest sample, sorted by name.
+// shareDeadLetters returns the share groups that have dead letters and that the user may see,
+// as of the latest sample, sorted by name.
 func (h *history) shareDeadLetters(q *request) []*groupTrack {
 	all := slices.DeleteFunc(h.groupsOf(q), func(g *groupTrack) bool { return g.Archived == 0 })
 	slices.SortFunc(all, func(a, b *groupTrack) int { return compareNames(a.Name, b.Name) })

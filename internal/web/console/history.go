@@ -177,7 +177,7 @@ func (h *history) sampleTopic(x *shard.Topic, seconds float32) float32 {
 		}
 		t = &topicTrack{end: end}
 		if h.count > 1 {
-			t.end = 0 // the topic is new, so all its records are too
+			t.end = 0 // the topic is new, so all its records count as just written
 		}
 		h.topics[x.ID] = t
 	}

@@ -16,7 +16,7 @@ import (
 // for the traces, which history.mu guards.
 type groupTrack struct {
 	ops.Group
-	Parts   []*partTrack // one for each of Positions
+	Parts   []*partTrack // one for each element of Group.Positions
 	At      time.Time
 	Left    time.Time // when the last member left; zero if no sample saw it leave
 	handled float32   // records/s
@@ -152,7 +152,7 @@ type status struct {
 
 // Thresholds for a group's status.
 const (
-	stallTime  = 90 * time.Second // without a commit while records wait
+	stallTime  = 90 * time.Second // time without a commit while records are waiting
 	behindTime = 20 * time.Second
 )
 

@@ -58,7 +58,8 @@ func finishOpenID(q *request) (*view, error) {
 		return q.failOpenID(err, "The login could not be completed. Try again; the server's audit log has the reason.")
 	}
 	for _, name := range id.Users {
-		// guest exists without anybody's decision, and is valid only on this machine.
+		// The user "guest" is excluded: no administrator chose to create it, and it may log in
+		// only from this machine.
 		if u := q.b.Metadata.User(name); u != nil && name != access.GuestName && q.setUser(name) {
 			secret := q.c.sessions.add(&session{user: name, was: u, used: time.Now(), person: id.Name, ends: time.Now().Add(sessionTime)})
 			q.setCookie(cookie, secret, 0, provider.Secure())

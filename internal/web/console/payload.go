@@ -61,7 +61,8 @@ func (m *message) Binary() bool { return m.As != "JSON" && m.As != "text" }
 // token is a highlighted piece of a payload. Kind is a class in console.css.
 type token struct{ Kind, Text string }
 
-// newMessage describes a record. With whole set it includes the full value, not only a preview.
+// newMessage describes a record. If the parameter whole is set, it includes the full value, not
+// only a preview.
 func newMessage(q *queues.Queue, rec *record.Record, whole bool) *message {
 	m := &message{
 		Vhost: q.Tenant(), Queue: q.Name(), Partition: q.Partition().Number(), Offset: int64(rec.Offset), Time: rec.Timestamp,
@@ -223,7 +224,7 @@ func isProperty(p *wire.Properties, name string) bool {
 	return ok && p.Flags&flag != 0
 }
 
-// again returns the form fields that republish the message.
+// again returns the form fields with which the message can be published again.
 func (m *message) again() map[string]string {
 	f := map[string]string{"key": m.key, "value": m.Raw, "as": "text"}
 	switch {

@@ -24,7 +24,7 @@ type queuePage struct {
 	Rates, Waiting *chart
 	Consumers      []consumerRow
 	From           []bindingRow
-	// Described has the settings, the policies and the attributes of SQS.
+	// Described holds the queue's settings, its policies and its SQS attributes.
 	Described   apitypes.Queue
 	Delayed     []apitypes.Scheduled
 	Size        int64
@@ -191,7 +191,7 @@ func newQueue(q *request) (*view, error) {
 		}
 		if isSQS {
 			n.Settings["dead-letter-target"] = failed
-		} else { // as arguments, so that a client can declare the queue with the same ones
+		} else { // use AMQP arguments, so that a client can redeclare the queue with the same arguments
 			n.Arguments["x-dead-letter-exchange"], n.Arguments["x-dead-letter-routing-key"] = "", failed
 		}
 	}
@@ -212,8 +212,8 @@ func newQueue(q *request) (*view, error) {
 	return q.done("queue", []string{"name", name}, "The queue %s was created.", name)
 }
 
-// deadLetterQueueName names the dead-letter queue of a new queue. In SQS, the only dot that a name
-// may have is that of .fifo.
+// deadLetterQueueName returns the name for a new queue's dead-letter queue. For SQS it avoids a
+// dot, because an SQS name may have a dot only in the suffix .fifo.
 func deadLetterQueueName(name string, isSQS bool) string {
 	if !isSQS {
 		return name + ".failed"

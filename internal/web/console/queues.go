@@ -78,8 +78,8 @@ func (q *request) oldest(r *queueRow) time.Duration {
 
 // Thresholds for a queue's status.
 const (
-	idleTime = time.Minute      // without a consumer while messages wait
-	holdTime = 10 * time.Minute // without an acknowledgement while consumers hold messages
+	idleTime = time.Minute      // time without a consumer while messages are waiting
+	holdTime = 10 * time.Minute // time without an acknowledgement while consumers hold messages
 )
 
 // judge returns a queue's row with its status.

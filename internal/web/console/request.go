@@ -26,7 +26,8 @@ type request struct {
 	b     *broker.Broker // nil while the node starts
 
 	who access.Principal
-	// person is who acts as that user, after a login through OpenID Connect.
+	// After a login through OpenID Connect, request.person is the name of the person who acts
+	// as the Polylog user.
 	person string
 	// request.all is set for an administrator, who may do everything, as in the API under /v1/.
 	// request.sees is set if the user may see all vhosts.
@@ -34,7 +35,7 @@ type request struct {
 	vhost     string
 	// request.ops acts for the user in the vhost. It is nil on pages that need no login.
 	ops *ops.Operator
-	// live is set when the page is rendered for a live update.
+	// request.live is set when the page is rendered for a live update.
 	live bool
 }
 

@@ -55,7 +55,8 @@ func (q *request) plan(g *groupTrack, dryRun bool) (*seekPlan, error) {
 	return p, nil
 }
 
-// seekForm returns a plan with only its form fields. A skip selects the partition that is stuck.
+// seekForm returns a plan in which only the form fields are set. If the form asks to skip a
+// record and names no partition, the stalled partition is selected.
 func (q *request) seekForm(g *groupTrack) (*seekPlan, error) {
 	p := &seekPlan{To: q.FormValue("to"), Topic: q.FormValue("topic"), Part: q.FormValue("part"), Time: q.FormValue("time"), Shift: q.FormValue("shift")}
 	if p.To == "skip" && p.Part == "" {

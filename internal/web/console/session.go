@@ -18,8 +18,8 @@ type session struct {
 	user string
 	was  *access.User // the user's record at login
 	used time.Time
-	// After a login through OpenID Connect, person is who logged in, and ends is when the provider
-	// must be asked again.
+	// After a login through OpenID Connect, session.person is the name of the person who logged
+	// in, and session.ends is when that person must log in at the provider again.
 	person string
 	ends   time.Time
 }
@@ -133,8 +133,9 @@ func login(q *request) (*view, error) {
 	return nil, nil
 }
 
-// setCookie sets a cookie for age seconds, or until the browser closes if age is 0. An age of -1
-// deletes it. behindTLS says that the browser uses TLS even if this connection does not.
+// setCookie sets a cookie for the given number of seconds. An age of 0 keeps the cookie until
+// the browser closes, and -1 deletes it. The parameter behindTLS says that the browser uses TLS
+// even if this connection does not.
 func (q *request) setCookie(name, value string, age int, behindTLS bool) {
 	http.SetCookie(q.w, &http.Cookie{ //nolint:gosec // Secure would lose the login where there is no TLS
 		Name: name, Value: value, MaxAge: age, HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: q.TLS != nil || behindTLS,

@@ -44,11 +44,11 @@ func streamsView(q *request) (*view, error) {
 // streamPage is one stream.
 type streamPage struct {
 	streamRow
-	Rows                         []entryRow // of a Redis stream
+	Rows                         []entryRow // set only for a Redis stream
 	MayRead, MayAlter, MayDelete bool
 }
 
-// entryRow is an entry of a Redis stream, with the start of its fields.
+// entryRow is an entry of a Redis stream, with its fields as truncated text.
 type entryRow struct {
 	ID, Fields string
 	Offset     int64
@@ -111,7 +111,7 @@ func alterStream(q *request) (*view, error) {
 
 func trimStream(q *request) (*view, error) {
 	var deleted int64
-	keep, err := q.number("keep", -1, 0, math.MaxInt64) // ops refuses the default
+	keep, err := q.number("keep", -1, 0, math.MaxInt64) // a missing field gives -1, which package ops refuses
 	if err == nil {
 		deleted, err = q.ops.TrimStream(q.Context(), q.FormValue("name"), apitypes.StreamTrim{Keep: keep})
 	}

@@ -19,7 +19,8 @@ type table[T any] struct {
 // columns maps column names to comparison functions.
 type columns[T any] map[string]func(a, b T) int
 
-// arrange filters, sorts and pages a list. text returns the string that the filter searches.
+// arrange filters, sorts and pages a list. The callback text returns the string that the filter
+// searches in each row.
 func arrange[T any](q *request, all []T, by columns[T], sort string, text func(T) string) table[T] {
 	t := table[T]{Total: len(all), Find: strings.TrimSpace(q.FormValue("find")), Sort: sort}
 	if t.Find != "" {

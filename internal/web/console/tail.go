@@ -77,7 +77,7 @@ func (q *request) stillReads(name string) bool {
 	return q.identify() && q.enter() == nil && q.mayRead(name) == nil
 }
 
-// newer returns the matching records at or after the cursor next, and advances that cursor.
+// newer returns the matching records at or after the given cursor, and advances that cursor.
 func newer(q *request, b *browsing, next cursor) (rows []*message, err error) {
 	for _, x := range b.parts {
 		p := x.Partition()

@@ -85,7 +85,7 @@ type partitionRow struct {
 	Start, End int64
 	Size       int64
 	Leader     record.NodeID
-	Open       int64 // records behind an open transaction
+	Open       int64 // records from the first open transaction on
 }
 
 // configRow is a setting of a topic.

@@ -16,10 +16,10 @@ import (
 // window is how many offsets are read at a time in a backward scan.
 const window = 1000
 
-// newestFirst calls fn with the unsettled records below end, newest first. It stops when fn
-// returns false, when the record limit (the parameter most) is reached, or after maxScanBytes
-// of values. It returns the offset reached, which is the log start offset if the scan is
-// complete.
+// newestFirst calls fn with the unsettled records below the given offset, newest first. It
+// stops when fn returns false, when the record limit (the parameter most) is reached, or after
+// maxScanBytes of values. It returns the offset reached, which is the log start offset if the
+// scan is complete.
 func newestFirst(
 	ctx context.Context, q *queues.Queue, end record.Offset, most int, fn func(rec *record.Record, appended int64) bool,
 ) (left record.Offset, err error) {

@@ -120,7 +120,7 @@ func writeDetailed(s *scrape) {
 	writeDefinitions(s, groups)
 }
 
-// chosen returns the families of the groups that were asked for, each once.
+// chosen returns the metric families of the requested groups, without duplicates.
 func chosen[T any](asked []string, groups []figures[T]) (list []figure[T]) {
 	for _, g := range groups {
 		for _, f := range g.of {

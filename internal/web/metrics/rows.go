@@ -75,13 +75,13 @@ func partitionsOf(topics []*shard.Topic) (all []partition) {
 	return all
 }
 
-// ledPartitions returns the partitions of some topics that this node leads.
+// ledPartitions returns those partitions of the given topics that this node leads.
 func (s *scrape) ledPartitions(topics []*shard.Topic) []partition {
 	return slices.DeleteFunc(partitionsOf(topics), func(p partition) bool { return !s.leads(p.Partition) })
 }
 
-// groups returns the groups for which keep returns true. ok is false if the groups could not be
-// read.
+// groups returns the groups that satisfy the predicate. The result ok is false if the groups
+// could not be read.
 func (s *scrape) groups(keep func(*ops.Group) bool) (kept []*ops.Group, ok bool) {
 	if s.node.State() != ops.Serving {
 		return nil, false

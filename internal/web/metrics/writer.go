@@ -36,8 +36,8 @@ type labels string
 
 var labelEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// label encodes pairs of name and value. A value that is not UTF-8, such as a binary key
-// of Redis, would make Prometheus reject the whole page: it is written as a Go literal.
+// label encodes pairs of name and value. A value that is not UTF-8, such as a binary Redis key,
+// is written as a Go string literal, because Prometheus would otherwise reject the whole page.
 func label(pairs ...string) labels {
 	b := make([]byte, 0, 128)
 	for pair := range slices.Chunk(pairs, 2) {
@@ -51,7 +51,7 @@ func label(pairs ...string) labels {
 	return labels(b[:max(len(b)-1, 0)])
 }
 
-// family begins a family.
+// family writes the HELP and TYPE lines that start a metric family.
 func (w *writer) family(k kind, name, help string) {
 	switch {
 	case w.openMetrics && k == counter:
@@ -76,13 +76,14 @@ func (w *writer) sample(name string, l labels, v float64) {
 	_, _ = w.out.Write(append(b, '\n'))
 }
 
-// one writes a family of one series, whose labels are pairs of name and value.
+// The method one writes a family that has a single series. The labels are given as pairs of
+// name and value.
 func (w *writer) one(k kind, name, help string, v float64, pairs ...string) {
 	w.family(k, name, help)
 	w.sample(name, label(pairs...), v)
 }
 
-// by writes a family with one label.
+// The method by writes a family that has one label, with a series for each value of that label.
 func (w *writer) by(k kind, name, help, key string, values map[string]float64) {
 	w.family(k, name, help)
 	for _, value := range slices.Sorted(maps.Keys(values)) {
@@ -90,8 +91,8 @@ func (w *writer) by(k kind, name, help, key string, values map[string]float64) {
 	}
 }
 
-// buckets writes one series of the current histogram family. The map below holds the cumulative
-// count for each upper bound.
+// buckets writes one series of the current histogram family. The map argument holds the
+// cumulative count for each upper bound.
 func (w *writer) buckets(name string, count uint64, sum float64, below map[float64]uint64, pairs ...string) {
 	bucket := func(bound string, n uint64) {
 		w.sample(name+"_bucket", label(append(slices.Clip(pairs), "le", bound)...), float64(n))

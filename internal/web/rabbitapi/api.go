@@ -45,7 +45,8 @@ var tags = map[need][]string{
 	needAdministrator: {access.AdministratorTag},
 }
 
-// lacking holds RabbitMQ's name for the missing tag in error messages.
+// The map lacking holds, for each need, the name that RabbitMQ's error messages use for the
+// missing tag.
 var lacking = map[need]string{
 	needUser: "management", needUserOrMonitor: "management", needPolicymaker: "policymaker", needMonitoring: "monitor", needAdministrator: "administrator",
 }
@@ -286,8 +287,8 @@ func (q *request) mayEnter(vhost string) bool { return q.broker.Metadata.MayEnte
 // maySee reports whether the user may see a vhost's objects.
 func (q *request) maySee(vhost string) bool { return q.sees || q.mayEnter(vhost) }
 
-// tenants returns the vhost that the path names, or else all that the user may see. If ok is
-// false, it has written an error response.
+// tenants returns the vhost that the path names, or else all vhosts that the user may see. If
+// ok is false, it has written an error response.
 func (q *request) tenants() (names []string, ok bool) {
 	if vhost := q.r.PathValue("vhost"); vhost != "" {
 		if !q.broker.Metadata.Tenant(vhost) {

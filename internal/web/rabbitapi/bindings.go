@@ -113,7 +113,7 @@ func ordered(all []bindingInfo) []bindingInfo {
 	return all
 }
 
-// showBindings responds with the bindings that find returns for the path's vhost.
+// showBindings responds with the bindings that the callback returns for the vhost in the path.
 func (q *request) showBindings(find func(vhost string) []bindingInfo) {
 	if vhosts, ok := q.tenants(); ok {
 		rows(q, ordered(find(vhosts[0])))

@@ -28,13 +28,14 @@ type importing struct {
 	broker *broker.Broker
 	user   string // the importing user, who gets full permissions in new vhosts
 	vhost  string // the target vhost; "" to use each definition's own
-	skip   bool   // invalid shovels and upstreams are not failures
+	skip   bool   // if set, invalid shovels and upstreams do not count as failures
 
 	// Existing vhosts and policies, loaded on first use, so that the import can skip them.
 	vhosts   map[string]vhostInfo
 	policies map[policyID]policyInfo
 
-	// created has the objectID of each topic, queue and stream that the import has created.
+	// importing.created holds the objectID of each topic, queue and stream that the import has
+	// created.
 	created sync.Map
 	// importing.displaced holds the objects listed in kafka_names, whose usual Kafka name was
 	// taken by another object. The map does not change after readKafkaNames has filled it.
@@ -129,7 +130,8 @@ func Import(b *broker.Broker, log *slog.Logger, definitions io.Reader) error {
 	return nil
 }
 
-// definedParts splits definitions into their top-level fields. An empty body has none.
+// definedParts splits a definitions file into its top-level fields. An empty body has no
+// fields.
 func definedParts(body io.Reader) (parts map[string]json.RawMessage, err error) {
 	text, err := textfile.Read(body)
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {

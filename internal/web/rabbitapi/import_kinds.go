@@ -242,7 +242,7 @@ type policyID struct {
 	operator    bool
 }
 
-// hasPolicy reports whether such a policy existed before the import.
+// hasPolicy reports whether an identical policy existed before the import.
 func (im *importing) hasPolicy(p *policyInfo, operator bool) bool {
 	if im.policies == nil {
 		im.policies = map[policyID]policyInfo{}

@@ -19,9 +19,9 @@ import (
 	routing "github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Shovels, federation links and policies act with the server's rights. This file checks, when one
-// is defined, that its user could do the same directly. Administrators are exempt, since they can
-// give themselves any right.
+// Shovels, federation links and policies act with the server's rights. When a user defines such
+// an object, this file checks that the user could perform the same actions directly.
+// Administrators are exempt, since they can give themselves any right.
 
 // forbidden writes an authorization error response if err is not nil, and reports whether it
 // wrote one.
@@ -43,8 +43,8 @@ func (q *request) denies(a access.Action, vhost, queue string) bool {
 }
 
 // withoutLogin returns the local vhosts that the URIs can access without the user's own
-// credentials: without a password, or as guest, who is admitted because the link connects from
-// this machine.
+// credentials. Such a URI either has no password, or logs in as guest, who is admitted because
+// the link connects from this machine.
 func (q *request) withoutLogin(uris []*client.URI) (vhosts []string) {
 	for _, u := range uris {
 		if u.Local() && u.Password == "" || u.User == access.GuestName && q.mayAdmitGuest(u) {
@@ -133,7 +133,8 @@ func (q *request) authorizeUserID(p *wire.Properties) error {
 	return fmt.Errorf("user '%s' may not publish with the user_id '%s': that needs the tag %s", q.user, p.UserID, amqp.ImpersonatorTag)
 }
 
-// authorizeTrust authorizes an upstream's trust-user-id, which lets its server choose any user-id.
+// authorizeTrust checks that the user may set trust-user-id on an upstream. That option lets
+// the upstream server choose any user-id.
 func (q *request) authorizeTrust(p *parameterInfo) error {
 	fields, err := link.ReadFields(p.Value)
 	if err != nil || !fields.Has("trust-user-id") {
@@ -236,8 +237,8 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 	return err
 }
 
-// authorizeScope refuses a policy whose pattern matches a name that a deny rule of the user
-// covers, whether or not an object has that name yet.
+// authorizeScope refuses a policy if its pattern matches any name that one of the user's deny
+// rules covers, whether or not an object has that name yet.
 func (q *request) authorizeScope(p *policyInfo) error {
 	denials := q.broker.Metadata.AccessSnapshot().TopicDenials(q.principal(), shard.TenantKey(p.Vhost))
 	if q.admin || len(denials) == 0 || p.ApplyTo == routing.ToExchanges {

@@ -224,8 +224,9 @@ type got struct {
 	wire.BasicGetOk
 }
 
-// get fetches messages and passes each to take, until take returns false or the queue is empty.
-// It then settles all fetched messages. After an error it settles none of them.
+// get fetches messages and passes each to the callback, until the callback returns false or the
+// queue is empty. It then settles all fetched messages. If an error occurs, it returns without
+// settling any message.
 func (c localClient) get(queue string, requeue, reject bool, take func(*got) (more bool, err error)) error {
 	some := false
 	for more := true; more; some = true {

@@ -145,8 +145,8 @@ func (x *topicInfo) definition(im *importing) definition {
 	}}
 }
 
-// create creates the topic. If displaced is set, the topic may get a Kafka name that differs
-// from its own name.
+// create creates the topic. If the parameter displaced is set, the topic may get a Kafka name
+// that differs from its own name.
 func (x *topicInfo) create(b *broker.Broker, displaced bool) error {
 	t := metadata.NewTopic{Tenant: x.Vhost, Name: x.Name, Partitions: -1, Replication: -1, Config: x.Config.config(), AnyKafkaName: displaced}
 	if x.Partitions != nil {

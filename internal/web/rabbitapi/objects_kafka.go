@@ -41,8 +41,9 @@ type topicConfigInfo struct {
 	Config texts  `json:"config"`
 }
 
-// kafkaNameOf returns an object's Kafka name, or "" if it has none. displaced is true if the
-// object did not get its usual Kafka name because another object had taken that name.
+// kafkaNameOf returns an object's Kafka name, or "" if it has none. The result displaced is
+// true if the object did not get its usual Kafka name because another object had taken that
+// name.
 func kafkaNameOf(b *broker.Broker, t *shard.Topic) (name string, displaced bool) {
 	if t.Hidden && t.Spelled == nil {
 		return "", false

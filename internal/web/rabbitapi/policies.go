@@ -17,7 +17,8 @@ type policyInfo struct {
 	Priority   int32     `json:"priority"`
 }
 
-// allPolicies returns the vhosts' policies, or their operator policies if operator is set.
+// allPolicies returns the vhosts' policies, or their operator policies if the parameter
+// operator is set.
 func allPolicies(b *broker.Broker, vhosts []string, operator bool) []policyInfo {
 	all := []policyInfo{}
 	for _, vhost := range vhosts {

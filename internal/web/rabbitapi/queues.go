@@ -151,7 +151,7 @@ func addPolicies(b *broker.Broker, queues []*queues.Queue, states []queueState) 
 }
 
 // limit merges an operator policy into the effective policy. For numbers the lower value wins;
-// otherwise the operator policy does.
+// for other values the operator policy wins.
 func (s *queueState) limit(operator map[string]any) {
 	for name, v := range operator {
 		old, both := s.Effective[name].(int64)

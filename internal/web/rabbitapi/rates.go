@@ -193,9 +193,9 @@ func ageOf(r *http.Request, what string) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// sampler keeps the recent samples of ops.Sampler, and adds the counters of the AMQP server to
-// them, until watchTime after the last request. A rate covers the last complete interval, however
-// often clients poll.
+// sampler keeps the recent samples of ops.Sampler, and adds the AMQP server's counters to each.
+// It stops sampling when no request has arrived for watchTime. A rate covers the last complete
+// interval, however often clients poll.
 type sampler struct {
 	node ops.Node
 
@@ -254,7 +254,8 @@ func (s *sampler) tick(latest *ops.Sample) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// The first request takes a sample of its own. A rate over a moment after that would be noise.
+	// The first request takes its own sample. Skip a regular sample that follows too soon,
+	// because a rate over so short an interval would be noise.
 	if past := s.series[""]; s.ticking && latest.At.Sub(past[len(past)-1].at) > ops.SampleInterval/2 {
 		s.tickLocked(latest, peers)
 	}

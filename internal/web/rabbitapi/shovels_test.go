@@ -48,7 +48,7 @@ func delivered(m *managed, c *client.Conn, n int) string {
 	return strings.Join(bodies, " ")
 }
 
-// eventually waits until a list at a path satisfies want.
+// eventually waits until the list at a path satisfies the predicate.
 func eventually(m *managed, path string, want func([]object) bool) []object {
 	m.t.Helper()
 	for began := time.Now(); ; <-time.After(5 * time.Millisecond) {

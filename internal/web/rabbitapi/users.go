@@ -234,7 +234,7 @@ func permissionsAndRules(b *broker.Broker) []permissionInfo {
 	return list
 }
 
-// showPermissions responds with the permissions for which fits returns true.
+// showPermissions responds with the permissions that satisfy the predicate.
 func (q *request) showPermissions(fits func(permissionInfo) bool) {
 	list := []permissionInfo{}
 	for _, p := range permissionsAndRules(q.broker) {

@@ -9,8 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestSeenVhosts: administrators see all vhosts, but need permissions to act in one. Monitoring
-// users see all vhosts, but only the contents of their own.
+// TestSeenVhosts: administrators see all vhosts, but need permissions to act in a vhost.
+// Monitoring users see all vhosts, but see the contents only of vhosts in which they have
+// permissions.
 func TestSeenVhosts(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/vhosts/hidden", `{}`)

@@ -83,7 +83,8 @@ func TestRights(t *testing.T) {
 	fill := strings.NewReplacer("{subject}", ":.test:orders-value", "{version}", "1", "{id}", "1", "{guid}", "0", "...", "x")
 	for pattern, right := range rest.Rights() {
 		method, path, _ := strings.Cut(fill.Replace(pattern), " ")
-		// The table is checked against the HTTP method, so that a wrong row does not pass.
+		// Check each route's required right against its HTTP method, so that a wrong row in the
+		// route table does not go unnoticed.
 		if changes := method == "PUT" || method == "DELETE" || pattern == "POST /subjects/{subject}/versions"; changes == (right == registry.RightRead) {
 			t.Errorf("%s has right %d", pattern, right)
 		}
@@ -146,7 +147,8 @@ func TestDeletedTenantLosesItsSchemas(t *testing.T) {
 	}
 }
 
-// TestOnlyAChangeRaisesTheFormat checks that a user who only looks can still roll back.
+// TestOnlyAChangeRaisesTheFormat checks that requests that change nothing do not raise the data
+// format, so the server can still be downgraded.
 func TestOnlyAChangeRaisesTheFormat(t *testing.T) {
 	s := startEmpty(t)
 	for _, request := range []string{"GET /subjects", "POST /subjects/a", "POST /compatibility/subjects/a/versions", "DELETE /subjects/a", "DELETE /config"} {

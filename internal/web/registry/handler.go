@@ -42,7 +42,8 @@ type Handler struct {
 	routes []route
 }
 
-// New returns a handler for paths that start with prefix, which is empty or has no final slash.
+// New returns a handler for paths that start with prefix. The prefix may be "", and must not
+// end in a slash.
 func New(n ops.Node, prefix string) *Handler { return &Handler{n, prefix, allRoutes()} }
 
 // Serves reports whether a request's path is below the handler's prefix.
@@ -58,14 +59,16 @@ type call struct {
 	query url.Values
 	// params holds the path's segments by their names in the route.
 	params map[string]string
-	// tenantName and context come from the start of the path. inContext says whether it has one.
+	// c.tenantName and c.context come from the start of the path. The field c.inContext is set
+	// if the path names a context.
 	tenantName, context string
 	inContext           bool
 
 	node   ops.Node
 	who    access.Principal
 	tenant registry.Tenant
-	// subject is the subject in the path, or else the context.
+	// c.subject is the subject that the path names. If the path names no subject, it holds only
+	// the context.
 	subject subject.Name
 }
 
@@ -112,7 +115,7 @@ func writeList(w io.Writer, list iter.Seq2[schemaBody, error]) {
 	for body, err := range list {
 		_, _ = io.WriteString(w, separator)
 		if separator = ","; err != nil || writeJSON(w, body) != nil {
-			return // without the bracket, the client cannot mistake the list for a whole one
+			return // omit the closing bracket, so the client sees that the list is incomplete
 		}
 	}
 	_, _ = io.WriteString(w, "]\n")
@@ -158,7 +161,7 @@ func (c *call) admit() (err error) {
 		return &failure{codeUnauthenticated, "the request needs a name and password, or a token: " + cmp.Or(c.who.NotLocal, "it comes from another machine")}
 	}
 	b := c.node.Broker()
-	if c.route.right == registry.RightAlter { // a late delete or setting could undo later requests
+	if c.route.right == registry.RightAlter { // a delayed deletion or setting could undo the client's later requests
 		if err := b.AdmitRequest(func() bool { return listen.Abandoned(c.Request) }); err != nil {
 			return err
 		}
@@ -174,7 +177,7 @@ func (c *call) admit() (err error) {
 	if err := c.tenant.Authorize(c.who, c.route.right, c.subject); err != nil {
 		return err
 	}
-	entry.Recorded = c.route.right == registry.RightRead // a look-up is a POST, but no change to audit
+	entry.Recorded = c.route.right == registry.RightRead // a lookup uses POST, but changes nothing and is not audited
 	found, err := b.Lookup(func() bool { return b.Metadata.Tenant(c.tenantName) })
 	if err == nil && !found {
 		err = fmt.Errorf("%w: '%s'", broker.ErrUnknownTenant, c.tenantName)
@@ -182,7 +185,8 @@ func (c *call) admit() (err error) {
 	return err
 }
 
-// parseName parses a subject that is in the request's context unless it names another.
+// parseName parses a subject name. The subject is in the request's context, unless the text
+// names another context.
 func (c *call) parseName(text string) subject.Name {
 	name := subject.ParseName(text, c.context)
 	if name == (subject.Name{Context: globalContext}) {

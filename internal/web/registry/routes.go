@@ -11,11 +11,14 @@ import (
 // route is one operation of the API.
 type route struct {
 	method string
-	// path holds the segments. "{name}" matches any one, and a final "..." all that remain.
+	// route.path holds the path's segments. "{name}" matches any single segment, and a final
+	// "..." matches all remaining segments.
 	path []string
-	// right is checked on the path's subject, or else on the context, before handle is called.
+	// route.right is checked before route.handle is called. It is checked on the subject in the
+	// path, or on the context if the path has no subject.
 	right registry.Right
-	// ignoresAlias is set for settings, which belong to the name and not to what it stands for.
+	// ignoresAlias is set on the routes for settings. A setting belongs to the subject name in
+	// the path, even if that name is an alias of another subject.
 	ignoresAlias bool
 	handle       func(*call) (any, error)
 }

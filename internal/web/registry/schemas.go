@@ -34,8 +34,8 @@ func listSchemas(c *call) (iter.Seq2[schemaBody, error], error) {
 	}, nil
 }
 
-// findSchema returns the schema with the id in the path. The parameter subject selects the
-// context.
+// findSchema returns the schema whose id is in the path. The query parameter "subject" selects
+// the context.
 func (c *call) findSchema() (*subject.Schema, error) {
 	id, err := strconv.ParseInt(c.params["id"], 10, 32)
 	if err != nil {
@@ -58,7 +58,7 @@ type useBody struct {
 	Version int32  `json:"version"`
 }
 
-// uses returns the versions that name the schema with the id in the path, in order.
+// uses returns, in order, the subject versions that use the schema whose id is in the path.
 func (c *call) uses() (list []useBody, err error) {
 	s, err := c.findSchema()
 	if err != nil {

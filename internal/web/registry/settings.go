@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
 
-// inherits reports whether a request for a setting asks for the value that applies, and not only
-// for the subject's own.
+// inherits reports whether a request for a setting asks for the effective value, which may be
+// inherited, instead of only the value set on the subject itself.
 func (c *call) inherits() bool { return c.subject == subject.Name{} || c.flag("defaultToGlobal") }
 
 func getConfig(c *call) (registry.Config, error) {
@@ -22,11 +22,12 @@ func getConfig(c *call) (registry.Config, error) {
 	})
 }
 
-// configUpdate is the body of PUT /config and of its response. It has its own name for the level.
+// configUpdate is the body of PUT /config and of its response. In this body the compatibility
+// level has the JSON name "compatibility", which differs from its name in registry.Config.
 type configUpdate struct {
 	registry.Config
 	Compatibility registry.Level `json:"compatibility,omitempty"`
-	// Alias is empty to remove the alias.
+	// Alias points to "" to remove the alias.
 	Alias *string `json:"alias,omitempty"`
 }
 

@@ -32,7 +32,7 @@ func (c *call) request() (registry.Request, error) {
 	if err := c.decode(&body); err != nil {
 		return registry.Request{}, err
 	}
-	guid, _ := subject.ParseGUID(body.GUID) // without one, it is computed
+	guid, _ := subject.ParseGUID(body.GUID) // a missing GUID is computed later
 	return registry.Request{
 		Format: schema.Format(strings.ToUpper(body.Format)), Text: body.Text, References: body.References,
 		Metadata: body.Metadata, RuleSet: body.RuleSet, Normalize: c.flag("normalize"),
@@ -63,7 +63,8 @@ func (c *call) renderSchema(s *subject.Schema) (body schemaBody, err error) {
 	return body, err
 }
 
-// renderVersion returns a version, or passes on the error of looking for it.
+// renderVersion converts a version to its response body. If the lookup of the version failed,
+// it returns that error.
 func (c *call) renderVersion(v registry.Version, err error) (schemaBody, error) {
 	if err != nil {
 		return schemaBody{}, err
@@ -91,7 +92,8 @@ func (c *call) selectedSubjects(view *subject.Registry) []*subject.Subject {
 	return view.Subjects(c.parseName(prefix))
 }
 
-// lists reports whether a list includes an entry, according to deleted and deletedOnly.
+// lists reports whether a response should include an entry, according to the query parameters
+// "deleted" and "deletedOnly".
 func (c *call) lists(deleted bool) bool {
 	if c.flag("deletedOnly") {
 		return deleted
@@ -122,7 +124,8 @@ func listVersions(c *call) ([]int32, error) {
 
 func register(c *call) (schemaBody, error) {
 	req, err := c.request()
-	// A subject in mode IMPORT takes only registrations with an id.
+	// Only an administrator may register a schema with an explicit id, which is the only kind
+	// of registration that a subject in mode IMPORT accepts.
 	if err == nil && req.ID > 0 {
 		err = c.tenant.Authorize(c.who, registry.RightAdmin, c.subject)
 	}

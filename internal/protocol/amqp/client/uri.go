@@ -52,7 +52,8 @@ func (u *URI) String() string { return u.plain }
 // Local reports whether the URI refers to the local server.
 func (u *URI) Local() bool { return u.Host == "" }
 
-// ParseURI parses a URI, with vhost as the default. Errors contain no secrets.
+// ParseURI parses a URI. The given vhost applies if the URI names none. Errors contain no
+// secrets.
 func ParseURI(text, vhost string) (*URI, error) {
 	p, err := url.Parse(text)
 	if err != nil {

@@ -240,7 +240,7 @@ func normalizeValue(b []byte) (rest []byte) {
 	return rest
 }
 
-// Without appends the table to dst without the fields called name.
+// Without appends the table to dst, omitting the fields with the given name.
 func (t Table) Without(dst []byte, name string) Table {
 	for len(t) > 0 {
 		n := 1 + int(t[0])

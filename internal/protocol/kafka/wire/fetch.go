@@ -108,8 +108,8 @@ func (w FetchWalk) end() reader {
 	return w.r
 }
 
-// NextTopic moves to the next topic, whose partitions must then be gone
-// through. It returns false at the end.
+// NextTopic moves to the next topic, or returns false at the end. The caller must then iterate
+// over all of that topic's partitions.
 func (w *FetchWalk) NextTopic() bool {
 	if w.topics == 0 || w.r.bad {
 		return false
@@ -161,9 +161,9 @@ func (w *FetchWalk) partition() {
 	}
 }
 
-// FetchResponse writes a Fetch response, versions 4 and later, part by part:
-// Begin, for each topic Topic, its Partitions and EndTopic, then End. Record
-// bytes are spliced into the output, not copied.
+// FetchResponse writes a Fetch response, versions 4 and later, part by part. Call Begin; then,
+// for each topic, call Topic, Partition for each of its partitions, and EndTopic; then call
+// End. Record bytes are spliced into the output, not copied.
 type FetchResponse struct{ Version int16 }
 
 func (f FetchResponse) flexible() bool { return f.Version >= fetchFlexible }
@@ -199,12 +199,12 @@ type FetchedPartition struct {
 	// Aborted lists the aborted transactions that the records overlap; nil is
 	// null, which is what read_uncommitted gets.
 	Aborted []AbortedTransaction
-	// Diverging is where the client's log diverges from this one (version 12), or nil.
+	// Diverging is where the client's log diverges from the server's log (version 12), or nil.
 	Diverging *EpochEnd
 	// Leader is the hint that goes with NOT_LEADER_OR_FOLLOWER (version 12).
 	Leader Leader
-	// Records are consecutive whole batches. No batches are encoded as an empty record set, not
-	// as null.
+	// Records are consecutive whole batches. An empty list is encoded as an empty record set,
+	// not as null.
 	Records [][]byte
 	// Size is the number of bytes in Records.
 	Size int

@@ -56,8 +56,8 @@ func fillValue(v reflect.Value, r *rand.Rand) {
 	}
 }
 
-// requests returns a constructor, by API key, for every request whose layout is in the table
-// shapes.
+// requests returns a constructor, by API key, for every request whose layout is described in
+// shapes.go.
 func requests() map[int16]func() kmsg.Request {
 	out := make(map[int16]func() kmsg.Request)
 	for key, s := range shapes {

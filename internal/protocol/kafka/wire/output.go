@@ -37,7 +37,7 @@ func (o *Output) End(m Mark) {
 	binary.BigEndian.PutUint32(o.B[m.at:], uint32(n))
 }
 
-// Splice puts b next, without copying it: it must not change until Reset.
+// Splice appends b to the output without copying it. The caller must not change b until Reset.
 func (o *Output) Splice(b []byte) {
 	if len(b) == 0 {
 		return

@@ -9,7 +9,7 @@ import (
 // ErrMalformed reports a request that cannot be parsed.
 var ErrMalformed = errors.New("malformed request")
 
-// reader consumes values from the front of b. After the first failure, bad is set and every
+// reader consumes values from the front of r.b. After the first failure, r.bad is set and every
 // further value is zero.
 type reader struct {
 	b   []byte
@@ -93,7 +93,8 @@ func (r *reader) length(compact, short bool) int {
 	}
 }
 
-// bytes takes a string (short) or bytes; nil is null.
+// bytes reads a byte array, or a string with a 16-bit length if the parameter short is true. It
+// returns nil for null.
 func (r *reader) bytes(compact, short bool) []byte {
 	n := r.length(compact, short)
 	if n == -1 {
@@ -111,8 +112,8 @@ func (r *reader) str(compact bool) []byte {
 	return s
 }
 
-// count takes an array's length; null counts as nothing. An element has at
-// least one byte.
+// count reads an array's length; a null array has length 0. The length may not exceed the
+// remaining input, since every element takes at least one byte.
 func (r *reader) count(compact bool) int {
 	n := r.length(compact, false)
 	r.elements += max(n, 0)

@@ -80,8 +80,8 @@ type ProduceWalk struct {
 
 func (w *ProduceWalk) flexible() bool { return w.version >= produceFlexible }
 
-// NextTopic moves to the next topic, whose partitions must then be gone
-// through. It returns false at the end.
+// NextTopic moves to the next topic, or returns false at the end. The caller must then iterate
+// over all of that topic's partitions.
 func (w *ProduceWalk) NextTopic() bool {
 	if w.topics == 0 || w.r.bad {
 		return false
@@ -116,8 +116,9 @@ func (w *ProduceWalk) NextPartition() bool {
 	return !w.r.bad
 }
 
-// ProduceResponse appends a Produce response, versions 3 and later, part by
-// part: Begin, for each topic Topic, its Partitions and EndTopic, then End.
+// ProduceResponse appends a Produce response, versions 3 and later, part by part. Call Begin;
+// then, for each topic, call Topic, Partition for each of its partitions, and EndTopic; then
+// call End.
 type ProduceResponse struct{ Version int16 }
 
 func (p ProduceResponse) flexible() bool { return p.Version >= produceFlexible }
@@ -159,8 +160,7 @@ type ProducedPartition struct {
 	Leader Leader
 }
 
-// BadRecord names a record of a batch, by its place in it, and says what is
-// wrong with it.
+// BadRecord identifies an invalid record by its index in the batch, and gives the reason.
 type BadRecord struct {
 	Index   int32
 	Message string

@@ -25,8 +25,8 @@ func TestShapesAgreeWithKmsg(t *testing.T) {
 	}
 }
 
-// shapedUpTo returns the last version of a request that the table shapes describes. For a few
-// requests, kmsg supports newer versions than Kafka 4.2.
+// shapedUpTo returns the last version of a request whose layout is described in shapes.go. For
+// a few requests, kmsg supports newer versions than Kafka 4.2.
 func shapedUpTo(key int16, req kmsg.Request) int16 {
 	switch key {
 	case 18:

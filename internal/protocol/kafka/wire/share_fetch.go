@@ -1,7 +1,8 @@
 package wire
 
-// ShareFetchResponse writes the answer to a ShareFetch, versions 1 and 2, without copying
-// the records: Begin, for each topic Topic, its partitions and EndTopic, then End.
+// ShareFetchResponse writes a ShareFetch response, versions 1 and 2, without copying the
+// records. Call Begin; then, for each topic, call Topic, Partition for each of its partitions,
+// and EndTopic; then call End.
 type ShareFetchResponse struct{}
 
 // SharedPartition is the answer for one partition.
