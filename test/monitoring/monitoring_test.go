@@ -112,7 +112,7 @@ func TestFollower(t *testing.T) {
 	token := strings.TrimSpace(run(t, leader, "", "cluster invite --listen 127.0.0.1:0", 0, ""))
 	follower := harness.Start(t, "--cluster-join", token, "--cluster-listen", "127.0.0.1:0")
 	await(t, follower, "/metrics/kafka", `kafka_consumergroup_lag\{consumergroup="billing".*\} 2\n`)
-	await(t, follower, "/group?name=billing", `2 records wait`)
+	await(t, follower, "/group?name=billing", `2 records unread`)
 	await(t, follower, "/metrics", `(?s)\npolylog_lag_records 0\n.*\nrabbitmq_queues 0\n`)
 	await(t, leader, "/metrics", `(?s)\npolylog_lag_records 2\n.*\nrabbitmq_queues 1\n`)
 }
@@ -134,7 +134,7 @@ func TestShareGroup(t *testing.T) {
 	c.Close()
 	const lag = `polylog_group_lag_records\{group="workers",kind="share".*\} `
 	await(t, s, "/metrics/per-object", `polylog_group_archived_records\{group="workers"\} 1`)
-	await(t, s, "/group?name=workers", `(?s)Redeliver 1 record.*None at present`)
+	await(t, s, "/group?name=workers", `(?s)Redrive 1 dead letter.*No members`)
 	request(t, s, http.MethodPost, "/redrive-group?name=workers")
 	await(t, s, "/metrics/per-object", lag+"1")
 	request(t, s, http.MethodPost, "/seek?name=workers&to=start")
