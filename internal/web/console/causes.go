@@ -37,12 +37,13 @@ var errorHeaders = []string{
 	"x-exception-stacktrace", "x-death-reason", "ErrorMessage",
 }
 
-// reasons maps the broker's dead-letter reasons to a sentence and a short label.
-var reasons = map[string][2]string{
-	"rejected":       {"Rejected by a consumer, with no reason given", "rejected"},
-	"expired":        {"The message TTL expired", "expired"},
-	"maxlen":         {"The queue was full", "exceeded the max length"},
-	"delivery_limit": {"Too many failed deliveries", "reached the delivery limit"},
+// reasons maps the broker's dead-letter reasons to a sentence, a short label, and the end of a
+// sentence that begins with "The message".
+var reasons = map[string]struct{ why, how, summary string }{
+	"rejected":       {"Rejected by a consumer, with no reason given", "rejected", "was rejected by a consumer"},
+	"expired":        {"The message TTL expired", "expired", "expired"},
+	"maxlen":         {"The queue was full", "exceeded the max length", "exceeded the max length of the queue"},
+	"delivery_limit": {"Too many failed deliveries", "reached the delivery limit", "reached the delivery limit"},
 }
 
 // reasonOf returns why and how a record was dead-lettered. It prefers the consumer's own error
@@ -50,7 +51,7 @@ var reasons = map[string][2]string{
 func reasonOf(rec *record.Record, history []deadletter.Death) (why, how string) {
 	if len(history) > 0 {
 		known, ok := reasons[history[0].Reason]
-		if why, how = known[0], known[1]; !ok {
+		if why, how = known.why, known.how; !ok {
 			why, how = history[0].Reason, "dead-lettered"
 		}
 		if n := history[0].Count; n > 1 {
@@ -99,10 +100,11 @@ func newDeadLetter(q *queues.Queue, rec *record.Record, died int64, whole bool) 
 	if d.Why, d.How = reasonOf(rec, history); d.Why == "" {
 		d.Why, d.How = "Published directly to the dead-letter queue", "sent by a client"
 	}
+	var reason string
 	if len(history) > 0 {
-		d.From = history[0].Queue
+		d.From, reason = history[0].Queue, history[0].Reason
 	}
-	d.Cause = causeID(q.Name(), d.From, d.Why)
+	d.Cause = causeID(q.Name(), d.From, reason, d.Why)
 	return d
 }
 
@@ -121,8 +123,8 @@ func (d *dead) History() (all []past) {
 	return all
 }
 
-func causeID(target, from, why string) string {
-	return fmt.Sprintf("%08x", hashOf(target+"\x00"+from+"\x00"+variableParts.ReplaceAllString(why, "#")))
+func causeID(target, from, reason, why string) string {
+	return fmt.Sprintf("%08x", hashOf(target+"\x00"+from+"\x00"+reason+"\x00"+variableParts.ReplaceAllString(why, "#")))
 }
 
 // scans caches the scan of each dead-letter queue until the queue changes.

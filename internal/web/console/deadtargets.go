@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -26,12 +27,28 @@ type deadLetterTrack struct {
 	fresh int64 // dead letters since the last sample
 	trace *trace
 	now   float32 // dead letters per minute
-	// Why and Last are the reason and time of the latest dead letter. First is the time of the
+	// reason and Last are the reason and time of the latest dead letter. First is the time of the
 	// first dead letter that followed ten minutes without any.
-	Why         string
+	reason      deadLetterReason
 	First, Last time.Time
 	Count       int64 // dead letters since the time First
-	Target      string
+	// Why and Target are set only in the copy that recentDeadLetters returns for one user.
+	Why, Target string
+}
+
+// deadLetterReason says why a message was dead-lettered.
+type deadLetterReason struct {
+	target *queues.Queue // the dead-letter queue
+	// detail may quote the message's headers. summary never does.
+	detail, summary string
+}
+
+// textFor returns the detail to a user who may read the dead letter, and the summary to other users.
+func (r *deadLetterReason) textFor(q *request) string {
+	if q.all || r.target.Tenant() == q.vhost && q.mayRead(r.target.Name()) == nil {
+		return r.detail
+	}
+	return r.summary
 }
 
 // take completes a sample and returns the dead letters per minute.
@@ -120,7 +137,8 @@ func (h *history) countDeadLetter(t *deadTarget, rec *record.Record) {
 	if time.Since(died) > quiet {
 		return
 	}
-	why, _ := reasonOf(rec, history)
+	reason := deadLetterReason{target: t.queue, summary: "The message " + cmp.Or(reasons[history[0].Reason].summary, "was dead-lettered")}
+	reason.detail, _ = reasonOf(rec, history)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	name := queueName{t.queue.Tenant(), history[0].Queue}
@@ -134,23 +152,35 @@ func (h *history) countDeadLetter(t *deadTarget, rec *record.Record) {
 	}
 	if time.Since(d.Last) > quiet {
 		d.First, d.Count = died, 0
-		h.noteLocked(event{Text: name.Name + " dead-lettered a message: " + why, Bad: true, vhost: name.Vhost})
+		h.noteLocked(event{Text: name.Name + " dead-lettered a message", Bad: true, vhost: name.Vhost, queue: name.Name, reason: reason})
 	}
-	d.Last, d.Why, d.Target = time.Now(), why, t.queue.Name()
+	d.Last, d.reason = time.Now(), reason
 	d.fresh++
 	d.Count++
 }
 
-// recentDeadLetters returns a queue's recent dead-letter statistics, or nil if it has no recent dead
-// letters.
-func (h *history) recentDeadLetters(name queueName) *deadLetterTrack {
+// recentDeadLetters returns a queue's recent dead-letter statistics as the user may see them. It
+// returns nil if the queue has no recent dead letters, or if the dead-letter queue is empty again.
+func (h *history) recentDeadLetters(q *request, name queueName) *deadLetterTrack {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if d := h.deaths[name]; d != nil && time.Since(d.Last) < quiet {
-		c := *d
-		return &c
+	d := h.deaths[name]
+	if d == nil || time.Since(d.Last) >= quiet || d.reason.target.Deleted() {
+		return nil
 	}
-	return nil
+	c, target := *d, d.reason.target
+	if !target.IsStream() {
+		s := target.Stats()
+		c.Count = min(c.Count, s.Ready+s.Unacked)
+	}
+	if c.Count == 0 {
+		return nil
+	}
+	c.Why, c.Target = d.reason.textFor(q), "its dead-letter queue"
+	if q.mayLook(target.Name()) == nil {
+		c.Target = target.Name()
+	}
+	return &c
 }
 
 // targets returns the dead-letter queues that the user may see, sorted by name.

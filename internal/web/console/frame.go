@@ -42,7 +42,9 @@ type frame struct {
 	Vhosts []string
 	// Bare is set if no user is logged in. The page then has no navigation menu.
 	Bare bool
-	q    *request
+	// Still is set if the page has no live updates, so that the browser does not request them.
+	Still bool
+	q     *request
 }
 
 // link is an entry in the navigation menu.
@@ -191,6 +193,7 @@ func tagOf(from fs.FS) string {
 // render renders a view inside the common layout.
 func (q *request) render(v *view) ([]byte, error) {
 	f := &frame{view: v, Clock: time.Now().UTC().Format("15:04"), q: q, Bare: q.b == nil || !q.sees && q.who.Name == ""}
+	f.Still = v.page == "problem" || q.route == nil || !q.route.live
 	if c, err := q.Cookie("theme"); err == nil && (c.Value == "dark" || c.Value == "light") {
 		f.Theme = c.Value
 	}

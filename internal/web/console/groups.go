@@ -14,6 +14,7 @@ import (
 // groupRow is a line of the list of groups.
 type groupRow struct {
 	Name, Href string
+	FullName   string // includes the stream of a Redis group
 	Kind       ops.Kind
 	Verdict    status
 	Behind     time.Duration
@@ -58,7 +59,7 @@ func (h *history) row(g *groupTrack) *groupRow {
 		reads = count(len(topics), "topic")
 	}
 	return &groupRow{
-		Name: g.Name, Href: g.Href(), Kind: g.Kind,
+		Name: g.Name, FullName: g.String(), Href: g.Href(), Kind: g.Kind,
 		Verdict: g.status(), Behind: g.Behind, Lag: g.Lag, Members: len(g.Members), Reads: reads, Spark: g.trace.spark(0),
 	}
 }
@@ -73,11 +74,11 @@ func (p *groupsPage) say(all []*groupRow) {
 		}
 		switch {
 		case r.Verdict.Mark == "bad":
-			stalled = append(stalled, r.Name)
+			stalled = append(stalled, r.FullName)
 		case r.Verdict.Mark == "warn":
-			behind = append(behind, r.Name)
+			behind = append(behind, r.FullName)
 		case r.Verdict.Mark == "off" && r.Lag > 0:
-			idle = append(idle, r.Name)
+			idle = append(idle, r.FullName)
 		}
 	}
 	verb := func(names []string, one, many string) string {
@@ -194,6 +195,9 @@ func (g *groupTrack) explain(v status) (headline, why string) {
 		}
 	case "Falling behind":
 		headline = fmt.Sprintf("%s behind, and the lag is growing.", capital(span(g.Behind)))
+		if g.handled == 0 {
+			return headline, capital(count(g.Lag, "record")) + " unread, and its consumers are not reading. Check that they are running."
+		}
 		why = fmt.Sprintf("It consumes %s of the %s records/s that are written.", rate(float64(g.handled)), rate(float64(g.written)))
 		if most := len(g.Parts); g.Kind != ops.Kafka {
 			why += " More consumers can share the work."

@@ -44,9 +44,12 @@ type event struct {
 	At   time.Time
 	Text string
 	Bad  bool
-	// vhost and group determine which users may see the event.
+	// vhost, group and queue determine which users may see the event.
 	vhost string
 	group ops.GroupID
+	queue string
+	// reason is set for a dead letter. history.changes appends it to Text.
+	reason deadLetterReason
 }
 
 // The indexes of the series in a queue's trace.
@@ -230,10 +233,15 @@ func (h *history) noteLocked(e event) {
 }
 
 func (e *event) visibleTo(q *request) bool {
-	if e.group.Name != "" && !q.sees {
-		return e.vhost == q.vhost && q.mayUseGroup(e.group.Name, e.group.Stream) == nil
+	switch {
+	case q.sees || e.vhost == "":
+		return true
+	case e.vhost != q.vhost:
+		return false
+	case e.group.Name != "":
+		return q.mayUseGroup(e.group.Name, e.group.Stream) == nil
 	}
-	return e.vhost == "" || q.maySee(e.vhost)
+	return q.mayLook(e.queue) == nil
 }
 
 // changes returns the recent events that the user may see, newest first.
@@ -242,6 +250,9 @@ func (h *history) changes(q *request, most int, about func(event) bool) (out []e
 	defer h.mu.Unlock()
 	for i := len(h.events) - 1; i >= 0 && len(out) < most; i-- {
 		if e := h.events[i]; e.visibleTo(q) && (about == nil || about(e)) {
+			if e.queue != "" {
+				e.Text += ": " + e.reason.textFor(q)
+			}
 			out = append(out, e)
 		}
 	}

@@ -59,8 +59,8 @@ func overview(q *request) (*view, error) {
 		return cmp.Or(cmp.Compare(a.Rank, b.Rank), cmp.Compare(b.Count, a.Count))
 	})
 	topics := 0
-	for t := range q.b.Metadata.Topics() {
-		if t.Definition == nil {
+	for t := range q.b.Metadata.TopicsOf(q.vhost) {
+		if t.Definition == nil && q.mayLook(t.Name) == nil {
 			topics++
 		}
 	}
@@ -73,12 +73,14 @@ func overview(q *request) (*view, error) {
 		p.Headline, p.Rest = "The server needs attention.", "Queues and groups are keeping up."
 	}
 	h := q.c.history
-	h.mu.Lock()
-	p.Written = h.all.chart("/s", "written", "consumed")
-	if p.Died = h.all.chart("/min", "", "", "dead-lettered"); p.Died != nil {
-		p.Died.bars(0)
+	if q.sees { // the charts add up all objects of all vhosts
+		h.mu.Lock()
+		p.Written = h.all.chart("/s", "written", "consumed")
+		if p.Died = h.all.chart("/min", "", "", "dead-lettered"); p.Died != nil {
+			p.Died.bars(0)
+		}
+		h.mu.Unlock()
 	}
-	h.mu.Unlock()
 	p.Changes = h.changes(q, 8, nil)
 	q.describeNode(p)
 	return &view{page: "overview", Title: "Overview", Data: p}, nil
@@ -160,7 +162,7 @@ func (q *request) needOfGroup(g *groupTrack) *want {
 		}
 	}
 	return &want{
-		Mark: v.Mark, Word: v.Word, Rank: v.rank, Title: g.Name + ": " + strings.ToLower(headline[:1]) + strings.TrimSuffix(headline[1:], "."),
+		Mark: v.Mark, Word: v.Word, Rank: v.rank, Title: g.String() + ": " + strings.ToLower(headline[:1]) + strings.TrimSuffix(headline[1:], "."),
 		Text: text, Href: g.Href(), Do: "View group",
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -16,6 +18,7 @@ type policyRow struct {
 	Priority   int32  `json:"priority"`
 	Kind       string `json:"kind"`       // "policy" or operatorPolicy
 	Definition string `json:"definition"` // a JSON object
+	Shown      string `json:"shown"`      // kind and name; empty for a new policy
 }
 
 const operatorPolicy = "operator policy"
@@ -37,7 +40,7 @@ func policiesView(q *request) (*view, error) {
 			if err != nil {
 				return nil, fmt.Errorf("encoding policy %s: %w", x.Name, err)
 			}
-			p.Rows = append(p.Rows, policyRow{x.Name, x.Pattern, x.ApplyTo, x.Priority, kind, string(definition)})
+			p.Rows = append(p.Rows, policyRow{x.Name, x.Pattern, x.ApplyTo, x.Priority, kind, string(definition), kind + ":" + x.Name})
 		}
 	}
 	return &view{page: "policies", Title: "Policies", Data: p}, nil
@@ -53,7 +56,15 @@ func putPolicy(q *request) (*view, error) {
 	if err := json.Unmarshal([]byte(q.FormValue("definition")), &p.Definition); err != nil {
 		return nil, wrong("the definition is not a JSON object: %w", err)
 	}
-	if err := q.ops.PutPolicy(q.Context(), name, q.FormValue("kind") == operatorPolicy, p); err != nil {
+	kind := q.FormValue("kind")
+	existing, err := q.ops.Policies(q.Context(), kind == operatorPolicy)
+	if err != nil {
+		return nil, err
+	}
+	if q.replacesUnseen(kind+":"+name) && slices.ContainsFunc(existing, func(x apitypes.Policy) bool { return x.Name == name }) {
+		return nil, ops.Errorf(ops.Conflict, "the policy %s exists already: choose another name, or press Change in its row", name)
+	}
+	if err := q.ops.PutPolicy(q.Context(), name, kind == operatorPolicy, p); err != nil {
 		return nil, err
 	}
 	return q.done("policies", nil, "The policy %s was set.", name)

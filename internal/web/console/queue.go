@@ -173,6 +173,9 @@ func (q *request) consumersOf(x *queues.Queue) (all []consumerRow) {
 // newQueue declares a queue, and optionally its dead-letter queue.
 func newQueue(q *request) (*view, error) {
 	name := strings.TrimSpace(q.FormValue("name"))
+	if t := q.b.Metadata.TopicOf(q.vhost, name); t != nil && t.Definition == nil {
+		return nil, ops.Errorf(ops.Conflict, "a topic is already called %q: choose another name", name)
+	}
 	limit, err := q.number("limit", -1, 1, math.MaxInt32)
 	if err != nil {
 		return nil, err
@@ -225,7 +228,11 @@ func deadLetterQueueName(name string, isSQS bool) string {
 // alter changes one setting of a queue.
 func alter(q *request) (*view, error) {
 	name, setting := q.FormValue("name"), q.FormValue("setting")
-	changed, err := q.ops.ChangeQueue(q.Context(), name, map[string]string{setting: strings.TrimSpace(q.FormValue("value"))})
+	value := strings.TrimSpace(q.FormValue("value"))
+	if setting == "dead-letter-target" {
+		value = q.queueField("value")
+	}
+	changed, err := q.ops.ChangeQueue(q.Context(), name, map[string]string{setting: value})
 	if err != nil {
 		return nil, err
 	}

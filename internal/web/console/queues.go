@@ -87,7 +87,7 @@ func (q *request) judge(x *queues.Queue) *queueRow {
 	h := q.c.history
 	r := &queueRow{Name: x.Name(), QueueStats: x.Stats(), queue: x, past: h.queue(x.ID()), Href: q.link("queue", "name", x.Name())}
 	r.In, r.Out = float64(r.past.now[queueIn]), float64(r.past.now[queueAcked])
-	r.Dies = h.recentDeadLetters(queueName{x.Tenant(), x.Name()})
+	r.Dies = h.recentDeadLetters(q, queueName{x.Tenant(), x.Name()})
 	h.mu.Lock()
 	r.Dead = h.dead[x.ID()] != nil
 	h.mu.Unlock()

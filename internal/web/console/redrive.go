@@ -22,10 +22,14 @@ type jobView struct {
 	Bad             bool
 }
 
-// jobViews returns the running and recently finished jobs of the request's vhost.
+// jobViews returns the running jobs of the request's vhost, the recent jobs that had failures, and
+// the newest job.
 func (q *request) jobViews() (all []jobView) {
-	for _, j := range q.ops.Jobs(q.Context()) {
-		all = append(all, newJobView(&j))
+	jobs := q.ops.Jobs(q.Context())
+	for i := range jobs {
+		if v := newJobView(&jobs[i]); v.Running || v.Bad || i == 0 {
+			all = append(all, v)
+		}
 	}
 	return all
 }
@@ -98,7 +102,7 @@ func redrive(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	if spec.To = strings.TrimSpace(q.FormValue("to")); spec.To == "" {
+	if spec.To = q.queueField("to"); spec.To == "" {
 		return nil, wrong("a redrive needs a destination")
 	}
 	if text := q.FormValue("changes"); text != "" {

@@ -33,7 +33,8 @@ type request struct {
 	// request.sees is set if the user may see all vhosts.
 	all, sees bool
 	vhost     string
-	// request.ops acts for the user in the vhost. It is nil on pages that need no login.
+	// request.ops acts for the user in the vhost. It is nil on pages that need no login, and
+	// if the user may not enter the vhost.
 	ops *ops.Operator
 	// request.live is set when the page is rendered for a live update.
 	live bool
@@ -107,7 +108,10 @@ func (q *request) enter() error {
 			}
 		}
 	}
-	if !q.b.Metadata.Tenant(q.vhost) || !q.maySee(q.vhost) {
+	if !q.maySee(q.vhost) {
+		return q.deniedVhost()
+	}
+	if !q.b.Metadata.Tenant(q.vhost) {
 		return missing("vhost", q.vhost)
 	}
 	var err error
@@ -124,6 +128,12 @@ func (q *request) enter() error {
 		return q.mayUseGroup(q.FormValue("name"), stream)
 	}
 	return q.may(q.route.need.action, q.route.need.on, q.FormValue("name"))
+}
+
+// deniedVhost returns the error for a user who may not enter the request's vhost. It does not
+// reveal whether the vhost exists.
+func (q *request) deniedVhost() error {
+	return ops.Errorf(ops.Denied, "the user %s has no permissions in the vhost %q: ask an administrator to add them", q.who.Name, q.vhost)
 }
 
 // mayUseGroup returns nil if the user may read as a member of a group. For a Redis group
@@ -144,6 +154,9 @@ func (q *request) maySee(vhost string) bool {
 func (q *request) may(a access.Action, on access.Type, name string) error {
 	if q.all {
 		return nil
+	}
+	if q.ops == nil { // the navigation menu of an error page asks too
+		return q.deniedVhost()
 	}
 	return q.ops.Authorize(a, on, name)
 }
@@ -166,6 +179,16 @@ func (q *request) number(name string, def, low, high int64) (int64, error) {
 		return 0, wrong("%s must be %d to %d", name, low, high)
 	}
 	return n, nil
+}
+
+// queueField returns a form field that names a queue. Surrounding spaces are removed unless a queue
+// has exactly that name.
+func (q *request) queueField(field string) string {
+	name := q.FormValue(field)
+	if q.b.Queue(q.vhost, name) != nil {
+		return name
+	}
+	return strings.TrimSpace(name)
 }
 
 // link returns the relative URL of a page in the request's vhost.

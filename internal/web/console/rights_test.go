@@ -41,3 +41,71 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 		}
 	}
 }
+
+// logIn creates a user with the tag management and continues as that user. A non-empty pattern
+// gives read permission in the vhost.
+func (w *world) logIn(name, vhost, read string) {
+	w.t.Helper()
+	w.host = ""
+	w.do("logout", url.Values{})
+	w.do("put-user", url.Values{"user": {name}, "password": {"pw"}, "tags": {"management"}})
+	if read != "" {
+		w.do("permit", url.Values{"user": {name}, "in": {vhost}, "configure": {"^$"}, "write": {"^$"}, "read": {read}})
+	}
+	w.host = "mq.example"
+	w.ask(http.MethodPost, "login", url.Values{"user": {name}, "password": {"pw"}})
+}
+
+// TestUserOutsideTheVhost: the error page's navigation counts dead letters, without an operator.
+func TestUserOutsideTheVhost(t *testing.T) {
+	w := start(t)
+	w.queue("hr.failed", "")
+	w.queue("hr", "hr.failed")
+	w.c.Sample()
+	w.do("put-vhost", url.Values{"name": {"other"}})
+	for name, read := range map[string]string{"bob": "", "eve": ".*"} {
+		w.logIn(name, "other", read)
+		for _, pattern := range console.GuardedRoutes(false) {
+			method, path, _ := strings.Cut(strings.TrimSuffix(pattern, "{$}"), " /")
+			w.refused(method, path+"?vhost=%2F", url.Values{}, http.StatusForbidden, "has no permissions in the vhost")
+		}
+	}
+}
+
+// TestDeadLetterReasonNeedsRead: no page shows a dead letter's headers to a user who may not read
+// it, or names a queue that the user may not see.
+func TestDeadLetterReasonNeedsRead(t *testing.T) {
+	w := start(t)
+	w.queue("nothing", "")
+	w.queue("payroll.failed", "")
+	payroll := w.queue("payroll", "payroll.failed")
+	w.send(payroll, "x", "x-exception-message", "salary is SECRET")
+	w.kill(payroll, 1)
+	w.c.Sample()
+	for _, user := range []struct{ name, read, shown, hidden string }{
+		{"outsider", "^nothing$", "No events", "payroll"},
+		{"worker", "^payroll$", "payroll dead-lettered a message: The message was rejected", "payroll.failed"},
+	} {
+		w.logIn(user.name, "/", user.read)
+		w.see("", user.shown)
+		for _, pattern := range console.GuardedRoutes(false) {
+			if path, ok := strings.CutPrefix(strings.TrimSuffix(pattern, "{$}"), "GET /"); ok {
+				if page := w.text(path); strings.Contains(page, "SECRET") || strings.Contains(page, user.hidden) {
+					t.Errorf("%s sees too much at /%s:\n%s", user.name, path, page)
+				}
+			}
+		}
+		if strings.Contains(w.text("queue?name=payroll"), "SECRET") {
+			t.Errorf("%s sees the header on the queue's page", user.name)
+		}
+	}
+	w.logIn("reader", "/", "^payroll")
+	w.see("", "payroll dead-lettered a message: salary is SECRET", "kept in payroll.failed")
+}
+
+// text gets a page, whatever its status.
+func (w *world) text(path string) string {
+	w.t.Helper()
+	_, page := w.ask(http.MethodGet, path, nil)
+	return page
+}

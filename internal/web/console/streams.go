@@ -7,12 +7,22 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // streamRow is a stream in the list of streams, or on its own page.
-type streamRow struct{ apitypes.Stream }
+type streamRow struct {
+	apitypes.Stream
+	// AMQP is set for a queue of the type stream, which Redis clients can use too.
+	AMQP bool
+}
+
+func (q *request) streamRow(s *apitypes.Stream) *streamRow {
+	x := q.b.Queue(q.vhost, s.Name)
+	return &streamRow{Stream: *s, AMQP: x != nil && ops.QueueType(x) == apitypes.TypeStream}
+}
 
 // Kinesis reports whether the stream is a Kinesis stream.
 func (s *streamRow) Kinesis() bool { return s.Type == apitypes.KinesisStream }
@@ -31,7 +41,7 @@ func (s *streamRow) RetentionHours() int64 { return s.RetentionMs / time.Hour.Mi
 func streamsView(q *request) (*view, error) {
 	var all []*streamRow
 	for _, s := range q.ops.Streams(q.Context()) {
-		all = append(all, &streamRow{s})
+		all = append(all, q.streamRow(&s))
 	}
 	p := arrange(q, all, columns[*streamRow]{
 		"stream":  func(a, b *streamRow) int { return compareNames(a.Name, b.Name) },
@@ -61,7 +71,7 @@ func streamView(q *request) (*view, error) {
 		return nil, err
 	}
 	p := &streamPage{
-		streamRow: streamRow{s}, MayRead: q.mayRead(name) == nil,
+		streamRow: *q.streamRow(&s), MayRead: q.mayRead(name) == nil,
 		MayAlter: q.may(access.Alter, access.Topic, name) == nil, MayDelete: q.may(access.Delete, access.Topic, name) == nil,
 	}
 	if p.MayRead && !p.Kinesis() {

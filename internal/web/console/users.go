@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -47,6 +48,9 @@ func users(q *request) (*view, error) {
 // existing user's password.
 func putUser(q *request) (*view, error) {
 	name, n := strings.TrimSpace(q.PostFormValue("user")), apitypes.NewUser{}
+	if q.replacesUnseen(name) && q.b.Metadata.User(name) != nil {
+		return nil, ops.Errorf(ops.Conflict, "the user %s exists already: choose another name, or press Change in its row", name)
+	}
 	if q.PostFormValue("shown") == name { // an empty field removes the tags only if the form showed them
 		n.Tags = []string{}
 	}
@@ -68,6 +72,12 @@ func putUser(q *request) (*view, error) {
 		return q.done("users", nil, "The user %s was changed.", name)
 	}
 	return q.done("users", nil, "The user %s was created. It has no access until you add permissions.", name)
+}
+
+// replacesUnseen reports whether the form was opened for a new object, or for another object than
+// the one that it would now replace. The hidden field "shown" identifies the object that was opened.
+func (q *request) replacesUnseen(id string) bool {
+	return q.PostForm.Has("shown") && q.PostFormValue("shown") != id
 }
 
 func deleteUser(q *request) (*view, error) {

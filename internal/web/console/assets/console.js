@@ -151,7 +151,35 @@ document.addEventListener("submit", (e) => {
   if (e.target.dataset.sent) e.preventDefault();
   e.target.dataset.sent = "yes";
   addEventListener("pageshow", () => { delete e.target.dataset.sent; }, { once: true });
+  if (e.defaultPrevented || !e.target.closest("dialog")) return;
+  e.preventDefault();
+  post(e.target, e.submitter);
 });
+// post submits a dialog's form. If the server refuses it, the dialog keeps its input and shows why.
+async function post(form, button) {
+  $("[role=alert]", form)?.remove();
+  try {
+    const answer = await fetch(button?.getAttribute("formaction") ?? form.getAttribute("action"),
+      { method: "POST", body: new URLSearchParams(new FormData(form, button)), headers: { Accept: "application/json" } });
+    if (answer.redirected) return location.hash && answer.url === location.href.split("#")[0] ? location.reload() : location.assign(answer.url);
+    const text = await answer.text();
+    if (!answer.ok) throw new Error(text.trim());
+    // The answer is a page without a URL of its own, such as a new secret.
+    const next = new DOMParser().parseFromString(text, "text/html");
+    document.body.dataset.still = "";
+    listen();
+    form.closest("dialog").close();
+    document.title = next.title;
+    $("main").replaceWith($("main", next));
+  } catch (e) {
+    const why = make("p", { className: "note", textContent: `${e.message.charAt(0).toUpperCase()}${e.message.slice(1).replace(/\.$/, "")}.` });
+    why.setAttribute("role", "alert");
+    const footer = $("footer", form);
+    footer ? footer.before(why) : form.append(why);
+    why.scrollIntoView({ block: "nearest" });
+    delete form.dataset.sent;
+  }
+}
 
 // Filters: the server filters as the user types, and the URL keeps the filter.
 export const here = (changes) => {

@@ -1,0 +1,81 @@
+package console_test
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+)
+
+func TestAWSMessagesNeedAKey(t *testing.T) {
+	w := start(t)
+	w.do("new-stream", url.Values{"name": {"clicks"}, "type": {"kinesis"}})
+	w.do("new-queue", url.Values{"name": {"jobs.fifo"}, "type": {"sqs"}}, "Message group id")
+	w.see("messages?name=clicks", "Partition key", "cannot be merged")
+	for name, refusal := range map[string]string{"clicks": "needs a partition key", "jobs.fifo": "needs a message group id"} {
+		for _, key := range []string{"", strings.Repeat("k", 257)} {
+			w.refused(http.MethodPost, "produce", url.Values{"name": {name}, "key": {key}, "value": {"x"}}, http.StatusBadRequest, refusal)
+		}
+		w.do("produce", url.Values{"name": {name}, "key": {"k"}, "value": {"x"}}, "1 message was written")
+	}
+	w.refused(http.MethodPost, "produce", url.Values{"name": {"jobs.fifo"}, "key": {"a b"}}, http.StatusBadRequest, "without spaces")
+}
+
+func TestRedrivenDeadLettersAreNotReported(t *testing.T) {
+	w := start(t)
+	w.queue("work.failed", "")
+	work := w.queue("work", "work.failed")
+	w.send(work, "a")
+	w.send(work, "b")
+	w.kill(work, 2)
+	w.c.Sample()
+	w.see("", "work: 2 dead letters")
+	w.work("redrive", url.Values{"name": {"work.failed"}, "to": {"work"}, "go": {"one"}})
+	w.see("", "work: 1 dead letter")
+	w.work("discard", url.Values{"name": {"work.failed"}}, "1 message deleted")
+	w.see("", "Everything is healthy")
+	w.see("queues", "All queues are keeping up")
+	if strings.Contains(w.see("dead-letters"), "redriven to work") {
+		t.Error("an older, finished job is still shown")
+	}
+}
+
+func TestTakenNames(t *testing.T) {
+	w := start(t)
+	user := url.Values{"user": {"bob"}, "password": {"pw"}, "shown": {""}}
+	policy := url.Values{"name": {"p"}, "kind": {"policy"}, "pattern": {"x"}, "apply-to": {"queues"}, "definition": {`{"max-length":7}`}, "shown": {""}}
+	for path, form := range map[string]url.Values{"put-user": user, "put-policy": policy} {
+		w.do(path, form)
+		w.refused(http.MethodPost, path, form, http.StatusConflict, "exists already")
+	}
+	policy.Set("shown", "policy:p")
+	w.do("put-policy", policy, "The policy p was set", "policy:p")
+	w.do("new-topic", url.Values{"name": {"orders"}})
+	w.refused(http.MethodPost, "new-queue", url.Values{"name": {"orders"}, "failed": {"yes"}}, http.StatusConflict, "A topic is already called")
+	w.see("queues", "No queues yet")
+}
+
+func TestTargetWithSpaces(t *testing.T) {
+	w := start(t)
+	w.queue(" sp ", "")
+	work := w.queue("work", "")
+	w.do("alter-queue", url.Values{"name": {"work"}, "setting": {"dead-letter-target"}, "value": {" sp "}})
+	if got := work.OwnSettings().DeadLetterKey; got != " sp " {
+		t.Errorf("the target is %q", got)
+	}
+}
+
+func TestAMQPStreamIsCalledSo(t *testing.T) {
+	w := start(t)
+	w.do("new-queue", url.Values{"name": {"events"}, "type": {"stream"}})
+	w.see("stream?name=events", "An AMQP stream")
+}
+
+// TestOnlyLivePagesRequestUpdates: the script requests no updates for a page marked data-still.
+func TestOnlyLivePagesRequestUpdates(t *testing.T) {
+	w := start(t)
+	w.refused(http.MethodPost, "purge", url.Values{"name": {"none"}}, http.StatusNotFound, "data-still")
+	if strings.Contains(w.see("queues"), "data-still") {
+		t.Error("a live page is marked data-still")
+	}
+}
