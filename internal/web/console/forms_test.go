@@ -79,3 +79,16 @@ func TestOnlyLivePagesRequestUpdates(t *testing.T) {
 		t.Error("a live page is marked data-still")
 	}
 }
+
+// TestCausesDifferByBrokerReason: the same error header does not join an overflow and a rejection.
+func TestCausesDifferByBrokerReason(t *testing.T) {
+	w := start(t)
+	w.queue("work.failed", "")
+	work := w.queue("work", "work.failed")
+	w.do("alter-queue", url.Values{"name": {"work"}, "setting": {"max-length"}, "value": {"1"}})
+	w.send(work, "a", "x-error", "same")
+	w.send(work, "b", "x-error", "same")
+	w.kill(work, 1)
+	w.c.Sample()
+	w.see("dead-letters", "work, rejected", "work, exceeded the max length")
+}

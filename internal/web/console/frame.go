@@ -13,8 +13,10 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -65,6 +67,20 @@ func (f *frame) Value(name string) string { return f.q.FormValue(name) }
 
 // All reports whether the user is an administrator.
 func (f *frame) All() bool { return f.q.all }
+
+// MayCreate reports whether the user may be able to create objects in the vhost, under some name.
+func (f *frame) MayCreate() bool {
+	q, meta := f.q, f.q.b.Metadata
+	if q.all || len(meta.RulesOf(q.who.Name))+len(meta.RulesOf(access.Any)) > 0 {
+		return true
+	}
+	u := meta.User(q.who.Name)
+	if u == nil {
+		return false
+	}
+	p := u.Permission(shard.TenantKey(q.vhost))
+	return p != nil && p.Configure.String() != "" && p.Configure.String() != "^$"
+}
 
 // titled is the argument of a nested template: the frame, a title and the data.
 type titled struct {

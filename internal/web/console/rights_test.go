@@ -109,3 +109,22 @@ func (w *world) text(path string) string {
 	_, page := w.ask(http.MethodGet, path, nil)
 	return page
 }
+
+func TestCreateButtonsNeedConfigure(t *testing.T) {
+	w := start(t)
+	pages := []string{"queues", "topics", "streams", "exchanges"}
+	for _, path := range pages {
+		w.see(path, `data-ask="new"`)
+	}
+	w.logIn("ann", "/", ".*")
+	for _, path := range pages {
+		if strings.Contains(w.see(path), `data-ask="new"`) {
+			t.Errorf("/%s offers to create an object", path)
+		}
+	}
+	err := broker.AwaitContext(t.Context(), func(done func(error)) { w.s.Broker().Metadata.SetPermission("ann", "/", "^app", "", "", done) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.see("queues", `data-ask="new"`)
+}
