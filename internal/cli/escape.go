@@ -38,8 +38,8 @@ func (w *escapingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// escape replaces invalid UTF-8 and control characters with escape sequences, except for the
-// characters in the parameter keep.
+// escape replaces invalid UTF-8 and control characters, including those that change the direction
+// of text, with escape sequences, except for the characters in the parameter keep.
 func escape(text, keep string) string {
 	var b strings.Builder
 	for text != "" {
@@ -47,7 +47,7 @@ func escape(text, keep string) string {
 		switch {
 		case r == utf8.RuneError && size == 1:
 			fmt.Fprintf(&b, `\x%02x`, text[0])
-		case unicode.IsControl(r) && !strings.ContainsRune(keep, r):
+		case (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) && !strings.ContainsRune(keep, r):
 			fmt.Fprintf(&b, `\u%04x`, r)
 		default:
 			b.WriteString(text[:size])

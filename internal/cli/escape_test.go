@@ -7,7 +7,7 @@ import (
 )
 
 func TestEscapingWriter(t *testing.T) {
-	const text, want = "a\x1b[2J\r\u009b\x9bé世\x7f\t\n", `a\u001b[2J\u000d\u009b\x9bé世\u007f` + "\t\n"
+	const text, want = "a\x1b[2J\r\u009b\x9bé世\u202e\x7f\t\n", `a\u001b[2J\u000d\u009b\x9bé世\u202e\u007f` + "\t\n"
 	for split := range len(text) {
 		var out strings.Builder
 		w := &escapingWriter{raw: &out}

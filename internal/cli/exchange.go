@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -143,11 +144,23 @@ func (a *App) bindingChange(verb, short, noun, action, done string) *cobra.Comma
 			}
 			b.Source = names[0]
 			path := c.path(noun, "", action)
+			var existing []apitypes.Binding
+			if verb == "delete" {
+				if err := c.ask(cmd.Context(), "GET", c.path(noun, "", ""), nil, &existing); err != nil {
+					return err
+				}
+			}
 			for _, b.Destination = range names[1:] {
 				if err := c.ask(cmd.Context(), "POST", path, b, nil); err != nil {
 					return err
 				}
-				fmt.Fprintf(a.Out, "%s %s %s\n", b.DestinationType, b.Destination, done)
+				outcome := done
+				if verb == "delete" && !slices.ContainsFunc(existing, func(x apitypes.Binding) bool {
+					return x.Source == b.Source && x.Destination == b.Destination && x.DestinationType == b.DestinationType && x.Key == b.Key
+				}) {
+					outcome = fmt.Sprintf("was not bound with the key %q", b.Key)
+				}
+				fmt.Fprintf(a.Out, "%s %s %s\n", b.DestinationType, b.Destination, outcome)
 			}
 			return nil
 		},

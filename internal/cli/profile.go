@@ -15,8 +15,8 @@ func (a *App) profileCommand() *cobra.Command {
 	cmd := noun("profile", "Save addresses, logins and TLS settings under a name",
 		a.profileCreate(), a.profileList(), a.profileUse(), a.profileClear(), a.profileDelete())
 	cmd.Long = "A profile holds the addresses, login and TLS settings of one server or cluster.\n\n" +
-		"Commands use the current profile, or the one that --profile or " + profileEnv + " names. Flags and environment\n" +
-		"variables override its values. Profiles are stored in ~/.config/polylog/profiles.yaml, which only you can read."
+		"Commands use the current profile, or the one that --profile or " + profileEnv + " names. Flags override its\n" +
+		"values, and so do environment variables unless --profile is given.\n\nProfiles are stored in ~/.config/polylog/profiles.yaml, which only you can read."
 	return cmd
 }
 

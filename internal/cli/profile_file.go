@@ -119,7 +119,8 @@ func (f *profileFile) find(name string) (profile, error) {
 }
 
 // applyProfile gives the profile's values to the connection flags that neither the command line
-// nor the environment has set. It does nothing for commands without --profile.
+// nor the environment has set. A profile that is named on the command line overrides the
+// environment. applyProfile does nothing for commands without --profile.
 func (a *App) applyProfile(cmd *cobra.Command) error {
 	flags := cmd.Flags()
 	if flags.Lookup("profile") == nil {
@@ -138,8 +139,12 @@ func (a *App) applyProfile(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	given := func(key string) bool { return flags.Changed(key) || a.env(profileSettings[key], "") != "" }
 	hasAddress := p["brokers"] == "" && p["http"] == "" // a profile without addresses applies to the default addresses
+	overridesEnv, namesServer := flags.Changed("profile") && named != "", !hasAddress
+	given := func(key string) bool {
+		byProfile := p[key] != "" || namesServer && (key == "brokers" || key == "http")
+		return flags.Changed(key) || a.env(profileSettings[key], "") != "" && (!overridesEnv || !byProfile)
+	}
 	for _, key := range []string{"brokers", "http"} {
 		f := flags.Lookup(key)
 		if f == nil {

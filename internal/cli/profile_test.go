@@ -47,6 +47,7 @@ func TestProfiles(t *testing.T) {
 	expect("", "user list --http "+prod, 0, "prod(ops:typed)")
 	expect("POLYLOG_HTTP="+stage, "user list", 0, "stage(:)") // a profile's password is not sent to another server
 	expect("", "user list --profile prod --http "+stage, 0, "stage(ops:typed)")
+	expect("POLYLOG_USER=env:1 POLYLOG_HTTP="+stage, "user list --profile prod", 0, "prod(ops:typed)")
 	expect("", "user list --profile nope", exitNotFound, "there is no profile nope")
 	expect("", "quota list --profile stage --tls-ca missing.pem", exitUsage, "--tls-ca")
 	expect("", "bench", exitUsage, "polylog profile create prod --brokers")

@@ -298,14 +298,19 @@ func (c *adminClient) disposable(ctx context.Context, name string, ifUnused, ifE
 
 func (a *App) queuePurge() *cobra.Command {
 	var c adminClient
+	var all bool
 	cmd := &cobra.Command{
-		Use: "purge NAME...", Short: "Delete all messages of queues, except unacknowledged ones", Args: arguments(1, -1),
+		Use: "purge NAME...", Short: "Delete the ready messages of queues", Args: arguments(1, -1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return several(names, func(name string) error {
 				return c.disposable(cmd.Context(), name, false, false)
 			}, func(name string) error {
 				var n apitypes.Purged
-				if err := c.ask(cmd.Context(), "POST", c.path("queues", name, "purge"), nil, &n); err != nil {
+				path := c.path("queues", name, "purge")
+				if all {
+					path = with(path, "all", "true")
+				}
+				if err := c.ask(cmd.Context(), "POST", path, nil, &n); err != nil {
 					return err
 				}
 				if n.Retained {
@@ -315,13 +320,17 @@ func (a *App) queuePurge() *cobra.Command {
 				}
 				var q apitypes.Queue
 				if c.ask(cmd.Context(), "GET", c.path("queues", name, ""), nil, &q) != nil {
-					q.Dying = 0 // the purge itself succeeded
+					q = apitypes.Queue{} // the purge itself succeeded
+				}
+				if left := q.Unacked + q.Scheduled; left > 0 && !all {
+					fmt.Fprintf(a.Err, "not purged: %s in flight or delayed in %s; --all deletes those too\n", plural(int(left), "message"), name)
 				}
 				_, err := fmt.Fprintln(a.Out, purgeReport(name, n.Messages, q.Dying))
 				return err
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&all, "all", false, "also delete messages that are in flight, delayed or being dead-lettered")
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 
@@ -349,6 +358,11 @@ func (a *App) queuePeek() *cobra.Command {
 			path := with(c.path("queues", names[0], "peek"), "max", strconv.Itoa(most))
 			if err := c.ask(cmd.Context(), "POST", path, nil, &messages); err != nil {
 				return err
+			}
+			var q apitypes.Queue
+			err := c.ask(cmd.Context(), "GET", c.path("queues", names[0], ""), nil, &q) // a failure only omits the note
+			if err == nil && q.Unacked > 0 && (q.Type == apitypes.TypeSQS || q.Type == apitypes.TypeFIFO) {
+				fmt.Fprintf(a.Err, "%s in flight; those that SQS clients have received are not shown\n", plural(int(q.Unacked), "message"))
 			}
 			return a.show(messages, func(w io.Writer, wide bool) error { return writeMessages(w, messages, wide) })
 		},

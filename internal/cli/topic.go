@@ -249,7 +249,10 @@ func (a *App) topicDelete() *cobra.Command {
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
 				return several(names, func(name string) error {
-					_, err := c.Topics(cmd.Context(), name) // a topic without a leader can be deleted too
+					kafkaName, err := c.KafkaName(cmd.Context(), name)
+					if err == nil {
+						_, err = c.Topics(cmd.Context(), kafkaName) // a topic without a leader can be deleted too
+					}
 					return about("topic", name, err)
 				}, func(name string) error {
 					return about("topic", name, a.deleteTopic(cmd.Context(), c, name, dryRun))
@@ -264,10 +267,14 @@ func (a *App) topicDelete() *cobra.Command {
 
 func (a *App) deleteTopic(ctx context.Context, c *kafkaclient.Client, name string, dryRun bool) error {
 	if !dryRun {
-		if err := c.DeleteTopic(ctx, name); err != nil {
+		kafkaName, err := c.KafkaName(ctx, name)
+		if err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(a.Out, "topic %s deleted\n", name)
+		if err := c.DeleteTopic(ctx, kafkaName); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(a.Out, "topic %s deleted\n", name)
 		return err
 	}
 	d, err := describeTopic(ctx, c, name)

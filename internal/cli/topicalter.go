@@ -100,6 +100,10 @@ func (a *App) topicTrim() *cobra.Command {
 
 // trim deletes records and prints the new log start offset of each partition.
 func (a *App) trim(ctx context.Context, c *kafkaclient.Client, name string, at place, only []int32, dryRun bool) error {
+	name, err := c.KafkaName(ctx, name)
+	if err != nil {
+		return err
+	}
 	reading, err := plan(ctx, c, name, only, span{from: at})
 	if err != nil {
 		return err

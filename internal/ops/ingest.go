@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -24,7 +25,7 @@ type IngestRecord struct {
 }
 
 // Ingest writes records to an existing topic, queue or stream, and returns their positions once
-// all are committed. It needs write permission.
+// all are committed. It needs write permission, even for an administrator.
 //
 // A record without a partition goes where Kafka's default partitioner puts its key. All records
 // without a key go to one partition. If the object's settings refuse any record, none is written
@@ -32,8 +33,8 @@ type IngestRecord struct {
 // repeated call with the same user, records and non-empty idempotencyKey skips those, for five
 // minutes.
 func (o *Operator) Ingest(ctx context.Context, name string, records []IngestRecord, idempotencyKey string) (apitypes.Produced, error) {
-	if err := o.Authorize(access.Produce, access.Topic, name); err != nil {
-		return apitypes.Produced{}, err
+	if o.authorizeAsClient(access.Produce, access.Topic, name) != nil {
+		return apitypes.Produced{}, Errorf(Denied, "%s has no write permission on '%s' in vhost '%s'", o.Who, name, o.Tenant)
 	}
 	t := o.broker.Metadata.TopicOf(o.Tenant, name)
 	if t == nil && o.Tenant == metadata.DefaultTenant {
@@ -41,6 +42,11 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 	}
 	if t == nil {
 		return apitypes.Produced{}, Errorf(NotFound, "no topic or queue '%s' in vhost '%s': create it first", name, o.Tenant)
+	}
+	if q := o.broker.QueueOf(t.Partitions[0]); q != nil && QueueType(q) == apitypes.TypeFIFO {
+		if i := slices.IndexFunc(records, func(r IngestRecord) bool { return len(r.Key) == 0 }); i >= 0 {
+			return apitypes.Produced{}, Errorf(Invalid, "record %d has no key: the FIFO queue '%s' needs one as the message group", i+1, name)
+		}
 	}
 	spread := rand.Uint32() //nolint:gosec // only balances load
 	if idempotencyKey != "" {

@@ -18,8 +18,8 @@ import (
 // maxPeekBytes is the total size of message values, in bytes, at which a peek stops.
 const maxPeekBytes = 64 << 20
 
-// PeekQueue returns up to limit of a queue's oldest messages that are in flight or can still be
-// delivered, or the oldest records of a stream. It reads the log, and changes nothing. It
+// PeekQueue returns up to limit of a queue's oldest messages that are ready or held by an AMQP
+// consumer, or the oldest records of a stream. It reads the log, and changes nothing. It
 // returns fewer messages if memory is short.
 func (o *Operator) PeekQueue(ctx context.Context, name string, limit int) ([]apitypes.Message, error) {
 	q, err := o.queue(access.Consume, name)

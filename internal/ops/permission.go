@@ -23,6 +23,11 @@ func (o *Operator) Authorize(a access.Action, on access.Type, name string) error
 	if u := o.broker.Metadata.User(o.Who.Name); a == access.Describe && u != nil && u.HasTag("monitoring") {
 		return nil
 	}
+	return o.authorizeAsClient(a, on, name)
+}
+
+// authorizeAsClient checks the permission that the principal's clients need. Tags grant nothing.
+func (o *Operator) authorizeAsClient(a access.Action, on access.Type, name string) error {
 	r := access.Resource{Tenant: o.Tenant, Type: on, Name: name}
 	if o.Tenant == metadata.DefaultTenant {
 		r.Tenant = ""

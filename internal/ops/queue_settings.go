@@ -143,18 +143,33 @@ func (o *Operator) ChangeQueue(ctx context.Context, name string, settings map[st
 	own := q.OwnSettings()
 	attributes, rest, err := o.splitSettings(settings, d, bySQS, &own)
 	if err == nil {
-		err = o.applySettings(&own, rest) // only to validate
+		err = o.changeSettings(name, &own, rest) // only to validate
+	}
+	if err == nil {
+		err = o.authorizeRedrivePolicy(name, attributes)
 	}
 	if err == nil && len(attributes) > 0 {
 		err = fromSQS((&sqs.Definition{Tenant: o.Tenant, Name: name, Attributes: attributes}).SetAttributes(o.broker))
 	}
 	if err == nil && len(rest) > 0 {
-		err = alterSettings(ctx, o.broker, q, func(s *queues.QueueSettings) error { return o.applySettings(s, rest) })
+		err = alterSettings(ctx, o.broker, q, func(s *queues.QueueSettings) error { return o.changeSettings(name, s, rest) })
 	}
 	if err != nil {
 		return apitypes.Queue{}, err
 	}
 	return o.describeQueue(ctx, q)
+}
+
+// changeSettings is applySettings for an existing queue. It also checks a new dead-letter target.
+func (o *Operator) changeSettings(queue string, s *queues.QueueSettings, settings map[string]string) error {
+	before := deadLetterTarget(s)
+	if err := o.applySettings(s, settings); err != nil || deadLetterTarget(s) == before {
+		return err
+	}
+	if deadLetterTarget(s) == queue {
+		return Errorf(Invalid, "queue '%s' cannot be its own dead-letter target", queue)
+	}
+	return o.authorizeDeadLettering(queue, s)
 }
 
 // alterSettings applies a change to a queue's declared settings, and commits it.

@@ -156,6 +156,9 @@ func (o *Operator) declareSQS(name string, n *apitypes.NewQueue) (q *queues.Queu
 	if len(rest) > 0 {
 		return nil, false, Errorf(Invalid, "%s is not a setting of a new SQS queue: create the queue without it, then see 'polylog queue alter'", slices.Min(slices.Collect(maps.Keys(rest))))
 	}
+	if err := o.authorizeRedrivePolicy(name, attributes); err != nil {
+		return nil, false, err
+	}
 	if created, err = (&sqs.Definition{Tenant: o.Tenant, Name: name, Attributes: attributes, Tags: n.Tags}).Declare(o.broker); err != nil {
 		return nil, false, fromSQS(err)
 	}

@@ -157,6 +157,9 @@ func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.New
 	if err := o.applySettings(&spec.Settings, n.Settings); err != nil {
 		return nil, false, err
 	}
+	if err := o.authorizeDeadLettering(name, &spec.Settings); err != nil {
+		return nil, false, err
+	}
 	type declared struct {
 		queue   *queues.Queue
 		created bool
@@ -190,6 +193,24 @@ func (o *Operator) PurgeQueue(ctx context.Context, name string) (apitypes.Purged
 	}
 	n, err := broker.AwaitValueContext(ctx, q.Purge)
 	return apitypes.Purged{Messages: n, Retained: q.Definition() == nil}, err
+}
+
+// EmptyQueue is like PurgeQueue, but also deletes the messages that are in flight, scheduled or
+// being dead-lettered, as SQS's PurgeQueue does. The count is taken just before the deletion.
+func (o *Operator) EmptyQueue(ctx context.Context, name string) (apitypes.Purged, error) {
+	q, err := o.queue(access.Consume, name)
+	if err != nil {
+		return apitypes.Purged{}, err
+	}
+	if q.IsStream() || q.Definition() == nil {
+		return o.PurgeQueue(ctx, name)
+	}
+	if err := catchUp(ctx, q); err != nil {
+		return apitypes.Purged{}, err
+	}
+	s := q.Stats()
+	err = broker.AwaitContext(ctx, func(done func(error)) { o.broker.EmptyQueue(q, done) })
+	return apitypes.Purged{Messages: s.Ready + s.Unacked + s.Scheduled + s.DeadLettering}, err
 }
 
 // Scheduled lists up to limit scheduled messages of a queue that are due at or after from, in ms

@@ -29,13 +29,17 @@ func (o *Operator) Streams(ctx context.Context) []apitypes.Stream {
 	}
 	all := []apitypes.Stream{}
 	for t := range o.broker.Metadata.TopicsOf(o.Tenant) {
-		definition, _ := kinesis.DefinitionOf(t)
-		listed := definition != nil || hasGroups[t.ID] || t.Definition != nil && t.Definition.IsStream()
-		if listed && o.Authorize(access.Describe, access.Topic, t.Name) == nil {
+		if (isStream(t) || hasGroups[t.ID]) && o.Authorize(access.Describe, access.Topic, t.Name) == nil {
 			all = append(all, o.summarizeStream(t))
 		}
 	}
 	return all
+}
+
+// isStream reports whether t is a Kinesis stream, or was created as a Redis or AMQP stream.
+func isStream(t *shard.Topic) bool {
+	d, _ := kinesis.DefinitionOf(t)
+	return d != nil || t.Definition != nil && t.Definition.IsStream()
 }
 
 func (o *Operator) summarizeStream(t *shard.Topic) apitypes.Stream {
@@ -59,8 +63,8 @@ func (o *Operator) summarizeStream(t *shard.Topic) apitypes.Stream {
 	return s
 }
 
-// Stream describes a stream with its shards, consumers and Redis groups. Any topic can be
-// described as a stream.
+// Stream describes a stream with its shards, consumers and Redis groups. A topic that Streams does
+// not list has the type apitypes.TypeTopic.
 func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, err error) {
 	t, err := o.streamTopic(access.Describe, name)
 	if err != nil {
@@ -69,6 +73,9 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 	o.refreshShards(ctx)
 	s = o.summarizeStream(t)
 	withGroups := o.broker.RedisGroups.Partitions()
+	if !isStream(t) && !slices.ContainsFunc(t.Partitions, func(log *shard.Partition) bool { return slices.Contains(withGroups, log) }) {
+		s.Type = apitypes.TypeTopic
+	}
 	for _, log := range t.Partitions {
 		if !slices.Contains(withGroups, log) {
 			continue
@@ -114,6 +121,16 @@ func (o *Operator) streamTopic(a access.Action, name string) (*shard.Topic, erro
 	default:
 		return t, nil
 	}
+}
+
+// deletableStream returns a stream that the principal may trim or delete. A Kafka topic is a
+// Conflict, even if Redis clients read it.
+func (o *Operator) deletableStream(name string) (*shard.Topic, error) {
+	t, err := o.streamTopic(access.Delete, name)
+	if err == nil && !isStream(t) {
+		return nil, Errorf(Conflict, "'%s' is not a stream, but a topic: use 'polylog topic trim' or 'polylog topic delete'", name)
+	}
+	return t, err
 }
 
 // CreateStream creates a stream. It fails with Conflict if the name is taken.
@@ -182,7 +199,7 @@ func fromKinesis(err error) error {
 // TrimStream deletes all but the newest entries of each partition, and returns how many it
 // deleted.
 func (o *Operator) TrimStream(ctx context.Context, name string, trim apitypes.StreamTrim) (deleted int64, err error) {
-	t, err := o.streamTopic(access.Delete, name)
+	t, err := o.deletableStream(name)
 	if err != nil {
 		return 0, err
 	}
@@ -210,7 +227,7 @@ func (o *Operator) TrimStream(ctx context.Context, name string, trim apitypes.St
 
 // DeleteStream deletes a stream with its entries, consumers and Redis groups.
 func (o *Operator) DeleteStream(ctx context.Context, name string) error {
-	t, err := o.streamTopic(access.Delete, name)
+	t, err := o.deletableStream(name)
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,8 @@ func TestLint(t *testing.T) {
 
 func TestRefusedValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"replicas=2": "1 or 3",
+		"replicas=2":                                        "1 or 3",
+		`settings.http\.listen=0.0.0.0:80`:                  "remove http.listen",
 		"replicas=3,kafkaAdvertise=mq.example.com:9092":     "its own address",
 		"external.enabled=true,insecure=false":              "external.domain",
 		"external.enabled=true,external.domain=example.com": "asks for no login",
@@ -68,6 +69,16 @@ func TestRefusedValues(t *testing.T) {
 	} {
 		if out, err := helm(t, "template", "mq", chart, "--set", values); err == nil || !strings.Contains(out, want) {
 			t.Errorf("%s: want an error with %q, got %.300s", values, want, out)
+		}
+	}
+}
+
+func TestRenderedValues(t *testing.T) {
+	out, err := helm(t, "template", "123", chart, "--set", "settings.insecure=false", "--set-string", "serviceMonitor.enabled=false")
+	check(t, err)
+	for text, want := range map[string]bool{"--insecure=false": true, `instance: "123"`: true, "port: 8081": true, "kind: ServiceMonitor": false} {
+		if strings.Contains(out, text) != want {
+			t.Errorf("the manifest contains %q: want %t", text, want)
 		}
 	}
 }

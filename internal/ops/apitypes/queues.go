@@ -11,7 +11,7 @@ const (
 
 // NewQueue describes a queue to declare.
 type NewQueue struct {
-	Durable    bool      `json:"durable"`
+	Durable    bool      `json:"durable" doc:"The default is false: a restart deletes the queue and its messages. Streams and SQS queues are always durable."`
 	AutoDelete bool      `json:"autoDelete"`
 	Arguments  Arguments `json:"arguments,omitempty"`
 	// Type is TypeQueue (the default), TypeStream or TypeSQS. Streams and SQS queues are always

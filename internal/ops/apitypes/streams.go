@@ -63,7 +63,7 @@ type StreamChange struct {
 
 // StreamTrim deletes all but the newest Keep entries of each partition of a stream.
 type StreamTrim struct {
-	Keep int64 `json:"keep"`
+	Keep int64 `json:"keep" required:"true" doc:"How many of the newest entries stay in each partition. 0 deletes all."`
 }
 
 // StreamEntry is an entry as Redis clients see it.

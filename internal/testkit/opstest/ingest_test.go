@@ -1,6 +1,7 @@
 package opstest
 
 import (
+	"compress/gzip"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -36,6 +37,7 @@ func (n *node) consumed(topic, format, want string) {
 func TestIngest(t *testing.T) {
 	everywhere(t, map[string]func(*node){
 		"formats": ingestFormats, "partitions": ingestPartitions, "idempotency": ingestIdempotency, "refusals": ingestRefusals, "permissions": ingestPermissions,
+		"encodings": ingestEncodings,
 	})
 }
 
@@ -55,6 +57,26 @@ func ingestFormats(n *node) {
 	n.cli("topic", "create", "copy")
 	n.ingest("/v1/topics/copy/records", "application/jsonl", n.cli("consume", "formats", "-e", "-f", "json"))
 	n.consumed("copy", format, want)
+}
+
+func ingestEncodings(n *node) {
+	const path = "/v1/topics/packed/records"
+	compress := func(text string) string {
+		var out strings.Builder
+		w := gzip.NewWriter(&out)
+		if _, err := w.Write([]byte(text)); err != nil || w.Close() != nil {
+			n.t.Fatal("compressing failed")
+		}
+		return out.String()
+	}
+	n.cli("topic", "create", "packed")
+	for encoding, body := range map[string]string{"br": "x", "gzip": compress(strings.Repeat("x", 1<<20+1))} {
+		if status, response := n.request("http", http.MethodPost, path, body, "Content-Encoding", encoding); status != 400 {
+			n.t.Errorf("%s: %d %s", encoding, status, response)
+		}
+	}
+	n.ingest(path, "text/plain", compress("plain"), "Content-Encoding", "gzip")
+	n.consumed("packed", "%v", "plain")
 }
 
 func ingestPartitions(n *node) {
@@ -106,12 +128,21 @@ func ingestRefusals(n *node) {
 	n.refusesIngest(path, `[{"key":"k","partition":0},{"partition":1}]`, 400, "has no key")
 	n.refusesIngest(path, `[{"key":"k"},{"key":"k","partition":2}]`, 400, "record 2: 'latest' has no partition 2")
 	n.refusesIngest(path, `[{"key":"k"},{"order":1}]`, 400, "record 2")
+	n.refusesIngest(path, `[null]`, 400, "not a JSON object")
+	n.refusesIngest(path, `[1,2]`, 400, "not a JSON object")
+	n.refusesIngest(path, `[{"key":1}]`, 400, "the field key cannot be this number")
+	n.refusesIngest(path, `[{"key":"k","value":"a","value_base64":"Yg=="}]`, 400, "both value and")
+	n.refusesIngest(path, `[{"key":"k","timestamp":-5}]`, 400, "negative")
 	n.refusesIngest(path, `[{"key":"k"}`, 400, "record")
 	n.refusesIngest(path, `[{"key":"k"}] x`, 400, "after record 1")
 	n.refusesIngest(path, "["+strings.Repeat("{},", 10_000)+"{}]", 400, "more than 10000 records")
 	n.refusesIngest(path, strings.Repeat("x", 1<<20+1), 400, "larger than")
 	n.refusesIngest("/v1/topics/absent/records", "x", 404, "create it first")
 	n.consumed("latest", "%k", "")
+
+	n.api("PUT", "/v1/queues/grouped.fifo", `{"type":"sqs"}`)
+	n.refusesIngest("/v1/queues/grouped.fifo/messages", "x", 400, "message group")
+	n.ingest("/v1/queues/grouped.fifo/messages?key=g", "text/plain", "x")
 
 	n.api("PUT", "/v1/queues/full%2F1", `{"durable":true,"arguments":{"x-max-length":1,"x-overflow":"reject-publish"}}`)
 	n.ingest("/v1/queues/full%2F1/messages", "text/plain", "fits")
@@ -125,6 +156,8 @@ func ingestPermissions(n *node) {
 	n.api("PUT", "/v1/queues/payroll", `{"durable":true}`)
 	n.as("sensor:secret").ingest("/v1/queues/readings:eu/messages", "text/plain", "21.5")
 	n.as("sensor:secret").refusesIngest("/v1/queues/payroll/messages", "x", 403, "sensor")
+	n.api("PUT", "/v1/users/chief", `{"password":"secret","tags":["administrator"]}`)
+	n.as("chief:secret").refusesIngest("/v1/queues/payroll/messages", "x", 403, "no write permission on 'payroll'")
 	n.as("sensor:wrong").refusesIngest("/v1/queues/readings:eu/messages", "x", 401, "password")
 	if status, _ := n.request("http", http.MethodPost, "/v1/queues/readings:eu/messages", "x", "Forwarded", "for=192.0.2.1"); status != 401 {
 		n.t.Errorf("a remote client without a login gets %d", status)

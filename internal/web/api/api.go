@@ -3,11 +3,13 @@
 package api
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -80,6 +82,10 @@ func guard(n ops.Node, rt endpoint) http.Handler {
 			return
 		}
 		c := &call{Request: r, node: n, ops: op, b: b, tenant: op.Tenant}
+		if err := c.checkQuery(&rt); err != nil {
+			fail(w, err)
+			return
+		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 		body, err := rt.handle(c)
 		if c.existed {
@@ -104,11 +110,24 @@ func fail(w http.ResponseWriter, err error) {
 	writeJSON(w, ops.KindOf(err).HTTPStatus(), apitypes.Failure{Error: err.Error()})
 }
 
-// decodeBody decodes the body of a request; an empty one is the zero value.
+// decodeBody decodes the body of a request; an empty one is the zero value. It refuses a body in
+// which one of requiredFields is missing or null.
 func decodeBody[T any](c *call) (T, error) {
 	var v T
-	if err := textfile.NewJSONStream(c.Body).Next(&v); err != nil && !errors.Is(err, io.EOF) {
+	var text bytes.Buffer
+	if err := textfile.NewJSONStream(io.TeeReader(c.Body, &text)).Next(&v); err != nil && !errors.Is(err, io.EOF) {
 		return v, wrong("the body: %w", err)
+	}
+	required := requiredFields(reflect.TypeFor[T]())
+	if len(required) == 0 {
+		return v, nil
+	}
+	var given map[string]any
+	_ = textfile.NewJSONStream(&text).Next(&given) // fails only for an empty body
+	for _, name := range required {
+		if given[name] == nil {
+			return v, wrong("the body needs the field %q", name)
+		}
 	}
 	return v, nil
 }

@@ -26,7 +26,7 @@ func authorize(n ops.Node, r *http.Request, anyUser bool) (access.Principal, err
 		return who, ops.Errorf(ops.Unauthenticated, "the request needs a name and password, or a token: %s",
 			cmp.Or(who.NotLocal, "it comes from another machine"))
 	}
-	return who, ops.Errorf(ops.Denied, "%w", err)
+	return who, ops.Errorf(ops.Denied, "the request is refused: it needs the tag administrator, which user '%s' does not have", who.Name)
 }
 
 // monitorPermission describes what RequireMonitor requires.

@@ -2,13 +2,17 @@ package api
 
 import (
 	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"mime"
 	"net/http"
 	"reflect"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops"
@@ -46,7 +50,7 @@ func ingest(c *call) (apitypes.Produced, error) {
 	if partition >= 0 {
 		defaults.Partition = new(int32(partition))
 	}
-	body, err := io.ReadAll(c.Body)
+	body, err := readContent(c)
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return apitypes.Produced{}, wrong("the body is larger than %d bytes: send fewer records at a time", maxBody)
 	} else if err != nil {
@@ -57,6 +61,22 @@ func ingest(c *call) (apitypes.Produced, error) {
 		return apitypes.Produced{}, err
 	}
 	return c.ops.Ingest(c.Context(), c.name(), records, c.Header.Get("Idempotency-Key"))
+}
+
+// readContent returns the request's body, decompressed according to its Content-Encoding.
+func readContent(c *call) ([]byte, error) {
+	switch encoding := strings.ToLower(strings.Join(c.Header.Values("Content-Encoding"), ",")); encoding {
+	case "", "identity":
+		return io.ReadAll(c.Body)
+	case "gzip":
+		content, err := gzip.NewReader(c.Body)
+		if err != nil {
+			return nil, err
+		}
+		return io.ReadAll(http.MaxBytesReader(nil, content, maxBody))
+	default:
+		return nil, fmt.Errorf("the Content-Encoding %q is not supported: use gzip or none", encoding)
+	}
 }
 
 // parseRecords reads a JSON array of records, JSON lines of records, or else one raw value.
@@ -78,17 +98,40 @@ func parseRecords(contentType string, body []byte, defaults ops.IngestRecord) ([
 		if len(records) == maxIngestRecords {
 			return nil, wrong("the request has more than %d records: send fewer at a time", maxIngestRecords)
 		}
-		var n apitypes.NewRecord
-		if err := in.Decode(&n); err != nil {
+		n, err := decodeRecord(in)
+		if err != nil {
 			return nil, wrong(`record %d: %w; a record looks like {"key": "k", "value": "text, or any JSON"}`, len(records)+1, err)
 		}
-		records = append(records, convertRecord(&n, defaults))
+		records = append(records, convertRecord(n, defaults))
 	}
 	rest := string(bytes.TrimSpace(text[in.InputOffset():]))
 	if array && rest != "]" || !array && rest != "" {
 		return nil, wrong("the body is not valid JSON after record %d", len(records))
 	}
 	return records, nil
+}
+
+// decodeRecord reads and validates the next record.
+func decodeRecord(in *json.Decoder) (*apitypes.NewRecord, error) {
+	var n *apitypes.NewRecord
+	err := in.Decode(&n)
+	mismatch, mistyped := errors.AsType[*json.UnmarshalTypeError](err)
+	switch {
+	case mistyped && mismatch.Field != "":
+		return nil, fmt.Errorf("the field %s cannot be this %s", mismatch.Field, mismatch.Value)
+	case mistyped, err == nil && n == nil:
+		return nil, errors.New("it is not a JSON object")
+	case err != nil:
+		return nil, err
+	case n.Key != nil && n.KeyBase64 != nil:
+		return nil, errors.New("it has both key and key_base64")
+	case len(n.Value) > 0 && string(n.Value) != "null" && n.ValueBase64 != nil,
+		slices.ContainsFunc(n.Headers, func(h apitypes.NewHeader) bool { return h.Value != nil && h.ValueBase64 != nil }):
+		return nil, errors.New("it has both value and value_base64")
+	case n.Timestamp != nil && *n.Timestamp < -1: // in Kafka, -1 means no timestamp
+		return nil, errors.New("its timestamp is negative")
+	}
+	return n, nil
 }
 
 // convertRecord returns r with the fields that n sets.

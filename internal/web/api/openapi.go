@@ -188,6 +188,9 @@ func (s *schemaSet) ofStruct(t reflect.Type) object {
 		schema := object{"type": "object"}
 		s.names[t], s.byName[name] = name, schema // register t before its fields, which may refer to t
 		schema["properties"] = s.properties(t)
+		if required := requiredFields(t); len(required) > 0 {
+			schema["required"] = required
+		}
 	}
 	return object{"$ref": "#/components/schemas/" + name}
 }
@@ -203,7 +206,24 @@ func (s *schemaSet) properties(t reflect.Type) object {
 		if (kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map) && !strings.Contains(options, "omit") && len(schema) > 0 {
 			schema = object{"anyOf": []object{schema, {"type": "null"}}}
 		}
+		if doc := f.Tag.Get("doc"); doc != "" {
+			schema["description"] = doc
+		}
 		all[cmp.Or(name, f.Name)] = schema
 	}
 	return all
+}
+
+// requiredFields returns the JSON names of the fields of t that have the tag required:"true".
+func requiredFields(t reflect.Type) (names []string) {
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
+	for _, f := range reflect.VisibleFields(t) {
+		if f.Tag.Get("required") == "true" {
+			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			names = append(names, name)
+		}
+	}
+	return names
 }

@@ -10,11 +10,12 @@ func queueRoutes() []endpoint {
 	return []endpoint{
 		withResult("GET /v1/queues", "List queues", listQueues),
 		withResult("GET /v1/queues/{name}", "Describe a queue", getQueue),
-		withBodyAndResult("PUT /v1/queues/{name}", "Declare a queue", putQueue),
+		withBodyAndResult("PUT /v1/queues/{name}", "Declare a queue, which survives a restart only if durable is true", putQueue),
 		withBodyAndResult("PATCH /v1/queues/{name}", "Change a queue's settings", changeQueue),
 		withResult("DELETE /v1/queues/{name}", "Delete a queue", deleteQueue,
 			flagParam("if-unused", "Fail if the queue has consumers."), flagParam("if-empty", "Fail if the queue has messages.")),
-		withResult("POST /v1/queues/{name}/purge", "Delete a queue's ready messages", purgeQueue),
+		withResult("POST /v1/queues/{name}/purge", "Delete a queue's ready messages", purgeQueue,
+			flagParam("all", "Also delete the messages that are in flight, scheduled or being dead-lettered.")),
 		withResult("POST /v1/queues/{name}/peek", "Show a queue's oldest messages, and change nothing", peekQueue, numberParam("max", "The most messages to return. The default is 10.")),
 		withBodyAndResult("POST /v1/queues/{name}/redrive", "Move messages to another queue", redriveQueue),
 		withResult("GET /v1/jobs", "List the running and recent redrives of this node", listJobs),
@@ -47,7 +48,15 @@ func deleteQueue(c *call) (n apitypes.Count, err error) {
 	return n, err
 }
 
-func purgeQueue(c *call) (apitypes.Purged, error) { return c.ops.PurgeQueue(c.Context(), c.name()) }
+func purgeQueue(c *call) (apitypes.Purged, error) {
+	switch all, err := c.flag("all"); {
+	case err != nil:
+		return apitypes.Purged{}, err
+	case all:
+		return c.ops.EmptyQueue(c.Context(), c.name())
+	}
+	return c.ops.PurgeQueue(c.Context(), c.name())
+}
 
 func peekQueue(c *call) ([]apitypes.Message, error) {
 	limit, err := c.number("max", 10, 1, maxPeek)

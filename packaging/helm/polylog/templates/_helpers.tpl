@@ -4,7 +4,7 @@
 
 {{- define "polylog.selector" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ quote .Release.Name }}
 {{- end }}
 
 {{- define "polylog.labels" -}}
@@ -21,6 +21,7 @@ amqp: 5672
 aws: 4566
 redis: 6379
 http: 15672
+registry: 8081
 {{- end }}
 
 {{- define "polylog.tlsPorts" -}}
@@ -54,6 +55,11 @@ http-tls: 15671
 {{- if not (has (int $v.replicas) (list 1 3)) }}
 {{- fail "replicas must be 1 or 3" }}
 {{- end }}
+{{- range $name := list "data.dir" "kafka.listen" "amqp.listen" "aws.listen" "redis.listen" "http.listen" "registry.listen" }}
+{{- if hasKey ($v.settings | default dict) $name }}
+{{- fail (printf "remove %s from settings: the chart sets it to match its volumes, Services and probes" $name) }}
+{{- end }}
+{{- end }}
 {{- if not (has $v.antiAffinity (list "required" "preferred")) }}
 {{- fail "antiAffinity must be required or preferred" }}
 {{- end }}
@@ -66,12 +72,12 @@ http-tls: 15671
 {{- if and $v.external.enabled (include "polylog.insecure" .) (ne (toString $v.external.allowInsecure) "true") }}
 {{- fail "external.enabled would expose a server that asks for no login: set insecure=false and firstUser.existingSecret, or external.allowInsecure=true" }}
 {{- end }}
-{{- if and $v.serviceMonitor.enabled (not (include "polylog.insecure" .)) (not $v.serviceMonitor.existingSecret) }}
+{{- if and (eq (toString $v.serviceMonitor.enabled) "true") (not (include "polylog.insecure" .)) (not $v.serviceMonitor.existingSecret) }}
 {{- fail "with insecure=false, Prometheus must log in: set serviceMonitor.existingSecret" }}
 {{- end }}
 {{- end }}
 
-{{/* "true" if clients need no login, and otherwise empty. */}}
+{{/* "true" if clients need no login, and otherwise empty. Either insecure or settings.insecure can require logins. */}}
 {{- define "polylog.insecure" -}}
-{{ if eq (toString .Values.insecure) "true" }}true{{ end }}
+{{ if and (eq (toString .Values.insecure) "true") (eq (toString (dig "insecure" true (.Values.settings | default dict))) "true") }}true{{ end }}
 {{- end }}

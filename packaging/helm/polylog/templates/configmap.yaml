@@ -11,6 +11,7 @@ data:
     aws.listen: 0.0.0.0:4566
     redis.listen: 0.0.0.0:6379
     http.listen: 0.0.0.0:15672
+    registry.listen: 0.0.0.0:8081
     {{- with .Values.settings }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

@@ -1,0 +1,123 @@
+package opstest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// TestSafeguards covers requests that must not do more, or less, than their sender expects.
+func TestSafeguards(t *testing.T) {
+	everywhere(t, map[string]func(*node){
+		"unknown parameters": unknownParameters, "trim needs keep": trimNeedsKeep, "a topic is not a stream": topicIsNotStream,
+		"dead-letter permissions": deadLetterPermissions, "purge all": purgeAll, "missing binding": missingBinding,
+		"transient default": transientDefault, "topic commands take a stream's name": topicCommandsOnStream,
+	})
+}
+
+// answers sends an API request, and checks the status and a part of the response.
+func (n *node) answers(method, path, body string, want int, text string) {
+	n.t.Helper()
+	if status, response := n.tryAPI(method, path, body); status != want || !strings.Contains(response, text) {
+		n.t.Errorf("%s %s %s: %d %s, want %d with %q", method, path, body, status, response, want, text)
+	}
+}
+
+func unknownParameters(n *node) {
+	n.cli("queue", "create", "kept")
+	n.cli("topic", "create", "kept-topic")
+	for _, query := range []string{"vhost=staging", "dry_run=true", "dryRun", "if_empty=true"} {
+		n.answers("DELETE", "/v1/queues/kept?"+query, "", 400, "no query parameter")
+	}
+	n.answers("POST", "/v1/topics/kept-topic/purge?before=2", "", 400, "'before'")
+	n.answers("POST", "/v1/topics/kept-topic/purge?tenant=a;b", "", 400, "the query")
+	n.answers("POST", "/v1/topics/kept-topic/records?vhost=staging", "x", 400, "'vhost'")
+	n.answers("DELETE", "/v1/topics/kept-topic?name=other", "", 400, "'name'")
+	n.api("GET", "/v1/topics/_?name=kept-topic", "")
+	// Released routes still ignore harmless parameters.
+	n.api("GET", "/v1/queues/kept?cache=1", "")
+	n.api("DELETE", "/v1/queues/kept?request-id=1&vhost=%2F", "")
+}
+
+func trimNeedsKeep(n *node) {
+	n.cli("stream", "create", "trimmed")
+	n.ingest("/v1/topics/trimmed/records", "text/plain", "x")
+	for _, body := range []string{"", "{}", `{"keep":null}`} {
+		n.answers("POST", "/v1/streams/trimmed/trim", body, 400, "needs the field")
+	}
+	n.answers("POST", "/v1/streams/trimmed/trim", `{"keep":0}`, 200, `"messages": 1`)
+	n.contains(strings.Join(strings.Fields(n.api("GET", "/v1/openapi.yaml", "")), " "), "required: - keep")
+}
+
+func topicIsNotStream(n *node) {
+	n.cli("topic", "create", "plain", "-p", "3")
+	n.answers("POST", "/v1/streams/plain/trim", `{"keep":0}`, 409, "but a topic")
+	n.answers("DELETE", "/v1/streams/plain", "", 409, "but a topic")
+	n.answers("GET", "/v1/streams/plain", "", 200, `"type": "topic"`)
+}
+
+func deadLetterPermissions(n *node) {
+	n.api("PUT", "/v1/users/tuner", `{"password":"secret","tags":["management"]}`)
+	n.api("PUT", "/v1/queues/source-amqp", `{"durable":true}`)
+	n.api("PUT", "/v1/queues/source-sqs", `{"type":"sqs"}`)
+	n.api("PUT", "/v1/queues/private", `{"type":"sqs"}`)
+	const policy = `{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:private","maxReceiveCount":1}`
+	for _, c := range []struct {
+		permission string
+		want       int
+	}{
+		{`{"configure":"^source","read":"^source"}`, 403},
+		{`{"configure":"^source","write":".*"}`, 403},
+		{`{"configure":"^source","read":"^source","write":".*"}`, 200},
+	} {
+		n.api("PUT", "/v1/users/tuner/permission", c.permission)
+		n.as("tuner:secret").submit("/alter-queue", "name", "source-amqp", "setting", "max-length", "value", "5")
+		for _, f := range [][3]string{
+			{"source-amqp", "dead-letter-target", "private"}, {"source-sqs", "dead-letter-target", "private"}, {"source-sqs", "RedrivePolicy", policy},
+		} {
+			if status, _ := n.as("tuner:secret").trySubmit("/alter-queue", "name", f[0], "setting", f[1], "value", f[2]); status != c.want {
+				n.t.Errorf("%v with %s: status %d, want %d", f, c.permission, status, c.want)
+			}
+		}
+	}
+	n.answers("PATCH", "/v1/queues/source-amqp", `{"settings":{"dead-letter-target":"source-amqp"}}`, 400, "its own")
+	n.as("tuner:secret").answers("GET", "/v1/users", "", 403, "needs the tag administrator")
+}
+
+func purgeAll(n *node) {
+	const queue = `{"QueueUrl":"http://localhost/000000000000/emptied",`
+	n.cli("queue", "create", "emptied", "--type", "sqs")
+	n.aws("AmazonSQS.SendMessage", queue+`"MessageBody":"held"}`)
+	n.contains(n.aws("AmazonSQS.ReceiveMessage", queue+`"VisibilityTimeout":900,"WaitTimeSeconds":20}`), "held")
+	n.aws("AmazonSQS.SendMessage", queue+`"MessageBody":"delayed","DelaySeconds":900}`)
+	_, note, _ := n.tryCLI("", "queue", "peek", "emptied")
+	n.contains(note, "1 message in flight")
+	_, note, _ = n.tryCLI("", "queue", "purge", "emptied")
+	n.contains(note, "not purged: 2 messages")
+	n.contains(n.cli("queue", "purge", "emptied", "--all"), "purged of 2 messages")
+	n.eventually("the queue is empty", func() bool {
+		q := decoded[apitypes.Queue](n, n.api("GET", "/v1/queues/emptied", ""))
+		return q.Ready+q.Unacked+q.Scheduled == 0
+	})
+}
+
+func missingBinding(n *node) {
+	n.cli("queue", "create", "bound")
+	n.cli("binding", "create", "amq.direct", "bound", "--key", "k")
+	n.contains(n.cli("binding", "delete", "amq.direct", "bound", "--key", "other"), "was not bound")
+	n.contains(n.cli("binding", "delete", "amq.direct", "bound", "--key", "k"), "queue bound unbound")
+}
+
+func transientDefault(n *node) {
+	n.answers("PUT", "/v1/queues/transient", "", 200, `"durable": false`)
+	n.contains(n.api("GET", "/v1/openapi.yaml", ""), "a restart deletes the queue")
+}
+
+func topicCommandsOnStream(n *node) {
+	n.cli("stream", "create", "events:eu")
+	n.ingest("/v1/topics/events:eu/records", "text/plain", "x")
+	n.cli("topic", "trim", "events:eu", "--before", "end")
+	n.cli("topic", "delete", "events:eu")
+	n.answers("GET", "/v1/streams/events:eu", "", 404, "no stream")
+}
