@@ -55,7 +55,7 @@ func (row *sqsSetting) parse(value string) (string, error) {
 	}
 	var ms int64
 	if !parseMillis(value, 0, &ms) || ms%1000 != 0 {
-		return "", Errorf(Invalid, "%q is not a valid value for %s: give whole seconds, such as 30s or 15m", value, row.name)
+		return "", Errorf(Invalid, "%q is not a valid value for %s: give whole seconds, minutes or hours, such as 30s, 15m or 48h", value, row.name)
 	}
 	return strconv.FormatInt(ms/1000, 10), nil
 }
