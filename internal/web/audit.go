@@ -37,7 +37,11 @@ var harmless = regexp.MustCompile(`^/(produce|login|logout|api/exchanges/.*/publ
 
 // changes reports whether a request may change definitions.
 func changes(r *http.Request) bool {
-	return r.Method == http.MethodPut || r.Method == http.MethodDelete || r.Method == http.MethodPost && !harmless.MatchString(r.URL.EscapedPath())
+	switch r.Method {
+	case http.MethodPut, http.MethodPatch, http.MethodDelete:
+		return true
+	}
+	return r.Method == http.MethodPost && !harmless.MatchString(r.URL.EscapedPath())
 }
 
 // answered is a ResponseWriter that records the response's status.
