@@ -9,7 +9,7 @@ import (
 )
 
 // onlyLooks matches the operations whose names show that they are read-only.
-var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console) GET |redis \w+ HELP$)`)
+var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console|registry) GET |redis \w+ HELP$)`)
 
 // sparesRecords lists, by protocol, the operations that onlyLooks does not match but that
 // neither write nor remove records. Spaces within a name are written as +.
@@ -42,7 +42,15 @@ var sparesRecords = map[string]string{
 		dynamodb:TagResource dynamodb:UntagResource dynamodb:UpdateTimeToLive dynamodb:UpdateContinuousBackups`,
 	"console": `POST+/login POST+/logout POST+/job POST+/schema POST+/seek POST+/redrive-group POST+/delete-group POST+/new-queue
 		POST+/new-topic POST+/grow-topic POST+/new-exchange POST+/delete-exchange POST+/bind POST+/put-user POST+/delete-user
-		POST+/permit POST+/close`,
+		POST+/permit POST+/close POST+/new-group POST+/alter-group POST+/ack-entries POST+/claim-entries POST+/delete-consumer
+		POST+/register-consumer POST+/deregister-consumer POST+/put-acl POST+/delete-acl POST+/put-quota POST+/delete-quota
+		POST+/new-access-key POST+/delete-access-key POST+/new-token POST+/delete-token POST+/put-vhost POST+/protect-vhost
+		POST+/invite-node POST+/drain-node POST+/finish-upgrade`,
+	"http": `POST+/v1/jobs/{name}/pause POST+/v1/jobs/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
+		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers`,
+	"registry": `POST+/subjects/{subject} POST+/subjects/{subject}/versions DELETE+/subjects/{subject} DELETE+/subjects/{subject}/versions/{version}
+		POST+/compatibility/subjects/{subject}/versions POST+/compatibility/subjects/{subject}/versions/{version}
+		PUT+/config DELETE+/config PUT+/config/{subject} DELETE+/config/{subject} PUT+/mode DELETE+/mode PUT+/mode/{subject} DELETE+/mode/{subject}`,
 }
 
 // sparingRoutes matches the HTTP routes that touch no records: they either concern objects
@@ -67,8 +75,10 @@ var testedElsewhere = map[string]string{
 	"http POST /v1/queues/{name}/schedule/cancel":       "settles a message, as basic.ack does",
 	"http POST /v1/queues/{name}/schedule/now":          "releases a message that was checked when it was scheduled",
 	"console POST /deliver":                             "as /v1/queues/{name}/schedule",
-	"console POST /alter-queue":                         "sets a policy",
-	"console POST /alter-topic":                         "as IncrementalAlterConfigs",
+	"console POST /put-policy":                          "as /v1/policies",
+	"console POST /delete-policy":                       "as /v1/policies",
+	"console POST /delete-vhost":                        "as /v1/tenants",
+	"http POST /v1/jobs/{name}/resume":                  "continues a redrive",
 }
 
 // servedOperations returns every operation of every listener, as "protocol name".
@@ -79,8 +89,8 @@ func servedOperations(n *node) (all []string) {
 		}
 	}
 	for _, p := range protocols {
-		if p == &httpProtocol {
-			continue // HTTP operations have their path wildcards filled in
+		if p == &httpProtocol || p == &registryProtocol {
+			continue // these operations have their path wildcards filled in
 		}
 		for _, op := range p.operations(n, root) {
 			all = append(all, p.name+" "+op.name)
@@ -88,6 +98,9 @@ func servedOperations(n *node) (all []string) {
 	}
 	for _, route := range append(n.promised("http"), n.promised("management")...) {
 		all = append(all, "http "+route)
+	}
+	for _, route := range n.promised("registry") {
+		all = append(all, "registry "+route)
 	}
 	table, err := os.ReadFile("../../web/console/routes.go")
 	pages := regexp.MustCompile(`pattern: "([^"]+)"`).FindAllSubmatch(table, -1)

@@ -61,6 +61,8 @@ func httpOperations(n *node, user string) (all []operation) {
 			"names": httpRequest(wildcard.ReplaceAllString(pattern, strings.Repeat("x", longText/5)), login, "{}"),
 			"numbers": httpRequest(route+"?page=1&page_size="+large+"&count="+large+"&limit="+large+"&lengths_incr=1&lengths_age="+large, login,
 				`{"count":`+large+`,"ackmode":"ack_requeue_true","encoding":"auto"}`),
+			// The routes under /v1/ refuse the request above for its unknown parameters.
+			"max": httpRequest(route+"?max="+large, login, "{}"),
 		}}
 		// A GET is answered before its body is read, so this request stalls in its headers
 		// instead.

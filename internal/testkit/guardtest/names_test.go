@@ -65,7 +65,7 @@ func (o named) names() []string {
 // The method in returns the object's name as a protocol's clients use it.
 func (o named) in(p *protocol) string {
 	switch {
-	case p == &kafkaProtocol:
+	case p == &kafkaProtocol, p == &registryProtocol:
 		return o.kafka
 	case p == &redisProtocol && o.partition != "":
 		return o.partition

@@ -33,11 +33,18 @@ type objectKind struct {
 type objectClass uint8
 
 const (
-	aQueue       objectClass = 1 << iota // an AMQP or SQS queue
-	aStream                              // an AMQP or Redis stream
-	aTopic                               // a Kafka topic or Kinesis stream with one partition
-	aCompacted                           // a compacted topic with one partition
-	aPartitioned                         // a topic or Kinesis stream with several partitions
+	aQueue            objectClass = 1 << iota // an AMQP or SQS queue
+	aStream                                   // an AMQP or Redis stream
+	aKafkaTopic                               // a Kafka topic with one partition
+	aCompacted                                // a compacted Kafka topic with one partition
+	aKafkaPartitioned                         // a Kafka topic with several partitions
+	aKinesisStream                            // a Kinesis stream with one shard
+	aKinesisSharded                           // a Kinesis stream with several shards
+
+	aTopic       = aKafkaTopic | aKinesisStream
+	aPartitioned = aKafkaPartitioned | aKinesisSharded
+	allKinesis   = aKinesisStream | aKinesisSharded
+	allStreams   = aStream | allKinesis
 
 	onePartitionLogs = aStream | aTopic | aCompacted
 	allLogs          = onePartitionLogs | aPartitioned
@@ -45,19 +52,19 @@ const (
 )
 
 var objectKinds = []objectKind{
-	{"topic", topicWith(1), aTopic, ""},
-	{"partitioned", topicWith(3), aPartitioned, ""},
+	{"topic", topicWith(1), aKafkaTopic, ""},
+	{"partitioned", topicWith(3), aKafkaPartitioned, ""},
 	{"compacted", topicWith(1, "cleanup.policy", "compact"), aCompacted, "keyless"},
-	{"small", topicWith(1, "max.message.bytes", "2000"), aTopic, "large"},
-	{"recent", topicWith(1, "message.timestamp.before.max.ms", "3600000"), aTopic, "old"},
+	{"small", topicWith(1, "max.message.bytes", "2000"), aKafkaTopic, "large"},
+	{"recent", topicWith(1, "message.timestamp.before.max.ms", "3600000"), aKafkaTopic, "old"},
 	{"amqp-queue", func(n *node, name string) { n.define("PUT /v1/queues/"+name, `{"durable":true}`) }, aQueue, ""},
 	{"amqp-stream", func(n *node, name string) {
 		n.define("PUT /v1/queues/"+name, `{"durable":true,"arguments":{"x-queue-type":"stream"}}`)
 	}, aStream, ""},
 	{"redis-stream", func(n *node, name string) { n.askRedis("XGROUP CREATE " + name + " g 0 MKSTREAM") }, aStream, ""},
 	{"sqs-queue", func(n *node, name string) { n.askAWS("sqs:CreateQueue", `{"QueueName":%q}`, name) }, aQueue, ""},
-	{"kinesis", kinesisWith(1), aTopic, ""},
-	{"kinesis-sharded", kinesisWith(2), aPartitioned, ""},
+	{"kinesis", kinesisWith(1), aKinesisStream, ""},
+	{"kinesis-sharded", kinesisWith(2), aKinesisSharded, ""},
 }
 
 func topicWith(partitions int32, setting ...string) func(*node, string) {

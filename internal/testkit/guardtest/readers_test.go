@@ -46,6 +46,7 @@ var waitingOperations = map[*protocol]func(n *node) []string{
 		}
 		return names
 	},
+	&registryProtocol: func(*node) []string { return nil }, // it serves no messages
 	&awsProtocol: func(*node) (names []string) {
 		for _, service := range []*aws.Service{&sqsService, &kinesisService} {
 			for _, o := range service.Operations {

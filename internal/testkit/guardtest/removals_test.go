@@ -122,6 +122,16 @@ var removals = []removal{
 	httpRemoval(aQueue, "POST /v1/queues/{name}/purge", ""),
 	httpRemoval(aQueue, "POST /v1/queues/{name}/redrive", `{"to":"`+queue+`"}`),
 	httpRemoval(0, "POST /v1/queues/{name}/peek", ""),
+	httpRemoval(aQueue, "PATCH /v1/queues/{name}", `{"settings":{"max-length":"1"}}`),
+	httpRemoval(allObjects, "DELETE /v1/topics/{name}", ""),
+	httpRemoval(allObjects&^aCompacted, "POST /v1/topics/{name}/purge", ""),
+	httpRemoval(aTopic|aPartitioned, "PATCH /v1/topics/{name}", `{"set":{"retention.ms":"3600000"}}`),
+	httpRemoval(0, "PUT /v1/topics/{name}", `{"settings":{"retention.ms":"3600000"}}`), // the name is taken
+	httpRemoval(allStreams, "DELETE /v1/streams/{name}", ""),
+	httpRemoval(allStreams, "POST /v1/streams/{name}/trim", `{"keep":0}`),
+	httpRemoval(0, "POST /v1/streams/{name}/trim", "{}"), // keep is required
+	httpRemoval(allKinesis, "PATCH /v1/streams/{name}", `{"retentionHours":24}`),
+	httpRemoval(0, "PUT /v1/streams/{name}", `{"type":"kinesis","retentionHours":24}`), // the name is taken
 	httpRemoval(aQueue|aStream, "DELETE /api/queues/{vhost}/{name}", ""),
 	httpRemoval(aQueue, "DELETE /api/queues/{vhost}/{name}/contents", ""),
 	httpRemoval(aQueue, "POST /api/queues/{vhost}/{name}/get", `{"count":1,"ackmode":"ack_requeue_false","encoding":"auto"}`),
@@ -129,8 +139,15 @@ var removals = []removal{
 	consoleRemoval(aQueue|aStream, "/delete-queue"),
 	consoleRemoval(aQueue, "/purge"),
 	consoleRemoval(aQueue, "/discard"),
+	consoleRemoval(aQueue, "/alter-queue", "setting", "max-length", "value", "1"),
 	consoleRemoval(allObjects, "/delete-topic"),
 	consoleRemoval(allObjects&^aCompacted, "/empty-topic"),
+	consoleRemoval(aTopic|aPartitioned, "/alter-topic", "setting", "retention.ms", "value", "3600000"),
+	consoleRemoval(allStreams, "/delete-stream"),
+	consoleRemoval(allStreams, "/trim-stream", "keep", "0"),
+	consoleRemoval(0, "/trim-stream"), // keep is required
+	consoleRemoval(allKinesis, "/alter-stream", "hours", "24"),
+	consoleRemoval(0, "/new-stream", "type", "kinesis", "hours", "24"), // the name is taken
 }
 
 // keepsFor returns an object's retention in ms.

@@ -1,6 +1,7 @@
 package guardtest
 
 import (
+	"cmp"
 	"io"
 	"net"
 	"regexp"
@@ -12,6 +13,8 @@ import (
 // protocol describes how the tests talk to one listener.
 type protocol struct {
 	name string
+	// auditedAs is the protocol's name in the audit log, if that differs from its name.
+	auditedAs string
 	// operations returns all served operations, with requests from the given user.
 	operations func(n *node, user string) []operation
 	// logIn prepares a new connection; nil if each request carries its credentials.
@@ -23,9 +26,11 @@ type protocol struct {
 	// protocol.open matches the operations that need no permission, or that return a filtered
 	// result without one.
 	open *regexp.Regexp
+	// extraByteCost is added to byteCost for this protocol's requests.
+	extraByteCost int
 }
 
-var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &redisProtocol, &awsProtocol, &httpProtocol}
+var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &redisProtocol, &awsProtocol, &httpProtocol, &registryProtocol}
 
 // operation is one row of a protocol's table.
 type operation struct {
@@ -54,7 +59,7 @@ func TestUserWithoutRights(t *testing.T) {
 			case !p.refusal.MatchString(answer):
 				t.Errorf("%s %s is neither refused nor listed as open: %.300q", p.name, op.name, answer)
 			default:
-				refused = append(refused, `"event":"denied","protocol":"`+p.name+`","client":"127.0.0.1","user":"`+powerless+`","operation":"`+op.name+`"`)
+				refused = append(refused, `"event":"denied","protocol":"`+cmp.Or(p.auditedAs, p.name)+`","client":"127.0.0.1","user":"`+powerless+`","operation":"`+op.name+`"`)
 			}
 		}
 		t.Logf("%s: %d operations", p.name, len(all))
@@ -99,7 +104,7 @@ func TestOversizedRequests(t *testing.T) {
 					_ = c.Close()
 				})
 				for what, request := range op.oversized {
-					n.bounded(p, op.name+", "+what, fixedCost+byteCost*len(request), func(c *net.TCPConn) { n.ask(p, c, request) })
+					n.bounded(p, op.name+", "+what, fixedCost+(byteCost+p.extraByteCost)*len(request), func(c *net.TCPConn) { n.ask(p, c, request) })
 				}
 				requests += 1 + len(op.oversized)
 			}
