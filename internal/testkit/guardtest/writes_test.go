@@ -110,7 +110,7 @@ var writeWays = []writeWay{
 		return n.acknowledged(n.ask(&httpProtocol, n.connect(&httpProtocol, ""), request), `"offset"`)
 	}},
 	{"console", []string{"console POST /produce"}, allObjects, true, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askConsole("/produce", "name", target, "key", string(r.Key), "value", string(r.Value)), "303 ")
+		return n.acknowledged(n.askConsole("/produce", "name", target, "key", string(r.Key), "value", string(r.Value)), "303 ", "needs a partition key")
 	}},
 	{"redrive", []string{"http POST /v1/queues/{name}/redrive"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
 		source := n.sourceQueue(target, "", r)
@@ -291,6 +291,9 @@ func TestEveryWriteIsChecked(t *testing.T) {
 					}
 					target := kind.newObject(n, is)
 					want := kind.refuses != is && (way.keyed || kind.refuses != "keyless")
+					if way.name == "console" && is == "keyless" && kind.class&allKinesis != 0 {
+						want = false // the console's form requires a partition key
+					}
 					acknowledged := way.write(n, target, testRecord(is))
 					if stored := n.recordsIn(target); acknowledged != want || stored != map[bool]int{true: 1}[want] {
 						t.Errorf("%s: acknowledged %t, want %t; %d stored", target, acknowledged, want, stored)
