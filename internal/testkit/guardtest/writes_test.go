@@ -364,13 +364,24 @@ func TestRefusedDeadLetterLeavesOnceItsTargetAcceptsIt(t *testing.T) {
 // When the target refuses one message of a redrive, the messages that did arrive must be
 // removed from the source, or the next attempt would duplicate them.
 func TestConsoleRedriveKeepsOnlyWhatIsRefused(t *testing.T) {
-	n := start(t)
-	topicWith(1, "max.message.bytes", "2000")(n, "small")
-	source := n.sourceQueue("small", "", testRecord("plain"), testRecord("large"), testRecord("plain"))
-	n.askConsole("/redrive", "name", source, "to", "small")
-	n.until("the console shows the refusal", func() bool { return strings.Contains(n.askHTTP("GET /dead-letters", ""), refusedWrite) })
-	if left, kept := n.recordsIn("small"), n.Broker().Queue("", source).Stats().Ready; left != 2 || kept != 1 {
-		t.Errorf("%d have left and %d are kept, want 2 and 1", left, kept)
+	for _, c := range []struct {
+		name, offsets, refusal string
+		moved                  int
+	}{
+		{"selected messages", "0,1,2", refusedWrite, 2},
+		{"whole queue", "", refusedDrain, 1}, // keeps the order, so the last message waits too
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			n := start(t)
+			topicWith(1, "max.message.bytes", "2000")(n, "small")
+			source := n.sourceQueue("small", "", testRecord("plain"), testRecord("large"), testRecord("plain"))
+			n.askConsole("/redrive", "name", source, "to", "small", "offsets", c.offsets)
+			n.until("the console shows the refusal", func() bool { return strings.Contains(n.askHTTP("GET /dead-letters", ""), c.refusal) })
+			moved, kept := n.recordsIn("small"), int(n.Broker().Queue("", source).Stats().Ready)
+			if moved != c.moved || kept != 3-c.moved {
+				t.Errorf("%d were moved and %d are kept, want %d and %d", moved, kept, c.moved, 3-c.moved)
+			}
+		})
 	}
 }
 
