@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -141,6 +142,9 @@ func registryRefusal(answer *http.Response, body []byte) error {
 		Message string
 	}
 	if json.Unmarshal(body, &f) != nil || f.Message == "" {
+		if bytes.HasPrefix(bytes.TrimSpace(body), []byte("<")) {
+			body = []byte("a web page, not a schema registry's response")
+		}
 		return refusedBy(answer, body)
 	}
 	e := hinted{errors.New(f.Message), registryHints[f.Code], exitRefused}

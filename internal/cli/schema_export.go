@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+
+	subjects "github.com/polylog-mq/polylog/internal/state/subject"
 )
 
 // registryExport is the whole content of a registry, and the file that schema export writes.
@@ -24,6 +26,8 @@ type exportedSubject struct {
 	Config   map[string]any  `json:"config,omitempty"`
 	Mode     string          `json:"mode,omitempty"`
 	Versions []schemaVersion `json:"versions,omitempty"`
+	// MaxID is the highest id that a context has given out, or 0 if that is not known.
+	MaxID int32 `json:"maxId,omitempty"`
 }
 
 func (a *App) schemaExport() *cobra.Command {
@@ -79,7 +83,25 @@ func (c *registryClient) export(ctx context.Context) (all registryExport, err er
 		}
 		all.Subjects = append(all.Subjects, s)
 	}
+	for i, scope := range scopes {
+		if all.Subjects[i].MaxID, err = c.maxID(ctx, all, scope); err != nil {
+			return all, err
+		}
+	}
 	return all, nil
+}
+
+// maxID returns the highest id that a context has given out, or 0 if the registry does not say.
+// The API returns it only together with a schema, so it asks for one of the known schemas.
+func (c *registryClient) maxID(ctx context.Context, known registryExport, scope string) (int32, error) {
+	var body struct{ MaxID int32 }
+	for _, s := range known.Subjects {
+		if len(s.Versions) > 0 && subjects.ParseName(s.Name, "").Context == subjects.ParseName(scope, "").Context {
+			err := c.getOptional(ctx, with(fmt.Sprint("/schemas/ids/", s.Versions[0].ID, "?fetchMaxId=true"), "subject", s.Name), &body)
+			return body.MaxID, err
+		}
+	}
+	return 0, nil
 }
 
 // exportVersions reads a subject's mode and versions.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -28,7 +29,7 @@ func (a *App) schemaImport() *cobra.Command {
 			"versions and settings. The source is only read. The modes of contexts and the global mode\n" +
 			"are not copied, so the source can be made read-only first.\n\n" +
 			"Running it again copies what has changed. It stops at an id or a version that means\n" +
-			"something else here.",
+			"something else here. Versions that exist only here are listed, not deleted.",
 		Example: "  polylog schema import http://old-registry:8081\n  polylog schema import schemas.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source.limit, source.progress, source.keep = c.limit, c.progress, true
@@ -47,8 +48,10 @@ func (a *App) schemaImport() *cobra.Command {
 			if err := plan.run(cmd.Context(), &c); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(a.Out, "%s imported, %d already present\n", plural(plan.added, "version"), len(plan.wanted)-plan.added)
-			return err
+			if err := c.reserveIDs(cmd.Context(), wanted); err != nil {
+				return err
+			}
+			return plan.report(a.Out, a.Err, existing)
 		},
 	}
 	cmd.Flags().StringVar(&source.user, "source-user", "", "name:password for the source registry; also "+sourceUserEnv)
@@ -82,7 +85,8 @@ func (a *App) readRegistry(ctx context.Context, source *registryClient, from str
 	source.base = address.String()
 	if all, err = source.export(ctx); err != nil {
 		_, _, code := explain(err)
-		return all, hinted{fmt.Errorf("the source registry: %w", err), "check the URL; --source-user logs in, and --source-ca names a certificate authority", code}
+		return all, hinted{fmt.Errorf("the source registry: %w", err), "check the URL, which on Polylog's HTTP port ends in /v1/registry; " +
+			"--source-user logs in, and --source-ca names a certificate authority", code}
 	}
 	return all, nil
 }
@@ -97,6 +101,51 @@ type importPlan struct {
 	added int
 	// subjects lists the subjects and scopes that change. Their Config is nil if it stays the same.
 	subjects []exportedSubject
+	// reset holds the subjects that have a setting here which the source lacks.
+	reset map[string]bool
+	// configured counts the subjects and scopes whose configuration or mode changes.
+	configured int
+}
+
+// report prints what the plan has changed, and warns of the live versions that the source lacks.
+// They are not deleted, because they may have been registered here.
+func (p *importPlan) report(out, warnings io.Writer, existing registryExport) error {
+	for _, s := range existing.Subjects {
+		for _, v := range s.Versions {
+			if !v.Deleted && p.wanted[v.key()] == nil {
+				fmt.Fprintf(warnings, "warning: version %d of %s is not in the source; if it was deleted there, remove it with 'polylog schema delete'\n", v.Version, s.Name)
+			}
+		}
+	}
+	_, err := fmt.Fprintf(out, "%s imported, %d already present (%d updated), %s changed\n",
+		plural(p.added, "version"), len(p.wanted)-p.added, len(p.steps)-p.added, plural(p.configured, "setting"))
+	return err
+}
+
+// reserveIDs makes each context continue after the source's highest id, even if that schema was
+// deleted permanently. The API can raise that id only by importing a schema, which is deleted again.
+func (c *registryClient) reserveIDs(ctx context.Context, wanted registryExport) error {
+	for _, scope := range wanted.Subjects {
+		if scope.MaxID == 0 {
+			continue
+		}
+		own, err := c.maxID(ctx, wanted, scope.Name)
+		if err != nil {
+			return err
+		}
+		if own >= scope.MaxID {
+			continue
+		}
+		name := scope.Name + "_polylog-reserved-id"
+		placeholder := schemaVersion{ID: scope.MaxID, Text: `{"type":"fixed","name":"ReservedID","size":1}`}
+		if err := errors.Join(c.setMode(ctx, name, importMode),
+			c.call(ctx, http.MethodPost, subjectPath(name)+"/versions", placeholder, nil),
+			c.call(ctx, http.MethodDelete, subjectPath(name), nil, nil),
+			c.call(ctx, http.MethodDelete, subjectPath(name)+"?permanent=true", nil, nil)); err != nil {
+			return fmt.Errorf("reserving id %d with the temporary subject %s: %w", scope.MaxID, name, err)
+		}
+	}
+	return nil
 }
 
 func (e registryExport) versionsByKey() map[versionKey]*schemaVersion {
@@ -111,7 +160,7 @@ func (e registryExport) versionsByKey() map[versionKey]*schemaVersion {
 }
 
 func planImport(wanted, existing registryExport) (*importPlan, error) {
-	p := &importPlan{wanted: wanted.versionsByKey(), existing: existing.versionsByKey(), visited: map[versionKey]bool{}}
+	p := &importPlan{wanted: wanted.versionsByKey(), existing: existing.versionsByKey(), visited: map[versionKey]bool{}, reset: map[string]bool{}}
 	for _, s := range wanted.Subjects {
 		for i := range s.Versions {
 			if err := p.visit(&s.Versions[i]); err != nil {
@@ -130,10 +179,17 @@ func planImport(wanted, existing registryExport) (*importPlan, error) {
 		if s.Mode == importMode {
 			s.Mode = ""
 		}
-		if reflect.DeepEqual(s.Config, own[s.Name].Config) {
+		for key := range own[s.Name].Config {
+			p.reset[s.Name] = p.reset[s.Name] || s.Config[key] == nil
+		}
+		if !p.reset[s.Name] && reflect.DeepEqual(s.Config, own[s.Name].Config) {
 			s.Config = nil
 		}
-		if changed[s.Name] || s.Config != nil || s.Mode != own[s.Name].Mode {
+		configured := p.reset[s.Name] || s.Config != nil || s.Mode != own[s.Name].Mode
+		if configured {
+			p.configured++
+		}
+		if changed[s.Name] || configured {
 			p.subjects = append(p.subjects, s)
 		}
 	}
@@ -190,6 +246,11 @@ func (p *importPlan) run(ctx context.Context, c *registryClient) (err error) {
 		return err
 	}
 	for _, s := range p.subjects {
+		if p.reset[s.Name] {
+			if err := c.call(ctx, http.MethodDelete, settingPath("config", s.Name), nil, nil); err != nil {
+				return fmt.Errorf("removing the settings of %q: %w", s.Name, err)
+			}
+		}
 		if s.Config == nil {
 			continue
 		}

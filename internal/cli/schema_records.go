@@ -89,7 +89,7 @@ func (c *registryClient) encoder(ctx context.Context, flag, usual, message strin
 	case flag == "":
 		return nil, nil
 	case notNumber == nil:
-		v, err = c.schema(ctx, schema.Ref{ID: int32(id)}, usual)
+		v, err = c.recordSchema(ctx, schema.Ref{ID: int32(id)}, usual)
 	case flag == latest:
 		v, err = c.version(ctx, usual, latest, false)
 	default:
@@ -98,8 +98,37 @@ func (c *registryClient) encoder(ctx context.Context, flag, usual, message strin
 	if err != nil {
 		return nil, err
 	}
+	switch read, err := c.recordSchema(ctx, schema.Ref{ID: v.ID}, usual); {
+	case err != nil && !isNotFound(err):
+		return nil, err
+	case err != nil || !read.sameSchema(&v):
+		return nil, hinted{
+			fmt.Errorf("consumers would not find %s by its id %d, because each context has its own ids", v.Subject, v.ID),
+			"register the schema as " + usual + " in the default context", exitRefused,
+		}
+	}
 	compiled, err := c.compile(ctx, &v)
 	return &recordEncoder{v.ID, compiled, message}, err
+}
+
+// recordSchema returns the schema that a record names. An id does not say which context it is
+// from, so it counts as not found if the usual subject's context and the default one disagree.
+func (c *registryClient) recordSchema(ctx context.Context, ref schema.Ref, usual string) (schemaVersion, error) {
+	v, err := c.schema(ctx, ref, usual)
+	if err != nil || ref.HasGUID {
+		return v, err
+	}
+	switch inDefault, err := c.schema(ctx, ref, ""); {
+	case err != nil && !isNotFound(err):
+		return v, err
+	case err == nil && !inDefault.sameSchema(&v):
+		return v, hinted{fmt.Errorf("id %d names different schemas in the default context and in the context of %s", ref.ID, usual), "", exitNotFound}
+	}
+	return v, nil
+}
+
+func (v *schemaVersion) sameSchema(other *schemaVersion) bool {
+	return cmp.Or(v.Format, schema.Avro) == cmp.Or(other.Format, schema.Avro) && v.Text == other.Text && slices.Equal(v.References, other.References)
 }
 
 // encode returns the framed form of a JSON text. Null stays null.
@@ -146,7 +175,7 @@ func (d *recordDecoder) decodePart(ctx context.Context, r *record.Record, part, 
 	}
 	compiled, known := d.schemas[ref]
 	if !known {
-		v, err := d.registry.schema(ctx, ref, d.topic+"-"+part)
+		v, err := d.registry.recordSchema(ctx, ref, d.topic+"-"+part)
 		if err == nil {
 			compiled, err = d.registry.compile(ctx, &v)
 		}

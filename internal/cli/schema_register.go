@@ -113,6 +113,9 @@ func (a *App) schemaCheck() *cobra.Command {
 			if err := c.call(cmd.Context(), http.MethodPost, path, v, &result); err != nil {
 				return fmt.Errorf("%s: %w", args[1], err)
 			}
+			if _, err := c.version(cmd.Context(), args[0], latest, false); isNotFound(err) {
+				fmt.Fprintf(a.Err, "warning: the subject %s does not exist, so any valid schema is compatible\n", args[0])
+			}
 			err = a.show(result, func(w io.Writer, _ bool) error {
 				lines := result.Messages
 				if result.Compatible {

@@ -9,14 +9,20 @@ import (
 )
 
 // Compiled returns a stored schema compiled with its references, from a bounded cache. It never
-// waits for the cluster, but compiling may take milliseconds. Error: ErrInvalidSchema, if both
-// the schema and one of its references were deleted after the caller found the schema.
+// waits for the cluster, but on a cache miss it may wait for other calls to finish compiling.
+// Error: ErrInvalidSchema, if both the schema and one of its references were deleted after the
+// caller found the schema.
 func (t Tenant) Compiled(s *subject.Schema) (*schema.Compiled, error) {
 	return t.compiled(t.Local(), s)
 }
 
 func (t Tenant) compiled(view *subject.Registry, s *subject.Schema) (*schema.Compiled, error) {
 	if c := t.registry.cache.get(s.Content); c != nil {
+		return c, nil
+	}
+	t.registry.compilers <- struct{}{}
+	defer func() { <-t.registry.compilers }()
+	if c := t.registry.cache.get(s.Content); c != nil { // compiled by another call during the wait
 		return c, nil
 	}
 	r := resolver{view: view}

@@ -12,7 +12,8 @@ const (
 
 	// maxAttempts bounds how often a change is planned again after a conflict.
 	maxAttempts = 100
-	// maxParsers bounds the requests that parse and compare schemas at the same time.
+	// maxParsers bounds the requests that parse and compare schemas at the same time, and
+	// separately the stored schemas that are being compiled.
 	maxParsers = 4
 	// maxCachedBytes bounds each of the cache's two generations, in bytes of source text. A
 	// schema counts as at least minCachedBytes.

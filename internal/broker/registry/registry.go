@@ -51,11 +51,14 @@ type Registry struct {
 	cache     cache
 	// parsers holds a token for each request that is parsing or comparing schemas.
 	parsers chan struct{}
+	// compilers holds a token for each stored schema that is being compiled. It is separate from
+	// parsers, so that validating a write does not wait for new schemas to be parsed.
+	compilers chan struct{}
 }
 
 // New returns a node's registry.
 func New(meta Metadata, authorize Authorizer) *Registry {
-	return &Registry{meta: meta, authorize: authorize, parsers: make(chan struct{}, maxParsers)}
+	return &Registry{meta: meta, authorize: authorize, parsers: make(chan struct{}, maxParsers), compilers: make(chan struct{}, maxParsers)}
 }
 
 // Usage returns the totals of all tenants. It takes no lock.

@@ -59,6 +59,9 @@ func (v *validator) check(data []byte, headers *record.Headers) *shard.SchemaErr
 		header, _ = headers.Get(v.header)
 	}
 	ref, payload, found := schema.CutRef(header, data)
+	if !found && header != nil {
+		return v.refuse(false, "has no schema id: %s must be the byte 0x01 followed by the 16 bytes of the schema's GUID", v.header)
+	}
 	if !found {
 		return v.refuse(false, "has no schema id: write it with a schema registry serializer")
 	}

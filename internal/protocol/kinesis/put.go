@@ -170,7 +170,7 @@ func (o *outcome) write(w *aws.Writer) {
 		return
 	}
 	e, code := aws.AsError(ofBroker(o.err)), aws.ErrInternal.Type
-	if e.Type == errThroughput.Type {
+	if e.Type == errThroughput.Type || e.Type == errArgument.Type { // producers would retry an internal failure
 		code = e.Type
 	}
 	w.Word("ErrorCode", []byte(code))

@@ -137,7 +137,7 @@ func (p *avroParser) parseDocument(doc document, lenient bool) (*avroType, error
 	if lenient {
 		return t, nil
 	}
-	e := avroEncoder{steps: maxSteps}
+	e := avroEncoder{steps: maxSteps, inDefault: true}
 	for _, f := range p.withDefault {
 		value := f.node.members["default"]
 		e.out = e.out[:0]

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"slices"
 	"strconv"
 )
 
@@ -19,6 +20,8 @@ type avroDecoder struct {
 	out      []byte
 	printing bool
 	steps    budget
+	// trial encodes printed unions again, to see which branch their bare value selects.
+	trial avroEncoder
 	// err is the first error. Once it is set, all reads return zeros.
 	err error
 }
@@ -32,6 +35,7 @@ func (t *avroType) validate(payload []byte) error {
 
 func (t *avroType) walk(payload []byte, printing bool) ([]byte, error) {
 	d := avroDecoder{in: payload, printing: printing, steps: valueBudget(len(payload))}
+	d.trial.steps = d.steps
 	d.value(t, 0)
 	if d.err != nil {
 		return nil, d.err
@@ -92,7 +96,11 @@ func (d *avroDecoder) value(t *avroType, depth int) {
 		d.fail(errTooLong)
 	case t.kind == avroUnion:
 		if i, ok := d.index(t); ok {
-			d.value(t.branches[i], depth)
+			start := len(d.out)
+			if d.value(t.branches[i], depth); d.printing && !d.selects(t, i, d.out[start:]) {
+				key := append(appendQuoted([]byte{'{'}, t.branches[i].String()), ':')
+				d.out = append(slices.Insert(d.out, start, key...), '}')
+			}
 		}
 	case t.kind == avroRecord:
 		d.print("{")
@@ -114,6 +122,23 @@ func (d *avroDecoder) value(t *avroType, depth int) {
 	default:
 		d.scalar(t)
 	}
+}
+
+// selects reports whether a bare value is known to be encoded as the given branch of a union.
+func (d *avroDecoder) selects(t *avroType, branch int64, text []byte) bool {
+	_, nullable := t.positions["null"]
+	if len(t.branches) == 1 || len(t.branches) == 2 && nullable || t.branches[branch].kind == avroNull {
+		return true
+	}
+	if !d.trial.steps.spend(1 + len(text)/4) {
+		return false
+	}
+	n, err := parseJSON(document{text: string(text)})
+	if d.trial.out = d.trial.out[:0]; err != nil || d.trial.union(t, n, 0) != nil {
+		return false
+	}
+	selected, _ := binary.Varint(d.trial.out)
+	return selected == branch
 }
 
 func (d *avroDecoder) blocks(t *avroType, depth int) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"regexp"
 	"strconv"
 )
 
@@ -13,6 +14,9 @@ import (
 type avroEncoder struct {
 	out   []byte
 	steps budget
+	// inDefault is set for a field's default, which has the form that Avro specifies: a string
+	// for a decimal holds its bytes, and a union takes the first branch that fits.
+	inDefault bool
 }
 
 func (t *avroType) encode(_ string, text []byte) ([]byte, error) {
@@ -53,11 +57,22 @@ type mismatchError struct {
 }
 
 func (e mismatchError) Error() string {
-	want := e.want.String()
-	if e.want.kind == avroUnion {
-		want = fmt.Sprint(e.want.branches)
+	return fmt.Sprintf("%.60s is not a value of type %.200s", e.got.appendTo(nil, false), e.want.describe())
+}
+
+// describe names the type in a message.
+func (t *avroType) describe() string {
+	switch {
+	case t.kind == avroUnion:
+		var names []string
+		for _, branch := range t.branches {
+			names = append(names, branch.describe())
+		}
+		return fmt.Sprint(names)
+	case t.precision > 0:
+		return fmt.Sprintf("decimal(precision %d, scale %d)", t.precision, t.scale)
 	}
-	return fmt.Sprintf("%.60s is not a value of type %.200s", e.got.appendTo(nil, false), want)
+	return t.String()
 }
 
 var (
@@ -93,6 +108,7 @@ func (e *avroEncoder) value(t *avroType, n *jsonNode, depth int) error {
 }
 
 // union encodes {"type": value} as that branch, and a bare value as the first branch that fits.
+// A number is rounded only if no branch holds it exactly, and then preferably to a double.
 func (e *avroEncoder) union(t *avroType, n *jsonNode, depth int) error {
 	start := len(e.out)
 	attempt := func(branch int, value *jsonNode) error {
@@ -106,7 +122,10 @@ func (e *avroEncoder) union(t *avroType, n *jsonNode, depth int) error {
 		}
 	}
 	var best error = mismatchError{t, n}
-	for i := range t.branches {
+	for i, branch := range t.branches {
+		if !e.inDefault && branch.rounds(n) {
+			continue
+		}
 		err := attempt(i, n)
 		if err == nil || e.steps < 0 {
 			return err
@@ -115,7 +134,21 @@ func (e *avroEncoder) union(t *avroType, n *jsonNode, depth int) error {
 			best = err
 		}
 	}
+	for _, name := range [...]string{"double", "float"} {
+		if i, found := t.positions[name]; found && n.is(jsonNumber) && attempt(i, n) == nil {
+			return nil
+		}
+	}
 	return best
+}
+
+// rounds reports whether t is a float or double that cannot hold the number n exactly.
+func (t *avroType) rounds(n *jsonNode) bool {
+	if !n.is(jsonNumber) || t.kind != avroFloat && t.kind != avroDouble {
+		return false
+	}
+	v, exact := n.rational().Float64()
+	return !exact || t.kind == avroFloat && float64(float32(v)) != v
 }
 
 func (e *avroEncoder) record(t *avroType, n *jsonNode, depth int) error {
@@ -125,14 +158,15 @@ func (e *avroEncoder) record(t *avroType, n *jsonNode, depth int) error {
 		}
 	}
 	for _, f := range t.fields {
-		value := n.members[f.name]
+		value, outer := n.members[f.name], e.inDefault
 		if value == nil {
-			value = f.node.members["default"]
+			value, e.inDefault = f.node.members["default"], true
 		}
-		if value == nil {
-			return &valueError{f.name, errFieldMissing}
+		err := errFieldMissing
+		if value != nil {
+			err = e.value(f.typ, value, depth+1)
 		}
-		if err := e.value(f.typ, value, depth+1); err != nil {
+		if e.inDefault = outer; err != nil {
 			return &valueError{f.name, err}
 		}
 	}
@@ -177,7 +211,11 @@ func (e *avroEncoder) scalar(t *avroType, n *jsonNode) bool {
 	case avroFloat, avroDouble:
 		v, err := strconv.ParseFloat(n.text, 64)
 		if t.kind == avroFloat {
-			e.out = binary.LittleEndian.AppendUint32(e.out, math.Float32bits(float32(v)))
+			short := float32(v)
+			if !e.inDefault && n.is(jsonNumber) && (math.IsInf(float64(short), 0) || short == 0 && v != 0) {
+				return false // out of range
+			}
+			e.out = binary.LittleEndian.AppendUint32(e.out, math.Float32bits(short))
 		} else {
 			e.out = binary.LittleEndian.AppendUint64(e.out, math.Float64bits(v))
 		}
@@ -190,7 +228,7 @@ func (e *avroEncoder) scalar(t *avroType, n *jsonNode) bool {
 		e.long(i)
 		return found && n.is(jsonString)
 	case avroBytes, avroFixed:
-		b, ok := t.bytesOf(n)
+		b, ok := e.bytesOf(t, n)
 		if t.kind == avroBytes {
 			e.long(len(b))
 		}
@@ -201,11 +239,16 @@ func (e *avroEncoder) scalar(t *avroType, n *jsonNode) bool {
 	}
 }
 
-// bytesOf returns the bytes for a JSON string with one character per byte, or for a JSON number
-// if t is a decimal.
-func (t *avroType) bytesOf(n *jsonNode) (b []byte, ok bool) {
-	if n.is(jsonNumber) && t.isNumber() {
-		return t.decimalBytes(n.text)
+var decimalLiteral = regexp.MustCompile(`^-?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]+)?$`)
+
+// bytesOf returns the bytes for a JSON string with one character per byte. A decimal is a number,
+// which may be quoted.
+func (e *avroEncoder) bytesOf(t *avroType, n *jsonNode) (b []byte, ok bool) {
+	if t.precision > 0 && (n.is(jsonNumber) || !e.inDefault) {
+		if decimalLiteral.MatchString(n.text) && isModestNumber(n.text) && t.isNumber() {
+			return t.decimalBytes(n.text)
+		}
+		return nil, false
 	}
 	for _, r := range n.text {
 		if r > math.MaxUint8 {

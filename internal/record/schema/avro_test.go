@@ -131,8 +131,8 @@ func TestAvroEncode(t *testing.T) {
 		`{}`:                 "at /a: the field is missing and has no default",
 		`{"a":1,"c":1}`:      "at /c: the schema has no such field",
 		`{"a":"1"}`:          `at /a: "1" is not a value of type [null int long]`,
-		`{"a":1,"b":0.25}`:   "at /b: 0.25 is not a value of type bytes",
-		`{"a":1,"b":1000.0}`: "at /b: 1000.0 is not a value of type bytes",
+		`{"a":1,"b":0.25}`:   "at /b: 0.25 is not a value of type decimal(precision 3, scale 1)",
+		`{"a":1,"b":1000.0}`: "at /b: 1000.0 is not a value of type decimal(precision 3, scale 1)",
 	} {
 		got, err := c.Encode([]byte(text))
 		if err != nil {
@@ -154,5 +154,41 @@ func TestAvroValueBounds(t *testing.T) {
 	longSymbols := mustCompile(t, Avro, `{"type":"array","items":{"type":"enum","name":"E","symbols":["`+strings.Repeat("A", 1000)+`"]}}`)
 	if _, err := longSymbols.Decode(append([]byte("\x80\x80\x04"), make([]byte, 1<<15+1)...)); !errors.Is(err, errTooLong) {
 		t.Error(err)
+	}
+}
+
+// TestAvroKeepsNumbersAndBranches encodes and decodes a value. An empty result is a refusal.
+func TestAvroKeepsNumbersAndBranches(t *testing.T) {
+	const decimal, floats = `{"type":"bytes","logicalType":"decimal","precision":6,"scale":2}`, `["null","float","double"]`
+	const records = `[{"type":"record","name":"A","fields":[]},{"type":"record","name":"n.B","fields":[]}]`
+	for _, c := range []struct{ schema, value, want string }{
+		{decimal, `"12.34"`, `12.34`},
+		{decimal, `"12.345"`, ``},
+		{decimal, `"1/2"`, ``},
+		{decimal, `"1e999999999"`, ``},
+		{decimal, `"ab"`, ``},
+		{`"float"`, `1e300`, ``},
+		{`"float"`, `1e-300`, ``},
+		{`["null","float"]`, `0.1`, `0.1`},
+		{`["null","float"]`, `1e300`, ``},
+		{floats, `1234567.891`, `1234567.891`},
+		{floats, `1e300`, `1e+300`},
+		{floats, `0.5`, `0.5`},
+		{floats, `{"double":0.5}`, `{"double":0.5}`},
+		{floats, `{"float":0.1}`, `{"float":0.1}`},
+		{`["double","long"]`, `9007199254740993`, `9007199254740993`},
+		{`["int","long"]`, `{"long":1}`, `{"long":1}`},
+		{`["string","bytes"]`, `{"bytes":"a"}`, `{"bytes":"a"}`},
+		{records, `{"n.B":{}}`, `{"n.B":{}}`},
+	} {
+		s := mustCompile(t, Avro, c.schema)
+		var got []byte
+		payload, err := s.Encode([]byte(c.value))
+		if err == nil {
+			got, err = s.Decode(payload)
+		}
+		if string(got) != c.want {
+			t.Errorf("%s as %s: got %s, %v; want %s", c.value, c.schema, got, err, c.want)
+		}
 	}
 }

@@ -179,7 +179,8 @@ func (c *Compiled) Serialized() string { return c.serialized }
 func (c *Compiled) RecordName(payload []byte) (string, error) { return c.codec.recordName(payload) }
 
 // Decode converts a payload of at most MaxValue bytes to compact JSON. Avro unions appear as
-// their bare value, decimals as numbers, and bytes as one character per byte.
+// their bare value, or as {"type": value} if Encode might choose another branch. Decimals appear
+// as numbers, and bytes as one character per byte.
 func (c *Compiled) Decode(payload []byte) ([]byte, error) {
 	if len(payload) > MaxValue {
 		return nil, errTooLarge
@@ -201,5 +202,6 @@ func (c *Compiled) EncodeMessage(name string, text []byte) ([]byte, error) {
 }
 
 // Validate returns an error unless payload is a value of the schema. Its work is in proportion
-// to the size of the payload, which for JSON Schema may be at most MaxValue bytes.
+// to the size of the payload, which for JSON Schema may be at most MaxValue bytes. A value
+// that needs an unsupported "pattern" is refused.
 func (c *Compiled) Validate(payload []byte) error { return c.codec.validate(payload) }

@@ -177,10 +177,16 @@ func (c *jsonComparison) values(readers []*jsonSchema, writer conjunction) bool 
 	for _, key := range slices.Sorted(maps.Keys(enum)) {
 		value := enum[key]
 		rejects := func(s *jsonSchema) bool { return v.check(s, value, nil) != nil }
-		if value.jsonType()&writer.types == 0 || slices.ContainsFunc(writer.parts, rejects) {
+		if v.unsupported = nil; value.jsonType()&writer.types == 0 || slices.ContainsFunc(writer.parts, rejects) {
 			continue
 		}
-		if c.steps >= 0 && !slices.ContainsFunc(readers, func(r *jsonSchema) bool { return !rejects(r) }) {
+		// A pattern that cannot be checked is satisfied only if the writer has it too.
+		written := v.unsupported
+		accepts := func(r *jsonSchema) bool {
+			v.unsupported = nil
+			return !rejects(r) && (v.unsupported == nil || written != nil && written.text == v.unsupported.text)
+		}
+		if c.steps >= 0 && !slices.ContainsFunc(readers, accepts) {
 			c.reportAt("enum", "keep the value in the reader", "the reader does not accept the writer's value %.100s", value.appendTo(nil, false))
 		}
 	}

@@ -39,14 +39,20 @@ func (r *jsonRoot) validate(payload []byte) error {
 	if err = v.check(r.schema, n, nil); steps < 0 {
 		return errTooComplex
 	}
+	if v.unsupported != nil {
+		return fmt.Errorf("the pattern %.100q cannot be checked: rewrite it in RE2 syntax, without look-around or back-references", v.unsupported.text)
+	}
 	return err
 }
 
-// jsonValidator checks values. Its results mean nothing once the steps are exhausted.
+// jsonValidator checks values. Its results mean nothing once the steps are exhausted, or
+// unsupported is set.
 type jsonValidator struct {
 	steps *budget
 	// scope lists the resources of the schemas that are being applied, outermost first.
 	scope []*jsonResource
+	// unsupported is a pattern that a value needed, and that could not be compiled.
+	unsupported *pattern
 }
 
 // evaluated is the set of properties or items that a schema has checked. It is nil unless
@@ -154,7 +160,9 @@ func (v *jsonValidator) checkString(s *jsonSchema, n *jsonNode) error {
 	if !s.length.has(utf8.RuneCountInString(n.text)) {
 		return violation(s, n, "minLength", "maxLength")
 	}
-	if s.pattern != nil && s.pattern.compiled != nil && !s.pattern.matches(n.text, v.steps) {
+	if s.pattern != nil && s.pattern.compiled == nil {
+		v.unsupported = s.pattern
+	} else if s.pattern != nil && !s.pattern.matches(n.text, v.steps) {
 		return violation(s, n, "pattern")
 	}
 	return nil
@@ -235,6 +243,11 @@ func (v *jsonValidator) checkRequired(names []string, n *jsonNode) error {
 }
 
 func (v *jsonValidator) checkProperty(s *jsonSchema, key string, value *jsonNode, seen evaluated) error {
+	for _, p := range s.patternProperties {
+		if p.compiled == nil {
+			v.unsupported = p.pattern
+		}
+	}
 	for _, schema := range s.schemasFor(key, v.steps) {
 		if err := v.child(schema, value, seen); err != nil {
 			return err

@@ -136,6 +136,9 @@ func (r *Registry) InSubject(s *Schema, name Name) bool {
 // Referrers returns the schemas that reference a version, soft-deleted ones included, in order.
 func (r *Registry) Referrers(v VersionName) []SchemaID { return r.referrers.get(v) }
 
+// LastID returns the highest id that a context has ever used, or 0.
+func (r *Registry) LastID(context string) int32 { return r.lastIDs.get(text(context)) }
+
 // Contexts returns the default context and those in which a schema was ever registered, sorted.
 func (r *Registry) Contexts() []string {
 	list := []string{""}

@@ -66,7 +66,10 @@ func TestValidationIsForEachMessage(t *testing.T) {
 	n.until("the message before the refused one is stored", func() bool { return n.recordsIn("by-amqp") == 1 })
 	n.askRedis(xadd("by-redis", good), xadd("by-redis", bad), xadd("by-redis", good))
 	entries := []string{n.kinesisRecord("by-kinesis", good), n.kinesisRecord("by-kinesis", bad), n.kinesisRecord("by-kinesis", good)}
-	n.askAWS("kinesis:PutRecords", `{"StreamName":"by-kinesis","Records":[{%s}]}`, strings.Join(entries, "},{"))
+	answer := n.askAWS("kinesis:PutRecords", `{"StreamName":"by-kinesis","Records":[{%s}]}`, strings.Join(entries, "},{"))
+	if !strings.Contains(answer, "InvalidArgumentException") {
+		t.Errorf("Kinesis does not report the record as invalid: %s", answer)
+	}
 	if redis, kinesis := n.recordsIn("by-redis"), n.recordsIn("by-kinesis"); redis != 2 || kinesis != 2 {
 		t.Errorf("Redis stored %d and Kinesis %d of two valid records", redis, kinesis)
 	}

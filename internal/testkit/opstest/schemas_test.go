@@ -143,3 +143,48 @@ func TestSchemaImport(t *testing.T) {
 	other.exits(0, `"int"`, "schema register z-size - --type avro")
 	other.exits(5, "", "schema import "+url, "has id 2 in the source, but 1 here; nothing was changed")
 }
+
+func TestSchemaImportAgain(t *testing.T) {
+	source, target := single(t), single(t)
+	address := "http://" + source.Address("http", false)
+	target.exits(4, "", "schema import "+address, "a web page", "/v1/registry")
+	source.exits(0, `"int"`, "schema register kept - --type avro")
+	source.exits(0, `"long"`, "schema register gone - --type avro")
+	source.cli("schema", "config", "kept", "--compatibility", "FULL")
+	target.cli("schema", "import", address+"/v1/registry")
+	source.exits(0, `"string"`, "schema register brief - --type avro")
+	for _, step := range []string{"delete gone", "delete gone --permanent", "delete brief", "delete brief --permanent", "config kept --reset"} {
+		source.exits(0, "", "schema "+step)
+	}
+	target.exits(0, "", "schema import "+address+"/v1/registry", "1 setting changed", "version 1 of gone is not in the source")
+	target.exits(0, "", "schema config kept", "BACKWARD")
+	target.exits(0, `"bytes"`, "schema register next - --type avro", "with id 4")
+	if got := target.cli("schema", "export"); strings.Contains(got, "reserved") {
+		t.Errorf("the temporary subject remains: %s", got)
+	}
+}
+
+func TestSchemaIDInTwoContexts(t *testing.T) {
+	n := single(t)
+	n.exits(0, orderV1, "schema register orders-value - --type avro")
+	n.exits(0, `{"id":1,"total":2}`, "produce mix --value-schema orders-value")
+	n.exits(0, `{"type":"record","name":"Z","fields":[{"name":"a","type":"int"},{"name":"b","type":"int"}]}`,
+		"schema register :.k:mix-value - --type avro", "with id 1")
+	n.exits(0, "", "consume mix -e --decode", "is not decoded: id 1 names different schemas")
+	n.contains(n.page("/messages", "name", "mix", "one", "0/0"), "names different schemas")
+	n.exits(5, `{"a":1,"b":2}`, "produce other --value-schema :.k:mix-value", "each context has its own ids")
+	_, page := n.trySubmit("/produce", "name", "mix", "as", "schema", "schema", ":.k:mix-value", "value", `{"a":1,"b":2}`)
+	n.contains(page, "in another context")
+}
+
+func TestSchemaMistakesAreExplained(t *testing.T) {
+	n := single(t)
+	n.exits(0, `"int"`, "schema register c0-value - --type avro")
+	n.exits(0, `"int"`, "schema check typo - --type avro", "the subject typo does not exist")
+	n.cli("schema", "config", "al", "--alias", "c0-value")
+	n.contains(n.page("/subject", "name", "al"), "c0-value")
+	_, page := n.request("http", "GET", "/subject?name=c0-value&version=99", "", "Accept", "text/html")
+	n.contains(page, "no version 99 of c0-value")
+	n.cli("topic", "create", "c0", "-c", "confluent.value.schema.validation=true")
+	n.exits(5, "x", "produce c0 -H __value_schema_id=text", "the byte 0x01")
+}

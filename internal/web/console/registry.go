@@ -94,8 +94,8 @@ func subjectView(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &subjectPage{Name: q.FormValue("name")}
-	name := subject.ParseName(p.Name, "")
+	name := tenant.Resolve(subject.ParseName(q.FormValue("name"), ""))
+	p := &subjectPage{Name: name.String()}
 	if _, err := tenant.Versions(name, true); err != nil { // waits for a subject that was just created elsewhere
 		return nil, registryError(err)
 	}
@@ -125,7 +125,7 @@ func (p *subjectPage) compare(q *request, s subject.Subject, rows []versionRow) 
 		number, err := q.number(parameter, int64(otherwise), 1, math.MaxInt32)
 		i := slices.IndexFunc(rows, func(r versionRow) bool { return int64(r.Number) == number })
 		if err == nil && i < 0 {
-			err = ops.Errorf(ops.NotFound, "%s has no version %d", p.Name, number)
+			err = ops.Errorf(ops.NotFound, "there is no version %d of %s", number, p.Name)
 		}
 		return i, err
 	}
@@ -201,6 +201,9 @@ func encode(tenant registry.Tenant, part, idOrSubject string, text []byte) (fram
 	if err != nil {
 		return nil, registryError(err)
 	}
+	if v.Schema.Context != "" {
+		return nil, wrong("the subject %s is in another context, which a record's id cannot name: register the schema in the default context", v.Subject)
+	}
 	compiled, err := tenant.Compiled(v.Schema)
 	if err != nil {
 		return nil, err
@@ -224,6 +227,15 @@ func (d decoder) decodeByID(rec *record.Record, headerName string, data []byte) 
 	s := registry.Find(tenant.Local(), ref)
 	if s == nil {
 		return nil, nil, nil
+	}
+	if !ref.HasGUID {
+		usual := subject.Name{Subject: d.name + "-value"}
+		if headerName == schema.KeyIDHeader {
+			usual.Subject = d.name + "-key"
+		}
+		if other, err := tenant.SchemaByID(ref.ID, usual); err == nil && other.GUID != s.GUID {
+			return s, nil, fmt.Errorf("id %d names different schemas in the default context and in .%s", ref.ID, other.Context)
+		}
 	}
 	compiled, err := tenant.Compiled(s)
 	if err != nil {

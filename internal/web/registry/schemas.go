@@ -49,7 +49,11 @@ func getSchema(c *call) (schemaBody, error) {
 	if err != nil {
 		return schemaBody{}, err
 	}
-	return c.renderSchema(s)
+	body, err := c.renderSchema(s)
+	if c.flag("fetchMaxId") {
+		body.MaxID = c.tenant.Local().LastID(s.Context)
+	}
+	return body, err
 }
 
 // useBody names a version of a subject.

@@ -24,6 +24,8 @@ type schemaBody struct {
 	RuleSet    json.RawMessage     `json:"ruleSet,omitempty"`
 	Text       string              `json:"schema"`
 	Deleted    bool                `json:"deleted,omitempty"`
+	// MaxID is the highest id that the schema's context has given out. It is sent on request.
+	MaxID int32 `json:"maxId,omitempty"`
 }
 
 // request reads the schema in the request's body.
