@@ -42,6 +42,11 @@ type adminClient struct {
 	keep     bool // keep the connection open for further requests
 	carrier  sync.Once
 	client   http.Client // initialised on first use, through c.carrier
+
+	// guestFlag is the --user flag, if its default is guest. trusted is set once the server has
+	// admitted a management request without a login.
+	guestFlag *pflag.Flag
+	trusted   bool
 }
 
 // adminFlags adds the flags of commands that call the HTTP API.
@@ -211,7 +216,31 @@ func (c *adminClient) follow(ctx context.Context, method, path string, body any,
 }
 
 // send sends a request and returns the response. The caller must close its body.
+//
+// If the management API refuses the default login, send repeats the request without a login under
+// /v1/management/. It returns the first refusal if the server does not admit that either.
 func (c *adminClient) send(ctx context.Context, method, path string, body any) (*http.Response, error) {
+	withoutLogin := strings.Replace(path, "/api/", "/v1/management/", 1)
+	if c.trusted {
+		return c.sendAs(ctx, "", method, withoutLogin, body)
+	}
+	first, err := c.sendAs(ctx, c.user, method, path, body)
+	byDefault := c.guestFlag != nil && !c.guestFlag.Changed && c.user == defaultUser
+	if err != nil || !byDefault || first.StatusCode != http.StatusUnauthorized || !strings.HasPrefix(path, "/api/") {
+		return first, err
+	}
+	if second, err := c.sendAs(ctx, "", method, withoutLogin, body); err == nil {
+		if c.trusted = second.Header.Get(apitypes.Trusted) != ""; c.trusted {
+			first.Body.Close()
+			return second, nil
+		}
+		second.Body.Close()
+	}
+	return first, nil
+}
+
+// sendAs sends one request. The login is name:password, or "" for none.
+func (c *adminClient) sendAs(ctx context.Context, login, method, path string, body any) (*http.Response, error) {
 	if c.base == "" || c.limit <= 0 {
 		return nil, hinted{errors.New("--http is empty, or --timeout is not positive"), "--http takes host:port or a URL, --timeout a duration such as 10s", exitUsage}
 	}
@@ -234,7 +263,7 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 	if err != nil {
 		return nil, hinted{err, "--http takes host:port or a URL", exitUsage}
 	}
-	if name, password, ok := strings.Cut(c.user, ":"); ok {
+	if name, password, ok := strings.Cut(login, ":"); ok {
 		r.SetBasicAuth(name, password)
 	}
 	c.carrier.Do(func() {

@@ -182,7 +182,7 @@ func (a *App) managementFlags(cmd *cobra.Command, c *adminClient) *cobra.Command
 	u := cmd.Flags().Lookup("user")
 	u.Usage = "an administrator's name:password; also " + userEnv
 	if c.user == "" {
-		c.user = defaultUser
+		c.user, c.guestFlag = defaultUser, u
 		u.DefValue = defaultUser
 	}
 	return cmd

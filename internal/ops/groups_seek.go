@@ -65,6 +65,9 @@ func (o *Operator) planSeek(g *Group, seek apitypes.Seek) (moves []plannedMove, 
 			continue
 		}
 		if err := o.Authorize(access.Consume, access.Topic, p.Topic); err != nil {
+			if o.Authorize(access.Describe, access.Topic, p.Topic) != nil { // do not reveal the name
+				err = Errorf(Denied, "the group '%s' reads a topic that %s may not read: select another topic", g.Name, o.Who)
+			}
 			return nil, err
 		}
 		to, err := p.offsetOf(seek.Position)

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -31,7 +32,7 @@ type IngestRecord struct {
 // without a key go to one partition. If the object's settings refuse any record, none is written
 // and the error is Invalid. After an Overloaded or Unavailable error some may be written: a
 // repeated call with the same user, records and non-empty idempotencyKey skips those, for five
-// minutes.
+// minutes. Without an idempotencyKey, a FIFO queue's content-based deduplication applies.
 func (o *Operator) Ingest(ctx context.Context, name string, records []IngestRecord, idempotencyKey string) (apitypes.Produced, error) {
 	if o.authorizeAsClient(access.Produce, access.Topic, name) != nil {
 		return apitypes.Produced{}, Errorf(Denied, "%s has no write permission on '%s' in vhost '%s'", o.Who, name, o.Tenant)
@@ -43,9 +44,13 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 	if t == nil {
 		return apitypes.Produced{}, Errorf(NotFound, "no topic or queue '%s' in vhost '%s': create it first", name, o.Tenant)
 	}
+	var contentKey func(group, body []byte) [16]byte
 	if q := o.broker.QueueOf(t.Partitions[0]); q != nil && QueueType(q) == apitypes.TypeFIFO {
 		if i := slices.IndexFunc(records, func(r IngestRecord) bool { return len(r.Key) == 0 }); i >= 0 {
 			return apitypes.Produced{}, Errorf(Invalid, "record %d has no key: the FIFO queue '%s' needs one as the message group", i+1, name)
+		}
+		if d, _ := sqs.DefinitionOf(q); d != nil && idempotencyKey == "" {
+			contentKey = d.ContentKeys()
 		}
 	}
 	spread := rand.Uint32() //nolint:gosec // only balances load
@@ -55,7 +60,7 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 		key := o.deduplicationKey(idempotencyKey, 0)
 		spread = binary.BigEndian.Uint32(key[:])
 	}
-	batches, err := packRecords(t, records, spread)
+	batches, err := packRecords(t, records, spread, contentKey != nil)
 	if err != nil {
 		return apitypes.Produced{}, err
 	}
@@ -66,6 +71,9 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 		p.Done = func(*queues.Publish) { answered <- struct{}{} }
 		if idempotencyKey != "" {
 			p.Conditions.DedupKey = o.deduplicationKey(idempotencyKey, b.indexes[0])
+		} else if contentKey != nil {
+			r := &records[b.indexes[0]]
+			p.Conditions.DedupKey = contentKey(r.Key, r.Value)
 		}
 		o.broker.Queues.Publish(p)
 	}
@@ -117,8 +125,8 @@ const (
 
 // packRecords groups records into batches that fit their partitions' size limits, and passes
 // each batch through the write check. The parameter spread selects the partition for records
-// without a key.
-func packRecords(t *shard.Topic, records []IngestRecord, spread uint32) ([]*ingestBatch, error) {
+// without a key. If separate is set, each record gets its own batch.
+func packRecords(t *shard.Topic, records []IngestRecord, spread uint32, separate bool) ([]*ingestBatch, error) {
 	var batches []*ingestBatch
 	open := map[int32]*ingestBatch{}
 	for i := range records {
@@ -140,7 +148,7 @@ func packRecords(t *shard.Topic, records []IngestRecord, spread uint32) ([]*inge
 			size += headerOverhead + len(name) + len(value)
 		}
 		b := open[number]
-		if b == nil || b.size+size > b.partition.MaxPublishBytes() {
+		if b == nil || separate || b.size+size > b.partition.MaxPublishBytes() {
 			b = &ingestBatch{partition: t.Partitions[number], size: batchOverhead}
 			open[number], batches = b, append(batches, b)
 		}

@@ -7,10 +7,11 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/testkit/compat"
+	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
 // TestNoRouteIsRemoved covers all routes except RabbitMQ's API and the console's pages.
 func TestNoRouteIsRemoved(t *testing.T) {
-	has := slices.Collect(maps.Keys(routes(nil, nil, nil)))
+	has := slices.AppendSeq(rabbitapi.LocalRoutes(), maps.Keys(routes(nil, nil, nil)))
 	compat.Keep(t, "../testkit/compat/http.txt", has, flag.Lookup("rewrite").Value.String() == "true")
 }

@@ -4,6 +4,7 @@
 //	/livez, /readyz   probes.go
 //	/v1/, /healthz    api
 //	/v1/registry/     registry
+//	/v1/management/   rabbitapi
 //	/api/             rabbitapi
 //	/metrics          metrics
 //	all other paths   console
@@ -33,14 +34,26 @@ func New(n ops.Node) http.Handler {
 	var h http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Bypass mux, which would redirect a path that contains "//". In RabbitMQ's API, the
 		// empty segment names the default exchange.
-		if strings.HasPrefix(r.URL.Path, "/api/") {
+		if strings.HasPrefix(r.URL.Path, "/api/") || strings.HasPrefix(r.URL.Path, rabbitapi.LocalPrefix) {
 			rabbit.ServeHTTP(w, r)
 			return
 		}
 		mux.ServeHTTP(w, r)
 	})
 	h = withSecurityHeaders(withBarrier(n, h))
-	return withRegistry(n, audited(n.Audit(), http.NewCrossOriginProtection().Handler(h)))
+	sameOrigin := http.NewCrossOriginProtection()
+	sameOrigin.SetDenyHandler(http.HandlerFunc(refuseCrossOrigin))
+	return withRegistry(n, audited(n.Audit(), sameOrigin.Handler(h)))
+}
+
+// refuseCrossOrigin answers 403, under /v1/ with the API's JSON error.
+func refuseCrossOrigin(w http.ResponseWriter, r *http.Request) {
+	const why = "the request is refused: it comes from a page of another origin"
+	if strings.HasPrefix(r.URL.Path, "/v1/") {
+		api.Forbidden(w, why)
+		return
+	}
+	http.Error(w, why, http.StatusForbidden)
 }
 
 // routes returns the handlers by pattern, except RabbitMQ's API and the console's pages. The

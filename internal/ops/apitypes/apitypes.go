@@ -307,3 +307,6 @@ type Permission struct {
 	Write     string `json:"write" yaml:"write"`
 	Read      string `json:"read" yaml:"read"`
 }
+
+// Trusted is the response header that /v1/management/ sets when it admits a client without a login.
+const Trusted = "Polylog-Trusted"

@@ -140,8 +140,23 @@ func (r *request) deduplication(e *sendEntry) ([]byte, error) {
 	case c.Get(contentBased) != "true":
 		return nil, errValue.Say("The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly")
 	}
-	sum := sha256.Sum256(e.Body)
-	return hex.AppendEncode(nil, sum[:]), nil
+	return contentID(e.Body), nil
+}
+
+// contentID returns the deduplication id that content-based deduplication gives a body.
+func contentID(body []byte) []byte {
+	sum := sha256.Sum256(body)
+	return hex.AppendEncode(nil, sum[:])
+}
+
+// ContentKeys returns the function that computes SendMessage's deduplication key for a message
+// without a deduplication id. It returns nil unless the queue has content-based deduplication.
+func (d *Definition) ContentKeys() func(group, body []byte) [16]byte {
+	c := &Config{Attributes: d.Attributes}
+	if !c.FIFO() || c.Get(contentBased) != "true" {
+		return nil
+	}
+	return func(group, body []byte) [16]byte { return deduplicationKey(c, group, contentID(body)) }
 }
 
 // deduplicationKey returns a message's deduplication key, scoped to its group or to the whole

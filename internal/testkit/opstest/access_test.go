@@ -309,7 +309,26 @@ func TestCommandsAfterGuestIsDeleted(t *testing.T) {
 	n := single(t)
 	n.submit("/delete-user", "user", "guest")
 	n.cli("connection", "list")
-	_, errs, _ := n.tryCLI("", "shovel", "list")
+	n.cli("shovel", "list")
+	n.cli("federation", "list")
+	n.cli("queue", "create", "kept")
+	n.cli("binding", "create", "amq.fanout", "kept")
+	n.cli("exchange", "publish", "amq.fanout", "--whole")
+	n.eventually("the message arrives", func() bool { return n.queue("kept").Ready == 1 })
+	n.cli("shovel", "set", "mover", "src-uri=amqp://", "src-queue=kept", "dest-uri=amqp://", "dest-queue=moved")
+	n.cli("shovel", "delete", "mover")
+	if _, errs, code := n.tryCLI(n.cli("definitions", "export"), "definitions", "import", "-"); code != 0 {
+		t.Fatal(errs)
+	}
+	n.answers("GET", "/api/definitions", "", 401, "Login failed")
+	n.answers("GET", "/v1/management/users", "", 404, "Not Found")
+	n.as("nobody:wrong").answers("GET", "/v1/management/definitions", "", 401, "Login failed")
+	for _, path := range []string{"/v1/users", "/v1/management/definitions"} {
+		if status, _ := n.request("http", "GET", path, "", "X-Forwarded-For", "192.0.2.1"); status != 401 {
+			t.Errorf("%s through a proxy: status %d", path, status)
+		}
+	}
+	_, errs, _ := n.tryCLI("", "shovel", "list", "--user", "guest:guest")
 	n.contains(errs, "--user NAME:PASSWORD", "polylog user create NAME --tag administrator && polylog permission set NAME")
 	if _, errs, code := n.tryCLI("secret\n", "user", "create", "root", "--tag", "administrator"); code != 0 {
 		t.Fatal(errs)

@@ -37,7 +37,7 @@ func (n *node) consumed(topic, format, want string) {
 func TestIngest(t *testing.T) {
 	everywhere(t, map[string]func(*node){
 		"formats": ingestFormats, "partitions": ingestPartitions, "idempotency": ingestIdempotency, "refusals": ingestRefusals, "permissions": ingestPermissions,
-		"encodings": ingestEncodings,
+		"encodings": ingestEncodings, "content": ingestContentDeduplication, "origin": ingestFromAnotherOrigin,
 	})
 }
 
@@ -165,4 +165,25 @@ func ingestPermissions(n *node) {
 	n.eventually("the queue has the one message", func() bool {
 		return decoded[apitypes.Queue](n, n.api("GET", "/v1/queues/readings:eu", "")).Ready == 1
 	})
+}
+
+func ingestContentDeduplication(n *node) {
+	const path = "/v1/queues/content.fifo/messages"
+	n.aws("AmazonSQS.CreateQueue", `{"QueueName":"content.fifo","Attributes":{"FifoQueue":"true","ContentBasedDeduplication":"true"}}`)
+	n.aws("AmazonSQS.SendMessage", `{"QueueUrl":"http://localhost/000000000000/content.fifo","MessageGroupId":"g","MessageBody":"a"}`)
+	got := n.ingest(path, "application/json", `[{"key":"g","value":"a"},{"key":"g","value":"b"},{"key":"g","value":"b"},{"key":"g","value":"c"}]`)
+	got = append(got, n.ingest(path+"?key=g", "text/plain", "a", "Idempotency-Key", "explicit")...)
+	for i, want := range []apitypes.ProducedRecord{{Duplicate: true}, {Offset: 1}, {Offset: 1, Duplicate: true}, {Offset: 2}, {Offset: 3}} {
+		if got[i] != want {
+			n.t.Errorf("record %d: got %+v, want %+v", i+1, got[i], want)
+		}
+	}
+}
+
+func ingestFromAnotherOrigin(n *node) {
+	status, body := n.request("http", "POST", "/v1/topics/any/records", "x", "Sec-Fetch-Site", "cross-site")
+	if status != 403 {
+		n.t.Errorf("status %d", status)
+	}
+	n.contains(decoded[apitypes.Failure](n, body).Error, "another origin")
 }

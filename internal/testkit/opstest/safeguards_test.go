@@ -96,6 +96,9 @@ func purgeAll(n *node) {
 	_, note, _ = n.tryCLI("", "queue", "purge", "emptied")
 	n.contains(note, "not purged: 2 messages")
 	n.contains(n.cli("queue", "purge", "emptied", "--all"), "purged of 2 messages")
+	n.aws("AmazonSQS.SendMessage", queue+`"MessageBody":"delayed again","DelaySeconds":900}`)
+	n.eventually("the console offers to delete all", func() bool { return strings.Contains(n.page("/queue", "name", "emptied"), `name="all"`) })
+	n.contains(n.submit("/purge", "name", "emptied", "all", "yes"), "1 message deleted")
 	n.eventually("the queue is empty", func() bool {
 		q := decoded[apitypes.Queue](n, n.api("GET", "/v1/queues/emptied", ""))
 		return q.Ready+q.Unacked+q.Scheduled == 0

@@ -65,3 +65,8 @@ func authorizeMonitor(n ops.Node, r *http.Request) error {
 	}
 	return nil
 }
+
+// Forbidden answers with status 403 and the reason.
+func Forbidden(w http.ResponseWriter, why string) {
+	fail(w, ops.Errorf(ops.Denied, "%s", why))
+}

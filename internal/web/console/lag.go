@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -78,7 +79,26 @@ func (q *request) group() (*groupTrack, error) {
 	h := q.c.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return newGroupTrack(now, h.groups[now.GroupID]), nil
+	return newGroupTrack(now, h.groups[now.GroupID]).shownTo(q), nil
+}
+
+// shownTo returns the group without the partitions of topics that the user may not describe. The
+// group's totals still include them. It does not change g.
+func (g *groupTrack) shownTo(q *request) *groupTrack {
+	if q.sees || g.Kind == ops.Redis { // a Redis group is visible only with its stream
+		return g
+	}
+	hidden := func(topic string) bool { return q.mayLook(topic) != nil }
+	shown := *g
+	shown.Positions = slices.DeleteFunc(slices.Clone(g.Positions), func(p ops.Position) bool { return hidden(p.Topic) })
+	shown.Parts = slices.DeleteFunc(slices.Clone(g.Parts), func(p *partTrack) bool { return hidden(p.Topic) })
+	shown.Members = slices.Clone(g.Members)
+	for i, m := range g.Members {
+		shown.Members[i].Parts = slices.DeleteFunc(slices.Clone(m.Parts), func(part string) bool {
+			return hidden(part[:max(strings.LastIndexByte(part, '/'), 0)])
+		})
+	}
+	return &shown
 }
 
 // newGroupTrack combines a measurement with the group's previous state, which may be nil.
@@ -209,7 +229,7 @@ func (h *history) groupsOf(q *request) []*groupTrack {
 	var all []*groupTrack
 	for _, g := range h.groups {
 		if g.Tenant == q.vhost && (q.sees || q.mayUseGroup(g.Name, g.Stream) == nil) {
-			all = append(all, g)
+			all = append(all, g.shownTo(q))
 		}
 	}
 	return all

@@ -250,7 +250,11 @@ func alter(q *request) (*view, error) {
 
 func purge(q *request) (*view, error) {
 	name := q.FormValue("name")
-	purged, err := q.ops.PurgeQueue(q.Context(), name)
+	remove := q.ops.PurgeQueue
+	if q.FormValue("all") != "" {
+		remove = q.ops.EmptyQueue
+	}
+	purged, err := remove(q.Context(), name)
 	switch {
 	case err != nil:
 		return nil, err

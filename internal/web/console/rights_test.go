@@ -128,3 +128,22 @@ func TestCreateButtonsNeedConfigure(t *testing.T) {
 	}
 	w.see("queues", `data-ask="new"`)
 }
+
+func TestGroupHidesTopicsOfOthers(t *testing.T) {
+	w := start(t)
+	for _, name := range []string{"orders", "payroll"} {
+		part := w.topic(name, 1)[0]
+		w.send(part, "x")
+		w.commit("billing", part.Topic(), 0)
+	}
+	w.c.Sample()
+	w.logIn("ann", "/", "^(billing|orders)$")
+	w.see("group?name=billing", "orders/0")
+	for _, path := range []string{"", "groups", "group?name=billing", "group?name=billing&to=end"} {
+		if page := w.text(path); strings.Contains(page, "payroll") {
+			t.Errorf("/%s names the topic payroll:\n%s", path, page)
+		}
+	}
+	w.logIn("bob", "/", ".*")
+	w.see("groups", "orders, payroll")
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -239,7 +240,10 @@ func (a *api) guard(apiRoute *apiRoute, w http.ResponseWriter, r *http.Request) 
 	if err != nil || who.Name != "" {
 		a.attempts.count(err == nil)
 	}
-	if err != nil || who.Name == "" {
+	trusted := err == nil && needsNoLogin(b, r, who)
+	if trusted {
+		w.Header().Set(apitypes.Trusted, "true")
+	} else if err != nil || who.Name == "" {
 		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
 		reason := "Login failed"
 		if who.Name == access.GuestName && who.NotLocal != "" {
@@ -249,12 +253,12 @@ func (a *api) guard(apiRoute *apiRoute, w http.ResponseWriter, r *http.Request) 
 		return
 	}
 	u := b.Metadata.User(who.Name)
-	if u == nil || !slices.ContainsFunc(tags[apiRoute.need], u.HasTag) {
+	if !trusted && (u == nil || !slices.ContainsFunc(tags[apiRoute.need], u.HasTag)) {
 		fail(w, http.StatusUnauthorized, "not_authorised", "Not "+lacking[apiRoute.need]+" user")
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-	q := &request{w: w, r: r, broker: b, user: who.Name, host: who.Host, admin: u.HasTag(access.AdministratorTag)}
+	q := &request{w: w, r: r, broker: b, user: who.Name, host: who.Host, admin: trusted || u.HasTag(access.AdministratorTag)}
 	if q.ops, err = ops.NewOperator(a.node, who, ""); err != nil {
 		q.refused(err)
 		return
@@ -281,8 +285,14 @@ func short(what, text string) error {
 	return nil
 }
 
-// mayEnter reports whether the user may connect to a vhost.
-func (q *request) mayEnter(vhost string) bool { return q.broker.Metadata.MayEnter(q.user, vhost) }
+// mayEnter reports whether the user may connect to a vhost. An administrator without a login (see
+// LocalPrefix) may connect to every vhost.
+func (q *request) mayEnter(vhost string) bool {
+	if q.admin && q.user == "" {
+		return q.broker.Metadata.Tenant(vhost)
+	}
+	return q.broker.Metadata.MayEnter(q.user, vhost)
+}
 
 // maySee reports whether the user may see a vhost's objects.
 func (q *request) maySee(vhost string) bool { return q.sees || q.mayEnter(vhost) }

@@ -15,7 +15,7 @@ type api struct {
 	attempts attempts
 }
 
-// New returns the handler of everything under /api/.
+// New returns the handler of everything under /api/ and LocalPrefix.
 func New(n ops.Node) http.Handler {
 	a := &api{node: n, rates: sampler{node: n}}
 	n.Sampler().Subscribe(a.rates.tick)
@@ -26,11 +26,15 @@ func New(n ops.Node) http.Handler {
 // serve finds a request's route. It matches the escaped path, because net/http's patterns
 // cannot distinguish the vhost "/" (%2F) from a separator.
 func (a *api) serve(w http.ResponseWriter, r *http.Request) {
-	path := strings.Split(strings.Trim(r.URL.EscapedPath(), "/"), "/")
+	escaped := r.URL.EscapedPath()
+	if rest, ok := strings.CutPrefix(escaped, LocalPrefix); ok {
+		escaped = "/api/" + rest
+	}
+	path := strings.Split(strings.Trim(escaped, "/"), "/")
 	var known []string
 	for i := range routes {
 		method, pattern, _ := strings.Cut(routes[i].pattern, " ")
-		if !matches(r, strings.Split(strings.Trim(pattern, "/"), "/"), path) {
+		if !routes[i].servedAt(r) || !matches(r, strings.Split(strings.Trim(pattern, "/"), "/"), path) {
 			continue
 		}
 		if method == r.Method || r.Method == http.MethodHead && method == http.MethodGet {
