@@ -394,8 +394,8 @@ func (s *Store) exchange(k chainKey, lo, hi record.Offset, done []*finished) (le
 	return left
 }
 
-// moved records in a file's checkpoint record that a range of a chain's runs is no longer in
-// that file. The caller holds s.cutting.
+// moved notes, for the next checkpoint, that the records in g are no longer stored in their
+// old file. The caller holds s.cutting.
 func (s *Store) moved(k chainKey, g *gap) {
 	f := g.f
 	f.mu.Lock()

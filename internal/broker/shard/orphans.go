@@ -15,7 +15,7 @@ const orphanDelay = time.Second
 // checkpoint, replaying the log does not repeat it, and the partition's data stays in the
 // store.
 //
-// A stored partition that no shard has is not always deleted, because the store can be ahead of
+// A stored partition that belongs to no shard may still be live, because the store can be ahead of
 // the shards' checkpoints. But every stored partition was created by an entry or snapshot that
 // this node had at its start. Once all shards have replayed their logs that far, a partition
 // that none of them has must have been deleted.

@@ -124,8 +124,8 @@ func (s *Snapshot) withName(x *Exchange, change func(immutable.Map[string, *tabl
 	return s
 }
 
-// withTenant returns the snapshot with a tenant, which keeps the exchanges that it
-// has.
+// withTenant returns a copy of the snapshot in which the tenant is added or updated. An
+// existing tenant keeps its exchanges.
 func (s *Snapshot) withTenant(name string, info *TenantInfo) *Snapshot {
 	t := tenantTables{name: name}
 	if old := s.tenant(name); old != nil {

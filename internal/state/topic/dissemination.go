@@ -134,8 +134,8 @@ func (c *Catalog) Settled(id ID) bool {
 	return !slices.ContainsFunc(t.Partitions, func(p Placement) bool { return c.shard(p.Shard).heard < t.Revision })
 }
 
-// Unsettled returns, by id, the topics whose last change is not yet confirmed in the log for
-// every shard. Some of them may already be Settled.
+// Unsettled returns, by id, the topics for which the log lacks a shard's confirmation of the
+// last change. Settled can be true earlier, because it also counts confirmations not yet logged.
 func (c *Catalog) Unsettled() []*Topic {
 	topics := make([]*Topic, 0, len(c.waiting))
 	for _, id := range slices.Sorted(maps.Keys(c.waiting)) {
