@@ -30,7 +30,7 @@ func release() string {
 func restart() error {
 	program, err := os.Executable()
 	if err == nil {
-		err = syscall.Exec(program, os.Args, os.Environ())
+		err = syscall.Exec(program, os.Args, os.Environ()) //nolint:gosec // this program and its own arguments
 	}
 	return fmt.Errorf("restarting: %w", err)
 }

@@ -90,8 +90,15 @@ func (a *App) streamDescribe() *cobra.Command {
 func writeStream(w io.Writer, s *apitypes.Stream, wide bool) error {
 	t := newTable(w, "name", s.Name)
 	for _, fact := range [][2]any{
-		{"type", s.Type}, {"kafka name", s.KafkaName}, {"entries", s.Entries}, {"bytes", s.Bytes}, {"retention", streamRetention(s)},
-		{"mode", s.Mode}, {"consumers", strings.Join(s.Consumers, ",")}, {"first id", s.FirstID}, {"last id", s.LastID},
+		{"type", s.Type},
+		{"kafka name", s.KafkaName},
+		{"entries", s.Entries},
+		{"bytes", s.Bytes},
+		{"retention", streamRetention(s)},
+		{"mode", s.Mode},
+		{"consumers", strings.Join(s.Consumers, ",")},
+		{"first id", s.FirstID},
+		{"last id", s.LastID},
 	} {
 		if fact[1] != "" {
 			t.row(fact[:]...)

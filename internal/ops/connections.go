@@ -136,7 +136,8 @@ func (o *Operator) CloseConnection(ctx context.Context, name string, node uint64
 		return c, Errorf(Conflict, "nodes %d and %d both have a connection of this name: say which node is meant", c.Node, other)
 	}
 	setAuditTarget(ctx, "connection '%s' at node %d", name, c.Node)
-	r, closed := closeRequest{c.Protocol, name, reason}, false
+	r := closeRequest{c.Protocol, name, reason}
+	var closed bool
 	if c.Node == uint64(o.broker.NodeID()) || o.broker.FeatureLevel() < member.Level2 {
 		closed = r.perform(o.node) // the AMQP server passes an unknown name on to the other nodes
 	} else {

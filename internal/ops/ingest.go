@@ -53,7 +53,7 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 			contentKey = d.ContentKeys()
 		}
 	}
-	spread := rand.Uint32() //nolint:gosec // only balances load
+	spread := rand.Uint32()
 	if idempotencyKey != "" {
 		// A deduplication key is valid only within one partition, so a retry must choose the
 		// same partition.

@@ -23,7 +23,7 @@ const (
 	ExplicitIDs   = segment.ExplicitIDs
 )
 
-// AllPriorities, passed as a priority, selects every priority of a partition.
+// AllPriorities is the priority argument that selects every priority of a partition.
 const AllPriorities uint8 = 0xff
 
 // Entry is an entry of a group's Raft log. Data is immutable once passed to Append or

@@ -3,7 +3,7 @@ package registry
 import (
 	"cmp"
 	"context"
-	"crypto/md5" //nolint:gosec // the definition of a GUID prescribes it
+	"crypto/md5"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -178,7 +178,7 @@ func (c *candidate) stored(guid subject.GUID) *subject.Content {
 		for _, ref := range content.References {
 			b = binary.BigEndian.AppendUint32(append(append(b, ref.Name...), ref.Subject...), uint32(ref.Version))
 		}
-		content.GUID = md5.Sum(append(append(b, content.Metadata...), content.RuleSet...)) //nolint:gosec // see the import
+		content.GUID = md5.Sum(append(append(b, content.Metadata...), content.RuleSet...))
 	}
 	return &content
 }

@@ -4,6 +4,7 @@ package linediff
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 )
 
@@ -58,10 +59,10 @@ func appendChanges(lines []Line, a, b []string) []Line {
 	i, j := 0, 0
 	if width := len(b) + 1; len(a) < maxCells/width {
 		common := make([]int32, (len(a)+1)*width) // at i*width+j: the subsequence's length for a[i:] and b[j:]
-		for i := len(a) - 1; i >= 0; i-- {
-			for j := len(b) - 1; j >= 0; j-- {
+		for i, left := range slices.Backward(a) {
+			for j, right := range slices.Backward(b) {
 				at := i*width + j
-				if common[at] = max(common[at+width], common[at+1]); a[i] == b[j] {
+				if common[at] = max(common[at+width], common[at+1]); left == right {
 					common[at] = common[at+width+1] + 1
 				}
 			}

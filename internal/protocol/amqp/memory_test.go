@@ -90,7 +90,7 @@ func TestAMessageLargerThanTheBudgetPasses(t *testing.T) {
 	for i, want := range bodies {
 		p.send(1, &wire.BasicGet{Queue: []byte("q"), NoAck: true})
 		expect[wire.BasicGetOk](p, 1)
-		if _, got := p.content(1); string(got) != want {
+		if _, got := p.content(1); got != want {
 			t.Errorf("message %d has changed: %d bytes, want %d", i, len(got), len(want))
 		}
 	}

@@ -33,9 +33,8 @@ type TLS struct {
 
 // protocols returns the fields of c that implement protocol, in the order of their declaration.
 func (c *Config) protocols() (all []protocol) {
-	fields := reflect.ValueOf(c).Elem()
-	for i := range fields.NumField() {
-		if p, ok := fields.Field(i).Addr().Interface().(protocol); ok {
+	for _, field := range reflect.ValueOf(c).Elem().Fields() {
+		if p, ok := reflect.TypeAssert[protocol](field.Addr()); ok {
 			all = append(all, p)
 		}
 	}

@@ -118,8 +118,14 @@ func TestSchemaImport(t *testing.T) {
 		{orderV1, "register orders-value - --type avro"},
 		{orderV2, "register orders-value - --type avro"},
 		{`"int"`, "register :.test:numbers - --type avro"},
-		{"", "delete gone"}, {"", "delete gone --permanent"}, {"", "delete a-sizes"}, {"", "delete z-size"}, {"", "delete orders-value 1"},
-		{"", "config --compatibility NONE"}, {"", "config :.test: --normalize"}, {"", "config orders-value --compatibility FULL --mode READONLY"},
+		{"", "delete gone"},
+		{"", "delete gone --permanent"},
+		{"", "delete a-sizes"},
+		{"", "delete z-size"},
+		{"", "delete orders-value 1"},
+		{"", "config --compatibility NONE"},
+		{"", "config :.test: --normalize"},
+		{"", "config orders-value --compatibility FULL --mode READONLY"},
 	} {
 		source.exits(0, step.stdin, "schema "+step.commandLine)
 	}

@@ -58,10 +58,6 @@ func wrong(format string, args ...any) error {
 	return ops.Errorf(ops.Invalid, format, args...)
 }
 
-func missing(what, name, tenant string) error {
-	return ops.Errorf(ops.NotFound, "no %s '%s' in vhost '%s'", what, name, tenant)
-}
-
 // guard returns the handler of a route, which first authorizes the client.
 func guard(n ops.Node, rt endpoint) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -77,10 +77,11 @@ var (
 )
 
 func describeOperation(r *endpoint, method, path string, types *schemaSet) object {
-	id := strings.ToLower(method)
-	for _, word := range pathWord.FindAllString(pathParameter.ReplaceAllString(path, "by-$1"), -1)[1:] {
-		id += capitalized(word)
+	words := pathWord.FindAllString(pathParameter.ReplaceAllString(path, "by-$1"), -1)[1:]
+	for i, word := range words {
+		words[i] = capitalized(word)
 	}
+	id := strings.ToLower(method) + strings.Join(words, "")
 	responses := object{"default": object{"$ref": "#/components/responses/Failure"}}
 	switch {
 	case r.responseMedia != "":
