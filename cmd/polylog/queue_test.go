@@ -22,8 +22,8 @@ func TestQueuesAllOrNothing(t *testing.T) {
 		if code == 0 || out != "" || !strings.Contains(errs, want) {
 			t.Errorf("polylog %s: exit %d, %q, %q, want %q", line, code, out, errs, want)
 		}
-		p.want("queue describe a", "", "ready         1")
-		p.want("queue describe b", "", "ready         1")
+		p.want("queue describe a", "", "ready                1")
+		p.want("queue describe b", "", "ready                1")
 	}
 	p.want("queue purge a", "", "queue a purged of 1 message")
 	p.want("queue delete a b", "", "queue a deleted", "queue b deleted, with 1 message")

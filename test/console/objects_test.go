@@ -140,6 +140,8 @@ func createDefinitions(t *testing.T, s *harness.Server) {
 		{"POST", "rules", fmt.Sprintf(`[{"principal":%q,"permission":"deny","operation":"all","host":"*","resource":"topic","name":%q}]`, longName+awkward, longestTopic)},
 		{"POST", "quotas", fmt.Sprintf(`{"entity":{"user":%q},"set":{"producer_byte_rate":1000000}}`, longName+awkward)},
 		{"POST", "tokens", fmt.Sprintf(`{"user":%q,"note":%[1]q}`, longName+awkward)},
+		{"POST", "registry/subjects/" + longName + "-value/versions", `{"schema":"\"int\""}`},
+		{"POST", "registry/subjects/" + longName + "-value/versions", `{"schema":"\"long\""}`},
 		{"POST", "access-keys", fmt.Sprintf(`{"user":%q}`, longName+awkward)},
 	} {
 		r, err := http.NewRequestWithContext(t.Context(), request[0], s.HTTP()+"/v1/"+request[1], strings.NewReader(request[2]))
