@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -45,11 +44,14 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 		return apitypes.Produced{}, Errorf(NotFound, "no topic or queue '%s' in vhost '%s': create it first", name, o.Tenant)
 	}
 	var contentKey func(group, body []byte) [16]byte
-	if q := o.broker.QueueOf(t.Partitions[0]); q != nil && QueueType(q) == apitypes.TypeFIFO {
-		if i := slices.IndexFunc(records, func(r IngestRecord) bool { return len(r.Key) == 0 }); i >= 0 {
-			return apitypes.Produced{}, Errorf(Invalid, "record %d has no key: the FIFO queue '%s' needs one as the message group", i+1, name)
+	if q := o.broker.QueueOf(t.Partitions[0]); q != nil {
+		checkKey := keyRuleOf(q)
+		for i := range records {
+			if err := checkKey(records[i].Key); err != nil {
+				return apitypes.Produced{}, fmt.Errorf("record %d: %w", i+1, err)
+			}
 		}
-		if d, _ := sqs.DefinitionOf(q); d != nil && idempotencyKey == "" {
+		if d, _ := sqs.DefinitionOf(q); d != nil && idempotencyKey == "" && QueueType(q) == apitypes.TypeFIFO {
 			contentKey = d.ContentKeys()
 		}
 	}

@@ -16,7 +16,7 @@ func TestCheck(t *testing.T) {
 		{Upstream, `{"uri":"amqp://u:secret@h","expires":5,"max-hops":2,"ack-mode":"no-ack","resource-cleanup-mode":"never","ha-policy":"all"}`, "", ""},
 		{Upstream, `"x"`, "", "must be an object"},
 		{Upstream, `{"expires":5}`, "", `Key "uri" not found in name`},
-		{Upstream, `{"uri":"amqp://u:secret@h:x"}`, "", "uri has at place 1 what is not a valid URI"},
+		{Upstream, `{"uri":"amqp://u:secret@h:x"}`, "", "uri has an invalid URI at position 1"},
 		{Upstream, `{"uri":[{"uri":"amqp://u:secret@h"}]}`, "", "uri should be a URI or a list of them"},
 		{Upstream, `{"uri":"amqp://u:secret@h","foo":1,"expires":"x"}`, "", "expires should be a number"},
 		{UpstreamSet, `[{"upstream":"u","max-hops":2}]`, "", ""},

@@ -85,7 +85,7 @@ func TestParseRefuses(t *testing.T) {
 		{`{` + good + `,"dest-add-forward-headers":"x"}`, "dest-add-forward-headers should be boolean"},
 		{`{` + good + `,"dest-publish-properties":{"x":1}}`, "dest-publish-properties has unrecognised terms: x"},
 		{`{` + good + `,"dest-publish-properties":{"type":1}}`, "dest-publish-properties has type, which should be"},
-		{`{"src-queue":"q","src-uri":"amqp://u:secret@h:x","dest-uri":[]}`, "src-uri has at place 1 what is not a valid URI"},
+		{`{"src-queue":"q","src-uri":"amqp://u:secret@h:x","dest-uri":[]}`, "src-uri has an invalid URI at position 1"},
 		{`{"src-queue":"q","src-uri":[5],"dest-uri":[]}`, "dest-uri has no URI"},
 	} {
 		_, err := Parse("name", []byte(c.value))

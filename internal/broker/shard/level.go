@@ -95,9 +95,14 @@ func (n *Node) raiseLevel() {
 // otherwise with the given error.
 func (n *Node) answerLevelWaiters(refusal error) {
 	l := &n.level
-	for {
+	for first := true; ; first = false {
 		l.mu.Lock()
 		waiters := l.waiters
+		if !first && len(waiters) > 0 && n.FeatureLevel() < member.HighestLevel {
+			l.mu.Unlock()
+			n.raiseLevel() // these waiters arrived after the failure, whose cause may be gone
+			return
+		}
 		l.waiters = nil
 		l.raising.Store(len(waiters) > 0)
 		l.mu.Unlock()

@@ -102,12 +102,12 @@ var writeWays = []writeWay{
 		return n.acknowledged(n.askHTTP("POST /api/exchanges/%2F/amq.default/publish", body), `"routed":true`)
 	}},
 	{"HTTP ingest, raw", []string{"http POST /v1/queues/{name}/messages"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askHTTP("POST /v1/queues/"+target+"/messages", string(r.Value)), `"offset"`)
+		return n.acknowledged(n.askHTTP("POST /v1/queues/"+target+"/messages", string(r.Value)), `"offset"`, "needs a partition key")
 	}},
 	{"HTTP ingest, JSON", []string{"http POST /v1/topics/{name}/records"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
 		body, _ := json.Marshal([]apitypes.NewRecord{{KeyBase64: r.Key, ValueBase64: r.Value, Timestamp: &r.Timestamp}})
 		request := httpRequest("POST /v1/topics/"+target+"/records", basic(root, password)+"Content-Type: application/json\r\n", string(body))
-		return n.acknowledged(n.ask(&httpProtocol, n.connect(&httpProtocol, ""), request), `"offset"`)
+		return n.acknowledged(n.ask(&httpProtocol, n.connect(&httpProtocol, ""), request), `"offset"`, "needs a partition key")
 	}},
 	{"console", []string{"console POST /produce"}, allObjects, true, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askConsole("/produce", "name", target, "key", string(r.Key), "value", string(r.Value)), "303 ", "needs a partition key")
@@ -291,8 +291,8 @@ func TestEveryWriteIsChecked(t *testing.T) {
 					}
 					target := kind.newObject(n, is)
 					want := kind.refuses != is && (way.keyed || kind.refuses != "keyless")
-					if way.name == "console" && is == "keyless" && kind.class&allKinesis != 0 {
-						want = false // the console's form requires a partition key
+					if (way.name == "console" || strings.HasPrefix(way.name, "HTTP ingest")) && is == "keyless" && kind.class&allKinesis != 0 {
+						want = false // the console and ingest require a partition key
 					}
 					acknowledged := way.write(n, target, testRecord(is))
 					if stored := n.recordsIn(target); acknowledged != want || stored != map[bool]int{true: 1}[want] {

@@ -1,18 +1,14 @@
 package console
 
 import (
-	"bytes"
 	"encoding/hex"
 	"net/http"
 	"strings"
 	"time"
-	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
-	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/recordfmt"
 )
@@ -28,7 +24,7 @@ func produce(q *request) (*view, error) {
 	if key := q.FormValue("key"); key != "" {
 		rec.Key = []byte(key)
 	}
-	if err := checkKey(parts[0], rec.Key); err != nil {
+	if err := ops.CheckKey(parts[0], rec.Key); err != nil {
 		return nil, err
 	}
 	value := strings.ReplaceAll(q.FormValue("value"), "\r\n", "\n")
@@ -69,43 +65,14 @@ func produce(q *request) (*view, error) {
 	return q.done(back, []string{"name", name}, "1 message was written to %s.", name)
 }
 
-// The longest keys that Amazon's APIs allow, in characters.
-const (
-	partitionKeyLength = 256
-	groupIDLength      = 128
-)
-
-// isKinesis reports whether a partition belongs to a Kinesis stream.
-func isKinesis(x *queues.Queue) bool {
-	d, _ := kinesis.DefinitionOf(x.Topic())
-	return d != nil
-}
-
-// isFIFO reports whether a queue is an SQS FIFO queue.
-func isFIFO(x *queues.Queue) bool { return ops.QueueType(x) == apitypes.TypeFIFO }
-
-// checkKey refuses a key that AWS consumers cannot use. They expect a partition key in each Kinesis
-// record, and a message group id in each message of a FIFO queue.
-func checkKey(to *queues.Queue, key []byte) error {
-	length := utf8.RuneCount(key)
-	unprintable := bytes.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' })
-	switch {
-	case isKinesis(to) && (length == 0 || length > partitionKeyLength):
-		return wrong("a record of the Kinesis stream %s needs a partition key of 1 to %d characters", to.Name(), partitionKeyLength)
-	case isFIFO(to) && (length == 0 || length > groupIDLength || unprintable):
-		return wrong("a message of the FIFO queue %s needs a message group id of 1 to %d ASCII characters, without spaces", to.Name(), groupIDLength)
-	}
-	return nil
-}
-
 // Kinesis reports whether the row is a Kinesis stream.
-func (r *logRow) Kinesis() bool { return isKinesis(r.queue) }
+func (r *logRow) Kinesis() bool { return ops.IsKinesis(r.queue) }
 
 // FIFO reports whether the row is an SQS FIFO queue.
-func (r *logRow) FIFO() bool { return isFIFO(r.queue) }
+func (r *logRow) FIFO() bool { return ops.QueueType(r.queue) == apitypes.TypeFIFO }
 
 // FIFO reports whether the queue is an SQS FIFO queue.
-func (r *queueRow) FIFO() bool { return isFIFO(r.queue) }
+func (r *queueRow) FIFO() bool { return ops.QueueType(r.queue) == apitypes.TypeFIFO }
 
 // download sends all matching messages as JSON lines, which 'polylog produce --format json'
 // accepts.

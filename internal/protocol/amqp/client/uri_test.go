@@ -61,7 +61,7 @@ func TestParseURIRefuses(t *testing.T) {
 		{"amqp://u:secret@h?connection_timeout=-1", "connection_timeout"},
 		{"amqp://u:secret@h?frame_max=x", "frame_max"},
 		{"amqp://u:secret@h?auth_mechanism=x", "auth_mechanism"},
-		{"amqp://u:secret@h?a;b", "question mark"},
+		{"amqp://u:secret@h?a;b", "query string"},
 		{"amqps://u:secret@h?verify=x", "verify"},
 		{"amqps://u:secret@h?certfile=x", "keyfile"},
 	} {
