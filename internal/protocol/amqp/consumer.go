@@ -137,6 +137,8 @@ func (c *consumer) deliver(ds []queues.Delivery) {
 		size := len(ds[i].Record.Value)
 		c.average += (size+overheadGuess-c.average)/8 + 1
 	}
+	// The output wakes the writer, which must find the request for credit before it sleeps again.
+	c.requestCreditLocked()
 	ch.out.append(func(b []byte) []byte {
 		for i := range ds {
 			b = c.appendLocked(b, &ds[i])
@@ -144,7 +146,7 @@ func (c *consumer) deliver(ds []queues.Delivery) {
 		return b
 	})
 	c.deliveredLocked()
-	c.requestCreditLocked()
+	c.requestCreditLocked() // deliveredLocked may have withdrawn credit
 	ch.mu.Unlock()
 }
 

@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"log/slog"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -58,6 +59,9 @@ func TestCreditFollowsTheBudget(t *testing.T) {
 		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, large)
 	}
 	p.s.awaitPending()
+	for MessageSize(s.opts.Broker.Queue("/", "q")) == 0 { // the counts are published after the confirms
+		runtime.Gosched()
+	}
 	others := s.opts.Budget.Open("others", nil, nil)
 	taken := others.Answers.NewReservation()
 	taken.Resize(int(s.opts.Budget.Limit()))

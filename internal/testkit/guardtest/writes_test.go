@@ -291,7 +291,7 @@ func TestEveryWriteIsChecked(t *testing.T) {
 					}
 					target := kind.newObject(n, is)
 					want := kind.refuses != is && (way.keyed || kind.refuses != "keyless")
-					if (way.name == "console" || strings.HasPrefix(way.name, "HTTP ingest")) && is == "keyless" && kind.class&allKinesis != 0 {
+					if (way.name == "console" || strings.HasPrefix(way.name, "HTTP ingest")) && (is == "keyless" || !way.keyed) && kind.class&allKinesis != 0 {
 						want = false // the console and ingest require a partition key
 					}
 					acknowledged := way.write(n, target, testRecord(is))
