@@ -62,6 +62,7 @@ func TestCreditFollowsTheBudget(t *testing.T) {
 	for MessageSize(s.opts.Broker.Queue("/", "q")) == 0 { // the counts are published after the confirms
 		runtime.Gosched()
 	}
+	s.opts.Budget.SetLimit(1 << 20) // a larger budget would admit a message of this size even when full
 	others := s.opts.Budget.Open("others", nil, nil)
 	taken := others.Answers.NewReservation()
 	taken.Resize(int(s.opts.Budget.Limit()))
