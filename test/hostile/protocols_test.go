@@ -34,6 +34,7 @@ type protocol interface {
 // protocols connects a client for each listener. Its operations end with the context.
 var protocols = map[string]func(context.Context, *testing.T, *harness.Server) protocol{
 	"kafka": connectKafka, "amqp": connectAMQP, "redis": connectRedis, "aws": connectAWS, "http": connectHTTP,
+	"registry": connectRegistry,
 }
 
 // baitMessages is how many large messages a slow reader asks for.
@@ -346,4 +347,41 @@ func (c *httpClient) largeAnswer() []byte {
 		c.must(err)
 	}
 	return rawHTTP("GET /api/queues", guest, "")
+}
+
+type registryClient struct{ base }
+
+func connectRegistry(ctx context.Context, t *testing.T, s *harness.Server) protocol {
+	return &registryClient{base{ctx, t, s}}
+}
+
+// schemaBody returns a request to register an Avro schema whose documentation has size bytes.
+func schemaBody(size int) string {
+	return fmt.Sprintf(`{"schema":%q}`, `{"type":"record","name":"R","fields":[],"doc":"`+strings.Repeat("#", size)+`"}`)
+}
+
+// register registers schemaBody(size), and returns the path at which it can be read.
+func (c *registryClient) register(size int) (path string, err error) {
+	path = fmt.Sprintf("/subjects/size-%d/versions", size)
+	_, err = ask(c.ctx, "POST", "http://"+c.s.Address("registry")+path, "", schemaBody(size))
+	return path + "/1", err
+}
+
+func (c *registryClient) roundTrip(size int) error {
+	path, err := c.register(size)
+	if err != nil {
+		return err
+	}
+	text, err := ask(c.ctx, "GET", "http://"+c.s.Address("registry")+path, "", "")
+	return errors.Join(err, cameBack(size, bytes.Count(text, []byte("#"))))
+}
+
+func (*registryClient) unfinishedRequest() []byte {
+	return unfinished(rawHTTP("POST /subjects/"+bait+"/versions", guest, schemaBody(largeBytes)))
+}
+
+func (c *registryClient) largeAnswer() []byte {
+	path, err := c.register(largeBytes)
+	c.must(err)
+	return rawHTTP("GET "+path, guest, "")
 }

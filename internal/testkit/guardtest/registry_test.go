@@ -9,10 +9,9 @@ import (
 
 // schemaByteCost is what the registry may allocate for each byte of a schema, beyond byteCost.
 // Other listeners only decode a request; the registry parses a schema into a tree, compiles it
-// and prints it, which takes about 430 bytes per byte for Protobuf, and less for the other formats.
-// The first registration of a Protobuf schema takes about twice that, so only its repetition by
-// node.bounded stays within the budget.
-const schemaByteCost = 480
+// and prints it. Registering a Protobuf schema allocates up to 950 bytes per byte, garbage
+// included, and the other formats less.
+const schemaByteCost = 1024
 
 // Every user who may enter a vhost may read its schemas. Lookups and compatibility checks use
 // POST, but only read.

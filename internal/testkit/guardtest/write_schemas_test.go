@@ -40,6 +40,9 @@ func TestEveryWriteIsValidated(t *testing.T) {
 						r.Value = valid
 					}
 					want := is == "framed" || way.name == "dead letter"
+					if way.name == "HTTP ingest, raw" && kind.class&allKinesis != 0 {
+						want = false // ingest requires a partition key, which this way does not send
+					}
 					acknowledged := way.write(n, target, r)
 					if stored := n.recordsIn(target); acknowledged != want || stored != map[bool]int{true: 1}[want] {
 						t.Errorf("%s: acknowledged %t, want %t; %d stored", target, acknowledged, want, stored)

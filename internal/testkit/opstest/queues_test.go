@@ -385,6 +385,10 @@ func queuePolicies(n *node) {
 		func(p string) { n.cli("policy", "delete", p) },
 		func(p string) { n.api("DELETE", "/v1/policies/"+p, "") },
 		func(p string) {
+			n.eventually("the policy's limit is lifted", func() bool { // queues adopt a policy change in the background
+				q := decoded[apitypes.Queue](n, n.api("GET", queuePath(p), ""))
+				return !slices.ContainsFunc(q.Settings, func(s apitypes.QueueSetting) bool { return s.Source == "policy" })
+			})
 			if q := n.queue(p); len(q.Policies) > 0 {
 				n.t.Errorf("%s still has %v", p, q.Policies)
 			}
