@@ -231,10 +231,10 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 	}
 	if second, err := c.sendAs(ctx, "", method, withoutLogin, body); err == nil {
 		if c.trusted = second.Header.Get(apitypes.Trusted) != ""; c.trusted {
-			first.Body.Close()
+			_ = first.Body.Close()
 			return second, nil
 		}
-		second.Body.Close()
+		_ = second.Body.Close()
 	}
 	return first, nil
 }

@@ -93,8 +93,8 @@ func ingestPartitions(n *node) {
 		lines += "é-customer-17"[:length+2] + "|v\n"
 	}
 	n.tryCLI(lines, "produce", "by-kafka", "-k", "|")
-	placed := strings.Fields(n.cli("consume", "by-kafka", "-n", "12", "-o", "start", "-f", `%k=%p\n`))
-	for _, pair := range placed {
+	placed := strings.FieldsSeq(n.cli("consume", "by-kafka", "-n", "12", "-o", "start", "-f", `%k=%p\n`))
+	for pair := range placed {
 		key, want, _ := strings.Cut(pair, "=")
 		if at = n.ingest("/v1/topics/keyed/records?key="+url.QueryEscape(key), "text/plain", "v"); fmt.Sprint(at[0].Partition) != want {
 			n.t.Errorf("the key %q goes to partition %d, from a Kafka client to %s", key, at[0].Partition, want)
