@@ -197,10 +197,10 @@ func (b *Broker) PoliciesOf(queues []*queues.Queue, done func(user, operator []*
 // TargetOf returns the target of a record sent to a queue or topic. For a topic
 // it is the partition chosen by the routing key or, without one, by the
 // record's key.
-func (b *Broker) TargetOf(to *queues.Queue, rec *record.Record) *queues.Queue {
+func (b *Broker) TargetOf(to *shard.Topic, rec *record.Record) *queues.Queue {
 	key, ok := rec.Headers.Get(deadletter.HeaderRoutingKey)
 	if !ok {
 		key = rec.Key
 	}
-	return b.queueHooks.OfTopic(to.Topic(), key)
+	return b.queueHooks.OfTopic(to, key)
 }

@@ -359,11 +359,6 @@ func (a *App) queuePeek() *cobra.Command {
 			if err := c.ask(cmd.Context(), "POST", path, nil, &messages); err != nil {
 				return err
 			}
-			var q apitypes.Queue
-			err := c.ask(cmd.Context(), "GET", c.path("queues", names[0], ""), nil, &q) // a failure only omits the note
-			if err == nil && q.Unacked > 0 && (q.Type == apitypes.TypeSQS || q.Type == apitypes.TypeFIFO) {
-				fmt.Fprintf(a.Err, "%s in flight; those that SQS clients have received are not shown\n", plural(int(q.Unacked), "message"))
-			}
 			return a.show(messages, func(w io.Writer, wide bool) error { return writeMessages(w, messages, wide) })
 		},
 	}
@@ -376,6 +371,10 @@ func writeMessages(w io.Writer, messages []apitypes.Message, wide bool) error {
 	if wide {
 		columns = []string{"OFFSET", "TIME", "LEVEL", "REDELIVERED", "ATTEMPTS", "HEADERS", "VALUE"}
 	}
+	anyInFlight := slices.ContainsFunc(messages, func(m apitypes.Message) bool { return m.InFlight })
+	if anyInFlight {
+		columns = slices.Insert(columns, len(columns)-1, "STATE")
+	}
 	t := newTable(w, columns...)
 	for i := range messages {
 		m := &messages[i]
@@ -383,15 +382,20 @@ func writeMessages(w io.Writer, messages []apitypes.Message, wide bool) error {
 		if m.Timestamp >= 0 {
 			at = time.UnixMilli(m.Timestamp).UTC().Format(time.RFC3339)
 		}
-		if !wide {
-			t.row(m.Offset, at, legible(m.Value))
-			continue
+		cells := []any{m.Offset, at}
+		if wide {
+			var headers []string
+			for _, h := range m.Headers {
+				headers = append(headers, h.Key+"="+legible(h.Value))
+			}
+			cells = append(cells, m.Level, m.Redelivered, m.Attempts, listed(headers...))
 		}
-		var headers []string
-		for _, h := range m.Headers {
-			headers = append(headers, h.Key+"="+legible(h.Value))
+		if m.InFlight {
+			cells = append(cells, "in flight")
+		} else if anyInFlight {
+			cells = append(cells, "ready")
 		}
-		t.row(m.Offset, at, m.Level, m.Redelivered, m.Attempts, listed(headers...), legible(m.Value))
+		t.row(append(cells, legible(m.Value))...)
 	}
 	return t.flush()
 }

@@ -18,8 +18,9 @@ func (a *App) queueRedrive() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "redrive NAME --to QUEUE", Short: "Move the messages of a dead-letter queue to another queue", Args: arguments(1, 1),
 		Long: "Move the ready messages of a queue to the end of another, in order and exactly once.\n\n" +
-			"The redrive continues if this command is interrupted; see 'polylog job'. " +
-			"With --num, --filter, --edit or --stop-after, a crash of the server ends it, and can leave some messages in both queues.",
+			"The redrive continues if this command is interrupted; see 'polylog operation'. " +
+			"With --num, --filter, --edit or --stop-after, or to a Kinesis stream, or from a standard to a FIFO queue, " +
+			"a crash of the server ends it, and can leave some messages in both queues.",
 		Example: "  polylog queue redrive failed --to work --rate 100\n" +
 			`  polylog queue redrive failed --to work --filter '$.currency=eur' --edit 'currency="EUR"'`,
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -54,27 +55,27 @@ func (a *App) queueRedrive() *cobra.Command {
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 
-func (a *App) jobCommand() *cobra.Command {
-	return noun("job", "List, pause, resume and stop the redrives that run on a node", a.jobList(),
-		a.jobChange("pause", "Pause a redrive", "paused"),
-		a.jobChange("resume", "Resume a paused redrive", "resumed"),
-		a.jobChange("stop", "Stop a redrive; the remaining messages stay in their queue", "stopped"))
+func (a *App) operationCommand() *cobra.Command {
+	return noun("operation", "List, pause, resume and stop redrives", a.operationList(),
+		a.operationChange("pause", "Pause a redrive", "paused"),
+		a.operationChange("resume", "Resume a paused redrive", "resumed"),
+		a.operationChange("stop", "Stop a redrive; the remaining messages stay in their queue", "stopped"))
 }
 
-func (a *App) jobList() *cobra.Command {
+func (a *App) operationList() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
 		Use: "list", Short: "List running and recent redrives", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			jobs := []apitypes.Job{}
-			if err := c.ask(cmd.Context(), "GET", c.path("jobs", "", ""), nil, &jobs); err != nil {
+			operations := []apitypes.Operation{}
+			if err := c.ask(cmd.Context(), "GET", c.path("operations", "", ""), nil, &operations); err != nil {
 				return err
 			}
-			return a.show(jobs, func(w io.Writer, _ bool) error {
-				t := newTable(w, "ID", "QUEUE", "TO", "STATE", "DONE", "TOTAL", "AGAIN", "ERROR")
-				for i := range jobs {
-					j := &jobs[i]
-					t.row(j.ID, j.Queue, j.To, j.State, j.Done, j.Total, j.Again, j.Error)
+			return a.show(operations, func(w io.Writer, _ bool) error {
+				t := newTable(w, "ID", "NODE", "QUEUE", "TO", "STATE", "DONE", "TOTAL", "SKIPPED", "AGAIN", "ERROR")
+				for i := range operations {
+					op := &operations[i]
+					t.row(op.ID, op.Node, op.Queue, op.To, op.State, op.Done, op.Total, op.Skipped, op.Again, op.Error)
 				}
 				return t.flush()
 			})
@@ -83,16 +84,16 @@ func (a *App) jobList() *cobra.Command {
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
 }
 
-// jobChange returns the command 'job pause', 'job resume' or 'job stop'.
-func (a *App) jobChange(verb, short, done string) *cobra.Command {
+// operationChange returns the command 'operation pause', 'operation resume' or 'operation stop'.
+func (a *App) operationChange(verb, short, done string) *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
 		Use: verb + " ID", Short: short, Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, ids []string) error {
-			if err := c.ask(cmd.Context(), "POST", c.path("jobs", ids[0], verb), nil, nil); err != nil {
+			if err := c.ask(cmd.Context(), "POST", c.path("operations", ids[0], verb), nil, nil); err != nil {
 				return err
 			}
-			fmt.Fprintf(a.Out, "job %s %s\n", ids[0], done)
+			fmt.Fprintf(a.Out, "operation %s %s\n", ids[0], done)
 			return nil
 		},
 	}

@@ -5,5 +5,5 @@
 //
 // Nothing is counted per message: each call reads state that the broker keeps anyway. Calls read
 // this node's replicas, so every node can report on the whole cluster. Only the Sampler and the
-// Jobs run in the background.
+// Operations run in the background.
 package ops

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -27,8 +27,9 @@ type IngestRecord struct {
 // Ingest writes records to an existing topic, queue or stream, and returns their positions once
 // all are committed. It needs write permission, even for an administrator.
 //
-// A record without a partition goes where Kafka's default partitioner puts its key. All records
-// without a key go to one partition. If the object's settings refuse any record, none is written
+// A record without a partition goes where Kafka's default partitioner puts its key, or in a
+// Kinesis stream where PutRecord does. All records without a key go to one partition.
+// If the object's settings refuse any record, none is written
 // and the error is Invalid. After an Overloaded or Unavailable error some may be written: a
 // repeated call with the same user, records and non-empty idempotencyKey skips those, for five
 // minutes. Without an idempotencyKey, a FIFO queue's content-based deduplication applies.
@@ -43,50 +44,70 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 	if t == nil {
 		return apitypes.Produced{}, Errorf(NotFound, "no topic or queue '%s' in vhost '%s': create it first", name, o.Tenant)
 	}
-	var contentKey func(group, body []byte) [16]byte
-	if q := o.broker.QueueOf(t.Partitions[0]); q != nil {
-		checkKey := keyRuleOf(q)
-		for i := range records {
-			if err := checkKey(records[i].Key); err != nil {
-				return apitypes.Produced{}, fmt.Errorf("record %d: %w", i+1, err)
-			}
+	w := &ingestion{Operator: o, rule: writeRuleOf(o.broker.QueueOf(t.Partitions[0])), records: records, idempotencyKey: idempotencyKey, spread: rand.Uint32()}
+	for i := range records {
+		if err := w.rule.checkKey(records[i].Key); err != nil {
+			return apitypes.Produced{}, fmt.Errorf("record %d: %w", i+1, err)
 		}
-		if d, _ := sqs.DefinitionOf(q); d != nil && idempotencyKey == "" && QueueType(q) == apitypes.TypeFIFO {
-			contentKey = d.ContentKeys()
-		}
+		w.pending = append(w.pending, i)
 	}
-	spread := rand.Uint32()
 	if idempotencyKey != "" {
 		// A deduplication key is valid only within one partition, so a retry must choose the
 		// same partition.
 		key := o.deduplicationKey(idempotencyKey, 0)
-		spread = binary.BigEndian.Uint32(key[:])
+		w.spread, w.rule.contentKey = binary.BigEndian.Uint32(key[:]), nil
 	}
-	batches, err := packRecords(t, records, spread, contentKey != nil)
-	if err != nil {
+	if err := untilResharded(ctx, o.broker, t, func(t *shard.Topic) error { return w.write(ctx, t) }); err != nil {
 		return apitypes.Produced{}, err
+	}
+	return ingestResult(name, w.answered, len(records))
+}
+
+// ingestion is the state of one call of Ingest.
+type ingestion struct {
+	*Operator
+	rule           writeRule
+	records        []IngestRecord
+	idempotencyKey string
+	spread         uint32         // selects the partition for records without a key
+	pending        []int          // indexes of the records that have no outcome yet, ascending
+	answered       []*ingestBatch // the batches that have an outcome
+}
+
+// write sends the pending records. It returns ErrResharded if some of them must be sent again.
+func (w *ingestion) write(ctx context.Context, t *shard.Topic) error {
+	batches, err := w.pack(t)
+	if err != nil {
+		return err
 	}
 	answered := make(chan struct{}, len(batches))
 	for _, b := range batches {
 		p := &b.publish
-		p.Targets, p.Client = []*queues.Queue{o.broker.QueueOf(b.partition)}, requestClient{ctx.Done()}
+		p.Targets, p.Client = []*queues.Queue{w.broker.QueueOf(b.partition)}, requestClient{ctx.Done()}
 		p.Done = func(*queues.Publish) { answered <- struct{}{} }
-		if idempotencyKey != "" {
-			p.Conditions.DedupKey = o.deduplicationKey(idempotencyKey, b.indexes[0])
-		} else if contentKey != nil {
-			r := &records[b.indexes[0]]
-			p.Conditions.DedupKey = contentKey(r.Key, r.Value)
+		p.Conditions = w.rule.conditions(t, b.partition.Number(), &w.records[b.indexes[0]].Record)
+		if w.idempotencyKey != "" {
+			p.Conditions.DedupKey = w.deduplicationKey(w.idempotencyKey, b.indexes[0])
 		}
-		o.broker.Queues.Publish(p)
+		w.broker.Queues.Publish(p)
 	}
 	for range batches {
 		select {
 		case <-answered:
 		case <-ctx.Done():
-			return apitypes.Produced{}, ctx.Err()
+			return ctx.Err()
 		}
 	}
-	return ingestResult(name, batches, len(records))
+	w.pending = nil
+	for _, b := range batches {
+		if errors.Is(b.publish.Err, broker.ErrResharded) {
+			w.pending, err = append(w.pending, b.indexes...), b.publish.Err
+		} else {
+			w.answered = append(w.answered, b)
+		}
+	}
+	slices.Sort(w.pending)
+	return err
 }
 
 // deduplicationKey returns the key of one batch of a request. The parameter first is the index
@@ -125,20 +146,22 @@ const (
 	headerOverhead = 10
 )
 
-// packRecords groups records into batches that fit their partitions' size limits, and passes
-// each batch through the write check. The parameter spread selects the partition for records
-// without a key. If separate is set, each record gets its own batch.
-func packRecords(t *shard.Topic, records []IngestRecord, spread uint32, separate bool) ([]*ingestBatch, error) {
+// pack groups the pending records into batches that fit their partitions' size limits, and passes
+// each batch through the write check. With content-based deduplication, each record gets its own
+// batch.
+func (w *ingestion) pack(t *shard.Topic) ([]*ingestBatch, error) {
 	var batches []*ingestBatch
 	open := map[int32]*ingestBatch{}
-	for i := range records {
-		r, count := &records[i], len(t.Partitions)
-		number := int32(spread % uint32(count))
+	for _, i := range w.pending {
+		r, count := &w.records[i], len(t.Partitions)
+		number := int32(w.spread % uint32(count))
 		switch {
 		case r.Partition != nil:
 			if number = *r.Partition; number < 0 || int(number) >= count {
 				return nil, Errorf(Invalid, "record %d: '%s' has no partition %d", i+1, t.Name, number)
 			}
+		case w.rule.isKinesis:
+			number = t.KinesisShardOf(r.Key).Partition
 		case r.Key != nil:
 			number = int32(keyHash(r.Key) % uint32(count))
 		}
@@ -150,14 +173,14 @@ func packRecords(t *shard.Topic, records []IngestRecord, spread uint32, separate
 			size += headerOverhead + len(name) + len(value)
 		}
 		b := open[number]
-		if b == nil || separate || b.size+size > b.partition.MaxPublishBytes() {
+		if b == nil || w.rule.contentKey != nil || b.size+size > b.partition.MaxPublishBytes() {
 			b = &ingestBatch{partition: t.Partitions[number], size: batchOverhead}
 			open[number], batches = b, append(batches, b)
 		}
 		b.indexes, b.size = append(b.indexes, i), b.size+size
 	}
 	for _, b := range batches {
-		if err := b.encode(records); errors.Is(err, broker.ErrUnavailable) || errors.Is(err, broker.ErrClosed) {
+		if err := b.encode(w.records); errors.Is(err, broker.ErrUnavailable) || errors.Is(err, broker.ErrClosed) {
 			return nil, err
 		} else if err != nil {
 			return nil, Errorf(Invalid, "%w", err)

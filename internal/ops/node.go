@@ -59,10 +59,10 @@ type Components interface {
 	Audit() *audit.Log
 	Budget() *budget.Budget
 	Calls() *membership.Calls
-	// Meter, Sampler and Jobs are shared by all front ends, and also available from the start.
+	// Meter, Sampler and Operations are shared by all front ends, and also available from the start.
 	Meter() *Meter
 	Sampler() *Sampler
-	Jobs() *Jobs
+	Operations() *Operations
 
 	// Broker, Store and Members return nil until the data folder is open.
 	Broker() *broker.Broker

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
@@ -18,8 +19,8 @@ import (
 // maxPeekBytes is the total size of message values, in bytes, at which a peek stops.
 const maxPeekBytes = 64 << 20
 
-// PeekQueue returns up to limit of a queue's oldest messages that are ready or held by an AMQP
-// consumer, or the oldest records of a stream. It reads the log, and changes nothing. It
+// PeekQueue returns up to limit of a queue's oldest messages that are ready or in flight, or the
+// oldest records of a stream. It reads the log, and changes nothing. It
 // returns fewer messages if memory is short.
 func (o *Operator) PeekQueue(ctx context.Context, name string, limit int) ([]apitypes.Message, error) {
 	q, err := o.queue(access.Consume, name)
@@ -50,9 +51,13 @@ func (o *Operator) PeekQueue(ctx context.Context, name string, limit int) ([]api
 		return nil, err
 	}
 	_, _ = memory.Add(0, 0) // cannot fail; restores the reservation that the scan reduced when it ended
+	inFlight, err := inspect.InFlight(ctx, q, offsets)
+	if err != nil {
+		return nil, err
+	}
 	attempts, err := broker.AwaitValueContext(ctx, func(done func([]int32, error)) { q.Attempts(offsets, done) })
 	for i, n := range attempts {
-		list[i].Attempts, list[i].Redelivered = n, n > 0
+		list[i].Attempts, list[i].Redelivered, list[i].InFlight = n, n > 0, queues.Covers(inFlight, offsets[i])
 	}
 	return list, err
 }

@@ -11,5 +11,5 @@ func (s *Server) Sampler() *ops.Sampler {
 	return s.sampler
 }
 
-// Jobs returns the redrives that run on this node.
-func (s *Server) Jobs() *ops.Jobs { return &s.jobs }
+// Operations returns the redrives that run on this node.
+func (s *Server) Operations() *ops.Operations { return &s.operations }

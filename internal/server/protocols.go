@@ -65,6 +65,7 @@ func (s *Server) startProtocols() error {
 		s.accept(p.name, service.Serve)
 	}
 	ops.ServeConnections(s)
+	ops.ServeOperations(s)
 	return nil
 }
 

@@ -91,7 +91,7 @@ type Server struct {
 	meter      ops.Meter
 	sampler    *ops.Sampler
 	newSampler sync.Once
-	jobs       ops.Jobs
+	operations ops.Operations
 	haltLinks  func(context.Context) // returns once shovels and federation have stopped, or ctx is done
 
 	halt    context.CancelFunc // stops the background goroutines
@@ -346,6 +346,7 @@ func (s *Server) close() {
 	drain, cancel := context.WithDeadline(context.Background(), end)
 	defer cancel()
 	s.closeListeners(false)
+	s.operations.Stop(drain)
 	s.shutdown(drain)
 	if b := s.Broker(); b != nil {
 		// Unresponsive clients may have used up drainTime, so give the broker at least

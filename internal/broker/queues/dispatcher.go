@@ -64,6 +64,7 @@ type dispatcher struct {
 	// confirmedAt is when this node's leadership was confirmed for the latest pending delivery.
 	confirmedAt time.Duration
 	timeouts    timeoutSampler
+	reserved    *reservation // suspends deliveries while it is not nil
 
 	// heads caches the expiry deadline of the first record of each priority.
 	heads []headExpiry
@@ -214,7 +215,7 @@ func (d *dispatcher) work() {
 		d.q.report(d) // outcomes of timed leases need not wait: those leases are in the log
 		return
 	}
-	more := !d.q.paused && d.pump() // first, so that a waiting consumer gets records with a TTL of 0
+	more := !d.q.paused && d.reserved == nil && d.pump() // first, so that a waiting consumer gets records with a TTL of 0
 	d.expire()
 	d.overflow()
 	d.flushDeliveries()

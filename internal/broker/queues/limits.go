@@ -85,4 +85,6 @@ const (
 
 	// maxWaiting bounds the offsets that Waiting examines.
 	maxWaiting = 1 << 16
+	// reservationTimeout is how long Reserve suspends deliveries if no Discard follows.
+	reservationTimeout = 30 * time.Second
 )

@@ -176,7 +176,7 @@ func (q *Queue) Purge(done func(n int64, err error)) {
 
 // Discard settles the ready records among the given offsets, and answers how many it settled;
 // leased records stay. sizes holds their body sizes, in bytes. Neither slice is retained.
-// Errors: ErrNotLeader, ErrUnknownQueue.
+// Discard ends a reservation (Reserve). Errors: ErrNotLeader, ErrUnknownQueue.
 func (q *Queue) Discard(offsets []record.Offset, sizes []int, done func(n int64, err error)) {
 	if !q.owner.shard.Shared() {
 		q.discard(offsets, sizes, done)
@@ -212,14 +212,7 @@ func (q *Queue) Waiting(from, to record.Offset, done func([]Span, error)) {
 	}
 	q.forward(&call{
 		typ: reqWaiting, body: codec.AppendVarint(codec.AppendVarint(nil, from), to),
-		local: func() { q.unsettled(from, to, done) },
-		done: func(r *codec.Reader, err error) {
-			if err != nil {
-				done(nil, err)
-				return
-			}
-			done(readSpans(r), nil)
-		},
+		local: func() { q.unsettled(from, to, done) }, done: spansReply(done),
 	})
 }
 

@@ -42,6 +42,8 @@ const (
 	reqClock    // a reading of the node's clock; see clock_stamp.go
 	reqAttach   // starts a round: lists the consumers and the sessions' leases
 	reqAttached // all consumers of the round have been sent
+	reqInFlight // since feature level 2
+	reqReserve  // since feature level 2
 )
 
 // Responses from the leader to the client's node.

@@ -321,6 +321,11 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 	case reqWaiting:
 		from, to := record.Offset(r.Varint(0, math.MaxInt64)), record.Offset(r.Varint(0, math.MaxInt64))
 		q.unsettled(from, to, func(list []Span, err error) { p.reply(number, err, appendSpans(nil, list)) })
+	case reqInFlight:
+		from, to := record.Offset(r.Varint(0, math.MaxInt64)), record.Offset(r.Varint(0, math.MaxInt64))
+		q.inFlight(from, to, func(list []Span, err error) { p.reply(number, err, appendSpans(nil, list)) })
+	case reqReserve:
+		p.reserve(q, number, r)
 	case reqStats:
 		// The other node may have applied entries that this node has not applied yet, so catch
 		// up first.

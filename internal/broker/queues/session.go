@@ -368,6 +368,7 @@ func (q *Queue) discard(offsets []record.Offset, sizes []int, done func(n int64,
 	}
 	q.afterSearch(func(err error) { done(0, err) }, func(d *dispatcher) {
 		n := d.Discard(list)
+		d.reserved = nil
 		d.workNow()
 		d.q.afterCommit(func(err error) { done(n, err) })
 	})

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"crypto/md5"
+	"encoding/binary"
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
@@ -32,6 +34,23 @@ func (t *Topic) Lineage() *topic.Lineage {
 // Resting reports whether a partition accepts no records because it has no open Kinesis shard.
 func (t *Topic) Resting(partition int32) bool {
 	return t.Resharded != nil && t.Resharded.Generations[partition].Resting()
+}
+
+// KinesisShardOf returns the open Kinesis shard whose range has the MD5 of a partition key.
+func (t *Topic) KinesisShardOf(key []byte) *topic.KinesisShard {
+	sum := md5.Sum(key)
+	return t.Lineage().Owner(topic.HashKey{High: binary.BigEndian.Uint64(sum[:]), Low: binary.BigEndian.Uint64(sum[8:])})
+}
+
+// Fence returns the conditions that AppendTo gives a batch for a partition's open Kinesis shard,
+// or none if the partition has no such shard. The caller must check Writable first.
+func (t *Topic) Fence(partition int32) Conditions {
+	for _, s := range t.Lineage().Open {
+		if s.Partition == partition {
+			return Conditions{Fenced: true, Generation: s.Generation()}
+		}
+	}
+	return Conditions{}
 }
 
 // AppendTo is Partition.AppendAnywhere for an open Kinesis shard of the topic. It overwrites

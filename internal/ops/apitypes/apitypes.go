@@ -154,6 +154,8 @@ type Message struct {
 	Level       uint8    `json:"level" yaml:"level"`
 	Redelivered bool     `json:"redelivered" yaml:"redelivered"`
 	Attempts    int32    `json:"attempts" yaml:"attempts"`
+	// InFlight is set if a consumer holds the message.
+	InFlight bool `json:"inFlight,omitempty" yaml:"inFlight,omitempty"`
 }
 
 // Header is a header of a message.

@@ -1,5 +1,7 @@
 package apitypes
 
+import "time"
+
 // The values of Queue.Type.
 const (
 	TypeQueue  = "queue"
@@ -120,23 +122,23 @@ type Edit struct {
 	To string `json:"to"`
 }
 
-// The values of Job.State.
+// The values of Operation.State.
 const (
-	JobRunning = "running"
-	JobPaused  = "paused"
-	JobDone    = "done"
-	JobStopped = "stopped" // by a user
-	JobAborted = "aborted" // by Redrive.StopAfter
-	JobFailed  = "failed"
+	OperationRunning = "running"
+	OperationPaused  = "paused"
+	OperationDone    = "done"
+	OperationStopped = "stopped" // by a user
+	OperationAborted = "aborted" // by Redrive.StopAfter
+	OperationFailed  = "failed"
 )
 
-// Job is a redrive, or a deletion of selected messages, that runs or ran on the answering node.
-type Job struct {
+// Operation is a redrive, or a deletion of selected messages, that runs or ran recently.
+type Operation struct {
 	ID    string `json:"id" yaml:"id"`
 	Queue string `json:"queue" yaml:"queue"`
-	// To is the destination, or "" if the job deletes messages.
+	// To is the destination, or "" if the operation deletes messages.
 	To string `json:"to,omitempty" yaml:"to,omitempty"`
-	// State is one of the constants JobRunning to JobFailed. Error explains JobFailed.
+	// State is one of the constants OperationRunning to OperationFailed. Error explains OperationFailed.
 	State string `json:"state" yaml:"state"`
 	Error string `json:"error,omitempty" yaml:"error,omitempty"`
 	// Done is the number of messages processed, and Total the estimated number to process.
@@ -144,6 +146,11 @@ type Job struct {
 	Done  int64 `json:"done" yaml:"done"`
 	Total int64 `json:"total" yaml:"total"`
 	Again int64 `json:"again" yaml:"again"`
+	// Skipped counts the selected messages that stay in the queue because they were in flight.
+	Skipped int64 `json:"skipped" yaml:"skipped"`
+	// Node is the id of the node that runs the operation.
+	Node    uint64    `json:"node" yaml:"node"`
+	Started time.Time `json:"started" yaml:"started"`
 	// Rate is the limit in messages per second, or 0.
 	Rate int64 `json:"rate,omitempty" yaml:"rate,omitempty"`
 }

@@ -3,7 +3,9 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
@@ -46,12 +48,51 @@ func Waiting(ctx context.Context, q *queues.Queue, from, to record.Offset, fn Vi
 		if err != nil {
 			return err
 		}
-		if on, err := among(ctx, q, spans, fn); err != nil || !on {
+		inFlight, err := broker.AwaitValueContext(ctx, func(done func([]queues.Span, error)) { q.InFlight(from, end, done) })
+		if err != nil {
+			return err
+		}
+		if on, err := among(ctx, q, union(spans, inFlight), fn); err != nil || !on {
 			return err
 		}
 		from = end
 	}
 	return nil
+}
+
+// union returns, in order and without overlaps, the spans that cover both lists.
+func union(a, b []queues.Span) (merged []queues.Span) {
+	all := slices.Concat(a, b)
+	slices.SortFunc(all, func(x, y queues.Span) int { return cmp.Compare(x.First, y.First) })
+	for _, s := range all {
+		if n := len(merged); n > 0 && s.First <= merged[n-1].Last {
+			merged[n-1].Last = max(merged[n-1].Last, s.Last)
+		} else {
+			merged = append(merged, s)
+		}
+	}
+	return merged
+}
+
+// InFlight returns spans for queues.Covers, which cover those of the given offsets that a consumer
+// holds. Reading a stream or a topic holds nothing.
+func InFlight(ctx context.Context, q *queues.Queue, offsets []record.Offset) (all []queues.Span, err error) {
+	if q.IsStream() || q.Settings() == nil {
+		return nil, nil
+	}
+	end := record.Offset(0)
+	for _, from := range slices.Sorted(slices.Values(offsets)) {
+		if from < end {
+			continue
+		}
+		end = from + waitingStep
+		spans, err := broker.AwaitValueContext(ctx, func(done func([]queues.Span, error)) { q.InFlight(from, from+waitingStep, done) })
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, spans...)
+	}
+	return all, nil
 }
 
 // among calls fn for the records in the given spans, and reports whether fn wants more. The

@@ -103,7 +103,7 @@ func (r *request) shardFor(e *entry) *topic.KinesisShard {
 		k, _ := parseHashKey(e.HashKey) // validated by admit
 		return l.Owner(k)
 	default:
-		return l.Owner(hashOf(e.Key))
+		return r.stream.KinesisShardOf(e.Key)
 	}
 }
 

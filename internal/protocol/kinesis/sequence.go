@@ -1,8 +1,6 @@
 package kinesis
 
 import (
-	"crypto/md5"
-	"encoding/binary"
 	"math"
 	"math/bits"
 	"strconv"
@@ -56,12 +54,6 @@ func (n wide) appendTo(dst []byte) []byte {
 	dst = strconv.AppendUint(dst[:at], chunk+rest, 10)
 	dst[at] = digit
 	return dst
-}
-
-// hashOf returns the hash key of a partition key.
-func hashOf(key []byte) topic.HashKey {
-	sum := md5.Sum(key)
-	return topic.HashKey{High: binary.BigEndian.Uint64(sum[:]), Low: binary.BigEndian.Uint64(sum[8:])}
 }
 
 func parseHashKey(digits []byte) (k topic.HashKey, ok bool) {

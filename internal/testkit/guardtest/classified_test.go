@@ -46,7 +46,7 @@ var sparesRecords = map[string]string{
 		POST+/register-consumer POST+/deregister-consumer POST+/put-acl POST+/delete-acl POST+/put-quota POST+/delete-quota
 		POST+/new-access-key POST+/delete-access-key POST+/new-token POST+/delete-token POST+/put-vhost POST+/protect-vhost
 		POST+/invite-node POST+/drain-node POST+/finish-upgrade`,
-	"http": `POST+/v1/jobs/{name}/pause POST+/v1/jobs/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
+	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers`,
 	"registry": `POST+/subjects/{subject} POST+/subjects/{subject}/versions DELETE+/subjects/{subject} DELETE+/subjects/{subject}/versions/{version}
 		POST+/compatibility/subjects/{subject}/versions POST+/compatibility/subjects/{subject}/versions/{version}
@@ -78,7 +78,7 @@ var testedElsewhere = map[string]string{
 	"console POST /put-policy":                          "as /v1/policies",
 	"console POST /delete-policy":                       "as /v1/policies",
 	"console POST /delete-vhost":                        "as /v1/tenants",
-	"http POST /v1/jobs/{name}/resume":                  "continues a redrive",
+	"http POST /v1/operations/{name}/resume":            "continues a redrive",
 }
 
 // servedOperations returns every operation of every listener, as "protocol name".

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -70,9 +69,7 @@ func (n *node) hasQueueSettings(name string, pairs ...string) {
 func (n *node) enqueue(name string, values ...string) {
 	n.t.Helper()
 	for _, v := range values {
-		err := broker.Await(func(done func(error)) {
-			ops.PublishRecord(n.Broker(), n.Broker().Queue("/", name), &record.Record{Value: []byte(v)}, done)
-		})
+		_, err := ops.SendRecord(n.t.Context(), n.Broker(), n.Broker().Queue("/", name), &record.Record{Value: []byte(v)})
 		if err != nil {
 			n.t.Fatal(err)
 		}
@@ -234,17 +231,17 @@ func (n *node) numberedMessages(name string, count int) (values []string) {
 	return values
 }
 
-// latestJob waits until the newest job has a state, and returns the job.
-func (n *node) latestJob(state string) (job apitypes.Job) {
+// latestOperation waits until the newest operation has a state, and returns the operation.
+func (n *node) latestOperation(state string) (operation apitypes.Operation) {
 	n.t.Helper()
-	n.eventually("the job is "+state, func() bool {
-		job = decoded[[]apitypes.Job](n, n.api("GET", "/v1/jobs", ""))[0]
-		if job.Error != "" {
-			n.t.Fatal(job.Error)
+	n.eventually("the operation is "+state, func() bool {
+		operation = decoded[[]apitypes.Operation](n, n.api("GET", "/v1/operations", ""))[0]
+		if operation.Error != "" {
+			n.t.Fatal(operation.Error)
 		}
-		return job.State == state
+		return operation.State == state
 	})
-	return job
+	return operation
 }
 
 func redriveAll(n *node) {
@@ -260,7 +257,7 @@ func redriveAll(n *node) {
 			n.contains(n.api("POST", queuePath(q)+"/redrive", `{"to":"`+fill(q)+`"}`), `"messages": 80`)
 		},
 		func(q string) {
-			n.latestJob(apitypes.JobDone)
+			n.latestOperation(apitypes.OperationDone)
 			n.contains(n.page("/dead-letters"), "80 messages redriven to "+q+"-to")
 			n.queueHolds(q+"-to", values...)
 			n.queueHolds(q)
@@ -286,7 +283,7 @@ func redriveSelection(n *node) {
 			n.api("POST", queuePath(q)+"/redrive", `{"to":"`+fill(q)+`","filter":"$.n>1","max":1,"edits":[{"path":["ok"],"to":"true"}]}`)
 		},
 		func(q string) {
-			n.latestJob(apitypes.JobDone)
+			n.latestOperation(apitypes.OperationDone)
 			n.queueHolds(q+"-to", `{"n":2,"ok":true}`)
 			n.queueHolds(q, `{"n":0,"ok":false}`, `{"n":1,"ok":false}`, `{"n":3,"ok":false}`)
 		})
@@ -297,22 +294,22 @@ func steerRedrive(n *node) {
 	steer := func(q string, do func(id, verb string)) {
 		n.numberedMessages(q, total)
 		n.submit("/redrive", "name", q, "to", q+"-to", "rate", "1")
-		id := n.latestJob(apitypes.JobRunning).ID
+		id := n.latestOperation(apitypes.OperationRunning).ID
 		if status, text := n.tryAPI("POST", queuePath(q)+"/redrive", `{"to":"`+q+`-to"}`); status != http.StatusConflict {
 			n.t.Errorf("a second redrive: %d %s", status, text)
 		}
-		for _, step := range [][2]string{{"pause", apitypes.JobPaused}, {"resume", apitypes.JobRunning}, {"stop", apitypes.JobStopped}} {
+		for _, step := range [][2]string{{"pause", apitypes.OperationPaused}, {"resume", apitypes.OperationRunning}, {"stop", apitypes.OperationStopped}} {
 			do(id, step[0])
-			n.latestJob(step[1])
+			n.latestOperation(step[1])
 		}
-		n.contains(n.cli("job", "list"), id)
+		n.contains(n.cli("operation", "list"), id)
 	}
 	viaEach("steered-",
 		func(q string) {
 			steer(q, func(id, verb string) { n.submit("/job", "job", id, "do", strings.Replace(verb, "stop", "end", 1)) })
 		},
-		func(q string) { steer(q, func(id, verb string) { n.cli("job", verb, id) }) },
-		func(q string) { steer(q, func(id, verb string) { n.api("POST", "/v1/jobs/"+id+"/"+verb, "") }) },
+		func(q string) { steer(q, func(id, verb string) { n.cli("operation", verb, id) }) },
+		func(q string) { steer(q, func(id, verb string) { n.api("POST", "/v1/operations/"+id+"/"+verb, "") }) },
 		func(q string) {
 			n.eventually("each message is in one of the queues", func() bool { return n.queue(q).Ready+n.queue(q+"-to").Ready == total })
 			if drain := n.Broker().Queue("/", q).OwnSettings().Drain; drain.Below != 0 {

@@ -18,10 +18,10 @@ func queueRoutes() []endpoint {
 			flagParam("all", "Also delete the messages that are in flight, scheduled or being dead-lettered.")),
 		withResult("POST /v1/queues/{name}/peek", "Show a queue's oldest messages, and change nothing", peekQueue, numberParam("max", "The most messages to return. The default is 10.")),
 		withBodyAndResult("POST /v1/queues/{name}/redrive", "Move messages to another queue", redriveQueue),
-		withResult("GET /v1/jobs", "List the running and recent redrives of this node", listJobs),
-		plain("POST /v1/jobs/{name}/pause", "Pause a redrive", setJobState(apitypes.JobPaused)),
-		plain("POST /v1/jobs/{name}/resume", "Resume a redrive", setJobState(apitypes.JobRunning)),
-		plain("POST /v1/jobs/{name}/stop", "Stop a redrive", setJobState(apitypes.JobStopped)),
+		withResult("GET /v1/operations", "List the running and recent redrives of all nodes", listOperations),
+		plain("POST /v1/operations/{name}/pause", "Pause a redrive", setOperationState(apitypes.OperationPaused)),
+		plain("POST /v1/operations/{name}/resume", "Resume a redrive", setOperationState(apitypes.OperationRunning)),
+		plain("POST /v1/operations/{name}/stop", "Stop a redrive", setOperationState(apitypes.OperationStopped)),
 	}
 }
 
@@ -71,8 +71,8 @@ func redriveQueue(c *call, r apitypes.Redrive) (apitypes.Count, error) {
 	return apitypes.Count{Messages: n}, err
 }
 
-func listJobs(c *call) ([]apitypes.Job, error) { return c.ops.Jobs(c.Context()), nil }
+func listOperations(c *call) ([]apitypes.Operation, error) { return c.ops.Operations(c.Context()), nil }
 
-func setJobState(state string) func(*call) error {
-	return func(c *call) error { return c.ops.SetJobState(c.name(), state) }
+func setOperationState(state string) func(*call) error {
+	return func(c *call) error { return c.ops.SetOperationState(c.Context(), c.name(), state) }
 }

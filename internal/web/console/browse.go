@@ -76,6 +76,17 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 		if err != nil {
 			return nil, err
 		}
+		offsets := make([]record.Offset, len(some))
+		for i, m := range some {
+			offsets[i] = record.Offset(m.Offset)
+		}
+		inFlight, err := inspect.InFlight(ctx, q, offsets)
+		if err != nil {
+			return nil, err
+		}
+		for i, m := range some {
+			m.InFlight = queues.Covers(inFlight, offsets[i])
+		}
 		all = append(all, some...)
 		b.next[q.Partition().Number()] = at
 	}

@@ -149,7 +149,7 @@ func (w *world) send(q *queues.Queue, value string, headers ...string) {
 	for i := 0; i < len(headers); i += 2 {
 		rec.Headers.Add(headers[i], []byte(headers[i+1]))
 	}
-	err := broker.AwaitContext(w.t.Context(), func(done func(error)) { ops.PublishRecord(w.s.Broker(), q, &rec, done) })
+	_, err := ops.SendRecord(w.t.Context(), w.s.Broker(), q, &rec)
 	if err != nil {
 		w.t.Fatal(err)
 	}

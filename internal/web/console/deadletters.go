@@ -16,21 +16,21 @@ import (
 
 // deadPage is the page of dead letters.
 type deadPage struct {
-	Total   int64
-	Queues  int // queues that hold dead letters
-	Of      int // all dead-letter queues
-	Causes  []*cause
-	Chosen  *cause
-	Rows    []*dead
-	One     *dead
-	Readers int64 // consumers of the chosen cause's source queue
-	Find    string
-	Looked  int // records scanned, if the scan was partial
-	Jobs    []jobView
-	To      []string // the possible redrive destinations
-	Fresh   int
-	Denied  bool
-	Shares  []*groupTrack // share groups that have dead letters
+	Total      int64
+	Queues     int // queues that hold dead letters
+	Of         int // all dead-letter queues
+	Causes     []*cause
+	Chosen     *cause
+	Rows       []*dead
+	One        *dead
+	Readers    int64 // consumers of the chosen cause's source queue
+	Find       string
+	Looked     int // records scanned, if the scan was partial
+	Operations []operationView
+	To         []string // the possible redrive destinations
+	Fresh      int
+	Denied     bool
+	Shares     []*groupTrack // share groups that have dead letters
 }
 
 // mayLook returns nil if the user may see a queue in the request's vhost.
@@ -40,7 +40,7 @@ func (q *request) mayLook(name string) error { return q.may(access.Describe, acc
 func (q *request) mayRead(name string) error { return q.may(access.Consume, access.Topic, name) }
 
 func deadLetters(q *request) (*view, error) {
-	p := &deadPage{Find: strings.TrimSpace(q.FormValue("find")), Jobs: q.jobViews(), Shares: q.c.history.shareDeadLetters(q)}
+	p := &deadPage{Find: strings.TrimSpace(q.FormValue("find")), Operations: q.operationViews(), Shares: q.c.history.shareDeadLetters(q)}
 	var newest []*dead
 	for _, t := range q.c.history.targets(q) {
 		p.Of++

@@ -29,6 +29,8 @@ type message struct {
 	// Size is the value's size in bytes. Null is set if the value is null.
 	Size int
 	Null bool
+	// InFlight is set if a consumer holds the message.
+	InFlight bool
 	// As is the display format: JSON, text, hex or a schema's format. Cut is set if the value
 	// is truncated.
 	As     string

@@ -24,9 +24,6 @@ func produce(q *request) (*view, error) {
 	if key := q.FormValue("key"); key != "" {
 		rec.Key = []byte(key)
 	}
-	if err := ops.CheckKey(parts[0], rec.Key); err != nil {
-		return nil, err
-	}
 	value := strings.ReplaceAll(q.FormValue("value"), "\r\n", "\n")
 	switch q.FormValue("as") {
 	case "null":
@@ -54,13 +51,16 @@ func produce(q *request) (*view, error) {
 		}
 		rec.Headers.Add(strings.TrimSpace(header), []byte(strings.TrimPrefix(text, " ")))
 	}
-	err := wait(q, func(done func(error)) { ops.PublishRecord(q.b, parts[0], &rec, done) })
+	duplicate, err := ops.SendRecord(q.Context(), q.b, parts[0], &rec)
 	if err != nil {
 		return nil, err
 	}
 	back := "messages"
 	if q.FormValue("back") == "queue" {
 		back = "queue"
+	}
+	if duplicate {
+		return q.done(back, []string{"name", name}, "%s skipped the message as a duplicate: it received the same content in the last 5 minutes.", name)
 	}
 	return q.done(back, []string{"name", name}, "1 message was written to %s.", name)
 }

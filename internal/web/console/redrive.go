@@ -14,64 +14,67 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// jobView is a job as a page shows it.
-type jobView struct {
+// operationView is an operation as a page shows it.
+type operationView struct {
 	ID, Text        string
 	Done, Total     int64
 	Running, Paused bool
 	Bad             bool
 }
 
-// jobViews returns the running jobs of the request's vhost, the recent jobs that had failures, and
-// the newest job.
-func (q *request) jobViews() (all []jobView) {
-	jobs := q.ops.Jobs(q.Context())
-	for i := range jobs {
-		if v := newJobView(&jobs[i]); v.Running || v.Bad || i == 0 {
+// operationViews returns the running operations of the request's vhost, the recent operations that had failures, and
+// the newest operation.
+func (q *request) operationViews() (all []operationView) {
+	operations := q.ops.Operations(q.Context())
+	for i := range operations {
+		if v := newOperationView(&operations[i]); v.Running || v.Bad || i == 0 {
 			all = append(all, v)
 		}
 	}
 	return all
 }
 
-func newJobView(j *apitypes.Job) jobView {
-	v := jobView{ID: j.ID, Done: j.Done, Total: j.Total, Paused: j.State == apitypes.JobPaused, Bad: j.Again > 0 || j.Error != ""}
-	v.Running = v.Paused || j.State == apitypes.JobRunning
-	did := "deleted from " + j.Queue
-	if j.To != "" {
-		did = "redriven to " + j.To
+func newOperationView(op *apitypes.Operation) operationView {
+	v := operationView{ID: op.ID, Done: op.Done, Total: op.Total, Paused: op.State == apitypes.OperationPaused, Bad: op.Again > 0 || op.Error != ""}
+	v.Running = v.Paused || op.State == apitypes.OperationRunning
+	did := "deleted from " + op.Queue
+	if op.To != "" {
+		did = "redriven to " + op.To
 	}
-	v.Text = fmt.Sprintf("%s of %s %s.", count(j.Done), count(j.Total, "message"), did)
-	if j.State == apitypes.JobDone {
-		v.Text = fmt.Sprintf("%s %s.", count(j.Done, "message"), did)
+	v.Text = fmt.Sprintf("%s of %s %s.", count(op.Done), count(op.Total, "message"), did)
+	if op.State == apitypes.OperationDone {
+		v.Text = fmt.Sprintf("%s %s.", count(op.Done, "message"), did)
+	}
+	if op.Skipped > 0 {
+		v.Text += fmt.Sprintf(" %s skipped: in flight to a consumer.", count(op.Skipped))
 	}
 	switch {
-	case j.To == "":
-	case j.Again == 0:
+	case op.To == "":
+	case op.Again == 0:
 		v.Text += " None were dead-lettered again."
 	default:
-		v.Text += fmt.Sprintf(" %s dead-lettered again.", count(j.Again))
+		v.Text += fmt.Sprintf(" %s dead-lettered again.", count(op.Again))
 	}
 	switch {
-	case j.State == apitypes.JobFailed:
-		v.Text += " Stopped by an error: " + j.Error + "."
-	case j.State == apitypes.JobAborted:
+	case op.State == apitypes.OperationFailed:
+		v.Text += " Stopped by an error: " + op.Error + "."
+	case op.State == apitypes.OperationAborted:
 		v.Text += " The remaining messages were not redriven."
-	case j.State == apitypes.JobStopped:
+	case op.State == apitypes.OperationStopped:
 		v.Text += " Stopped by a user."
-	case v.Running && j.Rate > 0:
-		v.Text += fmt.Sprintf(" %s left.", span(time.Duration(j.Total-j.Done)*time.Second/time.Duration(j.Rate)))
+	case v.Running && op.Rate > 0:
+		v.Text += fmt.Sprintf(" %s left.", span(time.Duration(op.Total-op.Done)*time.Second/time.Duration(op.Rate)))
 	}
 	return v
 }
 
 // selection parses the form's selection of messages.
-func (q *request) selection() (*ops.JobSpec, error) {
+func (q *request) selection() (*ops.OperationSpec, error) {
 	from := q.b.Queue(q.vhost, q.FormValue("name"))
 	if from == nil {
 		return nil, missing("queue", q.FormValue("name"))
 	}
-	spec := new(ops.JobSpec)
+	spec := new(ops.OperationSpec)
 	if text := q.FormValue("offsets"); text != "" {
 		for field := range strings.SplitSeq(text, ",") {
 			o, err := strconv.ParseInt(field, 10, 64)
@@ -122,7 +125,7 @@ func redrive(q *request) (*view, error) {
 	if q.FormValue("go") == "one" {
 		spec.Max, spec.Total = 1, 1
 	}
-	return q.startJob(spec)
+	return q.startOperation(spec)
 }
 
 func discard(q *request) (*view, error) {
@@ -130,18 +133,18 @@ func discard(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return q.startJob(spec)
+	return q.startOperation(spec)
 }
 
-// startJob starts a job, waits briefly so that a short job finishes, and redirects to the page
-// that shows jobs.
-func (q *request) startJob(spec *ops.JobSpec) (*view, error) {
-	job, err := q.ops.StartJob(q.Context(), q.FormValue("name"), spec)
+// startOperation starts an operation, waits briefly so that a short operation finishes, and redirects to the page
+// that shows operations.
+func (q *request) startOperation(spec *ops.OperationSpec) (*view, error) {
+	operation, err := q.ops.StartOperation(q.Context(), q.FormValue("name"), spec)
 	if err != nil {
 		return nil, err
 	}
 	select {
-	case <-job.Ended():
+	case <-operation.Ended():
 	case <-time.After(300 * time.Millisecond):
 	}
 	q.redirect(q.link("dead-letters", "cause", q.FormValue("cause"), "find", q.FormValue("find")))
@@ -151,14 +154,14 @@ func (q *request) startJob(spec *ops.JobSpec) (*view, error) {
 // mayWrite returns nil if the user may publish to a queue or topic.
 func (q *request) mayWrite(name string) error { return q.may(writeQueue.action, writeQueue.on, name) }
 
-// steer pauses, resumes or stops a job.
+// steer pauses, resumes or stops an operation.
 func steer(q *request) (*view, error) {
-	state, ok := map[string]string{"pause": apitypes.JobPaused, "resume": apitypes.JobRunning, "end": apitypes.JobStopped}[q.FormValue("do")]
+	state, ok := map[string]string{"pause": apitypes.OperationPaused, "resume": apitypes.OperationRunning, "end": apitypes.OperationStopped}[q.FormValue("do")]
 	if !ok {
-		return nil, wrong("a job can be paused, resumed or stopped")
+		return nil, wrong("an operation can be paused, resumed or stopped")
 	}
-	// If the job has just ended, the next page says so.
-	if err := q.ops.SetJobState(q.FormValue("job"), state); err != nil && ops.KindOf(err) != ops.Conflict {
+	// If the operation has just ended, the next page says so.
+	if err := q.ops.SetOperationState(q.Context(), q.FormValue("job"), state); err != nil && ops.KindOf(err) != ops.Conflict {
 		return nil, err
 	}
 	q.redirect(q.link("dead-letters", "cause", q.FormValue("cause")))

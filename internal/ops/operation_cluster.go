@@ -1,0 +1,110 @@
+package ops
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// The services through which nodes reach each other's operations, from feature level 2 on. The
+// asking node checks the permissions.
+const (
+	serviceOperations     = "ops.operations"      // takes a tenant; answers a list of apitypes.Operation as JSON
+	serviceOperationState = "ops.operation-state" // takes a stateRequest as JSON; answers a bool as JSON
+)
+
+// operationReportTime is how long other nodes may take to list their operations.
+const operationReportTime = 2 * time.Second
+
+// stateRequest asks a node to pause, resume or stop one of its operations.
+type stateRequest struct{ ID, State string }
+
+// ServeOperations lets the other nodes of the cluster list and control this node's operations.
+func ServeOperations(n Node) {
+	n.Calls().Handle(serviceOperations, func(tenant []byte) []byte {
+		ctx, cancel := context.WithTimeout(context.Background(), operationReportTime/2)
+		defer cancel()
+		text, _ := json.Marshal(n.Operations().describe(ctx, string(tenant))) // plain structs always encode
+		return text
+	})
+	n.Calls().Handle(serviceOperationState, func(text []byte) []byte {
+		var r stateRequest
+		if json.Unmarshal(text, &r) != nil {
+			return nil
+		}
+		text, _ = json.Marshal(n.Operations().setState(r)) // a bool always encodes
+		return text
+	})
+}
+
+func (all *Operations) list() []*Operation {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return slices.Clone(all.all)
+}
+
+// describe returns a tenant's running and recently finished operations.
+func (all *Operations) describe(ctx context.Context, tenant string) []apitypes.Operation {
+	list := []apitypes.Operation{}
+	for _, op := range all.list() {
+		if op.from.Tenant() == tenant && (!op.hasEnded() || time.Since(op.finished) < operationListTime) {
+			list = append(list, op.describe(ctx))
+		}
+	}
+	return list
+}
+
+// setState carries out a request. It returns false if the operation has ended.
+func (all *Operations) setState(r stateRequest) bool {
+	return slices.ContainsFunc(all.list(), func(op *Operation) bool { return op.id == r.ID && op.setState(r.State) })
+}
+
+// Operations lists the running and recently finished operations of all nodes that answer, on
+// queues that the principal may read, newest first.
+func (o *Operator) Operations(ctx context.Context) []apitypes.Operation {
+	ctx, cancel := context.WithTimeout(ctx, operationReportTime)
+	defer cancel()
+	list := o.node.Operations().describe(ctx, o.Tenant)
+	if o.broker.FeatureLevel() >= member.Level2 {
+		for _, text := range o.node.Calls().AskAll(ctx, serviceOperations, []byte(o.Tenant)) {
+			var theirs []apitypes.Operation
+			if err := json.Unmarshal(text, &theirs); err != nil {
+				o.node.Logger().Warn("reading the operations of another node", "error", err)
+			}
+			list = append(list, theirs...)
+		}
+	}
+	list = slices.DeleteFunc(list, func(op apitypes.Operation) bool { return o.Authorize(access.Consume, access.Topic, op.Queue) != nil })
+	slices.SortFunc(list, func(a, b apitypes.Operation) int { return b.Started.Compare(a.Started) })
+	return list
+}
+
+// SetOperationState pauses, resumes or stops an operation that Operations lists: state is
+// apitypes.OperationPaused, OperationRunning or OperationStopped. The operation completes the
+// batch in flight. It is a Conflict if the operation has ended.
+func (o *Operator) SetOperationState(ctx context.Context, id, state string) error {
+	all := o.Operations(ctx)
+	i := slices.IndexFunc(all, func(op apitypes.Operation) bool { return op.ID == id })
+	if i < 0 {
+		return Errorf(NotFound, "no operation '%s' in vhost '%s' at any node that answers", id, o.Tenant)
+	}
+	r, changed := stateRequest{id, state}, false
+	if node := record.NodeID(all[i].Node); node == o.broker.NodeID() {
+		changed = o.node.Operations().setState(r)
+	} else {
+		text, _ := json.Marshal(r) // strings always encode
+		if json.Unmarshal(o.node.Calls().Ask(ctx, node, serviceOperationState, text), &changed) != nil {
+			return Errorf(Unavailable, "node %d runs operation '%s', but does not answer: try again", node, id)
+		}
+	}
+	if !changed {
+		return Errorf(Conflict, "operation '%s' has ended", id)
+	}
+	return nil
+}
