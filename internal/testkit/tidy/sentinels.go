@@ -66,7 +66,6 @@ var answered = []struct {
 	{"internal/ops", []exception{
 		{"internal/broker", "ErrAbandoned", "the default status 503 is correct"},
 		{"internal/broker/shard", "ErrSchemaUnconfirmed", "it only marks an ErrInvalidRecord, for AMQP's poller"},
-		{"internal/broker/shard", "ErrResharded", "only Kinesis clients write to Kinesis shards"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
 		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
 		{"internal/record", "", "requests contain no record batches"},

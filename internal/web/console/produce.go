@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"encoding/hex"
 	"net/http"
 	"strings"
@@ -51,7 +52,9 @@ func produce(q *request) (*view, error) {
 		}
 		rec.Headers.Add(strings.TrimSpace(header), []byte(strings.TrimPrefix(text, " ")))
 	}
-	duplicate, err := ops.SendRecord(q.Context(), q.b, parts[0], &rec)
+	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
+	defer cancel()
+	duplicate, err := ops.SendRecord(ctx, q.b, parts[0], &rec)
 	if err != nil {
 		return nil, err
 	}
