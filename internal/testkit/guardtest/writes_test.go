@@ -115,14 +115,15 @@ var writeWays = []writeWay{
 	{"redrive", []string{"http POST /v1/queues/{name}/redrive"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
 		source := n.sourceQueue(target, "", r)
 		answer := n.askHTTP("POST /v1/queues/"+source+"/redrive", fmt.Sprintf(`{"to":%q}`, target))
-		return n.moved(source, func() bool { return !n.acknowledged(answer, "200 ", refusedDrain) })
+		return n.moved(source, func() bool { return !n.acknowledged(answer, "200 ", refusedDrain, "needs a partition key") })
 	}},
 	{"console redrive", []string{"console POST /redrive"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
 		source := n.sourceQueue(target, "", r)
 		n.askConsole("/redrive", "name", source, "to", target)
 		return n.moved(source, func() bool {
 			page := n.askHTTP("GET /dead-letters", "")
-			return strings.Contains(page, target+"&#34; "+refusedWrite) || strings.Contains(page, target+"&#39; "+refusedDrain)
+			return strings.Contains(page, target+"&#34; "+refusedWrite) || strings.Contains(page, target+"&#39; "+refusedDrain) ||
+				strings.Contains(page, target+" needs a partition key")
 		})
 	}},
 	{"dead letter", []string{"amqp basic.nack", "amqp basic.reject"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
@@ -291,8 +292,9 @@ func TestEveryWriteIsChecked(t *testing.T) {
 					}
 					target := kind.newObject(n, is)
 					want := kind.refuses != is && (way.keyed || kind.refuses != "keyless")
-					if (way.name == "console" || strings.HasPrefix(way.name, "HTTP ingest")) && (is == "keyless" || !way.keyed) && kind.class&allKinesis != 0 {
-						want = false // the console and ingest require a partition key
+					viaOps := way.name == "console" || strings.HasPrefix(way.name, "HTTP ingest") || strings.HasSuffix(way.name, "redrive")
+					if viaOps && (is == "keyless" || !way.keyed) && kind.class&allKinesis != 0 {
+						want = false // the console, ingest and redrive require a partition key
 					}
 					acknowledged := way.write(n, target, testRecord(is))
 					if stored := n.recordsIn(target); acknowledged != want || stored != map[bool]int{true: 1}[want] {

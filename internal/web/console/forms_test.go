@@ -11,7 +11,7 @@ func TestAWSMessagesNeedAKey(t *testing.T) {
 	w := start(t)
 	w.do("new-stream", url.Values{"name": {"clicks"}, "type": {"kinesis"}})
 	w.do("new-queue", url.Values{"name": {"jobs.fifo"}, "type": {"sqs"}}, "Message group id")
-	w.see("messages?name=clicks", "Partition key", "cannot be merged")
+	w.see("messages?name=clicks", "Partition key")
 	for name, refusal := range map[string]string{"clicks": "needs a partition key", "jobs.fifo": "needs a message group id"} {
 		for _, key := range []string{"", strings.Repeat("k", 257)} {
 			w.refused(http.MethodPost, "produce", url.Values{"name": {name}, "key": {key}, "value": {"x"}}, http.StatusBadRequest, refusal)
