@@ -14,7 +14,7 @@ import (
 
 func (a *App) streamCommand() *cobra.Command {
 	return noun("stream", "Manage Kinesis streams and Redis streams",
-		a.streamCreate(), a.streamList(), a.streamDescribe(), a.streamEntries(), a.streamAlter(), a.streamTrim(),
+		a.streamCreate(), a.streamList(), a.streamDescribe(), a.streamEntries(), a.streamAlter(), a.streamSplit(), a.streamMerge(), a.streamTrim(),
 		a.streamConsumer("register", "Register a Kinesis consumer for enhanced fan-out", "PUT"),
 		a.streamConsumer("deregister", "Deregister a Kinesis consumer", "DELETE"), a.streamDelete())
 }
@@ -188,6 +188,32 @@ func (a *App) streamAlter() *cobra.Command {
 		},
 	}
 	return a.streamFlags(kinesisFlags(cmd, &change), &c)
+}
+
+func (a *App) streamSplit() *cobra.Command {
+	var c adminClient
+	var split apitypes.ShardSplit
+	cmd := &cobra.Command{
+		Use: "split NAME SHARD", Short: "Split a Kinesis shard in two", Args: arguments(2, 2),
+		Example: "  polylog stream split clicks shardId-000000000000",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			split.Shard = args[1]
+			return a.reportOn(c.ask(cmd.Context(), "POST", c.path("streams", args[0], "split"), split, nil), "shard %s split\n", args[1])
+		},
+	}
+	cmd.Flags().StringVar(&split.HashKey, "hash-key", "", "the first hash key of the second new shard (default: the middle of the range)")
+	return a.streamFlags(cmd, &c)
+}
+
+func (a *App) streamMerge() *cobra.Command {
+	var c adminClient
+	return a.streamFlags(&cobra.Command{
+		Use: "merge NAME SHARD SHARD", Short: "Merge two adjacent Kinesis shards", Args: arguments(3, 3),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := c.ask(cmd.Context(), "POST", c.path("streams", args[0], "merge"), apitypes.ShardMerge{Shard: args[1], Adjacent: args[2]}, nil)
+			return a.reportOn(err, "shards %s and %s merged\n", args[1], args[2])
+		},
+	}, &c)
 }
 
 func (a *App) streamTrim() *cobra.Command {

@@ -14,6 +14,14 @@ import (
 // encodeArguments returns arguments as a field table, sorted by name.
 func encodeArguments(args map[string]any) (route.Table, error) { return encodeTable(args, 0) }
 
+// fieldTable returns the table of a request, if it has one, or else its encoded arguments.
+func fieldTable(table []byte, args map[string]any) (route.Table, error) {
+	if table != nil {
+		return table, nil
+	}
+	return encodeArguments(args)
+}
+
 func encodeTable(args map[string]any, depth int) (route.Table, error) {
 	var t []byte
 	for _, name := range slices.Sorted(maps.Keys(args)) {

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -60,8 +61,16 @@ func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes
 		return x, false, err
 	}
 	spec := &metadata.ExchangeSpec{Tenant: o.Tenant, Name: name, Type: n.Type, Durable: n.Durable, AutoDelete: n.AutoDelete, Internal: n.Internal}
-	if spec.Arguments, err = encodeArguments(n.Arguments); err != nil {
+	if spec.Arguments, err = fieldTable(n.Table, n.Arguments); err != nil {
 		return x, false, err
+	}
+	var denied error
+	err = amqp.CheckExchange(o.broker, spec, func(a access.Action, on access.Type, name string) error {
+		denied = o.Authorize(a, on, name)
+		return denied
+	})
+	if err != nil {
+		return x, false, cmp.Or(denied, fromAMQP(err))
 	}
 	if created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.DeclareExchange(spec, done) }); err != nil {
 		return x, false, err
@@ -74,6 +83,9 @@ func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes
 func (o *Operator) DeleteExchange(ctx context.Context, name string, ifUnused bool) error {
 	if _, err := o.exchange(access.Delete, name); err != nil {
 		return err
+	}
+	if err := amqp.CheckExchangeDeletion(o.Tenant, name); err != nil {
+		return fromAMQP(err)
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.DeleteExchange(o.Tenant, name, ifUnused, done) })
 }
@@ -126,12 +138,17 @@ func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, chang
 	default:
 		return Errorf(Invalid, "destinationType is %s or %s", toQueue, toExchange)
 	}
-	arguments, err := encodeArguments(b.Arguments)
-	if err = cmp.Or(o.Authorize(access.Consume, access.Exchange, b.Source), o.Authorize(access.Produce, destination, b.Destination), err); err != nil {
+	arguments, err := fieldTable(b.Table, b.Arguments)
+	if err = cmp.Or(o.Authorize(access.Produce, destination, b.Destination), o.Authorize(access.Consume, access.Exchange, b.Source), err); err != nil {
 		return err
 	}
 	x := &metadata.Binding{
 		Tenant: o.Tenant, Source: b.Source, Destination: b.Destination, ToExchange: destination == access.Exchange, Key: b.Key, Arguments: arguments,
+	}
+	if o.amqpClient || o.RequireAdministrator() != nil {
+		if err := amqp.CheckBinding(o.broker, &o.Who, x); err != nil {
+			return fromAMQP(err)
+		}
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) { change(x, nil, done) })
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -12,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
@@ -24,9 +26,18 @@ type GroupRef struct {
 
 // Groups returns the groups of all kinds that the principal may describe, sorted by name.
 func (o *Operator) Groups(ctx context.Context) ([]apitypes.Group, error) {
+	measured, err := o.MeasureGroups(ctx)
+	all := []apitypes.Group{}
+	for i := range measured {
+		all = append(all, o.DescribeGroup(&measured[i]))
+	}
+	return all, err
+}
+
+// MeasureGroups is like Groups, but returns the full measurements.
+func (o *Operator) MeasureGroups(ctx context.Context) (all []Group, err error) {
 	o.refreshShards(ctx)
 	measured, err := o.node.Meter().Groups(ctx, o.broker)
-	all := []apitypes.Group{}
 	for i := range measured {
 		g := &measured[i]
 		on, name := access.Group, g.Name
@@ -34,7 +45,7 @@ func (o *Operator) Groups(ctx context.Context) ([]apitypes.Group, error) {
 			on, name = access.Topic, g.Stream
 		}
 		if g.Tenant == o.Tenant && o.Authorize(access.Describe, on, name) == nil {
-			all = append(all, o.DescribeGroup(g))
+			all = append(all, *g)
 		}
 	}
 	return all, err
@@ -220,4 +231,39 @@ func (o *Operator) DeleteGroup(ctx context.Context, ref GroupRef) error {
 	}
 	_, err = o.proposeToStream(ctx, g.Positions[0].Log, &redisstream.Destroy{In: g.redisAddress()})
 	return err
+}
+
+// DeleteGroupOffsets deletes a Kafka group's offsets for one topic, which the principal must be
+// allowed to read. No member of a consumer group may subscribe to the topic, and a share group
+// must have no members.
+func (o *Operator) DeleteGroupOffsets(ctx context.Context, name, topic string) error {
+	if topic == "" {
+		return Errorf(Invalid, "name the topic whose offsets are to be deleted")
+	}
+	g, err := o.currentGroup(ctx, GroupRef{Name: name})
+	if err != nil {
+		return err
+	}
+	t, err := o.kafkaTopic(access.Consume, topic)
+	if err != nil {
+		return err
+	}
+	offsets := group.DeleteTopic{Topic: t.ID, Name: o.kafkaNameOf(t)}
+	if !slices.ContainsFunc(g.Positions, func(p Position) bool { return p.Topic == offsets.Name }) {
+		return Errorf(NotFound, "the group '%s' has no offsets for the topic '%s'", name, topic)
+	}
+	if g.Kind == Share {
+		if err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.Groups.CheckShareGroupEmpty(name, done) }); err != nil {
+			return err
+		}
+		return broker.AwaitContext(ctx, func(done func(error)) { o.broker.ShareGroups.DeleteShareOffsets(name, t, done) })
+	}
+	for _, p := range t.Partitions {
+		offsets.Partitions = append(offsets.Partitions, p.Number())
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		o.broker.Groups.RemoveOffsets(&group.DeleteOffsets{Group: name, Topics: []group.DeleteTopic{offsets}}, func(each []error, err error) {
+			done(cmp.Or(err, errors.Join(each...)))
+		})
+	})
 }

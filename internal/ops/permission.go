@@ -17,6 +17,9 @@ func (o *Operator) RequireAdministrator() error {
 // tenant. Administrators may do everything, and users with the tag monitoring may describe
 // everything. Other users need the same permission as their clients do.
 func (o *Operator) Authorize(a access.Action, on access.Type, name string) error {
+	if o.amqpClient {
+		return o.authorizeAMQP(a, on, name)
+	}
 	if o.RequireAdministrator() == nil {
 		return nil
 	}

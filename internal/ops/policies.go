@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // Policies lists the policies, or the operator policies. Like the other operations on policies, it
@@ -25,22 +26,30 @@ func (o *Operator) Policies(ctx context.Context, operator bool) ([]apitypes.Poli
 	return list, err
 }
 
+// authorizePolicies returns a Denied error unless the principal may change policies of this kind.
+func (o *Operator) authorizePolicies(operator bool) error {
+	u := o.broker.Metadata.User(o.Who.Name)
+	if o.amqpClient && u != nil && (u.HasTag(access.AdministratorTag) || !operator && u.HasTag("policymaker")) {
+		return nil
+	}
+	return o.RequireAdministrator()
+}
+
 // PutPolicy creates or replaces a policy. It ignores p.Name.
-func (o *Operator) PutPolicy(ctx context.Context, name string, operator bool, p *apitypes.Policy) error {
-	definition, err := encodeArguments(p.Definition)
-	if err = cmp.Or(o.RequireAdministrator(), err); err != nil {
-		return err
+func (o *Operator) PutPolicy(ctx context.Context, name string, operator bool, p *apitypes.Policy) (created bool, err error) {
+	definition, err := fieldTable(p.Table, p.Definition)
+	if err = cmp.Or(o.authorizePolicies(operator), err); err != nil {
+		return false, err
 	}
 	policy := &metadata.Policy{
 		Tenant: o.Tenant, Name: name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: definition,
 	}
-	_, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutPolicy(policy, done) })
-	return err
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutPolicy(policy, done) })
 }
 
 // DeletePolicy deletes a policy.
 func (o *Operator) DeletePolicy(ctx context.Context, name string, operator bool) error {
-	if err := o.RequireAdministrator(); err != nil {
+	if err := o.authorizePolicies(operator); err != nil {
 		return err
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.DeletePolicy(o.Tenant, name, operator, done) })

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -23,7 +25,7 @@ func (o *Operator) queue(need access.Action, name string) (*queues.Queue, error)
 		return nil, err
 	}
 	if q := o.broker.Queue(o.Tenant, name); q != nil {
-		return q, nil
+		return q, o.checkLock(q)
 	}
 	if len(o.broker.QueuesOf(o.Tenant, name)) > 0 {
 		return nil, Errorf(NotFound, "no queue '%s' in vhost '%s', but a topic", name, o.Tenant)
@@ -134,8 +136,11 @@ func (o *Operator) DeclareQueue(ctx context.Context, name string, n *apitypes.Ne
 	return described, created, err
 }
 
-// declareAMQP declares a queue or stream as an AMQP client would.
-func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.NewQueue) (_ *queues.Queue, created bool, err error) {
+// amqpQueueSpec validates the declaration of a queue or stream, and converts it.
+func (o *Operator) amqpQueueSpec(name string, n *apitypes.NewQueue) (*broker.QueueSpec, error) {
+	if err := amqp.CheckQueueName(o.broker, o.Tenant, name); err != nil {
+		return nil, fromAMQP(err)
+	}
 	arguments, stream := apitypes.Arguments{}, n.Type == apitypes.TypeStream
 	maps.Copy(arguments, n.Arguments)
 	if stream {
@@ -143,15 +148,27 @@ func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.New
 	}
 	switch {
 	case len(n.Tags) > 0:
-		return nil, false, Errorf(Invalid, "only SQS queues have tags")
+		return nil, Errorf(Invalid, "only SQS queues have tags")
 	case len(n.Settings) > 0 && arguments["x-queue-type"] == "stream":
-		return nil, false, errStreamSettings
+		return nil, errStreamSettings
 	}
-	spec := &broker.QueueSpec{Tenant: o.Tenant, Name: name, Durable: n.Durable || stream, AutoDelete: n.AutoDelete}
-	if spec.Arguments, err = encodeArguments(arguments); err != nil {
-		return nil, false, err
+	table, err := fieldTable(n.Table, arguments)
+	if err != nil {
+		return nil, err
 	}
-	if err := amqp.CompleteQueue(o.broker, spec, "queue '"+name+"'"); err != nil {
+	if o.amqpClient {
+		m := &wire.QueueDeclare{Queue: []byte(name), Durable: n.Durable || stream, AutoDelete: n.AutoDelete, Arguments: wire.Table(table)}
+		spec, err := amqp.QueueSpecOf(o.broker, o.Tenant, name, m)
+		return spec, fromAMQP(err)
+	}
+	spec := &broker.QueueSpec{Tenant: o.Tenant, Name: name, Durable: n.Durable || stream, AutoDelete: n.AutoDelete, Arguments: table}
+	return spec, amqp.CompleteQueue(o.broker, spec, "queue '"+name+"'")
+}
+
+// declareAMQP declares a queue or stream as an AMQP client would.
+func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.NewQueue) (_ *queues.Queue, created bool, err error) {
+	spec, err := o.amqpQueueSpec(name, n)
+	if err != nil {
 		return nil, false, err
 	}
 	if err := o.applySettings(&spec.Settings, n.Settings); err != nil {
@@ -182,6 +199,9 @@ func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmp
 	return broker.AwaitValueContext(ctx, func(done func(int64, error)) { o.broker.DeleteQueue(q, ifUnused, ifEmpty, done) })
 }
 
+// ErrStream is the reason why a stream is not purged.
+var ErrStream = errors.New("a stream, whose messages are removed only by retention or trimming")
+
 // PurgeQueue deletes a queue's ready messages. A stream cannot be purged: that is a Conflict.
 func (o *Operator) PurgeQueue(ctx context.Context, name string) (apitypes.Purged, error) {
 	q, err := o.queue(access.Consume, name)
@@ -189,7 +209,10 @@ func (o *Operator) PurgeQueue(ctx context.Context, name string) (apitypes.Purged
 		return apitypes.Purged{}, err
 	}
 	if q.IsStream() {
-		return apitypes.Purged{}, Errorf(Conflict, "nothing was purged: '%s' is a stream, whose messages are removed only by retention or trimming", name)
+		return apitypes.Purged{}, Errorf(Conflict, "nothing was purged: '%s' is %w", name, ErrStream)
+	}
+	if err := o.broker.AdmitChange(q.Partition().Shard(), func() bool { return ctx.Err() != nil }); err != nil {
+		return apitypes.Purged{}, err
 	}
 	n, err := broker.AwaitValueContext(ctx, q.Purge)
 	return apitypes.Purged{Messages: n, Retained: q.Definition() == nil}, err

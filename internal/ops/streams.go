@@ -161,6 +161,16 @@ func (o *Operator) AlterStream(ctx context.Context, name string, change apitypes
 	return o.withKinesis(ctx, access.Alter, name, func(a kinesis.Admin) error { return a.Change(change.Shards, change.RetentionHours) })
 }
 
+// SplitShard splits an open shard of a Kinesis stream in two.
+func (o *Operator) SplitShard(ctx context.Context, name string, split apitypes.ShardSplit) error {
+	return o.withKinesis(ctx, access.Alter, name, func(a kinesis.Admin) error { return a.Split(split.Shard, split.HashKey) })
+}
+
+// MergeShards merges two adjacent open shards of a Kinesis stream, given in either order.
+func (o *Operator) MergeShards(ctx context.Context, name string, merge apitypes.ShardMerge) error {
+	return o.withKinesis(ctx, access.Alter, name, func(a kinesis.Admin) error { return a.Merge(merge.Shard, merge.Adjacent) })
+}
+
 // RegisterStreamConsumer registers a consumer of a Kinesis stream for enhanced fan-out.
 func (o *Operator) RegisterStreamConsumer(ctx context.Context, name, consumer string) error {
 	return o.withKinesis(ctx, access.Alter, name, func(a kinesis.Admin) error { return a.RegisterConsumer(consumer) })

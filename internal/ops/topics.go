@@ -140,6 +140,40 @@ func (o *Operator) PurgeTopic(ctx context.Context, name string) error {
 	return nil
 }
 
+// TrimTopic deletes the records before an offset, one partition at a time, and returns by how many
+// offsets the log start offsets advanced. An offset beyond the end of every selected partition is
+// Invalid, because it is almost certainly a mistake.
+func (o *Operator) TrimTopic(ctx context.Context, name string, trim apitypes.TopicTrim) (deleted int64, err error) {
+	t, err := o.kafkaTopic(access.Delete, name)
+	if err != nil {
+		return 0, err
+	}
+	selected, before := t.Partitions, record.Offset(trim.Before)
+	if len(trim.Partitions) > 0 {
+		selected = nil
+	}
+	for _, number := range slices.Compact(slices.Sorted(slices.Values(trim.Partitions))) {
+		if number < 0 || int(number) >= len(t.Partitions) {
+			return 0, Errorf(NotFound, "the topic '%s' has no partition %d", name, number)
+		}
+		selected = append(selected, t.Partitions[number])
+	}
+	if err := o.syncShards(ctx); err != nil {
+		return 0, err
+	}
+	if before < 0 || !slices.ContainsFunc(selected, func(p *shard.Partition) bool { return before <= p.HighWatermark() }) {
+		return 0, Errorf(Invalid, "offset %d is negative, or beyond the end of every selected partition of '%s'", before, name)
+	}
+	for _, p := range selected {
+		start, keep := p.LogStartOffset(), min(before, p.HighWatermark())
+		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(keep, done) }); err != nil {
+			return deleted, fmt.Errorf("trimming partition %d: %w", p.Number(), err)
+		}
+		deleted += int64(max(keep-start, 0))
+	}
+	return deleted, nil
+}
+
 // DeleteTopic deletes a topic with its records.
 func (o *Operator) DeleteTopic(ctx context.Context, name string) error {
 	t, err := o.kafkaTopic(access.Delete, name)

@@ -12,6 +12,9 @@ import (
 
 // TestNoRouteIsRemoved covers all routes except RabbitMQ's API and the console's pages.
 func TestNoRouteIsRemoved(t *testing.T) {
-	has := slices.AppendSeq(rabbitapi.LocalRoutes(), maps.Keys(routes(nil, nil, nil)))
+	has := slices.Collect(maps.Keys(routes(nil, nil, nil)))
+	for _, r := range rabbitapi.LocalRoutes() {
+		has = append(has, r.Pattern)
+	}
 	compat.Keep(t, "../testkit/compat/http.txt", has, flag.Lookup("rewrite").Value.String() == "true")
 }

@@ -3,14 +3,17 @@ package web_test
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/polylog-mq/polylog/internal/web/api"
+	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
 type schema struct {
@@ -48,7 +51,11 @@ func openAPI(t *testing.T, c client) (d *document, text string) {
 func TestOpenAPIDescribesEveryRoute(t *testing.T) {
 	d, text := openAPI(t, *serve(t))
 	ids := map[string]bool{}
-	for pattern := range api.Routes(nil, nil) {
+	patterns := slices.Collect(maps.Keys(api.Routes(nil, nil)))
+	for _, r := range rabbitapi.LocalRoutes() {
+		patterns = append(patterns, r.Pattern)
+	}
+	for _, pattern := range patterns {
 		method, path, _ := strings.Cut(pattern, " ")
 		o := d.Paths[path][strings.ToLower(method)]
 		if o.Summary == "" || ids[o.ID] {

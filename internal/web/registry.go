@@ -26,5 +26,7 @@ func withRegistry(n ops.Node, h http.Handler) http.Handler {
 // guardRegistry gives the registry the protections of the other APIs. It leaves out withBarrier,
 // because the registry answers for known schemas without asking the cluster.
 func guardRegistry(n ops.Node, h *registry.Handler) http.Handler {
-	return audited(n.Audit(), http.NewCrossOriginProtection().Handler(withSecurityHeaders(h)))
+	sameOrigin := http.NewCrossOriginProtection()
+	sameOrigin.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { registry.Forbidden(w, crossOriginRefusal) }))
+	return audited(n.Audit(), withSecurityHeaders(sameOrigin.Handler(h)))
 }

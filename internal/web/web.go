@@ -46,14 +46,15 @@ func New(n ops.Node) http.Handler {
 	return withRegistry(n, audited(n.Audit(), sameOrigin.Handler(h)))
 }
 
+const crossOriginRefusal = "the request is refused: it comes from a page of another origin"
+
 // refuseCrossOrigin answers 403, under /v1/ with the API's JSON error.
 func refuseCrossOrigin(w http.ResponseWriter, r *http.Request) {
-	const why = "the request is refused: it comes from a page of another origin"
 	if strings.HasPrefix(r.URL.Path, "/v1/") {
-		api.Forbidden(w, why)
+		api.Forbidden(w, crossOriginRefusal)
 		return
 	}
-	http.Error(w, why, http.StatusForbidden)
+	http.Error(w, crossOriginRefusal, http.StatusForbidden)
 }
 
 // routes returns the handlers by pattern, except RabbitMQ's API and the console's pages. The

@@ -12,9 +12,10 @@
       const widest = [...document.querySelectorAll("body *")].findLast((x) => x.getBoundingClientRect().left + x.scrollWidth > width && x.checkVisibility() && !x.closest(".name, td"));
       found.push(`${over} px too wide at ${innerWidth} px, perhaps by ${widest?.outerHTML.slice(0, 120)}`);
     }
-    for (const head of document.querySelectorAll(".list td:first-child .name i:first-child")) {
-      const room = head.parentNode.clientWidth;
-      if (innerWidth >= 1360 && head.scrollWidth > head.clientWidth && room < 200) found.push(`a name is cut to ${room} px`);
+    for (const name of document.querySelectorAll(".list td:first-child .name")) {
+      const cell = name.closest("td"), wraps = name.clientHeight > 30;
+      if (name.scrollWidth > name.clientWidth || cell.scrollWidth > cell.clientWidth) found.push(`a name is cut at ${innerWidth} px`);
+      if (innerWidth >= 1360 && wraps && name.clientWidth < 200) found.push(`a name has only ${name.clientWidth} px`);
     }
     if (document.querySelector("img[onerror]")) found.push("a name was taken for HTML");
     return [...new Set(found)];
@@ -29,6 +30,11 @@
     });
     const anchors = [...document.querySelectorAll("a[href]")].map((a) => new URL(a.getAttribute("href"), location.href).href);
     return [...anchors, ...forms].filter((url) => url.startsWith(location.origin)).map((url) => url.split("#")[0]);
+  },
+
+  // dialogs lists the ids of the dialogs that the page's buttons open.
+  dialogs() {
+    return [...document.querySelectorAll("[data-ask]")].map((button) => button.dataset.ask);
   },
 
   // forms opens each dialog by its buttons, and returns what each form would post.

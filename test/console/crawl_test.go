@@ -36,7 +36,7 @@ var notCrawled = map[string]string{
 
 // TestEveryPageAndForm creates every kind of object, follows all links from the start page, and
 // then submits all forms that it has seen. A new page needs no change here, unless it shows a new
-// kind of object. With SCREENSHOTS=folder it saves each page at both widths.
+// kind of object. With SCREENSHOTS=folder it saves each page and dialog at both widths.
 func TestEveryPageAndForm(t *testing.T) {
 	s := harness.Start(t, "--kafka-default-partitions", "2")
 	b := open(t, s.Address("http"))
@@ -160,11 +160,27 @@ func (c *crawler) inspect(page *url.URL) {
 			c.t.Errorf("page %d, %.100s: %s", c.visits, page.RequestURI(), fault)
 		}
 		if folder := os.Getenv("SCREENSHOTS"); folder != "" {
-			picture, err := chromedp.Run(c.ctx, chromedp.FullScreenshot(100))
-			check(c.t, err)
-			name := fmt.Sprintf("%s-%03d-%d.png", cmp.Or(strings.Trim(page.Path, "/"), "overview"), c.visits, width)
-			check(c.t, os.WriteFile(filepath.Join(folder, name), picture, 0o600))
+			c.saveScreenshots(folder, cmp.Or(strings.Trim(page.Path, "/"), "overview"), width)
 		}
+	}
+}
+
+// saveScreenshots saves the open page, and each of its dialogs that it has not saved before.
+func (c *crawler) saveScreenshots(folder, page string, width int64) {
+	picture, err := chromedp.Run(c.ctx, chromedp.FullScreenshot(100))
+	check(c.t, err)
+	check(c.t, os.WriteFile(filepath.Join(folder, fmt.Sprintf("%s-%03d-%d.png", page, c.visits, width)), picture, 0o600))
+	for _, id := range inPage[[]string](c.browser, "dialogs") {
+		name := fmt.Sprintf("dialog-%s-%s-%d.png", page, id, width)
+		if c.seen[name] {
+			continue
+		}
+		c.seen[name] = true
+		c.until(fmt.Sprintf(`(document.querySelector('[data-ask=%q]').click(), true)`, id))
+		picture, err := chromedp.Run(c.ctx, chromedp.CaptureScreenshot())
+		check(c.t, err)
+		check(c.t, os.WriteFile(filepath.Join(folder, name), picture, 0o600))
+		c.until(fmt.Sprintf(`(document.getElementById(%q).close(), true)`, id))
 	}
 }
 

@@ -129,6 +129,11 @@ func (co *Coordinator) DeleteOffsets(d *group.DeleteOffsets, done func(each []er
 	co.localGroupCommand(d.Group, d, func(r group.Reply, err error) { done(r.Each, err) })
 }
 
+// RemoveOffsets is DeleteOffsets for an operator, and works on any node.
+func (co *Coordinator) RemoveOffsets(d *group.DeleteOffsets, done func(each []error, err error)) {
+	co.groupCommand(d.Group, d, func(r group.Reply, err error) { done(r.Each, err) })
+}
+
 // onLeader runs fn on the loop of a group's shard, or calls refused() if this node is closing
 // or does not lead the shard.
 func (co *Coordinator) onLeader(id string, fn func(*groups), refused func(error)) {

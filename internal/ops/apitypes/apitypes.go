@@ -141,6 +141,8 @@ type Policy struct {
 	ApplyTo    string    `json:"applyTo" yaml:"applyTo"`
 	Priority   int32     `json:"priority" yaml:"priority"`
 	Definition Arguments `json:"definition" yaml:"definition"`
+	// Table replaces Definition for callers inside the server that have an AMQP field table.
+	Table []byte `json:"-" yaml:"-"`
 }
 
 // Message is a message in a queue. Bytes that are not UTF-8 are in base64. Attempts is the number
@@ -185,6 +187,8 @@ type NewExchange struct {
 	AutoDelete bool      `json:"autoDelete"`
 	Internal   bool      `json:"internal"`
 	Arguments  Arguments `json:"arguments,omitempty"`
+	// Table replaces Arguments for callers inside the server that have an AMQP field table.
+	Table []byte `json:"-" yaml:"-"`
 }
 
 // Exchange is an exchange.
@@ -205,6 +209,8 @@ type Binding struct {
 	DestinationType string    `json:"destinationType" yaml:"destinationType"` // queue or exchange
 	Key             string    `json:"key" yaml:"key"`
 	Arguments       Arguments `json:"arguments,omitempty" yaml:"arguments,omitempty"`
+	// Table replaces Arguments for callers inside the server that have an AMQP field table.
+	Table []byte `json:"-" yaml:"-"`
 }
 
 // Tenant is a tenant (AMQP: a vhost).

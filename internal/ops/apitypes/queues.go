@@ -23,6 +23,8 @@ type NewQueue struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// Tags are only for SQS queues.
 	Tags map[string]string `json:"tags,omitempty"`
+	// Table replaces Arguments for callers inside the server that have an AMQP field table.
+	Table []byte `json:"-" yaml:"-"`
 }
 
 // Queue is a queue with its counts.

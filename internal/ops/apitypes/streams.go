@@ -89,3 +89,15 @@ func (e *StreamEntry) FieldText() string {
 	}
 	return strings.Join(words, " ")
 }
+
+// ShardSplit splits an open shard of a Kinesis stream in two.
+type ShardSplit struct {
+	Shard   string `json:"shard" required:"true" doc:"The shard's id, such as shardId-000000000000."`
+	HashKey string `json:"hashKey,omitempty" doc:"The first hash key of the second new shard, in decimal. The default is the middle of the range."`
+}
+
+// ShardMerge merges two open shards of a Kinesis stream whose hash key ranges are adjacent.
+type ShardMerge struct {
+	Shard    string `json:"shard" required:"true"`
+	Adjacent string `json:"adjacent" required:"true"`
+}

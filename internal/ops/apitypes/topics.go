@@ -39,3 +39,9 @@ type ConfigChange struct {
 	// Reset names the settings that return to their defaults.
 	Reset []string `json:"reset"`
 }
+
+// TopicTrim deletes the oldest records of a topic.
+type TopicTrim struct {
+	Before     int64   `json:"before" required:"true" doc:"The first offset to keep. A partition that ends earlier is emptied."`
+	Partitions []int32 `json:"partitions,omitempty" doc:"The default is all partitions."`
+}

@@ -41,13 +41,20 @@ func (ch *channel) exchangeBinding(destination, source string, key []byte, args 
 	if err := ch.allows(access.Consume, access.Exchange, source); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(notDefault(destination), notDefault(source), ch.allowsKey(access.Consume, source, string(key))); err != nil {
-		return nil, err
-	}
-	return &metadata.Binding{
+	x := &metadata.Binding{
 		Tenant: ch.tenant, Source: source, Destination: destination, ToExchange: true, Key: string(key),
 		Arguments: append(route.Table(nil), args...),
-	}, nil
+	}
+	return x, CheckBinding(ch.server.opts.Broker, &ch.principal, x)
+}
+
+// CheckBinding refuses a binding of the default exchange, and a routing key that the user's topic
+// permissions exclude. The caller checks the permissions on the source and the destination.
+func CheckBinding(b *broker.Broker, who *access.Principal, x *metadata.Binding) error {
+	if x.Source == "" || x.ToExchange && x.Destination == "" {
+		return notDefault("")
+	}
+	return authorizeKey(b, who, access.Consume, x.Tenant, x.Source, x.Key)
 }
 
 func queueBind(ch *channel, m *wire.QueueBind) error {
@@ -86,13 +93,11 @@ func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args 
 	if err := ch.allows(access.Consume, access.Exchange, exchange); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(notDefault(exchange), ch.allowsKey(access.Consume, exchange, string(key))); err != nil {
-		return nil, err
-	}
-	return &metadata.Binding{
+	x := &metadata.Binding{
 		Tenant: ch.tenant, Source: exchange, Destination: name, Key: string(key),
 		Arguments: append(route.Table(nil), args...),
-	}, nil
+	}
+	return x, CheckBinding(ch.server.opts.Broker, &ch.principal, x)
 }
 
 // bind adds a binding.

@@ -138,3 +138,13 @@ func exceptionOf(err error) *exception {
 	}
 	return refuse(codeInternalError, "%v", err)
 }
+
+// Explain returns the reply code and text, without the code's name, that an AMQP client receives
+// for an error. The parameter queue names the queue that the operation concerns, if any.
+func Explain(err error, vhost, queue string) (replyCode int, text string) {
+	f := exceptionOf(err)
+	if errors.Is(err, broker.ErrLocked) {
+		f = locked(queue, vhost)
+	}
+	return int(f.code), f.text
+}

@@ -33,20 +33,14 @@ func exchangeDeclare(ch *channel, m *wire.ExchangeDeclare) error {
 		}
 		return ch.exchangeDeclared(m.NoWait)
 	}
-	if err := notDefault(name); err != nil {
-		return err
-	}
 	kind := string(m.Type)
-	if ch.server.opts.Broker.Metadata.Exchange(ch.tenant, name) == nil && strings.HasPrefix(name, reservedPrefix) {
-		return refuse(codeAccessRefused, "exchange name '%s' contains reserved prefix 'amq.*'", name)
-	}
-	if err := ch.allowsAlternate(name, m.Arguments); err != nil {
-		return err
-	}
 	spec := &metadata.ExchangeSpec{
 		Tenant: ch.tenant, Name: name, Type: kind,
 		Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal,
 		Arguments: append(route.Table(nil), m.Arguments...),
+	}
+	if err := CheckExchange(ch.server.opts.Broker, spec, ch.allows); err != nil {
+		return err
 	}
 	var created bool
 	var err error
@@ -71,21 +65,28 @@ func (ch *channel) exchangeDeclared(noWait bool) error {
 	return nil
 }
 
-// allowsAlternate checks the permissions for an alternate exchange.
-func (ch *channel) allowsAlternate(name string, args wire.Table) error {
-	v, ok := args.Get("alternate-exchange")
+// CheckExchange checks the name and the alternate exchange of a declaration. It calls allows for
+// each permission that the alternate exchange requires.
+func CheckExchange(b *broker.Broker, x *metadata.ExchangeSpec, allows func(access.Action, access.Type, string) error) error {
+	if err := notDefault(x.Name); err != nil {
+		return err
+	}
+	if b.Metadata.Exchange(x.Tenant, x.Name) == nil && strings.HasPrefix(x.Name, reservedPrefix) {
+		return refuse(codeAccessRefused, "exchange name '%s' contains reserved prefix 'amq.*'", x.Name)
+	}
+	v, ok := wire.Table(x.Arguments).Get("alternate-exchange")
 	if !ok {
 		return nil
 	}
 	alternate, ok := v.Str()
 	if !ok {
 		return refuse(codePreconditionFailed, "invalid type '%s' for arg 'alternate-exchange' in exchange '%s' in vhost '%s'",
-			typeName(v.Tag), name, ch.tenant)
+			typeName(v.Tag), x.Name, x.Tenant)
 	}
-	if err := ch.allows(access.Consume, access.Exchange, name); err != nil {
+	if err := allows(access.Consume, access.Exchange, x.Name); err != nil {
 		return err
 	}
-	return ch.allows(access.Produce, access.Exchange, string(alternate))
+	return allows(access.Produce, access.Exchange, string(alternate))
 }
 
 // reservedPrefix is the prefix of names reserved for the server.

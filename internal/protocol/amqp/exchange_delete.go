@@ -15,11 +15,8 @@ func exchangeDelete(ch *channel, m *wire.ExchangeDelete) error {
 	if err := ch.allows(access.Delete, access.Exchange, name); err != nil {
 		return err
 	}
-	if err := notDefault(name); err != nil {
+	if err := CheckExchangeDeletion(ch.tenant, name); err != nil {
 		return err
-	}
-	if strings.HasPrefix(name, reservedPrefix) {
-		return refuse(codeAccessRefused, "deletion of system exchange '%s' in vhost '%s' not allowed", name, ch.tenant)
 	}
 	var err error
 	ch.awaitPending()
@@ -37,4 +34,12 @@ func exchangeDelete(ch *channel, m *wire.ExchangeDelete) error {
 		ch.reply(&wire.ExchangeDeleteOk{})
 	}
 	return nil
+}
+
+// CheckExchangeDeletion refuses to delete the exchanges that every vhost has.
+func CheckExchangeDeletion(tenant, name string) error {
+	if strings.HasPrefix(name, reservedPrefix) {
+		return refuse(codeAccessRefused, "deletion of system exchange '%s' in vhost '%s' not allowed", name, tenant)
+	}
+	return notDefault(name)
 }

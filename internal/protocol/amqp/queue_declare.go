@@ -24,27 +24,15 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	}
 	if name == "" {
 		name = serverName("amq.gen-")
-	} else if strings.HasPrefix(name, reservedPrefix) && len(ch.server.opts.Broker.QueuesOf(ch.tenant, name)) == 0 {
-		return refuse(codeAccessRefused, "queue name '%s' contains reserved prefix 'amq.*'", name)
-	}
-	m.Arguments = wire.Table(ch.server.opts.Broker.Metadata.QueueArguments(ch.tenant, &queues.QueueDefinition{
-		Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: route.Table(m.Arguments),
-	}))
-	where := fmt.Sprintf("queue '%s' in vhost '%s'", name, ch.tenant)
-	settings, refusal := queueSettings(m, where)
-	kind := queueType(m.Arguments)
-	switch dlx, _ := m.Arguments.Get("x-dead-letter-exchange"); {
-	case len(m.Queue) == 0 && kind != typeClassic:
-		return refuse(codePreconditionFailed, "Cannot declare a server-named queue for type rabbit_%s_queue", kind)
-	case kind != typeStream && dlx.Tag != 0 && dlx.Tag != wire.TagString:
-		return refuse(codePreconditionFailed, "invalid type '%s' for arg 'x-dead-letter-exchange' in %s", typeName(dlx.Tag), where)
-	}
-	if err := ch.allowsDeclare(name, settings); err != nil {
+	} else if err := CheckQueueName(ch.server.opts.Broker, ch.tenant, name); err != nil {
 		return err
 	}
-	spec := &broker.QueueSpec{
-		Tenant: ch.tenant, Name: name, Durable: m.Durable && !m.Exclusive, AutoDelete: m.AutoDelete,
-		Arguments: append(route.Table(nil), m.Arguments...), Settings: *settings, Refusal: refusal,
+	spec, err := QueueSpecOf(ch.server.opts.Broker, ch.tenant, name, m)
+	if err != nil {
+		return err
+	}
+	if err := ch.allowsDeclare(name, &spec.Settings); err != nil {
+		return err
 	}
 	if m.Exclusive {
 		spec.Exclusive = ch.exclusive()
@@ -52,7 +40,6 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	ch.awaitPending()
 	var q *queues.Queue
 	var created bool
-	var err error
 	ch.await(func(done func()) {
 		ch.server.opts.Broker.DeclareQueue(spec, func(x *queues.Queue, made bool, e error) { q, created, err = x, made, e; done() })
 	})
@@ -66,6 +53,36 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	}
 	ch.queueDeclared(q.Name(), m.NoWait)
 	return nil
+}
+
+// CheckQueueName refuses to create a queue whose name has the reserved prefix. A queue that the
+// server has named may be declared again.
+func CheckQueueName(b *broker.Broker, tenant, name string) error {
+	if strings.HasPrefix(name, reservedPrefix) && len(b.QueuesOf(tenant, name)) == 0 {
+		return refuse(codeAccessRefused, "queue name '%s' contains reserved prefix 'amq.*'", name)
+	}
+	return nil
+}
+
+// QueueSpecOf converts a declaration of the queue name, and adds the vhost's default queue type to
+// m.Arguments. It checks no permissions, and leaves QueueSpec.Exclusive to the caller.
+func QueueSpecOf(b *broker.Broker, tenant, name string, m *wire.QueueDeclare) (*broker.QueueSpec, error) {
+	m.Arguments = wire.Table(b.Metadata.QueueArguments(tenant, &queues.QueueDefinition{
+		Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: route.Table(m.Arguments),
+	}))
+	where := fmt.Sprintf("queue '%s' in vhost '%s'", name, tenant)
+	settings, refusal := queueSettings(m, where)
+	kind := queueType(m.Arguments)
+	switch dlx, _ := m.Arguments.Get("x-dead-letter-exchange"); {
+	case len(m.Queue) == 0 && kind != typeClassic:
+		return nil, refuse(codePreconditionFailed, "Cannot declare a server-named queue for type rabbit_%s_queue", kind)
+	case kind != typeStream && dlx.Tag != 0 && dlx.Tag != wire.TagString:
+		return nil, refuse(codePreconditionFailed, "invalid type '%s' for arg 'x-dead-letter-exchange' in %s", typeName(dlx.Tag), where)
+	}
+	return &broker.QueueSpec{
+		Tenant: tenant, Name: name, Durable: m.Durable && !m.Exclusive, AutoDelete: m.AutoDelete,
+		Arguments: append(route.Table(nil), m.Arguments...), Settings: *settings, Refusal: refusal,
+	}, nil
 }
 
 // queueSettings converts a declaration to settings. It returns settings even with a

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
@@ -361,16 +362,28 @@ func (s *session) exclusive() *queues.Session {
 // allowsKey checks topic permissions for a routing key. The caller has already checked
 // action a on the exchange.
 func (s *session) allowsKey(a access.Action, exchange, key string) error {
-	b := s.server.opts.Broker
-	if x := b.Metadata.Exchange(s.tenant, exchange); x == nil || x.Type != "topic" {
+	return authorizeKey(s.server.opts.Broker, &s.principal, a, s.tenant, exchange, key)
+}
+
+func authorizeKey(b *broker.Broker, who *access.Principal, a access.Action, tenant, exchange, key string) error {
+	if x := b.Metadata.Exchange(tenant, exchange); x == nil || x.Type != "topic" {
 		return nil
 	}
-	r := access.Resource{Tenant: s.tenant, Type: access.Exchange, Name: exchange}
-	if b.Metadata.AuthorizeKey(s.principal, a, r, key) != nil {
+	r := access.Resource{Tenant: tenant, Type: access.Exchange, Name: exchange}
+	if b.Metadata.AuthorizeKey(*who, a, r, key) != nil {
 		return refuse(codeAccessRefused, "access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'",
-			key, exchange, s.tenant, s.principal.Name)
+			key, exchange, tenant, who.Name)
 	}
 	return nil
+}
+
+// AccessRefused returns the error for a user who lacks a permission on a queue or exchange.
+func AccessRefused(user string, r access.Resource) error {
+	what := "queue"
+	if r.Type == access.Exchange {
+		what = "exchange"
+	}
+	return refuse(codeAccessRefused, "access to %s '%s' in vhost '%s' refused for user '%s'", what, r.Name, r.Tenant, user)
 }
 
 // allows checks that the client may perform action a on a resource. The method's row in api.go
@@ -378,12 +391,7 @@ func (s *session) allowsKey(a access.Action, exchange, key string) error {
 func (s *session) allows(a access.Action, t access.Type, name string) error {
 	r := access.Resource{Tenant: s.tenant, Type: t, Name: name}
 	if err := s.server.opts.Access.Authorize(s.principal, a, r); err != nil {
-		what := "queue"
-		if t == access.Exchange {
-			what = "exchange"
-		}
-		return refuse(codeAccessRefused, "access to %s '%s' in vhost '%s' refused for user '%s'",
-			what, name, s.tenant, s.principal.Name)
+		return AccessRefused(s.principal.Name, r)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package kinesis
 import (
 	"context"
 	"errors"
+	"math/big"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -68,6 +69,45 @@ func (a Admin) Change(shards, retentionHours int64) error {
 	return a.r.setRetention(retentionHours, retentionHours > a.r.stream.retentionHours())
 }
 
+// Split splits an open shard. The second child starts at the given decimal hash key or, if that is
+// "", in the middle of the shard's range.
+func (a Admin) Split(id, hashKey string) error {
+	s, err := a.r.openShard(aws.Text(id))
+	if err != nil {
+		return err
+	}
+	if hashKey == "" {
+		first, _ := new(big.Int).SetString(formatHashKey(s.First), 10)
+		sum, _ := new(big.Int).SetString(formatHashKey(s.Last), 10)
+		sum.Add(sum, first).Add(sum, big.NewInt(1))
+		hashKey = sum.Rsh(sum, 1).String()
+	}
+	var v violations
+	v.decimal("hashKey", aws.Text(hashKey), hashKeyDigits)
+	if err := v.err(); err != nil {
+		return err
+	}
+	_, err = a.r.splitShard(&splitShardInput{Shard: aws.Text(id), At: aws.Text(hashKey)})
+	return err
+}
+
+// Merge merges two adjacent open shards, which may be given in either order.
+func (a Admin) Merge(id, adjacentID string) error {
+	s, err := a.r.openShard(aws.Text(id))
+	if err != nil {
+		return err
+	}
+	adjacent, err := a.r.openShard(aws.Text(adjacentID))
+	if err != nil {
+		return err
+	}
+	if adjacent.Precedes(s) {
+		id, adjacentID = adjacentID, id
+	}
+	_, err = a.r.mergeShards(&mergeShardsInput{Shard: aws.Text(id), Adjacent: aws.Text(adjacentID)})
+	return err
+}
+
 // RegisterConsumer registers a consumer for enhanced fan-out.
 func (a Admin) RegisterConsumer(name string) error {
 	var v violations
@@ -89,7 +129,7 @@ func (a Admin) DeregisterConsumer(name string) error {
 	return err
 }
 
-// IsNotFound reports whether an error of Admin means that a consumer does not exist.
+// IsNotFound reports whether an error of Admin means that a shard or consumer does not exist.
 func IsNotFound(err error) bool { return errors.Is(err, errNotFound) }
 
 // IsConflict reports whether an error of Admin means that the stream's state forbids the change.

@@ -125,6 +125,8 @@ var removals = []removal{
 	httpRemoval(aQueue, "PATCH /v1/queues/{name}", `{"settings":{"max-length":"1"}}`),
 	httpRemoval(allObjects, "DELETE /v1/topics/{name}", ""),
 	httpRemoval(allObjects&^aCompacted, "POST /v1/topics/{name}/purge", ""),
+	httpRemoval(allObjects&^aCompacted, "POST /v1/topics/{name}/trim", `{"before":1}`),
+	httpRemoval(0, "POST /v1/topics/{name}/trim", "{}"), // before is required
 	httpRemoval(aTopic|aPartitioned, "PATCH /v1/topics/{name}", `{"set":{"retention.ms":"3600000"}}`),
 	httpRemoval(0, "PUT /v1/topics/{name}", `{"settings":{"retention.ms":"3600000"}}`), // the name is taken
 	httpRemoval(allStreams, "DELETE /v1/streams/{name}", ""),
@@ -142,6 +144,8 @@ var removals = []removal{
 	consoleRemoval(aQueue, "/alter-queue", "setting", "max-length", "value", "1"),
 	consoleRemoval(allObjects, "/delete-topic"),
 	consoleRemoval(allObjects&^aCompacted, "/empty-topic"),
+	consoleRemoval(allObjects&^aCompacted, "/trim-topic", "before", "1"),
+	consoleRemoval(0, "/trim-topic"), // before is required
 	consoleRemoval(aTopic|aPartitioned, "/alter-topic", "setting", "retention.ms", "value", "3600000"),
 	consoleRemoval(allStreams, "/delete-stream"),
 	consoleRemoval(allStreams, "/trim-stream", "keep", "0"),

@@ -105,7 +105,7 @@ func manageTopics(n *node) {
 	}
 }
 
-// wantLag checks a group's lag in the API, in both commands and on the group's page.
+// wantLag checks a group's lag in the API, in both commands and on the console's pages.
 func (n *node) wantLag(name, stream string, want int64) {
 	n.t.Helper()
 	type lag struct {
@@ -126,7 +126,9 @@ func (n *node) wantLag(name, stream string, want int64) {
 	if w := (lag{name, stream, want}); fmt.Sprint(found) != fmt.Sprint([]lag{w, w, w, w}) {
 		n.t.Errorf("the front ends show %v, want four times %v", found, w)
 	}
-	n.contains(n.page("/group", "name", name, "stream", stream), fmt.Sprintf(`data-l="records">%d<`, want))
+	for _, page := range texts(n.page("/group", "name", name, "stream", stream), n.page("/groups", "find", name)) {
+		n.contains(page, fmt.Sprintf(`data-l="records">%d<`, want))
+	}
 }
 
 func manageConsumerGroups(n *node) {

@@ -186,4 +186,6 @@ func ingestFromAnotherOrigin(n *node) {
 		n.t.Errorf("status %d", status)
 	}
 	n.contains(decoded[apitypes.Failure](n, body).Error, "another origin")
+	_, body = n.request("http", "DELETE", "/v1/registry/subjects/any", "", "Sec-Fetch-Site", "cross-site")
+	n.contains(body, `"error_code":40301`, "another origin")
 }

@@ -17,6 +17,9 @@ func groupRoutes() []endpoint {
 			return c.ops.AlterGroup(c.Context(), c.group(), change)
 		}),
 		plain("DELETE /v1/groups/{name}", "Delete a group", func(c *call) error { return c.ops.DeleteGroup(c.Context(), c.group()) }, stream),
+		plain("DELETE /v1/groups/{name}/offsets", "Delete a Kafka group's offsets for one topic", func(c *call) error {
+			return c.ops.DeleteGroupOffsets(c.Context(), c.name(), c.URL.Query().Get("topic"))
+		}, textParam("topic", "The topic. Required.")),
 		withBodyAndResult("POST /v1/groups/{name}/seek", "Move a group's offsets", func(c *call, seek apitypes.Seek) ([]apitypes.Move, error) {
 			return c.ops.SeekGroup(c.Context(), c.group(), seek)
 		}, stream),

@@ -15,6 +15,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
 func openAPIRoutes() []endpoint {
@@ -51,6 +52,13 @@ func openAPI(routes []endpoint, version string) object {
 		}
 		paths[path][strings.ToLower(method)] = describeOperation(&routes[i], method, path, types)
 	}
+	for _, r := range rabbitapi.LocalRoutes() {
+		method, path, _ := strings.Cut(r.Pattern, " ")
+		if paths[path] == nil {
+			paths[path] = object{}
+		}
+		paths[path][strings.ToLower(method)] = describeManagement(r.Summary, method, path)
+	}
 	return object{
 		"openapi": "3.1.0",
 		"info": object{
@@ -76,12 +84,39 @@ var (
 	pathWord      = regexp.MustCompile(`\w+`)
 )
 
-func describeOperation(r *endpoint, method, path string, types *schemaSet) object {
+func operationID(method, path string) string {
 	words := pathWord.FindAllString(pathParameter.ReplaceAllString(path, "by-$1"), -1)[1:]
 	for i, word := range words {
 		words[i] = capitalized(word)
 	}
-	id := strings.ToLower(method) + strings.Join(words, "")
+	return strings.ToLower(method) + strings.Join(words, "")
+}
+
+// describeManagement describes a route of package rabbitapi, whose bodies RabbitMQ defines.
+func describeManagement(summary, method, path string) object {
+	parameters := []object{}
+	for _, match := range pathParameter.FindAllStringSubmatch(path, -1) {
+		parameters = append(parameters, object{
+			"name": match[1], "in": "path", "required": true, "description": `Percent-encoded: "/" is %2F.`, "schema": object{"type": "string"},
+		})
+	}
+	text := object{"type": "string"}
+	failure := object{"type": "object", "properties": object{"error": text, "reason": text}}
+	operation := object{
+		"operationId": operationID(method, path), "summary": summary, "tags": []string{"management"}, "parameters": parameters,
+		"description": "Has the permissions and bodies of RabbitMQ's " + strings.Replace(path, rabbitapi.LocalPrefix, "/api/", 1) + ".",
+		"responses": object{
+			"2XX":     object{"description": "Success.", "content": object{"application/json": object{}}},
+			"default": object{"description": "Failure.", "content": object{"application/json": object{"schema": failure}}},
+		},
+	}
+	if method == http.MethodPost || method == http.MethodPut {
+		operation["requestBody"] = object{"content": object{"application/json": object{"schema": object{"type": "object"}}}}
+	}
+	return operation
+}
+
+func describeOperation(r *endpoint, method, path string, types *schemaSet) object {
 	responses := object{"default": object{"$ref": "#/components/responses/Failure"}}
 	switch {
 	case r.responseMedia != "":
@@ -92,7 +127,7 @@ func describeOperation(r *endpoint, method, path string, types *schemaSet) objec
 		responses["204"] = object{"description": "Success."}
 	}
 	operation := object{
-		"operationId": id, "summary": r.summary, "tags": []string{strings.Split(path, "/")[2]},
+		"operationId": operationID(method, path), "summary": r.summary, "tags": []string{strings.Split(path, "/")[2]},
 		"description": "Requires " + cmp.Or(r.permission, "an administrator") + ".",
 		"parameters":  describeParameters(r, path), "responses": responses,
 	}

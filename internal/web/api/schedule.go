@@ -50,7 +50,8 @@ func putPolicy(c *call, p apitypes.Policy) error {
 	if err != nil {
 		return err
 	}
-	return c.ops.PutPolicy(c.Context(), c.name(), operator, &p)
+	_, err = c.ops.PutPolicy(c.Context(), c.name(), operator, &p)
+	return err
 }
 
 func deletePolicy(c *call) error {

@@ -22,6 +22,12 @@ func streamRoutes() []endpoint {
 		withBodyAndResult("POST /v1/streams/{name}/trim", "Delete a stream's oldest entries", func(c *call, trim apitypes.StreamTrim) (apitypes.Count, error) {
 			return countOf(c.ops.TrimStream(c.Context(), c.name(), trim))
 		}),
+		withBody("POST /v1/streams/{name}/split", "Split a Kinesis shard", func(c *call, split apitypes.ShardSplit) error {
+			return c.ops.SplitShard(c.Context(), c.name(), split)
+		}),
+		withBody("POST /v1/streams/{name}/merge", "Merge two adjacent Kinesis shards", func(c *call, merge apitypes.ShardMerge) error {
+			return c.ops.MergeShards(c.Context(), c.name(), merge)
+		}),
 		plain("PUT /v1/streams/{name}/consumers", "Register a Kinesis consumer", func(c *call) error {
 			return c.ops.RegisterStreamConsumer(c.Context(), c.name(), c.URL.Query().Get("consumer"))
 		}, consumerParam()),

@@ -13,6 +13,9 @@ func topicRoutes() []endpoint {
 			return c.ops.AlterTopic(c.Context(), c.name(), change)
 		}),
 		plain("POST /v1/topics/{name}/purge", "Delete all records of a topic", func(c *call) error { return c.ops.PurgeTopic(c.Context(), c.name()) }),
+		withBodyAndResult("POST /v1/topics/{name}/trim", "Delete the records before an offset", func(c *call, trim apitypes.TopicTrim) (apitypes.Count, error) {
+			return countOf(c.ops.TrimTopic(c.Context(), c.name(), trim))
+		}),
 		plain("DELETE /v1/topics/{name}", "Delete a topic", func(c *call) error { return c.ops.DeleteTopic(c.Context(), c.name()) }),
 	}
 }

@@ -20,6 +20,8 @@ type deadTarget struct {
 	from []queueName
 	// deadTarget.next is the first offset whose dead letter has not been counted.
 	next record.Offset
+	// census is guarded by history.mu, and nil until a page needs it.
+	census *census
 }
 
 // deadLetterTrack holds the statistics of the messages dead-lettered from one queue.
@@ -163,15 +165,15 @@ func (h *history) countDeadLetter(t *deadTarget, rec *record.Record) {
 // returns nil if the queue has no recent dead letters, or if the dead-letter queue is empty again.
 func (h *history) recentDeadLetters(q *request, name queueName) *deadLetterTrack {
 	h.mu.Lock()
-	defer h.mu.Unlock()
 	d := h.deaths[name]
 	if d == nil || time.Since(d.Last) >= quiet || d.reason.target.Deleted() {
+		h.mu.Unlock()
 		return nil
 	}
 	c, target := *d, d.reason.target
+	h.mu.Unlock()
 	if !target.IsStream() {
-		s := target.Stats()
-		c.Count = min(c.Count, s.Ready+s.Unacked)
+		c.Count = min(c.Count, h.stillHeld(target, name.Name))
 	}
 	if c.Count == 0 {
 		return nil

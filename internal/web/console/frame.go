@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
@@ -139,22 +138,6 @@ var functions = template.FuncMap{
 		return m.ID()
 	},
 	"titled": func(f *frame, title string, x any) titled { return titled{f, title, x} },
-	"head":   func(name string) string { return name[:headOf(name)] },
-	"tail":   func(name string) string { return name[headOf(name):] },
-}
-
-// headOf splits a long name for display: it returns the index at which the name's tail starts.
-// The tail stays visible when the browser truncates the name.
-func headOf(name string) int {
-	const kept = 14
-	if len(name) <= 2*kept {
-		return len(name)
-	}
-	at := len(name) - kept
-	for at > 0 && !utf8.RuneStart(name[at]) {
-		at--
-	}
-	return at
 }
 
 func whole(n any) int64 {

@@ -56,6 +56,15 @@ func deleteGroup(q *request) (*view, error) {
 	return q.done("groups", nil, "The group %s was deleted.", ref.Name)
 }
 
+func deleteGroupOffsets(q *request) (*view, error) {
+	name, topic := q.FormValue("name"), q.FormValue("topic")
+	if err := q.ops.DeleteGroupOffsets(q.Context(), name, topic); err != nil {
+		return nil, err
+	}
+	// Not the group's page: a group without offsets and members may no longer exist.
+	return q.done("groups", nil, "The offsets of %s for %s were deleted.", name, topic)
+}
+
 // entryIDs returns the pending entries that a form has selected.
 func (q *request) entryIDs() apitypes.EntryIDs { return apitypes.EntryIDs{IDs: q.Form["id"]} }
 

@@ -33,7 +33,7 @@ type groupsPage struct {
 func groups(q *request) (*view, error) {
 	p := &groupsPage{}
 	var all []*groupRow
-	for _, g := range q.c.history.groupsOf(q) {
+	for _, g := range q.currentGroups() {
 		all = append(all, q.c.history.row(g))
 	}
 	p.say(all)

@@ -82,6 +82,26 @@ func (q *request) group() (*groupTrack, error) {
 	return newGroupTrack(now, h.groups[now.GroupID]).shownTo(q), nil
 }
 
+// currentGroups measures the groups that the user may see. If that fails, as in an outage, it
+// returns the latest sample.
+func (q *request) currentGroups() (all []*groupTrack) {
+	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
+	defer cancel()
+	h := q.c.history
+	measured, err := q.ops.MeasureGroups(ctx)
+	if err != nil {
+		return h.groupsOf(q)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i := range measured {
+		if g := &measured[i]; q.sees || q.mayUseGroup(g.Name, g.Stream) == nil {
+			all = append(all, newGroupTrack(g, h.groups[g.GroupID]).shownTo(q))
+		}
+	}
+	return all
+}
+
 // shownTo returns the group without the partitions of topics that the user may not describe. The
 // group's totals still include them. It does not change g.
 func (g *groupTrack) shownTo(q *request) *groupTrack {

@@ -64,7 +64,7 @@ func putPolicy(q *request) (*view, error) {
 	if q.replacesUnseen(kind+":"+name) && slices.ContainsFunc(existing, func(x apitypes.Policy) bool { return x.Name == name }) {
 		return nil, ops.Errorf(ops.Conflict, "the policy %s exists already: choose another name, or press Change in its row", name)
 	}
-	if err := q.ops.PutPolicy(q.Context(), name, kind == operatorPolicy, p); err != nil {
+	if _, err := q.ops.PutPolicy(q.Context(), name, kind == operatorPolicy, p); err != nil {
 		return nil, err
 	}
 	return q.done("policies", nil, "The policy %s was set.", name)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -56,6 +57,23 @@ type streamPage struct {
 	streamRow
 	Rows                         []entryRow // set only for a Redis stream
 	MayRead, MayAlter, MayDelete bool
+}
+
+// shardPair is two adjacent shards. Label shows only their numbers, which fit a phone.
+type shardPair struct{ IDs, Label string }
+
+// AdjacentShards returns the pairs of open shards that can be merged.
+func (p *streamPage) AdjacentShards() (pairs []shardPair) {
+	number := func(id string) string { return cmp.Or(strings.TrimLeft(strings.TrimPrefix(id, "shardId-"), "0"), "0") }
+	open := slices.DeleteFunc(slices.Clone(p.Shards), func(s apitypes.StreamShard) bool { return !s.Open })
+	slices.SortFunc(open, func(a, b apitypes.StreamShard) int { // the keys are decimal numbers
+		return cmp.Or(cmp.Compare(len(a.FirstKey), len(b.FirstKey)), cmp.Compare(a.FirstKey, b.FirstKey))
+	})
+	for i := 1; i < len(open); i++ {
+		a, b := open[i-1].ID, open[i].ID
+		pairs = append(pairs, shardPair{a + " and " + b, "Shards " + number(a) + " and " + number(b)})
+	}
+	return pairs
 }
 
 // entryRow is an entry of a Redis stream, with its fields as truncated text.
@@ -117,6 +135,17 @@ func alterStream(q *request) (*view, error) {
 		err = q.ops.AlterStream(q.Context(), q.FormValue("name"), change)
 	}
 	return q.doneWithStream(err, "The stream was changed.")
+}
+
+func splitShard(q *request) (*view, error) {
+	split := apitypes.ShardSplit{Shard: q.FormValue("shard"), HashKey: strings.TrimSpace(q.FormValue("key"))}
+	return q.doneWithStream(q.ops.SplitShard(q.Context(), q.FormValue("name"), split), "%s was split.", split.Shard)
+}
+
+func mergeShards(q *request) (*view, error) {
+	var merge apitypes.ShardMerge
+	merge.Shard, merge.Adjacent, _ = strings.Cut(q.FormValue("shards"), " and ")
+	return q.doneWithStream(q.ops.MergeShards(q.Context(), q.FormValue("name"), merge), "%s were merged.", q.FormValue("shards"))
 }
 
 func trimStream(q *request) (*view, error) {

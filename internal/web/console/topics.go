@@ -221,3 +221,21 @@ func emptyTopic(q *request) (*view, error) {
 	}
 	return q.done("topic", []string{"name", name}, "%s was purged.", name)
 }
+
+func trimTopic(q *request) (*view, error) {
+	name := q.FormValue("name")
+	before, errBefore := q.number("before", -1, 0, math.MaxInt64) // a missing field gives -1, which package ops refuses
+	partition, errPartition := q.number("partition", -1, 0, math.MaxInt32)
+	if err := cmp.Or(errBefore, errPartition); err != nil {
+		return nil, err
+	}
+	trim := apitypes.TopicTrim{Before: before}
+	if partition >= 0 {
+		trim.Partitions = []int32{int32(partition)}
+	}
+	deleted, err := q.ops.TrimTopic(q.Context(), name, trim)
+	if err != nil {
+		return nil, err
+	}
+	return q.done("topic", []string{"name", name}, "Deleted %s.", count(deleted, "record"))
+}

@@ -2,6 +2,7 @@ package rabbitapi
 
 import (
 	"cmp"
+	"context"
 	"crypto/md5"
 	"encoding/base64"
 	"errors"
@@ -14,6 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -189,17 +192,15 @@ func (a *api) bind(q *request) {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
 		return
 	}
-	source, destination := []byte(exchangeName(q.r.PathValue("source"))), []byte(q.r.PathValue("destination"))
-	var m, answer wire.Method = &wire.QueueBind{Exchange: source, Queue: destination, RoutingKey: []byte(x.Key), Arguments: args}, &wire.QueueBindOk{}
-	switch q.r.PathValue("kind") {
-	case "q":
-	case "e":
-		m, answer = &wire.ExchangeBind{Source: source, Destination: destination, RoutingKey: []byte(x.Key), Arguments: args}, &wire.ExchangeBindOk{}
-	default:
+	b := &apitypes.Binding{
+		Source: withoutLineBreaks(exchangeName(q.r.PathValue("source"))), Destination: withoutLineBreaks(q.r.PathValue("destination")),
+		DestinationType: map[string]string{"q": "queue", "e": "exchange"}[q.r.PathValue("kind")], Key: x.Key, Table: args,
+	}
+	if b.DestinationType == "" {
 		q.notFound()
 		return
 	}
-	if a.as(q, q.r.PathValue("vhost"), func(c localClient) error { return c.Call(m, answer) }) {
+	if a.operate(q, b.Destination, func(ctx context.Context, o *ops.Operator) error { return o.Bind(ctx, b) }) {
 		q.w.Header().Set("Location", url.PathEscape(q.r.PathValue("destination"))+"/"+url.QueryEscape(propertiesKey(x.Key, args)))
 		q.done(true)
 	}
@@ -210,15 +211,8 @@ func (a *api) unbind(q *request) {
 	if x == nil {
 		return
 	}
-	var m, answer wire.Method = &wire.QueueUnbind{
-		Exchange: []byte(x.Source), Queue: []byte(x.Destination), RoutingKey: []byte(x.Key), Arguments: x.table,
-	}, &wire.QueueUnbindOk{}
-	if x.Kind == "exchange" {
-		m, answer = &wire.ExchangeUnbind{
-			Source: []byte(x.Source), Destination: []byte(x.Destination), RoutingKey: []byte(x.Key), Arguments: x.table,
-		}, &wire.ExchangeUnbindOk{}
-	}
-	if a.as(q, x.Vhost, func(c localClient) error { return c.Call(m, answer) }) {
+	b := &apitypes.Binding{Source: x.Source, Destination: x.Destination, DestinationType: x.Kind, Key: x.Key, Table: x.table}
+	if a.operate(q, b.Destination, func(ctx context.Context, o *ops.Operator) error { return unlessMissing(o.Unbind(ctx, b)) }) {
 		q.done(false)
 	}
 }

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
@@ -36,15 +39,55 @@ func (a *api) as(q *request, vhost string, fn func(localClient) error) bool {
 		return true
 	case !is:
 		fail(q.w, http.StatusServiceUnavailable, "service_unavailable", err.Error())
-	case refusal.Code == 404:
-		fail(q.w, http.StatusNotFound, "not_found", refusal.Explanation())
-	case refusal.Code == 403:
-		fail(q.w, http.StatusUnauthorized, "not_authorised", refusal.Explanation())
 	default:
-		fail(q.w, http.StatusBadRequest, "bad_request", refusal.Explanation())
+		q.refusedByAMQP(int(refusal.Code), refusal.Explanation())
 	}
 	return false
 }
+
+// refusedByAMQP writes the response that corresponds to an AMQP reply code.
+func (q *request) refusedByAMQP(code int, reason string) {
+	switch code {
+	case 404:
+		fail(q.w, http.StatusNotFound, "not_found", reason)
+	case 403:
+		fail(q.w, http.StatusUnauthorized, "not_authorised", reason)
+	default:
+		fail(q.w, http.StatusBadRequest, "bad_request", reason)
+	}
+}
+
+// operate runs an operation in the path's vhost, with the rights of the user's AMQP connections.
+// On failure it writes an error response in AMQP's words and returns false. The parameter queue
+// names the queue that the operation concerns, if any.
+//
+// The operation does not use AMQP, but the request holds a connection meanwhile: as in RabbitMQ,
+// it counts toward the connection and channel limits of the user and the vhost.
+func (a *api) operate(q *request, queue string, operation func(context.Context, *ops.Operator) error) bool {
+	vhost := q.r.PathValue("vhost")
+	ctx, cancel := context.WithTimeout(q.r.Context(), clientTime)
+	defer cancel()
+	var err error
+	if !a.as(q, vhost, func(localClient) error { err = operation(ctx, q.ops.AsAMQPClient(vhost)); return nil }) {
+		return false
+	}
+	switch {
+	case err == nil:
+		return true
+	case ctx.Err() != nil:
+		Unavailable(q.w, err)
+	case errors.Is(err, ops.ErrStream):
+		fail(q.w, http.StatusBadRequest, "bad_request", "queue.purge not supported by stream queues "+called("queue", queue, vhost))
+	case ops.KindOf(err) == ops.NotFound:
+		fail(q.w, http.StatusNotFound, "not_found", err.Error())
+	default:
+		q.refusedByAMQP(amqp.Explain(err, vhost, queue))
+	}
+	return false
+}
+
+// withoutLineBreaks cleans a name as RabbitMQ does when it declares or binds an object.
+var withoutLineBreaks = strings.NewReplacer("\r", "", "\n", "").Replace
 
 func (a *api) dial(ctx context.Context, q *request, vhost string) (localClient, error) {
 	s := a.node.AMQP()

@@ -1,9 +1,15 @@
 package rabbitapi
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"net/http"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -113,10 +119,14 @@ func (a *api) putExchange(q *request) {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
 		return
 	}
-	declare := &wire.ExchangeDeclare{
-		Exchange: []byte(name), Type: []byte(x.Type), Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal), Arguments: args,
-	}
-	if a.as(q, vhost, func(c localClient) error { return c.Call(declare, &wire.ExchangeDeclareOk{}) }) {
+	n := &apitypes.NewExchange{Type: x.Type, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal), Table: args}
+	if a.operate(q, "", func(ctx context.Context, o *ops.Operator) error {
+		_, _, err := o.DeclareExchange(ctx, withoutLineBreaks(name), n)
+		if errors.Is(err, broker.ErrUnknownExchangeType) {
+			return fmt.Errorf("unknown exchange type '%s'", x.Type)
+		}
+		return err
+	}) {
 		q.done(old == nil)
 	}
 }
@@ -127,8 +137,13 @@ func (a *api) deleteExchange(q *request) {
 		q.notFound()
 		return
 	}
-	m := &wire.ExchangeDelete{Exchange: []byte(name), IfUnused: q.r.FormValue("if-unused") == "true"}
-	if a.as(q, vhost, func(c localClient) error { return c.Call(m, &wire.ExchangeDeleteOk{}) }) {
+	if a.operate(q, "", func(ctx context.Context, o *ops.Operator) error {
+		err := o.DeleteExchange(ctx, name, q.r.FormValue("if-unused") == "true")
+		if errors.Is(err, broker.ErrInUse) {
+			return fmt.Errorf("%s in use", called("exchange", name, vhost))
+		}
+		return unlessMissing(err)
+	}) {
 		q.done(false)
 	}
 }

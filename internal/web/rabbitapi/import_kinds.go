@@ -219,7 +219,7 @@ func (im *importing) policy(p *policyInfo, operator bool) definition {
 		if im.hasPolicy(p, operator) {
 			return nil
 		}
-		_, err := p.put(im.broker, operator)
+		err := p.put(im.broker, operator)
 		unknown, ok := errors.AsType[*broker.UnknownSettingsError](err)
 		if !ok {
 			return err
@@ -231,8 +231,7 @@ func (im *importing) policy(p *policyInfo, operator bool) definition {
 			return importWarning{err}
 		}
 		im.note(what, importWarning{err})
-		_, err = p.put(im.broker, operator)
-		return err
+		return p.put(im.broker, operator)
 	}}
 }
 

@@ -14,20 +14,32 @@ import (
 // same rights as under /api/.
 const LocalPrefix = "/v1/management/"
 
-// localRoutes lists the routes that the command line uses.
-var localRoutes = []string{
-	"GET /api/definitions", "POST /api/definitions", "GET /api/definitions/{vhost}", "POST /api/definitions/{vhost}",
-	"GET /api/shovels", "DELETE /api/shovels/vhost/{vhost}/{name}", "GET /api/federation-links",
-	"PUT /api/parameters/{component}/{vhost}/{name}", "DELETE /api/parameters/{component}/{vhost}/{name}",
-	"POST /api/exchanges/{vhost}/{name}/publish",
+// LocalRoute is a route that is also served under LocalPrefix.
+type LocalRoute struct {
+	Pattern string // with the method
+	Summary string // one imperative phrase, for the OpenAPI document
 }
 
-// LocalRoutes returns the patterns of the routes under LocalPrefix.
-func LocalRoutes() (patterns []string) {
-	for _, pattern := range localRoutes {
-		patterns = append(patterns, strings.Replace(pattern, "/api/", LocalPrefix, 1))
+// localRoutes lists the routes that the command line uses, by their patterns under /api/.
+var localRoutes = []LocalRoute{
+	{"GET /api/definitions", "Export all definitions"},
+	{"POST /api/definitions", "Import definitions"},
+	{"GET /api/definitions/{vhost}", "Export the definitions of a vhost"},
+	{"POST /api/definitions/{vhost}", "Import definitions into a vhost"},
+	{"GET /api/shovels", "List shovels with their state"},
+	{"DELETE /api/shovels/vhost/{vhost}/{name}", "Delete a shovel"},
+	{"GET /api/federation-links", "List federation links with their state"},
+	{"PUT /api/parameters/{component}/{vhost}/{name}", "Set a parameter, such as a shovel or a federation upstream"},
+	{"DELETE /api/parameters/{component}/{vhost}/{name}", "Delete a parameter"},
+	{"POST /api/exchanges/{vhost}/{name}/publish", "Publish a message to an exchange"},
+}
+
+// LocalRoutes returns the routes with their patterns under LocalPrefix.
+func LocalRoutes() (all []LocalRoute) {
+	for _, r := range localRoutes {
+		all = append(all, LocalRoute{strings.Replace(r.Pattern, "/api/", LocalPrefix, 1), r.Summary})
 	}
-	return patterns
+	return all
 }
 
 // isLocal reports whether a request's path is under LocalPrefix.
@@ -35,7 +47,7 @@ func isLocal(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, LocalP
 
 // servedAt reports whether the route exists under the request's prefix.
 func (x *apiRoute) servedAt(r *http.Request) bool {
-	return !isLocal(r) || slices.Contains(localRoutes, x.pattern)
+	return !isLocal(r) || slices.ContainsFunc(localRoutes, func(local LocalRoute) bool { return local.Pattern == x.pattern })
 }
 
 // needsNoLogin reports whether a client without a login may act as an administrator.

@@ -1,8 +1,11 @@
 package rabbitapi
 
 import (
+	"cmp"
+
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -31,11 +34,11 @@ func allPolicies(b *broker.Broker, vhosts []string, operator bool) []policyInfo 
 	return all
 }
 
-// put creates or replaces a policy.
-func (p *policyInfo) put(b *broker.Broker, operator bool) (created bool, err error) {
+// put creates or replaces a policy for an import, which checks no permissions.
+func (p *policyInfo) put(b *broker.Broker, operator bool) error {
 	t, err := wire.FromJSON(p.Definition)
 	if err != nil {
-		return false, err
+		return err
 	}
 	if p.ApplyTo == "" {
 		p.ApplyTo = "all"
@@ -43,13 +46,8 @@ func (p *policyInfo) put(b *broker.Broker, operator bool) (created bool, err err
 	policy := &metadata.Policy{
 		Tenant: p.Vhost, Name: p.Name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: route.Table(t),
 	}
-	err = broker.Await(func(done func(error)) {
-		b.Metadata.PutPolicy(policy, func(is bool, err error) {
-			created = is
-			done(err)
-		})
-	})
-	return created, err
+	_, err = broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutPolicy(policy, done) })
+	return err
 }
 
 // policySet holds the handlers for either regular policies or operator policies.
@@ -93,7 +91,12 @@ func (s policySet) put(_ *api, q *request) {
 	if q.forbidden(q.authorizePolicy(&p)) {
 		return
 	}
-	created, err := p.put(q.broker, s.operator)
+	var created bool
+	definition, err := wire.FromJSON(p.Definition)
+	if err == nil {
+		policy := &apitypes.Policy{Pattern: p.Pattern, ApplyTo: cmp.Or(p.ApplyTo, "all"), Priority: p.Priority, Table: definition}
+		created, err = q.ops.AsAMQPClient(p.Vhost).PutPolicy(q.r.Context(), p.Name, s.operator, policy)
+	}
 	if err != nil {
 		q.invalid(err)
 		return
@@ -103,7 +106,7 @@ func (s policySet) put(_ *api, q *request) {
 
 func (s policySet) remove(_ *api, q *request) {
 	if p := s.find(q); p != nil && !q.forbidden(q.authorizeScope(p)) {
-		q.settled(false, func(done func(error)) { q.broker.Metadata.DeletePolicy(p.Vhost, p.Name, s.operator, done) })
+		q.changed(false, q.ops.AsAMQPClient(p.Vhost).DeletePolicy(q.r.Context(), p.Name, s.operator))
 	}
 }
 

@@ -2,6 +2,7 @@ package rabbitapi
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -9,6 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -333,30 +336,39 @@ func (a *api) putQueue(q *request) {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
 		return
 	}
-	declare := &wire.QueueDeclare{Queue: []byte(name), Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: args}
-	if a.as(q, vhost, func(c localClient) error { return c.Call(declare, &wire.QueueDeclareOk{}) }) {
+	name = withoutLineBreaks(name)
+	if a.operate(q, name, func(ctx context.Context, o *ops.Operator) error {
+		_, _, err := o.DeclareQueue(ctx, name, &apitypes.NewQueue{Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Table: args})
+		return err
+	}) {
 		q.done(old == nil)
 	}
 }
 
 func (a *api) deleteQueue(q *request) {
-	if q.named() == nil {
-		return
-	}
-	m := &wire.QueueDelete{
-		Queue: []byte(q.r.PathValue("name")), IfUnused: q.r.FormValue("if-unused") == "true", IfEmpty: q.r.FormValue("if-empty") == "true",
-	}
-	if a.as(q, q.r.PathValue("vhost"), func(c localClient) error { return c.Call(m, &wire.QueueDeleteOk{}) }) {
+	name := q.r.PathValue("name")
+	if q.named() != nil && a.operate(q, name, func(ctx context.Context, o *ops.Operator) error {
+		_, err := o.DeleteQueue(ctx, name, q.r.FormValue("if-unused") == "true", q.r.FormValue("if-empty") == "true")
+		return unlessMissing(err)
+	}) {
 		q.done(false)
 	}
 }
 
-func (a *api) purgeQueue(q *request) {
-	if q.named() == nil {
-		return
+// unlessMissing returns nil if a deletion failed only because another request came first.
+func unlessMissing(err error) error {
+	if ops.KindOf(err) == ops.NotFound {
+		return nil
 	}
-	m := &wire.QueuePurge{Queue: []byte(q.r.PathValue("name"))}
-	if a.as(q, q.r.PathValue("vhost"), func(c localClient) error { return c.Call(m, &wire.QueuePurgeOk{}) }) {
+	return err
+}
+
+func (a *api) purgeQueue(q *request) {
+	name := q.r.PathValue("name")
+	if q.named() != nil && a.operate(q, name, func(ctx context.Context, o *ops.Operator) error {
+		_, err := o.PurgeQueue(ctx, name)
+		return err
+	}) {
 		q.done(false)
 	}
 }

@@ -22,6 +22,7 @@ func (f *failure) Error() string { return f.Message }
 // The codes that handlers use directly.
 const (
 	codeUnauthenticated = 40101
+	codeDenied          = 40301
 	codeInvalidVersion  = 42202
 	codeStore           = 50001
 	codeUnavailable     = 50002
@@ -32,7 +33,7 @@ var codes = []struct {
 	err  error
 	code int
 }{
-	{access.ErrDenied, 40301},
+	{access.ErrDenied, codeDenied},
 	{broker.ErrUnknownTenant, http.StatusNotFound},
 	{subject.ErrUnknownSubject, 40401},
 	{subject.ErrUnknownVersion, 40402},
@@ -87,4 +88,10 @@ func fail(w http.ResponseWriter, err error) {
 	}
 	w.WriteHeader(status)
 	_ = writeJSON(w, f) // fails only if the client disconnected
+}
+
+// Forbidden answers with status 403 and the reason, in the registry's format.
+func Forbidden(w http.ResponseWriter, why string) {
+	w.Header().Set("Content-Type", contentType)
+	fail(w, &failure{codeDenied, why})
 }

@@ -77,11 +77,7 @@ $(".theme").onclick = () => {
 };
 $$(".vhost select").forEach((s) => { s.onchange = () => s.form.submit(); });
 
-// Names: the last 14 characters of a long name are never truncated.
-export function name(text) {
-  const cut = text.length > 28 ? text.length - 14 : text.length;
-  return make("span", { className: "name", title: text }, make("i", { textContent: text.slice(0, cut) }), make("i", { textContent: text.slice(cut) }));
-}
+export function name(text) { return make("span", { className: "name", textContent: text }); }
 
 // Palette: "/" or Ctrl-K finds every topic, queue, group and page.
 const input = make("input", { type: "text", placeholder: "Find a topic, queue, group or page", role: "combobox", autocomplete: "off", spellcheck: false });

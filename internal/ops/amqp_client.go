@@ -1,0 +1,60 @@
+package ops
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// AsAMQPClient returns an Operator for the same principal in an existing vhost, with the rights
+// that RabbitMQ's management API grants:
+//
+//   - Tags give no permission on queues and exchanges, even to an administrator.
+//   - Exclusive queues are locked, and a queue's properties must suit its type.
+//   - A policymaker may change policies. The caller checks what a policy can affect.
+func (o *Operator) AsAMQPClient(vhost string) *Operator {
+	client := *o
+	client.Tenant, client.amqpClient = vhost, true
+	return &client
+}
+
+// authorizeAMQP checks the permission that the principal's AMQP connections need.
+func (o *Operator) authorizeAMQP(a access.Action, on access.Type, name string) error {
+	who, r := o.Who, access.Resource{Tenant: o.Tenant, Type: on, Name: name}
+	who.Tenant = shard.TenantKey(o.Tenant)
+	if o.broker.Authorize(who, a, r) != nil {
+		return fromAMQP(amqp.AccessRefused(who.Name, r))
+	}
+	return nil
+}
+
+// checkLock refuses an AMQP client's access to another connection's exclusive queue.
+func (o *Operator) checkLock(q *queues.Queue) error {
+	if !o.amqpClient {
+		return nil
+	}
+	return q.CheckLock(nil)
+}
+
+// amqpError is an error of package amqp, without the reply code's name in its text.
+type amqpError struct {
+	text  string
+	cause error
+}
+
+func (e amqpError) Error() string { return e.text }
+func (e amqpError) Unwrap() error { return e.cause }
+
+// fromAMQP gives an error from a check of package amqp an ErrorKind. It returns nil for nil.
+func fromAMQP(err error) error {
+	if err == nil {
+		return nil
+	}
+	const accessRefused = 403
+	code, text := amqp.Explain(err, "", "")
+	if code == accessRefused {
+		return kindError{Denied, amqpError{text, err}}
+	}
+	return kindError{Invalid, amqpError{text, err}}
+}
