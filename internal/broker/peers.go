@@ -48,6 +48,9 @@ func (b *Broker) WhileController(ctx context.Context, run func(context.Context))
 // Linked reports a new connection to a node or, with session 0, its loss.
 func (b *Broker) Linked(node record.NodeID, session uint64) { b.node.Linked(node, session) }
 
+// Stalled reports that the next messages from a node may be late; see shard.Node.Stalled.
+func (b *Broker) Stalled(node record.NodeID) { b.node.Stalled(node) }
+
 // Received handles a message that another node's broker sent through its Links.
 // An error means that the message is malformed.
 func (b *Broker) Received(from record.NodeID, body []byte) error { return b.node.Received(from, body) }

@@ -2,6 +2,7 @@
 package items
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -63,20 +64,35 @@ func (x *Items) component(id record.ShardID) *component {
 // item.ErrChanged, item.ErrTooMany, ErrNotLeader, ErrBusy; and for a write that creates or
 // grows an item ErrFull, ErrMemoryLow, ErrDiskFull.
 func (x *Items) PutItem(c *item.Put, spread bool, done func(*item.Item, error)) {
-	home := x.home(c.Key, spread)
+	x.PutItemFor(nil, c, spread, done)
+}
+
+// PutItemFor is PutItem on behalf of a client, which may be nil. If the write is held up and the
+// client has gone, the write fails with ErrUnavailable. That error also replaces
+// item.ErrChanged, so that the caller does not repeat the write on top of a later one.
+func (x *Items) PutItemFor(client shard.Client, c *item.Put, spread bool, done func(*item.Item, error)) {
+	home, began := x.home(c.Key, spread), x.node.Clock.Mono()
 	growth, err := x.reserve(home, c)
 	if err != nil {
 		done(nil, err)
 		return
 	}
-	x.propose(home, c, func(i *item.Item, err error) {
+	x.propose(client, home, c, func(i *item.Item, err error) {
 		x.growing.Add(-growth)
+		if errors.Is(err, item.ErrChanged) && client != nil && x.node.Replicated(home) &&
+			x.node.Clock.Mono()-began >= shard.AbandonDelay && client.Gone() {
+			err = shard.UnavailableError(false)
+		}
 		done(i, err)
 	})
 }
 
-func (x *Items) propose(home record.ShardID, c *item.Put, done func(*item.Item, error)) {
-	x.node.Proposer(home).Propose(shard.KindItem, c.AppendTo(nil), func(r any, err error) {
+func (x *Items) propose(client shard.Client, home record.ShardID, c *item.Put, done func(*item.Item, error)) {
+	if home == record.MetadataShard { // this node does not have the catalog yet
+		done(nil, replica.ErrNotLeader)
+		return
+	}
+	x.node.Shard(home).ProposeFor(client, shard.KindItem, c.AppendTo(nil), func(r any, err error) {
 		i, _ := r.(*item.Item)
 		done(i, err)
 	})

@@ -59,5 +59,5 @@ func (x *Items) reserve(home record.ShardID, put *item.Put) (int64, error) {
 // the server itself writes in order to delete: a lock, or the mark on a table that is being
 // emptied.
 func (x *Items) ForceItem(c *item.Put, spread bool, done func(*item.Item, error)) {
-	x.propose(x.home(c.Key, spread), c, done)
+	x.propose(nil, x.home(c.Key, spread), c, done)
 }

@@ -93,9 +93,12 @@ func (x *Metadata) Interrupted() bool {
 	return regained != 0 && x.node.Clock.Mono()-regained < shard.MaxDelay
 }
 
-// Delayed is like Interrupted, but also reports gaps as short as delayedAfter. It takes no
-// lock.
+// Delayed is like Interrupted, but also reports gaps as short as delayedAfter, and the still
+// shorter ones that the transport notices. It takes no lock.
 func (x *Metadata) Delayed() bool {
+	if x.node.Interrupted() {
+		return true
+	}
 	if x.sinceContact() > delayedAfter { // checked first: contact.resumed is stored before contact.confirmed
 		return true
 	}

@@ -56,6 +56,8 @@ type Log interface {
 	// shard.Member.
 	Unavailable() bool
 	Overdue(since time.Duration) bool
+	// RecentStall returns when a node's connection resumed after a stall, 0 unless that is recent.
+	RecentStall(node record.NodeID) time.Duration
 	// ConfirmLead asks the majority whether this node leads.
 	ConfirmLead(done func(error))
 	// Submit submits a proposal that must not be refused. Its Done calls ProposalDone,

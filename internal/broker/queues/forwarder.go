@@ -284,7 +284,10 @@ func (f *forwarder) handleLeaderMessage(typ msgType, number uint64, r *codec.Rea
 	case respReply:
 		if c := f.calls[number]; c != nil {
 			delete(f.calls, number)
-			if err := readError(r); err != nil {
+			if err := readError(r); errors.Is(err, errStalled) {
+				f.repeatStalled(number, c)
+				return
+			} else if err != nil {
 				if isNotLeader(err) { // the call is resent to the next leader
 					f.calls[number], c.sent = c, false
 					return

@@ -76,7 +76,7 @@ func readHeader(b []byte) (typ msgType, incarnation, round, number uint64, r cod
 var wireErrors = [...]error{
 	replica.ErrNotLeader, replica.ErrUnknown, replica.ErrBusy, replica.ErrStopped, route.ErrUnknownQueue,
 	route.ErrInvalidArgument, shard.ErrNotQueue, ErrExclusive, ErrConsumerTimeout, ErrSettled, ErrLeaseOver,
-	ErrLeaseLost, ErrTooLong, shard.ErrStorage,
+	ErrLeaseLost, ErrTooLong, shard.ErrStorage, errStalled,
 }
 
 func appendError(dst []byte, err error) []byte {

@@ -29,6 +29,10 @@ type proxy struct {
 	connChanges int
 	reattachDue bool
 	ended       bool
+	// returned holds the calls that were answered with errStalled after the stall that ended at
+	// p.stalledAt.
+	returned  map[uint64]bool
+	stalledAt time.Duration
 }
 
 // remoteConsumer is a consumer on another node. The dispatcher gets only part of its
@@ -53,6 +57,7 @@ func (q *shardQueues) handleRequest(from record.NodeID, typ msgType, incarnation
 		q.earlyPeers[from] = [2]uint64{incarnation, round}
 		q.requestReattach(from)
 	case p.incarnation != incarnation || p.round != round: // a stale message
+	case p.returnIfStalled(typ, number):
 	default:
 		p.serve(typ, number, r)
 	}

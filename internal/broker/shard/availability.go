@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
@@ -66,4 +67,13 @@ func (m *Member) Overdue(since time.Duration) bool {
 	}
 	connectedAt, ok := n.connected.Load(leader)
 	return !ok || connectedAt.(time.Duration) > since || (*links).Silent(leader)
+}
+
+// RecentStall returns the monotonic time at which a node's connection last resumed after a
+// stall, or 0 if that was more than MaxDelay ago.
+func (m *Member) RecentStall(node record.NodeID) time.Duration {
+	if at, ok := m.node.stalledAt.Load(node); ok && m.node.Clock.Mono()-at.(time.Duration) <= MaxDelay {
+		return at.(time.Duration)
+	}
+	return 0
 }

@@ -64,6 +64,7 @@ type Node struct {
 	closed      atomic.Bool
 	links       atomic.Pointer[Links]
 	connected   sync.Map // record.NodeID to the monotonic time at which it connected
+	stalledAt   sync.Map // record.NodeID to the monotonic time at which its latest stall ended
 	incarnation atomic.Uint64
 	dedupKeys   atomic.Int64 // deduplication keys in all shards
 	elections   atomic.Int64 // elections won by this node

@@ -18,6 +18,8 @@ type Links interface {
 	// Silent reports whether nothing has arrived from a node for MaxDelay. Messages that arrive
 	// after such a gap are dropped, and a new connection is reported instead.
 	Silent(node record.NodeID) bool
+	// Interrupted reports whether this node was recently frozen or cut off for AbandonDelay.
+	Interrupted() bool
 }
 
 // Connect sets the transport to other nodes. It must be called before any group gets
@@ -72,6 +74,17 @@ func (n *Node) Linked(node record.NodeID, session uint64) {
 			s.Post(func() { s.peerHandler.PeerConnected(node, session != 0) })
 		}
 	}
+}
+
+// Stalled reports that a node's connection was silent for AbandonDelay, so the clients of the
+// requests that follow may have given up. It must be called before those messages are Received.
+// Any goroutine may call it.
+func (n *Node) Stalled(node record.NodeID) { n.stalledAt.Store(node, n.Clock.Mono()) }
+
+// Interrupted is Links.Interrupted, and false for a node without peers.
+func (n *Node) Interrupted() bool {
+	l := n.links.Load()
+	return l != nil && (*l).Interrupted()
 }
 
 // Connected reports whether there is a connection to a node.

@@ -43,6 +43,9 @@ type proposalQueue struct {
 
 	// lastOpen is the latest monotonic time at which the queue was seen to be open.
 	lastOpen time.Duration
+	// stalledAt is the latest monotonic time at which the connection to the leader was reported
+	// as stalled, or was replaced.
+	stalledAt time.Duration
 
 	armed   bool
 	waiters []proposalQueueWaiter
@@ -148,7 +151,13 @@ func (l *proposalQueue) requestOpen() {
 func (l *proposalQueue) handleNext(from record.NodeID, x *peerMessage) {
 	var callbacks []func()
 	l.mu.Lock()
-	if from == l.leader && x.attachment == l.attachment {
+	switch current := from == l.leader && x.attachment == l.attachment; {
+	case x.number == nextAfterStall:
+		if l.stalledAt = l.m.node.Clock.Mono(); current {
+			l.open = false
+			l.requestOpen()
+		}
+	case current:
 		callbacks = l.withdrawOverdue(x.number)
 		l.resendFrom(x.number)
 	}
@@ -166,6 +175,7 @@ func (l *proposalQueue) connectionChanged(node record.NodeID, up bool) {
 		return
 	}
 	if l.open, l.requested = false, false; up {
+		l.stalledAt = l.m.node.Clock.Mono()
 		l.requestOpen()
 	}
 }
@@ -276,18 +286,20 @@ func (l *proposalQueue) arm() {
 // check tries to reopen a closed queue and times out callers that have waited too long. It runs
 // on the group's loop.
 func (l *proposalQueue) check() {
+	var callbacks []func()
 	l.mu.Lock()
 	l.armed = false
 	switch {
 	case l.open:
 	case l.leader == l.m.node.ID && l.m.Leads():
 		if l.inFlight == 0 {
+			callbacks = l.withdrawOverdue(l.m.nextSenderSeq())
 			l.resendFrom(l.m.nextSenderSeq())
 		}
 	case l.leader != 0:
 		l.requestOpen()
 	}
-	callbacks := l.expire()
+	callbacks = append(callbacks, l.expire()...)
 	l.arm()
 	l.mu.Unlock()
 	for _, answer := range callbacks {

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"math"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -21,7 +22,15 @@ type remoteProposalQueue struct {
 	inFlight    int
 	failed      bool
 	replyDue    bool // a msgProposalQueueNext has yet to be sent
+	// openedAt is the monotonic time of the latest msgProposalQueueOpen. v.stalled is set if a
+	// command has arrived after a stall since then; commands are ignored until the next one.
+	openedAt time.Duration
+	stalled  bool
 }
+
+// nextAfterStall takes the place of the sequence number in a msgProposalQueueNext. It asks the
+// sender to open its queue again, and to resend only the commands that clients still wait for.
+const nextAfterStall = math.MaxUint64
 
 // nextSenderSeq returns the sequence number that the log expects next from this node's proposal
 // queue.
@@ -40,9 +49,13 @@ func (m *Member) handleProposalQueueMessage(from record.NodeID, x *peerMessage) 
 	switch {
 	case x.typ == msgProposalQueueOpen:
 		v.attachment, v.replyDue = x.attachment, true
+		v.openedAt, v.stalled = m.node.Clock.Mono(), false
 		m.sendNext(v)
-	case !m.Leads() || x.attachment != v.attachment || x.number != v.next || v.failed || v.replyDue:
+	case !m.Leads() || x.attachment != v.attachment || x.number != v.next || v.failed || v.replyDue || v.stalled:
 		// The command is stale; its sender will resend it.
+	case m.RecentStall(from) > v.openedAt:
+		v.stalled, v.replyDue = true, true
+		m.sendNext(v)
 	default:
 		m.proposeRemote(v, x)
 	}
@@ -57,7 +70,11 @@ func (m *Member) sendNext(v *remoteProposalQueue) {
 		v.next, v.failed = m.senders.Next(v.from, v.incarnation), false
 	}
 	v.replyDue = false
-	m.node.send(v.from, m.id, &peerMessage{typ: msgProposalQueueNext, incarnation: v.incarnation, attachment: v.attachment, number: v.next})
+	x := &peerMessage{typ: msgProposalQueueNext, incarnation: v.incarnation, attachment: v.attachment, number: v.next}
+	if v.stalled {
+		x.number = nextAfterStall
+	}
+	m.node.send(v.from, m.id, x)
 }
 
 // repeatNext sends the next expected sequence number to a node after it has reconnected. The

@@ -38,6 +38,11 @@ func (s proposer) Propose(kind Kind, body []byte, done func(result any, err erro
 	s.proposeFor(nil, kind, body, done)
 }
 
+// ProposeFor is Proposer.Propose on behalf of a client, which may be nil; see Client.
+func (m *Member) ProposeFor(client Client, kind Kind, body []byte, done func(result any, err error)) {
+	proposer{m}.proposeFor(client, kind, body, done)
+}
+
 // proposeFor is Propose for a command that is dropped if it is held up and its client has gone.
 func (s proposer) proposeFor(client Client, kind Kind, body []byte, done func(result any, err error)) {
 	if !s.m.takes(kind) {

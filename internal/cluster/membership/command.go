@@ -174,6 +174,13 @@ func (m *Manager) Linked(node record.NodeID, session uint64) {
 	m.broker.Linked(node, session)
 }
 
+// Stalled implements transport.Worker.
+func (m *Manager) Stalled(node record.NodeID) {
+	if m.open.Load() {
+		m.broker.Stalled(node)
+	}
+}
+
 // Received implements transport.Worker.
 func (m *Manager) Received(from record.NodeID, _ uint64, body []byte) {
 	if !m.open.Load() || len(body) == 0 {

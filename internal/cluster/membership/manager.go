@@ -27,9 +27,10 @@ type Broker interface {
 	// Shards returns the data shards.
 	Shards() []record.ShardID
 	// Connect sets the transport to other nodes' brokers. Linked reports connection
-	// changes, and Received delivers their messages.
+	// changes, Stalled reports gaps, and Received delivers their messages.
 	Connect(l broker.Links, incarnation uint64)
 	Linked(node record.NodeID, session uint64)
+	Stalled(node record.NodeID)
 	Received(from record.NodeID, body []byte) error
 	// HandOver transfers the leadership of a group to another node.
 	HandOver(id record.ShardID, to record.NodeID, done func(error))

@@ -115,7 +115,7 @@ func (p *Peers) serveConn(raw net.Conn) {
 	known()
 	socket.from = watched{raw}
 	if v.hello.class == work {
-		v.guard = &stallGuard{from: socket.from, began: time.Now()}
+		v.guard = p.newStallGuard(v.hello, socket.from)
 		socket.from = v.guard
 		defer p.arrived(v)()
 	}

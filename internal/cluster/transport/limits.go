@@ -32,6 +32,10 @@ const (
 	// stallTime is the longest silence on a work connection after which its messages are still
 	// delivered. The broker relies on this bound (shard.MaxDelay).
 	stallTime = 2 * time.Second
+	// lateTime is the silence on a work connection that is reported to the Worker as a stall.
+	// workBeatEvery replaces beatEvery there, so that an idle connection is never silent that long.
+	lateTime      = 250 * time.Millisecond
+	workBeatEvery = 100 * time.Millisecond
 
 	// dialTime bounds connecting, progressTime the write of one frame, and handshakeTime
 	// how long a dialling node may take to identify itself.

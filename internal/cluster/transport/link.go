@@ -134,6 +134,9 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 	go func() { stop(listen(conn, pings)) }()
 	beat := time.NewTicker(beatEvery)
 	defer beat.Stop()
+	if l.queue.class == work {
+		beat.Reset(workBeatEvery)
+	}
 	var buffer []byte
 	for ctx.Err() == nil {
 		buffer = l.queue.fill(buffer[:0])

@@ -33,6 +33,9 @@ type Worker interface {
 	// Linked reports a new work connection to or from a node. Session 0 means that the inbound
 	// or the outbound connection is down. Earlier messages may or may not have arrived.
 	Linked(node record.NodeID, session uint64)
+	// Stalled reports that nothing has arrived from a node for lateTime, so the messages that
+	// follow may be late. It is not called for nodes below feature level 2.
+	Stalled(node record.NodeID)
 	// Received handles a message and takes ownership of body. session identifies the
 	// sender's connection; no message of an earlier session follows.
 	Received(from record.NodeID, session uint64, body []byte)
@@ -109,6 +112,7 @@ type Peers struct {
 	ctx         context.Context //nolint:containedctx // it bounds the lifetime of the connections
 	end         context.CancelFunc
 	running     sync.WaitGroup
+	silence     silence // of all work connections together
 
 	known atomic.Pointer[map[record.NodeID]*peer] // copy-on-write
 	mu    sync.Mutex                              // guards stores to p.known, and the fields below
@@ -132,7 +136,7 @@ type peer struct {
 // New returns a Peers that knows no other nodes.
 func New(o Options) *Peers {
 	p := &Peers{o: o, pingTimeout: answerTime, addresses: map[record.NodeID]string{}, incoming: map[record.NodeID]*remoteProcess{}, pasts: map[record.NodeID]*past{}, complaints: map[string]time.Time{}}
-	p.outsiders = map[Outsider]time.Time{}
+	p.outsiders, p.silence.began = map[Outsider]time.Time{}, time.Now()
 	p.ctx, p.end = context.WithCancel(context.Background())
 	p.known.Store(&map[record.NodeID]*peer{})
 	return p

@@ -78,6 +78,8 @@ func (n *node) Received(from record.NodeID, _ uint64, b []byte) {
 	n.heard <- heard{from: from, body: string(b)}
 }
 
+func (n *node) Stalled(record.NodeID) {}
+
 func (n *node) Unreachable(id record.NodeID) {
 	select {
 	case n.unreachable <- id:

@@ -70,11 +70,13 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 				return nil, err
 			}
 		}
-		write := r.Broker.Items.PutItem
-		if isBeingDeleted(v) {
-			write = r.Broker.Items.ForceItem // marking a table DELETING adds bytes, and must succeed even at the size limit
-		}
-		_, err = broker.AwaitValue(func(done func(*item.Item, error)) { write(put, false, done) })
+		_, err = broker.AwaitValue(func(done func(*item.Item, error)) {
+			if isBeingDeleted(v) { // marking a table DELETING adds bytes, and must succeed even at the size limit
+				r.Broker.Items.ForceItem(put, false, done)
+				return
+			}
+			r.Broker.Items.PutItemFor(r.Call, put, false, done)
+		})
 		if !errors.Is(err, item.ErrChanged) {
 			return v, err
 		}

@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -46,6 +47,7 @@ func listOffsets(c *call, req *kmsg.ListOffsetsRequest) {
 			seen[fetchKey{name: topic.Topic, number: p.Partition}]++
 		}
 	}
+	barriers := make(map[record.ShardID]error)
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		topic := kmsg.NewListOffsetsResponseTopic()
@@ -59,6 +61,8 @@ func listOffsets(c *call, req *kmsg.ListOffsetsRequest) {
 				answer.ErrorCode = errInvalidRequest
 			} else if part, code := c.find(access.Describe, topic.Topic, p.Partition); code != errNone {
 				answer.ErrorCode = code
+			} else if c.catchUp(part, barriers) != nil {
+				answer.ErrorCode = errNotLeaderOrFollower
 			} else {
 				c.listOffset(part, req, p, &answer)
 			}
@@ -67,6 +71,22 @@ func listOffsets(c *call, req *kmsg.ListOffsetsRequest) {
 		resp.Topics = append(resp.Topics, topic)
 	}
 	c.reply(resp)
+}
+
+// catchUp waits until the leader of a partition has applied every acknowledged write. A follower
+// acknowledges a write when it has applied it, which can be before the leader has. The map holds
+// the outcome for each shard that the request has already waited for.
+func (c *call) catchUp(p *shard.Partition, barriers map[record.ShardID]error) error {
+	b, id := c.server.opts.Broker, p.Shard()
+	if p.Leader() != b.NodeID() || !b.Replicated(id) {
+		return nil
+	}
+	err, passed := barriers[id]
+	if !passed {
+		err = broker.Await(func(done func(error)) { b.ReadBarrier(id, done) })
+		barriers[id] = err
+	}
+	return err
 }
 
 // listOffset answers for one partition.

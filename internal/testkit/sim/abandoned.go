@@ -107,6 +107,29 @@ func (w *world) abandonWrites() {
 	}
 }
 
+// abandonInStall sends writes to a follower whose connection to the leader is stalled for less
+// than shard.MaxDelay. A client that waits out a short stall gets no error. The write of a client
+// that times out must not undo the write that the client then sends to the leader.
+func (w *world) abandonInStall() {
+	r := w.newRegister()
+	stall := func(lasts time.Duration) (leader *node) {
+		leader = w.leader(1)
+		leader.stalled = w.clock.Mono() + lasts
+		return leader
+	}
+	succeeds := func(err error) {
+		if err != nil {
+			w.fail("a write whose client waits fails: %v", err)
+		}
+	}
+	w.after(11*time.Second, func() { r.set(w.other(stall(400*time.Millisecond)), 1, 0, succeeds) })
+	w.after(15*time.Second, func() {
+		leader := stall(1500 * time.Millisecond)
+		r.set(w.other(leader), 2, time.Second, func(error) { r.set(leader, 3, 0, succeeds) })
+	})
+	w.after(20*time.Second, func() { r.expect(3) })
+}
+
 // abandonCommit has a transactional producer send its offsets to a former coordinator, whose
 // connection to the current coordinator is slow. The producer times out, and is already in its
 // next transaction when the old request arrives.

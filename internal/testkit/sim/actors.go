@@ -68,6 +68,9 @@ func (w *world) makeActors() {
 	if w.o.Schemas {
 		w.actors = append(w.actors, newRegistrar(w))
 	}
+	if w.o.Nodes > 1 {
+		w.actors = append(w.actors, &impatientClient{w: w})
+	}
 	for range w.o.Fuzzers {
 		w.actors = append(w.actors, &fuzzer{w: w})
 	}

@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -79,8 +80,8 @@ func (p *process) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
 	if dst := x.ends[1].n; dst.stalled >= x.latest {
 		x.latest = dst.stalled + 1
 	}
-	session := x.session
-	w.after(x.latest-w.clock.Mono(), func() { x.arrive(session, body) })
+	session, sent := x.session, w.clock.Mono()
+	w.after(x.latest-sent, func() { x.arrive(session, sent, body) })
 	return true
 }
 
@@ -90,14 +91,23 @@ func (p *process) Silent(node record.NodeID) bool {
 	return x == nil || x.session == 0 || x.broken()
 }
 
-// arrive delivers a message, or breaks the connection instead.
-func (x *connection) arrive(session uint64, body []byte) {
+// Interrupted implements broker.Links.
+func (p *process) Interrupted() bool {
+	return p.n.resumed != 0 && p.n.w.clock.Mono()-p.n.resumed <= shard.MaxDelay
+}
+
+// arrive delivers a message, or breaks the connection instead. Like the real transport, it
+// reports a stall before it delivers a late message.
+func (x *connection) arrive(session uint64, sent time.Duration, body []byte) {
 	switch {
 	case session != x.session:
 	case x.broken() || !x.w.healed && x.w.net.IntN(500) == 0:
 		x.reset(time.Second)
 	default:
 		x.ends[1].run(func() {
+			if x.w.clock.Mono()-sent > shard.AbandonDelay {
+				x.ends[1].broker.Stalled(x.from)
+			}
 			if err := x.ends[1].broker.Received(x.from, body); err != nil {
 				x.w.fail("%v", err)
 			}

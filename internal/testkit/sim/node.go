@@ -23,6 +23,8 @@ import (
 
 // node is a machine: its disk outlives the processes that run on it.
 type node struct {
+	resumed time.Duration // when its latest pause ended
+
 	w    *world
 	id   record.NodeID
 	disk *disk
@@ -336,7 +338,7 @@ func (n *node) resume() {
 		return
 	}
 	n.w.note("node %d goes on", n.id)
-	n.paused = false
+	n.paused, n.resumed = false, n.w.clock.Mono()
 	// A resumed process reads its sockets in any order, so randomly run either peer messages or
 	// other events first.
 	fs := slices.Concat(n.deferred, n.arrived)

@@ -29,6 +29,7 @@ var scenarios = []scenario{
 	{"deposed-leader", func(o *Options) { o.Safety = 25 * time.Second }, func(w *world) { w.after(11*time.Second, w.declareBehindLeader) }},
 	{"leader-without-metadata", func(o *Options) { o.Safety = 70 * time.Second }, (*world).leadWithoutMetadata},
 	{"abandoned-write", withoutQueues, (*world).abandonWrites},
+	{"abandoned-in-stall", withoutQueues, (*world).abandonInStall},
 	{"abandoned-commit", withoutQueues, (*world).abandonCommit},
 	{"schema-ids", withoutQueues, (*world).registerSchemas},
 	{"lost-majority", withoutQueues, (*world).loseMajority},
