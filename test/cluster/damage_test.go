@@ -124,7 +124,7 @@ func damageRecord(t *testing.T, s *harness.Server, n int) (undo func()) {
 }
 
 // storeMetric returns the value of a metric without labels, -1 if the server does not have it.
-func storeMetric(t *testing.T, s *harness.Server, name string) float64 {
+func storeMetric(t testing.TB, s *harness.Server, name string) float64 {
 	t.Helper()
 	answer, err := http.Get(s.HTTP() + "/metrics")
 	check(t, err)

@@ -26,12 +26,13 @@ func (n *node) refusesIngest(path, body string, want int, text string) {
 	}
 }
 
-// consumed waits until a topic's records, printed in the given format, equal the expected text.
-// It has to wait because the leader may apply a write a moment later than the follower that
-// acknowledged the write.
+// consumed checks the records of a topic. They must include every acknowledged write, even if a
+// follower has applied that write before the leader.
 func (n *node) consumed(topic, format, want string) {
 	n.t.Helper()
-	n.eventually(fmt.Sprintf("%s has %q", topic, want), func() bool { return n.cli("consume", topic, "-e", "-f", format) == want })
+	if got := n.cli("consume", topic, "-e", "-f", format); got != want {
+		n.t.Errorf("%s has %q, want %q", topic, got, want)
+	}
 }
 
 func TestIngest(t *testing.T) {

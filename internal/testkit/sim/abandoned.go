@@ -6,6 +6,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/coordinator"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/txn"
@@ -128,6 +130,27 @@ func (w *world) abandonInStall() {
 		r.set(w.other(leader), 2, time.Second, func(error) { r.set(leader, 3, 0, succeeds) })
 	})
 	w.after(20*time.Second, func() { r.expect(3) })
+}
+
+// purgeInStall purges a queue through a follower whose connection to the leader is stalled. The
+// purge must succeed after a short stall, and must not be carried out after a long one.
+func (w *world) purgeInStall() {
+	settings := queues.DefaultQueueSettings()
+	creator := &queueCreator{w: w, left: []metadata.NewTopic{{Name: "purged", Partitions: 1, Replication: -1, Queue: &settings}}}
+	w.after(8*time.Second, func() { creator.createAt(w.leader(1)) })
+	purge := func(stall time.Duration, want error) {
+		leader := w.leader(1)
+		leader.stalled = w.clock.Mono() + stall
+		w.ask(w.other(leader), 0, func(b *broker.Broker, reply func(func())) {
+			b.Queue("", "purged").Purge(func(_ int64, err error) {
+				if reply(func() {}); !is(err, want) {
+					w.fail("a purge after a stall of %v: %v, not %v", stall, err, want)
+				}
+			})
+		}, func() { w.fail("a purge is not answered") })
+	}
+	w.after(11*time.Second, func() { purge(400*time.Millisecond, nil) })
+	w.after(15*time.Second, func() { purge(1500*time.Millisecond, broker.ErrNotLeader) })
 }
 
 // abandonCommit has a transactional producer send its offsets to a former coordinator, whose

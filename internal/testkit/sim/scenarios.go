@@ -30,6 +30,8 @@ var scenarios = []scenario{
 	{"leader-without-metadata", func(o *Options) { o.Safety = 70 * time.Second }, (*world).leadWithoutMetadata},
 	{"abandoned-write", withoutQueues, (*world).abandonWrites},
 	{"abandoned-in-stall", withoutQueues, (*world).abandonInStall},
+	{"purge-in-stall", withoutQueues, (*world).purgeInStall},
+	{"prompt-creation", func(o *Options) { o.Queues, o.Shards, o.NetDelay = 0, 4, 10*time.Millisecond }, (*world).createPromptly},
 	{"abandoned-commit", withoutQueues, (*world).abandonCommit},
 	{"schema-ids", withoutQueues, (*world).registerSchemas},
 	{"lost-majority", withoutQueues, (*world).loseMajority},
@@ -247,4 +249,21 @@ func (w *world) shrinkToLeader() {
 			}
 		}
 	}})
+}
+
+// createPromptly creates topics that span all shards. The shards confirm each topic at different
+// moments, and no confirmation may be put off, so a creation takes a few round trips.
+func (w *world) createPromptly() {
+	for i := range 10 {
+		topic := metadata.NewTopic{Name: fmt.Sprint("wide-", i), Partitions: 8, Replication: -1}
+		w.after(time.Duration(11+2*i)*time.Second, func() {
+			w.ask(w.randomNode(), 800*time.Millisecond, func(b *broker.Broker, reply func(func())) {
+				b.Metadata.CreateTopics([]metadata.NewTopic{topic}, false, func(r []metadata.TopicResult) {
+					if reply(func() {}); r[0].Err != nil {
+						w.fail("creating %s: %v", topic.Name, r[0].Err)
+					}
+				})
+			}, func() { w.fail("%s is not created promptly", topic.Name) })
+		})
+	}
 }
