@@ -173,7 +173,7 @@ func (w *ingestion) pack(t *shard.Topic) ([]*ingestBatch, error) {
 			size += headerOverhead + len(name) + len(value)
 		}
 		b := open[number]
-		if b == nil || w.rule.contentKey != nil || b.size+size > b.partition.MaxPublishBytes() {
+		if b == nil || w.rule.contentKey != nil || b.partition.Limited() || b.size+size > b.partition.MaxPublishBytes() {
 			b = &ingestBatch{partition: t.Partitions[number], size: batchOverhead}
 			open[number], batches = b, append(batches, b)
 		}

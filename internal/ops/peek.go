@@ -1,8 +1,8 @@
 package ops
 
 import (
-	"cmp"
 	"context"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -40,17 +40,16 @@ func (o *Operator) PeekQueue(ctx context.Context, name string, limit int) ([]api
 	}
 	list, bytes := []apitypes.Message{}, 0
 	var offsets []record.Offset
-	var tooLarge error
 	err = scan(ctx, q, 0, q.Partition().LastStable(), func(rec *record.Record, _ int64) (more bool) {
-		m := describeMessage(rec, maxPriority)
-		more, tooLarge = memory.Add(m.Value.Len(), encodedSize(&m))
-		list, offsets, bytes = append(list, m), append(offsets, rec.Offset), bytes+m.Value.Len()
+		m := describeMessage(rec, maxPriority, memory)
+		more = memory.Add(rec.MaxSize(), encodedSize(&m))
+		list, offsets, bytes = append(list, m), append(offsets, rec.Offset), bytes+len(rec.Value)
 		return more && len(list) < limit && bytes < maxPeekBytes
 	})
-	if err = cmp.Or(err, tooLarge); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	_, _ = memory.Add(0, 0) // cannot fail; restores the reservation that the scan reduced when it ended
+	memory.Add(0, 0) // restores the reservation that the scan reduced when it ended
 	inFlight, err := inspect.InFlight(ctx, q, offsets)
 	if err != nil {
 		return nil, err
@@ -62,13 +61,23 @@ func (o *Operator) PeekQueue(ctx context.Context, name string, limit int) ([]api
 	return list, err
 }
 
-func describeMessage(rec *record.Record, maxPriority uint8) apitypes.Message {
+func describeMessage(rec *record.Record, maxPriority uint8, memory *listen.AnswerMemory) apitypes.Message {
+	describe := func(b []byte) *apitypes.Bytes {
+		if !memory.IsLarge(b) {
+			return bytesOf(b)
+		}
+		b = slices.Clone(b)
+		if utf8.Valid(b) {
+			return &apitypes.Bytes{Text: string(memory.Placeholder(b, true))}
+		}
+		return &apitypes.Bytes{Base64: memory.Placeholder(b, false)}
+	}
 	m := apitypes.Message{
-		Offset: int64(rec.Offset), Timestamp: rec.Timestamp, Key: bytesOf(rec.Key), Value: bytesOf(rec.Value),
+		Offset: int64(rec.Offset), Timestamp: rec.Timestamp, Key: describe(rec.Key), Value: describe(rec.Value),
 		Level: min(deadletter.PriorityOf(rec, 0), maxPriority),
 	}
 	for key, value := range rec.Headers.All() {
-		m.Headers = append(m.Headers, apitypes.Header{Key: string(key), Value: bytesOf(value)})
+		m.Headers = append(m.Headers, apitypes.Header{Key: string(key), Value: describe(value)})
 	}
 	return m
 }

@@ -24,6 +24,7 @@ func budgeted(h http.Handler, b *budget.Budget) http.Handler {
 		out := &budgetedAnswer{ResponseWriter: w, client: client, memory: client.Answers.NewReservation()}
 		defer out.sendStatus()
 		r = r.WithContext(listen.WithAnswerMemory(r.Context(), b, &out.memory)) // a copy: net/http keeps its own body
+		out.messages = listen.AnswerMemoryOf(r.Context())
 		if r.ContentLength != 0 {
 			r.Body = &budgetedBody{
 				ReadCloser: r.Body, control: http.NewResponseController(w), client: client,
@@ -78,6 +79,8 @@ type budgetedAnswer struct {
 	http.ResponseWriter
 	client *budget.Client
 	memory budget.Reservation
+	// messages holds the large values of the response.
+	messages *listen.AnswerMemory
 	// learn is called with the size of the first write. It is set only for a GET, whose
 	// response can safely be dropped, and is cleared after the first write.
 	learn   func(size int)
@@ -101,7 +104,9 @@ func (a *budgetedAnswer) sendStatus() {
 }
 
 // Write implements http.ResponseWriter.
-func (a *budgetedAnswer) Write(p []byte) (int, error) {
+func (a *budgetedAnswer) Write(p []byte) (int, error) { return a.messages.Write(p, a.write) }
+
+func (a *budgetedAnswer) write(p []byte) (int, error) {
 	if a.learn != nil && !a.sent && !a.memory.Overdraw(len(p)) {
 		a.refuse()
 	}

@@ -47,7 +47,8 @@ func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 	for range 20 {
 		c.publish("many", strings.Repeat("x", 300_000))
 	}
-	c.publish("huge", strings.Repeat("\x00", 6<<20)) // six times as large when escaped in JSON
+	huge := strings.Repeat("\x00\x00€\x00", 1<<20) // much larger when escaped in JSON
+	c.publish("huge", huge)
 
 	const get = `{"count":20,"ackmode":"ack_requeue_false"}`
 	for _, x := range [][2]string{{"/v1/queues/QUEUE/peek?max=20", ""}, {"/api/queues/%2F/QUEUE/get", get}} {
@@ -55,15 +56,23 @@ func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 		if err := json.Unmarshal([]byte(send("POST", strings.Replace(x[0], "QUEUE", "many", 1), x[1], 200)), &list); err != nil || len(list) != 4 {
 			t.Errorf("%s: %d messages, %v; want the 4 that fit a quarter of the budget", x[0], len(list), err)
 		}
-		if got := send("POST", strings.Replace(x[0], "QUEUE", "huge", 1), x[1], 503); !strings.Contains(got, "too large") {
-			t.Errorf("%s: %s", x[0], got)
+		var one []struct {
+			Payload string
+			Value   struct{ Text string }
 		}
+		err := json.Unmarshal([]byte(send("POST", strings.Replace(x[0], "QUEUE", "huge", 1), x[1], 200)), &one)
+		if err != nil || len(one) != 1 || one[0].Payload+one[0].Value.Text != huge {
+			t.Errorf("%s: the large message is not intact: %v", x[0], err)
+		}
+	}
+	c.publish("huge", huge+"\xff")
+	var binary []struct{ Payload []byte }
+	err := json.Unmarshal([]byte(send("POST", "/api/queues/%2F/huge/get", get, 200)), &binary)
+	if err != nil || len(binary) != 1 || string(binary[0].Payload) != huge+"\xff" {
+		t.Errorf("the large binary message is not intact: %v", err)
 	}
 
 	// Half of the memory budget is for requests. This HTTP body alone reserves more than that
 	// half, and publishing the message needs further memory from the same half.
 	send("POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"many","payload":"`+strings.Repeat("x", 11<<20)+`"}`, 200)
-	if stats := c.b.Queue("/", "huge").Stats(); stats.Settled != 0 {
-		t.Errorf("the message that was too large is gone: %+v", stats)
-	}
 }

@@ -22,6 +22,8 @@ type publisher struct {
 	// hop is this shovel's entry for the x-shovelled header.
 	hop    wire.Table
 	method wire.BasicPublish
+	// keepsUserID decides whether a message keeps the user-id from its source; nil keeps all.
+	keepsUserID func(id []byte) bool
 }
 
 func newPublisher(to *Destination, frameMax uint32, hop wire.Table) *publisher {
@@ -50,13 +52,16 @@ func (p *publisher) append(b []byte, d *wire.BasicDeliver, m client.Content) ([]
 		}
 	}
 	b = p.method.Append(b, client.Channel)
-	if p.to.Properties.Flags == 0 && !p.to.ForwardHeaders && !p.to.Timestamp {
+	if p.to.Properties.Flags == 0 && !p.to.ForwardHeaders && !p.to.Timestamp && p.keepsUserID == nil {
 		b = wire.AppendRawContentHeader(b, client.Channel, uint64(len(m.Body)), m.Properties)
 		return wire.AppendBody(b, client.Channel, m.Body, p.frameMax), nil
 	}
 	var properties wire.Properties
 	if err := properties.Parse(m.Properties); err != nil {
 		return nil, fmt.Errorf("reading the properties of a message: %w", err)
+	}
+	if properties.Flags&wire.HasUserID != 0 && p.keepsUserID != nil && !p.keepsUserID(properties.UserID) {
+		properties.Flags &^= wire.HasUserID
 	}
 	properties.Overlay(&p.to.Properties)
 	p.note(&properties)

@@ -24,6 +24,8 @@ type shovel struct {
 	key   metadata.ParameterKey
 	value string
 	moved atomic.Uint64 // number of messages moved
+	// userIDRefused is set once a destination has refused a user-id. Only Run uses it.
+	userIDRefused bool
 
 	mu     sync.Mutex
 	status Status
@@ -80,7 +82,9 @@ func (sh *shovel) once(ctx context.Context, config *Config, count int64) (moved 
 	if s.Limit, err = config.prepare(s, count); err != nil || s.Limit == 0 {
 		return 0, err
 	}
-	s.Publish = newPublisher(&config.Destination, s.Dest.FrameMax(), sh.hop(config, s.Source.URI, s.Dest.URI)).append
+	p := newPublisher(&config.Destination, s.Dest.FrameMax(), sh.hop(config, s.Source.URI, s.Dest.URI))
+	p.keepsUserID = sh.userIDRule(s.Source.URI, s.Dest.URI)
+	s.Publish = p.append
 	if err := config.consume(s); err != nil {
 		return 0, err
 	}
@@ -94,6 +98,7 @@ func (sh *shovel) once(ctx context.Context, config *Config, count int64) (moved 
 	if complete {
 		return moved, nil
 	}
+	sh.noteRefusedUserID(err)
 	return moved, err
 }
 

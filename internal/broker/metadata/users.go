@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -127,7 +128,8 @@ func (x *Metadata) hash(cmd *access.PutUser, password string) error {
 
 // PutVerifier sets a user's password from a SCRAM verifier, and creates the user if necessary.
 // It invalidates a password set with PutUser, for every mechanism. A verifier that PutVerifier
-// set for the other mechanism stays, as in Kafka. Errors: ErrInvalidUser, ErrPolicy.
+// set for the other mechanism stays, as in Kafka. Errors: ErrInvalidUser, ErrPolicy, and below
+// feature level 2 ErrNotLeader.
 func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error)) {
 	if err := v.Check(); err != nil {
 		done(err)
@@ -148,7 +150,8 @@ func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error))
 }
 
 // DeleteVerifier removes a user's SCRAM verifier. Removing the last one removes the user's
-// password for every protocol. Error: ErrUnknownUser, also if there is no such verifier.
+// password for every protocol. Error: ErrUnknownUser, also if there is no such verifier,
+// and below feature level 2 ErrNotLeader.
 func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(error)) {
 	if x.node.FeatureLevel() >= member.Level2 {
 		x.machine.proposeAccess(&access.RevokeVerifier{User: user, Mechanism: m}, func(_ bool, err error) { done(err) })
@@ -204,24 +207,42 @@ func (q *serialQueue) finish() {
 // changeInTwoSteps proposes cmd. If the user has a password hash, all its verifiers derive from
 // that password, and the command that before() returns, if any, is applied first. If only that
 // first command is applied, the old password still works and the request can be repeated.
+//
+// Only the metadata leader changes a user that has a hash, and it never forwards the commands:
+// two nodes could otherwise decide on the same copy of the user. Others fail with ErrNotLeader.
 func (x *Metadata) changeInTwoSteps(name string, cmd access.Command, done func(error), before func(*User) access.Command) {
 	m := x.machine
-	finish := func(_ bool, err error) { done(err) }
+	term := m.Term()
 	m.readBarrier(func(err error) {
-		var first access.Command
-		if u := x.User(name); u != nil && len(u.Hash) > 0 {
-			first = before(u)
-		}
-		if err != nil || first == nil {
-			m.proposeUnless(err, cmd, finish)
+		u := x.User(name)
+		if err != nil || u == nil || len(u.Hash) == 0 {
+			m.proposeUnless(err, cmd, func(_ bool, err error) { done(err) })
 			return
 		}
-		m.proposeUnless(nil, first, func(_ bool, err error) {
-			if errors.Is(err, access.ErrUnknownUser) { // another request was faster
-				err = nil
+		first := before(u)
+		if first == nil {
+			m.proposeInTerm(term, cmd, done)
+			return
+		}
+		m.proposeInTerm(term, first, func(err error) {
+			if err != nil && !errors.Is(err, access.ErrUnknownUser) { // ErrUnknownUser: another request was faster
+				done(err)
+				return
 			}
-			m.proposeUnless(err, cmd, finish)
+			m.proposeInTerm(term, cmd, done)
 		})
+	})
+}
+
+// proposeInTerm proposes an access command if this node leads the metadata group in the given
+// term, and otherwise fails with ErrNotLeader.
+func (m *machine) proposeInTerm(term record.Term, cmd access.Command, done func(error)) {
+	if !m.Leads() || m.Term() != term {
+		done(fmt.Errorf("%w: until the upgrade is final, only the controller changes this user's credentials", replica.ErrNotLeader))
+		return
+	}
+	m.Propose(shard.KindAccess, cmd.AppendTo(nil), func(_ any, err error) {
+		m.awaitReplicas(func() { done(wrapLimitError(err)) })
 	})
 }
 

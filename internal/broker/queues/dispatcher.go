@@ -44,6 +44,7 @@ type dispatcher struct {
 	withOutput []*Consumer
 	memory     deliveryMemory
 	txns       transactions
+	bodies     bodyMeasurement
 
 	// inFlight and inFlightBytes count the published records that are not yet committed, for a
 	// queue that rejects publishes when full.
@@ -463,11 +464,15 @@ func (d *dispatcher) expirePriority(n uint8, now record.LogTime) record.LogTime 
 	}
 }
 
-// Refuses implements shard.Gate.
-func (d *dispatcher) Refuses() bool {
+// Refuses implements shard.Gate. As in RabbitMQ, a single message is accepted while the queue is
+// below its limits, whatever the message's size. A batch of several messages must fit whole.
+func (d *dispatcher) Refuses(records, bytes int64) bool {
 	s := d.Set().Settings()
-	records, bytes := d.occupied()
-	return s.MaxLength >= 0 && records >= s.MaxLength || s.MaxBytes >= 0 && bytes >= s.MaxBytes
+	hasRecords, hasBytes := d.occupied()
+	if records == 1 {
+		bytes = 1
+	}
+	return s.MaxLength >= 0 && hasRecords+records > s.MaxLength || s.MaxBytes >= 0 && hasBytes+max(bytes, 1) > s.MaxBytes
 }
 
 // AddInFlight implements shard.Gate.
@@ -480,6 +485,7 @@ func (d *dispatcher) AddInFlight(records, bytes int64) {
 // exceeds its limits.
 func (d *dispatcher) overflow() {
 	s := d.Set().Settings()
+	d.measureBodies()
 	if s.Overflow != lease.DropHead || s.MaxLength < 0 && s.MaxBytes < 0 {
 		return
 	}

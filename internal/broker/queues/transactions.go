@@ -142,7 +142,7 @@ func (d *dispatcher) exceedsLimits(s *QueueSettings) bool {
 		return false
 	}
 	return s.MaxLength >= 0 && d.Ready() > s.MaxLength ||
-		s.MaxBytes >= 0 && d.ReadyBytes() > s.MaxBytes && d.Admitted() >= min(d.txns.unseenBelow, d.Set().Next())
+		s.MaxBytes >= 0 && d.ReadyBytes() > s.MaxBytes && d.knowsBodies() && d.Admitted() >= min(d.txns.unseenBelow, d.Set().Next())
 }
 
 // afterSearch is asQueue for operations that need all stable records to be admitted.

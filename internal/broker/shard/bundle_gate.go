@@ -50,12 +50,15 @@ func (s *Shard) askGates(body []byte) *gatedBundle {
 		}
 		if a, ok := s.readGatedAppend(part); ok {
 			b.appends, b.refused = append(b.appends, a), b.refused || a.refused
+			a.gate.AddInFlight(a.records, a.bytes) // it counts against the bundle's later appends
 		}
 	}
 	if len(b.appends) == 0 {
 		return nil
 	}
-	b.addInFlight(1)
+	if b.refused {
+		b.subtractInFlight()
+	}
 	return &b
 }
 
@@ -72,28 +75,28 @@ func (s *Shard) readGatedAppend(part []byte) (gatedAppend, bool) {
 	}
 	r := codec.NewReader(conds)
 	_, bytes := readConditions(&r)
-	return gatedAppend{p.gate, batch, int64(h.LastOffsetDelta) + 1, bytes, p.gate.Refuses()}, true
+	records := int64(h.LastOffsetDelta) + 1
+	return gatedAppend{p.gate, batch, records, bytes, p.gate.Refuses(records, bytes)}, true
 }
 
 func (b *gatedBundle) isRefused() bool { return b != nil && b.refused }
 
-// addInFlight adds the appends of an accepted bundle to the gates' counts, or with sign -1
-// subtracts them.
-func (b *gatedBundle) addInFlight(sign int64) {
-	if b.refused {
-		return
-	}
+// subtractInFlight subtracts the appends from the gates' counts.
+func (b *gatedBundle) subtractInFlight() {
 	for _, a := range b.appends {
-		a.gate.AddInFlight(sign*a.records, sign*a.bytes)
+		a.gate.AddInFlight(-a.records, -a.bytes)
 	}
 }
 
 // release undoes the in-flight counts. Further calls do nothing.
 func (b *gatedBundle) release() {
-	if b != nil {
-		b.addInFlight(-1)
-		b.appends = nil
+	if b == nil {
+		return
 	}
+	if !b.refused {
+		b.subtractInFlight()
+	}
+	b.appends = nil
 }
 
 // finish reports the outcome of the bundle's proposal to the gates.

@@ -306,6 +306,10 @@ func (p *Partition) SetGate(g Gate) { p.gate = g }
 // partition pass its Gate and count with the size of their bodies.
 func (p *Partition) SetLimited(is bool) { p.limited.Store(is) }
 
+// Limited reports whether the partition is a queue with a length limit. A batch is accepted or
+// refused whole, so independent messages must not share one. Any goroutine may call it.
+func (p *Partition) Limited() bool { return p.limited.Load() }
+
 // publish makes the partition's state visible after an entry or a restore. It
 // is called on the shard's loop.
 func (p *Partition) publish() {

@@ -67,8 +67,9 @@ type Publisher interface {
 
 // Gate lets a full partition refuse publishes. The shard's loop owns it.
 type Gate interface {
-	// Refuses reports whether a publish has to be refused now.
-	Refuses() bool
+	// Refuses reports whether a batch has to be refused now, given its number of records and
+	// the total size of their bodies.
+	Refuses(records, bytes int64) bool
 	// AddInFlight adjusts the count of records in flight to the partition.
 	AddInFlight(records, bytes int64)
 	// Rejected reports a batch that was refused.
@@ -180,7 +181,7 @@ func (p *appendProposal) selectTargets(s *Shard) []Target {
 			h, _ := record.ParseHeader(p.batch) // validated on admission
 			p.records = int64(h.LastOffsetDelta) + 1
 		}
-		if part.gate.Refuses() && !p.isRetry(s, part.id) {
+		if part.gate.Refuses(p.records, p.info.Bytes) && !p.isRetry(s, part.id) {
 			p.refused = true
 			p.refusedBy = append(p.refusedBy, part.gate)
 			if len(kept) == len(p.targets) {

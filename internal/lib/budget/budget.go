@@ -48,11 +48,6 @@ func (b *Budget) SetLimit(limit int64) {
 // Limit returns the limit in bytes.
 func (b *Budget) Limit() int64 { return b.requests.limit.Load() + b.answers.limit.Load() }
 
-// LargestAnswer returns the most bytes that one answer may reserve, including its copies,
-// without exhausting the process's memory. Such an answer exceeds the budget while it is being
-// sent.
-func (b *Budget) LargestAnswer() int64 { return max(overdrawFactor*b.Limit(), 3*minLimit) }
-
 // AnswersOverdrawn reports whether answers hold more memory than the pool would have granted
 // through Await. Callers that reserve memory for an answer only after it has arrived must then
 // stop requesting answers.

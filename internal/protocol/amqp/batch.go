@@ -290,7 +290,9 @@ func (b *batch) finish() {
 func (s *Server) recycle(b *batch) {
 	if cap(b.Batch) <= maxKeptBatch {
 		s.batches.Put(b)
+		return
 	}
+	b.builder, b.Batch = record.Builder{}, nil // a stale pointer to the batch must not keep a large buffer alive
 }
 
 func (b *batch) settle(f outcome) {

@@ -205,6 +205,7 @@ func (c *consumer) sendLocked(b []byte, m *message, again bool, tag uint64) []by
 		ConsumerTag: c.tag, DeliveryTag: tag, Redelivered: again, Exchange: m.exchange, RoutingKey: m.key,
 	}
 	b = ch.deliver.Append(b, ch.number)
+	ch.deliver = wire.BasicDeliver{} // it would keep the record's read buffer alive
 	b = wire.AppendRawContentHeader(b, ch.number, uint64(len(m.body)), m.properties)
 	return wire.AppendBody(b, ch.number, m.body, ch.frameMax)
 }

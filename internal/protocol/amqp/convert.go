@@ -144,12 +144,12 @@ func (c *converter) fromRecord(r *record.Record, topic string) message {
 	}
 	if c.parsed.Parse(m.properties) == nil {
 		c.setHeaders(m.exchange, m.key, m.properties, &c.parsed)
-		if r.Key == nil && r.Headers.Equal(c.headers) {
-			return m
+		if r.Key != nil || !r.Headers.Equal(c.headers) {
+			if changed := c.withChanges(c.parsed, r); changed != nil {
+				m.properties = changed
+			}
 		}
-		if changed := c.withChanges(c.parsed, r); changed != nil {
-			m.properties = changed
-		}
+		c.parsed = wire.Properties{} // it would keep the record's read buffer alive
 		return m
 	}
 	m.exchange, m.key = nil, append(c.text[:0], topic...)

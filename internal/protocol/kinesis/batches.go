@@ -69,7 +69,7 @@ func (r *request) put(entries []entry) *put {
 func (s *service) release(p *put) { s.puts.Put(p) }
 
 // pack groups the records that have no outcome yet into batches. In a stream that validates
-// schemas each record gets its own batch, so that it fails alone.
+// schemas or has a length limit, each record gets its own batch, so that it fails alone.
 func (r *request) pack(p *put, entries []entry) {
 	p.used = 0
 	clear(p.filling)
@@ -85,7 +85,7 @@ func (r *request) pack(p *put, entries []entry) {
 			continue
 		}
 		b := p.filling[s.Number]
-		if b == nil || r.stream.Validation != nil || b.builder.Size()+e.size()+batchSlack > limit {
+		if b == nil || r.stream.Validation != nil || r.stream.Partitions[s.Number].Limited() || b.builder.Size()+e.size()+batchSlack > limit {
 			b = p.begin(s)
 		}
 		b.builder.Add(record.Record{Timestamp: now, Key: e.Key, Value: e.Data})

@@ -2,7 +2,6 @@ package listen
 
 import (
 	"context"
-	"fmt"
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
@@ -16,6 +15,9 @@ type AnswerMemory struct {
 	budget   *budget.Budget
 	reserved *budget.Reservation
 	added    int // the cost of the messages that were passed to Add, in bytes
+	// large are the values that Placeholder has replaced, and largeMemory is reserved for them.
+	large       []largeValue
+	largeMemory budget.Reservation
 }
 
 type answerMemoryKey struct{}
@@ -48,23 +50,20 @@ func (m *AnswerMemory) Give(n int) {
 
 // Expect waits until memory is reserved for the first message of a JSON response. size is the
 // message's estimated size in bytes.
-func (m *AnswerMemory) Expect(size int) error { return m.Take(messageCost(size, size)) }
+func (m *AnswerMemory) Expect(size int) error {
+	return m.Take(messageCost(size, min(size, largeValueBytes)))
+}
 
 // Add accounts for a message, given its size and the size of its JSON form in bytes, and
-// reports whether there is memory for another message of that size. It fails if the message is
-// too large for this process to encode.
-func (m *AnswerMemory) Add(size, encoded int) (more bool, err error) {
+// reports whether there is memory for another message of that size.
+func (m *AnswerMemory) Add(size, encoded int) (more bool) {
 	if m == nil {
-		return true, nil
+		return true
 	}
 	cost := messageCost(size, encoded)
-	if int64(cost) > m.budget.LargestAnswer() {
-		return false, fmt.Errorf("a message of %d bytes is too large to return over HTTP with this server's memory, "+
-			"and all messages stay in the queue: read it with an AMQP or Kafka client", size)
-	}
 	m.added += cost
 	m.reserved.Resize(max(m.reserved.Size(), m.added))
-	return int64(m.added+cost) <= m.budget.Limit()/answerDivisor && m.reserved.Try(m.added+cost), nil
+	return int64(m.added+cost) <= m.budget.Limit()/answerDivisor && m.reserved.Try(m.added+cost)
 }
 
 func messageCost(size, encoded int) int { return readCopies*size + encodedCopies*encoded }

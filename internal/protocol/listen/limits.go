@@ -51,4 +51,8 @@ const (
 	// The messages of one JSON response may reserve at most 1/answerDivisor of the memory
 	// budget. The first message may exceed that.
 	answerDivisor = 4
+	// A value above largeValueBytes is encoded while the response is sent, valuePieceBytes at a
+	// time. The latter is a multiple of 3, so that base64 needs no padding between pieces.
+	largeValueBytes = 2 << 20
+	valuePieceBytes = 48 << 10
 )

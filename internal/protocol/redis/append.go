@@ -57,7 +57,7 @@ func (s *session) add(st *stream, fields [][]byte, terms *shard.Conditions, alon
 	}
 	s.leave(a, a.builder.Count())
 	a.builder.Add(r)
-	if alone || a.builder.Count() >= maxBatchCount || a.builder.Size() >= maxBatchBytes || st.checksEntries() {
+	if alone || a.builder.Count() >= maxBatchCount || a.builder.Size() >= maxBatchBytes || st.checksEntries() || a.part.Limited() {
 		s.send(a)
 	}
 }

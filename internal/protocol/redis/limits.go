@@ -31,7 +31,10 @@ const (
 
 	// gathered is how many bytes of answers are gathered before they are written.
 	gathered = 64 << 10
-	// maxReply bounds one answer, in bytes, as does the memory budget.
+	// piecewiseBytes is the size above which a range of entries is sent in pieces.
+	piecewiseBytes = 4 << 20
+	// maxReply bounds an answer that is built in memory, in bytes, as does the memory budget.
+	// It is also XREAD's default MAXSIZE.
 	maxReply = 256 << 20
 	// briefReply is the most bytes that each further command may add to the reply of an EXEC
 	// once that reply has reached maxReply.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -63,9 +64,45 @@ func TestRangesWithinASmallBudget(t *testing.T) {
 			t.Errorf("%s returned %d bytes of values", command[0], got)
 		}
 	}
-	c.do("XADD", "s", "*", "v", strings.Repeat("#", 900_000))
-	if got := c.do("XRANGE", "s", "-", "+"); !strings.Contains(got, "COUNT") {
-		t.Errorf("an answer beyond the budget: %.80s", got)
+}
+
+// A reply that is larger than the budget equals the reply of a server with enough memory.
+func TestRepliesBeyondTheBudget(t *testing.T) {
+	small, large := pipeClient(t, frugalServer(t, 1<<20)), pipeClient(t, frugalServer(t, budget.DefaultLimit))
+	for _, c := range []*client{small, large} {
+		for i := 1; i <= 30; i++ {
+			c.do("XADD", "s", strconv.Itoa(i), "v", strconv.Itoa(i)+strings.Repeat("#", 100_000))
+		}
+		c.do("XDEL", "s", "20")
+		c.do("XADD", "t", "1", "a", "b")
+	}
+	for _, command := range []string{
+		"XRANGE s - +", "XRANGE s 2 + COUNT 25", "XREVRANGE s + -", "XREVRANGE s 29 - COUNT 25",
+		"XREAD STREAMS s none t 0 0 0", "XREAD COUNT 22 STREAMS t s 0 3", "XREAD MAXSIZE 2050000 STREAMS s t 0 0",
+	} {
+		args := strings.Fields(command)
+		if got, want := small.do(args...), large.do(args...); got != want || len(want) < 2_000_000 {
+			t.Errorf("%s: %d bytes, want %d: %.80s", command, len(got), len(want), got)
+		}
+	}
+}
+
+func TestAReplyWhoseEntriesVanishEndsTheConnection(t *testing.T) {
+	s := frugalServer(t, 2<<20)
+	reader, other := pipeClient(t, s), pipeClient(t, s)
+	for range 30 {
+		other.do("XADD", "s", "*", "v", strings.Repeat("#", 100_000))
+	}
+	_ = reader.nc.SetDeadline(time.Now().Add(time.Minute))
+	if _, err := io.WriteString(reader.nc, "XRANGE s - +\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	if line, err := reader.in.ReadString('\n'); line != "*30\r\n" {
+		t.Fatalf("the reply starts with %q: %v", line, err)
+	}
+	other.do("XTRIM", "s", "MAXLEN", "0")
+	if rest, err := io.ReadAll(reader.in); err != nil || len(rest) > 2_000_000 {
+		t.Errorf("%d more bytes, then %v", len(rest), err)
 	}
 }
 

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"strconv"
 
@@ -62,7 +63,7 @@ func (s *session) walk(p *shard.Partition, from, to record.Offset, want int64, f
 	return nil
 }
 
-// maxReply returns the bytes that one answer may have.
+// maxReply returns the bytes that an answer may have if it is built in memory.
 func (s *session) maxReply() int { return int(min(maxReply, s.server.opts.Budget.Limit())) }
 
 // firstEntry returns the id and the offset of the first entry from an offset on; zero and -1
@@ -118,10 +119,10 @@ func (s *session) writeEntries(p *shard.Partition, from, to record.Offset, count
 }
 
 // writeRange is like writeEntries, but returns errMuch instead of truncating the reply.
-func (s *session) writeRange(p *shard.Partition, from, to record.Offset, count int64) error {
+func (s *session) writeRange(p *shard.Partition, from, to record.Offset, count int64, full int) error {
 	mark := len(s.B)
-	_, err := s.writeEntries(p, from, to, count, s.maxReply())
-	if len(s.B) >= s.maxReply() {
+	_, err := s.writeEntries(p, from, to, count, full)
+	if len(s.B) >= full {
 		s.B, err = s.B[:mark], errMuch
 	}
 	return err
@@ -198,21 +199,25 @@ func (s *session) answerRange(args [][]byte, reverse bool) {
 		x.count = atMost(0)
 	}
 	from, to, err := x.offsets(st.part)
-	if err == nil {
-		if reverse {
-			err = s.writeReversed(st.part, from, to, x.count)
-		} else {
-			err = s.writeRange(st.part, from, to, x.count)
+	if s.failed(err) {
+		return
+	}
+	write, plan := s.writeRange, s.planForward
+	if reverse {
+		write, plan = s.writeReversed, s.planBackward
+	}
+	if err = write(st.part, from, to, x.count, s.maxBuffered()); errors.Is(err, errMuch) && s.mayWriteInPieces() {
+		var r plannedRange
+		if r, err = plan(st.part, from, to, x.count, math.MaxInt64); err == nil {
+			s.writePlanned(&r)
 		}
 	}
-	if err != nil {
-		s.Error(errorText(err))
-	}
+	s.failed(err)
 }
 
-// writeReversed is writeEntries with the last entry first. It reads backwards piece by
+// writeReversed is writeRange with the last entry first. It reads backwards piece by
 // piece.
-func (s *session) writeReversed(p *shard.Partition, from, to record.Offset, count int64) error {
+func (s *session) writeReversed(p *shard.Partition, from, to record.Offset, count int64, full int) error {
 	mark, n := len(s.B), int64(0)
 	step := record.Offset(min(count, maxBatchCount))
 	var starts []int
@@ -223,12 +228,12 @@ func (s *session) writeReversed(p *shard.Partition, from, to record.Offset, coun
 		if err := s.walk(p, begin, to, int64(step), func(i id, r *record.Record) bool {
 			starts = append(starts, len(s.B))
 			s.writeEntry(i, r)
-			return len(s.B) <= s.maxReply()
+			return len(s.B) <= full
 		}); err != nil {
 			s.B = s.B[:mark]
 			return err
 		}
-		if len(s.B) > s.maxReply() {
+		if len(s.B) > full {
 			s.B = s.B[:mark]
 			return errMuch
 		}

@@ -2,10 +2,12 @@ package redis
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -171,17 +173,30 @@ func xread(s *session, args [][]byte) {
 		}
 	}
 	s.block(&x, func(w *waiting) bool {
+		mark, most := len(s.B), s.maxBuffered()
 		answered, err := s.readStreams(&x, func(i int, count int64, full int) (int, error) {
-			n, err := s.readOn(&positions[i], x.keys[i], count, full, w)
+			p, end, err := s.resolve(&positions[i], x.keys[i], w)
+			if p == nil {
+				return -1, err
+			}
+			n, err := s.writeEntries(p, positions[i].next, end, count, min(full, most))
+			if len(s.B) >= most && s.mayWriteInPieces() {
+				err = cmp.Or(err, errMuch)
+			}
 			return cmp.Or(n, -1), err
 		})
+		if errors.Is(err, errMuch) && s.mayWriteInPieces() {
+			s.B = s.B[:mark]
+			answered, err = s.readInPieces(&x, positions, w)
+		}
 		return s.failed(err) || answered
 	})
 }
 
-// readOn writes the entries after a read position, returns their number, and records in w what
-// to wait for. As in Redis, a blocked reader keeps waiting if its stream is deleted.
-func (s *session) readOn(c *readPosition, key []byte, count int64, full int, w *waiting) (n int, err error) {
+// resolve sets c.next, and records in w what to wait for. It returns the stream's partition and
+// the end of its readable entries, or nil if there are no entries to read. As in Redis, a blocked
+// reader keeps waiting if its stream is deleted.
+func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Partition, end record.Offset, err error) {
 	st, is := s.find(key)
 	if is != isStream || st.part.Settings() == nil {
 		if is == isStream { // the shard and the metadata disagree for now: retry soon
@@ -189,7 +204,7 @@ func (s *session) readOn(c *readPosition, key []byte, count int64, full int, w *
 		}
 		w.missing = true
 		c.end, c.last, c.at = false, false, nil // all entries of a future stream are new
-		return 0, nil
+		return nil, 0, nil
 	}
 	seen := st.part.LastStable()
 	w.add(st.part, seen)
@@ -203,16 +218,16 @@ func (s *session) readOn(c *readPosition, key []byte, count int64, full int, w *
 			c.next, err = st.part.FindID(c.after.Next(), seen)
 		}
 		if err != nil {
-			return 0, err
+			return nil, 0, err
 		}
 		if c.end || c.last || c.next < seen { // cache the offset, unless future entries could still have ids below c.after
 			c.at = st
 		}
 	}
 	if c.next >= seen || c.after == mostID {
-		return 0, nil
+		return nil, 0, nil
 	}
-	return s.writeEntries(st.part, c.next, seen, count, full)
+	return st.part, seen, nil
 }
 
 // lastEntry returns the offset of the last entry of a stream, its end if there is none.

@@ -82,9 +82,7 @@ func (s *Set) Dead(number uint64) (Dead, bool) {
 func (s *State) SettleDead(set *Set, number uint64, bytes int64) {
 	s.touch(set)
 	s.settleDead(set, number)
-	if set.bytes -= bytes; set.bytes < 0 || set.Unsettled() == 0 {
-		set.bytes = 0
-	}
+	set.subtractBytes(bytes)
 }
 
 // markDead queues a record for its dead-letter target, or settles it immediately if there is

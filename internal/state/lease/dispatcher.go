@@ -55,6 +55,9 @@ type Dispatcher struct {
 	// leasedBytes and pendingBytes are the body sizes of the leased and the
 	// pending records.
 	leasedBytes, pendingBytes int64
+	// corrected and correction are set by CorrectBytes.
+	corrected  bool
+	correction int64
 }
 
 // level is the delivery state of one priority.
@@ -130,7 +133,7 @@ func (d *Dispatcher) Ready() int64 {
 
 // ReadyBytes returns the total body size of the ready records.
 func (d *Dispatcher) ReadyBytes() int64 {
-	return d.set.bytes - d.leasedBytes - d.pendingBytes - d.grantingBytes - d.set.timedLeases.bytes - d.txns.withheldBytes
+	return d.untimedBytes() - d.leasedBytes - d.pendingBytes - d.grantingBytes - d.txns.withheldBytes
 }
 
 // Consumers returns the dispatcher's consumers. The result is shared: read

@@ -22,6 +22,7 @@ type Set struct {
 	settled, held int64
 
 	bytes         int64 // body size of the unsettled records, as reported by publishers
+	clamped       int64 // total added to bytes by resetting it to 0; not stored
 	marks         []Mark
 	ttls          ttls
 	deadLettering deadLettering

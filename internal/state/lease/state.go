@@ -233,9 +233,7 @@ func (s *State) change(now record.LogTime, hold bool, set *Set, c *Change, fx *E
 	for _, r := range c.Settled { // applied last, because a purge settles whole ranges
 		s.settle(set, r.First, r.Last)
 	}
-	if set.bytes -= c.Bytes; set.bytes < 0 || set.Unsettled() == 0 {
-		set.bytes = 0
-	}
+	set.subtractBytes(c.Bytes)
 }
 
 // countReturn counts a return.
@@ -299,7 +297,7 @@ func (s *State) Free(set *Set, o record.Offset) bool {
 func (s *State) SettleBelow(set *Set, o record.Offset) {
 	s.settle(set, set.firstUnsettled, o-1)
 	if set.Unsettled() == 0 {
-		set.bytes = 0
+		set.subtractBytes(0)
 	}
 }
 

@@ -286,7 +286,7 @@ func (s *State) endTimedLease(set *Set, l TimedLease, v Outcome, fx *Effects) {
 // subtractBytes subtracts the body sizes of settled or dead records.
 func (s *Set) subtractBytes(bytes int64) {
 	if s.bytes -= bytes; s.bytes < 0 || s.Unsettled() == 0 {
-		s.bytes = 0
+		s.clamped, s.bytes = s.clamped-s.bytes, 0
 	}
 }
 

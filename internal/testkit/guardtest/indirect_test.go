@@ -206,3 +206,37 @@ func TestLinksCannotForgeAUserID(t *testing.T) {
 		n.wantHTTP(user == "actor", user, "PUT /api/parameters/federation-upstream/%2F/up", `{"value":{"uri":"amqp://","trust-user-id":true}}`)
 	}
 }
+
+// The source is this server, reached over the network like a remote one.
+func TestShovelsDoNotPassOnAnUncheckedUserID(t *testing.T) {
+	n := start(t)
+	n.addPolicymaker("ann", ".*")
+	n.addPolicymaker("actor", ".*")
+	n.define("PUT /v1/users/actor", `{"password":%q,"tags":["impersonator"]}`, password)
+	local := func(user string) string { return "amqp://" + user + ":" + password + "@" }
+	remote := func(user string) string { return local(user) + n.Address("amqp", false) }
+	for i, x := range []struct {
+		from, to string
+		kept     bool
+	}{
+		{"amqp://", "amqp://", true},
+		{remote("ann"), "amqp://", false},
+		{remote("ann"), local("ann"), false},
+		{remote("ann"), local(root), true},
+		{remote("ann"), local("actor"), true},
+		{"amqp://", remote("ann"), false},
+		{"amqp://", remote("actor"), true},
+	} {
+		from, to := fmt.Sprint("from", i), fmt.Sprint("to", i)
+		n.define("PUT /v1/queues/"+from, `{"durable":true}`)
+		n.define("PUT /v1/queues/"+to, `{"durable":true}`)
+		n.wantHTTP(true, root, "POST /api/exchanges/%2F/amq.default/publish",
+			fmt.Sprintf(`{"routing_key":%q,"payload":"x","properties":{"user_id":%q}}`, from, root))
+		n.wantHTTP(true, root, "PUT /api/parameters/shovel/%2F/"+from,
+			fmt.Sprintf(`{"value":{"src-uri":%q,"src-queue":%q,"dest-uri":%q,"dest-queue":%q,"reconnect-delay":1}}`, x.from, from, x.to, to))
+		n.until("the message arrives in "+to, func() bool { return n.recordsIn(to) == 1 })
+		if got := n.askHTTP("POST /api/queues/%2F/"+to+"/get", `{"count":1}`); strings.Contains(got, "user_id") != x.kept {
+			t.Errorf("from %s to %s: %s", x.from, x.to, got)
+		}
+	}
+}

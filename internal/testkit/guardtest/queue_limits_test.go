@@ -3,6 +3,7 @@ package guardtest
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -123,5 +124,74 @@ func TestHealthCountsOnlyDeadLetters(t *testing.T) {
 		}
 		n.askAMQP(amqpMethods(&wire.BasicGet{Queue: []byte(source)}, &wire.BasicReject{DeliveryTag: 1}))
 		n.until("health shows one dead letter in "+target, func() bool { return strings.Contains(health(), "holds 1") })
+	}
+}
+
+// batchOf returns a batch of count records, each with a body of 10 bytes.
+func batchOf(count int) []byte {
+	var b record.Builder
+	b.Reset(record.Template(record.None))
+	r := testRecord("plain")
+	r.Value = []byte("0123456789")
+	for range count {
+		b.Add(r)
+	}
+	batch, _ := b.Batch()
+	return batch
+}
+
+func TestAKafkaBatchFitsWholeOrIsRefused(t *testing.T) {
+	n := start(t)
+	for name, limit := range map[string]string{"count": `"x-max-length":5`, "bytes": `"x-max-length-bytes":50`} {
+		n.define("PUT /v1/queues/"+name, `{"durable":true,"arguments":{%s,"x-overflow":"reject-publish"}}`, limit)
+		for i, step := range []struct{ records, stored int }{{6, 0}, {3, 3}, {3, 3}, {2, 5}, {1, 5}} {
+			if n.produce(name, batchOf(step.records)); n.recordsIn(name) != step.stored {
+				t.Errorf("%s, batch %d: %d records are stored, want %d", name, i, n.recordsIn(name), step.stored)
+			}
+		}
+	}
+}
+
+// Messages that arrive together are accepted one by one, until the queue is full.
+func TestPipelinedMessagesObeyTheLimitExactly(t *testing.T) {
+	v := []byte("v")
+	for protocol, write := range map[string]func(*node){
+		"amqp":  func(n *node) { n.publishConfirmed(amqpMessages(topic, v, v, v, v, v), 5) },
+		"redis": func(n *node) { n.askRedis(slices.Repeat([]string{"XADD orders * a 1"}, 5)...) },
+		"kinesis": func(n *node) {
+			r := "{" + n.kinesisRecord(topic, testRecord("plain")) + "}"
+			n.askAWS("kinesis:PutRecords", `{"StreamName":%q,"Records":[%s]}`, topic, strings.Repeat(r+",", 4)+r)
+		},
+	} {
+		t.Run(protocol, func(t *testing.T) {
+			n := start(t)
+			n.define("PUT /v1/policies/p", `{"pattern":"^orders$","applyTo":"queues","definition":{"max-length":3,"overflow":"reject-publish"}}`)
+			n.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q}`, topic)
+			write(n)
+			n.until("the queue is full", func() bool { return n.recordsIn(topic) >= 3 })
+			if got := n.recordsIn(topic); got != 3 {
+				t.Errorf("%d records are stored", got)
+			}
+		})
+	}
+}
+
+// The records are older than the limit, and some are older than the topic's use as a queue.
+func TestDropHeadOnATopicCountsBodies(t *testing.T) {
+	for _, before := range []int{0, 8} {
+		n := start(t)
+		for i := range 10 {
+			if i == before {
+				n.askAMQP(amqpMethods(&wire.BasicGet{Queue: []byte(topic)}, &wire.BasicRecover{Requeue: true}))
+			}
+			n.produce(topic, batchOf(1))
+		}
+		n.define("PUT /v1/policies/p", `{"pattern":"^orders$","applyTo":"queues","definition":{"max-length-bytes":50}}`)
+		ready := func() int64 { return n.Broker().Queue("", topic).Stats().Ready }
+		n.until("the head is dropped", func() bool { return ready() <= 5 })
+		n.produce(topic, batchOf(2))
+		if n.until("the head is dropped again", func() bool { return ready() <= 5 }); ready() != 5 {
+			t.Errorf("with %d older records: %d messages are left, want 5", before, ready())
+		}
 	}
 }

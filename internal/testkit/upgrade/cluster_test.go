@@ -27,14 +27,15 @@ func TestClustersOfEarlierReleases(t *testing.T) { //nolint:tparallel // the cas
 	for _, path := range archives {
 		release := filepath.Dir(path)
 		t.Run(filepath.Base(release), func(t *testing.T) {
-			n := openCluster(t, path, time.Second)
+			n, follower := openCluster(t, path, time.Second)
 			compare(t, filepath.Join(release, "contents.json"), withoutTransient(n.contents()), false)
 			if level := n.s.Broker().FeatureLevel(); level >= member.HighestLevel {
 				t.Errorf("the feature level is %d although nobody finished the upgrade", level)
 			}
+			checkPasswordReplacement(t, n.s.Broker(), follower.Broker())
 		})
 		t.Run(filepath.Base(release)+"/later", func(t *testing.T) {
-			n := openCluster(t, path, latest)
+			n, _ := openCluster(t, path, latest)
 			n.until("POST", "/v1/cluster/finish-upgrade")
 			compare(t, filepath.Join(release, "later.json"), n.afterwards(), false)
 		})
@@ -52,8 +53,8 @@ func withoutTransient(contents object) object {
 
 const clusterArchive = "cluster.tar.zst"
 
-// openCluster starts three nodes, and returns node 3 once it leads all shards.
-func openCluster(t *testing.T, path string, after time.Duration) *node {
+// openCluster starts three nodes, and returns node 3 once it leads all shards, and node 1.
+func openCluster(t *testing.T, path string, after time.Duration) (leader *node, follower *server.Server) {
 	t.Helper()
 	f := unpacked(t, path, after)
 	servers := make([]*server.Server, 3)
@@ -76,7 +77,7 @@ func openCluster(t *testing.T, path string, after time.Duration) *node {
 	if err := n.s.Members().CatchUp(t.Context()); err != nil { // a new leader must catch up before listing
 		t.Fatal(err)
 	}
-	return n
+	return n, servers[0]
 }
 
 // until repeats a request until it succeeds.

@@ -26,9 +26,9 @@ func Get(n ops.Node, queue string, count, most int) (int, error) {
 	}
 	defer c.Abort()
 	taken, size := 0, 0
-	err = c.get(queue, true, false, func(m *got) (bool, error) {
+	err = c.get(queue, true, false, func(m *got) bool {
 		taken, size = taken+1, size+len(m.body)
-		return taken < count && size < most, nil
+		return taken < count && size < most
 	})
 	return taken, err
 }

@@ -203,14 +203,16 @@ func (a *api) getMessages(q *request) {
 	}
 	list, size := []gotMessage{}, 0
 	ok := a.as(q, q.r.PathValue("vhost"), func(c localClient) error {
-		return c.get(q.r.PathValue("name"), requeue, reject, func(m *got) (bool, error) {
+		return c.get(q.r.PathValue("name"), requeue, reject, func(m *got) bool {
 			shown := m.truncated((*int)(body.Truncate))
-			more, err := memory.Add(len(shown), listen.JSONSize(shown)+listen.JSONSize(m.properties.Headers))
-			if err != nil {
-				return false, err
+			text := body.Encoding == "auto" && utf8.Valid(shown)
+			held := len(shown)
+			if memory.IsLarge(shown) {
+				shown, held = memory.Placeholder(shown, text), len(m.body) // the client does not reuse a buffer of this size
 			}
-			list, size = append(list, m.show(body.Encoding, shown)), size+len(m.body)
-			return more && len(list) < int(body.Count) && size < maxGetBytes, nil
+			more := memory.Add(held, listen.JSONSize(shown)+listen.JSONSize(m.properties.Headers))
+			list, size = append(list, m.show(shown, text)), size+len(m.body)
+			return more && len(list) < int(body.Count) && size < maxGetBytes
 		})
 	})
 	if ok {
@@ -227,7 +229,7 @@ type got struct {
 // get fetches messages and passes each to the callback, until the callback returns false or the
 // queue is empty. It then settles all fetched messages. If an error occurs, it returns without
 // settling any message.
-func (c localClient) get(queue string, requeue, reject bool, take func(*got) (more bool, err error)) error {
+func (c localClient) get(queue string, requeue, reject bool, take func(*got) (more bool)) error {
 	some := false
 	for more := true; more; some = true {
 		c.Send(client.Channel, &wire.BasicGet{Queue: []byte(queue)})
@@ -245,9 +247,7 @@ func (c localClient) get(queue string, requeue, reject bool, take func(*got) (mo
 		if m.message, err = c.message(); err != nil {
 			return err
 		}
-		if more, err = take(&m); err != nil {
-			return err
-		}
+		more = take(&m)
 	}
 	if !some {
 		return nil
@@ -269,13 +269,13 @@ func (m *got) truncated(limit *int) []byte {
 	return m.body
 }
 
-// show returns a message in its JSON form, with body as its payload.
-func (m *got) show(encoding string, body []byte) gotMessage {
+// show returns a message in its JSON form, with body as its payload: as text, or in base64.
+func (m *got) show(body []byte, text bool) gotMessage {
 	j := gotMessage{
 		Bytes: len(m.body), Redelivered: m.Redelivered, Exchange: string(m.Exchange), Key: string(m.RoutingKey), Left: m.MessageCount,
 		Properties: describeProperties(&m.properties),
 	}
-	if encoding == "auto" && utf8.Valid(body) {
+	if text {
 		j.Payload, j.Encoding = string(body), "string"
 	} else {
 		j.Payload, j.Encoding = base64.StdEncoding.EncodeToString(body), "base64"

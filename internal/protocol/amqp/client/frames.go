@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
@@ -119,6 +120,9 @@ func (c *Conn) Content() (m Content, err error) {
 		if uint64(len(f.Payload)) == h.Size {
 			m.Body = f.Payload // the usual case: there is nothing to copy
 			return m, nil
+		}
+		if len(c.body) >= maxKept/2 { // enough has arrived to believe the announced size
+			c.body = slices.Grow(c.body, int(h.Size)-len(c.body))
 		}
 		c.body = append(c.body, f.Payload...)
 	}

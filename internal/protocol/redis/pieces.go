@@ -1,0 +1,167 @@
+package redis
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// A large reply of XRANGE, XREVRANGE or XREAD is sent in pieces, so that its size is independent
+// of the memory budget. A reply starts with its number of entries, so the log is read twice: once
+// to count the entries and divide them into pieces, and once to send each piece.
+
+// plannedRange is the entries of one stream that a reply will contain.
+type plannedRange struct {
+	part    *shard.Partition
+	reverse bool
+	pieces  []piece // in the order of the reply
+	entries int64
+	bytes   int64 // approximate size in the reply
+}
+
+// piece is the entries in the offsets [from, to). It ends once it has mostRead bytes.
+type piece struct {
+	from, to       record.Offset
+	entries, bytes int
+}
+
+// add adds the reply's next entry.
+func (r *plannedRange) add(o record.Offset, size int) {
+	if n := len(r.pieces); n == 0 || r.pieces[n-1].bytes >= mostRead {
+		r.pieces = append(r.pieces, piece{from: o, to: o})
+	}
+	p := &r.pieces[len(r.pieces)-1]
+	p.from, p.to, p.entries, p.bytes = min(p.from, o), max(p.to, o+1), p.entries+1, p.bytes+size
+	r.entries, r.bytes = r.entries+1, r.bytes+int64(size)
+}
+
+// mayWriteInPieces reports whether the command may send output before it ends. Sending would
+// commit a transaction halfway, and CLIENT REPLY discards the reply afterwards.
+func (s *session) mayWriteInPieces() bool { return !s.multi.running && s.quiet == loud }
+
+// maxBuffered returns the size of the reply buffer at which a range is no longer built in memory.
+func (s *session) maxBuffered() int {
+	if s.mayWriteInPieces() {
+		return min(piecewiseBytes, s.maxReply())
+	}
+	return s.maxReply()
+}
+
+// replySize returns the bytes that an entry takes in a reply.
+func (s *session) replySize(i id, r *record.Record) int {
+	mark := len(s.B)
+	s.writeEntry(i, r)
+	size := len(s.B) - mark
+	s.B = s.B[:mark]
+	return size
+}
+
+// planForward plans the entries in [from, to). It stops after count entries, or once they have
+// maxBytes.
+func (s *session) planForward(p *shard.Partition, from, to record.Offset, count, maxBytes int64) (plannedRange, error) {
+	plan := plannedRange{part: p}
+	err := s.walk(p, from, to, count, func(i id, r *record.Record) bool {
+		plan.add(r.Offset, s.replySize(i, r))
+		return plan.entries < count && plan.bytes < maxBytes
+	})
+	return plan, err
+}
+
+// planBackward is planForward from the last entry to the first.
+func (s *session) planBackward(p *shard.Partition, from, to record.Offset, count, maxBytes int64) (plannedRange, error) {
+	type entry struct {
+		offset record.Offset
+		size   int
+	}
+	plan := plannedRange{part: p, reverse: true}
+	var window []entry
+	for to > max(from, p.LogStartOffset()) {
+		begin := max(from, to-record.Offset(min(count-plan.entries, maxBatchCount)))
+		window = window[:0]
+		if err := s.walk(p, begin, to, int64(to-begin), func(i id, r *record.Record) bool {
+			window = append(window, entry{r.Offset, s.replySize(i, r)})
+			return true
+		}); err != nil {
+			return plan, err
+		}
+		for _, e := range slices.Backward(window) {
+			if plan.add(e.offset, e.size); plan.entries == count || plan.bytes >= maxBytes {
+				return plan, nil
+			}
+		}
+		to = begin
+	}
+	return plan, nil
+}
+
+// writePlanned sends the entries as an array. If some were deleted since they were counted, the
+// reply cannot be completed: writePlanned then ends the connection and returns false.
+func (s *session) writePlanned(r *plannedRange) bool {
+	s.Array(int(r.entries))
+	for _, p := range r.pieces {
+		if !s.peer.flush() || !s.writePiece(r, p) {
+			s.B, s.over = s.B[:0], true
+			return false
+		}
+	}
+	return true
+}
+
+// writePiece writes the entries of a piece, and reports whether all of them still exist.
+func (s *session) writePiece(r *plannedRange, p piece) bool {
+	mark, n := len(s.B), 0
+	err := s.walk(r.part, p.from, p.to, int64(p.entries), func(i id, rec *record.Record) bool {
+		start := len(s.B)
+		if s.writeEntry(i, rec); r.reverse {
+			slices.Reverse(s.B[start:]) // reversing the whole piece below restores the entry's bytes
+		}
+		n++
+		return true
+	})
+	if r.reverse {
+		slices.Reverse(s.B[mark:])
+	}
+	if err != nil || n != p.entries {
+		s.server.log.Info("closing a connection: entries of its unfinished reply can no longer be read", "client", s.about.address, "error", err)
+		return false
+	}
+	return true
+}
+
+// readInPieces sends the reply of XREAD, and reports whether there is one.
+func (s *session) readInPieces(x *reads, positions []readPosition, w *waiting) (bool, error) {
+	var keys [][]byte
+	var plans []plannedRange
+	count, bytes := x.maxCount, x.maxSize
+	for i := 0; i < len(x.keys) && count > 0 && bytes > 0; i++ {
+		p, end, err := s.resolve(&positions[i], x.keys[i], w)
+		var plan plannedRange
+		if p != nil {
+			plan, err = s.planForward(p, positions[i].next, end, min(x.count, count), bytes)
+		}
+		if err != nil {
+			return true, err
+		}
+		if plan.entries > 0 {
+			keys, plans = append(keys, x.keys[i]), append(plans, plan)
+			count, bytes = count-plan.entries, bytes-plan.bytes
+		}
+	}
+	if len(plans) == 0 {
+		return false, nil
+	}
+	mark := len(s.B)
+	if s.Array(len(plans)); s.Three {
+		s.B[mark] = '%'
+	}
+	for i := range plans {
+		if !s.Three {
+			s.Array(2)
+		}
+		if s.Bulk(keys[i]); !s.writePlanned(&plans[i]) {
+			break
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,106 @@
+package hostile
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/polylog-mq/polylog/test/harness"
+)
+
+// TestLargestMessages publishes and consumes messages of the default maximum size at once, and
+// then reads one over HTTP. The server has the settings of a 512 MB container.
+func TestLargestMessages(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "460MiB")
+	t.Setenv("GOGC", "")
+	s := harness.Start(t, "--memory-refuse-above", "307MiB", "--memory-cache", "64MiB")
+	const publishers, each = 2, 3
+	body := make([]byte, 128<<20)
+	body[0] = 0xff // JSON needs base64 for it
+	publish := func(ch *amqp.Channel, queue string) {
+		sent, err := ch.PublishWithDeferredConfirm("", queue, false, false, amqp.Publishing{Body: body})
+		if err != nil || !sent.Wait() {
+			t.Errorf("a message was not confirmed: %v", err)
+		}
+	}
+	checkPeak := func(step string) {
+		peak := peakMemory(t, s)
+		if t.Logf("%s: %d MiB at the peak", step, peak>>20); peak > containerBytes {
+			t.Error("the server exceeded its memory limit")
+		}
+	}
+	deliveries, err := confirmedChannel(t, s, "consumed").Consume("consumed", "", false, false, false, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	for range publishers {
+		ch := confirmedChannel(t, s, "consumed")
+		running.Go(func() {
+			for range each {
+				publish(ch, "consumed")
+			}
+		})
+	}
+	for range publishers * each {
+		if d := <-deliveries; len(d.Body) != len(body) || d.Ack(false) != nil {
+			t.Errorf("received %d bytes", len(d.Body))
+		}
+	}
+	running.Wait()
+	checkPeak("AMQP")
+
+	publish(confirmedChannel(t, s, "kept"), "kept")
+	for _, x := range [][2]string{{"/v1/queues/kept/peek", ""}, {"/api/queues/%2F/kept/get", `{"count":1}`}} {
+		if n := answerSize(t, s.HTTP()+x[0], x[1]); n < int64(len(body))*4/3 {
+			t.Errorf("%s returned %d bytes", x[0], n)
+		}
+		checkPeak(x[0])
+	}
+}
+
+// confirmedChannel opens a connection in confirm mode, and declares a queue.
+func confirmedChannel(t *testing.T, s *harness.Server, queue string) *amqp.Channel {
+	t.Helper()
+	c, err := amqp.Dial("amqp://" + s.Address("amqp"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	ch, err := c.Channel()
+	if err == nil {
+		err = ch.Confirm(false)
+	}
+	if err == nil {
+		_, err = ch.QueueDeclare(queue, true, false, false, false, nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ch
+}
+
+// answerSize sends a POST and returns the size of the response's body.
+func answerSize(t *testing.T, url, body string) int64 {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.SetBasicAuth("guest", "guest")
+	r.Header.Set("Content-Type", "application/json")
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	n, err := io.Copy(io.Discard, answer.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
