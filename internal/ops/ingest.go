@@ -147,8 +147,8 @@ const (
 )
 
 // pack groups the pending records into batches that fit their partitions' size limits, and passes
-// each batch through the write check. With content-based deduplication, each record gets its own
-// batch.
+// each batch through the write check. With content-based deduplication or a length limit, each
+// record gets its own batch.
 func (w *ingestion) pack(t *shard.Topic) ([]*ingestBatch, error) {
 	var batches []*ingestBatch
 	open := map[int32]*ingestBatch{}
