@@ -64,11 +64,16 @@ func (q *request) refusedByAMQP(code int, reason string) {
 // The operation does not use AMQP, but the request holds a connection meanwhile: as in RabbitMQ,
 // it counts toward the connection and channel limits of the user and the vhost.
 func (a *api) operate(q *request, queue string, operation func(context.Context, *ops.Operator) error) bool {
+	return a.operateWithClient(q, queue, func(ctx context.Context, o *ops.Operator, _ localClient) error { return operation(ctx, o) })
+}
+
+// operateWithClient is like operate, and also passes the connection that the request holds.
+func (a *api) operateWithClient(q *request, queue string, operation func(context.Context, *ops.Operator, localClient) error) bool {
 	vhost := q.r.PathValue("vhost")
 	ctx, cancel := context.WithTimeout(q.r.Context(), clientTime)
 	defer cancel()
 	var err error
-	if !a.as(q, vhost, func(localClient) error { err = operation(ctx, q.ops.AsAMQPClient(vhost)); return nil }) {
+	if !a.as(q, vhost, func(c localClient) error { err = operation(ctx, q.ops.AsAMQPClient(vhost), c); return nil }) {
 		return false
 	}
 	switch {

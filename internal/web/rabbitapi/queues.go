@@ -337,8 +337,12 @@ func (a *api) putQueue(q *request) {
 		return
 	}
 	name = withoutLineBreaks(name)
-	if a.operate(q, name, func(ctx context.Context, o *ops.Operator) error {
+	if a.operateWithClient(q, name, func(ctx context.Context, o *ops.Operator, c localClient) error {
 		_, _, err := o.DeclareQueue(ctx, name, &apitypes.NewQueue{Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Table: args})
+		if err == nil {
+			// The metrics count declarations by channel, passive ones included. A failure loses only the count.
+			_ = c.Call(&wire.QueueDeclare{Queue: []byte(name), Passive: true}, &wire.QueueDeclareOk{})
+		}
 		return err
 	}) {
 		q.done(old == nil)
