@@ -1,0 +1,69 @@
+package types
+
+import "slices"
+
+// BatchRows is the most rows that operators pass on at a time.
+const BatchRows = 1024
+
+// Vector is a column of values of one type. Depending on Type.HoldsBytes, either Bytes or Ints
+// has an element for each row; where Null is set, that element means nothing.
+//
+// The bytes belong to the record, Arena or store that they came from, and are valid until the
+// batch has been processed. Copy what must last longer.
+type Vector struct {
+	Type  *Type
+	Null  []bool
+	Ints  []int64
+	Bytes [][]byte
+
+	holdsBytes bool
+}
+
+// Reset gives the vector a type and a number of rows, and reuses its memory. The values are
+// undefined until they are set.
+func (v *Vector) Reset(t *Type, rows int) {
+	v.Type, v.holdsBytes = t, t.HoldsBytes()
+	v.Null, v.Ints, v.Bytes = resize(v.Null, rows), v.Ints[:0], v.Bytes[:0]
+	if v.holdsBytes {
+		v.Bytes = resize(v.Bytes, rows)
+	} else {
+		v.Ints = resize(v.Ints, rows)
+	}
+}
+
+func resize[T any](s []T, n int) []T { return slices.Grow(s[:0], n)[:n] }
+
+// Len returns the number of rows.
+func (v *Vector) Len() int { return len(v.Null) }
+
+// At returns the value of a row.
+func (v *Vector) At(row int) Value {
+	switch {
+	case v.Null[row]:
+		return NullValue
+	case v.holdsBytes:
+		return Value{Bytes: v.Bytes[row]}
+	default:
+		return Value{Int: v.Ints[row]}
+	}
+}
+
+// Set replaces the value of a row. It does not copy the value's bytes.
+func (v *Vector) Set(row int, x Value) {
+	v.Null[row] = x.Null
+	if v.holdsBytes {
+		v.Bytes[row] = x.Bytes
+	} else {
+		v.Ints[row] = x.Int
+	}
+}
+
+// Append adds a row. It does not copy the value's bytes.
+func (v *Vector) Append(x Value) {
+	v.Null = append(v.Null, x.Null)
+	if v.holdsBytes {
+		v.Bytes = append(v.Bytes, x.Bytes)
+	} else {
+		v.Ints = append(v.Ints, x.Int)
+	}
+}
