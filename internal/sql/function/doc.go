@@ -1,0 +1,16 @@
+// Package function holds SQL's operators, casts, and scalar, table and aggregate functions.
+//
+// One table, built on first use, lists every function with its signatures. It drives type
+// checking, DESCRIBE FUNCTION, completion and the manual.
+//
+//	name + []Arg ── Resolve ───────────▶ Scalar     Run over vectors, Call for one row
+//	             ── ResolveTable ──────▶ Scalar     returns an ARRAY: one element per output row
+//	             ── ResolveAggregate ──▶ Aggregate  Add, Retract, Merge, Value over a state of bytes
+//	from, to ────── Cast, Coerce ──────▶ Scalar
+//
+// Operators are resolved like functions, by their symbol. A resolved function converts its own
+// arguments, so the caller passes values of the types that it named. It keeps scratch memory and
+// compiled patterns, and is not safe for concurrent use: each task resolves its own.
+//
+// Errors of resolving have no position; the caller adds it. Errors of running never quote a value.
+package function
