@@ -1,0 +1,13 @@
+package syntax
+
+const (
+	// MaxStatementBytes bounds the text of a statement, also after variables are substituted.
+	MaxStatementBytes = 1 << 20
+	// MaxDepth bounds the levels of a tree.
+	MaxDepth = 200
+	// maxNameBytes bounds an identifier.
+	maxNameBytes = 1024
+	// maxTypeDepth bounds the levels of a type, and maxTypeParts the types that it consists of.
+	maxTypeDepth = 50
+	maxTypeParts = 10_000
+)
