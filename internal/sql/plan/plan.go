@@ -1,0 +1,216 @@
+package plan
+
+import (
+	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// Version is the version of the plans and relations that this program writes.
+const Version = 1
+
+// Mode says how long a query runs and who receives its rows.
+type Mode string
+
+// The modes.
+const (
+	// Persistent writes to a sink until it is terminated.
+	Persistent Mode = "persistent"
+	// Push sends each change to a client until the client leaves or a Limit is reached.
+	Push Mode = "push"
+	// Pull reads the current rows of one table, each once as a put, and ends. It has one source.
+	Pull Mode = "pull"
+	// History reads its sources from their start to the end offsets that they had when it began.
+	// No row is late, no window closes and no state expires before the end of the input. Then
+	// every window closes, and Collect and Sort emit their rows.
+	History Mode = "history"
+)
+
+// Plan is a query, ready to run. It is never changed after it is created, so it may be shared.
+// All durations in it are milliseconds.
+type Plan struct {
+	Version int  `json:"version"`
+	Mode    Mode `json:"mode"`
+	// Stages lists each stage after its inputs. Every stage but the last has an Exchange and is the
+	// input of exactly one stage. The last stage's rows go to Sink or Client; exactly one is set.
+	Stages   []*Stage `json:"stages"`
+	Sink     *Sink    `json:"sink,omitempty"`
+	Client   *Client  `json:"client,omitempty"`
+	Settings Settings `json:"settings"`
+}
+
+// Settings are the properties that a running query honours.
+type Settings struct {
+	// EveryChange forbids merging a table's changes to one key within a commit.
+	EveryChange bool `json:"everyChange,omitempty"`
+	// Idle is how long a sender that has read all its input must send nothing before it stops
+	// holding the watermark back.
+	Idle int64 `json:"idle"`
+	// TableFirst makes a stream-table join read all that the table held at the query's start
+	// before the stream's first row.
+	TableFirst bool `json:"tableFirst,omitempty"`
+	// CollectListLimit and CollectSetLimit bound the results of COLLECT_LIST and COLLECT_SET, in elements.
+	CollectListLimit int `json:"collectListLimit"`
+	CollectSetLimit  int `json:"collectSetLimit"`
+	// DeadLetterTopic, if set, receives every bad record.
+	DeadLetterTopic string `json:"deadLetterTopic,omitempty"`
+	// FailOnError stops the query at the first bad record.
+	FailOnError bool `json:"failOnError,omitempty"`
+}
+
+// Stage is a run of steps that a task executes without waiting for another task.
+//
+// Its rows come from Source, or else from the exchanges of the stages Inputs. With a Join there
+// are two inputs, left and right. Without one, all inputs have the same column types and their
+// rows interleave in any order (UNION ALL).
+type Stage struct {
+	Source *Source `json:"source,omitempty"`
+	Inputs []int   `json:"inputs,omitempty"`
+	Join   *Join   `json:"join,omitempty"`
+	// Columns are those of the rows that enter the first step: the source's, the join's or the
+	// inputs'. Names of columns inside a plan are only for EXPLAIN.
+	Columns  []types.Field `json:"columns"`
+	Steps    []*Step       `json:"steps,omitempty"`
+	Exchange *Exchange     `json:"exchange,omitempty"`
+}
+
+// Output returns the columns of the rows that leave the stage.
+func (s *Stage) Output() []types.Field {
+	if len(s.Steps) == 0 {
+		return s.Columns
+	}
+	return s.Steps[len(s.Steps)-1].Columns
+}
+
+// Exchange sends each row, with all its columns, to the task that owns its key.
+type Exchange struct {
+	// Keys is the number of leading columns that are the key. With 0, one task receives all rows,
+	// unless Spread is set.
+	Keys int `json:"keys"`
+	// Spread means that the receiver has no state, so any task may receive a row, as long as each
+	// sender keeps to one receiver.
+	Spread bool `json:"spread,omitempty"`
+	// Regroup means that the rows are a table's changes, and the key is not the table's key: the
+	// two rows of a pair may have different owners. Each goes to its own. So the receiver also sees
+	// previous rows alone. A previous row and the row after it from the same sender with the same
+	// key may be treated as a pair. The key of a delete may be NULL, and has an owner like any other.
+	Regroup bool `json:"regroup,omitempty"`
+	// SinkKey means that the key columns have the values of the sink's key columns, in their order.
+	// The owner may then be chosen as the sink's partition is.
+	SinkKey bool `json:"sinkKey,omitempty"`
+}
+
+// Source reads a topic and decodes its records, with one task per partition.
+//
+// A record whose value is null becomes a delete. A table drops records whose key is null. Every
+// source drops records with a negative timestamp.
+type Source struct {
+	// Relation is the stream's or table's name; for an undeclared topic, the topic's.
+	Relation string `json:"relation"`
+	Topic    string `json:"topic"`
+	Table    bool   `json:"table,omitempty"`
+	Layout
+	// Read says where each of the stage's Columns comes from.
+	Read []Read `json:"read"`
+	// Timestamp, if set, takes the row's timestamp (and ROWTIME) from a column of the stage. A
+	// delete keeps its record's timestamp unless that column is a key column.
+	Timestamp *Timestamp `json:"timestamp,omitempty"`
+	// Previous makes the task remember each key's row, and emit it before the key's next change. A
+	// delete of a key without a row is still emitted. The key is the record's whole decoded key,
+	// whose columns and window bounds are then all in Read.
+	Previous bool `json:"previous,omitempty"`
+	// Earliest starts at the log start offset instead of the end.
+	Earliest bool `json:"earliest,omitempty"`
+	// Range narrows what a query over history reads, and Lookup what a pull query reads. Both are
+	// only hints: the steps still contain the whole condition.
+	Range  *Range  `json:"range,omitempty"`
+	Lookup *Lookup `json:"lookup,omitempty"`
+}
+
+// Layout describes the key and the value of a topic's records. KeyFormat says whether a window
+// follows the key.
+type Layout struct {
+	KeyFormat    format.Spec   `json:"keyFormat"`
+	KeyColumns   []types.Field `json:"keyColumns,omitempty"`
+	ValueFormat  format.Spec   `json:"valueFormat"`
+	ValueColumns []types.Field `json:"valueColumns,omitempty"`
+}
+
+// Part is a part of a record.
+type Part string
+
+// The parts of a record.
+const (
+	PartKey         Part = "key"         // KeyColumns[Index]
+	PartValue       Part = "value"       // ValueColumns[Index]
+	PartHeaders     Part = "headers"     // all headers, as ARRAY<STRUCT<KEY STRING, VALUE BYTES>>
+	PartHeader      Part = "header"      // the value of the last header named Header, as BYTES
+	PartTime        Part = "time"        // ROWTIME, a BIGINT
+	PartPartition   Part = "partition"   // ROWPARTITION, an INT
+	PartOffset      Part = "offset"      // ROWOFFSET, a BIGINT
+	PartWindowStart Part = "windowStart" // WINDOWSTART, a BIGINT
+	PartWindowEnd   Part = "windowEnd"   // WINDOWEND, a BIGINT: start + size, or a session's end
+)
+
+// Read is the origin of one column of a source. No origin is listed twice.
+type Read struct {
+	Part   Part   `json:"part"`
+	Index  int    `json:"index,omitempty"`
+	Header string `json:"header,omitempty"`
+}
+
+// Timestamp takes a row's timestamp from a column: a BIGINT, a TIMESTAMP, or a STRING that is
+// parsed with the pattern Format. A NULL, negative or unreadable timestamp makes a bad record.
+type Timestamp struct {
+	Column int    `json:"column"`
+	Format string `json:"format,omitempty"`
+}
+
+// Bounds is a range of numbers that includes both ends. It is empty if Min > Max.
+type Bounds struct {
+	Min int64 `json:"min"`
+	Max int64 `json:"max"`
+}
+
+// Range lists what records must satisfy to matter to a query over history.
+type Range struct {
+	Partition Bounds `json:"partition"`
+	Offset    Bounds `json:"offset"`
+	// MinTime is the lowest record timestamp that matters.
+	MinTime int64 `json:"minTime"`
+}
+
+// Lookup lists what rows must satisfy to matter to a pull query.
+type Lookup struct {
+	// Keys are distinct keys, each the key columns' values encoded with types.AppendValue, without
+	// a window. Nil means a scan of the table.
+	Keys [][]byte `json:"keys,omitempty"`
+	// WindowStart and WindowEnd bound the windows of a windowed table.
+	WindowStart Bounds `json:"windowStart"`
+	WindowEnd   Bounds `json:"windowEnd"`
+}
+
+// Sink writes each row as a record, with the row's timestamp and headers. A delete has a null
+// value; previous rows are skipped. A record without key columns has a null key.
+//
+// The rows' columns are KeyColumns, then the window's start and end if the key has a window, then
+// ValueColumns.
+type Sink struct {
+	Relation string `json:"relation"`
+	Topic    string `json:"topic"`
+	Table    bool   `json:"table,omitempty"`
+	Layout
+	// Timestamp, if set, takes the record's timestamp from a column of the rows. A delete keeps
+	// its own.
+	Timestamp *Timestamp `json:"timestamp,omitempty"`
+}
+
+// Client describes the rows that a client receives. Previous rows are skipped, and so are a
+// stream's deletes.
+type Client struct {
+	// Columns are the rows' columns, in the order of the SELECT.
+	Columns []types.Field `json:"columns"`
+	// Keys are the positions of the columns that are part of the result's key.
+	Keys []int `json:"keys,omitempty"`
+	// Table means that the rows are a table's changes, so a delete is a tombstone.
+	Table bool `json:"table,omitempty"`
+}

@@ -1,0 +1,219 @@
+package plan
+
+import (
+	"github.com/polylog-mq/polylog/internal/sql/expr"
+	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// Step is one operator. Exactly one of its pointers is set. Unless a step says otherwise, a row
+// that it emits has the kind, timestamp and headers of the row that caused it.
+//
+// A step with state (Aggregate, Resolve, Rank, Collect) is the first of a stage that has Inputs and
+// no Join, and its key is the leading columns of its input, as it is the exchange's.
+type Step struct {
+	Filter    *Filter    `json:"filter,omitempty"`
+	Project   *Project   `json:"project,omitempty"`
+	Explode   *Explode   `json:"explode,omitempty"`
+	Aggregate *Aggregate `json:"aggregate,omitempty"`
+	Resolve   *Resolve   `json:"resolve,omitempty"`
+	Rank      *Rank      `json:"rank,omitempty"`
+	Collect   *Collect   `json:"collect,omitempty"`
+	Sort      *Sort      `json:"sort,omitempty"`
+	Limit     *Limit     `json:"limit,omitempty"`
+	// Columns are those of the rows that the step emits.
+	Columns []types.Field `json:"columns"`
+}
+
+// Filter passes the rows for which Condition is true; NULL and an error count as false. A delete
+// never satisfies the condition, so on a stream it is dropped.
+//
+// On a table the input has previous rows. A previous row passes if it satisfies the condition. A
+// put that satisfies it passes. Any other put, and a delete, is emitted as a delete if its
+// previous row passed, and is dropped otherwise. A put that becomes a delete may keep its columns.
+type Filter struct {
+	Condition *expr.Node `json:"condition"`
+	Table     bool       `json:"table,omitempty"`
+}
+
+// Project computes one column from each expression. An expression that fails yields NULL. It also
+// implements PARTITION BY, since a key is only the columns that a sink or an exchange takes as one.
+type Project struct {
+	Exprs []*expr.Node `json:"exprs"`
+	// OnDelete lists the expressions that are computed for a delete too. The others are NULL there.
+	OnDelete []int `json:"onDelete,omitempty"`
+}
+
+// Explode calls table functions on each put of a stream, and drops deletes. It emits as many rows
+// as the longest result has elements: the input's columns, then one element of each result, or
+// NULL where a result is shorter. A call that fails has no elements.
+type Explode struct {
+	Calls []Call `json:"calls"`
+}
+
+// Call is a call of a table function or an aggregate function.
+type Call struct {
+	// Function is the name in upper case.
+	Function string `json:"function"`
+	// Args are all the arguments, over the step's input. Their types and constants select the
+	// overload. An aggregate's arguments are only columns and constants. COUNT(*) has none.
+	Args []*expr.Node `json:"args,omitempty"`
+	// Distinct makes an aggregate see each combination of arguments once per group, however many
+	// rows have it. On a table it is retracted when the last of those rows is.
+	Distinct bool `json:"distinct,omitempty"`
+}
+
+// Window divides time. Tumbling and hopping windows are [start, start + Size), where start is a
+// multiple of Advance and not negative. A session is [first row's time, last row's time], and takes
+// in every row and session of its key that is at most Size away.
+type Window struct {
+	Kind format.Window `json:"kind"`
+	// Size is the length of a window, or the gap of a session.
+	Size int64 `json:"size,omitempty"`
+	// Advance equals Size for a tumbling window, and is 0 for a session.
+	Advance int64 `json:"advance,omitempty"`
+	// Grace is how long after its end (for a session, its end plus the gap) a window closes. The
+	// planner has applied the default.
+	Grace int64 `json:"grace,omitempty"`
+	// Retention is how long after its start pull queries see a window; 0 means no bound.
+	Retention int64 `json:"retention,omitempty"`
+}
+
+// Aggregate groups rows by the first Keys columns, and emits a table: the key columns, then the
+// window's start and end (BIGINT) if there is a Window, then the result of each call.
+//
+// It drops deletes. It drops rows whose key is NULL, which with several key columns means that any
+// is, unless NullKeys is set. With no key columns all rows are one group.
+//
+// Each put is added to its group, in each of its windows from the earliest on, and the group is
+// emitted as a put. That row's timestamp is the highest that the group has seen (for a session, its
+// end). A session that grows or merges first emits a delete for each session that it replaces.
+//
+// If the input is a table (Retract), a previous row is removed from its group, and the group is
+// emitted, also when it is now empty. A pair within one group is emitted once. There is no Window.
+type Aggregate struct {
+	Keys     int     `json:"keys"`
+	Calls    []Call  `json:"calls"`
+	Retract  bool    `json:"retract,omitempty"`
+	NullKeys bool    `json:"nullKeys,omitempty"`
+	Window   *Window `json:"window,omitempty"`
+	// OnSource means that the one input is a source stage. A row of a tumbling or hopping window is
+	// then also late once its own sender's stream time has reached the window's end plus grace.
+	OnSource bool `json:"onSource,omitempty"`
+	// Final emits each window once, when it closes, and neither deletes nor previous rows.
+	Final bool `json:"final,omitempty"`
+	// IdleTimeout, unless it is 0, is how long all senders must be idle before the watermark runs on
+	// with the clock.
+	IdleTimeout int64 `json:"idleTimeout,omitempty"`
+	// Previous emits the group's previous result, if it had one, before each put and delete.
+	Previous bool `json:"previous,omitempty"`
+}
+
+// JoinKind says what a join's inputs are.
+type JoinKind string
+
+// The kinds of joins. In all of them a NULL key matches nothing.
+const (
+	// StreamStream keeps both sides' puts, and drops deletes. A left row at time l matches a right
+	// row at time r if l - Before <= r <= l + After. A result has the later timestamp. A row of an
+	// outer side that matches nothing is padded with NULLs: at once, or if Deferred, when the watermark
+	// has passed its last possible match by Grace. A row with a NULL key is padded at once on an outer
+	// side. Rows are kept until the watermark has passed them by Before + After + Grace.
+	StreamStream JoinKind = "stream-stream"
+	// StreamTable keeps the right side's current rows. Each put of the left side is joined with the
+	// key's row, and keeps its timestamp; the left side's deletes are dropped. A row with a NULL
+	// key is padded if the join is LeftOuter.
+	StreamTable JoinKind = "stream-table"
+	// TableTable keeps both sides' current rows, and ignores previous rows of its inputs. After each
+	// change it emits the key's result as a put, or a delete if the key had a result and now has
+	// none. The timestamp is the later one of the change and the other side's row.
+	TableTable JoinKind = "table-table"
+	// ForeignKey joins two tables. The left exchange has Regroup, and its key is the foreign key. The
+	// LeftKeys columns after that are the left table's own key. The join keeps the right rows by
+	// key, and the left rows by foreign key and own key.
+	//
+	// A left previous row is forgotten, and nothing is emitted. A left put is kept and emits its
+	// result. A left delete emits a delete. A change of the right side emits the result of every left
+	// row that refers to it. Where an inner join has no match, the result is a delete. Every emitted
+	// row, deletes included, has the left row's columns. The timestamp is the later one. A Resolve
+	// step follows behind the next exchange.
+	ForeignKey JoinKind = "foreign-key"
+)
+
+// Join joins a stage's two inputs on their first Keys columns. Windowed sources are joined on
+// the key and its window bounds, which are among those columns.
+//
+// A result has the key columns (of whichever side is present), then the left side's other columns,
+// then the right side's. A delete has the key columns.
+type Join struct {
+	Kind JoinKind `json:"kind"`
+	Keys int      `json:"keys"`
+	// LeftOuter and RightOuter keep the rows of that side that match nothing. A full join has both.
+	LeftOuter  bool `json:"leftOuter,omitempty"`
+	RightOuter bool `json:"rightOuter,omitempty"`
+	// Before, After, Grace and Deferred are those of StreamStream; Grace has its default applied.
+	Before   int64 `json:"before,omitempty"`
+	After    int64 `json:"after,omitempty"`
+	Grace    int64 `json:"grace,omitempty"`
+	Deferred bool  `json:"deferred,omitempty"`
+	// LeftKeys is that of ForeignKey.
+	LeftKeys int `json:"leftKeys,omitempty"`
+	// Previous makes a TableTable join emit the key's previous result, if it had one, before each change.
+	Previous bool `json:"previous,omitempty"`
+}
+
+// Resolve puts the results of a foreign-key join in order, since those of one left key may come
+// from several tasks. The first Keys columns are the left table's key. The next two are the left
+// row's version: its ROWPARTITION and ROWOFFSET.
+//
+// Resolve remembers each key's last version, and drops a row of the same partition with a lower
+// offset. It also drops a delete if the key's last emitted row was no put. Columns are unchanged.
+type Resolve struct {
+	Keys int `json:"keys"`
+	// Previous emits the key's last put, unless it was deleted since, before each change.
+	Previous bool `json:"previous,omitempty"`
+}
+
+// Order is one column of a sort order.
+type Order struct {
+	Column     int  `json:"column"`
+	Descending bool `json:"descending,omitempty"`
+	NullsFirst bool `json:"nullsFirst,omitempty"`
+}
+
+// Rank keeps the first Limit puts of a stream by Order, for each value of the first Keys columns
+// (NULL is a value), and drops deletes. Of equal rows the earlier one ranks first. It emits the
+// input's columns, then the rank from 1, a BIGINT.
+//
+// The result is a table whose key is the key columns and the rank: a row that enters emits a put for
+// its own rank and for each rank whose row moved down. No rank is ever deleted.
+// Without Order no row ever moves, so the result is a stream.
+type Rank struct {
+	Keys  int     `json:"keys"`
+	Order []Order `json:"order,omitempty"`
+	Limit int     `json:"limit"`
+	// Previous emits the rank's previous row, if it had one, before each put.
+	Previous bool `json:"previous,omitempty"`
+}
+
+// Collect turns changes into final rows, in a query over history. It keeps the last put for each
+// value of the first Keys columns (NULL is a value), removes it at a delete, and ignores previous
+// rows. At the end of the input it emits what it has, as puts, in the order in which the keys
+// first came. With all columns as its key, it is DISTINCT.
+type Collect struct {
+	Keys int `json:"keys"`
+}
+
+// Sort keeps the puts of a query over history or a pull query, and emits them by Order at the end of
+// the input. Equal rows keep their order. It is in a stage that has one task.
+type Sort struct {
+	Order []Order `json:"order"`
+	// Keep, unless it is 0, is the number of leading rows that the query needs.
+	Keep int64 `json:"keep,omitempty"`
+}
+
+// Limit ends the query once the client has received the given number of rows, from all tasks
+// together. It is the last step of the last stage.
+type Limit struct {
+	Rows int64 `json:"rows"`
+}
