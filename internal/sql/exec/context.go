@@ -1,0 +1,92 @@
+package exec
+
+import (
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/function"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// consumer is a step without state, or the end of a stage.
+type consumer interface {
+	// consume handles all selected rows of b. There is at least one.
+	consume(b *batch) error
+}
+
+// taskContext is what the parts of one task share, and all that an operator sees of the task.
+type taskContext struct {
+	plan  *plan.Plan
+	stage *plan.Stage
+	env   Env
+	// The field state, the task's table of package store, is added here when that package lands.
+	// functions is the context for an operator's calls of functions. The task sets Now, and resets
+	// Arena after each call of the operator. Sequence is the operator's own.
+	functions function.Context
+	counters  Counters
+
+	// out collects the operator's results for next, and arena holds their bytes.
+	out   *batch
+	arena types.Arena
+	next  consumer
+	// outRows is the number of rows at which out is passed on.
+	outRows int
+	// isFull is the last answer of env.Full.
+	isFull bool
+	// err is the first error of next.
+	err error
+}
+
+// inputColumns returns the columns of the rows that arrive from one side.
+func (c *taskContext) inputColumns(side int) []types.Field {
+	return c.plan.Stages[c.stage.Inputs[side]].Output()
+}
+
+// emit passes on one result of the operator, with a value for each column. It copies the values
+// and the headers. A rowPrevious must be followed at once by its put or delete.
+func (c *taskContext) emit(kind rowKind, time int64, headers record.Headers, values []types.Value) {
+	b := c.out
+	var own record.Headers
+	if n := len(b.headers); n < cap(b.headers) {
+		own = b.headers[:n+1][n] // reuse the memory of an earlier row's headers
+		own.Reset()
+	}
+	if headers.Len() > 0 {
+		for name, value := range headers.All() {
+			own.Add(string(name), value)
+		}
+	}
+	b.add(kind, time, own)
+	for i, v := range values {
+		if len(v.Bytes) > 0 {
+			v.Bytes = c.arena.Copy(v.Bytes)
+		}
+		b.columns[i].Append(v)
+	}
+	if kind != rowPrevious && (len(b.kind) >= c.outRows || c.arena.Size() >= batchBytes) {
+		c.flush()
+	}
+}
+
+// flush passes the collected results through the rest of the stage.
+func (c *taskContext) flush() {
+	if len(c.out.kind) > 0 && c.err == nil {
+		c.err = c.next.consume(c.out)
+	}
+	c.out.clear()
+	c.arena.Reset()
+	c.isFull = c.err != nil || c.env.Full()
+}
+
+// full reports whether the operator should return soon, because the commit has no more room or the
+// step no more time. It is cheap enough to ask after every row. It changes only when results are
+// emitted, so work that emits nothing needs a bound of its own.
+func (c *taskContext) full() bool { return c.isFull }
+
+// count counts one event, such as a row that the operator has dropped.
+func (c *taskContext) count(what Counter) { c.counters[what]++ }
+
+// failed counts and reports that a function failed for a row. err contains no value of the row.
+func (c *taskContext) failed(err error) {
+	c.count(ExpressionFailed)
+	c.env.Report(Problem{Reason: ExpressionFailed, Err: err})
+}

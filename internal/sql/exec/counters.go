@@ -1,0 +1,59 @@
+package exec
+
+import "github.com/polylog-mq/polylog/internal/record"
+
+// Counter names something that a task counts. The numbers are stored in positions, so a new
+// counter is added at the end.
+type Counter uint8
+
+// The counters. From Undecodable to Late, each is a reason for dropping a row.
+const (
+	RecordsIn        Counter = iota // records read from a source
+	RecordsOut                      // records written to the sink, or rows sent to the client
+	ExpressionFailed                // an expression or an aggregate failed for a row
+	JoinMissed                      // a stream's row found no row in the table
+	JoinRowNewer                    // a stream's row was joined with a table's row that is newer
+	Undecodable                     // the key or the value could not be decoded
+	BadTimestamp                    // the timestamp is negative, unreadable, or too far ahead of the clock
+	Unwritable                      // the row could not be encoded, or the sink would refuse it
+	Removed                         // retention removed the record before it was read
+	NullKey                         // a table's record, a group or a joined row has no key
+	NullValue                       // an aggregate or a join ignored a stream's record without a value
+	Late                            // the row's window had closed
+
+	counterCount
+)
+
+var counterNames = [counterCount]string{
+	"records-in", "records-out", "expression-failed", "join-missed", "join-row-newer",
+	"undecodable", "bad-timestamp", "unwritable", "removed", "null-key", "null-value", "late",
+}
+
+// String returns the counter's name in status reports and metrics.
+func (c Counter) String() string { return counterNames[c] }
+
+// Dropped reports whether the counter counts dropped rows.
+func (c Counter) Dropped() bool { return c >= Undecodable && c <= Late }
+
+// Counters holds a count for each Counter.
+type Counters [counterCount]int64
+
+// Add adds other counts, such as those of another task of the query.
+func (c *Counters) Add(other *Counters) {
+	for i, n := range other {
+		c[i] += n
+	}
+}
+
+// Problem is an entry for the processing log. It contains no value of a record.
+type Problem struct {
+	// Reason is ExpressionFailed, Undecodable, BadTimestamp, Unwritable or Removed.
+	Reason Counter
+	Err    error
+	// InKey means that the record's key, and not its value, could not be decoded or encoded.
+	InKey bool
+	// Topic, Partition and Offset locate the source's record. Topic is "" behind an exchange.
+	Topic     string
+	Partition int32
+	Offset    record.Offset
+}
