@@ -36,6 +36,8 @@ type Literal struct {
 type Column struct {
 	Pos
 	Source, Name string
+	// DoubleQuoted is set for "name", whose author may have meant a string.
+	DoubleQuoted bool
 }
 
 // Unary is `NOT x`, `-x` or `+x`.

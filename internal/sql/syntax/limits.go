@@ -3,8 +3,10 @@ package syntax
 const (
 	// MaxStatementBytes bounds the text of a statement, also after variables are substituted.
 	MaxStatementBytes = 1 << 20
-	// MaxDepth bounds the levels of a tree.
-	MaxDepth = 200
+	// MaxDepth bounds the levels of an expression.
+	MaxDepth = 500
+	// maxSources bounds the streams, tables and subqueries that one statement reads.
+	maxSources = 100
 	// maxNameBytes bounds an identifier.
 	maxNameBytes = 1024
 	// maxTypeDepth bounds the levels of a type, and maxTypeParts the types that it consists of.

@@ -1,0 +1,134 @@
+package syntax
+
+import "strings"
+
+// Piece is the text of one statement of a script.
+type Piece struct {
+	// Pos is where Text starts in the script.
+	Pos
+	// Text runs from the statement's first word through its semicolon.
+	Text string
+	// Complete is false for a last piece that no semicolon ends.
+	Complete bool
+}
+
+// Split cuts a script at the semicolons outside quotes and comments. It leaves out empty
+// statements, and the comments between statements. It accepts any text.
+func Split(script string) (pieces []Piece) {
+	l := lexer{text: script, pos: Pos{Line: 1, Column: 1}}
+	for {
+		l.take(blankLength(script[l.offset:]))
+		rest := script[l.offset:]
+		if rest == "" {
+			return pieces
+		}
+		n := 0
+		for n < len(rest) && rest[n] != ';' {
+			enclosed, _ := enclosedLength(rest[n:])
+			n += max(enclosed, 1)
+		}
+		piece := Piece{Pos: l.pos, Complete: n < len(rest)}
+		if piece.Text = l.take(min(n+1, len(rest))); n > 0 {
+			pieces = append(pieces, piece)
+		}
+	}
+}
+
+// Complete reports whether text ends outside any statement, so that an interactive client need
+// not ask for another line.
+func Complete(text string) bool {
+	pieces := Split(text)
+	return len(pieces) == 0 || pieces[len(pieces)-1].Complete
+}
+
+// Parse substitutes variables, which may be nil, and parses the statement. Positions refer to
+// the script. The error is an *Error.
+func (p Piece) Parse(variables map[string]string) (Statement, error) {
+	text, err := substitute(p.Text, p.Pos, variables)
+	if err != nil {
+		return nil, err
+	}
+	return parse(text, p.Pos, (*parser).terminatedStatement)
+}
+
+// Substitute replaces each ${name} outside comments with the variable's value. Names match
+// regardless of case, and those without a variable stay as they are. A value cannot change the
+// structure of the statement: inside quotes it is escaped, and elsewhere it must be one name or
+// literal. The error is an *Error.
+func Substitute(text string, variables map[string]string) (string, error) {
+	return substitute(text, Pos{Line: 1, Column: 1}, variables)
+}
+
+func substitute(text string, start Pos, variables map[string]string) (string, error) {
+	if len(variables) == 0 || !strings.Contains(text, "${") {
+		return text, nil
+	}
+	folded := foldNames(variables)
+	var out strings.Builder
+	quote, quoteEnd := "", 0
+	for i := 0; i < len(text); {
+		if i >= quoteEnd {
+			n, _ := enclosedLength(text[i:])
+			if n > 0 && !isQuote(text[i]) {
+				out.WriteString(text[i : i+n])
+				i += n
+				continue
+			}
+			quote, quoteEnd = text[i:i+min(n, 1)], i+n
+		}
+		name := variableAt(text[i:])
+		value, defined := variables[name]
+		if !defined {
+			value, defined = folded[strings.ToUpper(name)]
+		}
+		switch {
+		case name == "" || !defined:
+			out.WriteByte(text[i])
+			i++
+			continue
+		case quote != "":
+			value = strings.ReplaceAll(value, quote, quote+quote)
+		case !singleToken(value):
+			return "", Errorf(start.after(text[:i]), "the variable %s must hold one name or literal; for text, write '${%[1]s}'", name)
+		}
+		if out.Len()+len(value) > MaxStatementBytes {
+			return "", tooLong(start)
+		}
+		out.WriteString(value)
+		i += len("${}") + len(name)
+	}
+	return out.String(), nil
+}
+
+// foldNames returns the variables by their names in upper case. Of names that differ only in
+// case, the lowest value wins, so that the result does not depend on the map's order.
+func foldNames(variables map[string]string) map[string]string {
+	folded := make(map[string]string, len(variables))
+	for name, value := range variables {
+		name = strings.ToUpper(name)
+		if other, clash := folded[name]; !clash || value < other {
+			folded[name] = value
+		}
+	}
+	return folded
+}
+
+// variableAt returns the name in the ${name} at the start of s, or "".
+func variableAt(s string) string {
+	if s, ok := strings.CutPrefix(s, "${"); ok {
+		if n := runLength(s, isWordRune); strings.HasPrefix(s[n:], "}") {
+			return s[:n]
+		}
+	}
+	return ""
+}
+
+func singleToken(value string) bool {
+	t, err := parse(value, Pos{Line: 1, Column: 1}, func(p *parser) token {
+		if p.is("-") && p.peek().kind == numberToken {
+			p.advance()
+		}
+		return p.advance()
+	})
+	return err == nil && t.kind != endToken && t.kind != symbolToken && t.offset+len(t.raw) == len(value)
+}
