@@ -85,6 +85,8 @@ func (s Spec) checkType(t *types.Type) error {
 		return fmt.Errorf("the format %s cannot hold the type %s: choose another %s_FORMAT, such as JSON", s.Name, t.Kind, s.side())
 	case t.Kind == types.Map && t.Key.Kind != types.String:
 		return fmt.Errorf("in the format %s the keys of a MAP are STRING, not %s: cast them", s.Name, t.Key.Kind)
+	case t.Kind == types.Array && t.Elem.Elem != nil && s.Name.isProtobuf():
+		return fmt.Errorf("the format %s cannot hold an ARRAY of %s: put each element into a STRUCT", s.Name, t.Elem.Kind)
 	case t.Elem != nil:
 		return s.checkType(t.Elem)
 	}

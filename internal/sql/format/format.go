@@ -238,7 +238,7 @@ func NewEncoder(s Spec, columns []types.Field, registered int32, schemas Schemas
 	if err := s.Check(columns); err != nil {
 		return nil, err
 	}
-	e := &Encoder{bare: s.Unwrapped || s.Name == Kafka, values: make([]types.Value, len(columns))}
+	e := &Encoder{bare: s.Name == Kafka || s.Unwrapped && (s.Key || s.Name != Delimited), values: make([]types.Value, len(columns))}
 	if len(columns) == 0 && (s.Key || !s.Name.CanWrap()) {
 		return e, nil
 	}
@@ -255,7 +255,7 @@ func NewEncoder(s Spec, columns []types.Field, registered int32, schemas Schemas
 
 // Append appends one row of in, which has a vector for each column, to dst. null reports that
 // the key or value is null, and nothing was appended: a key has no columns, or the only column
-// stands alone and is NULL. After an error, which means a bad row, dst is returned unchanged.
+// stands alone and is NULL (but a DELIMITED value is then an empty line). After an error, which means a bad row, dst is returned unchanged.
 func (e *Encoder) Append(dst []byte, in []*types.Vector, row int) (out []byte, null bool, err error) {
 	for i := range e.values {
 		e.values[i] = in[i].At(row)

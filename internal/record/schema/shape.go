@@ -1,0 +1,183 @@
+package schema
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// Shape is a type of an Avro or JSON schema, for code that reads and writes values itself. A JSON
+// schema is described in Avro's terms, as Kafka Connect's converter annotates it. Shapes may form
+// cycles.
+type Shape struct {
+	// Kind is the name of an Avro type, such as "long" or "record", or "union". It is "" for a
+	// JSON schema that does not settle on a type.
+	Kind string
+	// Name is the full name of a record, enum or fixed. Logical is the logical type.
+	Name, Logical string
+	// Precision and Scale belong to a decimal, whose Precision is 0 if the schema gives none.
+	// Size is the length of a fixed.
+	Precision, Scale, Size int
+	Fields                 []ShapeField
+	Symbols                []string
+	Branches               []*Shape
+	// Element is the type of an array's items or of a map's values.
+	Element *Shape
+}
+
+// ShapeField is a field of a record.
+type ShapeField struct {
+	Name  string
+	Shape *Shape
+	// Default is the Avro encoding of the field's default, if HasDefault is set.
+	Default    []byte
+	HasDefault bool
+}
+
+// Shape describes an Avro or JSON schema. It returns nil for Protobuf: see Message.
+func (c *Compiled) Shape() *Shape {
+	switch root := c.codec.(type) {
+	case *avroType:
+		return root.shape(map[*avroType]*Shape{}, &avroEncoder{steps: maxSteps, inDefault: true})
+	case *jsonRoot:
+		return root.schema.shape(map[*jsonSchema]*Shape{})
+	default:
+		return nil
+	}
+}
+
+func (t *avroType) shape(known map[*avroType]*Shape, defaults *avroEncoder) *Shape {
+	if known[t] != nil {
+		return known[t]
+	}
+	s := &Shape{Kind: avroKindNames[t.kind], Name: t.name, Logical: t.node.stringAt("logicalType"), Size: t.size, Symbols: t.symbols}
+	known[t] = s
+	s.Precision, _ = intAt(t.node, "precision")
+	s.Scale, _ = intAt(t.node, "scale")
+	if t.element != nil {
+		s.Element = t.element.shape(known, defaults)
+	}
+	for _, branch := range t.branches {
+		s.Branches = append(s.Branches, branch.shape(known, defaults))
+	}
+	for _, f := range t.fields {
+		field := ShapeField{Name: f.name, Shape: f.typ.shape(known, defaults)}
+		if value := f.node.members["default"]; value != nil {
+			defaults.out = nil
+			field.HasDefault = defaults.value(f.typ, value, 0) == nil
+			field.Default = defaults.out
+		}
+		s.Fields = append(s.Fields, field)
+	}
+	return s
+}
+
+func (j *jsonSchema) shape(known map[*jsonSchema]*Shape) *Shape {
+	if j == nil || j.node == nil {
+		return &Shape{}
+	}
+	if known[j] != nil {
+		return known[j]
+	}
+	s := &Shape{Kind: j.kind()}
+	known[j] = s
+	switch s.Kind {
+	case "":
+		for _, branch := range slices.Concat(j.oneOf, j.anyOf, j.allOf, []*jsonSchema{j.ref}) {
+			if branch != nil {
+				s.Kind, s.Branches = "union", append(s.Branches, branch.shape(known))
+			}
+		}
+	case "array":
+		s.Element = j.items.shape(known)
+	case "map":
+		s.Element = j.additionalProperties.shape(known)
+	case "record":
+		names := slices.Clone(j.node.members["properties"].keys)
+		position := func(name string) int {
+			i, _ := intAt(j.node.members["properties"].members[name], "connect.index")
+			return i
+		}
+		slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(position(a), position(b)) })
+		for _, name := range names {
+			s.Fields = append(s.Fields, ShapeField{Name: name, Shape: j.properties[name].shape(known)})
+		}
+	}
+	s.readConnectType(j.node)
+	return s
+}
+
+// kind returns the Avro type that comes closest to the schema's one type other than null, or "".
+func (j *jsonSchema) kind() string {
+	switch connect := j.node.stringAt("connect.type"); j.types &^ typeNull {
+	case 0:
+		return "null"
+	case typeBoolean:
+		return "boolean"
+	case typeInteger:
+		if connect == "int8" || connect == "int16" || connect == "int32" {
+			return "int"
+		}
+		return "long"
+	case typeNumber:
+		return "double"
+	case typeString:
+		if connect == "bytes" {
+			return "bytes"
+		}
+		return "string"
+	case typeArray:
+		return "array"
+	case typeObject, typeAny &^ typeNull:
+		if len(j.properties) > 0 {
+			return "record"
+		} else if j.types != typeAny {
+			return "map"
+		}
+	default:
+	}
+	return ""
+}
+
+// readConnectType sets the logical type that the title of a JSON schema names.
+func (s *Shape) readConnectType(n *jsonNode) {
+	switch n.stringAt("title") {
+	case "org.apache.kafka.connect.data.Date":
+		s.Logical = "date"
+	case "org.apache.kafka.connect.data.Time":
+		s.Logical = "time-millis"
+	case "org.apache.kafka.connect.data.Timestamp":
+		s.Logical = "timestamp-millis"
+	case "org.apache.kafka.connect.data.Decimal":
+		s.Kind, s.Logical = "bytes", "decimal"
+		if parameters := n.members["connect.parameters"]; parameters != nil {
+			s.Precision, _ = strconv.Atoi(parameters.stringAt("connect.decimal.precision"))
+			s.Scale, _ = strconv.Atoi(parameters.stringAt("scale"))
+		}
+	}
+}
+
+// Message returns the message of a Protobuf schema that has the given short or full name, or the
+// first one for "", and the indexes that start a payload of that message.
+func (c *Compiled) Message(name string) (m protoreflect.MessageDescriptor, indexes []byte, err error) {
+	s, ok := c.codec.(*protoSchema)
+	if !ok {
+		return nil, nil, errIndexes
+	}
+	if m, err = s.findMessage(name); err != nil {
+		return nil, nil, err
+	}
+	return m, messageIndexes(m), nil
+}
+
+// CutMessage returns the Protobuf message that the indexes at the start of payload select, and
+// the bytes after them.
+func (c *Compiled) CutMessage(payload []byte) (m protoreflect.MessageDescriptor, body []byte, err error) {
+	s, ok := c.codec.(*protoSchema)
+	if !ok {
+		return nil, nil, errIndexes
+	}
+	return s.cutIndexes(payload)
+}

@@ -1,0 +1,276 @@
+package format
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+var errNotAnObject = errors.New("the value is not a JSON object: to read it into a single column, set WRAP_SINGLE_VALUE=false")
+
+// ParseJSON reads what AppendJSON or the format JSON wrote. The result aliases text or the arena.
+// To read a row, pass a STRUCT of its columns.
+func ParseJSON(a *types.Arena, t *types.Type, text []byte) (types.Value, error) {
+	v, pos, err := newJSONReader(t).value(text, 0, a)
+	if err == nil {
+		err = checkEnd(text, pos)
+	}
+	if err != nil {
+		return types.NullValue, err
+	}
+	return v, nil
+}
+
+// checkEnd returns an error unless only white space follows pos.
+func checkEnd(data []byte, pos int) error {
+	if _, pos = peek(data, pos); pos != len(data) {
+		return scanError(pos)
+	}
+	return nil
+}
+
+// jsonRow reads the formats JSON and JSON_SR. Both accept a registry's prefix, and neither needs
+// the schema.
+type jsonRow struct {
+	// Either object reads wrapped columns, or bare reads the only column if that is wanted.
+	object *jsonObject
+	bare   *jsonReader
+}
+
+func newJSONRow(s Spec, columns []types.Field, wanted []bool) *jsonRow {
+	switch {
+	case !s.Unwrapped:
+		return &jsonRow{object: newJSONObject(columns, wanted)}
+	case wanted[0]:
+		return &jsonRow{bare: newJSONReader(columns[0].Type)}
+	}
+	return &jsonRow{}
+}
+
+func (r *jsonRow) read(data, _ []byte, row []types.Value, a *types.Arena) (null bool, err error) {
+	c, pos := peek(data, 0)
+	if c != '{' {
+		_, data, _ = schema.CutID(data)
+		data = bytes.TrimPrefix(data, []byte("\uFEFF"))
+		c, pos = peek(data, 0)
+	}
+	switch {
+	case c == '{' && r.object != nil:
+		pos, err = r.object.read(data, pos, row, a)
+	case r.bare != nil:
+		row[0], pos, err = r.bare.value(data, pos, a)
+	default:
+		if pos = scanValue(data, pos, 0); pos >= 0 && c != 'n' && r.object != nil {
+			err = errNotAnObject
+		}
+	}
+	if err != nil {
+		return false, err
+	}
+	return c == 'n', checkEnd(data, pos)
+}
+
+// jsonReader reads values of one type.
+type jsonReader struct {
+	typ *types.Type
+	// element reads the elements of an ARRAY or the values of a MAP. item reads the items of an
+	// array: elements too, or a MAP's entries as Kafka Connect writes them.
+	element, item *jsonReader
+	// object reads the fields of a STRUCT into fields.
+	object  *jsonObject
+	fields  []types.Value
+	builder builder
+}
+
+func newJSONReader(t *types.Type) *jsonReader {
+	r := &jsonReader{typ: t}
+	switch t.Kind {
+	case types.Array:
+		r.item = newJSONReader(t.Elem)
+	case types.Map:
+		r.item = newJSONReader(entryType(t))
+		r.element = r.item.object.readers[1]
+	case types.Struct:
+		r.object, r.fields = newJSONObject(t.Fields, nil), make([]types.Value, len(t.Fields))
+	default:
+	}
+	return r
+}
+
+// value reads white space and a value, and returns the position after it.
+func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value, end int, err error) {
+	c, pos := peek(data, pos)
+	kind := r.typ.Kind
+	switch {
+	case c == '"':
+		end, escaped := scanString(data, pos)
+		if end < 0 {
+			return v, end, errJSON
+		}
+		v, err = parseText(r.typ, stringContent(data[pos+1:end-1], escaped, a), a)
+		return v, end, err
+	case c == '[' && r.item != nil:
+		return r.items(data, pos, a)
+	case c == '{' && kind == types.Map:
+		return r.entries(data, pos, a)
+	case c == '{' && kind == types.Struct:
+		setNull(r.fields)
+		if end, err = r.object.read(data, pos, r.fields, a); err == nil {
+			v, err = r.builder.structOf(r.fields, a)
+		}
+		return v, end, err
+	}
+	if end = scanValue(data, pos, 0); end < 0 {
+		return v, end, scanError(end)
+	}
+	switch text, number := data[pos:end], c <= '9'; {
+	case c == 'n':
+		v = types.NullValue
+	case number && isInteger(kind):
+		if n, ok := parseInteger(text); ok {
+			v, err = integerValue(kind, n)
+		} else {
+			v, err = truncate(kind, text)
+		}
+	case kind == types.String:
+		v = stringValue(a.Keep(appendCompact(a.Begin(), text)))
+	case number && r.typ.Numeric(), kind == types.Boolean:
+		v, err = parseText(r.typ, text, a)
+	default:
+		err = mismatch(kind)
+	}
+	return v, end, err
+}
+
+func stringContent(content []byte, escaped bool, a *types.Arena) []byte {
+	if escaped {
+		return a.Keep(appendUnescaped(a.Begin(), content))
+	}
+	return content
+}
+
+// items reads an array as an ARRAY or a MAP.
+func (r *jsonReader) items(data []byte, pos int, a *types.Arena) (v types.Value, end int, err error) {
+	r.builder.reset()
+	pos, more := enter(data, pos, ']')
+	for ; more; pos, more = advance(data, pos, ']') {
+		if v, pos, err = r.item.value(data, pos, a); err == nil {
+			err = r.builder.addItem(r.typ.Kind, v)
+		}
+		if err != nil {
+			return v, pos, err
+		}
+	}
+	if pos < 0 {
+		return v, pos, errJSON
+	}
+	return r.builder.finish(a), pos, nil
+}
+
+// entries reads an object as a MAP.
+func (r *jsonReader) entries(data []byte, pos int, a *types.Arena) (v types.Value, end int, err error) {
+	r.builder.reset()
+	pos, more := enter(data, pos, '}')
+	for ; more; pos, more = advance(data, pos, '}') {
+		end, nameEnd, escaped := scanKey(data, pos)
+		if end < 0 {
+			return v, end, errJSON
+		}
+		key, err := parseText(r.typ.Key, stringContent(data[pos+1:nameEnd], escaped, a), a)
+		if err == nil {
+			v, pos, err = r.element.value(data, end, a)
+		}
+		if err == nil {
+			err = r.builder.addEntry(key, v)
+		}
+		if err != nil {
+			return v, pos, err
+		}
+	}
+	if pos < 0 {
+		return v, pos, errJSON
+	}
+	return r.builder.finish(a), pos, nil
+}
+
+// jsonObject reads the members of an object into columns or fields.
+//
+// The records of a topic nearly always have the same members in the same order. So it remembers
+// the text of each member's name by position, and one comparison replaces scanning and looking
+// up the name.
+type jsonObject struct {
+	fields []types.Field
+	// readers has nil for a column that is not wanted.
+	readers []*jsonReader
+	names   *names
+	members []jsonMember
+	// exact is set for the fields that the current object has named in their own case.
+	exact []bool
+}
+
+// jsonMember is a member's name with its quotes and colon, and the result of names.find.
+type jsonMember struct {
+	text  []byte
+	field int
+	exact bool
+}
+
+// A jsonObject remembers this many members, each with a text of up to this many bytes.
+const rememberedMembers, rememberedText = 256, 128
+
+func newJSONObject(fields []types.Field, wanted []bool) *jsonObject {
+	o := &jsonObject{fields: fields, readers: make([]*jsonReader, len(fields)), names: newNames(fields), exact: make([]bool, len(fields))}
+	for i, f := range fields {
+		if wanted == nil || wanted[i] {
+			o.readers[i] = newJSONReader(f.Type)
+		}
+	}
+	return o
+}
+
+// read reads the object at pos into row, and returns the position after it.
+func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *types.Arena) (end int, err error) {
+	clear(o.exact)
+	pos, more := enter(data, pos, '}')
+	for n := 0; more; n++ {
+		i := min(n, rememberedMembers-1)
+		if i == len(o.members) {
+			o.members = append(o.members, jsonMember{})
+		}
+		m := &o.members[i]
+		if len(m.text) > 0 && bytes.HasPrefix(data[pos:], m.text) {
+			pos += len(m.text)
+		} else if pos = o.learn(m, data, pos, a); pos < 0 {
+			break
+		}
+		if m.field < 0 || !m.exact && o.exact[m.field] {
+			pos = scanValue(data, pos, 1)
+		} else if row[m.field], pos, err = o.readers[m.field].value(data, pos, a); err != nil {
+			return pos, inColumn(o.fields[m.field].Name, err)
+		} else {
+			o.exact[m.field] = m.exact
+		}
+		pos, more = advance(data, pos, '}')
+	}
+	if pos < 0 {
+		return pos, scanError(pos)
+	}
+	return pos, nil
+}
+
+// learn sets m to the member whose name is at pos, and returns the position after the colon.
+func (o *jsonObject) learn(m *jsonMember, data []byte, pos int, a *types.Arena) int {
+	end, nameEnd, escaped := scanKey(data, pos)
+	if end < 0 {
+		return end
+	}
+	if m.field, m.exact = o.names.find(stringContent(data[pos+1:nameEnd], escaped, a)); m.field >= 0 && o.readers[m.field] == nil {
+		m.field = -1
+	}
+	if m.text = m.text[:0]; end-pos <= rememberedText {
+		m.text = append(m.text, data[pos:end]...)
+	}
+	return end
+}

@@ -1,0 +1,13 @@
+package format
+
+const (
+	// maxDepth bounds the nesting of a record's value, and of a type that is inferred.
+	maxDepth = 100
+	// maxInferredTypes bounds the columns, fields and elements that are inferred at once.
+	maxInferredTypes = 10_000
+	// maxCachedSchemas bounds the writers' schemas for which a decoder keeps compiled readers.
+	maxCachedSchemas = 64
+	// maxEmptyValues bounds the values of one Avro record that take no bytes, such as nulls in
+	// an array of nulls.
+	maxEmptyValues = 1 << 16
+)
