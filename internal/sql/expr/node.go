@@ -13,12 +13,12 @@ type Op string
 // compared or merged have the same type.
 const (
 	OpColumn    Op = "column"    // the input column Index
-	OpConstant  Op = "constant"  // the value of Int, Bytes and Null
+	OpConstant  Op = "constant"  // the value of Int, Bytes and Null; with a Name, an interval unit
 	OpCall      Op = "call"      // the function or operator Name, whose overload the types of Args select
 	OpCast      Op = "cast"      // Args[0] converted to Type
-	OpAnd       Op = "and"       // whether all Args are true; NULL counts as false
-	OpOr        Op = "or"        // whether any of Args is true
-	OpNot       Op = "not"       // the negation of Args[0]
+	OpAnd       Op = "and"       // false if any of Args is false, else NULL if any is NULL, else true
+	OpOr        Op = "or"        // true if any of Args is true, else NULL if any is NULL, else false
+	OpNot       Op = "not"       // the negation of Args[0], or NULL
 	OpIsNull    Op = "is_null"   // whether Args[0] is NULL
 	OpIn        Op = "in"        // whether Args[0] equals one of the other Args; NULL equals nothing
 	OpCase      Op = "case"      // Args are conditions and results in turn, and last the result of ELSE

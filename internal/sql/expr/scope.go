@@ -17,3 +17,15 @@ type Scope interface {
 	// Type returns the type that CREATE TYPE gave a name, or nil.
 	Type(name string) *types.Type
 }
+
+// emptyScope is the scope of an expression that stands alone.
+type emptyScope struct{}
+
+func (emptyScope) Column(ref *syntax.Column) (*Node, error) {
+	return nil, syntax.Errorf(ref, "%s would be a column, but no row is read here; for text, use single quotes", syntax.Format(ref))
+}
+
+//nolint:nilnil // nil means that the expression stays
+func (emptyScope) Replace(syntax.Expr) (*Node, error) { return nil, nil }
+
+func (emptyScope) Type(string) *types.Type { return nil }
