@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -163,7 +164,7 @@ func (w *ingestion) pack(t *shard.Topic) ([]*ingestBatch, error) {
 		case w.rule.isKinesis:
 			number = t.KinesisShardOf(r.Key).Partition
 		case r.Key != nil:
-			number = int32(keyHash(r.Key) % uint32(count))
+			number = int32(murmur.Sum(r.Key) % uint32(count))
 		}
 		if r.Partition == nil && t.Resting(number) {
 			number = 0 // partition 0 always has an open Kinesis shard
@@ -187,23 +188,6 @@ func (w *ingestion) pack(t *shard.Topic) ([]*ingestBatch, error) {
 		}
 	}
 	return batches, nil
-}
-
-// keyHash is the hash of Kafka's default partitioner: MurmurHash2 with Kafka's seed, less the sign bit.
-func keyHash(key []byte) uint32 {
-	const seed, multiplier = 0x9747b28c, 0x5bd1e995
-	h := seed ^ uint32(len(key))
-	for ; len(key) >= 4; key = key[4:] {
-		word := binary.LittleEndian.Uint32(key) * multiplier
-		h = h*multiplier ^ (word^word>>24)*multiplier
-	}
-	if len(key) > 0 {
-		var tail [4]byte
-		copy(tail[:], key)
-		h = (h ^ binary.LittleEndian.Uint32(tail[:])) * multiplier
-	}
-	h = (h ^ h>>13) * multiplier
-	return (h ^ h>>15) &^ (1 << 31)
 }
 
 func (b *ingestBatch) encode(records []IngestRecord) (err error) {

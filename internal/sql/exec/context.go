@@ -4,6 +4,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/function"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/store"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
@@ -15,10 +16,14 @@ type consumer interface {
 
 // taskContext is what the parts of one task share, and all that an operator sees of the task.
 type taskContext struct {
-	plan  *plan.Plan
-	stage *plan.Stage
-	env   Env
-	// The field state, the task's table of package store, is added here when that package lands.
+	plan   *plan.Plan
+	stage  *plan.Stage
+	env    Env
+	config *Config
+	// state is nil in a stage that has none: see HasState.
+	state *store.State
+	// now is the clock's time of the current step, in ms since 1970.
+	now int64
 	// functions is the context for an operator's calls of functions. The task sets Now, and resets
 	// Arena after each call of the operator. Sequence is the operator's own.
 	functions function.Context
@@ -34,6 +39,37 @@ type taskContext struct {
 	isFull bool
 	// err is the first error of next.
 	err error
+
+	// The rest is of no concern to operators.
+
+	// mark is how far the task has come, and flushing makes it send every change of that at once.
+	mark     mark
+	flushing bool
+	// changed means that there is something to commit.
+	changed bool
+	// sorter is the stage's sort, or nil. heldBytes is the memory of rows outside the state.
+	sorter    *sorter
+	heldBytes int
+	// stopped is the bad record at which ON_ERROR='fail' has stopped the task.
+	stopped *Problem
+	pass
+}
+
+// pass describes the way of one batch through the steps without state: see taskContext.run.
+type pass struct {
+	// records are those that the batch was decoded from, in a source stage.
+	records []record.Record
+	// canCut means that making the batch had no effect, so that its later rows can be made again.
+	// cut is the first such row.
+	canCut bool
+	cut    int
+	// origin is the batch's row whose results are being written. originBytes is their size so far,
+	// and rejected says whether one of them was bad.
+	origin, originBytes int
+	rejected            bool
+	// outputBytes and explodedRows measure what the batch has produced.
+	outputBytes, explodedRows int
+	problems                  []rowProblem
 }
 
 // inputColumns returns the columns of the rows that arrive from one side.
@@ -70,16 +106,26 @@ func (c *taskContext) emit(kind rowKind, time int64, headers record.Headers, val
 // flush passes the collected results through the rest of the stage.
 func (c *taskContext) flush() {
 	if len(c.out.kind) > 0 && c.err == nil {
-		c.err = c.next.consume(c.out)
+		c.changed = true
+		_, c.err = c.run(c.next, c.out)
 	}
 	c.out.clear()
 	c.arena.Reset()
 	c.isFull = c.err != nil || c.env.Full()
 }
 
-// full reports whether the operator should return soon, because the commit has no more room or the
-// step no more time. It is cheap enough to ask after every row. It changes only when results are
-// emitted, so work that emits nothing needs a bound of its own.
+// endCall follows each call of the operator.
+func (c *taskContext) endCall() error {
+	c.functions.Arena.Reset()
+	if len(c.out.kind) > 0 {
+		c.flush()
+	}
+	return c.err
+}
+
+// full reports whether the operator should return soon, because the commit has no more room. It
+// is cheap enough to ask after every row. It changes only when results are emitted, so work that
+// emits nothing needs a bound of its own.
 func (c *taskContext) full() bool { return c.isFull }
 
 // count counts one event, such as a row that the operator has dropped.

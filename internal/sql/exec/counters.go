@@ -1,7 +1,5 @@
 package exec
 
-import "github.com/polylog-mq/polylog/internal/record"
-
 // Counter names something that a task counts. The numbers are stored in positions, so a new
 // counter is added at the end.
 type Counter uint8
@@ -43,17 +41,4 @@ func (c *Counters) Add(other *Counters) {
 	for i, n := range other {
 		c[i] += n
 	}
-}
-
-// Problem is an entry for the processing log. It contains no value of a record.
-type Problem struct {
-	// Reason is ExpressionFailed, Undecodable, BadTimestamp, Unwritable or Removed.
-	Reason Counter
-	Err    error
-	// InKey means that the record's key, and not its value, could not be decoded or encoded.
-	InKey bool
-	// Topic, Partition and Offset locate the source's record. Topic is "" behind an exchange.
-	Topic     string
-	Partition int32
-	Offset    record.Offset
 }

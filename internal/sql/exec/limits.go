@@ -1,4 +1,43 @@
 package exec
 
-// batchBytes is the size at which a batch of rows is passed on, however few rows it has.
-const batchBytes = 256 << 10
+import "time"
+
+// Limits that users can reach.
+const (
+	// maxExplodedRows is the most rows that table functions make from one row.
+	maxExplodedRows = 100_000
+	// maxRowOutputBytes bounds the records that one row leads to.
+	maxRowOutputBytes = 16 << 20
+	// maxClockLead is how far a timestamp may be ahead of the clock in a query with windows, where
+	// one such row would close every window until then.
+	maxClockLead = time.Hour
+)
+
+// Sizes of the units of work. No result depends on them.
+const (
+	// batchBytes is the size at which a batch of rows is passed on, however few rows it has.
+	batchBytes = 256 << 10
+	// readBytes is how much is read from an input at a time.
+	readBytes = 256 << 10
+	// stepOutputBytes and stepExplodedRows are the output at which a step leaves the rest of its
+	// batch of records to the next step.
+	stepOutputBytes  = 1 << 20
+	stepExplodedRows = 16 << 10
+	// retryBytes is the size of computed values from which rows are evaluated again one by one. It is
+	// below the size at which package expr fails the remaining rows of a batch.
+	retryBytes = 16 << 20
+	// mergeBytes is the size at which a sink writes the changes that it holds back for merging.
+	mergeBytes = 1 << 20
+	// keptBufferBytes is the largest buffer that an input keeps while it has nothing to read.
+	keptBufferBytes = 64 << 10
+)
+
+// Intervals, in ms.
+const (
+	// markInterval is the shortest time between two marks that follow no rows.
+	markInterval = 100
+	// retryInterval is how long a task waits after the answer "not yet".
+	retryInterval = 10
+	// clockInterval is how often a watermark that runs with the clock moves.
+	clockInterval = 100
+)

@@ -4,7 +4,7 @@ import "github.com/polylog-mq/polylog/internal/sql/plan"
 
 // newStepOperator returns the operator of a stage's first step, or nil if that step has no state.
 // The operator's input has the columns c.stage.Columns.
-func newStepOperator(_ *taskContext, step *plan.Step, _ []byte) (operator, error) {
+func newStepOperator(c *taskContext, step *plan.Step, _ []byte) (operator, error) {
 	switch {
 	case step.Aggregate != nil, step.Rank != nil:
 		return nil, errUnknownStep
@@ -13,7 +13,7 @@ func newStepOperator(_ *taskContext, step *plan.Step, _ []byte) (operator, error
 		return nil, errUnknownStep
 
 	case step.Collect != nil:
-		return nil, errUnknownStep
+		return newCollector(c), nil
 	}
 	return nil, nil
 }

@@ -1,0 +1,192 @@
+package exec
+
+import (
+	"math"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+)
+
+// merge orders the rows of a join with a stream by timestamp, a table's first on a tie.
+//
+// The earliest row at the front of an inbox waits for each empty inbox, until that sender has passed
+// the row's timestamp, or has reached the barrier: the end offsets that the sources had after the row
+// arrived. A sender that is stopped by a full inbox has passed every row in it, so the sender furthest
+// behind always runs.
+type merge struct {
+	c   *taskContext
+	all []*inbox
+	// tableSide is the side that is a table, or -1.
+	tableSide int
+	// loading means that the stream waits until the table has reached the first barrier.
+	loading bool
+	// above lists, for each side, the stages whose rows reach it.
+	above [2][]int
+
+	// barrier is in force, and requested waits for its end offsets if asking is set.
+	barrier, requested barrier
+	asking             bool
+	// reached says for each inbox whether its mark is at the barrier.
+	reached []bool
+}
+
+type barrier struct {
+	ends []SourceOffset
+	// arrived is each inbox's end offset before the request, and progress the highest timestamp known
+	// then. The barrier stands in for a sender's progress only up to these.
+	arrived  []record.Offset
+	progress int64
+}
+
+func newMerge(c *taskContext, all []*inbox) *merge {
+	m := &merge{c: c, all: all, tableSide: -1, reached: make([]bool, len(all))}
+	m.barrier = barrier{arrived: make([]record.Offset, len(all)), progress: noTime}
+	m.requested.arrived = make([]record.Offset, len(all))
+	if c.stage.Join.Kind == plan.StreamTable {
+		m.tableSide, m.loading = 1, c.plan.Settings.TableFirst
+	}
+	for side, stage := range c.stage.Inputs {
+		above := []int{stage}
+		for i := 0; i < len(above); i++ {
+			above = append(above, c.plan.Stages[above[i]].Inputs...)
+		}
+		m.above[side] = above
+	}
+	return m
+}
+
+// pick returns the inbox whose row comes next, or nil. It asks for a barrier only if mayAsk is set.
+func (m *merge) pick(mayAsk bool) *inbox {
+	next, needsBarrier := m.choose()
+	if next == nil && mayAsk && (needsBarrier || m.asking) && m.renew() {
+		next, needsBarrier = m.choose()
+		if needsBarrier && m.renew() { // the answer was to a request from before the row arrived
+			next, _ = m.choose()
+		}
+	}
+	return next
+}
+
+// choose returns the next inbox, or else whether the barrier is too old for the waiting row.
+func (m *merge) choose() (next *inbox, needsBarrier bool) {
+	if m.loading {
+		if next, needsBarrier = m.chooseTable(); m.loading {
+			return next, needsBarrier
+		}
+	}
+	var time int64
+	for _, in := range m.all {
+		if !in.hasRow() {
+			continue
+		}
+		if t := in.head().Timestamp; next == nil || t < time || t == time && in.side == m.tableSide && next.side != m.tableSide {
+			next, time = in, t
+		}
+	}
+	if next == nil {
+		return nil, false
+	}
+	covered := next.offset() < m.barrier.arrived[next.input]
+	for i, in := range m.all {
+		switch {
+		case in.hasRow() || in.mark.done:
+		case !in.empty():
+			return nil, false
+		case in.mark.progress > time:
+		case in.mark.progress == time && (in.side != m.tableSide || next.side == m.tableSide):
+		case !covered || !m.reached[i]:
+			return nil, !covered
+		}
+	}
+	return next, false
+}
+
+// chooseTable is choose while the table is loading. It ends that when the table is at the barrier.
+func (m *merge) chooseTable() (next *inbox, needsBarrier bool) {
+	if m.barrier.ends == nil {
+		return nil, true
+	}
+	loaded := true
+	for i, in := range m.all {
+		if in.side == m.tableSide && !m.reached[i] {
+			if loaded = false; in.hasRow() {
+				return in, false
+			}
+		}
+	}
+	m.loading = !loaded
+	return nil, false
+}
+
+// renew asks for a new barrier unless a request is under way, and reports whether one has arrived.
+func (m *merge) renew() bool {
+	env := m.c.env
+	if !m.asking {
+		m.requested.progress = m.highest()
+		for i, in := range m.all {
+			m.requested.arrived[i] = in.after
+			if _, end, err := env.Bounds(i); err == nil {
+				m.requested.arrived[i] = max(end, in.after)
+			}
+		}
+		m.asking = true
+		env.RequestEnds()
+	}
+	ends, ok := env.Ends()
+	if !ok {
+		return false
+	}
+	m.barrier, m.requested, m.asking = m.requested, m.barrier, false
+	m.barrier.ends = ends
+	for _, in := range m.all {
+		m.marked(in)
+	}
+	return true
+}
+
+// highest returns the highest timestamp that any sender is known to have reached.
+func (m *merge) highest() int64 {
+	highest := int64(noTime)
+	for _, in := range m.all {
+		if highest = max(highest, in.mark.progress); in.hasRow() {
+			highest = max(highest, in.head().Timestamp)
+		}
+	}
+	return highest
+}
+
+// marked notes that an inbox has a new mark, or that there is a new barrier.
+func (m *merge) marked(in *inbox) {
+	fromSource := m.c.plan.Stages[in.sender.Stage].Source != nil
+	m.reached[in.input] = in.mark.done || m.barrier.ends != nil && !slices.ContainsFunc(m.barrier.ends, func(end SourceOffset) bool {
+		matters := end.Task == in.sender || !fromSource && slices.Contains(m.above[in.side], end.Task.Stage)
+		return matters && in.mark.offset(end.Task) < end.Offset
+	})
+}
+
+// progress returns the timestamp up to which the join has merged its inboxes, for a join that follows
+// this one. It moves on even if this task gets no rows, or that join would wait for it for ever.
+func (m *merge) progress() int64 {
+	lowest := m.lowest()
+	if !m.loading && (m.asking || lowest >= m.barrier.progress && lowest < m.highest()) && m.renew() {
+		lowest = m.lowest()
+	}
+	return lowest
+}
+
+func (m *merge) lowest() int64 {
+	lowest := int64(math.MaxInt64)
+	for i, in := range m.all {
+		switch {
+		case in.hasRow():
+			lowest = min(lowest, in.head().Timestamp)
+		case in.mark.done:
+		case m.reached[i] && in.empty():
+			lowest = min(lowest, max(in.mark.progress, m.barrier.progress))
+		default:
+			lowest = min(lowest, in.mark.progress)
+		}
+	}
+	return min(lowest, m.highest())
+}

@@ -1,0 +1,79 @@
+package exec
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// positionVersion is the first byte of a position: see docs/format/sql-exchange.md.
+const positionVersion = 1
+
+// AppendPosition appends what a new owner needs, besides the state, to continue after the last call
+// of Commit. No step may come between the two.
+func (t *Task) AppendPosition(dst []byte) []byte {
+	dst = codec.AppendUvarint(append(dst, positionVersion), uint(len(t.c.counters)))
+	for _, n := range t.c.counters {
+		dst = codec.AppendVarint(dst, n)
+	}
+	dst = t.c.mark.append(dst)
+	if t.source != nil {
+		return codec.AppendVarint(dst, t.source.cursor.offset())
+	}
+	s := t.inboxes
+	dst = codec.AppendBool(codec.AppendVarint(dst, s.clock.watermark), s.merge != nil && s.merge.loading)
+	dst = codec.AppendUvarint(dst, uint(len(s.all)))
+	for _, in := range s.all {
+		dst = in.mark.append(codec.AppendVarint(in.sender.append(dst), in.offset()))
+	}
+	if s.operator != nil {
+		dst = s.operator.appendPosition(dst)
+	}
+	return dst
+}
+
+// restore reads a position, and returns the operator's part of it.
+func (t *Task) restore(position []byte) (rest []byte, err error) {
+	if len(position) == 0 {
+		return nil, nil
+	}
+	r := codec.NewReader(position)
+	if version := r.Byte(); version != positionVersion {
+		r.Fail("version %d", version)
+	}
+	for i := range r.Count(math.MaxUint8, 1) {
+		if n := r.Varint(0, math.MaxInt64); i < len(t.c.counters) {
+			t.c.counters[i] = n
+		}
+	}
+	t.c.mark.read(&r)
+	if t.source != nil {
+		t.source.cursor.seek(record.Offset(r.Varint(0, math.MaxInt64)))
+	} else {
+		t.inboxes.restore(&r)
+	}
+	if err := r.Err(); err != nil {
+		return nil, fmt.Errorf("reading the task's position: %w", err)
+	}
+	return position[len(position)-r.Len():], nil
+}
+
+func (s *inboxes) restore(r *codec.Reader) {
+	s.clock.watermark = r.Varint(noTime, math.MaxInt64)
+	if loading := r.Bool(); s.merge != nil {
+		s.merge.loading = loading
+	}
+	for range r.Count(math.MaxInt32, 7) {
+		sender := readTaskID(r)
+		i := slices.IndexFunc(s.all, func(in *inbox) bool { return in.sender == sender })
+		if i < 0 {
+			r.Fail("task %d of stage %d is no longer a sender", sender.Index, sender.Stage)
+			return
+		}
+		s.all[i].seek(record.Offset(r.Varint(0, math.MaxInt64)))
+		s.all[i].mark.read(r)
+	}
+}

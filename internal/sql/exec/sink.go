@@ -1,0 +1,188 @@
+package exec
+
+import (
+	"bytes"
+
+	"github.com/polylog-mq/polylog/internal/lib/murmur"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// sinkWriter ends the last stage of a persistent query: it encodes rows as records.
+type sinkWriter struct {
+	c          *taskContext
+	sink       *plan.Sink
+	key, value *format.Encoder
+	timestamp  *timestampColumn
+	// firstValue is the position of the first value column.
+	firstValue int
+	// keyBuffer and valueBuffer are never nil, so that empty and null differ.
+	keyBuffer, valueBuffer []byte
+	record                 record.Record
+	// changes is nil unless a table's changes are merged.
+	changes *changeBuffer
+}
+
+func newSinkWriter(c *taskContext) (w *sinkWriter, err error) {
+	s := c.plan.Sink
+	w = &sinkWriter{c: c, sink: s, firstValue: len(s.KeyColumns), keyBuffer: []byte{}, valueBuffer: []byte{}}
+	if s.KeyFormat.Window != "" {
+		w.firstValue += 2
+	}
+	if s.Table && !c.plan.Settings.EveryChange {
+		w.changes = &changeBuffer{latest: map[uint32]int{}}
+	}
+	if w.key, err = newKeyEncoder(c); err != nil {
+		return nil, err
+	}
+	if len(s.ValueColumns) > 0 {
+		if w.value, err = format.NewEncoder(s.ValueFormat, s.ValueColumns, c.config.ValueSchemaID, c.config.Schemas); err != nil {
+			return nil, err
+		}
+	}
+	w.timestamp, err = newTimestampColumn(s.Timestamp, c.stage.Output())
+	return w, err
+}
+
+// newKeyEncoder returns the encoder of the sink's keys, or nil if it has no key columns.
+func newKeyEncoder(c *taskContext) (*format.Encoder, error) {
+	s := c.plan.Sink
+	if len(s.KeyColumns) == 0 {
+		return nil, nil
+	}
+	return format.NewEncoder(s.KeyFormat, s.KeyColumns, c.config.KeySchemaID, c.config.Schemas)
+}
+
+func (w *sinkWriter) consume(b *batch) error {
+	c, r := w.c, &w.record
+	for _, row := range b.rows {
+		if b.kind[row] == rowPrevious {
+			continue
+		}
+		if err := c.begin(b, row); err != nil {
+			return err
+		}
+		bad := w.encode(b, row)
+		to, hash := Target{Kind: ToSink, Index: c.config.HomePartition}, uint32(0)
+		if r.Key != nil {
+			hash = murmur.Sum(r.Key)
+			to.Index = int(hash % uint32(c.config.SinkPartitions))
+		}
+		if bad.Err == nil {
+			bad.Err = c.env.Check(to, r)
+		}
+		if bad.Err == nil {
+			bad.Err = c.charge(r.MaxSize())
+		}
+		var err error
+		switch {
+		case bad.Err != nil:
+			err = c.reject(b, row, bad, r)
+		case w.changes == nil:
+			c.counters[RecordsOut]++
+			err = c.env.Emit(to, r)
+		case w.changes.add(to, hash, r) >= mergeBytes:
+			err = w.flush()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// encode sets w.record. The row is bad if the result has an error.
+func (w *sinkWriter) encode(b *batch, row int) Problem {
+	r, keys := &w.record, len(w.sink.KeyColumns)
+	r.Timestamp, r.Key, r.Value, r.Headers = b.time[row], nil, nil, b.headers[row]
+	if w.key != nil {
+		key, null, err := w.key.Append(w.keyBuffer[:0], b.columns[:keys], row)
+		if err != nil {
+			return Problem{Reason: Unwritable, Err: err, InKey: true}
+		}
+		if w.sink.KeyFormat.Window != "" && !null {
+			key = w.sink.KeyFormat.AppendWindow(key, b.columns[keys].At(row).Int, b.columns[keys+1].At(row).Int)
+		}
+		if !null {
+			w.keyBuffer, r.Key = key, key
+		}
+	}
+	if b.kind[row] == rowDelete {
+		return Problem{Reason: Unwritable}
+	}
+	if w.value != nil {
+		value, null, err := w.value.Append(w.valueBuffer[:0], b.columns[w.firstValue:w.firstValue+len(w.sink.ValueColumns)], row)
+		if err != nil {
+			return Problem{Reason: Unwritable, Err: err}
+		}
+		if !null {
+			w.valueBuffer, r.Value = value, value
+		}
+	}
+	if w.timestamp != nil {
+		var err error
+		if r.Timestamp, err = w.timestamp.read(b, row); err != nil {
+			return Problem{Reason: BadTimestamp, Err: err}
+		}
+	}
+	return Problem{Reason: Unwritable}
+}
+
+// flush writes the changes that were held back for merging.
+func (w *sinkWriter) flush() error {
+	if w.changes == nil {
+		return nil
+	}
+	for i := range w.changes.records {
+		if change := &w.changes.records[i]; !change.replaced {
+			w.c.counters[RecordsOut]++
+			if err := w.c.env.Emit(change.to, &change.Record); err != nil {
+				return err
+			}
+		}
+	}
+	w.changes.records, w.changes.bytes = w.changes.records[:0], 0
+	w.changes.arena.Reset()
+	clear(w.changes.latest)
+	return nil
+}
+
+// changeBuffer holds a table's records until the commit, and keeps the last one of each key.
+type changeBuffer struct {
+	records []change
+	// latest finds the last record whose key has a hash. If two keys collide, fewer are merged.
+	latest map[uint32]int
+	arena  types.Arena
+	bytes  int
+}
+
+type change struct {
+	record.Record
+	to       Target
+	replaced bool
+}
+
+// add copies a record, and returns the size of the buffer.
+func (b *changeBuffer) add(to Target, hash uint32, r *record.Record) int {
+	if i, ok := b.latest[hash]; ok && r.Key != nil && b.records[i].Key != nil && bytes.Equal(b.records[i].Key, r.Key) {
+		b.records[i].replaced = true
+	}
+	b.latest[hash] = len(b.records)
+	own := record.Record{Timestamp: r.Timestamp, Key: b.copy(r.Key), Value: b.copy(r.Value)}
+	if r.Headers.Len() > 0 {
+		own.Headers = (&record.Record{Headers: r.Headers}).Clone().Headers
+	}
+	b.records = append(b.records, change{Record: own, to: to})
+	b.bytes += r.MaxSize()
+	return b.bytes
+}
+
+// copy keeps the difference between null and empty.
+func (b *changeBuffer) copy(data []byte) []byte {
+	if len(data) == 0 {
+		return data[:0:0]
+	}
+	return b.arena.Copy(data)
+}

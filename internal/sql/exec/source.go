@@ -1,0 +1,132 @@
+package exec
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// previousRowsSpace is the key space in which a table's source keeps each key's row.
+const previousRowsSpace = 0
+
+// source feeds a stage from one partition of a topic.
+type source struct {
+	c       *taskContext
+	cursor  cursor
+	decoder *recordDecoder
+	// limit is the most records of the next batch. It shrinks when a batch is cut short, so that
+	// little is decoded twice.
+	limit int
+	key   []byte
+	row   []byte
+}
+
+func newSource(c *taskContext, from, until record.Offset) (*source, error) {
+	decoder, err := newRecordDecoder(c)
+	return &source{c: c, cursor: newCursor(0, from, until), decoder: decoder, limit: c.config.BatchRows}, err
+}
+
+// step processes one batch of records, and reports whether there may be more.
+func (s *source) step() (more bool, err error) {
+	c := s.c
+	before := s.cursor.offset()
+	err = s.cursor.fill(c.env)
+	if n := s.cursor.removed; n > 0 {
+		c.counters[Removed] += n
+		c.env.Report(Problem{
+			Reason: Removed, Err: fmt.Errorf("retention removed up to %d records before the query read them", n),
+			Topic: c.stage.Source.Topic, Partition: int32(c.config.ID.Index), Offset: before,
+		})
+	}
+	if err == nil && s.cursor.head() != nil {
+		var done int
+		done, err = s.process(s.cursor.window[s.cursor.at:min(len(s.cursor.window), s.cursor.at+s.limit)])
+		s.cursor.at += done
+		c.counters[RecordsIn] += int64(done)
+	}
+	c.changed = c.changed || s.cursor.offset() != before
+	return !s.cursor.atEnd, err
+}
+
+// publish brings the task's mark up to date. lastRowAt is the clock's time when it last sent a row.
+// The result is the time at which the task will become idle, or Never.
+func (s *source) publish(lastRowAt int64) (idleAt int64) {
+	c, offset := s.c, s.cursor.offset()
+	c.mark.offsets = append(c.mark.offsets[:0], SourceOffset{Task: c.config.ID, Offset: offset})
+	c.mark.idle = false
+	if c.stage.Exchange == nil {
+		return Never
+	}
+	if _, end, err := c.env.Bounds(0); err != nil || offset < end {
+		return Never
+	}
+	if idleAt = lastRowAt + c.plan.Settings.Idle; idleAt > c.now {
+		return idleAt
+	}
+	c.mark.idle = true
+	return Never
+}
+
+// process decodes records and passes their rows on. It returns how many records are done.
+func (s *source) process(records []record.Record) (done int, err error) {
+	c, d := s.c, s.decoder
+	c.records = records
+	b := d.begin(len(records))
+	for ; done < len(records) && d.arena.Size() < batchBytes; done++ {
+		row := done<<d.shift | d.shift
+		bad := d.decode(&records[done], row)
+		if bad.Err != nil && errors.Is(bad.Err, format.ErrNotYet) {
+			if done == 0 {
+				return 0, ErrNotYet
+			}
+			break
+		}
+		if bad.Err != nil || bad.Reason == NullKey {
+			c.problems = append(c.problems, rowProblem{Problem: bad, origin: row, count: 1})
+			if bad.Err != nil && c.plan.Settings.FailOnError {
+				done++
+				break
+			}
+			continue
+		}
+		if c.stage.Source.Previous {
+			s.remember(b, row)
+		}
+		b.rows = append(b.rows, row)
+	}
+	stop, err := c.run(c.next, b)
+	if stop>>d.shift < done {
+		done = stop >> d.shift
+		s.limit = max(1, done)
+	} else {
+		s.limit = min(2*s.limit, c.config.BatchRows)
+	}
+	return done, err
+}
+
+// remember stores a table's row under its key, and selects the key's previous row, if it has one, as
+// the row before.
+func (s *source) remember(b *batch, row int) {
+	d, state := s.decoder, s.c.state.Space(previousRowsSpace)
+	s.key = appendKey(s.key[:0], d.wholeKey, row)
+	stored, found := state.Get(s.key)
+	if found {
+		stored = d.arena.Copy(stored)
+		for _, column := range b.columns {
+			var v types.Value
+			v, stored = types.ReadValue(stored)
+			column.Set(row-1, v)
+		}
+		b.kind[row-1], b.time[row-1], b.headers[row-1] = rowPrevious, b.time[row], b.headers[row]
+		b.rows = append(b.rows, row-1)
+	}
+	if b.kind[row] == rowPut {
+		s.row = appendValues(s.row[:0], b.columns, row)
+		state.Put(s.key, s.row)
+	} else if found {
+		state.Delete(s.key)
+	}
+}

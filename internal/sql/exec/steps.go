@@ -1,0 +1,233 @@
+package exec
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/sql/expr"
+	"github.com/polylog-mq/polylog/internal/sql/function"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// newSteps returns the first of a chain of steps without state that ends in last.
+func newSteps(c *taskContext, steps []*plan.Step, last consumer) (next consumer, err error) {
+	next = last
+	for _, step := range slices.Backward(steps) {
+		var s computation
+		switch {
+		case step.Filter != nil:
+			s, err = newFilter(step.Filter)
+		case step.Project != nil:
+			s, err = newProject(step.Project)
+		case step.Explode != nil:
+			s, err = newExplode(c, step)
+			c.outRows = 1 // an operator's batch cannot be cut, so it must see full in time
+		case step.Sort != nil:
+			c.sorter = newSorter(c, step, next)
+			next = c.sorter
+			continue
+		case step.Limit != nil: // see clientWriter
+			continue
+		default:
+			err = errUnknownStep
+		}
+		if err != nil {
+			return nil, err
+		}
+		next = newEvaluator(c, s, next)
+	}
+	return next, nil
+}
+
+// computation is a step that evaluates expressions.
+type computation interface {
+	// evaluate computes the expressions for the selected rows. It has no other effect, so it can be
+	// repeated with fewer rows.
+	evaluate(f *function.Context, b *batch)
+	// forward passes on the results of the last call of evaluate.
+	forward(b *batch, next consumer) error
+}
+
+// evaluator runs a computation on slices of a batch that are small enough for their values to fit
+// in memory.
+type evaluator struct {
+	c         *taskContext
+	step      computation
+	next      consumer
+	functions function.Context
+	part      batch
+	// rows is the size of the next slice.
+	rows int
+}
+
+func newEvaluator(c *taskContext, step computation, next consumer) *evaluator {
+	e := &evaluator{c: c, step: step, next: next, rows: 1}
+	e.functions = function.Context{Arena: &types.Arena{}, Random: c.config.Random, Fail: e.fail}
+	return e
+}
+
+func (e *evaluator) consume(b *batch) error {
+	e.functions.Now = e.c.now
+	for rows := b.rows; len(rows) > 0; {
+		n := min(len(rows), e.rows)
+		if b.kind[rows[n-1]] == rowPrevious {
+			n++
+		}
+		e.part = *b
+		e.part.rows = rows[:n:n]
+		e.functions.Arena.Reset()
+		problems := len(e.c.problems)
+		e.step.evaluate(&e.functions, &e.part)
+		size := e.functions.Arena.Size()
+		if size >= retryBytes && e.rows > 1 { // rows may have failed for lack of room
+			e.c.problems, e.rows = e.c.problems[:problems], 1
+			continue
+		}
+		if size > stepOutputBytes {
+			e.rows = max(1, n/2)
+		} else if n >= e.rows {
+			e.rows = min(2*e.rows, 2*types.BatchRows)
+		}
+		if err := e.step.forward(&e.part, e.next); err != nil {
+			return err
+		}
+		rows = rows[n:]
+	}
+	return nil
+}
+
+// fail notes that an expression has failed for a row.
+func (e *evaluator) fail(row int, err error) {
+	if e.part.kind[row] != rowPrevious { // a previous row was counted when it was new
+		e.c.expressionFailed(e.part.originOf(row), err)
+	}
+}
+
+func (c *taskContext) expressionFailed(origin int, err error) {
+	if n := len(c.problems); n > 0 && c.problems[n-1].origin == origin && c.problems[n-1].Reason == ExpressionFailed {
+		c.problems[n-1].count++
+		return
+	}
+	c.problems = append(c.problems, rowProblem{Problem: Problem{Reason: ExpressionFailed, Err: err}, origin: origin, count: 1})
+}
+
+// withoutDeletes returns the selected rows that are not deletes, in buffer if there are any deletes.
+func withoutDeletes(b *batch, buffer *[]int) []int {
+	if !slices.Contains(b.kind[b.rows[0]:b.rows[len(b.rows)-1]+1], rowDelete) {
+		return b.rows
+	}
+	*buffer = (*buffer)[:0]
+	for _, row := range b.rows {
+		if b.kind[row] != rowDelete {
+			*buffer = append(*buffer, row)
+		}
+	}
+	return *buffer
+}
+
+func compileAll(nodes []*expr.Node) (programs []*expr.Program, err error) {
+	programs = make([]*expr.Program, len(nodes))
+	for i, n := range nodes {
+		if programs[i], err = expr.Compile(n); err != nil {
+			return nil, fmt.Errorf("compiling an expression of the plan: %w", err)
+		}
+	}
+	return programs, nil
+}
+
+// filter runs a plan.Filter.
+type filter struct {
+	condition      *expr.Program
+	table          bool
+	buffer, passed []int
+}
+
+func newFilter(f *plan.Filter) (*filter, error) {
+	condition, err := expr.Compile(f.Condition)
+	return &filter{condition: condition, table: f.Table}, err
+}
+
+func (s *filter) evaluate(f *function.Context, b *batch) {
+	s.passed = s.passed[:0]
+	if rows := withoutDeletes(b, &s.buffer); len(rows) > 0 {
+		s.passed = s.condition.Filter(f, b.columns, rows, s.passed)
+	}
+}
+
+func (s *filter) forward(b *batch, next consumer) error {
+	if s.table {
+		b.rows = s.changes(b)
+	} else {
+		b.rows = s.passed
+	}
+	if len(b.rows) == 0 {
+		return nil
+	}
+	return next.consume(b)
+}
+
+// changes returns the rows that passed, and as a delete each row whose previous row passed.
+func (s *filter) changes(b *batch) []int {
+	kept, passed, previousPassed := b.rows[:0], s.passed, false
+	for _, row := range b.rows {
+		passes := len(passed) > 0 && passed[0] == row
+		if passes {
+			kept, passed = append(kept, row), passed[1:]
+		} else if previousPassed {
+			kept, b.kind[row] = append(kept, row), rowDelete
+		}
+		previousPassed = passes && b.kind[row] == rowPrevious
+	}
+	return kept
+}
+
+// project runs a plan.Project.
+type project struct {
+	programs []*expr.Program
+	onDelete []bool
+	results  []*types.Vector
+	// padded holds the results of a batch with deletes, where those are NULL.
+	padded []types.Vector
+	buffer []int
+}
+
+func newProject(p *plan.Project) (*project, error) {
+	programs, err := compileAll(p.Exprs)
+	n := len(p.Exprs)
+	s := &project{programs: programs, onDelete: make([]bool, n), results: make([]*types.Vector, n), padded: make([]types.Vector, n)}
+	for i, e := range p.Exprs {
+		s.padded[i].Type = e.Type
+	}
+	for _, i := range p.OnDelete {
+		s.onDelete[i] = true
+	}
+	return s, err
+}
+
+func (s *project) evaluate(f *function.Context, b *batch) {
+	rows := withoutDeletes(b, &s.buffer)
+	for i, program := range s.programs {
+		if s.onDelete[i] || len(rows) == len(b.rows) {
+			s.results[i] = program.Eval(f, b.columns, b.rows)
+			continue
+		}
+		padded := &s.padded[i] // the result may be a column of the input, which must not change
+		padded.Reset(padded.Type, len(b.kind))
+		for _, row := range b.rows {
+			padded.Null[row] = true
+		}
+		if len(rows) > 0 {
+			result := program.Eval(f, b.columns, rows)
+			for _, row := range rows {
+				padded.Set(row, result.At(row))
+			}
+		}
+		s.results[i] = padded
+	}
+}
+
+func (s *project) forward(b *batch, next consumer) error {
+	b.columns = s.results
+	return next.consume(b)
+}

@@ -1,0 +1,75 @@
+package exec
+
+import (
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+)
+
+// watermarkClock computes a task's watermark from the marks of its senders.
+type watermarkClock struct {
+	c         *taskContext
+	watermark int64
+	// frozen is set in a query over history, whose watermark moves only when all senders are done.
+	frozen bool
+	// idleTimeout is plan.Aggregate.IdleTimeout.
+	idleTimeout int64
+	// idleSince is the clock's time since which all senders have been idle, or Never. idleBase is
+	// the watermark that their marks give.
+	idleSince, idleBase int64
+}
+
+func newWatermarkClock(c *taskContext) watermarkClock {
+	w := watermarkClock{c: c, watermark: noTime, frozen: c.bounded(), idleSince: Never}
+	if steps := c.stage.Steps; len(steps) > 0 && steps[0].Aggregate != nil {
+		w.idleTimeout = steps[0].Aggregate.IdleTimeout
+	}
+	return w
+}
+
+// bounded reports whether the query ends at the end of its input.
+func (c *taskContext) bounded() bool { return c.plan.Mode == plan.History || c.plan.Mode == plan.Pull }
+
+// read returns the watermark that the marks and the clock give, which may be below w.watermark.
+func (w *watermarkClock) read(all []*inbox) int64 {
+	highest, idle, done := int64(noTime), true, true
+	for _, in := range all {
+		highest, idle, done = max(highest, in.mark.time), idle && !in.holdsBack(), done && in.mark.done
+	}
+	switch now := w.c.now; {
+	case w.frozen && done:
+		return endOfTime
+	case w.frozen:
+		return noTime
+	case !idle:
+		w.idleSince = Never
+		return w.lowestBesides(all, nil)
+	case w.idleTimeout == 0 || highest == noTime:
+		return highest
+	case w.idleSince == Never || highest > w.watermark:
+		w.idleSince, w.idleBase = now, max(highest, w.watermark)
+		return highest
+	default:
+		ran := max(0, now-w.idleSince-w.idleTimeout)
+		return w.idleBase + ran - ran%clockInterval
+	}
+}
+
+// lowestBesides returns the lowest stream time of the senders that are not idle, except one.
+func (w *watermarkClock) lowestBesides(all []*inbox, except *inbox) int64 {
+	lowest := int64(math.MaxInt64)
+	for _, in := range all {
+		if in != except && in.holdsBack() {
+			lowest = min(lowest, in.mark.time)
+		}
+	}
+	return lowest
+}
+
+// wakeAt returns when the clock next moves the watermark, or Never.
+func (w *watermarkClock) wakeAt() int64 {
+	if w.idleSince == Never {
+		return Never
+	}
+	return max(w.idleSince+w.idleTimeout, w.c.now) + clockInterval
+}
