@@ -110,6 +110,7 @@ func (b *Buckets) Expire(before int64) {
 			e := s.entry(r)
 			b.state.changedBytes -= len(s.prefix) + e.keyLen() + e.valueLen()
 		}
+		b.state.filterBytes -= s.evicted.bytes
 		*s = Space{state: s.state, counted: s.counted, expired: true}
 		s.recount()
 	}

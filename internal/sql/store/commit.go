@@ -53,10 +53,8 @@ func (s *State) Commit(yield func(key, value []byte)) (Committed, error) {
 			}
 			yield(s.key, e.logged())
 		}
-		if space.dirty = space.dirty[:0]; cap(space.dirty) > space.count/4+minSlots && len(space.prefix) > 1 {
-			space.dirty = nil // most buckets are never changed again
-			space.touch()
-		}
+		space.dirty = nil
+		space.touch()
 	}
 	clear(s.changed)
 	s.changed, s.changedBytes, s.expiryChanged = s.changed[:0], 0, false

@@ -103,7 +103,9 @@ func (s *Space) evictOrKeep(slot int, e entry, hash uint64) {
 }
 
 func (s *Space) noteEvicted(hash uint64) {
-	s.evicted.add(hash, s.count, int(s.state.memory.share()/2))
+	before := s.evicted.bytes
+	s.evicted.add(hash, s.count, int(s.state.memory.share()/2)-s.state.filterBytes)
+	s.state.filterBytes += s.evicted.bytes - before
 }
 
 // loadPage reads the next entries of the Copy into memory, or only into the filters if memory is

@@ -35,6 +35,7 @@ type State struct {
 	// Eviction is at the Space all[hand], where it has handChunks chunks left to recycle. It has
 	// passed fruitless bytes since it last evicted an entry.
 	hand, handChunks, fruitless int
+	filterBytes                 int // of all Spaces; about half of the State's share at most
 
 	key, scanKey []byte // buffers
 }
