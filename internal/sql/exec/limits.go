@@ -11,6 +11,8 @@ const (
 	// maxClockLead is how far a timestamp may be ahead of the clock in a query with windows, where
 	// one such row would close every window until then.
 	maxClockLead = time.Hour
+	// maxOpenSessions bounds the open session windows of one key, which are stored as one value.
+	maxOpenSessions = 100_000
 )
 
 // Sizes of the units of work. No result depends on them.
@@ -26,6 +28,8 @@ const (
 	// retryBytes is the size of computed values from which rows are evaluated again one by one. It is
 	// below the size at which package expr fails the remaining rows of a batch.
 	retryBytes = 16 << 20
+	// silentWork is how many groups an operator updates or closes in one call, whatever it emits.
+	silentWork = 4096
 	// mergeBytes is the size at which a sink writes the changes that it holds back for merging.
 	mergeBytes = 1 << 20
 	// keptBufferBytes is the largest buffer that an input keeps while it has nothing to read.

@@ -4,10 +4,13 @@ import "github.com/polylog-mq/polylog/internal/sql/plan"
 
 // newStepOperator returns the operator of a stage's first step, or nil if that step has no state.
 // The operator's input has the columns c.stage.Columns.
-func newStepOperator(c *taskContext, step *plan.Step, _ []byte) (operator, error) {
+func newStepOperator(c *taskContext, step *plan.Step, position []byte) (operator, error) {
 	switch {
-	case step.Aggregate != nil, step.Rank != nil:
-		return nil, errUnknownStep
+	case step.Aggregate != nil:
+		return newAggregation(c, step, position)
+
+	case step.Rank != nil:
+		return newRanking(c, step), nil
 
 	case step.Resolve != nil:
 		return nil, errUnknownStep

@@ -1,0 +1,102 @@
+package exec
+
+import (
+	"encoding/binary"
+
+	"github.com/polylog-mq/polylog/internal/sql/store"
+)
+
+// The key spaces of aggregations: see docs/format/sql-state.md.
+const (
+	groupsSpace = iota
+	distinctSpace
+	closingSpace
+	sessionsSpace
+	timersSpace
+)
+
+// groupBy is an aggregation without windows, of a stream or a table.
+type groupBy struct {
+	*group
+	groups   *store.Space
+	distinct *store.Space // the number of rows by call, group key and arguments
+
+	groupKey, distinctKey []byte
+}
+
+func newGroupBy(g *group) *groupBy {
+	return &groupBy{group: g, groups: g.c.state.Space(groupsSpace), distinct: g.c.state.Space(distinctSpace)}
+}
+
+func (o *groupBy) process(_ int, b *batch) (taken int, err error) {
+	for taken < len(b.rows) && (taken == 0 || !o.c.full()) {
+		retracted, added := -1, b.rows[taken]
+		switch b.kind[added] {
+		case rowPrevious:
+			taken++
+			retracted, added = added, b.rows[taken]
+		case rowRetraction:
+			retracted, added = added, -1
+		default:
+		}
+		taken++
+		if retracted >= 0 && !(o.step.Retract && o.accepts(b, retracted)) {
+			retracted = -1
+		}
+		if added >= 0 && !o.accepts(b, added) {
+			added = -1
+		}
+		if retracted >= 0 && added >= 0 && string(b.key[retracted]) != string(b.key[added]) {
+			o.update(b, retracted, -1)
+			retracted = -1
+		}
+		if retracted >= 0 || added >= 0 {
+			o.update(b, retracted, added)
+		}
+	}
+	return taken, nil
+}
+
+// update retracts one row from a group and adds another, and emits the group. A negative number
+// stands for no row.
+func (o *groupBy) update(b *batch, retracted, added int) {
+	row := max(retracted, added)
+	o.groupKey = b.key[row]
+	before, found := o.groups.Get(o.groupKey)
+	if !found && added < 0 {
+		return
+	}
+	o.load(before)
+	if found && retracted >= 0 {
+		o.apply(b, retracted, -1, o)
+	}
+	if added >= 0 {
+		o.apply(b, added, +1, o)
+	}
+	if after, ok := o.encode(); ok {
+		o.setKey(o.groupKey)
+		o.emitPut(before, b.headers[row])
+		o.groups.Put(o.groupKey, after)
+	}
+}
+
+func (o *groupBy) see(call int, args []byte, change int) bool {
+	key := append(append(binary.AppendUvarint(o.distinctKey[:0], uint64(call)), o.groupKey...), args...)
+	o.distinctKey = key
+	stored, found := o.distinct.Get(key)
+	if found && !o.step.Retract {
+		return false // a stream needs no count, and the changelog no record
+	}
+	rows, _ := binary.Varint(stored)
+	if rows += int64(change); rows <= 0 {
+		o.distinct.Delete(key)
+		return found
+	}
+	o.distinctKey = binary.AppendVarint(key, rows)
+	o.distinct.Put(key, o.distinctKey[len(key):])
+	return !found
+}
+
+func (*groupBy) advance(int64) {}
+
+func (*groupBy) resume() (more bool, err error) { return false, nil }
