@@ -21,16 +21,18 @@ func Compare(t *types.Type, a, b types.Value) int {
 	case !t.HoldsBytes():
 		return cmp.Compare(a.Int, b.Int)
 	case t.Kind == types.Decimal:
+		if len(a.Bytes) <= 8 && len(b.Bytes) <= 8 {
+			return cmp.Compare(signExtend(a.Bytes), signExtend(b.Bytes))
+		}
 		return types.Unscaled(new(big.Int), t, a).Cmp(types.Unscaled(new(big.Int), t, b))
 	case !t.Nested():
 		return bytes.Compare(a.Bytes, b.Bytes)
 	}
 	x, y := a.Bytes, b.Bytes
 	if t.Kind == types.Map {
-		x, y = Canonical(nil, t, a), Canonical(nil, t, b)
-		a, _ = types.ReadValue(x)
-		b, _ = types.ReadValue(y)
-		x, y = a.Bytes, b.Bytes
+		return slices.CompareFunc(sortedEntries(t, a), sortedEntries(t, b), func(p, q [2]types.Value) int {
+			return cmp.Or(Compare(t.Key, p[0], q[0]), Compare(t.Elem, p[1], q[1]))
+		})
 	}
 	for i := 0; len(x) > 0 && len(y) > 0; i++ {
 		a, x = types.ReadValue(x)

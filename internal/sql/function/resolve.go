@@ -60,7 +60,12 @@ func (b *binding) matchAll(s *Signature) bool {
 		return false
 	}
 	for i, arg := range b.args {
-		if arg.Unit != (patterns[i] == "UNIT") || !b.match(patterns[i], arg.Type) {
+		if arg.Unit != (patterns[i] == "UNIT") || !arg.isTextLiteral() && !b.match(patterns[i], arg.Type) {
+			return false
+		}
+	}
+	for i, arg := range b.args { // a literal text may stand for a time, so the other arguments decide first
+		if arg.isTextLiteral() && !isTemporal(b.instantiate(patterns[i], arg.Type)) && !b.match(patterns[i], arg.Type) {
 			return false
 		}
 	}
@@ -70,6 +75,10 @@ func (b *binding) matchAll(s *Signature) bool {
 	b.result = b.instantiate(s.Result, types.NullType)
 	return true
 }
+
+func (a Arg) isTextLiteral() bool { return a.Const != nil && a.Type.Kind == types.String }
+
+func isTemporal(t *types.Type) bool { return t.Kind >= types.Date && t.Kind <= types.Timestamp }
 
 // splitPattern takes "MAP<K, V>" apart. Only the parts that the pattern has are set.
 func splitPattern(pattern string) (outer, key, elem string) {

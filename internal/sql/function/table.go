@@ -80,7 +80,13 @@ const operatorCategory = "Operators"
 
 var table = sync.OnceValue(func() map[string]*Function {
 	r := &registry{functions: map[string]*Function{}}
-	//TABLE
+	for _, define := range []func(*registry){
+		defineArithmetic, defineComparisons, defineNumbers, defineRounding, defineText, defineMasks, defineSplits, defineEncodings,
+		defineRegexps, defineArrays, defineArraySets, defineMaps, defineJSON, defineTimes, defineTimeFormats, defineURLs,
+		defineNulls, defineTableFunctions, defineSums, defineCollectors, defineSelectors,
+	} {
+		define(r)
+	}
 	return r.functions
 })
 

@@ -1,0 +1,259 @@
+package function
+
+import (
+	"encoding/binary"
+	"math"
+	"math/big"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// The states in this file have a fixed size. docs/format/sql-aggregate.md describes them.
+
+const aggregateCategory = "Aggregates"
+
+func defineSums(r *registry) {
+	r.category = aggregateCategory
+	r.define("COUNT", "The number of rows, for `COUNT(*)`, or of values that are not NULL.").aggregate("| value ANY -> BIGINT", bindCount)
+	sum := r.define("SUM", "The sum, or 0 without values. Integers wrap around; a DECIMAL that exceeds its type fails.")
+	for _, t := range numberTypes {
+		sum.aggregate("value "+t+" -> "+t, func(b *binding) (accumulator, error) {
+			b.result = b.params[0]
+			return summing(b.result, false).accumulator(), nil
+		})
+	}
+	lists := r.define("SUM_LIST", "The sum of the elements of all arrays.")
+	for _, t := range []string{"INT", "BIGINT", "DOUBLE"} {
+		lists.aggregate("values ARRAY<"+t+"> -> "+t, func(b *binding) (accumulator, error) { return summing(b.result, true).accumulator(), nil })
+	}
+	r.define("AVG", "The mean, or 0 without values.").
+		aggregate("value BIGINT -> DOUBLE", bindAverage).aggregate("value DOUBLE -> DOUBLE", bindAverage)
+	r.define("STDDEV_SAMPLE", "The sample standard deviation.").aggregate("value DOUBLE -> DOUBLE", bindVariance(math.Sqrt))
+	r.define("STDDEV_SAMP", "The sample variance, despite the name, as in ksqlDB. STDDEV_SAMPLE is its square root.").
+		aggregate("value DOUBLE -> DOUBLE", bindVariance(func(variance float64) float64 { return variance }))
+	r.define("CORRELATION", "Pearson's correlation coefficient of the rows in which neither value is NULL.").
+		aggregate("x DOUBLE; y DOUBLE -> DOUBLE", bindCorrelation)
+}
+
+// words is a state of 8-byte, little-endian numbers.
+type words []byte
+
+func (w words) int(i int) int64           { return int64(binary.LittleEndian.Uint64(w[8*i:])) }
+func (w words) float(i int) float64       { return math.Float64frombits(uint64(w.int(i))) }
+func (w words) setInt(i int, n int64)     { binary.LittleEndian.PutUint64(w[8*i:], uint64(n)) }
+func (w words) addInt(i int, n int64)     { w.setInt(i, w.int(i)+n) }
+func (w words) addFloat(i int, f float64) { w.setInt(i, types.DoubleValue(w.float(i)+f).Int) }
+
+// addNumber adds a value of an integer type or of DOUBLE, times a sign.
+func (w words) addNumber(i int, t *types.Type, v types.Value, sign int64) {
+	if t.Kind == types.Double {
+		w.addFloat(i, float64(sign)*v.Double())
+	} else {
+		w.addInt(i, sign*v.Int)
+	}
+}
+
+// zeroFilled extends a state with zeros to at least a size.
+func zeroFilled(state []byte, size int) []byte {
+	if len(state) >= size {
+		return state
+	}
+	filled := slices.Grow(state, size-len(state))[:size]
+	clear(filled[len(state):])
+	return filled
+}
+
+// fixedState is an aggregate whose state starts as zeros, and which skips rows that have a NULL.
+type fixedState struct {
+	size int
+	// update adds a row if sign is 1, and retracts it if sign is -1.
+	update func(w words, a []types.Value, sign int64)
+	merge  func(w, later words)
+	value  func(c *Context, w words) (types.Value, error)
+}
+
+func (f fixedState) accumulator() accumulator {
+	update := func(sign int64) func(*Context, []byte, []types.Value) ([]byte, error) {
+		return func(_ *Context, state []byte, a []types.Value) ([]byte, error) {
+			for i := range a {
+				if a[i].Null {
+					return state, nil
+				}
+			}
+			state = zeroFilled(state, f.size)
+			f.update(state, a, sign)
+			return state, nil
+		}
+	}
+	return accumulator{
+		add: update(1), retract: update(-1),
+		merge: func(_ *Context, state, later []byte) ([]byte, error) {
+			if len(later) >= f.size {
+				state = zeroFilled(state, f.size)
+				f.merge(state, later)
+			}
+			return state, nil
+		},
+		value: func(c *Context, state []byte) (types.Value, error) {
+			return f.value(c, zeroFilled(slices.Clip(state), f.size))
+		},
+	}
+}
+
+func bindCount(*binding) (accumulator, error) {
+	f := summing(types.BigIntType, false)
+	f.update = func(w words, _ []types.Value, sign int64) { w.addInt(0, sign) }
+	return f.accumulator(), nil
+}
+
+// summing sums values of type t, or the elements of arrays of them.
+func summing(t *types.Type, arrays bool) fixedState {
+	if t.Kind == types.Decimal {
+		return summingDecimals(t)
+	}
+	f := fixedState{
+		size:   8,
+		update: func(w words, a []types.Value, sign int64) { w.addNumber(0, t, a[0], sign) },
+		merge:  func(w, later words) { w.addNumber(0, t, types.Value{Int: later.int(0)}, 1) },
+		value:  func(_ *Context, w words) (types.Value, error) { return integer(wrapTo(t, w.int(0))) },
+	}
+	if arrays {
+		f.update = func(w words, a []types.Value, sign int64) {
+			for e := range a[0].Elements() {
+				w.addNumber(0, t, e, sign) // a NULL holds 0
+			}
+		}
+	}
+	return f
+}
+
+// summingDecimals keeps the exact sum, with room for 2^64 rows, so that a sum that has exceeded
+// its type is right again once rows are retracted.
+func summingDecimals(t *types.Type) fixedState {
+	return fixedState{
+		size: t.Precision/2 + 9,
+		update: func(w words, a []types.Value, sign int64) {
+			var buf [8]byte
+			if t.HoldsBytes() {
+				addBigEndian(w, a[0].Bytes, sign)
+			} else {
+				addBigEndian(w, binary.BigEndian.AppendUint64(buf[:0], uint64(a[0].Int)), sign)
+			}
+		},
+		merge: func(w, later words) { addBigEndian(w, later, 1) },
+		value: func(c *Context, w words) (types.Value, error) {
+			for len(w) > 8 && int8(w[0]) == int8(w[1])>>7 { // a byte that only repeats the sign
+				w = w[1:]
+			}
+			if len(w) == 8 {
+				return smallDecimal(c, t, signExtend(w))
+			}
+			return types.DecimalValue(c.Arena, t, types.SetTwosComplement(new(big.Int), w), t.Scale, types.Exact)
+		},
+	}
+}
+
+// addBigEndian adds sign * n to sum. Both are big-endian, signed integers.
+func addBigEndian(sum, n []byte, sign int64) {
+	var carry, extension int64
+	if len(n) > 0 && n[0] >= 0x80 {
+		extension = 0xff
+	}
+	for i := 1; i <= len(sum); i++ {
+		digit := extension
+		if i <= len(n) {
+			digit = int64(n[len(n)-i])
+		}
+		carry += int64(sum[len(sum)-i]) + sign*digit
+		sum[len(sum)-i], carry = byte(carry), carry>>8
+	}
+}
+
+func bindAverage(b *binding) (accumulator, error) {
+	const count, sum = 0, 1
+	t := b.params[0]
+	return fixedState{
+		size: 16,
+		update: func(w words, a []types.Value, sign int64) {
+			w.addInt(count, sign)
+			if w.addNumber(sum, t, a[0], sign); w.int(count) == 0 {
+				clear(w) // forgets rounding errors
+			}
+		},
+		merge: func(w, later words) {
+			w.addInt(count, later.int(count))
+			w.addNumber(sum, t, types.Value{Int: later.int(sum)}, 1)
+		},
+		value: func(_ *Context, w words) (types.Value, error) {
+			n := float64(max(w.int(count), 1))
+			if t.Kind == types.Double {
+				return double(w.float(sum) / n)
+			}
+			return double(float64(w.int(sum)) / n)
+		},
+	}.accumulator(), nil
+}
+
+// bindVariance uses the updates of Youngs and Cramer, which do not subtract large sums of squares.
+func bindVariance(finish func(variance float64) float64) func(*binding) (accumulator, error) {
+	const count, sum, squares = 0, 1, 2 // squares sums the squared distances from the mean
+	f := fixedState{
+		size: 24,
+		update: func(w words, a []types.Value, sign int64) {
+			x, n := a[0].Double(), float64(w.int(count))
+			if after := n + float64(sign); n > 0 && after > 0 {
+				distance := x*n - w.float(sum)
+				w.addFloat(squares, float64(sign)*distance*distance/(n*after))
+			}
+			w.addInt(count, sign)
+			if w.addFloat(sum, float64(sign)*x); w.int(count) == 0 {
+				clear(w)
+			}
+		},
+		merge: func(w, later words) {
+			if m, n := float64(w.int(count)), float64(later.int(count)); m > 0 && n > 0 {
+				distance := w.float(sum)/m - later.float(sum)/n
+				w.addFloat(squares, distance*distance*m*n/(m+n))
+			}
+			w.addInt(count, later.int(count))
+			w.addFloat(sum, later.float(sum))
+			w.addFloat(squares, later.float(squares))
+		},
+		value: func(_ *Context, w words) (types.Value, error) {
+			if w.int(count) < 2 {
+				return double(0)
+			}
+			return double(finish(max(w.float(squares), 0) / float64(w.int(count)-1)))
+		},
+	}
+	return func(*binding) (accumulator, error) { return f.accumulator(), nil }
+}
+
+func bindCorrelation(*binding) (accumulator, error) {
+	const count, sumX, sumY, sumXX, sumYY, sumXY = 0, 1, 2, 3, 4, 5
+	return fixedState{
+		size: 48,
+		update: func(w words, a []types.Value, sign int64) {
+			x, y := a[0].Double(), a[1].Double()
+			for i, term := range [...]float64{count: 1, sumX: x, sumY: y, sumXX: x * x, sumYY: y * y, sumXY: x * y} {
+				w.addFloat(i, float64(sign)*term)
+			}
+			if w.float(count) == 0 {
+				clear(w)
+			}
+		},
+		merge: func(w, later words) {
+			for i := range sumXY + 1 {
+				w.addFloat(i, later.float(i))
+			}
+		},
+		value: func(_ *Context, w words) (types.Value, error) {
+			n, x, y := w.float(count), w.float(sumX), w.float(sumY)
+			if n < 2 {
+				return double(math.NaN())
+			}
+			return double((n*w.float(sumXY) - x*y) / math.Sqrt((n*w.float(sumXX)-x*x)*(n*w.float(sumYY)-y*y)))
+		},
+	}.accumulator(), nil
+}
