@@ -316,10 +316,10 @@ func intervalUnit(e syntax.Expr) *Node {
 }
 
 func (c *checker) coalesce(e *syntax.Call) *Node {
-	if e.Name == "IFNULL" && len(e.Args) != 2 {
+	if e.Name == "IFNULL" && len(e.Args) > 2 {
 		fail(e, "IFNULL takes two arguments: a value, and its replacement")
 	} else if len(e.Args) == 0 {
-		fail(e, "COALESCE takes at least one argument")
+		fail(e, "%s takes at least one argument", e.Name)
 	}
 	t, args := types.NullType, c.checkEach(e.Args)
 	for i, arg := range args {

@@ -90,6 +90,8 @@ func substitute(text string, start Pos, variables map[string]string) (string, er
 			value = strings.ReplaceAll(value, quote, quote+quote)
 		case !singleToken(value):
 			return "", Errorf(start.after(text[:i]), "the variable %s must hold one name or literal; for text, write '${%[1]s}'", name)
+		case value[0] == '-' && strings.HasSuffix(out.String(), "-"):
+			value = " " + value // two hyphens would start a comment
 		}
 		if out.Len()+len(value) > MaxStatementBytes {
 			return "", tooLong(start)
@@ -130,5 +132,5 @@ func singleToken(value string) bool {
 		}
 		return p.advance()
 	})
-	return err == nil && t.kind != endToken && t.kind != symbolToken && t.offset+len(t.raw) == len(value)
+	return err == nil && t.kind != endToken && t.kind != symbolToken && strings.TrimPrefix(value, "-") == t.raw
 }
