@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +19,8 @@ func (c *checker) literal(e *syntax.Literal) *Node {
 		return Constant(types.BoolValue(e.Text == "TRUE"), types.BooleanType)
 	case types.String:
 		return Constant(types.Value{Bytes: []byte(e.Text)}, types.StringType)
+	case types.Decimal:
+		return c.decimal(e, e.Text)
 	case types.Double:
 		f, _ := strconv.ParseFloat(e.Text, 64) // the parser has checked it
 		return Constant(types.DoubleValue(f), types.DoubleType)
@@ -27,12 +30,22 @@ func (c *checker) literal(e *syntax.Literal) *Node {
 
 // number reads text as the narrowest of INT, BIGINT and DECIMAL that holds it as it is written.
 func (c *checker) number(at syntax.Node, text string) *Node {
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		if n == int64(int32(n)) {
-			return Constant(types.Value{Int: n}, types.IntType)
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		d := c.decimal(at, text)
+		if d.Type.Scale > 0 || d.Type.HoldsBytes() {
+			return d
 		}
-		return Constant(types.Value{Int: n}, types.BigIntType)
+		n = d.Int
 	}
+	if n == int64(int32(n)) {
+		return Constant(types.Value{Int: n}, types.IntType)
+	}
+	return Constant(types.Value{Int: n}, types.BigIntType)
+}
+
+// decimal reads text as a DECIMAL with the digits that it was written with.
+func (c *checker) decimal(at syntax.Node, text string) *Node {
 	mantissa, exponent, _ := strings.Cut(strings.ToUpper(text), "E")
 	whole, fraction, _ := strings.Cut(strings.TrimLeft(mantissa, "+-0"), ".")
 	shift, _ := strconv.ParseInt(exponent, 10, 16) // ParseDecimal refuses a malformed exponent
@@ -120,6 +133,8 @@ func (c *checker) unify(at syntax.Node, t *types.Type, n *Node) *types.Type {
 	case n.isStringLiteral() && (t.Kind == types.Boolean || isTime(t)),
 		n.Op == OpConstant && t.Kind == types.String && (n.Type.Numeric() || n.Type.Kind == types.Boolean):
 		return t
+	case n.Op == OpConstant && n.Null: // in ARRAY['1', NULL], it has taken the type of a literal
+		return cmp.Or(function.CommonType(t, n.Type), t)
 	case !t.Nested() || t.Kind != n.Type.Kind:
 		return function.CommonType(t, n.Type)
 	}
@@ -166,6 +181,8 @@ func (c *checker) coerce(at syntax.Node, n *Node, t *types.Type) *Node {
 	switch {
 	case n.Type.Equal(t):
 		return n
+	case n.Op == OpConstant && n.Null:
+		return Constant(types.NullValue, t)
 	case n.Op == OpBuild:
 		return rebuild(n, t, func(part *Node, t *types.Type) *Node { return c.coerce(at, part, t) })
 	case !n.isStringLiteral():

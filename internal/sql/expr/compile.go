@@ -57,6 +57,11 @@ func (c *compiler) compile(n *Node) (evaluator, error) {
 	case OpSubscript:
 		return &subscript{o}, nil
 	case OpBuild:
+		for i, part := range n.Args {
+			if len(part.Args) > 0 { // a part that fails is NULL, and the others stay
+				o.args[i] = &coalesce{operands: operands{output: output{t: part.Type}, args: []evaluator{o.args[i]}}}
+			}
+		}
 		return &build{operands: o}, nil
 	default:
 		return nil, fmt.Errorf("the plan uses the operation %q, which this release does not have", n.Op)

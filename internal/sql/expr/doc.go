@@ -10,6 +10,7 @@
 //
 // An error belongs to its row: the whole expression is NULL for that row, and the caller
 // receives the reason, which contains no value of the row. Two rules follow ksqlDB:
-//   - An operand of COALESCE or IFNULL that fails is reported, but only that operand is NULL.
+//   - If an operand of COALESCE, IFNULL or a constructor such as STRUCT(...) fails, the error
+//     is reported, but only that operand is NULL.
 //   - Inside a lambda, arithmetic on NULL is an error. Elsewhere its result is NULL.
 package expr

@@ -12,7 +12,7 @@ const (
 	maxBatchBytes = 128 << 20
 	// maxLambdaSteps bounds the work of a function with lambdas, and of those inside it, for one
 	// row. A step is one node for one element, or bytesPerStep bytes that are read or computed.
-	maxLambdaSteps = 4_000_000
+	maxLambdaSteps = 1_000_000
 	// maxLambdaBytes bounds the values that a lambda computes for one batch of elements.
 	maxLambdaBytes = 32 << 20
 )

@@ -32,7 +32,7 @@ type frame struct {
 type failure struct {
 	row int
 	err error
-	// recovered is set if COALESCE has replaced the value, so that the error is only reported.
+	// recovered is set if only an operand became NULL (see the package comment), not the result.
 	recovered bool
 }
 
