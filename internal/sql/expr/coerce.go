@@ -19,8 +19,6 @@ func (c *checker) literal(e *syntax.Literal) *Node {
 		return Constant(types.BoolValue(e.Text == "TRUE"), types.BooleanType)
 	case types.String:
 		return Constant(types.Value{Bytes: []byte(e.Text)}, types.StringType)
-	case types.Decimal:
-		return c.decimal(e, e.Text)
 	case types.Double:
 		f, _ := strconv.ParseFloat(e.Text, 64) // the parser has checked it
 		return Constant(types.DoubleValue(f), types.DoubleType)
@@ -28,24 +26,14 @@ func (c *checker) literal(e *syntax.Literal) *Node {
 	return c.number(e, e.Text)
 }
 
-// number reads text as the narrowest of INT, BIGINT and DECIMAL that holds it as it is written.
+// number reads digits as an INT or BIGINT if they fit, and any other number as a DECIMAL.
 func (c *checker) number(at syntax.Node, text string) *Node {
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		d := c.decimal(at, text)
-		if d.Type.Scale > 0 || d.Type.HoldsBytes() {
-			return d
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		if n == int64(int32(n)) {
+			return Constant(types.Value{Int: n}, types.IntType)
 		}
-		n = d.Int
+		return Constant(types.Value{Int: n}, types.BigIntType)
 	}
-	if n == int64(int32(n)) {
-		return Constant(types.Value{Int: n}, types.IntType)
-	}
-	return Constant(types.Value{Int: n}, types.BigIntType)
-}
-
-// decimal reads text as a DECIMAL with the digits that it was written with.
-func (c *checker) decimal(at syntax.Node, text string) *Node {
 	mantissa, exponent, _ := strings.Cut(strings.ToUpper(text), "E")
 	whole, fraction, _ := strings.Cut(strings.TrimLeft(mantissa, "+-0"), ".")
 	shift, _ := strconv.ParseInt(exponent, 10, 16) // ParseDecimal refuses a malformed exponent
