@@ -1,0 +1,179 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/sql/expr"
+	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/function"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// aggregateOp groups rows. It emits the columns keys, bounds and results.
+type aggregateOp struct {
+	Aggregate
+	input *computeOp
+	// groups are the GROUP BY expressions, whose values are the columns inputKeys of input.
+	groups                []form
+	inputKeys             []int
+	keys, bounds, results []int
+	// written are the calls with their arguments as expressions, by which repeated calls are found.
+	written []Call
+}
+
+func (a *aggregateOp) lower(p *planner, _ []int, previous bool) *pipe {
+	args := callColumns(a.Calls)
+	l := a.input.lower(p, union(a.inputKeys, args), a.Retract)
+	step := a.Aggregate
+	step.OnSource, step.Previous = l.stage.Source != nil && a.Window != nil, previous && !a.Final
+	l = l.exchange(a.inputKeys, args, a.Retract)
+	step.Calls = l.placeCalls(a.Calls)
+	return l.add(&Step{Aggregate: &step}, slices.Concat(a.keys, a.bounds, a.results))
+}
+
+// hasAggregate reports whether a query calls an aggregate function.
+func hasAggregate(q *syntax.Query) (found bool) {
+	visit := func(e syntax.Expr) bool {
+		call, _ := e.(*syntax.Call)
+		found = found || call != nil && call.Over == nil && kindOf(call) == function.AggregateKind
+		return !found
+	}
+	for _, item := range q.Items {
+		syntax.Walk(item.Expr, visit)
+	}
+	syntax.Walk(q.Having, visit)
+	return found
+}
+
+// groupBy starts an aggregation. Its calls are added while the clauses above it are checked.
+func (b *builder) groupBy() error {
+	p, q := b.p, b.q
+	if q.Window != nil && b.changing() {
+		return syntax.Errorf(q.Window, "WINDOW needs a stream, but the query reads a table: remove it, or declare the topic as a stream")
+	}
+	if len(q.PartitionBy) > 0 {
+		return syntax.Errorf(q.PartitionBy[0], "GROUP BY already sets the key: remove PARTITION BY")
+	}
+	p.settle(&b.flow)
+	a := &aggregateOp{input: newCompute(b.op)}
+	a.Keys, a.Retract, a.NullKeys = len(q.GroupBy), b.changing(), p.mode == History
+	var err error
+	if a.groups, err = b.keyForms("GROUP BY", q.GroupBy); err != nil {
+		return err
+	}
+	b.keys = nil
+	for _, g := range a.groups {
+		id := a.input.define(p, syntax.Format(g.written), g.node, false)
+		a.inputKeys, a.keys = append(a.inputKeys, id), append(a.keys, p.newColumn(p.columns[id].Name, g.node.Type, true))
+		b.keys = append(b.keys, key{id: a.keys[len(a.keys)-1], forms: []form{g}})
+	}
+	b.aggregate, b.below = a, b.scope.in("an aggregate function")
+	b.op, b.table, b.final = a, true, false
+	b.setWindow("", 0, nil)
+	if q.Window == nil {
+		return nil
+	}
+	if a.Window, err = windowOf(q.Window, q.Emit == syntax.EmitFinal); err != nil {
+		return err
+	}
+	a.Final = q.Emit == syntax.EmitFinal || p.mode == History
+	a.bounds = []int{p.newColumn(windowStart, types.BigIntType, true), p.newColumn(windowEnd, types.BigIntType, true)}
+	b.scope.own = slices.Concat(b.scope.own, []named{{name: windowStart, id: a.bounds[0]}, {name: windowEnd, id: a.bounds[1]}})
+	if b.final = a.Final; a.Window.Kind == format.Session {
+		b.setWindow(format.Session, 0, a.bounds)
+	} else {
+		b.setWindow(a.Window.Kind, a.Window.Size, a.bounds)
+	}
+	return nil
+}
+
+func windowOf(s *syntax.Window, final bool) (*Window, error) {
+	w := &Window{Size: s.Size.Milliseconds()}
+	switch s.Kind {
+	case syntax.Tumbling:
+		w.Kind, w.Advance = format.Tumbling, w.Size
+	case syntax.Hopping:
+		w.Kind, w.Advance = format.Hopping, s.Advance.Milliseconds()
+	case syntax.Session:
+		w.Kind = format.Session
+	}
+	switch {
+	case s.Grace != nil:
+		w.Grace = s.Grace.Milliseconds()
+	case !final:
+		w.Grace = max(0, defaultGrace-w.Size)
+	}
+	if s.Retention != nil {
+		if w.Retention = s.Retention.Milliseconds(); s.Grace == nil {
+			w.Grace = max(0, min(w.Grace, w.Retention-w.Size))
+		}
+	}
+	switch {
+	case w.Size == 0:
+		return nil, syntax.Errorf(s, "a window's size must be at least 1 MILLISECOND")
+	case w.Kind == format.Hopping && (w.Advance == 0 || w.Advance > w.Size):
+		return nil, syntax.Errorf(s, "ADVANCE BY must be from 1 MILLISECOND to the window's SIZE")
+	case w.Kind == format.Hopping && w.Size/w.Advance > maxWindowsPerRow:
+		return nil, syntax.Errorf(s, "each row would be in more than %d windows: raise ADVANCE BY", maxWindowsPerRow)
+	case s.Retention != nil && w.Retention < w.Size+w.Grace:
+		return nil, syntax.Errorf(s, "RETENTION must be at least the window's size plus its GRACE PERIOD")
+	}
+	return w, nil
+}
+
+// aggregateCall returns the column that holds the result of a call.
+func (b *builder) aggregateCall(call *syntax.Call) (*expr.Node, error) {
+	p, a := b.p, b.aggregate
+	args, err := b.below.checkAll(call.Args)
+	if err != nil {
+		return nil, err
+	}
+	written := Call{Function: call.Name, Args: args, Distinct: call.Distinct}
+	if i := slices.IndexFunc(a.written, func(c Call) bool { return sameCall(c, written) }); i >= 0 {
+		return p.ref(a.results[i]), nil
+	}
+	f, err := function.ResolveAggregate(call.Name, expr.Arguments(args))
+	switch {
+	case err != nil:
+		return nil, errorAt(call, err)
+	case call.Star && call.Name != "COUNT" || call.Distinct && len(args) == 0:
+		return nil, syntax.Errorf(call, "%s needs an argument here: name a column", call.Name)
+	case a.Retract && !f.CanRetract():
+		return nil, syntax.Errorf(call, "%s cannot take back a row that has changed, so it needs a stream, but the query reads a table", call.Name)
+	case len(a.Calls) == maxColumns:
+		return nil, syntax.Errorf(call, "a query can have at most %d aggregates", maxColumns)
+	}
+	stored := Call{Function: call.Name, Args: slices.Clone(args), Distinct: call.Distinct}
+	for i, arg := range args {
+		if arg.Op != expr.OpConstant {
+			stored.Args[i] = p.ref(a.input.define(p, syntax.Format(call.Args[i]), arg, false))
+		}
+	}
+	id := p.newColumn(syntax.Format(call), f.Result, false)
+	a.written, a.Calls, a.results = append(a.written, written), append(a.Calls, stored), append(a.results, id)
+	return p.ref(id), nil
+}
+
+// grouped rewrites an expression to read the result of the query's aggregation, if it has one.
+func (b *builder) grouped(at syntax.Node, n *expr.Node) (*expr.Node, error) {
+	a := b.aggregate
+	if a == nil {
+		return n, nil
+	}
+	n = n.Replace(func(n *expr.Node) *expr.Node {
+		if i := slices.IndexFunc(a.groups, func(g form) bool { return g.node.Equal(n) }); i >= 0 && n.Op != expr.OpConstant {
+			return b.p.ref(a.keys[i])
+		}
+		return nil
+	})
+	available := slices.Concat(a.keys, a.bounds, a.results)
+	if b.rank != nil {
+		available = append(available, b.rank.number)
+	}
+	if rest := without(expr.Columns(n), available); len(rest) > 0 {
+		return nil, syntax.Errorf(at, "the column %s has no single value in a group: add it to GROUP BY, or pass it to an aggregate function",
+			syntax.FormatName(b.p.columns[rest[0]].Name))
+	}
+	return n, nil
+}

@@ -1,0 +1,77 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// modeOf returns the mode of a query that a client waits for.
+func (p *planner) modeOf(q *syntax.Query) Mode {
+	if q.Emit != syntax.EmitNone {
+		return Push
+	}
+	simple := len(q.Joins) == 0 && len(q.Union) == 0 && len(q.GroupBy) == 0 && !hasAggregate(q) && !q.Distinct && q.Qualify == nil
+	if r := p.catalog.Relation(q.From.Name); simple && r != nil && r.Table && !q.From.Topic {
+		return Pull
+	}
+	return History
+}
+
+// clientQuery plans a SELECT statement.
+func (p *planner) clientQuery(q *syntax.Query) error {
+	if p.mode = p.modeOf(q); p.mode == Push && len(q.OrderBy) > 0 {
+		return syntax.Errorf(q.OrderBy[0].Expr, "a query with EMIT never ends, so it cannot be sorted: remove EMIT, or use QUALIFY for the top rows")
+	}
+	s, err := p.query(q)
+	if err != nil {
+		return err
+	}
+	p.settle(&s.flow)
+	client := &Client{Table: s.changing()}
+	for i, o := range s.outputs {
+		client.Columns = append(client.Columns, types.Field{Name: o.name, Type: p.columns[o.id].Type})
+		if o.key >= 0 {
+			client.Keys = append(client.Keys, i)
+		}
+	}
+	ids := s.outputIDs()
+	need := union(ids, orderColumns(s.order))
+	l := s.op.lower(p, need, false)
+	if len(s.order) > 0 {
+		l = l.exchange(nil, need, false)
+		sort := &Sort{Order: l.placeOrder(s.order)}
+		if q.Limit != nil {
+			sort.Keep = *q.Limit
+		}
+		l.add(&Step{Sort: sort}, l.ids)
+	}
+	if l.arrange(ids); q.Limit != nil {
+		l.add(&Step{Limit: &Limit{Rows: *q.Limit}}, ids)
+	}
+	plan := p.complete(l)
+	plan.Client = client
+	plan.Settings.TableFirst = plan.Settings.TableFirst || p.mode == History && !p.props.tableFirstSet
+	if source := l.stage.Source; p.mode == Push && source != nil && p.props.offsetReset == "latest" {
+		// A table starts at its end only on request, and only where no result depends on its past.
+		source.Earliest = false
+	}
+	return nil
+}
+
+// complete creates the result's plan, whose last stage is that of l.
+func (p *planner) complete(l *pipe) *Plan {
+	p.result.Plan = &Plan{Version: Version, Mode: p.mode, Stages: append(slices.Clip(p.stages), l.stage), Settings: p.props.Settings}
+	return p.result.Plan
+}
+
+// Sources returns the sources of the plan's stages.
+func (p *Plan) Sources() (sources []*Source) {
+	for _, s := range p.Stages {
+		if s.Source != nil {
+			sources = append(sources, s.Source)
+		}
+	}
+	return sources
+}

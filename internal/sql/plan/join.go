@@ -1,0 +1,258 @@
+package plan
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/sql/expr"
+	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+)
+
+// defaultGrace is how long windows and joins stay open by default, their own length included.
+const defaultGrace = int64(24 * time.Hour / time.Millisecond)
+
+// unbounded is the WITHIN of a join over history that has none. Sums of a few do not overflow.
+const unbounded = math.MaxInt64 / 8
+
+// joinOp joins two operators. Columns with ids from rightFirst up to rightEnd are the right one's.
+type joinOp struct {
+	Join
+	left, right          operator
+	leftKeys, rightKeys  []int
+	keys                 []int // of the result
+	rightFirst, rightEnd int
+	// own is the left table's key and then its row's version, in a foreign-key join.
+	own []int
+}
+
+func (j *joinOp) lower(p *planner, need []int, previous bool) *pipe {
+	left, right := slices.Clone(j.own), []int(nil)
+	for _, id := range without(need, j.keys) {
+		if j.rightFirst <= id && id < j.rightEnd {
+			right = append(right, id)
+		} else if !slices.Contains(j.own, id) {
+			left = append(left, id)
+		}
+	}
+	join, foreign := j.Join, j.Kind == ForeignKey
+	join.Keys, join.Previous = len(j.keys), previous && j.Kind == TableTable
+	stage := &Stage{Join: &join, Inputs: []int{
+		j.left.lower(p, union(j.leftKeys, left), foreign).send(slices.Concat(j.leftKeys, left), Exchange{Keys: join.Keys, Regroup: foreign}),
+		j.right.lower(p, union(j.rightKeys, right), false).send(slices.Concat(j.rightKeys, right), Exchange{Keys: join.Keys}),
+	}}
+	l := p.newPipe(stage, slices.Concat(j.keys, left, right))
+	if !foreign {
+		return l
+	}
+	ids := slices.Concat(j.own, without(need, j.own))
+	l = p.newPipe(&Stage{Inputs: []int{l.send(ids, Exchange{Keys: j.LeftKeys})}}, ids)
+	return l.add(&Step{Resolve: &Resolve{Keys: j.LeftKeys, Previous: previous}}, ids)
+}
+
+// join joins what the query has read so far with one more input.
+func (b *builder) join(j *syntax.Join) error {
+	p := b.p
+	op := &joinOp{rightFirst: len(p.columns)}
+	right, err := p.from(j.Source)
+	if err != nil {
+		return err
+	}
+	op.rightEnd = len(p.columns)
+	if err := b.addInput(j, right); err != nil {
+		return err
+	}
+	l, r, err := b.joinCondition(j, op)
+	if err != nil {
+		return err
+	}
+	op.LeftOuter = j.Kind == syntax.LeftJoin || j.Kind == syntax.FullJoin
+	op.RightOuter = j.Kind == syntax.RightJoin || j.Kind == syntax.FullJoin
+	onKey := len(b.keys) == 1 && b.keys[0].is(l.node)
+	if b.table && len(b.keys) == 1 && !onKey && len(b.scope.inputs) > 2 {
+		// A full join has no selectable form of its key, but the tables' own keys still are it.
+		onKey = slices.ContainsFunc(b.fullJoinKeys, l.node.Equal)
+	}
+	if err := b.chooseJoin(j, op, right, r, onKey); err != nil {
+		return err
+	}
+	if err := b.checkJoinWindows(j, right, onKey && len(right.keys) == 1 && right.keys[0].is(r.node)); err != nil {
+		return err
+	}
+	leftSide, rightSide := newCompute(b.op), newCompute(right.op)
+	op.left, op.right = leftSide, rightSide
+	op.rightKeys = []int{rightSide.define(p, syntax.Format(r.written), r.node, true)}
+	if right.table {
+		op.rightKeys = right.keyIDs()
+	}
+	if op.leftKeys = b.keyIDs(); !onKey {
+		op.leftKeys = []int{leftSide.define(p, syntax.Format(l.written), l.node, true)}
+	}
+	b.joinKeys(op, right)
+	if b.keyFormat.Name == format.None {
+		b.keyFormat = right.keyFormat
+	}
+	if b.op, b.final = op, false; op.Kind != ForeignKey {
+		b.keyAfterJoin(op, l, r, onKey)
+	}
+	return nil
+}
+
+func (b *builder) addInput(j *syntax.Join, right *input) error {
+	for _, in := range b.scope.inputs {
+		switch {
+		case in.alias == "" || right.alias == "":
+			return syntax.Errorf(j.Source, "a subquery in a join needs a name: write AS and a name after it")
+		case in.name != "" && in.name == right.name:
+			return syntax.Errorf(j.Source, "%s cannot be joined with itself: read it in a subquery, or declare its topic a second time", syntax.FormatName(in.name))
+		case in.alias == right.alias:
+			return syntax.Errorf(j.Source, "two sources are named %s: give one of them another alias", syntax.FormatName(in.alias))
+		}
+	}
+	b.scope.inputs = append(b.scope.inputs, right)
+	return nil
+}
+
+// joinCondition returns the two sides of ON: that of the earlier inputs, and that of the new one.
+func (b *builder) joinCondition(j *syntax.Join, op *joinOp) (l, r form, err error) {
+	equal, _ := j.On.(*syntax.Binary)
+	if equal == nil || equal.Op != "=" {
+		return l, r, syntax.Errorf(j.On, "ON takes one equality, such as a.id = b.id: move other conditions to WHERE")
+	}
+	sides, isRight := [2]form{{written: equal.Left}, {written: equal.Right}}, [2]bool{}
+	for i := range sides {
+		if sides[i].node, err = b.scope.in("ON").check(sides[i].written); err != nil {
+			return l, r, err
+		}
+		ids := expr.Columns(sides[i].node)
+		others := slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return op.rightFirst <= id && id < op.rightEnd })
+		if isRight[i] = len(others) == 0; len(ids) == 0 || !isRight[i] && len(others) != len(ids) {
+			return l, r, syntax.Errorf(sides[i].written, "each side of ON must use the columns of one side of the join")
+		}
+	}
+	if l, r = sides[0], sides[1]; isRight[0] {
+		l, r = r, l
+	}
+	switch alias := b.scope.inputs[len(b.scope.inputs)-1].alias; {
+	case isRight[0] == isRight[1]:
+		return l, r, syntax.Errorf(equal, "ON must compare a column of %s with one of an earlier source", syntax.FormatName(alias))
+	case !l.node.Type.Equal(r.node.Type):
+		return l, r, syntax.Errorf(equal, "the sides of ON must have the same type, but %s is %s and %s is %s: CAST one of them",
+			syntax.Format(l.written), l.node.Type, syntax.Format(r.written), r.node.Type)
+	}
+	return l, r, checkKeyType(l)
+}
+
+// chooseJoin sets the kind of a join and its bounds. onKey says whether the left side is joined on its key.
+func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, r form, onKey bool) error {
+	switch {
+	case !b.table && !right.table:
+		op.Kind = StreamStream
+		return b.within(j, op)
+	case !right.table:
+		return syntax.Errorf(j, "a table cannot be joined with a stream that follows it: name the stream first")
+	case j.Within != nil:
+		return syntax.Errorf(j.Within, "WITHIN is for joins of two streams, but %s is a table: remove it", syntax.FormatName(right.alias))
+	case len(right.keys) != 1:
+		return syntax.Errorf(r.written, "a table is joined on its primary key, which must be one column, but that of %s has %d", syntax.FormatName(right.alias), len(right.keys))
+	case !right.keys[0].is(r.node):
+		return syntax.Errorf(r.written, "a table is joined on its primary key: write %s here", b.p.keyText(right.keys[0]))
+	case !b.table && op.RightOuter:
+		return syntax.Errorf(j, "only the stream triggers a join with a table, so it cannot be RIGHT or FULL: write JOIN or LEFT JOIN")
+	case !b.table:
+		op.Kind = StreamTable
+	case onKey:
+		op.Kind = TableTable
+	case op.RightOuter:
+		return syntax.Errorf(j, "a join on a foreign key cannot be RIGHT or FULL: write JOIN or LEFT JOIN")
+	case len(b.scope.inputs) > 2 || b.scope.inputs[0].source == nil:
+		return syntax.Errorf(j.On, "a join on a foreign key must be the first join, and start from a declared table: create a table from what precedes it")
+	default:
+		source := b.scope.inputs[0].source
+		op.Kind, op.LeftKeys = ForeignKey, len(b.keys)
+		op.own = append(b.keyIDs(), source.id(PartPartition), source.id(PartOffset))
+	}
+	return nil
+}
+
+// within sets the bounds of a join of two streams.
+func (b *builder) within(j *syntax.Join, op *joinOp) error {
+	history := b.p.mode == History
+	switch w := j.Within; {
+	case w != nil:
+		op.Before, op.After = w.Before.Milliseconds(), w.After.Milliseconds()
+		if op.Grace = max(0, defaultGrace-op.Before-op.After); w.Grace != nil {
+			op.Grace = w.Grace.Milliseconds()
+		}
+		op.Deferred = w.Grace != nil || history
+	case history:
+		op.Before, op.After, op.Deferred = unbounded, unbounded, true
+	default:
+		return syntax.Errorf(j, "a join of two streams needs a bound on the time between their rows: write WITHIN 1 HOUR or the like before ON")
+	}
+	return nil
+}
+
+func (b *builder) checkJoinWindows(j *syntax.Join, right *input, onKeys bool) error {
+	switch l, r := b.keyFormat.Window, right.keyFormat.Window; {
+	case l == "" && r == "":
+		return nil
+	case l == "" || r == "":
+		return syntax.Errorf(j, "only one side of the join has a window in its key, so no keys would match: join two windowed sources, or none")
+	case (l == format.Session) != (r == format.Session):
+		return syntax.Errorf(j, "the keys have %s and %s windows, which never match: a session joins only a session", l, r)
+	case !onKeys:
+		return syntax.Errorf(j.On, "windowed sources are joined on their keys: write the key columns in ON")
+	}
+	return nil
+}
+
+// joinKeys adds the window to the keys of both sides, and creates the key columns of the result.
+func (b *builder) joinKeys(op *joinOp, right *input) {
+	// The key of a tumbling or hopping window has only its start.
+	bounds := len(b.bounds)
+	if bounds > 0 && b.keyFormat.Window != format.Session && !op.RightOuter && !b.table {
+		bounds = 1
+	}
+	op.leftKeys, op.rightKeys = append(op.leftKeys, b.bounds[:bounds]...), append(op.rightKeys, right.bounds[:bounds]...)
+	op.keys = slices.Clone(op.leftKeys)
+	for i, id := range op.keys {
+		if c := b.p.columns[id]; op.RightOuter {
+			op.keys[i] = b.p.newColumn(c.Name, c.Type, true)
+		}
+	}
+	b.bounds = slices.Concat(op.keys[1:], b.bounds[bounds:])
+}
+
+// keyAfterJoin sets the key of a join's result. Any column that ON makes equal to the key selects
+// it. If there is none, or if either may be NULL, the key is a new column named ROWKEY.
+func (b *builder) keyAfterJoin(op *joinOp, l, r form, onKey bool) {
+	k := key{id: op.keys[0]}
+	b.p.columns[k.id].onDelete = true
+	switch {
+	case op.LeftOuter && op.RightOuter:
+		if onKey {
+			b.fullJoinKeys = append(b.fullJoinKeys, b.keys[0].equal...)
+		}
+		b.fullJoinKeys = append(b.fullJoinKeys, l.node, r.node)
+	default:
+		if onKey && len(b.scope.inputs) > 2 {
+			k.equal = slices.Clone(b.keys[0].equal)
+			if b.scope.own == nil {
+				k.forms = slices.Clone(b.keys[0].forms)
+			}
+		}
+		for _, side := range []form{l, r} {
+			_, column := side.written.(*syntax.Column)
+			if k.equal = append(k.equal, side.node); column && !slices.ContainsFunc(k.forms, side.matches) {
+				k.forms = append(k.forms, side)
+			}
+		}
+	}
+	if b.scope.own = nil; k.forms == nil {
+		c := named{name: b.scope.namer().unused("ROWKEY", "ROWKEY"), id: k.id}
+		b.scope.own, k.forms = []named{c}, []form{b.p.columnForm("", c)}
+	}
+	b.keys = []key{k}
+}

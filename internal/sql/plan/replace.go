@@ -1,0 +1,102 @@
+package plan
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/sql/expr"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// replace checks CREATE OR REPLACE of an existing relation. The records in the topic must stay
+// readable, and a query's position and state must keep their meaning.
+func (p *planner) replace(s *syntax.Create, old, r *Relation) error {
+	changed := relationChange(old, r)
+	for _, q := range p.catalog.Queries() {
+		switch {
+		case changed != "" || q.Insert || q.Plan.Sink.Relation != r.Name:
+		case !r.Derived:
+			return syntax.Errorf(s.Name, "the query %s fills %s: write AS SELECT, or TERMINATE it first", q.ID, syntax.FormatName(r.Name))
+		default:
+			p.result.Replaces, changed = q.ID, stateChange(q.Plan, p.result.Plan)
+		}
+	}
+	if changed != "" {
+		return syntax.Errorf(s.Name, "CREATE OR REPLACE cannot change %s: drop the %s %s and create it again",
+			changed, old.Kind(), syntax.FormatName(old.Name))
+	}
+	return nil
+}
+
+// relationChange names a change that a relation cannot undergo, or returns "".
+func relationChange(old, r *Relation) string {
+	same := func(a, b Column) bool {
+		return a.Name == b.Name && a.Part == b.Part && a.Header == b.Header && a.Type.Equal(b.Type)
+	}
+	was, is := old.ValueFormat, r.ValueFormat
+	switch {
+	case old.Table != r.Table:
+		return "a " + old.Kind() + " into a " + r.Kind()
+	case old.Topic != r.Topic:
+		return "the topic"
+	case !sameFields(old.fields(PartKey), r.fields(PartKey)):
+		return "the key columns"
+	case len(r.Columns) < len(old.Columns) || !slices.EqualFunc(old.Columns, r.Columns[:len(old.Columns)], same):
+		return "existing columns, only add new ones after them"
+	case old.KeyFormat != r.KeyFormat:
+		return "the key's format or window"
+	case was.Name != is.Name || was.Delimiter != is.Delimiter || was.Name.CanWrap() && was.Unwrapped != is.Unwrapped:
+		return "the value's format"
+	}
+	return ""
+}
+
+// stateChange names a difference between two plans in what tasks store or in the rows that wait
+// in exchanges, or returns "". A computed column's name is its expression's text, so comparing
+// names also compares meanings.
+func stateChange(old, next *Plan) string {
+	if len(old.Stages) != len(next.Stages) {
+		return "the query's sources, joins or grouping"
+	}
+	for i, a := range old.Stages {
+		b := next.Stages[i]
+		switch {
+		case (a.Source == nil) != (b.Source == nil) || !slices.Equal(a.Inputs, b.Inputs):
+			return "the query's sources, joins or grouping"
+		case a.Source != nil && (a.Source.Topic != b.Source.Topic || a.Source.Table != b.Source.Table):
+			return "the query's sources"
+		case a.Source != nil && (a.Source.Previous != b.Source.Previous || a.Source.Previous && !sameFields(a.Columns, b.Columns)):
+			return "which columns of " + syntax.FormatName(a.Source.Relation) + " the query remembers"
+		case !reflect.DeepEqual(a.Join, b.Join):
+			return "a join"
+		case !sameState(a.Steps, b.Steps):
+			return "the query's aggregates, window or ranking"
+		case a.Exchange != nil && (*a.Exchange != *b.Exchange || !sameFields(a.Output(), b.Output())):
+			return "the columns that the query groups by, aggregates or joins"
+		}
+	}
+	return ""
+}
+
+// sameState compares the steps with state of two stages. Only a first step can have any.
+func sameState(a, b []*Step) bool {
+	x, y := new(Step), new(Step)
+	if len(a) > 0 {
+		x = a[0]
+	}
+	if len(b) > 0 {
+		y = b[0]
+	}
+	if g, h := x.Aggregate, y.Aggregate; g != nil && h != nil {
+		return g.Keys == h.Keys && g.Retract == h.Retract && g.Final == h.Final && reflect.DeepEqual(g.Window, h.Window) &&
+			slices.EqualFunc(g.Calls, h.Calls, sameCall)
+	}
+	return x.Aggregate == y.Aggregate && reflect.DeepEqual(x.Resolve, y.Resolve) && reflect.DeepEqual(x.Rank, y.Rank)
+}
+
+func sameCall(a, b Call) bool {
+	return a.Function == b.Function && a.Distinct == b.Distinct && slices.EqualFunc(a.Args, b.Args, (*expr.Node).Equal)
+}
+
+func sameFields(a, b []types.Field) bool { return types.StructOf(a...).Equal(types.StructOf(b...)) }

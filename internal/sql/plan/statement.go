@@ -1,0 +1,155 @@
+package plan
+
+import (
+	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// Catalog is what the planner may know about one tenant. Errors that it returns are passed on wrapped.
+type Catalog interface {
+	format.Schemas
+	// Relation returns a stream or table, or nil.
+	Relation(name string) *Relation
+	// RelationNames lists the streams and tables, for suggestions.
+	RelationNames() []string
+	// Type returns the type that CREATE TYPE gave a name, or nil.
+	Type(name string) *types.Type
+	// Queries lists the persistent queries, whatever their state.
+	Queries() []Query
+	// Topic describes a topic or any other log. Only Partitions and Replicas must be set.
+	Topic(name string) (_ Topic, exists bool)
+	// Latest returns the latest schema of a subject, or nil if there is no such subject.
+	Latest(subject string) (*schema.Compiled, error)
+	// Sample returns some records of a topic, from which the columns of an undeclared topic are guessed.
+	Sample(topic string) ([]Sample, error)
+}
+
+// Query is a persistent query.
+type Query struct {
+	ID   string
+	Plan *Plan
+	// Insert is set for INSERT INTO ... SELECT. Any other query was created with its sink.
+	Insert bool
+}
+
+// Sample is the key and the value of a record.
+type Sample struct {
+	Key, Value []byte
+}
+
+// Topic is a topic and the settings that SQL gives it.
+type Topic struct {
+	Name       string
+	Partitions int
+	// Replicas is 0 for the broker's default.
+	Replicas int
+	// Config has Kafka's topic settings, such as cleanup.policy.
+	Config map[string]string
+	// Beside names the topic whose partitions this one's should share shards with, or is empty.
+	Beside string
+}
+
+// Subject is a schema to register. A format.Encoder for that side of the record needs its id.
+type Subject struct {
+	Name   string
+	Key    bool
+	Schema schema.Source
+}
+
+// Result lists what the caller must do to execute a statement, in this order. If nothing but
+// Warnings is set, IF EXISTS or IF NOT EXISTS has made the statement do nothing.
+type Result struct {
+	// CreateTopics do not exist yet.
+	CreateTopics []Topic
+	Subjects     []Subject
+	// Terminate lists the queries to terminate: the one that fills a dropped relation.
+	Terminate []string
+	// Relation is to be stored, in place of any with the same name.
+	Relation *Relation
+	// Plan is to be run. If Replaces names a query, the plan takes over its position and state.
+	Plan     *Plan
+	Replaces string
+	// QueryID is the id that INSERT INTO ... WITH (QUERY_ID = ...) chose, which no query has.
+	QueryID string
+	// Insert is the record of INSERT INTO ... VALUES.
+	Insert *Insert
+	// Drop is to be removed. DeleteTopic asks to delete its topic and subjects too.
+	Drop        *Relation
+	DeleteTopic bool
+	// CreateType is a type to store under its name, and DropType the name of one to remove.
+	CreateType *types.Field
+	DropType   string
+
+	Warnings []string
+}
+
+// planner holds what is known while one statement is planned.
+type planner struct {
+	catalog Catalog
+	props   properties
+	result  Result
+
+	mode    Mode
+	columns []column // by id
+	sources int      // streams, tables and subqueries read so far
+	stages  []*Stage
+}
+
+// Statement plans a *syntax.Query, Create, InsertSelect, InsertValues, Alter, Drop, CreateType or
+// DropType. text is the statement as the user wrote it. Properties that the planner does not honour
+// are ignored: see CheckProperty. A mistake in the statement is a *syntax.Error.
+func Statement(s syntax.Statement, text string, catalog Catalog, properties map[string]string) (*Result, error) {
+	p := &planner{catalog: catalog, mode: Persistent}
+	var err error
+	if p.props, err = parseProperties(properties); err != nil {
+		return nil, err
+	}
+	switch s := s.(type) {
+	case *syntax.Query:
+		err = p.clientQuery(s)
+	case *syntax.Create:
+		err = p.create(s, text)
+	case *syntax.InsertSelect:
+		err = p.insertSelect(s)
+	case *syntax.InsertValues:
+		err = p.insertValues(s)
+	case *syntax.Alter:
+		err = p.alter(s, text)
+	case *syntax.Drop:
+		err = p.drop(s)
+	case *syntax.CreateType:
+		err = p.createType(s)
+	case *syntax.DropType:
+		err = p.dropType(s)
+	default:
+		err = syntax.Errorf(s, "this statement has no plan: only SELECT, CREATE, INSERT, ALTER and DROP have one")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &p.result, nil
+}
+
+func (p *planner) warn(text string) { p.result.Warnings = append(p.result.Warnings, text) }
+
+// relation returns a stream or table that must exist.
+func (p *planner) relation(at syntax.Node, name string) (*Relation, error) {
+	if r := p.catalog.Relation(name); r != nil {
+		return r, nil
+	}
+	hint := syntax.DidYouMean(name, p.catalog.RelationNames())
+	if hint == "" {
+		hint = "; SHOW STREAMS and SHOW TABLES list them"
+	}
+	return nil, syntax.Errorf(at, "there is no stream or table %s%s", syntax.FormatName(name), hint)
+}
+
+// errorAt gives an error of another package a position, and keeps nil.
+func errorAt(at syntax.Node, err error) error {
+	if err == nil {
+		return nil
+	}
+	return syntax.Errorf(at, "%v", err)
+}
