@@ -297,6 +297,14 @@ func TestAvroWorkIsBounded(t *testing.T) {
 	}
 }
 
+func TestRepeatedJSONMemberIsBounded(t *testing.T) {
+	columns := columnsOf(types.ArrayOf(types.StructOf(columnsOf(slices.Repeat([]*types.Type{types.IntType}, 1000)...)...)))
+	member := `"A":[` + strings.Repeat("{},", 999) + "{}],"
+	if got := show(must(NewDecoder(Spec{Name: JSON}, columns, nil, nil)), columns, []byte("{"+strings.Repeat(member, 40)+`"A":null}`)); got != errTooLarge.Error() {
+		t.Error(got)
+	}
+}
+
 func TestInferJSON(t *testing.T) {
 	got := types.StructOf(InferJSON([][]byte{[]byte(`{"n":1,"x":1,"o":{"l":[true]},"z":null}`), []byte(`oops`), []byte(`{"N":2.5,"x":"a","i":3}`)})...)
 	if got.String() != "STRUCT<`N` DOUBLE, `X` STRING, `O` STRUCT<`L` ARRAY<BOOLEAN>>, `Z` STRING, `I` BIGINT>" {

@@ -233,6 +233,7 @@ func newJSONObject(fields []types.Field, wanted []bool) *jsonObject {
 // read reads the object at pos into row, and returns the position after it.
 func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *types.Arena) (end int, err error) {
 	clear(o.exact)
+	arenaLimit := a.Size() + maxObjectBytes
 	pos, more := enter(data, pos, '}')
 	for n := 0; more; n++ {
 		i := min(n, rememberedMembers-1)
@@ -249,8 +250,8 @@ func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *types.Aren
 			pos = scanValue(data, pos, 1)
 		} else if row[m.field], pos, err = o.readers[m.field].value(data, pos, a); err != nil {
 			return pos, inColumn(o.fields[m.field].Name, err)
-		} else {
-			o.exact[m.field] = m.exact
+		} else if o.exact[m.field] = m.exact; a.Size() > arenaLimit {
+			return pos, errTooLarge
 		}
 		pos, more = advance(data, pos, '}')
 	}

@@ -7,6 +7,9 @@ const (
 	maxInferredTypes = 10_000
 	// maxCachedSchemas bounds the writers' schemas for which a decoder keeps compiled readers.
 	maxCachedSchemas = 64
+	// maxObjectBytes bounds the memory for the members of one JSON object, which may repeat a
+	// member many times.
+	maxObjectBytes = 32 << 20
 	// maxEmptyValues bounds the values of one Avro record that take no bytes, such as nulls in
 	// an array of nulls.
 	maxEmptyValues = 1 << 16

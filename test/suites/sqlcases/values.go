@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"math/big"
 	"slices"
 	"strconv"
 
@@ -204,16 +205,25 @@ func toAvro(s *schema.Shape, v any) any {
 		return items
 	case s.Kind == "string":
 		return fmt.Sprint(v)
+	case s.Logical == "decimal" && s.Precision == 0: // Encode takes such a decimal for plain bytes
+		if n, ok := new(big.Rat).SetString(fmt.Sprintf("%ve%d", v, s.Scale)); ok {
+			return characters(types.AppendTwosComplement(nil, n.Num()))
+		}
 	case s.Logical == "decimal", s.Kind == "int", s.Kind == "long":
 		return json.Number(fmt.Sprint(v))
 	case s.Kind == "bytes" || s.Kind == "fixed":
-		var characters []rune
-		for _, b := range caseBytes(v) {
-			characters = append(characters, rune(b))
-		}
-		return string(characters)
+		return characters(caseBytes(v))
 	}
 	return v
+}
+
+// characters returns a character for each byte.
+func characters(data []byte) string {
+	var runes []rune
+	for _, b := range data {
+		runes = append(runes, rune(b))
+	}
+	return string(runes)
 }
 
 // caseBytes returns the bytes that a case gives in base64, or else as plain text.
