@@ -88,17 +88,22 @@ func (n *Node) size() int {
 	return size
 }
 
-func (c *checker) check(e syntax.Expr) *Node {
-	if c.steps++; c.steps > maxCheckSteps {
-		failTooLarge(e)
+// spend counts work against maxCheckSteps.
+func (c *checker) spend(at syntax.Node, steps int) {
+	if c.steps += steps; c.steps > maxCheckSteps {
+		failTooLarge(at)
 	}
+}
+
+func (c *checker) check(e syntax.Expr) *Node {
+	c.spend(e, 1)
 	if !c.usesVariable(e) {
 		if n := must(c.scope.Replace(e)); n != nil {
 			return n
 		}
 	}
 	n := c.checkNode(e)
-	if n.Type.Nested() {
+	if n.Type.Nested() && len(n.Args) > 0 {
 		must(n, syntax.CheckTypeSize(e, n.Type))
 	}
 	return n

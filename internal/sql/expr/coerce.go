@@ -126,6 +126,7 @@ func (c *checker) unify(at syntax.Node, t *types.Type, n *Node) *types.Type {
 	case !t.Nested() || t.Kind != n.Type.Kind:
 		return function.CommonType(t, n.Type)
 	}
+	c.spend(at, len(t.Fields)+len(n.Type.Fields))
 	wider := *t
 	wider.Fields = slices.Clone(t.Fields)
 	for i, part := range parts(n) {
@@ -172,7 +173,7 @@ func (c *checker) coerce(at syntax.Node, n *Node, t *types.Type) *Node {
 	case n.Op == OpConstant && n.Null:
 		return Constant(types.NullValue, t)
 	case n.Op == OpBuild:
-		return rebuild(n, t, func(part *Node, t *types.Type) *Node { return c.coerce(at, part, t) })
+		return c.rebuild(at, n, t, c.coerce)
 	case !n.isStringLiteral():
 		return c.cast(at, n, t)
 	case t.Numeric():
@@ -202,17 +203,18 @@ func booleanOf(at syntax.Node, text string) *Node {
 
 // rebuild returns a constructor of type t with the converted operands of the constructor n. The
 // fields that n lacks are NULL.
-func rebuild(n *Node, t *types.Type, convert func(*Node, *types.Type) *Node) *Node {
+func (c *checker) rebuild(at syntax.Node, n *Node, t *types.Type, convert func(syntax.Node, *Node, *types.Type) *Node) *Node {
+	c.spend(at, len(t.Fields))
 	built := &Node{Op: OpBuild, Type: t}
 	for _, f := range t.Fields {
 		if i := n.Type.FieldIndex(f.Name); i >= 0 {
-			built.Args = append(built.Args, convert(n.Args[i], f.Type))
+			built.Args = append(built.Args, convert(at, n.Args[i], f.Type))
 		} else {
 			built.Args = append(built.Args, Constant(types.NullValue, f.Type))
 		}
 	}
 	for i := 0; i < len(n.Args) && t.Kind != types.Struct; i++ {
-		built.Args = append(built.Args, convert(n.Args[i], partType(t, i)))
+		built.Args = append(built.Args, convert(at, n.Args[i], partType(t, i)))
 	}
 	return built
 }
@@ -226,7 +228,7 @@ func (c *checker) assign(at syntax.Node, n *Node, t *types.Type) *Node {
 				failNoField(at, t, f.Name)
 			}
 		}
-		return rebuild(n, t, func(part *Node, t *types.Type) *Node { return c.assign(at, part, t) })
+		return c.rebuild(at, n, t, c.assign)
 	case n.isStringLiteral() && isTime(t):
 		return c.coerce(at, n, t)
 	case n.Op == OpConstant && !n.Null && t.Kind == types.Decimal && n.Type.Numeric() && n.Type.Kind != types.Double:

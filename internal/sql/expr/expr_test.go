@@ -155,7 +155,12 @@ func TestLimits(t *testing.T) {
 	for range 40 {
 		reduce = "REDUCE(l, 0, (s, x) => CAST(" + reduce + " AS BIGINT))"
 	}
+	fields := make([]string, 2000)
+	for i := range fields {
+		fields[i] = fmt.Sprintf("f%d := a", i)
+	}
 	for _, c := range [][2]string{
+		{"ARRAY[" + strings.Repeat("STRUCT(), ", 50_000) + "STRUCT(" + strings.Join(fields, ", ") + ")]", "more than 10000 parts"},
 		{"a = 1" + strings.Repeat(" AND a = 1", 100_000), "more than 10000 parts"},
 		{reduce, "more than 10000 parts"},
 		{strings.Repeat("ARRAY[", 60) + "a" + strings.Repeat("]", 60), "the type is too large"},

@@ -4,7 +4,8 @@ const (
 	// maxNodes bounds the nodes of an expression, each of which takes a vector. The constants in
 	// the list of an IN take none, and do not count.
 	maxNodes = 10_000
-	// maxCheckSteps bounds the sub-expressions that one Check visits. REDUCE visits its lambda twice.
+	// maxCheckSteps bounds the sub-expressions and fields that one Check visits. It can visit far more
+	// than the text has: REDUCE checks its lambda twice, and a STRUCT gets the fields of its neighbours.
 	maxCheckSteps = 1_000_000
 	// maxFoldedBytes is how many bytes one Check computes in advance. It leaves the rest to the Program.
 	maxFoldedBytes = 1 << 20
