@@ -59,17 +59,6 @@ func computeDouble(op byte, x, y float64) float64 {
 	}
 }
 
-// hasNullLiteral reports whether an argument has the type NULL, whose vector has another form
-// than that of its parameter.
-func (b *binding) hasNullLiteral() bool {
-	for _, arg := range b.args {
-		if arg.Type.Kind == types.Null {
-			return true
-		}
-	}
-	return false
-}
-
 func bindIntegerArithmetic(b *binding) (rowFunc, error) {
 	op, result := b.name[0], b.result
 	divides := op == '/' || op == '%'

@@ -48,7 +48,7 @@ func bindComparison(b *binding) (rowFunc, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case b.hasNullLiteral():
+	case b.args[0].Type.Kind == types.Null || b.args[1].Type.Kind == types.Null:
 		return nil, errors.New("a comparison with NULL is never true; write IS NULL or IS NOT NULL")
 	case holds[0] != holds[2] && (t.Nested() || t.Kind == types.Boolean):
 		return nil, fmt.Errorf("values of type %s have no order; compare them with = or <>", t)

@@ -31,8 +31,8 @@ func defineNumbers(r *registry) {
 	unary("COT", "The cotangent of an angle in radians.", func(x float64) float64 { return 1 / math.Tan(x) })
 	unary("DEGREES", "Converts radians to degrees.", func(x float64) float64 { return x * (180 / math.Pi) })
 	unary("EXP", "e to the power of x.", math.Exp)
-	unary("LN", "The natural logarithm.", math.Log)
-	unary("LOG", "The logarithm to a base, by default e.", math.Log).row("base DOUBLE; x DOUBLE -> DOUBLE", binary(logarithm))
+	unary("LN", "The natural logarithm.", naturalLog)
+	unary("LOG", "The logarithm to a base, by default e.", naturalLog).row("base DOUBLE; x DOUBLE -> DOUBLE", binary(logarithm))
 	unary("RADIANS", "Converts degrees to radians.", radians)
 	unary("SIN", "The sine of an angle in radians.", math.Sin)
 	unary("SINH", "The hyperbolic sine.", math.Sinh)
@@ -72,11 +72,34 @@ func random(c *Context, _ []types.Value) (types.Value, error) {
 
 func radians(degrees float64) float64 { return degrees * (math.Pi / 180) }
 
+// naturalLog is more precise than math.Log, whose last digit differs from Java's for numbers as
+// plain as 3. With x = m * 2^k and s = (m-1) / (m+1), the result is k ln 2 + 2 (s + s³/3 + s⁵/5 + ...).
+func naturalLog(x float64) float64 {
+	const ln2High, ln2Low = 0x1.62e42feep-1, math.Ln2 - 0x1.62e42feep-1 // k * ln2High is exact
+	if x <= 0 || math.IsNaN(x) || math.IsInf(x, 1) {
+		return math.Log(x)
+	}
+	m, k := math.Frexp(x)
+	if m < math.Sqrt2/2 {
+		m, k = 2*m, k-1
+	}
+	f := m - 1
+	s := f / (2 + f)
+	lost := math.FMA(-s, f, f-2*s) / (2 + f) // what rounding took from s
+	series := 0.0
+	for n := 25.0; n > 1; n -= 2 {
+		series = (series + 1/n) * s * s
+	}
+	whole := float64(k) * ln2High
+	sum := whole + 2*s
+	return sum + (whole - sum + 2*s + float64(k)*ln2Low + 2*(lost+s*series))
+}
+
 func logarithm(base, x float64) float64 {
 	if base <= 0 || base == 1 {
 		return math.NaN()
 	}
-	return math.Log(x) / math.Log(base)
+	return naturalLog(x) / naturalLog(base)
 }
 
 func bindAbs(b *binding) (rowFunc, error) {

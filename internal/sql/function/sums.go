@@ -203,7 +203,7 @@ func bindVariance(finish func(variance float64) float64) func(*binding) (accumul
 		update: func(w words, a []types.Value, sign int64) {
 			x, n := a[0].Double(), float64(w.int(count))
 			if after := n + float64(sign); n > 0 && after > 0 {
-				distance := x*n - w.float(sum)
+				distance := x*after - (w.float(sum) + float64(sign)*x)
 				w.addFloat(squares, float64(sign)*distance*distance/(n*after))
 			}
 			w.addInt(count, sign)
