@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/broker/items"
+	"github.com/polylog-mq/polylog/internal/broker/jobs"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
@@ -37,6 +38,8 @@ type Broker struct {
 	Items *items.Items
 	// Registry is the schema registry.
 	Registry *registry.Registry
+	// Jobs holds the tasks of jobs; Metadata has their definitions.
+	Jobs *jobs.Jobs
 
 	opts    Options
 	cluster [16]byte
@@ -95,14 +98,15 @@ func Open(opts Options) (*Broker, error) {
 // openComponents creates the remaining parts, and returns the function that builds all state
 // machines of one data shard. A shard applies and ticks them in this order.
 func (b *Broker) openComponents(groups coordinator.Hooks) func(*shard.Shard) []shard.Component {
-	var ofRedisGroups, ofItems, ofShareGroups func(*shard.Shard) shard.Component
+	var ofRedisGroups, ofItems, ofShareGroups, ofJobs func(*shard.Shard) shard.Component
 	b.RedisGroups, ofRedisGroups = redisgroups.New(b.node, b.DeleteStream)
 	b.Items, ofItems = items.New(b.node)
+	b.Jobs, ofJobs = jobs.New(b.node, b.metadataHooks)
 	b.ShareGroups, ofShareGroups = sharegroups.New(sharegroups.Options{
 		Node: b.node, Definitions: b.Metadata, Policies: b.metadataHooks, Groups: groups, Letters: b.queueHooks,
 	})
 	return func(s *shard.Shard) []shard.Component {
-		return append(groups.Components(s), b.queueHooks.Component(s), ofRedisGroups(s), ofItems(s), ofShareGroups(s))
+		return append(groups.Components(s), b.queueHooks.Component(s), ofRedisGroups(s), ofItems(s), ofShareGroups(s), ofJobs(s))
 	}
 }
 

@@ -20,6 +20,26 @@ type NodeID uint64
 // command can never land in a recreated topic.
 type PartitionID uint64
 
+// The id of a hidden partition is hiddenBit, its shard, and a number of hiddenNumberBits bits.
+const (
+	hiddenBit        = 1 << 62
+	hiddenNumberBits = 40
+)
+
+// HiddenPartition returns the id of the n-th hidden partition of a shard. A shard creates hidden
+// partitions for jobs by itself, and the metadata group never assigns such an id.
+func HiddenPartition(shard ShardID, n uint64) PartitionID {
+	return PartitionID(hiddenBit | uint64(shard)<<hiddenNumberBits | n)
+}
+
+// Hidden reports whether the id came from HiddenPartition.
+func (p PartitionID) Hidden() bool { return p&hiddenBit != 0 }
+
+// HiddenParts returns the arguments of HiddenPartition.
+func (p PartitionID) HiddenParts() (shard ShardID, n uint64) {
+	return ShardID((p &^ hiddenBit) >> hiddenNumberBits), uint64(p) & (1<<hiddenNumberBits - 1)
+}
+
 // Index is a position in a group's Raft log; the first entry is 1.
 type Index uint64
 

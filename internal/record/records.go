@@ -122,6 +122,20 @@ func (h *Header) Records(body []byte, fn func(Record) error) error {
 	return err
 }
 
+// Inflate appends the uncompressed form of a batch's records to dst, and changes h so that
+// h.Records reads that form. Records that are read from it stay valid as long as dst does.
+func (h *Header) Inflate(dst, body []byte) (_ []byte, err error) {
+	if c := h.Codec(); c != None {
+		buf := getBuffer()
+		defer putBuffer(buf)
+		if *buf, err = Decompress((*buf)[:0], c, body); err != nil {
+			return dst, fmt.Errorf("decompressing %s records: %w", c, err)
+		}
+		body, h.Attributes = *buf, h.Attributes&^attrCodec
+	}
+	return append(dst, body...), nil
+}
+
 // each walks the decompressed records.
 func (h *Header) each(body []byte, fn func(Record) error) error {
 	r := reader{b: body}

@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -84,6 +85,7 @@ type Server struct {
 	http   *http.Server
 
 	tracer     *tracing.Tracer
+	jobs       atomic.Pointer[job.Runtime] // nil until the node has started
 	shovels    *shovel.Shovels
 	federation *federation.Links
 	members    *membership.Manager
@@ -193,6 +195,7 @@ func (s *Server) start(ctx context.Context) error {
 		return err
 	}
 	s.runLinks()
+	s.runJobs()
 	s.members.Ready()
 	return nil
 }
@@ -348,6 +351,9 @@ func (s *Server) close() {
 	s.closeListeners(false)
 	s.operations.Stop(drain)
 	s.shutdown(drain)
+	if jobs := s.Jobs(); jobs != nil {
+		jobs.Close()
+	}
 	if b := s.Broker(); b != nil {
 		// Unresponsive clients may have used up drainTime, so give the broker at least
 		// closeTime.

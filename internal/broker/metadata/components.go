@@ -5,8 +5,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
+	"github.com/polylog-mq/polylog/internal/state/relation"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -58,6 +60,15 @@ func (m *machine) listComponents() []component {
 		reset:   func() shard.Section { m.schemas = subject.New(); return m.schemas },
 		apply:   m.applySubject,
 		publish: func() { m.meta.schemas.Store(m.schemas.Snapshot()) },
+	}, {
+		kind:  shard.KindJob,
+		reset: func() shard.Section { m.jobs = job.NewCatalog(); return m.jobs },
+		apply: m.applyJob, // published together with the relations
+	}, {
+		kind:    shard.KindRelation,
+		reset:   func() shard.Section { m.relations = relation.New(); return m.relations },
+		apply:   m.applyRelations,
+		publish: m.publishJobs,
 	}, {
 		kind:    shard.KindMember,
 		reset:   func() shard.Section { m.members = member.New(); return m.members },

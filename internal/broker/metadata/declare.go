@@ -93,6 +93,8 @@ func (m *machine) cascadeRoute(now record.LogTime, cmd route.Command) (deleted [
 		m.users.TenantGone(cmd.Name)
 		m.parameters.TenantGone(cmd.Name)
 		m.schemas.TenantGone(cmd.Name)
+		m.jobs.TenantGone(cmd.Name)
+		m.relations.TenantGone(cmd.Name)
 		for t := m.catalog.Next(0); t != nil; t = m.catalog.Next(t.ID) {
 			if t.Tenant == cmd.Name {
 				deleted = append(deleted, m.dropTopic(now, t.ID))

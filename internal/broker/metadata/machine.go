@@ -9,8 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
+	"github.com/polylog-mq/polylog/internal/state/relation"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -33,6 +35,9 @@ type machine struct {
 	settings *dynamic.State
 	// schemas is the schema registry.
 	schemas *subject.State
+	// jobs and relations hold the definitions of jobs, and the streams, tables and types of SQL.
+	jobs      *job.Catalog
+	relations *relation.State
 	// members holds the nodes and the placement of shards.
 	members *member.State
 	pages   shard.Pages

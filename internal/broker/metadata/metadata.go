@@ -57,6 +57,7 @@ type Metadata struct {
 	settings   atomic.Pointer[dynamic.Snapshot]
 	schemas    atomic.Pointer[subject.Snapshot]
 	members    atomic.Pointer[members]
+	jobs       atomic.Pointer[JobsAndRelations]
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has
 	// applied.
 	queuesCreated, queuesDeleted atomic.Int64

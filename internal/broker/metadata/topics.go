@@ -94,6 +94,10 @@ type NewTopic struct {
 	// AnyKafkaName is for protocols other than Kafka: a name that Kafka clients would confuse
 	// with another is not refused. The caller calls PrepareKafkaName first.
 	AnyKafkaName bool
+	// Beside, if not nil, places partition i in the shard of Beside's partition i, starting
+	// again at Beside's first partition after its last. It is ignored below feature level 2, so
+	// the caller calls RequireLevel first.
+	Beside *shard.Topic
 }
 
 // TopicRef identifies a topic by Name or, if Name is "", by UUID.
@@ -152,6 +156,11 @@ func (x *Metadata) newTopic(t *NewTopic) (*topic.CreateTopic, error) {
 			return nil, fmt.Errorf("%w: %w", topic.ErrInvalidConfig, err)
 		}
 		cmd.Partitions, cmd.Lease, cmd.Attributes = 1, t.Queue.AppendTo(nil), t.Attributes
+	}
+	if t.Beside != nil && x.node.FeatureLevel() >= member.Level2 {
+		for _, p := range t.Beside.Partitions {
+			cmd.Shards = append(cmd.Shards, p.Shard())
+		}
 	}
 	id, err := x.node.NewUUID()
 	cmd.UUID = id

@@ -348,6 +348,8 @@ func (m *machine) applyAccess(_ record.LogTime, payload []byte) error {
 	}
 	if gone, ok := cmd.(*access.DeleteUser); ok && err == nil {
 		m.parameters.UserGone(gone.Name)
+		m.jobs.UserGone(gone.Name)
+		m.relations.UserGone(gone.Name)
 	}
 	if local != nil {
 		local.Result, local.Err = created, err

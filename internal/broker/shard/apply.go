@@ -151,7 +151,7 @@ func (a *appender) appendOne(h *record.Header, batch []byte) {
 	if !ok {
 		return
 	}
-	if o := a.s.node.Observer; o != nil && a.s.Leads() {
+	if o := a.s.node.Observer; o != nil && a.s.Leads() && !p.id.Hidden() {
 		o.Stored(p, batch, v.Base, a.e.Now)
 	}
 	if h.HasProducer() {

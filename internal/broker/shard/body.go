@@ -38,6 +38,7 @@ const (
 	KindShare       Kind = 18 // lease.ShareCommand
 
 	KindBundle Kind = 20 // several commands as one, see Bundle
+	KindTask   Kind = 21 // job.TaskCommand
 
 	KindRoute  Kind = 32 // route.Command, in the metadata group
 	KindAccess Kind = 33 // access.Command, in the metadata group
@@ -46,6 +47,8 @@ const (
 	KindMember    Kind = 35 // member.Command, in the metadata group
 	KindSetting   Kind = 41 // dynamic.Alter, in the metadata group
 	KindSubject   Kind = 42 // subject.Command, in the metadata group
+	KindJob       Kind = 43 // job.Command, in the metadata group
+	KindRelation  Kind = 44 // relation.Change, in the metadata group
 )
 
 // ofMetadata reports whether commands of this kind are for the metadata group. All others are

@@ -45,7 +45,11 @@ func (s *Shard) askGates(body []byte) *gatedBundle {
 	for err == nil && parts.More() {
 		var kind Kind
 		var part []byte
-		if kind, part, err = parts.Next(); err != nil || kind != KindAppend {
+		if kind, part, err = parts.Next(); err != nil {
+			break
+		}
+		if kind != KindAppend {
+			s.askGateOfComponent(&b, kind, part)
 			continue
 		}
 		if a, ok := s.readGatedAppend(part); ok {
@@ -53,7 +57,7 @@ func (s *Shard) askGates(body []byte) *gatedBundle {
 			a.gate.AddInFlight(a.records, a.bytes) // it counts against the bundle's later appends
 		}
 	}
-	if len(b.appends) == 0 {
+	if len(b.appends) == 0 && !b.refused {
 		return nil
 	}
 	if b.refused {

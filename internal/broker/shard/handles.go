@@ -39,6 +39,9 @@ func (n *Node) Describe(id record.PartitionID) string {
 			return fmt.Sprintf("%s, partition %d, in vhost %s", t.Name, p.number, t.Tenant)
 		}
 	}
+	if id.Hidden() {
+		return fmt.Sprintf("the partition with id %d, which holds the state or pending records of a job", id)
+	}
 	return fmt.Sprintf("the partition with id %d", id)
 }
 

@@ -12,6 +12,7 @@ type Routes struct {
 	snapshot atomic.Pointer[route.Snapshot]
 	version  atomic.Uint64
 	changed  Signal
+	onChange atomic.Pointer[func()]
 }
 
 // Snapshot returns the present routes.
@@ -28,7 +29,14 @@ func (r *Routes) Watch() <-chan struct{} { return r.changed.Watch() }
 func (r *Routes) Change() {
 	r.version.Add(1)
 	r.changed.Notify()
+	if fn := r.onChange.Load(); fn != nil {
+		(*fn)()
+	}
 }
+
+// OnChange makes every Change call fn, which must not block. It is for the one watcher that has
+// no goroutine.
+func (r *Routes) OnChange(fn func()) { r.onChange.Store(&fn) }
 
 // Publish makes a snapshot of the routes readable from any goroutine.
 func (r *Routes) Publish(s *route.Snapshot) {

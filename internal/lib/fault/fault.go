@@ -182,6 +182,13 @@ const (
 	ForwardCommit
 	// ReuseSchemaID assigns the highest id again after its schema was deleted (state/subject).
 	ReuseSchemaID
+	// IgnoreEpoch lets a task's earlier owner continue and commit after another has claimed the
+	// task (state/job, bridge/job).
+	IgnoreEpoch
+	// AcceptRepeat appends records from an outbox that the target already has (state/job).
+	AcceptRepeat
+	// HalfCommit applies some commits without their changelog records (state/job).
+	HalfCommit
 	end
 )
 
@@ -204,6 +211,7 @@ var names = [...]string{
 	"skip-once", "forget-once",
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",
 	"resend-abandoned", "forward-commit", "reuse-schema-id",
+	"ignore-epoch", "accept-repeat", "half-commit",
 }
 
 // String returns the bug's name.

@@ -41,6 +41,10 @@ type Config struct {
 		RefuseAbove Amount
 		Cache       Amount
 	}
+	Jobs struct {
+		Workers int
+		Paused  bool
+	}
 	Log struct {
 		Level     string
 		Format    string

@@ -94,6 +94,15 @@ var nodeSettings = []setting{
 	},
 
 	{
+		"jobs.workers", "threads that run jobs, such as persistent SQL queries; 0: half the cores, at least one",
+		func(c *Config) any { return &c.Jobs.Workers }, between(0, 1024),
+	},
+	{
+		"jobs.paused", "run no job on this node, whatever the job's state; for a node restored from a backup, or one that a job keeps from starting",
+		func(c *Config) any { return &c.Jobs.Paused }, nil,
+	},
+
+	{
 		"log.level", "debug, info, warn or error",
 		func(c *Config) any { return &c.Log.Level }, oneOf("debug", "info", "warn", "error"),
 	},

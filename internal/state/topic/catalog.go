@@ -303,6 +303,19 @@ func (c *Catalog) placeBy(affinity string, n int) []Placement {
 	return out
 }
 
+// placeIn places n new partitions in the given shards, in turn.
+func (c *Catalog) placeIn(shards []record.ShardID, n int) []Placement {
+	out := make([]Placement, n)
+	for i := range out {
+		s := c.shard(shards[i%len(shards)])
+		s.partitions++
+		c.lastPartition++
+		out[i] = Placement{ID: c.lastPartition, Shard: s.id}
+	}
+	c.partitions += n
+	return out
+}
+
 // room returns an error if n more partitions cannot be placed.
 func (c *Catalog) room(n int) error {
 	if len(c.shards) == 0 {

@@ -142,6 +142,11 @@ func (c *Catalog) checkCreate(cmd *CreateTopic) error {
 	if err := checkProtocolAttributes(cmd.ProtocolAttributes); err != nil {
 		return err
 	}
+	for _, id := range cmd.Shards {
+		if c.shard(id) == nil {
+			return fmt.Errorf("%w: shard %d does not exist", ErrInvalidPartitions, id)
+		}
+	}
 	if len(c.topics) >= MaxTopics {
 		return fmt.Errorf("%w: a cluster has at most %d topics", ErrTooMany, MaxTopics)
 	}
@@ -190,7 +195,11 @@ func (c *Catalog) create(now record.LogTime, cmd *CreateTopic) *Topic {
 	c.touchTopic(t.ID, 0, int(cmd.Partitions))
 	c.touchProtocolAttributes(t)
 	c.touchAlias(t)
-	t.Partitions = c.placeBy(cmd.Affinity, int(cmd.Partitions))
+	if len(cmd.Shards) > 0 {
+		t.Partitions = c.placeIn(cmd.Shards, int(cmd.Partitions))
+	} else {
+		t.Partitions = c.placeBy(cmd.Affinity, int(cmd.Partitions))
+	}
 	c.put(t)
 	c.announce(t)
 	return t

@@ -39,6 +39,9 @@ type CreateTopic struct {
 	Affinity string
 	// Distinct gives the topic an Alias if its Kafka name is taken. It needs feature level 2.
 	Distinct bool
+	// Shards, if not empty, places partition i in Shards[i % len(Shards)], whatever the Affinity.
+	// It needs feature level 2.
+	Shards []record.ShardID
 }
 
 // Annotate atomically replaces a topic's ProtocolAttributes. It also replaces the topic's Lease

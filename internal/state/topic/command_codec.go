@@ -27,6 +27,7 @@ const (
 	kindReshard                      = 14
 	kindCreatePlaced                 = 20 // an affinity, then any other CreateTopic
 	kindCreateDistinct               = 21 // CreateTopic with Distinct, then one of the others
+	kindCreateInShards               = 22 // a list of shards, then any other CreateTopic
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -38,15 +39,30 @@ const (
 
 // AppendTo implements CatalogCommand.
 func (c *Bootstrap) AppendTo(dst []byte) []byte {
-	dst = codec.AppendUvarint(append(dst, kindBootstrap), uint(len(c.Shards)))
-	for _, s := range c.Shards {
+	return appendShards(append(dst, kindBootstrap), c.Shards)
+}
+
+func appendShards(dst []byte, shards []record.ShardID) []byte {
+	dst = codec.AppendUvarint(dst, uint(len(shards)))
+	for _, s := range shards {
 		dst = codec.AppendUvarint(dst, s)
 	}
 	return dst
 }
 
+func readShards(r *codec.Reader) []record.ShardID {
+	shards := make([]record.ShardID, r.Count(math.MaxInt32, 1))
+	for i := range shards {
+		shards[i] = record.ShardID(r.Uvarint(math.MaxUint32))
+	}
+	return shards
+}
+
 // AppendTo implements CatalogCommand.
 func (c *CreateTopic) AppendTo(dst []byte) []byte {
+	if len(c.Shards) > 0 {
+		dst = appendShards(append(dst, kindCreateInShards), c.Shards)
+	}
 	if c.Distinct {
 		dst = append(dst, kindCreateDistinct)
 	}
@@ -118,12 +134,8 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 	var cmd CatalogCommand
 	switch kind := r.Byte(); kind {
 	case kindBootstrap:
-		shards := make([]record.ShardID, r.Count(math.MaxInt32, 1))
-		for i := range shards {
-			shards[i] = record.ShardID(r.Uvarint(math.MaxUint32))
-		}
-		cmd = &Bootstrap{Shards: shards}
-	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateWithProtocolAttributes, kindCreatePlaced, kindCreateDistinct:
+		cmd = &Bootstrap{Shards: readShards(&r)}
+	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateWithProtocolAttributes, kindCreatePlaced, kindCreateDistinct, kindCreateInShards:
 		cmd = readCreateTopic(&r, kind)
 	case kindAnnotate:
 		c := &Annotate{UUID: readUUID(&r), After: Revision(r.Uvarint(math.MaxUint64)), ProtocolAttributes: readSome(&r)}
@@ -156,6 +168,11 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 
 func readCreateTopic(r *codec.Reader, kind byte) *CreateTopic {
 	c := &CreateTopic{}
+	if kind == kindCreateInShards {
+		if c.Shards, kind = readShards(r), r.Byte(); len(c.Shards) == 0 {
+			r.Fail("a topic placed in no shard")
+		}
+	}
 	if kind == kindCreateDistinct {
 		c.Distinct, kind = true, r.Byte()
 	}

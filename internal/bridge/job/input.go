@@ -1,0 +1,253 @@
+package job
+
+import (
+	"errors"
+	"fmt"
+	"unsafe"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// Input reads the committed records of a partition in the task's home shard: a source, an inbox
+// or a changelog. It leaves out transaction markers and the records of aborted transactions. Peek
+// shows the next records, and Advance consumes them. The next commit records the offset up to
+// which a source or inbox is consumed.
+type Input struct {
+	runner *runner
+	// env is nil for a changelog, whose offset is not committed.
+	env *Env
+	// partition is nil for an inbox that has never had a record.
+	partition *shard.Partition
+	// sender is the sending task of an inbox, or notInbox.
+	sender int32
+	// The records below next are consumed. For an inbox, those below committed were in a commit.
+	next, committed record.Offset
+	flushEnd        record.Offset
+	lost            int64
+
+	// records[head:] are the decoded records in [next, readTo). They point into data.
+	records []record.Record
+	head    int
+	readTo  record.Offset
+	data    []byte
+	batches []inputBatch
+	result  shard.Result
+}
+
+const notInbox = -1
+
+// inputBatch is a batch whose uncompressed records end at this position of Input.data.
+type inputBatch struct {
+	header record.Header
+	end    int
+}
+
+// Peek returns the next records that are not consumed, at most limit (at least 1), and perhaps
+// fewer than there are. It returns no records and no error only if the input is consumed up to
+// End. The records are read-only, and valid until the next Peek of this input or the end of the
+// step. It may read the disk. After ErrNotYet another step is certain; Step must return any
+// other error.
+func (in *Input) Peek(limit int) ([]record.Record, error) {
+	if in.env != nil && in.env.blocked {
+		return nil, ErrNotYet
+	}
+	if in.head == len(in.records) && in.partition != nil {
+		if err := in.read(); err != nil {
+			return nil, err
+		}
+	}
+	return in.records[in.head:min(in.head+limit, len(in.records))], nil
+}
+
+// Advance consumes the first n records that Peek has returned in this step and that are not
+// consumed yet. They stay valid as Peek says.
+func (in *Input) Advance(n int) {
+	if n == 0 {
+		return
+	}
+	if in.head += n; in.head == len(in.records) {
+		in.moveTo(in.readTo)
+	} else {
+		in.moveTo(in.records[in.head].Offset)
+	}
+}
+
+// Next returns the offset below which all records are consumed.
+func (in *Input) Next() record.Offset { return in.next }
+
+// Start returns the partition's log start offset.
+func (in *Input) Start() record.Offset { return in.bound((*shard.Partition).LogStartOffset) }
+
+// End returns the offset up to which records can be read now: the last stable offset.
+func (in *Input) End() record.Offset { return in.bound((*shard.Partition).LastStable) }
+
+// HighWatermark returns the end of the partition. It is above End while a transaction is open.
+func (in *Input) HighWatermark() record.Offset { return in.bound((*shard.Partition).HighWatermark) }
+
+func (in *Input) bound(of func(*shard.Partition) record.Offset) record.Offset {
+	if in.partition == nil {
+		return 0
+	}
+	return of(in.partition)
+}
+
+// Lost returns how many offsets Peek has skipped since the task was opened, because retention or
+// a trim had removed them. For sources the runtime also commits the total, and reports it.
+func (in *Input) Lost() int64 { return in.lost }
+
+// SeekTo makes a changelog continue at an offset, which must not be above End. It must not be
+// called on a source or an inbox.
+func (in *Input) SeekTo(offset record.Offset) {
+	in.next, in.records, in.head = offset, in.records[:0], 0
+}
+
+func (in *Input) moveTo(offset record.Offset) {
+	if in.next = offset; in.env != nil {
+		in.env.touch()
+	}
+}
+
+// read fills in.records with the records from in.next on.
+func (in *Input) read() error {
+	p, r := in.partition, in.runner
+	in.records, in.head = in.records[:0], 0
+	if p.Undefined() {
+		r.retrySoon()
+		return ErrNotYet
+	}
+	if err := in.skipRemoved(); err != nil {
+		return err
+	}
+	end := p.LastStable()
+	if in.next >= end {
+		return nil
+	}
+	r.memory.lastUse = r.now
+	if err := in.load(end); err != nil {
+		return in.explain(err)
+	}
+	if err := in.decode(); err != nil {
+		return fmt.Errorf("reading %s after offset %d: %w", in.name(), in.next, err)
+	}
+	switch {
+	case len(in.records) > 0:
+	case in.readTo <= in.next:
+		r.retrySoon()
+		return ErrNotYet
+	default: // markers, aborted records or a gap
+		if in.moveTo(in.readTo); in.next < end {
+			r.again = true
+			return ErrNotYet
+		}
+	}
+	return nil
+}
+
+// skipRemoved moves the input to the log start offset if it is below it.
+func (in *Input) skipRemoved() error {
+	start := in.partition.LogStartOffset()
+	if in.next >= start {
+		return nil
+	}
+	if in.env != nil && in.sender != notInbox {
+		return errReopen // only a later owner can have trimmed the inbox
+	}
+	lost := int64(start - in.next)
+	if e := in.env; e != nil {
+		e.commit.Lost += lost
+		e.Report(fmt.Sprintf("offsets %d to %d of %s were deleted before they were read", in.next, start-1, in.name()))
+	}
+	in.lost += lost
+	in.moveTo(start)
+	return nil
+}
+
+// load copies the next visible batches below end into in.data, so that no memory of the store is
+// held between steps.
+func (in *Input) load(end record.Offset) error {
+	defer in.result.Release()
+	if err := in.partition.Read(&in.result, in.next, end, readBytes, true); err != nil {
+		return err
+	}
+	in.data, in.batches, in.readTo = in.data[:0], in.batches[:0], min(in.result.Next, end)
+	aborted := in.partition.Aborted(nil, in.next, in.readTo)
+	return in.result.Walk(func(_ *store.Run, h *record.Header, records []byte) (err error) {
+		if len(in.data) >= inflatedBytes {
+			in.readTo = h.BaseOffset
+			return record.SkipRest
+		}
+		if h.Control() || h.Transactional() && shard.IsAborted(aborted, h) {
+			return nil
+		}
+		b := inputBatch{header: *h}
+		in.data, err = b.header.Inflate(in.data, records)
+		b.end = len(in.data)
+		in.batches = append(in.batches, b)
+		return err
+	})
+}
+
+// decode fills in.records from the loaded batches.
+func (in *Input) decode() error {
+	full := false
+	add := func(r record.Record) error {
+		if full = len(in.records) == readRecords; full {
+			in.readTo = r.Offset
+			return record.SkipRest
+		}
+		if r.Offset >= in.next {
+			in.records = append(in.records, r)
+		}
+		return nil
+	}
+	start := 0
+	for i := 0; i < len(in.batches) && !full; i++ {
+		b := &in.batches[i]
+		if err := b.header.Records(in.data[start:b.end], add); err != nil {
+			return err
+		}
+		start = b.end
+	}
+	return nil
+}
+
+// explain translates the error of a read.
+func (in *Input) explain(err error) error {
+	switch {
+	case in.partition.Deleted():
+		return deleted(in.partition, "source")
+	case errors.Is(err, broker.ErrDamaged): // a replica may repair it
+		if in.env != nil {
+			in.env.Report(fmt.Sprintf("%s is damaged after offset %d, and the job waits for the repair", in.name(), in.next))
+		}
+	case !isPassing(err):
+		return fmt.Errorf("reading %s at offset %d: %w", in.name(), in.next, err)
+	}
+	in.runner.retrySoon()
+	return ErrNotYet
+}
+
+// isPassing reports whether the error of a read says nothing about the records: the log start
+// offset has just moved, or this node is failing or closing.
+func isPassing(err error) bool {
+	return errors.Is(err, broker.ErrOffsetOutOfRange) || errors.Is(err, broker.ErrUnknownPartition) ||
+		errors.Is(err, broker.ErrStorage) || errors.Is(err, broker.ErrClosed)
+}
+
+func (in *Input) name() string {
+	if t := in.partition.Topic(); t != nil {
+		return fmt.Sprintf("partition %d of %q", in.partition.Number(), t.Name)
+	}
+	return "a hidden partition of the job"
+}
+
+// bufferBytes is runner.bufferBytes for one input. Freed records are read again.
+func (in *Input) bufferBytes(free bool) int {
+	if free {
+		in.records, in.head, in.data, in.batches, in.result = nil, 0, nil, nil, shard.Result{}
+	}
+	return cap(in.data) + cap(in.records)*int(unsafe.Sizeof(record.Record{})) + cap(in.batches)*int(unsafe.Sizeof(inputBatch{}))
+}

@@ -1,0 +1,43 @@
+package job
+
+import "time"
+
+// Limits of tasks.
+const (
+	// DefaultCommitBytes is the size of output from which a commit takes no more input.
+	DefaultCommitBytes = 1 << 20
+	// DefaultInboxBytes is the size from which an inbox refuses more records.
+	DefaultInboxBytes = 4 << 20
+	// DefaultOutboxBytes is the total size of a task's outboxes from which it reads no more input.
+	DefaultOutboxBytes = 64 << 20
+	// MaxRecordBytes bounds one record that a task writes, whatever its target accepts.
+	MaxRecordBytes = 32 << 20
+
+	// stepTime is how long a task may run before it yields its worker.
+	stepTime = 2 * time.Millisecond
+	// commitInterval is how long a busy task gathers a commit.
+	commitInterval = 100 * time.Millisecond
+	// batchBytes is the size at which an output starts a new batch.
+	batchBytes = 256 << 10
+	// readBytes is the size of one read of an input. A read decompresses batches until it has
+	// inflatedBytes, and decodes at most readRecords records.
+	readBytes     = 256 << 10
+	inflatedBytes = 1 << 20
+	readRecords   = 1 << 16
+	// deliveryBytes is the size of one read of an outbox.
+	deliveryBytes = 512 << 10
+	// stepBytes is the memory that must be free in the budget before a step.
+	stepBytes = 1 << 20
+	// idleBufferTime is how long an idle task keeps its buffers.
+	idleBufferTime = time.Second
+
+	// A retry waits for firstRetryDelay, then twice as long each time, up to retryDelay.
+	firstRetryDelay = 2 * time.Millisecond
+	retryDelay      = 100 * time.Millisecond
+	// errorDelay is the pause after an error that is unlikely to pass soon.
+	errorDelay = 2 * time.Second
+	// recheckDelay gathers changes of topics and permissions into one check by each task.
+	recheckDelay = 100 * time.Millisecond
+	// inputWait is the timeout of a wait for input. It only causes a needless step.
+	inputWait = 24 * time.Hour
+)

@@ -1,0 +1,174 @@
+package job
+
+import (
+	"cmp"
+	"log/slog"
+	"maps"
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/record"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+)
+
+// Options holds a runtime's dependencies and settings. Broker, Clock and Logger are required.
+type Options struct {
+	Broker *broker.Broker
+	// Kinds maps Job.Kind to its implementation. A job of another kind fails.
+	Kinds  map[string]Kind
+	Clock  clock.Clock
+	Logger *slog.Logger
+	// Budget is the memory budget that the tasks' buffers count against. Default: none.
+	Budget *budget.Budget
+	// Workers bounds the tasks that run at once. Default: half the cores, at least one.
+	Workers int
+	// Paused makes this node run no task or standby, and forward no outbox.
+	Paused bool
+	// Go starts a worker, and must return without waiting for it. Default: a new goroutine.
+	Go func(func())
+	// Asker answers the requests to other shards. Default: LocalAsker.
+	Asker Asker
+	// CommitBytes, InboxBytes and OutboxBytes replace their defaults unless they are 0.
+	CommitBytes, InboxBytes, OutboxBytes int
+}
+
+// Runtime runs the tasks of one node. All methods may be called from any goroutine.
+type Runtime struct {
+	opts   Options
+	broker *broker.Broker
+
+	mu      sync.Mutex
+	closed  bool
+	runners map[jobstate.Key]*runner
+	// jobs is the latest snapshot for whose tasks runners were created.
+	jobs *jobstate.Snapshot
+	// recheck is the timer of a pending DefinitionsChanged, or nil.
+	recheck clock.Timer
+	workers
+}
+
+// Start returns a running runtime. A broker can have only one. Without jobs it has no goroutine
+// and no timer.
+func Start(o Options) *Runtime {
+	o.Workers = cmp.Or(o.Workers, max(runtime.GOMAXPROCS(0)/2, 1))
+	o.CommitBytes = cmp.Or(o.CommitBytes, DefaultCommitBytes)
+	o.InboxBytes = cmp.Or(o.InboxBytes, DefaultInboxBytes)
+	o.OutboxBytes = cmp.Or(o.OutboxBytes, DefaultOutboxBytes)
+	if o.Go == nil {
+		o.Go = func(f func()) { go f() }
+	}
+	if o.Asker == nil {
+		o.Asker = LocalAsker(o.Broker)
+	}
+	rt := &Runtime{opts: o, broker: o.Broker, runners: map[jobstate.Key]*runner{}}
+	rt.turnEnded.L, rt.queues = &rt.mu, map[ID]*jobQueue{}
+	if o.Paused {
+		o.Logger.Warn("this node runs no jobs, because jobs.paused is set")
+		return rt
+	}
+	w := watcher{rt}
+	o.Broker.Jobs.Watch(w)
+	w.DefinitionsChanged()
+	for _, home := range o.Broker.Shards() {
+		for _, k := range o.Broker.Jobs.PublishedKeys(home) {
+			w.TaskChanged(home, k)
+		}
+	}
+	return rt
+}
+
+// Close waits for the running steps and closes all tasks and standbys. What the tasks have not
+// committed is computed again after the next start.
+func (rt *Runtime) Close() {
+	rt.mu.Lock()
+	rt.closed = true
+	for rt.turns > 0 {
+		rt.turnEnded.Wait()
+	}
+	if rt.recheck != nil {
+		rt.recheck.Stop()
+	}
+	runners := rt.sortedRunners()
+	clear(rt.runners)
+	rt.mu.Unlock()
+	for _, r := range runners {
+		r.close()
+	}
+}
+
+func (rt *Runtime) isClosed() bool {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	return rt.closed
+}
+
+// definitions returns this node's snapshot of the jobs.
+func (rt *Runtime) definitions() *jobstate.Snapshot { return rt.broker.Metadata.Jobs().Jobs }
+
+// sortedRunners returns the runners in an order that the simulator can repeat. mu is held.
+func (rt *Runtime) sortedRunners() []*runner {
+	return slices.SortedFunc(maps.Values(rt.runners), func(a, b *runner) int { return a.key.Compare(b.key) })
+}
+
+// runnerOf returns a task's runner, creating it if needed. mu is held.
+func (rt *Runtime) runnerOf(home record.ShardID, k jobstate.Key) *runner {
+	r := rt.runners[k]
+	if r == nil {
+		r = newRunner(rt, home, k)
+		rt.runners[k] = r
+	}
+	return r
+}
+
+// watcher implements jobs.Watcher. It only schedules runners, which find out what has changed.
+type watcher struct{ *Runtime }
+
+func (w watcher) TaskChanged(home record.ShardID, k jobstate.Key) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.schedule(w.runnerOf(home, k))
+}
+
+func (w watcher) LeaderChanged(home record.ShardID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, r := range w.sortedRunners() {
+		if r.home == home {
+			w.schedule(r)
+		}
+	}
+}
+
+func (w watcher) DefinitionsChanged() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch jobs := w.definitions(); {
+	case w.closed:
+	case jobs != w.jobs:
+		w.jobs = jobs
+		for _, j := range jobs.All() {
+			for i := range j.Tasks {
+				w.runnerOf(j.Tasks[i].Home, jobstate.Key{Job: j.ID, Task: int32(i)})
+			}
+		}
+		w.scheduleAll()
+	case len(w.runners) > 0 && w.recheck == nil:
+		w.recheck = w.opts.Clock.AfterFunc(recheckDelay, func() {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.recheck = nil
+			w.scheduleAll()
+		})
+	}
+}
+
+// scheduleAll gives every runner a turn. mu is held.
+func (rt *Runtime) scheduleAll() {
+	for _, r := range rt.sortedRunners() {
+		rt.schedule(r)
+	}
+}

@@ -1,0 +1,113 @@
+package job
+
+import (
+	"runtime"
+	"sync"
+)
+
+// workers decides which runner has the next turn. Jobs take turns, and so do the tasks of each
+// job, so a job with many tasks gets no more time than a job with one. Runtime.mu guards it.
+type workers struct {
+	// ready lists the jobs that have a waiting runner, next first. queues has the same by id.
+	ready  []*jobQueue
+	queues map[ID]*jobQueue
+	// started counts the workers, and turns the workers that are inside a turn.
+	started, turns int
+	turnEnded      sync.Cond
+}
+
+// jobQueue holds the waiting runners of one job, next first.
+type jobQueue struct{ runners []*runner }
+
+// schedule makes sure that a turn of r begins after this call. mu is held.
+func (rt *Runtime) schedule(r *runner) {
+	if rt.closed || r.removed || r.wanted {
+		return
+	}
+	if r.wanted = true; r.inTurn {
+		return // endTurn queues it
+	}
+	rt.enqueue(r)
+	if rt.started < rt.opts.Workers {
+		rt.started++
+		rt.opts.Go(rt.work)
+	}
+}
+
+func (rt *Runtime) enqueue(r *runner) {
+	q := rt.queues[r.key.Job]
+	if q == nil {
+		q = &jobQueue{}
+		rt.queues[r.key.Job], rt.ready = q, append(rt.ready, q)
+	}
+	q.runners = append(q.runners, r)
+}
+
+// work runs turns until no runner waits.
+func (rt *Runtime) work() {
+	for {
+		r, events := rt.beginTurn()
+		if r == nil {
+			return
+		}
+		if rt.endTurn(r, r.turn(events)) {
+			r.close()
+		}
+		runtime.Gosched() // the shards' loops may be waiting for this core
+	}
+}
+
+// beginTurn returns the next runner with its pending events. If it returns nil, the worker ends.
+func (rt *Runtime) beginTurn() (*runner, []func()) {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	if rt.closed || len(rt.ready) == 0 {
+		rt.started--
+		return nil, nil
+	}
+	q := rt.ready[0]
+	r := q.runners[0]
+	if rt.ready, q.runners = rt.ready[1:], q.runners[1:]; len(q.runners) > 0 {
+		rt.ready = append(rt.ready, q)
+	} else {
+		delete(rt.queues, r.key.Job)
+	}
+	events := r.events
+	r.events, r.wanted, r.inTurn = nil, false, true
+	rt.turns++
+	return r, events
+}
+
+// endTurn queues the runner again if it is wanted. Otherwise it removes an unused runner, and
+// reports that.
+func (rt *Runtime) endTurn(r *runner, unused bool) (removed bool) {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	r.inTurn = false
+	rt.turns--
+	rt.turnEnded.Broadcast()
+	switch {
+	case r.wanted || r.again:
+		r.wanted = true
+		rt.enqueue(r)
+	case unused:
+		r.removed = true
+		delete(rt.runners, r.key)
+	}
+	return r.removed
+}
+
+// wake gives the runner a turn. Any goroutine may call it.
+func (r *runner) wake() {
+	r.rt.mu.Lock()
+	defer r.rt.mu.Unlock()
+	r.rt.schedule(r)
+}
+
+// post runs an event at the start of the runner's next turn. Any goroutine may call it.
+func (r *runner) post(event func()) {
+	r.rt.mu.Lock()
+	defer r.rt.mu.Unlock()
+	r.events = append(r.events, event)
+	r.rt.schedule(r)
+}

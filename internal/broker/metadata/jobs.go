@@ -1,0 +1,213 @@
+package metadata
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/job"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/relation"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// JobsAndRelations is the jobs and the relations after the same log entry. It is immutable. In
+// both, the default tenant is ""; see shard.TenantKey.
+type JobsAndRelations struct {
+	Jobs      *job.Snapshot
+	Relations *relation.Snapshot
+	// Changed is closed when a newer value replaces this one.
+	Changed chan struct{}
+}
+
+// Jobs returns this node's snapshot of the jobs and relations. It takes no lock.
+func (x *Metadata) Jobs() *JobsAndRelations { return x.jobs.Load() }
+
+// ChangeJob proposes a command that leaves a job's relations alone, and calls done once all
+// reachable nodes have applied it, with the job after the change (nil after job.Delete). A commit
+// that a task has already proposed may still be applied afterwards. done must not block.
+//
+// Errors: those of package job, ErrUnknownTenant, ErrUnknownUser, relation.ErrUnknown,
+// ErrUpgradeUnfinished, and those of shard.Proposer.
+func (x *Metadata) ChangeJob(cmd job.Command, done func(*job.Job, error)) {
+	x.proposeAboutJobs(shard.KindJob, cmd.AppendTo(nil), done)
+}
+
+// ChangeRelations is like ChangeJob for a change of relations together with a command about a job
+// of the same tenant, which may be nil. Both are applied or neither. The errors of package
+// relation are possible too; relation.ErrInUse names a job that uses a dropped relation.
+func (x *Metadata) ChangeRelations(change *relation.Change, cmd job.Command, done func(*job.Job, error)) {
+	var encoded []byte
+	if cmd != nil {
+		encoded = cmd.AppendTo(nil)
+	}
+	x.proposeAboutJobs(shard.KindRelation, relation.AppendChange(nil, change, encoded), done)
+}
+
+func (x *Metadata) proposeAboutJobs(kind shard.Kind, body []byte, done func(*job.Job, error)) {
+	m := x.machine
+	propose := func(err error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		m.Proposer().Propose(kind, body, func(result any, err error) {
+			j, _ := result.(*job.Job)
+			if err != nil { // this callback may then run outside the loop
+				done(nil, err)
+				return
+			}
+			m.awaitReplicas(func() { done(j, nil) })
+		})
+	}
+	x.node.RequireLevel(member.Level2, func(err error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		m.readBarrier(propose)
+	})
+}
+
+// OwnerOf returns the owner of a job that a principal creates.
+func OwnerOf(who access.Principal) job.Owner {
+	return job.Owner{Name: who.Name, Host: who.Host, AccessKey: who.AccessKey, Loopback: who.Loopback, Stored: who.Stored}
+}
+
+// PrincipalOf returns the principal with whose rights a job runs. If the owner was deleted, the
+// error wraps access.ErrDenied.
+func (x *Metadata) PrincipalOf(j *job.Job) (access.Principal, error) {
+	o := j.Owner
+	who := access.Principal{Tenant: j.Tenant, Name: o.Name, Host: o.Host, AccessKey: o.AccessKey, Loopback: o.Loopback}
+	if o.Stored {
+		if who = x.users.Load().LoggedIn(who, o.Name); o.Deleted || !who.Stored {
+			return who, fmt.Errorf("%w: the owner %q was deleted; an administrator can name a new owner", access.ErrDenied, o.Name)
+		}
+	}
+	return who, nil
+}
+
+// publishJobs makes the jobs and relations readable from any goroutine.
+func (m *machine) publishJobs() {
+	old, jobs, relations := m.meta.jobs.Load(), m.jobs.Snapshot(), m.relations.Snapshot()
+	if old != nil && old.Jobs == jobs && old.Relations == relations {
+		return
+	}
+	m.meta.jobs.Store(&JobsAndRelations{jobs, relations, make(chan struct{})})
+	if old != nil {
+		close(old.Changed)
+		m.meta.node.Routes.Change()
+	}
+}
+
+// applyJob applies a command about a job.
+func (m *machine) applyJob(now record.LogTime, payload []byte) error {
+	cmd, err := job.DecodeCommand(payload)
+	if err != nil {
+		return err
+	}
+	j, err := m.changeJob(now, &relation.Change{Tenant: m.tenantOf(cmd)}, cmd)
+	if local := m.locals.Command(); local != nil {
+		local.Result, local.Err = j, err
+	}
+	return nil
+}
+
+// applyRelations applies a change of relations and its command about a job.
+func (m *machine) applyRelations(now record.LogTime, payload []byte) error {
+	change, encoded, err := relation.DecodeChange(payload)
+	if err != nil {
+		return err
+	}
+	var cmd job.Command
+	if len(encoded) > 0 {
+		if cmd, err = job.DecodeCommand(encoded); err != nil {
+			return err
+		}
+	}
+	var j *job.Job
+	if err = m.checkRelations(change, cmd); err == nil && cmd != nil {
+		j, err = m.changeJob(now, change, cmd)
+	}
+	if err == nil {
+		m.relations.Apply(change)
+	}
+	if local := m.locals.Command(); local != nil {
+		local.Result, local.Err = j, err
+	}
+	return nil
+}
+
+// tenantOf returns the tenant of a command's job, and "" if the job does not exist.
+func (m *machine) tenantOf(cmd job.Command) string {
+	if c, ok := cmd.(*job.Create); ok {
+		return c.Tenant
+	}
+	if j := m.jobs.Snapshot().Job(cmd.JobID()); j != nil {
+		return j.Tenant
+	}
+	return ""
+}
+
+// checkRelations returns why a change is refused, or nil. cmd may be nil.
+func (m *machine) checkRelations(c *relation.Change, cmd job.Command) error {
+	if m.routes.Tenant(c.Tenant) == nil {
+		return fmt.Errorf("%w: '%s'", route.ErrUnknownTenant, route.TenantName(c.Tenant))
+	}
+	if err := m.relations.Check(c); err != nil {
+		return err
+	}
+	if cmd != nil && m.tenantOf(cmd) != c.Tenant {
+		return fmt.Errorf("%w in vhost '%s'", job.ErrUnknown, route.TenantName(c.Tenant))
+	}
+	var released job.ID // the job that stops using its present relations
+	switch cmd.(type) {
+	case *job.Delete, *job.Replace:
+		released = cmd.JobID()
+	}
+	for _, k := range c.Drop {
+		readers, writers := m.jobs.Snapshot().Using(c.Tenant, k.Name)
+		for _, j := range slices.Concat(writers, readers) {
+			if !k.IsType && j.ID != released {
+				return fmt.Errorf("%w: %q is used by %s", relation.ErrInUse, k.Name, j.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// changeJob applies a command about a job if everything that the command names exists once the
+// change of relations is applied.
+func (m *machine) changeJob(now record.LogTime, change *relation.Change, cmd job.Command) (*job.Job, error) {
+	var named job.Job
+	switch cmd := cmd.(type) {
+	case *job.Create:
+		named = cmd.Job
+	case *job.Replace:
+		named.Reads, named.Writes = cmd.Reads, cmd.Writes
+	case *job.SetOwner:
+		named.Owner = cmd.Owner
+	case *job.AddTasks:
+		named.Tasks = cmd.Tasks
+	}
+	if m.routes.Tenant(change.Tenant) == nil {
+		return nil, fmt.Errorf("%w: '%s'", route.ErrUnknownTenant, route.TenantName(change.Tenant))
+	}
+	if o := named.Owner; o.Stored && m.users.Snapshot().User(o.Name) == nil {
+		return nil, fmt.Errorf("%w: '%s'", access.ErrUnknownUser, o.Name)
+	}
+	for _, name := range slices.Concat(named.Reads, named.Writes) {
+		if !m.relations.ExistsAfter(change, name) {
+			return nil, fmt.Errorf("%w: %q", relation.ErrUnknown, name)
+		}
+	}
+	shards := m.catalog.Shards()
+	for _, t := range named.Tasks {
+		if !slices.Contains(shards, t.Home) {
+			return nil, fmt.Errorf("%w: a task is at home in shard %d, which does not exist", job.ErrInvalid, t.Home)
+		}
+	}
+	return m.jobs.Apply(now, cmd)
+}
