@@ -30,7 +30,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws bench-redis fuzz sim sim-planted e2e suites registry-pairs oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security bench-scrub
+.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws bench-redis fuzz sim sim-planted e2e suites registry-pairs sql-cases oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security bench-scrub
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -117,6 +117,9 @@ suites: build ## third-party test suites against the binary, compared with test/
 registry-pairs: ## third-party pairs of schemas in the folder REGISTRY_SUITE; see internal/record/schema/testdata/suite-exceptions.txt
 	@test -d "$(REGISTRY_SUITE)" || { echo "set REGISTRY_SUITE to the folder with json/ and protobuf/" >&2; exit 1; }
 	REGISTRY_SUITE=$(abspath $(REGISTRY_SUITE)) $(GO) test -count=1 -v -run TestCompatibilitySuite ./internal/record/schema
+
+sql-cases: ## ksqlDB's query validation cases in the folder SQL_SUITE, compared with test/suites/byhand/sql.txt; CASES="-v avro json#12" chooses and explains
+	cd test && $(GO) run ./suites/sqlcases/sandbox -suite "$(abspath $(SQL_SUITE))" $(CASES)
 
 oracle: build ## DIALOGUES=300 random AMQP dialogues from SEED=1 on, compared with RabbitMQ: needs Debian's rabbitmq-server
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m ./oracle -run TestRandom -random $(or $(DIALOGUES),300) -seed $(or $(SEED),1)

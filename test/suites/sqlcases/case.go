@@ -2,11 +2,13 @@ package sqlcases
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/record/schema"
@@ -119,10 +121,40 @@ func expand(id string, definition []byte) (cases []testCase, err error) {
 			if err := parse(text, &c); err != nil {
 				return nil, err
 			}
+			c.completeTopics()
 			cases = append(cases, c)
 		}
 	}
 	return cases, nil
+}
+
+var (
+	property    = regexp.MustCompile(`(\w+)\s*=\s*'?([^',)\s]*)`)
+	createdName = regexp.MustCompile(`(?i)^\s*CREATE\s+(?:\w+\s+)*?(?:STREAM|TABLE)\s+(\w+)`)
+)
+
+// completeTopics takes the formats and schema ids that a topic leaves out from the statements
+// that name the topic.
+func (c *testCase) completeTopics() {
+	for _, statement := range c.Statements {
+		with := map[string]string{}
+		if m := createdName.FindStringSubmatch(statement); m != nil {
+			with["KAFKA_TOPIC"] = strings.ToUpper(m[1])
+		}
+		for _, m := range property.FindAllStringSubmatch(statement, -1) {
+			with[strings.ToUpper(m[1])] = m[2]
+		}
+		id := func(name string) int32 {
+			n, _ := strconv.ParseInt(with[name], 10, 32) // 0 if there is none
+			return int32(n)
+		}
+		for i := range c.Topics {
+			if t := &c.Topics[i]; t.Name == with["KAFKA_TOPIC"] {
+				t.KeyFormat, t.ValueFormat = cmp.Or(t.KeyFormat, with["KEY_FORMAT"], with["FORMAT"]), cmp.Or(t.ValueFormat, with["VALUE_FORMAT"], with["FORMAT"])
+				t.KeySchemaID, t.ValueSchemaID = cmp.Or(t.KeySchemaID, id("KEY_SCHEMA_ID")), cmp.Or(t.ValueSchemaID, id("VALUE_SCHEMA_ID"))
+			}
+		}
+	}
 }
 
 // parse is json.Unmarshal with exact numbers.
@@ -141,6 +173,9 @@ func valueOf(text json.RawMessage) (v any) {
 // schemaSource returns a schema of a case, and whether there is one that a registry can hold.
 func schemaSource(formatName string, text json.RawMessage, references []caseReference) (schema.Source, bool) {
 	name := format.Name(strings.ToUpper(formatName))
+	if name == format.JSON {
+		name = format.JSONSR
+	}
 	src := schema.Source{Format: name.Language(), Text: string(text)}
 	if proto, ok := valueOf(text).(string); ok && name == format.Protobuf {
 		src.Text = proto

@@ -220,6 +220,7 @@ func canonicalColumns(list string) string {
 	depth := 0
 	for _, token := range append(columnToken.FindAllString(list, -1), ",") {
 		switch upper := strings.ToUpper(token); {
+		case token == "," && len(column) == 0:
 		case token == "," && depth == 0:
 			group := 1
 			if last := column[len(column)-1]; last == "KEY" {
