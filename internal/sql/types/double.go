@@ -20,7 +20,11 @@ func AppendDouble(dst []byte, f float64) []byte {
 		return withPoint(strconv.AppendFloat(dst, f, 'f', -1, 64), len(dst))
 	}
 	var buf [32]byte
-	mantissa, exponent, _ := bytes.Cut(strconv.AppendFloat(buf[:0], f, 'e', -1, 64), []byte("e"))
+	text := strconv.AppendFloat(buf[:0], f, 'e', -1, 64)
+	if bytes.IndexByte(text, '.') < 0 { // Java prints the closest number of two digits: 4.9E-324
+		text = strconv.AppendFloat(buf[:0], f, 'e', 1, 64)
+	}
+	mantissa, exponent, _ := bytes.Cut(text, []byte("e"))
 	dst = append(withPoint(append(dst, mantissa...), len(dst)), 'E')
 	if exponent[0] == '-' {
 		dst = append(dst, '-')

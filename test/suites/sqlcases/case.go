@@ -130,11 +130,13 @@ func expand(id string, definition []byte) (cases []testCase, err error) {
 
 var (
 	property    = regexp.MustCompile(`(\w+)\s*=\s*'?([^',)\s]*)`)
+	hasQuery    = regexp.MustCompile(`(?i)\bAS\s+SELECT\b`)
 	createdName = regexp.MustCompile(`(?i)^\s*CREATE\s+(?:\w+\s+)*?(?:STREAM|TABLE)\s+(\w+)`)
 )
 
-// completeTopics takes the formats and schema ids that a topic leaves out from the statements
-// that name the topic.
+// completeTopics takes the formats, partitions and schema ids that a topic leaves out from the
+// statements that name the topic. It drops the schemas of a sink that names none by id: they only
+// describe the outputs, and the sink registers its own.
 func (c *testCase) completeTopics() {
 	for _, statement := range c.Statements {
 		with := map[string]string{}
@@ -152,6 +154,10 @@ func (c *testCase) completeTopics() {
 			if t := &c.Topics[i]; t.Name == with["KAFKA_TOPIC"] {
 				t.KeyFormat, t.ValueFormat = cmp.Or(t.KeyFormat, with["KEY_FORMAT"], with["FORMAT"]), cmp.Or(t.ValueFormat, with["VALUE_FORMAT"], with["FORMAT"])
 				t.KeySchemaID, t.ValueSchemaID = cmp.Or(t.KeySchemaID, id("KEY_SCHEMA_ID")), cmp.Or(t.ValueSchemaID, id("VALUE_SCHEMA_ID"))
+				t.Partitions = cmp.Or(t.Partitions, int(id("PARTITIONS")))
+				if hasQuery.MatchString(statement) && t.KeySchemaID == 0 && t.ValueSchemaID == 0 {
+					t.KeySchema, t.ValueSchema = nil, nil
+				}
 			}
 		}
 	}

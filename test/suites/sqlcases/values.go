@@ -12,6 +12,7 @@ import (
 	"maps"
 	"math"
 	"math/big"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -172,6 +173,9 @@ func pairs(object map[string]any) []any {
 	return list
 }
 
+// leadingZeros matches what a number in a string may start with, and one of JSON may not.
+var leadingZeros = regexp.MustCompile(`^(-?)0+(\d)`)
+
 // toAvro returns a case's value in the form that schema.Compiled.Encode takes.
 func toAvro(s *schema.Shape, v any) any {
 	object, isObject := v.(map[string]any)
@@ -210,7 +214,7 @@ func toAvro(s *schema.Shape, v any) any {
 			return characters(types.AppendTwosComplement(nil, n.Num()))
 		}
 	case s.Logical == "decimal", s.Kind == "int", s.Kind == "long":
-		return json.Number(fmt.Sprint(v))
+		return json.Number(leadingZeros.ReplaceAllString(fmt.Sprint(v), "$1$2"))
 	case s.Kind == "bytes" || s.Kind == "fixed":
 		return characters(caseBytes(v))
 	}
