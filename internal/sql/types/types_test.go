@@ -95,7 +95,7 @@ func TestTwosComplementIsShortest(t *testing.T) {
 
 func TestDoublesPrintAsInJava(t *testing.T) {
 	for want, f := range map[string]float64{
-		"0.0": 0, "1.0": 1, "0.001": 1e-3, "9999999.0": 9999999, "1.0E7": 1e7, "-1.25E-4": -1.25e-4, "1.0E100": 1e100,
+		"0.0": 0, "1.0": 1, "0.001": 1e-3, "9999999.0": 9999999, "1.0E7": 1e7, "-1.25E-4": -1.25e-4, "1.0E100": 1e100, "4.9E-324": 5e-324,
 		"NaN": math.NaN(), "-Infinity": math.Inf(-1),
 	} {
 		if got := AppendDouble([]byte("."), f); string(got) != "."+want {
