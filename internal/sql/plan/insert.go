@@ -137,13 +137,7 @@ func (p *planner) insertSelect(s *syntax.InsertSelect) error {
 		return err
 	}
 	p.result.QueryID = w.queryID
-	if err := p.write(selected, columns, r, w); err != nil {
-		return err
-	}
-	if r.Derived {
-		p.result.Plan.Sink.Timestamp = sinkTimestamp(r, len(keys), len(selected.bounds))
-	}
-	return nil
+	return p.write(selected, columns, r, w)
 }
 
 // fit converts a query's columns to the types of a stream's, which must have the same names in the

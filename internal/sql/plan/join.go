@@ -245,6 +245,7 @@ func (b *builder) keyAfterJoin(op *joinOp, l, r form, onKey bool) {
 		}
 		for _, side := range []form{l, r} {
 			_, column := side.written.(*syntax.Column)
+			column = column && (b.scope.own == nil || side.node.Index != b.scope.own[0].id)
 			if k.equal = append(k.equal, side.node); column && !slices.ContainsFunc(k.forms, side.matches) {
 				k.forms = append(k.forms, side)
 			}

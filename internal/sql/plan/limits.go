@@ -3,8 +3,6 @@ package plan
 const (
 	// maxColumns bounds the columns of a relation and of a SELECT.
 	maxColumns = 4096
-	// maxSources bounds the streams, tables and subqueries that one statement reads.
-	maxSources = 32
 	// maxWindowsPerRow bounds the hopping windows that one row belongs to.
 	maxWindowsPerRow = 10_000
 	// maxRank bounds the rows that QUALIFY keeps for one key.

@@ -147,9 +147,6 @@ func (s *sourceOp) lower(p *planner, need []int, previous bool) *pipe {
 
 // from plans what FROM or JOIN names.
 func (p *planner) from(s syntax.Source) (*input, error) {
-	if p.sources++; p.sources > maxSources {
-		return nil, syntax.Errorf(s, "a statement can read at most %d streams, tables and subqueries: split it", maxSources)
-	}
 	if s.Query != nil {
 		return p.subquery(s)
 	}
@@ -187,7 +184,7 @@ func (p *planner) from(s syntax.Source) (*input, error) {
 		start, end := add(windowStart, types.BigIntType, Read{Part: PartWindowStart}), add(windowEnd, types.BigIntType, Read{Part: PartWindowEnd})
 		in.pseudo, in.bounds = append(in.pseudo, start, end), []int{start.id, end.id}
 	}
-	if r.Version == 0 {
+	if undeclared := r.Version == 0; undeclared {
 		in.pseudo = append(in.pseudo, add(rowHeaders, headersType(), Read{Part: PartHeaders}))
 	}
 	return in, nil

@@ -93,7 +93,6 @@ type planner struct {
 
 	mode    Mode
 	columns []column // by id
-	sources int      // streams, tables and subqueries read so far
 	stages  []*Stage
 }
 
