@@ -68,7 +68,7 @@ func (b *builder) groupBy() error {
 		a.inputKeys, a.keys = append(a.inputKeys, id), append(a.keys, p.newColumn(p.columns[id].Name, g.node.Type, true))
 		b.keys = append(b.keys, key{id: a.keys[len(a.keys)-1], forms: []form{g}})
 	}
-	b.aggregate, b.below = a, b.scope.in("an aggregate function")
+	b.aggregate, b.below = a, b.scope.in("an aggregate's arguments")
 	b.op, b.table, b.final = a, true, false
 	b.setWindow("", 0, nil)
 	if q.Window == nil {
@@ -158,8 +158,8 @@ func (b *builder) aggregateCall(call *syntax.Call) (*expr.Node, error) {
 // grouped rewrites an expression to read the result of the query's aggregation, if it has one.
 func (b *builder) grouped(at syntax.Node, n *expr.Node) (*expr.Node, error) {
 	a := b.aggregate
-	if a == nil {
-		return n, nil
+	if err := b.p.checkSize(at, n); err != nil || a == nil {
+		return n, err
 	}
 	n = n.Replace(func(n *expr.Node) *expr.Node {
 		if i := slices.IndexFunc(a.groups, func(g form) bool { return g.node.Equal(n) }); i >= 0 && n.Op != expr.OpConstant {

@@ -19,12 +19,45 @@ const unbounded = math.MaxInt64 / 8
 // joinOp joins two operators. Columns with ids from rightFirst up to rightEnd are the right one's.
 type joinOp struct {
 	Join
-	left, right          operator
+	left, right          *computeOp
 	leftKeys, rightKeys  []int
 	keys                 []int // of the result
 	rightFirst, rightEnd int
 	// own is the left table's key and then its row's version, in a foreign-key join.
 	own []int
+	// earlier is the join of the same query that gives the left side, or nil.
+	earlier *joinOp
+	// leftWhere and rightWhere are the conditions that have been pushed down to the sides.
+	leftWhere, rightWhere []*expr.Node
+}
+
+// pushDown applies a condition on a join's result to one of its input streams, before the
+// exchange, and reports whether it did. It leaves alone outer joins of streams, where a row that is
+// filtered out would no longer close windows or prevent padding.
+func (j *joinOp) pushDown(condition *expr.Node) bool {
+	ids := expr.Columns(condition)
+	if j == nil || len(ids) == 0 || j.Kind != StreamTable && (j.Kind != StreamStream || j.LeftOuter || j.RightOuter) {
+		return false
+	}
+	switch first, last := ids[0], ids[len(ids)-1]; {
+	case last < j.rightFirst:
+		if !j.earlier.pushDown(condition) {
+			j.leftWhere = append(j.leftWhere, condition)
+		}
+	case j.Kind == StreamStream && first >= j.rightFirst && last < j.rightEnd:
+		j.rightWhere = append(j.rightWhere, condition)
+	default:
+		return false
+	}
+	return true
+}
+
+// where returns a side of a join with its stream filtered, before its key is computed.
+func where(side *computeOp, conditions []*expr.Node) operator {
+	if conditions == nil {
+		return side
+	}
+	return &computeOp{input: &filterOp{input: side.input, condition: expr.And(conditions...)}, defined: side.defined}
 }
 
 func (j *joinOp) lower(p *planner, need []int, previous bool) *pipe {
@@ -39,8 +72,8 @@ func (j *joinOp) lower(p *planner, need []int, previous bool) *pipe {
 	join, foreign := j.Join, j.Kind == ForeignKey
 	join.Keys, join.Previous = len(j.keys), previous && j.Kind == TableTable
 	stage := &Stage{Join: &join, Inputs: []int{
-		j.left.lower(p, union(j.leftKeys, left), foreign).send(slices.Concat(j.leftKeys, left), Exchange{Keys: join.Keys, Regroup: foreign}),
-		j.right.lower(p, union(j.rightKeys, right), false).send(slices.Concat(j.rightKeys, right), Exchange{Keys: join.Keys}),
+		where(j.left, j.leftWhere).lower(p, union(j.leftKeys, left), foreign).send(slices.Concat(j.leftKeys, left), Exchange{Keys: join.Keys, Regroup: foreign}),
+		where(j.right, j.rightWhere).lower(p, union(j.rightKeys, right), false).send(slices.Concat(j.rightKeys, right), Exchange{Keys: join.Keys}),
 	}}
 	l := p.newPipe(stage, slices.Concat(j.keys, left, right))
 	if !foreign {
@@ -54,7 +87,8 @@ func (j *joinOp) lower(p *planner, need []int, previous bool) *pipe {
 // join joins what the query has read so far with one more input.
 func (b *builder) join(j *syntax.Join) error {
 	p := b.p
-	op := &joinOp{rightFirst: len(p.columns)}
+	op := &joinOp{rightFirst: len(p.columns), earlier: b.lastJoin}
+	b.lastJoin = op
 	right, err := p.from(j.Source)
 	if err != nil {
 		return err
@@ -204,6 +238,8 @@ func (b *builder) checkJoinWindows(j *syntax.Join, right *input, onKeys bool) er
 		return syntax.Errorf(j, "the keys have %s and %s windows, which never match: a session joins only a session", l, r)
 	case !onKeys:
 		return syntax.Errorf(j.On, "windowed sources are joined on their keys: write the key columns in ON")
+	case b.keyFormat.WindowSize != right.keyFormat.WindowSize:
+		b.p.warn("The joined sources have windows of different sizes. Rows match only where their windows start at the same time.")
 	}
 	return nil
 }

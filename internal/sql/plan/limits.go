@@ -3,6 +3,13 @@ package plan
 const (
 	// maxColumns bounds the columns of a relation and of a SELECT.
 	maxColumns = 4096
+	// maxKeys bounds the expressions of a GROUP BY, a PARTITION BY or an ORDER BY.
+	maxKeys = 64
+	// maxPlanColumns bounds the columns that a statement's sources have and that it computes.
+	maxPlanColumns = 20_000
+	// maxPlanParts bounds the nodes of a statement's selected expressions, and the parts of their
+	// types. Stars and aliases repeat expressions, so the statement's length does not bound them.
+	maxPlanParts = 1_000_000
 	// maxWindowsPerRow bounds the hopping windows that one row belongs to.
 	maxWindowsPerRow = 10_000
 	// maxRank bounds the rows that QUALIFY keeps for one key.

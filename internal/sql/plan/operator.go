@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/sql/expr"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
@@ -23,6 +24,31 @@ type column struct {
 func (p *planner) newColumn(name string, t *types.Type, onDelete bool) int {
 	p.columns = append(p.columns, column{Field: types.Field{Name: name, Type: t}, onDelete: onDelete})
 	return len(p.columns) - 1
+}
+
+// checkSize counts an expression against the bounds on a plan's size.
+func (p *planner) checkSize(at syntax.Node, n *expr.Node) error {
+	n.Walk(func(n *expr.Node) bool {
+		if p.parts <= maxPlanParts {
+			p.parts += partsOf(n.Type)
+		}
+		return p.parts <= maxPlanParts
+	})
+	if p.parts > maxPlanParts || len(p.columns) > maxPlanColumns {
+		return syntax.Errorf(at, "the query is too large to plan: split it into several queries")
+	}
+	return nil
+}
+
+func partsOf(t *types.Type) int {
+	if t == nil {
+		return 0
+	}
+	parts := 1 + partsOf(t.Key) + partsOf(t.Elem)
+	for _, f := range t.Fields {
+		parts += partsOf(f.Type)
+	}
+	return parts
 }
 
 func (p *planner) ref(id int) *expr.Node { return expr.Column(id, p.columns[id].Type) }

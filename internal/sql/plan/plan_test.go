@@ -112,7 +112,9 @@ func describe(t *testing.T, r *Result) string {
 	add(r.Terminate != nil, "terminate", r.Terminate)
 	add(r.Replaces != "", "replace", r.Replaces)
 	add(r.DropType != "", "drop type", r.DropType)
-	add(r.CreateType != nil, "create type", r.CreateType)
+	if r.CreateType != nil {
+		add(true, "create type", r.CreateType.Name, r.CreateType.Type)
+	}
 	if r.Drop != nil {
 		add(true, "drop", r.Drop.Name, when(r.DeleteTopic, "and its topic"))
 	}
@@ -199,6 +201,17 @@ func expressions(s *Step) (nodes []*expr.Node) {
 
 func TestLaterVersionIsRefused(t *testing.T) {
 	if _, err := Decode([]byte(`{"version":2,"stages":"in another form"}`)); err == nil || !strings.Contains(err.Error(), "version 2") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestRepeatedExpressionsAreBounded(t *testing.T) {
+	fields := make([]string, 1000)
+	for i := range fields {
+		fields[i] = fmt.Sprint("f", i, " := price")
+	}
+	_, err := shop(t).execute("SELECT STRUCT(" + strings.Join(fields, ", ") + ")->* FROM orders")
+	if err == nil || !strings.Contains(err.Error(), "too large to plan") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -33,6 +33,8 @@ func (b *builder) rowNumber(call *syntax.Call) (*expr.Node, error) {
 	switch {
 	case len(call.Args) > 0 || call.Star:
 		return nil, syntax.Errorf(call, "ROW_NUMBER takes no arguments")
+	case len(call.Over.PartitionBy)+len(call.Over.OrderBy) > maxKeys:
+		return nil, syntax.Errorf(call, "OVER can have at most %d expressions", maxKeys)
 	case b.rank != nil && syntax.Format(b.rank.call) != syntax.Format(call):
 		return nil, syntax.Errorf(call, "a query can number its rows in one way only: use a subquery for the other")
 	case b.rank != nil:

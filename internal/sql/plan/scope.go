@@ -43,6 +43,8 @@ type scope struct {
 	// own are columns that the query itself creates, which have no qualifier: a join's ROWKEY, and
 	// the bounds of its window.
 	own []named
+	// items are the query's SELECT list, for messages.
+	items []syntax.Item
 	// clause names the place of the expression in messages.
 	clause string
 	// special, if set, handles the calls of table functions, of aggregates and with OVER. It returns
@@ -54,7 +56,7 @@ type scope struct {
 
 // in returns the scope for a clause that allows only scalar expressions.
 func (s *scope) in(clause string) *scope {
-	return &scope{p: s.p, inputs: s.inputs, own: s.own, clause: clause}
+	return &scope{p: s.p, inputs: s.inputs, own: s.own, items: s.items, clause: clause}
 }
 
 func (s *scope) check(e syntax.Expr) (*expr.Node, error) { return expr.Check(e, s) }
@@ -146,8 +148,18 @@ func (s *scope) Column(ref *syntax.Column) (*expr.Node, error) {
 	hint := syntax.DidYouMean(ref.Name, names)
 	if ref.Name == windowStart || ref.Name == windowEnd {
 		hint = "; it exists in a windowed source, and in the result of a WINDOW clause"
+	} else if slices.ContainsFunc(s.items, func(it syntax.Item) bool { return ref.Source == "" && it.Alias.Text == ref.Name }) {
+		hint = "; that is an alias in SELECT: repeat its expression here"
 	}
 	return nil, syntax.Errorf(ref, "there is no column %s for %s to use%s", syntax.Format(ref), s.clause, hint)
+}
+
+// has reports whether a name, without a qualifier, is that of any column.
+func (s *scope) has(name string) bool {
+	return slices.ContainsFunc(s.inputs, func(in *input) bool {
+		_, found := findNamed(name, in.columns, in.pseudo, s.own)
+		return found
+	})
 }
 
 // input returns the input with an alias, or else with a relation's name.
@@ -164,7 +176,7 @@ func (s *scope) input(at syntax.Node, name string) (*input, error) {
 		}
 	}
 	hint := syntax.DidYouMean(name, aliases)
-	if _, err := s.Column(&syntax.Column{Name: name}); err == nil {
+	if s.has(name) {
 		hint = "; for a field of that column write " + syntax.FormatName(name) + "->field"
 	}
 	return nil, syntax.Errorf(at, "the query reads nothing named %s%s", syntax.FormatName(name), hint)
@@ -174,10 +186,11 @@ func (s *scope) input(at syntax.Node, name string) (*input, error) {
 type namer struct {
 	scope *scope
 	taken map[string]bool
+	last  map[string]int // the highest number tried, by stem
 }
 
 func (s *scope) namer() *namer {
-	n := &namer{scope: s, taken: map[string]bool{}}
+	n := &namer{scope: s, taken: map[string]bool{}, last: map[string]int{}}
 	for _, in := range s.inputs {
 		for _, c := range in.columns {
 			n.taken[c.name] = true
@@ -212,8 +225,9 @@ func (n *namer) name(e syntax.Expr) string {
 // unused takes the first free name of first, stem_1, stem_2 and so on.
 func (n *namer) unused(first, stem string) string {
 	name := first
-	for i := 1; n.taken[name]; i++ {
-		name = stem + "_" + strconv.Itoa(i)
+	for n.taken[name] {
+		n.last[stem]++
+		name = stem + "_" + strconv.Itoa(n.last[stem])
 	}
 	n.taken[name] = true
 	return name

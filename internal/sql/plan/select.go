@@ -21,9 +21,10 @@ type selection struct {
 // builder plans one SELECT, clause by clause. Its flow is the result of the clauses so far.
 type builder struct {
 	flow
-	p     *planner
-	q     *syntax.Query
-	scope *scope
+	p        *planner
+	q        *syntax.Query
+	scope    *scope
+	lastJoin *joinOp
 	// fullJoinKeys are the expressions that full joins were on.
 	fullJoinKeys []*expr.Node
 	// partition are the expressions of PARTITION BY.
@@ -37,6 +38,9 @@ type builder struct {
 }
 
 func (p *planner) query(q *syntax.Query) (*selection, error) {
+	if len(q.OrderBy) > maxKeys {
+		return nil, syntax.Errorf(q.OrderBy[0].Expr, "ORDER BY can have at most %d expressions", maxKeys)
+	}
 	if len(q.Union) > 0 {
 		return p.unionAll(q)
 	}
@@ -56,7 +60,7 @@ func (p *planner) selectOne(q *syntax.Query, orderBy []syntax.Order) (*selection
 	if err != nil {
 		return nil, err
 	}
-	b := &builder{flow: first.flow, p: p, q: q, scope: &scope{p: p, inputs: []*input{first}}}
+	b := &builder{flow: first.flow, p: p, q: q, scope: &scope{p: p, inputs: []*input{first}, items: q.Items}}
 	for i := range q.Joins {
 		if err := b.join(&q.Joins[i]); err != nil {
 			return nil, err
@@ -67,7 +71,10 @@ func (p *planner) selectOne(q *syntax.Query, orderBy []syntax.Order) (*selection
 		if err != nil {
 			return nil, err
 		}
-		if b.filter(condition); first.source != nil && len(q.Joins) == 0 {
+		if rest := slices.DeleteFunc(condition.Conjuncts(), b.lastJoin.pushDown); len(rest) > 0 {
+			b.filter(expr.And(rest...))
+		}
+		if first.source != nil && len(q.Joins) == 0 {
 			first.source.condition = condition
 		}
 	}
@@ -95,8 +102,8 @@ func (b *builder) filter(condition *expr.Node) {
 
 // keyForms checks the expressions of GROUP BY or PARTITION BY.
 func (b *builder) keyForms(clause string, list []syntax.Expr) (forms []form, _ error) {
-	if len(list) > maxColumns {
-		return nil, syntax.Errorf(list[0], "%s can have at most %d expressions", clause, maxColumns)
+	if len(list) > maxKeys {
+		return nil, syntax.Errorf(list[0], "%s can have at most %d expressions", clause, maxKeys)
 	}
 	for _, e := range list {
 		n, err := b.scope.in(clause).check(e)
@@ -243,7 +250,7 @@ func (b *builder) filterResults(items []item) error {
 		s.aliases = map[string]*expr.Node{}
 		for _, it := range items {
 			// A column of the source takes precedence over an alias.
-			if _, err := b.scope.Column(&syntax.Column{Name: it.name}); it.aliased && err != nil && (clause == "QUALIFY" || b.rank == nil) {
+			if it.aliased && !b.scope.has(it.name) && (clause == "QUALIFY" || b.rank == nil) {
 				s.aliases[it.name] = it.node
 			}
 		}

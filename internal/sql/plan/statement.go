@@ -93,6 +93,7 @@ type planner struct {
 
 	mode    Mode
 	columns []column // by id
+	parts   int      // counted against maxPlanParts
 	stages  []*Stage
 }
 

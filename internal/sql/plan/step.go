@@ -120,7 +120,7 @@ const (
 	// has passed its last possible match by Grace. A row with a NULL key is padded at once on an outer
 	// side. Rows are kept until the watermark has passed them by Before + After + Grace.
 	StreamStream JoinKind = "stream-stream"
-	// StreamTable keeps the right side's current rows. Each put of the left side is joined with the
+	// StreamTable keeps the right side's current rows, and ignores its previous rows. Each put of the left side is joined with the
 	// key's row, and keeps its timestamp; the left side's deletes are dropped. A row with a NULL
 	// key is padded if the join is LeftOuter.
 	StreamTable JoinKind = "stream-table"
