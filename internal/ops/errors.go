@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -80,10 +81,19 @@ var sentinels = []struct {
 	}},
 }
 
+// sqlKinds has the kind of each of the SQL engine's kinds.
+var sqlKinds = [...]ErrorKind{
+	sql.Invalid: Invalid, sql.Syntax: Invalid, sql.NotFound: NotFound, sql.Denied: Denied,
+	sql.Overloaded: Overloaded, sql.Unavailable: Unavailable, sql.Internal: Unavailable,
+}
+
 // KindOf returns the kind of an error. An error that it does not know is Unavailable.
 func KindOf(err error) ErrorKind {
 	if explicit, ok := errors.AsType[kindError](err); ok {
 		return explicit.kind
+	}
+	if failure, ok := errors.AsType[*sql.Error](err); ok {
+		return sqlKinds[failure.Kind]
 	}
 	for _, row := range sentinels {
 		for _, sentinel := range row.errs {

@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/security/oauth"
+	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -70,6 +71,8 @@ type Components interface {
 	Members() *membership.Manager
 	// Tracer may be called once Broker is available. It returns nil if tracing is off.
 	Tracer() *tracing.Tracer
+	// SQL returns the SQL engine, or nil before the node serves.
+	SQL() *sql.Engine
 
 	// AMQP, Shovels and Federation return nil before the node serves, and after it has failed.
 	AMQP() *amqp.Server

@@ -36,6 +36,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/security/oauth"
 	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/sql"
+	sqlstore "github.com/polylog-mq/polylog/internal/sql/store"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -86,6 +88,8 @@ type Server struct {
 
 	tracer     *tracing.Tracer
 	jobs       atomic.Pointer[job.Runtime] // nil until the node has started
+	sql        atomic.Pointer[sql.Engine]  // likewise
+	sqlMemory  *sqlstore.Memory
 	shovels    *shovel.Shovels
 	federation *federation.Links
 	members    *membership.Manager
@@ -195,7 +199,9 @@ func (s *Server) start(ctx context.Context) error {
 		return err
 	}
 	s.runLinks()
+	s.sqlMemory = s.newSQLMemory()
 	s.runJobs()
+	s.runSQL(s.Jobs())
 	s.members.Ready()
 	return nil
 }
@@ -350,6 +356,9 @@ func (s *Server) close() {
 	defer cancel()
 	s.closeListeners(false)
 	s.operations.Stop(drain)
+	if engine := s.SQL(); engine != nil {
+		engine.Close() // a push query would never let its connection drain
+	}
 	s.shutdown(drain)
 	if jobs := s.Jobs(); jobs != nil {
 		jobs.Close()

@@ -20,6 +20,7 @@ type Config struct {
 	AWS      AWS
 	Redis    Redis
 	Registry Registry
+	SQL      SQL
 	HTTP     HTTP
 	Cluster  struct {
 		UpgradeAfter time.Duration
@@ -71,6 +72,7 @@ func Default() Config {
 	c.Disk.ScrubInterval = 24 * time.Hour
 	c.Memory.RefuseAbove = "60%"
 	c.Memory.Cache = "50%"
+	c.SQL.Memory = "25%"
 	c.Log.Level = "info"
 	c.Log.Format = "text"
 	return c

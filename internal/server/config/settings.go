@@ -94,6 +94,10 @@ var nodeSettings = []setting{
 	},
 
 	{
+		"sql.memory", "memory for all SQL queries of this node: a size, or a share of memory.refuse-above; the state of persistent queries spills to disk, and the queries that clients wait for may take half",
+		func(c *Config) any { return &c.SQL.Memory }, amount,
+	},
+	{
 		"jobs.workers", "threads that run jobs, such as persistent SQL queries; 0: half the cores, at least one",
 		func(c *Config) any { return &c.Jobs.Workers }, between(0, 1024),
 	},

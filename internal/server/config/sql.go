@@ -1,0 +1,6 @@
+package config
+
+// SQL holds the settings sql.*.
+type SQL struct {
+	Memory Amount
+}

@@ -1,0 +1,30 @@
+package server
+
+import (
+	"cmp"
+
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/sql"
+	"github.com/polylog-mq/polylog/internal/sql/store"
+)
+
+// assumedMemory stands for memory.refuse-above on a machine whose memory is unknown, in bytes.
+const assumedMemory = 1 << 30
+
+// newSQLMemory returns the limit that all SQL queries of the node share.
+func (s *Server) newSQLMemory() *store.Memory {
+	total := cmp.Or(s.memory.planned(s.memory.now().Limit), assumedMemory)
+	limit, _ := s.opts.Config.SQL.Memory.Of(total) // the setting was checked when it was read
+	return store.NewMemory(int64(limit))
+}
+
+// runSQL creates the SQL engine, which has no goroutine or timer.
+func (s *Server) runSQL(jobs *job.Runtime) {
+	s.sql.Store(sql.New(sql.Options{
+		Broker: s.Broker(), Jobs: jobs, Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
+		Memory: s.sqlMemory, Workers: s.opts.Config.Jobs.Workers,
+	}))
+}
+
+// SQL returns the SQL engine, or nil until the node has started.
+func (s *Server) SQL() *sql.Engine { return s.sql.Load() }
