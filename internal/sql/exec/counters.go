@@ -1,6 +1,6 @@
 package exec
 
-// Counter names something that a task counts. The numbers are stored in positions, so a new
+// Counter names something that a task counts. The numbers are stored in tasks' records, so a new
 // counter is added at the end.
 type Counter uint8
 

@@ -97,7 +97,7 @@ func (d *recordDecoder) begin(records int) *batch {
 // decode writes a record into one row of the batch. The record must be dropped if the result has
 // an error, or the reason NullKey.
 func (d *recordDecoder) decode(r *record.Record, row int) Problem {
-	if r.Timestamp == damagedTime {
+	if r.Timestamp == DamagedTime {
 		return Problem{Reason: Undecodable, Err: errDamagedBatch}
 	}
 	b := d.batch

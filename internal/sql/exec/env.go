@@ -2,32 +2,52 @@ package exec
 
 import (
 	"errors"
+	"math"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// ErrNotYet is the answer of an Env that cannot read an input at the moment. The task tries again
+// ErrNotYet is the answer of an Input that cannot be read at the moment. The task tries again
 // shortly, and does not take the input to be empty.
 var ErrNotYet = errors.New("the input cannot be read yet")
 
-// Env connects a task to its inputs and outputs. The task calls it only from Step and Commit, and
+// ErrReopen is the error of a task that is not at fault but cannot go on. Its owner discards it as
+// after any error, and shortly creates it again from the last commit.
+var ErrReopen = errors.New("the task must continue from its last commit")
+
+// DamagedTime is the timestamp of a record that an Input shows in place of a batch's malformed
+// records. A source treats it as one bad record.
+const DamagedTime = math.MinInt64
+
+// Input is a source partition or an inbox. The task's owner commits the offset Next together with the
+// task's position, and gives a new task inputs that continue from there.
+type Input interface {
+	// Peek returns the next records that are not consumed, at most limit and perhaps fewer than there
+	// are. It returns none, and no error, only if the input is consumed to its end. The records are valid
+	// until the next Peek of this input or the end of the step. The error may be ErrNotYet.
+	Peek(limit int) ([]record.Record, error)
+	// Advance consumes the first n records that Peek has returned and that are not consumed yet. They
+	// stay valid. n may be 0.
+	Advance(n int)
+	// Next returns the offset below which all records are consumed.
+	Next() record.Offset
+	// HighWatermark returns the end of the partition, which is above what Peek can reach while a
+	// transaction is open. A source that does not know it returns any higher offset.
+	HighWatermark() record.Offset
+	// Lost returns how many offsets Peek has skipped so far, because retention had removed them.
+	Lost() int64
+}
+
+// Env connects a task to its inputs and outputs. The task calls it only from New, Step and Commit, and
 // no method blocks. Any error that is not described here ends the task.
-//
-// A source stage has one input, number 0: its partition. Any other stage has an inbox for each of
-// Config.Senders, in that order.
 type Env interface {
-	// Bounds returns an input's log start offset, and the offset up to which it can be read now.
-	// The error may be ErrNotYet.
-	Bounds(input int) (start, end record.Offset, err error)
-	// Read passes the input's record batches to visit in order, beginning with the batch that holds
-	// the offset from, which is within Bounds. It leaves out control batches and aborted batches. It
-	// stops after about maxBytes, but not before the first batch, or when visit returns false. The
-	// bytes need to be valid only during visit. next is the offset after the last batch that was
-	// passed or left out. The error may be ErrNotYet.
-	Read(input int, from record.Offset, maxBytes int, visit func(batch []byte) bool) (next record.Offset, err error)
+	// Input returns an input. A source stage has one, number 0: its partition. Any other stage has an
+	// inbox for each of Config.Senders, in that order.
+	Input(number int) Input
 
 	// Check returns the reason why a sink or a dead-letter topic would refuse a record, or nil. The
-	// reason contains no value of the record. Check is not called for inboxes.
+	// reason contains no value of the record. Check is not called for inboxes. If it returns ErrNotYet,
+	// the step fails with ErrReopen.
 	Check(to Target, r *record.Record) error
 	// Emit copies a record into the next commit. It accepts records even when Full is true.
 	Emit(to Target, r *record.Record) error

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -16,9 +15,14 @@ import (
 // inbox holds the rows and marks of one sender.
 type inbox struct {
 	cursor
+	// number is the position of the sender in Config.Senders.
+	number int
 	sender TaskID
 	// side is the position of the sender's stage among the stage's inputs.
 	side int
+	// timeless is set for the table of a stream-table join, which the watermark ignores, because results
+	// have the stream's timestamps.
+	timeless bool
 	// mark is the sender's last mark, brought up to date by the rows that were taken after it.
 	mark mark
 }
@@ -60,7 +64,8 @@ func newInboxes(c *taskContext) (*inboxes, error) {
 		if side < 0 {
 			return nil, fmt.Errorf("stage %d does not send to stage %d", sender.Stage, c.config.ID.Stage)
 		}
-		s.all = append(s.all, &inbox{cursor: newCursor(i, 0, math.MaxInt64), sender: sender, side: side, mark: unheard()})
+		s.all = append(s.all, &inbox{cursor: cursor{Input: c.env.Input(i)}, number: i, sender: sender, side: side, mark: unheard()})
+		s.all[i].timeless = side == 1 && c.stage.Join != nil && c.stage.Join.Kind == plan.StreamTable
 	}
 	if j := c.stage.Join; j != nil && (j.Kind == plan.StreamStream || j.Kind == plan.StreamTable) {
 		s.merge = newMerge(c, s.all)
@@ -97,6 +102,7 @@ func (s *inboxes) wakeAt() int64 {
 func (s *inboxes) step() (more bool, err error) {
 	c := s.c
 	s.notYet = false
+	defer s.release()
 	for budget := c.config.BatchRows; budget > 0 && !c.full() && c.stopped == nil; {
 		if s.busy {
 			if err := s.resume(); err != nil || s.busy {
@@ -119,7 +125,7 @@ func (s *inboxes) step() (more bool, err error) {
 			if s.notYet {
 				return false, ErrNotYet
 			}
-			return slices.ContainsFunc(s.all, func(in *inbox) bool { return in.head() == nil && !in.atEnd }), nil
+			return slices.ContainsFunc(s.all, func(in *inbox) bool { return !in.hasRow() && !in.empty() }), nil
 		}
 		budget -= n
 	}
@@ -128,6 +134,12 @@ func (s *inboxes) step() (more bool, err error) {
 	}
 	s.publish()
 	return true, nil
+}
+
+func (s *inboxes) release() {
+	for _, in := range s.all {
+		in.release()
+	}
 }
 
 // resume lets the operator do the work that is due.
@@ -154,39 +166,39 @@ func (s *inboxes) advance(watermark int64) {
 // poll reads the inboxes that are used up, and applies the marks at the front of each.
 func (s *inboxes) poll() error {
 	for _, in := range s.all {
-		for reads := 0; reads < 2; {
-			if in.head() == nil {
-				reads++
-				if err := in.fill(s.c.env); errors.Is(err, ErrNotYet) {
-					s.notYet = true
-				} else if err != nil {
-					return err
-				}
-				if in.removed > 0 {
-					return fmt.Errorf("%d unread records of an inbox are gone", in.removed)
-				}
-			}
-			r := in.head()
-			if r == nil {
+		for range 2 { // once more if there were only marks, to learn whether the inbox is empty
+			if err := in.fill(); err != nil && errors.Is(err, ErrNotYet) {
+				s.notYet = true
 				break
+			} else if err != nil {
+				return err
 			}
-			if len(r.Value) == 0 || r.Value[0] > tagMark {
-				return errInbox
+			if err := s.applyMarks(in); err != nil {
+				return err
 			}
-			if r.Value[0] != tagMark {
-				in.mark.idle = false
+			if in.hasRow() || in.empty() {
 				break
-			}
-			reader := codec.NewReader(r.Value[1:])
-			if in.mark.read(&reader); reader.Close() != nil {
-				return errInbox
-			}
-			in.at++
-			s.c.changed = true
-			if s.merge != nil {
-				s.merge.marked(in)
 			}
 		}
+	}
+	return nil
+}
+
+func (s *inboxes) applyMarks(in *inbox) error {
+	for ; in.head() != nil && !in.hasRow(); in.at++ {
+		r := codec.NewReader(in.head().Value)
+		if r.Byte() != tagMark {
+			return errInbox
+		}
+		if in.mark.read(&r); r.Close() != nil {
+			return errInbox
+		}
+		if s.c.changed = true; s.merge != nil {
+			s.merge.marked(in)
+		}
+	}
+	if in.hasRow() {
+		in.mark.idle = false
 	}
 	return nil
 }
@@ -234,7 +246,7 @@ func (s *inboxes) deliver() (int, error) {
 		s.taken = append(s.taken, takenRecord{from: in, firstRow: len(b.rows), time: in.mark.time, progress: in.mark.progress})
 		in.take(b, keys)
 		senderTime := in.mark.time
-		if s.clock.frozen {
+		if s.clock.frozen || in.timeless {
 			senderTime = noTime
 		}
 		watermark = max(watermark, min(others, senderTime))
@@ -310,7 +322,7 @@ func (b *batch) addEncoded(kind rowKind, r *record.Record, keys int, src []byte)
 
 // holdsBack reports whether the sender holds the watermark back. An idle sender does so too while
 // its inbox may hold rows.
-func (in *inbox) holdsBack() bool { return !in.mark.idle || !in.empty() }
+func (in *inbox) holdsBack() bool { return !in.timeless && (!in.mark.idle || !in.empty()) }
 
 // empty reports whether the inbox is known to hold neither rows nor marks.
 func (in *inbox) empty() bool { return in.head() == nil && in.atEnd }

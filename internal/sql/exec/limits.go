@@ -19,8 +19,6 @@ const (
 const (
 	// batchBytes is the size at which a batch of rows is passed on, however few rows it has.
 	batchBytes = 256 << 10
-	// readBytes is how much is read from an input at a time.
-	readBytes = 256 << 10
 	// stepOutputBytes and stepExplodedRows are the output at which a step leaves the rest of its
 	// batch of records to the next step.
 	stepOutputBytes  = 1 << 20
@@ -32,8 +30,6 @@ const (
 	silentWork = 4096
 	// mergeBytes is the size at which a sink writes the changes that it holds back for merging.
 	mergeBytes = 1 << 20
-	// keptBufferBytes is the largest buffer that an input keeps while it has nothing to read.
-	keptBufferBytes = 64 << 10
 )
 
 // Intervals, in ms.

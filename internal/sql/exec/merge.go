@@ -87,7 +87,7 @@ func (m *merge) choose() (next *inbox, needsBarrier bool) {
 	if next == nil {
 		return nil, false
 	}
-	covered := next.offset() < m.barrier.arrived[next.input]
+	covered := next.head().Offset < m.barrier.arrived[next.number]
 	for i, in := range m.all {
 		switch {
 		case in.hasRow() || in.mark.done:
@@ -125,10 +125,7 @@ func (m *merge) renew() bool {
 	if !m.asking {
 		m.requested.progress = m.highest()
 		for i, in := range m.all {
-			m.requested.arrived[i] = in.after
-			if _, end, err := env.Bounds(i); err == nil {
-				m.requested.arrived[i] = max(end, in.after)
-			}
+			m.requested.arrived[i] = in.HighWatermark()
 		}
 		m.asking = true
 		env.RequestEnds()
@@ -159,7 +156,7 @@ func (m *merge) highest() int64 {
 // marked notes that an inbox has a new mark, or that there is a new barrier.
 func (m *merge) marked(in *inbox) {
 	fromSource := m.c.plan.Stages[in.sender.Stage].Source != nil
-	m.reached[in.input] = in.mark.done || m.barrier.ends != nil && !slices.ContainsFunc(m.barrier.ends, func(end SourceOffset) bool {
+	m.reached[in.number] = in.mark.done || m.barrier.ends != nil && !slices.ContainsFunc(m.barrier.ends, func(end SourceOffset) bool {
 		matters := end.Task == in.sender || !fromSource && slices.Contains(m.above[in.side], end.Task.Stage)
 		return matters && in.mark.offset(end.Task) < end.Offset
 	})

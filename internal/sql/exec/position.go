@@ -6,28 +6,23 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
-	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // positionVersion is the first byte of a position: see docs/format/sql-exchange.md.
 const positionVersion = 1
 
-// AppendPosition appends what a new owner needs, besides the state, to continue after the last call
-// of Commit. No step may come between the two.
+// AppendPosition appends what a new owner needs, besides the state and the inputs' offsets, to continue
+// after the last call of Commit. No step may come between the two.
 func (t *Task) AppendPosition(dst []byte) []byte {
-	dst = codec.AppendUvarint(append(dst, positionVersion), uint(len(t.c.counters)))
-	for _, n := range t.c.counters {
-		dst = codec.AppendVarint(dst, n)
-	}
-	dst = t.c.mark.append(dst)
+	dst = t.c.mark.append(append(dst, positionVersion))
 	if t.source != nil {
-		return codec.AppendVarint(dst, t.source.cursor.offset())
+		return dst
 	}
 	s := t.inboxes
 	dst = codec.AppendBool(codec.AppendVarint(dst, s.clock.watermark), s.merge != nil && s.merge.loading)
 	dst = codec.AppendUvarint(dst, uint(len(s.all)))
 	for _, in := range s.all {
-		dst = in.mark.append(codec.AppendVarint(in.sender.append(dst), in.offset()))
+		dst = in.mark.append(in.sender.append(dst))
 	}
 	if s.operator != nil {
 		dst = s.operator.appendPosition(dst)
@@ -44,15 +39,7 @@ func (t *Task) restore(position []byte) (rest []byte, err error) {
 	if version := r.Byte(); version != positionVersion {
 		r.Fail("version %d", version)
 	}
-	for i := range r.Count(math.MaxUint8, 1) {
-		if n := r.Varint(0, math.MaxInt64); i < len(t.c.counters) {
-			t.c.counters[i] = n
-		}
-	}
-	t.c.mark.read(&r)
-	if t.source != nil {
-		t.source.cursor.seek(record.Offset(r.Varint(0, math.MaxInt64)))
-	} else {
+	if t.c.mark.read(&r); t.inboxes != nil {
 		t.inboxes.restore(&r)
 	}
 	if err := r.Err(); err != nil {
@@ -66,14 +53,13 @@ func (s *inboxes) restore(r *codec.Reader) {
 	if loading := r.Bool(); s.merge != nil {
 		s.merge.loading = loading
 	}
-	for range r.Count(math.MaxInt32, 7) {
+	for range r.Count(math.MaxInt32, 6) {
 		sender := readTaskID(r)
 		i := slices.IndexFunc(s.all, func(in *inbox) bool { return in.sender == sender })
 		if i < 0 {
 			r.Fail("task %d of stage %d is no longer a sender", sender.Index, sender.Stage)
 			return
 		}
-		s.all[i].seek(record.Offset(r.Varint(0, math.MaxInt64)))
 		s.all[i].mark.read(r)
 	}
 }

@@ -167,11 +167,15 @@ func (c *taskContext) deadLetter(p *rowProblem) error {
 		}
 	}
 	to := Target{Kind: ToDeadLetters}
-	if c.env.Check(to, &r) != nil { // most likely too large: keep at least where it came from
+	err := c.env.Check(to, &r)
+	if err != nil && !errors.Is(err, ErrNotYet) { // most likely too large: keep at least where it came from
 		r.Key, r.Value, r.Headers = nil, nil, why
-		if err := c.env.Check(to, &r); err != nil {
-			return fmt.Errorf("the dead-letter topic %q refuses a record: %w", c.plan.Settings.DeadLetterTopic, err)
-		}
+		err = c.env.Check(to, &r)
+	}
+	if errors.Is(err, ErrNotYet) {
+		return ErrReopen
+	} else if err != nil {
+		return fmt.Errorf("the dead-letter topic %q refuses a record: %w", c.plan.Settings.DeadLetterTopic, err)
 	}
 	return c.env.Emit(to, &r)
 }

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"bytes"
+	"errors"
 
 	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -71,7 +72,9 @@ func (w *sinkWriter) consume(b *batch) error {
 			to.Index = int(hash % uint32(c.config.SinkPartitions))
 		}
 		if bad.Err == nil {
-			bad.Err = c.env.Check(to, r)
+			if bad.Err = c.env.Check(to, r); bad.Err != nil && errors.Is(bad.Err, ErrNotYet) {
+				return ErrReopen
+			}
 		}
 		if bad.Err == nil {
 			bad.Err = c.charge(r.MaxSize())

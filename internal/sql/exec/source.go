@@ -17,6 +17,8 @@ type source struct {
 	c       *taskContext
 	cursor  cursor
 	decoder *recordDecoder
+	// lost is the part of Input.Lost that has been counted.
+	lost int64
 	// limit is the most records of the next batch. It shrinks when a batch is cut short, so that
 	// little is decoded twice.
 	limit int
@@ -24,43 +26,40 @@ type source struct {
 	row   []byte
 }
 
-func newSource(c *taskContext, from, until record.Offset) (*source, error) {
+func newSource(c *taskContext) (*source, error) {
 	decoder, err := newRecordDecoder(c)
-	return &source{c: c, cursor: newCursor(0, from, until), decoder: decoder, limit: c.config.BatchRows}, err
+	input := c.env.Input(0)
+	return &source{c: c, cursor: cursor{Input: input}, lost: input.Lost(), decoder: decoder, limit: c.config.BatchRows}, err
 }
 
 // step processes one batch of records, and reports whether there may be more.
 func (s *source) step() (more bool, err error) {
-	c := s.c
-	before := s.cursor.offset()
-	err = s.cursor.fill(c.env)
-	if n := s.cursor.removed; n > 0 {
-		c.counters[Removed] += n
+	c, in := s.c, &s.cursor
+	before := in.Next()
+	err = in.fill()
+	if n := in.Lost() - s.lost; n > 0 {
+		s.lost, c.counters[Removed] = s.lost+n, c.counters[Removed]+n
 		c.env.Report(Problem{
 			Reason: Removed, Err: fmt.Errorf("retention removed up to %d records before the query read them", n),
 			Topic: c.stage.Source.Topic, Partition: int32(c.config.ID.Index), Offset: before,
 		})
 	}
-	if err == nil && s.cursor.head() != nil {
-		var done int
-		done, err = s.process(s.cursor.window[s.cursor.at:min(len(s.cursor.window), s.cursor.at+s.limit)])
-		s.cursor.at += done
-		c.counters[RecordsIn] += int64(done)
+	if more = len(in.window) > 0; more {
+		in.at, err = s.process(in.window[:min(len(in.window), s.limit)])
+		c.counters[RecordsIn] += int64(in.at)
 	}
-	c.changed = c.changed || s.cursor.offset() != before
-	return !s.cursor.atEnd, err
+	in.release()
+	c.changed = c.changed || in.Next() != before
+	return more, err
 }
 
 // publish brings the task's mark up to date. lastRowAt is the clock's time when it last sent a row.
 // The result is the time at which the task will become idle, or Never.
 func (s *source) publish(lastRowAt int64) (idleAt int64) {
-	c, offset := s.c, s.cursor.offset()
+	c, offset := s.c, s.cursor.Next()
 	c.mark.offsets = append(c.mark.offsets[:0], SourceOffset{Task: c.config.ID, Offset: offset})
 	c.mark.idle = false
-	if c.stage.Exchange == nil {
-		return Never
-	}
-	if _, end, err := c.env.Bounds(0); err != nil || offset < end {
+	if c.stage.Exchange == nil || offset < s.cursor.HighWatermark() {
 		return Never
 	}
 	if idleAt = lastRowAt + c.plan.Settings.Idle; idleAt > c.now {

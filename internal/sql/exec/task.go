@@ -22,9 +22,9 @@ type Config struct {
 	Plan *plan.Plan
 	ID   TaskID
 
-	// Start is where a source task without a position begins. End is where it stops, in a query over
-	// history or a pull query.
-	Start, End record.Offset
+	// End is the offset at which a source task ends in a query over history or a pull query. Its input
+	// must show no record from there on.
+	End record.Offset
 	// Senders lists all tasks of the stage's inputs. A later owner may list more, in any order.
 	Senders []TaskID
 
@@ -69,6 +69,9 @@ func HasState(s *plan.Stage) bool {
 type Status struct {
 	// More means that another step would find work, once Env.Full is false.
 	More bool
+	// Owing means that records which have been consumed still have results to come, for which a
+	// FLUSH must wait.
+	Owing bool
 	// Changed means that there is something to commit.
 	Changed bool
 	// Done means that a query over history or a pull query has nothing more to do in this task, except
@@ -82,7 +85,7 @@ type Status struct {
 //
 //	t := New(config, env, position of the last commit)
 //	loop: t.Step, while that reports More and the commit may grow
-//	      t.Commit, t.AppendPosition and State.Commit, if a step reported Changed
+//	      t.Commit, t.AppendPosition, t.TakeCounts and State.Commit, if a step reported Changed
 //	      wait for input, room, or Status.WakeAt
 //
 // After any error the owner discards the task and all that it has emitted since the last commit.
@@ -110,11 +113,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	}}
 	c := &t.c
 	if c.stage.Source != nil {
-		until := record.Offset(math.MaxInt64)
-		if c.bounded() {
-			until = config.End
-		}
-		t.source, err = newSource(c, config.Start, until)
+		t.source, err = newSource(c)
 		c.canCut = !c.stage.Source.Previous
 	} else {
 		t.inboxes, err = newInboxes(c)
@@ -181,7 +180,7 @@ func (t *Task) Step(now int64) (status Status, err error) {
 		status.More, c.changed = status.More || more, c.changed || c.state.Changed()
 	}
 	status.WakeAt = min(status.WakeAt, t.publish())
-	status.Changed, status.Done = c.changed, c.mark.done
+	status.Changed, status.Done, status.Owing = c.changed, c.mark.done, t.inboxes != nil && t.inboxes.busy
 	return status, nil
 }
 
@@ -203,7 +202,7 @@ func (t *Task) work() (more bool, err error) {
 
 func (t *Task) inputEnded() bool {
 	if t.source != nil {
-		return t.source.cursor.offset() >= t.source.cursor.until
+		return t.c.bounded() && t.source.cursor.Next() >= t.c.config.End
 	}
 	return t.inboxes.clock.watermark == endOfTime && !t.inboxes.busy
 }
@@ -245,21 +244,16 @@ func (t *Task) Commit() error {
 // SetFlushing says whether a FLUSH is waiting. While one is, marks are sent without delay.
 func (t *Task) SetFlushing(on bool) { t.c.flushing = on }
 
-// Offset returns the offset of an input's first record that has not been processed. Once that is
-// committed, an inbox can be trimmed to it.
-func (t *Task) Offset(input int) record.Offset {
-	if t.source != nil {
-		return t.source.cursor.offset()
-	}
-	return t.inboxes.all[input].offset()
-}
-
 // Processed returns how far the records of each source partition have had all their effects in this
 // task. A partition of which the task has not heard is missing. The slice is valid until the next step.
 func (t *Task) Processed() []SourceOffset { return t.c.mark.offsets }
 
-// Counters returns the counts since the query was created.
-func (t *Task) Counters() Counters { return t.c.counters }
+// TakeCounts returns what the task has counted since the last call. The owner adds it to the totals
+// in the commit.
+func (t *Task) TakeCounts() (counts Counters) {
+	counts, t.c.counters = t.c.counters, Counters{}
+	return counts
+}
 
 // Memory returns the bytes of the rows that the task holds outside its state, for DISTINCT, ORDER BY
 // and the final results of a query over history.

@@ -34,7 +34,9 @@ func (c *taskContext) bounded() bool { return c.plan.Mode == plan.History || c.p
 func (w *watermarkClock) read(all []*inbox) int64 {
 	highest, idle, done := int64(noTime), true, true
 	for _, in := range all {
-		highest, idle, done = max(highest, in.mark.time), idle && !in.holdsBack(), done && in.mark.done
+		if idle, done = idle && !in.holdsBack(), done && in.mark.done; !in.timeless {
+			highest = max(highest, in.mark.time)
+		}
 	}
 	switch now := w.c.now; {
 	case w.frozen && done:

@@ -3,6 +3,7 @@ package local
 import (
 	"cmp"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -23,7 +24,11 @@ type Topics interface {
 	// OffsetAt returns the offset of the first record whose timestamp is at least time, or else the
 	// end. An earlier offset is correct too, only slower.
 	OffsetAt(topic string, partition int, time int64) (record.Offset, error)
-	// Read is like exec.Env.Read.
+	// Read passes a partition's record batches to visit in order, beginning with the batch that holds
+	// the offset from, which is within Bounds. It leaves out control batches and aborted batches. It
+	// stops after about maxBytes, but not before the first batch, or when visit returns false. The
+	// bytes need to be valid only during visit. next is the offset after the last batch that was
+	// passed or left out.
 	Read(topic string, partition int, from record.Offset, maxBytes int, visit func(batch []byte) bool) (next record.Offset, err error)
 }
 
@@ -126,7 +131,8 @@ func (f *flow) connect(w *worker) {
 	for _, receiver := range f.stages[next] {
 		inbox := &memoryLog{}
 		w.outputs = append(w.outputs, inbox)
-		receiver.inboxes, receiver.config.Senders = append(receiver.inboxes, inbox), append(receiver.config.Senders, w.config.ID)
+		receiver.inputs = append(receiver.inputs, &reader{partition: inbox, until: math.MaxInt64})
+		receiver.config.Senders = append(receiver.config.Senders, w.config.ID)
 	}
 	w.config.Receivers = len(w.outputs)
 }
@@ -148,7 +154,10 @@ func (f *flow) addPartitions(atStart bool) error {
 				return err
 			}
 			w := f.addWorker(i)
-			w.config.Start, w.config.End = start, end
+			if w.config.End = end; !f.bounded() {
+				end = math.MaxInt64
+			}
+			w.inputs = []*reader{{partition: topicPartition{f.Topics, stage.Source.Topic, p}, next: start, committed: start, until: end}}
 			f.connect(w)
 		}
 	}
@@ -190,7 +199,7 @@ func (f *flow) ends() (ends []exec.SourceOffset, ok bool) {
 		if w.stage.Source == nil {
 			continue
 		}
-		_, end, err := w.Bounds(0)
+		_, end, err := w.inputs[0].partition.bounds()
 		if err != nil { // the source's own task meets the error too
 			return nil, false
 		}
@@ -206,9 +215,7 @@ func (f *flow) inboxBytes() int { return cmp.Or(f.tuning.InboxBytes, defaultInbo
 
 func (f *flow) counters() (all exec.Counters) {
 	for w := range f.workers {
-		if w.task != nil {
-			all.Add(new(w.task.Counters()))
-		}
+		all.Add(&w.counters)
 	}
 	return all
 }

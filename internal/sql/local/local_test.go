@@ -226,7 +226,7 @@ func TestExchangeFormat(t *testing.T) {
 	_, err := s.turn(sender)
 	check(t, err)
 	text := "```\n"
-	check(t, record.Records(receiver.inboxes[0].batches[0].data, func(r record.Record) error {
+	check(t, record.Records(receiver.inputs[0].partition.(*memoryLog).batches[0].data, func(r record.Record) error {
 		text += fmt.Sprintf("timestamp %4d   key %-5s   value % x\n", r.Timestamp, fmt.Sprintf("% x", r.Key), r.Value)
 		return nil
 	}))

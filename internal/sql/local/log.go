@@ -41,8 +41,9 @@ func (l *memoryLog) find(offset record.Offset) int {
 	return sort.Search(len(l.batches), func(i int) bool { return l.batches[i].next > offset })
 }
 
-// read is exec.Env.Read.
-func (l *memoryLog) read(from record.Offset, maxBytes int, visit func(batch []byte) bool) (next record.Offset) {
+func (l *memoryLog) bounds() (start, end record.Offset, err error) { return l.start, l.end, nil }
+
+func (l *memoryLog) read(from record.Offset, maxBytes int, visit func(batch []byte) bool) (next record.Offset, err error) {
 	next = from
 	for _, b := range l.batches[l.find(from):] {
 		next, maxBytes = b.next, maxBytes-len(b.data)
@@ -50,7 +51,7 @@ func (l *memoryLog) read(from record.Offset, maxBytes int, visit func(batch []by
 			break
 		}
 	}
-	return next
+	return next, nil
 }
 
 // trim moves the log start offset forward.

@@ -129,7 +129,7 @@ func (q *persistentQuery) replace(p *plan.Plan, to *sink) error {
 	return nil
 }
 
-// Counters returns the counts of a persistent query, summed over its tasks that have not failed.
+// Counters returns the counts of a persistent query, summed over its tasks.
 func (s *Sandbox) Counters(id string) (exec.Counters, error) {
 	q, err := s.query(id)
 	if err != nil {

@@ -89,7 +89,7 @@ func (m memoryTopics) Read(topic string, partition int, from record.Offset, maxB
 	if err != nil {
 		return 0, err
 	}
-	return l.read(from, maxBytes, visit), nil
+	return l.read(from, maxBytes, visit)
 }
 
 // CreateTopic creates a topic, or gives an existing one more partitions. Of the settings it honours

@@ -18,7 +18,7 @@ type worker struct {
 	// senders is the number of senders that the task was created with.
 	senders int
 
-	inboxes []*memoryLog
+	inputs []*reader
 	// outputs are the task's inboxes at its receivers, or the sink's partitions.
 	outputs []*memoryLog
 	// pending has the records for each output since the last commit, and last the dead letters.
@@ -28,7 +28,8 @@ type worker struct {
 	// pinned is the task's memory outside its state, as last charged.
 	pinned int
 
-	// position and changelog are as of the last commit. changelog is nil unless the task may crash.
+	// counters, position and changelog are as of the last commit. changelog is nil unless the task may crash.
+	counters  exec.Counters
 	position  []byte
 	changelog *changelog
 }
@@ -76,6 +77,9 @@ func (w *worker) close() {
 	if w.changelog != nil {
 		w.changelog.close()
 	}
+	for _, in := range w.inputs {
+		in.rewind()
+	}
 	_ = w.flow.Memory.Pin(-int64(w.pinned)) // the error says that other queries hold too much
 	w.task, w.config.State, w.pinned, w.pendingBytes, w.changed = nil, nil, 0, 0, false
 }
@@ -122,28 +126,19 @@ func (w *worker) commit() error {
 			return err
 		}
 	}
-	for i, inbox := range w.inboxes[:w.senders] {
-		inbox.trim(w.task.Offset(i))
+	for _, in := range w.inputs {
+		in.committed = in.Next()
+		if inbox, ok := in.partition.(*memoryLog); ok {
+			inbox.trim(in.committed)
+		}
 	}
+	w.counters.Add(new(w.task.TakeCounts()))
 	w.pendingBytes, w.changed = 0, false
 	return nil
 }
 
-// Bounds implements exec.Env.
-func (w *worker) Bounds(input int) (start, end record.Offset, err error) {
-	if s := w.stage.Source; s != nil {
-		return w.flow.Topics.Bounds(s.Topic, w.config.ID.Index)
-	}
-	return w.inboxes[input].start, w.inboxes[input].end, nil
-}
-
-// Read implements exec.Env.
-func (w *worker) Read(input int, from record.Offset, maxBytes int, visit func([]byte) bool) (record.Offset, error) {
-	if s := w.stage.Source; s != nil {
-		return w.flow.Topics.Read(s.Topic, w.config.ID.Index, from, maxBytes, visit)
-	}
-	return w.inboxes[input].read(from, maxBytes, visit), nil
-}
+// Input implements exec.Env.
+func (w *worker) Input(number int) exec.Input { return w.inputs[number] }
 
 // Check implements exec.Env.
 func (w *worker) Check(to exec.Target, r *record.Record) error {
