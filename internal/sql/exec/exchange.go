@@ -65,7 +65,7 @@ func closesWindows(p *plan.Plan) bool {
 // sink's key. They must agree, or equal keys would have different owners.
 func followsSink(p *plan.Plan, stage int) bool {
 	inputs := p.Stages[len(p.Stages)-1].Inputs
-	return p.Sink != nil && p.Sink.KeyFormat.Window == "" && slices.Contains(inputs, stage) && !slices.ContainsFunc(inputs, func(i int) bool {
+	return p.Sink != nil && slices.Contains(inputs, stage) && !slices.ContainsFunc(inputs, func(i int) bool {
 		e := p.Stages[i].Exchange
 		return !e.SinkKey || e.Keys != len(p.Sink.KeyColumns)
 	})
@@ -147,6 +147,8 @@ func (w *exchangeWriter) owner(key []byte) int {
 		return 0
 	case w.exchange.Spread:
 		return config.ID.Index % len(w.receivers)
+	case w.exchange.Keys == 0:
+		return 0
 	case w.sinkKey != nil:
 		readValues(w.keyValues, key)
 		encoded, null, err := w.sinkKey.AppendValues(w.bytes[:0], w.keyValues)

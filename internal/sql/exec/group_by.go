@@ -3,6 +3,7 @@ package exec
 import (
 	"encoding/binary"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 )
 
@@ -20,6 +21,7 @@ type groupBy struct {
 	*group
 	groups   *store.Space
 	distinct *store.Space // the number of rows by call, group key and arguments
+	ended    bool         // the input has ended
 
 	groupKey, distinctKey []byte
 }
@@ -97,6 +99,17 @@ func (o *groupBy) see(call int, args []byte, change int) bool {
 	return !found
 }
 
-func (*groupBy) advance(int64) {}
+func (o *groupBy) advance(watermark int64) { o.ended = watermark == endOfTime }
 
-func (*groupBy) resume() (more bool, err error) { return false, nil }
+// resume gives a query over history without GROUP BY its one row, even if it has read no rows.
+func (o *groupBy) resume() (more bool, err error) {
+	if o.ended && o.step.Keys == 0 && o.c.config.ID.Index == 0 {
+		if _, found := o.groups.Get(nil); !found {
+			o.load(nil)
+			stored, _ := o.encode()
+			o.groups.Put(nil, stored)
+			o.emitPut(nil, record.Headers{})
+		}
+	}
+	return false, nil
+}

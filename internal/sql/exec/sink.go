@@ -68,8 +68,11 @@ func (w *sinkWriter) consume(b *batch) error {
 		bad := w.encode(b, row)
 		to, hash := Target{Kind: ToSink, Index: c.config.HomePartition}, uint32(0)
 		if r.Key != nil {
-			hash = murmur.Sum(r.Key)
+			// All windows of a key share a partition, so that a session's deletion precedes its successor.
+			key, start, end, _ := w.sink.KeyFormat.CutWindow(r.Key)
+			hash = murmur.Sum(key)
 			to.Index = int(hash % uint32(c.config.SinkPartitions))
+			hash += uint32(start*31 + end)
 		}
 		if bad.Err == nil {
 			if bad.Err = c.env.Check(to, r); bad.Err != nil && errors.Is(bad.Err, ErrNotYet) {

@@ -237,7 +237,7 @@ func TestExchangeFormat(t *testing.T) {
 
 // BenchmarkQueries measures one record of 240 bytes, from the source's batch to the sink's.
 func BenchmarkQueries(b *testing.B) {
-	const records = 10_000
+	const records = 100_000
 	for _, q := range [][2]string{
 		{"project", "CREATE STREAM o AS SELECT auction, bidder, price * 908 / 1000 AS price, dateTime, extra FROM bids;"},
 		{"filter", "CREATE STREAM o AS SELECT auction, price FROM bids WHERE auction % 2 = 0;"},
@@ -251,7 +251,7 @@ func BenchmarkQueries(b *testing.B) {
 			for i := range records {
 				builder.Add(record.Record{Timestamp: testNow, Value: fmt.Appendf(nil,
 					`{"auction":%d,"bidder":%d,"price":%d,"channel":"channel-%04d","url":"https://shop.example/abc/def/item.htm?query=1&id=%d","dateTime":%d,"extra":%q}`,
-					1000+i*7919%5000, 1000+i, 100*i, i, i, testNow+i, strings.Repeat("x", 70))})
+					1000+i*7919%records, 1000+i, 100*i, i, i, testNow+i, strings.Repeat("x", 70))})
 			}
 			batch, err := builder.Batch()
 			check(b, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/store"
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
@@ -26,6 +27,7 @@ var tunings = []Tuning{
 	{BatchRows: 1, CrashOneIn: 2, Seed: 1},
 	{BatchRows: 3, Tasks: 3, InboxBytes: 1, StepsPerCommit: 3, Shuffle: true, Seed: 2},
 	{BatchRows: 2, Tasks: 2, InboxBytes: 200, StepsPerCommit: 5, CrashOneIn: 3, Shuffle: true, Seed: 3},
+	{BatchRows: 1, InboxBytes: 1, CrashOneIn: 5, MemoryBytes: 1, Seed: 4},
 }
 
 func newTestSandbox(tuning Tuning) *Sandbox {
@@ -63,6 +65,9 @@ func TestScripts(t *testing.T) {
 				if !strings.Contains(strings.Join(c.Body, " "), "ORDER BY") {
 					slices.Sort(got)
 					slices.Sort(want)
+				}
+				if len(got) == 1 && s.tuning.MemoryBytes > 0 && strings.Contains(got[0], store.ErrMemory.Error()) {
+					continue // a client's query cannot evict
 				}
 				if !slices.Equal(got, want) && c.Name != "problems" && !slices.Contains(c.Args, "plain") {
 					t.Errorf("line %d with %+v:\n%s\nbut the plain way:\n%s", c.Line, s.tuning, strings.Join(got, "\n"), strings.Join(want, "\n"))

@@ -188,7 +188,7 @@ func (p *Plan) markSinkKey() {
 	}
 	for _, i := range last.Inputs {
 		e := p.Stages[i].Exchange
-		e.SinkKey = e.Keys == keys && keys > 0 && p.Sink.KeyFormat.Window == ""
+		e.SinkKey = e.Keys == keys && keys > 0
 	}
 }
 
