@@ -103,7 +103,7 @@ func (w *sinkWriter) consume(b *batch) error {
 func (w *sinkWriter) encode(b *batch, row int) Problem {
 	r, keys := &w.record, len(w.sink.KeyColumns)
 	r.Timestamp, r.Key, r.Value, r.Headers = b.time[row], nil, nil, b.headers[row]
-	if w.key != nil {
+	if w.key != nil && (w.sink.Table || w.sink.Repartitioned || anySet(b.columns[:keys], row)) {
 		key, null, err := w.key.Append(w.keyBuffer[:0], b.columns[:keys], row)
 		if err != nil {
 			return Problem{Reason: Unwritable, Err: err, InKey: true}
@@ -134,6 +134,16 @@ func (w *sinkWriter) encode(b *batch, row int) Problem {
 		}
 	}
 	return Problem{Reason: Unwritable}
+}
+
+// anySet reports whether a row has a value other than NULL in any of the columns.
+func anySet(columns []*types.Vector, row int) bool {
+	for _, column := range columns {
+		if !column.Null[row] {
+			return true
+		}
+	}
+	return false
 }
 
 // flush writes the changes that were held back for merging.

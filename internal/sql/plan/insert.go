@@ -137,7 +137,7 @@ func (p *planner) insertSelect(s *syntax.InsertSelect) error {
 		return err
 	}
 	p.result.QueryID = w.queryID
-	return p.write(selected, columns, r, w)
+	return p.write(selected, columns, r, w, len(s.Query.PartitionBy) > 0)
 }
 
 // fit converts a query's columns to the types of a stream's, which must have the same names in the

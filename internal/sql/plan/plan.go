@@ -199,6 +199,9 @@ type Sink struct {
 	Topic    string `json:"topic"`
 	Table    bool   `json:"table,omitempty"`
 	Layout
+	// Repartitioned is set by PARTITION BY. Without it, a row of a stream whose key columns are all
+	// NULL is written without a key, as it was read.
+	Repartitioned bool `json:"repartitioned,omitempty"`
 	// Timestamp, if set, takes the record's timestamp from a column of the rows. A delete keeps
 	// its own.
 	Timestamp *Timestamp `json:"timestamp,omitempty"`

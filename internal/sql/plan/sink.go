@@ -85,7 +85,7 @@ func (p *planner) createAs(c *syntax.Create, r *Relation) error {
 	}
 	like, _ := p.catalog.Topic(s.topic)
 	like.Name = s.topic
-	if err := p.write(s, slices.Concat(keys, values), r, w); err != nil {
+	if err := p.write(s, slices.Concat(keys, values), r, w, len(c.Query.PartitionBy) > 0); err != nil {
 		return err
 	}
 	p.result.Plan.Sink.Timestamp = sinkTimestamp(r, len(keys), len(s.bounds))
@@ -134,7 +134,7 @@ func (p *planner) inheritFormats(r *Relation, s *selection, w *with, partitioned
 }
 
 // write creates the plan that writes a selection to a relation. columns has the keys first.
-func (p *planner) write(s *selection, columns []output, r *Relation, w *with) error {
+func (p *planner) write(s *selection, columns []output, r *Relation, w *with, repartitioned bool) error {
 	var ids []int
 	for _, o := range columns {
 		ids = append(ids, o.id)
@@ -142,7 +142,7 @@ func (p *planner) write(s *selection, columns []output, r *Relation, w *with) er
 	keys := slices.Clone(ids[:len(s.keys)])
 	ids = slices.Insert(ids, len(keys), s.bounds...)
 	plan := p.complete(s.op.lower(p, union(ids), false).arrange(ids))
-	plan.Sink = &Sink{Relation: r.Name, Topic: r.Topic, Table: r.Table, Layout: r.Layout()}
+	plan.Sink = &Sink{Relation: r.Name, Topic: r.Topic, Table: r.Table, Layout: r.Layout(), Repartitioned: repartitioned}
 	plan.Settings.DeadLetterTopic, plan.Settings.FailOnError = w.deadLetterTopic, w.failOnError
 	plan.markSinkKey()
 	p.result.Subjects = subjectsOf(r)
