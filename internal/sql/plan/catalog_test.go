@@ -44,6 +44,15 @@ func (m *memory) Topic(name string) (Topic, bool) {
 	return t, exists
 }
 
+func (m *memory) LatestID(subject string) int32 {
+	for id, c := range m.ids {
+		if c == m.subjects[subject] {
+			return id
+		}
+	}
+	return 0
+}
+
 func (m *memory) Schema(ref schema.Ref) (*schema.Compiled, error) {
 	if c := m.ids[ref.ID]; c != nil {
 		return c, nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/sql/expr"
+	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/function"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
@@ -50,13 +51,40 @@ func (in *Insert) Evaluate(c *function.Context) (key, value []types.Value, times
 	return key, value, timestamp, nil
 }
 
-// target returns the relation that an INSERT writes to.
+// target returns the relation that an INSERT writes to, with the schemas to write.
 func (p *planner) target(name syntax.Name) (*Relation, error) {
 	r, err := p.relation(name, name.Text)
 	if err == nil && r.ReadOnly {
 		return nil, syntax.Errorf(name, "%s is a SOURCE %s, which is read-only: declare it without SOURCE to write to it", syntax.FormatName(r.Name), r.Kind())
 	}
-	return r, err
+	if err != nil || r.Derived {
+		return r, err
+	}
+	pinned := *r
+	if pinned.KeyFormat, err = p.writtenWith(r.Topic, r.KeyFormat, r.fields(PartKey)); err != nil {
+		return nil, err
+	}
+	pinned.ValueFormat, err = p.writtenWith(r.Topic, r.ValueFormat, r.fields(PartValue))
+	return &pinned, err
+}
+
+// writtenWith makes a spec write its subject's latest schema, if that has exactly the columns.
+// Otherwise an INSERT would register a schema of its own beside that of the topic's producers.
+func (p *planner) writtenWith(topic string, spec format.Spec, columns []types.Field) (format.Spec, error) {
+	if !spec.Name.UsesRegistry() || spec.SchemaID != 0 {
+		return spec, nil
+	}
+	subject := subjectName(topic, spec)
+	latest, err := p.catalog.Latest(subject)
+	if err != nil {
+		return spec, fmt.Errorf("reading the subject %s: %w", subject, err)
+	}
+	if latest != nil && latest.Format() == spec.Name.Language() {
+		if fields, err := spec.Infer(latest); err == nil && sameFields(fields, columns) {
+			spec.SchemaID = p.catalog.LatestID(subject)
+		}
+	}
+	return spec, nil
 }
 
 func isHeader(c Column) bool { return c.Part == PartHeader || c.Part == PartHeaders }

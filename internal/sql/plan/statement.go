@@ -22,6 +22,8 @@ type Catalog interface {
 	Topic(name string) (_ Topic, exists bool)
 	// Latest returns the latest schema of a subject, or nil if there is no such subject.
 	Latest(subject string) (*schema.Compiled, error)
+	// LatestID returns the id of that schema, or 0.
+	LatestID(subject string) int32
 	// Sample returns some records of a topic, from which the columns of an undeclared topic are guessed.
 	Sample(topic string) ([]Sample, error)
 }
