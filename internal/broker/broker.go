@@ -72,7 +72,7 @@ func Open(opts Options) (*Broker, error) {
 		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.Nodes()) }, DefaultPartitions: opts.DefaultPartitions,
 		Started: func() { b.ready.update(incarnationStep, 0, true) },
 	})
-	b.Registry = registry.New(b.Metadata, b.Authorize)
+	b.Registry = registry.New(b.Metadata, b.Authorize, opts.Budget)
 	b.node.Schemas = b.Registry
 	b.Queues, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks

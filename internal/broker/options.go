@@ -62,7 +62,7 @@ type Options struct {
 	// no refusals.
 	Memory func() shard.Memory
 	// Budget is the memory that queues reserve for deliveries to waiting consumers and long
-	// polls. By default they reserve none.
+	// polls, and that the schema registry reserves for compiling. By default they reserve none.
 	Budget *budget.Budget
 	// Observer, if not nil, is notified of the records that are stored and delivered.
 	Observer Observer

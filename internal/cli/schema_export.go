@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,10 +23,11 @@ type registryExport struct {
 
 // exportedSubject holds a subject's own settings and all its versions.
 type exportedSubject struct {
-	Name     string          `json:"name"`
-	Config   map[string]any  `json:"config,omitempty"`
-	Mode     string          `json:"mode,omitempty"`
-	Versions []schemaVersion `json:"versions,omitempty"`
+	Name         string                `json:"name"`
+	Config       map[string]any        `json:"config,omitempty"`
+	Mode         string                `json:"mode,omitempty"`
+	Versions     []schemaVersion       `json:"versions,omitempty"`
+	Associations []exportedAssociation `json:"associations,omitempty"`
 	// MaxID is the highest id that a context has given out, or 0 if that is not known.
 	MaxID int32 `json:"maxId,omitempty"`
 }
@@ -57,38 +59,74 @@ func (a *App) schemaExport() *cobra.Command {
 // export reads a whole registry.
 func (c *registryClient) export(ctx context.Context) (all registryExport, err error) {
 	defer c.progress.clear()
-	names, err := c.subjectNames(ctx)
+	versioned, err := c.subjectNames(ctx, "")
 	if err != nil {
 		return all, err
 	}
-	var contexts []string
-	if err := c.getOptional(ctx, "/contexts", &contexts); err != nil {
+	names, err := c.configuredNames(ctx)
+	if err != nil {
 		return all, err
 	}
-	scopes := []string{""}
-	for _, name := range contexts {
-		if name != "." {
-			scopes = append(scopes, ":"+name+":")
-		}
-	}
-	for i, name := range slices.Concat(scopes, names) {
-		s := exportedSubject{Name: name}
-		err := c.getOptional(ctx, settingPath("config", name), &s.Config)
-		if err == nil && i >= len(scopes) {
-			c.progress.show("reading %s: subject %d of %d", c.base, i+1-len(scopes), len(names))
-			err = c.exportVersions(ctx, &s)
-		}
+	maps.Copy(names, versioned)
+	for i, name := range slices.Sorted(maps.Keys(names)) {
+		c.progress.show("reading %s: subject %d of %d", c.base, i+1, len(names))
+		s, err := c.exportSubject(ctx, name, versioned[name])
 		if err != nil {
 			return all, fmt.Errorf("reading %q: %w", name, err)
 		}
 		all.Subjects = append(all.Subjects, s)
 	}
-	for i, scope := range scopes {
-		if all.Subjects[i].MaxID, err = c.maxID(ctx, all, scope); err != nil {
+	for i, s := range all.Subjects {
+		if !isScope(s.Name) {
+			continue
+		}
+		if all.Subjects[i].MaxID, err = c.maxID(ctx, all, s.Name); err != nil {
 			return all, err
 		}
 	}
 	return all, nil
+}
+
+// isScope reports whether a name stands for a context or for the whole registry.
+func isScope(name string) bool { return subjects.ParseName(name, "").Subject == "" }
+
+// configuredNames returns the names that may have settings but no versions: the global scope, the
+// contexts and the aliases. Polylog lists them on request; other registries name a subject's
+// aliases in their list of schemas.
+func (c *registryClient) configuredNames(ctx context.Context) (map[string]bool, error) {
+	names, err := c.subjectNames(ctx, "&configured=true")
+	var contexts []string
+	if err == nil {
+		err = c.getOptional(ctx, "/contexts", &contexts)
+	}
+	if err != nil {
+		return nil, err
+	}
+	names[""] = true
+	for _, name := range contexts {
+		if name != "." {
+			names[":"+name+":"] = true
+		}
+	}
+	listed := map[string]bool{}
+	for offset, before := 0, -1; c.foreign && before < len(listed); {
+		before = len(listed)
+		var page []struct {
+			Subject string
+			Aliases []string
+		}
+		if err := c.getOptional(ctx, fmt.Sprint("/schemas?aliases=true&latestOnly=true&subjectPrefix=:*:&limit=20&offset=", offset), &page); err != nil {
+			return nil, err
+		}
+		offset += len(page)
+		for _, s := range page {
+			listed[s.Subject] = true
+			for _, alias := range s.Aliases {
+				names[alias] = true
+			}
+		}
+	}
+	return names, nil
 }
 
 // maxID returns the highest id that a context has given out, or 0 if the registry does not say.
@@ -104,29 +142,45 @@ func (c *registryClient) maxID(ctx context.Context, known registryExport, scope 
 	return 0, nil
 }
 
-// exportVersions reads a subject's mode and versions.
-func (c *registryClient) exportVersions(ctx context.Context, s *exportedSubject) (err error) {
+// exportSubject reads a name's settings, versions and associations.
+func (c *registryClient) exportSubject(ctx context.Context, name string, versioned bool) (s exportedSubject, err error) {
 	var mode struct{ Mode string }
-	if err := c.getOptional(ctx, settingPath("mode", s.Name), &mode); err != nil {
-		return err
+	if err := c.getOptional(ctx, settingPath("config", name), &s.Config); err != nil {
+		return s, err
 	}
-	if s.Mode = mode.Mode; s.Config["alias"] != nil {
-		return errors.New("its alias hides its own versions: remove the alias, and set it again afterwards")
+	if err := c.getOptional(ctx, settingPath("mode", name), &mode); err != nil {
+		return s, err
 	}
-	s.Versions, err = c.versions(ctx, s.Name, true)
-	return err
+	if s.Name, s.Mode = name, mode.Mode; name == "" && s.Mode == writableMode {
+		s.Mode = "" // the default
+	}
+	switch alias := s.Config["alias"] != nil; {
+	case alias && versioned:
+		return s, errors.New("its alias hides its own versions: remove the alias, and set it again afterwards")
+	case alias || isScope(name):
+		return s, nil
+	case versioned:
+		if s.Versions, err = c.versions(ctx, name, true); err != nil {
+			return s, err
+		}
+	}
+	err = c.getOptional(ctx, "/associations"+subjectPath(name), &s.Associations)
+	slices.SortFunc(s.Associations, func(a, b exportedAssociation) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Type, b.Type))
+	})
+	return s, err
 }
 
 // subjectNames lists the subjects of all contexts, deleted ones included. Some registries cut
 // long lists, and older ones do not know the prefix for all contexts.
-func (c *registryClient) subjectNames(ctx context.Context) ([]string, error) {
+func (c *registryClient) subjectNames(ctx context.Context, moreParameters string) (map[string]bool, error) {
 	all := map[string]bool{}
 	for _, path := range []string{"/subjects?deleted=true", "/subjects?deleted=true&subjectPrefix=:*:"} {
 		listed := map[string]bool{}
 		for offset := -1; offset < len(listed); {
 			offset = len(listed)
 			var page []string
-			if err := c.get(ctx, with(path, "offset", fmt.Sprint(offset)), &page); err != nil {
+			if err := c.get(ctx, with(path+moreParameters, "offset", fmt.Sprint(offset)), &page); err != nil {
 				return nil, err
 			}
 			for _, name := range page {
@@ -135,5 +189,5 @@ func (c *registryClient) subjectNames(ctx context.Context) ([]string, error) {
 		}
 		maps.Copy(all, listed)
 	}
-	return slices.Sorted(maps.Keys(all)), nil
+	return all, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -17,19 +18,21 @@ import (
 
 const (
 	importMode    = "IMPORT"
+	writableMode  = "READWRITE"
 	sourceUserEnv = "POLYLOG_SOURCE_USER"
 )
 
 func (a *App) schemaImport() *cobra.Command {
 	var c registryClient
+	var prune bool
 	source := registryClient{foreign: true}
 	cmd := &cobra.Command{
 		Use: "import URL|FILE", Short: "Copy a running registry, or an exported one, with its ids", Args: arguments(1, 1),
 		Long: "Copy a running registry, or a file of 'schema export', with its ids, versions, deleted\n" +
-			"versions and settings. The source is only read. The modes of contexts and the global mode\n" +
-			"are not copied, so the source can be made read-only first.\n\n" +
+			"versions, settings, modes, aliases and associations. The source is only read.\n\n" +
 			"Running it again copies what has changed. It stops at an id or a version that means\n" +
-			"something else here. Versions that exist only here are listed, not deleted.",
+			"something else here. With --prune, this registry becomes an exact copy: whatever the\n" +
+			"source does not have is deleted permanently, even if it was registered here.",
 		Example: "  polylog schema import http://old-registry:8081\n  polylog schema import schemas.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source.limit, source.progress, source.keep = c.limit, c.progress, true
@@ -41,19 +44,17 @@ func (a *App) schemaImport() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			plan, err := planImport(wanted, existing)
+			plan, err := planImport(wanted, existing, prune)
 			if err != nil {
-				return hinted{fmt.Errorf("%w; nothing was changed", err), "import into an empty registry, or into another vhost with --vhost", exitRefused}
+				return hinted{fmt.Errorf("%w; nothing was changed", err), "import into another vhost with --vhost, or replace the versions here with --prune", exitRefused}
 			}
-			if err := plan.run(cmd.Context(), &c); err != nil {
-				return err
-			}
-			if err := c.reserveIDs(cmd.Context(), wanted); err != nil {
+			if err := plan.run(cmd.Context(), &c, wanted); err != nil {
 				return err
 			}
 			return plan.report(a.Out, a.Err, existing)
 		},
 	}
+	cmd.Flags().BoolVar(&prune, "prune", false, "permanently delete the versions, settings and associations that the source does not have")
 	cmd.Flags().StringVar(&source.user, "source-user", "", "name:password for the source registry; also "+sourceUserEnv)
 	cmd.Flags().StringVar(&source.secured.ca, "source-ca", "", "PEM file of the source registry's certificate authorities")
 	a.registryFlags(cmd, &c).ValidArgsFunction = nil
@@ -99,26 +100,33 @@ type importPlan struct {
 	steps []*schemaVersion
 	// added counts the versions that do not exist here.
 	added int
-	// subjects lists the subjects and scopes that change. Their Config is nil if it stays the same.
-	subjects []exportedSubject
-	// reset holds the subjects that have a setting here which the source lacks.
-	reset map[string]bool
-	// configured counts the subjects and scopes whose configuration or mode changes.
+	// pruned lists the versions to delete permanently, each before the versions that it references.
+	pruned []*schemaVersion
+	// subjects lists the subjects and scopes that change.
+	subjects []subjectChange
+	// configured counts the subjects and scopes whose settings or associations change.
 	configured int
+	// readOnly is set if the source's global mode refuses changes.
+	readOnly bool
 }
 
-// report prints what the plan has changed, and warns of the live versions that the source lacks.
-// They are not deleted, because they may have been registered here.
+// subjectChange holds what a subject or scope has here, and what it is to have.
+type subjectChange struct{ own, wanted exportedSubject }
+
+// report prints what the plan has changed, and warns of the versions that exist only here.
 func (p *importPlan) report(out, warnings io.Writer, existing registryExport) error {
 	for _, s := range existing.Subjects {
 		for _, v := range s.Versions {
-			if !v.Deleted && p.wanted[v.key()] == nil {
-				fmt.Fprintf(warnings, "warning: version %d of %s is not in the source; if it was deleted there, remove it with 'polylog schema delete'\n", v.Version, s.Name)
+			if p.existing[v.key()] != nil && p.wanted[v.key()] == nil {
+				fmt.Fprintf(warnings, "warning: version %d of %s is not in the source; --prune deletes it\n", v.Version, s.Name)
 			}
 		}
 	}
-	_, err := fmt.Fprintf(out, "%s imported, %d already present (%d updated), %s changed\n",
-		plural(p.added, "version"), len(p.wanted)-p.added, len(p.steps)-p.added, plural(p.configured, "setting"))
+	if p.readOnly {
+		fmt.Fprintf(warnings, "warning: the registry is read-only, like its source; 'polylog schema config --mode %s' opens it\n", writableMode)
+	}
+	_, err := fmt.Fprintf(out, "%s imported, %d already present (%d updated), %d removed, %s changed\n",
+		plural(p.added, "version"), len(p.wanted)-p.added, len(p.steps)-p.added, len(p.pruned), plural(p.configured, "setting"))
 	return err
 }
 
@@ -159,41 +167,63 @@ func (e registryExport) versionsByKey() map[versionKey]*schemaVersion {
 	return versions
 }
 
-func planImport(wanted, existing registryExport) (*importPlan, error) {
-	p := &importPlan{wanted: wanted.versionsByKey(), existing: existing.versionsByKey(), visited: map[versionKey]bool{}, reset: map[string]bool{}}
+func planImport(wanted, existing registryExport, prune bool) (*importPlan, error) {
+	p := &importPlan{wanted: wanted.versionsByKey(), existing: existing.versionsByKey(), visited: map[versionKey]bool{}}
+	if prune {
+		p.planPrune(existing)
+	}
+	changes := map[string]subjectChange{}
+	for _, s := range existing.Subjects {
+		change := subjectChange{own: s, wanted: s}
+		if prune {
+			change.wanted = exportedSubject{Name: s.Name}
+		}
+		changes[s.Name] = change
+	}
 	for _, s := range wanted.Subjects {
 		for i := range s.Versions {
 			if err := p.visit(&s.Versions[i]); err != nil {
 				return nil, err
 			}
 		}
-	}
-	changed, own := map[string]bool{}, map[string]exportedSubject{}
-	for _, v := range p.steps {
-		changed[v.Subject] = true
-	}
-	for _, s := range existing.Subjects {
-		own[s.Name] = s
-	}
-	for _, s := range wanted.Subjects {
+		own := changes[s.Name].own
 		if s.Mode == importMode {
 			s.Mode = ""
 		}
-		for key := range own[s.Name].Config {
-			p.reset[s.Name] = p.reset[s.Name] || s.Config[key] == nil
+		if !prune && len(s.Associations) == 0 && slices.ContainsFunc(s.Versions, func(v schemaVersion) bool { return !v.Deleted }) {
+			s.Associations = own.Associations // they may have been created here
 		}
-		if !p.reset[s.Name] && reflect.DeepEqual(s.Config, own[s.Name].Config) {
-			s.Config = nil
-		}
-		configured := p.reset[s.Name] || s.Config != nil || s.Mode != own[s.Name].Mode
-		if configured {
+		changes[s.Name], p.readOnly = subjectChange{own, s}, p.readOnly || s.Name == "" && isReadOnly(s.Mode)
+	}
+	p.selectChanges(changes)
+	return p, nil
+}
+
+func isReadOnly(mode string) bool { return strings.HasPrefix(mode, "READONLY") }
+
+// selectChanges fills p.subjects, scopes first. If anything changes, it includes the read-only
+// scopes, which must be opened meanwhile.
+func (p *importPlan) selectChanges(changes map[string]subjectChange) {
+	changed := map[string]bool{}
+	for _, v := range slices.Concat(p.steps, p.pruned) {
+		changed[v.Subject] = true
+	}
+	for name, s := range changes {
+		if !reflect.DeepEqual(s.own.Config, s.wanted.Config) || s.own.Mode != s.wanted.Mode || !slices.Equal(s.own.Associations, s.wanted.Associations) {
+			changed[name] = true
 			p.configured++
 		}
-		if changed[s.Name] || configured {
-			p.subjects = append(p.subjects, s)
+		if s.wanted.MaxID > s.own.MaxID {
+			changed[name] = true
 		}
 	}
-	return p, nil
+	for _, scopes := range [...]bool{true, false} {
+		for _, name := range slices.Sorted(maps.Keys(changes)) {
+			if s := changes[name]; isScope(name) == scopes && (changed[name] || scopes && len(changed) > 0 && isReadOnly(s.own.Mode)) {
+				p.subjects = append(p.subjects, s)
+			}
+		}
+	}
 }
 
 // visit plans a version after those that it references.
@@ -220,45 +250,74 @@ func (p *importPlan) visit(v *schemaVersion) error {
 	return nil
 }
 
-// run carries out the plan. The subjects leave the mode IMPORT even if it fails.
-func (p *importPlan) run(ctx context.Context, c *registryClient) (err error) {
+// run carries out the plan. The subjects get their final modes even if it fails.
+func (p *importPlan) run(ctx context.Context, c *registryClient, wanted registryExport) (err error) {
 	defer c.progress.clear()
-	var importing []exportedSubject
+	opened := 0
 	defer func() {
-		for _, s := range importing {
-			if failed := c.setMode(context.WithoutCancel(ctx), s.Name, s.Mode); failed != nil {
+		for _, s := range slices.Backward(p.subjects[:opened]) {
+			if failed := c.setMode(context.WithoutCancel(ctx), s.wanted.Name, s.wanted.Mode); failed != nil {
 				err = errors.Join(err, fmt.Errorf("some subjects are left in mode %s; run the import again: %w", importMode, failed))
 				return
 			}
 		}
 	}()
 	for i, s := range p.subjects {
-		if len(s.Versions) == 0 {
-			continue
-		}
 		c.progress.show("preparing subject %d of %d", i+1, len(p.subjects))
-		if err := c.setMode(ctx, s.Name, importMode); err != nil {
-			return about("subject", s.Name, err)
+		mode := importMode
+		if isScope(s.wanted.Name) { // its other subjects stay usable
+			mode = writableMode
 		}
-		importing = append(importing, s)
+		if err := c.setMode(ctx, s.wanted.Name, mode); err != nil {
+			return about("subject", s.wanted.Name, err)
+		}
+		opened++
+		if err := s.prepare(ctx, c); err != nil {
+			return err
+		}
+	}
+	if err := p.pruneVersions(ctx, c); err != nil {
+		return err
 	}
 	if err := p.copyVersions(ctx, c); err != nil {
 		return err
 	}
 	for _, s := range p.subjects {
-		if p.reset[s.Name] {
-			if err := c.call(ctx, http.MethodDelete, settingPath("config", s.Name), nil, nil); err != nil {
-				return fmt.Errorf("removing the settings of %q: %w", s.Name, err)
-			}
-		}
-		if s.Config == nil {
-			continue
-		}
-		if err := c.call(ctx, http.MethodPut, settingPath("config", s.Name), s.Config, nil); err != nil {
-			return fmt.Errorf("the settings of %q: %w", s.Name, err)
+		if err := s.finish(ctx, c); err != nil {
+			return err
 		}
 	}
-	return nil
+	return c.reserveIDs(ctx, wanted)
+}
+
+// prepare removes what is outdated and could hinder the change of a subject's versions: an alias
+// hides them, and an association prevents their deletion.
+func (s subjectChange) prepare(ctx context.Context, c *registryClient) error {
+	for key := range s.own.Config {
+		if s.wanted.Config[key] == nil {
+			if err := c.call(ctx, http.MethodDelete, settingPath("config", s.own.Name), nil, nil); err != nil {
+				return fmt.Errorf("removing the settings of %q: %w", s.own.Name, err)
+			}
+			break
+		}
+	}
+	kept := func(v schemaVersion) bool {
+		return !v.Deleted && slices.ContainsFunc(s.wanted.Versions, func(w schemaVersion) bool { return !w.Deleted && w.Version == v.Version && w.ID == v.ID })
+	}
+	if slices.Equal(s.own.Associations, s.wanted.Associations) && slices.ContainsFunc(s.own.Versions, kept) {
+		return nil
+	}
+	return c.dissociate(ctx, s.own)
+}
+
+// finish gives a subject its settings and associations.
+func (s subjectChange) finish(ctx context.Context, c *registryClient) error {
+	if s.wanted.Config != nil && !reflect.DeepEqual(s.own.Config, s.wanted.Config) {
+		if err := c.call(ctx, http.MethodPut, settingPath("config", s.wanted.Name), s.wanted.Config, nil); err != nil {
+			return fmt.Errorf("the settings of %q: %w", s.wanted.Name, err)
+		}
+	}
+	return c.associate(ctx, s.wanted)
 }
 
 // copyVersions registers all versions of the plan, and then deletes those that are deleted in

@@ -11,9 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/recordfmt"
 	"github.com/polylog-mq/polylog/internal/record/schema"
+	subjects "github.com/polylog-mq/polylog/internal/state/subject"
+	topics "github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // recordRegistryFlag adds --http to produce and consume, which otherwise use only Kafka's protocol.
@@ -53,6 +56,9 @@ func (a *App) encoders(ctx context.Context, e *encodingFlags, topic string) (key
 	if err := a.useKafkaFlags(&e.registry); err != nil {
 		return nil, nil, err
 	}
+	if topic, err = a.inContext(ctx, topic); err != nil {
+		return nil, nil, err
+	}
 	if key, err = e.registry.encoder(ctx, e.keySchema, topic+"-key", ""); err == nil {
 		value, err = e.registry.encoder(ctx, e.valueSchema, topic+"-value", e.message)
 	}
@@ -61,13 +67,35 @@ func (a *App) encoders(ctx context.Context, e *encodingFlags, topic string) (key
 
 // decoding returns a function that decodes a record and then passes it to write.
 func (a *App) decoding(ctx context.Context, c *registryClient, topic string, write appendRecord) (appendRecord, error) {
+	err := a.useKafkaFlags(c)
+	if err == nil {
+		topic, err = a.inContext(ctx, topic)
+	}
 	d := &recordDecoder{registry: c, topic: topic, warnings: a.Err}
 	return func(dst []byte, r *recordfmt.Record) ([]byte, error) {
 		if err := d.decode(ctx, &r.Record); err != nil {
 			return dst, err
 		}
 		return write(dst, r)
-	}, a.useKafkaFlags(c)
+	}, err
+}
+
+// inContext returns a topic's name as the start of a subject, in the context in which the topic
+// validates ids.
+func (a *App) inContext(ctx context.Context, name string) (string, error) {
+	var config []topics.Config
+	err := a.withClient(ctx, func(c *kafkaclient.Client) error {
+		settings, _ := c.TopicSettings(ctx, name) // a topic that is missing, or may not be described, has the defaults
+		for _, s := range settings {
+			config = append(config, topics.Config{Name: s.Name, Value: s.Value})
+		}
+		return nil
+	})
+	slices.SortFunc(config, func(a, b topics.Config) int { return cmp.Compare(a.Name, b.Name) })
+	if v := topics.ValidationOf(config); v != nil {
+		name = subjects.Name{Context: v.Context, Subject: name}.String()
+	}
+	return name, err
 }
 
 // appendRecord appends a record to dst in the format of consume.
@@ -104,7 +132,7 @@ func (c *registryClient) encoder(ctx context.Context, flag, usual, message strin
 	case err != nil || !read.sameSchema(&v):
 		return nil, hinted{
 			fmt.Errorf("consumers would not find %s by its id %d, because each context has its own ids", v.Subject, v.ID),
-			"register the schema as " + usual + " in the default context", exitRefused,
+			"register the schema as " + usual, exitRefused,
 		}
 	}
 	compiled, err := c.compile(ctx, &v)
@@ -112,10 +140,11 @@ func (c *registryClient) encoder(ctx context.Context, flag, usual, message strin
 }
 
 // recordSchema returns the schema that a record names. An id does not say which context it is
-// from, so it counts as not found if the usual subject's context and the default one disagree.
+// from, so it counts as not found if the usual subject's context and the default one disagree,
+// unless the topic's settings name the context.
 func (c *registryClient) recordSchema(ctx context.Context, ref schema.Ref, usual string) (schemaVersion, error) {
 	v, err := c.schema(ctx, ref, usual)
-	if err != nil || ref.HasGUID {
+	if err != nil || ref.HasGUID || subjects.ParseName(usual, "").Context != "" {
 		return v, err
 	}
 	switch inDefault, err := c.schema(ctx, ref, ""); {

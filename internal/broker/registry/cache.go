@@ -14,35 +14,30 @@ import (
 // the same id after an import or in a recreated tenant.
 type cache struct {
 	mu          sync.Mutex
-	recent, old map[*subject.Content]cached
+	recent, old map[*subject.Content]*schema.Compiled
 	recentBytes int
-}
-
-type cached struct {
-	compiled *schema.Compiled
-	// bytes is the size of the texts that were compiled, references included.
-	bytes int
 }
 
 func (c *cache) get(key *subject.Content) *schema.Compiled {
 	c.mu.Lock()
-	entry, isRecent := c.recent[key]
+	compiled, isRecent := c.recent[key]
 	if !isRecent {
-		entry = c.old[key]
+		compiled = c.old[key]
 	}
 	c.mu.Unlock()
-	if !isRecent && entry.compiled != nil {
-		c.put(key, entry)
+	if !isRecent && compiled != nil {
+		c.put(key, compiled)
 	}
-	return entry.compiled
+	return compiled
 }
 
-func (c *cache) put(key *subject.Content, entry cached) {
+func (c *cache) put(key *subject.Content, compiled *schema.Compiled) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.recent == nil || c.recentBytes >= maxCachedBytes {
-		c.old, c.recent, c.recentBytes = c.recent, map[*subject.Content]cached{}, 0
+	bytes := max(compiled.Memory(), minCachedBytes)
+	if c.recent == nil || c.recentBytes+bytes > maxCachedBytes {
+		c.old, c.recent, c.recentBytes = c.recent, map[*subject.Content]*schema.Compiled{}, 0
 	}
-	c.recent[key] = entry
-	c.recentBytes += max(entry.bytes, minCachedBytes)
+	c.recent[key] = compiled
+	c.recentBytes += bytes
 }

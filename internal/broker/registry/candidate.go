@@ -52,8 +52,14 @@ type candidate struct {
 	anyMetadata, anyRules bool
 }
 
-// parse compiles a request. If lenient is set, it accepts what an import would accept.
-func (t Tenant) parse(ctx context.Context, view *subject.Registry, name subject.Name, req Request, lenient bool) (*candidate, error) {
+// withCandidate compiles a request and calls use, which must not keep the candidate or wait for
+// the cluster: the candidate's memory is reserved only until use returns. If lenient is set, it
+// accepts what an import would accept.
+func (t Tenant) withCandidate(ctx context.Context, view *subject.Registry, name subject.Name, req Request, lenient bool, use func(*candidate) error) error {
+	if err := t.registry.parsers.enter(ctx); err != nil {
+		return err
+	}
+	defer t.registry.parsers.leave()
 	c := &candidate{
 		view: view, subject: view.Subject(name), config: EffectiveConfig(view, name),
 		importing: view.Mode(name) == subject.Import, anyMetadata: absent(req.Metadata), anyRules: absent(req.RuleSet),
@@ -61,13 +67,31 @@ func (t Tenant) parse(ctx context.Context, view *subject.Registry, name subject.
 	c.normalize = req.Normalize || c.config.Normalize != nil && *c.config.Normalize && !c.importing
 	lenient = lenient || c.importing
 	if err := c.complete(&req); err != nil {
-		return nil, err
+		return err
 	}
 	if err := c.setReferences(req.References, lenient); err != nil {
-		return nil, err
+		return err
 	}
-	err := t.registry.withParser(ctx, func() error { return c.compile(req, lenient) })
-	return c, err
+	if len(req.Text) > schema.MaxText {
+		return fmt.Errorf("%w: it has %d bytes, the limit is %d", ErrSchemaTooLarge, len(req.Text), schema.MaxText)
+	}
+	r := resolver{view: view}
+	references, err := r.references(name.Context, c.content.References)
+	if err != nil {
+		return err
+	}
+	release, err := t.registry.parsers.reserve(ctx, len(req.Text)+r.bytes)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := c.compile(schema.Source{Format: cmp.Or(req.Format, schema.Avro), Text: req.Text, References: references}, lenient); err != nil {
+		return err
+	}
+	if len(r.sources) > schema.MaxReferences || r.bytes+len(c.text) > maxReferencedBytes {
+		return errTooManyReferences
+	}
+	return use(c)
 }
 
 // complete fills in what a request inherits from the latest version, and merges its contract
@@ -128,15 +152,7 @@ func sortedReferences(refs []subject.Reference) []subject.Reference {
 }
 
 // compile parses the text and computes the hashes.
-func (c *candidate) compile(req Request, lenient bool) (err error) {
-	if len(req.Text) > schema.MaxText {
-		return fmt.Errorf("%w: it has %d bytes, the limit is %d", ErrSchemaTooLarge, len(req.Text), schema.MaxText)
-	}
-	src := schema.Source{Format: cmp.Or(req.Format, schema.Avro), Text: req.Text}
-	r := resolver{view: c.view}
-	if src.References, err = r.references(c.subject.Name.Context, c.content.References); err != nil {
-		return err
-	}
+func (c *candidate) compile(src schema.Source, lenient bool) (err error) {
 	if c.compiled, err = schema.Compile(src, schema.Options{Lenient: lenient}); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidSchema, err)
 	}
@@ -146,15 +162,12 @@ func (c *candidate) compile(req Request, lenient bool) (err error) {
 	c.content.Format = string(src.Format)
 	c.content.Hash = c.hash(c.text, c.content.References)
 	c.content.NormalHash = c.hash(c.compiled.Inlined(), nil)
-	if c.importing && !c.normalize && (src.Format != schema.Protobuf || strings.ContainsAny(req.Text, ";{")) {
-		c.text = req.Text // keep the text as sent, unless it is a Protobuf descriptor in base64
+	if c.importing && !c.normalize && (src.Format != schema.Protobuf || strings.ContainsAny(src.Text, ";{")) {
+		c.text = src.Text // keep the text as sent, unless it is a Protobuf descriptor in base64
 	}
 	// The stored text must compile again under the same limits.
 	if len(c.text) > schema.MaxText {
 		return fmt.Errorf("%w: it has %d bytes when printed, the limit is %d", ErrSchemaTooLarge, len(c.text), schema.MaxText)
-	}
-	if len(r.sources) > schema.MaxReferences || r.bytes+len(c.text) > maxReferencedBytes {
-		return errTooManyReferences
 	}
 	return nil
 }

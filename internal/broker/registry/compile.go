@@ -20,21 +20,29 @@ func (t Tenant) compiled(view *subject.Registry, s *subject.Schema) (*schema.Com
 	if c := t.registry.cache.get(s.Content); c != nil {
 		return c, nil
 	}
-	t.registry.compilers <- struct{}{}
-	defer func() { <-t.registry.compilers }()
-	if c := t.registry.cache.get(s.Content); c != nil { // compiled by another call during the wait
-		return c, nil
+	ctx, compilers := context.Background(), t.registry.compilers // other requests may wait for the same schema
+	if err := compilers.enter(ctx); err != nil {
+		return nil, err
 	}
+	defer compilers.leave()
 	r := resolver{view: view}
 	src, err := r.source(s)
 	if err != nil {
 		return nil, err
 	}
+	release, err := compilers.reserve(ctx, r.bytes)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	if c := t.registry.cache.get(s.Content); c != nil { // compiled by another call during the wait
+		return c, nil
+	}
 	c, err := schema.Compile(src, schema.Options{Lenient: true})
 	if err != nil {
 		return nil, fmt.Errorf("%w: id %d: %w", ErrInvalidSchema, s.ID, err)
 	}
-	t.registry.cache.put(s.Content, cached{c, r.bytes})
+	t.registry.cache.put(s.Content, c)
 	return c, nil
 }
 
@@ -93,15 +101,4 @@ var errMissingReference = fmt.Errorf("%w: a reference does not resolve", ErrInva
 
 func missingReference(ref subject.Reference, target subject.VersionName) error {
 	return fmt.Errorf("%w: '%s' names %s; register that first", errMissingReference, ref.Name, target)
-}
-
-// withParser runs work as soon as fewer than maxParsers other calls are running.
-func (r *Registry) withParser(ctx context.Context, work func() error) error {
-	select {
-	case r.parsers <- struct{}{}:
-		defer func() { <-r.parsers }()
-		return work()
-	case <-ctx.Done():
-		return fmt.Errorf("waiting to parse a schema: %w", ctx.Err())
-	}
 }

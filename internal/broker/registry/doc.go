@@ -12,5 +12,6 @@
 //	   └──────────────────────────────────────────────────┘
 //
 // Methods of Tenant neither resolve aliases nor check permissions. Callers that act for a client
-// first call Tenant.Resolve and Tenant.Authorize.
+// first call Tenant.Resolve and Tenant.Authorize. Only the methods that change associations take a
+// principal, because the state decides which subjects they affect.
 package registry

@@ -15,8 +15,11 @@ const (
 	// maxParsers bounds the requests that parse and compare schemas at the same time, and
 	// separately the stored schemas that are being compiled.
 	maxParsers = 4
-	// maxCachedBytes bounds each of the cache's two generations, in bytes of source text. A
-	// schema counts as at least minCachedBytes.
-	maxCachedBytes = 4 << 20
-	minCachedBytes = 1 << 10
+	// maxCompileMemory bounds the estimated memory of each of these two groups, in bytes. A schema
+	// that needs more is compiled alone.
+	maxCompileMemory = 32 << 20
+	// maxCachedBytes bounds the estimated memory of each of the cache's two generations, unless a
+	// generation has only one schema. A schema counts as at least minCachedBytes.
+	maxCachedBytes = 32 << 20
+	minCachedBytes = 8 << 10
 )

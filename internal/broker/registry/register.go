@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,30 +19,59 @@ func (t Tenant) Register(ctx context.Context, name subject.Name, req Request) (V
 	if err := name.Check(); err != nil {
 		return Version{}, err
 	}
-	// Parse leniently, so that a client can register again a schema that an import has stored.
+	var known Version
+	// Look for the schema without the barrier. If it is new, the command that results is proposed
+	// first, so that it is compiled only once: its revisions reveal a snapshot that was stale.
+	var planned *subject.Command
 	if view := t.Local(); view.Subject(name).Live() && view.Mode(name) != subject.Import {
-		if c, err := t.parse(ctx, view, name, req, true); err == nil {
-			if v, ok, err := c.known(req); ok && err == nil {
-				return v, nil
-			}
+		v, cmd, err := t.planVersion(ctx, view, name, req)
+		if errors.Is(err, ErrInvalidSchema) { // a client may register again what an import has stored
+			v, err = t.knownLeniently(ctx, view, name, req)
+		}
+		if err == nil && v.Schema != nil {
+			return v, nil
+		}
+		if err == nil {
+			planned = cmd
 		}
 	}
-	var known Version
-	result, err := t.change(ctx, func(view *subject.Registry) (*subject.Command, error) {
-		c, err := t.parse(ctx, view, name, req, false)
-		if err != nil {
-			return nil, err
+	result, err := t.change(ctx, func(view *subject.Registry) (cmd *subject.Command, err error) {
+		if cmd, planned = planned, nil; cmd == nil {
+			known, cmd, err = t.planVersion(ctx, view, name, req)
 		}
-		if v, ok, err := c.known(req); ok {
-			known = v
-			return nil, err
-		}
-		return t.planRegister(ctx, c, req)
+		return cmd, err
 	})
 	if err != nil || result.Schema == nil {
 		return known, err
 	}
 	return Version{Subject: name, Number: result.Versions[0], Schema: result.Schema}, nil
+}
+
+// knownLeniently returns the version that has a schema which only an import would accept, or the
+// zero Version.
+func (t Tenant) knownLeniently(ctx context.Context, view *subject.Registry, name subject.Name, req Request) (known Version, err error) {
+	err = t.withCandidate(ctx, view, name, req, true, func(c *candidate) error {
+		v, ok, err := c.known(req)
+		if ok {
+			known = v
+		}
+		return err
+	})
+	return known, err
+}
+
+// planVersion returns the command that registers a schema, or else the version that has it.
+func (t Tenant) planVersion(ctx context.Context, view *subject.Registry, name subject.Name, req Request) (known Version, cmd *subject.Command, err error) {
+	err = t.withCandidate(ctx, view, name, req, false, func(c *candidate) error {
+		v, ok, err := c.known(req)
+		if ok {
+			known = v
+		} else {
+			cmd, err = t.planRegister(ctx, c, req)
+		}
+		return err
+	})
+	return known, cmd, err
 }
 
 // known reports whether a registration would change nothing, and returns the existing version.
@@ -88,15 +118,15 @@ func (t Tenant) Lookup(ctx context.Context, name subject.Name, req Request, dele
 		if _, err := view.Subject(name).Version(subject.Latest, deleted); err != nil {
 			return Version{}, err
 		}
-		c, err := t.parse(ctx, view, name, req, true)
-		if err != nil {
-			return Version{}, err
-		}
-		v, ok := c.find(deleted)
-		if !ok {
-			return v, fmt.Errorf("%w in subject '%s'", subject.ErrUnknownSchema, name)
-		}
-		return v, nil
+		var v Version
+		err := t.withCandidate(ctx, view, name, req, true, func(c *candidate) error {
+			var ok bool
+			if v, ok = c.find(deleted); !ok {
+				return fmt.Errorf("%w in subject '%s'", subject.ErrUnknownSchema, name)
+			}
+			return nil
+		})
+		return v, err
 	})
 }
 
@@ -109,10 +139,14 @@ func (t Tenant) Check(ctx context.Context, name subject.Name, req Request, versi
 	if err != nil {
 		return nil, err
 	}
-	c, err := t.parse(ctx, view, name, req, false)
-	if err != nil {
-		return nil, err
-	}
+	err = t.withCandidate(ctx, view, name, req, false, func(c *candidate) (err error) {
+		messages, err = t.check(ctx, c, version)
+		return err
+	})
+	return messages, err
+}
+
+func (t Tenant) check(ctx context.Context, c *candidate, version int32) ([]string, error) {
 	if version == subject.AllVersions {
 		if _, known := c.find(false); known {
 			return nil, nil
@@ -150,13 +184,13 @@ func (t Tenant) compare(ctx context.Context, c *candidate, versions []subject.Ve
 		return nil, nil
 	}
 	for _, v := range versions {
-		err := t.registry.withParser(ctx, func() error {
-			old, err := t.compiled(c.view, c.view.SchemaOf(c.subject.Name, v))
-			if err == nil {
-				messages, err = c.appendDifferences(messages, old, v.Number)
-			}
-			return err
-		})
+		if err := ctx.Err(); err != nil {
+			return nil, fmt.Errorf("comparing schemas: %w", err)
+		}
+		old, err := t.compiled(c.view, c.view.SchemaOf(c.subject.Name, v))
+		if err == nil {
+			messages, err = c.appendDifferences(messages, old, v.Number)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
@@ -49,16 +50,16 @@ type Registry struct {
 	meta      Metadata
 	authorize Authorizer
 	cache     cache
-	// parsers holds a token for each request that is parsing or comparing schemas.
-	parsers chan struct{}
-	// compilers holds a token for each stored schema that is being compiled. It is separate from
-	// parsers, so that validating a write does not wait for new schemas to be parsed.
-	compilers chan struct{}
+	// parsers admits the requests that parse and compare schemas.
+	parsers gate
+	// compilers admits the compilations of stored schemas. It is separate from parsers, so that
+	// validating a write does not wait for new schemas to be parsed.
+	compilers gate
 }
 
-// New returns a node's registry.
-func New(meta Metadata, authorize Authorizer) *Registry {
-	return &Registry{meta: meta, authorize: authorize, parsers: make(chan struct{}, maxParsers), compilers: make(chan struct{}, maxParsers)}
+// New returns a node's registry. Compiling schemas counts against memory, unless that is nil.
+func New(meta Metadata, authorize Authorizer, memory *budget.Budget) *Registry {
+	return &Registry{meta: meta, authorize: authorize, parsers: newGate(memory), compilers: newGate(memory)}
 }
 
 // Usage returns the totals of all tenants. It takes no lock.

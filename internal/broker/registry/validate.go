@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -14,7 +15,7 @@ import (
 // ValidateBatch implements shard.SchemaValidator.
 func (r *Registry) ValidateBatch(t *shard.Topic, batch []byte) error {
 	// Serializers name subjects after the topic's Kafka name.
-	key := validator{tenant: r.Tenant(t.Tenant), topic: cmp.Or(t.Spelled, t).Name, payload: t.Validation.Payload}
+	key := validator{tenant: r.Tenant(t.Tenant), topic: cmp.Or(t.Spelled, t).Name, context: t.Validation.Context, payload: t.Validation.Payload}
 	value := key
 	key.part, key.header, key.strategy = "key", schema.KeyIDHeader, t.Validation.Key
 	value.part, value.header, value.strategy = "value", schema.ValueIDHeader, t.Validation.Value
@@ -37,11 +38,11 @@ func (r *Registry) ValidateBatch(t *shard.Topic, batch []byte) error {
 
 // validator checks the keys, or the values, of one batch.
 type validator struct {
-	tenant       Tenant
-	topic        string
-	part, header string
-	strategy     topic.SubjectStrategy
-	payload      bool
+	tenant         Tenant
+	topic, context string
+	part, header   string
+	strategy       topic.SubjectStrategy
+	payload        bool
 
 	// The schema that the previous record named. Most batches have only one.
 	ref      schema.Ref
@@ -93,7 +94,14 @@ func (v *validator) check(data []byte, headers *record.Headers) *shard.SchemaErr
 // load makes ref the validator's current schema.
 func (v *validator) load(ref schema.Ref) *shard.SchemaError {
 	v.ref, v.inSubject = ref, false
-	if v.schema = Find(v.tenant.Local(), ref); v.schema == nil {
+	context := v.context
+	if v.strategy == topic.TopicNameStrategy {
+		context = v.subject().Context // an alias may lead to another context
+	}
+	if v.schema = Find(v.tenant.Local(), ref, context); v.schema == nil {
+		if context != "" {
+			return v.refuse(true, "names %s, which is not registered in the context '.%s'", ref, context)
+		}
 		return v.refuse(true, "names %s, which is not registered", ref)
 	}
 	if v.payload || v.strategy != topic.TopicNameStrategy {
@@ -105,9 +113,9 @@ func (v *validator) load(ref schema.Ref) *shard.SchemaError {
 	return nil
 }
 
-// checkSubject checks that the current schema is a version of the subject that the strategy names.
-func (v *validator) checkSubject() *shard.SchemaError {
-	name := subject.Name{Subject: v.recordName}
+// subject returns the subject that the strategy names.
+func (v *validator) subject() subject.Name {
+	name := subject.Name{Context: v.context, Subject: v.recordName}
 	switch v.strategy {
 	case topic.TopicNameStrategy:
 		name.Subject = v.topic + "-" + v.part
@@ -115,7 +123,12 @@ func (v *validator) checkSubject() *shard.SchemaError {
 		name.Subject = v.topic + "-" + v.recordName
 	case topic.RecordNameStrategy:
 	}
-	name = v.tenant.Resolve(name)
+	return v.tenant.Resolve(name)
+}
+
+// checkSubject checks that the current schema is a version of its subject.
+func (v *validator) checkSubject() *shard.SchemaError {
+	name := v.subject()
 	if v.inSubject = v.tenant.Local().InSubject(v.schema, name); !v.inSubject {
 		return v.refuse(true, "names %s, which is not a version of the subject '%s'", v.ref, name)
 	}
@@ -126,14 +139,35 @@ func (v *validator) refuse(unregistered bool, format string, args ...any) *shard
 	return &shard.SchemaError{Reason: "the " + v.part + " " + fmt.Sprintf(format, args...), Unregistered: unregistered}
 }
 
-// Find returns the schema that a record names, or nil. A numeric id is looked up in the default
-// context.
-func Find(view *subject.Registry, ref schema.Ref) *subject.Schema {
+// ContextOf returns the context of the ids in a topic's records. The topic may be nil.
+func ContextOf(t *shard.Topic) string {
+	if t == nil || t.Validation == nil {
+		return ""
+	}
+	return t.Validation.Context
+}
+
+// Find returns the schema that a record names, or nil. A numeric id is looked up in the given
+// context. A GUID is looked up there first, and then in all contexts.
+func Find(view *subject.Registry, ref schema.Ref, context string) *subject.Schema {
 	if !ref.HasGUID {
-		return view.Schema(subject.SchemaID{ID: ref.ID})
+		return view.Schema(subject.SchemaID{Context: context, ID: ref.ID})
 	}
-	if ids := view.IDs(ref.GUID); len(ids) > 0 {
-		return view.Schema(ids[0])
+	ids := view.IDs(ref.GUID)
+	if len(ids) == 0 {
+		return nil
 	}
-	return nil
+	return view.Schema(ids[max(0, slices.IndexFunc(ids, func(id subject.SchemaID) bool { return id.Context == context }))])
+}
+
+// SchemaOfRecord returns the schema that a record of a topic names; see schema.CutRef and
+// ContextOf. Unlike Find, it also finds a schema that another node has just registered.
+// Tenant.Compiled turns the result into a decoder. Error: ErrUnknownSchema.
+func (t Tenant) SchemaOfRecord(of *shard.Topic, ref schema.Ref) (*subject.Schema, error) {
+	return Read(t, func(view *subject.Registry) (*subject.Schema, error) {
+		if s := Find(view, ref, ContextOf(of)); s != nil {
+			return s, nil
+		}
+		return nil, fmt.Errorf("%w: %s", subject.ErrUnknownSchema, ref)
+	})
 }

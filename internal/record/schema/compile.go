@@ -88,6 +88,7 @@ type Compiled struct {
 	format                                Format
 	text, normalized, inlined, serialized string
 	codec                                 codec
+	memory                                int
 }
 
 // Compile parses and checks a schema. Every error is an *Error.
@@ -108,18 +109,26 @@ func Compile(src Source, opts Options) (c *Compiled, err error) {
 	default:
 		err = &Error{Message: fmt.Sprintf("the schema type is AVRO, PROTOBUF or JSON, not %.40q", src.Format)}
 	}
-	if err == nil && len(c.text) > MaxText { // the stored text must compile too
+	if err != nil {
+		return nil, err
+	}
+	// The stored text must compile too.
+	if len(c.text) > MaxText {
 		return nil, errPrintedTooLong
 	}
-	return c, err
+	if all.separators-countSeparators(root.text)+countSeparators(c.text) > maxSeparators {
+		return nil, errTooManySeparators
+	}
+	c.memory = all.keptMemory(c)
+	return c, nil
 }
 
 // sources flattens a tree of references: each document appears once, after those that it uses.
 type sources struct {
-	format           Format
-	documents        []document
-	seen             map[document]bool
-	references, size int
+	format                       Format
+	documents                    []document
+	seen                         map[document]bool
+	references, size, separators int
 }
 
 func (s *sources) add(name string, src Source) error {
@@ -139,6 +148,9 @@ func (s *sources) add(name string, src Source) error {
 	s.seen[doc] = true
 	if s.size += len(doc.text); s.size > maxTotalText {
 		return refuse("a schema and its references may have %d bytes together", maxTotalText)
+	}
+	if s.separators += countSeparators(doc.text); s.separators > maxSeparators {
+		return errTooManySeparators
 	}
 	if s.references += len(src.References); s.references > MaxReferences {
 		return refuse("a schema may have %d direct and indirect references", MaxReferences)

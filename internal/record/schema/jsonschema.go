@@ -135,6 +135,10 @@ type jsonRoot struct {
 	schema *jsonSchema
 	// subschemas is the number of subschemas in the schema and in its references.
 	subschemas int
+	// instructions is the size of all compiled patterns.
+	instructions int
+	// dynamic is set if the target of a dynamic reference depends on the path to the reference.
+	dynamic bool
 }
 
 func (r *jsonRoot) recordName([]byte) (string, error) { return r.schema.node.stringAt("title"), nil }

@@ -8,10 +8,8 @@ import (
 )
 
 // jsonComparison checks that a reader accepts every value that a writer allows. When in doubt
-// it reports a difference, with four exceptions. The branches of a reader's "oneOf" are assumed
-// not to overlap. A property with a default may become required. A property or item that any
-// branch of the reader evaluates is exempt from the reader's "unevaluated" keywords. A dynamic
-// reference is compared by its static target.
+// it reports a difference. The one exception is that a property with a default may become
+// required.
 type jsonComparison struct {
 	*comparison
 	// c.assumed holds the (reader, writer) pairs whose comparison has started; they are assumed
@@ -23,6 +21,12 @@ type jsonComparison struct {
 	failed map[jsonPair]bool
 	// anything stands for an absent schema.
 	anything *jsonSchema
+	// exact is the result of c.exactly. In that comparison it points to the comparison itself.
+	exact *jsonComparison
+}
+
+func newJSONComparison(c *comparison) *jsonComparison {
+	return &jsonComparison{comparison: c, assumed: map[jsonPair]bool{}, failed: map[jsonPair]bool{}, anything: newJSONSchema(&jsonNode{}, nil)}
 }
 
 type jsonPair [2]*jsonSchema
@@ -36,8 +40,13 @@ type conjunction struct {
 }
 
 func (r *jsonRoot) compare(c *comparison, writer codec) {
-	j := &jsonComparison{comparison: c, assumed: map[jsonPair]bool{}, failed: map[jsonPair]bool{}, anything: newJSONSchema(&jsonNode{}, nil)}
-	j.schemas("", r.schema, writer.(*jsonRoot).schema)
+	switch j, w := newJSONComparison(c), writer.(*jsonRoot); {
+	case !r.dynamic && !w.dynamic:
+		j.schemas("", r.schema, w.schema)
+	case !j.identical(r.schema, w.schema):
+		c.report(`use "$ref", or declare the dynamic anchor in the outermost schema`,
+			"compatibility cannot be shown, because the target of a dynamic reference depends on the path to it")
+	}
 }
 
 // holds is like c.try, but if the trial fails it also removes the pairs that the trial added to
@@ -110,6 +119,15 @@ func (c *jsonComparison) accepts(reader *jsonSchema, writer conjunction) {
 	for _, union := range flat.unions {
 		next := 0
 		c.eachCase(writer, func(w conjunction) { c.union(union, w, &next) })
+	}
+	for _, part := range flat.parts {
+		if before := c.failures; len(part.oneOf) > 1 {
+			c.eachCase(writer, func(w conjunction) {
+				if c.failures == before { // report one overlap, not one per branch of the writer
+					c.exclusive(part.oneOf, w)
+				}
+			})
+		}
 	}
 }
 

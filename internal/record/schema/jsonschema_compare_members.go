@@ -61,6 +61,7 @@ func (c *jsonComparison) arrays(r *jsonSchema, writer conjunction) {
 				c.covers(r.contains, w.contains) && (r.node.members["maxContains"] == nil || c.covers(w.contains, r.contains))
 		})
 	}
+	c.conditionalItems(r, writer)
 	// The index after the longest tuple stands for all further items.
 	rest := 0
 	for _, s := range append([]*jsonSchema{r}, writer.parts...) {
@@ -107,6 +108,7 @@ func (c *jsonComparison) otherProperties(s *jsonSchema) *jsonSchema {
 func (c *jsonComparison) objects(r *jsonSchema, writer conjunction) {
 	c.span("Properties", r, writer, func(s *jsonSchema) span { return s.propertyCount })
 	c.requirements(r, writer)
+	c.conditionalProperties(r, writer)
 	if r.propertyNames != nil && !c.implied(r.propertyNames, conjunction{parts: []*jsonSchema{c.anything}, types: typeString}) {
 		c.anyPart(writer.parts, func(w *jsonSchema) { c.schemas("propertyNames", r.propertyNames, w.propertyNames) })
 	}
@@ -210,7 +212,7 @@ func (c *jsonComparison) lists(names []string, name string) bool {
 }
 
 func (c *jsonComparison) requirements(r *jsonSchema, writer conjunction) {
-	hasDefault := func(s *jsonSchema) bool { return s.node.members["default"] != nil }
+	hasDefault := func(s *jsonSchema) bool { return c.exact != c && s.node.members["default"] != nil }
 	for _, name := range r.required {
 		c.at("required", func() {
 			if !c.requires(writer, name) && !slices.ContainsFunc(c.flatten(r.properties[name]).parts, hasDefault) {

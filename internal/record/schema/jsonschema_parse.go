@@ -40,7 +40,34 @@ func compileJSONSchema(root document, references []document, opts Options) (*Com
 		return nil, p.err
 	}
 	text, normalized := string(s.node.appendTo(nil, false)), string(s.node.appendTo(nil, true))
-	return &Compiled{JSON, text, normalized, normalized, text, &jsonRoot{s, len(p.schemas)}}, nil
+	compiled := &jsonRoot{s, len(p.schemas), maxPatternSize - int(p.patternBudget), p.bindDynamicReferences(s)}
+	return &Compiled{format: JSON, text: text, normalized: normalized, inlined: normalized, serialized: text, codec: compiled}, nil
+}
+
+// bindDynamicReferences makes each dynamic reference static that has only one possible target,
+// and reports whether others remain. An anchor in the root's resource is always the outermost.
+func (p *jsonSchemaParser) bindDynamicReferences(root *jsonSchema) (remain bool) {
+	seen, declarations := map[*jsonResource]bool{}, map[string]int{}
+	for _, s := range p.schemas {
+		if !seen[s.resource] {
+			seen[s.resource] = true
+			for anchor := range s.resource.dynamicAnchors {
+				declarations[anchor]++
+			}
+		}
+	}
+	for _, s := range p.schemas {
+		switch outermost := root.resource.dynamicAnchors[s.dynamicAnchor]; {
+		case s.dynamicAnchor == "":
+		case outermost != nil:
+			s.dynamicRef, s.dynamicAnchor = outermost, ""
+		case declarations[s.dynamicAnchor] == 1:
+			s.dynamicAnchor = ""
+		default:
+			remain = true
+		}
+	}
+	return remain
 }
 
 func (p *jsonSchemaParser) fail(r *jsonResource, n *jsonNode, format string, args ...any) {

@@ -14,6 +14,14 @@ func doubleQuoted(text string) string {
 
 const jsonTree = `{'type':'object','properties':{'kids':{'type':'array','items':{'$ref':'#'}}},'additionalProperties':false}`
 
+const (
+	jsonKindA = `{'type':'object','required':['k'],'properties':{'k':{'const':'a'}}}`
+	// jsonIfB evaluates the property a only if there is a property b.
+	jsonIfB = `'if':{'required':['b']},'then':{'properties':{'a':{}}}`
+	// jsonList is a list whose items a dynamic anchor T can restrict.
+	jsonList = `'list':{'$id':'list','items':{'$dynamicRef':'#T'},'$defs':{'any':{'$dynamicAnchor':'T'}}}`
+)
+
 var jsonEvolutions = []evolution{
 	{`{'type':'integer'}`, `{'type':['number','null'],'title':'x'}`, ""},
 	{`{'type':['number','null']}`, `{'type':'integer'}`, "/type"},
@@ -43,7 +51,23 @@ var jsonEvolutions = []evolution{
 	{`{'type':['null','string']}`, `{'oneOf':[{'type':'null'},{'type':'string'}]}`, ""},
 	{`{'oneOf':[{'type':'null'},{'type':'string'}]}`, `{'type':['null','string']}`, ""},
 	{`{'anyOf':[{'type':'null'},{'type':'string'}]}`, `{'anyOf':[{'type':'string','maxLength':1}]}`, "/ /maxLength"},
-	{`{'type':'object','oneOf':[{'required':['a']},{'required':['b']}]}`, `{'type':'object','oneOf':[{'required':['b']},{'required':['a']},{'required':['c']}]}`, ""},
+	{`{'type':'object','oneOf':[{'required':['a']},{'required':['b']}]}`, `{'type':'object','oneOf':[{'required':['b']},{'required':['a']},{'required':['c']}]}`, "/oneOf"},
+	{`{'oneOf':[{'required':['a']},{'required':['b']}]}`, `{'oneOf':[{'required':['b']},{'required':['a']}]}`, ""},
+	{`{'type':'integer'}`, `{'oneOf':[{'type':'integer'},{'type':'number'}]}`, "/oneOf"},
+	{`{'type':'string'}`, `{'oneOf':[{'type':'integer'},{'type':'number'},{'type':'string'}]}`, ""},
+	{`{'type':'integer','maximum':0}`, `{'oneOf':[{'maximum':0},{'exclusiveMinimum':0}]}`, ""},
+	{`{'oneOf':[{'required':['a'],'properties':{'a':{'default':1}}},{'required':['b']}]}`, `{'oneOf':[{},{'required':['b']}]}`, "/oneOf"},
+	{jsonKindA, `{'oneOf':[` + jsonKindA + `,{'required':['k'],'properties':{'k':{'const':'b'}}}]}`, ""},
+	{jsonKindA, `{'oneOf':[` + jsonKindA + `,{'required':['k'],'properties':{'k':{'type':'string'}}}]}`, "/oneOf"},
+	{`{'properties':{'a':{}},'additionalProperties':false}`, `~{` + jsonIfB + `,'unevaluatedProperties':false}`, "/unevaluatedProperties"},
+	{`{'additionalProperties':false}`, `~{` + jsonIfB + `,'unevaluatedProperties':false}`, ""},
+	{`~{` + jsonIfB + `,'unevaluatedProperties':false}`, `~{` + jsonIfB + `,'properties':{'c':{}},'unevaluatedProperties':false}`, ""},
+	{`~{` + jsonIfB + `,'properties':{'a':{}},'unevaluatedProperties':false}`, `~{` + jsonIfB + `,'unevaluatedProperties':false}`, "/unevaluatedProperties"},
+	{`{'items':[true],'additionalItems':false}`, `~{'if':{'minItems':2},'then':{'prefixItems':[true]},'unevaluatedItems':false}`, "/unevaluatedItems"},
+	{`~{'contains':{'type':'null'}}`, `~{'contains':{'type':'null'},'unevaluatedItems':false}`, "/unevaluatedItems"},
+	{`~{'type':'array'}`, `~{'$ref':'list','$defs':{'item':{'$dynamicAnchor':'T','type':'null'},` + jsonList + `}}`, "/items/type"},
+	{`~{'type':'array'}`, `~{'$ref':'list','$defs':{` + jsonList + `}}`, ""},
+	{`~{'type':'array'}`, `~{'$ref':'nulls','$defs':{'nulls':{'$id':'nulls','$ref':'list','$defs':{'item':{'$dynamicAnchor':'T','type':'null'}}},` + jsonList + `}}`, "/"},
 	{`{'allOf':[{'properties':{'a':{'type':'null'}}},{'properties':{'b':{'type':'null'}}}]}`, `{'properties':{'a':{'type':'null'},'b':{'type':'null'}}}`, ""},
 	{`~{'allOf':[{'properties':{'a':{}}}],'unevaluatedProperties':false}`, `~{'allOf':[{'properties':{'a':{},'b':{'type':'null'}}}],'unevaluatedProperties':false}`, ""},
 	{`~{'allOf':[{'properties':{'a':{}}}],'unevaluatedProperties':false}`, `~{'unevaluatedProperties':false}`, "/properties/a"},

@@ -15,6 +15,9 @@ const (
 
 	// maxTotalText bounds the bytes of a schema together with all that it references.
 	maxTotalText = 4 << 20
+	// maxSeparators bounds the commas, semicolons, equals signs and opening brackets of a schema
+	// together with all that it references, and thereby the memory of parsing them.
+	maxSeparators = 400_000
 	// maxNesting bounds the nesting of brackets in a schema or in JSON text.
 	maxNesting = 200
 	// maxDepth bounds the nesting of an Avro or Protobuf value, as most runtimes do.
@@ -26,6 +29,9 @@ const (
 	// maxRecursion bounds the recursion of a comparison and of a JSON Schema validation, which
 	// follow references.
 	maxRecursion = 2000
+	// maxProofDepth bounds the nested properties and branches in which a comparison looks for a
+	// contradiction between two JSON Schemas.
+	maxProofDepth = 4
 	// maxSubschemas bounds the subschemas of a JSON schema and its references.
 	maxSubschemas = 50_000
 	// maxDeclarations bounds the messages, fields, enum values and so on of a Protobuf schema and
@@ -54,10 +60,11 @@ const (
 var errTooComplex = errors.New("the work limit is exceeded: use less nesting, fewer alternatives or fewer empty items")
 
 var (
-	errTooDeep        = fmt.Errorf("the value is nested more than %d levels deep", maxDepth)
-	errTooLarge       = fmt.Errorf("values of more than %d bytes are not decoded or encoded", MaxValue)
-	errPrintedTooLong = &Error{Message: fmt.Sprintf("the schema has more than %d bytes when it is printed: split it with references", MaxText)}
-	errTooLong        = fmt.Errorf("the value has more than %d bytes as JSON", maxDecoded)
+	errTooDeep           = fmt.Errorf("the value is nested more than %d levels deep", maxDepth)
+	errTooLarge          = fmt.Errorf("values of more than %d bytes are not decoded or encoded", MaxValue)
+	errPrintedTooLong    = &Error{Message: fmt.Sprintf("the schema has more than %d bytes when it is printed: split it with references", MaxText)}
+	errTooManySeparators = &Error{Message: fmt.Sprintf("a schema and its references may have %d commas, semicolons, equals signs and opening brackets", maxSeparators)}
+	errTooLong           = fmt.Errorf("the value has more than %d bytes as JSON", maxDecoded)
 )
 
 // budget is the number of steps that an operation may still take.

@@ -69,6 +69,9 @@ func (c *Register) apply(e *edit, name Name) (Result, error) {
 		}
 		number = int32(s.NextVersion())
 	}
+	if a, _ := e.strongAssociation(name); a.Frozen && e.Mode(name) != Import {
+		return Result{}, fmt.Errorf("%w: that of '%s' is frozen, so the subject accepts no new version", ErrAssociated, name)
+	}
 	use := VersionName{name, number}
 	switch i, taken := s.search(number); {
 	case !taken:

@@ -23,7 +23,7 @@ type Read struct {
 	Revision uint64
 }
 
-// Change is *Register, *Delete, *SetConfig or *SetMode.
+// Change is *Register, *Delete, *SetConfig, *SetMode or *SetResource.
 type Change interface {
 	appendTo(dst []byte) []byte
 	apply(e *edit, name Name) (Result, error)
@@ -69,10 +69,11 @@ type Result struct {
 // The first byte of a logged command. They are part of the log's format: never change one, and
 // give a new form a new number.
 const (
-	kindRegister  = 1
-	kindDelete    = 2
-	kindSetConfig = 3
-	kindSetMode   = 4
+	kindRegister    = 1
+	kindDelete      = 2
+	kindSetConfig   = 3
+	kindSetMode     = 4
+	kindSetResource = 5
 )
 
 // AppendTo appends the logged form, to be read by DecodeCommand.
@@ -116,6 +117,8 @@ func DecodeCommand(b []byte) (*Command, error) {
 		c.Change = &SetConfig{readText(&r)}
 	case kindSetMode:
 		c.Change = &SetMode{Mode(readText(&r)), r.Bool()}
+	case kindSetResource:
+		c.Change = readSetResource(&r)
 	default:
 		r.Fail("command kind %d", kind)
 	}
@@ -156,12 +159,16 @@ func (c *Content) appendTo(dst []byte) []byte {
 func readContent(r *codec.Reader) *Content {
 	c := &Content{Format: readText(r), Compressed: readText(r), Metadata: readText(r), RuleSet: readText(r)}
 	for _, digest := range [...][]byte{c.Hash[:], c.NormalHash[:], c.GUID[:]} {
-		if n := copy(digest, r.Bytes(len(digest))); n != len(digest) {
-			r.Fail("a digest of %d bytes instead of %d", n, len(digest))
-		}
+		readDigest(r, digest)
 	}
 	for range r.Count(math.MaxInt32, 3) {
 		c.References = append(c.References, Reference{readText(r), readText(r), readNumber(r)})
 	}
 	return c
+}
+
+func readDigest(r *codec.Reader, digest []byte) {
+	if n := copy(digest, r.Bytes(len(digest))); n != len(digest) {
+		r.Fail("a digest of %d bytes instead of %d", n, len(digest))
+	}
 }

@@ -31,6 +31,9 @@ func (c *Delete) apply(e *edit, name Name) (Result, error) {
 	if s.Versions = rest; c.Version == AllVersions {
 		s.Config, s.Mode = "", ""
 	}
+	if ids := e.associated.get(name); len(ids) > 0 && !c.Permanent && !s.Live() {
+		return Result{}, fmt.Errorf("%w: resource '%s' uses '%s'; delete the association first", ErrAssociated, ids[0], name)
+	}
 	e.putSubject(s)
 	// Check the references after the deletion, so that versions that reference each other can
 	// be deleted together.

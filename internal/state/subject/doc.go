@@ -15,6 +15,8 @@
 //   - A GUID names one text with one set of references, metadata and rules.
 //   - A schema exists exactly as long as a version names it, soft-deleted or not.
 //   - Every reference of a schema names a version that exists.
+//   - The last live version of an associated subject is not deleted.
+//   - A strong association is its subject's only one.
 //
 // State belongs to the metadata group. All values that it returns are immutable. The formats
 // are described in docs/format/subject.md.

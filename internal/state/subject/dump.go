@@ -42,4 +42,14 @@ func (r *Registry) dump(b *strings.Builder) {
 			b.WriteByte('\n')
 		}
 	}
+	for _, name := range r.AssociatedSubjects() {
+		for _, resource := range r.ResourcesOf(name) {
+			for _, a := range resource.Associations {
+				if a.Subject == name {
+					fmt.Fprintf(b, "  subject %q is the %s of resource %q, topic %q in %q: strong %t, frozen %t\n",
+						name, a.Type, resource.ID, resource.Name, resource.Namespace, a.Strong, a.Frozen)
+				}
+			}
+		}
+	}
 }

@@ -20,6 +20,10 @@ var (
 	ErrNotPermitted   = errors.New("operation not permitted")
 	ErrInvalidSubject = errors.New("invalid subject")
 	ErrInvalidMode    = errors.New("invalid mode")
+	// ErrInvalidAssociation refuses an association that is incomplete or contradicts itself.
+	ErrInvalidAssociation = errors.New("invalid association")
+	// ErrAssociated refuses a change that an existing association forbids.
+	ErrAssociated = errors.New("conflict with an association")
 	// ErrConflict means that a subject has changed since the proposer read it. The proposer
 	// reads it again and retries.
 	ErrConflict = errors.New("the subject was changed at the same time")

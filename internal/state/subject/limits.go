@@ -10,7 +10,8 @@ const (
 	MaxSubjects = 100_000
 	// MaxContexts bounds the contexts in which a schema has ever been registered.
 	MaxContexts = 4096
-	// MaxBytes bounds the compressed texts, references, metadata, rules and configurations.
+	// MaxBytes bounds the compressed texts, references, metadata, rules, configurations and
+	// associations.
 	MaxBytes = 128 << 20
 	// MaxNameLen bounds the name of a subject or context, in bytes.
 	MaxNameLen = 1024

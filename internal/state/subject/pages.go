@@ -16,6 +16,7 @@ const (
 	pageContext  = 2
 	pageSubject  = 3
 	pageSchema   = 4
+	pageResource = 5
 )
 
 // pageKey identifies a page. Fields that its kind does not use are zero.
@@ -29,6 +30,8 @@ type pageKey struct {
 func schemaPage(id SchemaID) pageKey {
 	return pageKey{kind: pageSchema, name: Name{Context: id.Context}, id: id.ID}
 }
+
+func resourcePage(id string) pageKey { return pageKey{kind: pageResource, name: Name{Subject: id}} }
 
 func (k pageKey) compare(other pageKey) int {
 	return cmp.Or(cmp.Compare(k.kind, other.kind), k.name.Compare(other.name), cmp.Compare(k.id, other.id))
@@ -64,6 +67,9 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	case pageSubject:
 		subject := r.Subject(k.name)
 		return subject.appendTo(dst), !subject.empty()
+	case pageResource:
+		resource := r.Resource(k.name.Subject)
+		return resource.appendTo(dst), len(resource.Associations) > 0
 	}
 	schema := r.Schema(SchemaID{k.name.Context, k.id})
 	if schema == nil {
@@ -91,14 +97,15 @@ func readSubject(r *codec.Reader, name Name) *Subject {
 
 // restoredTenant collects one tenant's pages.
 type restoredTenant struct {
-	schemas  map[SchemaID]*Schema
-	subjects map[Name]*Subject
-	lastIDs  map[text]int32
+	schemas   map[SchemaID]*Schema
+	subjects  map[Name]*Subject
+	lastIDs   map[text]int32
+	resources []*Resource
 }
 
 func (s *State) restoredTenant(name string) *restoredTenant {
 	if s.restoring[name] == nil {
-		s.restoring[name] = &restoredTenant{map[SchemaID]*Schema{}, map[Name]*Subject{}, map[text]int32{}}
+		s.restoring[name] = &restoredTenant{map[SchemaID]*Schema{}, map[Name]*Subject{}, map[text]int32{}, nil}
 	}
 	return s.restoring[name]
 }
@@ -121,6 +128,9 @@ func (s *State) RestorePage(key, value []byte) error {
 	case pageSchema:
 		id := SchemaID{k.name.Context, k.id}
 		s.restoredTenant(k.tenant).schemas[id] = &Schema{SchemaID: id, Content: readContent(&r)}
+	case pageResource:
+		t := s.restoredTenant(k.tenant)
+		t.resources = append(t.resources, new(readResource(&r, k.name.Subject)))
 	default:
 		kr.Fail("page kind %d", k.kind)
 	}
@@ -175,6 +185,9 @@ func (t *restoredTenant) build() (*Registry, error) {
 		}
 	}
 	r.byHash, r.byGUID, r.referrers = indexOf(byHash), indexOf(byGUID), indexOf(referrers)
+	for _, resource := range t.resources {
+		r.addResource(resource)
+	}
 	return r, nil
 }
 

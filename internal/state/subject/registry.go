@@ -65,12 +65,17 @@ type Registry struct {
 	subjects table[Name, *Subject]
 	// lastIDs holds the highest id that each context has ever had.
 	lastIDs table[text, int32]
+	// resources is keyed by id.
+	resources table[text, *Resource]
 
 	// The remaining fields are derived from those above. Each list is sorted.
 	byHash    table[Hash, []SchemaID]
 	byGUID    table[GUID, []SchemaID]
 	referrers table[VersionName, []SchemaID]
-	usage     Usage
+	// byResourceName and associated hold the ids of resources.
+	byResourceName table[text, []text]
+	associated     table[Name, []text]
+	usage          Usage
 }
 
 // Schema returns the schema with an id, or nil. It allocates nothing.
@@ -190,6 +195,14 @@ type text string
 
 func (t text) hash() uint64 { return immutable.Hash(t) }
 
+func (t text) compare(other text) int { return cmp.Compare(t, other) }
+
+// ordered is an element of a sorted list in a table.
+type ordered[T any] interface {
+	comparable
+	compare(other T) int
+}
+
 // table is an immutable map whose keys hash themselves. Changing a table does not affect the
 // copies that were made of it.
 type table[K hashable, V any] struct{ immutable.Map[K, V] }
@@ -209,14 +222,14 @@ func tableOf[K hashable, V any](m map[K]V) table[K, V] {
 }
 
 // addID adds an id to the sorted list under a key.
-func addID[K hashable](t *table[K, []SchemaID], k K, id SchemaID) {
-	if i, found := slices.BinarySearchFunc(t.get(k), id, SchemaID.compare); !found {
+func addID[K hashable, ID ordered[ID]](t *table[K, []ID], k K, id ID) {
+	if i, found := slices.BinarySearchFunc(t.get(k), id, ID.compare); !found {
 		t.put(k, inserted(t.get(k), i, id))
 	}
 }
 
 // removeID removes an id from the list under a key.
-func removeID[K hashable](t *table[K, []SchemaID], k K, id SchemaID) {
+func removeID[K hashable, ID comparable](t *table[K, []ID], k K, id ID) {
 	if rest := without(t.get(k), id); len(rest) > 0 {
 		t.put(k, rest)
 	} else {

@@ -57,6 +57,9 @@ func (s *State) TenantGone(tenant string) {
 	for context := range r.lastIDs.All() {
 		e.touch(pageKey{kind: pageContext, name: Name{Context: string(context)}})
 	}
+	for id := range r.resources.All() {
+		e.touch(resourcePage(string(id)))
+	}
 	slices.SortFunc(e.touched, pageKey.compare)
 	next := *s.snapshot
 	next.tenants.remove(text(tenant))

@@ -53,6 +53,10 @@ var configDefs = kafkaconfig.NewTable("topic", []kafkaconfig.Def{
 		Doc: "The subject that key validation requires: TOPIC-key, the name of the record type, or TOPIC- followed by that name.",
 	},
 	{
+		Name: contextSetting, Type: kafkaconfig.String, Default: defaultContext, Honoured: true,
+		Doc: "The context of the schema registry, such as .test, in which validation looks up ids and subjects.",
+	},
+	{
 		Name: valueValidationSetting, Type: kafkaconfig.Boolean, Default: "false", Honoured: true,
 		Doc: "Whether each value must name a schema of its subject in the schema registry. A null value passes.",
 	},

@@ -24,8 +24,8 @@ func TestTableOfSettings(t *testing.T) {
 			t.Errorf("%s cannot be looked up, or says nothing", d.Name)
 		}
 	}
-	if !slices.IsSorted(names) || len(slices.Compact(names)) != 39 {
-		t.Errorf("%d settings, sorted %v; Kafka 4.2 has 33, KIP-1191 adds one, and schema validation five", len(names), slices.IsSorted(names))
+	if !slices.IsSorted(names) || len(slices.Compact(names)) != 40 {
+		t.Errorf("%d settings, sorted %v; Kafka 4.2 has 33, KIP-1191 adds one, and schema validation six", len(names), slices.IsSorted(names))
 	}
 }
 

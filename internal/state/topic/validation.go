@@ -2,6 +2,7 @@ package topic
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
@@ -12,8 +13,12 @@ const (
 	valueValidationSetting = "confluent.value.schema.validation"
 	keyStrategySetting     = "confluent.key.subject.name.strategy"
 	valueStrategySetting   = "confluent.value.subject.name.strategy"
+	contextSetting         = "confluent.schema.validation.context.name"
 	depthSetting           = "polylog.schema.validation"
 )
+
+// defaultContext is the value of contextSetting that stands for the default context.
+const defaultContext = "default"
 
 // SubjectStrategy says which subject a record's schema must belong to. Its values are the names
 // of Confluent's Java classes.
@@ -36,6 +41,9 @@ type Validation struct {
 	Key, Value SubjectStrategy
 	// Payload is set if the bytes after the schema id must also match the schema.
 	Payload bool
+	// Context is the registry context of the subjects and ids, without its dot. It is "" for the
+	// default context.
+	Context string
 }
 
 // ValidationOf returns the validation that a canonical config asks for, or nil.
@@ -54,13 +62,17 @@ func ValidationOf(config []Config) *Validation {
 		return nil
 	}
 	depth, _ := kafkaconfig.Get(config, depthSetting)
-	return &Validation{Key: key, Value: value, Payload: depth == "payload"}
+	context, _ := kafkaconfig.Get(config, contextSetting)
+	if context == defaultContext {
+		context = ""
+	}
+	return &Validation{Key: key, Value: value, Payload: depth == "payload", Context: strings.TrimPrefix(strings.Trim(context, ":"), ".")}
 }
 
 // NamesValidation reports whether a command names a setting of schema validation. Programs of
 // feature level 1 refuse such a command.
 func NamesValidation(cmd CatalogCommand) bool {
-	names := [...]string{keyValidationSetting, valueValidationSetting, keyStrategySetting, valueStrategySetting, depthSetting}
+	names := [...]string{keyValidationSetting, valueValidationSetting, keyStrategySetting, valueStrategySetting, contextSetting, depthSetting}
 	switch cmd := cmd.(type) {
 	case *CreateTopic:
 		return slices.ContainsFunc(cmd.Config, func(c Config) bool { return slices.Contains(names[:], c.Name) })

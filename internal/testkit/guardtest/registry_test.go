@@ -9,16 +9,16 @@ import (
 
 // schemaByteCost is what the registry may allocate for each byte of a schema, beyond byteCost.
 // Other listeners only decode a request; the registry parses a schema into a tree, compiles it
-// and prints it. Registering a Protobuf schema allocates up to 950 bytes per byte, garbage
-// included, and the other formats less.
+// and prints it. This counts garbage too, up to 950 bytes per byte of Protobuf. The memory that is
+// in use at one time is smaller, and is reserved: see schema.CompileMemory.
 const schemaByteCost = 1024
 
 // Every user who may enter a vhost may read its schemas. Lookups and compatibility checks use
-// POST, but only read.
+// POST, but only read, and so does deleting the associations of a resource that has none.
 var registryProtocol = protocol{
 	name: "registry", auditedAs: "http", operations: registryOperations, answer: httpAnswer,
 	refusal: httpProtocol.refusal, extraByteCost: schemaByteCost,
-	open: regexp.MustCompile(`^(GET /|POST /compatibility/|POST /subjects/[^/]*$)`),
+	open: regexp.MustCompile(`^(GET /|POST /compatibility/|DELETE /associations/|POST /subjects/[^/]*$)`),
 }
 
 // registryOperations returns the routes in reverse alphabetical order, so that a subject is

@@ -1,7 +1,11 @@
 package opstest
 
 import (
+	"cmp"
 	"encoding/binary"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -168,6 +172,77 @@ func TestSchemaImportAgain(t *testing.T) {
 	if got := target.cli("schema", "export"); strings.Contains(got, "reserved") {
 		t.Errorf("the temporary subject remains: %s", got)
 	}
+}
+
+func TestSchemaImportConverges(t *testing.T) {
+	source, target := single(t), single(t)
+	url := "http://" + source.Address("http", false) + "/v1/registry"
+	send := func(method, path, body string) {
+		t.Helper()
+		if status, response := source.request("http", method, "/v1/registry"+path, body); status != 200 {
+			t.Fatalf("%s %s: %d %s", method, path, status, response)
+		}
+	}
+	change := func(steps ...string) {
+		for _, step := range steps {
+			commandLine, stdin, _ := strings.Cut(step, " < ")
+			source.exits(0, stdin, "schema "+commandLine)
+		}
+	}
+	converges := func(flags string) {
+		t.Helper()
+		target.exits(0, "", "schema import "+url+flags, "the registry is read-only")
+		if got, want := target.cli("schema", "export"), source.cli("schema", "export"); got != want || !strings.Contains(got, `"alias"`) || !strings.Contains(got, `"frozen"`) {
+			t.Errorf("the copy is\n%s\nand its source\n%s", got, want)
+		}
+		target.exits(0, "", "schema import "+url+flags, "0 versions imported", "0 removed, 0 settings changed")
+	}
+	const frozen = `{"resourceId":"r","resourceName":"t","resourceNamespace":"n","associations":[{"subject":"fixed","lifecycle":"STRONG","frozen":true,"schema":{"schema":"\"%s\""}}]}`
+	send("POST", "/associations", fmt.Sprintf(frozen, "float"))
+	change(`register a-size - --type avro < {"type":"enum","name":"Size","symbols":["S"]}`,
+		`register sizes - --type avro -r Size=a-size < {"type":"array","items":"Size"}`, `register kept - --type avro < "int"`,
+		"config old --alias kept", "config :.empty: --compatibility NONE --mode READONLY", "config --compatibility FULL", "config --mode READONLY_OVERRIDE")
+	converges("")
+	change("config --mode READWRITE", "delete sizes", "delete sizes --permanent", "delete a-size", "delete a-size --permanent",
+		"config old --reset", `register old - --type avro < "long"`, "config new --alias kept", "config --compatibility FORWARD")
+	send("DELETE", "/associations/resources/r?cascadeLifecycle=true", "")
+	send("POST", "/associations", fmt.Sprintf(frozen, "double"))
+	change("config --mode READONLY")
+	converges(" --prune")
+}
+
+// Another registry names its aliases only in its list of schemas.
+func TestSchemaImportFindsForeignAliases(t *testing.T) {
+	responses := map[string]string{
+		"/subjects": `["a"]`, "/subjects/a/versions": `[1]`, "/subjects/a/versions/1": `{"subject":"a","version":1,"id":1,"schema":"\"int\""}`,
+		"/schemas": `[{"subject":"a","aliases":["b"]}]`, "/config/b": `{"alias":"a"}`,
+	}
+	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if responses[r.URL.Path] == "" {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		fmt.Fprint(w, cmp.Or(responses[r.URL.Path], `{"error_code":404,"message":"not found"}`))
+	}))
+	defer source.Close()
+	n := single(t)
+	n.cli("schema", "import", source.URL)
+	n.contains(n.cli("schema", "get", "b"), "int")
+}
+
+func TestValidationInAContext(t *testing.T) {
+	n := single(t)
+	n.exits(0, `"string"`, "schema register t-value - --type avro", "with id 1")
+	n.exits(0, `"string"`, "schema register :.k:other - --type avro", "with id 1")
+	n.exits(0, orderV1, "schema register :.k:t-value - --type avro", "with id 2")
+	n.exits(0, `"int"`, "schema register second - --type avro", "with id 2")
+	n.cli("topic", "create", "t", "-c", "confluent.value.schema.validation=true", "-c", "polylog.schema.validation=payload",
+		"-c", "confluent.schema.validation.context.name=.k")
+	n.exits(5, "\x00\x00\x00\x00\x01\x02a", "produce t", "not a version of the subject ':.k:t-value'")
+	n.exits(5, "\x00\x00\x00\x00\x03\x02a", "produce t", "not registered in the context '.k'")
+	n.exits(0, "\x00\x00\x00\x00\x02\x02\x04", "produce t")
+	n.exits(0, `{"id":3,"total":4}`, "produce t --value-schema latest")
+	n.exits(0, "", "consume t -e --decode", `{"id":1,"total":2}`, `{"id":3,"total":4}`)
+	n.contains(n.page("/messages", "name", "t", "one", "0/0"), "total")
 }
 
 func TestSchemaIDInTwoContexts(t *testing.T) {

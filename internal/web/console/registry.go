@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/registry"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/linediff"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -178,31 +179,32 @@ func (q *request) encodeRecord(topic string, rec *record.Record) error {
 	if err != nil {
 		return err
 	}
-	if t := q.b.Metadata.TopicOf(q.vhost, topic); t != nil && t.Spelled != nil {
+	t := q.b.Metadata.TopicOf(q.vhost, topic)
+	if t != nil && t.Spelled != nil {
 		topic = t.Spelled.Name
 	}
-	if rec.Key != nil && tenant.Local().Subject(subject.Name{Subject: topic + "-key"}).Live() {
-		if rec.Key, err = encode(tenant, "key", topic+"-key", rec.Key); err != nil {
+	if rec.Key != nil && tenant.Local().Subject(subject.Name{Context: registry.ContextOf(t), Subject: topic + "-key"}).Live() {
+		if rec.Key, err = encode(tenant, t, "key", topic+"-key", rec.Key); err != nil {
 			return err
 		}
 	}
-	rec.Value, err = encode(tenant, "value", cmp.Or(strings.TrimSpace(q.FormValue("schema")), topic+"-value"), rec.Value)
+	rec.Value, err = encode(tenant, t, "value", cmp.Or(strings.TrimSpace(q.FormValue("schema")), topic+"-value"), rec.Value)
 	return err
 }
 
 // encode frames a JSON text with the schema that has the given id, or is a subject's latest.
-func encode(tenant registry.Tenant, part, idOrSubject string, text []byte) (framed []byte, err error) {
+func encode(tenant registry.Tenant, t *shard.Topic, part, idOrSubject string, text []byte) (framed []byte, err error) {
 	var v registry.Version
 	if id, notNumber := strconv.ParseInt(idOrSubject, 10, 32); notNumber == nil {
-		v.Schema, err = tenant.SchemaByID(int32(id), subject.Name{})
+		v.Schema, err = tenant.SchemaOfRecord(t, schema.Ref{ID: int32(id)})
 	} else {
-		v, err = tenant.Version(tenant.Resolve(subject.ParseName(idOrSubject, "")), subject.Latest, false)
+		v, err = tenant.Version(tenant.Resolve(subject.ParseName(idOrSubject, registry.ContextOf(t))), subject.Latest, false)
 	}
 	if err != nil {
 		return nil, registryError(err)
 	}
-	if v.Schema.Context != "" {
-		return nil, wrong("the subject %s is in another context, which a record's id cannot name: register the schema in the default context", v.Subject)
+	if v.Schema.Context != registry.ContextOf(t) {
+		return nil, wrong("the subject %s is in another context, which a record's id cannot name: register the schema in the topic's context", v.Subject)
 	}
 	compiled, err := tenant.Compiled(v.Schema)
 	if err != nil {
@@ -223,12 +225,13 @@ func (d decoder) decodeByID(rec *record.Record, headerName string, data []byte) 
 	if !found || data == nil {
 		return nil, nil, nil
 	}
-	tenant := d.c.node.Broker().Registry.Tenant(d.vhost)
-	s := registry.Find(tenant.Local(), ref)
+	b := d.c.node.Broker()
+	tenant, context := b.Registry.Tenant(d.vhost), registry.ContextOf(b.Metadata.TopicOf(d.vhost, d.name))
+	s := registry.Find(tenant.Local(), ref, context)
 	if s == nil {
 		return nil, nil, nil
 	}
-	if !ref.HasGUID {
+	if !ref.HasGUID && context == "" {
 		usual := subject.Name{Subject: d.name + "-value"}
 		if headerName == schema.KeyIDHeader {
 			usual.Subject = d.name + "-key"

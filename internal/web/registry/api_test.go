@@ -80,16 +80,19 @@ func TestRights(t *testing.T) {
 		}
 	}
 	s.manage("/permissions/other/stranger", `{"configure":".*","write":".*","read":".*"}`)
-	fill := strings.NewReplacer("{subject}", ":.test:orders-value", "{version}", "1", "{id}", "1", "{guid}", "0", "...", "x")
+	fill := strings.NewReplacer("{subject}", ":.test:orders-value", "{version}", "1", "{id}", "1", "{guid}", "0")
 	for pattern, right := range rest.Rights() {
 		method, path, _ := strings.Cut(fill.Replace(pattern), " ")
 		// Check each route's required right against its HTTP method, so that a wrong row in the
 		// route table does not go unnoticed.
-		if changes := method == "PUT" || method == "DELETE" || pattern == "POST /subjects/{subject}/versions"; changes == (right == registry.RightRead) {
+		if changes := method == "PUT" || method == "DELETE" || pattern == "POST /subjects/{subject}/versions" || pattern == "POST /associations"; changes == (right == registry.RightRead) {
 			t.Errorf("%s has right %d", pattern, right)
 		}
 		if right == registry.RightAlter && !strings.Contains(pattern, "{subject}") {
 			right = registry.RightAdmin
+		}
+		if pattern == "DELETE /associations/resources/{id}" { // deleting nothing needs no right; see the cases below
+			right = registry.RightRead
 		}
 		for listener, prefix := range map[string]string{"registry": "", "http": "/v1/registry"} {
 			for name, u := range users {
@@ -103,6 +106,13 @@ func TestRights(t *testing.T) {
 			}
 		}
 	}
+	checkRightsOnSubjects(t, s)
+}
+
+// checkRightsOnSubjects sends, as the users of TestRights, the requests whose right depends on
+// their body or on the registry's state.
+func checkRightsOnSubjects(t *testing.T, s testServer) {
+	t.Helper()
 	s.must("registry", "PUT", "/config/orders-key", `{"alias":"payments-key"}`)
 	s.must("registry", "PUT", "/mode/:.moving:", `{"mode":"IMPORT"}`)
 	for _, c := range []struct {
@@ -115,6 +125,18 @@ func TestRights(t *testing.T) {
 		{"owner", "PUT", "/mode/:.empty:orders-value", `{"mode":"import"}`, 403},
 		{"owner", "PUT", "/mode/:.moving:orders-value", `{"mode":"READWRITE"}`, 403},
 		{"owner", "PUT", "/config/:.test:", `{"compatibility":"NONE"}`, 403},
+		{"admin", "POST", "/subjects/other-value/versions", record(1), 200},
+		{"writer", "POST", "/associations", association("orders", "orders-value", ""), 403},
+		{"owner", "POST", "/associations", association("other", "orders-value", ""), 403},
+		{"owner", "POST", "/associations", association("orders", "other-value", ""), 403},
+		{"owner", "POST", "/associations", association("orders", "orders-key", ""), 403},
+		{"owner", "POST", "/associations", association("orders", "orders-value", `,"schema":`+record(2)), 403},
+		{"owner", "POST", "/associations", association("orders", "orders-value", ""), 200},
+		{"elsewhere", "PUT", "/associations/resources/r", association("other", "other-value", `,"associationType":"key"`), 409},
+		{"writer", "DELETE", "/associations/resources/r", "", 403},
+		{"admin", "POST", "/associations", association("orders", "other-value", `,"associationType":"key","lifecycle":"STRONG"`), 200},
+		{"owner", "DELETE", "/associations/resources/r?cascadeLifecycle=true", "", 403},
+		{"owner", "DELETE", "/associations/resources/r", "", 200},
 		{"writer", "GET", "/tenants/other/subjects", "", 403},
 		{"stranger", "GET", "/tenants/other/schemas/ids/1", "", 404},
 		{"stranger", "POST", "/subjects/orders-value/versions?tenant=other", record(2), 200},
@@ -126,10 +148,16 @@ func TestRights(t *testing.T) {
 	}
 }
 
+// association returns the request that associates a subject with a topic whose resource id is r.
+func association(topic, name, moreFields string) string {
+	return fmt.Sprintf(`{"resourceId":"r","resourceNamespace":"n","resourceName":%q,"associations":[{"subject":%q%s}]}`, topic, name, moreFields)
+}
+
 func TestDeletedTenantLosesItsSchemas(t *testing.T) {
 	s := startEmpty(t)
 	s.manage("/vhosts/shop", "")
 	s.must("registry", "POST", "/tenants/shop/subjects/a/versions", record(1))
+	s.must("registry", "POST", "/tenants/shop/associations", association("orders", "a", ""))
 	s.must("registry", "POST", "/subjects/b/versions", record(2))
 	s.must("http", "DELETE", "/v1/tenants/shop", "")
 	if status, _ := s.send("registry", "", "POST", "/tenants/shop/subjects/a/versions", record(1)); status != http.StatusNotFound {

@@ -45,6 +45,8 @@ var codes = []struct {
 	{registry.ErrNoConfig, 40408},
 	{registry.ErrNoMode, 40409},
 	{registry.ErrIncompatible, http.StatusConflict},
+	{subject.ErrAssociated, 40904},
+	{subject.ErrInvalidAssociation, 42212},
 	{registry.ErrInvalidSchema, 42201},
 	{registry.ErrInvalidConfig, 42203},
 	{subject.ErrInvalidMode, 42204},

@@ -174,7 +174,11 @@ func (c *call) admit() (err error) {
 	if entry.Who.Tenant = c.tenantName; c.subject != (subject.Name{}) {
 		entry.Target = "subject " + c.subject.String()
 	}
-	if err := c.tenant.Authorize(c.who, c.route.right, c.subject); err != nil {
+	right := c.route.right
+	if c.route.onResource {
+		right = registry.RightRead
+	}
+	if err := c.tenant.Authorize(c.who, right, c.subject); err != nil {
 		return err
 	}
 	entry.Recorded = c.route.right == registry.RightRead // a lookup uses POST, but changes nothing and is not audited

@@ -11,8 +11,7 @@ import (
 // route is one operation of the API.
 type route struct {
 	method string
-	// route.path holds the path's segments. "{name}" matches any single segment, and a final
-	// "..." matches all remaining segments.
+	// route.path holds the path's segments. "{name}" matches any single segment.
 	path []string
 	// route.right is checked before route.handle is called. It is checked on the subject in the
 	// path, or on the context if the path has no subject.
@@ -20,7 +19,10 @@ type route struct {
 	// ignoresAlias is set on the routes for settings. A setting belongs to the subject name in
 	// the path, even if that name is an alias of another subject.
 	ignoresAlias bool
-	handle       func(*call) (any, error)
+	// onResource is set on the routes that change associations. Their paths name neither topic nor
+	// subject, so the registry checks route.right once it knows them.
+	onResource bool
+	handle     func(*call) (any, error)
 }
 
 func allRoutes() []route {
@@ -30,8 +32,13 @@ func allRoutes() []route {
 		on("GET /contexts", read, listContexts),
 		on("GET /v1/metadata/id", read, clusterID),
 		on("GET /v1/metadata/version", read, serverVersion),
-		// Serializers ask for a topic's associations before they derive the subject from its name.
-		on("GET /associations/resources/...", read, func(*call) (any, error) { return []string{}, nil }),
+
+		on("GET /associations/subjects/{subject}", read, associationsOfSubject),
+		on("GET /associations/resources/{id}", read, associationsByID),
+		on("GET /associations/resources/{namespace}/{name}", read, associationsByName),
+		onResource("POST /associations", associate),
+		onResource("PUT /associations/resources/{id}", associate),
+		onResource("DELETE /associations/resources/{id}", dissociate),
 
 		on("GET /subjects", read, listSubjects),
 		on("POST /subjects/{subject}", read, lookUp),
@@ -83,13 +90,20 @@ func onSetting[R any](pattern string, right registry.Right, handle func(*call) (
 	return r
 }
 
+// onResource is like on, for a route that changes associations.
+func onResource[R any](pattern string, handle func(*call) (R, error)) route {
+	r := on(pattern, registry.RightAlter, handle)
+	r.onResource = true
+	return r
+}
+
 // match returns the path's parameters, or nil if the route has another path.
 func (r *route) match(segments []string) map[string]string {
-	if n := len(r.path); len(segments) != n && (len(segments) < n || n == 0 || r.path[n-1] != "...") {
+	if len(segments) != len(r.path) {
 		return nil
 	}
 	for i, want := range r.path {
-		if want[0] != '{' && want != "..." && want != segments[i] {
+		if want[0] != '{' && want != segments[i] {
 			return nil
 		}
 	}

@@ -34,12 +34,16 @@ func (c *call) request() (registry.Request, error) {
 	if err := c.decode(&body); err != nil {
 		return registry.Request{}, err
 	}
+	return body.request(c.flag("normalize")), nil
+}
+
+func (body *schemaBody) request(normalize bool) registry.Request {
 	guid, _ := subject.ParseGUID(body.GUID) // a missing GUID is computed later
 	return registry.Request{
 		Format: schema.Format(strings.ToUpper(body.Format)), Text: body.Text, References: body.References,
-		Metadata: body.Metadata, RuleSet: body.RuleSet, Normalize: c.flag("normalize"),
+		Metadata: body.Metadata, RuleSet: body.RuleSet, Normalize: normalize,
 		ID: body.ID, Version: body.Version, GUID: guid,
-	}, nil
+	}
 }
 
 // renderSchema returns a schema in the form that the parameter format asks for.
@@ -103,10 +107,20 @@ func (c *call) lists(deleted bool) bool {
 	return !deleted || c.flag("deleted")
 }
 
+// listSubjects lists the subjects with versions. Polylog's own parameter "configured" adds the
+// names that have only settings, such as aliases and contexts, and all that have only associations.
 func listSubjects(c *call) ([]string, error) {
 	var names []string
-	for _, s := range c.selectedSubjects(c.tenant.Local()) {
-		if len(s.Versions) > 0 && c.lists(!s.Live()) {
+	view := c.tenant.Local()
+	if c.flag("configured") {
+		for _, name := range view.AssociatedSubjects() {
+			if view.Subject(name).Revision == 0 {
+				names = append(names, name.String())
+			}
+		}
+	}
+	for _, s := range c.selectedSubjects(view) {
+		if len(s.Versions) > 0 && c.lists(!s.Live()) || len(s.Versions) == 0 && c.flag("configured") {
 			names = append(names, s.Name.String())
 		}
 	}
