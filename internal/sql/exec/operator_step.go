@@ -13,7 +13,7 @@ func newStepOperator(c *taskContext, step *plan.Step, position []byte) (operator
 		return newRanking(c, step), nil
 
 	case step.Resolve != nil:
-		return nil, errUnknownStep
+		return newResolver(c, step), nil
 
 	case step.Collect != nil:
 		return newCollector(c), nil

@@ -1,0 +1,177 @@
+package exec
+
+import (
+	"encoding/binary"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/store"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// foreignKeyJoin is the first half of a join on a foreign key. It owns some keys of the right table,
+// and the left rows that refer to them.
+//
+//	left table ---by foreign key---+
+//	                               +--> foreignKeyJoin ---by left key---> resolver
+//	right table --by its own key---+
+type foreignKeyJoin struct {
+	*joiner
+	// referrers holds, for each foreign key, the left rows by their own keys.
+	referrers *store.Sets
+	right     *store.Space
+	// unfinished holds, under the empty key, the change of the right table whose referrers are
+	// being updated. No input is processed meanwhile, so their positions stay the same.
+	unfinished *store.Space
+	// next is the position of the next referrer to update, or 0 if no change is unfinished.
+	next int
+
+	ownKey []byte
+}
+
+func newForeignKeyJoin(j *joiner, position []byte) *foreignKeyJoin {
+	state := j.c.state
+	next, _ := binary.Uvarint(position)
+	return &foreignKeyJoin{
+		joiner: j, referrers: state.Sets(leftSide), right: state.Space(rightSide),
+		unfinished: state.Space(unfinishedSpace), next: int(next),
+	}
+}
+
+func (o *foreignKeyJoin) appendPosition(dst []byte) []byte {
+	return binary.AppendUvarint(dst, uint64(o.next))
+}
+
+func (*foreignKeyJoin) advance(int64) {}
+
+func (o *foreignKeyJoin) process(side int, b *batch) (taken int, err error) {
+	for o.work = 0; taken < len(b.rows) && o.next == 0 && !o.exhausted(); taken++ {
+		if b.kind[b.rows[taken]] == rowPrevious { // the change that follows has the same keys
+			taken++
+		}
+		if side == leftSide {
+			o.changeLeft(b, b.rows[taken])
+		} else {
+			o.changeRight(b, b.rows[taken])
+		}
+		o.work++
+	}
+	return taken, nil
+}
+
+func (o *foreignKeyJoin) changeLeft(b *batch, row int) {
+	o.setRow(leftSide, b, row)
+	key, columns := b.key[row], b.columns[o.Keys:]
+	o.ownKey = appendKey(o.ownKey[:0], columns[:o.LeftKeys], row)
+	if b.kind[row] != rowPut {
+		if o.referrers.Remove(key, o.ownKey); b.kind[row] == rowDelete {
+			o.pad(rightSide)
+			o.c.emit(rowDelete, b.time[row], b.headers[row], o.result)
+		}
+		return
+	}
+	if !o.hasNullKey() {
+		o.referrers.Put(key, o.ownKey, o.encodeRow(b, row, columns[o.LeftKeys:]))
+	}
+	match := o.match(o.right, key)
+	o.c.emit(o.resultKind(match), max(b.time[row], decodeRow(o.sides[rightSide], match)), b.headers[row], o.result)
+}
+
+// resultKind returns the kind of a left row's result, given its right row or nil.
+func (o *foreignKeyJoin) resultKind(match []byte) rowKind {
+	if match != nil || o.LeftOuter {
+		return rowPut
+	}
+	return rowDelete
+}
+
+func (o *foreignKeyJoin) changeRight(b *batch, row int) {
+	o.keep(o.right, b, row)
+	o.setRow(rightSide, b, row)
+	change := savedRow{side: rightSide, time: b.time[row], key: b.key[row], headers: b.headers[row]}
+	if o.updateReferrers(&change); o.next > 0 {
+		o.stored = change.append(o.stored[:0])
+		o.unfinished.Put(nil, o.stored)
+	}
+}
+
+// updateReferrers emits the results of the left rows that refer to a changed right row, from the
+// position o.next on. It updates at least one, and sets o.next to 0 once it has updated all.
+func (o *foreignKeyJoin) updateReferrers(change *savedRow) {
+	match, left := storedRow(o.right, change.key), o.sides[leftSide]
+	decodeRow(o.sides[rightSide], match)
+	for first, n := o.next, o.referrers.Len(change.key); o.next < n; o.next++ {
+		if o.next > first && o.exhausted() {
+			return
+		}
+		ownKey, stored, _ := o.referrers.At(change.key, o.next)
+		readValues(left[:o.LeftKeys], ownKey)
+		o.c.emit(o.resultKind(match), max(change.time, decodeRow(left[o.LeftKeys:], stored)), change.headers, o.result)
+		o.work++
+	}
+	o.next = 0
+}
+
+func (o *foreignKeyJoin) resume() (more bool, err error) {
+	if o.work = 0; o.next == 0 {
+		return false, nil
+	}
+	change := o.restoreRow(storedRow(o.unfinished, nil))
+	if o.updateReferrers(&change); o.next == 0 {
+		o.unfinished.Delete(nil)
+	}
+	return o.next > 0, nil
+}
+
+// resolver is the second half of a join on a foreign key. When a left row moves to another foreign
+// key, results of its old version may still be on their way from the old key's task.
+type resolver struct {
+	immediate
+	c    *taskContext
+	step *plan.Resolve
+	// last holds the version of each left key's last result, and whether that was a put.
+	last *store.Space
+
+	result []types.Value
+	stored []byte
+}
+
+func newResolver(c *taskContext, step *plan.Step) *resolver {
+	return &resolver{c: c, step: step.Resolve, last: c.state.Space(leftSide), result: make([]types.Value, len(step.Columns))}
+}
+
+func (o *resolver) process(_ int, b *batch) (taken int, err error) {
+	return o.c.eachChange(b, func(row int) { o.resolve(b, row) }), nil
+}
+
+func (o *resolver) resolve(b *batch, row int) {
+	keys, isPut := o.step.Keys, b.kind[row] == rowPut
+	partition, offset := b.columns[keys].At(row), b.columns[keys+1].At(row)
+	stored, found := o.last.Get(b.key[row])
+	wasPut, isNewer := false, false
+	if found {
+		wasPut = stored[0] != 0
+		readValues(o.result[keys:], stored[1:])
+		samePartition, lastOffset := o.result[keys].Int == partition.Int, o.result[keys+1].Int
+		if samePartition && offset.Int < lastOffset {
+			return
+		}
+		isNewer = !samePartition || offset.Int > lastOffset
+	}
+	if wasPut && o.step.Previous {
+		readValues(o.result[:keys], b.key[row])
+		o.c.emit(rowPrevious, b.time[row], b.headers[row], o.result)
+	}
+	if isPut || wasPut || isNewer {
+		for i, column := range b.columns {
+			o.result[i] = column.At(row)
+		}
+		o.c.emit(b.kind[row], b.time[row], b.headers[row], o.result)
+	}
+	kept := b.columns[keys : keys+2]
+	if isPut && o.step.Previous {
+		kept = b.columns[keys:]
+	}
+	o.stored = appendValues(codec.AppendBool(o.stored[:0], isPut), kept, row)
+	o.last.Put(b.key[row], o.stored)
+}

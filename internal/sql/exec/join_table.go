@@ -1,0 +1,111 @@
+package exec
+
+import (
+	"github.com/polylog-mq/polylog/internal/sql/store"
+)
+
+// lookupJoin joins a stream with a table. The task's merge decides which changes of the table a
+// row of the stream sees.
+type lookupJoin struct {
+	*joiner
+	immediate
+	table *store.Space
+}
+
+func (o *lookupJoin) process(side int, b *batch) (taken int, err error) {
+	if side == rightSide {
+		return o.c.eachChange(b, func(row int) { o.keep(o.table, b, row) }), nil
+	}
+	return o.c.eachChange(b, func(row int) { o.lookUp(b, row) }), nil
+}
+
+// keep applies a change to the stored rows of its table.
+func (j *joiner) keep(table *store.Space, b *batch, row int) {
+	if b.kind[row] == rowPut {
+		table.Put(b.key[row], j.encodeRow(b, row, b.columns[j.Keys:]))
+	} else {
+		table.Delete(b.key[row])
+	}
+}
+
+// match returns a table's stored row for the result's key, whose encoding is key, or nil.
+func (j *joiner) match(table *store.Space, key []byte) []byte {
+	if j.hasNullKey() {
+		return nil
+	}
+	return storedRow(table, key)
+}
+
+// storedRow returns a table's row, or nil.
+func storedRow(table *store.Space, key []byte) []byte {
+	if stored, found := table.Get(key); found {
+		return stored
+	}
+	return nil
+}
+
+func (o *lookupJoin) lookUp(b *batch, row int) {
+	if b.kind[row] != rowPut {
+		o.c.count(NullValue)
+		return
+	}
+	o.setRow(leftSide, b, row)
+	stored := o.match(o.table, b.key[row])
+	switch {
+	case stored != nil:
+	case o.hasNullKey() && !o.LeftOuter:
+		o.c.count(NullKey)
+		return
+	default:
+		if o.c.count(JoinMissed); !o.LeftOuter {
+			return
+		}
+	}
+	if decodeRow(o.sides[rightSide], stored) > b.time[row] {
+		o.c.count(JoinRowNewer)
+	}
+	o.c.emit(rowPut, b.time[row], b.headers[row], o.result)
+}
+
+// tableJoin joins two tables on their keys.
+type tableJoin struct {
+	*joiner
+	immediate
+	tables [2]*store.Space
+}
+
+func newTableJoin(j *joiner) *tableJoin {
+	return &tableJoin{joiner: j, tables: [2]*store.Space{j.c.state.Space(leftSide), j.c.state.Space(rightSide)}}
+}
+
+func (o *tableJoin) process(side int, b *batch) (taken int, err error) {
+	return o.c.eachChange(b, func(row int) { o.change(side, b, row) }), nil
+}
+
+// hasResult reports whether a key has a result, given which sides have a row for it.
+func (o *tableJoin) hasResult(side int, own, other bool) bool {
+	return own && other || own && o.outer[side] || other && o.outer[1-side]
+}
+
+func (o *tableJoin) change(side int, b *batch, row int) {
+	o.setRow(side, b, row)
+	other := o.match(o.tables[1-side], b.key[row])
+	before := storedRow(o.tables[side], b.key[row])
+	time := max(b.time[row], decodeRow(o.sides[1-side], other))
+	isPut, hadResult := b.kind[row] == rowPut, o.hasResult(side, before != nil, other != nil)
+	if hadResult && o.Previous {
+		decodeRow(o.sides[side], before)
+		o.c.emit(rowPrevious, time, b.headers[row], o.result)
+		o.setRow(side, b, row)
+	}
+	if !isPut {
+		o.pad(side)
+	}
+	if o.hasResult(side, isPut, other != nil) {
+		o.c.emit(rowPut, time, b.headers[row], o.result)
+	} else if hadResult {
+		o.pad(1 - side)
+		o.c.emit(rowDelete, time, b.headers[row], o.result)
+	}
+	o.keep(o.tables[side], b, row)
+}
