@@ -1,4 +1,4 @@
-// Command sandbox runs the query validation cases in memory, without a server. See the package sqlcases.
+// Command sqlsandbox runs the query validation cases in memory, without a server. See the package sqlcases.
 package main
 
 import (
