@@ -50,6 +50,7 @@ var sparesRecords = map[string]string{
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge`,
 	"registry": `POST+/subjects/{subject} POST+/subjects/{subject}/versions DELETE+/subjects/{subject} DELETE+/subjects/{subject}/versions/{version}
 		POST+/compatibility/subjects/{subject}/versions POST+/compatibility/subjects/{subject}/versions/{version}
+		POST+/associations PUT+/associations/resources/{id} DELETE+/associations/resources/{id}
 		PUT+/config DELETE+/config PUT+/config/{subject} DELETE+/config/{subject} PUT+/mode DELETE+/mode PUT+/mode/{subject} DELETE+/mode/{subject}`,
 }
 
