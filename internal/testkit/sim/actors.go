@@ -65,6 +65,9 @@ func (w *world) makeActors() {
 		w.reshards = &resharding{w: w}
 		w.actors = append(w.actors, w.reshards)
 	}
+	if w.o.Jobs {
+		w.makeJobActors()
+	}
 	if w.o.Schemas {
 		w.actors = append(w.actors, newRegistrar(w))
 	}

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
@@ -72,6 +73,9 @@ type process struct {
 	host        *replica.Host
 	broker      *broker.Broker
 	incarnation int
+	// jobs is nil unless the run has jobs. Its worker starts no work before workerStalled.
+	jobs          *job.Runtime
+	workerStalled time.Duration
 	// p.dead is set once the power was cut during a disk operation; whatever the process does
 	// afterwards is ignored. p.left is the disk as of that moment.
 	dead bool
@@ -149,6 +153,9 @@ func (n *node) start() error {
 		return fmt.Errorf("node %d does not open: %w", n.id, errors.Join(err, p.store.Close()))
 	}
 	p.broker.Connect(p, uint64(n.incarnations))
+	if o.Jobs {
+		p.startJobs(ck, logger)
+	}
 	n.connectAll()
 	n.w.note("node %d starts, incarnation %d", n.id, n.incarnations)
 	n.touch()

@@ -34,6 +34,7 @@ var scenarios = []scenario{
 	{"prompt-creation", func(o *Options) { o.Queues, o.Shards, o.NetDelay = 0, 4, 10*time.Millisecond }, (*world).createPromptly},
 	{"abandoned-commit", withoutQueues, (*world).abandonCommit},
 	{"schema-ids", withoutQueues, (*world).registerSchemas},
+	{"moving-jobs", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.NetDelay = 0, 3, true, 30*time.Millisecond }, (*world).moveBusyJobs},
 	{"lost-majority", withoutQueues, (*world).loseMajority},
 	{"restored-majority", restoring(false), restoreMajority(0)},
 	{"restored-terms", restoring(true), restoreMajority(4)},
