@@ -21,6 +21,7 @@ func (a *App) debugCommand() *cobra.Command {
 		a.dumpNoun("segment", "Data files and run indexes of segments", "FILE...", segment.Dump),
 		a.dumpNoun("checkpoint", "The checkpoint, a folder; the server must be stopped", "FOLDER", checkpoint.Dump),
 		a.dumpNoun("registry", "The schema registry in a checkpoint folder; the server must be stopped", "FOLDER", dumpRegistry),
+		a.dumpNoun("jobs", "Jobs, their tasks, and SQL's streams and tables in a checkpoint folder; the server must be stopped", "FOLDER", dumpJobs),
 	)
 }
 

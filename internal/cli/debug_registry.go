@@ -14,9 +14,24 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 )
 
-// dumpRegistry lists the schema registry in a checkpoint folder. It reads an in-memory copy,
-// because opening a checkpoint writes to the folder.
+// dumpRegistry lists the schema registry in a checkpoint folder.
 func dumpRegistry(fs vfs.FS, dir string, w io.Writer) error {
+	return readCheckpoint(fs, dir, func(restore restoreFunc) error {
+		state := subject.New()
+		err := restore(record.MetadataShard, shard.KindSubject, state)
+		if err == nil {
+			_, err = io.WriteString(w, state.Snapshot().Dump())
+		}
+		return err
+	})
+}
+
+// restoreFunc restores a new state from a Raft group's pages of one kind.
+type restoreFunc func(id record.ShardID, kind shard.Kind, state shard.Section) error
+
+// readCheckpoint lets read restore states from a checkpoint folder. It opens an in-memory copy,
+// because opening a checkpoint writes to the folder.
+func readCheckpoint(fs vfs.FS, dir string, read func(restoreFunc) error) error {
 	const name = "checkpoint"
 	if _, err := fs.Stat(dir); err != nil {
 		return err
@@ -29,15 +44,14 @@ func dumpRegistry(fs vfs.FS, dir string, w io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("opening %s: %w", dir, err)
 	}
-	state, kind := subject.New(), byte(shard.KindSubject)
-	err = db.PagesBetween(record.MetadataShard, []byte{kind}, []byte{kind + 1}, func(key, value []byte) error {
-		return state.RestorePage(key[1:], value)
+	err = read(func(id record.ShardID, kind shard.Kind, state shard.Section) error {
+		err := db.PagesBetween(id, []byte{byte(kind)}, []byte{byte(kind) + 1}, func(key, value []byte) error {
+			return state.RestorePage(key[1:], value)
+		})
+		if err != nil {
+			return err
+		}
+		return state.Restored()
 	})
-	if err = errors.Join(err, db.Close()); err == nil {
-		err = state.Restored()
-	}
-	if err == nil {
-		_, err = io.WriteString(w, state.Snapshot().Dump())
-	}
-	return err
+	return errors.Join(err, db.Close())
 }
