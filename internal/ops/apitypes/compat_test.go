@@ -39,6 +39,9 @@ func TestNoFieldLeaves(t *testing.T) {
 		kind := reflect.TypeOf(body)
 		for f := range kind.Fields() {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			if name == "-" {
+				continue
+			}
 			// The list of released fields never changes, so it still uses this package's former
 			// name, adminapi.
 			typ := strings.Replace(strings.TrimPrefix(f.Type.String(), "*"), "apitypes.", "adminapi.", 1)
