@@ -22,7 +22,7 @@ type explode struct {
 
 type tableCall struct {
 	function *function.Scalar
-	programs []*expr.Program
+	programs []program
 	args     []*types.Vector
 	// arrays holds each row's result, and rest the elements of one result that are still to come.
 	arrays types.Vector
@@ -50,12 +50,17 @@ func (s *explode) evaluate(f *function.Context, b *batch) {
 	}
 	for i := range s.calls {
 		t := &s.calls[i]
-		for j, program := range t.programs {
-			t.args[j] = program.Eval(f, b.columns, s.rows)
+		for j := range t.programs {
+			t.args[j] = t.programs[j].eval(f, b, s.rows)
 		}
 		t.arrays.Reset(t.function.Result, len(b.kind))
-		t.function.Run(f, t.args, s.rows, &t.arrays)
-		for _, row := range s.rows {
+		for n, row := range s.rows {
+			if f.Arena.Size() >= maxComputedBytes {
+				t.arrays.Set(row, types.NullValue)
+				f.Fail(row, errComputedBytes)
+				continue
+			}
+			t.function.Run(f, t.args, s.rows[n:n+1], &t.arrays)
 			if v := t.arrays.At(row); len(v.Bytes) > maxExplodedRows && v.Len() > maxExplodedRows {
 				t.arrays.Set(row, types.NullValue)
 				f.Fail(row, errExplodedRows)

@@ -6,6 +6,8 @@ import "time"
 const (
 	// maxExplodedRows is the most rows that table functions make from one row.
 	maxExplodedRows = 100_000
+	// maxComputedBytes is the size of one row's computed values from which a step computes no more.
+	maxComputedBytes = 64 << 20
 	// maxRowOutputBytes bounds the records that one row leads to.
 	maxRowOutputBytes = 16 << 20
 	// maxClockLead is how far a timestamp may be ahead of the clock in a query with windows, where
@@ -24,7 +26,7 @@ const (
 	stepOutputBytes  = 1 << 20
 	stepExplodedRows = 16 << 10
 	// retryBytes is the size of computed values from which rows are evaluated again one by one. It is
-	// below the size at which package expr fails the remaining rows of a batch.
+	// below maxComputedBytes, and the size at which package expr fails the rest of a batch.
 	retryBytes = 16 << 20
 	// silentWork is how many groups an operator updates or closes in one call, whatever it emits.
 	silentWork = 4096

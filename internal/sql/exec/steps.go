@@ -126,14 +126,48 @@ func withoutDeletes(b *batch, buffer *[]int) []int {
 	return *buffer
 }
 
-func compileAll(nodes []*expr.Node) (programs []*expr.Program, err error) {
-	programs = make([]*expr.Program, len(nodes))
+var errComputedBytes = fmt.Errorf("the values that are computed for one row are larger than %d MiB", maxComputedBytes>>20)
+
+// program is one of a step's expressions, which share an arena.
+type program struct {
+	compiled *expr.Program
+	// nulls is the result if the expression is not computed for all rows.
+	nulls types.Vector
+}
+
+func compileAll(nodes []*expr.Node) (programs []program, err error) {
+	programs = make([]program, len(nodes))
 	for i, n := range nodes {
-		if programs[i], err = expr.Compile(n); err != nil {
+		if programs[i].compiled, err = expr.Compile(n); err != nil {
 			return nil, fmt.Errorf("compiling an expression of the plan: %w", err)
 		}
+		programs[i].nulls.Type = n.Type
 	}
 	return programs, nil
+}
+
+// eval computes the expression for some of the selected rows, and returns NULL for the others.
+func (p *program) eval(f *function.Context, b *batch, rows []int) *types.Vector {
+	if f.Arena.Size() >= maxComputedBytes {
+		for _, row := range rows {
+			f.Fail(row, errComputedBytes)
+		}
+		rows = nil
+	}
+	if len(rows) == len(b.rows) {
+		return p.compiled.Eval(f, b.columns, rows)
+	}
+	p.nulls.Reset(p.nulls.Type, len(b.kind))
+	for _, row := range b.rows {
+		p.nulls.Null[row] = true
+	}
+	if len(rows) > 0 {
+		result := p.compiled.Eval(f, b.columns, rows) // may be a column of the input, which must not change
+		for _, row := range rows {
+			p.nulls.Set(row, result.At(row))
+		}
+	}
+	return &p.nulls
 }
 
 // filter runs a plan.Filter.
@@ -184,21 +218,15 @@ func (s *filter) changes(b *batch) []int {
 
 // project runs a plan.Project.
 type project struct {
-	programs []*expr.Program
+	programs []program
 	onDelete []bool
 	results  []*types.Vector
-	// padded holds the results of a batch with deletes, where those are NULL.
-	padded []types.Vector
-	buffer []int
+	buffer   []int
 }
 
 func newProject(p *plan.Project) (*project, error) {
 	programs, err := compileAll(p.Exprs)
-	n := len(p.Exprs)
-	s := &project{programs: programs, onDelete: make([]bool, n), results: make([]*types.Vector, n), padded: make([]types.Vector, n)}
-	for i, e := range p.Exprs {
-		s.padded[i].Type = e.Type
-	}
+	s := &project{programs: programs, onDelete: make([]bool, len(p.Exprs)), results: make([]*types.Vector, len(p.Exprs))}
 	for _, i := range p.OnDelete {
 		s.onDelete[i] = true
 	}
@@ -206,24 +234,13 @@ func newProject(p *plan.Project) (*project, error) {
 }
 
 func (s *project) evaluate(f *function.Context, b *batch) {
-	rows := withoutDeletes(b, &s.buffer)
-	for i, program := range s.programs {
-		if s.onDelete[i] || len(rows) == len(b.rows) {
-			s.results[i] = program.Eval(f, b.columns, b.rows)
-			continue
+	withValues := withoutDeletes(b, &s.buffer)
+	for i := range s.programs {
+		rows := withValues
+		if s.onDelete[i] {
+			rows = b.rows
 		}
-		padded := &s.padded[i] // the result may be a column of the input, which must not change
-		padded.Reset(padded.Type, len(b.kind))
-		for _, row := range b.rows {
-			padded.Null[row] = true
-		}
-		if len(rows) > 0 {
-			result := program.Eval(f, b.columns, rows)
-			for _, row := range rows {
-				padded.Set(row, result.At(row))
-			}
-		}
-		s.results[i] = padded
+		s.results[i] = s.programs[i].eval(f, b, rows)
 	}
 }
 

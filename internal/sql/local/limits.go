@@ -3,6 +3,8 @@ package local
 const (
 	// defaultInboxBytes is the size at which an inbox stops its sender.
 	defaultInboxBytes = 1 << 20
+	// activeSources is how many partitions a query that ends reads at a time, unless it joins.
+	activeSources = 4
 	// readBytes is how much is read from an input at a time.
 	readBytes = 256 << 10
 	// keptBufferBytes is the largest buffer that an input keeps while it has nothing to read.

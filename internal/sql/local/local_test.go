@@ -216,6 +216,89 @@ func TestSkewedBackfillOfJoins(t *testing.T) {
 	}
 }
 
+// One row with large values gets NULLs from the limit on, and the rows around it lose nothing.
+func TestLargeValues(t *testing.T) {
+	s := numbers(t, Tuning{}, 40)
+	columns := strings.Repeat(", LEN(LPAD('', CASE WHEN n = 30 THEN 8000000 ELSE n END, 'x'))", 12)
+	rows := execute(t, s, "SELECT n"+columns+" FROM numbers;").Rows
+	for n, row := range rows {
+		if first, last := row.Values[1], row.Values[12]; first.Null || last.Null != (n == 30) {
+			t.Errorf("row %d has %v and %v", n, first, last)
+		}
+	}
+	if len(rows) != 40 {
+		t.Errorf("%d rows", len(rows))
+	}
+}
+
+func TestHistoryOverManyPartitions(t *testing.T) {
+	s := numbers(t, Tuning{}, 0)
+	check(t, s.CreateTopic(plan.Topic{Name: "numbers", Partitions: 3 * activeSources}))
+	for p := range 2 * activeSources {
+		check(t, s.Produce("numbers", p+activeSources, numberRecords(3)...))
+	}
+	if got := execute(t, s, "SELECT COUNT(*) FROM numbers;").Rows; len(got) != 1 || got[0].Values[0].Int != 6*activeSources {
+		t.Errorf("the count is %v", got)
+	}
+	if got := execute(t, s, "SELECT n FROM numbers;").Rows; len(got) != 6*activeSources {
+		t.Errorf("%d rows", len(got))
+	}
+}
+
+// A mark follows rows at once. Alone, it waits 100 ms after the one before, unless a FLUSH waits.
+func TestMarksAreSpaced(t *testing.T) {
+	s := numbers(t, Tuning{}, 0)
+	s.Properties["polylog.idle.ms"] = "5000"
+	execute(t, s, "CREATE TABLE o AS SELECT n, COUNT(*) AS c FROM numbers WHERE n > 0 GROUP BY n;")
+	sender := s.queries[0].stages[0][0]
+	for i, c := range []struct {
+		after    int64
+		value    string
+		flushing bool
+		records  record.Offset
+		wakeIn   int64
+	}{
+		{0, `{"n":1}`, false, 2, 5000},
+		{10, `{"n":1}`, false, 2, 5000},
+		{10, `{"n":0}`, false, 0, 90},
+		{90, "", false, 1, 4900},
+		{200, "", false, 0, 4700},
+		{0, `{"n":0}`, false, 1, 4700},
+		{1, `{"n":0}`, true, 1, 4699},
+	} {
+		if s.Now += c.after; c.value != "" {
+			check(t, s.Produce("numbers", 0, record.Record{Value: []byte(c.value)}))
+		}
+		before := sender.outputs[0].end
+		sender.task.SetFlushing(c.flushing)
+		status, err := sender.step(s.Now)
+		check(t, errors.Join(err, sender.commit()))
+		if got := sender.outputs[0].end - before; got != c.records || status.WakeAt-s.Now != c.wakeIn {
+			t.Errorf("step %d sent %d records and wakes in %d ms, want %d and %d", i, got, status.WakeAt-s.Now, c.records, c.wakeIn)
+		}
+	}
+}
+
+// FuzzSourceBatch feeds a query what a producer may store: any records behind a valid header.
+func FuzzSourceBatch(f *testing.F) {
+	var b record.Builder
+	for _, r := range numberRecords(3) {
+		r.Headers.Add("content-type", nil)
+		b.Add(r)
+	}
+	batch, err := b.Batch()
+	check(f, err)
+	f.Add(batch[record.HeaderSize:], uint16(3))
+	f.Add(batch[record.HeaderSize:], uint16(2000))
+	f.Add([]byte{0xff, 0xff}, uint16(1))
+	f.Fuzz(func(t *testing.T, body []byte, count uint16) {
+		s := numbers(t, Tuning{}, int(count)+1)
+		stored := &s.topics["numbers"].partitions[0].batches[0]
+		stored.data = append(stored.data[:record.HeaderSize], body...)
+		execute(t, s, "SELECT n FROM numbers;")
+	})
+}
+
 func TestExchangeFormat(t *testing.T) {
 	s := newTestSandbox(Tuning{})
 	execute(t, s, `

@@ -2,6 +2,8 @@ package local
 
 import (
 	"errors"
+	"math"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -86,7 +88,21 @@ func (q *Query) beginRound(now int64) error {
 			return err
 		}
 	}
+	// A join with a stream needs all its senders running. Other queries save their buffers.
+	sources := activeSources
+	if !q.flow.bounded() || slices.ContainsFunc(q.flow.plan.Stages, func(s *plan.Stage) bool { return s.Join != nil }) {
+		sources = math.MaxInt
+	}
 	for w := range q.flow.workers {
+		if w.done {
+			continue
+		}
+		if w.stage.Source != nil {
+			if sources--; sources < 0 {
+				q.status.Done = false
+				continue
+			}
+		}
 		q.round = append(q.round, w)
 	}
 	return nil
@@ -103,7 +119,14 @@ func (q *Query) stepWorker(w *worker, now int64) error {
 	// A task that is blocked can continue only after its receiver has changed something.
 	q.status.More = q.status.More || w.changed || status.More && !w.blocked()
 	q.status.Done, q.status.WakeAt = q.status.Done && status.Done, min(q.status.WakeAt, status.WakeAt)
-	return w.commit()
+	if err := w.commit(); err != nil {
+		return err
+	}
+	if status.Done {
+		w.close()
+		w.done, q.status.More = true, true
+	}
+	return nil
 }
 
 // Counters returns the sum of the counts of all tasks.

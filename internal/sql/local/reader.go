@@ -57,7 +57,7 @@ type unparsedBatch struct {
 
 // rewind goes back to the last commit.
 func (c *reader) rewind() {
-	c.window, c.at, c.unparsed, c.next = nil, 0, nil, c.committed
+	c.window, c.at, c.unparsed, c.buffer, c.next = nil, 0, nil, nil, c.committed
 }
 
 // Peek implements exec.Input.

@@ -25,6 +25,8 @@ type worker struct {
 	pending      []record.Builder
 	pendingBytes int
 	changed      bool
+	// done means that the task of a query that ends has ended, and is closed.
+	done bool
 	// pinned is the task's memory outside its state, as last charged.
 	pinned int
 
