@@ -207,7 +207,7 @@ func (c *Copy) expiryWrites() (writes []Write, expiry map[int]int64, err error) 
 // appendGathered appends the gathered records in the order of their keys, without the expired ones.
 func (c *Copy) appendGathered(writes []Write, expiry map[int]int64) []Write {
 	type item struct {
-		head uint64
+		head [3]uint64 // the key's first bytes, which reach past a bucket's time and spare most lookups
 		ref  ref
 	}
 	t, size := &c.gathered, 0
@@ -218,12 +218,16 @@ func (c *Copy) appendGathered(writes []Write, expiry map[int]int64) []Write {
 				continue
 			}
 		}
-		items = append(items, item{keyHead(e.key()), r})
+		var head [24]byte
+		copy(head[:], e.key())
+		items = append(items, item{[3]uint64{keyHead(head[:8]), keyHead(head[8:16]), keyHead(head[16:])}, r})
 		size += copyIDBytes + 1 + e.keyLen()
 	}
 	slices.SortFunc(items, func(a, b item) int {
-		if a.head != b.head {
-			return cmp.Compare(a.head, b.head)
+		for i := range a.head {
+			if a.head[i] != b.head[i] {
+				return cmp.Compare(a.head[i], b.head[i])
+			}
 		}
 		return bytes.Compare(t.entry(a.ref).key(), t.entry(b.ref).key())
 	})

@@ -282,18 +282,3 @@ func TestTableCopies(t *testing.T) {
 		t.Errorf("scanned %q; the copies are %v; flushed up to %d", got, left, c.Flushed())
 	}
 }
-
-func BenchmarkUpdate(b *testing.B) {
-	k, keys := newTask(b, store.NewMemory(1<<30)), make([][]byte, 100_000)
-	for i := range keys {
-		keys[i] = name(i)
-	}
-	space, value := k.Space(0), make([]byte, 24)
-	for i := 0; b.Loop(); i++ {
-		key := keys[i*7919%len(keys)]
-		space.Get(key)
-		if space.Put(key, value); i%20_000 == 0 {
-			must(k.Commit(func(_, _ []byte) {}))
-		}
-	}
-}

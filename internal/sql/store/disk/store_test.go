@@ -147,3 +147,43 @@ func TestOpenOnAFullDisk(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// BenchmarkUpdate changes random keys through a changelog and a real local store, with all of the
+// state in memory or a tenth of it. It reports the time of one change, with all that it causes.
+func BenchmarkUpdate(b *testing.B) {
+	const keys, commitEvery = 300_000, 10_000
+	for _, limit := range []int64{256 << 20, 4 << 20} {
+		b.Run(fmt.Sprint(limit>>20, "MiB"), func(b *testing.B) {
+			check := func(err error) {
+				if err != nil {
+					b.Fatal(err)
+				}
+			}
+			local, memory := New(vfs.Default, b.TempDir(), 64<<20, slog.New(slog.DiscardHandler)), store.NewMemory(limit)
+			defer local.Close()
+			db, err := local.Open()
+			check(err)
+			c, err := store.OpenCopy(db, store.CopyID{Kind: store.TaskCopy}, memory, store.Log{}, 0)
+			check(err)
+			s, err := store.Open(memory, c)
+			check(err)
+			rng, key, value := rand.New(rand.NewPCG(1, 1)), []byte{}, make([]byte, 24)
+			for i := 1; b.Loop(); i++ {
+				key = store.AppendTime(key[:0], rng.Int64N(keys))
+				s.Space(0).Get(key)
+				if s.Space(0).Put(key, value); i%1000 > 0 {
+					continue
+				}
+				if _, err = s.Maintain(); i%commitEvery == 0 || s.Full() {
+					committed, _ := s.Commit(func(key, value []byte) { c.Apply(c.Next(), key, value) })
+					s.Durable(committed.Number, c.Next())
+					now := int64(i / 100) // 100,000 changes a second
+					if check(c.Advance(c.Next(), c.Next(), now)); c.Due(now) || s.Full() {
+						check(c.Flush(now))
+					}
+				}
+				check(err)
+			}
+		})
+	}
+}
