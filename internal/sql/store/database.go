@@ -10,7 +10,7 @@ import (
 // what it has open there and opens it again, which rebuilds what is missing.
 var ErrLost = errors.New("the local store of SQL state must be rebuilt")
 
-// Database is a node's local store: an ordered map that is safe for concurrent use. Package disk
+// Database is a node's local store: an ordered map that is safe for concurrent use. Package diskstore
 // has the real one, and MemoryDatabase is that of simulations.
 //
 // Every error wraps ErrLost. After one error, all calls fail.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/sql/store"
-	"github.com/polylog-mq/polylog/internal/sql/store/storetest"
+	"github.com/polylog-mq/polylog/internal/testkit/storetest"
 )
 
 type memoryNode struct{ db *store.MemoryDatabase }

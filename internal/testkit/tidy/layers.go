@@ -48,7 +48,7 @@ var layers = []layer{
 	{folder: "internal/security", order: []string{"*"}},
 	{folder: "internal/protocol", order: []string{"listen", "aws", "*"}},
 	{folder: "internal/bridge", order: []string{"link", "*"}},
-	{folder: "internal/sql", order: []string{"types", "syntax function format store", "expr", "plan", "exec", "*", "."}},
+	{folder: "internal/sql", order: []string{"types", "syntax function format store", "expr diskstore", "plan", "exec", "*", "."}},
 	{folder: "internal/ops", order: []string{"*", "."}},
 	{folder: "internal/web", order: []string{"*", "api", "."}},
 	{folder: "internal/server", order: []string{"config", "."}},

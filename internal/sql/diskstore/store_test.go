@@ -1,4 +1,4 @@
-package disk
+package diskstore
 
 import (
 	"errors"
@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/sql/store"
-	"github.com/polylog-mq/polylog/internal/sql/store/storetest"
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
+	"github.com/polylog-mq/polylog/internal/testkit/storetest"
 )
 
 const dir = "/sql"

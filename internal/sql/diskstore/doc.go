@@ -1,4 +1,4 @@
-// Package disk keeps a node's local store of SQL state in a Pebble database.
+// Package diskstore keeps a node's local store of SQL state in a Pebble database.
 //
 // The store is a cache of changelogs, which decides how it is run. It has no write-ahead log, so a
 // crash takes it back to its last flush. And it is never repaired: after any error, including a
@@ -6,4 +6,4 @@
 //
 // Pebble ends the process, or retries forever, when a write fails. So it never sees such an error:
 // its file system (fs.go) notes the failure, and from then on discards all writes.
-package disk
+package diskstore
