@@ -53,6 +53,12 @@ func (p *Problem) Unwrap() error { return p.Err }
 // bad reports whether the problem makes a bad record, which ON_ERROR and DEAD_LETTER_TOPIC concern.
 func (p *Problem) bad() bool { return p.Err != nil && p.Reason != ExpressionFailed }
 
+// stopsAt reports whether the query must stop at a problem.
+func (c *taskContext) stopsAt(p *Problem) bool {
+	s := &c.plan.Settings
+	return p.bad() && (s.FailOnError || s.FailOnTimestamp && p.Reason == BadTimestamp)
+}
+
 // rowProblem is a problem that is counted once the batch is done, because the rows after a cut
 // (see errCut) are processed again.
 type rowProblem struct {
@@ -96,7 +102,7 @@ func (c *taskContext) settle() error {
 	slices.SortStableFunc(c.problems, func(a, b rowProblem) int { return cmp.Compare(a.origin, b.origin) })
 	for i := range c.problems {
 		p := &c.problems[i]
-		stops := p.bad() && c.plan.Settings.FailOnError
+		stops := c.stopsAt(&p.Problem)
 		if p.origin > c.cut || p.origin == c.cut && !stops {
 			continue
 		}
@@ -128,18 +134,18 @@ func (c *taskContext) settle() error {
 // reject drops a row at the end of the stage as a bad record. r is what could be encoded of it, or nil.
 func (c *taskContext) reject(b *batch, row int, p Problem, r *record.Record) error {
 	bad := rowProblem{Problem: p, origin: b.originOf(row), count: 1}
-	if c.plan.Settings.FailOnError && (!c.canCut || c.originBytes > 0) {
-		return &p // the row has had effects, which must not be committed
+	if c.stopsAt(&p) && (!c.canCut || c.originBytes > 0) {
+		return new(p) // the row has had effects, which must not be committed
 	}
 	if r != nil && len(c.records) == 0 && c.keepsDeadLetters() {
 		bad.letter = r.Clone()
 	}
-	if !c.rejected {
+	if !c.rejected || c.stopsAt(&p) {
 		c.problems, c.rejected = append(c.problems, bad), true
 	} else {
 		c.counters[p.Reason]++ // one dead letter is enough for all rows of a table function
 	}
-	if c.plan.Settings.FailOnError {
+	if c.stopsAt(&p) {
 		return c.cutAt(bad.origin)
 	}
 	return nil

@@ -85,7 +85,7 @@ func (s *source) process(records []record.Record) (done int, err error) {
 		}
 		if bad.Err != nil || bad.Reason == NullKey {
 			c.problems = append(c.problems, rowProblem{Problem: bad, origin: row, count: 1})
-			if bad.Err != nil && c.plan.Settings.FailOnError {
+			if c.stopsAt(&bad) {
 				done++
 				break
 			}

@@ -219,7 +219,7 @@ func TestSkewedBackfillOfJoins(t *testing.T) {
 // One row with large values gets NULLs from the limit on, and the rows around it lose nothing.
 func TestLargeValues(t *testing.T) {
 	s := numbers(t, Tuning{}, 40)
-	columns := strings.Repeat(", LEN(LPAD('', CASE WHEN n = 30 THEN 8000000 ELSE n END, 'x'))", 12)
+	columns := strings.Repeat(", LEN(LPAD('', CASE WHEN n = 30 THEN 8000000 ELSE n END, '"+strings.Repeat("x", 1000)+"'))", 12)
 	rows := execute(t, s, "SELECT n"+columns+" FROM numbers;").Rows
 	for n, row := range rows {
 		if first, last := row.Values[1], row.Values[12]; first.Null || last.Null != (n == 30) {

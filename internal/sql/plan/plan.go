@@ -55,6 +55,8 @@ type Settings struct {
 	DeadLetterTopic string `json:"deadLetterTopic,omitempty"`
 	// FailOnError stops the query at the first bad record.
 	FailOnError bool `json:"failOnError,omitempty"`
+	// FailOnTimestamp stops it only at a record that is bad for its timestamp.
+	FailOnTimestamp bool `json:"failOnTimestamp,omitempty"`
 }
 
 // Stage is a run of steps that a task executes without waiting for another task.

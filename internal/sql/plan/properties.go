@@ -63,6 +63,8 @@ func (p *properties) set(name, value string) (err error) {
 		p.CollectListLimit, err = parseCount(value)
 	case "ksql.functions.collect_set.limit":
 		p.CollectSetLimit, err = parseCount(value)
+	case "ksql.timestamp.throw.on.invalid":
+		p.FailOnTimestamp, err = parseBool(value)
 	case "polylog.idle.ms":
 		n, err = parseCount(value)
 		p.Idle = int64(n)
