@@ -1,0 +1,105 @@
+package task
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// KindName is Job.Kind of a persistent query. Job.Name is the query's id.
+const KindName = "sql"
+
+// Query is a persistent query as a statement has created it.
+type Query struct {
+	Plan *plan.Plan `json:"plan"`
+	// Statement is the text as the user wrote it, and Properties are those of the user's session.
+	Statement  string            `json:"statement"`
+	Properties map[string]string `json:"properties,omitempty"`
+	// Insert is set for INSERT INTO ... SELECT. Any other query was created with its sink.
+	Insert bool `json:"insert,omitempty"`
+	// KeySchemaID and ValueSchemaID are the ids under which the sink's schemas are registered, if
+	// its formats need that.
+	KeySchemaID   int32 `json:"keySchemaId,omitempty"`
+	ValueSchemaID int32 `json:"valueSchemaId,omitempty"`
+}
+
+// Spec is Job.Spec of a persistent query. It names topics by id, so a query never reads or writes a
+// topic that was created again under the same name.
+type Spec struct {
+	Query
+	// Sources has the topic that each stage of the plan reads, or 0.
+	Sources []record.TopicID `json:"sources"`
+	Sink    record.TopicID   `json:"sink"`
+	// DeadLetters is 0 if the query has no dead-letter topic.
+	DeadLetters record.TopicID `json:"deadLetters,omitempty"`
+	// SinkOwners has, for each partition that the sink had at first, the index of the tasks that are
+	// in its shard, among those of a stage behind an exchange.
+	SinkOwners []int `json:"sinkOwners"`
+}
+
+// Decode reads Job.Spec. It refuses a plan of a later version.
+func Decode(data []byte) (*Spec, error) {
+	var stored struct {
+		Spec
+		Plan json.RawMessage `json:"plan"`
+	}
+	err := json.Unmarshal(data, &stored)
+	if err != nil {
+		return nil, fmt.Errorf("reading a stored query: %w", err)
+	}
+	s := &stored.Spec
+	if s.Plan, err = plan.Decode(stored.Plan); err != nil {
+		return nil, err
+	}
+	if s.Plan.Sink == nil || len(s.Sources) != len(s.Plan.Stages) || len(s.SinkOwners) == 0 {
+		return nil, fmt.Errorf("the topics of the stored query %.80q do not fit its plan", s.Statement)
+	}
+	return s, nil
+}
+
+// Rights returns the rights that the owner of a persistent query needs for as long as it runs: to
+// read the sources, and to write the sink and the dead-letter topic. The default tenant is "".
+func Rights(tenant string, p *plan.Plan) (rights []job.Right) {
+	need := func(a access.Action, topic string) {
+		rights = append(rights, job.Right{Action: a, Resource: access.Resource{Tenant: tenant, Type: access.Topic, Name: topic}})
+	}
+	for _, source := range p.Sources() {
+		need(access.Consume, source.Topic)
+	}
+	if need(access.Produce, p.Sink.Topic); p.Settings.DeadLetterTopic != "" {
+		need(access.Produce, p.Settings.DeadLetterTopic)
+	}
+	return rights
+}
+
+// IDOf returns the stage of the plan that a task of a query runs, and the task's index in that stage.
+// For a task with a source, the index is the number of its only partition.
+func IDOf(t *job.TaskDefinition) exec.TaskID {
+	r := codec.NewReader(t.Spec)
+	return exec.TaskID{Stage: int(r.Uvarint(math.MaxInt32)), Index: int(r.Uvarint(math.MaxInt32))}
+}
+
+func encodeID(id exec.TaskID) []byte {
+	return codec.AppendUvarint(codec.AppendUvarint(nil, uint(id.Stage)), uint(id.Index))
+}
+
+// CountersOf returns the committed counters of one task of a query.
+func CountersOf(t *job.TaskStatus) (counters exec.Counters) {
+	copy(counters[:], t.Counters)
+	return counters
+}
+
+// NextOffset returns the first offset that a task with a source has not committed.
+func NextOffset(definition *job.TaskDefinition, status *job.TaskStatus) record.Offset {
+	if len(status.Offsets) == 0 {
+		return definition.Sources[0].Start
+	}
+	return status.Offsets[0]
+}
