@@ -33,6 +33,8 @@ type taskContext struct {
 	out   *batch
 	arena types.Arena
 	next  consumer
+	// headerBytes is the size of the headers in out.
+	headerBytes int
 	// outRows is the number of rows at which out is passed on.
 	outRows int
 	// isFull is the last answer of env.Full.
@@ -89,6 +91,7 @@ func (c *taskContext) emit(kind rowKind, time int64, headers record.Headers, val
 	if headers.Len() > 0 {
 		for name, value := range headers.All() {
 			own.Add(string(name), value)
+			c.headerBytes += len(name) + len(value)
 		}
 	}
 	b.add(kind, time, own)
@@ -98,7 +101,7 @@ func (c *taskContext) emit(kind rowKind, time int64, headers record.Headers, val
 		}
 		b.columns[i].Append(v)
 	}
-	if kind != rowPrevious && (len(b.kind) >= c.outRows || c.arena.Size() >= batchBytes) {
+	if kind != rowPrevious && (len(b.kind) >= c.outRows || c.arena.Size()+c.headerBytes >= batchBytes) {
 		c.flush()
 	}
 }
@@ -111,6 +114,7 @@ func (c *taskContext) flush() {
 	}
 	c.out.clear()
 	c.arena.Reset()
+	c.headerBytes = 0
 	c.isFull = c.err != nil || c.env.Full()
 }
 

@@ -10,7 +10,7 @@ const (
 	RecordsOut                      // records written to the sink, or rows sent to the client
 	ExpressionFailed                // an expression or an aggregate failed for a row
 	JoinMissed                      // a stream's row found no row in the table
-	JoinRowNewer                    // a stream's row was joined with a table's row that is newer
+	JoinRowNewer                    // such a row's key reached the table later, with a newer timestamp; a lower bound
 	Undecodable                     // the key or the value could not be decoded
 	BadTimestamp                    // the timestamp is negative, unreadable, or too far ahead of the clock
 	Unwritable                      // the row could not be encoded, or the sink would refuse it

@@ -113,7 +113,7 @@ func (g *group) load(stored []byte) {
 	g.time, stored = cutGroupTime(stored)
 	for i := range g.calls {
 		var state []byte
-		state, stored = cutCallState(stored)
+		state, stored = cutSized(stored)
 		g.calls[i].state = append(g.calls[i].state[:0], state...)
 	}
 }
@@ -123,7 +123,8 @@ func cutGroupTime(stored []byte) (time int64, rest []byte) {
 	return int64(t), stored[max(n, 0):]
 }
 
-func cutCallState(stored []byte) (state, rest []byte) {
+// cutSized returns the bytes that follow a length, and the bytes after those.
+func cutSized(stored []byte) (part, rest []byte) {
 	size, n := binary.Uvarint(stored)
 	if n <= 0 || size > uint64(len(stored)-n) {
 		return nil, nil
@@ -230,7 +231,7 @@ func (g *group) emitPrevious(stored []byte, time int64, headers record.Headers) 
 	values := g.result[len(g.result)-len(g.calls):]
 	for i := range g.calls {
 		var state []byte
-		state, stored = cutCallState(stored)
+		state, stored = cutSized(stored)
 		values[i], _ = g.calls[i].Value(&g.c.functions, state) // a failure was reported when this was the result
 	}
 	g.c.emit(rowPrevious, time, headers, g.result)

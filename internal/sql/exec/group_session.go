@@ -184,7 +184,7 @@ func (o *sessions) merge(earlier, later int64) (kept int64) {
 		var state []byte
 		var err error
 		call := &o.calls[i]
-		if state, stored = cutCallState(stored); !call.distinct {
+		if state, stored = cutSized(stored); !call.distinct {
 			if call.state, err = call.Merge(&o.c.functions, call.state, state); err != nil {
 				o.c.failed(err)
 			}

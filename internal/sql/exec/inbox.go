@@ -337,9 +337,9 @@ func (s *inboxes) publish() {
 	if d, ok := s.operator.(delayer); ok {
 		time -= d.delay()
 	}
-	m.time, m.idle = max(m.time, time), true
+	m.time, m.idle, m.loaded = max(m.time, time), true, true
 	for _, in := range s.all {
-		m.idle = m.idle && !in.holdsBack()
+		m.idle, m.loaded = m.idle && !in.holdsBack(), m.loaded && in.mark.loaded
 		if s.merge == nil {
 			m.progress = max(m.progress, in.mark.progress)
 		}

@@ -45,7 +45,7 @@ type joinBuffer struct {
 
 	// entryKey and value are buffers. splitting has one for each depth of the tree.
 	entryKey, value []byte
-	splitting       [64/branchBits + 1][]byte
+	splitting       [maxBucketSpan/branchBits + 2][]byte
 }
 
 // bufferNode names the node for a key's rows from start up to start + 1<<span.
@@ -98,7 +98,7 @@ func (f *joinBuffer) putNumber(n bufferNode, kind byte, number uint64) {
 // cutLeafRow returns the first row of a leaf's body, and the rows after it.
 func (n bufferNode) cutLeafRow(body []byte) (time int64, values, rest []byte) {
 	sinceStart, width := binary.Uvarint(body)
-	values, rest = cutCallState(body[max(width, 0):])
+	values, rest = cutSized(body[max(width, 0):])
 	return n.start + int64(sinceStart), values, rest
 }
 

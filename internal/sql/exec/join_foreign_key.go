@@ -3,10 +3,7 @@ package exec
 import (
 	"encoding/binary"
 
-	"github.com/polylog-mq/polylog/internal/lib/codec"
-	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/store"
-	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
 // foreignKeyJoin is the first half of a join on a foreign key. It owns some keys of the right table,
@@ -65,6 +62,8 @@ func (o *foreignKeyJoin) changeLeft(b *batch, row int) {
 	o.ownKey = appendKey(o.ownKey[:0], columns[:o.LeftKeys], row)
 	if b.kind[row] != rowPut {
 		if o.referrers.Remove(key, o.ownKey); b.kind[row] == rowDelete {
+			partition := &o.sides[leftSide][o.LeftKeys]
+			partition.Int = ^partition.Int // tells the resolver that the left row itself is gone
 			o.pad(rightSide)
 			o.c.emit(rowDelete, b.time[row], b.headers[row], o.result)
 		}
@@ -121,57 +120,4 @@ func (o *foreignKeyJoin) resume() (more bool, err error) {
 		o.unfinished.Delete(nil)
 	}
 	return o.next > 0, nil
-}
-
-// resolver is the second half of a join on a foreign key. When a left row moves to another foreign
-// key, results of its old version may still be on their way from the old key's task.
-type resolver struct {
-	immediate
-	c    *taskContext
-	step *plan.Resolve
-	// last holds the version of each left key's last result, and whether that was a put.
-	last *store.Space
-
-	result []types.Value
-	stored []byte
-}
-
-func newResolver(c *taskContext, step *plan.Step) *resolver {
-	return &resolver{c: c, step: step.Resolve, last: c.state.Space(leftSide), result: make([]types.Value, len(step.Columns))}
-}
-
-func (o *resolver) process(_ int, b *batch) (taken int, err error) {
-	return o.c.eachChange(b, func(row int) { o.resolve(b, row) }), nil
-}
-
-func (o *resolver) resolve(b *batch, row int) {
-	keys, isPut := o.step.Keys, b.kind[row] == rowPut
-	partition, offset := b.columns[keys].At(row), b.columns[keys+1].At(row)
-	stored, found := o.last.Get(b.key[row])
-	wasPut, isNewer := false, false
-	if found {
-		wasPut = stored[0] != 0
-		readValues(o.result[keys:], stored[1:])
-		samePartition, lastOffset := o.result[keys].Int == partition.Int, o.result[keys+1].Int
-		if samePartition && offset.Int < lastOffset {
-			return
-		}
-		isNewer = !samePartition || offset.Int > lastOffset
-	}
-	if wasPut && o.step.Previous {
-		readValues(o.result[:keys], b.key[row])
-		o.c.emit(rowPrevious, b.time[row], b.headers[row], o.result)
-	}
-	if isPut || wasPut || isNewer {
-		for i, column := range b.columns {
-			o.result[i] = column.At(row)
-		}
-		o.c.emit(b.kind[row], b.time[row], b.headers[row], o.result)
-	}
-	kept := b.columns[keys : keys+2]
-	if isPut && o.step.Previous {
-		kept = b.columns[keys:]
-	}
-	o.stored = appendValues(codec.AppendBool(o.stored[:0], isPut), kept, row)
-	o.last.Put(b.key[row], o.stored)
 }

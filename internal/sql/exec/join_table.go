@@ -1,7 +1,11 @@
 package exec
 
 import (
+	"encoding/binary"
+	"hash/crc32"
+
 	"github.com/polylog-mq/polylog/internal/sql/store"
+	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
 // lookupJoin joins a stream with a table. The task's merge decides which changes of the table a
@@ -10,11 +14,19 @@ type lookupJoin struct {
 	*joiner
 	immediate
 	table *store.Space
+	// misses holds, in missSlots slots, the hash of a key that was missed, how often, and the highest
+	// timestamp of those rows. It serves only the counter JoinRowNewer, which tells users that they
+	// need polylog.join.table.first. A key displaces another that has the same slot.
+	misses *store.Space
+	slot   [2]byte
 }
+
+// missSlots is the most keys whose misses a task remembers.
+const missSlots = 1 << 14
 
 func (o *lookupJoin) process(side int, b *batch) (taken int, err error) {
 	if side == rightSide {
-		return o.c.eachChange(b, func(row int) { o.keep(o.table, b, row) }), nil
+		return o.c.eachChange(b, func(row int) { o.change(b, row) }), nil
 	}
 	return o.c.eachChange(b, func(row int) { o.lookUp(b, row) }), nil
 }
@@ -57,14 +69,44 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 		o.c.count(NullKey)
 		return
 	default:
-		if o.c.count(JoinMissed); !o.LeftOuter {
+		if o.miss(b.key[row], b.time[row]); !o.LeftOuter {
 			return
 		}
 	}
-	if decodeRow(o.sides[rightSide], stored) > b.time[row] {
-		o.c.count(JoinRowNewer)
-	}
+	decodeRow(o.sides[rightSide], stored)
 	o.c.emit(rowPut, b.time[row], b.headers[row], o.result)
+}
+
+// missesOf sets o.slot to that of a key, and returns what is remembered of the key's misses.
+func (o *lookupJoin) missesOf(key []byte) (hash uint32, misses, latest int64) {
+	hash = crc32.ChecksumIEEE(key) // the exchange's hash has the same remainder for all keys of a task
+	binary.BigEndian.PutUint16(o.slot[:], uint16(hash%missSlots))
+	var stored [3]types.Value
+	if readValues(stored[:], storedRow(o.misses, o.slot[:])); stored[0].Int != int64(hash) {
+		return hash, 0, 0
+	}
+	return hash, stored[1].Int, stored[2].Int
+}
+
+func (o *lookupJoin) miss(key []byte, time int64) {
+	o.c.count(JoinMissed)
+	hash, misses, latest := o.missesOf(key)
+	o.stored = o.stored[:0]
+	for _, n := range [...]int64{int64(hash), misses + 1, max(latest, time)} {
+		o.stored = types.AppendValue(o.stored, types.Value{Int: n})
+	}
+	o.misses.Put(o.slot[:], o.stored)
+}
+
+func (o *lookupJoin) change(b *batch, row int) {
+	if o.keep(o.table, b, row); b.kind[row] != rowPut {
+		return
+	}
+	if _, misses, latest := o.missesOf(b.key[row]); misses > 0 {
+		if o.misses.Delete(o.slot[:]); b.time[row] > latest {
+			o.c.counters[JoinRowNewer] += misses
+		}
+	}
 }
 
 // tableJoin joins two tables on their keys.

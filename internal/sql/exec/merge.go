@@ -19,7 +19,7 @@ type merge struct {
 	all []*inbox
 	// tableSide is the side that is a table, or -1.
 	tableSide int
-	// loading means that the stream waits until the table has reached the first barrier.
+	// loading means that the stream waits for all that the table held at the query's start.
 	loading bool
 	// above lists, for each side, the stages whose rows reach it.
 	above [2][]int
@@ -71,8 +71,8 @@ func (m *merge) pick(mayAsk bool) *inbox {
 // choose returns the next inbox, or else whether the barrier is too old for the waiting row.
 func (m *merge) choose() (next *inbox, needsBarrier bool) {
 	if m.loading {
-		if next, needsBarrier = m.chooseTable(); m.loading {
-			return next, needsBarrier
+		if next = m.chooseTable(); m.loading {
+			return next, false
 		}
 	}
 	var time int64
@@ -102,21 +102,21 @@ func (m *merge) choose() (next *inbox, needsBarrier bool) {
 	return next, false
 }
 
-// chooseTable is choose while the table is loading. It ends that when the table is at the barrier.
-func (m *merge) chooseTable() (next *inbox, needsBarrier bool) {
-	if m.barrier.ends == nil {
-		return nil, true
-	}
+// chooseTable is choose while the table is loading, and ends that once all its senders say so.
+//
+// A barrier cannot decide this, because each task has its own. A task that has finished loading may
+// stop the table's sender until the stream catches up, while one that has not stops the stream's.
+func (m *merge) chooseTable() *inbox {
 	loaded := true
-	for i, in := range m.all {
-		if in.side == m.tableSide && !m.reached[i] {
+	for _, in := range m.all {
+		if in.side == m.tableSide && !in.mark.loaded && !in.mark.done {
 			if loaded = false; in.hasRow() {
-				return in, false
+				return in
 			}
 		}
 	}
 	m.loading = !loaded
-	return nil, false
+	return nil
 }
 
 // renew asks for a new barrier unless a request is under way, and reports whether one has arrived.

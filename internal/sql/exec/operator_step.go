@@ -13,7 +13,7 @@ func newStepOperator(c *taskContext, step *plan.Step, position []byte) (operator
 		return newRanking(c, step), nil
 
 	case step.Resolve != nil:
-		return newResolver(c, step), nil
+		return newResolver(c, step, position), nil
 
 	case step.Collect != nil:
 		return newCollector(c), nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // positionVersion is the first byte of a position: see docs/format/sql-exchange.md.
@@ -16,6 +17,9 @@ const positionVersion = 1
 func (t *Task) AppendPosition(dst []byte) []byte {
 	dst = t.c.mark.append(append(dst, positionVersion))
 	if t.source != nil {
+		if t.source.loadEnd >= 0 {
+			dst = codec.AppendVarint(dst, t.source.loadEnd)
+		}
 		return dst
 	}
 	s := t.inboxes
@@ -41,6 +45,8 @@ func (t *Task) restore(position []byte) (rest []byte, err error) {
 	}
 	if t.c.mark.read(&r); t.inboxes != nil {
 		t.inboxes.restore(&r)
+	} else if r.Len() > 0 {
+		t.source.loadEnd = record.Offset(r.Varint(0, math.MaxInt64))
 	}
 	if err := r.Err(); err != nil {
 		return nil, fmt.Errorf("reading the task's position: %w", err)

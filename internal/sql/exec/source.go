@@ -22,14 +22,17 @@ type source struct {
 	// limit is the most records of the next batch. It shrinks when a batch is cut short, so that
 	// little is decoded twice.
 	limit int
-	key   []byte
-	row   []byte
+	// loadEnd is the partition's end offset when the task first ran, or -1: see mark.loaded.
+	loadEnd record.Offset
+
+	key []byte
+	row []byte
 }
 
 func newSource(c *taskContext) (*source, error) {
 	decoder, err := newRecordDecoder(c)
 	input := c.env.Input(0)
-	return &source{c: c, cursor: cursor{Input: input}, lost: input.Lost(), decoder: decoder, limit: c.config.BatchRows}, err
+	return &source{c: c, cursor: cursor{Input: input}, lost: input.Lost(), decoder: decoder, limit: c.config.BatchRows, loadEnd: -1}, err
 }
 
 // step processes one batch of records, and reports whether there may be more.
@@ -59,6 +62,10 @@ func (s *source) publish(lastRowAt int64) (idleAt int64) {
 	c, offset := s.c, s.cursor.Next()
 	c.mark.offsets = append(c.mark.offsets[:0], SourceOffset{Task: c.config.ID, Offset: offset})
 	c.mark.idle = false
+	if s.loadEnd < 0 && c.plan.Settings.TableFirst && !c.bounded() {
+		s.loadEnd = s.cursor.HighWatermark()
+	}
+	c.mark.loaded = s.loadEnd >= 0 && offset >= s.loadEnd
 	if c.stage.Exchange == nil || offset < s.cursor.HighWatermark() {
 		return Never
 	}

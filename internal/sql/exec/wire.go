@@ -24,6 +24,7 @@ const (
 const (
 	flagIdle = 1 << iota
 	flagDone
+	flagLoaded
 )
 
 var errInbox = errors.New("an inbox holds a record that this version cannot read")
@@ -49,6 +50,9 @@ type mark struct {
 	progress int64
 	// idle means that the sender does not hold the watermark back, and done that it has ended.
 	idle, done bool
+	// loaded means that the sender has processed all that its sources held at the query's start. It is
+	// set only with plan.Settings.TableFirst, and not in a query over history, where done says this.
+	loaded bool
 	// offsets are how far the source partitions above the sender have been processed, sorted by task.
 	offsets []SourceOffset
 }
@@ -57,7 +61,8 @@ type mark struct {
 func unheard() mark { return mark{time: noTime, progress: noTime} }
 
 func (m *mark) equal(o *mark) bool {
-	return m.time == o.time && m.progress == o.progress && m.idle == o.idle && m.done == o.done && slices.Equal(m.offsets, o.offsets)
+	return m.time == o.time && m.progress == o.progress && m.idle == o.idle && m.done == o.done && m.loaded == o.loaded &&
+		slices.Equal(m.offsets, o.offsets)
 }
 
 // set makes m a copy of o.
@@ -75,6 +80,9 @@ func (m *mark) append(dst []byte) []byte {
 	if m.done {
 		flags |= flagDone
 	}
+	if m.loaded {
+		flags |= flagLoaded
+	}
 	dst = codec.AppendVarint(codec.AppendVarint(append(dst, flags), m.time), m.progress)
 	dst = codec.AppendUvarint(dst, uint(len(m.offsets)))
 	for _, o := range m.offsets {
@@ -85,7 +93,7 @@ func (m *mark) append(dst []byte) []byte {
 
 func (m *mark) read(r *codec.Reader) {
 	flags := r.Byte()
-	m.idle, m.done = flags&flagIdle != 0, flags&flagDone != 0
+	m.idle, m.done, m.loaded = flags&flagIdle != 0, flags&flagDone != 0, flags&flagLoaded != 0
 	m.time, m.progress = r.Varint(noTime, math.MaxInt64), r.Varint(noTime, math.MaxInt64)
 	m.offsets = m.offsets[:0]
 	for range r.Count(math.MaxInt32, 3) {

@@ -168,7 +168,9 @@ type Join struct {
 // row's version: its ROWPARTITION and ROWOFFSET.
 //
 // Resolve remembers each key's last version, and drops a row of the same partition with a lower
-// offset. It also drops a delete if the key's last emitted row was no put. Columns are unchanged.
+// offset. It also drops a delete unless the key's last emitted row was a put, or a left row that
+// existed has changed. Columns are unchanged, but for ROWPARTITION: the join inverts its bits when
+// the left row itself is deleted, and Resolve restores them.
 type Resolve struct {
 	Keys int `json:"keys"`
 	// Previous emits the key's last put, unless it was deleted since, before each change.
