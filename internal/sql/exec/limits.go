@@ -28,7 +28,7 @@ const (
 	// retryBytes is the size of computed values from which rows are evaluated again one by one. It is
 	// below maxComputedBytes, and the size at which package expr fails the rest of a batch.
 	retryBytes = 16 << 20
-	// silentWork is how many groups an operator updates or closes in one call, whatever it emits.
+	// silentWork is how many groups or stored rows an operator visits in one call, whatever it emits.
 	silentWork = 4096
 	// mergeBytes is the size at which a sink writes the changes that it holds back for merging.
 	mergeBytes = 1 << 20

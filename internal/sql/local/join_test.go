@@ -153,6 +153,50 @@ func TestStreamJoinsMatchAModel(t *testing.T) {
 	}
 }
 
+// A backfill of two joins of streams on different keys, where one key and one partition have most rows.
+// The first join's padded rows come late, and must still find their matches in the second.
+func TestSkewedBackfillOfStreamJoins(t *testing.T) {
+	for seed := range uint64(12) {
+		random, tuning := rand.New(rand.NewPCG(seed, 4)), joinTunings(seed)[seed%4]
+		s, rows := joinSandbox(t, tuning, 3), map[string][]joinRow{}
+		s.Properties["polylog.idle.ms"] = "5000"
+		execute(t, s, `CREATE STREAM ts (id STRING KEY, v STRING) WITH (kafka_topic='t', value_format='DELIMITED', partitions=4);
+			CREATE STREAM j AS SELECT ls.ref, ls.v, rs.v, ts.v FROM ls LEFT JOIN rs WITHIN 1 SECOND GRACE PERIOD 5 SECONDS ON ls.id = rs.id
+			JOIN ts WITHIN 1 SECOND GRACE PERIOD 0 SECONDS ON ls.ref = ts.id;`)
+		key := func() string { return fmt.Sprint("k", max(0, random.IntN(12)-8)) }
+		for i := range int64(300) {
+			row := joinRow{topic: []string{"l", "l", "r", "t", "t"}[random.IntN(5)], id: key(), value: fmt.Sprint("v", i), ref: key(), time: i * 200}
+			rows[row.topic] = append(rows[row.topic], row)
+			row.produce(t, s, max(0, random.IntN(10)-8))
+		}
+		for topic := range rows {
+			for p := range s.topics[topic].partitions {
+				joinRow{topic: topic, id: "end" + topic, value: "end", time: 1 << 30}.produce(t, s, p)
+			}
+		}
+		check(t, s.Flush())
+		near := func(topic, id string, time int64) []joinRow {
+			return slices.DeleteFunc(slices.Clone(rows[topic]), func(r joinRow) bool { return r.id != id || max(r.time-time, time-r.time) > 1000 })
+		}
+		var want, got []string
+		for _, l := range rows["l"] {
+			matches := near("r", l.id, l.time)
+			if len(matches) == 0 {
+				matches = []joinRow{{}}
+			}
+			for _, r := range matches {
+				for _, third := range near("t", l.ref, max(l.time, r.time)) {
+					want = append(want, l.value+","+r.value+","+third.value)
+				}
+			}
+		}
+		for _, r := range sinkRecords(t, s) {
+			got = append(got, string(r.Value))
+		}
+		expectLines(t, tuning, got, want)
+	}
+}
+
 // storedEntries returns a task's committed state, if it has a changelog.
 func storedEntries(t *testing.T, w *worker) (lines []string) {
 	if w.changelog != nil {
@@ -276,7 +320,7 @@ func TestOneRowWithManyResults(t *testing.T) {
 func TestTableFirstWithALateTask(t *testing.T) {
 	s := joinSandbox(t, Tuning{Tasks: 2, BatchRows: 1, InboxBytes: 1}, 1)
 	s.Properties["polylog.join.table.first"] = "true"
-	execute(t, s, "CREATE STREAM j AS SELECT ls.id, rt.v FROM ls LEFT JOIN rt ON ls.id = rt.id;")
+	execute(t, s, "CREATE STREAM j WITH (partitions=2) AS SELECT ls.id, rt.v FROM ls LEFT JOIN rt ON ls.id = rt.id;")
 	var want, got []string
 	for i := range 20 {
 		joinRow{topic: "l", id: fmt.Sprint("k", i), value: "v", time: int64(i)}.produce(t, s, 0)

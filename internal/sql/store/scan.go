@@ -160,9 +160,10 @@ func (s *Space) scan(from []byte, yield func(key, value []byte) bool) (done bool
 	if s.order == nil || bytes.Compare(from, s.order.floor) < 0 {
 		s.order = newOrder(&s.table, from)
 	}
-	o, cursor := s.order, copyCursor{space: s, page: page{last: s.complete()}}
+	o, cursor := s.order, &s.state.scanCursor
+	*cursor = copyCursor{space: s, page: page{last: s.complete()}}
 	next := append(s.state.scanKey[:0], from...)
-	defer func() { s.state.scanKey = next }()
+	defer func() { s.state.scanKey, *cursor = next, copyCursor{} }()
 	for {
 		o.skipTo(&s.table, next)
 		key, value, found := cursor.seek(next)

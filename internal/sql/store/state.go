@@ -37,7 +37,8 @@ type State struct {
 	hand, handChunks, fruitless int
 	filterBytes                 int // of all Spaces; about half of the State's share at most
 
-	key, scanKey []byte // buffers
+	key, scanKey []byte     // buffers
+	scanCursor   copyCursor // of the running scan, so that a scan allocates nothing
 }
 
 // New returns an empty State that has no changelog and lives only in memory. Maintain fails once
