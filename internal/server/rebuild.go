@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -36,6 +37,10 @@ func (s *Server) rebuild(ctx context.Context) error {
 	err := s.withLockedFolder(func(data *store.Locked, f *membership.Folder) error {
 		if f.Damage == "" { // another process has rebuilt it
 			return nil
+		}
+		// The cluster's changelogs may differ from those that the local store was copied from.
+		if err := s.opts.FS.RemoveAll(s.opts.FS.PathJoin(dir, sqlFolder)); err != nil {
+			return fmt.Errorf("deleting the local store of SQL state: %w", err)
 		}
 		defer s.rebuilding.Store(nil)
 		return f.Rebuild(ctx, data, s.describe, func(reason string) { s.rebuilding.Store(&reason) }, s.log)

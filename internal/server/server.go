@@ -37,7 +37,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/security/oauth"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/sql"
+	"github.com/polylog-mq/polylog/internal/sql/diskstore"
 	sqlstore "github.com/polylog-mq/polylog/internal/sql/store"
+	"github.com/polylog-mq/polylog/internal/sql/task"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -90,6 +92,8 @@ type Server struct {
 	jobs       atomic.Pointer[job.Runtime] // nil until the node has started
 	sql        atomic.Pointer[sql.Engine]  // likewise
 	sqlMemory  *sqlstore.Memory
+	sqlStore   *diskstore.Store
+	sqlTasks   *task.Kind
 	shovels    *shovel.Shovels
 	federation *federation.Links
 	members    *membership.Manager
@@ -199,7 +203,7 @@ func (s *Server) start(ctx context.Context) error {
 		return err
 	}
 	s.runLinks()
-	s.sqlMemory = s.newSQLMemory()
+	s.prepareSQL()
 	s.runJobs()
 	s.runSQL(s.Jobs())
 	s.members.Ready()
@@ -362,6 +366,8 @@ func (s *Server) close() {
 	s.shutdown(drain)
 	if jobs := s.Jobs(); jobs != nil {
 		jobs.Close()
+		s.sqlTasks.Close()
+		s.sqlStore.Close()
 	}
 	if b := s.Broker(); b != nil {
 		// Unresponsive clients may have used up drainTime, so give the broker at least

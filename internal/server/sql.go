@@ -5,7 +5,9 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/sql"
+	"github.com/polylog-mq/polylog/internal/sql/diskstore"
 	"github.com/polylog-mq/polylog/internal/sql/store"
+	"github.com/polylog-mq/polylog/internal/sql/task"
 )
 
 // assumedMemory stands for memory.refuse-above on a machine whose memory is unknown, in bytes.
@@ -16,6 +18,16 @@ func (s *Server) newSQLMemory() *store.Memory {
 	total := cmp.Or(s.memory.planned(s.memory.now().Limit), assumedMemory)
 	limit, _ := s.opts.Config.SQL.Memory.Of(total) // the setting was checked when it was read
 	return store.NewMemory(int64(limit))
+}
+
+// sqlFolder holds the local store of SQL state, in the data folder.
+const sqlFolder = "sql"
+
+// prepareSQL creates what persistent queries need. It creates no file.
+func (s *Server) prepareSQL() {
+	s.sqlMemory = s.newSQLMemory()
+	s.sqlStore = diskstore.New(s.opts.FS, s.opts.FS.PathJoin(s.opts.Config.Data.Dir, sqlFolder), s.sqlMemory.Limit()/4, s.log)
+	s.sqlTasks = task.NewKind(task.Options{Broker: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Memory: s.sqlMemory, Store: s.sqlStore})
 }
 
 // runSQL creates the SQL engine, which has no goroutine or timer.

@@ -89,7 +89,7 @@ func (e *Env) check() error {
 // deleted returns the error for a deleted partition. A hidden one goes only with its job.
 func deleted(p *shard.Partition, role string) error {
 	if p.ID().Hidden() {
-		return errReopen
+		return ErrReopen
 	}
 	return fmt.Errorf("the %s %q %w", role, p.Topic().Name, errDeleted)
 }
@@ -145,7 +145,7 @@ func (e *Env) proposed(err error) {
 	case errors.Is(err, broker.ErrTooLarge):
 		e.broken = fmt.Errorf("the results of one step are too large for a commit: %w", err)
 	default:
-		e.broken = errReopen
+		e.broken = ErrReopen
 	}
 }
 

@@ -70,7 +70,7 @@ func newEnv(r *runner) (*Env, error) {
 	if claimed.Changelog != 0 {
 		p := r.rt.broker.Jobs.Partition(claimed.Changelog)
 		if p == nil {
-			return nil, errReopen
+			return nil, ErrReopen
 		}
 		e.changelog = &Changelog{Input: Input{runner: r, partition: p, next: p.LogStartOffset()}, out: Output{env: e}, end: p.HighWatermark()}
 	}

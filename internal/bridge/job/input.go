@@ -3,6 +3,7 @@ package job
 import (
 	"errors"
 	"fmt"
+	"math"
 	"unsafe"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -39,10 +40,16 @@ type Input struct {
 
 const notInbox = -1
 
+// DamagedTime is the timestamp of the empty record that a source shows in place of the malformed
+// records of a batch. The broker stores a batch without decoding it, so a producer can cause this.
+const DamagedTime = math.MinInt64
+
 // inputBatch is a batch whose uncompressed records end at this position of Input.data.
 type inputBatch struct {
 	header record.Header
 	end    int
+	// damaged means that the batch could not be decompressed.
+	damaged bool
 }
 
 // Peek returns the next records that are not consumed, at most limit (at least 1), and perhaps
@@ -153,7 +160,7 @@ func (in *Input) skipRemoved() error {
 		return nil
 	}
 	if in.env != nil && in.sender != notInbox {
-		return errReopen // only a later owner can have trimmed the inbox
+		return ErrReopen // only a later owner can have trimmed the inbox
 	}
 	lost := int64(start - in.next)
 	if e := in.env; e != nil {
@@ -184,6 +191,9 @@ func (in *Input) load(end record.Offset) error {
 		}
 		b := inputBatch{header: *h}
 		in.data, err = b.header.Inflate(in.data, records)
+		if err != nil && in.isSource() {
+			b.damaged, err = true, nil
+		}
 		b.end = len(in.data)
 		in.batches = append(in.batches, b)
 		return err
@@ -206,8 +216,14 @@ func (in *Input) decode() error {
 	start := 0
 	for i := 0; i < len(in.batches) && !full; i++ {
 		b := &in.batches[i]
-		if err := b.header.Records(in.data[start:b.end], add); err != nil {
-			return err
+		if !b.damaged {
+			err := b.header.Records(in.data[start:b.end], add)
+			if b.damaged = err != nil; b.damaged && !in.isSource() {
+				return err
+			}
+		}
+		if last := b.header.LastOffset(); b.damaged && (len(in.records) == 0 || in.records[len(in.records)-1].Offset < last) {
+			_ = add(record.Record{Offset: last, Timestamp: DamagedTime}) // the error only says that in.records is full
 		}
 		start = b.end
 	}
@@ -236,6 +252,8 @@ func isPassing(err error) bool {
 	return errors.Is(err, broker.ErrOffsetOutOfRange) || errors.Is(err, broker.ErrUnknownPartition) ||
 		errors.Is(err, broker.ErrStorage) || errors.Is(err, broker.ErrClosed)
 }
+
+func (in *Input) isSource() bool { return in.env != nil && in.sender == notInbox }
 
 func (in *Input) name() string {
 	if t := in.partition.Topic(); t != nil {

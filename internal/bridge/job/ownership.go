@@ -28,8 +28,9 @@ type ownership struct {
 	report  attempt
 }
 
-// errReopen closes a task, which is then claimed and opened again.
-var errReopen = errors.New("the task must start again from its last commit")
+// ErrReopen closes a task, which is then claimed and opened again from its last commit. Step may
+// return it; the job does not fail.
+var ErrReopen = errors.New("the task must start again from its last commit")
 
 // runTask claims, opens, steps or closes the task.
 func (r *runner) runTask() {
@@ -47,7 +48,7 @@ func (r *runner) runTask() {
 	case err == nil:
 	case errors.Is(err, ErrNotYet):
 		r.retrySoon()
-	case errors.Is(err, errReopen), !r.rt.broker.Jobs.Leads(r.home), r.superseded(r.rt.broker.Jobs.Published(r.home, r.key)):
+	case errors.Is(err, ErrReopen), !r.rt.broker.Jobs.Leads(r.home), r.superseded(r.rt.broker.Jobs.Published(r.home, r.key)):
 		r.closeTask()
 		r.claim.notBefore = r.now + retryDelay
 		r.retrySoon()

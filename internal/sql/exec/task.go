@@ -241,6 +241,10 @@ func (t *Task) Commit() error {
 	return nil
 }
 
+// Stopped reports whether the task has reached a bad record under ON_ERROR='fail'. After the next
+// Commit, Step returns the error.
+func (t *Task) Stopped() bool { return t.c.stopped != nil }
+
 // SetFlushing says whether a FLUSH is waiting. While one is, marks are sent without delay.
 func (t *Task) SetFlushing(on bool) { t.c.flushing = on }
 

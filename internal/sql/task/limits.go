@@ -1,0 +1,26 @@
+package task
+
+import "time"
+
+const (
+	// maxLogRate bounds the entries that one query writes to the processing log in a second. The
+	// nodes have equal shares.
+	maxLogRate = 100
+	// maxWaitingLogEntries bounds a tenant's entries that wait to be written. More are dropped.
+	maxWaitingLogEntries = 256
+
+	// upkeepInterval is how often an idle task gives up memory and flushes its copy, and
+	// standbyInterval how often an idle standby notes that its copy is current.
+	upkeepInterval  = time.Second
+	standbyInterval = 10 * time.Minute
+	// sweepInterval is how often the local store is searched for copies that nothing needs.
+	sweepInterval = time.Minute
+	// reopenDelay is the pause after the local store could not be opened.
+	reopenDelay = 3 * time.Second
+	// logDelay is how long entries of the processing log are gathered.
+	logDelay = 100 * time.Millisecond
+	// askDelay is the pause before a request that has failed is repeated.
+	askDelay = 50 * time.Millisecond
+	// feedRecords is how many records a copy takes between two looks at the clock.
+	feedRecords = 4096
+)

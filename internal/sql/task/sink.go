@@ -1,0 +1,104 @@
+package task
+
+import (
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
+)
+
+// sink is where a task of the last stage writes.
+type sink struct {
+	// topic is nil in any other stage.
+	topic *shard.Topic
+	// outputs is indexed by partition.
+	outputs []*job.Output
+	// byKinesisShard means that the topic is a Kinesis stream, where a key belongs to the Kinesis shard
+	// that has its hash.
+	byKinesisShard bool
+}
+
+// connectSink opens the sink's partitions.
+func (e *environment) connectSink(c *exec.Config) error {
+	t, err := e.topic(e.spec.Sink)
+	if err != nil {
+		return err
+	}
+	e.sink = sink{topic: t}
+	for partition := range t.Partitions {
+		out, err := e.job.Sink(t.ID, partition)
+		if err != nil {
+			return err
+		}
+		e.sink.outputs = append(e.sink.outputs, out)
+	}
+	e.sink.byKinesisShard = t.Resharded != nil || t.Definition == nil && len(t.ProtocolAttributes) > 0
+	c.SinkPartitions, c.HomePartition = len(t.Partitions), e.nearestPartition(t)
+	if e.spec.Plan.Sink.Table { // a key that moved would leave its old row behind
+		c.SinkPartitions = len(e.spec.SinkOwners)
+	}
+	return nil
+}
+
+// refreshSink returns job.ErrReopen if the sink has new partitions or Kinesis shards.
+func (e *environment) refreshSink() error {
+	old := e.sink.topic
+	if old == nil {
+		return nil
+	}
+	t := e.kind.opts.Broker.Jobs.Topic(old.ID)
+	if t == nil || t == old { // the runtime notices a deletion
+		return nil
+	}
+	if e.sink.topic = t; len(t.Partitions) != len(old.Partitions) || (t.Resharded == nil) != (old.Resharded == nil) {
+		return job.ErrReopen
+	}
+	return nil
+}
+
+// partitionOf returns the partition for a record, given the one that Kafka's partitioner has chosen.
+func (s *sink) partitionOf(chosen int, key []byte) int {
+	switch {
+	case !s.byKinesisShard:
+		return chosen
+	case key != nil:
+		return int(s.topic.KinesisShardOf(key).Partition)
+	case s.topic.Resting(int32(chosen)):
+		return 0 // it always has an open Kinesis shard
+	}
+	return chosen
+}
+
+func (e *environment) openDeadLetters() (*job.Output, error) {
+	t, err := e.topic(e.spec.DeadLetters)
+	if err != nil {
+		return nil, err
+	}
+	return e.job.Sink(t.ID, e.nearestPartition(t))
+}
+
+// topic returns a topic that the task writes. Errors are those of job.Env.Sink.
+func (e *environment) topic(id record.TopicID) (*shard.Topic, error) {
+	if _, err := e.job.SinkPartitions(id); err != nil {
+		return nil, err
+	}
+	if t := e.kind.opts.Broker.Jobs.Topic(id); t != nil {
+		return t, nil
+	}
+	return nil, job.ErrNotYet
+}
+
+// nearestPartition returns the partition for the task's records without a key: if possible one in its
+// home shard, which the commit itself writes. The choice is the same at every node, which keeps the order.
+func (e *environment) nearestPartition(t *shard.Topic) int {
+	home, n := e.job.Job.Tasks[e.job.Task].Home, len(t.Partitions)
+	for i := range n {
+		if p := (e.id.Index + i) % n; t.Partitions[p].Shard() == home && !t.Resting(int32(p)) {
+			return p
+		}
+	}
+	if p := e.id.Index % n; !t.Resting(int32(p)) {
+		return p
+	}
+	return 0
+}
