@@ -35,6 +35,8 @@ type Server struct {
 	Redis string
 	// Registry is the URL of the schema registry.
 	Registry string
+	// SQL is the URL for clients of ksqlDB.
+	SQL string
 	// HTTP is the base URL of /readyz, /metrics, /v1/ and RabbitMQ's management API.
 	HTTP string
 }
@@ -62,6 +64,7 @@ func Start(t testing.TB) *Server {
 		AWS:      "http://" + s.Address("aws", false),
 		Redis:    "redis://" + s.Address("redis", false),
 		Registry: "http://" + s.Address("registry", false),
+		SQL:      "http://" + s.Address("sql", false),
 		HTTP:     "http://" + s.Address("http", false),
 	}
 }

@@ -39,7 +39,7 @@ func StartPolylog(bin, dir string, flags ...string) (*Server, error) {
 	s := &Server{Name: "polylog", Dir: dir, args: []string{bin, "serve", "--data-dir", filepath.Join(dir, "data")}}
 	addrs := map[string]*string{
 		"--kafka-listen": &s.Addr, "--amqp-listen": &s.AMQP, "--aws-listen": &s.AWS, "--redis-listen": &s.Redis, "--http-listen": &s.HTTP,
-		"--registry-listen": new(string),
+		"--registry-listen": new(string), "--sql-listen": new(string),
 	}
 	for _, flag := range listeners(string(help)) { // an older build has fewer listeners
 		if addr := addrs[flag]; addr != nil {

@@ -29,7 +29,7 @@ func serve(t *testing.T) *served {
 	t.Helper()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "", ""
-	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen = "", "", ""
+	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen, c.SQL.Listen = "", "", "", ""
 	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem()})
 	if err != nil {
 		t.Fatal(err)
@@ -248,7 +248,7 @@ func TestManyRecords(t *testing.T) {
 func TestWelcome(t *testing.T) {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "", ""
-	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen = "", "", ""
+	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen, c.SQL.Listen = "", "", "", ""
 	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem()})
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,10 @@
 package server
 
 import (
+	"context"
+	"errors"
 	"log/slog"
+	"net"
 	"net/http"
 
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -38,7 +41,27 @@ func (s *Server) newHTTPServer(h http.Handler) *http.Server {
 	return &http.Server{
 		Handler: listen.Recover(paced(budgeted(h, s.Budget()), httpBodyTime), s.log), ConnContext: listen.WithConn,
 		Protocols: versions, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
+		HTTP2:             &http.HTTP2Config{WriteByteTimeout: httpWriteTime},
 		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
 		ConnState: newConnLimiter(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,
+	}
+}
+
+// httpService adapts an HTTP server to the service interface.
+type httpService struct{ *http.Server }
+
+// Serve implements service. A node closes its listeners before it calls Shutdown, which net/http
+// reports as an error.
+func (h httpService) Serve(l net.Listener) error {
+	if err := h.Server.Serve(l); !errors.Is(err, net.ErrClosed) {
+		return err
+	}
+	return nil
+}
+
+// Shutdown implements service.
+func (h httpService) Shutdown(ctx context.Context) {
+	if h.Server.Shutdown(ctx) != nil {
+		_ = h.Close() // its error is that of closing the listeners again
 	}
 }

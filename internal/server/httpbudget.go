@@ -73,6 +73,9 @@ func (b *budgetedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Unwrap is for a handler that reads an endless body, and reserves memory itself.
+func (b *budgetedBody) Unwrap() io.ReadCloser { return b.ReadCloser }
+
 // budgetedAnswer accounts for the bytes of each write until the client has taken them. It
 // holds the status back until the first write, so that it can still refuse the request.
 type budgetedAnswer struct {

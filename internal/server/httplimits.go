@@ -112,3 +112,6 @@ func (b *pacedBody) Read(p []byte) (int, error) {
 	b.ended = err != nil // at the end net/http lifts the deadline itself
 	return n, err
 }
+
+// Unwrap is for a handler that reads an endless body, and sets its deadlines itself.
+func (b *pacedBody) Unwrap() io.ReadCloser { return b.ReadCloser }

@@ -31,6 +31,9 @@ const (
 	// Each httpBodyStep bytes of a request's body must arrive within httpBodyTime.
 	httpBodyStep = 64 << 10
 	httpBodyTime = 30 * time.Second
+	// httpWriteTime is how long an HTTP/2 connection may take no byte. A response's own deadline
+	// cannot end a write that blocks the whole connection.
+	httpWriteTime = 30 * time.Second
 	// httpLargestBody is the most bytes of an HTTP request's body that any route accepts.
 	httpLargestBody = 64 << 20
 	// httpFirstBody is how many bytes of an HTTP request's body are read before memory for the

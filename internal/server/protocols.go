@@ -11,7 +11,7 @@ import (
 // protocols is the table of protocols, in the order in which they are started and shown. Each
 // is described in the file of its name.
 func protocols() []*protocol {
-	return []*protocol{kafkaProtocol(), amqpProtocol(), awsProtocol(), redisProtocol(), registryProtocol(), httpProtocol()}
+	return []*protocol{kafkaProtocol(), amqpProtocol(), awsProtocol(), redisProtocol(), registryProtocol(), sqlProtocol(), httpProtocol()}
 }
 
 // protocol describes how to bind and start one protocol.
@@ -25,6 +25,10 @@ type protocol struct {
 	// optionalAddress is a default address that another program may already have. The protocol
 	// then stays off, and the server starts anyway.
 	optionalAddress string
+	// optional and marker are set with optionalAddress: see chooseDefaultPorts. The marker is an
+	// empty file in the data folder.
+	optional func(*config.Config) *config.OptionalEndpoint
+	marker   string
 	// optionalClientCert admits TLS clients without a certificate although tls-client-ca is set.
 	optionalClientCert bool
 	// alpn lists the application protocols that TLS offers.

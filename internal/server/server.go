@@ -176,7 +176,7 @@ func (s *Server) start(ctx context.Context) error {
 	if err := s.prepareLogins(); err != nil {
 		return err
 	}
-	mayUseRegistryPort := s.chooseRegistryPort()
+	defaultPorts := s.chooseDefaultPorts()
 	if err := s.listen(ctx); err != nil {
 		return err
 	}
@@ -188,9 +188,7 @@ func (s *Server) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if mayUseRegistryPort {
-		s.markRegistryPort()
-	}
+	s.markDefaultPorts(defaultPorts)
 	if err := s.awaitShards(ctx); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@
 //	/livez, /readyz   probes.go
 //	/v1/, /healthz    api
 //	/v1/registry/     registry
+//	/v1/sql/          ksql
 //	/v1/management/   rabbitapi
 //	/api/             rabbitapi
 //	/metrics          metrics
@@ -43,7 +44,7 @@ func New(n ops.Node) http.Handler {
 	h = withSecurityHeaders(withBarrier(n, h))
 	sameOrigin := http.NewCrossOriginProtection()
 	sameOrigin.SetDenyHandler(http.HandlerFunc(refuseCrossOrigin))
-	return withRegistry(n, audited(n.Audit(), sameOrigin.Handler(h)))
+	return withOwnPortAPIs(n, audited(n.Audit(), sameOrigin.Handler(h)))
 }
 
 const crossOriginRefusal = "the request is refused: it comes from a page of another origin"

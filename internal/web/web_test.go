@@ -21,7 +21,7 @@ func start(t *testing.T) *server.Server {
 	t.Helper()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen = "", "", ""
+	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen, c.SQL.Listen = "", "", "", ""
 	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), Version: "v1", FS: vfs.NewMem()})
 	if err != nil {
 		t.Fatal(err)

@@ -77,9 +77,9 @@ func settings(version string) v1.Config {
 			"PATH=/", "POLYLOG_DATA_DIR=/data", "POLYLOG_INSECURE=true",
 			"POLYLOG_KAFKA_LISTEN=0.0.0.0:9092", "POLYLOG_AMQP_LISTEN=0.0.0.0:5672",
 			"POLYLOG_AWS_LISTEN=0.0.0.0:4566", "POLYLOG_REDIS_LISTEN=0.0.0.0:6379", "POLYLOG_HTTP_LISTEN=0.0.0.0:15672",
-			"POLYLOG_REGISTRY_LISTEN=0.0.0.0:8081", "POLYLOG_KAFKA_ADVERTISE=localhost:9092",
+			"POLYLOG_REGISTRY_LISTEN=0.0.0.0:8081", "POLYLOG_SQL_LISTEN=0.0.0.0:8088", "POLYLOG_KAFKA_ADVERTISE=localhost:9092",
 		},
-		ExposedPorts: map[string]struct{}{"9092/tcp": {}, "5672/tcp": {}, "4566/tcp": {}, "6379/tcp": {}, "8081/tcp": {}, "15672/tcp": {}},
+		ExposedPorts: map[string]struct{}{"9092/tcp": {}, "5672/tcp": {}, "4566/tcp": {}, "6379/tcp": {}, "8081/tcp": {}, "8088/tcp": {}, "15672/tcp": {}},
 		Volumes:      map[string]struct{}{"/data": {}},
 		StopSignal:   "SIGTERM",
 		Labels: map[string]string{

@@ -159,8 +159,8 @@ func (s *Server) TryRestart() error {
 		"--kafka-listen", address("kafka"), "--amqp-listen", address("amqp"), "--aws-listen", address("aws"), "--redis-listen", address("redis"), "--http-listen", address("http"),
 	}, s.args...)
 	s.cmd = s.command(args)
-	// Releases without a schema registry would refuse the flag, but ignore the variable.
-	s.cmd.Env = append(s.cmd.Environ(), "POLYLOG_REGISTRY_LISTEN="+address("registry"))
+	// Releases without a schema registry or SQL would refuse the flags, but ignore the variables.
+	s.cmd.Env = append(s.cmd.Environ(), "POLYLOG_REGISTRY_LISTEN="+address("registry"), "POLYLOG_SQL_LISTEN="+address("sql"))
 	var said tail
 	s.cmd.Stderr = io.MultiWriter(s.log, &said)
 	out, err := s.cmd.StdoutPipe()
@@ -208,7 +208,7 @@ func (s *Server) watch(out io.Reader, ready chan struct{}) {
 }
 
 // protocols are the listener names in the server's startup output.
-var protocols = []string{"kafka", "amqp", "http", "aws", "redis", "kafkas", "amqps", "awss", "rediss", "https", "registry", "registrys"}
+var protocols = []string{"kafka", "amqp", "http", "aws", "redis", "kafkas", "amqps", "awss", "rediss", "https", "registry", "registrys", "sql", "sqls"}
 
 // Address returns the address of a listener, such as "kafka" or "http". Append "s" for the TLS
 // listener.

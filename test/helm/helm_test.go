@@ -76,7 +76,7 @@ func TestRefusedValues(t *testing.T) {
 func TestRenderedValues(t *testing.T) {
 	out, err := helm(t, "template", "123", chart, "--set", "settings.insecure=false", "--set-string", "serviceMonitor.enabled=false")
 	check(t, err)
-	for text, want := range map[string]bool{"--insecure=false": true, `instance: "123"`: true, "port: 8081": true, "kind: ServiceMonitor": false} {
+	for text, want := range map[string]bool{"--insecure=false": true, `instance: "123"`: true, "port: 8081": true, "port: 8088": true, "kind: ServiceMonitor": false} {
 		if strings.Contains(out, text) != want {
 			t.Errorf("the manifest contains %q: want %t", text, want)
 		}

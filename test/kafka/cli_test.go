@@ -97,7 +97,7 @@ func TestRefusals(t *testing.T) {
 		{"a file for a folder", append([]string{"--data-dir", filepath.Join(file, "x")}, free...), []string{"data.dir", "--data-dir"}},
 		{"a setting that does not exist", []string{"--kafka-lisen", "x"}, []string{"--kafka-lisen", "--help"}},
 	} {
-		_, errs, code := s.CLI("", append([]string{"serve", "--registry-listen="}, c.args...)...)
+		_, errs, code := s.CLI("", append([]string{"serve", "--registry-listen=", "--sql-listen="}, c.args...)...)
 		expectMentions(t, c.name, errs, code, c.want...)
 	}
 }
@@ -108,7 +108,7 @@ func expectRefusal(t *testing.T, folder string, want ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	var errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, harness.Binary(t), "serve", "--data-dir", folder, "--kafka-listen", "127.0.0.1:0", "--amqp-listen", "", "--registry-listen", "", "--http-listen", "")
+	cmd := exec.CommandContext(ctx, harness.Binary(t), "serve", "--data-dir", folder, "--kafka-listen", "127.0.0.1:0", "--amqp-listen", "", "--registry-listen", "", "--sql-listen", "", "--http-listen", "")
 	cmd.Stderr = &errs
 	_ = cmd.Run()
 	expectMentions(t, folder, errs.String(), cmd.ProcessState.ExitCode(), want...)

@@ -39,7 +39,7 @@ type server struct {
 // ready. The server writes to the suite's log.
 func (e *env) start(flags ...string) (*server, error) {
 	args := append([]string{
-		"serve", "--data-dir", filepath.Join(e.dir, "data"), "--http-listen", "127.0.0.1:0", "--registry-listen", "127.0.0.1:0",
+		"serve", "--data-dir", filepath.Join(e.dir, "data"), "--http-listen", "127.0.0.1:0", "--registry-listen", "127.0.0.1:0", "--sql-listen", "127.0.0.1:0",
 		"--kafka-listen", "127.0.0.1:0", "--amqp-listen", "127.0.0.1:0", "--aws-listen", "127.0.0.1:0", "--redis-listen", "127.0.0.1:0",
 	}, flags...)
 	s := &server{ended: make(chan error, 1)}

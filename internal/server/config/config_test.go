@@ -82,7 +82,7 @@ func TestOneMechanicalName(t *testing.T) {
 		"kafka.tls-listen": "127.0.0.1:8", "amqp.tls-listen": "127.0.0.1:8", "http.tls-listen": "127.0.0.1:8", "amqp.tls-login-from": "common_name", "amqp.product-version": "4.0.5",
 		"cluster.listen": "10.0.0.1:7633", "cluster.advertise": "host:7633", "cluster.seeds": "host:7,other:7",
 		"log.level": "error", "log.format": "json", "kafka.auto-create-topics": "false", "disk.warn-free": "3GiB", "kafka.tls-principal-mapping": "DEFAULT",
-		"tracing.endpoint": "http://localhost:7", "registry.listen": "localhost:7", "registry.tls-listen": "127.0.0.1:8", "http.oidc-issuer": "https://a", "http.oidc-console-url": "https://b", "http.oidc-group-users": "a=b",
+		"tracing.endpoint": "http://localhost:7", "sql.listen": "localhost:7", "sql.tls-listen": "127.0.0.1:8", "registry.listen": "localhost:7", "registry.tls-listen": "127.0.0.1:8", "http.oidc-issuer": "https://a", "http.oidc-console-url": "https://b", "http.oidc-group-users": "a=b",
 	}
 	seen := map[string]string{}
 	for _, s := range settings {

@@ -54,7 +54,8 @@ func Load(flags *pflag.FlagSet, environ []string) (*Loaded, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	l.Registry.ListenGiven = l.origins[registryListen] != ""
+	l.Registry.ListenGiven = l.origins["registry.listen"] != ""
+	l.SQL.ListenGiven = l.origins["sql.listen"] != ""
 	if err := l.check(); err != nil {
 		return nil, err
 	}

@@ -83,7 +83,7 @@ func unpacked(t *testing.T, path string, after time.Duration) *folder {
 func (f *folder) start(dir string) *server.Server {
 	c := config.Default()
 	c.Data.Dir, c.AMQP.Listen = dir, ""
-	for _, listen := range []*string{&c.Kafka.Listen, &c.AWS.Listen, &c.Redis.Listen, &c.Registry.Listen, &c.HTTP.Listen} {
+	for _, listen := range []*string{&c.Kafka.Listen, &c.AWS.Listen, &c.Redis.Listen, &c.Registry.Listen, &c.SQL.Listen, &c.HTTP.Listen} {
 		*listen = "127.0.0.1:0"
 	}
 	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)

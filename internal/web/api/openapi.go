@@ -15,6 +15,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
+	"github.com/polylog-mq/polylog/internal/web/ksql"
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
@@ -58,6 +60,9 @@ func openAPI(routes []endpoint, version string) object {
 			paths[path] = object{}
 		}
 		paths[path][strings.ToLower(method)] = describeManagement(r.Summary, method, path)
+	}
+	for _, r := range ksql.Routes() {
+		paths[ksqltypes.Prefix+r.Path] = object{strings.ToLower(r.Method): describeSQL(&r, types)}
 	}
 	return object{
 		"openapi": "3.1.0",
@@ -113,6 +118,24 @@ func describeManagement(summary, method, path string) object {
 	if method == http.MethodPost || method == http.MethodPut {
 		operation["requestBody"] = object{"content": object{"application/json": object{"schema": object{"type": "object"}}}}
 	}
+	return operation
+}
+
+// describeSQL describes a route of package ksql, which has its own errors and rights.
+func describeSQL(r *ksql.Route, types *schemaSet) object {
+	e := endpoint{summary: r.Summary, request: r.Request, response: r.Response, permission: "a login, and rights on the topics that it concerns"}
+	if r.Open {
+		e.permission = noPermission
+	}
+	if r.Response == nil {
+		e.responseMedia = ksqltypes.Delimited
+	}
+	operation := describeOperation(&e, r.Method, ksqltypes.Prefix+r.Path, types)
+	if r.Method == http.MethodPost && r.Request == nil {
+		operation["requestBody"] = object{"content": object{ksqltypes.Delimited: object{}}}
+	}
+	responses, _ := operation["responses"].(object)
+	responses["default"] = object{"description": "Failure.", "content": types.content(reflect.TypeFor[ksqltypes.Error]())}
 	return operation
 }
 

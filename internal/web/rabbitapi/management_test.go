@@ -38,7 +38,7 @@ func startOn(t *testing.T, fs vfs.FS) *managed {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards = "data", 2
 	c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "", "127.0.0.1:0", ""
-	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen = "", "", ""
+	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen, c.SQL.Listen = "", "", "", ""
 	s, err := server.Start(t.Context(), server.Options{Config: c, Version: "test", FS: fs})
 	if err != nil {
 		t.Fatal(err)

@@ -46,12 +46,6 @@ type Handler struct {
 // end in a slash.
 func New(n ops.Node, prefix string) *Handler { return &Handler{n, prefix, allRoutes()} }
 
-// Serves reports whether a request's path is below the handler's prefix.
-func (h *Handler) Serves(r *http.Request) bool {
-	rest, ok := strings.CutPrefix(r.URL.EscapedPath(), h.prefix)
-	return ok && (rest == "" || rest[0] == '/')
-}
-
 // call is one request.
 type call struct {
 	*http.Request

@@ -22,6 +22,7 @@ aws: 4566
 redis: 6379
 http: 15672
 registry: 8081
+sql: 8088
 {{- end }}
 
 {{- define "polylog.tlsPorts" -}}
@@ -55,7 +56,7 @@ http-tls: 15671
 {{- if not (has (int $v.replicas) (list 1 3)) }}
 {{- fail "replicas must be 1 or 3" }}
 {{- end }}
-{{- range $name := list "data.dir" "kafka.listen" "amqp.listen" "aws.listen" "redis.listen" "http.listen" "registry.listen" }}
+{{- range $name := list "data.dir" "kafka.listen" "amqp.listen" "aws.listen" "redis.listen" "http.listen" "registry.listen" "sql.listen" }}
 {{- if hasKey ($v.settings | default dict) $name }}
 {{- fail (printf "remove %s from settings: the chart sets it to match its volumes, Services and probes" $name) }}
 {{- end }}

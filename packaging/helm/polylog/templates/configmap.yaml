@@ -12,6 +12,7 @@ data:
     redis.listen: 0.0.0.0:6379
     http.listen: 0.0.0.0:15672
     registry.listen: 0.0.0.0:8081
+    sql.listen: 0.0.0.0:8088
     {{- with .Values.settings }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

@@ -1,0 +1,48 @@
+package web
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
+	"github.com/polylog-mq/polylog/internal/web/ksql"
+	"github.com/polylog-mq/polylog/internal/web/registry"
+)
+
+// NewRegistry returns the handler for registry.listen.
+func NewRegistry(n ops.Node) http.Handler { return guard(n, registry.New(n, ""), registry.Forbidden) }
+
+// NewSQL returns the handler for sql.listen.
+func NewSQL(n ops.Node) http.Handler { return guard(n, ksql.New(n, ""), ksql.Forbidden) }
+
+const registryPrefix = "/v1/registry"
+
+// withOwnPortAPIs serves the APIs that also have their own ports, and passes other requests to h.
+func withOwnPortAPIs(n ops.Node, h http.Handler) http.Handler {
+	schemas := guard(n, registry.New(n, registryPrefix), registry.Forbidden)
+	statements := guard(n, ksql.New(n, ksqltypes.Prefix), ksql.Forbidden)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case isBelow(r, registryPrefix):
+			schemas.ServeHTTP(w, r)
+		case isBelow(r, ksqltypes.Prefix):
+			statements.ServeHTTP(w, r)
+		default:
+			h.ServeHTTP(w, r)
+		}
+	})
+}
+
+func isBelow(r *http.Request, prefix string) bool {
+	rest, ok := strings.CutPrefix(r.URL.EscapedPath(), prefix)
+	return ok && (rest == "" || rest[0] == '/')
+}
+
+// guard gives an API the protections of the others. It leaves out withBarrier, because the registry
+// and the SQL engine decide for themselves when to ask the cluster.
+func guard(n ops.Node, h http.Handler, forbidden func(w http.ResponseWriter, why string)) http.Handler {
+	sameOrigin := http.NewCrossOriginProtection()
+	sameOrigin.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { forbidden(w, crossOriginRefusal) }))
+	return audited(n.Audit(), withSecurityHeaders(sameOrigin.Handler(h)))
+}
