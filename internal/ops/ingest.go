@@ -45,6 +45,20 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 	if t == nil {
 		return apitypes.Produced{}, Errorf(NotFound, "no topic or queue '%s' in vhost '%s': create it first", name, o.Tenant)
 	}
+	return o.ingest(ctx, t, records, idempotencyKey)
+}
+
+// WriteRecords is Ingest without a permission check or an idempotency key.
+func WriteRecords(ctx context.Context, b *broker.Broker, to *shard.Topic, records []record.Record) error {
+	list := make([]IngestRecord, len(records))
+	for i := range records {
+		list[i].Record = records[i]
+	}
+	_, err := (&Operator{broker: b}).ingest(ctx, to, list, "")
+	return err
+}
+
+func (o *Operator) ingest(ctx context.Context, t *shard.Topic, records []IngestRecord, idempotencyKey string) (apitypes.Produced, error) {
 	w := &ingestion{Operator: o, rule: writeRuleOf(o.broker.QueueOf(t.Partitions[0])), records: records, idempotencyKey: idempotencyKey, spread: rand.Uint32()}
 	for i := range records {
 		if err := w.rule.checkKey(records[i].Key); err != nil {
@@ -61,7 +75,7 @@ func (o *Operator) Ingest(ctx context.Context, name string, records []IngestReco
 	if err := untilResharded(ctx, o.broker, t, func(t *shard.Topic) error { return w.write(ctx, t) }); err != nil {
 		return apitypes.Produced{}, err
 	}
-	return ingestResult(name, w.answered, len(records))
+	return ingestResult(t.Name, w.answered, len(records))
 }
 
 // ingestion is the state of one call of Ingest.

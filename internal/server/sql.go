@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/sql/diskstore"
 	"github.com/polylog-mq/polylog/internal/sql/store"
@@ -33,7 +34,8 @@ func (s *Server) prepareSQL() {
 // runSQL creates the SQL engine, which has no goroutine or timer.
 func (s *Server) runSQL(jobs *job.Runtime) {
 	s.sql.Store(sql.New(sql.Options{
-		Broker: s.Broker(), Jobs: jobs, Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
+		Broker: s.Broker(), Jobs: jobs, Tasks: s.sqlTasks, Write: ops.WriteRecords,
+		Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
 		Memory: s.sqlMemory, Workers: s.opts.Config.Jobs.Workers,
 	}))
 }

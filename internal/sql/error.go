@@ -1,9 +1,18 @@
 package sql
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"runtime/debug"
+	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/sql/store"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/relation"
 )
 
 // ErrorKind says what a client can do about an error.
@@ -56,3 +65,62 @@ func (e *Error) Error() string {
 
 // Unwrap returns the cause, such as access.ErrDenied or the context's error, or nil.
 func (e *Error) Unwrap() error { return e.cause }
+
+// errorf returns an *Error at the position of a node, which may be nil.
+func errorf(kind ErrorKind, at syntax.Node, format string, args ...any) error {
+	cause := fmt.Errorf(format, args...)
+	e := &Error{Kind: kind, Message: cause.Error(), cause: cause}
+	if at != nil {
+		e.Pos = at.Position()
+	}
+	return e
+}
+
+// asError converts any error to an *Error about a statement, and keeps nil.
+func asError(err error, statement string) error {
+	if err == nil {
+		return nil
+	}
+	e := Error{Kind: kindOf(err), Message: err.Error(), cause: err}
+	if known, ok := errors.AsType[*Error](err); ok {
+		e = *known
+	} else if mistake, ok := errors.AsType[*syntax.Error](err); ok {
+		if e.Pos, e.Message = mistake.Pos, mistake.Message; mistake.Syntax {
+			e.Kind = Syntax
+		}
+	}
+	e.Statement = statement
+	return &e
+}
+
+// kindOf returns the kind of an error of a lower layer.
+func kindOf(err error) ErrorKind {
+	is := func(targets ...error) bool {
+		return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
+	}
+	switch {
+	case is(access.ErrDenied):
+		return Denied
+	case is(broker.ErrUnknownTenant):
+		return NotFound
+	case is(store.ErrMemory, broker.ErrBusy, broker.ErrMemoryLow, broker.ErrRejected):
+		return Overloaded
+	case is(context.Canceled, context.DeadlineExceeded, budget.ErrClosed, relation.ErrStale, store.ErrLost,
+		broker.ErrUnavailable, broker.ErrNotLeader, broker.ErrUnknownFate, broker.ErrClosed, broker.ErrUpgradeUnfinished,
+		broker.ErrDiskFull, broker.ErrNoRoom, broker.ErrStorage, broker.ErrDamaged, broker.ErrResharded):
+		return Unavailable
+	}
+	return Invalid
+}
+
+// guard calls f and converts its error with asError. A panic becomes an error of the kind Internal.
+func (e *Engine) guard(statement string, f func() error) (err error) {
+	defer func() {
+		if problem := recover(); problem != nil {
+			e.opts.Logger.Error("an SQL statement panicked", "panic", problem, "stack", string(debug.Stack()))
+			err = errorf(Internal, nil, "the statement met a bug in the server, whose log has the details: please report it")
+		}
+		err = asError(err, statement)
+	}()
+	return f()
+}

@@ -131,7 +131,7 @@ type Query struct {
 	// query that a client waits for.
 	Sources         []string
 	Sink, SinkTopic string
-	// Properties are those of the session that created the query.
+	// Properties are those that the query honours, as its session had set them.
 	Properties map[string]string
 
 	State State

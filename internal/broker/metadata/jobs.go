@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/relation"
 	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // JobsAndRelations is the jobs and the relations after the same log entry. It is immutable. In
@@ -210,4 +211,24 @@ func (m *machine) changeJob(now record.LogTime, change *relation.Change, cmd job
 		}
 	}
 	return m.jobs.Apply(now, cmd)
+}
+
+// PartitionGuard returns why a job cannot follow if partitions are added to a topic or, with reshard,
+// if the topic's Kinesis shards are split or merged. It must not block.
+type PartitionGuard func(t *shard.Topic, reshard bool) error
+
+// GuardPartitions sets the node's only guard. It is asked before a change is proposed, so a job that
+// is created at the same moment may still meet the change.
+func (x *Metadata) GuardPartitions(guard PartitionGuard) { x.partitionGuard.Store(&guard) }
+
+// askGuard returns the guard's refusal for the topic with a uuid, as an ErrInvalidPartitions.
+func (x *Metadata) askGuard(uuid [16]byte, reshard bool) error {
+	guard, t := x.partitionGuard.Load(), x.node.Topics.ByUUID(uuid)
+	if guard == nil || t == nil {
+		return nil
+	}
+	if err := (*guard)(t, reshard); err != nil {
+		return fmt.Errorf("%w: %w", topic.ErrInvalidPartitions, err)
+	}
+	return nil
 }

@@ -58,6 +58,8 @@ type Metadata struct {
 	schemas    atomic.Pointer[subject.Snapshot]
 	members    atomic.Pointer[members]
 	jobs       atomic.Pointer[JobsAndRelations]
+	// partitionGuard is nil until GuardPartitions is called.
+	partitionGuard atomic.Pointer[PartitionGuard]
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has
 	// applied.
 	queuesCreated, queuesDeleted atomic.Int64

@@ -233,11 +233,17 @@ type GrowTopic struct {
 
 // CreatePartitions adds partitions to topics. It answers when the shards have
 // them. ErrUnknownTopic, ErrInvalidPartitions if the total is not larger than
-// the present one, ErrPolicy.
+// the present one or the PartitionGuard refuses, ErrPolicy.
 func (x *Metadata) CreatePartitions(topics []GrowTopic, validateOnly bool, done func([]TopicResult)) {
 	r := x.newRequest(len(topics), validateOnly, done)
 	for i, g := range topics {
 		r.results[i].Name = g.Name
+		if t := x.Topic(g.Name); t != nil {
+			if r.results[i].Err = x.askGuard(t.UUID, false); r.results[i].Err != nil {
+				r.finishOne()
+				continue
+			}
+		}
 		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
 			t, err := x.lookup(c, TopicRef{Name: g.Name})
 			if err != nil {

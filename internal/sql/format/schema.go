@@ -184,3 +184,13 @@ func (p *protoPrinter) scalar(kind types.Kind, single bool) string {
 	}
 	return t.name
 }
+
+// OfSchema returns the format of the records that name a registered schema.
+func OfSchema(c *schema.Compiled) Name {
+	for _, name := range []Name{Avro, Protobuf} {
+		if name.Language() == c.Format() {
+			return name
+		}
+	}
+	return JSONSR
+}

@@ -39,9 +39,7 @@ func (s *Sandbox) Flush() (err error) {
 		}
 		seen[q] = true
 		for _, writer := range s.queries {
-			if slices.ContainsFunc(q.plan.Sources(), func(source *plan.Source) bool {
-				return source.Topic == writer.plan.Sink.Topic || source.Topic == writer.plan.Settings.DeadLetterTopic
-			}) {
+			if writer.plan.Feeds(q.plan) {
 				visit(writer)
 			}
 		}

@@ -132,5 +132,15 @@ func (q *Query) stepWorker(w *worker, now int64) error {
 // Counters returns the sum of the counts of all tasks.
 func (q *Query) Counters() exec.Counters { return q.flow.counters() }
 
+// Memory returns the bytes that the query takes from Options.Memory.
+func (q *Query) Memory() (bytes int64) {
+	for w := range q.flow.workers {
+		if bytes += int64(w.pinned); w.config.State != nil {
+			bytes += int64(w.config.State.Bytes())
+		}
+	}
+	return bytes
+}
+
 // Close releases the query's memory.
 func (q *Query) Close() { q.flow.close() }

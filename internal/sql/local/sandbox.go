@@ -220,14 +220,10 @@ func (s *Sandbox) start(r *plan.Result, to *sink) (id string, err error) {
 		return q.id, q.replace(p, to)
 	}
 	q := &persistentQuery{flow: flow{plan: p, Options: s.options(), tuning: s.tuning, sink: to}, insert: r.Relation == nil}
-	switch {
-	case q.insert:
-		q.id = cmp.Or(r.QueryID, fmt.Sprint("INSERTQUERY_", s.created))
-	case p.Sink.Table:
-		q.id = fmt.Sprintf("CTAS_%s_%d", p.Sink.Relation, s.created)
-	default:
-		q.id = fmt.Sprintf("CSAS_%s_%d", p.Sink.Relation, s.created)
-	}
+	q.id = r.NewQueryID(uint64(s.created), func(id string) bool {
+		_, err := s.query(id)
+		return err == nil
+	})
 	if err := q.open(); err != nil {
 		q.close()
 		return "", err

@@ -75,3 +75,19 @@ func (p *Plan) Sources() (sources []*Source) {
 	}
 	return sources
 }
+
+// Targets returns the topics that the plan writes: its sink, and its dead-letter topic if it has one.
+func (p *Plan) Targets() []string {
+	switch {
+	case p.Sink == nil:
+		return nil
+	case p.Settings.DeadLetterTopic == "":
+		return []string{p.Sink.Topic}
+	}
+	return []string{p.Sink.Topic, p.Settings.DeadLetterTopic}
+}
+
+// Feeds reports whether another plan reads a topic that p writes.
+func (p *Plan) Feeds(other *Plan) bool {
+	return slices.ContainsFunc(other.Sources(), func(s *Source) bool { return slices.Contains(p.Targets(), s.Topic) })
+}

@@ -82,18 +82,9 @@ func (p *planner) schemaOf(topic string, spec format.Spec, at syntax.Node) (c *s
 	case err != nil:
 		return nil, fmt.Errorf("reading %s: %w", what, err)
 	case c != nil && c.Format() != spec.Name.Language():
-		return nil, syntax.Errorf(at, "%s is not %s: write the format %s", what, spec.Name, formatOf(c))
+		return nil, syntax.Errorf(at, "%s is not %s: write the format %s", what, spec.Name, format.OfSchema(c))
 	}
 	return c, nil
-}
-
-func formatOf(c *schema.Compiled) format.Name {
-	for _, name := range []format.Name{format.Avro, format.Protobuf} {
-		if name.Language() == c.Format() {
-			return name
-		}
-	}
-	return format.JSONSR
 }
 
 // checkSchemaID checks that a sink's columns are the leading fields of the schema that it must write.
@@ -149,7 +140,7 @@ func (p *planner) guess(at syntax.Node, r *Relation, part Part, samples [][]byte
 	var fields []types.Field
 	switch {
 	case c != nil:
-		spec.Name = formatOf(c)
+		spec.Name = format.OfSchema(c)
 		spec.Unwrapped = spec.Key && spec.Name.CanUnwrap()
 		if fields, err = spec.Infer(c); err != nil {
 			return spec, syntax.Errorf(at, "the topic's columns cannot be taken from the registry: %v", err)

@@ -29,6 +29,41 @@ type properties struct {
 // products' properties, whose names have a dot and do not start with "polylog.", are accepted and ignored.
 func CheckProperty(name, value string) error { return new(properties).set(name, value) }
 
+// PropertyName returns the name under which SHOW PROPERTIES lists a property that has several.
+func PropertyName(name string) string {
+	switch name = strings.TrimPrefix(strings.ToLower(name), "ksql.streams."); name {
+	case "consumer.auto.offset.reset":
+		return "auto.offset.reset"
+	case "statestore.cache.max.bytes":
+		return "cache.max.bytes.buffering"
+	}
+	return name
+}
+
+// DefaultProperties returns the honoured properties with their defaults. A default is "" if there
+// is none, or if it depends on the statement.
+func DefaultProperties() map[string]string {
+	collectLimit := strconv.Itoa(function.DefaultCollectLimit)
+	return map[string]string{
+		"auto.offset.reset": "", "cache.max.bytes.buffering": "", "ksql.output.topic.name.prefix": "",
+		"ksql.persistence.default.format.key": string(format.Kafka), "ksql.persistence.default.format.value": "",
+		"ksql.persistence.wrap.single.values": "",
+		"ksql.functions.collect_list.limit":   collectLimit, "ksql.functions.collect_set.limit": collectLimit,
+		"polylog.idle.ms": strconv.Itoa(defaultIdle), "polylog.join.table.first": "",
+	}
+}
+
+// HonouredProperties returns a copy of properties without those that have no effect. Those of Kafka's
+// clients may hold passwords, and so must not be stored or shown.
+func HonouredProperties(all map[string]string) map[string]string {
+	honoured, kept := DefaultProperties(), maps.Clone(all)
+	maps.DeleteFunc(kept, func(name, _ string) bool {
+		_, known := honoured[PropertyName(name)]
+		return !known
+	})
+	return kept
+}
+
 func parseProperties(all map[string]string) (properties, error) {
 	p := properties{keyFormat: format.Kafka}
 	p.Idle, p.CollectListLimit, p.CollectSetLimit = defaultIdle, function.DefaultCollectLimit, function.DefaultCollectLimit
@@ -42,12 +77,12 @@ func parseProperties(all map[string]string) (properties, error) {
 
 func (p *properties) set(name, value string) (err error) {
 	var n int
-	switch strings.TrimPrefix(strings.ToLower(name), "ksql.streams.") {
-	case "auto.offset.reset", "consumer.auto.offset.reset":
+	switch PropertyName(name) {
+	case "auto.offset.reset":
 		if p.offsetReset = strings.ToLower(value); p.offsetReset != "earliest" && p.offsetReset != "latest" {
 			err = errors.New("write 'earliest' or 'latest'")
 		}
-	case "cache.max.bytes.buffering", "statestore.cache.max.bytes":
+	case "cache.max.bytes.buffering":
 		n, err = parseCount(value)
 		p.EveryChange = n == 0
 	case "ksql.persistence.default.format.key":

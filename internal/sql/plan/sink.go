@@ -197,9 +197,8 @@ func (p *planner) checkCycle(plan *Plan, w *with) error {
 	reads := func(plan *Plan, topic string) bool {
 		return slices.ContainsFunc(plan.Sources(), func(s *Source) bool { return s.Topic == topic })
 	}
-	writes := func(plan *Plan) []string { return []string{plan.Sink.Topic, plan.Settings.DeadLetterTopic} }
 	queries := slices.Clone(p.catalog.Queries())
-	for topics := writes(plan); len(topics) > 0; topics = topics[1:] {
+	for topics := plan.Targets(); len(topics) > 0; topics = topics[1:] {
 		topic := topics[0]
 		if reads(plan, topic) {
 			return syntax.Errorf(w, "the query reads the topic %s, which its own output would reach, so records would circle endlessly: write to another topic",
@@ -208,7 +207,7 @@ func (p *planner) checkCycle(plan *Plan, w *with) error {
 		queries = slices.DeleteFunc(queries, func(q Query) bool {
 			downstream := reads(q.Plan, topic)
 			if downstream {
-				topics = append(topics, writes(q.Plan)...)
+				topics = append(topics, q.Plan.Targets()...)
 			}
 			return downstream
 		})

@@ -1,6 +1,10 @@
 package plan
 
 import (
+	"fmt"
+	"strings"
+	"unicode"
+
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
@@ -85,6 +89,29 @@ type Result struct {
 	DropType   string
 
 	Warnings []string
+}
+
+// NewQueryID returns the id for the result's persistent query. Unless the statement has chosen one,
+// it ends with the first number, from the given one on, with which it is not taken.
+func (r *Result) NewQueryID(number uint64, taken func(id string) bool) string {
+	if r.QueryID != "" {
+		return r.QueryID
+	}
+	prefix := "INSERTQUERY"
+	if r.Relation != nil {
+		// The id needs no quotes, whatever the relation's name.
+		prefix = strings.Map(func(c rune) rune {
+			if c > unicode.MaxASCII || !unicode.IsLetter(c) && !unicode.IsDigit(c) {
+				return '_'
+			}
+			return unicode.ToUpper(c)
+		}, fmt.Sprintf("C%cAS_%.200s", r.Relation.Kind()[0], r.Relation.Name))
+	}
+	for ; ; number++ {
+		if id := fmt.Sprint(prefix, "_", number); !taken(id) {
+			return id
+		}
+	}
 }
 
 // planner holds what is known while one statement is planned.

@@ -1,0 +1,352 @@
+package sql
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/registry"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/job"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/relation"
+	"github.com/polylog-mq/polylog/internal/state/subject"
+)
+
+// change is the execution of CREATE, INSERT INTO ... SELECT, ALTER or DROP.
+type change struct {
+	*execution
+	// planned and known are those of the current attempt.
+	planned *plan.Result
+	known   *definitions
+	// The topics and schemas that any attempt has created.
+	createdTopics  []*shard.Topic
+	createdSchemas []registry.Version
+}
+
+func (x *execution) change(ctx context.Context) (Answer, error) {
+	if err := acquire(ctx, x.engine.changing); err != nil {
+		return nil, err
+	}
+	defer func() { <-x.engine.changing }()
+	// A client that leaves must not leave half a statement behind.
+	ctx = context.WithoutCancel(ctx)
+	c := &change{execution: x}
+	for attempt := 1; ; attempt++ {
+		command, err := c.attempt(ctx)
+		overtaken := errors.Is(err, relation.ErrStale) || errors.Is(err, job.ErrUnknown) || errors.Is(err, broker.ErrTopicExists)
+		switch {
+		case err == nil:
+			x.result.Warnings = append(x.result.Warnings, c.planned.Warnings...)
+			return command, nil
+		case overtaken && attempt < maxAttempts && x.engine.broker.Metadata.AwaitDefinitions() == nil:
+			continue
+		case !errors.Is(err, broker.ErrUnknownFate):
+			c.undo(ctx)
+		}
+		return nil, err
+	}
+}
+
+func (c *change) attempt(ctx context.Context) (_ *Command, err error) {
+	if c.planned, c.known, err = c.plan(ctx, c.statement); err != nil {
+		return nil, err
+	}
+	p, b := c.planned, c.engine.broker
+	command := describeChange(c.statement.Tree, c.known)
+	if p.Relation == nil && p.Plan == nil && p.Drop == nil && p.CreateType == nil && p.DropType == "" {
+		command.Skipped, command.Message, command.Sequence = true, strings.Join(p.Warnings, " "), c.known.revision
+		return command, nil
+	}
+	if err := c.check(); err != nil {
+		return nil, err
+	}
+	if err := broker.Await(func(done func(error)) { b.RequireLevel(member.Level2, done) }); err != nil {
+		return nil, err
+	}
+	if err := c.createTopics(); err != nil {
+		return nil, err
+	}
+	ids, created, err := c.register(ctx, p.Subjects)
+	if c.createdSchemas = append(c.createdSchemas, created...); err != nil {
+		return nil, err
+	}
+	jobCommand, err := c.jobCommand(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	relations, err := c.relationChange()
+	if err != nil {
+		return nil, err
+	}
+	j, err := broker.AwaitValue(func(done func(*job.Job, error)) { b.Metadata.ChangeRelations(relations, jobCommand, done) })
+	if err != nil {
+		return nil, err
+	}
+	if command.Sequence = c.revision(); p.Plan != nil {
+		command.QueryID = j.Name
+		command.Message = strings.TrimSpace(fmt.Sprintf("%s The query %s writes to %s.", command.Message, j.Name, syntax.FormatName(p.Plan.Sink.Relation)))
+	}
+	if p.DeleteTopic {
+		err = c.deleteTopic(ctx, p.Drop)
+	}
+	return command, err
+}
+
+// revision returns the tenant's revision at this node.
+func (c *caller) revision() uint64 {
+	return c.engine.broker.Metadata.Jobs().Relations.Revision(c.tenant)
+}
+
+// describeChange returns the id and the message of a statement that succeeds.
+func describeChange(tree syntax.Statement, known *definitions) *Command {
+	kind := func(table bool) string {
+		if table {
+			return "Table"
+		}
+		return "Stream"
+	}
+	command := func(kind, name, action, outcome string) *Command {
+		c := &Command{ID: fmt.Sprintf("%s/`%s`/%s", strings.ToLower(kind), name, action)}
+		if outcome != "" {
+			c.Message = fmt.Sprintf("%s %s %s.", kind, syntax.FormatName(name), outcome)
+		}
+		return c
+	}
+	switch s := tree.(type) {
+	case *syntax.Create:
+		if known.relation(s.Name.Text) != nil {
+			return command(kind(s.Table), s.Name.Text, "create", "replaced")
+		}
+		return command(kind(s.Table), s.Name.Text, "create", "created")
+	case *syntax.InsertSelect:
+		return command("Stream", s.Target.Text, "create", "")
+	case *syntax.Alter:
+		return command(kind(s.Table), s.Name.Text, "alter", "altered")
+	case *syntax.Drop:
+		return command(kind(s.Table), s.Name.Text, "drop", "dropped")
+	case *syntax.CreateType:
+		return command("Type", s.Name.Text, "create", "created")
+	case *syntax.DropType:
+		return command("Type", s.Name.Text, "drop", "dropped")
+	}
+	return &Command{}
+}
+
+// changedKey returns the key of the stream, table or type that the statement stores or drops, if any.
+func (c *change) changedKey() (_ relation.Key, ok bool) {
+	switch p := c.planned; {
+	case p.Relation != nil:
+		return relation.Key{Name: p.Relation.Name}, true
+	case p.Drop != nil:
+		return relation.Key{Name: p.Drop.Name}, true
+	case p.CreateType != nil:
+		return relation.Key{IsType: true, Name: p.CreateType.Name}, true
+	default:
+		return relation.Key{IsType: true, Name: p.DropType}, p.DropType != ""
+	}
+}
+
+// check refuses a statement before it has had any effect.
+func (c *change) check() error {
+	p := c.planned
+	if p.Drop != nil && c.known.relation(p.Drop.Name).builtIn() {
+		return fmt.Errorf("the stream %s exists as long as its topic does: delete the topic %s", p.Drop.Name, syntax.QuoteString(p.Drop.Topic))
+	}
+	var refusals []error
+	if key, ok := c.changedKey(); ok && c.known.byKey[key] != nil {
+		refusals = append(refusals, c.authorizeRelationChange(c.known.byKey[key]))
+	}
+	for _, id := range append(slices.Clip(p.Terminate), p.Replaces) {
+		if id != "" {
+			refusals = append(refusals, c.authorizeQueryChange(c.known.query(id)))
+		}
+	}
+	for _, t := range p.CreateTopics {
+		refusals = append(refusals, c.authorizeCreate(t.Name))
+	}
+	if p.Plan != nil {
+		refusals = append(refusals, c.authorizePlan(p.Plan), c.checkQuery(p))
+	} else if p.Relation != nil && c.authorize(access.Produce, p.Relation.Topic) != nil {
+		refusals = append(refusals, c.authorize(access.Consume, p.Relation.Topic))
+		p.Subjects = nil // a reader declares the stream, and the first writer registers its schemas
+	}
+	for _, s := range p.Subjects {
+		refusals = append(refusals, c.registry().Authorize(c.who, registry.RightWrite, c.subject(s.Name)))
+	}
+	if p.DeleteTopic {
+		refusals = append(refusals, c.authorize(access.Delete, p.Drop.Topic))
+		for _, name := range c.subjectsOf(p.Drop) {
+			refusals = append(refusals, c.registry().Authorize(c.who, registry.RightAlter, name))
+		}
+	}
+	if i := slices.IndexFunc(refusals, func(err error) bool { return err != nil }); i >= 0 {
+		return refusals[i]
+	}
+	return nil
+}
+
+func (c *change) createTopics() error {
+	meta := c.engine.broker.Metadata
+	for _, t := range c.planned.CreateTopics {
+		wanted := metadata.NewTopic{
+			Name: t.Name, Tenant: c.tenant, Partitions: int32(min(t.Partitions, math.MaxInt32)), Replication: -1,
+			Beside: meta.TopicOf(c.tenant, t.Beside),
+		}
+		if t.Replicas > 0 {
+			wanted.Replication = int16(min(t.Replicas, math.MaxInt16))
+		}
+		for _, name := range slices.Sorted(maps.Keys(t.Config)) {
+			wanted.Config = append(wanted.Config, metadata.Config{Name: name, Value: t.Config[name]})
+		}
+		created, err := broker.AwaitValue(func(done func(*shard.Topic, error)) {
+			meta.CreateTopics([]metadata.NewTopic{wanted}, false, func(r []metadata.TopicResult) { done(r[0].Topic, r[0].Err) })
+		})
+		if errors.Is(err, broker.ErrInvalidTopic) {
+			return fmt.Errorf("creating the topic %s: %w; choose another name with WITH (KAFKA_TOPIC='name')", syntax.QuoteString(t.Name), err)
+		} else if err != nil {
+			return fmt.Errorf("creating the topic %s: %w", syntax.QuoteString(t.Name), err)
+		}
+		c.createdTopics = append(c.createdTopics, created)
+	}
+	return nil
+}
+
+// schemaIDs are the ids under which a relation's schemas are registered, or 0.
+type schemaIDs struct{ key, value int32 }
+
+// register registers schemas. It returns the versions that are new, also with an error.
+func (c *caller) register(ctx context.Context, subjects []plan.Subject) (ids schemaIDs, created []registry.Version, _ error) {
+	for _, s := range subjects {
+		name, request := c.subject(s.Name), registry.Request{Format: s.Schema.Format, Text: s.Schema.Text}
+		if err := c.registry().Authorize(c.who, registry.RightWrite, name); err != nil {
+			return ids, created, err
+		}
+		v, err := c.registry().Lookup(ctx, name, request, false)
+		if registry.NotFound(err) {
+			if v, err = c.registry().Register(ctx, name, request); err == nil {
+				created = append(created, v)
+			}
+		}
+		switch {
+		case err != nil:
+			return ids, created, fmt.Errorf("registering the columns under the subject %s: %w", syntax.QuoteString(s.Name), err)
+		case s.Key:
+			ids.key = v.Schema.ID
+		default:
+			ids.value = v.Schema.ID
+		}
+	}
+	return ids, created, nil
+}
+
+// relationChange returns the statement's change of the streams, tables and types. It may be empty.
+func (c *change) relationChange() (_ *relation.Change, err error) {
+	p, change := c.planned, &relation.Change{Tenant: c.tenant, Revision: c.known.revision}
+	key, ok := c.changedKey()
+	put := relation.Relation{Name: key.Name, Kind: relation.Stream, Owner: c.who.Name}
+	if old := c.known.byKey[key]; old != nil {
+		put.Owner, put.OwnerDeleted = old.Owner, old.OwnerDeleted
+	}
+	if log := c.known.relation(processingLogName); log.builtIn() && p.Plan != nil && slices.Contains(describePlan(p.Plan).Sources, log.Name) {
+		change.Put = append(change.Put, *log.Relation)
+	}
+	switch {
+	case !ok:
+		return change, nil
+	case p.Relation != nil:
+		if put.Definition, err = json.Marshal(p.Relation); p.Relation.Table {
+			put.Kind = relation.Table
+		}
+	case p.CreateType != nil:
+		put.Kind = relation.Type
+		put.Definition, err = json.Marshal(p.CreateType.Type)
+	default:
+		change.Drop = []relation.Key{key}
+		return change, nil
+	}
+	change.Put = append(change.Put, put)
+	return change, err
+}
+
+// subjectsOf returns the existing subjects of a relation's formats. An alias is not followed,
+// because other topics use its target.
+func (c *caller) subjectsOf(r *plan.Relation) (names []subject.Name) {
+	add := func(used bool, suffix string) {
+		name := subject.Name{Subject: r.Topic + suffix}
+		if _, err := c.registry().Versions(name, false); used && !registry.NotFound(err) {
+			names = append(names, name)
+		}
+	}
+	add(r.KeyFormat.Name.UsesRegistry(), "-key")
+	add(r.ValueFormat.Name.UsesRegistry(), "-value")
+	return names
+}
+
+// deleteTopic completes DROP ... DELETE TOPIC. Subjects are deleted softly, so that copies of the
+// topic's records stay readable.
+func (c *change) deleteTopic(ctx context.Context, r *plan.Relation) error {
+	if t := c.engine.broker.Metadata.TopicOf(c.tenant, r.Topic); t != nil {
+		if err := c.engine.deleteLog(t); err != nil {
+			return errorf(kindOf(err), nil, "the %s was dropped, but deleting its topic %s failed: %v", r.Kind(), syntax.QuoteString(r.Topic), err)
+		}
+	}
+	for _, name := range c.subjectsOf(r) {
+		if _, err := c.registry().Delete(ctx, name, subject.AllVersions, false); err != nil && !registry.NotFound(err) {
+			c.warn("The subject %s was not deleted: %v.", syntax.QuoteString(name.String()), err)
+		}
+	}
+	return nil
+}
+
+// deleteLog deletes a topic, queue or stream, unless that has happened already.
+func (e *Engine) deleteLog(t *shard.Topic) error {
+	err := broker.Await(func(done func(error)) {
+		switch {
+		case isQueue(t):
+			e.broker.DeleteQueue(e.broker.QueueOf(t.Partitions[0]), false, false, func(_ int64, err error) { done(err) })
+		case t.Definition != nil:
+			e.broker.DeleteStream(t, done)
+		default:
+			e.broker.Metadata.DeleteTopics([]metadata.TopicRef{{UUID: t.UUID}}, func(r []metadata.TopicResult) { done(r[0].Err) })
+		}
+	})
+	if errors.Is(err, broker.ErrUnknownTopicID) || errors.Is(err, broker.ErrUnknownQueue) {
+		return nil
+	}
+	return err
+}
+
+// undo deletes the topics and schemas that a failed statement has created, unless something else
+// has begun to use them. A failure here leaves only unused objects behind, so it is just logged.
+func (c *change) undo(ctx context.Context) {
+	if len(c.createdTopics)+len(c.createdSchemas) == 0 {
+		return
+	}
+	err := c.engine.broker.Metadata.AwaitDefinitions()
+	now := c.engine.definitions(c.tenant)
+	for _, v := range c.createdSchemas {
+		topic := strings.TrimSuffix(strings.TrimSuffix(v.Subject.Subject, "-value"), "-key")
+		if err == nil && !now.usesTopic(topic) {
+			_, err = c.registry().Delete(ctx, v.Subject, v.Number, false)
+		}
+	}
+	for _, t := range c.createdTopics {
+		if err == nil && !now.usesTopic(t.Name) && describeTopic(t).Records == 0 {
+			err = c.engine.deleteLog(t)
+		}
+	}
+	if err != nil {
+		c.engine.opts.Logger.Warn("cannot delete the topics and schemas that a failed SQL statement created", "error", err)
+	}
+}

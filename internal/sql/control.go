@@ -1,0 +1,182 @@
+package sql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/job"
+	"github.com/polylog-mq/polylog/internal/state/relation"
+)
+
+// visibleQuery returns a persistent query that the principal may describe.
+func (c *caller) visibleQuery(d *definitions, id syntax.Name) (*storedQuery, error) {
+	if q := d.query(id.Text); q != nil && c.seesQuery(q) {
+		return q, nil
+	}
+	var ids []string
+	for _, q := range c.visibleQueries(d) {
+		ids = append(ids, q.Name)
+	}
+	hint := syntax.DidYouMean(id.Text, ids)
+	if hint == "" {
+		hint = "; SHOW QUERIES lists them"
+	}
+	return nil, errorf(NotFound, id, "there is no query %s%s", syntax.FormatName(id.Text), hint)
+}
+
+func (c *caller) visibleQueries(d *definitions) []*storedQuery {
+	return slices.DeleteFunc(slices.Clone(d.queries), func(q *storedQuery) bool { return !c.seesQuery(q) })
+}
+
+// control executes TERMINATE, PAUSE and RESUME. ALL means the persistent queries that the principal owns.
+func (x *execution) control(tree *syntax.Control) (Answer, error) {
+	verb, d := strings.ToLower(tree.Verb), x.engine.definitions(x.tenant)
+	outcome := strings.TrimSuffix(verb, "e") + "ed"
+	command := &Command{ID: verb + "/" + tree.ID.Text + "/execute", Message: fmt.Sprintf("Query %s %s.", tree.ID.Text, outcome)}
+	var chosen []*storedQuery
+	switch client := x.clientQuery(tree.ID.Text); {
+	case tree.All:
+		chosen = slices.DeleteFunc(slices.Clone(d.queries), func(q *storedQuery) bool { return x.authorizeQueryChange(q) != nil })
+		command.ID, command.Message = verb+"/ALL/execute", fmt.Sprintf("%d of %d queries %s.", len(chosen), len(x.visibleQueries(d)), outcome)
+	case client != nil && tree.Verb != "TERMINATE":
+		return nil, errorf(Invalid, tree, "a client waits for the query %s, so it can only be terminated", client.info.ID)
+	case client != nil:
+		client.cancel(errTerminated)
+	default:
+		q, err := x.visibleQuery(d, tree.ID)
+		if err == nil {
+			err = x.authorizeQueryChange(q)
+		}
+		if err != nil {
+			return nil, err
+		}
+		chosen = append(chosen, q)
+	}
+	for _, q := range chosen {
+		if err := x.controlQuery(q, tree.Verb); err != nil {
+			return nil, fmt.Errorf("the query %s was not %s: %w", q.Name, outcome, err)
+		}
+	}
+	command.Sequence = x.revision()
+	return command, nil
+}
+
+func (x *execution) controlQuery(q *storedQuery, verb string) error {
+	var command job.Command = &job.SetPaused{ID: q.ID, Paused: verb == "PAUSE"}
+	switch {
+	case verb == "TERMINATE":
+		command = &job.Delete{ID: q.ID}
+	case verb == "PAUSE" && q.State == job.Paused, verb == "RESUME" && q.State == job.Running:
+		return nil // any change restarts the tasks
+	case verb == "RESUME":
+		owner, err := x.engine.broker.Metadata.PrincipalOf(q.Job)
+		if err == nil && q.spec.Plan != nil {
+			err = (&caller{x.engine, owner, x.tenant}).authorizePlan(q.spec.Plan)
+		}
+		if err != nil {
+			return fmt.Errorf("its owner cannot run it: %w", err)
+		}
+	}
+	_, err := broker.AwaitValue(func(done func(*job.Job, error)) { x.engine.broker.Metadata.ChangeJob(command, done) })
+	if verb == "TERMINATE" && errors.Is(err, job.ErrUnknown) {
+		return nil
+	}
+	return err
+}
+
+// changeOwner gives a query to another user, together with the stream or table that was created with it.
+func (x *execution) changeOwner(tree *syntax.AlterQuery) (Answer, error) {
+	if x.authorizeAdmin() != nil {
+		return nil, errorf(Denied, tree, "%w: only an administrator can name a query's owner", access.ErrDenied)
+	}
+	meta := x.engine.broker.Metadata
+	owner := caller{x.engine, meta.AccessSnapshot().LoggedIn(access.Principal{Tenant: x.tenant}, tree.Owner), x.tenant}
+	if !owner.who.Stored {
+		return nil, errorf(NotFound, tree, "there is no user %s", syntax.QuoteString(tree.Owner))
+	}
+	for attempt := 1; ; attempt++ {
+		d := x.engine.definitions(x.tenant)
+		q, err := x.visibleQuery(d, tree.ID)
+		if err != nil {
+			return nil, err
+		}
+		change := &relation.Change{Tenant: x.tenant, Revision: d.revision}
+		if q.spec.Plan != nil {
+			if err := owner.authorizePlan(q.spec.Plan); err != nil {
+				return nil, errorf(Invalid, tree, "the user %s cannot run the query: %v", syntax.QuoteString(tree.Owner), err)
+			}
+			if sink := d.relation(q.spec.Plan.Sink.Relation); !q.spec.Insert && sink != nil {
+				change.Put = []relation.Relation{{Name: sink.Name, Kind: sink.Kind, Owner: tree.Owner, Definition: sink.Definition}}
+			}
+		}
+		command := &job.SetOwner{ID: q.ID, Owner: metadata.OwnerOf(owner.who)}
+		_, err = broker.AwaitValue(func(done func(*job.Job, error)) { meta.ChangeRelations(change, command, done) })
+		if err == nil {
+			message := fmt.Sprintf("Query %s now belongs to %s.", q.Name, syntax.QuoteString(tree.Owner))
+			return &Command{ID: "query/" + q.Name + "/alter", Message: message, Sequence: x.revision()}, nil
+		}
+		if !errors.Is(err, relation.ErrStale) || attempt == maxAttempts {
+			return nil, err
+		}
+	}
+}
+
+// flush flushes the tenant's running queries in waves, each after the queries that it reads from.
+// That includes queries that the principal may not describe, but no message names those.
+func (x *execution) flush(ctx context.Context) (Answer, error) {
+	var waiting []*storedQuery
+	for _, q := range x.engine.definitions(x.tenant).queries {
+		switch {
+		case q.State == job.Running && q.spec.Plan != nil:
+			waiting = append(waiting, q)
+		case !x.seesQuery(q):
+		case q.State == job.Failed:
+			x.warn("The query %s was not flushed, because it has failed: %s", q.Name, q.Failure)
+		default:
+			x.warn("The query %s was not flushed, because it is paused.", q.Name)
+		}
+	}
+	for len(waiting) > 0 {
+		var wave, later []*storedQuery
+		for _, q := range waiting {
+			if slices.ContainsFunc(waiting, func(upstream *storedQuery) bool { return upstream.spec.Plan.Feeds(q.spec.Plan) }) {
+				later = append(later, q)
+			} else {
+				wave = append(wave, q)
+			}
+		}
+		if len(wave) == 0 { // the planner refuses cycles
+			wave, later = later, nil
+		}
+		if err := x.flushWave(ctx, wave); err != nil {
+			return nil, err
+		}
+		waiting = later
+	}
+	return &Command{ID: "flush/ALL/execute", Message: "The running queries have processed all earlier records.", Sequence: x.revision()}, nil
+}
+
+func (x *execution) flushWave(ctx context.Context, wave []*storedQuery) error {
+	var cancels []func()
+	defer func() {
+		for _, cancel := range cancels {
+			cancel()
+		}
+	}()
+	return awaitAll(ctx, wave, func(q *storedQuery, done func(error)) {
+		visible := x.seesQuery(q)
+		cancels = append(cancels, x.engine.opts.Jobs.Flush(q.ID, func(err error) {
+			if errors.Is(err, job.ErrUnknown) || !visible && kindOf(err) != Unavailable {
+				err = nil // terminated meanwhile, or another user's concern
+			}
+			done(err)
+		}))
+	})
+}

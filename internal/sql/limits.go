@@ -1,0 +1,46 @@
+package sql
+
+import "time"
+
+// Limits that users can meet.
+const (
+	// maxClientQueries bounds the queries and PRINT statements that one user waits for at one node.
+	maxClientQueries = 256
+	// maxPersistentQueries bounds the persistent queries that one user owns.
+	maxPersistentQueries = 1024
+	// maxSessionEntries bounds the properties of a session, and its variables.
+	maxSessionEntries = 1000
+	// sampledRecords is the number of records from which an undeclared topic's columns are guessed.
+	sampledRecords = 200
+	// sampledBytes is the size at which sampling stops earlier.
+	sampledBytes = 1 << 20
+)
+
+const (
+	// maxAttempts bounds how often a statement is planned while other statements keep coming first.
+	maxAttempts = 20
+	// statusTimeout bounds the wait for the status of queries.
+	statusTimeout = 5 * time.Second
+	// assertTimeout is the default of ASSERT's TIMEOUT, and assertInterval the time between two looks.
+	assertTimeout  = time.Second
+	assertInterval = 50 * time.Millisecond
+)
+
+// How the queries that clients wait for share a node.
+const (
+	// turnTime is how long a query computes before it lets others.
+	turnTime = 2 * time.Millisecond
+	// retryInterval is the wait after the answer "not yet", and longestWait that of an idle query.
+	retryInterval = 10 * time.Millisecond
+	longestWait   = time.Minute
+	// batchRows and batchBytes are the sizes at which rows are passed to the client.
+	batchRows  = 1024
+	batchBytes = 128 << 10
+	// readAheadBytes is shared out among the reads of a query's partitions, but each gets leastReadBytes.
+	readAheadBytes = 2 << 20
+	leastReadBytes = 16 << 10
+	// partitionBytes is what a query takes from sql.memory for each partition that it reads.
+	partitionBytes = 16 << 10
+	// queueWindow is the number of offsets that a queue's leader is asked about at a time.
+	queueWindow = 1 << 16
+)

@@ -1,0 +1,323 @@
+package sql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/registry"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// logs reads committed records from this node's replicas, for one query. It implements local.Topics
+// and format.Schemas. Those methods never wait for the cluster: they answer "not yet", and leave
+// the waiting to catchUp, which runs outside the query's turn.
+type logs struct {
+	engine   *Engine
+	registry registry.Tenant
+	// context is the registry's context of the schema ids in records.
+	context string
+	// topics has the latest view of each topic. A topic that is created again is another topic.
+	topics     map[string]*shard.Topic
+	partitions int
+	// unsettled is nil if all records of queues are read. Otherwise it has, by queue, the part of the
+	// log about which the queue's leader was last asked.
+	unsettled map[record.PartitionID]*window
+	// checkedTo has the partitions' ends from before the last metadata barrier. schemasCurrent is set
+	// while no later record has been read, so that an unknown schema id needs no new barrier.
+	checkedTo                     map[record.PartitionID]record.Offset
+	schemasCurrent, schemasWanted bool
+
+	result  shard.Result
+	builder record.Builder
+	// lastRead has the bytes of the latest read of each partition, which its task may still hold, and
+	// held is their sum.
+	lastRead map[record.PartitionID]int
+	held     int
+}
+
+// window lists the unsettled messages of a queue in [from, to).
+type window struct {
+	queue    *queues.Queue
+	from, to record.Offset
+	// spans is sorted and without overlaps. It is valid once known is set.
+	spans []queues.Span
+	known bool
+}
+
+// openLogs returns when this node has all records that were committed to the topics before the call.
+func (c *caller) openLogs(ctx context.Context, names []string, onlyUnsettled bool) (*logs, error) {
+	l := &logs{engine: c.engine, registry: c.registry(), topics: map[string]*shard.Topic{}, lastRead: map[record.PartitionID]int{}}
+	if onlyUnsettled {
+		l.unsettled = map[record.PartitionID]*window{}
+	}
+	var shards []record.ShardID
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		t, err := c.topic(name)
+		if err != nil {
+			return nil, err
+		}
+		l.topics[name], l.partitions = t, l.partitions+len(t.Partitions)
+		l.context = cmp.Or(l.context, registry.ContextOf(t))
+		for _, p := range t.Partitions {
+			if c.engine.broker.Replicated(p.Shard()) && !slices.Contains(shards, p.Shard()) {
+				shards = append(shards, p.Shard())
+			}
+		}
+	}
+	return l, awaitAll(ctx, shards, c.engine.broker.ReadBarrier)
+}
+
+func deletedTopic(name string) error {
+	return fmt.Errorf("the topic %s was deleted", syntax.QuoteString(name))
+}
+
+// Partitions implements local.Topics.
+func (l *logs) Partitions(topic string) (int, error) {
+	old := l.topics[topic]
+	t := l.engine.broker.Jobs.Topic(old.ID)
+	if t == nil {
+		return 0, deletedTopic(topic)
+	}
+	l.topics[topic], l.partitions = t, l.partitions+len(t.Partitions)-len(old.Partitions)
+	return len(t.Partitions), nil
+}
+
+func (l *logs) partition(topic string, number int) (*shard.Partition, error) {
+	switch p := l.topics[topic].Partitions[number]; {
+	case p.Deleted():
+		return nil, deletedTopic(topic)
+	case p.Undefined():
+		return nil, exec.ErrNotYet
+	default:
+		return p, nil
+	}
+}
+
+// Bounds implements local.Topics.
+func (l *logs) Bounds(topic string, partition int) (start, end record.Offset, err error) {
+	p, err := l.partition(topic, partition)
+	if err != nil {
+		return 0, 0, err
+	}
+	start = p.LogStartOffset()
+	return start, max(start, p.LastStable()), nil
+}
+
+// OffsetAt implements local.Topics.
+func (l *logs) OffsetAt(topic string, partition int, time int64) (record.Offset, error) {
+	p, err := l.partition(topic, partition)
+	if err != nil {
+		return 0, err
+	}
+	end := p.LastStable()
+	found, err := p.OffsetForTime(time, end)
+	if err != nil || found.Offset < 0 {
+		return end, readError(topic, err)
+	}
+	return found.Offset, nil
+}
+
+func readError(topic string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, broker.ErrOffsetOutOfRange), errors.Is(err, broker.ErrUnknownPartition):
+		return exec.ErrNotYet // the next call of Bounds tells what has happened
+	}
+	return fmt.Errorf("reading the topic %s: %w", syntax.QuoteString(topic), err)
+}
+
+// Read implements local.Topics.
+func (l *logs) Read(topic string, partition int, from record.Offset, maxBytes int, visit func([]byte) bool) (next record.Offset, err error) {
+	p, err := l.partition(topic, partition)
+	if err != nil {
+		return 0, err
+	}
+	end := p.LastStable()
+	if l.unsettled == nil || !isQueue(l.topics[topic]) {
+		next, err = l.readCommitted(p, from, end, maxBytes, visit)
+		return next, readError(topic, err)
+	}
+	w := l.unsettled[p.ID()]
+	if w == nil || from < w.from || from >= w.to {
+		w = &window{queue: l.engine.broker.QueueOf(p), from: from, to: min(end, from+queueWindow)}
+		l.unsettled[p.ID()] = w
+	}
+	if !w.known {
+		return 0, exec.ErrNotYet
+	}
+	i := slices.IndexFunc(w.spans, func(s queues.Span) bool { return s.Last >= from })
+	if i < 0 {
+		return w.to, nil
+	}
+	next, err = l.readCommitted(p, max(from, w.spans[i].First), w.to, maxBytes, func(batch []byte) bool {
+		batch = l.keepUnsettled(batch, w.spans)
+		return batch == nil || visit(batch)
+	})
+	return next, readError(topic, err)
+}
+
+// readCommitted visits the batches of one read, without markers and aborted transactions.
+func (l *logs) readCommitted(p *shard.Partition, from, end record.Offset, maxBytes int, visit func([]byte) bool) (record.Offset, error) {
+	defer l.result.Release()
+	if err := p.Read(&l.result, from, end, min(maxBytes, max(readAheadBytes/l.partitions, leastReadBytes)), true); err != nil {
+		return 0, err
+	}
+	next, size := min(l.result.Next, end), 0
+	if next > l.checkedTo[p.ID()] {
+		l.schemasCurrent = false
+	}
+	aborted := p.Aborted(nil, from, next)
+	l.result.Batches(func(_ *store.Run, batch []byte) bool {
+		h, err := record.ParseHeader(batch)
+		if err != nil || h.Control() || h.Transactional() && shard.IsAborted(aborted, &h) {
+			return true
+		}
+		if size += len(batch); visit(batch) {
+			return true
+		}
+		next = min(next, h.LastOffset()+1)
+		return false
+	})
+	l.held, l.lastRead[p.ID()] = l.held+size-l.lastRead[p.ID()], size
+	return next, nil
+}
+
+// keepUnsettled returns a batch with only the records in the spans, or nil if there are none.
+func (l *logs) keepUnsettled(batch []byte, spans []queues.Span) []byte {
+	l.builder.Reset(record.Template(record.None))
+	err := record.Records(batch, func(r record.Record) error {
+		if queues.Covers(spans, r.Offset) {
+			return l.builder.AddAt(r)
+		}
+		return nil
+	})
+	if err != nil {
+		return batch // the task counts it as undecodable
+	}
+	if l.builder.Count() == 0 {
+		return nil
+	}
+	kept, _ := l.builder.Batch() // nil after an error, which only compression can cause
+	return kept
+}
+
+// Schema implements format.Schemas.
+func (l *logs) Schema(ref schema.Ref) (*schema.Compiled, error) {
+	if s := registry.Find(l.registry.Local(), ref, l.context); s != nil {
+		return l.registry.Compiled(s)
+	}
+	if l.schemasCurrent || !l.engine.broker.Replicated(record.MetadataShard) {
+		return nil, format.ErrUnknownSchema
+	}
+	l.schemasWanted = true
+	return nil, format.ErrNotYet
+}
+
+// catchUp waits for what earlier calls have answered "not yet" about, and reports whether there was any.
+func (l *logs) catchUp(ctx context.Context) (waited bool, err error) {
+	if waited = l.schemasWanted; waited {
+		l.checkedTo = map[record.PartitionID]record.Offset{}
+		for _, i := range l.interests(nil) {
+			l.checkedTo[i.Partition.ID()] = i.Seen
+		}
+		if err := l.engine.broker.Metadata.AwaitDefinitions(); err != nil {
+			return false, err
+		}
+		l.schemasWanted, l.schemasCurrent = false, true
+	}
+	for _, w := range l.unsettled {
+		if !w.known {
+			if err := w.ask(ctx); err != nil {
+				return false, fmt.Errorf("reading the queue %s: %w", syntax.QuoteString(w.queue.Name()), err)
+			}
+			waited = true
+		}
+	}
+	return waited, nil
+}
+
+// ask finds the messages that are ready or in flight.
+func (w *window) ask(ctx context.Context) error {
+	var all []queues.Span
+	for _, ask := range []func(from, to record.Offset, done func([]queues.Span, error)){w.queue.Waiting, w.queue.InFlight} {
+		spans, err := broker.AwaitValueContext(ctx, func(done func([]queues.Span, error)) { ask(w.from, w.to, done) })
+		if err != nil {
+			return err
+		}
+		all = append(all, spans...)
+	}
+	slices.SortFunc(all, func(a, b queues.Span) int { return cmp.Compare(a.First, b.First) })
+	for _, s := range all {
+		if n := len(w.spans); n > 0 && s.First <= w.spans[n-1].Last {
+			w.spans[n-1].Last = max(w.spans[n-1].Last, s.Last)
+		} else {
+			w.spans = append(w.spans, s)
+		}
+	}
+	w.known = true
+	return nil
+}
+
+// interests appends each partition with the offset up to which it can be read now.
+func (l *logs) interests(dst []shard.Interest) []shard.Interest {
+	for _, t := range l.topics {
+		for _, p := range t.Partitions {
+			dst = append(dst, shard.Interest{Partition: p, Seen: p.LastStable(), Stable: true})
+		}
+	}
+	return dst
+}
+
+// readRecords visits the records of one read from an offset on, until visit returns false, and
+// returns the offset of the first record that visit has not accepted. It skips malformed batches.
+func (l *logs) readRecords(topic string, partition int, from record.Offset, visit func(r *record.Record) bool) (record.Offset, error) {
+	refused := record.Offset(-1)
+	next, err := l.Read(topic, partition, from, batchBytes, func(batch []byte) bool {
+		_ = record.Records(batch, func(r record.Record) error {
+			if r.Offset >= from && !visit(&r) {
+				refused = r.Offset
+				return record.SkipRest
+			}
+			return nil
+		})
+		return refused < 0
+	})
+	if refused >= 0 {
+		return refused, err
+	}
+	return next, err
+}
+
+// scan visits the records from an offset on, at least up to end, until visit returns false. It blocks.
+func (l *logs) scan(ctx context.Context, topic string, partition int, from, end record.Offset, visit func(r *record.Record) bool) error {
+	for more := true; more && from < end; {
+		next, err := l.readRecords(topic, partition, from, func(r *record.Record) bool {
+			more = visit(r)
+			return more
+		})
+		if errors.Is(err, exec.ErrNotYet) || err == nil && more && next <= from {
+			var waited bool
+			if waited, err = l.catchUp(ctx); err == nil && !waited {
+				err = l.engine.sleep(ctx, retryInterval)
+			}
+			next = l.topics[topic].Partitions[partition].LogStartOffset()
+		}
+		if err != nil {
+			return err
+		}
+		from = max(from, next)
+	}
+	return nil
+}

@@ -1,0 +1,143 @@
+package sql
+
+import (
+	"context"
+	"fmt"
+	"unsafe"
+
+	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/sql/local"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// Rows is a running SELECT. It computes only during Next, so a slow client delays nothing else. It
+// is not safe for concurrent use.
+//
+//	rows, err := session.Query(ctx, statement)
+//	defer rows.Close()
+//	for rows.Next() { send(rows.Batch()) }
+//	rows.Err(), rows.End()
+type Rows struct {
+	// ID is unique in the cluster. SHOW QUERIES at this node lists it.
+	ID string
+	// Mode is plan.Push, plan.Pull or plan.History.
+	Mode plan.Mode
+	// Client has the columns, says which are keys, and whether rows can be tombstones. It is read-only.
+	*plan.Client
+	Warnings []string
+
+	running *running
+	query   *local.Query
+	// The rows of batch have their values in values, and the values have their bytes in arena.
+	batch  []exec.Row
+	values []types.Value
+	arena  types.Arena
+}
+
+// Query starts a SELECT. When it returns, the offsets at which the query begins are fixed: a push
+// query sees every record that is written afterwards, and any other query sees every record that
+// was committed before. The query ends with the context. The caller must call Rows.Close.
+//
+// A query over history reads from a queue only the messages that are ready or in flight.
+func (s *Session) Query(ctx context.Context, statement Statement) (*Rows, error) {
+	r := &Rows{}
+	if err := s.attempt(statement.Text, func() error { return r.open(ctx, s, statement) }); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
+}
+
+func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error {
+	if _, ok := statement.Tree.(*syntax.Query); !ok {
+		return errorf(Invalid, statement.Tree, "only a SELECT can be sent as a query")
+	}
+	planned, _, err := s.planCurrent(ctx, statement)
+	if err != nil {
+		return err
+	}
+	p, info := planned.Plan, describePlan(planned.Plan)
+	info.Text, r.Mode, r.Client, r.Warnings = statement.Text, p.Mode, p.Client, planned.Warnings
+	var topics []string
+	for _, source := range p.Sources() {
+		topics = append(topics, source.Topic)
+	}
+	if r.running, err = s.start(ctx, info, topics, p.Mode == plan.History); err != nil {
+		return err
+	}
+	r.ID = r.running.info.ID
+	l := r.running.logs
+	for _, name := range topics {
+		if p.Mode == plan.Push && s.engine.forgetsSettled(l.topics[name]) {
+			r.Warnings = append(r.Warnings, fmt.Sprintf(
+				"The query can miss messages that consumers of the queue %s settle quickly. The policy retention-ms keeps them.", syntax.QuoteString(name)))
+		}
+	}
+	options := local.Options{Topics: l, Schemas: l, Memory: s.engine.opts.Memory, Random: randomSource{}, Send: r.add, Report: r.running.report}
+	if p.Mode == plan.Pull {
+		if options.Topics, err = r.running.currentRows(p.Sources()[0]); err != nil {
+			return err
+		}
+	}
+	return r.running.retry(func() (err error) {
+		r.query, err = local.NewQuery(p, options)
+		return err
+	})
+}
+
+// add copies a row into the batch.
+func (r *Rows) add(row exec.Row) {
+	start := len(r.values)
+	for _, v := range row.Values {
+		if len(v.Bytes) > 0 {
+			v.Bytes = r.arena.Copy(v.Bytes)
+		}
+		r.values = append(r.values, v)
+	}
+	row.Values = r.values[start:len(r.values):len(r.values)]
+	r.batch = append(r.batch, row)
+}
+
+func (r *Rows) step(now int64) (local.Status, error) { return r.query.Step(now) }
+
+func (r *Rows) buffered() (rows, bytes int) {
+	return len(r.batch), r.arena.Size() + len(r.values)*int(unsafe.Sizeof(types.Value{}))
+}
+
+func (r *Rows) progress() (exec.Counters, int64) { return r.query.Counters(), r.query.Memory() }
+
+// Next waits for at least one row, and returns false when the query has ended.
+func (r *Rows) Next() bool {
+	if _, bytes := r.buffered(); bytes > 2*batchBytes { // the budget does not count spare buffers
+		r.batch, r.values, r.arena = nil, nil, types.Arena{}
+	}
+	r.batch, r.values = r.batch[:0], r.values[:0]
+	r.arena.Reset()
+	if r.running.next(r) {
+		return true
+	}
+	r.batch = nil
+	return false
+}
+
+// Batch returns the rows that Next has found. They are valid until the next call of Next or Close.
+// format.AppendJSON writes a value as JSON.
+func (r *Rows) Batch() []exec.Row { return r.batch }
+
+// Err returns the error that has ended the query, or nil.
+func (r *Rows) Err() error { return r.running.err }
+
+// End says why the query has ended without an error.
+func (r *Rows) End() End { return r.running.end }
+
+// Counters returns the counts so far, such as those of the records that could not be decoded.
+func (r *Rows) Counters() exec.Counters { return r.running.counters }
+
+// Close ends the query and releases its memory. It may be called more than once.
+func (r *Rows) Close() {
+	if r.running != nil && r.running.close() && r.query != nil {
+		r.query.Close()
+	}
+}

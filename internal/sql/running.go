@@ -1,0 +1,380 @@
+package sql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/sql/local"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// End says why a query or a PRINT has ended.
+type End uint8
+
+// The reasons. NotEnded also stands for an error.
+const (
+	NotEnded     End = iota
+	Completed        // a pull query or a query over history has returned all its rows
+	LimitReached     // LIMIT
+	Terminated       // TERMINATE or Session.CloseQuery
+)
+
+// errTerminated is the cause of a context that TERMINATE or Session.CloseQuery has ended.
+var errTerminated = errors.New("the query was terminated")
+
+// work is what a client waits for: a SELECT or a PRINT.
+type work interface {
+	// step does a bounded amount of work, and adds its results to the batch.
+	step(now int64) (local.Status, error)
+	// buffered returns the size of the batch.
+	buffered() (rows, bytes int)
+	// progress returns the counts so far, and the bytes that the work takes from sql.memory.
+	progress() (exec.Counters, int64)
+}
+
+// running drives a work on its client's goroutine. It takes turns with the other clients, waits for
+// records, and checks the principal's rights before each batch.
+type running struct {
+	caller
+	// info never changes once the query is listed. Its Plan is nil for a PRINT.
+	info   Query
+	topics []string
+	ctx    context.Context //nolint:containedctx // the query lives as long as this context
+	cancel context.CancelCauseFunc
+	logs   *logs
+
+	client *budget.Client
+	buffer budget.Reservation
+	// sending is the size of the batch that the client has, or 0.
+	sending int
+	pinned  int64
+
+	status local.Status
+	end    End
+	err    error
+	closed bool
+	// accessVersion is that of the last successful check of rights.
+	accessVersion uint64
+	// interests and changed are from before the work last looked at its inputs.
+	interests []shard.Interest
+	changed   <-chan struct{}
+	waiter    *shard.Waiter
+	woken     chan struct{}
+
+	// mu guards what SHOW QUERIES reads.
+	mu       sync.Mutex
+	counters exec.Counters
+	memory   int64
+	problem  string
+}
+
+// start authorizes, admits and lists a query that reads the given topics. The caller must close it.
+func (s *Session) start(ctx context.Context, info Query, topics []string, onlyUnsettled bool) (_ *running, err error) {
+	e := s.engine
+	r := &running{caller: s.caller, info: info, topics: topics, status: local.Status{More: true}}
+	r.info.ID = fmt.Sprintf("TRANSIENT_%d_%d", e.broker.NodeID(), rand.Uint64N(1e15))
+	r.info.State, r.info.Owner, r.info.Created, r.info.Properties = Running, s.who.Name, e.opts.Clock.Now(), plan.HonouredProperties(s.Properties)
+	if err := r.checkRights(); err != nil {
+		return nil, err
+	}
+	r.ctx, r.cancel = context.WithCancelCause(ctx)
+	r.client = e.opts.Budget.Open("the SQL query "+r.info.ID, r.ctx.Done(), func() {
+		r.cancel(errorf(Overloaded, nil, "the client did not take the query's rows while memory was short: read them sooner"))
+	})
+	r.buffer = r.client.Answers.NewReservation()
+	if err = e.clients.add(r); err == nil {
+		r.logs, err = s.openLogs(r.ctx, topics, onlyUnsettled)
+	}
+	if err == nil {
+		r.watch()
+		r.pinned = int64(r.logs.partitions) * partitionBytes
+		err = e.opts.Memory.Pin(r.pinned)
+	}
+	if err != nil {
+		r.close()
+		return nil, err
+	}
+	return r, nil
+}
+
+func (r *running) checkRights() error {
+	version := r.engine.broker.Metadata.AccessVersion()
+	for _, topic := range r.topics {
+		if err := r.authorize(access.Consume, topic); err != nil {
+			return err
+		}
+	}
+	r.accessVersion = version
+	return nil
+}
+
+// retry calls open until that no longer answers "not yet".
+func (r *running) retry(open func() error) error {
+	for {
+		err := open()
+		if !errors.Is(err, exec.ErrNotYet) {
+			return err
+		}
+		waited, err := r.logs.catchUp(r.ctx)
+		if err == nil && !waited {
+			err = r.engine.sleep(r.ctx, retryInterval)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// next works until the batch, which the caller has emptied, has rows. It returns false when the query has ended.
+func (r *running) next(w work) (found bool) {
+	if r.sending > 0 {
+		r.client.Answers.EndTransfer(r.sending)
+		r.sending = 0
+	}
+	for !found && !r.closed && r.end == NotEnded && r.err == nil {
+		err := r.engine.guard(r.info.Text, func() (err error) {
+			found, err = r.advance(w)
+			return err
+		})
+		if cause := context.Cause(r.ctx); err != nil && errors.Is(cause, errTerminated) {
+			r.end = Terminated
+		} else if err != nil && cause != nil {
+			r.err = asError(cause, r.info.Text)
+		} else {
+			r.err = err
+		}
+	}
+	return found
+}
+
+// advance waits if there is nothing to do, and takes one turn. It reports whether there are rows to deliver.
+func (r *running) advance(w work) (found bool, err error) {
+	if !r.status.More {
+		r.wait()
+	}
+	if err := context.Cause(r.ctx); err != nil {
+		return false, err
+	}
+	if err := r.buffer.Await(r.logs.held + batchBytes); err != nil {
+		return false, err
+	}
+	if err := r.turn(w); err != nil {
+		return false, err
+	}
+	if r.engine.broker.Metadata.AccessVersion() != r.accessVersion {
+		if err := r.checkRights(); err != nil {
+			return false, err
+		}
+	}
+	rows, bytes := w.buffered()
+	if !r.status.More { // the tasks have reached the ends of their partitions, and hold nothing
+		clear(r.logs.lastRead)
+		r.logs.held = 0
+	}
+	r.buffer.Resize(r.logs.held + bytes)
+	waited, err := r.logs.catchUp(r.ctx)
+	switch r.status.More = r.status.More || waited; {
+	case err != nil:
+		return false, err
+	case r.status.LimitReached:
+		r.end = LimitReached
+	case r.status.Done:
+		r.end = Completed
+	}
+	if rows > 0 {
+		r.engine.rowsSent.Add(int64(rows))
+		r.client.Answers.BeginTransfer()
+		r.sending = max(bytes, 1)
+	}
+	return rows > 0, nil
+}
+
+// turn steps the work until it has a full batch, has nothing to do, or has used up its time.
+func (r *running) turn(w work) (err error) {
+	e := r.engine
+	if err := acquire(r.ctx, e.turns); err != nil {
+		return err
+	}
+	defer func() {
+		<-e.turns
+		if r.status.More {
+			runtime.Gosched() // the shards' loops may be waiting for this core
+		}
+	}()
+	for deadline, now := e.opts.Clock.Mono()+turnTime, e.now(); ; {
+		if r.status, err = w.step(now); err != nil {
+			return err
+		}
+		if rows, bytes := w.buffered(); !r.status.More || rows >= batchRows || bytes >= batchBytes || e.opts.Clock.Mono() >= deadline {
+			break
+		}
+	}
+	counters, memory := w.progress()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.counters, r.memory = counters, memory+r.pinned
+	return nil
+}
+
+// watch notes the state of the inputs. The work must then look at all of them before the next wait.
+func (r *running) watch() {
+	r.changed, r.interests = r.engine.broker.WatchRoutes(), r.logs.interests(r.interests[:0])
+}
+
+// wait returns when records, topics or rights have changed since watch, the work's time is due, or the query is ended.
+func (r *running) wait() {
+	if r.waiter == nil {
+		r.woken = make(chan struct{}, 1)
+		r.waiter = r.engine.broker.NewWaiter(func() {
+			select {
+			case r.woken <- struct{}{}:
+			default:
+			}
+		})
+	}
+	timeout := longestWait
+	if ms := r.status.WakeAt - r.engine.now(); ms < longestWait.Milliseconds() {
+		timeout = time.Duration(ms) * time.Millisecond
+	}
+	if len(r.interests) != r.logs.partitions { // partitions were added, which nobody watches yet
+		timeout = 0
+	}
+	r.waiter.Wait(r.interests, 1, timeout)
+	select {
+	case <-r.woken:
+	case <-r.changed:
+	case <-r.ctx.Done():
+	}
+	r.waiter.Cancel()
+	r.watch()
+}
+
+// report keeps the latest problem with a record, for SHOW QUERIES EXTENDED.
+func (r *running) report(p exec.Problem) {
+	text := p.Error()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.problem = text
+}
+
+func (r *running) describe(withStatus bool) *Query {
+	q := r.info
+	if q.PlanText = q.Plan.Explain(); withStatus {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if q.Status = (&Status{Counters: r.counters, MemoryBytes: r.memory}); r.problem != "" {
+			q.Status.Errors = []string{r.problem}
+		}
+	}
+	return &q
+}
+
+// close reports false if the query was closed already.
+func (r *running) close() bool {
+	if r.closed {
+		return false
+	}
+	r.closed = true
+	r.cancel(nil)
+	r.engine.clients.remove(r)
+	r.client.Close()
+	_ = r.engine.opts.Memory.Pin(-r.pinned) // releasing never fails
+	return true
+}
+
+// clientQueries lists the queries that the clients of a node wait for.
+type clientQueries struct {
+	mu     sync.Mutex
+	all    map[*running]struct{}
+	byUser map[string]int
+	closed bool
+}
+
+var errStopping = fmt.Errorf("%w: run the query again, at another node if there is one", broker.ErrClosed)
+
+func (c *clientQueries) add(r *running) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.closed:
+		return errStopping
+	case c.byUser[r.who.Name] >= maxClientQueries:
+		return errorf(Overloaded, nil, "%s already waits for %d queries at this node: close or TERMINATE some", r.who, maxClientQueries)
+	case c.all == nil:
+		c.all, c.byUser = map[*running]struct{}{}, map[string]int{}
+	}
+	c.all[r] = struct{}{}
+	c.byUser[r.who.Name]++
+	return nil
+}
+
+func (c *clientQueries) remove(r *running) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, listed := c.all[r]; listed {
+		delete(c.all, r)
+		if c.byUser[r.who.Name]--; c.byUser[r.who.Name] == 0 {
+			delete(c.byUser, r.who.Name)
+		}
+	}
+}
+
+func (c *clientQueries) list() []*running {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Keys(c.all))
+}
+
+func (c *clientQueries) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	for r := range c.all {
+		r.cancel(errStopping)
+	}
+}
+
+// clientQueries returns the tenant's running queries that the principal has started, or all for an
+// administrator. The text of a query may contain values, so other users do not see it.
+func (c *caller) clientQueries() []*running {
+	return slices.DeleteFunc(c.engine.clients.list(), func(r *running) bool {
+		return r.tenant != c.tenant || r.ctx.Err() != nil || !c.owns(r.who.Name, false)
+	})
+}
+
+// clientQuery returns one of clientQueries by its id, or nil.
+func (c *caller) clientQuery(id string) *running {
+	for _, r := range c.clientQueries() {
+		if strings.EqualFold(r.info.ID, id) {
+			return r
+		}
+	}
+	return nil
+}
+
+// CloseQuery ends a query or a PRINT that a client of this node waits for. The principal must be the
+// one that started it, or an administrator.
+func (s *Session) CloseQuery(id string) error {
+	if err := s.enter(); err != nil {
+		return asError(err, "")
+	}
+	r := s.clientQuery(id)
+	if r == nil {
+		return errorf(NotFound, nil, "no query %.100q runs for %s at this node", id, s.who)
+	}
+	r.cancel(errTerminated)
+	return nil
+}

@@ -1,0 +1,135 @@
+package sql
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/task"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+)
+
+func stateOf(j *job.Job) State {
+	return [...]State{jobstate.Running: Running, jobstate.Paused: Paused, jobstate.Failed: Failed}[j.State]
+}
+
+// describePlan returns the fields of a Query that follow from its plan, except PlanText.
+func describePlan(p *plan.Plan) Query {
+	q := Query{Plan: p}
+	for _, source := range p.Sources() {
+		if !slices.Contains(q.Sources, source.Relation) {
+			q.Sources = append(q.Sources, source.Relation)
+		}
+	}
+	add := func(fields []types.Field, part plan.Part) {
+		for _, f := range fields {
+			q.Columns = append(q.Columns, plan.Column{Name: f.Name, Type: f.Type, Part: part})
+		}
+	}
+	if sink := p.Sink; sink != nil {
+		q.Sink, q.SinkTopic = sink.Relation, sink.Topic
+		add(sink.KeyColumns, plan.PartKey)
+		add(sink.ValueColumns, plan.PartValue)
+		return q
+	}
+	add(p.Client.Columns, plan.PartValue)
+	for _, i := range p.Client.Keys {
+		q.Columns[i].Part = plan.PartKey
+	}
+	return q
+}
+
+func (q *storedQuery) describe() *Query {
+	var d Query
+	if q.spec.Plan != nil {
+		d = describePlan(q.spec.Plan)
+		d.PlanText = q.planText()
+	}
+	d.ID, d.Text, d.Properties, d.Owner, d.Created = q.Name, q.spec.Statement, q.spec.Properties, q.Owner.Name, time.UnixMilli(int64(q.Created))
+	if d.State, d.Failure = stateOf(q.Job), q.Failure; q.err != nil {
+		d.Failure = q.err.Error()
+	}
+	return &d
+}
+
+// describeQueries describes persistent queries, in their order. With withStatus it asks the shards of
+// all queries at once, and leaves out each status that does not arrive in time.
+func (e *Engine) describeQueries(ctx context.Context, stored []*storedQuery, withStatus bool) (all []*Query) {
+	for _, q := range stored {
+		all = append(all, q.describe())
+	}
+	if !withStatus || len(stored) == 0 {
+		return all
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer e.opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
+	type answer struct {
+		index  int
+		status *job.Status
+	}
+	answers := make(chan answer, len(stored))
+	for i, q := range stored {
+		e.opts.Jobs.Status(q.ID, func(s *job.Status, _ error) { answers <- answer{i, s} })
+	}
+	for range stored {
+		select {
+		case a := <-answers:
+			if a.status != nil {
+				all[a.index].Status = e.sumUp(stored[a.index], a.status)
+			}
+		case <-ctx.Done():
+			return all
+		}
+	}
+	return all
+}
+
+// sumUp combines the statuses of a query's tasks.
+func (e *Engine) sumUp(q *storedQuery, of *job.Status) *Status {
+	s := &Status{Tasks: len(of.Tasks), Nodes: map[record.NodeID]int{}, MemoryBytes: e.opts.Tasks.MemoryBytes(q.ID)}
+	for i := range of.Tasks {
+		t, definition := &of.Tasks[i], &of.Job.Tasks[i]
+		if len(definition.Sources) > 0 {
+			p := e.partitionStatus(q, definition, t)
+			s.Partitions, s.Lag = append(s.Partitions, p), s.Lag+max(p.Lag, 0)
+		}
+		if t.Err != nil {
+			s.Unknown++
+			continue
+		}
+		s.Counters.Add(new(task.CountersOf(t)))
+		if t.LastError != "" && !slices.Contains(s.Errors, t.LastError) {
+			s.Errors = append(s.Errors, t.LastError)
+		}
+		if t.Node != 0 {
+			s.Nodes[t.Node]++
+		}
+		s.InFlight, s.DiskBytes = s.InFlight+t.Unread()+t.Undelivered(), s.DiskBytes+t.DiskBytes()
+	}
+	slices.SortStableFunc(s.Partitions, func(a, b PartitionStatus) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return s
+}
+
+// partitionStatus returns a task's position in its source.
+func (e *Engine) partitionStatus(q *storedQuery, definition *job.TaskDefinition, t *job.TaskStatus) PartitionStatus {
+	at := definition.Sources[0]
+	p := PartitionStatus{Partition: at.Partition, Next: task.NextOffset(definition, t), Lag: -1}
+	if q.spec.Plan != nil {
+		source := q.spec.Plan.Stages[task.IDOf(definition).Stage].Source
+		p.Relation, p.Topic = source.Relation, source.Topic
+	}
+	if topic := e.broker.Jobs.Topic(at.Topic); topic != nil && int(at.Partition) < len(topic.Partitions) && t.Lag >= 0 {
+		partition := topic.Partitions[at.Partition]
+		p.Start, p.End = partition.LogStartOffset(), partition.LastStable()
+		p.Lag = int64(max(p.End-max(p.Next, p.Start), 0))
+	}
+	return p
+}
