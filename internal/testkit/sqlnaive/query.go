@@ -1,0 +1,251 @@
+package sqlnaive
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+)
+
+// relation is all rows of a stream, or all versions of a table's rows.
+type relation struct {
+	rows  []row
+	table bool
+}
+
+// current returns the rows that have a value and were not replaced.
+func current(rows []row) []row {
+	return keep(rows, func(r row) bool { return !r.replaced && !r.noValue })
+}
+
+// interpreter runs queries over a case's inputs.
+type interpreter struct {
+	inputs []Input
+	// history is set for a query over history, which sees only final rows.
+	history bool
+}
+
+// read returns a declared stream or table. Its topic has the same name.
+func (in interpreter) read(name string) relation {
+	result, last := relation{table: isTable(name)}, map[any]int{}
+	for _, input := range keep(in.inputs, func(input Input) bool { return input.Topic == name }) {
+		r := row{columns: object{"ID": input.id, "ROWTIME": input.Timestamp}, time: input.Timestamp, noValue: input.columns == nil}
+		maps.Copy(r.columns, input.columns)
+		if i, found := last[input.id]; found && result.table {
+			result.rows[i].replaced, result.rows[i].until = true, r.time
+			delete(last, input.id)
+		}
+		if !result.table || input.id != nil && !r.noValue {
+			last[input.id], result.rows = len(result.rows), append(result.rows, r)
+		}
+	}
+	if in.history {
+		result.rows = current(result.rows)
+	}
+	return result
+}
+
+func (in interpreter) source(s syntax.Source) (result relation) {
+	if s.Query != nil {
+		result = in.query(s.Query)
+	} else {
+		result = in.read(s.Name)
+	}
+	for i, r := range result.rows {
+		result.rows[i].columns = maps.Clone(r.columns)
+		for name, v := range r.columns {
+			result.rows[i].columns[s.Alias.Text+"."+name] = v
+		}
+	}
+	return result
+}
+
+func (in interpreter) query(q *syntax.Query) relation {
+	result := in.source(q.From)
+	for _, j := range q.Joins {
+		result = in.join(result, in.source(j.Source), j)
+	}
+	result.rows = where(result.rows, q.Where)
+	if q.GroupBy != nil {
+		result = relation{rows: where(in.groups(result.rows, q), q.Having), table: true}
+	}
+	if q.Qualify != nil {
+		result.rows = where(number(result.rows, calls("ROW_NUMBER", q.Qualify)[0]), q.Qualify)
+	}
+	items := each(q.Items, func(item syntax.Item) syntax.Expr { return item.Expr })
+	if explodes := calls("EXPLODE", items...); explodes != nil {
+		result.rows = explode(result.rows, explodes)
+	}
+	names := each(q.Items, func(item syntax.Item) string { return item.Alias.Text })
+	for i, r := range result.rows {
+		result.rows[i].columns = objectOf(names, r.values(items))
+		result.rows[i].columns["ROWTIME"] = r.time
+	}
+	for _, other := range q.Union {
+		result.rows = append(result.rows, in.query(other).rows...)
+	}
+	if q.Distinct {
+		result.rows = distinct(result.rows, func(r row) string { return text(r.with("ROWTIME", nil).columns) })
+	}
+	if sortRows(result.rows, q.OrderBy); q.Limit != nil {
+		result.rows = result.rows[:min(len(result.rows), int(*q.Limit))]
+	}
+	return result
+}
+
+func where(rows []row, condition syntax.Expr) []row {
+	return keep(rows, func(r row) bool { return condition == nil || !r.noValue && isTrue(r.value(condition)) })
+}
+
+func sortRows(rows []row, by []syntax.Order) {
+	slices.SortStableFunc(rows, func(a, b row) int {
+		return cmp.Or(each(by, func(o syntax.Order) int { return order(a.value(o.Expr), b.value(o.Expr), o) })...)
+	})
+}
+
+// calls returns the calls of one function in some expressions.
+func calls(name string, list ...syntax.Expr) (found []*syntax.Call) {
+	for _, e := range list {
+		syntax.Walk(e, func(e syntax.Expr) bool {
+			if c, ok := e.(*syntax.Call); ok && c.Name == name {
+				found = append(found, c)
+			}
+			return true
+		})
+	}
+	return found
+}
+
+// explode zips the arrays of the calls.
+func explode(rows []row, explodes []*syntax.Call) (result []row) {
+	for _, r := range current(rows) {
+		for i, more := int32(1), true; more; i++ {
+			more = false
+			for _, c := range explodes {
+				list, _ := r.value(c.Args[0]).([]any)
+				r, more = r.with(syntax.Format(c), element(list, i)), more || int(i) <= len(list)
+			}
+			if more {
+				result = append(result, r)
+			}
+		}
+	}
+	return result
+}
+
+// partition sorts rows into groups with equal keys. It drops those that have a NULL in their key.
+func partition(rows []row, keys []syntax.Expr) [][]row {
+	groups := map[string][]row{}
+	for _, r := range rows {
+		if key := r.values(keys); !r.noValue && !slices.Contains(key, nil) {
+			groups[text(key)] = append(groups[text(key)], r)
+		}
+	}
+	return each(slices.Sorted(maps.Keys(groups)), func(key string) []row { return groups[key] })
+}
+
+// number gives each row its ROW_NUMBER.
+func number(rows []row, c *syntax.Call) (result []row) {
+	for _, group := range partition(rows, c.Over.PartitionBy) {
+		sortRows(group, c.Over.OrderBy)
+		for i, r := range group {
+			result = append(result, r.with(syntax.Format(c), int64(i+1)))
+		}
+	}
+	return result
+}
+
+// groups returns a row for each group, or for each of its windows. A group stays when it has lost all its rows.
+func (in interpreter) groups(rows []row, q *syntax.Query) (result []row) {
+	var streamTime int64
+	for _, r := range current(rows) {
+		streamTime = max(streamTime, r.time)
+	}
+	for _, group := range partition(rows, q.GroupBy) {
+		if q.Window == nil {
+			result = append(result, row{columns: group[0].columns, group: current(group)})
+			continue
+		}
+		for _, w := range windows(group, q.Window) {
+			closesAt := w.end + q.Window.Grace.Milliseconds()
+			if q.Window.Kind == syntax.Session {
+				closesAt += q.Window.Size.Milliseconds() + 1
+			}
+			if q.Emit != syntax.EmitFinal || closesAt <= streamTime {
+				result = append(result, row{columns: group[0].columns, group: w.rows}.with("WINDOWSTART", w.start).with("WINDOWEND", w.end))
+			}
+		}
+	}
+	return result
+}
+
+type window struct {
+	start, end int64
+	rows       []row
+}
+
+// windows returns the windows of one group that have rows.
+func windows(group []row, w *syntax.Window) (result []window) {
+	size, times := w.Size.Milliseconds(), slices.Sorted(slices.Values(each(group, func(r row) int64 { return r.time })))
+	if w.Kind == syntax.Session {
+		for i, t := range times {
+			if i == 0 || t-times[i-1] > size {
+				result = append(result, window{start: t})
+			}
+			result[len(result)-1].end = t
+		}
+	} else {
+		for start := int64(0); start <= slices.Max(times); start += cmp.Or(w.Advance, w.Size).Milliseconds() {
+			result = append(result, window{start: start, end: start + size})
+		}
+	}
+	for i, bounds := range result {
+		result[i].rows = keep(group, func(r row) bool {
+			return bounds.start <= r.time && (r.time < bounds.end || r.time == bounds.end && w.Kind == syntax.Session)
+		})
+	}
+	return keep(result, func(w window) bool { return len(w.rows) > 0 })
+}
+
+// join tries every pair of rows.
+func (in interpreter) join(left, right relation, j syntax.Join) relation {
+	lookUp := !left.table && right.table && !in.history
+	if left.rows = current(left.rows); !lookUp {
+		right.rows = current(right.rows)
+	}
+	// Without a grace period, a row is padded at once unless its match came earlier.
+	eager := j.Within != nil && j.Within.Grace == nil && !in.history
+	result := relation{table: left.table}
+	leftMatched, rightMatched := map[int]bool{}, map[int]bool{}
+	for i, l := range left.rows {
+		for k, r := range right.rows {
+			if lookUp && (r.time > l.time || r.replaced && r.until <= l.time) {
+				continue
+			}
+			if w := j.Within; w != nil && (r.time < l.time-w.Before.Milliseconds() || r.time > l.time+w.After.Milliseconds()) {
+				continue
+			}
+			both := row{columns: maps.Clone(l.columns), time: max(l.time, r.time)}
+			if maps.Copy(both.columns, r.columns); isTrue(both.value(j.On)) {
+				result.rows = append(result.rows, both)
+				leftMatched[i] = leftMatched[i] || !eager || r.time < l.time
+				rightMatched[k] = rightMatched[k] || !eager || l.time < r.time
+			}
+		}
+	}
+	for i, l := range left.rows {
+		if !leftMatched[i] && (j.Kind == syntax.LeftJoin || j.Kind == syntax.FullJoin) {
+			result.rows = append(result.rows, l)
+		}
+	}
+	for k, r := range right.rows {
+		if !rightMatched[k] && (j.Kind == syntax.RightJoin || j.Kind == syntax.FullJoin) {
+			result.rows = append(result.rows, r)
+		}
+	}
+	// The key of a full join is that of the side that has a row.
+	on := j.On.(*syntax.Binary)
+	result.rows = each(result.rows, func(r row) row { return r.with("ROWKEY", cmp.Or(r.value(on.Left), r.value(on.Right))) })
+	return result
+}
