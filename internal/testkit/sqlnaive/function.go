@@ -104,7 +104,7 @@ func scalar(name string, args []any) any {
 		return lowest(args)
 	case name == "NULLIF" && holds("=", args[0], args[1]):
 		return nil
-	case name == "NULLIF":
+	case name == "NULLIF", name == "AS_VALUE":
 		return args[0]
 	case name == "ARRAY_CONTAINS":
 		return slices.Contains(list, args[1])

@@ -134,11 +134,11 @@ func explode(rows []row, explodes []*syntax.Call) (result []row) {
 	return result
 }
 
-// partition sorts rows into groups with equal keys. It drops those that have a NULL in their key.
+// partition sorts rows into groups with equal keys.
 func partition(rows []row, keys []syntax.Expr) [][]row {
 	groups := map[string][]row{}
 	for _, r := range rows {
-		if key := r.values(keys); !r.noValue && !slices.Contains(key, nil) {
+		if key := r.values(keys); !r.noValue {
 			groups[text(key)] = append(groups[text(key)], r)
 		}
 	}
@@ -163,6 +163,9 @@ func (in interpreter) groups(rows []row, q *syntax.Query) (result []row) {
 		streamTime = max(streamTime, r.time)
 	}
 	for _, group := range partition(rows, q.GroupBy) {
+		if !in.history && slices.Contains(group[0].values(q.GroupBy), nil) {
+			continue // a table has no NULL key
+		}
 		if q.Window == nil {
 			result = append(result, row{columns: group[0].columns, group: current(group)})
 			continue
