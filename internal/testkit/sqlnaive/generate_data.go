@@ -42,7 +42,7 @@ func (g *generator) inputs() {
 		}
 		id := min(g.IntN(ids), g.IntN(ids+3))
 		if in.id, in.Partition = int32(id), id%g.partitions[in.Topic]; g.oneIn(15) {
-			in.id = nil
+			in.id, in.Partition = nil, 0
 		}
 		if !g.oneIn(8) {
 			in.columns = g.columns(n)

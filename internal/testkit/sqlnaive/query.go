@@ -159,7 +159,7 @@ func number(rows []row, c *syntax.Call) (result []row) {
 // groups returns a row for each group, or for each of its windows. A group stays when it has lost all its rows.
 func (in interpreter) groups(rows []row, q *syntax.Query) (result []row) {
 	var streamTime int64
-	for _, r := range current(rows) {
+	for _, r := range rows {
 		streamTime = max(streamTime, r.time)
 	}
 	for _, group := range partition(rows, q.GroupBy) {
