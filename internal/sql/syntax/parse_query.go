@@ -209,6 +209,9 @@ func (p *parser) window() *Window {
 // keys parses the list of GROUP BY or PARTITION BY, which may be in parentheses.
 func (p *parser) keys() []Expr {
 	if start := *p; p.accept("(") {
+		if p.token.is(")") { // the grammar allows an empty list, but it has no meaning
+			panic(&Error{Pos: p.token.Position(), Message: "the list of keys is empty; name at least one, or remove the clause"})
+		}
 		if all := list(p, p.expr); len(all) > 1 {
 			p.expect(")")
 			return all

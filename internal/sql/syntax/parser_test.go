@@ -127,6 +127,7 @@ var mistakes = [][2]string{
 	{"SELECT a FROM s EMIT CHANGE", "did you mean CHANGES?"},
 	{"SELECT a,\n  'é', FROM s", "line 2, column 8: expected an expression but found FROM; remove the comma"},
 	{"SHOW STREAMS\nSHOW TABLES", "line 2, column 1: expected the end of the statement but found SHOW; is a semicolon missing"},
+	{"SELECT a FROM s GROUP BY ()", "the list of keys is empty"},
 	{"SELECT a FROM s GROUP BY a WHERE b", "the order of clauses is"},
 	{"CREATE STREAM s (end INT)", "to use it as a name, write `END`"},
 	{`CREATE STREAM s WITH (format="json")`, "a string is written in single quotes"},

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"math"
 	"math/big"
 	"regexp"
 	"slices"
@@ -76,7 +77,11 @@ func (r *run) compareSide(what string, side Side, wantText json.RawMessage, data
 	if err != nil {
 		return fmt.Errorf("the %s %q cannot be decoded: %w", what, data, err)
 	}
-	if !same(side.typ(), want, got) {
+	c := comparison{protobuf: side.Name == format.Protobuf || side.Name == format.ProtobufNoSR}
+	if fmt.Sprint(r.Properties["use.exact.numeric.comparison"]) == "false" {
+		c.tolerance = 1e-6
+	}
+	if !c.same(side.typ(), want, got) {
 		return fmt.Errorf("the %s is %s, want %s", what, text(got), text(want))
 	}
 	return nil
@@ -103,21 +108,29 @@ func member(object map[string]any, name string) (v any, found bool) {
 	return nil, false
 }
 
+// comparison says which different values count as the same.
+type comparison struct {
+	// tolerance is how far a DOUBLE may be off. It is 0 unless the case asks for less than all digits.
+	tolerance float64
+	// protobuf is set for a format that writes BYTES that are NULL exactly as empty ones.
+	protobuf bool
+}
+
 // same compares an expected value with a decoded one of type t, which is nil if it is unknown.
 // The fields of a STRUCT match regardless of case, and a missing one is null.
-func same(t *types.Type, want, got any) bool {
+func (c comparison) same(t *types.Type, want, got any) bool {
 	if t == nil {
 		t = types.NullType
 	}
 	switch want := want.(type) {
 	case nil:
-		return got == nil
+		return got == nil || c.protobuf && t.Kind == types.Bytes && got == any("")
 	case []any:
 		got, ok := got.([]any)
-		return ok && slices.EqualFunc(want, got, func(w, g any) bool { return same(t.Elem, w, g) })
+		return ok && slices.EqualFunc(want, got, func(w, g any) bool { return c.same(t.Elem, w, g) })
 	case map[string]any:
 		got, ok := got.(map[string]any)
-		return ok && sameObject(t, want, got)
+		return ok && c.sameObject(t, want, got)
 	}
 	switch got.(type) {
 	case nil, []any, map[string]any:
@@ -131,24 +144,24 @@ func same(t *types.Type, want, got any) bool {
 	if t.Kind == types.Double {
 		x, errX := strconv.ParseFloat(w, 64)
 		y, errY := strconv.ParseFloat(g, 64)
-		return errX == nil && errY == nil && x == y
+		return errX == nil && errY == nil && (x == y || math.Abs(x-y) <= c.tolerance)
 	}
 	x, okX := new(big.Rat).SetString(w)
 	y, okY := new(big.Rat).SetString(g)
 	return okX && okY && x.Cmp(y) == 0
 }
 
-func sameObject(t *types.Type, want, got map[string]any) bool {
+func (c comparison) sameObject(t *types.Type, want, got map[string]any) bool {
 	if t.Kind == types.Map {
 		for key, w := range want {
-			if g, found := got[key]; !found || !same(t.Elem, w, g) {
+			if g, found := got[key]; !found || !c.same(t.Elem, w, g) {
 				return false
 			}
 		}
 		return len(want) == len(got)
 	}
 	for name, g := range got {
-		if w, _ := member(want, name); !same(fieldType(t, name), w, g) {
+		if w, _ := member(want, name); !c.same(fieldType(t, name), w, g) {
 			return false
 		}
 	}
