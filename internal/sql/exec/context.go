@@ -38,7 +38,8 @@ type taskContext struct {
 	// outRows is the number of rows at which out is passed on.
 	outRows int
 	// isFull is the last answer of env.Full.
-	isFull bool
+	isFull  bool
+	lambdas lambdaBudget
 	// err is the first error of next.
 	err error
 
@@ -127,10 +128,10 @@ func (c *taskContext) endCall() error {
 	return c.err
 }
 
-// full reports whether the operator should return soon, because the commit has no more room. It
-// is cheap enough to ask after every row. It changes only when results are emitted, so work that
-// emits nothing needs a bound of its own.
-func (c *taskContext) full() bool { return c.isFull }
+// full reports whether the operator should return soon, because the commit has no more room or
+// lambdas have done a step's work. It is cheap enough to ask after every row. It changes only when
+// results are emitted, so work that emits nothing needs a bound of its own.
+func (c *taskContext) full() bool { return c.isFull || c.lambdas.spent >= stepLambdaSteps }
 
 // count counts one event, such as a row that the operator has dropped.
 func (c *taskContext) count(what Counter) { c.counters[what]++ }

@@ -10,6 +10,8 @@ const (
 	maxComputedBytes = 64 << 20
 	// maxRowOutputBytes bounds the records that one row leads to.
 	maxRowOutputBytes = 16 << 20
+	// maxExplodedSteps bounds the work of lambdas for all rows that table functions make from one row.
+	maxExplodedSteps = 16_000_000
 	// maxClockLead is how far a timestamp may be ahead of the clock in a query with windows, where
 	// one such row would close every window until then.
 	maxClockLead = time.Hour
@@ -28,6 +30,10 @@ const (
 	// retryBytes is the size of computed values from which rows are evaluated again one by one. It is
 	// below maxComputedBytes, and the size at which package expr fails the rest of a batch.
 	retryBytes = 16 << 20
+	// batchLambdas is how many calls of functions with lambdas a batch may need, if it has several rows.
+	// stepLambdaSteps is their work at which an operator ends its step.
+	batchLambdas    = 16
+	stepLambdaSteps = 1_000_000
 	// silentWork is how many groups or stored rows an operator visits in one call, whatever it emits.
 	silentWork = 4096
 	// mergeBytes is the size at which a sink writes the changes that it holds back for merging.

@@ -86,9 +86,11 @@ func (c *taskContext) cutAt(origin int) error {
 func (c *taskContext) run(next consumer, b *batch) (cut int, err error) {
 	c.cut, c.origin, c.outputBytes, c.explodedRows = noCut, -1, 0, 0
 	if len(b.rows) > 0 {
+		c.lambdas.left = c.lambdas.perBatch
 		if err = next.consume(b); errors.Is(err, errCut) {
 			err = nil
 		}
+		c.lambdas.spent += c.lambdas.perBatch - c.lambdas.left
 	}
 	if err == nil && len(c.problems) > 0 {
 		err = c.settle()

@@ -63,7 +63,7 @@ type evaluator struct {
 
 func newEvaluator(c *taskContext, step computation, next consumer) *evaluator {
 	e := &evaluator{c: c, step: step, next: next, rows: 1}
-	e.functions = function.Context{Arena: &types.Arena{}, Random: c.config.Random, Fail: e.fail}
+	e.functions = function.Context{Arena: &types.Arena{}, Random: c.config.Random, Fail: e.fail, LambdaSteps: &c.lambdas.left}
 	return e
 }
 

@@ -106,10 +106,12 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	if config.Plan.Version > plan.Version {
 		return nil, errUnknownStep
 	}
-	config.BatchRows = min(cmp.Or(config.BatchRows, types.BatchRows), types.BatchRows)
+	lambdas, batchRows := newLambdaBudget(config.Plan.Stages[config.ID.Stage].Steps)
+	config.BatchRows = min(cmp.Or(config.BatchRows, batchRows), batchRows)
 	t := &Task{c: taskContext{
 		plan: config.Plan, stage: config.Plan.Stages[config.ID.Stage], env: env, config: &config, state: config.State,
 		functions: function.Context{Arena: &types.Arena{}, Random: config.Random}, outRows: config.BatchRows, mark: unheard(),
+		lambdas: lambdas,
 	}}
 	c := &t.c
 	if c.stage.Source != nil {
@@ -158,7 +160,7 @@ func (t *Task) newOutput() (_ consumer, err error) {
 // the bad record, where that is possible, so the owner should let that commit finish.
 func (t *Task) Step(now int64) (status Status, err error) {
 	c := &t.c
-	c.now, c.functions.Now, c.isFull = now, now, c.env.Full()
+	c.now, c.functions.Now, c.isFull, c.lambdas.spent = now, now, c.env.Full(), 0
 	if !t.started && t.exchange != nil {
 		t.exchange.lastRowAt = now // time without an owner is not idle time
 	}

@@ -54,8 +54,12 @@ func (e *lambda) eval(f *frame, rows []int) *types.Vector {
 		c.from = c.source.eval(f, rows)
 	}
 	for _, row := range rows {
-		if e.frame.steps = f.steps; f.steps == nil {
-			e.steps, e.frame.steps = maxLambdaSteps, &e.steps
+		allowed, shared := maxLambdaSteps, f.context.LambdaSteps
+		if shared != nil {
+			allowed = min(allowed, *shared)
+		}
+		if e.steps, e.frame.steps = allowed, f.steps; f.steps == nil {
+			e.frame.steps = &e.steps
 		}
 		for _, c := range e.captures {
 			c.value = c.from.At(row)
@@ -68,6 +72,9 @@ func (e *lambda) eval(f *frame, rows []int) *types.Vector {
 		default:
 			b, err := e.collect(f, row, collection.Bytes)
 			out.Set(row, f.keep(row, b, err))
+		}
+		if shared != nil {
+			*shared -= allowed - max(e.steps, 0) // nothing, if a lambda encloses this one
 		}
 	}
 	return out

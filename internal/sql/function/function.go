@@ -23,6 +23,9 @@ type Context struct {
 	// Sequence orders the rows that are added to aggregates, and should not decrease. It decides
 	// between the states of EARLIEST_BY_OFFSET or LATEST_BY_OFFSET that Aggregate.Merge combines.
 	Sequence int64
+	// LambdaSteps, if set, is the work that lambdas may still do. They subtract what they have done,
+	// and fail once nothing is left.
+	LambdaSteps *int
 }
 
 // Arg describes an argument of a call. It is also passed when the call runs, constant or not.

@@ -1,0 +1,65 @@
+package exec
+
+import (
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/sql/expr"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// lambdaBudget keeps a task's steps short although one row's lambdas may take milliseconds. It counts
+// steps as package expr does. Earlier rows say nothing about the cost of the next ones, and not every
+// batch can be cut, so the batches of a stage with lambdas are always small.
+type lambdaBudget struct {
+	// perBatch is the work that one batch may do, and left is what remains of it.
+	perBatch, left int
+	// spent is the work of the task's current step.
+	spent int
+}
+
+// newLambdaBudget returns the budget of a stage, and the most rows that its batches may have.
+func newLambdaBudget(steps []*plan.Step) (_ lambdaBudget, batchRows int) {
+	total, exploded := 0, false
+	for _, step := range steps {
+		n := countLambdas(step)
+		if n > 0 && exploded { // a batch is one row, so that no result depends on its neighbours
+			return lambdaBudget{perBatch: maxExplodedSteps}, 1
+		}
+		total, exploded = total+n, exploded || step.Explode != nil
+	}
+	if batchRows = types.BatchRows; total > 0 {
+		batchRows = max(1, batchLambdas/total)
+	}
+	return lambdaBudget{perBatch: math.MaxInt}, batchRows
+}
+
+// countLambdas counts a step's calls of functions with lambdas, except those inside a lambda.
+func countLambdas(step *plan.Step) (count int) {
+	var visit func(n *expr.Node) bool
+	visit = func(n *expr.Node) bool {
+		if n.Op != expr.OpTransform && n.Op != expr.OpFilter && n.Op != expr.OpReduce {
+			return true
+		}
+		count++
+		if n.Args[0].Walk(visit); n.Op == expr.OpReduce {
+			n.Args[1].Walk(visit)
+		}
+		return false
+	}
+	switch {
+	case step.Filter != nil:
+		step.Filter.Condition.Walk(visit)
+	case step.Project != nil:
+		for _, n := range step.Project.Exprs {
+			n.Walk(visit)
+		}
+	case step.Explode != nil:
+		for _, call := range step.Explode.Calls {
+			for _, n := range call.Args {
+				n.Walk(visit)
+			}
+		}
+	}
+	return count
+}
