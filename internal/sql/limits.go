@@ -43,4 +43,7 @@ const (
 	partitionBytes = 16 << 10
 	// queueWindow is the number of offsets that a queue's leader is asked about at a time.
 	queueWindow = 1 << 16
+	// minTombstoneAge is how long the copy of a table assumes that its topic keeps a tombstone, whatever
+	// delete.retention.ms says. A copy must be built within that time.
+	minTombstoneAge = time.Minute
 )

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -20,10 +21,13 @@ type LocalStore interface {
 // copies opens the copies in the local store, and deletes those that nothing needs any more.
 type copies struct {
 	opts *Options
+	// startedAt is the monotonic time of the start.
+	startedAt time.Duration
 
 	mu     sync.Mutex
 	closed bool
 	inUse  map[store.CopyID]bool
+	tables map[store.CopyID]*tableCopy
 	// openAt is the monotonic time before which the store is not opened, after a failure.
 	openAt time.Duration
 	// sweeper is nil while the store has no copies.
@@ -33,7 +37,7 @@ type copies struct {
 func (c *copies) init(o *Options) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.opts, c.inUse = o, map[store.CopyID]bool{}
+	c.opts, c.startedAt, c.inUse, c.tables = o, o.Clock.Mono(), map[store.CopyID]bool{}, map[store.CopyID]*tableCopy{}
 	if o.Store.Exists() { // a job may have been deleted while the node was down
 		c.sweepLater()
 	}
@@ -88,7 +92,8 @@ func (c *copies) sweepLater() {
 	}
 }
 
-// sweep deletes the copies of deleted jobs that were not open at that moment, such as paused ones.
+// sweep deletes the copies of tables that are no longer pulled, and those of jobs that were deleted
+// while their copies were not open.
 func (c *copies) sweep() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -98,9 +103,15 @@ func (c *copies) sweep() {
 	if err == nil {
 		ids, err = store.Copies(db)
 	}
+	for id := range c.tables { // the copy of an empty partition is not in the store
+		if !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
 	jobs := c.opts.Broker.Metadata.Jobs().Jobs
 	for _, id := range ids {
-		if err == nil && !c.inUse[id] && id.Kind == store.TaskCopy && jobs.Deleted(job.ID(id.Owner)) {
+		unused := id.Kind == store.TaskCopy && !c.inUse[id] && jobs.Deleted(job.ID(id.Owner)) || id.Kind == store.TableCopy && c.expireTable(id)
+		if unused && err == nil {
 			err = store.Drop(db, id)
 		}
 	}

@@ -8,6 +8,11 @@ const (
 	maxLogRate = 100
 	// maxWaitingLogEntries bounds a tenant's entries that wait to be written. More are dropped.
 	maxWaitingLogEntries = 256
+	// tableCopyAge is how long a node keeps its copy of a table after the last pull query.
+	tableCopyAge = 24 * time.Hour
+	// The copy of a table is built again once retention has removed more offsets than the topic still
+	// has, and at least minRemovedOffsets.
+	minRemovedOffsets = 100_000
 
 	// upkeepInterval is how often an idle task gives up memory and flushes its copy, and
 	// standbyInterval how often an idle standby notes that its copy is current.
