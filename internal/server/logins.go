@@ -82,11 +82,13 @@ func (s *Server) Identify(r *http.Request) (access.Principal, error) {
 		return s.Broker().Metadata.UserSnapshot().TokenUser(token, s.opts.Clock.Now().UnixMilli(), who.Loopback)
 	}
 	if name, password, ok := r.BasicAuth(); ok {
-		who.Name = name
-		return who, s.concludeLogin(r, who, "Basic", name != "" && owner(password) == name || s.Broker().Metadata.Authenticate(name, password, who.Loopback))
+		valid := name != "" && owner(password) == name || s.Broker().Metadata.Authenticate(name, password, who.Loopback)
+		who = s.Broker().Metadata.AccessSnapshot().LoggedIn(who, name)
+		return who, s.concludeLogin(r, who, "Basic", valid)
 	}
 	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
-		who.Name = owner(strings.TrimSpace(token))
+		name := owner(strings.TrimSpace(token))
+		who = s.Broker().Metadata.AccessSnapshot().LoggedIn(who, name)
 		return who, s.concludeLogin(r, who, "Bearer", who.Name != "")
 	}
 	return who, nil
