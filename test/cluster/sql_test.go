@@ -1,0 +1,173 @@
+package cluster
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/test/harness"
+)
+
+func execute(t *testing.T, s *harness.Server, script string) {
+	t.Helper()
+	_, err := s.SQL().Execute(script)
+	check(t, err)
+}
+
+// flushQueries returns when all queries have delivered their results. No query may have failed.
+func flushQueries(t *testing.T, s *harness.Server) {
+	t.Helper()
+	eventually(t, "FLUSH succeeds", func() bool {
+		answers, err := s.SQL().Execute("FLUSH;")
+		if err != nil {
+			t.Logf("FLUSH: %v", err)
+		} else if warnings := answers[0].Warnings; len(warnings) > 0 {
+			t.Fatalf("FLUSH: %v", warnings)
+		}
+		return err == nil
+	})
+}
+
+func kafkaClient(t *testing.T, servers []*harness.Server, more ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	var seeds []string
+	for _, s := range servers {
+		seeds = append(seeds, s.Kafka())
+	}
+	c, err := kgo.NewClient(append(options(seeds...), more...)...)
+	check(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+// sinkPartitions is the number of partitions of the topics that a sinkReader reads.
+const sinkPartitions = 4
+
+// sinkReader reads a topic without regard to transactions while queries write it. So it also sees
+// any result that a crash takes back.
+type sinkReader struct {
+	topic  string
+	client *kgo.Client
+
+	mu     sync.Mutex
+	values []string
+	// last is when the latest record arrived.
+	last time.Time
+}
+
+func readSink(t *testing.T, servers []*harness.Server, topic string) *sinkReader {
+	t.Helper()
+	r := &sinkReader{topic: topic, client: kafkaClient(t, servers, kgo.ConsumeTopics(topic),
+		kgo.FetchIsolationLevel(kgo.ReadUncommitted()), kgo.FetchMaxWait(200*time.Millisecond))}
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		for ctx := t.Context(); ctx.Err() == nil; {
+			r.poll(ctx)
+		}
+	})
+	t.Cleanup(reading.Wait)
+	return r
+}
+
+func (r *sinkReader) poll(ctx context.Context) {
+	fetches := r.client.PollFetches(ctx)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fetches.EachRecord(func(record *kgo.Record) { r.values, r.last = append(r.values, string(record.Value)), time.Now() })
+}
+
+func (r *sinkReader) count() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.values)
+}
+
+// await waits until the given number of records has arrived, and returns when the latest one did.
+func (r *sinkReader) await(t *testing.T, n int) time.Time {
+	t.Helper()
+	eventually(t, r.topic+" has more results", func() bool { return r.count() >= n })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.last
+}
+
+// all returns the values of the whole topic, which nothing may write any more.
+func (r *sinkReader) all(t *testing.T) []string {
+	t.Helper()
+	asked := kmsg.ListOffsetsRequestTopic{Topic: r.topic}
+	for p := range int32(sinkPartitions) {
+		asked.Partitions = append(asked.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: -1})
+	}
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = append(request.Topics, asked)
+	var total int
+	eventually(t, "the end of "+r.topic+" is known", func() bool {
+		response, err := request.RequestWith(t.Context(), r.client)
+		if total = 0; err != nil {
+			return false
+		}
+		for _, topic := range response.Topics {
+			for _, p := range topic.Partitions {
+				if total += int(p.Offset); kerr.ErrorForCode(p.ErrorCode) != nil {
+					return false
+				}
+			}
+		}
+		return true
+	})
+	r.await(t, total)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.values
+}
+
+// wantOnce checks that a sink has each of the distinct wanted values once, and nothing else.
+func wantOnce(t *testing.T, sink string, got, want []string) {
+	t.Helper()
+	excess := map[string]int{}
+	for _, value := range got {
+		excess[value]++
+	}
+	for _, value := range want {
+		if excess[value]--; excess[value] == 0 {
+			delete(excess, value)
+		}
+	}
+	shown := 0
+	for value, n := range excess {
+		if shown++; shown <= 5 {
+			t.Errorf("%s has %d results, want %d, and %d values are wrong: %s is there %+d times too often", sink, len(got), len(want), len(excess), value, n)
+		}
+	}
+}
+
+// TestUpgradeMustBeFinalForSQL: a node of the previous release could not apply the definition of a stream.
+func TestUpgradeMustBeFinalForSQL(t *testing.T) {
+	servers := threeReleased(t, fewShards...)
+	const create = "CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=1);"
+	for id := uint64(1); id <= 3; id++ {
+		safe(t, servers[id%3+1], id)
+		restartWith(servers[id], "")
+		until(t, servers[id], "healthy", healthy)
+		if _, err := servers[id].SQL().Execute(create); err == nil || !strings.Contains(err.Error(), "finish-upgrade") {
+			t.Fatalf("CREATE with %d upgraded nodes must be refused, and say how to finish the upgrade: %v", id, err)
+		}
+	}
+	if out, _, _ := servers[1].CLI("", "topic", "list"); strings.Contains(out, "numbers") {
+		t.Errorf("a refused statement has created its topic:\n%s", out)
+	}
+	eventually(t, "the upgrade is final", func() bool {
+		_, _, code := servers[1].CLI("", "cluster", "finish-upgrade")
+		return code == 0
+	})
+	execute(t, servers[2], create+"CREATE STREAM twice AS SELECT 2 * n AS n FROM s; INSERT INTO s VALUES (21); FLUSH;")
+	if rows, err := servers[3].SQL().Rows("SELECT n FROM twice;"); err != nil || len(rows) != 1 || rows[0] != "[42]" {
+		t.Errorf("after the upgrade, the query wrote %v, %v", rows, err)
+	}
+}
