@@ -60,6 +60,16 @@ func TestSchemas(t *testing.T) {
 	}
 }
 
+func TestSurge(t *testing.T) {
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("python3 is not installed here")
+	}
+	out := example(t, "surge").run("python3", "surge.py")
+	if out != "airport: 2.5 times the fare\ncentre: 1.0 times the fare\nharbour: 3.0 times the fare\n" {
+		t.Error(out)
+	}
+}
+
 func TestJobs(t *testing.T) {
 	e := example(t, "jobs")
 	python := e.installPython()
@@ -105,7 +115,7 @@ func example(t *testing.T, folder string) *program {
 	s := polylogtest.Start(t)
 	return &program{t: t, dir: folder, env: append(os.Environ(),
 		"KAFKA_BOOTSTRAP_SERVERS="+s.Kafka, "SCHEMA_REGISTRY_URL="+s.HTTP+"/v1/registry", "AMQP_URL="+s.AMQP, "AWS_ENDPOINT_URL_SQS="+s.AWS,
-		"AWS_ACCESS_KEY_ID=any", "AWS_SECRET_ACCESS_KEY=any", "AWS_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true",
+		"KSQL_URL="+s.SQL, "AWS_ACCESS_KEY_ID=any", "AWS_SECRET_ACCESS_KEY=any", "AWS_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true",
 	)}
 }
 
