@@ -1,4 +1,4 @@
-// Package readme runs the examples of README.md in order against the real binary.
+// Package readme runs the examples of README.md and of the SQL guide in order against the real binary.
 //
 // An example is a fenced block marked sh or python. A comment "# prints: TEXT" in it
 // names text that its output must contain.
@@ -29,21 +29,30 @@ var (
 	exportPattern  = regexp.MustCompile(`(?m)^export .*\n`)
 	pipPattern     = regexp.MustCompile("`pip install ([^`]+)`")
 	addressPattern = regexp.MustCompile(`(127\.0\.0\.1|localhost):\d+`)
-	clientPattern  = regexp.MustCompile(`(?m)^(aws|kcat|redis-cli) `)
+	clientPattern  = regexp.MustCompile(`(?m)^(aws|curl|kcat|redis-cli) `)
 )
 
 // listeners maps the default addresses, which the README uses, to their protocols.
 var listeners = map[string]string{
 	"127.0.0.1:9092": "kafka", "127.0.0.1:5672": "amqp", "127.0.0.1:4566": "aws", "127.0.0.1:6379": "redis",
+	"localhost:15672": "http",
 }
 
-func TestExamples(t *testing.T) {
-	page, err := os.ReadFile("../../README.md")
+func TestExamples(t *testing.T) { runPage(t, "../../README.md", "") }
+
+func TestSQLGuide(t *testing.T) {
+	runPage(t, "../../docs/guide/sql.md", "export PATH=\"$PWD/bin:$PATH\"\n")
+}
+
+// runPage runs a page's examples against a new server. exports has the export lines that the page
+// takes for granted.
+func runPage(t *testing.T, path, exports string) {
+	page, err := os.ReadFile(path)
 	check(t, err)
 	examples := examplePattern.FindAllStringSubmatch(string(page), -1)
 	packages := pipPattern.FindStringSubmatch(string(page))
-	if len(examples) == 0 || packages == nil {
-		t.Fatal("the README has no examples, or no pip command for them")
+	if len(examples) == 0 || packages == nil && bytes.Contains(page, []byte("```python")) {
+		t.Fatal("the page has no examples, or no pip command for them")
 	}
 	// The examples start where "make run" leaves the reader: a running server, and bin/polylog.
 	s := harness.Start(t)
@@ -53,7 +62,6 @@ func TestExamples(t *testing.T) {
 	check(t, os.Mkdir(filepath.Join(dir, "bin"), 0o700))
 	check(t, os.Symlink(binary, filepath.Join(dir, "bin", "polylog")))
 
-	exports := "" // export lines of earlier examples, as a shell would keep them
 	for i, example := range examples {
 		language, code := example[1], example[2]
 		t.Run(fmt.Sprintf("%d-%s", i+1, language), func(t *testing.T) {
@@ -67,7 +75,7 @@ func TestExamples(t *testing.T) {
 			}
 			run(t, s, dir, code, "bash", "-e", "-o", "pipefail", "-c", exports+redirected)
 		})
-		exports += strings.Join(exportPattern.FindAllString(code, -1), "")
+		exports += strings.Join(exportPattern.FindAllString(code, -1), "") // as a shell would keep them
 	}
 }
 
