@@ -228,7 +228,9 @@ func (b *builder) finish(orderBy []syntax.Order) (*selection, error) {
 			return nil, syntax.Errorf(q, "DISTINCT is for queries without EMIT; to drop repeats from a stream, write QUALIFY ROW_NUMBER() OVER (PARTITION BY ...) = 1")
 		}
 		p.settle(&s.flow)
-		s.op, s.keys, s.table, s.final = &collectOp{input: s.op, keys: union(s.outputIDs())}, nil, false, false
+		// A stream's record without a value would delete an equal row. No such record passes a filter.
+		withValues := &filterOp{input: s.op, condition: &expr.Node{Op: expr.OpConstant, Type: types.BooleanType, Int: 1}}
+		s.op, s.keys, s.table, s.final = &collectOp{input: withValues, keys: union(s.outputIDs())}, nil, false, false
 		s.setWindow("", 0, nil)
 		for i := range s.outputs {
 			s.outputs[i].key = -1
