@@ -15,7 +15,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 0, "the first seed")
-	seeds     = flag.Uint64("seeds", 330, "the number of random queries; with 1, the records are printed too")
+	seeds     = flag.Uint64("seeds", 325, "the number of random queries; with 1, the records are printed too")
 )
 
 // TestEngineMatchesInterpreter runs random queries with random batch sizes, commit points, inbox

@@ -37,6 +37,7 @@ func Generate(seed uint64) *Case {
 		{"projection", g.projection}, {"partition by", g.partitionBy}, {"explode", g.explode}, {"union all", g.unionAll},
 		{"group by", g.groupBy}, {"window", g.window}, {"top-N", g.topN}, {"stream-table join", g.streamTableJoin},
 		{"stream-stream join", g.streamStreamJoin}, {"table-table join", g.tableTableJoin}, {"history", g.history},
+		{"window over a join", g.windowOverJoin}, {"join with an aggregate", g.joinWithAggregate},
 	}
 	shape := shapes[seed%uint64(len(shapes))]
 	query, table := shape.query()
@@ -157,6 +158,28 @@ func (g *generator) groupBy() (string, bool) {
 }
 
 func (g *generator) window() (string, bool) {
+	return g.windowOver(g.from(false)) + g.emit(), true
+}
+
+func (g *generator) emit() string {
+	if g.c.History {
+		return ""
+	}
+	return pick(g, " EMIT CHANGES", " EMIT FINAL")
+}
+
+// windowOverJoin leaves EMIT FINAL out, because rows that find no match move the watermark too.
+func (g *generator) windowOverJoin() (string, bool) {
+	g.scope = []string{"X.", "Y."}
+	from := g.from(false) + " X" + pick(g, " JOIN ", " LEFT JOIN ")
+	if g.sorted = g.oneIn(2); g.sorted {
+		return g.windowOver(from + g.from(true) + " Y ON X.G = Y.ID"), true
+	}
+	g.closing = true
+	return g.windowOver(from + g.from(false) + " Y WITHIN " + g.duration(g.IntN(8)) + " GRACE PERIOD " + g.duration(maxDisorder) + " ON X.G = Y.ID"), true
+}
+
+func (g *generator) windowOver(from string) string {
 	size := 1 + g.IntN(12)
 	window := pick(g, "TUMBLING (SIZE "+g.duration(size), "SESSION ("+g.duration(size),
 		"HOPPING (SIZE "+g.duration(size)+", ADVANCE BY "+g.duration(1+g.IntN(size)))
@@ -164,12 +187,8 @@ func (g *generator) window() (string, bool) {
 		g.c.windowBytes = 16
 	}
 	keys := g.keys()
-	query := selectList(keys, []string{"WINDOWSTART", "WINDOWEND"}, g.aggregates(false)) + " FROM " + g.from(false) +
+	return selectList(keys, []string{"WINDOWSTART", "WINDOWEND"}, g.aggregates(false)) + " FROM " + from +
 		" WINDOW " + window + ", GRACE PERIOD " + g.duration(maxDisorder+g.IntN(3)) + ")" + g.where() + g.groupClauses(keys)
-	if g.c.History {
-		return query, true
-	}
-	return query + pick(g, " EMIT CHANGES", " EMIT FINAL"), true
 }
 
 func (g *generator) topN() (string, bool) {
@@ -235,9 +254,17 @@ func (g *generator) tableTableJoin() (string, bool) {
 	return g.joined(joinKey(kind, "X.ID", "Y.ID"), from, true)
 }
 
+// joinWithAggregate joins a table with one that a GROUP BY keeps changing.
+func (g *generator) joinWithAggregate() (string, bool) {
+	totals := "(SELECT G AS ID, COUNT(*) AS N, " + g.fill("SUM($i) AS I FROM ") + g.from(g.oneIn(2)) + g.where() + " GROUP BY G HAVING COUNT(*) % 3 > 0)"
+	g.scope = []string{"X."}
+	from := g.source(true) + " X" + pick(g, " JOIN ", " LEFT JOIN ") + totals + " Y ON " + pick(g, "X.ID", "X.G") + " = Y.ID"
+	return selectList([]string{"X.ID", "Y.N", "Y.I"}, g.values()) + " FROM " + from + g.maybe(" WHERE $b OR Y.N > 2"), true
+}
+
 func (g *generator) history() (string, bool) {
 	if g.c.History = true; g.oneIn(2) {
-		return pick(g, g.projection, g.explode, g.unionAll, g.groupBy, g.window, g.topN, g.streamStreamJoin, g.tableTableJoin)()
+		return pick(g, g.projection, g.explode, g.unionAll, g.groupBy, g.window, g.topN, g.streamStreamJoin, g.tableTableJoin, g.joinWithAggregate)()
 	}
 	columns := g.some("$i", "$l", "$m", "$s", "$b")
 	query := selectList(columns) + " FROM " + g.from(g.oneIn(3)) + g.where()

@@ -199,16 +199,20 @@ func windows(group []row, w *syntax.Window) (result []window) {
 			result[len(result)-1].end = t
 		}
 	} else {
-		for start := int64(0); start <= slices.Max(times); start += cmp.Or(w.Advance, w.Size).Milliseconds() {
-			result = append(result, window{start: start, end: start + size})
+		advance := cmp.Or(w.Advance, w.Size).Milliseconds()
+		for _, t := range times {
+			for start := t - t%advance; start >= 0 && start+size > t; start -= advance {
+				result = append(result, window{start: start, end: start + size})
+			}
 		}
+		result = distinct(result, func(w window) string { return text(w.start) })
 	}
 	for i, bounds := range result {
 		result[i].rows = keep(group, func(r row) bool {
 			return bounds.start <= r.time && (r.time < bounds.end || r.time == bounds.end && w.Kind == syntax.Session)
 		})
 	}
-	return keep(result, func(w window) bool { return len(w.rows) > 0 })
+	return result
 }
 
 // join tries every pair of rows.
