@@ -85,7 +85,7 @@ func (r *request) pack(p *put, entries []entry) {
 			continue
 		}
 		b := p.filling[s.Number]
-		if b == nil || r.stream.Validation != nil || r.stream.Partitions[s.Number].Limited() || b.builder.Size()+e.size()+batchSlack > limit {
+		if b == nil || r.stream.Validation != nil || r.stream.Partitions[s.Partition].Limited() || b.builder.Size()+e.size()+batchSlack > limit {
 			b = p.begin(s)
 		}
 		b.builder.Add(record.Record{Timestamp: now, Key: e.Key, Value: e.Data})
