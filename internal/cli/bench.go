@@ -234,7 +234,7 @@ func (b *benchRun) write(ctx context.Context, until time.Time, sent *atomic.Int6
 
 // consume reads everything that is in the topic.
 func (b *benchRun) consume(ctx context.Context, c *kafkaclient.Client) (benchRate, error) {
-	reading, err := plan(ctx, c, b.topic, nil, span{from: place{kind: 's'}, to: &place{kind: 'e'}})
+	reading, err := planReading(ctx, c, b.topic, nil, span{from: place{kind: 's'}, to: &place{kind: 'e'}})
 	if err != nil {
 		return benchRate{}, err
 	}
@@ -258,7 +258,7 @@ func (b *benchRun) latency(ctx context.Context, c *kafkaclient.Client) (ack, arr
 		return ack, arrive, err
 	}
 	defer reader.Close()
-	reading, err := plan(ctx, c, b.topic, nil, span{from: place{kind: 'e'}})
+	reading, err := planReading(ctx, c, b.topic, nil, span{from: place{kind: 'e'}})
 	if err != nil {
 		return ack, arrive, err
 	}

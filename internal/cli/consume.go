@@ -113,7 +113,7 @@ func (a *App) consume(ctx context.Context, c *kafkaclient.Client, topic string, 
 	if err != nil {
 		return err
 	}
-	reading, err := plan(ctx, c, topic, o.partitions, at)
+	reading, err := planReading(ctx, c, topic, o.partitions, at)
 	if err != nil {
 		return err
 	}
@@ -172,8 +172,8 @@ func within(ctx context.Context, c *kafkaclient.Client, r *kafkaclient.Reading, 
 	return nil
 }
 
-// plan resolves the start and end offset of each partition to read.
-func plan(ctx context.Context, c *kafkaclient.Client, name string, only []int32, at span) (kafkaclient.Reading, error) {
+// planReading resolves the start and end offset of each partition to read.
+func planReading(ctx context.Context, c *kafkaclient.Client, name string, only []int32, at span) (kafkaclient.Reading, error) {
 	var r kafkaclient.Reading
 	topic, err := c.Topic(ctx, name, false)
 	if err != nil {

@@ -104,7 +104,7 @@ func (a *App) trim(ctx context.Context, c *kafkaclient.Client, name string, at p
 	if err != nil {
 		return err
 	}
-	reading, err := plan(ctx, c, name, only, span{from: at})
+	reading, err := planReading(ctx, c, name, only, span{from: at})
 	if err != nil {
 		return err
 	}

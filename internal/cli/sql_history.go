@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+)
+
+// maxHistory is the number of entries that the shell's history keeps.
+const maxHistory = 1000
+
+// sqlHistory is the shell's history, oldest entry first. It implements term.History.
+type sqlHistory struct {
+	entries []string
+	// path is "" if the user has no home folder, and after the file could not be written.
+	path string
+}
+
+func (a *App) loadSQLHistory() *sqlHistory {
+	h := &sqlHistory{}
+	if dir := a.env("XDG_STATE_HOME", ""); dir != "" {
+		h.path = filepath.Join(dir, "polylog", "sql-history")
+	} else if home := a.env("HOME", ""); home != "" {
+		h.path = filepath.Join(home, ".local", "state", "polylog", "sql-history")
+	}
+	h.entries = h.stored()
+	return h
+}
+
+// stored returns the file's entries, one per line. A file that cannot be read has none.
+func (h *sqlHistory) stored() []string {
+	text, _ := os.ReadFile(h.path)
+	return strings.FieldsFunc(escape(string(text), "\n"), func(r rune) bool { return r == '\n' })
+}
+
+// Add ignores a single line: remember receives the whole statement.
+func (*sqlHistory) Add(string) {}
+
+// Len returns the number of entries.
+func (h *sqlHistory) Len() int { return len(h.entries) }
+
+// At returns an entry, counting from the newest.
+func (h *sqlHistory) At(i int) string { return h.entries[len(h.entries)-1-i] }
+
+// remember adds the lines of a statement, and saves them in a file that only the user can read.
+// As in many shells, a statement that starts with a space is left out.
+func (h *sqlHistory) remember(lines []string) error {
+	if strings.HasPrefix(lines[0], " ") {
+		return nil
+	}
+	added := func(entries []string) []string {
+		entries = slices.Compact(append(entries, historyEntries(lines)...))
+		return entries[max(len(entries)-maxHistory, 0):]
+	}
+	if h.entries = added(h.entries); h.path == "" {
+		return nil
+	}
+	// Reading the file again keeps the entries that other shells have saved meanwhile.
+	err := replacePrivateFile(h.path, []byte(strings.Join(added(h.stored()), "\n")+"\n"))
+	if err != nil {
+		h.path = ""
+	}
+	return err
+}
+
+// historyEntries joins a statement's lines, except where that would change its meaning: after a
+// comment, and inside quotes.
+func historyEntries(lines []string) (entries []string) {
+	joinable, text := false, ""
+	for _, line := range lines {
+		if joinable {
+			entries[len(entries)-1] += " " + strings.TrimLeft(line, " \t")
+		} else {
+			entries = append(entries, line)
+		}
+		text += line
+		after := syntax.Split(text + " x;")
+		joinable = len(after) > 0 && after[len(after)-1].Complete && !strings.Contains(line, "--")
+		text += "\n"
+	}
+	return slices.DeleteFunc(entries, func(entry string) bool { return strings.TrimSpace(entry) == "" })
+}

@@ -1,0 +1,237 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/server/config"
+)
+
+// serveSQL starts a server, and returns the environment of its clients.
+func serveSQL(t *testing.T) []string {
+	t.Helper()
+	c := config.Default()
+	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "", "127.0.0.1:0"
+	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen, c.SQL.Listen = "", "", "", ""
+	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Stop)
+	return []string{httpEnv + "=" + s.Address("http", false), "HOME=" + t.TempDir()}
+}
+
+func writeFiles(t *testing.T, files map[string]string) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	for name, text := range files {
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+const createOrders = "CREATE STREAM orders (id INT KEY, name STRING, total DECIMAL(22, 2)) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON', PARTITIONS=1);"
+
+func TestSQLScripts(t *testing.T) {
+	environ := serveSQL(t)
+	writeFiles(t, map[string]string{
+		"app/main.sql": "\uFEFFDEFINE least = '100';\r\nSET 'auto.offset.reset' = 'earliest';\r\nRUN SCRIPT 'orders.sql';\r\n" +
+			"CREATE STREAM large AS\r\n  SELECT * FROM orders WHERE total > ${LEAST};\r\nFLUSH;\r\n",
+		"app/orders.sql": createOrders + "\nINSERT INTO orders VALUES (1, 'a\x1b[2J\nb', 5); INSERT INTO orders VALUES (2, 'true', 12345678901234567890.10);",
+		"wrong.sql":      "-- a comment\nSHOW TYPES;\n\nSHOW TYPES; SELECT\n  totl FROM orders;\nDROP STREAM large;",
+		"latin.sql":      "SELECT 'caf\xe9' FROM orders;",
+	})
+	for _, c := range []struct {
+		args []string
+		code int
+		want string // in stdout, or in stderr if the code is not 0
+	}{
+		{[]string{"-f", "app/main.sql"}, 0, "LARGE"},
+		{[]string{"-e", "SELECT id, name FROM orders"}, 0, "ID   NAME\n1    a\\u001b[2J\\u000ab\n2    true\n"},
+		{[]string{"-e", "SELECT * FROM large", "-o", "json"}, 0, `{"ID":2,"NAME":"true","TOTAL":12345678901234567890.10}` + "\n"},
+		{[]string{"-e", "SELECT * FROM large", "-o", "yaml"}, 0, "---\nID: 2\nNAME: \"true\"\nTOTAL: 12345678901234567890.10\n"},
+		{[]string{"-e", "SELECT id FROM ${s} EMIT CHANGES LIMIT 1", "-d", "s=large", "--set", "auto.offset.reset=earliest", "-o", "wide"}, 0, "ID (INTEGER)\n2\n"},
+		{[]string{"-e", "DEFINE a = '1'; DEFINE A = '2'; DEFINE b = '3'; UNDEFINE B", "-e", "SHOW VARIABLES", "-o", "json"}, 0, `"variables":[{"name":"A","value":"2"}]`},
+		{[]string{"-e", "PRINT orders FROM BEGINNING LIMIT 1"}, 0, `"TOTAL":5.00`},
+		{[]string{"-e", "SHOW STREAMS"}, 0, "ORDERS   orders"},
+		{[]string{"-e", "SHOW TOPICS EXTENDED"}, 0, "RECORDS"},
+		{[]string{"-e", "DESCRIBE large EXTENDED"}, 0, "WRITTEN BY"},
+		{[]string{"-e", "EXPLAIN SELECT id FROM orders"}, 0, "ID       INTEGER"},
+		{[]string{"-e", "DESCRIBE FUNCTION abs; SHOW FUNCTIONS; SHOW PROPERTIES; SHOW QUERIES"}, 0, "RUNNING"},
+		{[]string{"-f", "wrong.sql"}, exitRefused, "\n  5 |   totl FROM orders;\n    |   ^\n"},
+		{[]string{"-e", "SHOW QUERIES EXTENDED"}, 0, "CSAS_LARGE"}, // the statement after the error has not run
+		{[]string{"-e", "SHOW TYPES; SELECT totl FROM orders"}, exitRefused, "polylog: line 1, column 20: "},
+		{[]string{"-e", "SELECT FROM"}, exitRefused, "  1 | SELECT FROM\n    |        ^\n"},
+		{[]string{"-e", "DESCRIBE nothing"}, exitNotFound, "NOTHING"},
+		{[]string{"-e", "SHOW TYPES", "--vhost", "none"}, exitNotFound, "none"},
+		{[]string{"-e", "SHOW TYPES", "-u", "ann:wrong"}, exitRefused, "log in with --user"},
+		{[]string{"-e", "SET 'auto.offset.reset' = 'soon'"}, exitRefused, "auto.offset.reset"},
+		{[]string{"-f", "latin.sql"}, exitFailed, "latin.sql: line 1"},
+		{[]string{"-f", "json"}, exitFailed, "--format the output format"},
+		{[]string{"-e", "DROP STREAM large", "-o", "xml"}, exitUsage, `no format "xml"`},
+		{[]string{"-e", ""}, exitUsage, "--execute is empty"},
+		{[]string{"-d", "a"}, exitUsage, "not name=value"},
+		{[]string{"SHOW TYPES"}, exitUsage, "pass statements with -e"},
+	} {
+		out, errs, code := run(t, environ, append([]string{"sql"}, c.args...)...)
+		if code != c.code || !strings.Contains(map[bool]string{true: out, false: errs}[code == 0], c.want) {
+			t.Errorf("polylog sql %q: exit %d, want %d with %q\nstdout: %s\nstderr: %s", c.args, code, c.code, c.want, out, errs)
+		}
+	}
+	var out bytes.Buffer
+	utf16 := "\xff\xfe" + strings.Join(strings.Split("SHOW STREAMS", ""), "\x00") + "\x00"
+	app := &App{In: strings.NewReader(utf16), Out: &out, Err: &out, Environ: environ}
+	if code := app.Run(t.Context(), []string{"sql"}); code != 0 || !strings.Contains(out.String(), "ORDERS") {
+		t.Errorf("UTF-16 on standard input: exit %d, %s", code, &out)
+	}
+}
+
+func TestSQLTestCommand(t *testing.T) {
+	setup := createOrders + "CREATE STREAM copy AS SELECT * FROM orders; INSERT INTO orders (id) VALUES (1);\n"
+	writeFiles(t, map[string]string{
+		"good/a.sql": setup + "--@test: checked\nASSERT VALUES copy (id) VALUES (1);\n--@test: unchecked\n", "good/notes.txt": "",
+		"bad.sql": setup + "ASSERT VALUES copy (id) VALUES (2);", "empty/notes.txt": "",
+	})
+	for _, c := range []struct {
+		args []string
+		code int
+		want string
+	}{
+		{[]string{"good"}, 0, "ok    good/a.sql: checked\nok    good/a.sql: unchecked\n      records of COPY that no ASSERT checked: 1\n"},
+		{[]string{"good", "--strict"}, exitFailed, "FAIL  good/a.sql: unchecked"},
+		{[]string{"bad.sql", "good"}, exitFailed, "1 of 3 tests failed"},
+		{[]string{"bad.sql", "-o", "json"}, exitFailed, `"passed": false`},
+		{[]string{"empty"}, exitFailed, "no *.sql files"},
+		{[]string{"none.sql"}, exitFailed, "no such file"},
+	} {
+		if out, errs, code := run(t, nil, append([]string{"sql", "test"}, c.args...)...); code != c.code || !strings.Contains(out+errs, c.want) {
+			t.Errorf("polylog sql test %q: exit %d, want %d with %q\n%s%s", c.args, code, c.code, c.want, out, errs)
+		}
+	}
+}
+
+// screen collects what a shell prints.
+type screen struct {
+	mu      sync.Mutex
+	unseen  string
+	written chan struct{}
+}
+
+func (s *screen) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unseen += string(p)
+	select {
+	case s.written <- struct{}{}:
+	default:
+	}
+	return len(p), nil
+}
+
+// await waits for a text, and forgets everything up to its end.
+func (s *screen) await(t *testing.T, text string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 60*completionTimeout)
+	defer cancel()
+	for {
+		s.mu.Lock()
+		before, after, found := strings.Cut(s.unseen, text)
+		if found {
+			s.unseen = after
+		}
+		s.mu.Unlock()
+		if found {
+			return
+		}
+		select {
+		case <-s.written:
+		case <-ctx.Done():
+			t.Fatalf("the shell has not printed %q, but %q", text, before)
+		}
+	}
+}
+
+func TestSQLShell(t *testing.T) {
+	environ := serveSQL(t)
+	keys, typing := io.Pipe()
+	out := &screen{written: make(chan struct{}, 1)}
+	a := &App{In: keys, Out: out, Err: out, Environ: environ, format: formatText}
+	s := &sqlSession{app: a, properties: ksqltypes.Values{}, variables: ksqltypes.Values{}}
+	a.adminFlags(a.versionCommand(), &s.client)
+	ended := make(chan error, 1)
+	go func() { ended <- s.converse(t.Context(), func() (int, int, error) { return 200, 50, nil }) }()
+	for _, step := range [][2]string{
+		{createOrders + "\r", "sql> " + createOrders[:6]},
+		{"INSERT INTO ord\t(id)\r", "  -> "},
+		{"VALUES (77);\r", "Done."},
+		{"SET 'auto.offset.reset' = 'earliest';\r", "Done."},
+		{"SELECT id + 1 FROM orders EMIT CHANGES;\r", "78"},
+		{keyInterrupt, "Stopped."},
+		{"DROP STREAM orders\r" + keyInterrupt, "^C"},
+		{"SELECT nothing FROM orders;\r", "error: line 1, column 8"},
+		{"SELECT 40 + 2 FROM orders;\r", "1 row"},
+		{"\x1b[A\r", "1 row"},
+		{" SHOW TYPES;\r", "NAME"},
+		{"exit\r", ""},
+	} {
+		if _, err := io.WriteString(typing, step[0]); err != nil {
+			t.Fatal(err)
+		}
+		out.await(t, step[1])
+	}
+	if err := <-ended; err != nil {
+		t.Fatal(err)
+	}
+	history := a.loadSQLHistory()
+	if info, err := os.Stat(history.path); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the history file: %v, %v", info, err)
+	}
+	if history.Len() != 6 || history.At(4) != "INSERT INTO ORDERS (id) VALUES (77);" {
+		t.Errorf("the history is %q", history.entries)
+	}
+}
+
+func TestSQLHistoryKeepsTheMeaning(t *testing.T) {
+	got := historyEntries([]string{"SELECT a, -- why", "  'x", " y'", "", "  FROM s;"})
+	if want := []string{"SELECT a, -- why", "  'x", " y'  FROM s;"}; !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestSQLCompletion(t *testing.T) {
+	names := &ksqltypes.Names{
+		Relations: []ksqltypes.RelationNames{{Name: "ORDERS", Columns: []string{"ZIP", "zone"}}, {Name: "USERS", Columns: []string{"ZODIAC"}}},
+		Topics:    []string{"orders", "page-views", "page\x1b"}, Queries: []string{"CSAS_A_1"},
+	}
+	for text, want := range map[string]string{
+		"sel|":                     "SELECT",
+		"SELECT * FROM o|":         "ORDERS",
+		"SELECT * FROM `page|":     "`page-views`",
+		"SELECT * FROM orders wh|": "WHEN WHERE",
+		"SELECT z| FROM orders":    "ZIP `zone`",
+		"SELECT z|":                "ZIP ZODIAC `zone`",
+		"SELECT uca|":              "UCASE(",
+		"SHOW str|":                "STREAM STREAMS STRING STRUCT",
+		"PAUSE |":                  "CSAS_A_1",
+	} {
+		before, after, _ := strings.Cut(text, "|")
+		if _, got := completeSQL(names, before, after); strings.Join(got, " ") != want {
+			t.Errorf("%s: %q, want %s", text, got, want)
+		}
+	}
+}

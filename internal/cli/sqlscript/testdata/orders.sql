@@ -1,0 +1,3 @@
+CREATE STREAM orders (id INT KEY, customer STRING, total DECIMAL(8, 2), tags MAP<STRING, INT>)
+  WITH (KAFKA_TOPIC = 'orders', VALUE_FORMAT = 'JSON');
+CREATE STREAM large WITH (VALUE_FORMAT = 'AVRO') AS SELECT * FROM orders WHERE total > 100;
