@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -127,6 +128,9 @@ var functions = template.FuncMap{
 	"again":      (*message).again,
 	"permission": permissionFields,
 	"person":     personFields,
+	"selectAll":  selectAll,
+	"sqlName":    syntax.FormatName,
+	"partOf":     partOf,
 	"middle":     middle,
 	"plus":       func(a, b int) int { return a + b },
 	"minus":      func(a, b int64) int64 { return a - b },
@@ -276,6 +280,8 @@ func (q *request) navigation(page string) []link {
 		{Href: "topics", Name: "Topics"},
 		{Href: "streams", Name: "Streams"},
 		{Href: "schemas", Name: "Schemas"},
+		{Href: "sql", Name: "SQL"},
+		{Href: "sql-queries", Name: "SQL queries"},
 		{Href: "exchanges", Name: "Exchanges"},
 		{Href: "connections", Name: "Connections"},
 	}
@@ -286,6 +292,7 @@ func (q *request) navigation(page string) []link {
 	under := map[string]string{
 		"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "stream": "streams",
 		"places": "messages", "exchange": "exchanges", "subject": "schemas",
+		"sql-relation": "sql", "sql-query": "sql-queries",
 	}
 	if over, ok := under[page]; ok {
 		page = over

@@ -49,4 +49,12 @@ const (
 	maxIndent = 20
 	// maxSchemas bounds the compiled schemas that are cached.
 	maxSchemas = 64
+
+	// maxSQLStatements bounds the statements of one run of the SQL editor, maxSQLRows the rows that
+	// it shows for each, and maxSQLCell the bytes that it shows of a value.
+	maxSQLStatements = 100
+	maxSQLRows       = 500
+	maxSQLCell       = 1000
+	// maxSQLRelations bounds the streams and tables that are listed beside the editor.
+	maxSQLRelations = 200
 )

@@ -110,6 +110,13 @@ var routes = []pageRoute{
 	{pattern: "GET /schemas", need: user, handle: subjectsView, live: true},
 	{pattern: "GET /subject", need: user, handle: subjectView},
 
+	{pattern: "GET /sql", need: user, handle: sqlEditor},
+	{pattern: "POST /sql", need: user, handle: runSQL, stream: streamSQL},
+	{pattern: "GET /sql-relation", need: user, handle: sqlRelationView, live: true},
+	{pattern: "GET /sql-queries", need: user, handle: sqlQueriesView, live: true},
+	{pattern: "GET /sql-query", need: user, handle: sqlQueryView, live: true},
+	{pattern: "POST /control-sql-query", need: user, handle: controlSQLQuery},
+
 	{pattern: "GET /exchanges", need: user, handle: exchanges, live: true},
 	{pattern: "GET /exchange", need: seeExchange, handle: exchangeView},
 	{pattern: "POST /new-exchange", need: createExchange, handle: newExchange},
