@@ -104,6 +104,9 @@ func (a *App) checkCommand() *cobra.Command {
 			f.Uint16("days", apitypes.DefaultCertificateDays, "how many days they must stay valid")
 		}),
 		a.check("schemas", "Succeed if the schema registry is below 80 % of its limits", nil),
+		a.check("queries", "Succeed if no persistent SQL query has failed or is stuck", func(f *pflag.FlagSet) {
+			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a query with lag may make no progress")
+		}),
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),

@@ -23,7 +23,8 @@ type Checkup struct {
 	Checks []string
 	// Name, if not "", limits the checks of lag and dead letters to one group or queue.
 	Name string
-	// MaxLag is how long a record may remain unread by a group before the lag check warns.
+	// MaxLag is how long a record may remain unread by a group before the lag check warns, and
+	// how long a query may be stuck.
 	MaxLag time.Duration
 	// MaxDeadLetters is how many dead letters a queue or a share group may hold.
 	MaxDeadLetters int64
@@ -65,6 +66,7 @@ var checks = []struct {
 	{"schemas", func(_ context.Context, c *checkup) (string, string) {
 		return checkSchemas(c.node.Broker().Registry.Usage())
 	}},
+	{"queries", checkQueries},
 	{"lag", checkLag},
 	{"dead-letters", checkDeadLetters},
 }

@@ -19,6 +19,8 @@ type Meter struct {
 	// The cache has two generations. When Meter.recent is full, it becomes Meter.older. An
 	// entry that is looked up in Meter.older is copied into Meter.recent.
 	recent, older map[place]int64
+
+	queries queryWatch
 }
 
 // place is the key of a cached time.

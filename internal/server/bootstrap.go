@@ -16,7 +16,7 @@ import (
 // objects, and overwrites users, policies and parameters. A definition that fails is named in
 // the error, and the others are still imported.
 func (s *Server) ImportDefinitions(definitions io.Reader) error {
-	return rabbitapi.Import(s.Broker(), s.Logger(), definitions)
+	return rabbitapi.Import(s, definitions)
 }
 
 // CreateFirstUser creates an administrator, given as name:password, with all permissions in the

@@ -100,3 +100,28 @@ groups:
         annotations:
           summary: "{{ $value }} messages are ready in the dead-letter queue {{ $labels.queue }}."
           description: This includes messages that clients wrote there directly; 'polylog health dead-letters' counts only dead letters. The console shows why each was dead-lettered, and redrives them.
+  - name: polylog-sql
+    rules:
+      - alert: PolylogQueryFailed
+        expr: max by (job, vhost, query) (polylog_sql_query_state{state="error"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The SQL query {{ $labels.query }} has stopped with an error."
+          description: EXPLAIN with the query's id shows the reason. RESUME continues where it stopped.
+      - alert: PolylogQueryStuck
+        expr: >-
+          max by (job, vhost, query) (polylog_sql_query_lag_records) > 0
+          and sum by (job, vhost, query) (rate(polylog_sql_query_records_in_total[5m])) == 0
+          and max by (job, vhost, query) (polylog_sql_query_state{state="running"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The SQL query {{ $labels.query }} reads none of the {{ $value }} records that wait for it."
+          description: EXPLAIN with the query's id shows its tasks' problems, such as a sink that refuses records.
+      - alert: PolylogQueryDropsRecords
+        expr: sum by (job, vhost, query, reason) (increase(polylog_sql_query_dropped_total{reason=~"undecodable|bad-timestamp|unwritable|removed"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The SQL query {{ $labels.query }} drops records: {{ $labels.reason }}."
+          description: The stream KSQL_PROCESSING_LOG says which records, and why.

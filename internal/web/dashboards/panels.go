@@ -2,10 +2,11 @@ package dashboards
 
 // Selectors that apply the dashboards' filters.
 const (
-	node  = `{instance=~"$instance"}`
-	topic = `{instance=~"$instance",topic=~"$topic"}`
-	group = `{instance=~"$instance",topic=~"$topic",group=~"$group"}`
-	queue = `{instance=~"$instance",vhost=~"$vhost",queue=~"$queue"}`
+	node     = `{instance=~"$instance"}`
+	topic    = `{instance=~"$instance",topic=~"$topic"}`
+	group    = `{instance=~"$instance",topic=~"$topic",group=~"$group"}`
+	queue    = `{instance=~"$instance",vhost=~"$vhost",queue=~"$queue"}`
+	sqlQuery = `{instance=~"$instance",vhost=~"$vhost",query=~"$query"}`
 )
 
 func rate(series string) string { return "rate(" + series + "[$__rate_interval])" }
@@ -18,6 +19,10 @@ func top(aggregate, by, query string) string {
 
 func perQueue(title, unit, query string) panel {
 	return panel{title, unit, top("sum", "vhost, queue", query), "{{queue}} in {{vhost}}"}
+}
+
+func perQuery(title, unit, query string) panel {
+	return panel{title, unit, top("sum", "vhost, query", query), "{{query}} in {{vhost}}"}
 }
 
 func perGroup(title, unit, aggregate, query string) panel {
@@ -87,6 +92,26 @@ var all = []dashboard{
 			perQueue("Dead letters", "short", "polylog_queue_dead_letters"+queue),
 			perQueue("Unacknowledged", "short", "polylog_queue_unacked_messages"+queue),
 			perQueue("Consumers", "none", "polylog_queue_consumers"+queue),
+		},
+	},
+	{
+		name: "sql", title: "SQL queries",
+		filters: []filter{instances, {"vhost", "polylog_sql_query_state"}, {"query", "polylog_sql_query_state"}},
+		stats: []panel{
+			{"Running", "none", `max(polylog_sql_queries{instance=~"$instance",state="running"})`, ""},
+			{"Failed", "none", `max(polylog_sql_queries{instance=~"$instance",state="error"})`, ""},
+			{"Records waiting", "short", "sum(polylog_sql_query_lag_records" + sqlQuery + ")", ""},
+			{"Clients' queries", "none", "sum(polylog_sql_client_queries" + node + ")", ""},
+		},
+		graphs: []panel{
+			perQuery("Lag in records", "short", "polylog_sql_query_lag_records"+sqlQuery),
+			perQuery("State on disk", "bytes", "polylog_sql_query_state_bytes"+sqlQuery),
+			perQuery("Records read per second", "short", rate("polylog_sql_query_records_in_total"+sqlQuery)),
+			perQuery("Records written per second", "short", rate("polylog_sql_query_records_out_total"+sqlQuery)),
+			{"Rows dropped per second", "short", top("sum", "query, reason", rate("polylog_sql_query_dropped_total"+sqlQuery)+" > 0"), "{{query}}: {{reason}}"},
+			perQuery("Failed expressions per second", "short", rate("polylog_sql_query_expression_errors_total"+sqlQuery)),
+			{"Share of sql.memory in use", "percentunit", "polylog_sql_memory_bytes" + node + " / polylog_sql_memory_limit_bytes", "{{instance}}"},
+			{"Statements per second", "short", rate("polylog_sql_statements_total" + node), "{{instance}}"},
 		},
 	},
 }

@@ -1,7 +1,7 @@
 // Package metrics serves the pages that Prometheus scrapes.
 //
 //	node.go            /metrics: Polylog's own names, with a bounded number of series
-//	objects.go         /metrics/per-object: each queue, partition and group
+//	objects.go         /metrics/per-object: each queue, partition, group and query
 //	kafka_exporter.go  /metrics/kafka     ┐
 //	redpanda.go        /metrics/redpanda  │ the names that existing dashboards use
 //	rabbit.go          RabbitMQ's         │

@@ -26,6 +26,7 @@ func writeNode(s *scrape) {
 	writeStore(s)
 	writeCluster(s)
 	writeRegistry(s)
+	writeSQL(s)
 	writeTracing(s)
 	writeRabbit(s, queues, false)
 }

@@ -13,6 +13,7 @@ func writeObjects(s *scrape) {
 	writeEachQueue(s, slices.DeleteFunc(slices.Clone(queues), (*queue).IsStream))
 	writeEachPartition(s)
 	writeEachGroup(s)
+	writeEachQuery(s)
 	writeRabbit(s, queues, true)
 }
 

@@ -219,6 +219,7 @@ type request struct {
 	// request.ops acts for the user in the default vhost. It is nil with needNothing, and in
 	// forwarded requests.
 	ops        *ops.Operator
+	who        access.Principal
 	user, host string
 	admin      bool
 	sees       bool // the user sees all vhosts, even without access to them
@@ -258,7 +259,7 @@ func (a *api) guard(apiRoute *apiRoute, w http.ResponseWriter, r *http.Request) 
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-	q := &request{w: w, r: r, broker: b, user: who.Name, host: who.Host, admin: trusted || u.HasTag(access.AdministratorTag)}
+	q := &request{w: w, r: r, broker: b, who: who, user: who.Name, host: who.Host, admin: trusted || u.HasTag(access.AdministratorTag)}
 	if q.ops, err = ops.NewOperator(a.node, who, ""); err != nil {
 		q.refused(err)
 		return

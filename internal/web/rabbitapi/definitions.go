@@ -60,6 +60,10 @@ func (a *api) exportDefinitions(q *request) {
 		if !whole {
 			said = ""
 		}
+		if err := d.addSQL(a.node.SQL(), vhost, said); err != nil {
+			q.refused(err)
+			return
+		}
 		for t := range q.broker.Metadata.TopicsOf(vhost) {
 			switch info, exclusive, _ := describeQueue(q.broker.QueueOf(t.Partitions[0])); {
 			case exclusive:

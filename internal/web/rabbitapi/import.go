@@ -18,7 +18,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -26,9 +29,11 @@ import (
 // definition that fails is reported, and the import continues.
 type importing struct {
 	broker *broker.Broker
-	user   string // the importing user, who gets full permissions in new vhosts
-	vhost  string // the target vhost; "" to use each definition's own
-	skip   bool   // if set, invalid shovels and upstreams do not count as failures
+	sql    *sql.Engine
+	who    access.Principal // executes the SQL statements that have no owner
+	user   string           // the importing user, who gets full permissions in new vhosts
+	vhost  string           // the target vhost; "" to use each definition's own
+	skip   bool             // if set, invalid shovels and upstreams do not count as failures
 
 	// Existing vhosts and policies, loaded on first use, so that the import can skip them.
 	vhosts   map[string]vhostInfo
@@ -93,7 +98,7 @@ func (a *api) importDefinitions(q *request) {
 		return
 	}
 	im := &importing{
-		broker: q.broker, user: q.user, vhost: q.r.PathValue("vhost"), skip: q.r.FormValue("unsupported") == "skip",
+		broker: q.broker, sql: a.node.SQL(), who: q.who, user: q.user, vhost: q.r.PathValue("vhost"), skip: q.r.FormValue("unsupported") == "skip",
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
 	}
 	if q.r.FormValue("report") == "true" {
@@ -113,14 +118,17 @@ func (a *api) importDefinitions(q *request) {
 }
 
 // Import imports definitions. The error names those that failed.
-func Import(b *broker.Broker, log *slog.Logger, definitions io.Reader) error {
+func Import(n ops.Node, definitions io.Reader) error {
 	parts, err := definedParts(definitions)
 	if err != nil {
 		return fmt.Errorf("reading definitions: %w", err)
 	}
-	im := &importing{broker: b, user: access.GuestName, report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{}}
+	im := &importing{
+		broker: n.Broker(), sql: n.SQL(), who: listen.Peer("127.0.0.1:0"), user: access.GuestName,
+		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
+	}
 	im.run(parts)
-	im.log(log)
+	im.log(n.Logger())
 	switch {
 	case im.fatal != nil:
 		return im.fatal

@@ -97,6 +97,10 @@ var kinds = []kind{
 		[]string{"source", "vhost", "destination", "destination_type", "routing_key", "arguments", "properties_key"},
 		reader(bindingInfo{Kind: "queue"}),
 	}, {
+		"sql_statements", "SQL statement", 1, false,
+		[]string{"vhost", "statement", "properties", "owner", "paused"},
+		reader(statementInfo{}),
+	}, {
 		"parameters", "parameter", 1, false,
 		[]string{"vhost", "component", "name", "value"},
 		reader(parameterInfo{}),
@@ -110,7 +114,7 @@ var kinds = []kind{
 // strictParts are the lists in which an entry with an unknown field fails. RabbitMQ does not
 // write these lists, so an unknown field is a mistake, and ignoring it would silently create
 // the object with default settings.
-var strictParts = []string{"topics", "kinesis_streams", "sqs_queues", "redis_streams", "topic_configs"}
+var strictParts = []string{"topics", "kinesis_streams", "sqs_queues", "redis_streams", "topic_configs", "sql_statements"}
 
 // remarks are the top-level fields that describe the export itself.
 var remarks = []string{

@@ -31,6 +31,8 @@ type objects struct {
 
 	KafkaNames   []kafkaNameInfo   `json:"kafka_names,omitempty"`
 	TopicConfigs []topicConfigInfo `json:"topic_configs,omitempty"`
+
+	SQLStatements []statementInfo `json:"sql_statements,omitempty"`
 }
 
 // texts maps setting names to string values. In a file, a value may also be a number, a boolean

@@ -1,0 +1,75 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/sql"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// queryWatch remembers since when each lagging query has been at its position. A query that is
+// far behind but moves, as in a backfill, is not stuck.
+type queryWatch struct {
+	mu   sync.Mutex
+	seen map[queryPosition]time.Time
+}
+
+type queryPosition struct {
+	tenant, id string
+	offsets    int64 // the sum over the source partitions
+}
+
+// checkQueries warns of persistent queries that have failed or are stuck.
+func checkQueries(ctx context.Context, c *checkup) (status, message string) {
+	return c.meter.queries.check(c.node.SQL().PersistentQueries(ctx), time.Now(), c.MaxLag)
+}
+
+// check counts a running query as stuck if it has had lag and the same position in checks that
+// are at least patience apart.
+func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience time.Duration) (status, message string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var problems []string
+	seen, running := map[queryPosition]time.Time{}, 0
+	for _, q := range queries {
+		name := q.ID
+		if q.Tenant != "" {
+			name += " in " + route.TenantName(q.Tenant)
+		}
+		switch {
+		case q.State == sql.Failed:
+			problems = append(problems, name+" has failed: "+q.Failure)
+		case q.State == sql.Paused:
+		case q.Status == nil || q.Status.Unknown > 0:
+			problems = append(problems, name+" has tasks whose shards do not answer")
+		case q.Status.Lag > 0:
+			at := queryPosition{tenant: q.Tenant, id: q.ID}
+			for _, p := range q.Status.Partitions {
+				at.offsets += int64(p.Next)
+			}
+			since, known := w.seen[at]
+			if !known {
+				since = now
+			}
+			if seen[at] = since; known && now.Sub(since) >= patience {
+				problems = append(problems, fmt.Sprintf("%s has been stuck for %s with a lag of %d", name, now.Sub(since).Round(time.Second), q.Status.Lag))
+			}
+			fallthrough
+		default:
+			running++
+		}
+	}
+	w.seen = seen
+	const shown = 3
+	if len(problems) > shown {
+		problems = append(problems[:shown], fmt.Sprintf("%d more", len(problems)-shown))
+	}
+	if len(problems) > 0 {
+		return warning, strings.Join(problems, "; ") + "; see SHOW QUERIES EXTENDED"
+	}
+	return ok, fmt.Sprintf("%d running, %d paused", running, len(queries)-running)
+}

@@ -1,0 +1,37 @@
+package ops
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql"
+)
+
+func TestCheckQueries(t *testing.T) {
+	var w queryWatch
+	for _, step := range []struct {
+		minute       time.Duration
+		state        sql.State
+		next, lag    int64
+		status, text string
+	}{
+		{0, sql.Running, 0, 0, ok, "1 running"},
+		{10, sql.Running, 0, 100, ok, "1 running"}, // idle time does not count
+		{20, sql.Running, 50, 900, ok, "1 running"},
+		{24, sql.Running, 50, 900, ok, "1 running"},
+		{26, sql.Running, 50, 900, warning, "Q in shop has been stuck for 6m0s"},
+		{27, sql.Paused, 50, 900, ok, "0 running, 1 paused"},
+		{40, sql.Running, 50, 900, ok, "1 running"}, // nor does a pause
+		{41, sql.Failed, 50, 900, warning, "Q in shop has failed: the reason"},
+	} {
+		q := &sql.Query{ID: "Q", State: step.state, Failure: "the reason", Status: &sql.Status{
+			Lag: step.lag, Partitions: []sql.PartitionStatus{{Next: record.Offset(step.next)}},
+		}}
+		status, text := w.check([]sql.TenantQuery{{Tenant: "shop", Query: q}}, time.Unix(0, 0).Add(step.minute*time.Minute), 5*time.Minute)
+		if status != step.status || !strings.Contains(text, step.text) {
+			t.Errorf("minute %d: %s, %q; want %s, %q", step.minute, status, text, step.status, step.text)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package sql
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+)
+
+// Exported is a type, a stream, a table or a persistent query, as the statement that creates it.
+type Exported struct {
+	Statement string `json:"statement"`
+	// Properties are those of the session that executes the statement.
+	Properties map[string]string `json:"properties,omitempty"`
+	// Owner is "" for what only administrators may change.
+	Owner  string `json:"owner,omitempty"`
+	Paused bool   `json:"paused,omitempty"`
+}
+
+// Export returns a tenant's definitions at this node, each after those that it depends on. It
+// checks no rights and does not block. It fails if this program cannot read one of them.
+func (e *Engine) Export(tenant string) (all []Exported, _ error) {
+	d := e.definitions(tenant)
+	// missing has the streams and tables whose query has not been exported yet.
+	missing := map[string]bool{}
+	for _, q := range d.queries {
+		if q.err != nil {
+			return nil, q.err
+		}
+		if !q.spec.Insert {
+			missing[q.spec.Plan.Sink.Relation] = true
+		}
+	}
+	for _, r := range d.relations { // a declaration spells out its types, so it depends on nothing
+		x := Exported{Owner: ownerName(r.Owner, r.OwnerDeleted)}
+		switch {
+		case r.err != nil:
+			return nil, r.err
+		case r.named != nil:
+			x.Statement = fmt.Sprintf("CREATE TYPE %s AS %s;", syntax.FormatName(r.Name), r.named)
+			all = append(all, x)
+		case !missing[r.Name] && !r.builtIn():
+			x.Statement = declaration(r.declared)
+			all = append(all, x)
+		}
+	}
+	for waiting := slices.Clone(d.queries); len(waiting) > 0; {
+		i := max(0, slices.IndexFunc(waiting, func(q *storedQuery) bool { // queries have no cycles, so there is one
+			return !(q.spec.Insert && missing[q.spec.Plan.Sink.Relation]) &&
+				!slices.ContainsFunc(q.spec.Plan.Sources(), func(s *plan.Source) bool { return missing[s.Relation] })
+		}))
+		q := waiting[i]
+		waiting = slices.Delete(waiting, i, i+1)
+		delete(missing, q.spec.Plan.Sink.Relation)
+		all = append(all, Exported{q.spec.Statement, q.spec.Properties, ownerName(q.Owner.Name, q.Owner.Deleted), stateOf(q.Job) == Paused})
+	}
+	return all, nil
+}
+
+func ownerName(name string, deleted bool) string {
+	if deleted {
+		return ""
+	}
+	return name
+}
+
+// declaration returns a statement that declares a stream or table as it is now. The original one
+// would not do: it may have been altered, have lost its query, or have taken its columns from a schema.
+func declaration(r *plan.Relation) string {
+	var columns []string
+	for _, c := range r.Columns {
+		if c.Part == plan.PartKey && r.KeyFormat.SchemaID != 0 || c.Part == plan.PartValue && r.ValueFormat.SchemaID != 0 {
+			continue // the id stands for these columns
+		}
+		role := map[plan.Part]string{plan.PartKey: " KEY", plan.PartHeaders: " HEADERS", plan.PartHeader: " HEADER(" + syntax.QuoteString(c.Header) + ")"}[c.Part]
+		if c.Part == plan.PartKey && r.Table {
+			role = " PRIMARY KEY"
+		}
+		columns = append(columns, syntax.FormatName(c.Name)+" "+c.Type.String()+role)
+	}
+	text := "CREATE "
+	if r.ReadOnly {
+		text += "SOURCE "
+	}
+	if text += strings.ToUpper(r.Kind()) + " " + syntax.FormatName(r.Name); len(columns) > 0 {
+		text += " (" + strings.Join(columns, ", ") + ")"
+	}
+	return text + " WITH (" + strings.Join(withClause(r), ", ") + ");"
+}
+
+// withClause returns the properties of a declaration.
+func withClause(r *plan.Relation) (with []string) {
+	add := func(name, value string) {
+		if value != "" {
+			with = append(with, name+"="+syntax.QuoteString(value))
+		}
+	}
+	addFormat := func(prefix string, s *format.Spec) {
+		add(prefix+"FORMAT", string(s.Name))
+		add(prefix+"DELIMITER", strings.NewReplacer(" ", "SPACE", "\t", "TAB").Replace(s.Delimiter))
+		add(prefix+"PROTOBUF_NULLABLE_REPRESENTATION", string(s.Nullable))
+		add(prefix+"SCHEMA_FULL_NAME", s.FullName)
+		if s.SchemaID != 0 {
+			with = append(with, fmt.Sprint(prefix, "SCHEMA_ID=", s.SchemaID))
+		}
+	}
+	add("KAFKA_TOPIC", r.Topic)
+	addFormat("KEY_", &r.KeyFormat)
+	addFormat("VALUE_", &r.ValueFormat)
+	if usual, _ := (format.Spec{Name: r.ValueFormat.Name}).WithWrapping(1, nil); r.ValueFormat.Unwrapped && !usual.Unwrapped {
+		with = append(with, "WRAP_SINGLE_VALUE=false")
+	}
+	if add("WINDOW_TYPE", string(r.KeyFormat.Window)); r.KeyFormat.WindowSize > 0 {
+		add("WINDOW_SIZE", syntax.FormatDuration(time.Duration(r.KeyFormat.WindowSize)*time.Millisecond))
+	}
+	if t := r.Timestamp; t != nil {
+		add("TIMESTAMP", syntax.FormatName(r.Columns[t.Column].Name))
+		add("TIMESTAMP_FORMAT", t.Format)
+	}
+	return with
+}
+
+// Import executes an exported statement as the session's principal, and sets its properties in the
+// session. It does nothing if the type, stream or table exists, or a query with the same text does.
+func (s *Session) Import(ctx context.Context, x Exported) error {
+	maps.Copy(s.Properties, x.Properties)
+	statement, err := s.Parse(x.Statement)
+	if err != nil {
+		return err
+	}
+	d := s.engine.definitions(s.tenant)
+	switch tree := statement.Tree.(type) {
+	case *syntax.CreateType:
+		tree.IfNotExists = true
+	case *syntax.Create:
+		if d.relation(tree.Name.Text) != nil {
+			return nil
+		}
+	case *syntax.InsertSelect:
+		if slices.ContainsFunc(d.queries, func(q *storedQuery) bool { return q.spec.Statement == statement.Text }) {
+			return nil
+		}
+	default:
+		return errorf(Invalid, nil, "a definition must be a CREATE, or an INSERT INTO with a SELECT")
+	}
+	result, err := s.Execute(ctx, statement)
+	if err != nil {
+		return err
+	}
+	if command, ok := result.Answer.(*Command); ok && x.Paused && command.QueryID != "" {
+		_, err = s.Run(ctx, "PAUSE "+syntax.FormatName(command.QueryID))
+	}
+	return err
+}

@@ -1,0 +1,51 @@
+package rabbitapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/sql"
+)
+
+// statementInfo is a type, a stream, a table or a persistent query of SQL.
+type statementInfo struct {
+	Vhost string `json:"vhost,omitempty"`
+	sql.Exported
+}
+
+// addSQL exports a vhost's SQL definitions under the vhost name said.
+func (o *objects) addSQL(engine *sql.Engine, vhost, said string) error {
+	if vhost == metadata.DefaultTenant {
+		vhost = ""
+	}
+	all, err := engine.Export(vhost)
+	for _, x := range all {
+		o.SQLStatements = append(o.SQLStatements, statementInfo{said, x})
+	}
+	return err
+}
+
+// definition executes the statement with the rights of its owner. The importing user is an
+// administrator, who could give the query to any user anyway.
+func (x *statementInfo) definition(im *importing) definition {
+	vhost := im.vhostOf(x.Vhost)
+	what := called("SQL statement", fmt.Sprintf("%.80s", x.Statement), vhost)
+	return definition{what, func() error {
+		who := im.broker.Metadata.AccessSnapshot().LoggedIn(im.who, x.Owner)
+		owned := x.Owner != "" && who.Stored
+		if !owned {
+			who = im.who
+		}
+		err := im.sql.NewSession(who, vhost).Import(context.Background(), x.Exported)
+		if e, ok := errors.AsType[*sql.Error](err); ok && e.Kind == sql.Unavailable {
+			return fmt.Errorf("%w: %w", broker.ErrUnavailable, err)
+		}
+		if err == nil && x.Owner != "" && !owned {
+			im.note(what, importWarning{fmt.Errorf("there is no user '%s', so the importing user is the owner", x.Owner)})
+		}
+		return err
+	}}
+}
