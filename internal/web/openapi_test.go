@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -92,7 +93,7 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 		}
 		status, body := c.do("GET", strings.NewReplacer("{name}", "x", "{id}", "1").Replace(path), "")
 		if checked++; status != http.StatusOK {
-			want = d.Components.Schemas["Failure"]
+			want = cmp.Or(methods["get"].Responses["default"].Content["application/json"].Schema, d.Components.Schemas["Failure"])
 			checked--
 		}
 		var got any

@@ -28,6 +28,7 @@ type server struct {
 	http  string
 	aws   string
 	redis string
+	sql   string
 	proxy net.Listener // of the recorder
 	ended chan error
 
@@ -78,7 +79,7 @@ func (e *env) start(flags ...string) (*server, error) {
 	case bound := <-ready:
 		s.kafka, s.amqp, s.http, s.aws = bound["kafka"], bound["amqp"], bound["http"], bound["aws"]
 		s.kafkaTLS = bound["kafkas"]
-		s.redis = bound["redis"]
+		s.redis, s.sql = bound["redis"], bound["sql"]
 		if s.proxy != nil {
 			go e.recorder.between(e.suite, s.proxy, s.kafka)
 			s.kafka = s.proxy.Addr().String()

@@ -16,15 +16,16 @@ type tool struct {
 }
 
 var (
-	toolGo     = tool{"go", "golang"}
-	toolGCC    = tool{"gcc", "gcc libc6-dev"}
-	toolJava   = tool{"java", "default-jre-headless"}
-	toolJavac  = tool{"javac", "default-jdk-headless"}
-	toolMaven  = tool{"mvn", "maven"}
-	toolMake   = tool{"make", "make g++ libssl-dev zlib1g-dev"}
-	toolPython = tool{"python3", "python3-venv python3-pip"}
-	toolNode   = tool{"node", "nodejs"}
-	toolNPM    = tool{"npm", "npm"}
+	toolGo        = tool{"go", "golang"}
+	toolGCC       = tool{"gcc", "gcc libc6-dev"}
+	toolJava      = tool{"java", "default-jre-headless"}
+	toolJavac     = tool{"javac", "default-jdk-headless"}
+	toolMaven     = tool{"mvn", "maven"}
+	toolMake      = tool{"make", "make g++ libssl-dev zlib1g-dev"}
+	toolPython    = tool{"python3", "python3-venv python3-pip"}
+	toolPython312 = tool{"python3.12", "python3.12-venv"}
+	toolNode      = tool{"node", "nodejs"}
+	toolNPM       = tool{"npm", "npm"}
 )
 
 // missingTools returns a sentence about what is not installed, or nothing.

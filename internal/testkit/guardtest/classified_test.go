@@ -9,7 +9,7 @@ import (
 )
 
 // onlyLooks matches the operations whose names show that they are read-only.
-var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console|registry) GET |redis \w+ HELP$)`)
+var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console|registry|sql) GET |redis \w+ HELP$)`)
 
 // sparesRecords lists, by protocol, the operations that onlyLooks does not match but that
 // neither write nor remove records. Spaces within a name are written as +.
@@ -48,6 +48,7 @@ var sparesRecords = map[string]string{
 		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/finish-upgrade`,
 	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge`,
+	"sql": `POST+/query POST+/query-stream POST+/close-query`,
 	"registry": `POST+/subjects/{subject} POST+/subjects/{subject}/versions DELETE+/subjects/{subject} DELETE+/subjects/{subject}/versions/{version}
 		POST+/compatibility/subjects/{subject}/versions POST+/compatibility/subjects/{subject}/versions/{version}
 		POST+/associations PUT+/associations/resources/{id} DELETE+/associations/resources/{id}
@@ -90,7 +91,7 @@ func servedOperations(n *node) (all []string) {
 		}
 	}
 	for _, p := range protocols {
-		if p == &httpProtocol || p == &registryProtocol {
+		if p == &httpProtocol || p == &registryProtocol || p == &sqlProtocol {
 			continue // these operations have their path wildcards filled in
 		}
 		for _, op := range p.operations(n, root) {
@@ -100,8 +101,10 @@ func servedOperations(n *node) (all []string) {
 	for _, route := range append(n.promised("http"), n.promised("management")...) {
 		all = append(all, "http "+route)
 	}
-	for _, route := range n.promised("registry") {
-		all = append(all, "registry "+route)
+	for _, name := range []string{"registry", "sql"} {
+		for _, route := range n.promised(name) {
+			all = append(all, name+" "+route)
+		}
 	}
 	table, err := os.ReadFile("../../web/console/routes.go")
 	pages := regexp.MustCompile(`pattern: "([^"]+)"`).FindAllSubmatch(table, -1)

@@ -47,6 +47,9 @@ var waitingOperations = map[*protocol]func(n *node) []string{
 		return names
 	},
 	&registryProtocol: func(*node) []string { return nil }, // it serves no messages
+	&sqlProtocol: func(n *node) []string {
+		return slices.DeleteFunc(n.promised("sql"), func(route string) bool { return !strings.HasPrefix(route, "POST /query") })
+	},
 	&awsProtocol: func(*node) (names []string) {
 		for _, service := range []*aws.Service{&sqsService, &kinesisService} {
 			for _, o := range service.Operations {
@@ -88,6 +91,9 @@ var readers = []*reader{
 	{&redisProtocol, "XREADGROUP", logs, waitBlocked("XREADGROUP GROUP g c BLOCK 0 STREAMS %s >"), noPerm},
 	{&awsProtocol, "sqs:ReceiveMessage", queues, waitInLongPoll, awsDenied},
 	{&awsProtocol, "kinesis:SubscribeToShard", []func(string) named{namedTopic}, waitAsSubscriber, awsDenied},
+	{&sqlProtocol, "POST /query", logs, waitInSQL("POST /query", "SELECT * FROM %s EMIT CHANGES"), sqlDenied},
+	{&sqlProtocol, "POST /query, print", logs, waitInSQL("POST /query", "PRINT %s"), sqlDenied},
+	{&sqlProtocol, "POST /query-stream", logs, waitInSQL("POST /query-stream", "SELECT * FROM %s EMIT CHANGES"), sqlDenied},
 	{&httpProtocol, "GET /messages", logs, waitInLiveTail, regexp.MustCompile(`(^|\r\n)0\r\n\r\n$`)}, // the last chunk
 }
 

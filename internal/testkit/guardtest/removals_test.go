@@ -105,6 +105,8 @@ var removals = []removal{
 	redisRemoval(0, "FLUSHALL"), // without the setting redis.flush
 	redisRemoval(0, "FLUSHDB"),
 
+	sqlRemoval,
+
 	awsRemoval(aQueue, "sqs:DeleteQueue", `{"QueueUrl":%q}`),
 	awsRemoval(aQueue, "sqs:PurgeQueue", `{"QueueUrl":%q}`),
 	awsRemoval(aQueue, "sqs:SetQueueAttributes", `{"QueueUrl":%q,"Attributes":{"MessageRetentionPeriod":"3600"}}`),

@@ -30,11 +30,11 @@ type protocol struct {
 	extraByteCost int
 }
 
-var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &redisProtocol, &awsProtocol, &httpProtocol, &registryProtocol}
+var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &redisProtocol, &awsProtocol, &httpProtocol, &registryProtocol, &sqlProtocol}
 
 // operation is one row of a protocol's table.
 type operation struct {
-	name string // as in the audit log
+	name string // as in the audit log, optionally followed by a comma and a variant
 	// plain is an ordinary request.
 	plain []byte
 	// operation.oversized holds requests with long texts, large numbers or long lists. Each key
@@ -59,7 +59,8 @@ func TestUserWithoutRights(t *testing.T) {
 			case !p.refusal.MatchString(answer):
 				t.Errorf("%s %s is neither refused nor listed as open: %.300q", p.name, op.name, answer)
 			default:
-				refused = append(refused, `"event":"denied","protocol":"`+cmp.Or(p.auditedAs, p.name)+`","client":"127.0.0.1","user":"`+powerless+`","operation":"`+op.name+`"`)
+				name, _, _ := strings.Cut(op.name, ", ")
+				refused = append(refused, `"event":"denied","protocol":"`+cmp.Or(p.auditedAs, p.name)+`","client":"127.0.0.1","user":"`+powerless+`","operation":"`+name+`"`)
 			}
 		}
 		t.Logf("%s: %d operations", p.name, len(all))

@@ -140,6 +140,9 @@ var writeWays = []writeWay{
 			return strings.Contains(n.askAWS("sqs:ListMessageMoveTasks", `{"SourceArn":%q}`, sqsARN(source)), "FAILED")
 		})
 	}},
+	{"SQL INSERT", []string{"sql POST /ksql"}, allObjects, true, true, (*node).insertValues},
+	{"SQL stream of inserts", []string{"sql POST /inserts-stream"}, allObjects, true, false, (*node).insertRow},
+	{"SQL query", nil, allObjects, true, true, (*node).insertByQuery},
 	{"federation", nil, allObjects, false, false, (*node).federate},
 	{"shovel", []string{"http PUT /api/parameters/{component}/{vhost}/{name}"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
 		source := n.sourceQueue(target, "", r)
@@ -292,9 +295,10 @@ func TestEveryWriteIsChecked(t *testing.T) {
 					}
 					target := kind.newObject(n, is)
 					want := kind.refuses != is && (way.keyed || kind.refuses != "keyless")
-					viaOps := way.name == "console" || strings.HasPrefix(way.name, "HTTP ingest") || strings.HasSuffix(way.name, "redrive")
+					viaOps := way.name == "console" || strings.HasPrefix(way.name, "HTTP ingest") || strings.HasSuffix(way.name, "redrive") ||
+						strings.HasPrefix(way.name, "SQL")
 					if viaOps && (is == "keyless" || !way.keyed) && kind.class&allKinesis != 0 {
-						want = false // the console, ingest and redrive require a partition key
+						want = false // the console, ingest, redrive and SQL require a partition key
 					}
 					acknowledged := way.write(n, target, testRecord(is))
 					if stored := n.recordsIn(target); acknowledged != want || stored != map[bool]int{true: 1}[want] {

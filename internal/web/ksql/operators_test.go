@@ -1,0 +1,66 @@
+package ksql_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
+)
+
+func TestMetricsAndHealth(t *testing.T) {
+	c := start(t)
+	var created []ksqltypes.Entity
+	text := c.run(orders + "CREATE TABLE totals AS SELECT item, COUNT(*) AS n FROM orders GROUP BY item")
+	if err := json.Unmarshal([]byte(text), &created); err != nil {
+		t.Fatal(err)
+	}
+	c.run("INSERT INTO orders VALUES (1, 'tea'); INSERT INTO orders VALUES (2, NULL); FLUSH; PAUSE ALL; INSERT INTO orders VALUES (3, 'jam')")
+	web, query := c.onHTTPPort(""), `{query="`+*created[1].CommandStatus.QueryID+`",vhost="/"`
+	web.expect("GET /metrics", "", 200, `polylog_sql_queries{state="paused"} 1`, `polylog_sql_relations{kind="table"} 1`)
+	web.expect("GET /metrics/per-object", "", 200,
+		"polylog_sql_query_state"+query+`,state="paused"} 1`, "polylog_sql_query_state"+query+`,state="error"} 0`,
+		"polylog_sql_query_records_in_total"+query+"} ", "polylog_sql_query_records_out_total"+query+"} 1",
+		"polylog_sql_query_dropped_total"+query+`,reason="null-key"} 1`)
+	web.expect("GET /healthz?checks=queries", "", 200, "0 running, 1 paused")
+}
+
+// What an import of an export creates must export the same way, and a second import must change nothing.
+func TestDefinitions(t *testing.T) {
+	source, target := start(t), start(t)
+	source.addUser("ann", "secret")
+	ann := source
+	ann.user = "ann"
+	ann.run(`CREATE TYPE pair AS STRUCT<a INT, "b c" ARRAY<STRING>>;
+		CREATE STREAM z (k STRING KEY, p pair, at STRING, h BYTES HEADER('it''s')) WITH (KAFKA_TOPIC='z', PARTITIONS=2, VALUE_FORMAT='JSON', TIMESTAMP='at', TIMESTAMP_FORMAT='yyyy-MM-dd');
+		ALTER STREAM z ADD COLUMN n DECIMAL(5, 2);
+		CREATE SOURCE TABLE w (k INT PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='w', PARTITIONS=1, FORMAT='JSON', WRAP_SINGLE_VALUE=false);
+		CREATE STREAM windows (k INT KEY, v INT) WITH (KAFKA_TOPIC='w', VALUE_FORMAT='DELIMITED', VALUE_DELIMITER='TAB', WINDOW_TYPE='TUMBLING', WINDOW_SIZE='90 SECONDS');
+		CREATE STREAM inferred (v INT) WITH (KAFKA_TOPIC='avro', PARTITIONS=1, VALUE_FORMAT='AVRO');
+		CREATE STREAM ended AS SELECT k, n FROM z; TERMINATE ALL;
+		DEFINE least='7'; SET 'auto.offset.reset'='earliest';
+		CREATE STREAM y AS SELECT k, n FROM z WHERE n > ${least}; PAUSE ALL;
+		CREATE TABLE a AS SELECT k, COUNT(*) FROM y GROUP BY k;
+		INSERT INTO y SELECT * FROM ended`)
+	export := func(c client) (whole, statements string) {
+		whole = c.onHTTPPort("").expect("GET /v1/management/definitions", "", 200)
+		var parts map[string]json.RawMessage
+		if err := json.Unmarshal([]byte(whole), &parts); err != nil {
+			t.Fatal(err)
+		}
+		return whole, string(parts["sql_statements"])
+	}
+	whole, want := export(source)
+	contains(t, want, `"paused":true`, `"owner":"ann"`, `"auto.offset.reset":"earliest"`, "N DECIMAL(5, 2)", "WRAP_SINGLE_VALUE=false", "CREATE STREAM ENDED (")
+	for range 2 {
+		target.onHTTPPort("").expect("POST /v1/management/definitions", whole, 204)
+		if _, got := export(target); got != want {
+			t.Errorf("after the import:\n%s\nwant\n%s", got, want)
+		}
+	}
+	target.onHTTPPort("").expect("POST /v1/management/definitions", `{"sql_statements":[{"statement":"DROP TABLE a"}]}`, 400, "must be a CREATE")
+	if err := target.node.ImportDefinitions(strings.NewReader(`{"sql_statements":[{"statement":"CREATE STREAM b AS SELECT * FROM y"}]}`)); err != nil {
+		t.Error(err)
+	}
+	target.run("SHOW QUERIES", "CSAS_B_", "CTAS_A_")
+}
