@@ -31,7 +31,9 @@ var builtInDeclarations = map[string]string{
 		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
 		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
 		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
-	"confluent/type/decimal.proto": `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
+	// A decimal's precision and scale are in field_meta, which schemas use without importing its file.
+	"confluent/type/decimal.proto": `import public "confluent/meta.proto";
+		message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
 	"confluent/type/variant.proto": `message Variant { bytes metadata = 1; bytes value = 2; }`,
 	// Older serializers use this path.
 	"confluent/types/decimal.proto": `import public "confluent/type/decimal.proto";`,

@@ -48,6 +48,9 @@ var protoFiles = []string{
 	enum E { A = 1; B = 2; }
 	extend M { optional int32 x = 100; }`,
 
+	`syntax = "proto3"; import "confluent/type/decimal.proto";
+	message Price { confluent.type.Decimal net = 1 [(confluent.field_meta).params = {key: "scale", value: "3"}]; }`,
+
 	`edition = "2023"; option features.field_presence = IMPLICIT;
 	message M {
 		int32 a = 1 [features.field_presence = LEGACY_REQUIRED];
