@@ -30,7 +30,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws bench-redis fuzz sim sim-planted e2e suites registry-pairs sql-cases oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security bench-scrub
+.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws bench-redis fuzz sim sim-planted e2e suites registry-pairs sql-cases oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security bench-scrub bench-sql
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -66,6 +66,9 @@ bench-groups: ## compare joining a consumer group of 1,000 members with Apache K
 
 bench-share: ## compare share groups with Apache Kafka; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-share $(ARGS)
+
+bench-sql: ## compare streaming SQL with Kafka Streams and Flink on Nexmark; ARGS="-group stateless ..."
+	cd bench && $(GO) run ./cmd/bench-sql $(ARGS)
 
 bench-security: ## measure the cost of SCRAM and TLS for Kafka clients
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)

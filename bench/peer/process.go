@@ -30,7 +30,7 @@ type Server struct {
 	Dir     string        // its scratch directory
 	Started time.Duration // from the start of the process until it listens
 	Began   time.Time     // when the process was started
-	Others  []*Server     // the other nodes of its cluster, which Usage and Stop include
+	Others  []*Server     // the other nodes of its cluster, or its broker; Usage and Stop include them
 	env     []string      // additional environment variables
 	args    []string
 	cmd     *exec.Cmd

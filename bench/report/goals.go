@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -14,6 +15,8 @@ const (
 	P50   Figure = "p50"
 	P99   Figure = "p99"
 	CPU   Figure = "CPU time per byte"
+	// Efficiency is the inverse of the server's CPU time per record.
+	Efficiency Figure = "records per CPU second"
 	// Memory is the server's resident memory at the end of a round.
 	Memory Figure = "memory"
 )
@@ -26,6 +29,8 @@ func (f Figure) of() func(Sample) float64 {
 		return p99
 	case CPU:
 		return Sample.CPUPerGB
+	case Efficiency:
+		return efficiency
 	case Memory:
 		return resident
 	default:
@@ -36,10 +41,13 @@ func (f Figure) of() func(Sample) float64 {
 // Goal is a target for one workload: a bound on the ratio of the first column's figure
 // (Polylog's) to another column's. Exactly one of the two bounds is set.
 type Goal struct {
-	Figure  Figure  `json:"figure"`
-	Over    string  `json:"over"` // the other column
-	AtLeast float64 `json:"at_least,omitempty"`
-	AtMost  float64 `json:"at_most,omitempty"`
+	Figure Figure `json:"figure"`
+	Over   string `json:"over"` // the other column
+	// OverLine, in place of Over, names another line of the first column. Without either, the
+	// bound is on the figure itself, which must be a latency in ms.
+	OverLine string  `json:"over_line,omitempty"`
+	AtLeast  float64 `json:"at_least,omitempty"`
+	AtMost   float64 `json:"at_most,omitempty"`
 }
 
 // AtLeast returns a goal with a lower bound on the ratio to the named column.
@@ -111,7 +119,9 @@ func (r *Report) outcomes() (all []outcome) {
 	for i := range r.Lines {
 		l := &r.Lines[i]
 		for _, g := range r.goals[l.Name] {
-			if got := l.ratio(ours, g.Over, g.Figure.of()); got > 0 {
+			if g.Over == "" {
+				all = append(all, r.ownOutcome(l, ours, g)...)
+			} else if got := l.ratio(ours, g.Over, g.Figure.of()); got > 0 {
 				v := outcome{
 					line: l.Name, what: string(g.Figure) + ", × " + g.Over, goal: g, got: got, bare: l.ratio(r.Bare, g.Over, g.Figure.of()),
 				}
@@ -122,7 +132,23 @@ func (r *Report) outcomes() (all []outcome) {
 			}
 		}
 	}
-	return append(all, r.serverOutcomes(ours)...)
+	return slices.Concat(all, r.meanOutcomes(ours), r.serverOutcomes(ours))
+}
+
+// ownOutcome evaluates a goal that involves no other column, if it has measurements.
+func (r *Report) ownOutcome(l *Line, ours string, g Goal) []outcome {
+	v := outcome{line: l.Name, what: string(g.Figure), unit: " ms", goal: g, got: l.median(ours, g.Figure.of())}
+	if g.OverLine != "" {
+		base := r.line(g.OverLine).median(ours, g.Figure.of())
+		if base == 0 {
+			return nil
+		}
+		v.what, v.unit, v.got = v.what+", × "+g.OverLine, "", v.got/base
+	}
+	if v.got == 0 {
+		return nil
+	}
+	return []outcome{v}
 }
 
 // serverOutcomes evaluates the goals that do not belong to a single line.

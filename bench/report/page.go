@@ -42,6 +42,7 @@ func (r *Report) page(name string, plots []plot) string {
 	fmt.Fprintf(&b, "Machine: %s.\n\n", r.Machine)
 	r.serverTable(&b)
 	r.goalTable(&b)
+	r.meanTable(&b)
 	r.summary(&b)
 	for _, p := range plots {
 		fmt.Fprintf(&b, "![%s](%s-%s.svg)\n\n", p.title, name, p.name)

@@ -80,6 +80,8 @@ type Report struct {
 	// Bare is the column of the bare server, or "". That server does only the unavoidable work,
 	// and shows which goals are reachable on this machine. It does not count as a peer.
 	Bare string `json:"bare,omitempty"`
+	// Mean, if set, names the lines that the page sums up by geometric means.
+	Mean *Mean `json:"mean,omitempty"`
 	// Notes lists the loads that failed or were cut short.
 	Notes []string `json:"notes,omitempty"`
 	// Partial lists the reasons why the run must not be published. It is empty for a full run.

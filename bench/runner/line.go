@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,6 +48,9 @@ type Line struct {
 	MinRecords int64
 	// Without lists the columns on which the line does not run.
 	Without []string
+	// Check, if set, runs after the rounds and before the cleanup. It receives the columns that have
+	// not failed. An error fails the line on all of them.
+	Check func(ctx context.Context, columns []string) error
 }
 
 // cell is one workload (line) on one server (column) of the report.
@@ -117,8 +121,26 @@ func (r *run) line(ctx context.Context, l Line, expired func() bool) error {
 		}
 		slices.Reverse(order)
 	}
+	check(ctx, l, cells)
 	r.record(l, cells)
 	return r.fatal(ctx)
+}
+
+// check runs the line's Check, if it has one.
+func check(ctx context.Context, l Line, cells []*cell) {
+	if l.Check == nil {
+		return
+	}
+	var columns []string
+	for _, c := range cells {
+		if c.err == nil {
+			columns = append(columns, c.Column)
+		}
+	}
+	err := l.Check(ctx, columns)
+	for _, c := range cells {
+		c.err = cmp.Or(c.err, err)
+	}
 }
 
 // record adds a line's samples to the report. If another server fails the line, the report only

@@ -75,6 +75,12 @@ func (o *Options) SetFirstWarmup(d time.Duration) {
 	o.FirstWarmup, o.flags.Lookup("first-warmup").DefValue = d, d.String()
 }
 
+// SetRound changes the defaults of -warmup and -duration. Call it before Parse.
+func (o *Options) SetRound(warmup, duration time.Duration) {
+	o.Warmup, o.flags.Lookup("warmup").DefValue = warmup, warmup.String()
+	o.Duration, o.flags.Lookup("duration").DefValue = duration, duration.String()
+}
+
 // NeutralString declares a string flag that cannot make a run partial, such as the path of a peer.
 func (o *Options) NeutralString(name, value, usage string) *string {
 	o.neutral = append(o.neutral, name)

@@ -51,6 +51,7 @@ type Comparison struct {
 	Peers    []Peer
 	Bare     string // see report.Report.Bare
 	Lines    []Line
+	Mean     *report.Mean // see report.Report.Mean
 }
 
 // Main runs the comparisons one after the other, and exits with status 1 if any of them fails.
@@ -104,7 +105,7 @@ func (c *Comparison) run(ctx context.Context, o *Options) (err error) {
 	r := &run{options: o, warmed: map[*peer.Server]bool{}, measure: measure, now: time.Now}
 	defer func() { err = errors.Join(err, r.stop(), os.RemoveAll(dir)) }()
 	r.report = report.New(ctx, dir, o.root, c.Title, c.About, o.Extent)
-	r.report.Bare = c.Bare
+	r.report.Bare, r.report.Mean = c.Bare, c.Mean
 	if err := r.start(ctx, c, dir); err != nil {
 		return err
 	}
