@@ -57,7 +57,7 @@ type Env interface {
 	Full() bool
 
 	// RequestEnds asks for the end offsets of all partitions of the query's sources. The answer must
-	// be no older than the request. Only joins with a stream ask.
+	// be no older than the request. Only joins with a stream, and windows, ask.
 	RequestEnds()
 	// Ends returns the answer to the last request, if it has arrived. The task keeps the slice.
 	Ends() (ends []SourceOffset, ok bool)

@@ -25,6 +25,8 @@ type inbox struct {
 	timeless bool
 	// mark is the sender's last mark, brought up to date by the rows that were taken after it.
 	mark mark
+	// unconfirmed means that the mark says idle, but may be out of date: see resumption.
+	unconfirmed bool
 }
 
 // inboxes feeds a stage from the exchanges of its inputs.
@@ -34,8 +36,9 @@ type inboxes struct {
 	// operator is nil in a stage without state.
 	operator operator
 	// merge is nil unless the stage is a join with a stream.
-	merge *merge
-	clock watermarkClock
+	merge      *merge
+	clock      watermarkClock
+	resumption resumption
 	// batches has a batch for each side.
 	batches []*batch
 	// taken lists the records in the current batch, to give back those that the operator leaves.
@@ -70,6 +73,11 @@ func newInboxes(c *taskContext) (*inboxes, error) {
 	if j := c.stage.Join; j != nil && (j.Kind == plan.StreamStream || j.Kind == plan.StreamTable) {
 		s.merge = newMerge(c, s.all)
 	}
+	if steps := c.stage.Steps; s.merge != nil && !c.bounded() {
+		s.resumption.ends = s.merge
+	} else if len(steps) > 0 && steps[0].Aggregate != nil && steps[0].Aggregate.Window != nil && !c.bounded() {
+		s.resumption.ends = newMerge(c, s.all)
+	}
 	return s, nil
 }
 
@@ -92,7 +100,7 @@ func (s *inboxes) start(position []byte) (steps []*plan.Step, err error) {
 
 // wakeAt returns when the task needs a step even if no input arrives, or Never.
 func (s *inboxes) wakeAt() int64 {
-	if s.merge != nil && s.merge.asking {
+	if s.merge != nil && s.merge.asking || s.resumption.asking() {
 		return s.c.now + retryInterval
 	}
 	return s.clock.wakeAt()
@@ -112,6 +120,7 @@ func (s *inboxes) step() (more bool, err error) {
 		if err := s.poll(); err != nil {
 			return false, err
 		}
+		s.resumption.update(s.all)
 		if s.advance(s.clock.read(s.all)); s.busy {
 			budget--
 			continue
@@ -195,6 +204,8 @@ func (s *inboxes) applyMarks(in *inbox) error {
 		}
 		if s.c.changed = true; s.merge != nil {
 			s.merge.marked(in)
+		} else if s.resumption.ends != nil {
+			s.resumption.ends.marked(in)
 		}
 	}
 	if in.hasRow() {
@@ -322,7 +333,9 @@ func (b *batch) addEncoded(kind rowKind, r *record.Record, keys int, src []byte)
 
 // holdsBack reports whether the sender holds the watermark back. An idle sender does so too while
 // its inbox may hold rows.
-func (in *inbox) holdsBack() bool { return !in.timeless && (!in.mark.idle || !in.empty()) }
+func (in *inbox) holdsBack() bool {
+	return !in.timeless && (!in.mark.idle || in.unconfirmed || !in.empty())
+}
 
 // empty reports whether the inbox is known to hold neither rows nor marks.
 func (in *inbox) empty() bool { return in.head() == nil && in.atEnd }

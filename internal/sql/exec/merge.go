@@ -27,6 +27,8 @@ type merge struct {
 	// barrier is in force, and requested waits for its end offsets if asking is set.
 	barrier, requested barrier
 	asking             bool
+	// barriers counts the barriers that have come into force.
+	barriers int
 	// reached says for each inbox whether its mark is at the barrier.
 	reached []bool
 }
@@ -43,7 +45,7 @@ func newMerge(c *taskContext, all []*inbox) *merge {
 	m := &merge{c: c, all: all, tableSide: -1, reached: make([]bool, len(all))}
 	m.barrier = barrier{arrived: make([]record.Offset, len(all)), progress: noTime}
 	m.requested.arrived = make([]record.Offset, len(all))
-	if c.stage.Join.Kind == plan.StreamTable {
+	if j := c.stage.Join; j != nil && j.Kind == plan.StreamTable {
 		m.tableSide, m.loading = 1, c.plan.Settings.TableFirst
 	}
 	for side, stage := range c.stage.Inputs {
@@ -136,6 +138,7 @@ func (m *merge) renew() bool {
 	}
 	m.barrier, m.requested, m.asking = m.requested, m.barrier, false
 	m.barrier.ends = ends
+	m.barriers++
 	for _, in := range m.all {
 		m.marked(in)
 	}
