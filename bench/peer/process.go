@@ -241,21 +241,14 @@ func children(pid int) (pids []int) {
 
 func (s *Server) usageOf(pid int) (Usage, error) {
 	proc := filepath.Join("/proc", strconv.Itoa(pid))
-	stat, err := os.ReadFile(filepath.Join(proc, "stat"))
+	// The clock of a process's CPU time, as clock_getcpuclockid computes it. The times in /proc
+	// count in steps of 10 ms, which is too coarse for a short round.
+	var spent unix.Timespec
+	err := unix.ClockGettime(int32(^pid<<3|2), &spent)
 	if err != nil {
-		return Usage{}, fmt.Errorf("read the resource usage of %s: %w", s.Name, err)
+		return Usage{}, fmt.Errorf("read the CPU time of %s: %w", s.Name, err)
 	}
-	// Field 3 (state) follows the command name in parentheses. Fields 14 and 15 are the user
-	// and system time, in ticks of 10 ms.
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-	var u Usage
-	for _, f := range fields[11:13] {
-		n, err := strconv.ParseInt(f, 10, 64)
-		if err != nil {
-			return Usage{}, fmt.Errorf("read the CPU time of %s: %w", s.Name, err)
-		}
-		u.CPU += time.Duration(n) * 10 * time.Millisecond
-	}
+	u := Usage{CPU: time.Duration(spent.Nano())}
 	if u.Resident, err = procField(filepath.Join(proc, "status"), "VmRSS:"); err != nil {
 		return Usage{}, err
 	}
