@@ -1,7 +1,7 @@
 // Package nexmark runs the Nexmark queries on Polylog's SQL, Kafka Streams and Flink SQL.
 //
 // The events are those of an auction site: persons, auctions and bids. polylog.sql, flink.sql and
-// streams/Queries.java have the same queries, once for each [Engine].
+// streams/Queries.java have the same queries, once for each engine.
 //
 // A [Job] is one query on one engine, with topics of its own. It runs from before the warm-up until
 // after the last round, so its start-up is never measured. Each step gives it a backlog at once:

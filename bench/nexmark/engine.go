@@ -17,8 +17,8 @@ import (
 	"github.com/polylog-mq/polylog/bench/peer"
 )
 
-// Engine runs one job at a time.
-type Engine interface {
+// engine runs one job at a time.
+type engine interface {
 	// start creates the topic of the results and starts the query.
 	start(ctx context.Context, j *Job) error
 	// drain returns when the engine has processed all input and committed the results.
@@ -34,7 +34,7 @@ const (
 )
 
 // engineOf returns the engine of a server.
-func engineOf(s *peer.Server) Engine {
+func engineOf(s *peer.Server) engine {
 	switch s.Name {
 	case KafkaStreams:
 		return streams{s.Addr}

@@ -38,10 +38,10 @@ const (
 // Job is a query that runs on an engine. It is not safe for concurrent use.
 type Job struct {
 	query  Query
-	engine Engine
+	engine engine
 	name   string // prefix of its topics
 	broker string
-	// live means that results must appear without a call of Engine.drain.
+	// live means that results must appear without a call of engine.drain.
 	live      bool
 	admin     *kgo.Client
 	producers [kinds]*kgo.Client // transactional; nil for a kind that the query does not read

@@ -55,3 +55,30 @@ func TestMiddle(t *testing.T) {
 		t.Errorf("the medians are %v and %v, want 2", odd, even)
 	}
 }
+
+// TestMeansAndOwnGoals checks goals on geometric means, on another line, and on a latency itself.
+func TestMeansAndOwnGoals(t *testing.T) {
+	r := Report{Mean: &Mean{Lines: []string{"a", "b"}, Goals: []Goal{AtLeast(Efficiency, "peer", 3), AtLeast(Efficiency, "failed", 3)}}}
+	add := func(line, column string, cpu float64, p99 int64) {
+		r.Add(line, NoLimit, column, Sample{CPUSeconds: cpu, Result: load.Result{Records: 1, Seconds: 1, Latency: load.Latency{P99: p99}}})
+	}
+	add("a", "ours", 1, 2000)
+	add("a", "peer", 2, 0)
+	add("a", "failed", 9, 0)
+	add("b", "ours", 1, 6000)
+	add("b", "peer", 8, 0)
+	r.Aim("a", Goal{Figure: P99, AtMost: 5})
+	r.Aim("b", Goal{Figure: P99, OverLine: "a", AtMost: 2})
+	var b strings.Builder
+	r.goalTable(&b)
+	for _, want := range []string{
+		"2 of 3 reached",
+		"| a | p99 | ≤ 5 ms | 2.00 ms | yes |",
+		"| b | p99, × a | ≤ 2 | 3.00 | **no** |",
+		"| geometric mean | records per CPU second, × peer | ≥ 3 | 4.00 | yes |",
+	} {
+		if !strings.Contains(b.String(), want) {
+			t.Errorf("the page lacks %q:\n%s", want, b.String())
+		}
+	}
+}

@@ -190,3 +190,14 @@ func TestPartialRunRefusesResultsFolder(t *testing.T) {
 		t.Error("a run of one round may write to bench/results through -name")
 	}
 }
+
+func TestFailedCheckFailsTheLine(t *testing.T) {
+	differ := func(_ context.Context, columns []string) error {
+		return errors.New(strings.Join(columns, " and ") + " differ")
+	}
+	s := runScripts(t, "", rates(100), rates(50), Line{Name: "equal"}, Line{Name: "unequal", Check: differ})
+	page, published, _ := s.publish(t)
+	if published || len(s.report.Lines) != 1 || !strings.Contains(page, "unequal failed on polylog: polylog and kafka differ") {
+		t.Errorf("want an unpublished page with figures for one line; published: %v\n%s", published, page)
+	}
+}
