@@ -189,6 +189,11 @@ const (
 	AcceptRepeat
 	// HalfCommit applies some commits without their changelog records (state/job).
 	HalfCommit
+	// FlushUncommitted writes a task's changes to the local store before their commit is durable,
+	// and keeps them if it is lost (sql/task, sql/store).
+	FlushUncommitted
+	// MarkOvertakesRows lets a source's progress mark count records that it has not read yet (sql/exec).
+	MarkOvertakesRows
 	end
 )
 
@@ -211,7 +216,7 @@ var names = [...]string{
 	"skip-once", "forget-once",
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",
 	"resend-abandoned", "forward-commit", "reuse-schema-id",
-	"ignore-epoch", "accept-repeat", "half-commit",
+	"ignore-epoch", "accept-repeat", "half-commit", "flush-uncommitted", "mark-overtakes-rows",
 }
 
 // String returns the bug's name.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/types"
@@ -60,6 +61,9 @@ func (s *source) step() (more bool, err error) {
 // The result is the time at which the task will become idle, or Never.
 func (s *source) publish(lastRowAt int64) (idleAt int64) {
 	c, offset := s.c, s.cursor.Next()
+	if fault.On(fault.MarkOvertakesRows) {
+		offset = s.cursor.HighWatermark()
+	}
 	c.mark.offsets = append(c.mark.offsets[:0], SourceOffset{Task: c.config.ID, Offset: offset})
 	c.mark.idle = false
 	if s.loadEnd < 0 && c.plan.Settings.TableFirst && !c.bounded() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 )
 
 // What follows the CopyID in a key of the Database.
@@ -68,6 +69,9 @@ func OpenCopy(db Database, id CopyID, memory *Memory, log Log, now int64) (*Copy
 	r := codec.NewReader(position)
 	version := r.Byte()
 	c.next, c.current = r.Varint(0, math.MaxInt64), r.Varint(math.MinInt64, math.MaxInt64)
+	if fault.On(fault.FlushUncommitted) {
+		c.next = min(c.next, log.End)
+	}
 	if c.next == log.End {
 		c.current = now
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 )
@@ -61,12 +62,18 @@ func (s *state) account() (grown int) {
 func (s *state) commit() error {
 	var refused error
 	committed, err := s.working.Commit(func(key, value []byte) {
+		if fault.On(fault.FlushUncommitted) {
+			s.copy.Apply(int64(s.log.Written()), key, value)
+		}
 		if refused == nil {
 			refused = s.log.Put(key, value)
 		}
 	})
 	if err := cmp.Or(err, refused); err != nil {
 		return fmt.Errorf("storing the query's state: %w", err)
+	}
+	if fault.On(fault.FlushUncommitted) {
+		_ = s.copy.Flush(0)
 	}
 	s.log.Trim(record.Offset(committed.Trim))
 	s.number, s.end, s.held = committed.Number, int64(s.log.Written()), 0

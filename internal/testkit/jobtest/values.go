@@ -2,6 +2,7 @@ package jobtest
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -9,11 +10,21 @@ import (
 
 // Values returns the committed values of a topic, partition after partition.
 func Values(t *shard.Topic) (values []string, _ error) {
+	partitions, err := Records(t)
+	for _, r := range slices.Concat(partitions...) {
+		values = append(values, string(r.Value))
+	}
+	return values, err
+}
+
+// Records is like Values, but returns the whole records, by partition.
+func Records(t *shard.Topic) ([][]record.Record, error) {
+	records := make([][]record.Record, len(t.Partitions))
 	var result shard.Result
-	for _, p := range t.Partitions {
+	for i, p := range t.Partitions {
 		for at := p.LogStartOffset(); at < p.LastStable(); {
 			next, err := p.Entries(&result, at, p.LastStable(), 1<<20, func(_ record.EntryID, r *record.Record) error {
-				values = append(values, string(r.Value))
+				records[i] = append(records[i], r.Clone())
 				return nil
 			})
 			if result.Release(); err != nil {
@@ -25,5 +36,5 @@ func Values(t *shard.Topic) (values []string, _ error) {
 			at = next
 		}
 	}
-	return values, nil
+	return records, nil
 }

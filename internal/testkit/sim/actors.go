@@ -8,6 +8,10 @@ import (
 // makeActors creates the clients. The first client creates the topics and then starts the
 // others.
 func (w *world) makeActors() {
+	if w.o.SQL {
+		w.makeSQLActors()
+		return
+	}
 	plans := w.topicPlans()
 	first := &topicCreator{w: w, todo: plans}
 	w.actors = append(w.actors, first)
@@ -51,13 +55,7 @@ func (w *world) makeActors() {
 		a.own = &producer{w: w, name: a.name, plain: true}
 		w.actors = append(w.actors, a)
 	}
-	for i := range w.o.TxnProducers {
-		t := planOf(plans, []string{"ledger", "balances"}[w.clients.IntN(2)])
-		w.actors = append(w.actors, &txnProducer{
-			w: w, id: fmt.Sprintf("txn-%d", i), topic: t, input: plans[0], bumps: w.clients.IntN(2) == 0,
-			timeout: []time.Duration{3 * time.Second, 7 * time.Second}[(w.o.Seed+uint64(i))%2],
-		}, &committedReader{w: w, topic: t})
-	}
+	w.makeTxnActors(plans)
 	w.makeStreamActors()
 	w.makeQueueActors()
 	w.makeShareActors(plans[0])
@@ -78,6 +76,17 @@ func (w *world) makeActors() {
 		w.actors = append(w.actors, &fuzzer{w: w})
 	}
 	first.begin()
+}
+
+// makeTxnActors creates the transactional producers and their readers.
+func (w *world) makeTxnActors(plans []*topicPlan) {
+	for i := range w.o.TxnProducers {
+		t := planOf(plans, []string{"ledger", "balances"}[w.clients.IntN(2)])
+		w.actors = append(w.actors, &txnProducer{
+			w: w, id: fmt.Sprintf("txn-%d", i), topic: t, input: plans[0], bumps: w.clients.IntN(2) == 0,
+			timeout: []time.Duration{3 * time.Second, 7 * time.Second}[(w.o.Seed+uint64(i))%2],
+		}, &committedReader{w: w, topic: t})
+	}
 }
 
 // makeQueueActors creates the queue clients.

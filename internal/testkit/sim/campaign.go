@@ -24,6 +24,8 @@ type Campaign struct {
 	Twice bool
 	// Clusters skips the runs that never have more than one node.
 	Clusters bool
+	// SQL runs only SQL queries; see Options.OnlySQL.
+	SQL bool
 	// KeepGoing prints each failure and continues; otherwise the first ends the campaign.
 	KeepGoing bool
 	Out       io.Writer
@@ -61,6 +63,9 @@ func (c Campaign) Run() Summary {
 		}
 		for _, nodes := range sizes {
 			o := Derive(seed, nodes)
+			if c.SQL {
+				o = o.OnlySQL()
+			}
 			if c.Safety > 0 {
 				o.Safety = c.Safety
 			}

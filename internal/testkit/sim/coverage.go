@@ -19,6 +19,7 @@ type Coverage struct {
 	Zombies, Fenced               int // incarnations of transactional producers
 	LeftOut                       int // aborted records skipped by read_committed readers
 	Reshards, Rerouted            int // reshards, and puts that a reshard rerouted
+	JobResults                    int // records in the sinks of jobs that were checked
 	Jobs, Reclaimed               int // stream entries acknowledged, and redelivered
 	Fuzzed                        int // invalid commands from fuzzers
 	Faults, Crashes               int
@@ -89,6 +90,7 @@ func (c *Coverage) counters() []counter {
 		{"reshards", &c.Reshards, 1, 1},
 		{"puts rerouted", &c.Rerouted, 1, 1},
 		{"stream entries", &c.Jobs, 20, 20},
+		{"job results", &c.JobResults, 0, 0},
 		{"reclaimed", &c.Reclaimed, 2, 2},
 		{"invalid requests", &c.Fuzzed, 10, 10},
 		{"faults", &c.Faults, 4, 6},
@@ -143,7 +145,9 @@ const minAckedPerMinute = 20
 // Options.Mute need no faults.
 func (c Coverage) Short(o Options) string {
 	switch {
-	case c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
+	case o.SQL && c.JobResults == 0:
+		return "no query has written a result"
+	case !o.SQL && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
 		return fmt.Sprintf("only %d records were acknowledged", c.Acked)
 	case !o.Mute && c.Faults < int(o.Safety.Minutes()):
 		return fmt.Sprintf("only %d faults happened", c.Faults)

@@ -3,6 +3,8 @@ package sim
 import (
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
@@ -12,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/task"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/testkit/jobtest"
 )
@@ -20,18 +23,34 @@ import (
 // process.startJobs and a plan to jobPlans.
 type jobPlan struct {
 	name string
-	// topics are the job's source and then its sinks.
-	topics []metadata.NewTopic
-	define func(topics []*shard.Topic) *jobstate.Create
-	// input returns the n-th record for the source.
-	input func(n int) record.Record
-	// verify checks the values in one sink against those in the source.
-	verify func(inputs, outputs []string) error
+	// topics are the job's sources, of which there is the given number, and then its sinks.
+	topics  []metadata.NewTopic
+	sources int
+	// define passes done the job, or nil if it should be called again.
+	define func(p *process, done func(*jobstate.Create))
+	// backfill, unless it is 0, is the number of all inputs. They are sent before the job is created.
+	backfill int
+	// input returns the n-th record of all sources, for one of a source's partitions.
+	input func(rng *rand.Rand, source, partition, partitions, n int) record.Record
+	// verify checks the sinks against the sources. Its argument is in the order of topics.
+	verify func(topics []topicRecords) error
 }
 
+// topicRecords holds the records of each partition of a topic.
+type topicRecords [][]record.Record
+
+func (t topicRecords) values() (values []string) {
+	for _, r := range slices.Concat(t...) {
+		values = append(values, string(r.Value))
+	}
+	return values
+}
+
+func keptForever() []metadata.Config { return []metadata.Config{{Name: "retention.ms", Value: "-1"}} }
+
 func jobPlans() []*jobPlan {
-	forever, queue := []metadata.Config{{Name: "retention.ms", Value: "-1"}}, queues.DefaultQueueSettings()
-	return []*jobPlan{{
+	forever, queue := keptForever(), queues.DefaultQueueSettings()
+	counting := &jobPlan{
 		name: "counting",
 		topics: []metadata.NewTopic{
 			{Name: "to-count", Partitions: 2, Replication: -1, Config: forever},
@@ -39,17 +58,32 @@ func jobPlans() []*jobPlan {
 			{Name: "counted-elsewhere", Partitions: 1, Replication: -1, Config: forever},
 			{Name: "counted-queue", Partitions: 1, Replication: -1, Queue: &queue},
 		},
-		define: func(t []*shard.Topic) *jobstate.Create { return jobtest.Define("counting", t[0], t[1:]...) },
-		input:  func(n int) record.Record { return record.Record{Timestamp: -1, Value: fmt.Append(nil, n)} },
-		verify: jobtest.Verify,
-	}}
+		sources: 1,
+		input: func(_ *rand.Rand, _, _, _, n int) record.Record {
+			return record.Record{Timestamp: -1, Value: fmt.Append(nil, n)}
+		},
+	}
+	counting.define = func(p *process, done func(*jobstate.Create)) {
+		t := counting.topicsAt(p)
+		done(jobtest.Define("counting", t[0], t[1:]...))
+	}
+	counting.verify = func(topics []topicRecords) error {
+		for i, sink := range topics[1:] {
+			if err := jobtest.Verify(topics[0].values(), sink.values()); err != nil {
+				return fmt.Errorf("%s: %w", counting.topics[i+1].Name, err)
+			}
+		}
+		return nil
+	}
+	return []*jobPlan{counting}
 }
 
 // startJobs starts the job runtime, with tiny limits so that back-pressure is common.
 func (p *process) startJobs(c clock.Clock, logger *slog.Logger) {
 	w := p.n.w
+	kinds := map[string]job.Kind{jobtest.KindName: jobtest.Count{Broker: p.broker}, task.KindName: p.sqlKind(c, logger)}
 	p.jobs = job.Start(job.Options{
-		Broker: p.broker, Kinds: map[string]job.Kind{jobtest.KindName: jobtest.Count{Broker: p.broker}}, Clock: c, Logger: logger,
+		Broker: p.broker, Kinds: kinds, Clock: c, Logger: logger,
 		Workers: 1, CommitBytes: 64, InboxBytes: 256, OutboxBytes: 1024, Asker: unreliableAsker{p, job.LocalAsker(p.broker)},
 		Go: func(work func()) {
 			p.later(max(upTo(w.clients, 2*time.Millisecond), p.workerStalled-w.clock.Mono()), work)
@@ -129,9 +163,9 @@ func (c *jobClient) request(do func(p *process, done func())) {
 	c.w.ask(n, 15*time.Second, func(_ *broker.Broker, reply func(func())) { do(n.process, func() { reply(ended) }) }, ended)
 }
 
-// topics returns a node's view of the plan's topics, or nil if one is missing.
-func (c *jobClient) topics(p *process) (topics []*shard.Topic) {
-	for _, plan := range c.plan.topics {
+// topicsAt returns a node's view of the plan's topics, or nil if one is missing.
+func (j *jobPlan) topicsAt(p *process) (topics []*shard.Topic) {
+	for _, plan := range j.topics {
 		t := p.broker.Metadata.Topic(plan.Name)
 		if t == nil {
 			return nil
@@ -142,35 +176,49 @@ func (c *jobClient) topics(p *process) (topics []*shard.Topic) {
 }
 
 func (c *jobClient) create(p *process, done func()) {
-	meta, topics := p.broker.Metadata, c.topics(p)
+	meta, topics := p.broker.Metadata, c.plan.topicsAt(p)
 	if topics == nil {
 		meta.CreateTopics(c.plan.topics, false, func([]metadata.TopicResult) { done() })
 		return
 	}
-	cmd := c.plan.define(topics)
-	meta.ChangeJob(cmd, func(*job.Job, error) {
-		if j := meta.Jobs().Jobs.Named("", cmd.Kind, cmd.Name); j != nil && !p.over() {
-			c.id = j.ID
+	if c.sent < c.plan.backfill {
+		c.feed(p, done)
+		return
+	}
+	c.plan.define(p, func(cmd *jobstate.Create) {
+		if cmd == nil {
+			done()
+			return
 		}
-		done()
+		meta.ChangeJob(cmd, func(*job.Job, error) {
+			if j := meta.Jobs().Jobs.Named("", cmd.Kind, cmd.Name); j != nil && !p.over() {
+				c.id = j.ID
+			}
+			done()
+		})
 	})
 }
 
-// feed appends a few inputs. The outcome does not matter, since the check reads the source.
+// feed appends some inputs. The outcome does not matter, since the check reads the sources.
 func (c *jobClient) feed(p *process, done func()) {
-	topics := c.topics(p)
-	var b record.Builder
-	for range 1 + c.w.clients.IntN(6) {
-		c.sent++
-		b.Add(c.plan.input(c.sent))
-	}
-	batch, err := b.Batch()
-	if topics == nil || err != nil {
+	topics, rng := c.plan.topicsAt(p), c.w.clients
+	if topics == nil || c.plan.backfill > 0 && c.sent >= c.plan.backfill {
 		done()
 		return
 	}
-	partitions := topics[0].Partitions
-	partitions[c.w.clients.IntN(len(partitions))].AppendAnywhere(&shard.Append{Batch: batch, Done: func(*shard.Append) { done() }})
+	source := rng.IntN(c.plan.sources)
+	partitions := topics[source].Partitions
+	partition := rng.IntN(len(partitions))
+	var b record.Builder
+	for range 1 + rng.IntN(max(6, c.plan.backfill/40)) {
+		c.sent++
+		b.Add(c.plan.input(rng, source, partition, len(partitions), c.sent))
+	}
+	batch, err := b.Batch()
+	if err != nil {
+		c.w.fail("building a batch: %v", err)
+	}
+	partitions[partition].AppendAnywhere(&shard.Append{Batch: batch, Done: func(*shard.Append) { done() }})
 }
 
 // refuteFailure fails the run if the job has failed: no fault of the cluster may cause that.
@@ -213,20 +261,20 @@ func (c *jobClient) afterBarriers(p *process, shards []record.ShardID, done func
 }
 
 func (c *jobClient) check(p *process) {
-	var values [][]string
-	for _, t := range c.topics(p) {
-		v, err := jobtest.Values(t)
+	var topics []topicRecords
+	for _, t := range c.plan.topicsAt(p) {
+		records, err := jobtest.Records(t)
 		if err != nil {
 			return // the disk is damaged; another node is asked
 		}
-		values = append(values, v)
+		topics = append(topics, records)
 	}
-	for i, outputs := range values[1:] {
-		if err := c.plan.verify(values[0], outputs); err != nil {
-			c.w.fail("%s: %v", c.plan.topics[i+1].Name, err)
-		}
+	if err := c.plan.verify(topics); err != nil {
+		c.w.fail("the job %s: %v", c.plan.name, err)
 	}
-	c.w.note("the job %s has processed %d records", c.plan.name, len(values[0]))
+	results := len(slices.Concat(topics[c.plan.sources]...))
+	c.w.note("the job %s has written %d records", c.plan.name, results)
+	c.w.cover.JobResults += results
 	c.checked = true
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	sqlstore "github.com/polylog-mq/polylog/internal/sql/store"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
@@ -30,6 +31,8 @@ type node struct {
 	id   record.NodeID
 	disk *disk
 	skew time.Duration // wall clock offset
+	// sqlStore is the local store of SQL state, nil before its first use.
+	sqlStore *sqlstore.MemoryDatabase
 	*process
 
 	down   bool

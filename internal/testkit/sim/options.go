@@ -51,6 +51,7 @@ type Options struct {
 	Streams         bool          // clients of Redis' streams
 	Schemas         bool          // a client of the schema registry
 	Jobs            bool          // jobs and their clients
+	SQL             bool          // see OnlySQL
 	Pace            time.Duration // mean time between two sends of a producer
 	NetDelay        time.Duration // maximum network delay
 	Loss, Duplicate float64
@@ -110,6 +111,9 @@ func (o Options) Command() string {
 	args := fmt.Sprintf("-seed %d -nodes %d -safety %v", o.Seed, o.Nodes, o.Safety)
 	if len(o.Drop) > 0 {
 		args += " -drop " + strings.Trim(strings.ReplaceAll(fmt.Sprint(o.Drop), " ", ","), "[]")
+	}
+	if o.SQL {
+		args += " -sql"
 	}
 	if o.Mute {
 		args += " -mute"

@@ -28,6 +28,19 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+// TestSQLSeeds runs SQL queries under random faults.
+func TestSQLSeeds(t *testing.T) {
+	for seed := *from; seed < *from+*seeds; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			o := Derive(seed, 3).OnlySQL()
+			o.Safety = 40 * time.Second
+			if r := Run(o); r.Failure != nil {
+				t.Fatal(r.Failure)
+			}
+		})
+	}
+}
+
 func TestScenarios(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {

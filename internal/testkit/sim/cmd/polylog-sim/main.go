@@ -26,6 +26,7 @@ type flags struct {
 	trace        bool
 	twice        bool
 	clusters     bool
+	sql          bool
 	keepGoing    bool
 	shrink       bool
 	planted      bool
@@ -49,6 +50,7 @@ func main() {
 	flag.BoolVar(&f.trace, "trace", false, "with -seed: print what happens")
 	flag.BoolVar(&f.twice, "twice", false, "run every seed twice and compare")
 	flag.BoolVar(&f.clusters, "clusters", false, "skip the runs that never have more than one node")
+	flag.BoolVar(&f.sql, "sql", false, "run only persistent SQL queries and their clients")
 	flag.BoolVar(&f.keepGoing, "keep-going", false, "print each failure and continue with the next seed")
 	flag.BoolVar(&f.shrink, "shrink", false, "look for a failure with fewer faults")
 	flag.BoolVar(&f.planted, "planted", false, "plant one bug after the other and catch it; needs the build tag planted")
@@ -89,6 +91,9 @@ func (f *flags) one() error {
 			continue
 		}
 		o := sim.Derive(f.seed, nodes)
+		if f.sql {
+			o = o.OnlySQL()
+		}
 		if f.safety > 0 {
 			o.Safety = f.safety
 		}
@@ -119,7 +124,7 @@ func (f *flags) one() error {
 func (f *flags) campaign() error {
 	c := sim.Campaign{
 		First: f.from, Seeds: f.seeds, For: f.limit, Nodes: f.nodes, Safety: f.safety,
-		Twice: f.twice, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
+		Twice: f.twice, SQL: f.sql, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
 	}
 	s := c.Run()
 	fmt.Print(s.String())
@@ -132,7 +137,7 @@ func (f *flags) campaign() error {
 		}
 		return s.Failures[0]
 	}
-	if lacking := s.Undercovered(); lacking != "" {
+	if lacking := s.Undercovered(); lacking != "" && !f.sql {
 		return fmt.Errorf("the campaign does not count: %s", lacking)
 	}
 	return nil
