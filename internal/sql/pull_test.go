@@ -1,0 +1,72 @@
+package sql
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+func (n *node) put(topic string, time int64, keysAndValues ...string) {
+	n.t.Helper()
+	var records []record.Record
+	for _, text := range keysAndValues {
+		r := record.Record{Timestamp: time}
+		key, value, found := strings.Cut(text, "=")
+		if r.Key = []byte(key); found {
+			r.Value = []byte(value)
+		}
+		records = append(records, r)
+	}
+	check(n.t, publish(n.t.Context(), n.broker, n.topic(topic), records))
+}
+
+func TestPullSeesTheLastRecordOfEachDecodedKey(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.createTopic("prices") // not compacted, so that records can be deleted
+	n.run("CREATE TABLE prices (id INT PRIMARY KEY, price INT) WITH (KAFKA_TOPIC='prices', PARTITIONS=1, KEY_FORMAT='JSON', VALUE_FORMAT='DELIMITED')")
+	n.selects("SELECT * FROM prices")
+	n.put("prices", 5, "1=10", "2=20", "3=30", " 1=11", "nonsense=5")
+	n.selects("SELECT id, price, ROWTIME FROM prices WHERE id = 1", "1 11 5")
+	n.put("prices", 6, "2", "3=31")
+	n.selects("SELECT * FROM prices WHERE id IN (2, 3, 4)", "3 31")
+	n.selects("SELECT * FROM prices WHERE price > 0", "1 11", "3 31")
+	check(t, broker.Await(func(done func(error)) {
+		n.topic("prices").Partitions[0].DeleteRecords(5, func(_ record.Offset, err error) { done(err) })
+	}))
+	n.selects("SELECT * FROM prices", "3 31")
+}
+
+func TestPullScansALargeTable(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run("CREATE TABLE words (k STRING PRIMARY KEY, v STRING) WITH (KAFKA_TOPIC='words', PARTITIONS=3, VALUE_FORMAT='DELIMITED')")
+	var want []string
+	for range 20 {
+		var records []string
+		for range 500 {
+			records, want = append(records, fmt.Sprintf("%05d=%0100d", len(want), 0)), append(want, fmt.Sprintf(`"%05d"`, len(want)))
+		}
+		n.put("words", 1, records...)
+	}
+	if got := slices.Sorted(slices.Values(drain(n.query("SELECT k FROM words")))); !slices.Equal(got, want) {
+		t.Errorf("the scan returns %d rows, which are not the %d keys", len(got), len(want))
+	}
+}
+
+func TestPullWindowsWithinRetention(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run(`CREATE STREAM clicks (page STRING KEY, n INT) WITH (KAFKA_TOPIC='clicks', PARTITIONS=2, VALUE_FORMAT='DELIMITED');
+		CREATE TABLE counts AS SELECT page, COUNT(*) AS total FROM clicks
+		WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 HOUR, GRACE PERIOD 0 SECONDS) GROUP BY page`)
+	start := n.engine.now() / 1000 * 1000
+	n.put("clicks", start-2*3600_000, "a=1")
+	n.put("clicks", start-2000, "a=1", "a=1", "b=1")
+	n.put("clicks", start-1000, "a=1", "a=1", "a=1")
+	n.run("FLUSH")
+	n.selects("SELECT total FROM counts WHERE page = 'a'", "2", "3")
+	n.selects(fmt.Sprintf("SELECT total FROM counts WHERE page = 'a' AND WINDOWSTART > %d", start-2000), "3")
+	n.selects(fmt.Sprintf("SELECT total FROM counts WHERE page = 'a' AND WINDOWSTART <= %d", start-2000), "2")
+}
