@@ -236,6 +236,7 @@ func (r *running) watch() {
 
 // wait returns when records, topics or rights have changed since watch, the work's time is due, or the query is ended.
 func (r *running) wait() {
+	r.buffer.Release()
 	if r.waiter == nil {
 		r.woken = make(chan struct{}, 1)
 		r.waiter = r.engine.broker.NewWaiter(func() {

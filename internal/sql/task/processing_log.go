@@ -136,6 +136,7 @@ func (l *processingLog) write(tenant string, t *shard.Topic) {
 		return
 	}
 	t.Partitions[0].AppendAnywhere(&shard.Append{Batch: batch, Done: func(*shard.Append) { l.written(tenant) }})
+	l.opts.Broker.Help()
 }
 
 func (l *processingLog) written(tenant string) {

@@ -3,8 +3,10 @@ package sqlcases
 import (
 	"errors"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
@@ -39,6 +41,24 @@ type Record struct {
 	Headers    []Header
 }
 
+// RecordOf converts a record of a log, and shares its bytes.
+func RecordOf(r record.Record) Record {
+	out := Record{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp}
+	for key, value := range r.Headers.All() {
+		out.Headers = append(out.Headers, Header{Key: string(key), Value: value})
+	}
+	return out
+}
+
+// Stored returns the record in the form that a log takes.
+func (r *Record) Stored() record.Record {
+	out := record.Record{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp}
+	for _, h := range r.Headers {
+		out.Headers.Add(h.Key, h.Value)
+	}
+	return out
+}
+
 // Header is a header of a record.
 type Header struct {
 	Key   string
@@ -52,6 +72,21 @@ type Source struct {
 	Key, Value  Side
 	// Headers lists the columns that are filled from headers.
 	Headers []types.Field
+}
+
+// SourceOf describes a relation.
+func SourceOf(r *plan.Relation) Source {
+	layout := r.Layout()
+	s := Source{
+		Name: r.Name, Topic: r.Topic, Table: r.Table,
+		Key: Side{Spec: r.KeyFormat, Columns: layout.KeyColumns}, Value: Side{Spec: r.ValueFormat, Columns: layout.ValueColumns},
+	}
+	for _, c := range r.Columns {
+		if c.Part == plan.PartHeaders || c.Part == plan.PartHeader {
+			s.Headers = append(s.Headers, types.Field{Name: c.Name, Type: c.Type})
+		}
+	}
+	return s
 }
 
 // Side is the key or the value of a Source.

@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/local"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
-	"github.com/polylog-mq/polylog/internal/sql/types"
 	"github.com/polylog-mq/polylog/test/suites/sqlcases"
 )
 
@@ -68,29 +67,13 @@ func (b *backend) Execute(statements []string, properties map[string]string) err
 
 func (b *backend) Describe() (sources []sqlcases.Source, _ error) {
 	for _, name := range b.sandbox.RelationNames() {
-		r := b.sandbox.Relation(name)
-		layout := r.Layout()
-		s := sqlcases.Source{
-			Name: name, Topic: r.Topic, Table: r.Table,
-			Key:   sqlcases.Side{Spec: r.KeyFormat, Columns: layout.KeyColumns},
-			Value: sqlcases.Side{Spec: r.ValueFormat, Columns: layout.ValueColumns},
-		}
-		for _, c := range r.Columns {
-			if c.Part == plan.PartHeaders || c.Part == plan.PartHeader {
-				s.Headers = append(s.Headers, types.Field{Name: c.Name, Type: c.Type})
-			}
-		}
-		sources = append(sources, s)
+		sources = append(sources, sqlcases.SourceOf(b.sandbox.Relation(name)))
 	}
 	return sources, nil
 }
 
 func (b *backend) Produce(topic string, r sqlcases.Record) error {
-	out := record.Record{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp}
-	for _, h := range r.Headers {
-		out.Headers.Add(h.Key, h.Value)
-	}
-	return b.sandbox.Produce(topic, local.AnyPartition, out)
+	return b.sandbox.Produce(topic, local.AnyPartition, r.Stored())
 }
 
 func (b *backend) Flush() error { return b.sandbox.Flush() }
@@ -103,11 +86,7 @@ func (b *backend) Read(topic string) (all []sqlcases.Record, _ error) {
 			return nil, err
 		}
 		for _, r := range records {
-			out := sqlcases.Record{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp}
-			for key, value := range r.Headers.All() {
-				out.Headers = append(out.Headers, sqlcases.Header{Key: string(key), Value: value})
-			}
-			all, b.read[p] = append(all, out), r.Offset+1
+			all, b.read[p] = append(all, sqlcases.RecordOf(r)), r.Offset+1
 		}
 	}
 	return all, nil
