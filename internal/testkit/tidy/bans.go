@@ -123,7 +123,7 @@ var bans = []ban{
 		because: "plain comparisons read as well and fail as clearly",
 	},
 	{
-		path: "github.com/polylog-mq/polylog/internal/server/config", except: []string{"internal/server", "internal/cli", "internal/server/config", "cmd", "polylogtest"},
+		path: "github.com/polylog-mq/polylog/internal/server/config", except: []string{"internal/server", "internal/cli", "internal/server/config", "cmd", "polylogtest", "test/suites/sqlnode"},
 		because: "packages take an Options struct; only the code that starts a server may read the configuration",
 	},
 	clientSDK("github.com/twmb/franz-go/pkg/kgo", "internal/cli", "internal/bridge"),

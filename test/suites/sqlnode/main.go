@@ -139,7 +139,25 @@ func (b *backend) Execute(statements []string, properties map[string]string) err
 			panic(err) // fails the case, even if that expects a refusal
 		}
 	}
-	return nil
+	return b.keepAllRecords()
+}
+
+// keepAllRecords turns retention off in the topics that the statements have created, because the
+// timestamps of the cases are from 1970.
+func (b *backend) keepAllRecords() error {
+	var changes []metadata.AlterTopic
+	for t := range b.broker.Metadata.TopicsOf(b.tenant) {
+		changes = append(changes, metadata.AlterTopic{UUID: t.UUID, Changes: []metadata.ConfigChange{{Name: "retention.ms", Op: metadata.ConfigSet, Value: "-1"}}})
+	}
+	return broker.Await(func(done func(error)) {
+		b.broker.Metadata.AlterTopics(changes, false, func(results []metadata.TopicResult) {
+			var err error
+			for _, r := range results {
+				err = errors.Join(err, r.Err)
+			}
+			done(err)
+		})
+	})
 }
 
 func (b *backend) Describe() (sources []sqlcases.Source, _ error) {
