@@ -75,7 +75,8 @@ func (e *env) runMocha(mocha string, s *server) (results, error) {
 
 // ksqlpy uses every call of two Python clients of ksqlDB, whose packages have no tests.
 func ksqlpy() suite {
-	return pythonSQLSuite("ksqlpy", toolPython, ksqlPython, "ksqldb==1.0.1", "ksql-python-ng==0.29.0.1")
+	// ksql-python-ng passes an argument that httpx 0.28 has removed.
+	return pythonSQLSuite("ksqlpy", toolPython, ksqlPython, "ksqldb==1.0.1", "ksql-python-ng==0.29.0.1", "httpx==0.27.2")
 }
 
 // jetblack does the same for a client that needs a later Python.
