@@ -45,7 +45,8 @@ var sparesRecords = map[string]string{
 		POST+/permit POST+/close POST+/new-group POST+/alter-group POST+/ack-entries POST+/claim-entries POST+/delete-consumer
 		POST+/register-consumer POST+/deregister-consumer POST+/put-acl POST+/delete-acl POST+/put-quota POST+/delete-quota
 		POST+/new-access-key POST+/delete-access-key POST+/new-token POST+/delete-token POST+/put-vhost POST+/protect-vhost
-		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/finish-upgrade`,
+		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/finish-upgrade
+		POST+/control-sql-query`,
 	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge`,
 	"sql": `POST+/query POST+/query-stream POST+/close-query`,
@@ -76,6 +77,7 @@ var testedElsewhere = map[string]string{
 	"http DELETE /api/operator-policies/{vhost}/{name}": "as /v1/policies",
 	"http POST /v1/queues/{name}/schedule/cancel":       "settles a message, as basic.ack does",
 	"http POST /v1/queues/{name}/schedule/now":          "releases a message that was checked when it was scheduled",
+	"console POST /sql":                                 "executes statements as sql POST /ksql does",
 	"console POST /deliver":                             "as /v1/queues/{name}/schedule",
 	"console POST /put-policy":                          "as /v1/policies",
 	"console POST /delete-policy":                       "as /v1/policies",

@@ -12,8 +12,9 @@ import (
 )
 
 // statementByteCost is what SQL may allocate for each byte of a statement, beyond byteCost: it
-// parses the statement into a tree, and checks and plans that. This counts garbage too.
-const statementByteCost = 512
+// parses the statement into a tree, and checks and plans that. This counts garbage too, about
+// 650 bytes per byte of a SELECT with thousands of expressions.
+const statementByteCost = 1024
 
 // Lists show only what the user may describe, and a user can close only the user's own queries.
 var sqlProtocol = protocol{
