@@ -85,7 +85,7 @@ func TestKinesisSink(t *testing.T) {
 		_, err := c.PutRecord(t.Context(), &kinesis.PutRecordInput{StreamName: new(streams.Name), PartitionKey: &key, Data: []byte(result)})
 		check(t, err)
 	}
-	if err := streams.TryScale(t, c, 2); err == nil || !strings.Contains(err.Error(), w.query().ID) {
+	if err := streams.TryScale(t, c, 6); err == nil || !strings.Contains(err.Error(), w.query().ID) {
 		t.Errorf("resharding a sink must be refused with the query's id, but: %v", err)
 	}
 	for _, r := range streams.ReadAll(t, c) {

@@ -57,7 +57,7 @@ func TestDeletingAVhostDeletesItsQueries(t *testing.T) {
 		in.execute(count)
 		in.wantRows("SELECT c FROM counts WHERE n = 7;", "[1]")
 	}
-	w.cli("", "vhost delete shop --yes")
+	w.cli("", "vhost delete shop")
 	shop.wantRefusal("SHOW QUERIES;", "shop")
 
 	w.cli("", "vhost create shop")
