@@ -95,7 +95,7 @@ func runSQL(q *request) (*view, error) {
 }
 
 // streamSQL executes the editor's statements, and sends their results as server-sent events:
-// "result" begins a statement's result, "rows" adds to it, "status" replaces its last line, and
+// "result" begins a statement's result, "rows" adds to it, "status" replaces its summary, and
 // "done" ends the run. The run ends when the browser disconnects.
 func streamSQL(q *request) {
 	ctx, cancel := context.WithCancel(q.Context())

@@ -24,7 +24,7 @@ type sqlResult struct {
 	Rows      []sqlRow
 	// Text is preformatted, such as a plan.
 	Text string
-	// Status is the last line, such as "12 rows.".
+	// Status sums the result up, such as "12 rows.".
 	Status string
 	// Live is set if rows come until the user stops the statement. The newest are then shown first.
 	Live    bool
