@@ -25,7 +25,7 @@ func (a *App) sqlCommand() *cobra.Command {
 			"With --format json, a SELECT prints one object per row, and other statements print the API's answer.",
 		Example: "  polylog sql\n  polylog sql -e 'SELECT * FROM orders WHERE total > 100 LIMIT 10'\n" +
 			"  polylog sql -f pipeline.sql --define region=eu\n  polylog sql test pipeline_test.sql",
-		Args: func(cmd *cobra.Command, args []string) error {
+		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return hinted{fmt.Errorf("there is no 'polylog sql %.40s'", args[0]), "pass statements with -e, or a file with -f; see 'polylog sql --help'", exitUsage}
 			}

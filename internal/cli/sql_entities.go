@@ -80,9 +80,9 @@ func (p *entityPrinter) table(columns []string, n int, row func(i int) []any) {
 // facts prints names and values, and leaves out those whose value is empty.
 func (p *entityPrinter) facts(pairs ...string) {
 	p.gap()
-	for i := 0; i < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			p.text(fmt.Sprintf("%-14s%s", pairs[i]+":", escape(pairs[i+1], "")))
+	for ; len(pairs) >= 2; pairs = pairs[2:] {
+		if pairs[1] != "" {
+			p.text(fmt.Sprintf("%-14s%s", pairs[0]+":", escape(pairs[1], "")))
 		}
 	}
 }

@@ -166,7 +166,7 @@ func cellsOf(row *ksqltypes.Row) []string {
 		}
 	}
 	if row.Tombstone {
-		cells = append(cells, "(deleted)")
+		cells = append(cells, "(deleted)") //nolint:makezero // the mark follows the filled cells
 	}
 	return cells
 }

@@ -164,7 +164,8 @@ func newKeyboard(ctx context.Context, in io.Reader) *keyboard {
 // Read returns one byte at a time, so that the editor holds nothing of the next line. It turns
 // Ctrl-C, which the editor would take for the end of the input, into the end of the line.
 func (k *keyboard) Read(p []byte) (int, error) {
-	for open := true; k.ahead == ""; {
+	for k.ahead == "" {
+		var open bool
 		if k.ahead, open = <-k.typed; !open {
 			return 0, io.EOF
 		}

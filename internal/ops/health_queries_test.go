@@ -12,7 +12,7 @@ import (
 func TestCheckQueries(t *testing.T) {
 	var w queryWatch
 	for _, step := range []struct {
-		minute       time.Duration
+		minute       int
 		state        sql.State
 		next, lag    int64
 		status, text string
@@ -29,7 +29,7 @@ func TestCheckQueries(t *testing.T) {
 		q := &sql.Query{ID: "Q", State: step.state, Failure: "the reason", Status: &sql.Status{
 			Lag: step.lag, Partitions: []sql.PartitionStatus{{Next: record.Offset(step.next)}},
 		}}
-		status, text := w.check([]sql.TenantQuery{{Tenant: "shop", Query: q}}, time.Unix(0, 0).Add(step.minute*time.Minute), 5*time.Minute)
+		status, text := w.check([]sql.TenantQuery{{Tenant: "shop", Query: q}}, time.Unix(0, 0).Add(time.Duration(step.minute)*time.Minute), 5*time.Minute)
 		if status != step.status || !strings.Contains(text, step.text) {
 			t.Errorf("minute %d: %s, %q; want %s, %q", step.minute, status, text, step.status, step.text)
 		}

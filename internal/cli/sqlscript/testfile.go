@@ -48,7 +48,7 @@ func (s *Script) Tests() ([]*Test, error) {
 		case "expected.error": // its value names a Java class, which has no meaning here
 			current.expectation = &piece
 		default:
-			return nil, s.Locate(piece, errors.New("there is no such directive: write --@test:, --@expected.error: or --@expected.message:"))
+			return nil, s.Locate(piece, errors.New("there is no such directive: write --@test:, --@expected.error: or --@expected.message: instead"))
 		}
 	}
 	switch {

@@ -161,15 +161,15 @@ func (r *testRun) unchecked() (all []string) {
 		if reader.sink == nil || len(reader.records) == 0 {
 			continue
 		}
-		text := fmt.Sprintf("records of %s that no ASSERT checked: %d", syntax.FormatName(reader.sink.Name), len(reader.records))
+		lines := []string{fmt.Sprintf("records of %s that no ASSERT checked: %d", syntax.FormatName(reader.sink.Name), len(reader.records))}
 		for _, rec := range reader.records[:min(len(reader.records), shownRecords)] {
 			if decoded, err := r.decode(reader.sink, rec); err != nil {
-				text += "\n  " + err.Error()
+				lines = append(lines, err.Error())
 			} else {
-				text += "\n  " + decoded.String()
+				lines = append(lines, decoded.String())
 			}
 		}
-		all = append(all, text)
+		all = append(all, strings.Join(lines, "\n  "))
 	}
 	slices.Sort(all)
 	return all

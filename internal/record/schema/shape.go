@@ -74,44 +74,44 @@ func (t *avroType) shape(known map[*avroType]*Shape, defaults *avroEncoder) *Sha
 	return s
 }
 
-func (j *jsonSchema) shape(known map[*jsonSchema]*Shape) *Shape {
-	if j == nil || j.node == nil {
+func (s *jsonSchema) shape(known map[*jsonSchema]*Shape) *Shape {
+	if s == nil || s.node == nil {
 		return &Shape{}
 	}
-	if known[j] != nil {
-		return known[j]
+	if known[s] != nil {
+		return known[s]
 	}
-	s := &Shape{Kind: j.kind()}
-	known[j] = s
-	switch s.Kind {
+	shape := &Shape{Kind: s.kind()}
+	known[s] = shape
+	switch shape.Kind {
 	case "":
-		for _, branch := range slices.Concat(j.oneOf, j.anyOf, j.allOf, []*jsonSchema{j.ref}) {
+		for _, branch := range slices.Concat(s.oneOf, s.anyOf, s.allOf, []*jsonSchema{s.ref}) {
 			if branch != nil {
-				s.Kind, s.Branches = "union", append(s.Branches, branch.shape(known))
+				shape.Kind, shape.Branches = "union", append(shape.Branches, branch.shape(known))
 			}
 		}
 	case "array":
-		s.Element = j.items.shape(known)
+		shape.Element = s.items.shape(known)
 	case "map":
-		s.Element = j.additionalProperties.shape(known)
+		shape.Element = s.additionalProperties.shape(known)
 	case "record":
-		names := slices.Clone(j.node.members["properties"].keys)
+		names := slices.Clone(s.node.members["properties"].keys)
 		position := func(name string) int {
-			i, _ := intAt(j.node.members["properties"].members[name], "connect.index")
+			i, _ := intAt(s.node.members["properties"].members[name], "connect.index")
 			return i
 		}
 		slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(position(a), position(b)) })
 		for _, name := range names {
-			s.Fields = append(s.Fields, ShapeField{Name: name, Shape: j.properties[name].shape(known)})
+			shape.Fields = append(shape.Fields, ShapeField{Name: name, Shape: s.properties[name].shape(known)})
 		}
 	}
-	s.readConnectType(j.node)
-	return s
+	shape.readConnectType(s.node)
+	return shape
 }
 
 // kind returns the Avro type that comes closest to the schema's one type other than null, or "".
-func (j *jsonSchema) kind() string {
-	switch connect := j.node.stringAt("connect.type"); j.types &^ typeNull {
+func (s *jsonSchema) kind() string {
+	switch connect := s.node.stringAt("connect.type"); s.types &^ typeNull {
 	case 0:
 		return "null"
 	case typeBoolean:
@@ -131,9 +131,9 @@ func (j *jsonSchema) kind() string {
 	case typeArray:
 		return "array"
 	case typeObject, typeAny &^ typeNull:
-		if len(j.properties) > 0 {
+		if len(s.properties) > 0 {
 			return "record"
-		} else if j.types != typeAny {
+		} else if s.types != typeAny {
 			return "map"
 		}
 	default:

@@ -190,7 +190,7 @@ func (t *Task) work() (more bool, err error) {
 	c := &t.c
 	switch {
 	case c.isFull || c.stopped != nil:
-		return true, nil
+		return true, nil //nolint:nilerr // the rows before the stop are committed first
 	case c.sorter != nil && t.inputEnded():
 		c.changed = c.changed || len(c.sorter.rows) > 0
 		return c.sorter.drain()

@@ -22,6 +22,7 @@ func (c *checker) literal(e *syntax.Literal) *Node {
 	case types.Double:
 		f, _ := strconv.ParseFloat(e.Text, 64) // the parser has checked it
 		return Constant(types.DoubleValue(f), types.DoubleType)
+	default:
 	}
 	return c.number(e, e.Text)
 }

@@ -30,6 +30,7 @@ func (c *compiler) compile(n *Node) (evaluator, error) {
 		return c.in(n)
 	case OpTransform, OpFilter, OpReduce:
 		return c.lambda(n)
+	default:
 	}
 	o, err := c.operands(n.Type, n.Args)
 	if err != nil {

@@ -90,8 +90,15 @@ var (
 		types.Field{Name: "L", Type: types.ArrayOf(types.IntType)},
 		types.Field{Name: "M", Type: types.MapOf(types.StringType, types.ArrayOf(types.StringType))},
 		types.Field{Name: "N", Type: types.StructOf(columnsOf(types.DoubleType, types.ArrayOf(types.StructOf(columnsOf(types.StringType)...)))...)})
-	nestedSpecs = []Spec{{Name: JSON}, {Name: JSONSR}, {Name: Avro}, {Name: Protobuf}, {Name: ProtobufNoSR},
-		{Name: Protobuf, Nullable: Wrapper}, {Name: Protobuf, Nullable: Optional, FullName: "shop.Order"}}
+	nestedSpecs = []Spec{
+		{Name: JSON},
+		{Name: JSONSR},
+		{Name: Avro},
+		{Name: Protobuf},
+		{Name: ProtobufNoSR},
+		{Name: Protobuf, Nullable: Wrapper},
+		{Name: Protobuf, Nullable: Optional, FullName: "shop.Order"},
+	}
 )
 
 const fullRow = `{"A":true,"B":-7,"C":9007199254740993,"D":1.5E-9,"E":"é,\"\n","F":"AP8=","G":"1969-12-30","H":"23:59:01.250",

@@ -33,7 +33,7 @@ type sampled struct {
 // that may still be added.
 func (s *sampled) add(data []byte, pos int, room *int) int {
 	c, pos := peek(data, pos)
-	more := false
+	var more bool
 	switch c {
 	case '{':
 		s.widen(types.Struct)

@@ -130,10 +130,11 @@ func (s Spec) protoFile(columns []types.Field) string {
 	if pkg != "" {
 		text += "package " + pkg + ";\n"
 	}
+	var imports strings.Builder
 	for _, file := range slices.Sorted(maps.Keys(p.imports)) {
-		text += "import \"" + file + ".proto\";\n"
+		imports.WriteString("import \"" + file + ".proto\";\n")
 	}
-	return text + message
+	return text + imports.String() + message
 }
 
 func (p *protoPrinter) message(name string, fields []types.Field) string {

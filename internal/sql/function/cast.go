@@ -256,10 +256,12 @@ func appendText(dst []byte, t *types.Type, v types.Value) []byte {
 		return strconv.AppendInt(dst, v.Int, 10)
 	}
 	open, separator, end := "[", ", ", "]"
-	if t.Kind == types.Map {
+	switch t.Kind {
+	case types.Map:
 		open, end = "{", "}"
-	} else if t.Kind == types.Struct {
+	case types.Struct:
 		open, separator, end = "Struct{", ",", "}"
+	default:
 	}
 	dst = append(dst, open...)
 	for i, before, rest := 0, "", v.Bytes; len(rest) > 0 && len(dst) <= types.MaxValueBytes; i++ {

@@ -120,7 +120,8 @@ func negateDecimal(c *Context, t *types.Type, v types.Value) (types.Value, error
 
 // decimalResult returns the type of an arithmetic operator's result.
 func decimalResult(op byte, x, y *types.Type) (*types.Type, error) {
-	scale, whole := max(x.Scale, y.Scale), 0
+	scale := max(x.Scale, y.Scale)
+	var whole int
 	switch op {
 	case '*':
 		scale, whole = x.Scale+y.Scale, x.Precision-x.Scale+y.Precision-y.Scale+1

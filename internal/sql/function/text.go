@@ -45,7 +45,7 @@ func defineText(r *registry) {
 		row("code INT -> STRING", character).row("code STRING -> STRING", escapedCharacter)
 	r.define("MD5", "The MD5 hash of a text, in hexadecimal.").
 		row("text STRING -> STRING", func(c *Context, a []types.Value) (types.Value, error) {
-			sum := md5.Sum(a[0].Bytes) //nolint:gosec // the user asks for this hash
+			sum := md5.Sum(a[0].Bytes)
 			return c.keep(hex.AppendEncode(c.Arena.Begin(), sum[:]))
 		})
 	r.define("UUID", "A random UUID, or the UUID that 16 bytes hold.").bound("-> STRING", volatile(randomUUID)).

@@ -128,10 +128,12 @@ var errPatternField = errors.New("the time pattern has a field that a DATE or a 
 
 func formatTime(c *Context, f timeFormat, v types.Value) (types.Value, error) {
 	missing := ""
-	if f.kind == types.Date {
+	switch f.kind {
+	case types.Date:
 		v.Int, missing = v.Int*msPerDay, timeLetters+zoneLetters
-	} else if f.kind == types.Time {
+	case types.Time:
 		missing = dateLetters + zoneLetters
+	default:
 	}
 	return c.keep(f.pattern.format(c.Arena.Begin(), time.UnixMilli(v.Int).In(f.zone), missing))
 }
@@ -164,11 +166,14 @@ var errISOText = errors.New("the text is not a date, time or timestamp such as 2
 // isoParser returns the cast from STRING. Trailing parts may be missing, and a timestamp may end
 // with a zone.
 func isoParser(kind types.Kind) conversion {
-	text := "uuuu[-MM[-dd]]['T'][ ][HH[:mm[:ss]]]"
-	if kind == types.Date {
+	var text string
+	switch kind {
+	case types.Date:
 		text = "uuuu[-MM[-dd]]"
-	} else if kind == types.Time {
+	case types.Time:
 		text = "HH:mm[:ss]"
+	default:
+		text = "uuuu[-MM[-dd]]['T'][ ][HH[:mm[:ss]]]"
 	}
 	pattern, _ := compileTimePattern(text) // the three patterns are valid
 	zones := &cache[*time.Location]{compile: loadZone}

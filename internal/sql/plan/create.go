@@ -182,11 +182,12 @@ func (p *planner) completeFormats(r *Relation, w *with) (err error) {
 // avroKeyName returns the name that ksqlDB's consumers expect of a key's record: PAGE_VIEWS has
 // PageViewsKey. It returns "" if Avro does not allow that name.
 func avroKeyName(relation string) string {
-	name := "io.confluent.ksql.avro_schemas."
+	var camel strings.Builder
 	for word := range strings.FieldsFuncSeq(relation, func(r rune) bool { return r == '_' }) {
-		name += strings.ToUpper(word[:1]) + strings.ToLower(word[1:])
+		camel.WriteString(strings.ToUpper(word[:1]) + strings.ToLower(word[1:]))
 	}
-	if name += "Key"; (format.Spec{Name: format.Avro, FullName: name}).Check(nil) != nil {
+	name := "io.confluent.ksql.avro_schemas." + camel.String() + "Key"
+	if (format.Spec{Name: format.Avro, FullName: name}).Check(nil) != nil {
 		return ""
 	}
 	return name

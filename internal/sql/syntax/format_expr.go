@@ -26,7 +26,7 @@ type printer struct{ strings.Builder }
 
 func (w *printer) write(texts ...string) {
 	for _, text := range texts {
-		w.WriteString(text)
+		_, _ = w.WriteString(text) // a strings.Builder never fails
 	}
 }
 

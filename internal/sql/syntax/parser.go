@@ -246,7 +246,7 @@ func (p *parser) duration() time.Duration {
 			if n > math.MaxInt64/unit.length {
 				failAt(at, "the duration is too long: the limit is %d DAYS", math.MaxInt64/timeUnits[0].length)
 			}
-			return n * unit.length
+			return n * unit.length //nolint:durationcheck // n is a count
 		}
 	}
 	p.unexpected("MILLISECONDS, SECONDS, MINUTES, HOURS or DAYS")

@@ -84,8 +84,8 @@ func clearPositions(v reflect.Value) {
 	case kind == reflect.Struct && v.Type() == reflect.TypeFor[Pos]():
 		v.SetZero()
 	case kind == reflect.Struct:
-		for i := range v.NumField() {
-			clearPositions(v.Field(i))
+		for _, field := range v.Fields() {
+			clearPositions(field)
 		}
 	}
 }

@@ -1,5 +1,7 @@
 package types
 
+import "slices"
+
 // The sizes between which an Arena's chunk doubles, in bytes.
 const (
 	firstChunk   = 1 << 10
@@ -30,7 +32,7 @@ func (a *Arena) Keep(b []byte) []byte {
 	} else { // append has moved the value; earlier values keep the old chunk alive
 		a.chunk = make([]byte, 0, min(max(2*cap(a.chunk), firstChunk), largestChunk))
 	}
-	return b[:len(b):len(b)]
+	return slices.Clip(b)
 }
 
 // Copy returns a copy of b that is valid until Reset.

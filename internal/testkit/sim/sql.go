@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
@@ -58,11 +59,12 @@ func (q sqlQuery) jobPlan(w *world) *jobPlan {
 		}
 		return fmt.Sprintf("WITH (KAFKA_TOPIC='%s', VALUE_FORMAT='DELIMITED')", name)
 	}
+	var sources strings.Builder
 	for i, kind := range q.sources {
 		name, key := string(rune('a'+i)), map[string]string{"STREAM": "KEY", "TABLE": "PRIMARY KEY"}[kind]
-		script += fmt.Sprintf("CREATE %s %s (k STRING %s, g STRING, n BIGINT) %s;", kind, name, key, addTopic(name, 3-i))
+		fmt.Fprintf(&sources, "CREATE %s %s (k STRING %s, g STRING, n BIGINT) %s;", kind, name, key, addTopic(name, 3-i))
 	}
-	script += fmt.Sprintf("CREATE %s result %s AS %s;", q.sink, addTopic("result", 4), q.text)
+	script += sources.String() + fmt.Sprintf("CREATE %s result %s AS %s;", q.sink, addTopic("result", 4), q.text)
 	if _, err := sandbox.Execute(script); err != nil {
 		w.fail("%s: %v", q.name, err)
 	}

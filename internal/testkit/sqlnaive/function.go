@@ -35,8 +35,8 @@ func (r row) call(c *syntax.Call) any {
 }
 
 func (r row) apply(f *syntax.Lambda, args ...any) any {
-	for i, name := range f.Params {
-		r = r.with(name, args[i])
+	for i, arg := range args {
+		r = r.with(f.Params[i], arg)
 	}
 	r.inLambda = true
 	return r.eval(f.Body)

@@ -34,10 +34,19 @@ func Generate(seed uint64) *Case {
 		name  string
 		query func() (query string, table bool)
 	}{
-		{"projection", g.projection}, {"partition by", g.partitionBy}, {"explode", g.explode}, {"union all", g.unionAll},
-		{"group by", g.groupBy}, {"window", g.window}, {"top-N", g.topN}, {"stream-table join", g.streamTableJoin},
-		{"stream-stream join", g.streamStreamJoin}, {"table-table join", g.tableTableJoin}, {"history", g.history},
-		{"window over a join", g.windowOverJoin}, {"join with an aggregate", g.joinWithAggregate},
+		{"projection", g.projection},
+		{"partition by", g.partitionBy},
+		{"explode", g.explode},
+		{"union all", g.unionAll},
+		{"group by", g.groupBy},
+		{"window", g.window},
+		{"top-N", g.topN},
+		{"stream-table join", g.streamTableJoin},
+		{"stream-stream join", g.streamStreamJoin},
+		{"table-table join", g.tableTableJoin},
+		{"history", g.history},
+		{"window over a join", g.windowOverJoin},
+		{"join with an aggregate", g.joinWithAggregate},
 	}
 	shape := shapes[seed%uint64(len(shapes))]
 	query, table := shape.query()

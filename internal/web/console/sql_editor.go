@@ -102,7 +102,7 @@ func streamSQL(q *request) {
 	defer cancel()
 	go func() {
 		defer cancel()
-		for q.pause(actionTime) { //nolint:revive // pause waits
+		for q.pause(actionTime) {
 		}
 	}()
 	e, f := newEvents(q), &frame{view: &view{}, q: q}

@@ -25,7 +25,7 @@ func TestSQLEditor(t *testing.T) {
 	w.sql("SELECT 1 / (id - 1) FROM orders", "An expression failed: 1 row.")
 	w.sql("PRINT orders FROM BEGINNING LIMIT 1; DESCRIBE orders; DESCRIBE FUNCTION abs; SHOW TOPICS", "0/0", "A stream over orders", "ABS(", "messages?name=orders")
 	w.sql("SELECT * FROM orders EMIT CHANGES", "needs JavaScript")
-	w.sql("SHOW TYPES;\r\nSELECT '😀', nmae FROM orders; DROP STREAM orders", "Line 2, column 13:", `data-start="25" data-end="29">nmae</mark>`)
+	w.sql("SHOW TYPES;\r\nSELECT '😀', nick FROM orders; DROP STREAM orders", "Line 2, column 13:", `data-start="25" data-end="29">nick</mark>`)
 
 	link := regexp.MustCompile(`href="([^"]+)">Query with SQL`).FindStringSubmatch(w.see("topic?name=orders"))
 	script, err := url.Parse(html.UnescapeString(link[1]))

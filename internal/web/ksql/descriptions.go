@@ -61,6 +61,7 @@ func fieldOf(c plan.Column) ksqltypes.Field {
 		f.Type = "KEY"
 	case plan.PartHeader, plan.PartHeaders:
 		f.Type = "HEADER"
+	default:
 	}
 	return f
 }
@@ -74,6 +75,7 @@ func schemaOf(t *types.Type) ksqltypes.Schema {
 		s.MemberSchema = new(schemaOf(t.Elem))
 	case types.Struct:
 		s.Fields = each(t.Fields, func(f types.Field) ksqltypes.Field { return ksqltypes.Field{Name: f.Name, Schema: schemaOf(f.Type)} })
+	default:
 	}
 	return s
 }

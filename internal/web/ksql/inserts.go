@@ -134,7 +134,7 @@ func unlimited(body io.ReadCloser) io.Reader {
 // lineReader reads a body of any length. Its buffer fits a client's allowance of the memory
 // budget, and is larger only while it holds a longer line.
 type lineReader struct {
-	ctx     context.Context
+	ctx     context.Context //nolint:containedctx // a reader lives for one request
 	body    io.Reader
 	control *http.ResponseController
 	client  *budget.Client

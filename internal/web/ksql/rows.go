@@ -42,6 +42,7 @@ func (f framing) appendHeader(dst []byte, rows *sql.Rows) []byte {
 		return append(appendJSON(dst, header), '\n')
 	case asArray:
 		return appendJSON(append(dst, '['), header)
+	case asElements:
 	}
 	columns := make([]string, len(rows.Columns))
 	for i, name := range header.ColumnNames {
@@ -105,6 +106,7 @@ func finalMessage(end sql.End) string {
 		return ksqltypes.LimitReached
 	case sql.Terminated:
 		return ksqltypes.QueryTerminated
+	default:
+		return ksqltypes.QueryCompleted
 	}
-	return ksqltypes.QueryCompleted
 }

@@ -35,7 +35,7 @@ func (c *call) write(p []byte, flush bool) (err error) {
 type stream struct {
 	c *call
 	// ctx ends with the request, after a failed write, and when the login is no longer valid.
-	ctx     context.Context
+	ctx     context.Context //nolint:containedctx // a stream lives for one request
 	cancel  context.CancelCauseFunc
 	watcher sync.WaitGroup
 

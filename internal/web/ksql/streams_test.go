@@ -86,7 +86,7 @@ func TestInserts(t *testing.T) {
 	eachVersion(t, func(t *testing.T, c client) {
 		body, in := io.Pipe()
 		defer in.Close()
-		go fmt.Fprintln(in, `{"target":"orders"}`) //nolint:errcheck // the response shows a failure
+		go fmt.Fprintln(in, `{"target":"orders"}`)
 		r := c.open("POST /inserts-stream", body)
 		long := strings.Repeat("x", 200_000)
 		for seq, item := range []string{"tea", long, "jam"} { // each answer arrives while the request is still open
@@ -117,7 +117,7 @@ func TestInsertsHoldNoMemoryOfEarlierRows(t *testing.T) {
 	body, in := io.Pipe()
 	defer in.Close()
 	const rows = 1000
-	go fmt.Fprint(in, "{\"target\":\"orders\"}\n"+strings.Repeat(`{"item":"`+strings.Repeat("x", 1000)+"\"}\n", rows)) //nolint:errcheck // the response shows a failure
+	go fmt.Fprint(in, "{\"target\":\"orders\"}\n"+strings.Repeat(`{"item":"`+strings.Repeat("x", 1000)+"\"}\n", rows))
 	r := c.open("POST /inserts-stream", body)
 	for range rows {
 		r.line(`"ok"`)
@@ -150,7 +150,7 @@ func TestStreamsEndWithTheLogin(t *testing.T) {
 		}
 		body, in := io.Pipe()
 		defer in.Close()
-		go fmt.Fprintln(in, `{"target":"orders"}`) //nolint:errcheck // the response shows a failure
+		go fmt.Fprintln(in, `{"target":"orders"}`)
 		acks := ann.open("POST /inserts-stream", body)
 		c.addUser("ann", "another")
 		contains(t, rows.rest(), `{"errorMessage":{"@type":"generic_error","error_code":40100`)
