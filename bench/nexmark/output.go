@@ -71,7 +71,7 @@ func (j *Job) consumer(from offsets, options ...kgo.Opt) (*kgo.Client, error) {
 	for p, offset := range from {
 		starts[int32(p)] = kgo.NewOffset().At(offset)
 	}
-	return j.client(append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	return j.client(append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{j.topic("results"): starts}))...)
 }
 

@@ -61,7 +61,7 @@ SELECT s.k AS k, auction, bidder, price, dateTime, label FROM bids b JOIN side s
 
 -- q20
 CREATE STREAM results WITH (KAFKA_TOPIC='${job}-results') AS
-SELECT a.id AS k, auction, bidder, price, channel, url, b.dateTime AS dateTime, b.extra AS extra,
+SELECT auction AS k, AS_VALUE(auction) AS auction, bidder, price, channel, url, b.dateTime AS dateTime, b.extra AS extra,
   itemName, description, initialBid, reserve, a.dateTime AS auctionTime, expires, seller, category, a.extra AS auctionExtra
 FROM bids b JOIN auctions a WITHIN 1 HOUR ON b.auction = a.id
 WHERE a.category = 10;
