@@ -31,6 +31,9 @@ import (
 // caseTimeout ends a case that hangs.
 const caseTimeout = time.Minute
 
+// firstReferenceID keeps the ids of referenced schemas apart from those that the cases choose.
+const firstReferenceID = 1_000_000
+
 func main() {
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -63,6 +66,9 @@ type backend struct {
 	broker  *broker.Broker
 	tenant  string
 	session *sql.Session
+	// references has the referenced schemas that were registered, by name and text.
+	references      map[[2]string]registry.Version
+	lastReferenceID int32
 	// read holds the offsets from which Read continues.
 	read map[record.PartitionID]record.Offset
 }
@@ -70,7 +76,7 @@ type backend struct {
 func newBackend(s *server.Server, tenant string) (*backend, error) {
 	b := &backend{
 		broker: s.Broker(), tenant: tenant, session: s.SQL().NewSession(access.Principal{Loopback: true}, tenant),
-		read: map[record.PartitionID]record.Offset{},
+		references: map[[2]string]registry.Version{}, lastReferenceID: firstReferenceID, read: map[record.PartitionID]record.Offset{},
 	}
 	b.ctx, b.cancel = context.WithTimeout(context.Background(), caseTimeout)
 	return b, broker.Await(func(done func(error)) {
@@ -100,9 +106,15 @@ func (b *backend) register(name string, id int32, src schema.Source) (registry.V
 	r, to := b.broker.Registry.Tenant(b.tenant), subject.Name{Subject: name}
 	request := registry.Request{Format: src.Format, Text: src.Text, ID: id}
 	for _, ref := range src.References {
-		v, err := b.register(ref.Name, 0, ref.Source)
-		if err != nil {
-			return v, err
+		key := [2]string{ref.Name, ref.Source.Text}
+		v, known := b.references[key]
+		if !known {
+			var err error
+			b.lastReferenceID++
+			if v, err = b.register(ref.Name, b.lastReferenceID, ref.Source); err != nil {
+				return v, err
+			}
+			b.references[key] = v
 		}
 		request.References = append(request.References, subject.Reference{Name: ref.Name, Subject: ref.Name, Version: v.Number})
 	}
@@ -222,6 +234,7 @@ func (b *backend) Read(topic string) (all []sqlcases.Record, err error) {
 				all = append(all, sqlcases.RecordOf(r.Clone()))
 				return nil
 			})
+			result.Release()
 		}
 	}
 	return all, err
