@@ -133,6 +133,13 @@ examples: ## the programs of examples/, each against a server of its own
 crash: build ## kill -9 under load, ROUNDS times, and SIGSTOP, PAUSES times
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m -v ./crash -rounds $(ROUNDS) -pauses $(PAUSES)
 
+.PHONY: sql-crash sql-state
+sql-crash: build ## kill -9 while SQL queries run, ROUNDS times on one node and on three
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m -v ./cluster -run TestSQLSurvivesKills -sql-kills $(ROUNDS)
+
+sql-state: build ## a query with STATE_MIB=1024 of state: a failover on three nodes, and a tenth of that as sql.memory
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m -v ./cluster -run TestSQLState -sql-state $(or $(STATE_MIB),1024)
+
 chaos: build ## three nodes in network namespaces under faults, for FOR=10m from SEED=1: needs root, iproute2, nftables, e2fsprogs
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 0 -v ./cluster -run TestChaos -chaos $(or $(FOR),10m) -seed $(or $(SEED),1)
 
