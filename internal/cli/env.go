@@ -77,6 +77,12 @@ func variables(listeners map[string]string, host string) (all []variable) {
 	if redis := at("redis"); redis != "" {
 		all = append(all, variable{"REDIS_URL", "redis://" + redis})
 	}
+	if registry := at("registry"); registry != "" {
+		all = append(all, variable{"SCHEMA_REGISTRY_URL", "http://" + registry})
+	}
+	if sql := at("sql"); sql != "" {
+		all = append(all, variable{"KSQL_URL", "http://" + sql})
+	}
 	if http := at("http"); http != "" {
 		all = append(all, variable{"POLYLOG_HTTP", "http://" + http})
 	}
