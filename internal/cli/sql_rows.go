@@ -133,6 +133,9 @@ func (s *sqlSession) finish(last *ksqltypes.Element, rows int) {
 	if c := last.Counters; c != nil && c.Events["expression-failed"] > 0 {
 		s.warn("an expression failed for " + plural(int(c.Events["expression-failed"]), "row"))
 	}
+	if last.LastProblem != "" {
+		s.warn("the latest problem: " + last.LastProblem)
+	}
 }
 
 // countsOf formats counters as "late 2, undecodable 1".

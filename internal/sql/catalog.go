@@ -26,6 +26,8 @@ type catalog struct {
 	*definitions
 	blockingSchemas
 	sample func(topic string) ([]plan.Sample, error)
+	// valueColumns hides the later columns of some streams and tables: see Exported.ValueColumns.
+	valueColumns map[string]int
 	// refusal is why the statement must fail whatever the planner makes of it. The planner's own
 	// error could reveal the columns of a stream that the principal may not describe.
 	refusal error
@@ -34,6 +36,7 @@ type catalog struct {
 // plan plans a statement against the tenant's definitions at this node, and returns those too.
 func (s *Session) plan(ctx context.Context, statement Statement) (*plan.Result, *definitions, error) {
 	c := &catalog{caller: &s.caller, definitions: s.engine.definitions(s.tenant), blockingSchemas: blockingSchemas{s.registry()}}
+	c.valueColumns = s.valueColumns
 	c.sample = func(topic string) ([]plan.Sample, error) { return s.sample(ctx, topic) }
 	planned, err := plan.Statement(statement.Tree, statement.Text, c, s.Properties)
 	return planned, c.definitions, cmp.Or(c.refusal, err)
@@ -55,6 +58,9 @@ func (c *catalog) Relation(name string) *plan.Relation {
 	}
 	if c.refusal = cmp.Or(c.refusal, r.err); r.declared != nil {
 		c.refusal = cmp.Or(c.refusal, c.authorizeDescribe(r.declared.Topic))
+		if count, ok := c.valueColumns[name]; ok {
+			return withValueColumns(r.declared, count)
+		}
 	}
 	return r.declared
 }

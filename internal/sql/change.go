@@ -98,7 +98,7 @@ func (c *change) attempt(ctx context.Context) (_ *Command, err error) {
 		command.Message = strings.TrimSpace(fmt.Sprintf("%s The query %s writes to %s.", command.Message, j.Name, syntax.FormatName(p.Plan.Sink.Relation)))
 	}
 	if p.DeleteTopic {
-		err = c.deleteTopic(ctx, p.Drop)
+		err = c.deleteTopic(ctx, p.Drop, command)
 	}
 	return command, err
 }
@@ -295,8 +295,9 @@ func (c *caller) subjectsOf(r *plan.Relation) (names []subject.Name) {
 
 // deleteTopic completes DROP ... DELETE TOPIC. Subjects are deleted softly, so that copies of the
 // topic's records stay readable.
-func (c *change) deleteTopic(ctx context.Context, r *plan.Relation) error {
+func (c *change) deleteTopic(ctx context.Context, r *plan.Relation, command *Command) error {
 	if t := c.engine.broker.Metadata.TopicOf(c.tenant, r.Topic); t != nil {
+		command.Message += fmt.Sprintf(" The %s %s was deleted.", describeTopic(t).Kind, syntax.QuoteString(t.Name))
 		if err := c.engine.deleteLog(t); err != nil {
 			return errorf(kindOf(err), nil, "the %s was dropped, but deleting its topic %s failed: %v", r.Kind(), syntax.QuoteString(r.Topic), err)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/job"
@@ -59,10 +60,17 @@ func (x *execution) control(tree *syntax.Control) (Answer, error) {
 		}
 		chosen = append(chosen, q)
 	}
+	var failures []error
 	for _, q := range chosen {
 		if err := x.controlQuery(q, tree.Verb); err != nil {
-			return nil, fmt.Errorf("the query %s was not %s: %w", q.Name, outcome, err)
+			failures = append(failures, fmt.Errorf("the query %s was not %s: %w", q.Name, outcome, err))
+			if kindOf(err) == Unavailable {
+				break
+			}
 		}
+	}
+	if len(failures) > 0 {
+		return nil, errorf(kindOf(failures[0]), nil, "%w", errors.Join(failures...))
 	}
 	command.Sequence = x.revision()
 	return command, nil
@@ -76,6 +84,9 @@ func (x *execution) controlQuery(q *storedQuery, verb string) error {
 	case verb == "PAUSE" && q.State == job.Paused, verb == "RESUME" && q.State == job.Running:
 		return nil // any change restarts the tasks
 	case verb == "RESUME":
+		if err := x.engine.checkTopics(q); err != nil {
+			return err
+		}
 		owner, err := x.engine.broker.Metadata.PrincipalOf(q.Job)
 		if err == nil && q.spec.Plan != nil {
 			err = (&caller{x.engine, owner, x.tenant}).authorizePlan(q.spec.Plan)
@@ -89,6 +100,36 @@ func (x *execution) controlQuery(q *storedQuery, verb string) error {
 		return nil
 	}
 	return err
+}
+
+// checkTopics fails if a topic that a query reads or writes was deleted. The query knows its topics by
+// id, so it cannot continue with a new topic of the same name.
+func (e *Engine) checkTopics(q *storedQuery) error {
+	p := q.spec.Plan
+	if p == nil {
+		return nil
+	}
+	gone := func(id record.TopicID) bool { return id != 0 && e.broker.Jobs.Topic(id) == nil }
+	var role, name string
+	switch stage := slices.IndexFunc(q.spec.Sources, gone); {
+	case stage >= 0:
+		role, name = "source", p.Stages[stage].Source.Topic
+	case gone(q.spec.Sink):
+		role, name = "sink", p.Sink.Topic
+	case gone(q.spec.DeadLetters):
+		role, name = "dead-letter topic", p.Settings.DeadLetterTopic
+	default:
+		return nil
+	}
+	remedy := "TERMINATE " + q.Name
+	if !q.spec.Insert {
+		if remedy = "DROP STREAM "; p.Sink.Table {
+			remedy = "DROP TABLE "
+		}
+		remedy += syntax.FormatName(p.Sink.Relation)
+	}
+	return errorf(Invalid, nil, "the query's %s %s was deleted, and a new one of that name cannot replace it: run %s, then create the query again",
+		role, syntax.QuoteString(name), remedy)
 }
 
 // changeOwner gives a query to another user, together with the stream or table that was created with it.

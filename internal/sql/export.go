@@ -21,6 +21,9 @@ type Exported struct {
 	// Owner is "" for what only administrators may change.
 	Owner  string `json:"owner,omitempty"`
 	Paused bool   `json:"paused,omitempty"`
+	// ValueColumns has, for each stream or table that has gained columns since the query was
+	// created, the number of value columns that the query knows.
+	ValueColumns map[string]int `json:"value_columns,omitempty"`
 }
 
 // Export returns a tenant's definitions at this node, each after those that it depends on. It
@@ -58,9 +61,43 @@ func (e *Engine) Export(tenant string) (all []Exported, _ error) {
 		q := waiting[i]
 		waiting = slices.Delete(waiting, i, i+1)
 		delete(missing, q.spec.Plan.Sink.Relation)
-		all = append(all, Exported{q.spec.Statement, q.spec.Properties, ownerName(q.Owner.Name, q.Owner.Deleted), stateOf(q.Job) == Paused})
+		all = append(all, Exported{
+			Statement: q.spec.Statement, Properties: q.spec.Properties, Owner: ownerName(q.Owner.Name, q.Owner.Deleted),
+			Paused: stateOf(q.Job) == Paused, ValueColumns: d.knownColumns(q.spec.Plan),
+		})
 	}
 	return all, nil
+}
+
+// knownColumns returns Exported.ValueColumns for a query.
+func (d *definitions) knownColumns(p *plan.Plan) map[string]int {
+	known := map[string]int{}
+	add := func(name string, then plan.Layout) {
+		if r := d.relation(name); r != nil && r.declared != nil && len(then.ValueColumns) < len(r.declared.Layout().ValueColumns) {
+			known[name] = len(then.ValueColumns)
+		}
+	}
+	for _, source := range p.Sources() {
+		add(source.Relation, source.Layout)
+	}
+	if add(p.Sink.Relation, p.Sink.Layout); len(known) == 0 {
+		return nil
+	}
+	return known
+}
+
+// withValueColumns returns a stream or table as it was when it had the given number of value
+// columns. Columns are only ever added at the end.
+func withValueColumns(r *plan.Relation, count int) *plan.Relation {
+	earlier := *r
+	for extra := len(r.Layout().ValueColumns) - max(count, 1); extra > 0; extra-- {
+		last := len(earlier.Columns) - 1
+		if earlier.Columns[last].Part != plan.PartValue || r.Timestamp != nil && r.Timestamp.Column == last {
+			break
+		}
+		earlier.Columns = earlier.Columns[:last:last]
+	}
+	return &earlier
 }
 
 func ownerName(name string, deleted bool) string {
@@ -149,7 +186,9 @@ func (s *Session) Import(ctx context.Context, x Exported) error {
 	default:
 		return errorf(Invalid, nil, "a definition must be a CREATE, or an INSERT INTO with a SELECT")
 	}
+	s.valueColumns = x.ValueColumns
 	result, err := s.Execute(ctx, statement)
+	s.valueColumns = nil
 	if err != nil {
 		return err
 	}

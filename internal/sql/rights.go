@@ -3,6 +3,7 @@ package sql
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -48,8 +49,22 @@ func (c *caller) authorizeAdmin() error {
 
 // authorize checks a right on a topic, under all of the topic's names.
 func (c *caller) authorize(a access.Action, topic string) error {
-	return c.engine.broker.Authorize(c.who, a, access.Resource{Tenant: c.tenant, Type: access.Topic, Name: topic})
+	err := c.engine.broker.Authorize(c.who, a, access.Resource{Tenant: c.tenant, Type: access.Topic, Name: topic})
+	if err == nil {
+		return nil
+	}
+	return topicRefusal{err}
 }
+
+// topicRefusal is a refusal that says "topic" where the broker says "queue". SQL reaches every
+// topic, queue and stream as a topic, and must not tell a refused user which of them a name is.
+type topicRefusal struct{ error }
+
+func (r topicRefusal) Error() string {
+	return strings.Replace(r.error.Error(), "access to queue '", "access to topic '", 1)
+}
+
+func (r topicRefusal) Unwrap() error { return r.error }
 
 // authorizeCreate also accepts Kafka's right to create any topic, unless a rule denies this one.
 // An administrator has that right only to manage the cluster, so it does not count here.
@@ -65,7 +80,7 @@ func (c *caller) authorizeCreate(topic string) error {
 // authorizePlan checks the rights that the owner of a persistent query needs.
 func (c *caller) authorizePlan(p *plan.Plan) error {
 	for _, right := range task.Rights(c.tenant, p) {
-		if err := c.engine.broker.Authorize(c.who, right.Action, right.Resource); err != nil {
+		if err := c.authorize(right.Action, right.Resource.Name); err != nil {
 			return err
 		}
 	}

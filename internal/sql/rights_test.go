@@ -23,6 +23,7 @@ func TestStatementsNeedRights(t *testing.T) {
 	} {
 		reader.refuses(text, Denied, "")
 	}
+	reader.refuses("SELECT * FROM secret", Denied, "access to topic 'SECRET'")
 	reader.refuses("TERMINATE csas_secret_1", NotFound, "SHOW QUERIES")
 	reader.refuses("DESCRIBE secrets", NotFound, "SHOW STREAMS")
 	names, err := reader.Names(t.Context())

@@ -135,6 +135,13 @@ func (r *Rows) End() End { return r.running.end }
 // Counters returns the counts so far, such as those of the records that could not be decoded.
 func (r *Rows) Counters() exec.Counters { return r.running.counters }
 
+// LastProblem describes the latest bad record or failed expression, or is "". It contains no value of a record.
+func (r *Rows) LastProblem() string {
+	r.running.mu.Lock()
+	defer r.running.mu.Unlock()
+	return r.running.problem
+}
+
 // Close ends the query and releases its memory. It may be called more than once.
 func (r *Rows) Close() {
 	if r.running != nil && r.running.close() && r.query != nil {

@@ -3,6 +3,7 @@ package sql
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -173,4 +174,18 @@ func TestPrint(t *testing.T) {
 	}
 	equal(t, []any{got, later.End() == LimitReached}, `[[<null> text KAFKA_STRING <null> {"a":1} JSON] true]`)
 	n.refuses("PRINT S", NotFound, "case matters")
+}
+
+func TestSampledColumnsChangeNoValue(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.createTopic("inf")
+	usual := slices.Repeat([]string{`{"amt":1,"a":[1],"d":0.5}`}, 2*sampledRecords)
+	n.produce("inf", usual...)
+	n.produce("inf", `{"amt":2.75}`, `{"amt":"007"}`, `{"a":[0.5]}`, `{"d":9007199254740993}`, `{"amt":3.0}`)
+	n.produce("inf", usual...)
+	rows := n.query("SELECT amt, a, d FROM 'inf' WHERE a IS NULL OR d IS NULL")
+	equal(t, []any{len(drain(rows)), rows.Counters()[exec.Undecodable]}, "[1 4]")
+	if problem := rows.LastProblem(); !strings.Contains(problem, "CREATE STREAM") {
+		t.Errorf("the problem is %q", problem)
+	}
 }

@@ -185,3 +185,14 @@ func TestProcessingLogIsAStream(t *testing.T) {
 	n.produce("orders", "not JSON")
 	n.selects("SELECT logger FROM loggers EMIT CHANGES LIMIT 1", `"processing.CSAS_COPY_1"`)
 }
+
+func TestResumeRefusesDeletedTopics(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	id := answer[Command](n.client, declareLAndM+"CREATE STREAM c AS SELECT * FROM l").QueryID
+	n.run("PAUSE " + id)
+	check(t, n.engine.deleteLog(n.topic("C")))
+	n.createTopic("C")
+	n.refuses("RESUME "+id, Invalid, "sink 'C' was deleted")
+	n.refuses("RESUME ALL", Invalid, "DROP STREAM C")
+	equal(t, answer[Command](n.client, "DROP STREAM c DELETE TOPIC").Message, "Stream C dropped. The topic 'C' was deleted.")
+}

@@ -61,7 +61,13 @@ func (q *storedQuery) describe() *Query {
 // all queries at once, and leaves out each status that does not arrive in time.
 func (e *Engine) describeQueries(ctx context.Context, stored []*storedQuery, withStatus bool) (all []*Query) {
 	for _, q := range stored {
-		all = append(all, q.describe())
+		d := q.describe()
+		if d.State == Failed {
+			if err := e.checkTopics(q); err != nil { // the runtime knows only the topic's id
+				d.Failure = err.Error()
+			}
+		}
+		all = append(all, d)
 	}
 	if !withStatus || len(stored) == 0 {
 		return all

@@ -12,6 +12,8 @@ type Element struct {
 	ErrorMessage *Error  `json:"errorMessage,omitempty"`
 	// Addition: Counters accompanies the last element. It has the counts that are not 0.
 	Counters *Counters `json:"counters,omitempty"`
+	// LastProblem comes with Counters, and describes the latest bad record or failed expression.
+	LastProblem string `json:"lastProblem,omitempty"`
 }
 
 // The values of Element.FinalMessage.

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"math"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/sql/expr"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -18,11 +19,14 @@ type lambdaBudget struct {
 	spent int
 }
 
+// stepIsOver reports whether the task's step has done its work, including that of the current batch.
+func (b *lambdaBudget) stepIsOver() bool { return b.spent+(b.perBatch-b.left) >= stepLambdaSteps }
+
 // newLambdaBudget returns the budget of a stage, and the most rows that its batches may have.
-func newLambdaBudget(steps []*plan.Step) (_ lambdaBudget, batchRows int) {
+func newLambdaBudget(stage *plan.Stage) (_ lambdaBudget, batchRows int) {
 	total, exploded := 0, false
-	for _, step := range steps {
-		n := countLambdas(step)
+	for _, step := range stage.Steps {
+		n := countLambdas(step, exploded || stage.Source == nil || stage.Source.Previous)
 		if n > 0 && exploded { // a batch is one row, so that no result depends on its neighbours
 			return lambdaBudget{perBatch: maxExplodedSteps}, 1
 		}
@@ -35,9 +39,13 @@ func newLambdaBudget(steps []*plan.Step) (_ lambdaBudget, batchRows int) {
 }
 
 // countLambdas counts a step's calls of functions with lambdas, except those inside a lambda.
-func countLambdas(step *plan.Step) (count int) {
+// Searches for patterns count too if the batch cannot be cut short after an expensive one.
+func countLambdas(step *plan.Step, searches bool) (count int) {
 	var visit func(n *expr.Node) bool
 	visit = func(n *expr.Node) bool {
+		if searches && n.Op == expr.OpCall && (n.Name == "LIKE" || strings.HasPrefix(n.Name, "REGEXP_")) {
+			count++
+		}
 		if n.Op != expr.OpTransform && n.Op != expr.OpFilter && n.Op != expr.OpReduce {
 			return true
 		}

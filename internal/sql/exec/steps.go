@@ -50,7 +50,7 @@ type computation interface {
 }
 
 // evaluator runs a computation on slices of a batch that are small enough for their values to fit
-// in memory.
+// in memory, and for their work to fit in one step of the task.
 type evaluator struct {
 	c         *taskContext
 	step      computation
@@ -59,17 +59,22 @@ type evaluator struct {
 	part      batch
 	// rows is the size of the next slice.
 	rows int
+	// steps is the work that the current slice may still do.
+	steps int
 }
 
 func newEvaluator(c *taskContext, step computation, next consumer) *evaluator {
 	e := &evaluator{c: c, step: step, next: next, rows: 1}
-	e.functions = function.Context{Arena: &types.Arena{}, Random: c.config.Random, Fail: e.fail, LambdaSteps: &c.lambdas.left}
+	e.functions = function.Context{Arena: &types.Arena{}, Random: c.config.Random, Fail: e.fail, Steps: &e.steps}
 	return e
 }
 
 func (e *evaluator) consume(b *batch) error {
 	e.functions.Now = e.c.now
 	for rows := b.rows; len(rows) > 0; {
+		if len(rows) < len(b.rows) && len(b.origin) == 0 && e.c.canCut && e.c.lambdas.stepIsOver() {
+			return e.c.cutAt(rows[0])
+		}
 		n := min(len(rows), e.rows)
 		if b.kind[rows[n-1]] == rowPrevious {
 			n++
@@ -78,13 +83,19 @@ func (e *evaluator) consume(b *batch) error {
 		e.part.rows = rows[:n:n]
 		e.functions.Arena.Reset()
 		problems := len(e.c.problems)
+		allowed := min(e.c.lambdas.left, expr.MaxRowSteps)
+		if e.rows > 1 {
+			allowed = min(allowed, stepLambdaSteps)
+		}
+		e.steps = allowed
 		e.step.evaluate(&e.functions, &e.part)
-		size := e.functions.Arena.Size()
-		if size >= retryBytes && e.rows > 1 { // rows may have failed for lack of room
+		size, work := e.functions.Arena.Size(), allowed-max(e.steps, 0)
+		if (size >= retryBytes || e.steps <= 0) && e.rows > 1 { // rows may have failed for lack of room or steps
 			e.c.problems, e.rows = e.c.problems[:problems], 1
+			e.c.lambdas.spent += work
 			continue
 		}
-		if size > stepOutputBytes {
+		if e.c.lambdas.left -= work; size > stepOutputBytes || work > stepLambdaSteps/2 {
 			e.rows = max(1, n/2)
 		} else if n >= e.rows {
 			e.rows = min(2*e.rows, 2*types.BatchRows)

@@ -106,7 +106,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	if config.Plan.Version > plan.Version {
 		return nil, errUnknownStep
 	}
-	lambdas, batchRows := newLambdaBudget(config.Plan.Stages[config.ID.Stage].Steps)
+	lambdas, batchRows := newLambdaBudget(config.Plan.Stages[config.ID.Stage])
 	config.BatchRows = min(cmp.Or(config.BatchRows, batchRows), batchRows)
 	t := &Task{c: taskContext{
 		plan: config.Plan, stage: config.Plan.Stages[config.ID.Stage], env: env, config: &config, state: config.State,

@@ -33,6 +33,8 @@ type checker struct {
 	// variables are the parameters of the enclosing lambdas, from the outermost on.
 	variables []types.Field
 	steps     int
+	// foldedSteps is the work of computing constants in advance.
+	foldedSteps int
 	// arena holds the constants that were computed in advance.
 	arena types.Arena
 }

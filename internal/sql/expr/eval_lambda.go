@@ -54,9 +54,9 @@ func (e *lambda) eval(f *frame, rows []int) *types.Vector {
 		c.from = c.source.eval(f, rows)
 	}
 	for _, row := range rows {
-		allowed, shared := maxLambdaSteps, f.context.LambdaSteps
+		allowed, shared := maxLambdaSteps, f.context.Steps
 		if shared != nil {
-			allowed = min(allowed, *shared)
+			allowed = min(allowed, max(*shared, 0))
 		}
 		if e.steps, e.frame.steps = allowed, f.steps; f.steps == nil {
 			e.frame.steps = &e.steps
@@ -109,6 +109,7 @@ func (e *lambda) run(outer *frame, row int) ([]*types.Vector, error) {
 	}
 	e.arena.Reset()
 	f.start(&outer.context, &e.arena, n, maxLambdaBytes)
+	f.context.Steps = f.steps
 	results := e.bodies.evalAll(f, e.rows[:n])
 	*f.steps -= e.arena.Size() / bytesPerStep
 	for _, failed := range f.failures {

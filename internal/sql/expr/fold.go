@@ -35,8 +35,9 @@ func (c *checker) compute(n *Node) *Node {
 	if c.arena.Size() > maxFoldedBytes || slices.ContainsFunc(n.Args, func(arg *Node) bool { return arg.Op != OpConstant }) {
 		return n
 	}
-	v, err := Evaluate(&function.Context{Arena: &c.arena}, n)
-	if err != nil || len(v.Bytes) > maxFoldedBytes {
+	left := maxLambdaSteps - c.foldedSteps
+	v, err := Evaluate(&function.Context{Arena: &c.arena, Steps: &left}, n)
+	if c.foldedSteps = maxLambdaSteps - left; err != nil || left <= 0 || len(v.Bytes) > maxFoldedBytes {
 		return n
 	}
 	return Constant(v, n.Type)

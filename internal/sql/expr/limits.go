@@ -1,5 +1,9 @@
 package expr
 
+// MaxRowSteps bounds the work of all lambdas, searches for patterns and functions of large values
+// in one clause, for one row. See function.Context.Steps.
+const MaxRowSteps = 16_000_000
+
 const (
 	// maxNodes bounds the nodes of an expression, each of which takes a vector. The constants in
 	// the list of an IN take none, and do not count.

@@ -152,7 +152,9 @@ func Evaluate(c *function.Context, n *Node) (types.Value, error) {
 		return types.NullValue, err
 	}
 	silent := *c
-	silent.Fail = nil
+	if silent.Fail = nil; silent.Steps == nil {
+		silent.Steps = new(MaxRowSteps)
+	}
 	v := p.Eval(&silent, nil, []int{0}).At(0)
 	for _, failed := range p.frame.failures {
 		if !failed.recovered {

@@ -1,6 +1,9 @@
 package format
 
 import (
+	"fmt"
+	"math"
+	"strconv"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/record/schema"
@@ -105,4 +108,50 @@ func (s *sampled) typ() *types.Type {
 		return types.StringType
 	}
 	return &types.Type{Kind: s.kind}
+}
+
+// unlikeSample is the error for a value that does not fit the kind that InferJSON has chosen.
+type unlikeSample types.Kind
+
+func (u unlikeSample) Error() string {
+	return fmt.Sprintf("the value does not fit %s, which was inferred from a sample: declare the columns with CREATE STREAM", types.Kind(u))
+}
+
+// markSampled marks readers, which may be nil, and those of their elements and fields.
+func markSampled(readers ...*jsonReader) {
+	for _, r := range readers {
+		if r == nil {
+			continue
+		}
+		r.sampled = true
+		if markSampled(r.item); r.object != nil {
+			markSampled(r.object.readers...)
+		}
+	}
+}
+
+// fitsSampled reports whether an inferred kind holds the value at pos unchanged. A STRING holds the
+// text of any value. Invalid JSON is left to the reader.
+func fitsSampled(kind types.Kind, data []byte, pos int) bool {
+	const exactIntegers = 1 << 53 // a DOUBLE holds every whole number below this
+	c, _ := peek(data, pos)
+	switch {
+	case c == 'n' || kind == types.String:
+		return true
+	case kind == types.Struct:
+		return c == '{'
+	case kind == types.Array:
+		return c == '['
+	case kind == types.Boolean:
+		return c == 't' || c == 'f'
+	}
+	end := scanValue(data, pos, 0)
+	if end < 0 {
+		return true
+	}
+	if n, whole := parseInteger(data[pos:end]); whole {
+		return kind == types.BigInt || float64(n) < 1<<63 && int64(float64(n)) == n
+	}
+	f, err := strconv.ParseFloat(string(data[pos:end]), 64)
+	return err == nil && (kind == types.Double || f == math.Trunc(f) && math.Abs(f) < exactIntegers)
 }

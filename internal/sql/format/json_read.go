@@ -42,7 +42,11 @@ type jsonRow struct {
 func newJSONRow(s Spec, columns []types.Field, wanted []bool) *jsonRow {
 	switch {
 	case !s.Unwrapped:
-		return &jsonRow{object: newJSONObject(columns, wanted)}
+		object := newJSONObject(columns, wanted)
+		if s.Sampled {
+			markSampled(object.readers...)
+		}
+		return &jsonRow{object: object}
 	case wanted[0]:
 		return &jsonRow{bare: newJSONReader(columns[0].Type)}
 	}
@@ -82,6 +86,8 @@ type jsonReader struct {
 	object  *jsonObject
 	fields  []types.Value
 	builder builder
+	// sampled is Spec.Sampled.
+	sampled bool
 }
 
 func newJSONReader(t *types.Type) *jsonReader {
@@ -104,6 +110,8 @@ func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value,
 	c, pos := peek(data, pos)
 	kind := r.typ.Kind
 	switch {
+	case r.sampled && !fitsSampled(kind, data, pos):
+		return v, pos, unlikeSample(kind)
 	case c == '"':
 		end, escaped := scanString(data, pos)
 		if end < 0 {

@@ -93,11 +93,15 @@ func bindLike(b *binding) (rowFunc, error) {
 		escape = bytes.Runes(b.args[2].Const.Bytes)[0]
 	}
 	patterns, err := cacheFor(b, 1, func(text string) (*likePattern, error) { return compileLike(text, escape) })
-	return func(_ *Context, a []types.Value) (types.Value, error) {
+	return func(c *Context, a []types.Value) (types.Value, error) {
 		if a[0].Null || a[1].Null {
 			return boolean(false)
 		}
 		p, err := patterns.get(a[1].Bytes)
+		if err == nil && p.regexp != nil && len(p.parts) > 1 { // any other pattern reads each byte once
+			work := search{c: c, size: len(a[1].Bytes)}
+			err = work.pay(len(a[0].Bytes))
+		}
 		if err != nil {
 			return fail(err)
 		}

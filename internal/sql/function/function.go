@@ -23,9 +23,9 @@ type Context struct {
 	// Sequence orders the rows that are added to aggregates, and should not decrease. It decides
 	// between the states of EARLIEST_BY_OFFSET or LATEST_BY_OFFSET that Aggregate.Merge combines.
 	Sequence int64
-	// LambdaSteps, if set, is the work that lambdas may still do. They subtract what they have done,
-	// and fail once nothing is left.
-	LambdaSteps *int
+	// Steps, if set, is the work that lambdas, searches for patterns and functions of large values
+	// may still do. They subtract what they have done, and fail once nothing is left.
+	Steps *int
 }
 
 // Arg describes an argument of a call. It is also passed when the call runs, constant or not.
@@ -91,7 +91,16 @@ func (s *Scalar) Call(c *Context, args []types.Value) (types.Value, error) {
 	if err := convertAll(c, s.convert, args); err != nil {
 		return types.NullValue, err
 	}
+	if err := c.spendOnValues(args...); err != nil {
+		return types.NullValue, err
+	}
+	if c.Steps != nil && *c.Steps < 0 { // small arguments may have a large result
+		return types.NullValue, errTooMuchWork
+	}
 	v, err := s.row(c, args)
+	if err == nil && len(v.Bytes) <= types.MaxValueBytes {
+		err = c.spendOnValues(v)
+	}
 	switch {
 	case err != nil:
 		return types.NullValue, err

@@ -15,4 +15,15 @@ const (
 	maxJSONPathSteps = 64
 	// maxSearchPasses bounds how often a search for several matches may read its text.
 	maxSearchPasses = 32
+	// maxRegexpSize bounds the instructions of a regular expression, with its repetitions written out.
+	maxRegexpSize = 20_000
+	// maxSearchWork bounds a pattern's instructions times the bytes that one call's searches read.
+	maxSearchWork = 128_000_000
+)
+
+// The rates at which calls pay with Context.Steps.
+const (
+	searchWorkPerStep = 16
+	valueBytesPerStep = 128
+	freeValueBytes    = 1024
 )

@@ -44,6 +44,8 @@ type javaRegexp struct {
 	// next finds the later matches. It starts with any character, the one before the position of
 	// the search, so that ^ and \b see it. Its group 1 is the match.
 	next *regexp.Regexp
+	// size is the work for one byte of text, at most.
+	size int
 }
 
 func compileRegexp(pattern string) (*javaRegexp, error) {
@@ -52,7 +54,16 @@ func compileRegexp(pattern string) (*javaRegexp, error) {
 		return nil, err
 	}
 	var re javaRegexp
-	if re.first, err = regexp.Compile(translated); err == nil {
+	tree, err := syntax.Parse(translated, syntax.Perl)
+	if err == nil {
+		const groupsPerInstruction = 16 // each instruction may copy the offsets of all groups
+		if re.size = programSize(tree); re.size > maxRegexpSize {
+			return nil, errors.New("the regular expression is too large; use smaller counts in {n,m}")
+		}
+		re.size *= 1 + tree.MaxCap()/groupsPerInstruction
+		re.first, err = regexp.Compile(translated)
+	}
+	if err == nil {
 		re.next, err = regexp.Compile("(?s:.)(" + translated + ")")
 	}
 	if invalid, ok := errors.AsType[*syntax.Error](err); ok { // its text would quote the pattern
@@ -152,22 +163,35 @@ func (m *meteredReader) ReadRune() (r rune, size int, err error) {
 	return r, size, nil
 }
 
-// shortText is the length in bytes up to which a search reads directly, without a meter.
-const shortText = 1024
+// The first directSearches of a call read up to shortText bytes directly, which is faster than
+// through a meter, and pay for all of those bytes.
+const shortText, directSearches = 1024, 8
 
 // each passes the offsets of each match's groups to visit, until that returns false. One search
 // is linear, but may read far beyond its match, so all searches together have a budget.
-func (re *javaRegexp) each(text []byte, visit func(match []int) bool) error {
-	reader := meteredReader{budget: searchBudget(text)}
-	for match := re.first.FindSubmatchIndex(text); match != nil && visit(match); {
+func (re *javaRegexp) each(c *Context, text []byte, visit func(match []int) bool) error {
+	work := search{c: c, size: re.size}
+	if err := work.pay(len(text)); err != nil {
+		return err
+	}
+	reader := meteredReader{budget: min(searchBudget(text), work.room())}
+	for n, match := 0, re.first.FindSubmatchIndex(text); match != nil && visit(match); n++ {
 		from := match[1] // of the character before the position of the search
 		if match[0] < match[1] {
 			_, size := utf8.DecodeLastRune(text[match[0]:from])
 			from -= size
 		}
-		if reader.text = text[from:]; len(reader.text) <= shortText {
+		read := len(text) - from
+		if reader.text = text[from:]; read <= shortText && n < directSearches {
 			match = re.next.FindSubmatchIndex(reader.text)
-		} else if match = re.next.FindReaderSubmatchIndex(&reader); reader.budget < 0 {
+		} else {
+			match = re.next.FindReaderSubmatchIndex(&reader)
+			read -= len(reader.text)
+		}
+		if err := work.pay(min(read, work.room()-1)); err != nil {
+			return err
+		}
+		if reader.budget < 0 || work.room() == 0 {
 			return errSlowSearch
 		}
 		if match != nil {
@@ -198,10 +222,14 @@ func (re *javaRegexp) groupArgument(a []types.Value) (n int, ok bool) {
 	return n, n >= 0 && n <= re.first.NumSubexp()
 }
 
-func regexpExtract(_ *Context, re *javaRegexp, a []types.Value) (types.Value, error) {
+func regexpExtract(c *Context, re *javaRegexp, a []types.Value) (types.Value, error) {
 	n, ok := re.groupArgument(a)
 	if !ok {
 		return null()
+	}
+	work := search{c: c, size: re.size}
+	if err := work.pay(len(a[1].Bytes)); err != nil {
+		return fail(err)
 	}
 	return group(a[1].Bytes, re.first.FindSubmatchIndex(a[1].Bytes), n), nil
 }
@@ -212,7 +240,7 @@ func regexpExtractAll(c *Context, re *javaRegexp, a []types.Value) (types.Value,
 		return null()
 	}
 	out := c.Arena.Begin()
-	if err := re.each(a[1].Bytes, func(match []int) bool {
+	if err := re.each(c, a[1].Bytes, func(match []int) bool {
 		out = types.AppendValue(out, group(a[1].Bytes, match, n))
 		return len(out) <= types.MaxValueBytes
 	}); err != nil {
@@ -226,7 +254,7 @@ func regexpSplit(c *Context, re *javaRegexp, a []types.Value) (types.Value, erro
 	if len(a[1].Bytes) == 0 {
 		return textUnits.split(c, a)
 	}
-	if err := re.each(text, func(match []int) bool {
+	if err := re.each(c, text, func(match []int) bool {
 		if match[1] > 0 { // an empty match at the start gives no part
 			out, end = appendBytes(out, text[end:match[0]]), match[1]
 		}
@@ -242,7 +270,7 @@ var errReplacement = errors.New(`the replacement names a group that does not exi
 func regexpReplace(c *Context, re *javaRegexp, a []types.Value) (types.Value, error) {
 	text, out, end, valid := a[0].Bytes, c.Arena.Begin(), 0, true
 	budget := searchBudget(text) + types.MaxValueBytes // references to empty groups cost time, but no space
-	err := re.each(text, func(match []int) bool {
+	err := re.each(c, text, func(match []int) bool {
 		out, valid = re.expand(append(out, text[end:match[0]]...), a[2].Bytes, text, match)
 		end, budget = match[1], budget-len(a[2].Bytes)
 		return valid && budget >= 0 && len(out) <= types.MaxValueBytes

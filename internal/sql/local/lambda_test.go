@@ -67,3 +67,36 @@ func TestLambdasOverExplodedRowsAreBounded(t *testing.T) {
 		}
 	}
 }
+
+// A call that would take minutes fails at once, and its row gets NULL.
+func TestExpensiveCallsFail(t *testing.T) {
+	for _, call := range []string{
+		"REGEXP_REPLACE(RPAD(id, 4000000, 'y'), '(y|yy|yyy){1,300}z', '')",
+		"REGEXP_EXTRACT('(y|yy|yyy){1,300}z', RPAD(id, 4000000, 'y'))",
+		"RPAD(id, 4000000, 'y') LIKE RPAD('%', 4000, '_y') + 'z'",
+	} {
+		s := lambdaSandbox(t, "CREATE STREAM r AS SELECT id, "+call+" AS x FROM s;", record.Record{Key: []byte("y"), Value: []byte(`{}`)})
+		if err := s.Flush(); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := s.Records("R", 0, 0); err != nil || len(got) != 1 || string(got[0].Value) != `{"X":null}` {
+			t.Errorf("%s: got %d records and %v, want one with NULL", call, len(got), err)
+		}
+	}
+}
+
+// A step ends soon after expensive calls, however cheap the earlier rows were, and no row fails for it.
+func TestExpensiveCallsEndTheStep(t *testing.T) {
+	var records []record.Record
+	for i := range 140 {
+		records = append(records, record.Record{Key: []byte("y"), Value: fmt.Appendf(nil, `{"n":%d}`, 1+i/100*1_000_000)})
+	}
+	s := lambdaSandbox(t, "CREATE STREAM r AS SELECT id, REGEXP_EXTRACT('^y{1,9}', RPAD(id, n, 'x')) AS x FROM s;", records...)
+	w := s.queries[0].stages[0][0]
+	if _, err := w.step(testNow); err != nil {
+		t.Fatal(err)
+	}
+	if counts := w.task.TakeCounts(); counts[exec.RecordsIn] > 102 || counts[exec.ExpressionFailed] > 0 {
+		t.Errorf("one step took %d rows, of which %d failed", counts[exec.RecordsIn], counts[exec.ExpressionFailed])
+	}
+}

@@ -146,7 +146,7 @@ func (p *planner) guess(at syntax.Node, r *Relation, part Part, samples [][]byte
 			return spec, syntax.Errorf(at, "the topic's columns cannot be taken from the registry: %v", err)
 		}
 	case !spec.Key:
-		spec.Name, fields = format.JSON, format.InferJSON(samples)
+		spec.Name, spec.Sampled, fields = format.JSON, true, format.InferJSON(samples)
 	}
 	if len(fields) == 0 || len(fields) > maxColumns {
 		spec = format.Spec{Name: format.Kafka, Key: spec.Key, Unwrapped: true}

@@ -64,3 +64,16 @@ func TestDefinitions(t *testing.T) {
 	}
 	target.run("SHOW QUERIES", "CSAS_B_", "CTAS_A_")
 }
+
+// The CLI imports as guest unless it is given a user, and operators often delete guest later.
+func TestGuestDoesNotOwnImportedQueries(t *testing.T) {
+	c := start(t)
+	c.run("CREATE STREAM s (v INT) WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON')")
+	c.onHTTPPort("").expect("POST /v1/management/definitions", `{"users":[{"name":"guest","password":"secret","tags":"administrator"}]}`, 204)
+	guest := c.onHTTPPort("")
+	guest.user = "guest"
+	guest.expect("POST /v1/management/definitions", `{"sql_statements":[{"statement":"CREATE STREAM b AS SELECT * FROM s"}]}`, 204)
+	if exported := guest.expect("GET /v1/management/definitions", "", 200); strings.Contains(exported, `"owner":"guest"`) {
+		t.Errorf("guest owns the query: %s", exported)
+	}
+}

@@ -85,7 +85,7 @@ func appendValues(dst []byte, columns []types.Field, values []types.Value) []byt
 func (f framing) appendEnd(dst []byte, rows *sql.Rows, failure *ksqltypes.Error) []byte {
 	switch {
 	case f == asElements:
-		last := ksqltypes.Element{ErrorMessage: failure, Counters: new(countersOf(new(rows.Counters())))}
+		last := ksqltypes.Element{ErrorMessage: failure, Counters: new(countersOf(new(rows.Counters()))), LastProblem: rows.LastProblem()}
 		if failure == nil {
 			last.FinalMessage = finalMessage(rows.End())
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/sql"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // statementInfo is a type, a stream, a table or a persistent query of SQL.
@@ -38,6 +39,10 @@ func (x *statementInfo) definition(im *importing) definition {
 		owned := x.Owner != "" && who.Stored
 		if !owned {
 			who = im.who
+		}
+		if x.Owner == "" && who.Name == access.GuestName && who.Loopback {
+			// The CLI logs in as guest by default. Deleting that user must not stop the query.
+			who = access.Principal{Tenant: who.Tenant, Host: who.Host, Loopback: true}
 		}
 		err := im.sql.NewSession(who, vhost).Import(context.Background(), x.Exported)
 		if e, ok := errors.AsType[*sql.Error](err); ok && e.Kind == sql.Unavailable {
