@@ -100,7 +100,12 @@ func (a *App) root() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.applyProfile(cmd) }
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		if err := checkEmptyFlags(cmd); err != nil {
+			return err
+		}
+		return a.applyProfile(cmd)
+	}
 	root.SetVersionTemplate(versionLine(a.Version))
 	root.SetFlagErrorFunc(flagError)
 	root.SuggestionsMinimumDistance = 2

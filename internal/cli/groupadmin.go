@@ -206,14 +206,24 @@ func unused(ctx context.Context, c *kafkaclient.Client, name string, topics []st
 	if g.State == "Dead" {
 		return kafkaclient.GroupIDNotFound.Err()
 	}
+	var commits []kafkaclient.Commit
+	if len(topics) > 0 {
+		if commits, err = c.OffsetsOf(&g).Commits(ctx, name); err != nil {
+			return err
+		}
+	}
 	for _, t := range topics {
-		if _, err := c.Topic(ctx, t, false); err != nil {
+		topic, err := c.Topic(ctx, t, false)
+		if err != nil {
 			return about("topic", t, err)
 		}
 		for _, m := range g.Members {
 			if slices.Contains(m.Subscribed, t) {
 				return about("topic", t, kafkaclient.GroupSubscribed.Err())
 			}
+		}
+		if !slices.ContainsFunc(commits, func(x kafkaclient.Commit) bool { return x.Topic == topic.Name }) {
+			return hinted{fmt.Errorf("no offsets for the topic %s", t), "'polylog group describe' lists the group's topics", exitNotFound}
 		}
 	}
 	if len(topics) == 0 && len(g.Members) > 0 {

@@ -51,6 +51,9 @@ func (r *redisGroups) sameServer(cmd *cobra.Command, brokers []string) bool {
 
 // path returns the API path of a group, or of an action on it.
 func (r *redisGroups) path(name, verb string) string {
+	if r.stream == "" {
+		return r.api.path("groups", name, verb)
+	}
 	return with(r.api.path("groups", name, verb), "stream", r.stream)
 }
 

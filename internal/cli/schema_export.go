@@ -84,6 +84,13 @@ func (c *registryClient) export(ctx context.Context) (all registryExport, err er
 			return all, err
 		}
 	}
+	used := map[string]bool{"": true} // a registry keeps listing a context whose subjects were all deleted
+	for _, s := range all.Subjects {
+		if !isScope(s.Name) || len(s.Config) > 0 || s.Mode != "" {
+			used[subjects.ParseName(s.Name, "").Context] = true
+		}
+	}
+	all.Subjects = slices.DeleteFunc(all.Subjects, func(s exportedSubject) bool { return !used[subjects.ParseName(s.Name, "").Context] })
 	return all, nil
 }
 

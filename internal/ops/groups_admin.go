@@ -44,7 +44,8 @@ func (o *Operator) MeasureGroups(ctx context.Context) (all []Group, err error) {
 		if g.Kind == Redis {
 			on, name = access.Topic, g.Stream
 		}
-		if g.Tenant == o.Tenant && o.Authorize(access.Describe, on, name) == nil {
+		if g.Tenant == o.Tenant && o.Authorize(access.Describe, on, name) == nil &&
+			(g.Kind != Redis || o.authorizeGroup(access.Describe, GroupRef{Name: g.Name, Stream: g.Stream}) == nil) {
 			all = append(all, *g)
 		}
 	}
@@ -90,7 +91,23 @@ func (o *Operator) groupID(ref GroupRef) (GroupID, error) {
 		return id, err
 	}
 	id.Stream, id.Partition = t.Name, log.Number()
-	return id, nil
+	return id, o.authorizeGroup(access.Consume, ref)
+}
+
+// authorizeGroup checks a permission on a group. Permission on a stream covers its Redis groups, so
+// only a deny rule applies to those.
+func (o *Operator) authorizeGroup(a access.Action, ref GroupRef) error {
+	if ref.Stream == "" {
+		return o.Authorize(a, access.Group, ref.Name)
+	}
+	r := access.Resource{Type: access.Group, Name: ref.Name, Naming: access.RedisKey}
+	if o.Tenant != metadata.DefaultTenant {
+		r.Tenant = o.Tenant
+	}
+	if o.RequireAdministrator() != nil && o.broker.Metadata.Denies(o.Who, a, r) {
+		return Errorf(Denied, "a rule denies %s the right to %s the group '%s'", o.Who, a, ref.Name)
+	}
+	return nil
 }
 
 func (o *Operator) measureGroup(ctx context.Context, id GroupID) (*Group, error) {
@@ -222,6 +239,9 @@ func (o *Operator) RedriveGroup(ctx context.Context, name string) (int64, error)
 
 // DeleteGroup deletes a group with its offsets. A Kafka group must have no members.
 func (o *Operator) DeleteGroup(ctx context.Context, ref GroupRef) error {
+	if err := o.authorizeGroup(access.Delete, ref); err != nil {
+		return err
+	}
 	g, err := o.currentGroup(ctx, ref)
 	if err != nil {
 		return err
@@ -239,6 +259,9 @@ func (o *Operator) DeleteGroup(ctx context.Context, ref GroupRef) error {
 func (o *Operator) DeleteGroupOffsets(ctx context.Context, name, topic string) error {
 	if topic == "" {
 		return Errorf(Invalid, "name the topic whose offsets are to be deleted")
+	}
+	if err := o.authorizeGroup(access.Delete, GroupRef{Name: name}); err != nil {
+		return err
 	}
 	g, err := o.currentGroup(ctx, GroupRef{Name: name})
 	if err != nil {

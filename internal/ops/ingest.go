@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -13,7 +14,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -69,7 +69,7 @@ func (o *Operator) ingest(ctx context.Context, t *shard.Topic, records []IngestR
 	if idempotencyKey != "" {
 		// A deduplication key is valid only within one partition, so a retry must choose the
 		// same partition.
-		key := o.deduplicationKey(idempotencyKey, 0)
+		key := o.deduplicationKey(idempotencyKey, 0, 0)
 		w.spread, w.rule.contentKey = binary.BigEndian.Uint32(key[:]), nil
 	}
 	if err := untilResharded(ctx, o.broker, t, func(t *shard.Topic) error { return w.write(ctx, t) }); err != nil {
@@ -90,8 +90,33 @@ type ingestion struct {
 }
 
 // write sends the pending records. It returns ErrResharded if some of them must be sent again.
-func (w *ingestion) write(ctx context.Context, t *shard.Topic) error {
-	batches, err := w.pack(t)
+func (w *ingestion) write(ctx context.Context, t *shard.Topic) (err error) {
+	layouts := []layout{layoutOf(t, w.rule.isKinesis)}
+	if w.idempotencyKey != "" && (t.Definition == nil || t.Definition.IsStream()) { // a queue always has one partition
+		if layouts, err = recordLayout(ctx, w.broker, t, &layouts[0]); err != nil {
+			return err
+		}
+	}
+	last := len(layouts) - 1
+	for i := range layouts[:last] {
+		if layouts[i].Partitions > len(t.Partitions) { // another node already knows more partitions
+			return broker.ErrResharded
+		}
+		if err := w.send(ctx, t, &layouts[i], true); err != nil && !errors.Is(err, broker.ErrResharded) {
+			return err
+		}
+	}
+	return w.send(ctx, t, &layouts[last], false)
+}
+
+// neverOpen is a condition that no partition meets. A batch with it is answered if it is a
+// duplicate, and otherwise fails with ErrResharded.
+var neverOpen = shard.Conditions{Fenced: true, Generation: math.MaxUint32}
+
+// send is write for one layout. With lookUp it stores nothing, and only finds the records that an
+// earlier attempt has stored.
+func (w *ingestion) send(ctx context.Context, t *shard.Topic, l *layout, lookUp bool) error {
+	batches, err := w.pack(t, l)
 	if err != nil {
 		return err
 	}
@@ -101,8 +126,11 @@ func (w *ingestion) write(ctx context.Context, t *shard.Topic) error {
 		p.Targets, p.Client = []*queues.Queue{w.broker.QueueOf(b.partition)}, requestClient{ctx.Done()}
 		p.Done = func(*queues.Publish) { answered <- struct{}{} }
 		p.Conditions = w.rule.conditions(t, b.partition.Number(), &w.records[b.indexes[0]].Record)
+		if lookUp {
+			p.Conditions = neverOpen
+		}
 		if w.idempotencyKey != "" {
-			p.Conditions.DedupKey = w.deduplicationKey(w.idempotencyKey, b.indexes[0])
+			p.Conditions.DedupKey = w.deduplicationKey(w.idempotencyKey, l.ID, b.indexes[0])
 		}
 		w.broker.Queues.Publish(p)
 	}
@@ -128,8 +156,8 @@ func (w *ingestion) write(ctx context.Context, t *shard.Topic) error {
 // deduplicationKey returns the key of one batch of a request. The parameter first is the index
 // of the batch's first record in the request. The key includes the user's name, so users cannot
 // suppress each other's writes.
-func (o *Operator) deduplicationKey(idempotencyKey string, first int) [16]byte {
-	sum := sha256.Sum256(fmt.Appendf(nil, "http %q %q %d", o.Who.Name, idempotencyKey, first))
+func (o *Operator) deduplicationKey(idempotencyKey string, layoutID uint64, first int) [16]byte {
+	sum := sha256.Sum256(fmt.Appendf(nil, "http %q %q %d %d", o.Who.Name, idempotencyKey, layoutID, first))
 	return [16]byte(sum[:16])
 }
 
@@ -164,24 +192,16 @@ const (
 // pack groups the pending records into batches that fit their partitions' size limits, and passes
 // each batch through the write check. With content-based deduplication or a length limit, each
 // record gets its own batch.
-func (w *ingestion) pack(t *shard.Topic) ([]*ingestBatch, error) {
+func (w *ingestion) pack(t *shard.Topic, l *layout) ([]*ingestBatch, error) {
 	var batches []*ingestBatch
 	open := map[int32]*ingestBatch{}
 	for _, i := range w.pending {
-		r, count := &w.records[i], len(t.Partitions)
-		number := int32(w.spread % uint32(count))
-		switch {
-		case r.Partition != nil:
-			if number = *r.Partition; number < 0 || int(number) >= count {
+		r := &w.records[i]
+		number := l.partitionOf(r.Key, w.spread)
+		if r.Partition != nil {
+			if number = *r.Partition; number < 0 || int(number) >= len(t.Partitions) {
 				return nil, Errorf(Invalid, "record %d: '%s' has no partition %d", i+1, t.Name, number)
 			}
-		case w.rule.isKinesis:
-			number = t.KinesisShardOf(r.Key).Partition
-		case r.Key != nil:
-			number = int32(murmur.Sum(r.Key) % uint32(count))
-		}
-		if r.Partition == nil && t.Resting(number) {
-			number = 0 // partition 0 always has an open Kinesis shard
 		}
 		size := recordOverhead + len(r.Key) + len(r.Value)
 		for name, value := range r.Headers.All() {

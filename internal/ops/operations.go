@@ -273,14 +273,14 @@ func (op *Operation) run(ctx context.Context) {
 }
 
 // canDrain reports whether the queue's shard can do the work. The shard neither selects nor edits
-// messages, and does not check or route their keys.
+// messages, does not check or route their keys, and ignores the destination's length limit.
 func (op *Operation) canDrain() bool {
 	s := &op.spec
 	if op.to == nil || op.from.Definition() == nil || s.Offsets != nil || s.Match != nil || s.Value != nil || len(s.Edits) > 0 || s.Max > 0 || s.StopAfter > 0 {
 		return false
 	}
 	to := writeRuleOf(op.to)
-	return !to.isKinesis && (!to.fifo || writeRuleOf(op.from).fifo)
+	return !to.isKinesis && !op.to.Partition().Limited() && (!to.fifo || writeRuleOf(op.from).fifo)
 }
 
 // wait returns when the timer, which may be nil, fires or the operation's state is set. It returns

@@ -29,6 +29,18 @@ func (o *Operator) Authorize(a access.Action, on access.Type, name string) error
 	return o.authorizeAsClient(a, on, name)
 }
 
+// authorizeAlter checks the permissions to change a topic's or stream's partitions and its
+// settings, which are separate in Kafka and Kinesis.
+func (o *Operator) authorizeAlter(name string, partitions, settings bool) (err error) {
+	if partitions || !settings {
+		err = o.Authorize(access.Alter, access.Topic, name)
+	}
+	if err == nil && settings {
+		err = o.Authorize(access.AlterConfigs, access.Topic, name)
+	}
+	return err
+}
+
 // authorizeAsClient checks the permission that the principal's clients need. Tags grant nothing.
 func (o *Operator) authorizeAsClient(a access.Action, on access.Type, name string) error {
 	r := access.Resource{Tenant: o.Tenant, Type: on, Name: name}

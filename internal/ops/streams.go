@@ -158,7 +158,10 @@ func (o *Operator) AlterStream(ctx context.Context, name string, change apitypes
 	if change == (apitypes.StreamChange{}) {
 		return Errorf(Invalid, "nothing to change: give the number of shards or the retention")
 	}
-	return o.withKinesis(ctx, access.Alter, name, func(a kinesis.Admin) error { return a.Change(change.Shards, change.RetentionHours) })
+	if err := o.authorizeAlter(name, change.Shards != 0, change.RetentionHours != 0); err != nil {
+		return err
+	}
+	return o.withKinesis(ctx, access.Describe, name, func(a kinesis.Admin) error { return a.Change(change.Shards, change.RetentionHours) })
 }
 
 // SplitShard splits an open shard of a Kinesis stream in two.
@@ -173,12 +176,12 @@ func (o *Operator) MergeShards(ctx context.Context, name string, merge apitypes.
 
 // RegisterStreamConsumer registers a consumer of a Kinesis stream for enhanced fan-out.
 func (o *Operator) RegisterStreamConsumer(ctx context.Context, name, consumer string) error {
-	return o.withKinesis(ctx, access.Alter, name, func(a kinesis.Admin) error { return a.RegisterConsumer(consumer) })
+	return o.withKinesis(ctx, access.Consume, name, func(a kinesis.Admin) error { return a.RegisterConsumer(consumer) })
 }
 
 // DeregisterStreamConsumer deletes a registered consumer of a Kinesis stream.
 func (o *Operator) DeregisterStreamConsumer(ctx context.Context, name, consumer string) error {
-	return o.withKinesis(ctx, access.Alter, name, func(a kinesis.Admin) error { return a.DeregisterConsumer(consumer) })
+	return o.withKinesis(ctx, access.Consume, name, func(a kinesis.Admin) error { return a.DeregisterConsumer(consumer) })
 }
 
 func (o *Operator) withKinesis(ctx context.Context, a access.Action, name string, change func(kinesis.Admin) error) error {

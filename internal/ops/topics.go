@@ -93,7 +93,10 @@ func (o *Operator) CreateTopic(ctx context.Context, name string, spec apitypes.N
 // AlterTopic changes a topic's settings and adds partitions. It validates both before it changes
 // either.
 func (o *Operator) AlterTopic(ctx context.Context, name string, change apitypes.TopicChange) error {
-	t, err := o.kafkaTopic(access.Alter, name)
+	if err := o.authorizeAlter(name, change.Partitions != 0, len(change.Set)+len(change.Reset) > 0); err != nil {
+		return err
+	}
+	t, err := o.kafkaTopic(access.Describe, name)
 	if err != nil {
 		return err
 	}

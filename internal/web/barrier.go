@@ -24,7 +24,7 @@ func withBarrier(n ops.Node, h http.Handler) http.Handler {
 			return
 		}
 		b := n.Broker()
-		gone := func() bool { return listen.Abandoned(r) }
+		gone := func() bool { return listen.AwaitAbandoned(r) }
 		err := b.AdmitRequest(gone)
 		if err == nil {
 			err = b.AdmitChange(record.MetadataShard, gone)

@@ -83,7 +83,7 @@ func (sh *shovel) once(ctx context.Context, config *Config, count int64) (moved 
 		return 0, err
 	}
 	p := newPublisher(&config.Destination, s.Dest.FrameMax(), sh.hop(config, s.Source.URI, s.Dest.URI))
-	p.keepsUserID = sh.userIDRule(s.Source.URI, s.Dest.URI)
+	p.keepsUserID = sh.userIDRule(s.Source.URI, s.Dest.URI, config.Ack)
 	s.Publish = p.append
 	if err := config.consume(s); err != nil {
 		return 0, err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 )
@@ -11,7 +12,7 @@ import (
 // userIDRule returns the function that decides whether a message keeps its user-id, or nil if
 // all messages do. A user-id that the destination would refuse is removed, because its message
 // would block the shovel permanently.
-func (sh *shovel) userIDRule(from, to *client.URI) func(id []byte) bool {
+func (sh *shovel) userIDRule(from, to *client.URI, ack link.AckMode) func(id []byte) bool {
 	switch {
 	case to.Local() && to.Password == "": // no login, so the destination checks nothing
 		if from.Local() {
@@ -23,7 +24,7 @@ func (sh *shovel) userIDRule(from, to *client.URI) func(id []byte) bool {
 			u := sh.opts.Broker.Metadata.User(to.User)
 			return string(id) == to.User || u != nil && u.HasTag(amqp.ImpersonatorTag)
 		}
-	case sh.userIDRefused:
+	case sh.userIDRefused, ack != link.OnConfirm: // without confirms, a refusal would lose the messages in transit
 		return func(id []byte) bool { return string(id) == to.User }
 	}
 	return nil

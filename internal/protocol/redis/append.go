@@ -128,9 +128,14 @@ func (s *session) sendAll() {
 // next command sees their effects.
 func (s *session) settle() {
 	s.commit()
+	if len(s.flying) > 0 {
+		s.beginWrite()
+	}
 	s.wait(s.help)
+	s.endWrite()
 	s.complete()
 	for i, a := range s.flying {
+		s.noteOutcome(a.Err)
 		s.flying[i] = nil
 		a.answers, a.part = nil, nil
 		if errors.Is(a.Err, broker.ErrUnknownFate) {

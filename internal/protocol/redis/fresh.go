@@ -25,9 +25,39 @@ func (s *session) barrier(shard record.ShardID) error {
 	if len(s.flying) > 0 {
 		s.help() // run pending appends first; see session.await
 	}
-	err := b.AdmitChange(shard, func() bool { return s.client() != nil && s.Gone() })
-	s.over = s.over || errors.Is(err, broker.ErrAbandoned)
-	return err
+	return b.AdmitChange(shard, func() bool { return s.client() != nil && s.checkAbandoned() })
+}
+
+// checkAbandoned is called when a command was held up. If the client has disconnected, it ends
+// the session and returns true.
+func (s *session) checkAbandoned() bool {
+	if s.peer.awaitHungUp() {
+		s.abandoned, s.over = true, true
+	}
+	return s.abandoned
+}
+
+// beginWrite is called before the session waits for its writes, and endWrite afterwards. If the
+// wait is long, a hidden disconnect is exposed, so that the broker can drop the writes.
+func (s *session) beginWrite() {
+	if s.server.opts.Broker.Replicated(record.MetadataShard) {
+		s.holdUpTimer = s.server.opts.Clock.AfterFunc(shard.AbandonDelay/2, s.peer.exposeHangUp)
+	}
+}
+
+func (s *session) endWrite() {
+	if s.holdUpTimer != nil {
+		s.holdUpTimer.Stop()
+		s.holdUpTimer = nil
+	}
+}
+
+// noteOutcome ends the session if a write was dropped because the client has disconnected. The
+// commands after that write are as old as it is, but would no longer be held up.
+func (s *session) noteOutcome(err error) {
+	if errors.Is(err, broker.ErrUnavailable) && s.client() != nil {
+		s.checkAbandoned()
+	}
 }
 
 // client returns the session as a shard.Client, through which the broker can drop the commands
@@ -50,13 +80,17 @@ func (s *session) admit() error {
 	if s.quiet == silent && !b.Metadata.Interrupted() { // with replies off, a disconnect must not cancel commands
 		return nil
 	}
-	err := b.AdmitRequest(s.peer.hungUp)
-	s.over = s.over || errors.Is(err, broker.ErrAbandoned)
-	return err
+	return b.AdmitRequest(s.checkAbandoned)
 }
 
 // hungUp implements peer.
 func (c *conn) hungUp() bool { return listen.HungUp(c.nc) }
+
+// awaitHungUp implements peer.
+func (c *conn) awaitHungUp() bool { return listen.AwaitHungUp(c.nc) }
+
+// exposeHangUp implements peer.
+func (c *conn) exposeHangUp() { listen.ExposeHangUp(c.nc) }
 
 // refresh brings this node up to date for a command's keys. A command that has the "prompt"
 // flag is validated by the shard, so the node only needs to know that the stream exists, unless
@@ -65,7 +99,16 @@ func (s *session) refresh(c *command, args [][]byte) error {
 	if !s.server.opts.Broker.Replicated(record.MetadataShard) {
 		return nil
 	}
-	// A transaction is admitted as a whole, by its EXEC.
+	// A transaction is admitted as a whole, by its EXEC, unless it is held up halfway.
+	if s.multi.running {
+		previous := s.multi.started
+		if s.multi.started = s.server.opts.Clock.Mono(); s.multi.started-previous >= shard.AbandonDelay && s.client() != nil {
+			s.checkAbandoned()
+		}
+	}
+	if s.abandoned {
+		return broker.ErrAbandoned
+	}
 	if !s.multi.running && (c.needs != 0 || c.has(write|readonly) || c.name == "exec") {
 		if err := s.admit(); err != nil {
 			if s.multi.begun && c.name == "exec" {

@@ -31,7 +31,7 @@ const (
 
 	// gathered is how many bytes of answers are gathered before they are written.
 	gathered = 64 << 10
-	// piecewiseBytes is the size above which a range of entries is sent in pieces.
+	// piecewiseBytes is the size above which a range of entries is measured before it is written.
 	piecewiseBytes = 4 << 20
 	// maxReply bounds an answer that is built in memory, in bytes, as does the memory budget.
 	// It is also XREAD's default MAXSIZE.

@@ -87,6 +87,32 @@ func TestRepliesBeyondTheBudget(t *testing.T) {
 	}
 }
 
+func TestAReplyWithinTheBudgetSurvivesATrim(t *testing.T) {
+	s := frugalServer(t, 256<<20)
+	reader, other := pipeClient(t, s), pipeClient(t, s)
+	_ = reader.nc.SetDeadline(time.Now().Add(time.Minute))
+	for _, command := range []string{"XRANGE s - +", "XREVRANGE s + -", "XREAD STREAMS s 0"} {
+		for range 12 {
+			other.do("XADD", "s", "*", "v", strings.Repeat("#", 500_000)+"!")
+		}
+		if _, err := io.WriteString(reader.nc, command+"\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := reader.in.Peek(1); err != nil {
+			t.Fatal(err)
+		}
+		other.do("XTRIM", "s", "MAXLEN", "0")
+		for i := range 12 {
+			if _, err := reader.in.ReadString('!'); err != nil {
+				t.Fatalf("%s, entry %d: %v", command, i, err)
+			}
+		}
+		if _, err := reader.in.ReadString('\n'); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestAReplyWhoseEntriesVanishEndsTheConnection(t *testing.T) {
 	s := frugalServer(t, 2<<20)
 	reader, other := pipeClient(t, s), pipeClient(t, s)

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
@@ -13,6 +15,8 @@ import (
 // transaction is the commands between MULTI and EXEC.
 type transaction struct {
 	begun, running bool
+	// started is the monotonic time at which EXEC started its latest command.
+	started time.Duration
 	// spoiled is set if a queued command was refused, so that EXEC fails.
 	spoiled bool
 	queue   []queued
@@ -115,7 +119,7 @@ func execCommand(s *session, _ [][]byte) {
 	}
 	s.sendAll()
 	s.Array(len(t.queue))
-	s.multi.running = true
+	s.multi.running, s.multi.started = true, s.server.opts.Clock.Mono()
 	for _, q := range t.queue {
 		s.run(q.command, q.args)
 		_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
@@ -165,6 +169,9 @@ func (s *session) bundle(p *shard.Partition) *shard.Bundle {
 func (s *session) commit() {
 	s.sendAll()
 	var err error
+	if s.abandoned {
+		err = broker.ErrAbandoned
+	}
 	for i, b := range s.multi.bundles {
 		switch {
 		case err != nil:

@@ -1,19 +1,22 @@
 package redis
 
 import (
+	"math"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A large reply of XRANGE, XREVRANGE or XREAD is sent in pieces, so that its size is independent
-// of the memory budget. A reply starts with its number of entries, so the log is read twice: once
-// to count the entries and divide them into pieces, and once to send each piece.
+// A reply of XRANGE, XREVRANGE or XREAD for which the memory budget has no room is sent in pieces.
+// A reply starts with its number of entries, so the log is read twice: once to measure a large
+// reply and divide it into pieces, and once to write it.
 
 // plannedRange is the entries of one stream that a reply will contain.
 type plannedRange struct {
 	part    *shard.Partition
+	from    record.Offset // the requested range is [from, to)
+	to      record.Offset
 	reverse bool
 	pieces  []piece // in the order of the reply
 	entries int64
@@ -40,7 +43,7 @@ func (r *plannedRange) add(o record.Offset, size int) {
 // commit a transaction halfway, and CLIENT REPLY discards the reply afterwards.
 func (s *session) mayWriteInPieces() bool { return !s.multi.running && s.quiet == loud }
 
-// maxBuffered returns the size of the reply buffer at which a range is no longer built in memory.
+// maxBuffered returns the size of the reply buffer from which a range is measured first.
 func (s *session) maxBuffered() int {
 	if s.mayWriteInPieces() {
 		return min(piecewiseBytes, s.maxReply())
@@ -60,7 +63,7 @@ func (s *session) replySize(i id, r *record.Record) int {
 // planForward plans the entries in [from, to). It stops after count entries, or once they have
 // maxBytes.
 func (s *session) planForward(p *shard.Partition, from, to record.Offset, count, maxBytes int64) (plannedRange, error) {
-	plan := plannedRange{part: p}
+	plan := plannedRange{part: p, from: from, to: to}
 	err := s.walk(p, from, to, count, func(i id, r *record.Record) bool {
 		plan.add(r.Offset, s.replySize(i, r))
 		return plan.entries < count && plan.bytes < maxBytes
@@ -74,7 +77,7 @@ func (s *session) planBackward(p *shard.Partition, from, to record.Offset, count
 		offset record.Offset
 		size   int
 	}
-	plan := plannedRange{part: p, reverse: true}
+	plan := plannedRange{part: p, from: from, to: to, reverse: true}
 	var window []entry
 	for to > max(from, p.LogStartOffset()) {
 		begin := max(from, to-record.Offset(min(count-plan.entries, maxBatchCount)))
@@ -95,9 +98,33 @@ func (s *session) planBackward(p *shard.Partition, from, to record.Offset, count
 	return plan, nil
 }
 
-// writePlanned sends the entries as an array. If some were deleted since they were counted, the
-// reply cannot be completed: writePlanned then ends the connection and returns false.
+// writeWhole builds the array of the planned entries in memory, if the budget can spare that, and
+// reports whether it did. Entries that were deleted since they were counted give way to the next
+// ones in the range, because a client takes fewer than COUNT entries for the end of the stream.
+func (s *session) writeWhole(r *plannedRange) bool {
+	if r.entries == 0 || int64(len(s.B))+r.bytes > int64(s.maxReply()) {
+		return false
+	}
+	held, needed := s.memory.Size(), s.cost(int(r.bytes))
+	if s.memory.Offer(needed) < needed {
+		s.memory.Resize(held)
+		return false
+	}
+	write := s.writeRange
+	if r.reverse {
+		write = s.writeReversed
+	}
+	s.failed(write(r.part, r.from, r.to, r.entries, math.MaxInt))
+	return true
+}
+
+// writePlanned writes the entries as an array: whole if possible, or else in pieces. A reply in
+// pieces cannot be completed if entries were deleted since they were counted: writePlanned then
+// ends the connection and returns false.
 func (s *session) writePlanned(r *plannedRange) bool {
+	if s.writeWhole(r) {
+		return true
+	}
 	s.Array(int(r.entries))
 	for _, p := range r.pieces {
 		if !s.peer.flush() || !s.writePiece(r, p) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -41,6 +42,12 @@ type session struct {
 	quiet quiet
 	over  bool // the connection is to end once the answers are written
 
+	// holdUpTimer runs while the session waits for its writes in a cluster; see beginWrite.
+	holdUpTimer clock.Timer
+	// abandoned is set once a command was held up and the client has disconnected. No further
+	// command runs then, even in a transaction.
+	abandoned bool
+
 	// s.rouse wakes a blocked command by setting s.roused and signalling s.wake.
 	roused    atomic.Bool
 	wake      chan struct{}
@@ -58,6 +65,11 @@ type peer interface {
 	rest(over <-chan struct{}, watch bool) bool
 	// hungUp reports whether the client has closed the connection.
 	hungUp() bool
+	// awaitHungUp is hungUp for a command that was held up. It also sees a disconnect behind
+	// unread input, and may block briefly.
+	awaitHungUp() bool
+	// exposeHangUp lets later calls of hungUp see such a disconnect. Any goroutine may call it.
+	exposeHangUp()
 }
 
 // The type about is the description of a session that other clients see, as in CLIENT LIST.

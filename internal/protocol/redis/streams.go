@@ -145,10 +145,14 @@ func (s *session) make(key []byte) (*stream, bool) {
 
 // await starts a broker operation and waits for its result.
 func (s *session) await(do func(done func(error))) error {
-	return broker.Await(func(done func(error)) {
+	s.beginWrite()
+	err := broker.Await(func(done func(error)) {
 		do(done)
 		if len(s.flying) > 0 {
 			s.help() // appends submitted without a wake-up keep the loop asleep even if it gets more work
 		}
 	})
+	s.endWrite()
+	s.noteOutcome(err)
+	return err
 }

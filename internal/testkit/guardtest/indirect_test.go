@@ -207,6 +207,23 @@ func TestLinksCannotForgeAUserID(t *testing.T) {
 	}
 }
 
+// Without confirms, a refused user-id would lose the messages in transit.
+func TestShovelsWithoutConfirmsLoseNothingToAUserID(t *testing.T) {
+	n := start(t)
+	n.addPolicymaker("ann", ".*")
+	for _, mode := range []string{"on-publish", "no-ack"} {
+		from, to := "from-"+mode, "to-"+mode
+		n.define("PUT /v1/queues/"+from, `{"durable":true}`)
+		n.define("PUT /v1/queues/"+to, `{"durable":true}`)
+		n.wantHTTP(true, root, "POST /api/exchanges/%2F/amq.default/publish",
+			fmt.Sprintf(`{"routing_key":%q,"payload":"x","properties":{"user_id":%q}}`, from, root))
+		n.wantHTTP(true, root, "PUT /api/parameters/shovel/%2F/"+from,
+			fmt.Sprintf(`{"value":{"src-uri":"amqp://","src-queue":%q,"dest-uri":"amqp://ann:%s@%s","dest-queue":%q,"ack-mode":%q}}`,
+				from, password, n.Address("amqp", false), to, mode))
+		n.until("the message arrives in "+to, func() bool { return n.recordsIn(to) == 1 })
+	}
+}
+
 // The source is this server, reached over the network like a remote one.
 func TestShovelsDoNotPassOnAnUncheckedUserID(t *testing.T) {
 	n := start(t)

@@ -13,6 +13,9 @@ func TestSafeguards(t *testing.T) {
 		"unknown parameters": unknownParameters, "trim needs keep": trimNeedsKeep, "a topic is not a stream": topicIsNotStream,
 		"dead-letter permissions": deadLetterPermissions, "purge all": purgeAll, "missing binding": missingBinding,
 		"transient default": transientDefault, "topic commands take a stream's name": topicCommandsOnStream,
+		"empty selectors": emptySelectors, "group denials": groupDenials, "settings denial": settingsDenial, "redrive to a full queue": redriveToFullQueue,
+		"retry after repartitioning": retryAfterRepartitioning, "console outcomes": consoleOutcomes,
+		"emptied context": emptiedContext, "write-only user": writeOnlyUser,
 	})
 }
 
@@ -122,4 +125,117 @@ func topicCommandsOnStream(n *node) {
 	n.cli("topic", "trim", "events:eu", "--before", "end")
 	n.cli("topic", "delete", "events:eu")
 	n.answers("GET", "/v1/streams/events:eu", "", 404, "no stream")
+}
+
+func emptySelectors(n *node) {
+	n.produceLines("1\n", "selected")
+	n.api("PUT", "/v1/groups/selector", `{"topic":"selected"}`)
+	n.exits(2, "", "group delete selector --topic=", "--topic is empty")
+	n.exits(2, "", "group delete selector --stream=", "--stream is empty")
+	n.exits(2, "", "group seek selector --to end --topic=", "--topic is empty")
+	n.exits(2, "", "queue redrive a --to b --filter=", "--filter is empty")
+	n.exits(2, "", "queue delete a --vhost=", "--vhost is empty")
+	n.answers("DELETE", "/v1/groups/selector?stream=", "", 400, "'stream' is empty")
+	n.answers("DELETE", "/v1/queues/a?if-empty=", "", 400, "'if-empty' is empty")
+	n.answers("DELETE", "/v1/topics/selected?tenant=", "", 400, "'tenant' is empty")
+	n.cli("topic", "create", "unread")
+	n.exits(4, "", "group delete selector --topic unread", "no offsets")
+	n.wantLag("selector", "", 1)
+}
+
+// permitted creates a user with all permissions in the default vhost, and returns the user's view.
+func (n *node) permitted(name string) *node {
+	n.addUser(name, "management")
+	n.cli("permission", "set", name)
+	return n.as(name + ":secret")
+}
+
+func groupDenials(n *node) {
+	user := n.permitted("keeper")
+	n.produceLines("1\n", "guarded")
+	n.cli("stream", "create", "guarded-stream")
+	user.submit("/new-group", "name", "guarded", "topic", "guarded")
+	user.submit("/new-group", "name", "guarded", "stream", "guarded-stream")
+	n.cli("permission", "deny", "keeper", "delete", "--group", "guarded")
+	user.isDenied("/delete-offsets", "name", "guarded", "topic", "guarded")
+	user.isDenied("/delete-group", "name", "guarded")
+	user.isDenied("/delete-group", "name", "guarded", "stream", "guarded-stream")
+	user.page("/group", "name", "guarded", "stream", "guarded-stream")
+	n.cli("permission", "deny", "keeper", "read", "--group", "guarded")
+	user.isDenied("/ack-entries", "name", "guarded", "stream", "guarded-stream", "id", "1-1")
+}
+
+// isDenied submits a form of the console that must be refused for lack of permission.
+func (n *node) isDenied(path string, pairs ...string) {
+	n.t.Helper()
+	if status, _ := n.trySubmit(path, pairs...); status != 403 {
+		n.t.Errorf("%s %q: status %d, want 403", path, pairs, status)
+	}
+}
+
+func settingsDenial(n *node) {
+	user := n.permitted("grower")
+	n.cli("topic", "create", "configured")
+	n.cli("permission", "deny", "grower", "alter-configs", "--topic", "configured")
+	user.isDenied("/alter-topic", "name", "configured", "setting", "retention.ms", "value", "3600000")
+	user.submit("/grow-topic", "name", "configured", "partitions", "2")
+}
+
+func redriveToFullQueue(n *node) {
+	n.cli("queue", "create", "plenty")
+	n.cli("queue", "create", "narrow", "-a", "x-max-length=2", "-a", "x-overflow=reject-publish")
+	n.enqueue("plenty", "a", "b", "c", "d")
+	if _, _, code := n.tryCLI("", "queue", "redrive", "plenty", "--to", "narrow"); code == 0 {
+		n.t.Error("the redrive reports success")
+	}
+	n.queueHolds("narrow", "a", "b")
+	n.queueHolds("plenty", "c", "d")
+}
+
+func retryAfterRepartitioning(n *node) {
+	const body = `[{"key":"a"},{"key":"b"},{"key":"c"},{"key":"d"},{"key":"e"},{"key":"f"}]`
+	n.cli("stream", "create", "halved", "--type", "kinesis", "--shards", "1")
+	n.cli("topic", "create", "grown", "-p", "2")
+	for name, change := range map[string]string{"halved": "stream split halved shardId-000000000000", "grown": "topic alter grown --partitions 5"} {
+		send := func(key string) []apitypes.ProducedRecord {
+			return n.ingest("/v1/topics/"+name+"/records", "application/json", body, "Idempotency-Key", key)
+		}
+		before := send("before")
+		n.exits(0, "", change)
+		after := send("after")
+		for key, first := range map[string][]apitypes.ProducedRecord{"before": before, "after": after} {
+			for i, r := range send(key) {
+				if first[i].Duplicate || !r.Duplicate || r.Partition != first[i].Partition || r.Offset != first[i].Offset {
+					n.t.Errorf("%s, request %q: record %d was at %v, and the retry reports %v", name, key, i, first[i], r)
+				}
+			}
+		}
+		if keys := n.cli("consume", name, "-e", "-f", "%k"); len(keys) != 12 {
+			n.t.Errorf("%s has the keys %s, want each twice", name, keys)
+		}
+	}
+}
+
+func consoleOutcomes(n *node) {
+	n.cli("topic", "create", "untrimmed")
+	_, page := n.trySubmit("/trim-topic", "name", "untrimmed", "before", "")
+	n.contains(page, "the first offset to keep")
+	n.cli("queue", "create", "unbound")
+	n.contains(n.submit("/bind", "name", "amq.direct", "queue", "unbound", "kind", "queue", "key", "k", "do", "unbind"), "was not bound")
+}
+
+func emptiedContext(n *node) {
+	n.cli("schema", "register", ":.emptied:s", n.file("s.avsc", orderV1))
+	n.api("DELETE", "/v1/registry/subjects/:.emptied:s", "")
+	n.api("DELETE", "/v1/registry/subjects/:.emptied:s?permanent=true", "")
+	if export := n.cli("schema", "export"); strings.Contains(export, "emptied") {
+		n.t.Errorf("the export lists an empty context: %s", export)
+	}
+}
+
+func writeOnlyUser(n *node) {
+	n.addUser("writer", "management")
+	n.cli("permission", "set", "writer", "--only", "--write", ".*")
+	n.cli("topic", "create", "written")
+	n.contains(n.as("writer:secret").submit("/produce", "name", "written", "value", "x"), "1 message was written")
 }

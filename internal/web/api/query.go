@@ -2,6 +2,7 @@ package api
 
 import (
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -28,8 +29,13 @@ var (
 	}
 )
 
+// mayBeEmpty lists the query parameters for which "" is a value. Any other empty parameter of a
+// change is probably an unset variable, and ignoring it would widen the change.
+var mayBeEmpty = []string{"key", "name", "reason"}
+
 // checkQuery returns an Invalid error if the request has a query parameter that the route does
-// not read. The routes in lenientChanges refuse only parameters that are unsafe to ignore.
+// not read, or if a change has an empty one.
+// The routes in lenientChanges refuse only parameters that are unsafe to ignore.
 func (c *call) checkQuery(rt *endpoint) error {
 	if slices.Contains(lenientReads, rt.pattern) {
 		return nil
@@ -49,6 +55,9 @@ func (c *call) checkQuery(rt *endpoint) error {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		if !slices.Contains(known, name) && (!lenient || c.unsafeToIgnore(name, query.Get(name))) {
 			return wrong("%s has no query parameter '%s'; it takes: %s. The parameter tenant chooses the vhost", rt.pattern, name, strings.Join(known, ", "))
+		}
+		if c.Method != http.MethodGet && slices.Contains(known, name) && !slices.Contains(mayBeEmpty, name) && slices.Contains(query[name], "") {
+			return wrong("the query parameter '%s' is empty: give it a value, or leave it out", name)
 		}
 	}
 	return nil

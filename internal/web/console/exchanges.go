@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -191,6 +192,15 @@ func bind(q *request) (*view, error) {
 	change, did := q.ops.Bind, "is now bound"
 	if q.FormValue("do") == "unbind" {
 		change, did = q.ops.Unbind, "is no longer bound"
+		existing, err := q.ops.Bindings(q.Context(), name)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(existing, func(x apitypes.Binding) bool {
+			return x.Destination == to && x.Key == b.Key && len(x.Arguments) == 0 && (x.DestinationType == "exchange") == (b.DestinationType == "exchange")
+		}) {
+			did = "was not bound"
+		}
 	}
 	if err := change(q.Context(), b); err != nil {
 		return nil, err

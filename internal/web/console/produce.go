@@ -61,6 +61,8 @@ func produce(q *request) (*view, error) {
 	back := "messages"
 	if q.FormValue("back") == "queue" {
 		back = "queue"
+	} else if q.mayRead(name) != nil { // the page of messages would refuse this user
+		back = "topics"
 	}
 	if duplicate {
 		return q.done(back, []string{"name", name}, "%s skipped the message as a duplicate: it received the same content in the last 5 minutes.", name)

@@ -21,6 +21,7 @@ var (
 	// administrator is required to manage users, vhosts and the node.
 	administrator = need{id: 3}
 
+	seeQueue    = need{action: access.Describe, on: access.Topic}
 	readQueue   = need{action: access.Consume, on: access.Topic}
 	writeQueue  = need{action: access.Produce, on: access.Topic}
 	alterQueue  = need{action: access.Alter, on: access.Topic}
@@ -82,13 +83,13 @@ var routes = []pageRoute{
 	{pattern: "GET /streams", need: user, handle: streamsView, live: true},
 	{pattern: "GET /stream", need: user, handle: streamView, live: true},
 	{pattern: "POST /new-stream", need: createQueue, handle: newStream},
-	{pattern: "POST /alter-stream", need: alterQueue, handle: alterStream},
+	{pattern: "POST /alter-stream", need: seeQueue, handle: alterStream},
 	{pattern: "POST /split-shard", need: alterQueue, handle: splitShard},
 	{pattern: "POST /merge-shards", need: alterQueue, handle: mergeShards},
 	{pattern: "POST /trim-stream", need: deleteQueue, handle: trimStream},
 	{pattern: "POST /delete-stream", need: deleteQueue, handle: deleteStream},
-	{pattern: "POST /register-consumer", need: alterQueue, handle: registerConsumer},
-	{pattern: "POST /deregister-consumer", need: alterQueue, handle: deregisterConsumer},
+	{pattern: "POST /register-consumer", need: readQueue, handle: registerConsumer},
+	{pattern: "POST /deregister-consumer", need: readQueue, handle: deregisterConsumer},
 
 	{pattern: "GET /queues", need: user, handle: queuesView, live: true},
 	{pattern: "GET /queue", need: user, handle: queueView, live: true},
@@ -101,7 +102,7 @@ var routes = []pageRoute{
 	{pattern: "GET /topics", need: user, handle: topics, live: true},
 	{pattern: "GET /topic", need: user, handle: topicView, live: true, kafka: true},
 	{pattern: "POST /new-topic", need: createQueue, handle: newTopic, kafka: true},
-	{pattern: "POST /alter-topic", need: alterQueue, handle: alterTopic, kafka: true},
+	{pattern: "POST /alter-topic", need: seeQueue, handle: alterTopic, kafka: true},
 	{pattern: "POST /grow-topic", need: alterQueue, handle: growTopic, kafka: true},
 	{pattern: "POST /trim-topic", need: deleteQueue, handle: trimTopic, kafka: true},
 	{pattern: "POST /empty-topic", need: deleteQueue, handle: emptyTopic, kafka: true},

@@ -224,10 +224,13 @@ func emptyTopic(q *request) (*view, error) {
 
 func trimTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	before, errBefore := q.number("before", -1, 0, math.MaxInt64) // a missing field gives -1, which package ops refuses
+	before, errBefore := q.number("before", -1, 0, math.MaxInt64)
 	partition, errPartition := q.number("partition", -1, 0, math.MaxInt32)
 	if err := cmp.Or(errBefore, errPartition); err != nil {
 		return nil, err
+	}
+	if before < 0 {
+		return nil, wrong("enter the first offset to keep")
 	}
 	trim := apitypes.TopicTrim{Before: before}
 	if partition >= 0 {

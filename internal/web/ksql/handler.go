@@ -112,7 +112,7 @@ func (c *call) admit() (err error) {
 // admitWrite refuses a request that was delayed until its client gave up, because the request
 // could undo the client's later ones.
 func (c *call) admitWrite() error {
-	if err := c.node.Broker().AdmitRequest(func() bool { return listen.Abandoned(c.Request) }); err != nil {
+	if err := c.node.Broker().AdmitRequest(func() bool { return listen.AwaitAbandoned(c.Request) }); err != nil {
 		return failure(http.StatusServiceUnavailable, "%v", err)
 	}
 	return nil

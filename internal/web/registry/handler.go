@@ -156,7 +156,7 @@ func (c *call) admit() (err error) {
 	}
 	b := c.node.Broker()
 	if c.route.right == registry.RightAlter { // a delayed deletion or setting could undo the client's later requests
-		if err := b.AdmitRequest(func() bool { return listen.Abandoned(c.Request) }); err != nil {
+		if err := b.AdmitRequest(func() bool { return listen.AwaitAbandoned(c.Request) }); err != nil {
 			return err
 		}
 	}

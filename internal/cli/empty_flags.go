@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+var (
+	// destructiveVerbs name the commands that delete, move or overwrite something.
+	destructiveVerbs = []string{
+		"ack", "allow", "alter", "cancel", "claim", "clear", "close", "delete", "delete-consumer", "deny", "import", "merge", "now",
+		"purge", "redrive", "remove", "revoke", "seek", "set", "split", "trim",
+	}
+	// selectorFlags name the flags that select what such a command acts on.
+	selectorFlags = []string{"apply-to", "default", "filter", "from", "group", "name", "stream", "topic", "transactional-id", "vhost"}
+)
+
+// checkEmptyFlags returns a usage error if a destructive command is given an empty selector. That
+// is usually an unset shell variable, and without the flag the command would act on more objects,
+// or on others.
+func checkEmptyFlags(cmd *cobra.Command) error {
+	if !slices.Contains(destructiveVerbs, cmd.Name()) {
+		return nil
+	}
+	for _, name := range selectorFlags {
+		f := cmd.Flags().Lookup(name)
+		if f == nil || !f.Changed {
+			continue
+		}
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		if len(values) == 0 || slices.Contains(values, "") {
+			return usageError{fmt.Errorf("--%s is empty; is a variable not set?", name), cmd.CommandPath()}
+		}
+	}
+	return nil
+}
