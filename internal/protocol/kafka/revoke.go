@@ -24,7 +24,7 @@ func (f *fetchCall) refuseRevoked() (some bool) {
 }
 
 // refuseRevoked is like fetchCall.refuseRevoked, for a ShareFetch that is about to acquire
-// records.
+// or send records.
 func (s *shareCall) refuseRevoked() (some bool) {
 	was := s.rights
 	if s.rights = s.server.opts.Broker.Metadata.AccessSnapshot(); s.rights == was {

@@ -79,6 +79,7 @@ func (s *shareCall) takeFetch(req *kmsg.ShareFetchRequest) (code int16) {
 // answerFetch writes the response. Only a session's first response includes partitions with
 // nothing to report.
 func (s *shareCall) answerFetch(c *call, out *wire.Output) bool {
+	s.refuseRevoked() // after the read too, so that nothing written after a revocation is sent
 	s.named = slices.DeleteFunc(s.named, func(p sharePart) bool {
 		return s.epoch != initialEpoch && !p.acknowledges() && p.refused == errNone && p.part.Err == nil && len(p.part.Acquired) == 0
 	})
@@ -109,7 +110,7 @@ func (s *shareCall) answerFetch(c *call, out *wire.Output) bool {
 // fetched is like sharePart.outcome, but includes the records and counts them as sent.
 func (p *sharePart) fetched() wire.SharedPartition {
 	a := p.outcome()
-	if p.part == nil || len(p.part.Acquired) == 0 {
+	if p.part == nil || len(p.part.Acquired) == 0 || p.refused != errNone { // the locks of a refused part expire
 		return a
 	}
 	a.Records, a.Size = p.part.Records.Buffers, p.part.Records.Size
