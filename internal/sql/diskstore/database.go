@@ -81,6 +81,9 @@ func openDatabase(fs vfs.FS, dir string, cacheBytes int64) (*database, error) {
 	o := &pebble.Options{
 		FS: d.fs, Logger: h, DisableWAL: true, FormatMajorVersion: pebble.FormatValueSeparation,
 		CacheSize: cacheBytes, MemTableSize: uint64(cacheBytes / 8), MaxOpenFiles: maxOpenFiles,
+		// Pebble 2.1 can panic, on a goroutine of its own, while it collects the statistics of a
+		// file with range deletions. Without them, ordinary compactions reclaim deleted ranges.
+		DisableTableStats:          true,
 		L0StopWritesThreshold:      stallFiles,
 		CompactionConcurrencyRange: func() (int, int) { return 1, 1 },
 		EventListener: &pebble.EventListener{
