@@ -1,26 +1,19 @@
 package ops
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"time"
-	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/awskey"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
-)
-
-// The longest keys that Amazon's APIs allow, in characters.
-const (
-	partitionKeyLength = 256
-	groupIDLength      = 128
 )
 
 // A write that meets a split or merge is repeated every reshardRetry, for at most reshardTimeout.
@@ -55,12 +48,11 @@ func writeRuleOf(to *queues.Queue) writeRule {
 // checkKey refuses, as Invalid, a key that AWS consumers cannot use. They expect a partition key
 // in each Kinesis record, and a message group id in each message of a FIFO queue.
 func (w *writeRule) checkKey(key []byte) error {
-	length := utf8.RuneCount(key)
 	switch {
-	case w.isKinesis && (length == 0 || length > partitionKeyLength):
-		return Errorf(Invalid, "a record of the Kinesis stream %s needs a partition key of 1 to %d characters", w.name, partitionKeyLength)
-	case w.fifo && (length == 0 || length > groupIDLength || bytes.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' })):
-		return Errorf(Invalid, "a message of the FIFO queue %s needs a message group id of 1 to %d ASCII characters, without spaces", w.name, groupIDLength)
+	case w.isKinesis && !awskey.IsPartitionKey(key):
+		return Errorf(Invalid, "a record of the Kinesis stream %s needs a partition key of 1 to %d characters", w.name, awskey.PartitionKeyLength)
+	case w.fifo && !awskey.IsGroupID(key):
+		return Errorf(Invalid, "a message of the FIFO queue %s needs a message group id of 1 to %d ASCII characters, without spaces", w.name, awskey.GroupIDLength)
 	}
 	return nil
 }

@@ -3,11 +3,13 @@ package task
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/lib/awskey"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -106,6 +108,8 @@ func (in *input) Peek(limit int) ([]record.Record, error) {
 // Input implements exec.Env.
 func (e *environment) Input(number int) exec.Input { return e.inputs[number] }
 
+var errPartitionKey = fmt.Errorf("a record of a Kinesis stream needs a key of 1 to %d characters: add PARTITION BY", awskey.PartitionKeyLength)
+
 var errUnregistered = errors.New("the topic validates schemas, and the record's schema is not registered under its subject")
 
 // Check implements exec.Env.
@@ -116,6 +120,9 @@ func (e *environment) Check(to exec.Target, r *record.Record) error {
 			return exec.ErrNotYet
 		}
 		return err
+	}
+	if to.Kind == exec.ToSink && e.sink.byKinesisShard && !awskey.IsPartitionKey(r.Key) {
+		return refusal{errPartitionKey}
 	}
 	switch err = out.Check(r); {
 	case err == nil:

@@ -58,13 +58,8 @@ func (e *environment) refreshSink() error {
 
 // partitionOf returns the partition for a record, given the one that Kafka's partitioner has chosen.
 func (s *sink) partitionOf(chosen int, key []byte) int {
-	switch {
-	case !s.byKinesisShard:
-		return chosen
-	case key != nil:
+	if s.byKinesisShard {
 		return int(s.topic.KinesisShardOf(key).Partition)
-	case s.topic.Resting(int32(chosen)):
-		return 0 // it always has an open Kinesis shard
 	}
 	return chosen
 }

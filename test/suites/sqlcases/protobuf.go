@@ -98,8 +98,10 @@ func toItem(f protoreflect.FieldDescriptor, v any) any {
 	case v == nil && f.Message() != nil:
 		return map[string]any{}
 	case v == nil: // Protobuf has no null items
-		return map[protoreflect.Kind]any{protoreflect.StringKind: "", protoreflect.BytesKind: "", protoreflect.BoolKind: false,
-			protoreflect.Int32Kind: 0, protoreflect.Int64Kind: 0, protoreflect.DoubleKind: 0}[f.Kind()]
+		return map[protoreflect.Kind]any{
+			protoreflect.StringKind: "", protoreflect.BytesKind: "", protoreflect.BoolKind: false,
+			protoreflect.Int32Kind: 0, protoreflect.Int64Kind: 0, protoreflect.DoubleKind: 0,
+		}[f.Kind()]
 	case f.Message() != nil:
 		return toMessage(f.Message(), v)
 	case f.Kind() == protoreflect.StringKind:

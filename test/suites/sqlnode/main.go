@@ -61,7 +61,7 @@ func run() error {
 
 // backend implements sqlcases.Backend.
 type backend struct {
-	ctx     context.Context //nolint:containedctx // a backend lives for one case
+	ctx     context.Context
 	cancel  context.CancelFunc
 	broker  *broker.Broker
 	tenant  string
