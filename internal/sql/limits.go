@@ -5,7 +5,7 @@ import "time"
 // Limits that users can meet.
 const (
 	// maxClientQueries bounds the queries and PRINT statements that one user waits for at one node.
-	maxClientQueries = 256
+	maxClientQueries = 64
 	// maxPersistentQueries bounds the persistent queries that one user owns.
 	maxPersistentQueries = 1024
 	// maxSessionEntries bounds the properties of a session, and its variables.

@@ -227,6 +227,11 @@ func ask(ctx context.Context, method, url, target, body string) ([]byte, error) 
 	} else {
 		r.SetBasicAuth("guest", "guest")
 	}
+	return answerTo(r)
+}
+
+// answerTo sends a request and returns the response's body. A status from 300 up is an error.
+func answerTo(r *http.Request) ([]byte, error) {
 	answer, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return nil, err
@@ -234,7 +239,7 @@ func ask(ctx context.Context, method, url, target, body string) ([]byte, error) 
 	defer answer.Body.Close()
 	text, err := io.ReadAll(answer.Body)
 	if answer.StatusCode >= http.StatusMultipleChoices {
-		err = fmt.Errorf("%s %s%s: %s: %s", method, url, target, answer.Status, text)
+		err = fmt.Errorf("%s %s%s: %s: %s", r.Method, r.URL, r.Header.Get("X-Amz-Target"), answer.Status, text)
 	}
 	return text, err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -30,8 +31,13 @@ func insertBody(stream string, id, size int) string {
 		"INSERT INTO `%[1]s` VALUES (%d, '%s')", stream, id, strings.Repeat("#", size))
 }
 
+// post does not log in: the slow clients log in as guest, and reach that user's limit of queries.
 func (c *sqlClient) post(path, body string) ([]byte, error) {
-	return ask(c.ctx, "POST", "http://"+c.s.Address("sql")+path, "", body)
+	r, err := http.NewRequestWithContext(c.ctx, http.MethodPost, "http://"+c.s.Address("sql")+path, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	return answerTo(r)
 }
 
 func (c *sqlClient) roundTrip(size int) error {
