@@ -121,7 +121,7 @@ registry-pairs: ## third-party pairs of schemas in the folder REGISTRY_SUITE; se
 	@test -d "$(REGISTRY_SUITE)" || { echo "set REGISTRY_SUITE to the folder with json/ and protobuf/" >&2; exit 1; }
 	REGISTRY_SUITE=$(abspath $(REGISTRY_SUITE)) $(GO) test -count=1 -v -run TestCompatibilitySuite ./internal/record/schema
 
-sql-cases: ## ksqlDB's query validation cases in the folder SQL_SUITE, compared with test/suites/byhand/sql.txt; CASES="-v avro json#12" chooses and explains
+sql-cases: ## ksqlDB's query validation cases in the folder SQL_SUITE, compared with test/suites/sqlcases/exceptions.txt; CASES="-v avro json#12" chooses and explains
 	cd test && $(GO) run ./suites/$(or $(SQL_ON),sqlnode) -suite "$(abspath $(SQL_SUITE))" $(CASES)
 
 oracle: build ## DIALOGUES=300 random AMQP dialogues from SEED=1 on, compared with RabbitMQ: needs Debian's rabbitmq-server

@@ -2,7 +2,7 @@ package ops
 
 import (
 	"context"
-	"crypto/md5" //nolint:gosec // Kinesis hashes partition keys with MD5
+	"crypto/md5"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -73,7 +73,7 @@ func (l *layout) routesLike(other *layout) bool {
 // partitionOf returns the partition for a key. The parameter spread selects it if the key is nil.
 func (l *layout) partitionOf(key []byte, spread uint32) int32 {
 	if len(l.Ranges) > 0 {
-		sum := md5.Sum(key) //nolint:gosec // see the import
+		sum := md5.Sum(key)
 		hash := topic.HashKey{High: binary.BigEndian.Uint64(sum[:]), Low: binary.BigEndian.Uint64(sum[8:])}
 		i, _ := slices.BinarySearchFunc(l.Ranges, hash, func(r hashRange, hash topic.HashKey) int {
 			return topic.HashKey{High: r.High, Low: r.Low}.Compare(hash)

@@ -19,7 +19,7 @@ const unexplained = "not examined yet"
 func Main(args []string, newBackend func() (Backend, error)) error {
 	flags := flag.NewFlagSet("sqlcases [flags] [FILE | FILE#N]...", flag.ContinueOnError)
 	folder := flags.String("suite", os.Getenv("SQL_SUITE"), "the folder with the cases")
-	listPath := flags.String("list", "suites/byhand/sql.txt", "the list of exceptions")
+	listPath := flags.String("list", "suites/sqlcases/exceptions.txt", "the list of exceptions")
 	verbose := flags.Bool("v", false, "print the statements of each failing case and why it fails, also if it is listed")
 	rewrite := flags.Bool("rewrite", false, "update the list with the outcomes of the selected cases")
 	if err := flags.Parse(args); err != nil {
