@@ -126,7 +126,8 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 	if a.Conditions.Trim.By != redisstream.TrimNothing && settings.Compact && !settings.Delete {
 		return fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
 	}
-	if settings.Lease != "" || p.limited.Load() {
+	// A follower may not have applied a limit that the leader already enforces.
+	if settings.Lease != "" || p.limited.Load() || !p.shard.leads.Load() {
 		if err := a.proposal.targetQueue(); err != nil {
 			return err
 		}
