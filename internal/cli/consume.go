@@ -138,11 +138,46 @@ func (a *App) consume(ctx context.Context, c *kafkaclient.Client, topic string, 
 		}
 		return nil
 	}
-	err = c.Read(ctx, reading, take)
+	if at.from.kind == '=' {
+		err = c.Read(ctx, reading, take)
+	} else {
+		err = readRetained(ctx, c, reading, take)
+	}
 	if flushed := out.Flush(); err == nil || errors.Is(err, errEnough) {
 		return flushed
 	}
 	return err
+}
+
+// readRetained is like c.Read, but a partition starts at its log start offset if retention has
+// deleted its first records since r.From was resolved. Deletions that overtake the reader after
+// its first record of a partition still fail the read, because the output would have a gap.
+func readRetained(ctx context.Context, c *kafkaclient.Client, r kafkaclient.Reading, fn func(*kafkaclient.Delivery) error) error {
+	next := map[int32]int64{} // the offset after the last record delivered, by partition
+	for {
+		err := c.Read(ctx, r, func(d *kafkaclient.Delivery) error {
+			next[d.Partition] = int64(d.Offset) + 1
+			return fn(d)
+		})
+		if !errors.Is(err, kafkaclient.OffsetOutOfRange.Err()) {
+			return err
+		}
+		starts, failed := c.Offsets(ctx, r.Topic, kafkaclient.AtStart)
+		if failed != nil {
+			return err
+		}
+		moved := false
+		for n, from := range r.From {
+			if offset, started := next[n]; started {
+				r.From[n] = offset
+			} else if starts[n] > from {
+				r.From[n], moved = starts[n], true
+			}
+		}
+		if !moved {
+			return err
+		}
+	}
 }
 
 // within checks explicit offsets against each partition's range. A start beyond the end is

@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"errors"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
@@ -88,5 +92,32 @@ func TestConsumeTransactions(t *testing.T) {
 		if got := s.ok("", append([]string{"consume", "t", "--exit", "-f", "%v "}, c.flags...)...); got != c.want {
 			t.Errorf("%v: got %q, want %q", c.flags, got, c.want)
 		}
+	}
+}
+
+func TestStartDeletedAfterItWasResolved(t *testing.T) {
+	s := serve(t)
+	s.ok("", "topic", "create", "t", "--partitions", "1")
+	s.run("a\nb\nc\n", "produce", "t")
+	c, err := kafkaclient.Connect(t.Context(), kafkaclient.Options{Brokers: []string{s.brokers}, Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	reading, err := planReading(t.Context(), c, "t", nil, span{from: place{kind: 's'}, to: &place{kind: 'e'}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.ok("", "topic", "trim", "t", "--before", "2")
+	var values []string
+	collect := func(d *kafkaclient.Delivery) error {
+		values = append(values, string(d.Value))
+		return nil
+	}
+	if err := c.Read(t.Context(), reading, collect); !errors.Is(err, kafkaclient.OffsetOutOfRange.Err()) {
+		t.Fatalf("a read from the deleted offset: %v", err)
+	}
+	if err := readRetained(t.Context(), c, reading, collect); err != nil || !slices.Equal(values, []string{"c"}) {
+		t.Errorf("read %q, %v", values, err)
 	}
 }
