@@ -16,6 +16,12 @@
 // the call returns when the operation was refused at once. It must be short and must not block:
 // hand the answer to the connection's own goroutine.
 //
+// # Clients
+//
+// An operation that changes state through another node takes the request's shard.Client as its
+// first argument. If the operation is held up and that client disconnects, the operation is
+// dropped, so that it cannot undo the client's later requests (ADR 38).
+//
 // # What an answer means
 //
 // A nil error means committed: synced to this node's disk and to those of a majority of the

@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -12,11 +13,11 @@ import (
 // new delay also applies to the messages that are still delayed, except in a cluster whose
 // upgrade is not final. A single node raises its feature level only if the queue has delayed
 // messages.
-func (b *Broker) alterDelay(q *queues.Queue, c *metadata.QueueChange, done func(error)) {
+func (b *Broker) alterDelay(client shard.Client, q *queues.Queue, c *metadata.QueueChange, done func(error)) {
 	alter := func(retroactive bool) {
 		change, settings := *c, *c.Settings
 		change.Settings, settings.RetroactiveDelay = &settings, retroactive
-		b.Metadata.AlterQueue(q.Topic(), &change, done)
+		b.Metadata.AlterQueue(client, q.Topic(), &change, done)
 	}
 	if b.FeatureLevel() >= member.Level2 {
 		alter(true)

@@ -45,13 +45,13 @@ type QueueSpec struct {
 // done then receives one of its partitions (QueuesOf returns all). done is called when the
 // queue can be used. Errors: ErrUnknownTenant, ErrLocked, ErrNotQueue, ErrInvalidTopic,
 // ErrInvalidArgument, ErrPolicy.
-func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *queues.Queue, created bool, err error)) {
+func (b *Broker) DeclareQueue(client shard.Client, s *QueueSpec, done func(q *queues.Queue, created bool, err error)) {
 	spec := &metadata.QueueSpec{
 		Tenant: s.Tenant, Name: s.Name, Durable: s.Durable, AutoDelete: s.AutoDelete,
 		Exclusive: s.Exclusive != nil, Session: s.Exclusive.Number(),
 		Arguments: s.Arguments, Settings: s.Settings, ProtocolAttributes: s.ProtocolAttributes, Refusal: s.Refusal, NeedsKafkaName: s.NeedsKafkaName,
 	}
-	b.Metadata.DeclareQueue(spec, func(t *shard.Topic, created bool, err error) {
+	b.Metadata.DeclareQueue(client, spec, func(t *shard.Topic, created bool, err error) {
 		if err != nil {
 			done(nil, false, err)
 			return
@@ -70,12 +70,12 @@ func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *queues.Queue, created b
 // declared settings. It answers when the queue's shard has applied the change. Errors:
 // ErrUnknownQueue, ErrChanged, ErrInvalidArgument, ErrNotQueue for settings of a topic that was
 // not declared as a queue, ErrNotLeader, ErrBusy.
-func (b *Broker) AlterQueue(q *queues.Queue, c *metadata.QueueChange, done func(error)) {
+func (b *Broker) AlterQueue(client shard.Client, q *queues.Queue, c *metadata.QueueChange, done func(error)) {
 	if s := c.Settings; s != nil && s.Grouped && s.Delay != q.OwnSettings().Delay {
-		b.alterDelay(q, c, done)
+		b.alterDelay(client, q, c, done)
 		return
 	}
-	b.Metadata.AlterQueue(q.Topic(), c, done)
+	b.Metadata.AlterQueue(client, q.Topic(), c, done)
 }
 
 // DeleteQueue deletes a queue, its messages and its bindings. Once its shard has dropped it,
@@ -83,15 +83,18 @@ func (b *Broker) AlterQueue(q *queues.Queue, c *metadata.QueueChange, done func(
 // already deleted, ErrInUse if ifUnused is set and it has consumers, ErrNotEmpty if ifEmpty is
 // set and it has messages, ErrNotQueue for a topic that was not declared as a queue (use
 // DeleteTopics).
-func (b *Broker) DeleteQueue(q *queues.Queue, ifUnused, ifEmpty bool, done func(messages int64, err error)) {
+func (b *Broker) DeleteQueue(client shard.Client, q *queues.Queue, ifUnused, ifEmpty bool, done func(messages int64, err error)) {
 	t := q.Topic()
 	if t.Definition == nil {
 		done(0, ErrNotQueue)
 		return
 	}
+	since := b.node.Clock.Mono()
 	q.Recount(func(err error) {
 		stats := q.Stats()
 		switch {
+		case b.node.Abandoned(client, since):
+			done(0, shard.UnavailableError(false))
 		case err != nil && (ifUnused || ifEmpty):
 			done(0, err)
 		case ifUnused && stats.Consumers > 0:
@@ -99,7 +102,7 @@ func (b *Broker) DeleteQueue(q *queues.Queue, ifUnused, ifEmpty bool, done func(
 		case ifEmpty && stats.Ready > 0:
 			done(0, &deleteQueueError{t, "not empty", ErrNotEmpty})
 		default:
-			b.Metadata.DeleteQueue(t, func(err error) { done(stats.Ready, err) })
+			b.Metadata.DeleteQueue(client, t, func(err error) { done(stats.Ready, err) })
 		}
 	})
 }
@@ -107,12 +110,12 @@ func (b *Broker) DeleteQueue(q *queues.Queue, ifUnused, ifEmpty bool, done func(
 // EmptyQueue deletes all messages of a queue, also those in flight or scheduled. For a topic
 // that was not declared as a queue it is Queue.Purge: no queue operation removes records
 // from a log that other protocols read.
-func (b *Broker) EmptyQueue(q *queues.Queue, done func(error)) {
+func (b *Broker) EmptyQueue(client shard.Client, q *queues.Queue, done func(error)) {
 	if d := q.Definition(); d == nil || d.IsStream() {
-		q.Purge(func(_ int64, err error) { done(err) })
+		q.Purge(client, func(_ int64, err error) { done(err) })
 		return
 	}
-	q.Partition().DeleteRecords(-1, func(_ record.Offset, err error) { done(err) })
+	q.Partition().DeleteRecords(client, -1, func(_ record.Offset, err error) { done(err) })
 }
 
 // deleteQueueError says in RabbitMQ's words why a queue is not deleted.
@@ -175,13 +178,13 @@ func (b *Broker) ListQueues(tenant string) iter.Seq[*queues.Queue] {
 // default exchange, ErrInvalidArgument for a binding that the exchange's type does not accept.
 // An exclusive queue may be bound only by the session that owns it: ErrLocked. The caller's
 // session may be nil.
-func (b *Broker) Bind(x *metadata.Binding, by *queues.Session, done func(err error)) {
-	b.Metadata.Bind(x, by.Number(), done)
+func (b *Broker) Bind(client shard.Client, x *metadata.Binding, by *queues.Session, done func(err error)) {
+	b.Metadata.Bind(client, x, by.Number(), done)
 }
 
 // Unbind removes a binding; a missing one is not an error. Errors as for Bind.
-func (b *Broker) Unbind(x *metadata.Binding, by *queues.Session, done func(err error)) {
-	b.Metadata.Unbind(x, by.Number(), done)
+func (b *Broker) Unbind(client shard.Client, x *metadata.Binding, by *queues.Session, done func(err error)) {
+	b.Metadata.Unbind(client, x, by.Number(), done)
 }
 
 // PoliciesOf passes done, for each of the given queues, the policy and the operator's

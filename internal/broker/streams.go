@@ -15,9 +15,9 @@ var streamArguments = route.AppendText(nil, "x-queue-type", "stream")
 // name exists, it is returned unchanged. It answers when the stream can be used.
 // ErrUnknownTenant, ErrInvalidTopic, ErrPolicy, ErrNotLeader, ErrBusy; ErrUpgradeUnfinished
 // if its Kafka name is taken, see QueueSpec.NeedsKafkaName.
-func (b *Broker) CreateStream(tenant, name string, done func(*shard.Topic, error)) {
+func (b *Broker) CreateStream(client shard.Client, tenant, name string, done func(*shard.Topic, error)) {
 	spec := &QueueSpec{Tenant: tenant, Name: name, Durable: true, Arguments: streamArguments, NeedsKafkaName: true}
-	b.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) {
+	b.DeclareQueue(client, spec, func(_ *queues.Queue, _ bool, err error) {
 		if t := b.Metadata.TopicOf(tenant, name); t != nil {
 			done(t, nil) // may be a queue, in which case the declaration was refused
 			return
@@ -31,12 +31,16 @@ func (b *Broker) CreateStream(tenant, name string, done func(*shard.Topic, error
 
 // DeleteStream deletes a topic that is not a queue, and answers when its shards have dropped
 // it. It fails with ErrUnknownQueue if the topic was already deleted.
-func (b *Broker) DeleteStream(t *shard.Topic, done func(error)) { b.Metadata.DeleteQueue(t, done) }
+func (b *Broker) DeleteStream(client shard.Client, t *shard.Topic, done func(error)) {
+	b.Metadata.DeleteQueue(client, t, done)
+}
 
 // NewBundle returns an empty bundle of changes to one shard.
-func (b *Broker) NewBundle(id record.ShardID) *shard.Bundle { return b.node.Shard(id).NewBundle() }
+func (b *Broker) NewBundle(client shard.Client, id record.ShardID) *shard.Bundle {
+	return b.node.Shard(id).NewBundle(client)
+}
 
 // AnnotateTopic is AlterQueue for the protocol attributes of any topic.
-func (b *Broker) AnnotateTopic(t *shard.Topic, c *metadata.QueueChange, done func(error)) {
-	b.Metadata.AlterQueue(t, c, done)
+func (b *Broker) AnnotateTopic(client shard.Client, t *shard.Topic, c *metadata.QueueChange, done func(error)) {
+	b.Metadata.AlterQueue(client, t, c, done)
 }

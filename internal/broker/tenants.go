@@ -2,19 +2,25 @@ package broker
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // DeleteTenant deletes a tenant with everything in it, and answers when the shards have
 // dropped its queues. Its items are deleted first, so that after a failure the tenant is
 // still there to be deleted again. ErrUnknownTenant, ErrDefaultTenant, ErrProtected.
-func (b *Broker) DeleteTenant(name string, done func(error)) {
+func (b *Broker) DeleteTenant(client shard.Client, name string, done func(error)) {
 	deleteTenant := then(done, func() {
 		// The tenant's clients may have written more items before the tenant was deleted, so
 		// delete its items a second time.
-		b.Metadata.DeleteTenant(name, then(done, func() { b.Items.DeleteItemsOf(name, done) }))
+		b.Metadata.DeleteTenant(client, name, then(done, func() { b.Items.DeleteItemsOf(name, done) }))
 	})
+	since := b.node.Clock.Mono()
 	b.node.ReadBarrier(record.MetadataShard, then(done, func() {
+		if b.node.Abandoned(client, since) {
+			done(shard.UnavailableError(false))
+			return
+		}
 		if name == "" || name == metadata.DefaultTenant || !b.Metadata.Tenant(name) || b.Metadata.TenantProtected(name) {
 			deleteTenant(nil) // this will be refused, so the items must stay
 			return

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -40,7 +41,7 @@ func (o *Operator) CreateAccessKey(ctx context.Context, vhost string, n apitypes
 	setAuditTarget(ctx, "access key of user '%s'", n.User)
 	key := access.AccessKey{ID: n.ID, User: n.User, Tenant: vhost, Created: time.Now().UnixMilli()}
 	return broker.AwaitValueContext(ctx, func(done func(apitypes.NewAccessKey, error)) {
-		o.node.CreateAccessKey(key, n.Secret, func(id, secret string, err error) {
+		o.node.CreateAccessKey(shard.ClientOf(ctx), key, n.Secret, func(id, secret string, err error) {
 			done(apitypes.NewAccessKey{ID: id, User: n.User, Secret: secret}, err)
 		})
 	})
@@ -48,7 +49,7 @@ func (o *Operator) CreateAccessKey(ctx context.Context, vhost string, n apitypes
 
 // DeleteAccessKey deletes an access key.
 func (o *Operator) DeleteAccessKey(ctx context.Context, id string) error {
-	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.DeleteAccessKey(id, done) })
+	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.DeleteAccessKey(shard.ClientOf(ctx), id, done) })
 }
 
 func describeToken(t *access.Token) apitypes.Token {
@@ -82,7 +83,7 @@ func (o *Operator) CreateToken(ctx context.Context, n apitypes.NewToken) (apityp
 	setAuditTarget(ctx, "token '%s' of user '%s'", t.ID, t.User)
 	shown := describeToken(&t)
 	shown.Secret = t.SetSecret(rand.Text())
-	if err := o.administer(ctx, func(done func(error)) { o.broker.Metadata.PutToken(t, done) }); err != nil {
+	if err := o.administer(ctx, func(done func(error)) { o.broker.Metadata.PutToken(shard.ClientOf(ctx), t, done) }); err != nil {
 		return apitypes.Token{}, err
 	}
 	return shown, nil
@@ -90,5 +91,5 @@ func (o *Operator) CreateToken(ctx context.Context, n apitypes.NewToken) (apityp
 
 // DeleteToken deletes a token.
 func (o *Operator) DeleteToken(ctx context.Context, id string) error {
-	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.DeleteToken(id, done) })
+	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.DeleteToken(shard.ClientOf(ctx), id, done) })
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -72,7 +73,7 @@ func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes
 	if err != nil {
 		return x, false, cmp.Or(denied, fromAMQP(err))
 	}
-	if created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.DeclareExchange(spec, done) }); err != nil {
+	if created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.DeclareExchange(shard.ClientOf(ctx), spec, done) }); err != nil {
 		return x, false, err
 	}
 	x, err = o.exchange(access.Create, name)
@@ -87,7 +88,9 @@ func (o *Operator) DeleteExchange(ctx context.Context, name string, ifUnused boo
 	if err := amqp.CheckExchangeDeletion(o.Tenant, name); err != nil {
 		return fromAMQP(err)
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.DeleteExchange(o.Tenant, name, ifUnused, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		o.broker.Metadata.DeleteExchange(shard.ClientOf(ctx), o.Tenant, name, ifUnused, done)
+	})
 }
 
 // Bindings lists the bindings of the exchange named source or, if source is "", of all exchanges
@@ -129,7 +132,7 @@ func (o *Operator) Unbind(ctx context.Context, b *apitypes.Binding) error {
 	return o.changeBinding(ctx, b, o.broker.Unbind)
 }
 
-func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, change func(*metadata.Binding, *queues.Session, func(error))) error {
+func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, change func(shard.Client, *metadata.Binding, *queues.Session, func(error))) error {
 	destination := access.Topic
 	switch b.DestinationType {
 	case toQueue, "":
@@ -150,5 +153,5 @@ func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, chang
 			return fromAMQP(err)
 		}
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { change(x, nil, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { change(shard.ClientOf(ctx), x, nil, done) })
 }

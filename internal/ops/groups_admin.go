@@ -219,7 +219,7 @@ func (o *Operator) AlterGroup(ctx context.Context, ref GroupRef, change apitypes
 	case ref.Name == "" || len(alter.Changes) == 0:
 		return Errorf(Invalid, "nothing to change: give a group, and settings to set or reset")
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.AlterSettings(alter, false, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.AlterSettings(shard.ClientOf(ctx), alter, false, done) })
 }
 
 // RedriveGroup delivers a share group's dead letters to that group again, and returns how many.
@@ -234,7 +234,7 @@ func (o *Operator) RedriveGroup(ctx context.Context, name string) (int64, error)
 	if len(read) == 0 || name == "" || o.Tenant != metadata.DefaultTenant {
 		return 0, Errorf(NotFound, "no share group '%s' in vhost '%s'", name, o.Tenant)
 	}
-	return broker.AwaitValueContext(ctx, func(done func(int64, error)) { o.broker.ShareGroups.RedriveShares(name, done) })
+	return broker.AwaitValueContext(ctx, func(done func(int64, error)) { o.broker.ShareGroups.RedriveShares(shard.ClientOf(ctx), name, done) })
 }
 
 // DeleteGroup deletes a group with its offsets. A Kafka group must have no members.
@@ -247,7 +247,7 @@ func (o *Operator) DeleteGroup(ctx context.Context, ref GroupRef) error {
 		return err
 	}
 	if g.Kind != Redis {
-		return broker.AwaitContext(ctx, func(done func(error)) { o.broker.DeleteGroup(g.Name, done) })
+		return broker.AwaitContext(ctx, func(done func(error)) { o.broker.DeleteGroup(shard.ClientOf(ctx), g.Name, done) })
 	}
 	_, err = o.proposeToStream(ctx, g.Positions[0].Log, &redisstream.Destroy{In: g.redisAddress()})
 	return err
@@ -279,13 +279,13 @@ func (o *Operator) DeleteGroupOffsets(ctx context.Context, name, topic string) e
 		if err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.Groups.CheckShareGroupEmpty(name, done) }); err != nil {
 			return err
 		}
-		return broker.AwaitContext(ctx, func(done func(error)) { o.broker.ShareGroups.DeleteShareOffsets(name, t, done) })
+		return broker.AwaitContext(ctx, func(done func(error)) { o.broker.ShareGroups.DeleteShareOffsets(shard.ClientOf(ctx), name, t, done) })
 	}
 	for _, p := range t.Partitions {
 		offsets.Partitions = append(offsets.Partitions, p.Number())
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
-		o.broker.Groups.RemoveOffsets(&group.DeleteOffsets{Group: name, Topics: []group.DeleteTopic{offsets}}, func(each []error, err error) {
+		o.broker.Groups.RemoveOffsets(shard.ClientOf(ctx), &group.DeleteOffsets{Group: name, Topics: []group.DeleteTopic{offsets}}, func(each []error, err error) {
 			done(cmp.Or(err, errors.Join(each...)))
 		})
 	})

@@ -130,7 +130,7 @@ func (g *Group) redisAddress() redisstream.In {
 
 // proposeToStream commits a command of package redisstream, and returns its result.
 func (o *Operator) proposeToStream(ctx context.Context, log *shard.Partition, c redisstream.Command) (any, error) {
-	result, err := broker.AwaitValueContext(ctx, func(done func(any, error)) { o.broker.RedisGroups.Propose(log, nil, c, done) })
+	result, err := broker.AwaitValueContext(ctx, func(done func(any, error)) { o.broker.RedisGroups.Propose(shard.ClientOf(ctx), log, nil, c, done) })
 	if errors.Is(err, redisstream.ErrName) || errors.Is(err, redisstream.ErrTooMany) {
 		err = Errorf(Invalid, "%w", err)
 	}

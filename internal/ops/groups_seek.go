@@ -124,7 +124,7 @@ func (o *Operator) commitOffsets(ctx context.Context, name string, moves []plann
 		t := &commit.Topics[len(commit.Topics)-1]
 		t.Partitions = append(t.Partitions, group.CommitPartition{Partition: m.Partition, Offset: record.Offset(m.To), Epoch: -1})
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Groups.ResetOffsets(commit, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Groups.ResetOffsets(shard.ClientOf(ctx), commit, done) })
 }
 
 // setShareOffsets sets the start offsets of a share group, one partition at a time.
@@ -136,7 +136,9 @@ func (o *Operator) setShareOffsets(ctx context.Context, name string, moves []pla
 		if m.To == m.From {
 			continue
 		}
-		err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.ShareGroups.SetShareOffset(name, m.log, record.Offset(m.To), done) })
+		err := broker.AwaitContext(ctx, func(done func(error)) {
+			o.broker.ShareGroups.SetShareOffset(shard.ClientOf(ctx), name, m.log, record.Offset(m.To), done)
+		})
 		if err != nil {
 			return fmt.Errorf("resetting the offset of %s: %w", partName(m.Topic, m.Partition), err)
 		}

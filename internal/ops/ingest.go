@@ -123,7 +123,7 @@ func (w *ingestion) send(ctx context.Context, t *shard.Topic, l *layout, lookUp 
 	answered := make(chan struct{}, len(batches))
 	for _, b := range batches {
 		p := &b.publish
-		p.Targets, p.Client = []*queues.Queue{w.broker.QueueOf(b.partition)}, requestClient{ctx.Done()}
+		p.Targets, p.Client = []*queues.Queue{w.broker.QueueOf(b.partition)}, shard.ClientOf(ctx)
 		p.Done = func(*queues.Publish) { answered <- struct{}{} }
 		p.Conditions = w.rule.conditions(t, b.partition.Number(), &w.records[b.indexes[0]].Record)
 		if lookUp {
@@ -159,19 +159,6 @@ func (w *ingestion) send(ctx context.Context, t *shard.Topic, l *layout, lookUp 
 func (o *Operator) deduplicationKey(idempotencyKey string, layoutID uint64, first int) [16]byte {
 	sum := sha256.Sum256(fmt.Appendf(nil, "http %q %q %d %d", o.Who.Name, idempotencyKey, layoutID, first))
 	return [16]byte(sum[:16])
-}
-
-// requestClient is a shard.Client that is gone when its channel is closed.
-type requestClient struct{ done <-chan struct{} }
-
-// Gone implements shard.Client.
-func (c requestClient) Gone() bool {
-	select {
-	case <-c.done:
-		return true
-	default:
-		return false
-	}
 }
 
 // ingestBatch holds records of one request that go to one partition together.

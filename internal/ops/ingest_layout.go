@@ -138,6 +138,6 @@ func storeLayouts(ctx context.Context, b *broker.Broker, put *item.Put, recent [
 		}
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
-		b.Items.ForceItem(put, true, func(_ *item.Item, err error) { done(err) })
+		b.Items.ForceItem(shard.ClientOf(ctx), put, true, func(_ *item.Item, err error) { done(err) })
 	})
 }

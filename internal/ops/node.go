@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
@@ -39,7 +40,7 @@ type Node interface {
 	Changed() map[string]string
 	// CreateAccessKey durably stores an access key with its encrypted secret, and then calls
 	// done. An empty id or secret is generated. The node must be serving.
-	CreateAccessKey(key access.AccessKey, secret string, done func(id, secret string, err error))
+	CreateAccessKey(client shard.Client, key access.AccessKey, secret string, done func(id, secret string, err error))
 }
 
 // Lifecycle reports how far a node has started.

@@ -91,7 +91,7 @@ func (op *Operation) moveBatch(ctx context.Context, batch []record.Record) (int6
 	for i := range batch {
 		offsets[i], sizes[i] = batch[i].Offset, len(batch[i].Value)
 	}
-	removed, err := broker.AwaitValueContext(ctx, func(done func(int64, error)) { op.from.Discard(offsets, sizes, done) })
+	removed, err := broker.AwaitValueContext(ctx, func(done func(int64, error)) { op.from.Discard(shard.NoClient, offsets, sizes, done) })
 	op.mu.Lock()
 	op.done += removed
 	op.mu.Unlock()

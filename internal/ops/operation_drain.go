@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -22,7 +23,7 @@ const drainReportInterval = 50 * time.Millisecond
 // drain has the queue's shard move the messages (queues.Drain), and follows its progress. Pausing
 // and stopping switch the drain off. If this node stops, the drain continues without the operation.
 func (op *Operation) drain(ctx context.Context) error {
-	sqs.SettleMove(op.node.Broker(), op.from)
+	sqs.SettleMove(shard.ClientOf(ctx), op.node.Broker(), op.from)
 	before := op.from.Stats().Letters
 	for {
 		if on, err := op.proceed(ctx, time.Time{}); !on {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -44,7 +45,7 @@ func (o *Operator) PutPolicy(ctx context.Context, name string, operator bool, p 
 	policy := &metadata.Policy{
 		Tenant: o.Tenant, Name: name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: definition,
 	}
-	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutPolicy(policy, done) })
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutPolicy(shard.ClientOf(ctx), policy, done) })
 }
 
 // DeletePolicy deletes a policy.
@@ -52,5 +53,7 @@ func (o *Operator) DeletePolicy(ctx context.Context, name string, operator bool)
 	if err := o.authorizePolicies(operator); err != nil {
 		return err
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.DeletePolicy(o.Tenant, name, operator, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		o.broker.Metadata.DeletePolicy(shard.ClientOf(ctx), o.Tenant, name, operator, done)
+	})
 }

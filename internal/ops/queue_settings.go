@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -149,7 +150,7 @@ func (o *Operator) ChangeQueue(ctx context.Context, name string, settings map[st
 		err = o.authorizeRedrivePolicy(name, attributes)
 	}
 	if err == nil && len(attributes) > 0 {
-		err = fromSQS((&sqs.Definition{Tenant: o.Tenant, Name: name, Attributes: attributes}).SetAttributes(o.broker))
+		err = fromSQS((&sqs.Definition{Tenant: o.Tenant, Name: name, Attributes: attributes}).SetAttributes(shard.ClientOf(ctx), o.broker))
 	}
 	if err == nil && len(rest) > 0 {
 		err = alterSettings(ctx, o.broker, q, func(s *queues.QueueSettings) error { return o.changeSettings(name, s, rest) })
@@ -180,7 +181,7 @@ func alterSettings(ctx context.Context, b *broker.Broker, q *queues.Queue, chang
 			return err
 		}
 		c := &metadata.QueueChange{Was: attributes, ProtocolAttributes: attributes, Settings: &s}
-		if err := broker.AwaitContext(ctx, func(done func(error)) { b.AlterQueue(q, c, done) }); !errors.Is(err, broker.ErrChanged) {
+		if err := broker.AwaitContext(ctx, func(done func(error)) { b.AlterQueue(shard.ClientOf(ctx), q, c, done) }); !errors.Is(err, broker.ErrChanged) {
 			return err
 		}
 	}

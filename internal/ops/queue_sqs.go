@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
@@ -137,7 +138,7 @@ func (o *Operator) redrivePolicy(settings map[string]string, d *sqs.Definition, 
 }
 
 // declareSQS creates a queue as an SQS client would.
-func (o *Operator) declareSQS(name string, n *apitypes.NewQueue) (q *queues.Queue, created bool, err error) {
+func (o *Operator) declareSQS(client shard.Client, name string, n *apitypes.NewQueue) (q *queues.Queue, created bool, err error) {
 	switch {
 	case len(n.Arguments) > 0 || n.AutoDelete:
 		return nil, false, Errorf(Invalid, "an SQS queue has no AMQP arguments and is never deleted automatically: use settings")
@@ -159,7 +160,7 @@ func (o *Operator) declareSQS(name string, n *apitypes.NewQueue) (q *queues.Queu
 	if err := o.authorizeRedrivePolicy(name, attributes); err != nil {
 		return nil, false, err
 	}
-	if created, err = (&sqs.Definition{Tenant: o.Tenant, Name: name, Attributes: attributes, Tags: n.Tags}).Declare(o.broker); err != nil {
+	if created, err = (&sqs.Definition{Tenant: o.Tenant, Name: name, Attributes: attributes, Tags: n.Tags}).Declare(client, o.broker); err != nil {
 		return nil, false, fromSQS(err)
 	}
 	if q = o.broker.Queue(o.Tenant, name); q == nil {

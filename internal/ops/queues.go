@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
@@ -125,7 +126,7 @@ func (o *Operator) DeclareQueue(ctx context.Context, name string, n *apitypes.Ne
 	case "", apitypes.TypeQueue, apitypes.TypeStream:
 		q, created, err = o.declareAMQP(ctx, name, n)
 	case apitypes.TypeSQS, apitypes.TypeFIFO:
-		q, created, err = o.declareSQS(name, n)
+		q, created, err = o.declareSQS(shard.ClientOf(ctx), name, n)
 	default:
 		err = Errorf(Invalid, "there is no queue type %q: use queue, stream or sqs", n.Type)
 	}
@@ -182,7 +183,7 @@ func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.New
 		created bool
 	}
 	d, err := broker.AwaitValueContext(ctx, func(done func(declared, error)) {
-		o.broker.DeclareQueue(spec, func(q *queues.Queue, created bool, err error) { done(declared{q, created}, err) })
+		o.broker.DeclareQueue(shard.ClientOf(ctx), spec, func(q *queues.Queue, created bool, err error) { done(declared{q, created}, err) })
 	})
 	if err == nil && !d.created {
 		err = o.hasSettings(d.queue, n.Settings)
@@ -196,7 +197,7 @@ func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmp
 	if err != nil {
 		return 0, err
 	}
-	return broker.AwaitValueContext(ctx, func(done func(int64, error)) { o.broker.DeleteQueue(q, ifUnused, ifEmpty, done) })
+	return broker.AwaitValueContext(ctx, func(done func(int64, error)) { o.broker.DeleteQueue(shard.ClientOf(ctx), q, ifUnused, ifEmpty, done) })
 }
 
 // ErrStream is the reason why a stream is not purged.
@@ -214,7 +215,7 @@ func (o *Operator) PurgeQueue(ctx context.Context, name string) (apitypes.Purged
 	if err := o.broker.AdmitChange(q.Partition().Shard(), func() bool { return ctx.Err() != nil }); err != nil {
 		return apitypes.Purged{}, err
 	}
-	n, err := broker.AwaitValueContext(ctx, q.Purge)
+	n, err := broker.AwaitValueContext(ctx, func(done func(int64, error)) { q.Purge(shard.ClientOf(ctx), done) })
 	return apitypes.Purged{Messages: n, Retained: q.Definition() == nil}, err
 }
 
@@ -232,7 +233,7 @@ func (o *Operator) EmptyQueue(ctx context.Context, name string) (apitypes.Purged
 		return apitypes.Purged{}, err
 	}
 	s := q.Stats()
-	err = broker.AwaitContext(ctx, func(done func(error)) { o.broker.EmptyQueue(q, done) })
+	err = broker.AwaitContext(ctx, func(done func(error)) { o.broker.EmptyQueue(shard.ClientOf(ctx), q, done) })
 	return apitypes.Purged{Messages: s.Ready + s.Unacked + s.Scheduled + s.DeadLettering}, err
 }
 
@@ -261,12 +262,12 @@ func (o *Operator) DeliverNow(ctx context.Context, name string, x apitypes.Sched
 	return o.reschedule(ctx, name, x, (*queues.Queue).DeliverNow)
 }
 
-func (o *Operator) reschedule(ctx context.Context, name string, x apitypes.Scheduled, change func(*queues.Queue, queues.Scheduled, func(error))) error {
+func (o *Operator) reschedule(ctx context.Context, name string, x apitypes.Scheduled, change func(*queues.Queue, shard.Client, queues.Scheduled, func(error))) error {
 	q, err := o.queue(access.Consume, name)
 	if err != nil {
 		return err
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
-		change(q, queues.Scheduled{At: x.At, Offset: record.Offset(x.Offset), Priority: x.Level}, done)
+		change(q, shard.ClientOf(ctx), queues.Scheduled{At: x.At, Offset: record.Offset(x.Offset), Priority: x.Level}, done)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -45,7 +46,7 @@ func (o *Operator) ChangeQuota(ctx context.Context, c apitypes.QuotaChange) erro
 		return Errorf(Invalid, "%w", err)
 	}
 	setAuditTarget(ctx, "quota of %s: %+v", c.Entity, changes)
-	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.ChangeQuota(subjects, changes, done) })
+	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.ChangeQuota(shard.ClientOf(ctx), subjects, changes, done) })
 }
 
 // DeleteQuota removes all limits of an entity.

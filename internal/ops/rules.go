@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -39,7 +40,7 @@ func (o *Operator) AddRules(ctx context.Context, list []apitypes.Rule) error {
 			return err
 		}
 	}
-	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.PutRules(rules, done) })
+	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.PutRules(shard.ClientOf(ctx), rules, done) })
 }
 
 // RemoveRules deletes ACLs, and ignores those that do not exist.
@@ -49,7 +50,7 @@ func (o *Operator) RemoveRules(ctx context.Context, list []apitypes.Rule) error 
 		return err
 	}
 	setAuditTarget(ctx, "%q", rules)
-	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.DeleteRules(rules, done) })
+	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.DeleteRules(shard.ClientOf(ctx), rules, done) })
 }
 
 // ReplaceRule adds the new ACL before it deletes the old one, so that replacing a deny rule

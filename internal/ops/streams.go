@@ -143,13 +143,13 @@ func (o *Operator) CreateStream(ctx context.Context, name string, spec apitypes.
 		return Errorf(Conflict, "a stream, topic or queue called '%s' exists already", name)
 	case spec.Type == apitypes.KinesisStream:
 		d := kinesis.Definition{Name: name, Tenant: o.Tenant, Shards: cmp.Or(spec.Shards, 1), RetentionHours: spec.RetentionHours}
-		return fromKinesis(d.Create(o.broker))
+		return fromKinesis(d.Create(shard.ClientOf(ctx), o.broker))
 	case spec.Type != apitypes.RedisStream:
 		return Errorf(Invalid, "the type of a stream is kinesis or redis, not %q", spec.Type)
 	case spec.StreamChange != apitypes.StreamChange{}:
 		return Errorf(Invalid, "only Kinesis streams take shards and a retention in hours")
 	}
-	_, err := broker.AwaitValueContext(ctx, func(done func(*shard.Topic, error)) { o.broker.CreateStream(o.Tenant, name, done) })
+	_, err := broker.AwaitValueContext(ctx, func(done func(*shard.Topic, error)) { o.broker.CreateStream(shard.ClientOf(ctx), o.Tenant, name, done) })
 	return err
 }
 
@@ -229,7 +229,7 @@ func (o *Operator) TrimStream(ctx context.Context, name string, trim apitypes.St
 		}
 		if surplus := entries.Len() - trim.Keep; surplus > 0 {
 			before := entries.Skip(entries.Start, surplus)
-			if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { log.DeleteRecords(before, done) }); err != nil {
+			if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { log.DeleteRecords(shard.ClientOf(ctx), before, done) }); err != nil {
 				return deleted, err
 			}
 			deleted += surplus
@@ -244,5 +244,5 @@ func (o *Operator) DeleteStream(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.DeleteStream(t, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.DeleteStream(shard.ClientOf(ctx), t, done) })
 }

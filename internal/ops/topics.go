@@ -86,7 +86,7 @@ func (o *Operator) CreateTopic(ctx context.Context, name string, spec apitypes.N
 		t.Config = append(t.Config, metadata.Config{Name: setting, Value: spec.Settings[setting]})
 	}
 	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
-		o.broker.Metadata.CreateTopics([]metadata.NewTopic{t}, false, done)
+		o.broker.Metadata.CreateTopics(shard.ClientOf(ctx), []metadata.NewTopic{t}, false, done)
 	})
 }
 
@@ -107,10 +107,14 @@ func (o *Operator) AlterTopic(ctx context.Context, name string, change apitypes.
 	}
 	for _, validateOnly := range []bool{true, false} {
 		if len(alter[0].Changes) > 0 {
-			err = awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) { o.broker.Metadata.AlterTopics(alter, validateOnly, done) })
+			err = awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
+				o.broker.Metadata.AlterTopics(shard.ClientOf(ctx), alter, validateOnly, done)
+			})
 		}
 		if err == nil && change.Partitions != 0 {
-			err = awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) { o.broker.Metadata.CreatePartitions(grow, validateOnly, done) })
+			err = awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
+				o.broker.Metadata.CreatePartitions(shard.ClientOf(ctx), grow, validateOnly, done)
+			})
 		}
 		if err != nil {
 			return err
@@ -136,7 +140,7 @@ func (o *Operator) PurgeTopic(ctx context.Context, name string) error {
 		return err
 	}
 	for _, p := range t.Partitions {
-		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(-1, done) }); err != nil {
+		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(shard.ClientOf(ctx), -1, done) }); err != nil {
 			return fmt.Errorf("purging partition %d: %w", p.Number(), err)
 		}
 	}
@@ -169,7 +173,7 @@ func (o *Operator) TrimTopic(ctx context.Context, name string, trim apitypes.Top
 	}
 	for _, p := range selected {
 		start, keep := p.LogStartOffset(), min(before, p.HighWatermark())
-		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(keep, done) }); err != nil {
+		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(shard.ClientOf(ctx), keep, done) }); err != nil {
 			return deleted, fmt.Errorf("trimming partition %d: %w", p.Number(), err)
 		}
 		deleted += int64(max(keep-start, 0))
@@ -184,7 +188,7 @@ func (o *Operator) DeleteTopic(ctx context.Context, name string) error {
 		return err
 	}
 	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
-		o.broker.Metadata.DeleteTopics([]metadata.TopicRef{{UUID: t.UUID}}, done)
+		o.broker.Metadata.DeleteTopics(shard.ClientOf(ctx), []metadata.TopicRef{{UUID: t.UUID}}, done)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -57,13 +58,13 @@ func (o *Operator) PutUser(ctx context.Context, name string, n apitypes.NewUser)
 			return false, Errorf(Invalid, "the password is empty")
 		}
 	}
-	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutUser(spec, done) })
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutUser(shard.ClientOf(ctx), spec, done) })
 }
 
 // DeleteUser deletes a user with its permissions, ACLs and credentials. The user's AMQP
 // connections are closed at once, and its other connections at their next request.
 func (o *Operator) DeleteUser(ctx context.Context, name string) error {
-	err := o.administer(ctx, func(done func(error)) { o.broker.Metadata.DeleteUser(name, done) })
+	err := o.administer(ctx, func(done func(error)) { o.broker.Metadata.DeleteUser(shard.ClientOf(ctx), name, done) })
 	if s := o.node.AMQP(); err == nil && s != nil {
 		s.EndUser(name)
 	}
@@ -73,13 +74,13 @@ func (o *Operator) DeleteUser(ctx context.Context, name string) error {
 // SetPermission replaces a user's permission in the vhost p.Tenant.
 func (o *Operator) SetPermission(ctx context.Context, user string, p apitypes.Permission) error {
 	return o.administer(ctx, func(done func(error)) {
-		o.broker.Metadata.SetPermission(user, p.Tenant, p.Configure, p.Write, p.Read, done)
+		o.broker.Metadata.SetPermission(shard.ClientOf(ctx), user, p.Tenant, p.Configure, p.Write, p.Read, done)
 	})
 }
 
 // ClearPermission removes a user's permission in a vhost.
 func (o *Operator) ClearPermission(ctx context.Context, user, vhost string) error {
-	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.ClearPermission(user, vhost, done) })
+	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.ClearPermission(shard.ClientOf(ctx), user, vhost, done) })
 }
 
 // administer starts a change that needs an administrator, and waits for its result.

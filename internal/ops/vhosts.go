@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -37,12 +38,12 @@ func (o *Operator) PutVhost(ctx context.Context, t apitypes.Tenant) (created boo
 		return false, Errorf(Invalid, "a vhost needs a name")
 	}
 	info := metadata.TenantInfo{Description: t.Description, Tags: t.Tags, QueueType: t.QueueType}
-	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.CreateTenant(t.Name, info, done) })
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.CreateTenant(shard.ClientOf(ctx), t.Name, info, done) })
 }
 
 // DeleteVhost deletes a vhost with everything in it, and closes its AMQP connections.
 func (o *Operator) DeleteVhost(ctx context.Context, name string) error {
-	err := o.administer(ctx, func(done func(error)) { o.broker.DeleteTenant(name, done) })
+	err := o.administer(ctx, func(done func(error)) { o.broker.DeleteTenant(shard.ClientOf(ctx), name, done) })
 	if s := o.node.AMQP(); err == nil && s != nil {
 		s.EndVhost(name)
 	}
@@ -51,5 +52,5 @@ func (o *Operator) DeleteVhost(ctx context.Context, name string) error {
 
 // ProtectVhost turns a vhost's deletion protection on or off.
 func (o *Operator) ProtectVhost(ctx context.Context, name string, protected bool) error {
-	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.ProtectTenant(name, protected, done) })
+	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.ProtectTenant(shard.ClientOf(ctx), name, protected, done) })
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -173,7 +174,7 @@ func (v *accessKeys) unseal(k *access.AccessKey) ([]byte, error) {
 // CreateAccessKey creates an access key for a user in a tenant, and passes its id and secret to
 // done. The secret is never shown again. If the given id or secret is "", a random one is
 // generated. Errors: ErrUnknownUser, ErrUnknownTenant, ErrInvalidUser, ErrPolicy.
-func (s *Server) CreateAccessKey(k access.AccessKey, text string, done func(id, secret string, err error)) {
+func (s *Server) CreateAccessKey(client shard.Client, k access.AccessKey, text string, done func(id, secret string, err error)) {
 	v := s.keys
 	random := make([]byte, 8+30+v.seal.NonceSize())
 	_, _ = rand.Read(random) // it never fails
@@ -188,5 +189,5 @@ func (s *Server) CreateAccessKey(k access.AccessKey, text string, done func(id, 
 		k.Tenant = ""
 	}
 	k.Sealed = v.seal.Seal(slices.Clip(nonce), nonce, []byte(text), about(&k))
-	v.broker.Metadata.PutAccessKey(k, func(err error) { done(k.ID, text, err) })
+	v.broker.Metadata.PutAccessKey(client, k, func(err error) { done(k.ID, text, err) })
 }

@@ -38,7 +38,7 @@ func TestSecretsOfAccessKeys(t *testing.T) {
 	create := func(k access.AccessKey, secret string) made {
 		t.Helper()
 		done := make(chan made, 1)
-		s.CreateAccessKey(k, secret, func(id, secret string, err error) { done <- made{id, secret, err} })
+		s.CreateAccessKey(nil, k, secret, func(id, secret string, err error) { done <- made{id, secret, err} })
 		return <-done
 	}
 	if got := create(access.AccessKey{User: "nobody"}, ""); !errors.Is(got.err, broker.ErrUnknownUser) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
@@ -33,10 +34,12 @@ func (s *Server) CreateFirstUser(user string) error {
 		}
 	}
 	spec := &metadata.UserSpec{Name: name, Password: password, Tags: []string{access.AdministratorTag}}
-	if _, err := broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutUser(spec, done) }); err != nil {
+	if _, err := broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutUser(shard.NoClient, spec, done) }); err != nil {
 		return fmt.Errorf("creating the first user: %w", err)
 	}
-	grant := func(done func(error)) { b.Metadata.SetPermission(name, metadata.DefaultTenant, ".*", ".*", ".*", done) }
+	grant := func(done func(error)) {
+		b.Metadata.SetPermission(shard.NoClient, name, metadata.DefaultTenant, ".*", ".*", ".*", done)
+	}
 	if err := broker.Await(grant); err != nil {
 		return fmt.Errorf("granting permissions to the first user: %w", err)
 	}

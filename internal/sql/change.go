@@ -74,7 +74,7 @@ func (c *change) attempt(ctx context.Context) (_ *Command, err error) {
 	if err := broker.Await(func(done func(error)) { b.RequireLevel(member.Level2, done) }); err != nil {
 		return nil, err
 	}
-	if err := c.createTopics(); err != nil {
+	if err := c.createTopics(shard.ClientOf(ctx)); err != nil {
 		return nil, err
 	}
 	ids, created, err := c.register(ctx, p.Subjects)
@@ -89,7 +89,9 @@ func (c *change) attempt(ctx context.Context) (_ *Command, err error) {
 	if err != nil {
 		return nil, err
 	}
-	j, err := broker.AwaitValue(func(done func(*job.Job, error)) { b.Metadata.ChangeRelations(relations, jobCommand, done) })
+	j, err := broker.AwaitValue(func(done func(*job.Job, error)) {
+		b.Metadata.ChangeRelations(shard.ClientOf(ctx), relations, jobCommand, done)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +198,7 @@ func (c *change) check() error {
 	return nil
 }
 
-func (c *change) createTopics() error {
+func (c *change) createTopics(client shard.Client) error {
 	meta := c.engine.broker.Metadata
 	for _, t := range c.planned.CreateTopics {
 		wanted := metadata.NewTopic{
@@ -210,7 +212,7 @@ func (c *change) createTopics() error {
 			wanted.Config = append(wanted.Config, metadata.Config{Name: name, Value: t.Config[name]})
 		}
 		created, err := broker.AwaitValue(func(done func(*shard.Topic, error)) {
-			meta.CreateTopics([]metadata.NewTopic{wanted}, false, func(r []metadata.TopicResult) { done(r[0].Topic, r[0].Err) })
+			meta.CreateTopics(client, []metadata.NewTopic{wanted}, false, func(r []metadata.TopicResult) { done(r[0].Topic, r[0].Err) })
 		})
 		if errors.Is(err, broker.ErrInvalidTopic) {
 			return fmt.Errorf("creating the topic %s: %w; choose another name with WITH (KAFKA_TOPIC='name')", syntax.QuoteString(t.Name), err)
@@ -298,7 +300,7 @@ func (c *caller) subjectsOf(r *plan.Relation) (names []subject.Name) {
 func (c *change) deleteTopic(ctx context.Context, r *plan.Relation, command *Command) error {
 	if t := c.engine.broker.Metadata.TopicOf(c.tenant, r.Topic); t != nil {
 		command.Message += fmt.Sprintf(" The %s %s was deleted.", describeTopic(t).Kind, syntax.QuoteString(t.Name))
-		if err := c.engine.deleteLog(t); err != nil {
+		if err := c.engine.deleteLog(shard.ClientOf(ctx), t); err != nil {
 			return errorf(kindOf(err), nil, "the %s was dropped, but deleting its topic %s failed: %v", r.Kind(), syntax.QuoteString(r.Topic), err)
 		}
 	}
@@ -311,15 +313,15 @@ func (c *change) deleteTopic(ctx context.Context, r *plan.Relation, command *Com
 }
 
 // deleteLog deletes a topic, queue or stream, unless that has happened already.
-func (e *Engine) deleteLog(t *shard.Topic) error {
+func (e *Engine) deleteLog(client shard.Client, t *shard.Topic) error {
 	err := broker.Await(func(done func(error)) {
 		switch {
 		case isQueue(t):
-			e.broker.DeleteQueue(e.broker.QueueOf(t.Partitions[0]), false, false, func(_ int64, err error) { done(err) })
+			e.broker.DeleteQueue(client, e.broker.QueueOf(t.Partitions[0]), false, false, func(_ int64, err error) { done(err) })
 		case t.Definition != nil:
-			e.broker.DeleteStream(t, done)
+			e.broker.DeleteStream(client, t, done)
 		default:
-			e.broker.Metadata.DeleteTopics([]metadata.TopicRef{{UUID: t.UUID}}, func(r []metadata.TopicResult) { done(r[0].Err) })
+			e.broker.Metadata.DeleteTopics(client, []metadata.TopicRef{{UUID: t.UUID}}, func(r []metadata.TopicResult) { done(r[0].Err) })
 		}
 	})
 	if errors.Is(err, broker.ErrUnknownTopicID) || errors.Is(err, broker.ErrUnknownQueue) {
@@ -344,7 +346,7 @@ func (c *change) undo(ctx context.Context) {
 	}
 	for _, t := range c.createdTopics {
 		if err == nil && !now.usesTopic(t.Name) && describeTopic(t).Records == 0 {
-			err = c.engine.deleteLog(t)
+			err = c.engine.deleteLog(shard.NoClient, t)
 		}
 	}
 	if err != nil {

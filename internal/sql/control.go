@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -37,7 +38,7 @@ func (c *caller) visibleQueries(d *definitions) []*storedQuery {
 }
 
 // control executes TERMINATE, PAUSE and RESUME. ALL means the persistent queries that the principal owns.
-func (x *execution) control(tree *syntax.Control) (Answer, error) {
+func (x *execution) control(client shard.Client, tree *syntax.Control) (Answer, error) {
 	verb, d := strings.ToLower(tree.Verb), x.engine.definitions(x.tenant)
 	outcome := strings.TrimSuffix(verb, "e") + "ed"
 	command := &Command{ID: verb + "/" + tree.ID.Text + "/execute", Message: fmt.Sprintf("Query %s %s.", tree.ID.Text, outcome)}
@@ -62,7 +63,7 @@ func (x *execution) control(tree *syntax.Control) (Answer, error) {
 	}
 	var failures []error
 	for _, q := range chosen {
-		if err := x.controlQuery(q, tree.Verb); err != nil {
+		if err := x.controlQuery(client, q, tree.Verb); err != nil {
 			failures = append(failures, fmt.Errorf("the query %s was not %s: %w", q.Name, outcome, err))
 			if kindOf(err) == Unavailable {
 				break
@@ -76,7 +77,7 @@ func (x *execution) control(tree *syntax.Control) (Answer, error) {
 	return command, nil
 }
 
-func (x *execution) controlQuery(q *storedQuery, verb string) error {
+func (x *execution) controlQuery(client shard.Client, q *storedQuery, verb string) error {
 	var command job.Command = &job.SetPaused{ID: q.ID, Paused: verb == "PAUSE"}
 	switch {
 	case verb == "TERMINATE":
@@ -95,7 +96,7 @@ func (x *execution) controlQuery(q *storedQuery, verb string) error {
 			return fmt.Errorf("its owner cannot run it: %w", err)
 		}
 	}
-	_, err := broker.AwaitValue(func(done func(*job.Job, error)) { x.engine.broker.Metadata.ChangeJob(command, done) })
+	_, err := broker.AwaitValue(func(done func(*job.Job, error)) { x.engine.broker.Metadata.ChangeJob(client, command, done) })
 	if verb == "TERMINATE" && errors.Is(err, job.ErrUnknown) {
 		return nil
 	}
@@ -133,7 +134,7 @@ func (e *Engine) checkTopics(q *storedQuery) error {
 }
 
 // changeOwner gives a query to another user, together with the stream or table that was created with it.
-func (x *execution) changeOwner(tree *syntax.AlterQuery) (Answer, error) {
+func (x *execution) changeOwner(client shard.Client, tree *syntax.AlterQuery) (Answer, error) {
 	if x.authorizeAdmin() != nil {
 		return nil, errorf(Denied, tree, "%w: only an administrator can name a query's owner", access.ErrDenied)
 	}
@@ -158,7 +159,7 @@ func (x *execution) changeOwner(tree *syntax.AlterQuery) (Answer, error) {
 			}
 		}
 		command := &job.SetOwner{ID: q.ID, Owner: metadata.OwnerOf(owner.who)}
-		_, err = broker.AwaitValue(func(done func(*job.Job, error)) { meta.ChangeRelations(change, command, done) })
+		_, err = broker.AwaitValue(func(done func(*job.Job, error)) { meta.ChangeRelations(client, change, command, done) })
 		if err == nil {
 			message := fmt.Sprintf("Query %s now belongs to %s.", q.Name, syntax.QuoteString(tree.Owner))
 			return &Command{ID: "query/" + q.Name + "/alter", Message: message, Sequence: x.revision()}, nil

@@ -115,13 +115,13 @@ func (n *node) produce(topic string, values ...string) {
 func (n *node) createTopic(name string) {
 	n.t.Helper()
 	n.await(func(done func(error)) {
-		n.broker.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		n.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 }
 
 func (n *node) growTopic(name string, partitions int32) error {
 	return broker.Await(func(done func(error)) {
-		n.broker.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: name, Partitions: partitions}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		n.broker.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: name, Partitions: partitions}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 }
 
@@ -130,9 +130,9 @@ func (n *node) user(name, configure, write, read string) *client {
 	n.t.Helper()
 	meta := n.broker.Metadata
 	n.await(func(done func(error)) {
-		meta.PutUser(&metadata.UserSpec{Name: name, KeepPassword: meta.User(name) != nil}, func(_ bool, err error) { done(err) })
+		meta.PutUser(nil, &metadata.UserSpec{Name: name, KeepPassword: meta.User(name) != nil}, func(_ bool, err error) { done(err) })
 	})
-	n.await(func(done func(error)) { meta.SetPermission(name, "/", configure, write, read, done) })
+	n.await(func(done func(error)) { meta.SetPermission(nil, name, "/", configure, write, read, done) })
 	c := &client{n.engine.NewSession(meta.AccessSnapshot().LoggedIn(access.Principal{}, name), "/"), n.t}
 	c.Properties["auto.offset.reset"] = "earliest"
 	return c

@@ -35,7 +35,7 @@ func TestPullSeesTheLastRecordOfEachDecodedKey(t *testing.T) {
 	n.selects("SELECT * FROM prices WHERE id IN (2, 3, 4)", "3 31")
 	n.selects("SELECT * FROM prices WHERE price > 0", "1 11", "3 31")
 	check(t, broker.Await(func(done func(error)) {
-		n.topic("prices").Partitions[0].DeleteRecords(5, func(_ record.Offset, err error) { done(err) })
+		n.topic("prices").Partitions[0].DeleteRecords(nil, 5, func(_ record.Offset, err error) { done(err) })
 	}))
 	n.selects("SELECT * FROM prices", "3 31")
 }

@@ -38,7 +38,7 @@ func TestStatementsNeedRights(t *testing.T) {
 	reader.run("DROP STREAM mine")
 
 	n.await(func(done func(error)) {
-		n.broker.Metadata.CreateTenant("other", metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
+		n.broker.Metadata.CreateTenant(nil, "other", metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
 	})
 	(&client{n.engine.NewSession(reader.who, "other"), t}).refuses("SHOW STREAMS", Denied, "other")
 	equal(t, answer[RelationList](&client{n.engine.NewSession(n.who, "other"), t}, "SHOW STREAMS").Relations, "[]")
@@ -67,7 +67,7 @@ func TestOnlyOwnersChangeThings(t *testing.T) {
 
 	// A new user of the same name inherits nothing, and RESUME names no new owner.
 	n.run("PAUSE " + id)
-	n.await(func(done func(error)) { n.broker.Metadata.DeleteUser("ann", done) })
+	n.await(func(done func(error)) { n.broker.Metadata.DeleteUser(nil, "ann", done) })
 	ann.refuses("SHOW STREAMS", Denied, "")
 	n.user("ann", ".*", ".*", ".*").refuses("DROP TYPE t", Denied, "administrator")
 	n.refuses("RESUME "+id, Denied, "new owner")
@@ -89,7 +89,7 @@ func TestWithdrawnRightEndsQueries(t *testing.T) {
 	waiting, resting := ann.query("SELECT * FROM orders EMIT CHANGES"), ann.query("SELECT * FROM orders EMIT CHANGES")
 	next := nextLater(waiting)
 	denial := access.Rule{Principal: "ann", Type: access.Topic, Matching: access.Literal, Name: "orders", Operation: access.OpAll, Deny: true, Host: access.Any}
-	n.await(func(done func(error)) { n.broker.Metadata.PutRules([]access.Rule{denial}, done) })
+	n.await(func(done func(error)) { n.broker.Metadata.PutRules(nil, []access.Rule{denial}, done) })
 	equal(t, next(), "false")
 	n.run(insertOrder("a", 1))
 	equal(t, drain(resting), "[]")

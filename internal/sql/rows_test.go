@@ -121,7 +121,7 @@ func (n *node) declareQueue(name string, retention int64) *queues.Queue {
 	spec := &broker.QueueSpec{Name: name, Durable: true, Settings: queues.DefaultQueueSettings()}
 	spec.Settings.Retention = retention
 	q, err := broker.AwaitValue(func(done func(*queues.Queue, error)) {
-		n.broker.DeclareQueue(spec, func(q *queues.Queue, _ bool, err error) { done(q, err) })
+		n.broker.DeclareQueue(nil, spec, func(q *queues.Queue, _ bool, err error) { done(q, err) })
 	})
 	check(n.t, err)
 	return q
@@ -133,7 +133,7 @@ func TestQueues(t *testing.T) {
 		q := n.declareQueue(name, retention)
 		n.produce(name, `{"n":0}`, `{"n":1}`, `{"n":2}`, `{"n":3}`)
 		n.await(func(done func(error)) {
-			q.Discard([]record.Offset{0, 2}, []int{0, 0}, func(_ int64, err error) { done(err) })
+			q.Discard(nil, []record.Offset{0, 2}, []int{0, 0}, func(_ int64, err error) { done(err) })
 		})
 		n.await(func(done func(error)) {
 			q.Receive(&queues.ReceiveSpec{Max: 1, For: -1, Done: func(_ []queues.Delivery, err error) { done(err) }})

@@ -170,9 +170,9 @@ func (x *execution) execute(ctx context.Context) (Answer, error) {
 	case *syntax.Explain:
 		return x.explain(ctx, tree)
 	case *syntax.Control:
-		return x.control(tree)
+		return x.control(shard.ClientOf(ctx), tree)
 	case *syntax.AlterQuery:
-		return x.changeOwner(tree)
+		return x.changeOwner(shard.ClientOf(ctx), tree)
 	case *syntax.Flush:
 		return x.flush(ctx)
 	case *syntax.AssertTopic:

@@ -112,7 +112,7 @@ func TestSinkKeepsItsPartitions(t *testing.T) {
 	}
 	check(t, n.growTopic("COPY", 4))
 	_, err := broker.AwaitValue(func(done func(*shard.Topic, error)) {
-		n.broker.Metadata.Reshard(&topic.Reshard{UUID: n.topic("COPY").UUID}, done)
+		n.broker.Metadata.Reshard(nil, &topic.Reshard{UUID: n.topic("COPY").UUID}, done)
 	})
 	if err == nil || !strings.Contains(err.Error(), "CSAS_COPY_1") {
 		t.Errorf("resharding a sink: %v", err)
@@ -190,7 +190,7 @@ func TestResumeRefusesDeletedTopics(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	id := answer[Command](n.client, declareLAndM+"CREATE STREAM c AS SELECT * FROM l").QueryID
 	n.run("PAUSE " + id)
-	check(t, n.engine.deleteLog(n.topic("C")))
+	check(t, n.engine.deleteLog(nil, n.topic("C")))
 	n.createTopic("C")
 	n.refuses("RESUME "+id, Invalid, "sink 'C' was deleted")
 	n.refuses("RESUME ALL", Invalid, "DROP STREAM C")

@@ -63,7 +63,7 @@ func busy(t *testing.T) *server.Server {
 		t.Fatal(err)
 	}
 	create := &redisstream.Create{In: redisstream.In{Partition: orders.Partitions[0].ID(), Group: awkward}}
-	if _, err := broker.AwaitValueContext(t.Context(), func(done func(any, error)) { b.RedisGroups.Propose(orders.Partitions[0], nil, create, done) }); err != nil {
+	if _, err := broker.AwaitValueContext(t.Context(), func(done func(any, error)) { b.RedisGroups.Propose(nil, orders.Partitions[0], nil, create, done) }); err != nil {
 		t.Fatal(err)
 	}
 	for q := range b.ListQueues(metadata.DefaultTenant) {

@@ -84,10 +84,10 @@ func TestShareGroupsInMetrics(t *testing.T) {
 	b := s.Broker()
 	for offset := range 5 {
 		name := "share-" + strconv.Itoa(offset)
-		err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Groups.EnsureShareGroup(name, done) })
+		err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Groups.EnsureShareGroup(nil, name, done) })
 		if err == nil {
 			err = broker.AwaitContext(t.Context(), func(done func(error)) {
-				b.ShareGroups.SetShareOffset(name, b.Metadata.Topic("orders").Partitions[0], record.Offset(offset), done)
+				b.ShareGroups.SetShareOffset(nil, name, b.Metadata.Topic("orders").Partitions[0], record.Offset(offset), done)
 			})
 		}
 		if err != nil {

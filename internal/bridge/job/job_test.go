@@ -52,7 +52,7 @@ func (r *rig) start(n *brokertest.Node) {
 
 func (r *rig) change(cmd jobstate.Command) {
 	r.t.Helper()
-	if err := r.Ask(func(done func(error)) { r.Metadata.ChangeJob(cmd, func(_ *job.Job, err error) { done(err) }) }); err != nil {
+	if err := r.Ask(func(done func(error)) { r.Metadata.ChangeJob(nil, cmd, func(_ *job.Job, err error) { done(err) }) }); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -190,7 +190,9 @@ func TestRelationsChangeWithTheirJob(t *testing.T) {
 	r := newRig(t, nil)
 	change := func(c relation.Change, cmd jobstate.Command, want error) {
 		t.Helper()
-		err := r.Ask(func(done func(error)) { r.Metadata.ChangeRelations(&c, cmd, func(_ *job.Job, err error) { done(err) }) })
+		err := r.Ask(func(done func(error)) {
+			r.Metadata.ChangeRelations(nil, &c, cmd, func(_ *job.Job, err error) { done(err) })
+		})
 		if !errors.Is(err, want) {
 			t.Fatalf("got %v, want %v", err, want)
 		}
@@ -211,7 +213,7 @@ func TestRelationsChangeWithTheirJob(t *testing.T) {
 func TestSinkBesideItsSource(t *testing.T) {
 	r := newRig(t, nil)
 	out := r.Metadata.Topic("out")
-	r.Metadata.CreateTopics([]metadata.NewTopic{{Name: "beside", Partitions: 4, Replication: -1, Beside: out}}, false, func([]metadata.TopicResult) {})
+	r.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "beside", Partitions: 4, Replication: -1, Beside: out}}, false, func([]metadata.TopicResult) {})
 	r.Settle()
 	for i, p := range r.Metadata.Topic("beside").Partitions {
 		if want := out.Partitions[i%3].Shard(); p.Shard() != want {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
@@ -111,7 +112,7 @@ func (r *runner) checkDefinition(kind Kind) error {
 	if len(missing) == 0 {
 		r.checked.access, r.checked.job = version, j.Revision
 	} else if r.grow.begin(r) {
-		b.Metadata.ChangeJob(&jobstate.AddTasks{ID: j.ID, Existing: len(j.Tasks), Tasks: missing}, func(_ *Job, err error) {
+		b.Metadata.ChangeJob(shard.NoClient, &jobstate.AddTasks{ID: j.ID, Existing: len(j.Tasks), Tasks: missing}, func(_ *Job, err error) {
 			r.post(func() {
 				if r.grow.end(r, err); errors.Is(err, jobstate.ErrInvalid) && r.job == j {
 					r.fail(fmt.Errorf("adding tasks for new partitions: %w", err))
@@ -181,7 +182,7 @@ func (r *runner) fail(err error) {
 // reportFailure proposes the task's failure to the metadata group until the definition changes.
 func (r *runner) reportFailure() {
 	if r.failure != nil && r.report.begin(r) {
-		r.rt.broker.Metadata.ChangeJob(r.failure, func(_ *Job, err error) {
+		r.rt.broker.Metadata.ChangeJob(shard.NoClient, r.failure, func(_ *Job, err error) {
 			r.post(func() { r.report.end(r, err) })
 		})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -132,7 +133,7 @@ func (sh *shovel) remove() error {
 		if p.Key != sh.key || string(p.Value) != sh.value {
 			continue
 		}
-		err := broker.Await(func(done func(error)) { sh.opts.Broker.Metadata.DeleteParameter(sh.key, done) })
+		err := broker.Await(func(done func(error)) { sh.opts.Broker.Metadata.DeleteParameter(shard.NoClient, sh.key, done) })
 		if err != nil && !errors.Is(err, broker.ErrUnknownParameter) {
 			return fmt.Errorf("deleting the parameter of a shovel that is done: %w", err)
 		}

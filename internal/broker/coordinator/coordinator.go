@@ -92,7 +92,7 @@ func (h Hooks) TopicDeleted(id record.TopicID) {
 
 // Join implements shard.Transactions.
 func (h Hooks) Join(c *txn.Add, done func(number uint64, err error)) {
-	h.c.join(h.c.node.Proposer(h.c.node.Home(c.ID)), c, done)
+	h.c.join(h.c.forwardTo(shard.NoClient, c.ID), c, done)
 }
 
 // EndWaits fails all waiting requests, mainly joins and syncs, with ErrClosed, so that

@@ -77,8 +77,8 @@ func (co *Coordinator) groupWait(key memberKey, c group.Command, done func(group
 
 // groupCommand proposes a command at the group's coordinator, whichever node that is, and
 // answers once it is applied.
-func (co *Coordinator) groupCommand(id string, c group.Command, done func(group.Reply, error)) {
-	proposeGroup(co.node.Proposer(co.node.Home(id)), c, done)
+func (co *Coordinator) groupCommand(client shard.Client, id string, c group.Command, done func(group.Reply, error)) {
+	proposeGroup(co.forwardTo(client, id), c, done)
 }
 
 // localGroupCommand is groupCommand, but fails with ErrNotLeader unless this node is the
@@ -86,16 +86,27 @@ func (co *Coordinator) groupCommand(id string, c group.Command, done func(group.
 // the next coordinator, and a forwarded command could take effect after that client's later
 // requests.
 func (co *Coordinator) localGroupCommand(id string, c group.Command, done func(group.Reply, error)) {
-	proposeGroup(co.node.Shard(co.node.Home(id)), c, done)
+	proposeGroup(co.node.Shard(co.node.Home(id)).Propose, c, done)
 }
 
-// proposeGroup validates a command and submits it to the given proposer.
-func proposeGroup(at shard.Proposer, c group.Command, done func(group.Reply, error)) {
+// proposeFunc submits a command to a shard, with or without forwarding.
+type proposeFunc func(kind shard.Kind, body []byte, done func(result any, err error))
+
+// forwardTo returns a proposeFunc that sends a client's commands to the coordinator of a group or
+// transactional id, whichever node that is.
+func (co *Coordinator) forwardTo(client shard.Client, id string) proposeFunc {
+	return func(kind shard.Kind, body []byte, done func(any, error)) {
+		co.node.Proposer(co.node.Home(id)).Propose(client, kind, body, done)
+	}
+}
+
+// proposeGroup validates a command and submits it.
+func proposeGroup(propose proposeFunc, c group.Command, done func(group.Reply, error)) {
 	if err := group.Check(c); err != nil {
 		done(group.Reply{}, err)
 		return
 	}
-	at.Propose(shard.KindGroup, c.AppendTo(nil), func(result any, err error) {
+	propose(shard.KindGroup, c.AppendTo(nil), func(result any, err error) {
 		r, _ := result.(group.Reply)
 		done(r, err)
 	})
@@ -114,13 +125,13 @@ func (co *Coordinator) CommitOffsets(c *group.Commit, done func(error)) {
 }
 
 // ResetOffsets is CommitOffsets for an operator, and works on any node.
-func (co *Coordinator) ResetOffsets(c *group.Commit, done func(error)) {
-	co.groupCommand(c.Group, c, func(_ group.Reply, err error) { done(err) })
+func (co *Coordinator) ResetOffsets(client shard.Client, c *group.Commit, done func(error)) {
+	co.groupCommand(client, c.Group, c, func(_ group.Reply, err error) { done(err) })
 }
 
 // DeleteGroup deletes an empty group with its offsets.
-func (co *Coordinator) DeleteGroup(id string, done func(error)) {
-	co.groupCommand(id, &group.Delete{Group: id}, func(_ group.Reply, err error) { done(err) })
+func (co *Coordinator) DeleteGroup(client shard.Client, id string, done func(error)) {
+	co.groupCommand(client, id, &group.Delete{Group: id}, func(_ group.Reply, err error) { done(err) })
 }
 
 // DeleteOffsets deletes offsets of topics that the group is not subscribed to.
@@ -130,8 +141,8 @@ func (co *Coordinator) DeleteOffsets(d *group.DeleteOffsets, done func(each []er
 }
 
 // RemoveOffsets is DeleteOffsets for an operator, and works on any node.
-func (co *Coordinator) RemoveOffsets(d *group.DeleteOffsets, done func(each []error, err error)) {
-	co.groupCommand(d.Group, d, func(r group.Reply, err error) { done(r.Each, err) })
+func (co *Coordinator) RemoveOffsets(client shard.Client, d *group.DeleteOffsets, done func(each []error, err error)) {
+	co.groupCommand(client, d.Group, d, func(r group.Reply, err error) { done(r.Each, err) })
 }
 
 // onLeader runs fn on the loop of a group's shard, or calls refused() if this node is closing

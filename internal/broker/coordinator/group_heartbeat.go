@@ -38,8 +38,8 @@ func (co *Coordinator) GroupHeartbeatAs(h *group.Heartbeat, visible func(topic s
 
 // EnsureShareGroup creates an empty share group unless it exists. The errors are those of
 // group.EnsureShare.
-func (co *Coordinator) EnsureShareGroup(id string, done func(error)) {
-	co.groupCommand(id, &group.EnsureShare{Group: id}, func(_ group.Reply, err error) { done(err) })
+func (co *Coordinator) EnsureShareGroup(client shard.Client, id string, done func(error)) {
+	co.groupCommand(client, id, &group.EnsureShare{Group: id}, func(_ group.Reply, err error) { done(err) })
 }
 
 // CheckMemberEpoch answers with the result of group.State.CheckEpoch, ErrNotLeader or

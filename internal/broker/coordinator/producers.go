@@ -48,7 +48,7 @@ func (co *Coordinator) AllocateProducerID(done func(id int64, err error)) {
 // requestProducerIDs asks for the next block.
 func (co *Coordinator) requestProducerIDs() {
 	cmd := topic.AllocateProducerIDs{Count: producerIDBlock}
-	co.node.Proposer(record.MetadataShard).Propose(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+	co.node.Proposer(record.MetadataShard).Propose(shard.NoClient, shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 		if err != nil {
 			co.ids.fail(err)
 			return

@@ -65,12 +65,12 @@ func txnReply(done func(txn.Reply, error)) func(any, error) {
 // join adds partitions and groups to a transaction, by proposing the command to the shard of
 // the transaction's coordinator. done receives the transaction's number, which the caller needs
 // to enlist the producer in those partitions and groups.
-func (co *Coordinator) join(at shard.Proposer, c *txn.Add, done func(number uint64, err error)) {
+func (co *Coordinator) join(propose proposeFunc, c *txn.Add, done func(number uint64, err error)) {
 	if err := txn.Check(c); err != nil {
 		done(0, err)
 		return
 	}
-	at.Propose(shard.KindTxn, c.AppendTo(nil), func(result any, err error) {
+	propose(shard.KindTxn, c.AppendTo(nil), func(result any, err error) {
 		r, _ := result.(txn.Reply)
 		done(r.Number, err)
 	})
@@ -81,7 +81,7 @@ func (co *Coordinator) join(at shard.Proposer, c *txn.Add, done func(number uint
 // partition, then one per group. Its second argument applies to the whole request, and is
 // ErrNotLeader unless this node is the coordinator; see localGroupCommand.
 func (co *Coordinator) AddToTransaction(c *txn.Add, done func(each []error, err error)) {
-	co.join(co.node.Shard(co.node.Home(c.ID)), c, func(number uint64, err error) {
+	co.join(co.node.Shard(co.node.Home(c.ID)).Propose, c, func(number uint64, err error) {
 		if err != nil {
 			done(nil, err)
 			return
@@ -91,7 +91,7 @@ func (co *Coordinator) AddToTransaction(c *txn.Add, done func(each []error, err 
 		for i, g := range c.Groups {
 			e.add()
 			enlist := &group.Enlist{Group: g, Producer: c.Producer, Epoch: c.Epoch, Number: number}
-			co.groupCommand(g, enlist, func(_ group.Reply, err error) {
+			co.groupCommand(shard.NoClient, g, enlist, func(_ group.Reply, err error) {
 				e.answered([]int{len(c.Partitions) + i}, []error{err}, nil)
 			})
 		}
@@ -125,7 +125,7 @@ func (e *targetErrors) enlistPartitions(b *Coordinator, c *txn.Add, number uint6
 			m.Partitions = append(m.Partitions, c.Partitions[i].ID)
 		}
 		e.add()
-		b.node.Proposer(id).Propose(shard.KindMark, m.AppendTo(nil), func(result any, err error) {
+		b.node.Proposer(id).Propose(shard.NoClient, shard.KindMark, m.AppendTo(nil), func(result any, err error) {
 			each, _ := result.([]error)
 			e.answered(at, each, err)
 		})
@@ -177,7 +177,7 @@ func (co *Coordinator) EndTransaction(c *txn.End, done func(txn.Reply, error)) {
 
 // EndByHand ends a producer's transactions in the partitions, bypassing the
 // coordinator, for administrators. The errors are one per partition.
-func (co *Coordinator) EndByHand(producer int64, epoch int16, commit bool, parts []*shard.Partition, done func(each []error)) {
+func (co *Coordinator) EndByHand(client shard.Client, producer int64, epoch int16, commit bool, parts []*shard.Partition, done func(each []error)) {
 	e := &targetErrors{each: make([]error, len(parts)), left: 1, done: func(each []error, _ error) { done(each) }}
 	byShard := map[record.ShardID][]int{}
 	for i, p := range parts {
@@ -195,7 +195,7 @@ func (co *Coordinator) EndByHand(producer int64, epoch int16, commit bool, parts
 			e.answered(at, nil, err)
 			continue
 		}
-		co.node.Proposer(id).Propose(shard.KindMark, m.AppendTo(nil), func(result any, err error) {
+		co.node.Proposer(id).Propose(client, shard.KindMark, m.AppendTo(nil), func(result any, err error) {
 			each, _ := result.([]error)
 			e.answered(at, each, err)
 		})
@@ -210,7 +210,9 @@ func (co *Coordinator) EndByHand(producer int64, epoch int16, commit bool, parts
 func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done func(error)) {
 	propose := co.localGroupCommand
 	if fault.On(fault.ForwardCommit) {
-		propose = co.groupCommand
+		propose = func(id string, c group.Command, done func(group.Reply, error)) {
+			co.groupCommand(shard.NoClient, id, c, done)
+		}
 	}
 	commit := func() { propose(c.Group, c, func(_ group.Reply, err error) { done(err) }) }
 	if id == "" {
@@ -228,7 +230,7 @@ func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done f
 		return
 	}
 	add := &txn.Add{ID: id, Producer: c.Producer, Epoch: c.Epoch, Bumps: true, Groups: []string{c.Group}}
-	co.join(co.node.Proposer(co.node.Home(id)), add, func(number uint64, err error) {
+	co.join(co.forwardTo(shard.NoClient, id), add, func(number uint64, err error) {
 		if err == nil && home.Term() != term { // another coordinator may have accepted later commits
 			err = replica.ErrNotLeader
 		}

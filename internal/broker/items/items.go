@@ -63,14 +63,10 @@ func (x *Items) component(id record.ShardID) *component {
 // items are distributed over the shards by name; otherwise they share one. Errors:
 // item.ErrChanged, item.ErrTooMany, ErrNotLeader, ErrBusy; and for a write that creates or
 // grows an item ErrFull, ErrMemoryLow, ErrDiskFull.
-func (x *Items) PutItem(c *item.Put, spread bool, done func(*item.Item, error)) {
-	x.PutItemFor(nil, c, spread, done)
-}
-
-// PutItemFor is PutItem on behalf of a client, which may be nil. If the write is held up and the
-// client has gone, the write fails with ErrUnavailable. That error also replaces
-// item.ErrChanged, so that the caller does not repeat the write on top of a later one.
-func (x *Items) PutItemFor(client shard.Client, c *item.Put, spread bool, done func(*item.Item, error)) {
+//
+// If the write is held up and the client has gone, the write fails with ErrUnavailable. That error
+// also replaces item.ErrChanged, so that the caller does not repeat the write on top of a later one.
+func (x *Items) PutItem(client shard.Client, c *item.Put, spread bool, done func(*item.Item, error)) {
 	home, began := x.home(c.Key, spread), x.node.Clock.Mono()
 	growth, err := x.reserve(home, c)
 	if err != nil {
@@ -79,8 +75,7 @@ func (x *Items) PutItemFor(client shard.Client, c *item.Put, spread bool, done f
 	}
 	x.propose(client, home, c, func(i *item.Item, err error) {
 		x.growing.Add(-growth)
-		if errors.Is(err, item.ErrChanged) && client != nil && x.node.Replicated(home) &&
-			x.node.Clock.Mono()-began >= shard.AbandonDelay && client.Gone() {
+		if errors.Is(err, item.ErrChanged) && x.node.Abandoned(client, began) {
 			err = shard.UnavailableError(false)
 		}
 		done(i, err)
@@ -92,7 +87,7 @@ func (x *Items) propose(client shard.Client, home record.ShardID, c *item.Put, d
 		done(nil, replica.ErrNotLeader)
 		return
 	}
-	x.node.Shard(home).ProposeFor(client, shard.KindItem, c.AppendTo(nil), func(r any, err error) {
+	x.node.Proposer(home).Propose(client, shard.KindItem, c.AppendTo(nil), func(r any, err error) {
 		i, _ := r.(*item.Item)
 		done(i, err)
 	})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
@@ -58,6 +59,6 @@ func (x *Items) reserve(home record.ShardID, put *item.Put) (int64, error) {
 // ForceItem is PutItem without the checks of limits and alarms. It is for the few bytes that
 // the server itself writes in order to delete: a lock, or the mark on a table that is being
 // emptied.
-func (x *Items) ForceItem(c *item.Put, spread bool, done func(*item.Item, error)) {
-	x.propose(nil, x.home(c.Key, spread), c, done)
+func (x *Items) ForceItem(client shard.Client, c *item.Put, spread bool, done func(*item.Item, error)) {
+	x.propose(client, x.home(c.Key, spread), c, done)
 }

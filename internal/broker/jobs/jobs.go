@@ -89,7 +89,7 @@ func (x *Jobs) Propose(home record.ShardID, command []byte, done func(job.Result
 // expects next. It copies the batches. Errors: those of job.Deliver and shard.Proposer, and
 // shard.ErrRejected if the target is a full queue or inbox, or its leader has an Alarm.
 func (x *Jobs) Deliver(d *job.Deliver, done func(next record.Offset, err error)) {
-	b := x.node.Shard(d.Target.Shard).NewBundle()
+	b := x.node.Shard(d.Target.Shard).NewBundle(shard.NoClient)
 	body := d.AppendTo(make([]byte, 0, len(d.Batches.Data)+128))
 	b.Propose(shard.KindTask, body, typed(func(r job.Result, err error) { done(r.Next, err) }))
 	b.Commit(func(error) {}) // the part's callback receives the error too
@@ -98,7 +98,7 @@ func (x *Jobs) Deliver(d *job.Deliver, done func(next record.Offset, err error))
 // Flush asks tasks of a shard to flush. When done receives nil, Status at this node reflects the
 // request. Errors: job.ErrNotReady and those of shard.Proposer.
 func (x *Jobs) Flush(home record.ShardID, f *job.Flush, done func(error)) {
-	x.node.Proposer(home).Propose(shard.KindTask, f.AppendTo(nil), func(_ any, err error) { done(err) })
+	x.node.Proposer(home).Propose(shard.NoClient, shard.KindTask, f.AppendTo(nil), func(_ any, err error) { done(err) })
 }
 
 func typed(done func(job.Result, error)) func(any, error) {

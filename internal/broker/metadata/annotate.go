@@ -28,7 +28,7 @@ type QueueChange struct {
 // AlterQueue changes a queue, and answers when its shard has applied the change.
 // ErrUnknownQueue, ErrChanged, ErrInvalidArgument, ErrNotQueue for settings of a topic
 // that was not declared as a queue, ErrNotLeader, ErrBusy.
-func (x *Metadata) AlterQueue(t *shard.Topic, c *QueueChange, done func(error)) {
+func (x *Metadata) AlterQueue(client shard.Client, t *shard.Topic, c *QueueChange, done func(error)) {
 	if c.Settings != nil {
 		if err := c.Settings.Check(); err != nil {
 			done(fmt.Errorf("%w: %w", route.ErrInvalidArgument, err))
@@ -43,26 +43,26 @@ func (x *Metadata) AlterQueue(t *shard.Topic, c *QueueChange, done func(error)) 
 		x.node.Release(shard.ProposalOverhead)
 		done(err)
 	}
-	x.machine.readBarrier(func(err error) {
+	x.machine.changeBarrier(client, func(err error) {
 		if err != nil {
 			answer(err)
 			return
 		}
-		x.machine.annotate(t, c, func(err error) { x.machine.awaitReplicas(func() { answer(err) }) })
+		x.machine.annotate(client, t, c, func(err error) { x.machine.awaitReplicas(func() { answer(err) }) })
 	})
 }
 
 // annotate proposes a queue change, and retries after an unrelated change of the topic.
-func (m *machine) annotate(t *shard.Topic, c *QueueChange, done func(error)) {
+func (m *machine) annotate(client shard.Client, t *shard.Topic, c *QueueChange, done func(error)) {
 	cmd, err := m.annotation(t, c)
 	if err != nil {
 		done(err)
 		return
 	}
-	m.ProposeAdmitted(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+	m.ProposeAdmitted(client, shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 		switch {
 		case errors.Is(err, topic.ErrStale):
-			m.annotate(t, c, done)
+			m.annotate(client, t, c, done)
 		case err != nil:
 			done(err)
 		default:

@@ -41,6 +41,18 @@ func (m *machine) readBarrier(fn func(error)) {
 	})
 }
 
+// changeBarrier is readBarrier for a client's change. fn receives ErrUnavailable if the change was
+// held up and the client has gone.
+func (m *machine) changeBarrier(client shard.Client, fn func(error)) {
+	since := m.meta.node.Clock.Mono()
+	m.readBarrier(func(err error) {
+		if err == nil && m.Abandoned(client, since) {
+			err = shard.UnavailableError(false)
+		}
+		fn(err)
+	})
+}
+
 // requestReadIndex issues one ReadIndex for all waiting changes.
 func (m *machine) requestReadIndex() {
 	c := &m.barrier

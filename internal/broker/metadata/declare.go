@@ -30,13 +30,13 @@ type routeResult struct {
 // proposeRoute proposes a route command. Like every change it passes through the
 // group's loop, so that one caller's changes keep their order. Any goroutine may call
 // it.
-func (m *machine) proposeRoute(cmd route.Command, done func(routeResult, error)) {
-	m.readBarrier(func(err error) {
+func (m *machine) proposeRoute(client shard.Client, cmd route.Command, done func(routeResult, error)) {
+	m.changeBarrier(client, func(err error) {
 		if err != nil {
 			done(routeResult{}, err)
 			return
 		}
-		m.Proposer().Propose(shard.KindRoute, cmd.AppendTo(nil), func(result any, err error) {
+		m.Proposer().Propose(client, shard.KindRoute, cmd.AppendTo(nil), func(result any, err error) {
 			r, _ := result.(routeResult)
 			m.awaitReplicas(func() { done(r, wrapLimitError(err)) })
 		})
@@ -225,9 +225,9 @@ type QueueSpec struct {
 
 // DeclareQueue creates a queue, or a stream if the arguments say so, unless it
 // exists; see broker.Broker.DeclareQueue.
-func (x *Metadata) DeclareQueue(s *QueueSpec, done func(t *shard.Topic, created bool, err error)) {
+func (x *Metadata) DeclareQueue(client shard.Client, s *QueueSpec, done func(t *shard.Topic, created bool, err error)) {
 	d := &declaration{tenant: shard.TenantKey(s.Tenant), name: s.Name, settings: s.Settings, protocolAttributes: s.ProtocolAttributes, refusal: s.Refusal, done: done}
-	d.needsKafkaName = s.NeedsKafkaName
+	d.client, d.needsKafkaName = client, s.NeedsKafkaName
 	d.queue = route.Queue{
 		Durable: s.Durable && !s.Exclusive, AutoDelete: s.AutoDelete, Exclusive: s.Exclusive, Arguments: s.Arguments,
 	}
@@ -247,7 +247,7 @@ func (x *Metadata) DeclareQueue(s *QueueSpec, done func(t *shard.Topic, created 
 		done(nil, false, err)
 		return
 	}
-	x.machine.readBarrier(func(err error) {
+	x.machine.changeBarrier(client, func(err error) {
 		if err != nil {
 			x.machine.finishDeclaration(d, false, nil, err)
 			return
@@ -258,12 +258,14 @@ func (x *Metadata) DeclareQueue(s *QueueSpec, done func(t *shard.Topic, created 
 
 // DeleteQueue deletes a queue or stream, and answers when its shard has dropped it.
 // ErrUnknownQueue.
-func (x *Metadata) DeleteQueue(t *shard.Topic, done func(error)) { x.machine.deleteQueue(t, done) }
+func (x *Metadata) DeleteQueue(client shard.Client, t *shard.Topic, done func(error)) {
+	x.machine.deleteQueue(client, t, done)
+}
 
 // EndExclusive deletes the queues that are exclusive to the given session. If the cluster is
 // unavailable it still calls done, and deletes them later.
 func (x *Metadata) EndExclusive(session uint64, done func()) {
-	x.machine.proposeRoute(&route.EndSession{Session: x.owner(session)}, func(_ routeResult, err error) {
+	x.machine.proposeRoute(shard.NoClient, &route.EndSession{Session: x.owner(session)}, func(_ routeResult, err error) {
 		if errors.Is(err, shard.ErrUnavailable) {
 			x.node.Clock.AfterFunc(contactInterval, func() { x.EndExclusive(session, func() {}) })
 		}
@@ -273,6 +275,7 @@ func (x *Metadata) EndExclusive(session uint64, done func()) {
 
 // declaration is a queue that is being declared.
 type declaration struct {
+	client             shard.Client
 	tenant, name       string
 	queue              route.Queue
 	settings           lease.Settings
@@ -372,7 +375,7 @@ func (m *machine) createQueue(d *declaration) {
 
 func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {
 	changes := m.policyPass.changes
-	m.ProposeAdmitted(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+	m.ProposeAdmitted(d.client, shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 		switch {
 		case errors.Is(err, topic.ErrTopicExists): // a concurrent declaration created it
 			m.declare(d)
@@ -388,14 +391,14 @@ func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {
 }
 
 // deleteQueue deletes a queue. Any goroutine may call it.
-func (m *machine) deleteQueue(t *shard.Topic, done func(error)) {
-	m.readBarrier(func(err error) {
+func (m *machine) deleteQueue(client shard.Client, t *shard.Topic, done func(error)) {
+	m.changeBarrier(client, func(err error) {
 		if err != nil {
 			done(err)
 			return
 		}
 		cmd := &topic.DeleteTopic{UUID: t.UUID}
-		m.Proposer().Propose(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+		m.Proposer().Propose(client, shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 			switch {
 			case errors.Is(err, topic.ErrUnknownTopic):
 				done(&route.NotFoundError{What: "queue", Name: t.Name, Tenant: shard.TenantKey(t.Tenant)})
@@ -439,9 +442,9 @@ func (m *machine) whenAllSettled(topics []*topic.Topic, done func(error)) {
 
 // bind adds or removes a binding, unless its queue is exclusive to another session. Any
 // goroutine may call it.
-func (m *machine) bind(cmd route.Command, x *Binding, by uint64, done func(error)) {
+func (m *machine) bind(client shard.Client, cmd route.Command, x *Binding, by uint64, done func(error)) {
 	tenant, name := shard.TenantKey(x.Tenant), x.Destination
-	m.readBarrier(func(err error) {
+	m.changeBarrier(client, func(err error) {
 		if err != nil {
 			done(err)
 			return
@@ -452,7 +455,7 @@ func (m *machine) bind(cmd route.Command, x *Binding, by uint64, done func(error
 				return
 			}
 		}
-		m.Proposer().Propose(shard.KindRoute, cmd.AppendTo(nil), func(_ any, err error) {
+		m.Proposer().Propose(client, shard.KindRoute, cmd.AppendTo(nil), func(_ any, err error) {
 			m.awaitReplicas(func() { done(wrapLimitError(err)) })
 		})
 	})

@@ -32,21 +32,21 @@ var defaultExchange = &Exchange{Type: route.Direct.String(), Kind: route.Direct,
 // equivalent to it, or the error is a *NotEquivalentError, which wraps ErrNotEquivalent. Other
 // errors: ErrUnknownTenant, ErrUnknownExchangeType, ErrInvalidArgument, ErrReserved (names that
 // begin with "amq.", and the default exchange), ErrPolicy.
-func (x *Metadata) DeclareExchange(s *ExchangeSpec, done func(created bool, err error)) {
+func (x *Metadata) DeclareExchange(client shard.Client, s *ExchangeSpec, done func(created bool, err error)) {
 	cmd := &route.DeclareExchange{
 		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: s.Type,
 		Durable: s.Durable, AutoDelete: s.AutoDelete, Internal: s.Internal,
 		Home: x.transientOwner(), Arguments: s.Arguments,
 	}
-	x.machine.proposeRoute(cmd, func(r routeResult, err error) { done(r.Created, err) })
+	x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })
 }
 
 // DeleteExchange deletes an exchange and the bindings from and to it. A missing exchange is not
 // an error. Errors: ErrReserved, and ErrInUse if ifUnused is set and the exchange is the source
 // of a binding.
-func (x *Metadata) DeleteExchange(tenant, name string, ifUnused bool, done func(err error)) {
+func (x *Metadata) DeleteExchange(client shard.Client, tenant, name string, ifUnused bool, done func(err error)) {
 	cmd := &route.DeleteExchange{Tenant: shard.TenantKey(tenant), Name: name, IfUnused: ifUnused}
-	x.machine.proposeRoute(cmd, func(_ routeResult, err error) { done(err) })
+	x.machine.proposeRoute(client, cmd, func(_ routeResult, err error) { done(err) })
 }
 
 // Exchange returns the exchange of this name, nil if there is none. The default
@@ -93,13 +93,13 @@ func (x *Binding) ends() route.Ends {
 // default exchange, ErrInvalidArgument for a binding that the exchange's type rejects. An
 // exclusive queue may be bound only by the session that owns it: ErrLocked. The argument "by"
 // is the caller's session number, 0 for none.
-func (x *Metadata) Bind(b *Binding, by uint64, done func(err error)) {
-	x.machine.bind(&route.Bind{Ends: b.ends()}, b, by, done)
+func (x *Metadata) Bind(client shard.Client, b *Binding, by uint64, done func(err error)) {
+	x.machine.bind(client, &route.Bind{Ends: b.ends()}, b, by, done)
 }
 
 // Unbind removes a binding; a missing one is not an error. Errors as for Bind.
-func (x *Metadata) Unbind(b *Binding, by uint64, done func(err error)) {
-	x.machine.bind(&route.Unbind{Ends: b.ends()}, b, by, done)
+func (x *Metadata) Unbind(client shard.Client, b *Binding, by uint64, done func(err error)) {
+	x.machine.bind(client, &route.Unbind{Ends: b.ends()}, b, by, done)
 }
 
 // Bindings calls done with a tenant's bindings, in creation order, without the implicit ones of

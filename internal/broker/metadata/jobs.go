@@ -32,29 +32,29 @@ func (x *Metadata) Jobs() *JobsAndRelations { return x.jobs.Load() }
 //
 // Errors: those of package job, ErrUnknownTenant, ErrUnknownUser, relation.ErrUnknown,
 // ErrUpgradeUnfinished, and those of shard.Proposer.
-func (x *Metadata) ChangeJob(cmd job.Command, done func(*job.Job, error)) {
-	x.proposeAboutJobs(shard.KindJob, cmd.AppendTo(nil), done)
+func (x *Metadata) ChangeJob(client shard.Client, cmd job.Command, done func(*job.Job, error)) {
+	x.proposeAboutJobs(client, shard.KindJob, cmd.AppendTo(nil), done)
 }
 
 // ChangeRelations is like ChangeJob for a change of relations together with a command about a job
 // of the same tenant, which may be nil. Both are applied or neither. The errors of package
 // relation are possible too; relation.ErrInUse names a job that uses a dropped relation.
-func (x *Metadata) ChangeRelations(change *relation.Change, cmd job.Command, done func(*job.Job, error)) {
+func (x *Metadata) ChangeRelations(client shard.Client, change *relation.Change, cmd job.Command, done func(*job.Job, error)) {
 	var encoded []byte
 	if cmd != nil {
 		encoded = cmd.AppendTo(nil)
 	}
-	x.proposeAboutJobs(shard.KindRelation, relation.AppendChange(nil, change, encoded), done)
+	x.proposeAboutJobs(client, shard.KindRelation, relation.AppendChange(nil, change, encoded), done)
 }
 
-func (x *Metadata) proposeAboutJobs(kind shard.Kind, body []byte, done func(*job.Job, error)) {
+func (x *Metadata) proposeAboutJobs(client shard.Client, kind shard.Kind, body []byte, done func(*job.Job, error)) {
 	m := x.machine
 	propose := func(err error) {
 		if err != nil {
 			done(nil, err)
 			return
 		}
-		m.Proposer().Propose(kind, body, func(result any, err error) {
+		m.Proposer().Propose(client, kind, body, func(result any, err error) {
 			j, _ := result.(*job.Job)
 			if err != nil { // this callback may then run outside the loop
 				done(nil, err)
@@ -68,7 +68,7 @@ func (x *Metadata) proposeAboutJobs(kind shard.Kind, body []byte, done func(*job
 			done(nil, err)
 			return
 		}
-		m.readBarrier(propose)
+		m.changeBarrier(client, propose)
 	})
 }
 

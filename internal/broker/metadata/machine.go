@@ -88,7 +88,7 @@ func (m *machine) reset() {
 // change changes topic i of a request. command runs on the group's loop, where it may
 // read the catalog. Safe from any goroutine.
 func (m *machine) change(r *request, i int, command func(*topic.Catalog) (topic.CatalogCommand, error)) {
-	m.readBarrier(func(err error) {
+	m.changeBarrier(r.client, func(err error) {
 		var cmd topic.CatalogCommand
 		if err == nil {
 			cmd, err = command(m.catalog)
@@ -100,7 +100,7 @@ func (m *machine) change(r *request, i int, command func(*topic.Catalog) (topic.
 			r.answer(i, nil, err)
 			return
 		}
-		m.ProposeAdmitted(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+		m.ProposeAdmitted(r.client, shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 			if err != nil {
 				r.answer(i, nil, err)
 				return

@@ -52,13 +52,13 @@ func (x *Metadata) WatchParameters() (all []Parameter, changed <-chan struct{}) 
 
 // PutParameter sets a parameter; a limit applies from then on. Errors: ErrInvalidParameter,
 // ErrUnknownTenant, ErrUnknownUser, ErrPolicy.
-func (x *Metadata) PutParameter(p *Parameter, done func(created bool, err error)) {
-	x.machine.proposeParameter(&parameter.Put{Parameter: Parameter{Key: keyOf(p.Key), Value: p.Value}}, done)
+func (x *Metadata) PutParameter(client shard.Client, p *Parameter, done func(created bool, err error)) {
+	x.machine.proposeParameter(client, &parameter.Put{Parameter: Parameter{Key: keyOf(p.Key), Value: p.Value}}, done)
 }
 
 // DeleteParameter deletes a parameter. Error: ErrUnknownParameter.
-func (x *Metadata) DeleteParameter(k ParameterKey, done func(error)) {
-	x.machine.proposeParameter(&parameter.Delete{Key: keyOf(k)}, func(_ bool, err error) { done(err) })
+func (x *Metadata) DeleteParameter(client shard.Client, k ParameterKey, done func(error)) {
+	x.machine.proposeParameter(client, &parameter.Delete{Key: keyOf(k)}, func(_ bool, err error) { done(err) })
 }
 
 func keyOf(k ParameterKey) ParameterKey {
@@ -95,24 +95,24 @@ func (x *Metadata) ClusterName() string {
 }
 
 // SetClusterName names the cluster. Errors as for PutParameter.
-func (x *Metadata) SetClusterName(name string, done func(error)) {
+func (x *Metadata) SetClusterName(client shard.Client, name string, done func(error)) {
 	v, err := json.Marshal(name)
 	if err != nil {
 		done(fmt.Errorf("encoding the cluster's name: %w", err))
 		return
 	}
 	p := &Parameter{Key: ParameterKey{Component: parameter.Global, Name: clusterName}, Value: v}
-	x.PutParameter(p, func(_ bool, err error) { done(err) })
+	x.PutParameter(client, p, func(_ bool, err error) { done(err) })
 }
 
 // proposeParameter proposes a parameter command. Any goroutine may call it.
-func (m *machine) proposeParameter(cmd parameter.Command, done func(created bool, err error)) {
-	m.readBarrier(func(err error) {
+func (m *machine) proposeParameter(client shard.Client, cmd parameter.Command, done func(created bool, err error)) {
+	m.changeBarrier(client, func(err error) {
 		if err != nil {
 			done(false, err)
 			return
 		}
-		m.Proposer().Propose(shard.KindParameter, cmd.AppendTo(nil), func(result any, err error) {
+		m.Proposer().Propose(client, shard.KindParameter, cmd.AppendTo(nil), func(result any, err error) {
 			created, _ := result.(bool)
 			m.awaitReplicas(func() { done(created, wrapLimitError(err)) })
 		})

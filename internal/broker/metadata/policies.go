@@ -19,16 +19,16 @@ type Policy = route.Policy
 // PutPolicy creates or replaces a policy. It applies to exchanges by the time done is called,
 // and to queues soon after. Errors: ErrUnknownTenant, ErrInvalidName, ErrInvalidArgument,
 // ErrPolicy.
-func (x *Metadata) PutPolicy(p *Policy, done func(created bool, err error)) {
+func (x *Metadata) PutPolicy(client shard.Client, p *Policy, done func(created bool, err error)) {
 	cmd := &route.PutPolicy{Policy: *p}
 	cmd.Tenant = shard.TenantKey(p.Tenant)
-	x.machine.proposeRoute(cmd, func(r routeResult, err error) { done(r.Created, err) })
+	x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })
 }
 
 // DeletePolicy deletes a policy. ErrUnknownPolicy.
-func (x *Metadata) DeletePolicy(tenant, name string, operator bool, done func(err error)) {
+func (x *Metadata) DeletePolicy(client shard.Client, tenant, name string, operator bool, done func(err error)) {
 	cmd := &route.DeletePolicy{Tenant: shard.TenantKey(tenant), Name: name, Operator: operator}
-	x.machine.proposeRoute(cmd, func(_ routeResult, err error) { done(err) })
+	x.machine.proposeRoute(client, cmd, func(_ routeResult, err error) { done(err) })
 }
 
 // Policies calls done with a tenant's operator policies or its regular policies, sorted by

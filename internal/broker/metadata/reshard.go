@@ -10,12 +10,12 @@ import (
 // Reshard splits and merges the Kinesis shards of a topic, and answers with its new view when
 // all its partitions have applied the change. Errors: ErrUnknownTopic, ErrChanged if it was
 // resharded since the caller read it, ErrInvalidPartitions, ErrPolicy, ErrNotLeader, ErrBusy.
-func (x *Metadata) Reshard(cmd *topic.Reshard, done func(*shard.Topic, error)) {
+func (x *Metadata) Reshard(client shard.Client, cmd *topic.Reshard, done func(*shard.Topic, error)) {
 	if err := x.askGuard(cmd.UUID, true); err != nil {
 		done(nil, err)
 		return
 	}
-	r := x.newRequest(1, false, func(results []TopicResult) {
+	r := x.newRequest(client, 1, false, func(results []TopicResult) {
 		err := results[0].Err
 		if errors.Is(err, topic.ErrStale) {
 			err = ErrChanged

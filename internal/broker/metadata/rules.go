@@ -22,7 +22,7 @@ func (x *Metadata) RulesOf(user string) []access.Rule { return x.users.Load().Ru
 // in another form, the stored form is kept. Until an upgrade is final, addresses are stored in
 // canonical form. Errors: ErrInvalidRule, ErrInvalidPattern, ErrPolicy, and
 // ErrUpgradeUnfinished for a rule that has no effect (access.Rule.CheckEffective).
-func (x *Metadata) PutRules(list []access.Rule, done func(error)) {
+func (x *Metadata) PutRules(client shard.Client, list []access.Rule, done func(error)) {
 	finish := func(_ bool, err error) { done(err) }
 	list = slices.Clone(list)
 	for i, r := range list {
@@ -35,12 +35,12 @@ func (x *Metadata) PutRules(list []access.Rule, done func(error)) {
 		}
 	}
 	if !slices.ContainsFunc(list, access.Rule.Extended) {
-		x.machine.proposeAccess(&access.PutRules{Rules: list}, finish)
+		x.machine.proposeAccess(client, &access.PutRules{Rules: list}, finish)
 		return
 	}
 	x.node.RequireLevel(member.Level2, func(err error) {
 		if err == nil {
-			x.machine.proposeAccess(&access.PutExtendedRules{Rules: list}, finish)
+			x.machine.proposeAccess(client, &access.PutExtendedRules{Rules: list}, finish)
 			return
 		}
 		for i := range list {
@@ -50,14 +50,14 @@ func (x *Metadata) PutRules(list []access.Rule, done func(error)) {
 			done(err)
 			return
 		}
-		x.machine.proposeAccess(&access.PutRules{Rules: list}, finish)
+		x.machine.proposeAccess(client, &access.PutRules{Rules: list}, finish)
 	})
 }
 
 // DeleteRules deletes rules, in whichever form their host addresses are written, and ignores
 // unknown rules; see access.DeleteRules.
-func (x *Metadata) DeleteRules(list []access.Rule, done func(error)) {
-	x.machine.readBarrier(func(err error) {
+func (x *Metadata) DeleteRules(client shard.Client, list []access.Rule, done func(error)) {
+	x.machine.changeBarrier(client, func(err error) {
 		var found []access.Rule
 		for _, r := range list {
 			found = append(found, x.users.Load().Spellings(r)...)
@@ -66,6 +66,6 @@ func (x *Metadata) DeleteRules(list []access.Rule, done func(error)) {
 		if slices.ContainsFunc(found, func(r access.Rule) bool { return r.PrincipalType != "" }) {
 			cmd = &access.DeleteExtendedRules{Rules: found} // storing such a rule already raised the feature level
 		}
-		x.machine.proposeUnless(err, cmd, func(_ bool, err error) { done(err) })
+		x.machine.proposeUnless(client, err, cmd, func(_ bool, err error) { done(err) })
 	})
 }

@@ -16,14 +16,14 @@ func (x *Metadata) Schemas() *subject.Snapshot { return x.schemas.Load() }
 // ChangeSchemas proposes a command of the schema registry, and calls done once all reachable
 // nodes have applied it. done must not block. Errors: those of package subject,
 // ErrUnknownTenant, ErrUpgradeUnfinished.
-func (x *Metadata) ChangeSchemas(cmd *subject.Command, done func(subject.Result, error)) {
+func (x *Metadata) ChangeSchemas(client shard.Client, cmd *subject.Command, done func(subject.Result, error)) {
 	m, body := x.machine, cmd.AppendTo(nil)
 	propose := func(err error) {
 		if err != nil {
 			done(subject.Result{}, err)
 			return
 		}
-		m.Proposer().Propose(shard.KindSubject, body, func(result any, err error) {
+		m.Proposer().Propose(client, shard.KindSubject, body, func(result any, err error) {
 			r, _ := result.(subject.Result)
 			m.awaitReplicas(func() { done(r, err) })
 		})
@@ -33,7 +33,7 @@ func (x *Metadata) ChangeSchemas(cmd *subject.Command, done func(subject.Result,
 			done(subject.Result{}, err)
 			return
 		}
-		m.readBarrier(propose)
+		m.changeBarrier(client, propose)
 	})
 }
 

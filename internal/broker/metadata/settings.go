@@ -18,9 +18,9 @@ func (x *Metadata) GroupConfig(id string) dynamic.GroupConfig { return x.setting
 // AlterSettings durably changes settings of the brokers or of a group. It answers when all
 // reachable nodes and the affected topics have applied them. With validateOnly nothing changes.
 // Errors: ErrInvalidConfig, ErrNotLeader, ErrBusy.
-func (x *Metadata) AlterSettings(cmd *dynamic.Alter, validateOnly bool, done func(error)) {
+func (x *Metadata) AlterSettings(client shard.Client, cmd *dynamic.Alter, validateOnly bool, done func(error)) {
 	m := x.machine
-	m.readBarrier(func(err error) {
+	m.changeBarrier(client, func(err error) {
 		if err == nil {
 			err = m.checkSettings(cmd)
 		}
@@ -28,7 +28,7 @@ func (x *Metadata) AlterSettings(cmd *dynamic.Alter, validateOnly bool, done fun
 			done(err)
 			return
 		}
-		m.Proposer().Propose(shard.KindSetting, cmd.AppendTo(nil), func(result any, err error) {
+		m.Proposer().Propose(client, shard.KindSetting, cmd.AppendTo(nil), func(result any, err error) {
 			if err != nil {
 				done(err)
 				return

@@ -42,13 +42,13 @@ func (x *Metadata) Tenants() iter.Seq[string] {
 
 // CreateTenant creates a tenant with its predeclared exchanges, or updates an existing
 // one's info (created is false). ErrInvalidArgument.
-func (x *Metadata) CreateTenant(name string, info TenantInfo, done func(created bool, err error)) {
+func (x *Metadata) CreateTenant(client shard.Client, name string, info TenantInfo, done func(created bool, err error)) {
 	var err error
 	if info.QueueType, err = route.ParseQueueType(info.QueueType); err != nil {
 		done(false, err)
 		return
 	}
-	x.machine.proposeRoute(&route.PutTenant{Name: shard.TenantKey(name), Info: info}, func(r routeResult, err error) {
+	x.machine.proposeRoute(client, &route.PutTenant{Name: shard.TenantKey(name), Info: info}, func(r routeResult, err error) {
 		done(r.Created, err)
 	})
 }
@@ -66,13 +66,13 @@ func (x *Metadata) DescribeTenants(done func(names []string, infos []TenantInfo)
 }
 
 // ProtectTenant turns a tenant's deletion protection on or off. Error: ErrUnknownTenant.
-func (x *Metadata) ProtectTenant(name string, protected bool, done func(error)) {
+func (x *Metadata) ProtectTenant(client shard.Client, name string, protected bool, done func(error)) {
 	k := protection(name)
 	if protected {
-		x.PutParameter(&Parameter{Key: k, Value: []byte("true")}, func(_ bool, err error) { done(err) })
+		x.PutParameter(client, &Parameter{Key: k, Value: []byte("true")}, func(_ bool, err error) { done(err) })
 		return
 	}
-	x.DeleteParameter(k, func(err error) {
+	x.DeleteParameter(client, k, func(err error) {
 		switch {
 		case !errors.Is(err, parameter.ErrUnknown):
 		case x.Tenant(name):
@@ -96,12 +96,12 @@ func protection(tenant string) ParameterKey {
 
 // DeleteTenant deletes a tenant with its definitions and topics, and answers when the
 // shards have dropped its queues. ErrUnknownTenant, ErrDefaultTenant, ErrProtected.
-func (x *Metadata) DeleteTenant(name string, done func(err error)) {
+func (x *Metadata) DeleteTenant(client shard.Client, name string, done func(err error)) {
 	if x.TenantProtected(name) {
 		done(fmt.Errorf("vhost '%s' is %w", name, ErrProtected))
 		return
 	}
-	x.machine.proposeRoute(&route.DeleteTenant{Name: shard.TenantKey(name)}, func(r routeResult, err error) {
+	x.machine.proposeRoute(client, &route.DeleteTenant{Name: shard.TenantKey(name)}, func(r routeResult, err error) {
 		if err != nil {
 			done(err)
 			return

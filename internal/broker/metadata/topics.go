@@ -119,8 +119,8 @@ type TopicResult struct {
 // succeed. It answers when the shards have applied them. With validateOnly
 // nothing is created. ErrTopicExists, ErrInvalidTopic, ErrInvalidPartitions,
 // ErrInvalidReplication, ErrInvalidConfig, ErrPolicy, ErrNotLeader, ErrBusy.
-func (x *Metadata) CreateTopics(topics []NewTopic, validateOnly bool, done func([]TopicResult)) {
-	r := x.newRequest(len(topics), validateOnly, done)
+func (x *Metadata) CreateTopics(client shard.Client, topics []NewTopic, validateOnly bool, done func([]TopicResult)) {
+	r := x.newRequest(client, len(topics), validateOnly, done)
 	for i := range topics {
 		t := &topics[i]
 		r.results[i].Name = t.Name
@@ -189,8 +189,8 @@ func (x *Metadata) LogsFrom(tenant string, from topic.ID) iter.Seq[*shard.Topic]
 
 // DeleteTopics deletes topics and their data. It answers when the shards have
 // dropped them. ErrUnknownTopic, ErrUnknownTopicID.
-func (x *Metadata) DeleteTopics(topics []TopicRef, done func([]TopicResult)) {
-	r := x.newRequest(len(topics), false, done)
+func (x *Metadata) DeleteTopics(client shard.Client, topics []TopicRef, done func([]TopicResult)) {
+	r := x.newRequest(client, len(topics), false, done)
 	r.deletes = true
 	for i, ref := range topics {
 		r.results[i].TopicRef = ref
@@ -234,8 +234,8 @@ type GrowTopic struct {
 // CreatePartitions adds partitions to topics. It answers when the shards have
 // them. ErrUnknownTopic, ErrInvalidPartitions if the total is not larger than
 // the present one or the PartitionGuard refuses, ErrPolicy.
-func (x *Metadata) CreatePartitions(topics []GrowTopic, validateOnly bool, done func([]TopicResult)) {
-	r := x.newRequest(len(topics), validateOnly, done)
+func (x *Metadata) CreatePartitions(client shard.Client, topics []GrowTopic, validateOnly bool, done func([]TopicResult)) {
+	r := x.newRequest(client, len(topics), validateOnly, done)
 	for i, g := range topics {
 		r.results[i].Name = g.Name
 		if t := x.Topic(g.Name); t != nil {
@@ -267,8 +267,8 @@ type AlterTopic struct {
 
 // AlterTopics changes settings. It answers when the shards have applied them. Errors:
 // ErrUnknownTopic, ErrInvalidConfig.
-func (x *Metadata) AlterTopics(topics []AlterTopic, validateOnly bool, done func([]TopicResult)) {
-	r := x.newRequest(len(topics), validateOnly, done)
+func (x *Metadata) AlterTopics(client shard.Client, topics []AlterTopic, validateOnly bool, done func([]TopicResult)) {
+	r := x.newRequest(client, len(topics), validateOnly, done)
 	for i, a := range topics {
 		r.results[i].Name = a.Name
 		r.changeConfig(i, topic.NamesValidation(&topic.AlterConfigs{Changes: a.Changes}), func(c *topic.Catalog) (topic.CatalogCommand, error) {
@@ -287,6 +287,7 @@ func (x *Metadata) AlterTopics(topics []AlterTopic, validateOnly bool, done func
 // request collects the answers for the topics of one call.
 type request struct {
 	meta         *Metadata
+	client       shard.Client
 	results      []TopicResult
 	left         atomic.Int64
 	validateOnly bool
@@ -295,8 +296,8 @@ type request struct {
 }
 
 // newRequest returns a request for n topics. If n is 0, it calls done at once.
-func (x *Metadata) newRequest(n int, validateOnly bool, done func([]TopicResult)) *request {
-	r := &request{meta: x, results: make([]TopicResult, n), validateOnly: validateOnly, done: done}
+func (x *Metadata) newRequest(client shard.Client, n int, validateOnly bool, done func([]TopicResult)) *request {
+	r := &request{meta: x, client: client, results: make([]TopicResult, n), validateOnly: validateOnly, done: done}
 	r.left.Store(int64(n))
 	if n == 0 {
 		done(r.results)

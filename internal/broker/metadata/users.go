@@ -86,7 +86,7 @@ func (x *Metadata) AuthorizeKey(who access.Principal, a access.Action, r access.
 
 // PutUser creates a user, or changes an existing user's password and tags. Errors:
 // ErrInvalidUser, ErrPolicy.
-func (x *Metadata) PutUser(s *UserSpec, done func(created bool, err error)) {
+func (x *Metadata) PutUser(client shard.Client, s *UserSpec, done func(created bool, err error)) {
 	cmd := &access.PutUser{Name: s.Name, Hashing: s.Hashing, Hash: s.Hash, Verifiers: s.Verifiers, KeepHash: s.KeepPassword, Tags: s.Tags}
 	if cmd.Hashing == 0 {
 		cmd.Hashing = access.SHA256
@@ -98,11 +98,11 @@ func (x *Metadata) PutUser(s *UserSpec, done func(created bool, err error)) {
 		}
 	}
 	keepTags := s.KeepTags
-	x.machine.readBarrier(func(err error) {
+	x.machine.changeBarrier(client, func(err error) {
 		if u := x.User(cmd.Name); u != nil && keepTags {
 			cmd.Tags = u.Tags
 		}
-		x.machine.proposeUnless(err, cmd, done)
+		x.machine.proposeUnless(client, err, cmd, done)
 	})
 }
 
@@ -130,16 +130,16 @@ func (x *Metadata) hash(cmd *access.PutUser, password string) error {
 // It invalidates a password set with PutUser, for every mechanism. A verifier that PutVerifier
 // set for the other mechanism stays, as in Kafka. Errors: ErrInvalidUser, ErrPolicy, and below
 // feature level 2 ErrNotLeader.
-func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error)) {
+func (x *Metadata) PutVerifier(client shard.Client, user string, v access.Verifier, done func(error)) {
 	if err := v.Check(); err != nil {
 		done(err)
 		return
 	}
 	if x.node.FeatureLevel() >= member.Level2 {
-		x.machine.proposeAccess(&access.ReplaceVerifier{User: user, Verifier: v}, func(_ bool, err error) { done(err) })
+		x.machine.proposeAccess(client, &access.ReplaceVerifier{User: user, Verifier: v}, func(_ bool, err error) { done(err) })
 		return
 	}
-	x.changeUser(user, &access.PutVerifier{User: user, Verifier: v}, done, func(u *User) access.Command {
+	x.changeUser(client, user, &access.PutVerifier{User: user, Verifier: v}, done, func(u *User) access.Command {
 		for _, old := range u.Verifiers {
 			if old.Mechanism != v.Mechanism {
 				return &access.DeleteVerifier{User: user, Mechanism: old.Mechanism}
@@ -152,12 +152,12 @@ func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error))
 // DeleteVerifier removes a user's SCRAM verifier. Removing the last one removes the user's
 // password for every protocol. Error: ErrUnknownUser, also if there is no such verifier,
 // and below feature level 2 ErrNotLeader.
-func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(error)) {
+func (x *Metadata) DeleteVerifier(client shard.Client, user string, m access.Mechanism, done func(error)) {
 	if x.node.FeatureLevel() >= member.Level2 {
-		x.machine.proposeAccess(&access.RevokeVerifier{User: user, Mechanism: m}, func(_ bool, err error) { done(err) })
+		x.machine.proposeAccess(client, &access.RevokeVerifier{User: user, Mechanism: m}, func(_ bool, err error) { done(err) })
 		return
 	}
-	x.changeUser(user, &access.DeleteVerifier{User: user, Mechanism: m}, done, func(u *User) access.Command {
+	x.changeUser(client, user, &access.DeleteVerifier{User: user, Mechanism: m}, done, func(u *User) access.Command {
 		if len(u.Verifiers) == 1 && u.Verifiers[0].Mechanism == m {
 			return &access.PutVerifier{User: user, Verifier: u.Verifiers[0]} // this drops the hash
 		}
@@ -168,9 +168,9 @@ func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(err
 // changeUser changes a user's verifiers below feature level 2, where a change may take two
 // commands. This node runs one such change at a time, so that no change is based on an outdated
 // copy of the user.
-func (x *Metadata) changeUser(name string, cmd access.Command, done func(error), before func(*User) access.Command) {
+func (x *Metadata) changeUser(client shard.Client, name string, cmd access.Command, done func(error), before func(*User) access.Command) {
 	x.verifierChanges.add(func() {
-		x.changeInTwoSteps(name, cmd, func(err error) {
+		x.changeInTwoSteps(client, name, cmd, func(err error) {
 			x.verifierChanges.finish()
 			done(err)
 		}, before)
@@ -210,13 +210,13 @@ func (q *serialQueue) finish() {
 //
 // Only the metadata leader changes a user that has a hash, and it never forwards the commands:
 // two nodes could otherwise decide on the same copy of the user. Others fail with ErrNotLeader.
-func (x *Metadata) changeInTwoSteps(name string, cmd access.Command, done func(error), before func(*User) access.Command) {
+func (x *Metadata) changeInTwoSteps(client shard.Client, name string, cmd access.Command, done func(error), before func(*User) access.Command) {
 	m := x.machine
 	term := m.Term()
-	m.readBarrier(func(err error) {
+	m.changeBarrier(client, func(err error) {
 		u := x.User(name)
 		if err != nil || u == nil || len(u.Hash) == 0 {
-			m.proposeUnless(err, cmd, func(_ bool, err error) { done(err) })
+			m.proposeUnless(client, err, cmd, func(_ bool, err error) { done(err) })
 			return
 		}
 		first := before(u)
@@ -257,24 +257,24 @@ func (x *Metadata) HasAccessKeys() bool { return x.users.Load().HasAccessKeys() 
 
 // PutAccessKey creates or replaces an access key. The default tenant is "/" or "".
 // Errors: ErrInvalidUser, ErrUnknownUser, ErrUnknownTenant, ErrPolicy.
-func (x *Metadata) PutAccessKey(k access.AccessKey, done func(error)) {
+func (x *Metadata) PutAccessKey(client shard.Client, k access.AccessKey, done func(error)) {
 	k.Tenant = shard.TenantKey(k.Tenant)
-	x.machine.proposeAccess(&access.PutAccessKey{AccessKey: k}, func(_ bool, err error) { done(err) })
+	x.machine.proposeAccess(client, &access.PutAccessKey{AccessKey: k}, func(_ bool, err error) { done(err) })
 }
 
 // DeleteAccessKey deletes an access key. ErrUnknownKey.
-func (x *Metadata) DeleteAccessKey(id string, done func(error)) {
-	x.machine.proposeAccess(&access.DeleteAccessKey{ID: id}, func(_ bool, err error) { done(err) })
+func (x *Metadata) DeleteAccessKey(client shard.Client, id string, done func(error)) {
+	x.machine.proposeAccess(client, &access.DeleteAccessKey{ID: id}, func(_ bool, err error) { done(err) })
 }
 
 // PutToken adds a token. ErrInvalidUser, ErrUnknownUser, ErrPolicy.
-func (x *Metadata) PutToken(t access.Token, done func(error)) {
-	x.machine.proposeAccess(&access.PutToken{Token: t}, func(_ bool, err error) { done(err) })
+func (x *Metadata) PutToken(client shard.Client, t access.Token, done func(error)) {
+	x.machine.proposeAccess(client, &access.PutToken{Token: t}, func(_ bool, err error) { done(err) })
 }
 
 // DeleteToken deletes a token. ErrUnknownToken.
-func (x *Metadata) DeleteToken(id string, done func(error)) {
-	x.machine.proposeAccess(&access.DeleteToken{ID: id}, func(_ bool, err error) { done(err) })
+func (x *Metadata) DeleteToken(client shard.Client, id string, done func(error)) {
+	x.machine.proposeAccess(client, &access.DeleteToken{ID: id}, func(_ bool, err error) { done(err) })
 }
 
 // UserSnapshot returns the current snapshot of all access state. It takes no lock.
@@ -282,54 +282,54 @@ func (x *Metadata) UserSnapshot() *access.Snapshot { return x.users.Load() }
 
 // ChangeQuota changes the quota for a user, a client or an address. ErrInvalidQuota,
 // ErrPolicy.
-func (x *Metadata) ChangeQuota(of []access.Subject, changes []access.LimitChange, done func(error)) {
-	x.machine.proposeAccess(&access.ChangeQuota{For: of, Changes: changes}, func(_ bool, err error) { done(err) })
+func (x *Metadata) ChangeQuota(client shard.Client, of []access.Subject, changes []access.LimitChange, done func(error)) {
+	x.machine.proposeAccess(client, &access.ChangeQuota{For: of, Changes: changes}, func(_ bool, err error) { done(err) })
 }
 
 // DeleteUser deletes a user with its permissions. ErrUnknownUser.
-func (x *Metadata) DeleteUser(name string, done func(error)) {
-	x.machine.proposeAccess(&access.DeleteUser{Name: name}, func(_ bool, err error) { done(err) })
+func (x *Metadata) DeleteUser(client shard.Client, name string, done func(error)) {
+	x.machine.proposeAccess(client, &access.DeleteUser{Name: name}, func(_ bool, err error) { done(err) })
 }
 
 // SetPermission sets a user's permissions in a tenant, as regular expressions over
 // queue and exchange names. Errors: ErrUnknownUser, ErrUnknownTenant,
 // ErrInvalidPattern, ErrPolicy.
-func (x *Metadata) SetPermission(user, tenant, configure, write, read string, done func(error)) {
+func (x *Metadata) SetPermission(client shard.Client, user, tenant, configure, write, read string, done func(error)) {
 	cmd := &access.SetPermission{User: user, Tenant: shard.TenantKey(tenant), Configure: configure, Write: write, Read: read}
-	x.machine.proposeAccess(cmd, func(_ bool, err error) { done(err) })
+	x.machine.proposeAccess(client, cmd, func(_ bool, err error) { done(err) })
 }
 
 // ClearPermission removes a user's permissions in a tenant. Error: ErrUnknownUser.
-func (x *Metadata) ClearPermission(user, tenant string, done func(error)) {
-	x.machine.proposeAccess(&access.ClearPermission{User: user, Tenant: shard.TenantKey(tenant)}, func(_ bool, err error) { done(err) })
+func (x *Metadata) ClearPermission(client shard.Client, user, tenant string, done func(error)) {
+	x.machine.proposeAccess(client, &access.ClearPermission{User: user, Tenant: shard.TenantKey(tenant)}, func(_ bool, err error) { done(err) })
 }
 
 // SetTopicPermission limits the routing keys that a user may publish with and
 // bind by at a topic exchange. Errors as for SetPermission.
-func (x *Metadata) SetTopicPermission(user, tenant, exchange, write, read string, done func(error)) {
+func (x *Metadata) SetTopicPermission(client shard.Client, user, tenant, exchange, write, read string, done func(error)) {
 	cmd := &access.SetTopicPermission{User: user, Tenant: shard.TenantKey(tenant), Exchange: exchange, Write: write, Read: read}
-	x.machine.proposeAccess(cmd, func(_ bool, err error) { done(err) })
+	x.machine.proposeAccess(client, cmd, func(_ bool, err error) { done(err) })
 }
 
 // ClearTopicPermission removes a user's topic permission for one exchange, or for all
 // in the tenant if exchange is "". Error: ErrUnknownUser.
-func (x *Metadata) ClearTopicPermission(user, tenant, exchange string, done func(error)) {
+func (x *Metadata) ClearTopicPermission(client shard.Client, user, tenant, exchange string, done func(error)) {
 	cmd := &access.ClearTopicPermission{User: user, Tenant: shard.TenantKey(tenant), Exchange: exchange}
-	x.machine.proposeAccess(cmd, func(_ bool, err error) { done(err) })
+	x.machine.proposeAccess(client, cmd, func(_ bool, err error) { done(err) })
 }
 
 // proposeAccess proposes an access command. Safe from any goroutine.
-func (m *machine) proposeAccess(cmd access.Command, done func(created bool, err error)) {
-	m.readBarrier(func(err error) { m.proposeUnless(err, cmd, done) })
+func (m *machine) proposeAccess(client shard.Client, cmd access.Command, done func(created bool, err error)) {
+	m.changeBarrier(client, func(err error) { m.proposeUnless(client, err, cmd, done) })
 }
 
 // proposeUnless proposes an access command, unless the step before it has failed with err.
-func (m *machine) proposeUnless(err error, cmd access.Command, done func(created bool, err error)) {
+func (m *machine) proposeUnless(client shard.Client, err error, cmd access.Command, done func(created bool, err error)) {
 	if err != nil {
 		done(false, err)
 		return
 	}
-	m.Proposer().Propose(shard.KindAccess, cmd.AppendTo(nil), func(result any, err error) {
+	m.Proposer().Propose(client, shard.KindAccess, cmd.AppendTo(nil), func(result any, err error) {
 		created, _ := result.(bool)
 		m.awaitReplicas(func() { done(created, wrapLimitError(err)) })
 	})

@@ -35,7 +35,9 @@ type Loop interface {
 
 // Log is the shard's Raft group. Its methods may be called from any goroutine.
 type Log interface {
-	shard.Proposer
+	// Propose and ProposeOwn submit a command while this node leads; see shard.Member.
+	Propose(kind shard.Kind, body []byte, done func(result any, err error))
+	ProposeOwn(kind shard.Kind, body []byte, done func(result any, err error))
 	// ID returns the shard's id.
 	ID() record.ShardID
 	// Leads reports whether this node leads the shard; Term returns the current
@@ -56,6 +58,8 @@ type Log interface {
 	// shard.Member.
 	Unavailable() bool
 	Overdue(since time.Duration) bool
+	// Abandoned reports whether a request was held up and its client has gone.
+	Abandoned(client shard.Client, since time.Duration) bool
 	// RecentStall returns when a node's connection resumed after a stall, 0 unless that is recent.
 	RecentStall(node record.NodeID) time.Duration
 	// ConfirmLead asks the majority whether this node leads.

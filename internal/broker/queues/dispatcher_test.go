@@ -72,7 +72,7 @@ type proposer struct {
 	to record.ShardID
 }
 
-func (s proposer) Propose(kind shard.Kind, body []byte, done func(any, error)) {
+func (s proposer) Propose(_ shard.Client, kind shard.Kind, body []byte, done func(any, error)) {
 	s.ProposeOwn(kind, body, done)
 }
 

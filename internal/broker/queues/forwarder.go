@@ -59,6 +59,14 @@ type call struct {
 	// majority is lost.
 	background bool
 	since      time.Duration
+	// client is set by forwardChange, and began is the monotonic time of the first attempt.
+	client shard.Client
+	began  time.Duration
+}
+
+// abandoned reports whether a call was held up and its client has gone.
+func (f *forwarder) abandoned(c *call) bool {
+	return c.client != nil && f.q.shard.Abandoned(c.client, c.began)
 }
 
 // harmsWhenLate reports whether the call must not run after its client has given up. It is
@@ -74,6 +82,8 @@ func (f *forwarder) post(c *call) { f.q.shard.Post(func() { f.run(c) }) }
 // run carries out a call on the shard's loop.
 func (f *forwarder) run(c *call) {
 	switch {
+	case f.abandoned(c):
+		c.done(nil, shard.UnavailableError(false))
 	case f.q.shard.Leads():
 		c.local()
 	case f.q.shard.Closed():
@@ -130,7 +140,7 @@ func (f *forwarder) reattach() {
 		c := f.calls[n]
 		switch {
 		case c == nil: // answered earlier in this loop
-		case c.harmsWhenLate() && f.q.shard.Overdue(c.since):
+		case c.harmsWhenLate() && f.q.shard.Overdue(c.since), f.abandoned(c):
 			delete(f.calls, n)
 			c.done(nil, shard.UnavailableError(c.sent))
 		case c.atMostOnce && c.sent:

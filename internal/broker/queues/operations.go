@@ -148,6 +148,14 @@ func (q *Queue) forward(c *call) {
 	q.owner.forwarder.post(c)
 }
 
+// forwardChange is Queue.forward for a call that could undo later ones, and is therefore dropped if
+// it is held up and its client has gone. local runs the call on this node.
+func forwardChange[T any](q *Queue, client shard.Client, c *call, local func(done func(T, error)), done func(T, error)) {
+	c.client, c.began = client, q.owner.clock.Mono()
+	c.local = func() { local(retryIfNotLeader(done, func() { q.owner.forwarder.post(c) })) }
+	q.forward(c)
+}
+
 // retryIfNotLeader wraps done so that again() is called instead if it turns out that this node
 // no longer leads.
 func retryIfNotLeader[T any](done func(T, error), again func()) func(T, error) {
@@ -162,7 +170,7 @@ func retryIfNotLeader[T any](done func(T, error), again func()) func(T, error) {
 
 // Purge settles all records that are ready, and answers how many there were. A topic that
 // is consumed as a queue keeps them for its other readers. ErrNotQueue for a stream.
-func (q *Queue) Purge(done func(n int64, err error)) {
+func (q *Queue) Purge(client shard.Client, done func(n int64, err error)) {
 	if q.IsStream() {
 		done(0, fmt.Errorf("%w: %q is a stream, which is trimmed by its retention", shard.ErrNotQueue, q.Name()))
 		return
@@ -171,13 +179,13 @@ func (q *Queue) Purge(done func(n int64, err error)) {
 		q.purge(done)
 		return
 	}
-	q.forward(&call{typ: reqPurge, local: func() { q.purge(retryIfNotLeader(done, func() { q.Purge(done) })) }, done: countReply(done)})
+	forwardChange(q, client, &call{typ: reqPurge, done: countReply(done)}, q.purge, done)
 }
 
 // Discard settles the ready records among the given offsets, and answers how many it settled;
 // leased records stay. sizes holds their body sizes, in bytes. Neither slice is retained.
 // Discard ends a reservation (Reserve). Errors: ErrNotLeader, ErrUnknownQueue.
-func (q *Queue) Discard(offsets []record.Offset, sizes []int, done func(n int64, err error)) {
+func (q *Queue) Discard(client shard.Client, offsets []record.Offset, sizes []int, done func(n int64, err error)) {
 	if !q.owner.shard.Shared() {
 		q.discard(offsets, sizes, done)
 		return
@@ -187,8 +195,8 @@ func (q *Queue) Discard(offsets []record.Offset, sizes []int, done func(n int64,
 	for i, o := range offsets {
 		body = codec.AppendVarint(codec.AppendVarint(body, o), sizes[i])
 	}
-	local := func() { q.discard(offsets, sizes, retryIfNotLeader(done, func() { q.Discard(offsets, sizes, done) })) }
-	q.forward(&call{typ: reqDiscard, body: body, local: local, done: countReply(done)})
+	local := func(done func(int64, error)) { q.discard(offsets, sizes, done) }
+	forwardChange(q, client, &call{typ: reqDiscard, body: body, done: countReply(done)}, local, done)
 }
 
 func countReply(done func(int64, error)) func(*codec.Reader, error) {
@@ -324,16 +332,14 @@ func (q *Queue) SettleTimedLease(v Outcome, strict bool, leases []LeaseID, done 
 // exceed it is left unchanged, with ErrTooLong. Unless the queue has message groups, the id of
 // a record's earlier lease is accepted in place of the current one. done is as for
 // SettleTimedLease.
-func (q *Queue) Extend(leases []LeaseID, ms, most int64, done func(each []error, err error)) {
+func (q *Queue) Extend(client shard.Client, leases []LeaseID, ms, most int64, done func(each []error, err error)) {
 	if !q.owner.shard.Shared() {
 		q.extend(leases, ms, most, done)
 		return
 	}
 	ids := append([]LeaseID(nil), leases...)
-	q.forward(&call{
-		typ: reqExtend, body: appendLeases(codec.AppendVarint(codec.AppendVarint(nil, ms), most), ids),
-		local: func() { q.extend(ids, ms, most, retryIfNotLeader(done, func() { q.Extend(ids, ms, most, done) })) }, done: errorsReply(done),
-	})
+	c := &call{typ: reqExtend, body: appendLeases(codec.AppendVarint(codec.AppendVarint(nil, ms), most), ids), done: errorsReply(done)}
+	forwardChange(q, client, c, func(done func([]error, error)) { q.extend(ids, ms, most, done) }, done)
 }
 
 func errorsReply(done func([]error, error)) func(*codec.Reader, error) {

@@ -49,14 +49,18 @@ func (q *Queue) Scheduled(from int64, limit int, done func([]Scheduled, error)) 
 
 // CancelScheduled settles a scheduled record: it will never be delivered.
 // ErrNotScheduled if it has been delivered already.
-func (q *Queue) CancelScheduled(x Scheduled, done func(error)) { q.changeSchedule(x, false, done) }
+func (q *Queue) CancelScheduled(client shard.Client, x Scheduled, done func(error)) {
+	q.changeSchedule(client, x, false, done)
+}
 
 // DeliverNow lets a scheduled record be delivered at once. ErrNotScheduled.
-func (q *Queue) DeliverNow(x Scheduled, done func(error)) { q.changeSchedule(x, true, done) }
+func (q *Queue) DeliverNow(client shard.Client, x Scheduled, done func(error)) {
+	q.changeSchedule(client, x, true, done)
+}
 
-func (q *Queue) changeSchedule(x Scheduled, now bool, done func(error)) {
+func (q *Queue) changeSchedule(client shard.Client, x Scheduled, now bool, done func(error)) {
 	c := scheduleChange{now, schedule.Entry{At: record.LogTime(x.At), Partition: q.part.ID(), Offset: x.Offset, Priority: x.Priority}}
-	q.owner.shard.Proposer(q.part.Shard()).Propose(shard.KindSchedule, c.appendTo(nil), func(_ any, err error) { done(err) })
+	q.owner.shard.Proposer(q.part.Shard()).Propose(client, shard.KindSchedule, c.appendTo(nil), func(_ any, err error) { done(err) })
 }
 
 // scheduleChange is the command that ends a scheduled record's wait early.

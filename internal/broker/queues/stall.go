@@ -7,8 +7,8 @@ import (
 )
 
 // A call that a stalled connection has held up may have been abandoned by its client. The leader
-// therefore returns the calls that could undo later ones, and their sender repeats the recent
-// ones (ADR 38).
+// therefore returns the calls that could undo later ones, and their sender repeats the calls
+// whose client still waits (ADR 38).
 
 // errStalled answers a call that followed a stall and was not carried out.
 var errStalled = errors.New("the request was held up in a stalled connection")
@@ -35,9 +35,9 @@ func (p *proxy) returnIfStalled(typ msgType, number uint64) bool {
 }
 
 // repeatStalled sends a call again that the leader has answered with errStalled, or fails the
-// call if it is too old.
+// call if it is overdue or its client has gone.
 func (f *forwarder) repeatStalled(number uint64, c *call) {
-	if f.q.clock.Mono()-c.since > shard.MaxStalledAge {
+	if f.q.shard.Overdue(c.since) || f.abandoned(c) {
 		c.done(nil, shard.UnavailableError(false))
 		return
 	}

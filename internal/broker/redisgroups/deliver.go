@@ -56,7 +56,7 @@ const (
 
 // Deliver gives the next entries to a consumer. It may read the disk, and does not wait for
 // the commit.
-func (g *Group) Deliver(d *Delivery) {
+func (g *Group) Deliver(client shard.Client, d *Delivery) {
 	k := &g.distributor
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -80,7 +80,7 @@ func (g *Group) Deliver(d *Delivery) {
 		return
 	}
 	k.inFlight.Add(1)
-	g.component.x.Propose(g.part, nil, cmd, func(result any, err error) {
+	g.component.x.Propose(client, g.part, nil, cmd, func(result any, err error) {
 		t, _ := result.(redisstream.Taken)
 		d.Done(t, g.finishDelivery(cmd, t, err))
 	})

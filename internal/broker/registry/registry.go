@@ -35,7 +35,7 @@ type Metadata interface {
 	// Schemas returns this node's snapshot without taking a lock.
 	Schemas() *subject.Snapshot
 	// ChangeSchemas calls done once the command is durable and applied, or has failed.
-	ChangeSchemas(cmd *subject.Command, done func(subject.Result, error))
+	ChangeSchemas(client shard.Client, cmd *subject.Command, done func(subject.Result, error))
 	// AwaitDefinitions blocks until this node has applied every acknowledged change.
 	AwaitDefinitions() error
 	// UserSnapshot returns the users and their permissions.
@@ -147,7 +147,7 @@ func (t Tenant) attempt(ctx context.Context, plan func(*subject.Registry) (*subj
 		err    error
 	}
 	answered := make(chan answer, 1)
-	t.registry.meta.ChangeSchemas(cmd, func(result subject.Result, err error) { answered <- answer{result, err} })
+	t.registry.meta.ChangeSchemas(shard.ClientOf(ctx), cmd, func(result subject.Result, err error) { answered <- answer{result, err} })
 	select {
 	case a := <-answered:
 		return a.result, a.err

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -21,11 +22,45 @@ import (
 var ErrUnavailable = errors.New("the cluster is unavailable: this node has no contact with a majority of the nodes")
 
 // Client is the connection or HTTP request that a command comes from. A command that is held up
-// for AbandonDelay is not sent to a new leader, or over a new connection, after its client has gone.
+// for AbandonDelay is not sent to a new leader, or over a new connection, after its client has
+// gone; it fails with ErrUnavailable. Proposer.Propose takes the client as its first argument, and
+// so does every operation of the broker whose command could undo later ones.
 type Client interface {
 	// Gone reports whether the client has disconnected. It is called from any goroutine, only
 	// before the command is answered, and must not block.
 	Gone() bool
+}
+
+// NoClient is the nil Client. It is for commands that no connection waits for, or that must be
+// applied even after a disconnect. Such a command is still dropped once it is Overdue.
+var NoClient Client
+
+// ClientOf returns a Client that is gone once ctx is done, such as the client of an HTTP request.
+func ClientOf(ctx context.Context) Client { return contextClient{ctx.Done()} }
+
+type contextClient struct{ done <-chan struct{} }
+
+// Gone implements Client.
+func (c contextClient) Gone() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// Abandoned reports whether a request that has waited since the given monotonic time must be
+// dropped because its client has gone. It is always false on a single node, where no later request
+// can overtake it. An operation that waits before it proposes must call Abandoned after the wait.
+func (n *Node) Abandoned(client Client, since time.Duration) bool {
+	return client != nil && n.Clock.Mono()-since >= AbandonDelay && n.Replicated(record.MetadataShard) &&
+		!fault.On(fault.ResendAbandoned) && client.Gone()
+}
+
+// Abandoned is Node.Abandoned.
+func (m *Member) Abandoned(client Client, since time.Duration) bool {
+	return m.node.Abandoned(client, since)
 }
 
 // unavailableError is ErrUnavailable with the outcome of the request.

@@ -10,12 +10,10 @@ import (
 // part separately, so a refused part does not undo the others. A bundle belongs to one
 // goroutine until Commit, and is not used afterwards.
 type Bundle struct {
-	// Client may be set before Commit.
-	Client Client
-
-	shard *Shard
-	body  []byte
-	done  []func(result any, err error) // one callback per part
+	client Client
+	shard  *Shard
+	body   []byte
+	done   []func(result any, err error) // one callback per part
 	// refused is why an append was not admitted to the log.
 	refused error
 }
@@ -26,8 +24,10 @@ type partResult struct {
 	err    error
 }
 
-// NewBundle returns an empty bundle.
-func (s *Shard) NewBundle() *Bundle { return &Bundle{shard: s, body: []byte{BodyVersion}} }
+// NewBundle returns an empty bundle for the changes of a client.
+func (s *Shard) NewBundle(client Client) *Bundle {
+	return &Bundle{client: client, shard: s, body: []byte{BodyVersion}}
+}
 
 // Shard returns the shard that the bundle is for.
 func (b *Bundle) Shard() record.ShardID { return b.shard.id }
@@ -74,7 +74,7 @@ func (b *Bundle) Commit(done func(error)) {
 		done(b.refused)
 		return
 	}
-	proposer{&b.shard.Member}.proposeFor(b.Client, KindBundle, b.body, func(result any, err error) {
+	b.shard.Member.Proposer().Propose(b.client, KindBundle, b.body, func(result any, err error) {
 		if err != nil {
 			b.Abandon(err)
 		}

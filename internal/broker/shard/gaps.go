@@ -180,7 +180,7 @@ func (p *Partition) LoggedGaps() *topic.Gaps { return p.gaps.logged.Load() }
 
 // Exclude writes gaps of the partition to the Raft log; see topic.Exclude. The caller must
 // first obtain feature level 2 with RequireLevel. done is called as by Proposer.Propose.
-func (p *Partition) Exclude(c *topic.Exclude, done func(error)) {
+func (p *Partition) Exclude(client Client, c *topic.Exclude, done func(error)) {
 	c.Partition = p.id
-	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })
+	p.shard.Member.Proposer().Propose(client, KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })
 }

@@ -45,7 +45,7 @@ func (s *Shard) DeleteEntries(now record.LogTime, p *Partition, offsets []record
 
 // SetID sets the last entry id of the log and its topic.Marks; see topic.SetID. Error:
 // ErrStale.
-func (p *Partition) SetID(c *topic.SetID, done func(error)) {
+func (p *Partition) SetID(client Client, c *topic.SetID, done func(error)) {
 	c.Partition = p.id
-	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })
+	p.shard.Member.Proposer().Propose(client, KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })
 }

@@ -82,7 +82,7 @@ func (n *Node) raiseLevel() {
 			return
 		}
 		cmd := &member.SetLevelAlone{Level: member.HighestLevel}
-		n.Proposer(record.MetadataShard).Propose(KindMember, cmd.AppendTo(nil), func(_ any, err error) {
+		n.Proposer(record.MetadataShard).Propose(NoClient, KindMember, cmd.AppendTo(nil), func(_ any, err error) {
 			if err == nil || errors.Is(err, member.ErrFounded) { // returned only to waiters whose level is still not logged
 				err = ErrUpgradeUnfinished
 			}

@@ -37,9 +37,6 @@ const (
 	// transfer does not drop the request of a client that closes without waiting for the
 	// answer.
 	AbandonDelay = 250 * time.Millisecond
-	// MaxStalledAge is the age from which a change that a stalled connection has held up is
-	// dropped, if the change does not carry its Client.
-	MaxStalledAge = 750 * time.Millisecond
 	// leaderTimeout is how long clients' requests wait while a group has no leader, or its
 	// leader cannot be reached: enough for an election with a split vote.
 	leaderTimeout = 4 * time.Second

@@ -261,9 +261,9 @@ func (p *Partition) EpochAt(o record.Offset) record.Epoch {
 // DeleteRecords raises the log start offset to the given offset (-1: the high watermark), and
 // answers with the new log start offset. It fails with ErrOffsetOutOfRange if the given offset
 // is above the high watermark.
-func (p *Partition) DeleteRecords(before record.Offset, done func(logStart record.Offset, err error)) {
+func (p *Partition) DeleteRecords(client Client, before record.Offset, done func(logStart record.Offset, err error)) {
 	c := topic.DeleteRecords{Partition: p.id, Before: before}
-	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) {
+	p.shard.Member.Proposer().Propose(client, KindTopic, c.AppendTo(nil), func(_ any, err error) {
 		if err != nil {
 			done(-1, err)
 			return

@@ -3,7 +3,6 @@ package shard
 import (
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
@@ -41,7 +40,7 @@ func (l *proposalQueue) expire() (callbacks []func()) {
 }
 
 // withdrawOverdue withdraws the clients' commands that must no longer be sent to the leader,
-// because they are abandoned (see l.abandoned). It considers only commands at or above the
+// because they are Overdue or Abandoned. It considers only commands at or above the
 // given sequence number. It returns callbacks that answer the commands' callers. mu is held.
 func (l *proposalQueue) withdrawOverdue(from uint64) (callbacks []func()) {
 	now := l.m.node.Clock.Mono()
@@ -49,28 +48,11 @@ func (l *proposalQueue) withdrawOverdue(from uint64) (callbacks []func()) {
 		if now-p.since < AbandonDelay {
 			break // the remaining commands are younger
 		}
-		if p.seq >= from && p.local != nil && !p.own && l.abandoned(p, now) {
+		if p.seq >= from && p.local != nil && !p.own && (l.m.Overdue(p.since) || l.m.Abandoned(p.client, p.since)) {
 			callbacks = append(callbacks, l.withdraw(i, UnavailableError(p.sent)))
 		}
 	}
 	return callbacks
-}
-
-// abandoned reports whether the client of a command that was held up has given up, or may have.
-// Appends, bundles and items carry their client, unless they must be applied even after a
-// disconnect. Other changes are judged by their age. mu is held.
-func (l *proposalQueue) abandoned(p *sequencedCommand, now time.Duration) bool {
-	switch {
-	case fault.On(fault.ResendAbandoned):
-		return false
-	case l.m.Overdue(p.since):
-		return true
-	case p.client != nil:
-		return p.client.Gone()
-	case p.pub != nil || p.kind == KindBundle || p.kind == KindItem:
-		return false
-	}
-	return now-p.since > MaxStalledAge && max(l.stalledAt, l.m.RecentStall(l.leader)) > p.since
 }
 
 // withdraw replaces pending command i with a placeholder of the same number, so that it is

@@ -43,9 +43,6 @@ type proposalQueue struct {
 
 	// lastOpen is the latest monotonic time at which the queue was seen to be open.
 	lastOpen time.Duration
-	// stalledAt is the latest monotonic time at which the connection to the leader was reported
-	// as stalled, or was replaced.
-	stalledAt time.Duration
 
 	armed   bool
 	waiters []proposalQueueWaiter
@@ -153,7 +150,7 @@ func (l *proposalQueue) handleNext(from record.NodeID, x *peerMessage) {
 	l.mu.Lock()
 	switch current := from == l.leader && x.attachment == l.attachment; {
 	case x.number == nextAfterStall:
-		if l.stalledAt = l.m.node.Clock.Mono(); current {
+		if current {
 			l.open = false
 			l.requestOpen()
 		}
@@ -175,7 +172,6 @@ func (l *proposalQueue) connectionChanged(node record.NodeID, up bool) {
 		return
 	}
 	if l.open, l.requested = false, false; up {
-		l.stalledAt = l.m.node.Clock.Mono()
 		l.requestOpen()
 	}
 }

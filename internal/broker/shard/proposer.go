@@ -11,7 +11,8 @@ type Proposer interface {
 	// Propose submits a client's command. done is called once, on any loop and possibly
 	// before Propose returns, with apply's result or an error (ErrNotLeader, ErrUnknown,
 	// ErrUnavailable, ErrBusy, ErrStopped). After an error the command is not sent again.
-	Propose(kind Kind, body []byte, done func(result any, err error))
+	// A command that is held up is dropped if its client has gone.
+	Propose(client Client, kind Kind, body []byte, done func(result any, err error))
 	// ProposeOwn is Propose for the broker's own commands, which are accepted even while
 	// it is busy or closing. They must be idempotent, since an unknown outcome is
 	// handled by resending, and harmless when they arrive late.
@@ -34,17 +35,7 @@ type proposer struct{ m *Member }
 func (m *Member) takes(kind Kind) bool { return kind.ofMetadata() == (m.id == record.MetadataShard) }
 
 // Propose implements Proposer.
-func (s proposer) Propose(kind Kind, body []byte, done func(result any, err error)) {
-	s.proposeFor(nil, kind, body, done)
-}
-
-// ProposeFor is Proposer.Propose on behalf of a client, which may be nil; see Client.
-func (m *Member) ProposeFor(client Client, kind Kind, body []byte, done func(result any, err error)) {
-	proposer{m}.proposeFor(client, kind, body, done)
-}
-
-// proposeFor is Propose for a command that is dropped if it is held up and its client has gone.
-func (s proposer) proposeFor(client Client, kind Kind, body []byte, done func(result any, err error)) {
+func (s proposer) Propose(client Client, kind Kind, body []byte, done func(result any, err error)) {
 	if !s.m.takes(kind) {
 		done(nil, replica.ErrNotLeader)
 		return
@@ -63,18 +54,18 @@ func (s proposer) proposeFor(client Client, kind Kind, body []byte, done func(re
 
 // ProposeOwn implements Proposer.
 func (s proposer) ProposeOwn(kind Kind, body []byte, done func(result any, err error)) {
-	s.m.forward(kind, body, true, done)
+	s.m.forward(NoClient, kind, body, true, done)
 }
 
 // ProposeAdmitted is Proposer.Propose for a command of a client's request that has passed
 // Node.Admit as a whole.
-func (m *Member) ProposeAdmitted(kind Kind, body []byte, done func(result any, err error)) {
-	m.forward(kind, body, false, done)
+func (m *Member) ProposeAdmitted(client Client, kind Kind, body []byte, done func(result any, err error)) {
+	m.forward(client, kind, body, false, done)
 }
 
 // forward submits a command without admission checks. The argument own is true for the broker's
 // own command, and false for a client's.
-func (m *Member) forward(kind Kind, body []byte, own bool, done func(result any, err error)) {
+func (m *Member) forward(client Client, kind Kind, body []byte, own bool, done func(result any, err error)) {
 	if !m.takes(kind) {
 		done(nil, replica.ErrNotLeader)
 		return
@@ -85,7 +76,7 @@ func (m *Member) forward(kind Kind, body []byte, own bool, done func(result any,
 	}
 	c := &Command{node: m.node, done: done}
 	m.node.budget.used.Add(int64(c.Size()))
-	m.proposalQueue.submit(&sequencedCommand{kind: kind, body: body, local: c, own: own})
+	m.proposalQueue.submit(&sequencedCommand{kind: kind, body: body, local: c, own: own, client: client})
 }
 
 // Shared reports whether commands go through the proposal queue: other nodes can lead the group

@@ -86,15 +86,15 @@ func (c *component) offsets(shares []*lease.Share) (found []Offset) {
 // SetShareOffset restarts a share group in a partition at the given offset, or the nearest
 // offset in the log, and discards its locks, delivery counts and archived records there. The
 // caller must ensure that the group exists and has no members.
-func (x *Shares) SetShareOffset(group string, p *shard.Partition, start record.Offset, done func(error)) {
+func (x *Shares) SetShareOffset(client shard.Client, group string, p *shard.Partition, start record.Offset, done func(error)) {
 	cmd := &lease.OpenShare{ShareKey: lease.ShareKey{Group: group, Partition: p.ID()}, From: start, Reset: true}
-	x.propose(p.Shard(), group, cmd, func(_ any, err error) { done(err) })
+	x.propose(client, p.Shard(), group, cmd, func(_ any, err error) { done(err) })
 }
 
 // DeleteShareOffsets deletes a share group's state for a topic, or for all topics if t is nil.
 // The caller must ensure that the group has no members. After an error some partitions may
 // already be deleted.
-func (x *Shares) DeleteShareOffsets(group string, t *shard.Topic, done func(error)) {
+func (x *Shares) DeleteShareOffsets(client shard.Client, group string, t *shard.Topic, done func(error)) {
 	ids, parts := x.opts.Node.Shards(), map[record.ShardID][]record.PartitionID{}
 	if t != nil {
 		for _, p := range t.Partitions {
@@ -104,7 +104,7 @@ func (x *Shares) DeleteShareOffsets(group string, t *shard.Topic, done func(erro
 	}
 	answered := shard.Gather(len(ids), done)
 	for _, id := range ids {
-		x.propose(id, group, &lease.DropShares{Group: group, Partitions: parts[id]}, func(_ any, err error) { answered(err) })
+		x.propose(client, id, group, &lease.DropShares{Group: group, Partitions: parts[id]}, func(_ any, err error) { answered(err) })
 	}
 }
 
@@ -112,12 +112,12 @@ func (x *Shares) DeleteShareOffsets(group string, t *shard.Topic, done func(erro
 // delivery limit, if their topics still have them. They go only to that group, with delivery
 // counts restarting at 1. It answers how many. It can be retried after an error without causing
 // duplicates.
-func (x *Shares) RedriveShares(group string, done func(int64, error)) {
+func (x *Shares) RedriveShares(client shard.Client, group string, done func(int64, error)) {
 	var n atomic.Int64
 	ids := x.opts.Node.Shards()
 	answered := shard.Gather(len(ids), func(err error) { done(n.Load(), err) })
 	for _, id := range ids {
-		x.propose(id, group, &lease.RedriveShares{Group: group}, func(result any, err error) {
+		x.propose(client, id, group, &lease.RedriveShares{Group: group}, func(result any, err error) {
 			r, _ := result.(lease.ShareResult)
 			n.Add(r.Redriven)
 			answered(err)
@@ -126,10 +126,10 @@ func (x *Shares) RedriveShares(group string, done func(int64, error)) {
 }
 
 // propose sends a group's command to a shard's leader.
-func (x *Shares) propose(to record.ShardID, group string, cmd lease.ShareCommand, done func(any, error)) {
+func (x *Shares) propose(client shard.Client, to record.ShardID, group string, cmd lease.ShareCommand, done func(any, error)) {
 	if err := checkGroup(group); err != nil {
 		done(nil, err)
 		return
 	}
-	x.opts.Node.Proposer(to).Propose(shard.KindShare, cmd.AppendTo(nil), done)
+	x.opts.Node.Proposer(to).Propose(client, shard.KindShare, cmd.AppendTo(nil), done)
 }

@@ -97,7 +97,7 @@ func TestDefaultQueueType(t *testing.T) {
 	b := openBroker(t)
 	put := func(kind string) error {
 		answer := make(chan error, 1)
-		b.Metadata.CreateTenant("/", metadata.TenantInfo{QueueType: kind}, func(_ bool, err error) { answer <- err })
+		b.Metadata.CreateTenant(nil, "/", metadata.TenantInfo{QueueType: kind}, func(_ bool, err error) { answer <- err })
 		return <-answer
 	}
 	p := open(t, server(t, b, nil))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -205,7 +206,7 @@ func (ch *channel) deleteIfUnused(q *queues.Queue) {
 		return
 	}
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.DeleteQueue(q, true, false, func(int64, error) { done() })
+		ch.server.opts.Broker.DeleteQueue(shard.NoClient, q, true, false, func(int64, error) { done() })
 	})
 }
 

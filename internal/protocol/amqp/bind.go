@@ -104,7 +104,7 @@ func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args 
 func (ch *channel) bind(x *metadata.Binding) error {
 	var err error
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.Bind(x, ch.owner, func(e error) { err = e; done() })
+		ch.server.opts.Broker.Bind(ch.session, x, ch.owner, func(e error) { err = e; done() })
 	})
 	return ch.bindingDone("bind", x, err)
 }
@@ -114,7 +114,7 @@ func (ch *channel) unbind(x *metadata.Binding) error {
 	ch.awaitPending()
 	var err error
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.Unbind(x, ch.owner, func(e error) { err = e; done() })
+		ch.server.opts.Broker.Unbind(ch.session, x, ch.owner, func(e error) { err = e; done() })
 	})
 	if errors.Is(err, broker.ErrUnknownExchange) || errors.Is(err, broker.ErrUnknownQueue) {
 		return nil // so the binding does not exist either

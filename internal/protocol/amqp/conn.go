@@ -24,6 +24,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	c.session.waitForAlarm, c.session.wakeReader, c.session.connName = c.waitForAlarm, c.interruptRead, c.name
 	c.session.out.wakeWriter, c.session.startHeartbeats, c.session.aborted = c.wakeWriter, c.startHeartbeats, c.aborted
 	c.session.hungUp = func() bool { return listen.AwaitHungUp(nc) }
+	c.session.gone = func() bool { return listen.HungUp(nc) }
 	c.session.out.startWriter, c.session.disconnect = c.startWriter, c.disconnect
 	if in, ok := nc.(*pipeConn); ok {
 		c.session.principal.Host = in.host

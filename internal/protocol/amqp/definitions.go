@@ -95,3 +95,6 @@ func (s *session) confirmed(handle func() error) (err error) {
 	}
 	return err
 }
+
+// Gone implements shard.Client.
+func (s *session) Gone() bool { return s.gone != nil && s.gone() }

@@ -34,11 +34,11 @@ func TestDeletedUser(t *testing.T) {
 	b := openBroker(t)
 	s := server(t, b, nil)
 	answer := make(chan error, 1)
-	b.Metadata.PutUser(&metadata.UserSpec{Name: "app", Password: "secret"}, func(_ bool, err error) { answer <- err })
+	b.Metadata.PutUser(nil, &metadata.UserSpec{Name: "app", Password: "secret"}, func(_ bool, err error) { answer <- err })
 	if err := <-answer; err != nil {
 		t.Fatal(err)
 	}
-	b.Metadata.SetPermission("app", "/", ".*", ".*", ".*", func(err error) { answer <- err })
+	b.Metadata.SetPermission(nil, "app", "/", ".*", ".*", ".*", func(err error) { answer <- err })
 	if err := <-answer; err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestDelayIsNegated(t *testing.T) {
 func TestPassiveDeclarations(t *testing.T) {
 	b := openBroker(t)
 	answer := make(chan error, 1)
-	b.Metadata.SetPermission("guest", "/", "^$", "^amq.direct$", "^$", func(err error) { answer <- err })
+	b.Metadata.SetPermission(nil, "guest", "/", "^$", "^amq.direct$", "^$", func(err error) { answer <- err })
 	if err := <-answer; err != nil {
 		t.Fatal(err)
 	}

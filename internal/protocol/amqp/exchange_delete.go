@@ -21,7 +21,7 @@ func exchangeDelete(ch *channel, m *wire.ExchangeDelete) error {
 	var err error
 	ch.awaitPending()
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.Metadata.DeleteExchange(ch.tenant, name, m.IfUnused, func(e error) { err = e; done() })
+		ch.server.opts.Broker.Metadata.DeleteExchange(ch.session, ch.tenant, name, m.IfUnused, func(e error) { err = e; done() })
 	})
 	switch {
 	case errors.Is(err, broker.ErrInUse):

@@ -119,7 +119,7 @@ func TestLoginByCertificate(t *testing.T) {
 	b := openBroker(t)
 	for _, name := range []string{"bob", "CN=bob,O=a\\,b,C=DE"} {
 		created := make(chan error, 1)
-		b.Metadata.PutUser(&metadata.UserSpec{Name: name, Password: "x"}, func(_ bool, err error) { created <- err })
+		b.Metadata.PutUser(nil, &metadata.UserSpec{Name: name, Password: "x"}, func(_ bool, err error) { created <- err })
 		if err := <-created; err != nil {
 			t.Fatal(err)
 		}

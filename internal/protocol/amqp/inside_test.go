@@ -17,11 +17,11 @@ func TestInside(t *testing.T) {
 	b := openBroker(t)
 	s := server(t, b, nil)
 	failed := make(chan error, 1)
-	b.Metadata.PutUser(&metadata.UserSpec{Name: "bob", Password: "x"}, func(_ bool, err error) { failed <- err })
+	b.Metadata.PutUser(nil, &metadata.UserSpec{Name: "bob", Password: "x"}, func(_ bool, err error) { failed <- err })
 	if err := <-failed; err != nil {
 		t.Fatal(err)
 	}
-	b.Metadata.SetPermission("bob", "/", "", "", "^mine$", func(err error) { failed <- err })
+	b.Metadata.SetPermission(nil, "bob", "/", "", "", "^mine$", func(err error) { failed <- err })
 	if err := <-failed; err != nil {
 		t.Fatal(err)
 	}

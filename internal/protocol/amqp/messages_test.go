@@ -536,7 +536,7 @@ func TestPublishPermissionIsRechecked(t *testing.T) {
 	mayWrite := func(pattern string) {
 		t.Helper()
 		done := make(chan error, 1)
-		b.Metadata.SetPermission("guest", "/", ".*", pattern, ".*", func(err error) { done <- err })
+		b.Metadata.SetPermission(nil, "guest", "/", ".*", pattern, ".*", func(err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
@@ -561,7 +561,7 @@ func TestPublishPermissionIsRechecked(t *testing.T) {
 func TestTopicPermissions(t *testing.T) {
 	b := openBroker(t)
 	done := make(chan error, 1)
-	b.Metadata.SetTopicPermission("guest", "/", "amq.topic", "^mine[.]", "^mine[.]", func(err error) { done <- err })
+	b.Metadata.SetTopicPermission(nil, "guest", "/", "amq.topic", "^mine[.]", "^mine[.]", func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

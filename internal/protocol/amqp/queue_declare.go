@@ -41,7 +41,7 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	var q *queues.Queue
 	var created bool
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.DeclareQueue(spec, func(x *queues.Queue, made bool, e error) { q, created, err = x, made, e; done() })
+		ch.server.opts.Broker.DeclareQueue(ch.session, spec, func(x *queues.Queue, made bool, e error) { q, created, err = x, made, e; done() })
 	})
 	switch {
 	case errors.Is(err, broker.ErrLocked):

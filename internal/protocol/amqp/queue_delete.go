@@ -27,7 +27,7 @@ func queueDelete(ch *channel, m *wire.QueueDelete) error {
 			return locked(name, ch.tenant)
 		}
 		ch.await(func(done func()) {
-			ch.server.opts.Broker.DeleteQueue(q, m.IfUnused, m.IfEmpty, func(had int64, e error) { n, err = had, e; done() })
+			ch.server.opts.Broker.DeleteQueue(ch.session, q, m.IfUnused, m.IfEmpty, func(had int64, e error) { n, err = had, e; done() })
 		})
 	}
 	switch {
@@ -70,7 +70,7 @@ func queuePurge(ch *channel, m *wire.QueuePurge) error {
 			return err
 		}
 		ch.await(func(done func()) {
-			queues[i].Purge(func(had int64, e error) { n, err = n+had, e; done() })
+			queues[i].Purge(ch.session, func(had int64, e error) { n, err = n+had, e; done() })
 		})
 	}
 	switch {

@@ -65,8 +65,9 @@ type session struct {
 
 // transport holds the session's callbacks into its connection.
 type transport struct {
-	// hungUp reports whether the client has closed the connection.
-	hungUp func() bool
+	// hungUp reports whether the client has closed the connection. It may block; see
+	// listen.AwaitHungUp. gone is the same check without blocking.
+	hungUp, gone func() bool
 	// waitForAlarm waits briefly for a resource alarm to clear; awaitAccepting waits until
 	// the broker accepts publishes. Both return false if the connection must end.
 	waitForAlarm, awaitAccepting func() bool

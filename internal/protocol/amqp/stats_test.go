@@ -15,7 +15,7 @@ func limited(t *testing.T, b *broker.Broker, component, whose, name string, n in
 	t.Helper()
 	p := &metadata.Parameter{Key: metadata.ParameterKey{Component: component, Tenant: whose, Name: name}, Value: []byte(strconv.Itoa(n))}
 	done := make(chan error, 1)
-	b.Metadata.PutParameter(p, func(_ bool, err error) { done <- err })
+	b.Metadata.PutParameter(nil, p, func(_ bool, err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

@@ -206,7 +206,7 @@ func TestStreamFilters(t *testing.T) {
 func TestTopicIsReadAsStream(t *testing.T) {
 	b := openBroker(t)
 	created := make(chan []metadata.TopicResult, 1)
-	b.Metadata.CreateTopics([]metadata.NewTopic{{Name: "events", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { created <- r })
+	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "events", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { created <- r })
 	if r := <-created; r[0].Err != nil {
 		t.Fatal(r[0].Err)
 	}

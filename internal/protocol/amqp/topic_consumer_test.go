@@ -13,7 +13,7 @@ import (
 func (p *peer) topic(name string, partitions int32) {
 	p.tb.Helper()
 	done := make(chan error, 1)
-	p.s.server.opts.Broker.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false,
+	p.s.server.opts.Broker.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false,
 		func(r []metadata.TopicResult) { done <- r[0].Err })
 	if err := <-done; err != nil {
 		p.tb.Fatal(err)
@@ -172,7 +172,7 @@ func TestTopicGrows(t *testing.T) {
 	p.consume(1, "events", nil)
 	b := p.s.server.opts.Broker
 	done := make(chan error, 1)
-	b.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: "events", Partitions: 8}}, false, func(r []metadata.TopicResult) { done <- r[0].Err })
+	b.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: "events", Partitions: 8}}, false, func(r []metadata.TopicResult) { done <- r[0].Err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func TestTopicGrows(t *testing.T) {
 	if len(seen) != 40 {
 		t.Errorf("%d of 40 came", len(seen))
 	}
-	b.Metadata.DeleteTopics([]metadata.TopicRef{{Name: "events"}}, func(r []metadata.TopicResult) { done <- r[0].Err })
+	b.Metadata.DeleteTopics(nil, []metadata.TopicRef{{Name: "events"}}, func(r []metadata.TopicResult) { done <- r[0].Err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

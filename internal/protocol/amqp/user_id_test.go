@@ -16,7 +16,7 @@ func TestImpersonator(t *testing.T) {
 	tag := func(tags ...string) {
 		t.Helper()
 		failed := make(chan error, 1)
-		b.Metadata.PutUser(&metadata.UserSpec{Name: "guest", KeepPassword: true, Tags: tags}, func(_ bool, err error) { failed <- err })
+		b.Metadata.PutUser(nil, &metadata.UserSpec{Name: "guest", KeepPassword: true, Tags: tags}, func(_ bool, err error) { failed <- err })
 		if err := <-failed; err != nil {
 			t.Fatal(err)
 		}

@@ -27,7 +27,12 @@ func (x *exchange) admit() error {
 }
 
 // Gone reports whether the client has disconnected. It implements shard.Client.
-func (c *Call) Gone() bool { return c.exchange != nil && listen.Abandoned(c.exchange.r) }
+func (c *Call) Gone() bool {
+	if c.exchange == nil {
+		return c.Client != nil && c.Client.Gone()
+	}
+	return listen.Abandoned(c.exchange.r)
+}
 
 // AdmitChange waits until a shard's leader responds. It fails with ErrUnavailable if the leader
 // does not respond, or if the client disconnects during the wait. Only the request's own

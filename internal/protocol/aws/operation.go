@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -59,6 +60,8 @@ type Call struct {
 	// Context is done when the client has gone or the server stops. An operation that is
 	// waiting must then respond.
 	Context context.Context //nolint:containedctx // it lives as long as the request
+	// Client is set in a call that an operator causes, and that has no AWS request of its own.
+	Client shard.Client
 	// Caller is the requesting principal, in the account's tenant.
 	Caller access.Principal
 	// Account is the number of the caller's account, and Key the id of the access key

@@ -72,10 +72,10 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 		}
 		_, err = broker.AwaitValue(func(done func(*item.Item, error)) {
 			if isBeingDeleted(v) { // marking a table DELETING adds bytes, and must succeed even at the size limit
-				r.Broker.Items.ForceItem(put, false, done)
+				r.Broker.Items.ForceItem(r.Call, put, false, done)
 				return
 			}
-			r.Broker.Items.PutItemFor(r.Call, put, false, done)
+			r.Broker.Items.PutItem(r.Call, put, false, done)
 		})
 		if !errors.Is(err, item.ErrChanged) {
 			return v, err
@@ -125,7 +125,7 @@ func (r *request) empty(table string) error {
 	answers := make(chan error, deletesAtOnce)
 	for some := range slices.Chunk(all, deletesAtOnce) {
 		for _, s := range some {
-			r.Broker.Items.PutItem(&item.Put{Key: r.key(table, s.name), Was: s.Version, Delete: true}, false, func(_ *item.Item, err error) { answers <- err })
+			r.Broker.Items.PutItem(r.Call, &item.Put{Key: r.key(table, s.name), Was: s.Version, Delete: true}, false, func(_ *item.Item, err error) { answers <- err })
 		}
 		for range some {
 			err = cmp.Or(err, <-answers)

@@ -138,7 +138,7 @@ func (c *call) putACLs(b *aclBatch, done func()) {
 		done()
 		return
 	}
-	c.server.opts.Broker.Metadata.PutRules(b.rules, func(err error) {
+	c.server.opts.Broker.Metadata.PutRules(c.session, b.rules, func(err error) {
 		for _, r := range b.results {
 			r.ErrorCode, r.ErrorMessage = controllerCode(err), messageOf(err)
 		}
@@ -249,7 +249,7 @@ func deleteACLs(c *call, req *kmsg.DeleteACLsRequest) {
 		c.reply(resp)
 		return
 	}
-	c.server.opts.Broker.Metadata.DeleteRules(gone, func(err error) {
+	c.server.opts.Broker.Metadata.DeleteRules(c.session, gone, func(err error) {
 		for i := range resp.Results {
 			if r := &resp.Results[i]; err != nil && r.ErrorCode == errNone {
 				r.ErrorCode, r.ErrorMessage, r.MatchingACLs = controllerCode(err), messageOf(err), nil

@@ -54,7 +54,7 @@ func (r *rig) listACLs(req *kmsg.DescribeACLsRequest) (list []string) {
 func TestACLs(t *testing.T) {
 	r := newRig(t)
 	done := make(chan error, 1)
-	r.broker.Metadata.DeleteUser("guest", func(err error) { done <- err })
+	r.broker.Metadata.DeleteUser(nil, "guest", func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +158,7 @@ func TestImportedACLs(t *testing.T) {
 // the stream's key, which differs from the topic name.
 func TestAllowWithoutRulesKnowsEveryName(t *testing.T) {
 	b, done := newRig(t).broker, make(chan error, 1)
-	b.CreateStream("", "acct:pay", func(_ *shard.Topic, err error) { done <- err })
+	b.CreateStream(nil, "", "acct:pay", func(_ *shard.Topic, err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +170,7 @@ func TestAllowWithoutRulesKnowsEveryName(t *testing.T) {
 		t.Error("without a rule, every valid login may read, and no other")
 	}
 	deny := access.Rule{Principal: "ann", Type: access.Topic, Matching: access.Literal, Name: "acct:pay", Operation: access.OpAll, Deny: true, Host: access.Any}
-	b.Metadata.PutRules([]access.Rule{deny}, func(err error) { done <- err })
+	b.Metadata.PutRules(nil, []access.Rule{deny}, func(err error) { done <- err })
 	if err := <-done; err != nil || reads(access.Principal{Name: "ann"}) {
 		t.Errorf("the denial does not hold (%v)", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 )
@@ -31,7 +32,7 @@ func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 		}
 		resp.Resources = append(resp.Resources, answer)
 	}
-	changes.run(req.ValidateOnly, func(i int, err error) {
+	changes.run(c.session, req.ValidateOnly, func(i int, err error) {
 		resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage = controllerCode(err), messageOf(err)
 	}, func() { c.reply(resp) })
 }
@@ -116,17 +117,17 @@ func (s *configChanges) refusal(r configResource) (code int16, why string) {
 
 // run asks the broker to apply the changes. It calls the first callback once per change, with
 // the change's index in the request, and the second callback at the end.
-func (s *configChanges) run(validateOnly bool, each func(i int, err error), finish func()) {
+func (s *configChanges) run(client shard.Client, validateOnly bool, each func(i int, err error), finish func()) {
 	b := s.server.opts.Broker
 	var left countdown
 	left.begin(1+len(s.others), finish)
 	for i, cmd := range s.others {
-		b.Metadata.AlterSettings(cmd, validateOnly, func(err error) {
+		b.Metadata.AlterSettings(client, cmd, validateOnly, func(err error) {
 			each(s.otherAt[i], err)
 			left.down()
 		})
 	}
-	b.Metadata.AlterTopics(s.topics, validateOnly, func(results []metadata.TopicResult) {
+	b.Metadata.AlterTopics(client, s.topics, validateOnly, func(results []metadata.TopicResult) {
 		for i := range results {
 			each(s.topicAt[i], results[i].Err)
 		}

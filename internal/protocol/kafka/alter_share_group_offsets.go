@@ -42,7 +42,7 @@ func alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffsetsRequest) {
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	b.Groups.EnsureShareGroup(req.GroupID, func(err error) {
+	b.Groups.EnsureShareGroup(c.session, req.GroupID, func(err error) {
 		if err != nil {
 			c.reply(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: coordinatorCode(err), ErrorMessage: messageOf(err)})
 			return
@@ -50,7 +50,7 @@ func alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffsetsRequest) {
 		var left countdown
 		left.begin(len(resets), func() { c.reply(resp) })
 		for _, r := range resets {
-			b.ShareGroups.SetShareOffset(req.GroupID, r.partition, r.start, func(err error) {
+			b.ShareGroups.SetShareOffset(c.session, req.GroupID, r.partition, r.start, func(err error) {
 				r.answer.ErrorCode, r.answer.ErrorMessage = coordinatorCode(err), messageOf(err)
 				left.down()
 			})

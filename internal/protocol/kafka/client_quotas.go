@@ -124,7 +124,7 @@ func (c *call) alterQuotas(req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterC
 			continue
 		}
 		c.changes(fmt.Sprintf("quota of %+v: %+v", of, changes))
-		c.server.opts.Broker.Metadata.ChangeQuota(of, changes, func(err error) {
+		c.server.opts.Broker.Metadata.ChangeQuota(c.session, of, changes, func(err error) {
 			done(err)
 			c.alterQuotas(req, resp, i+1)
 		})

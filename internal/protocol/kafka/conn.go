@@ -29,6 +29,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	}
 	c.session = newSession(s, addrPort(nc.RemoteAddr()), addrPort(nc.LocalAddr()))
 	c.session.hungUp = func() bool { return listen.AwaitHungUp(nc) }
+	c.session.gone = func() bool { return listen.HungUp(nc) }
 	c.session.abort = func() {
 		listen.Reset(nc)
 		c.Abort()

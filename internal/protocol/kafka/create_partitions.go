@@ -44,7 +44,7 @@ func createPartitions(c *call, req *kmsg.CreatePartitionsRequest) {
 		finish(nil)
 		return
 	}
-	c.server.opts.Broker.Metadata.CreatePartitions(wanted, req.ValidateOnly, finish)
+	c.server.opts.Broker.Metadata.CreatePartitions(c.session, wanted, req.ValidateOnly, finish)
 }
 
 // checkGrowth validates one topic of the request before it reaches the broker.

@@ -50,7 +50,7 @@ func createTopics(c *call, req *kmsg.CreateTopicsRequest) {
 		finish(nil)
 		return
 	}
-	c.server.opts.Broker.Metadata.CreateTopics(wanted, req.ValidateOnly, finish)
+	c.server.opts.Broker.Metadata.CreateTopics(c.session, wanted, req.ValidateOnly, finish)
 }
 
 // newTopic converts a requested topic to the broker's type, or rejects it.

@@ -90,3 +90,6 @@ func (c *call) notFound(code int16) int16 {
 	}
 	return code
 }
+
+// Gone implements shard.Client.
+func (s *session) Gone() bool { return s.gone != nil && s.gone() }

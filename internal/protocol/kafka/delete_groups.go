@@ -24,7 +24,7 @@ func deleteGroups(c *call, req *kmsg.DeleteGroupsRequest) {
 			left.down()
 			continue
 		}
-		c.server.opts.Broker.DeleteGroup(id, func(err error) {
+		c.server.opts.Broker.DeleteGroup(c.session, id, func(err error) {
 			answer.ErrorCode = coordinatorCode(err)
 			left.down()
 		})

@@ -40,7 +40,7 @@ func deleteShareGroupOffsets(c *call, req *kmsg.DeleteShareGroupOffsetsRequest) 
 		var left countdown
 		left.begin(len(topics), func() { c.reply(resp) })
 		for i, t := range topics {
-			b.ShareGroups.DeleteShareOffsets(req.GroupID, t, func(err error) {
+			b.ShareGroups.DeleteShareOffsets(c.session, req.GroupID, t, func(err error) {
 				resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = coordinatorCode(err), messageOf(err)
 				left.down()
 			})

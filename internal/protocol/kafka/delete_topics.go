@@ -44,7 +44,7 @@ func deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) {
 		finish(nil)
 		return
 	}
-	c.server.opts.Broker.Metadata.DeleteTopics(doomed, finish)
+	c.server.opts.Broker.Metadata.DeleteTopics(c.session, doomed, finish)
 }
 
 // deletions returns the request's topics in the form of version 6.

@@ -101,7 +101,7 @@ func (r *rig) restart() {
 func (r *rig) topic(name string, partitions int32, config ...metadata.Config) [16]byte {
 	r.t.Helper()
 	done := make(chan []metadata.TopicResult, 1)
-	r.broker.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1, Config: config}}, false,
+	r.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1, Config: config}}, false,
 		func(res []metadata.TopicResult) { done <- res })
 	res := <-done
 	if res[0].Err != nil {

@@ -32,7 +32,7 @@ func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) 
 		}
 		resp.Resources = append(resp.Resources, answer)
 	}
-	changes.run(req.ValidateOnly, func(i int, err error) {
+	changes.run(c.session, req.ValidateOnly, func(i int, err error) {
 		resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage = controllerCode(err), messageOf(err)
 	}, func() { c.reply(resp) })
 }

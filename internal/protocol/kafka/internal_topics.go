@@ -1,6 +1,9 @@
 package kafka
 
-import "github.com/polylog-mq/polylog/internal/broker/metadata"
+import (
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+)
 
 // Kafka stores committed offsets and transactions in internal topics. Polylog keeps them in
 // shard state instead (state/group, state/txn), but dashboards, pattern subscribers and
@@ -31,7 +34,7 @@ func (s *Server) makeOffsetsTopic() {
 	if b.Metadata.Topic(offsetsTopic) != nil || !s.makingOffsets.CompareAndSwap(false, true) {
 		return
 	}
-	b.Metadata.CreateTopics([]metadata.NewTopic{implicitTopic(offsetsTopic)}, false, func([]metadata.TopicResult) {
+	b.Metadata.CreateTopics(shard.NoClient, []metadata.NewTopic{implicitTopic(offsetsTopic)}, false, func([]metadata.TopicResult) {
 		s.makingOffsets.Store(false)
 	})
 }

@@ -58,11 +58,11 @@ func (r *rig) abroad() string {
 func (r *rig) user(name, password string, rules ...access.Rule) {
 	r.t.Helper()
 	done := make(chan error, 1)
-	r.broker.Metadata.PutUser(&metadata.UserSpec{Name: name, Password: password}, func(_ bool, err error) { done <- err })
+	r.broker.Metadata.PutUser(nil, &metadata.UserSpec{Name: name, Password: password}, func(_ bool, err error) { done <- err })
 	if err := <-done; err != nil {
 		r.t.Fatal(err)
 	}
-	r.broker.Metadata.PutRules(rules, func(err error) { done <- err })
+	r.broker.Metadata.PutRules(nil, rules, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		r.t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func serveMetadata(c *call, req *kmsg.MetadataRequest) {
 	}
 	m.cluster()
 	if missing := m.topics(); len(missing) > 0 {
-		c.server.opts.Broker.Metadata.CreateTopics(missing, false, m.created)
+		c.server.opts.Broker.Metadata.CreateTopics(c.session, missing, false, m.created)
 		return
 	}
 	c.reply(m.resp)

@@ -133,9 +133,9 @@ func (c *call) changeCredentials(changes []*credentialChange, i int) {
 		}
 		c.changes(fmt.Sprintf("%s credential of user '%s'", x.mechanism, x.user))
 		if x.put != nil {
-			c.server.opts.Broker.Metadata.PutVerifier(x.user, *x.put, done)
+			c.server.opts.Broker.Metadata.PutVerifier(c.session, x.user, *x.put, done)
 		} else {
-			c.server.opts.Broker.Metadata.DeleteVerifier(x.user, x.mechanism, done)
+			c.server.opts.Broker.Metadata.DeleteVerifier(c.session, x.user, x.mechanism, done)
 		}
 		return
 	}

@@ -20,8 +20,9 @@ import (
 // fields.
 type session struct {
 	server *Server
-	// hungUp reports whether the client has closed the connection.
-	hungUp func() bool
+	// hungUp reports whether the client has closed the connection. It may block; see
+	// listen.AwaitHungUp. gone is the same check without blocking.
+	hungUp, gone func() bool
 	// principal is the connection's user, and login its authentication state.
 	principal access.Principal
 	login     login

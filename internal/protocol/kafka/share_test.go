@@ -48,7 +48,7 @@ func (r *shareRig) configure(settings ...string) {
 		name, value, _ := strings.Cut(s, "=")
 		cmd.Changes = append(cmd.Changes, kafkaconfig.Change{Name: name, Value: value})
 	}
-	r.must(func(done func(error)) { r.broker.Metadata.AlterSettings(cmd, false, done) })
+	r.must(func(done func(error)) { r.broker.Metadata.AlterSettings(nil, cmd, false, done) })
 }
 
 // batches appends a batch for each word, with a record for each letter.
@@ -278,7 +278,7 @@ func TestShareDeadLettersAndRedrive(t *testing.T) {
 		p = r.progress()
 	}
 	r.must(func(done func(error)) {
-		r.broker.ShareGroups.RedriveShares("g", func(_ int64, err error) { done(err) })
+		r.broker.ShareGroups.RedriveShares(nil, "g", func(_ int64, err error) { done(err) })
 	})
 	r.is(a.take(9), "a1 b1")
 }
@@ -294,7 +294,7 @@ func TestSharePolicies(t *testing.T) {
 		d := route.AppendText(route.AppendText(nil, "dead-letter-exchange", ""), "dead-letter-routing-key", "failed")
 		d = route.AppendInteger(route.AppendInteger(d, "retry-attempts", 2), "retry-first-ms", delay)
 		r.must(func(done func(error)) {
-			r.broker.Metadata.PutPolicy(&metadata.Policy{Name: "p", Pattern: "^t$", ApplyTo: "queues", Definition: d}, func(_ bool, err error) { done(err) })
+			r.broker.Metadata.PutPolicy(nil, &metadata.Policy{Name: "p", Pattern: "^t$", ApplyTo: "queues", Definition: d}, func(_ bool, err error) { done(err) })
 		})
 	}
 	policy(3_600_000)
@@ -332,7 +332,7 @@ func TestShareOffsets(t *testing.T) {
 	b := r.join("b")
 	r.is(b.take(1), "a1")
 	r.must(func(done func(error)) {
-		r.broker.Metadata.Topic("t").Partitions[0].DeleteRecords(3, func(_ record.Offset, err error) { done(err) })
+		r.broker.Metadata.Topic("t").Partitions[0].DeleteRecords(nil, 3, func(_ record.Offset, err error) { done(err) })
 	})
 	r.is([]any{r.progress(), b.with(1, 1, release).take(9)}, []any{"3 1", "c1"})
 	r.beat("b", -1)

@@ -277,7 +277,7 @@ func TestTopicsThatMetricsConfuse(t *testing.T) {
 	r.topic("a.b", 1)
 	declared := make(chan error, 1)
 	spec := &broker.QueueSpec{Tenant: metadata.DefaultTenant, Name: "q.r", Durable: true}
-	r.broker.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) { declared <- err })
+	r.broker.DeclareQueue(nil, spec, func(_ *queues.Queue, _ bool, err error) { declared <- err })
 	if err := <-declared; err != nil {
 		t.Fatal(err)
 	}

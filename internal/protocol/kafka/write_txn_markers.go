@@ -26,7 +26,7 @@ func writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) {
 			left.down()
 			continue
 		}
-		c.server.opts.Broker.Groups.EndByHand(m.req.ProducerID, m.req.ProducerEpoch, m.req.Committed, m.parts, func(each []error) {
+		c.server.opts.Broker.Groups.EndByHand(c.session, m.req.ProducerID, m.req.ProducerEpoch, m.req.Committed, m.parts, func(each []error) {
 			m.settle(each)
 			left.down()
 		})

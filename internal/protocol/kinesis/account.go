@@ -98,6 +98,6 @@ func (r *request) updateAccount(in *updateAccountInput) (*accountSettings, error
 	if put.Value, err = json.Marshal(s.Commitment); err != nil {
 		return nil, fmt.Errorf("encoding the settings of an account: %w", err)
 	}
-	_, err = broker.AwaitValue(func(done func(*item.Item, error)) { r.Broker.Items.PutItem(put, false, done) })
+	_, err = broker.AwaitValue(func(done func(*item.Item, error)) { r.Broker.Items.PutItem(r.Call, put, false, done) })
 	return s, err
 }

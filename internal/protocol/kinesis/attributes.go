@@ -141,7 +141,7 @@ func (r *request) change(edit func(*attributes) error) error {
 		if c.ProtocolAttributes, err = n.encode(t.ProtocolAttributes); err != nil {
 			return err
 		}
-		err = broker.Await(func(done func(error)) { r.Broker.AnnotateTopic(t, c, done) })
+		err = broker.Await(func(done func(error)) { r.Broker.AnnotateTopic(r.Call, t, c, done) })
 		if !errors.Is(err, broker.ErrChanged) {
 			return err
 		}

@@ -135,7 +135,7 @@ func (d *Definition) check(in *createStreamInput) error {
 
 // Create creates the stream. An existing stream is left unchanged; if it differs from the
 // definition, the error wraps broker.ErrNotEquivalent.
-func (d *Definition) Create(b *broker.Broker) error {
+func (d *Definition) Create(client shard.Client, b *broker.Broker) error {
 	n, shards, err := d.plan(clock.System().Now().Unix())
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (d *Definition) Create(b *broker.Broker) error {
 	if t.ProtocolAttributes, err = n.encode(nil); err != nil {
 		return err
 	}
-	err = createTopic(b, t)
+	err = createTopic(client, b, t)
 	if t := b.Metadata.TopicOf(d.Tenant, d.Name); errors.Is(err, broker.ErrTopicExists) && t != nil { // another node imports the same file
 		return d.compare(t, &n)
 	}
@@ -185,7 +185,7 @@ func (d *Definition) compare(t *shard.Topic, wanted *attributes) error {
 
 // Apply sets the Kinesis attributes on a topic that another protocol's definition has just
 // created. That definition determines partitions and retention.
-func (d *Definition) Apply(b *broker.Broker) error {
+func (d *Definition) Apply(client shard.Client, b *broker.Broker) error {
 	t := b.Metadata.TopicOf(d.Tenant, d.Name)
 	switch {
 	case !isStream(t):
@@ -201,5 +201,5 @@ func (d *Definition) Apply(b *broker.Broker) error {
 	if c.ProtocolAttributes, err = n.encode(t.ProtocolAttributes); err != nil {
 		return err
 	}
-	return broker.Await(func(done func(error)) { b.AnnotateTopic(t, c, done) })
+	return broker.Await(func(done func(error)) { b.AnnotateTopic(client, t, c, done) })
 }

@@ -178,7 +178,7 @@ func TestSmallBatches(t *testing.T) {
 	c := newClient(t, 1)
 	change := metadata.AlterTopic{Name: "s", Changes: []metadata.ConfigChange{{Name: "max.message.bytes", Value: "1000"}}}
 	if err := awaitTopic(func(done func([]metadata.TopicResult)) {
-		c.broker.Metadata.AlterTopics([]metadata.AlterTopic{change}, false, done)
+		c.broker.Metadata.AlterTopics(nil, []metadata.AlterTopic{change}, false, done)
 	}); err != nil {
 		t.Fatal(err)
 	}

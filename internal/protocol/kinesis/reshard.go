@@ -24,7 +24,7 @@ func (r *request) reshard(plan func() ([]topic.Step, error)) error {
 			return err
 		}
 		cmd := &topic.Reshard{UUID: r.stream.UUID, Next: r.stream.Lineage().Next(), Expired: r.horizon(), Steps: steps}
-		_, err = broker.AwaitValue(func(done func(*shard.Topic, error)) { r.Broker.Metadata.Reshard(cmd, done) })
+		_, err = broker.AwaitValue(func(done func(*shard.Topic, error)) { r.Broker.Metadata.Reshard(r.Call, cmd, done) })
 		if !errors.Is(err, broker.ErrChanged) {
 			return err
 		}

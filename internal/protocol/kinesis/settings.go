@@ -77,7 +77,7 @@ func (r *request) setRetention(hours int64, increase bool) error {
 	}
 	change := metadata.ConfigChange{Op: metadata.ConfigSet, Name: "retention.ms", Value: millis(time.Duration(hours) * time.Hour)}
 	return awaitTopic(func(done func([]metadata.TopicResult)) {
-		r.Broker.Metadata.AlterTopics([]metadata.AlterTopic{{UUID: r.stream.UUID, Changes: []metadata.ConfigChange{change}}}, false, done)
+		r.Broker.Metadata.AlterTopics(r.Call, []metadata.AlterTopic{{UUID: r.stream.UUID, Changes: []metadata.ConfigChange{change}}}, false, done)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -91,11 +92,13 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 		return nil, err
 	}
 	if !r.Broker.Metadata.Tenant(r.tenant) {
-		if _, err := broker.AwaitValue(func(done func(bool, error)) { r.Broker.Metadata.CreateTenant(r.tenant, metadata.TenantInfo{}, done) }); err != nil {
+		if _, err := broker.AwaitValue(func(done func(bool, error)) {
+			r.Broker.Metadata.CreateTenant(r.Call, r.tenant, metadata.TenantInfo{}, done)
+		}); err != nil {
 			return nil, err
 		}
 	}
-	switch err := createTopic(r.Broker, t); {
+	switch err := createTopic(r.Call, r.Broker, t); {
 	case errors.Is(err, broker.ErrUpgradeUnfinished):
 		return nil, errInUse.Say("Another stream has the Kafka name %s: %v.", t.Name, err)
 	case !errors.Is(err, broker.ErrTopicExists):
@@ -108,13 +111,13 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 
 // createTopic creates a stream's topic. If the stream's name is already taken as a Kafka topic
 // name, the topic gets a different Kafka name.
-func createTopic(b *broker.Broker, t metadata.NewTopic) error {
+func createTopic(client shard.Client, b *broker.Broker, t metadata.NewTopic) error {
 	t.AnyKafkaName = true
 	if err := broker.Await(func(done func(error)) { b.Metadata.PrepareKafkaName(t.Tenant, t.Name, done) }); err != nil {
 		return err
 	}
 	return awaitTopic(func(done func([]metadata.TopicResult)) {
-		b.Metadata.CreateTopics([]metadata.NewTopic{t}, false, done)
+		b.Metadata.CreateTopics(client, []metadata.NewTopic{t}, false, done)
 	})
 }
 
@@ -142,7 +145,7 @@ func (r *request) deleteStream(in *deleteStreamInput) (*nothing, error) {
 		return nil, errInUse.Say("Stream %s has registered consumers: deregister them, or set EnforceConsumerDeletion.", r.under(r.stream.Name))
 	}
 	return &nothing{}, awaitTopic(func(done func([]metadata.TopicResult)) {
-		r.Broker.Metadata.DeleteTopics([]metadata.TopicRef{{UUID: r.stream.UUID}}, done)
+		r.Broker.Metadata.DeleteTopics(r.Call, []metadata.TopicRef{{UUID: r.stream.UUID}}, done)
 	})
 }
 

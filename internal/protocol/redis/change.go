@@ -22,7 +22,7 @@ func in(st *stream, group []byte) redisstream.In {
 // propose proposes a command to the stream's shard and waits for its result.
 func propose[T any](s *session, st *stream, c redisstream.Command) (result T, err error) {
 	err = s.await(func(done func(error)) {
-		s.server.opts.Broker.RedisGroups.Propose(st.part, nil, c, func(r any, err error) {
+		s.server.opts.Broker.RedisGroups.Propose(s.client(), st.part, nil, c, func(r any, err error) {
 			result, _ = r.(T)
 			done(err)
 		})
@@ -36,10 +36,10 @@ func (s *session) submit(st *stream, c redisstream.Command) {
 	if a := s.openBatch(st); a != nil {
 		s.send(a)
 	}
-	x := &submitted{command: c}
+	x := &submitted{session: s, command: c}
 	s.leave(x, 0)
 	s.began()
-	s.server.opts.Broker.RedisGroups.Propose(st.part, s.bundle(st.part), c, func(result any, err error) {
+	s.server.opts.Broker.RedisGroups.Propose(s.client(), st.part, s.bundle(st.part), c, func(result any, err error) {
 		x.result, x.err = result, err
 		s.ended()
 	})
@@ -47,6 +47,7 @@ func (s *session) submit(st *stream, c redisstream.Command) {
 
 // submitted is a command in flight.
 type submitted struct {
+	session *session
 	command redisstream.Command
 	result  any
 	err     error
@@ -54,6 +55,7 @@ type submitted struct {
 
 // fill implements filler. If the group or stream is gone, it replies that nothing changed.
 func (x *submitted) fill(w *resp.Writer, _ int) {
+	x.session.noteOutcome(x.err)
 	deletion, deletes := x.command.(*redisstream.Delete)
 	outcomes, _ := x.result.([]redisstream.Outcome)
 	n, _ := x.result.(int)

@@ -56,7 +56,7 @@ func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 			return nil
 		}
 		if err == nil {
-			err = s.await(func(done func(error)) { st.part.Exclude(c, done) })
+			err = s.await(func(done func(error)) { st.part.Exclude(s.client(), c, done) })
 		}
 		// The first gap command for a stream does not cover the records appended while it was
 		// in flight, so a second command always follows it.

@@ -40,7 +40,7 @@ func (s *session) checkAbandoned() bool {
 // beginWrite is called before the session waits for its writes, and endWrite afterwards. If the
 // wait is long, a hidden disconnect is exposed, so that the broker can drop the writes.
 func (s *session) beginWrite() {
-	if s.server.opts.Broker.Replicated(record.MetadataShard) {
+	if s.server.inCluster() {
 		s.holdUpTimer = s.server.opts.Clock.AfterFunc(shard.AbandonDelay/2, s.peer.exposeHangUp)
 	}
 }
@@ -96,7 +96,7 @@ func (c *conn) exposeHangUp() { listen.ExposeHangUp(c.nc) }
 // flag is validated by the shard, so the node only needs to know that the stream exists, unless
 // the command also has the "overriding" flag.
 func (s *session) refresh(c *command, args [][]byte) error {
-	if !s.server.opts.Broker.Replicated(record.MetadataShard) {
+	if !s.server.inCluster() {
 		return nil
 	}
 	// A transaction is admitted as a whole, by its EXEC, unless it is held up halfway.

@@ -136,7 +136,7 @@ func TestRefusedAppendKeepsTheAck(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
 	made := make(chan error, 1)
-	b.Metadata.CreateTopics([]metadata.NewTopic{{Name: "out", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { made <- r[0].Err })
+	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "out", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { made <- r[0].Err })
 	if err := <-made; err != nil {
 		t.Fatal(err)
 	}

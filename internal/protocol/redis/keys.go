@@ -28,7 +28,7 @@ func del(s *session, args [][]byte) {
 		case !s.deletable(key, st, is):
 			return
 		}
-		err := s.await(func(done func(error)) { s.server.opts.Broker.DeleteStream(st.topic, done) })
+		err := s.await(func(done func(error)) { s.server.opts.Broker.DeleteStream(s.client(), st.topic, done) })
 		if err != nil && errorText(err) != errNoKey {
 			s.Error(errorText(err))
 			return
@@ -77,7 +77,7 @@ func flush(s *session, args [][]byte) {
 		if t := s.server.opts.Broker.Metadata.TopicOf(s.tenant, k.name); t != nil && (t.Definition == nil || t.Definition.IsStream()) {
 			done := make(chan error, 1)
 			under = append(under, done)
-			s.server.opts.Broker.DeleteStream(t, func(err error) { done <- err })
+			s.server.opts.Broker.DeleteStream(s.client(), t, func(err error) { done <- err })
 		}
 	}
 	for _, done := range under {

@@ -157,8 +157,7 @@ func (s *session) bundle(p *shard.Partition) *shard.Bundle {
 	}
 	i := slices.IndexFunc(t.bundles, func(b *shard.Bundle) bool { return b.Shard() == p.Shard() })
 	if i < 0 {
-		i, t.bundles = len(t.bundles), append(t.bundles, s.server.opts.Broker.NewBundle(p.Shard()))
-		t.bundles[i].Client = s.client()
+		i, t.bundles = len(t.bundles), append(t.bundles, s.server.opts.Broker.NewBundle(s.client(), p.Shard()))
 	}
 	return t.bundles[i]
 }
@@ -195,13 +194,13 @@ func (s *session) lockWatchers() (unlock func(), err error) {
 	var held *item.Item
 	unlock = func() {
 		if s.settle(); held != nil {
-			b.Items.PutItem(&item.Put{Key: key, Was: held.Version, Delete: true}, true, func(*item.Item, error) {})
+			b.Items.PutItem(shard.NoClient, &item.Put{Key: key, Was: held.Version, Delete: true}, true, func(*item.Item, error) {})
 		}
 		s.server.watchers.Unlock()
 	}
 	for b.Replicated(record.MetadataShard) && held == nil {
 		err := s.await(func(done func(error)) {
-			b.Items.ForceItem(&item.Put{Key: key, Ends: record.LogTime(s.now() + watchLease.Milliseconds())}, true, func(i *item.Item, err error) {
+			b.Items.ForceItem(s.client(), &item.Put{Key: key, Ends: record.LogTime(s.now() + watchLease.Milliseconds())}, true, func(i *item.Item, err error) {
 				if errors.Is(err, item.ErrChanged) {
 					s.server.opts.Clock.AfterFunc(watchRetry, func() { done(nil) })
 					return

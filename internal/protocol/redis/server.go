@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -52,6 +53,8 @@ type Server struct {
 	log         *slog.Logger
 	started     time.Time
 	readTimeout time.Duration // tests shorten it
+	// inCluster reports whether this node has peers. Tests replace it.
+	inCluster func() bool
 
 	ids      atomic.Int64 // last client ID assigned
 	accepted atomic.Int64 // connections so far
@@ -85,6 +88,7 @@ func New(opts Options) *Server {
 		opts: opts, table: newTable(), log: opts.Logger.With("protocol", protocolName), started: opts.Clock.Now(),
 		readTimeout: readTimeout, poller: listen.NewPoller(max(1, runtime.GOMAXPROCS(0)/2)),
 	}
+	s.inCluster = func() bool { return opts.Broker.Replicated(record.MetadataShard) }
 	s.tuning.init()
 	s.gate = listen.New(listen.Clients(), s.log, s.newConn)
 	return s

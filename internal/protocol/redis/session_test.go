@@ -69,11 +69,11 @@ func TestLogin(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
 	done := make(chan error, 1)
-	b.Metadata.PutUser(&metadata.UserSpec{Name: "ann", Password: "secret"}, func(_ bool, err error) { done <- err })
+	b.Metadata.PutUser(nil, &metadata.UserSpec{Name: "ann", Password: "secret"}, func(_ bool, err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	b.Metadata.SetPermission("ann", "", "", "^orders", "^orders", func(err error) { done <- err })
+	b.Metadata.SetPermission(nil, "ann", "", "", "^orders", "^orders", func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -228,11 +228,11 @@ func TestOtherKindsOfTopics(t *testing.T) {
 	t.Cleanup(end)
 	address, _ := serveOver(t, b, b)
 	made := make(chan error, 1)
-	b.DeclareQueue(&broker.QueueSpec{Name: "q", Durable: true, Settings: queues.DefaultQueueSettings()}, func(_ *queues.Queue, _ bool, err error) { made <- err })
+	b.DeclareQueue(nil, &broker.QueueSpec{Name: "q", Durable: true, Settings: queues.DefaultQueueSettings()}, func(_ *queues.Queue, _ bool, err error) { made <- err })
 	if err := <-made; err != nil {
 		t.Fatal(err)
 	}
-	b.Metadata.CreateTopics([]metadata.NewTopic{{Name: "three", Partitions: 3, Replication: -1}}, false, func(r []metadata.TopicResult) { made <- r[0].Err })
+	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "three", Partitions: 3, Replication: -1}}, false, func(r []metadata.TopicResult) { made <- r[0].Err })
 	if err := <-made; err != nil {
 		t.Fatal(err)
 	}

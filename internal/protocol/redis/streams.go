@@ -125,7 +125,7 @@ func (s *session) make(key []byte) (*stream, bool) {
 		return nil, false
 	}
 	err := s.await(func(done func(error)) {
-		s.server.opts.Broker.CreateStream(s.tenant, string(key), func(_ *shard.Topic, err error) { done(err) })
+		s.server.opts.Broker.CreateStream(s.client(), s.tenant, string(key), func(_ *shard.Topic, err error) { done(err) })
 	})
 	if err != nil {
 		s.Error(errorText(err))

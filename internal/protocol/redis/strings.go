@@ -58,7 +58,7 @@ func (s *session) change(key []byte, fn func(was *item.Item) (*item.Put, bool)) 
 			c.Was = was.Version
 		}
 		err := s.await(func(done func(error)) {
-			s.server.opts.Broker.Items.PutItemFor(s.client(), c, true, func(_ *item.Item, err error) { done(err) })
+			s.server.opts.Broker.Items.PutItem(s.client(), c, true, func(_ *item.Item, err error) { done(err) })
 		})
 		if !errors.Is(err, item.ErrChanged) {
 			return err

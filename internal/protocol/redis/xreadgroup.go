@@ -164,7 +164,7 @@ func (s *session) deliver(g *redisgroups.Group, x *groupRead, most, full int) (i
 				got = t
 				done(err)
 			}
-			g.Deliver(d)
+			g.Deliver(s.client(), d)
 		})
 		s.B = append(s.B[:mark], s.B[bounds[got.Skipped]:bounds[got.Skipped+got.N]]...)
 		if !errors.Is(err, redisstream.ErrMoved) {

@@ -96,7 +96,7 @@ func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error
 	if c.Added >= 0 { // the shard's counter includes offsets without an entry, so add those
 		c.Added += min(entries.Gaps+max(int64(e.High-entries.End), 0), math.MaxInt64-c.Added)
 	}
-	return "", s.await(func(done func(error)) { st.part.SetID(&c, done) })
+	return "", s.await(func(done func(error)) { st.part.SetID(s.client(), &c, done) })
 }
 
 // ends returns a stream's start and end, reflecting all acknowledged writes.

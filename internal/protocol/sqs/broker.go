@@ -55,9 +55,9 @@ func (e *overBroker) Queues(tenant string) iter.Seq[Queue] {
 	}
 }
 
-func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error) {
+func (e *overBroker) Create(client shard.Client, tenant, name string, c *Config) (Queue, bool, error) {
 	if !e.b.Metadata.Tenant(tenant) {
-		_, err := broker.AwaitValue(func(done func(bool, error)) { e.b.Metadata.CreateTenant(tenant, metadata.TenantInfo{}, done) })
+		_, err := broker.AwaitValue(func(done func(bool, error)) { e.b.Metadata.CreateTenant(client, tenant, metadata.TenantInfo{}, done) })
 		if err != nil {
 			return nil, false, err
 		}
@@ -74,7 +74,7 @@ func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error)
 	asked := queues.DefaultQueueSettings()
 	c.ask(&asked, new(Config))
 	done := make(chan answer, 1)
-	e.b.DeclareQueue(&broker.QueueSpec{Tenant: tenant, Name: name, Durable: true, Settings: asked, ProtocolAttributes: notes}, func(q *queues.Queue, created bool, err error) {
+	e.b.DeclareQueue(client, &broker.QueueSpec{Tenant: tenant, Name: name, Durable: true, Settings: asked, ProtocolAttributes: notes}, func(q *queues.Queue, created bool, err error) {
 		done <- answer{q, created, err}
 	})
 	a := <-done
@@ -143,7 +143,7 @@ func readConfig(t *shard.Topic) any {
 	return c
 }
 
-func (q *queue) Change(fn func(*Config) error) error {
+func (q *queue) Change(client shard.Client, fn func(*Config) error) error {
 	for {
 		t := q.q.Topic()
 		was := t.ReadProtocolAttributes(shard.SQSAttributes, readConfig).(*Config)
@@ -164,14 +164,14 @@ func (q *queue) Change(fn func(*Config) error) error {
 		case c.moving() != nil:
 			return broker.ErrNotQueue
 		}
-		if err := broker.Await(func(done func(error)) { q.e.b.AlterQueue(q.q, change, done) }); !errors.Is(err, broker.ErrChanged) {
+		if err := broker.Await(func(done func(error)) { q.e.b.AlterQueue(client, q.q, change, done) }); !errors.Is(err, broker.ErrChanged) {
 			return err
 		}
 	}
 }
 
-func (q *queue) Delete() error {
-	_, err := broker.AwaitValue(func(done func(int64, error)) { q.e.b.DeleteQueue(q.q, false, false, done) })
+func (q *queue) Delete(client shard.Client) error {
+	_, err := broker.AwaitValue(func(done func(int64, error)) { q.e.b.DeleteQueue(client, q.q, false, false, done) })
 	return err
 }
 
@@ -179,7 +179,7 @@ func (q *queue) Purge(by *aws.Call) error {
 	if err := by.AdmitChange(q.q.Partition().Shard()); err != nil {
 		return err
 	}
-	return broker.Await(func(done func(error)) { q.e.b.EmptyQueue(q.q, done) })
+	return broker.Await(func(done func(error)) { q.e.b.EmptyQueue(by, q.q, done) })
 }
 
 func (q *queue) Counts() Counts {
@@ -311,11 +311,11 @@ func (q *queue) Accept(leases []queues.LeaseID, strict bool) []error {
 }
 
 // Extend submits all extensions before it waits, so that they can share a commit.
-func (q *queue) Extend(all []Extension) []error {
+func (q *queue) Extend(client shard.Client, all []Extension) []error {
 	errs := make([]error, len(all))
 	var left sync.WaitGroup
 	for i, x := range all {
-		q.q.Extend([]queues.LeaseID{x.Lease}, x.For, maxVisibility*1000, collect(errs[i:i+1], &left))
+		q.q.Extend(client, []queues.LeaseID{x.Lease}, x.For, maxVisibility*1000, collect(errs[i:i+1], &left))
 	}
 	left.Wait()
 	return errs

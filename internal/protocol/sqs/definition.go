@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -43,10 +44,10 @@ type unrestricted struct{}
 func (unrestricted) Authorize(access.Principal, access.Action, access.Resource) error { return nil }
 
 // request returns a request about the queue, which need not exist.
-func (d *Definition) request(b *broker.Broker) *request {
+func (d *Definition) request(client shard.Client, b *broker.Broker) *request {
 	s := &service{Options: Options{Access: unrestricted{}, Clock: clock.System()}, engine: Over(b)}
 	tenant := aws.TenantOf(aws.AccountOf(d.Tenant))
-	return &request{Call: new(aws.Call), service: s, tenant: tenant, queue: s.engine.Queue(tenant, d.Name)}
+	return &request{Call: &aws.Call{Client: client}, service: s, tenant: tenant, queue: s.engine.Queue(tenant, d.Name)}
 }
 
 // input returns the definition as a request, without its redrive policy.
@@ -69,8 +70,8 @@ func (d *Definition) input() *createQueueInput {
 // Create creates the queue, without its redrive policy: see SetRedrivePolicy. A name that
 // ends in .fifo is that of a FIFO queue. A queue that exists stays as it is, and the error
 // wraps broker.ErrNotEquivalent if it has other attributes or tags.
-func (d *Definition) Create(b *broker.Broker) error {
-	r, in := d.request(b), d.input()
+func (d *Definition) Create(client shard.Client, b *broker.Broker) error {
+	r, in := d.request(client, b), d.input()
 	if r.queue == nil {
 		_, err := r.createQueue(in)
 		return err
@@ -94,15 +95,15 @@ func (d *Definition) Create(b *broker.Broker) error {
 
 // Apply sets the attributes and tags, except the redrive policy, on a queue or topic that
 // another protocol's definition has just created.
-func (d *Definition) Apply(b *broker.Broker) error {
-	r, in := d.request(b), d.input()
+func (d *Definition) Apply(client shard.Client, b *broker.Broker) error {
+	r, in := d.request(client, b), d.input()
 	if r.queue == nil {
 		return errors.New("the definitions also have it as a kind of object that SQS cannot use")
 	}
 	if _, said := d.Attributes[fifoQueue]; !said {
 		in.Attributes = slices.DeleteFunc(in.Attributes, func(a queueAttribute) bool { return a.Name == fifoQueue })
 	}
-	return r.queue.Change(func(c *Config) error {
+	return r.queue.Change(client, func(c *Config) error {
 		if err := c.set(in.Attributes, false); err != nil {
 			return err
 		}
@@ -144,12 +145,12 @@ var ErrNoDeadLetterQueue = errors.New("the dead-letter queue does not exist")
 // imported reports whether a queue was created by the same import. The RedriveAllowPolicy of
 // such a target is not checked, because it may originally have been set after the redrive
 // policy.
-func (d *Definition) SetRedrivePolicy(b *broker.Broker, imported func(name string) bool) error {
+func (d *Definition) SetRedrivePolicy(client shard.Client, b *broker.Broker, imported func(name string) bool) error {
 	p, err := parseRedrive(d.Attributes[redrivePolicy])
 	if p == nil {
 		return err
 	}
-	r := d.request(b)
+	r := d.request(client, b)
 	if r.queue == nil {
 		return errNoQueue
 	}
@@ -170,7 +171,7 @@ func (d *Definition) SetRedrivePolicy(b *broker.Broker, imported func(name strin
 	case to == nil:
 		return fmt.Errorf("%w, so the policy is not set; create '%s' and import again", ErrNoDeadLetterQueue, target)
 	case imported(target) && to.Config().FIFO() == r.queue.Config().FIFO() && !to.Config().admits(r.tenant, d.Name):
-		return r.queue.Change(func(c *Config) error { return c.set(policy, false) })
+		return r.queue.Change(client, func(c *Config) error { return c.set(policy, false) })
 	}
 	_, err = r.setQueueAttributes(&setQueueAttributesInput{Attributes: policy})
 	return err

@@ -22,7 +22,7 @@ type Engine interface {
 	Queues(tenant string) iter.Seq[Queue]
 	// Create creates a queue, and its tenant if needed. If the queue already exists, Create
 	// returns it with false as the second result. It fails if a topic or a stream has the name.
-	Create(tenant, name string, c *Config) (q Queue, created bool, err error)
+	Create(client shard.Client, tenant, name string, c *Config) (q Queue, created bool, err error)
 }
 
 // Queue is a queue as SQS sees it.
@@ -37,8 +37,8 @@ type Queue interface {
 	Config() *Config
 	// Change applies fn to a copy of the Config and stores it. After a concurrent change, fn is
 	// called again. If fn fails, nothing changes and its error is returned.
-	Change(fn func(*Config) error) error
-	Delete() error
+	Change(client shard.Client, fn func(*Config) error) error
+	Delete(client shard.Client) error
 	// Purge deletes every message sent earlier, including those in flight. For a topic it only
 	// skips the visible messages, and removes no record.
 	Purge(by *aws.Call) error
@@ -58,7 +58,7 @@ type Queue interface {
 	// Extend sets new deadlines for leases, in order, and returns the outcome of each when all
 	// are durable: broker.ErrTooLong if a message would be invisible for longer than Amazon
 	// allows.
-	Extend(all []Extension) []error
+	Extend(client shard.Client, all []Extension) []error
 	// Progress returns the progress of the move task in the queue's Config.
 	Progress() Progress
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -52,7 +53,7 @@ func (e *memoryEngine) Queues(tenant string) iter.Seq[Queue] {
 	return slices.Values(all)
 }
 
-func (e *memoryEngine) Create(tenant, name string, c *Config) (Queue, bool, error) {
+func (e *memoryEngine) Create(_ shard.Client, tenant, name string, c *Config) (Queue, bool, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if q := e.queues[tenant+"/"+name]; q != nil {
@@ -95,7 +96,7 @@ func (q *memoryQueue) Config() *Config {
 	return q.config
 }
 
-func (q *memoryQueue) Change(fn func(*Config) error) error {
+func (q *memoryQueue) Change(_ shard.Client, fn func(*Config) error) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	c := q.config.Clone()
@@ -110,7 +111,7 @@ func (q *memoryQueue) Change(fn func(*Config) error) error {
 	return err
 }
 
-func (q *memoryQueue) Delete() error {
+func (q *memoryQueue) Delete(_ shard.Client) error {
 	q.e.mu.Lock()
 	defer q.e.mu.Unlock()
 	delete(q.e.queues, q.tenant+"/"+q.name)
@@ -233,7 +234,7 @@ func (q *memoryQueue) Accept(leases []queues.LeaseID, strict bool) []error {
 	return each
 }
 
-func (q *memoryQueue) Extend(all []Extension) (errs []error) {
+func (q *memoryQueue) Extend(_ shard.Client, all []Extension) (errs []error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, x := range all {

@@ -73,7 +73,7 @@ func (r *request) startMove(in *startMoveInput) (*startMoveOutput, error) {
 		return nil, err
 	}
 	r.settleMove()
-	err := r.queue.Change(func(c *Config) error {
+	err := r.queue.Change(r.Call, func(c *Config) error {
 		if c.moving() != nil {
 			return errValue.Say("There is already a task running. Only one active task is allowed for a source queue arn at a given time.")
 		}
@@ -145,7 +145,7 @@ func (r *request) settleMove() {
 		return
 	}
 	id, moved := m.ID, p.Left-m.Before
-	_ = r.queue.Change(func(c *Config) error { // on failure the next request retries
+	_ = r.queue.Change(r.Call, func(c *Config) error { // on failure the next request retries
 		if m := c.moving(); m != nil && m.ID == id {
 			if m.Ended, m.Moved = moveCompleted, moved; p.Lost {
 				m.Ended, m.Failed = moveFailed, errNoQueue.Code
@@ -204,7 +204,7 @@ func (r *request) cancelMove(in *cancelMoveInput) (*cancelMoveOutput, error) {
 	}
 	r.settleMove()
 	out := new(cancelMoveOutput)
-	return out, r.queue.Change(func(c *Config) error {
+	return out, r.queue.Change(r.Call, func(c *Config) error {
 		m := c.moving()
 		if m == nil || m.ID != id {
 			return errUnsupported.Say("Only active tasks can be cancelled.")

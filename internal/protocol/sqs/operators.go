@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 )
 
@@ -32,8 +33,8 @@ func DefaultAttribute(name string) string { return new(Config).Get(name) }
 
 // Declare is CreateQueue, including the redrive policy. A name that ends in .fifo is that of a
 // FIFO queue.
-func (d *Definition) Declare(b *broker.Broker) (created bool, err error) {
-	r, in := d.request(b), d.input()
+func (d *Definition) Declare(client shard.Client, b *broker.Broker) (created bool, err error) {
+	r, in := d.request(client, b), d.input()
 	if policy := d.Attributes[redrivePolicy]; policy != "" {
 		in.Attributes = append(in.Attributes, queueAttribute{redrivePolicy, policy})
 	}
@@ -42,8 +43,8 @@ func (d *Definition) Declare(b *broker.Broker) (created bool, err error) {
 }
 
 // SetAttributes is SetQueueAttributes.
-func (d *Definition) SetAttributes(b *broker.Broker) error {
-	r, in := d.request(b), new(setQueueAttributesInput)
+func (d *Definition) SetAttributes(client shard.Client, b *broker.Broker) error {
+	r, in := d.request(client, b), new(setQueueAttributesInput)
 	if r.queue == nil {
 		return errValue.Say("SQS can use only durable queues.")
 	}
@@ -69,8 +70,8 @@ func RedrivePolicyTo(tenant, target string, maxReceives int64, previous string) 
 // SettleMove stores the outcome of a queue's message move task, if the task has ended. It must
 // be called before other code changes the queue's Drain setting, because the task would
 // otherwise report that drain's progress as its own.
-func SettleMove(b *broker.Broker, q *queues.Queue) {
-	if r := (&Definition{Tenant: q.Tenant(), Name: q.Name()}).request(b); r.queue != nil {
+func SettleMove(client shard.Client, b *broker.Broker, q *queues.Queue) {
+	if r := (&Definition{Tenant: q.Tenant(), Name: q.Name()}).request(client, b); r.queue != nil {
 		r.settleMove()
 	}
 }

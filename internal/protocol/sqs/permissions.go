@@ -95,7 +95,7 @@ func (r *request) addPermission(in *addPermissionInput) (*none, error) {
 	if err != nil {
 		return nil, err
 	}
-	return new(none), r.queue.Change(func(c *Config) error {
+	return new(none), r.queue.Change(r.Call, func(c *Config) error {
 		d, err := c.document(resource)
 		if err != nil {
 			return err
@@ -117,7 +117,7 @@ func (r *request) grantable(name string) bool {
 }
 
 func (r *request) removePermission(in *removePermissionInput) (*none, error) {
-	return new(none), r.queue.Change(func(c *Config) error {
+	return new(none), r.queue.Change(r.Call, func(c *Config) error {
 		d, err := c.document(arn(r.Region, r.tenant, r.queue.Name()))
 		if err != nil {
 			return err

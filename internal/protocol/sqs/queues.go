@@ -31,7 +31,7 @@ func (r *request) createQueue(in *createQueueInput) (*queueURLOutput, error) {
 	if r.Pauses && r.deleted.lasts(r.tenant+"/"+name) {
 		return nil, errDeletedLately
 	}
-	q, created, err := r.engine.Create(r.tenant, name, c)
+	q, created, err := r.engine.Create(r.Call, r.tenant, name, c)
 	if err == nil && !created {
 		err = q.Config().matches(in.Attributes)
 	}
@@ -87,7 +87,7 @@ func (r *request) getQueueURL(in *getQueueURLInput) (*queueURLOutput, error) {
 }
 
 func (r *request) deleteQueue(*queueInput) (*none, error) {
-	if err := r.queue.Delete(); err != nil {
+	if err := r.queue.Delete(r.Call); err != nil {
 		return nil, err
 	}
 	r.deleted.add(r.tenant + "/" + r.queue.Name())
@@ -145,7 +145,7 @@ func (r *request) list(token string, limit *int64, wanted func(Queue) bool) (url
 }
 
 func (r *request) setQueueAttributes(in *setQueueAttributesInput) (*none, error) {
-	return new(none), r.queue.Change(func(c *Config) error {
+	return new(none), r.queue.Change(r.Call, func(c *Config) error {
 		if err := c.set(in.Attributes, false); err != nil {
 			return err
 		}

@@ -82,7 +82,7 @@ func (r *request) changeVisibility(in *changeVisibilityInput) (*none, error) {
 	if err != nil {
 		return nil, err
 	}
-	return new(none), r.extended(in.ReceiptHandle, *in.VisibilityTimeout, r.queue.Extend([]Extension{x})[0])
+	return new(none), r.extended(in.ReceiptHandle, *in.VisibilityTimeout, r.queue.Extend(r.Call, []Extension{x})[0])
 }
 
 func (r *request) changeVisibilityBatch(in *changeVisibilityBatchInput) (*changeVisibilityBatchOutput, error) {
@@ -101,7 +101,7 @@ func (r *request) changeVisibilityBatch(in *changeVisibilityBatchInput) (*change
 		}
 		extensions, entries = append(extensions, x), append(entries, e)
 	}
-	for i, err := range r.queue.Extend(extensions) {
+	for i, err := range r.queue.Extend(r.Call, extensions) {
 		e := entries[i]
 		if err = r.extended(e.ReceiptHandle, *e.VisibilityTimeout, err); err != nil {
 			out.Failed = append(out.Failed, failed(e.ID, err))

@@ -30,14 +30,14 @@ func (r *request) tagQueue(in *tagQueueInput) (*none, error) {
 	if len(in.Tags) == 0 {
 		return nil, missing("Tags")
 	}
-	return new(none), r.queue.Change(func(c *Config) error { return c.tag(r.queue.Name(), in.Tags) })
+	return new(none), r.queue.Change(r.Call, func(c *Config) error { return c.tag(r.queue.Name(), in.Tags) })
 }
 
 func (r *request) untagQueue(in *untagQueueInput) (*none, error) {
 	if len(in.Keys) == 0 {
 		return nil, errValue.Say("Tag keys must be between 1 and 128 characters in length.")
 	}
-	return new(none), r.queue.Change(func(c *Config) error {
+	return new(none), r.queue.Change(r.Call, func(c *Config) error {
 		for _, k := range in.Keys {
 			delete(c.Tags, k)
 		}

@@ -65,7 +65,7 @@ func TestSpellingOfAttributes(t *testing.T) {
 	c.must("SendMessage", `{"QueueUrl":"`+fifo+`","MessageBody":"x","MessageGroupId":"a"}`)
 
 	// Store the policy without canonicalizing it, as an earlier release did.
-	if err := c.engine.Queue("", "jobs.fifo").Change(func(c *Config) error { c.Attributes[policy] = `{ "Id": "a b" }`; return nil }); err != nil {
+	if err := c.engine.Queue("", "jobs.fifo").Change(nil, func(c *Config) error { c.Attributes[policy] = `{ "Id": "a b" }`; return nil }); err != nil {
 		t.Fatal(err)
 	}
 	c.create("jobs.fifo", exact...)

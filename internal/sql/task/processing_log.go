@@ -113,7 +113,7 @@ func (l *processingLog) writeLater(tenant string) {
 			return
 		}
 		topic := metadata.NewTopic{Tenant: tenant, Name: ProcessingLogTopic, Partitions: 1, Replication: -1}
-		meta.CreateTopics([]metadata.NewTopic{topic}, false, func([]metadata.TopicResult) {
+		meta.CreateTopics(shard.NoClient, []metadata.NewTopic{topic}, false, func([]metadata.TopicResult) {
 			l.opts.Clock.AfterFunc(0, func() { l.write(tenant, meta.TopicOf(tenant, ProcessingLogTopic)) }) // off the loop
 		})
 	})

@@ -58,7 +58,7 @@ func (n *Node) CreateQueue(name string, change ...func(*queues.QueueSettings)) *
 		f(&settings)
 	}
 	t, err := n.one(func(done func([]metadata.TopicResult)) {
-		n.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: 1, Replication: -1, Queue: &settings}}, false, done)
+		n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: 1, Replication: -1, Queue: &settings}}, false, done)
 	})
 	if err != nil {
 		n.tb.Fatalf("creating queue %s: %v", name, err)
@@ -70,7 +70,7 @@ func (n *Node) CreateQueue(name string, change ...func(*queues.QueueSettings)) *
 func (n *Node) TryCreate(name string, partitions int32, config ...metadata.Config) (*shard.Topic, error) {
 	n.tb.Helper()
 	return n.one(func(done func([]metadata.TopicResult)) {
-		n.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1, Config: config}}, false, done)
+		n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1, Config: config}}, false, done)
 	})
 }
 
@@ -78,7 +78,7 @@ func (n *Node) TryCreate(name string, partitions int32, config ...metadata.Confi
 func (n *Node) Delete(name string) error {
 	n.tb.Helper()
 	_, err := n.one(func(done func([]metadata.TopicResult)) {
-		n.Metadata.DeleteTopics([]metadata.TopicRef{{Name: name}}, done)
+		n.Metadata.DeleteTopics(nil, []metadata.TopicRef{{Name: name}}, done)
 	})
 	return err
 }
@@ -87,7 +87,7 @@ func (n *Node) Delete(name string) error {
 func (n *Node) Alter(name string, changes ...metadata.ConfigChange) (*shard.Topic, error) {
 	n.tb.Helper()
 	return n.one(func(done func([]metadata.TopicResult)) {
-		n.Metadata.AlterTopics([]metadata.AlterTopic{{Name: name, Changes: changes}}, false, done)
+		n.Metadata.AlterTopics(nil, []metadata.AlterTopic{{Name: name, Changes: changes}}, false, done)
 	})
 }
 
@@ -95,7 +95,7 @@ func (n *Node) Alter(name string, changes ...metadata.ConfigChange) (*shard.Topi
 func (n *Node) Grow(name string, partitions int32) (*shard.Topic, error) {
 	n.tb.Helper()
 	return n.one(func(done func([]metadata.TopicResult)) {
-		n.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: name, Partitions: partitions}}, false, done)
+		n.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: name, Partitions: partitions}}, false, done)
 	})
 }
 

@@ -35,7 +35,7 @@ func TestRepeatedReceive(t *testing.T) {
 	want(t, "after a crash", *l.receive(q, 2, 60_000, attempt("x")), "a.0* a.1*")
 	want(t, "settled", l.settle(q, queues.Accept, "a.0"), "")
 	want(t, "one is gone", *l.receive(q, 2, 60_000, attempt("x")), "c.0")
-	want(t, "extended", l.answers(func(ids []queues.LeaseID, done func([]error, error)) { q.Extend(ids, 350_000, 0, done) }, "b.0"), "")
+	want(t, "extended", l.answers(func(ids []queues.LeaseID, done func([]error, error)) { q.Extend(nil, ids, 350_000, 0, done) }, "b.0"), "")
 	want(t, "one has changed", *l.receive(q, 1, 60_000, attempt("y")), "")
 	n.Advance(61 * time.Second)
 	want(t, "its time has passed", *l.receive(q, 3, 60_000, attempt("x")), "a.1*1 c.0*1")

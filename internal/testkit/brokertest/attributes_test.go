@@ -11,7 +11,7 @@ import (
 )
 
 func changed(n *Node, q *queues.Queue, c metadata.QueueChange) error {
-	return n.Ask(func(done func(error)) { n.AlterQueue(q, &c, done) })
+	return n.Ask(func(done func(error)) { n.AlterQueue(nil, q, &c, done) })
 }
 
 // A queue's protocol attributes change atomically with its settings, and survive a crash.

@@ -78,7 +78,7 @@ func BenchmarkAppend(b *testing.B) {
 func benchAppend(b *testing.B, br *broker.Broker, conns, window, bytes int) {
 	b.Helper()
 	created := make(chan *shard.Topic, 1)
-	br.Metadata.CreateTopics([]metadata.NewTopic{{Name: "t", Partitions: 12, Replication: -1}}, false, func(r []metadata.TopicResult) {
+	br.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "t", Partitions: 12, Replication: -1}}, false, func(r []metadata.TopicResult) {
 		created <- r[0].Topic
 	})
 	parts := (<-created).Partitions

@@ -258,7 +258,7 @@ func TestRecordsDeletedFromACompactedTopic(t *testing.T) {
 	n.roll(p)
 	n.compact()
 	err := errNoAnswer
-	p.DeleteRecords(2, func(_ record.Offset, e error) { err = e })
+	p.DeleteRecords(nil, 2, func(_ record.Offset, e error) { err = e })
 	n.Settle()
 	if err != nil {
 		t.Fatal(err)

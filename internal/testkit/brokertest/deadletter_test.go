@@ -260,7 +260,7 @@ func TestPoliciesForTopicsThatWorkersDrain(t *testing.T) {
 	}
 	reject(0, "a")
 	want(t, "no policy", history(t, n, n.Queue("", "dead")), "")
-	if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(policy, func(_ bool, err error) { done(err) }) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(nil, policy, func(_ bool, err error) { done(err) }) }); err != nil {
 		t.Fatal(err)
 	}
 	reject(0, "b")
@@ -272,7 +272,7 @@ func TestPoliciesForTopicsThatWorkersDrain(t *testing.T) {
 	n.Advance(time.Minute) // the policy's expiry does not apply to a topic
 	reject(0, "d")
 	want(t, "after a crash", history(t, n, n.Queue("", "dead")), "d events/rejected/1/events")
-	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy("/", "p", false, done) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy(nil, "/", "p", false, done) }); err != nil {
 		t.Fatal(err)
 	}
 	reject(1, "e")

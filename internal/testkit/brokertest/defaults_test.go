@@ -44,7 +44,7 @@ func TestStoredDefaultsAreNotDeclared(t *testing.T) {
 		t.Errorf("a declared timeout of 0 became %s", got)
 	}
 	policy := &metadata.Policy{Name: "limit", Pattern: "", ApplyTo: route.ToAll, Definition: route.AppendInteger(nil, "delivery-limit", 50)}
-	if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(policy, func(_ bool, err error) { done(err) }) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(nil, policy, func(_ bool, err error) { done(err) }) }); err != nil {
 		t.Fatal(err)
 	}
 	limit("silent", 50) // above the former default
@@ -89,7 +89,7 @@ func TestDeclaredOverflow(t *testing.T) {
 	}
 	put := func(operator bool, overflow string) {
 		p := &metadata.Policy{Name: "p", Operator: operator, ApplyTo: route.ToAll, Definition: route.AppendText(nil, "overflow", overflow)}
-		if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(p, func(_ bool, err error) { done(err) }) }); err != nil {
+		if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(nil, p, func(_ bool, err error) { done(err) }) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -118,7 +118,7 @@ func TestDeliveryLimitOfPolicies(t *testing.T) {
 		bound := int64(5 - i)
 		definition := route.AppendInteger(route.AppendInteger(nil, "delivery-limit", bound), "max-length", bound)
 		p := &metadata.Policy{Name: "p", Operator: operator, ApplyTo: route.ToAll, Definition: definition}
-		if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(p, func(_ bool, err error) { done(err) }) }); err != nil {
+		if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(nil, p, func(_ bool, err error) { done(err) }) }); err != nil {
 			t.Fatal(err)
 		}
 		n.Settle()

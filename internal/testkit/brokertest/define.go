@@ -13,7 +13,7 @@ func (n *Node) Declare(s broker.QueueSpec) (q *queues.Queue, created bool, err e
 	if s.Settings == (queues.QueueSettings{}) {
 		s.Settings = queues.DefaultQueueSettings()
 	}
-	n.DeclareQueue(&s, func(got *queues.Queue, c bool, e error) { q, created, err = got, c, e })
+	n.DeclareQueue(nil, &s, func(got *queues.Queue, c bool, e error) { q, created, err = got, c, e })
 	n.Settle()
 	return q, created, err
 }
@@ -47,12 +47,12 @@ func (n *Node) DeclareExchangeOf(kind, name string) error {
 func (n *Node) Declares(s *metadata.ExchangeSpec) error {
 	n.tb.Helper()
 	return n.Ask(func(done func(error)) {
-		n.Metadata.DeclareExchange(s, func(_ bool, err error) { done(err) })
+		n.Metadata.DeclareExchange(nil, s, func(_ bool, err error) { done(err) })
 	})
 }
 
 // Binds adds a binding and waits for it.
 func (n *Node) Binds(x metadata.Binding) error {
 	n.tb.Helper()
-	return n.Ask(func(done func(error)) { n.Bind(&x, nil, done) })
+	return n.Ask(func(done func(error)) { n.Bind(nil, &x, nil, done) })
 }

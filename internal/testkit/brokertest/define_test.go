@@ -96,7 +96,7 @@ func TestDeclareBindRoute(t *testing.T) {
 	}
 	messages := int64(-1)
 	err = n.Ask(func(done func(error)) {
-		n.DeleteQueue(n.Queue("/", "q1"), true, true, func(m int64, err error) { messages = m; done(err) })
+		n.DeleteQueue(nil, n.Queue("/", "q1"), true, true, func(m int64, err error) { messages = m; done(err) })
 	})
 	if err != nil || messages != 0 || n.Queue("/", "q1") != nil {
 		t.Fatalf("deleted with %d messages: %v", messages, err)
@@ -198,7 +198,7 @@ func TestExclusiveAndTransient(t *testing.T) {
 	}
 	bind := func(by *queues.Session) error {
 		return n.Ask(func(done func(error)) {
-			n.Bind(&metadata.Binding{Source: "amq.direct", Destination: "mine", Key: "k"}, by, done)
+			n.Bind(nil, &metadata.Binding{Source: "amq.direct", Destination: "mine", Key: "k"}, by, done)
 		})
 	}
 	if err := bind(other); !errors.Is(err, broker.ErrLocked) {
@@ -240,7 +240,7 @@ func TestTenants(t *testing.T) {
 	n := Start(t, Options{})
 	create := func(name string) error {
 		return n.Ask(func(done func(error)) {
-			n.Metadata.CreateTenant(name, metadata.TenantInfo{Description: "d"}, func(_ bool, err error) { done(err) })
+			n.Metadata.CreateTenant(nil, name, metadata.TenantInfo{Description: "d"}, func(_ bool, err error) { done(err) })
 		})
 	}
 	if _, _, err := n.Declare(broker.QueueSpec{Tenant: "acme", Name: "q", Durable: true}); !errors.Is(err, broker.ErrUnknownTenant) {
@@ -270,10 +270,10 @@ func TestTenants(t *testing.T) {
 	if got := slices.Collect(n.Metadata.Tenants()); !slices.Equal(got, []string{"/", "acme"}) {
 		t.Errorf("tenants: %v", got)
 	}
-	if err := n.Ask(func(done func(error)) { n.DeleteTenant("/", done) }); !errors.Is(err, broker.ErrDefaultTenant) {
+	if err := n.Ask(func(done func(error)) { n.DeleteTenant(nil, "/", done) }); !errors.Is(err, broker.ErrDefaultTenant) {
 		t.Errorf("deleting the default tenant: %v", err)
 	}
-	if err := n.Ask(func(done func(error)) { n.DeleteTenant("acme", done) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.DeleteTenant(nil, "acme", done) }); err != nil {
 		t.Fatal(err)
 	}
 	if n.Metadata.Tenant("acme") || n.Queue("acme", "q") != nil || n.Queue("/", "q") == nil {
@@ -298,11 +298,11 @@ func TestDeclarationsDoNotWait(t *testing.T) {
 	}
 	var routed []*queues.Queue
 	declared := func(q *queues.Queue, _ bool, err error) { routed = append(routed, q); note(err) }
-	n.DeclareQueue(spec(true), declared)
-	n.DeclareQueue(spec(true), declared)
-	n.DeclareQueue(spec(false), declared)
-	n.Metadata.DeclareExchange(&metadata.ExchangeSpec{Name: "x", Type: "fanout"}, func(_ bool, err error) { note(err) })
-	n.Bind(&metadata.Binding{Source: "x", Destination: "q"}, nil, note)
+	n.DeclareQueue(nil, spec(true), declared)
+	n.DeclareQueue(nil, spec(true), declared)
+	n.DeclareQueue(nil, spec(false), declared)
+	n.Metadata.DeclareExchange(nil, &metadata.ExchangeSpec{Name: "x", Type: "fanout"}, func(_ bool, err error) { note(err) })
+	n.Bind(nil, &metadata.Binding{Source: "x", Destination: "q"}, nil, note)
 	n.Settle()
 	routed = slices.DeleteFunc(routed, func(q *queues.Queue) bool { return q == nil })
 	if len(errs) != 5 || len(routed) != 2 || routed[0] != routed[1] {
@@ -439,13 +439,13 @@ func TestUsers(t *testing.T) {
 	}
 	created := false
 	put := func(s *metadata.UserSpec) error {
-		return n.Ask(func(done func(error)) { n.Metadata.PutUser(s, func(c bool, err error) { created = c; done(err) }) })
+		return n.Ask(func(done func(error)) { n.Metadata.PutUser(nil, s, func(c bool, err error) { created = c; done(err) }) })
 	}
 	if err := put(&metadata.UserSpec{Name: "app", Password: "secret"}); err != nil || !created {
 		t.Fatal(created, err)
 	}
 	allow := func(tenant string) error {
-		return n.Ask(func(done func(error)) { n.Metadata.SetPermission("app", tenant, "^q", "", ".*", done) })
+		return n.Ask(func(done func(error)) { n.Metadata.SetPermission(nil, "app", tenant, "^q", "", ".*", done) })
 	}
 	if err := allow("acme"); !errors.Is(err, broker.ErrUnknownTenant) {
 		t.Errorf("a permission in a tenant that does not exist: %v", err)
@@ -465,10 +465,10 @@ func TestUsers(t *testing.T) {
 	if n.Authorize(access.Principal{Loopback: true}, access.Create, access.Resource{}) != nil || n.Authorize(access.Principal{}, access.Create, access.Resource{}) == nil {
 		t.Error("who gives no name is trusted on this machine alone")
 	}
-	if err := n.Ask(func(done func(error)) { n.Metadata.DeleteUser("app", done) }); err != nil || n.Metadata.User("app") != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.DeleteUser(nil, "app", done) }); err != nil || n.Metadata.User("app") != nil {
 		t.Error(err)
 	}
-	if err := n.Ask(func(done func(error)) { n.Metadata.ClearPermission("app", "/", done) }); !errors.Is(err, broker.ErrUnknownUser) {
+	if err := n.Ask(func(done func(error)) { n.Metadata.ClearPermission(nil, "app", "/", done) }); !errors.Is(err, broker.ErrUnknownUser) {
 		t.Error(err)
 	}
 }
@@ -477,7 +477,7 @@ func TestPolicies(t *testing.T) {
 	n := Start(t, Options{})
 	put := func(p metadata.Policy) {
 		t.Helper()
-		if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(&p, func(_ bool, err error) { done(err) }) }); err != nil {
+		if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(nil, &p, func(_ bool, err error) { done(err) }) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -529,13 +529,13 @@ func TestPolicies(t *testing.T) {
 		name     string
 		operator bool
 	}{{"work", false}, {"all", true}} {
-		if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy("/", p.name, p.operator, done) }); err != nil {
+		if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy(nil, "/", p.name, p.operator, done) }); err != nil {
 			t.Fatal(err)
 		}
 	}
 	check(plain, "-1 false false , 0 0")
 	check(n.Queue("/", "work.tight"), "10 true false own,key 1 0")
-	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy("/", "work", false, done) }); !errors.Is(err, broker.ErrUnknownPolicy) || !slices.Equal(names, []string{"work"}) {
+	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy(nil, "/", "work", false, done) }); !errors.Is(err, broker.ErrUnknownPolicy) || !slices.Equal(names, []string{"work"}) {
 		t.Errorf("%v, policies were %v", err, names)
 	}
 }
@@ -552,7 +552,7 @@ func TestLimitOfQueuesCountsAfterARestart(t *testing.T) {
 	}
 	n = n.Restart()
 	limit := &metadata.Parameter{Key: metadata.ParameterKey{Component: parameter.TenantLimits, Name: parameter.MaxQueues}, Value: []byte("3")}
-	if err := n.Ask(func(done func(error)) { n.Metadata.PutParameter(limit, func(_ bool, err error) { done(err) }) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.PutParameter(nil, limit, func(_ bool, err error) { done(err) }) }); err != nil {
 		t.Fatal(err)
 	}
 	full := func() {
@@ -564,7 +564,7 @@ func TestLimitOfQueuesCountsAfterARestart(t *testing.T) {
 	}
 	full()
 	if err := n.Ask(func(done func(error)) {
-		n.DeleteQueue(n.Queue("", "a"), false, false, func(_ int64, err error) { done(err) })
+		n.DeleteQueue(nil, n.Queue("", "a"), false, false, func(_ int64, err error) { done(err) })
 	}); err != nil {
 		t.Fatal(err)
 	}

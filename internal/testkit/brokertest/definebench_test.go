@@ -17,7 +17,7 @@ func BenchmarkDeclare(b *testing.B) {
 		next := 0
 		declare := func(count int) {
 			for range count {
-				n.DeclareQueue(&broker.QueueSpec{Name: fmt.Sprint("q", next), Durable: true, Settings: queues.DefaultQueueSettings()},
+				n.DeclareQueue(nil, &broker.QueueSpec{Name: fmt.Sprint("q", next), Durable: true, Settings: queues.DefaultQueueSettings()},
 					func(_ *queues.Queue, _ bool, err error) {
 						if err != nil {
 							b.Fatal(err)

@@ -41,7 +41,7 @@ func TestFullDiskRefusesProducesOnly(t *testing.T) {
 	}
 	wantValues(t, n, p, 0, "before", "kept")
 	deleted := errNoAnswer
-	p.DeleteRecords(1, func(_ record.Offset, err error) { deleted = err })
+	p.DeleteRecords(nil, 1, func(_ record.Offset, err error) { deleted = err })
 	committed := errNoAnswer
 	n.Groups.CommitOffsets(&group.Commit{Group: "g", Generation: -1, Retention: -1, Topics: []group.CommitTopic{{
 		Name: "t", Topic: n.Metadata.Topic("t").ID, Partitions: []group.CommitPartition{{Offset: 1, Epoch: -1}},

@@ -31,7 +31,7 @@ func TestDeclaringIsTwoCommits(t *testing.T) {
 func TestAnsweredQueuesOutliveACrash(t *testing.T) {
 	n := Start(t, Options{})
 	old, deleted := n.MustDeclare("old"), errNoAnswer
-	n.DeleteQueue(old, false, false, func(_ int64, err error) { deleted = err })
+	n.DeleteQueue(nil, old, false, false, func(_ int64, err error) { deleted = err })
 	n.MustDeclare("new")
 	if deleted != nil {
 		t.Fatal(deleted)

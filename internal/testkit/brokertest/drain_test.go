@@ -166,7 +166,7 @@ func TestFirstReceiveOfDeadLetter(t *testing.T) {
 	limitTarget := func(age string) {
 		change := metadata.ConfigChange{Name: "message.timestamp.before.max.ms", Op: metadata.ConfigSet, Value: age}
 		alter := metadata.AlterTopic{UUID: n.Metadata.TopicOf("", "dead").UUID, Changes: []metadata.ConfigChange{change}}
-		n.Metadata.AlterTopics([]metadata.AlterTopic{alter}, false, func(r []metadata.TopicResult) {
+		n.Metadata.AlterTopics(nil, []metadata.AlterTopic{alter}, false, func(r []metadata.TopicResult) {
 			if r[0].Err != nil {
 				t.Error(r[0].Err)
 			}

@@ -371,7 +371,7 @@ func TestOffsetsOfADeletedTopicGoInTheEnd(t *testing.T) {
 
 func deletedAndCut(t *testing.T, n *Node, topic *shard.Topic, steps int, late bool) *Node {
 	t.Helper()
-	n.Metadata.DeleteTopics([]metadata.TopicRef{{Name: "t"}}, func([]metadata.TopicResult) {})
+	n.Metadata.DeleteTopics(nil, []metadata.TopicRef{{Name: "t"}}, func([]metadata.TopicResult) {})
 	if late {
 		n.Settle()
 		n.Groups.CommitOffsets(&group.Commit{Group: "g", Generation: -1, Retention: -1, Topics: []group.CommitTopic{{
@@ -417,7 +417,7 @@ func TestListDescribeDelete(t *testing.T) {
 	}
 	remove := func(id string) error {
 		err := errNoAnswer
-		n.DeleteGroup(id, func(e error) { err = e })
+		n.DeleteGroup(nil, id, func(e error) { err = e })
 		n.Settle()
 		return err
 	}

@@ -21,7 +21,7 @@ func sizedPut(n *Node, name string, size int) *item.Put {
 }
 
 func (n *Node) putItem(put *item.Put) error {
-	return n.Ask(func(done func(error)) { n.Items.PutItem(put, true, func(_ *item.Item, err error) { done(err) }) })
+	return n.Ask(func(done func(error)) { n.Items.PutItem(nil, put, true, func(_ *item.Item, err error) { done(err) }) })
 }
 
 func TestItemsAreLimited(t *testing.T) {
@@ -30,7 +30,7 @@ func TestItemsAreLimited(t *testing.T) {
 	n := Start(t, Options{Broker: func(o *broker.Options) { o.Memory = func() shard.Memory { return memory } }})
 	accepted := 0
 	for i := range 20 { // all in flight at once
-		n.Items.PutItem(sizedPut(n, strconv.Itoa(i), size), true, func(_ *item.Item, err error) {
+		n.Items.PutItem(nil, sizedPut(n, strconv.Itoa(i), size), true, func(_ *item.Item, err error) {
 			if err == nil {
 				accepted++
 			} else if !errors.Is(err, broker.ErrItemsFull) {
@@ -54,7 +54,7 @@ func TestItemsAreLimited(t *testing.T) {
 	wantErr(t, "a value of the same size", n.putItem(sizedPut(n, "0", size)), nil)
 	wantErr(t, "a smaller value", n.putItem(sizedPut(n, "0", 1)), nil)
 	wantErr(t, "a lock", n.Ask(func(done func(error)) {
-		n.Items.ForceItem(sizedPut(n, "lock", 0), true, func(_ *item.Item, err error) { done(err) })
+		n.Items.ForceItem(nil, sizedPut(n, "lock", 0), true, func(_ *item.Item, err error) { done(err) })
 	}), nil)
 	for _, name := range []string{"1", "2", "3", "4"} {
 		if name == "2" {

@@ -15,7 +15,7 @@ func putItems(t *testing.T, n *Node, tenant string, count int) {
 	t.Helper()
 	for i := range count {
 		put := &item.Put{Key: item.Key{Tenant: tenant, Table: "t", Name: strconv.Itoa(i)}, Value: []byte("v")}
-		n.Items.PutItem(put, true, func(_ *item.Item, err error) {
+		n.Items.PutItem(nil, put, true, func(_ *item.Item, err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -32,7 +32,7 @@ func countItems(n *Node, tenant string) (count int) {
 func createTenant(t *testing.T, n *Node, name string) {
 	t.Helper()
 	err := n.Ask(func(done func(error)) {
-		n.Metadata.CreateTenant(name, metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
+		n.Metadata.CreateTenant(nil, name, metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestDeletingATenantDeletesItsItems(t *testing.T) {
 	if got := countItems(n, "a"); got != many {
 		t.Fatalf("the tenant has %d items, want %d", got, many)
 	}
-	if err := n.Ask(func(done func(error)) { n.DeleteTenant("a", done) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.DeleteTenant(nil, "a", done) }); err != nil {
 		t.Fatal(err)
 	}
 	n = n.Restart()
@@ -65,14 +65,14 @@ func TestDeletingATenantDeletesItsItems(t *testing.T) {
 func TestRefusedDeletionKeepsItems(t *testing.T) {
 	n := Start(t, Options{})
 	createTenant(t, n, "protected")
-	if err := n.Ask(func(done func(error)) { n.Metadata.ProtectTenant("protected", true, done) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.ProtectTenant(nil, "protected", true, done) }); err != nil {
 		t.Fatal(err)
 	}
 	for tenant, want := range map[string]error{
 		"": broker.ErrDefaultTenant, "/": broker.ErrDefaultTenant, "protected": broker.ErrProtected, "account": broker.ErrUnknownTenant,
 	} {
 		putItems(t, n, tenant, 3)
-		err := n.Ask(func(done func(error)) { n.DeleteTenant(tenant, done) })
+		err := n.Ask(func(done func(error)) { n.DeleteTenant(nil, tenant, done) })
 		if got := countItems(n, tenant); !errors.Is(err, want) || got != 3 {
 			t.Errorf("deleting %q: %v, %d items are left", tenant, err, got)
 		}

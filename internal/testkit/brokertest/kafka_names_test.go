@@ -16,7 +16,7 @@ func createStreams(t *testing.T, n *Node, names ...string) {
 	t.Helper()
 	created := 0
 	for _, name := range names {
-		n.CreateStream("", name, func(_ *shard.Topic, err error) {
+		n.CreateStream(nil, "", name, func(_ *shard.Topic, err error) {
 			if created++; err != nil {
 				t.Errorf("creating %s: %v", name, err)
 			}
@@ -53,7 +53,7 @@ func TestCollidingKafkaNames(t *testing.T) {
 	n.Create("a.b-300273da", 1)
 	createStreams(t, n, "chat:用户", "ann+b@x.org", "a+b", "a.b")
 	n.MustDeclare("c.d")
-	n.Metadata.CreateTopics([]metadata.NewTopic{{Name: "e.f", Partitions: 1, Replication: -1, AnyKafkaName: true}}, false, func([]metadata.TopicResult) {})
+	n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "e.f", Partitions: 1, Replication: -1, AnyKafkaName: true}}, false, func([]metadata.TopicResult) {})
 	n.Settle()
 	want := map[string]string{
 		"chat:订单": "chat...", "chat:用户": "chat...-a8bea809",

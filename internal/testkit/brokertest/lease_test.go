@@ -93,7 +93,7 @@ func (l *leaseTracker) settle(q *queues.Queue, v queues.Outcome, values ...strin
 
 func (l *leaseTracker) extend(q *queues.Queue, ms int64, values ...string) string {
 	l.t.Helper()
-	return l.answers(func(ids []queues.LeaseID, done func([]error, error)) { q.Extend(ids, ms, 20_000, done) }, values...)
+	return l.answers(func(ids []queues.LeaseID, done func([]error, error)) { q.Extend(nil, ids, ms, 20_000, done) }, values...)
 }
 
 func TestReceiveForATime(t *testing.T) {
@@ -265,7 +265,7 @@ func TestDeletedWhileLeased(t *testing.T) {
 	}
 	l.receive(q, 1, 10_000, nil)
 	if err := n.Ask(func(done func(error)) {
-		q.Partition().DeleteRecords(-1, func(_ record.Offset, err error) { done(err) })
+		q.Partition().DeleteRecords(nil, -1, func(_ record.Offset, err error) { done(err) })
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -50,7 +50,7 @@ func TestManyGoroutines(t *testing.T) {
 func createLive(t *testing.T, br *broker.Broker, name string, partitions int32) *shard.Topic {
 	t.Helper()
 	done := make(chan metadata.TopicResult, 1)
-	br.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false,
+	br.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false,
 		func(r []metadata.TopicResult) { done <- r[0] })
 	r := <-done
 	if r.Err != nil {
@@ -62,7 +62,7 @@ func createLive(t *testing.T, br *broker.Broker, name string, partitions int32) 
 func deleteLive(t *testing.T, br *broker.Broker, name string) {
 	t.Helper()
 	done := make(chan metadata.TopicResult, 1)
-	br.Metadata.DeleteTopics([]metadata.TopicRef{{Name: name}}, func(r []metadata.TopicResult) { done <- r[0] })
+	br.Metadata.DeleteTopics(nil, []metadata.TopicRef{{Name: name}}, func(r []metadata.TopicResult) { done <- r[0] })
 	if r := <-done; r.Err != nil {
 		t.Errorf("deleting %s: %v", name, r.Err)
 	}

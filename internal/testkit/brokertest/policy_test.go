@@ -15,7 +15,7 @@ import (
 func (n *Node) putPolicy(name, pattern string, maxLength int64) {
 	n.tb.Helper()
 	p := &metadata.Policy{Name: name, Pattern: pattern, ApplyTo: route.ToQueues, Definition: route.AppendInteger(nil, "max-length", maxLength)}
-	if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(p, func(_ bool, err error) { done(err) }) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(nil, p, func(_ bool, err error) { done(err) }) }); err != nil {
 		n.tb.Fatal(err)
 	}
 }
@@ -39,7 +39,7 @@ func TestManyPoliciesLeaveTurnsToOthers(t *testing.T) {
 	turns()
 	put := func(name, pattern string) int {
 		p := &metadata.Policy{Name: name, Pattern: pattern, ApplyTo: route.ToQueues, Definition: route.AppendInteger(nil, "max-length", 7)}
-		n.Metadata.PutPolicy(p, func(_ bool, err error) {
+		n.Metadata.PutPolicy(nil, p, func(_ bool, err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -64,12 +64,12 @@ func TestPolicyMadeWhileAQueueIsDeclared(t *testing.T) {
 	for turns := range 8 {
 		name := fmt.Sprint("q", turns)
 		p := &metadata.Policy{Name: name, Pattern: "^" + name, ApplyTo: route.ToQueues, Definition: route.AppendInteger(nil, "max-length", 7)}
-		n.Metadata.PutPolicy(p, func(bool, error) {})
+		n.Metadata.PutPolicy(nil, p, func(bool, error) {})
 		for range turns {
 			n.Step()
 		}
 		spec := &broker.QueueSpec{Name: name, Durable: true, Settings: queues.DefaultQueueSettings()}
-		n.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) {
+		n.DeclareQueue(nil, spec, func(_ *queues.Queue, _ bool, err error) {
 			if err != nil {
 				t.Error(err)
 			}

@@ -318,7 +318,7 @@ func TestOffsetsByTimeAndEpoch(t *testing.T) {
 		t.Errorf("epochs at 9, 10, 11: %d %d %d", p.EpochAt(9), p.EpochAt(10), p.EpochAt(11))
 	}
 	deleted := errNoAnswer
-	p.DeleteRecords(10, func(_ record.Offset, err error) { deleted = err })
+	p.DeleteRecords(nil, 10, func(_ record.Offset, err error) { deleted = err })
 	n.Settle()
 	if e, o := p.EpochEnd(first); deleted != nil || e != first || o != 10 {
 		t.Errorf("end of an epoch whose records are gone: (%d, %d), %v", e, o, deleted)

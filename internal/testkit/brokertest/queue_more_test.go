@@ -149,7 +149,7 @@ func TestQueuePurge(t *testing.T) {
 	w.settle(queues.Accept, 1, 2)
 	w.settle(queues.Release, 0, 1)
 	var purged int64
-	q.Purge(func(n int64, err error) {
+	q.Purge(nil, func(n int64, err error) {
 		if purged = n; err != nil {
 			t.Error(err)
 		}
@@ -319,7 +319,7 @@ func TestTopicDrainedAsQueue(t *testing.T) {
 	want(t, "settled", counts(q), "ready 0 unacked 1")
 	wantValues(t, n, p, 0, "a", "b", "c")
 	done := false
-	p.DeleteRecords(3, func(_ record.Offset, err error) { done = err == nil })
+	p.DeleteRecords(nil, 3, func(_ record.Offset, err error) { done = err == nil })
 	n.Settle()
 	if s := q.Stats(); !done || s.Ready+s.Unacked > 1 {
 		t.Errorf("deleted %v: %+v", done, s)
@@ -541,7 +541,7 @@ func TestColdQueue(t *testing.T) {
 func TestQueuesOfTenantsShareAShard(t *testing.T) {
 	n := Start(t, Options{})
 	if err := n.Ask(func(done func(error)) {
-		n.Metadata.CreateTenant("other", metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
+		n.Metadata.CreateTenant(nil, "other", metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -76,7 +76,7 @@ func TestDeleteRecords(t *testing.T) {
 	}
 	del := func(before record.Offset) (logStart record.Offset, err error) {
 		err = errNoAnswer
-		p.DeleteRecords(before, func(f record.Offset, e error) { logStart, err = f, e })
+		p.DeleteRecords(nil, before, func(f record.Offset, e error) { logStart, err = f, e })
 		n.Settle()
 		return logStart, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 )
 
 // delayed publishes a record with a delivery delay.
@@ -80,9 +81,9 @@ func TestScheduleCanBeChanged(t *testing.T) {
 	if len(list) != 3 || list[0].Offset != 2 || list[2].Offset != 0 || list[0].Priority != 2 {
 		t.Fatalf("scheduled: %+v", list)
 	}
-	answer := func(f func(queues.Scheduled, func(error)), x queues.Scheduled) (err error) {
+	answer := func(f func(shard.Client, queues.Scheduled, func(error)), x queues.Scheduled) (err error) {
 		err = errors.New("no answer")
-		f(x, func(e error) { err = e })
+		f(nil, x, func(e error) { err = e })
 		n.Settle()
 		return err
 	}
@@ -153,7 +154,7 @@ func TestFarSchedulesComeBackFromCheckpoints(t *testing.T) {
 	}
 	for _, far := range scheduled(t, n, q)[50:52] {
 		answered := errors.New("no answer")
-		q.CancelScheduled(far, func(err error) { answered = err })
+		q.CancelScheduled(nil, far, func(err error) { answered = err })
 		n.Settle()
 		if answered != nil {
 			t.Fatal(answered)

@@ -71,7 +71,7 @@ func TestStreamObeysPolicies(t *testing.T) {
 	}
 	check("declared", "50000000", "2592000000")
 	put := func(p metadata.Policy) error {
-		return n.Ask(func(done func(error)) { n.Metadata.PutPolicy(&p, func(_ bool, err error) { done(err) }) })
+		return n.Ask(func(done func(error)) { n.Metadata.PutPolicy(nil, &p, func(_ bool, err error) { done(err) }) })
 	}
 	sizes := route.AppendText(route.AppendInteger(nil, "max-length-bytes", 3_000_000), "max-age", "1Y")
 	if err := put(metadata.Policy{Name: "p", Pattern: "^s", ApplyTo: route.ToStreams, Definition: sizes}); err != nil {
@@ -99,7 +99,7 @@ func TestStreamObeysPolicies(t *testing.T) {
 	if size := q.Partition().Size(); size < 3_000_000 || size > 3_000_000+1<<20+200_000 {
 		t.Errorf("%d bytes are kept", size)
 	}
-	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy("", "p", false, done) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy(nil, "", "p", false, done) }); err != nil {
 		t.Fatal(err)
 	}
 	n.Settle()
@@ -146,7 +146,7 @@ func TestStreamsAreDeclared(t *testing.T) {
 		t.Errorf("listed: %s", got)
 	}
 	var failed error
-	n.DeleteQueue(q, false, false, func(_ int64, err error) { failed = err })
+	n.DeleteQueue(nil, q, false, false, func(_ int64, err error) { failed = err })
 	n.Settle()
 	if failed != nil || !q.Deleted() || n.Queue("", "a stream") != nil {
 		t.Errorf("deleted: %v", failed)

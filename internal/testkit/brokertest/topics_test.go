@@ -68,7 +68,7 @@ func TestCreateRefusals(t *testing.T) {
 		{metadata.NewTopic{Name: "t", Partitions: 1, Replication: -1}, nil},
 	} {
 		var got []metadata.TopicResult
-		n.Metadata.CreateTopics([]metadata.NewTopic{c.topic}, true, func(r []metadata.TopicResult) { got = r })
+		n.Metadata.CreateTopics(nil, []metadata.NewTopic{c.topic}, true, func(r []metadata.TopicResult) { got = r })
 		n.Settle()
 		if len(got) != 1 || !errors.Is(got[0].Err, c.want) || got[0].Topic != nil {
 			t.Errorf("validating %+v: %+v, want %v", c.topic, got, c.want)
@@ -79,7 +79,7 @@ func TestCreateRefusals(t *testing.T) {
 		if c.want == nil {
 			continue
 		}
-		n.Metadata.CreateTopics([]metadata.NewTopic{c.topic, {Name: "beside", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { got = r })
+		n.Metadata.CreateTopics(nil, []metadata.NewTopic{c.topic, {Name: "beside", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { got = r })
 		n.Settle()
 		if len(got) != 2 || !errors.Is(got[0].Err, c.want) || got[1].Err != nil || got[1].Topic != n.Metadata.Topic("beside") {
 			t.Errorf("creating %+v and another: %+v, want %v", c.topic, got, c.want)
@@ -89,7 +89,7 @@ func TestCreateRefusals(t *testing.T) {
 		}
 	}
 	answered := false
-	n.Metadata.CreateTopics(nil, false, func(r []metadata.TopicResult) { answered = len(r) == 0 })
+	n.Metadata.CreateTopics(nil, nil, false, func(r []metadata.TopicResult) { answered = len(r) == 0 })
 	if !answered {
 		t.Error("a request about nothing was not answered")
 	}
@@ -109,7 +109,7 @@ func TestDeleteAndRecreate(t *testing.T) {
 		t.Errorf("deleting twice: %v", err)
 	}
 	_, err := n.one(func(done func([]metadata.TopicResult)) {
-		n.Metadata.DeleteTopics([]metadata.TopicRef{{UUID: old.UUID}}, done)
+		n.Metadata.DeleteTopics(nil, []metadata.TopicRef{{UUID: old.UUID}}, done)
 	})
 	if !errors.Is(err, broker.ErrUnknownTopicID) {
 		t.Errorf("deleting twice by uuid: %v", err)
@@ -173,8 +173,8 @@ func TestDefinitionsReachTheShardsWhateverHappens(t *testing.T) {
 		n := Start(t, Options{})
 		n.Create("first", 3)
 		answered := false
-		n.Metadata.CreateTopics([]metadata.NewTopic{{Name: "t", Partitions: 3, Replication: -1}}, false, func([]metadata.TopicResult) { answered = true })
-		n.Metadata.DeleteTopics([]metadata.TopicRef{{Name: "first"}}, func([]metadata.TopicResult) {})
+		n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "t", Partitions: 3, Replication: -1}}, false, func([]metadata.TopicResult) { answered = true })
+		n.Metadata.DeleteTopics(nil, []metadata.TopicRef{{Name: "first"}}, func([]metadata.TopicResult) {})
 		for range steps {
 			n.Step()
 		}
@@ -223,7 +223,7 @@ func TestManyTopicsAtOnce(t *testing.T) {
 		topics = append(topics, metadata.NewTopic{Name: fmt.Sprintf("t%03d", i), Partitions: 2, Replication: -1})
 	}
 	answered := 0
-	n.Metadata.CreateTopics(topics, false, func(results []metadata.TopicResult) {
+	n.Metadata.CreateTopics(nil, topics, false, func(results []metadata.TopicResult) {
 		for i, r := range results {
 			if r.Err != nil || r.Topic == nil || r.Topic.Name != topics[i].Name {
 				t.Errorf("result %d: %+v", i, r)
@@ -304,7 +304,7 @@ func TestDefinitionsAreSentAgain(t *testing.T) {
 		})
 		p := n.Create("big", 1).Partitions[0]
 		answered := false
-		n.Metadata.CreateTopics([]metadata.NewTopic{{Name: "t", Partitions: 1, Replication: -1}}, false, func([]metadata.TopicResult) { answered = true })
+		n.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "t", Partitions: 1, Replication: -1}}, false, func([]metadata.TopicResult) { answered = true })
 		for range steps {
 			n.Step()
 		}

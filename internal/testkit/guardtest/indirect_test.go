@@ -15,7 +15,7 @@ func (n *node) addPolicymaker(name, pattern string, rules ...access.Rule) {
 	n.define("PUT /v1/users/"+name, `{"password":%q,"tags":["policymaker"]}`, password)
 	n.define("PUT /v1/users/"+name+"/permission", `{"configure":%q,"write":%[1]q,"read":%[1]q}`, pattern)
 	if len(rules) > 0 {
-		n.await(func(done func(error)) { n.Broker().Metadata.PutRules(rules, done) })
+		n.await(func(done func(error)) { n.Broker().Metadata.PutRules(nil, rules, done) })
 	}
 }
 
@@ -165,7 +165,7 @@ func TestRedisObeysDenialsOfGroupsAndTrimming(t *testing.T) {
 		topicRule("ann", "s", false), denial("ann", access.Topic, "s", access.OpDelete),
 		denial("ann", access.Group, "closed", access.OpAll), denial("ann", access.Group, "kept", access.OpDelete),
 	}
-	n.await(func(done func(error)) { n.Broker().Metadata.PutRules(rules, done) })
+	n.await(func(done func(error)) { n.Broker().Metadata.PutRules(nil, rules, done) })
 	for _, command := range []string{
 		"XREADGROUP GROUP %s c STREAMS s >", "XACK s %s 1-1", "XPENDING s %s", "XCLAIM s %s c 0 1-1", "XAUTOCLAIM s %s c 0 0",
 		"XGROUP SETID s %s 0", "XGROUP CREATECONSUMER s %s d", "XGROUP DELCONSUMER s %s d", "XINFO CONSUMERS s %s",
@@ -183,7 +183,7 @@ func TestARuleForEveryUserLetsItLogIn(t *testing.T) {
 	n := start(t)
 	n.define("PUT /v1/users/ann", `{"password":%q}`, password)
 	n.await(func(done func(error)) {
-		n.Broker().Metadata.PutRules([]access.Rule{topicRule(access.Any, topic, false)}, done)
+		n.Broker().Metadata.PutRules(nil, []access.Rule{topicRule(access.Any, topic, false)}, done)
 	})
 	n.wantRedis(true, "ann", "XLEN "+topic)
 	n.wantRedis(false, "ann", "XLEN "+hidden)

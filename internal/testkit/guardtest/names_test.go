@@ -45,7 +45,7 @@ func namedQueue(name string) named {
 func namedStream(name string) named {
 	return named{"acct:" + name, "acct." + name, "", func(n *node) {
 		n.await(func(done func(error)) {
-			n.Broker().CreateStream("", "acct:"+name, func(_ *shard.Topic, err error) { done(err) })
+			n.Broker().CreateStream(nil, "", "acct:"+name, func(_ *shard.Topic, err error) { done(err) })
 		})
 	}}
 }
@@ -110,7 +110,7 @@ func (n *node) addUser(name string, rules ...access.Rule) {
 		r.Type = t
 		rules = append(rules, r)
 	}
-	n.await(func(done func(error)) { n.Broker().Metadata.PutRules(rules, done) })
+	n.await(func(done func(error)) { n.Broker().Metadata.PutRules(nil, rules, done) })
 }
 
 // creates matches the operations that may create an object. Only a rule on the name in the

@@ -96,14 +96,14 @@ func (n *node) restore() {
 		}
 	}
 	if q := n.Broker().Queue("", queue); q != nil && q.Partition().Len() > 0 {
-		n.await(func(done func(error)) { n.Broker().EmptyQueue(q, done) })
+		n.await(func(done func(error)) { n.Broker().EmptyQueue(nil, q, done) })
 	}
 }
 
 func (n *node) createTopic(name string, partitions int32) {
 	n.t.Helper()
 	n.await(func(done func(error)) {
-		n.Broker().Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		n.Broker().Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 }
 

@@ -74,7 +74,7 @@ func topicWith(partitions int32, setting ...string) func(*node, string) {
 			t.Config = []metadata.Config{{Name: setting[0], Value: setting[1]}}
 		}
 		done := make(chan error, 1)
-		n.Broker().Metadata.CreateTopics([]metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done <- r[0].Err })
+		n.Broker().Metadata.CreateTopics(nil, []metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done <- r[0].Err })
 		if err := <-done; err != nil {
 			n.t.Fatal(err)
 		}

@@ -91,7 +91,7 @@ func TestSimultaneousCredentialsAreBothKept(t *testing.T) {
 		}
 		answers := make(chan error, 2)
 		for _, v := range verifiers {
-			b.Metadata.PutVerifier("ann", v, func(err error) { answers <- err })
+			b.Metadata.PutVerifier(nil, "ann", v, func(err error) { answers <- err })
 		}
 		if err := errors.Join(<-answers, <-answers); err != nil {
 			t.Fatal(err)
@@ -101,7 +101,7 @@ func TestSimultaneousCredentialsAreBothKept(t *testing.T) {
 		}
 		n.define("PUT /v1/users/ann", `{"password":%q}`, password)
 		for _, m := range mechanisms {
-			b.Metadata.DeleteVerifier("ann", m, func(err error) { answers <- err })
+			b.Metadata.DeleteVerifier(nil, "ann", m, func(err error) { answers <- err })
 		}
 		if err := errors.Join(<-answers, <-answers); err != nil || b.Metadata.Authenticate("ann", password, false) {
 			t.Errorf("level %d: the password is valid after both credentials were deleted: %v", level, err)

@@ -90,7 +90,7 @@ func (s *queueScript) run(step string) {
 	case "empty":
 		answer, want = s.askHTTP("POST /api/queues/%2F/"+s.name+"/get", `{"count":1,"ackmode":"ack_requeue_false","encoding":"auto"}`), "[]"
 	case "purge":
-		s.await(func(done func(error)) { q.Purge(func(_ int64, err error) { done(err) }) })
+		s.await(func(done func(error)) { q.Purge(nil, func(_ int64, err error) { done(err) }) })
 	default:
 		s.t.Fatalf("unknown step %q", step)
 	}

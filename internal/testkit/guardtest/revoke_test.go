@@ -38,21 +38,23 @@ func withdrawals(r *reader, o named) []withdrawal {
 	all := []withdrawal{
 		{name: "rule revoked", do: func(n *node, user string) {
 			n.await(func(done func(error)) {
-				n.Broker().Metadata.DeleteRules([]access.Rule{topicRule(user, o.own, false)}, done)
+				n.Broker().Metadata.DeleteRules(nil, []access.Rule{topicRule(user, o.own, false)}, done)
 			})
 		}},
 		{name: "user deleted", grantee: access.Any, do: func(n *node, user string) {
-			n.await(func(done func(error)) { n.Broker().Metadata.DeleteUser(user, done) })
+			n.await(func(done func(error)) { n.Broker().Metadata.DeleteUser(nil, user, done) })
 		}},
 	}
 	for _, name := range o.names() {
 		all = append(all, withdrawal{name: "denied as " + name, do: func(n *node, user string) {
-			n.await(func(done func(error)) { n.Broker().Metadata.PutRules([]access.Rule{topicRule(user, name, true)}, done) })
+			n.await(func(done func(error)) {
+				n.Broker().Metadata.PutRules(nil, []access.Rule{topicRule(user, name, true)}, done)
+			})
 		}})
 	}
 	if r.protocol == &awsProtocol {
 		all = append(all, withdrawal{name: "key deleted", do: func(n *node, user string) {
-			n.await(func(done func(error)) { n.Broker().Metadata.DeleteAccessKey(user, done) })
+			n.await(func(done func(error)) { n.Broker().Metadata.DeleteAccessKey(nil, user, done) })
 		}})
 	}
 	return all
@@ -72,7 +74,7 @@ func TestWithdrawnRightsReachWaitingReaders(t *testing.T) {
 				// The last change concerns another name, and must not disturb the reader.
 				all := append(withdrawals(r, o), withdrawal{name: "unrelated change", do: func(n *node, user string) {
 					n.await(func(done func(error)) {
-						n.Broker().Metadata.PutRules([]access.Rule{topicRule(user, hidden, true)}, done)
+						n.Broker().Metadata.PutRules(nil, []access.Rule{topicRule(user, hidden, true)}, done)
 					})
 				}})
 				answer := n.readAcross(r, o, user, all[i])

@@ -128,7 +128,7 @@ func reservationHoldsConsumers(n *node) {
 	if _, err := reserve(2); err == nil {
 		n.t.Error("two owners reserved the same message")
 	}
-	if removed, err := broker.AwaitValue(func(done func(int64, error)) { q.Discard(first, []int{len("first")}, done) }); removed != 1 {
+	if removed, err := broker.AwaitValue(func(done func(int64, error)) { q.Discard(nil, first, []int{len("first")}, done) }); removed != 1 {
 		n.t.Fatal(removed, err)
 	}
 	if value := <-got; value != "second" {

@@ -6,8 +6,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/coordinator"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/txn"
@@ -22,6 +20,8 @@ func withoutQueues(o *Options) { o.Queues, o.Safety = 0, 70*time.Second }
 type register struct {
 	w     *world
 	topic string
+	// disconnects is set if the client closes its connection after a timeout.
+	disconnects bool
 }
 
 const registerGroup = "register"
@@ -32,7 +32,7 @@ func (w *world) newRegister() *register {
 	creator := &topicCreator{w: w, todo: []*topicPlan{plan}}
 	w.actors = append(w.actors, creator)
 	creator.begin()
-	return &register{w, plan.name}
+	return &register{w: w, topic: plan.name}
 }
 
 // commit returns the command that sets the offset.
@@ -47,10 +47,14 @@ func (r *register) commit(b *broker.Broker, to record.Offset) group.Commit {
 // set sets the offset through node n. It passes the result to the callback, or ErrUnknownFate
 // after the timeout.
 func (r *register) set(n *node, to record.Offset, timeout time.Duration, then func(error)) {
+	conn := &clientConnection{}
 	r.w.ask(n, timeout, func(b *broker.Broker, reply func(func())) {
 		c := r.commit(b, to)
-		b.Groups.ResetOffsets(&c, func(err error) { reply(func() { then(err) }) })
-	}, func() { then(broker.ErrUnknownFate) })
+		b.Groups.ResetOffsets(conn, &c, func(err error) { reply(func() { then(err) }) })
+	}, func() {
+		conn.closed = r.disconnects
+		then(broker.ErrUnknownFate)
+	})
 }
 
 // expect fails the run unless the offset has the value that was last acknowledged.
@@ -114,6 +118,7 @@ func (w *world) abandonWrites() {
 // that times out must not undo the write that the client then sends to the leader.
 func (w *world) abandonInStall() {
 	r := w.newRegister()
+	r.disconnects = true
 	stall := func(lasts time.Duration) (leader *node) {
 		leader = w.leader(1)
 		leader.stalled = w.clock.Mono() + lasts
@@ -130,27 +135,6 @@ func (w *world) abandonInStall() {
 		r.set(w.other(leader), 2, time.Second, func(error) { r.set(leader, 3, 0, succeeds) })
 	})
 	w.after(20*time.Second, func() { r.expect(3) })
-}
-
-// purgeInStall purges a queue through a follower whose connection to the leader is stalled. The
-// purge must succeed after a short stall, and must not be carried out after a long one.
-func (w *world) purgeInStall() {
-	settings := queues.DefaultQueueSettings()
-	creator := &queueCreator{w: w, left: []metadata.NewTopic{{Name: "purged", Partitions: 1, Replication: -1, Queue: &settings}}}
-	w.after(8*time.Second, func() { creator.createAt(w.leader(1)) })
-	purge := func(stall time.Duration, want error) {
-		leader := w.leader(1)
-		leader.stalled = w.clock.Mono() + stall
-		w.ask(w.other(leader), 0, func(b *broker.Broker, reply func(func())) {
-			b.Queue("", "purged").Purge(func(_ int64, err error) {
-				if reply(func() {}); !is(err, want) {
-					w.fail("a purge after a stall of %v: %v, not %v", stall, err, want)
-				}
-			})
-		}, func() { w.fail("a purge is not answered") })
-	}
-	w.after(11*time.Second, func() { purge(400*time.Millisecond, nil) })
-	w.after(15*time.Second, func() { purge(1500*time.Millisecond, broker.ErrNotLeader) })
 }
 
 // abandonCommit has a transactional producer send its offsets to a former coordinator, whose

@@ -52,7 +52,7 @@ func (a *admin) tick() {
 func (a *admin) create(name string) {
 	op := a.w.linear.begin("topic "+name, createOp)
 	a.change(op, func(b *broker.Broker, done func([]metadata.TopicResult)) {
-		b.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: 1 + a.w.clients.Int32N(3), Replication: -1}}, false, done)
+		b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: 1 + a.w.clients.Int32N(3), Replication: -1}}, false, done)
 	})
 }
 
@@ -63,7 +63,7 @@ func (a *admin) remove(name string) {
 		l.gone = l.gone || l.topic.name == name
 	}
 	a.change(op, func(b *broker.Broker, done func([]metadata.TopicResult)) {
-		b.Metadata.DeleteTopics([]metadata.TopicRef{{Name: name}}, done)
+		b.Metadata.DeleteTopics(nil, []metadata.TopicRef{{Name: name}}, done)
 	})
 }
 
@@ -105,10 +105,10 @@ func (a *admin) alter(name string) {
 	w.ask(w.randomNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
 		done := func(r []metadata.TopicResult) { reply(func() {}) }
 		if w.clients.IntN(2) == 0 {
-			b.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: name, Partitions: 2 + w.clients.Int32N(4)}}, false, done)
+			b.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: name, Partitions: 2 + w.clients.Int32N(4)}}, false, done)
 			return
 		}
-		b.Metadata.AlterTopics([]metadata.AlterTopic{{Name: name, Changes: []metadata.ConfigChange{
+		b.Metadata.AlterTopics(nil, []metadata.AlterTopic{{Name: name, Changes: []metadata.ConfigChange{
 			{Op: metadata.ConfigSet, Name: "max.message.bytes", Value: fmt.Sprint(10_000 + w.clients.IntN(100_000))},
 		}}}, false, done)
 	}, func() {})
@@ -169,7 +169,7 @@ func (a *admin) deleteRecords() {
 		before := p.LogStartOffset() + record.Offset(w.clients.Int64N(int64(p.HighWatermark()-p.LogStartOffset())/4+1))
 		l := w.log(p.ID(), a.short, 0)
 		l.deleted = max(l.deleted, before)
-		p.DeleteRecords(before, func(logStart record.Offset, err error) {
+		p.DeleteRecords(nil, before, func(logStart record.Offset, err error) {
 			reply(func() {
 				w.note("%s: deletes records below %d of %s: log start %d, %v", a.name, before, l.name, logStart, err)
 				if err == nil && logStart < before {

@@ -44,6 +44,6 @@ func (k *expiryClient) tick() {
 	case !w.healed:
 		spec := &broker.QueueSpec{Name: name, Durable: true, Settings: queues.DefaultQueueSettings()}
 		spec.Settings.Expires = expiresAfter.Milliseconds()
-		n.run(func() { n.broker.DeclareQueue(spec, func(*queues.Queue, bool, error) {}) })
+		n.run(func() { n.broker.DeclareQueue(nil, spec, func(*queues.Queue, bool, error) {}) })
 	}
 }

@@ -67,7 +67,7 @@ func (c *fuzzer) name() string {
 func (c *fuzzer) records(b *broker.Broker) {
 	p := partitionAt(b, "junk", 0)
 	if p == nil {
-		b.Metadata.CreateTopics([]metadata.NewTopic{{Name: "junk", Partitions: 1, Replication: -1}}, false, func([]metadata.TopicResult) {})
+		b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: "junk", Partitions: 1, Replication: -1}}, false, func([]metadata.TopicResult) {})
 		return
 	}
 	h := record.Template(record.None)
@@ -85,7 +85,7 @@ func (c *fuzzer) records(b *broker.Broker) {
 		return // the protocol layer would reject it
 	}
 	p.Append(&shard.Append{Batch: batch, Done: func(*shard.Append) {}})
-	p.DeleteRecords(record.Offset(c.odd()), func(record.Offset, error) {})
+	p.DeleteRecords(nil, record.Offset(c.odd()), func(record.Offset, error) {})
 }
 
 // offsets commits and deletes invalid offsets.
@@ -106,7 +106,7 @@ func (c *fuzzer) offsets(b *broker.Broker) {
 		Topic: record.TopicID(c.odd()), Name: c.name(), Partitions: []int32{int32(c.odd())},
 	}}}, func([]error, error) {})
 	if c.w.clients.IntN(10) == 0 {
-		b.DeleteGroup(c.name(), func(error) {})
+		b.DeleteGroup(nil, c.name(), func(error) {})
 	}
 }
 
@@ -132,11 +132,11 @@ func (c *fuzzer) membership(b *broker.Broker) {
 func (c *fuzzer) topics(b *broker.Broker) {
 	settings := []string{"retention.ms", "segment.ms", "retention.bytes", "segment.bytes", "max.message.bytes", "cleanup.policy", "no.such"}
 	config := []metadata.Config{{Name: settings[c.w.clients.IntN(len(settings))], Value: time.Duration(c.odd()).String()}}
-	b.Metadata.CreateTopics([]metadata.NewTopic{{
+	b.Metadata.CreateTopics(nil, []metadata.NewTopic{{
 		Name: c.name(), Partitions: int32(min(c.odd(), 3)), Replication: int16(c.odd()), Config: config,
 	}}, c.w.clients.IntN(2) == 0, func([]metadata.TopicResult) {})
-	b.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: "junk-2", Partitions: int32(c.odd())}}, false, func([]metadata.TopicResult) {})
-	b.Metadata.DeleteTopics([]metadata.TopicRef{{Name: "junk-2"}, {}}, func([]metadata.TopicResult) {})
+	b.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: "junk-2", Partitions: int32(c.odd())}}, false, func([]metadata.TopicResult) {})
+	b.Metadata.DeleteTopics(nil, []metadata.TopicRef{{Name: "junk-2"}, {}}, func([]metadata.TopicResult) {})
 }
 
 // transactions asks for invalid transactions.
@@ -154,7 +154,7 @@ func (c *fuzzer) transactions(b *broker.Broker) {
 	if p := partitionAt(b, "junk", 0); p != nil {
 		add.Partitions = append(add.Partitions, p.InTransaction())
 		if producer >= 0 && epoch >= 0 {
-			b.Groups.EndByHand(producer, epoch, c.w.clients.IntN(2) == 0, []*shard.Partition{p}, func([]error) {})
+			b.Groups.EndByHand(nil, producer, epoch, c.w.clients.IntN(2) == 0, []*shard.Partition{p}, func([]error) {})
 		}
 	}
 	b.Groups.AddToTransaction(add, func([]error, error) {})

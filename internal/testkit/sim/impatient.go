@@ -45,7 +45,7 @@ func (c *impatientClient) put(put *item.Put, then func(error)) {
 		if b.Items.ItemShard(put.Key, true) == record.MetadataShard || b.Metadata.Delayed() && conn.Gone() {
 			return
 		}
-		b.Items.PutItemFor(conn, put, true, func(_ *item.Item, err error) { reply(func() { then(err) }) })
+		b.Items.PutItem(conn, put, true, func(_ *item.Item, err error) { reply(func() { then(err) }) })
 	}, func() {
 		conn.closed = true
 		then(broker.ErrUnknownFate)

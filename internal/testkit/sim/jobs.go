@@ -149,7 +149,7 @@ func (c *jobClient) tick() {
 		cmd := &jobstate.SetPaused{ID: c.id, Paused: c.w.clients.IntN(4) == 0}
 		c.request(func(p *process, done func()) {
 			c.refuteFailure(p)
-			p.broker.Metadata.ChangeJob(cmd, func(*job.Job, error) { done() })
+			p.broker.Metadata.ChangeJob(nil, cmd, func(*job.Job, error) { done() })
 		})
 	default:
 		c.request(c.feed)
@@ -178,7 +178,7 @@ func (j *jobPlan) topicsAt(p *process) (topics []*shard.Topic) {
 func (c *jobClient) create(p *process, done func()) {
 	meta, topics := p.broker.Metadata, c.plan.topicsAt(p)
 	if topics == nil {
-		meta.CreateTopics(c.plan.topics, false, func([]metadata.TopicResult) { done() })
+		meta.CreateTopics(nil, c.plan.topics, false, func([]metadata.TopicResult) { done() })
 		return
 	}
 	if c.sent < c.plan.backfill {
@@ -190,7 +190,7 @@ func (c *jobClient) create(p *process, done func()) {
 			done()
 			return
 		}
-		meta.ChangeJob(cmd, func(*job.Job, error) {
+		meta.ChangeJob(nil, cmd, func(*job.Job, error) {
 			if j := meta.Jobs().Jobs.Named("", cmd.Kind, cmd.Name); j != nil && !p.over() {
 				c.id = j.ID
 			}
@@ -230,7 +230,7 @@ func (c *jobClient) refuteFailure(p *process) {
 
 func (c *jobClient) flush(p *process, done func()) {
 	c.refuteFailure(p)
-	p.broker.Metadata.ChangeJob(&jobstate.SetPaused{ID: c.id}, func(*job.Job, error) {
+	p.broker.Metadata.ChangeJob(nil, &jobstate.SetPaused{ID: c.id}, func(*job.Job, error) {
 		p.jobs.Flush(c.id, func(err error) {
 			if err != nil {
 				done()

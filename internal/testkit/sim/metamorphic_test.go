@@ -134,7 +134,7 @@ func (s *scripted) next() {
 	if s.made < scriptTopics {
 		name := fmt.Sprintf("t%d", s.made)
 		s.try(record.MetadataShard, func(b *broker.Broker, done func(error)) {
-			b.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: scriptPartitions, Replication: -1, Config: keepAll}}, false, func(r []metadata.TopicResult) {
+			b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: scriptPartitions, Replication: -1, Config: keepAll}}, false, func(r []metadata.TopicResult) {
 				if is(r[0].Err, broker.ErrTopicExists) {
 					r[0].Err = nil
 				}
@@ -220,7 +220,7 @@ func (s *scripted) trim(topic string, part int32, shard record.ShardID) {
 			done(broker.ErrNotLeader)
 			return
 		}
-		p.DeleteRecords(before, func(_ record.Offset, err error) { done(err) })
+		p.DeleteRecords(nil, before, func(_ record.Offset, err error) { done(err) })
 	}, func() {
 		s.w.note("%s trimmed to %d", key, before)
 		s.logStart[key] = before

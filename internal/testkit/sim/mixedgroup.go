@@ -59,7 +59,7 @@ func (g *mixedMembers) begin() {
 	}
 	again := func() { g.w.after(time.Second, g.begin) }
 	g.w.ask(g.w.randomNode(), 0, func(b *broker.Broker, reply func(func())) {
-		b.Metadata.AlterSettings(cmd, false, func(err error) {
+		b.Metadata.AlterSettings(nil, cmd, false, func(err error) {
 			reply(func() {
 				if err != nil {
 					again()

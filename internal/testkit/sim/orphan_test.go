@@ -58,7 +58,7 @@ func TestCrashAfterASnapshotLeavesNoPartition(t *testing.T) {
 	n.powerOff()
 	do(func() {
 		s.try(record.MetadataShard, func(b *broker.Broker, done func(error)) {
-			b.Metadata.DeleteTopics([]metadata.TopicRef{{Name: "t0"}}, func(r []metadata.TopicResult) { done(r[0].Err) })
+			b.Metadata.DeleteTopics(nil, []metadata.TopicRef{{Name: "t0"}}, func(r []metadata.TopicResult) { done(r[0].Err) })
 		}, func() {})
 	})
 	fill("t1")

@@ -447,7 +447,7 @@ func (f *queueCreator) next() {
 func (f *queueCreator) createAt(n *node) {
 	again := func() { f.w.after(around(f.w.clients, 500*time.Millisecond), f.next) }
 	f.w.ask(n, 10*time.Second, func(b *broker.Broker, reply func(func())) {
-		b.Metadata.CreateTopics(f.left[:1:1], false, func(r []metadata.TopicResult) {
+		b.Metadata.CreateTopics(nil, f.left[:1:1], false, func(r []metadata.TopicResult) {
 			reply(func() {
 				switch err := r[0].Err; {
 				case err == nil, is(err, broker.ErrTopicExists):

@@ -70,7 +70,7 @@ func (k *receiver) changeDelayAt(n *node) {
 				answer(err)
 				return
 			}
-			b.AlterQueue(q, &metadata.QueueChange{Settings: &settings}, answer)
+			b.AlterQueue(nil, q, &metadata.QueueChange{Settings: &settings}, answer)
 		})
 	}, func() {})
 }
@@ -231,14 +231,14 @@ func (s *scheduler) change(q *queues.Queue, list []queues.Scheduled, reply func(
 	}
 	if s.w.clients.IntN(2) == 0 {
 		m.cancelling = true
-		q.CancelScheduled(x, answer("cancelled", func() {
+		q.CancelScheduled(nil, x, answer("cancelled", func() {
 			m.cancelled = true
 			s.w.cover.Cancelled++
 		}))
 		return
 	}
 	m.notBefore, m.hurried = 0, s.w.clock.Mono()
-	q.DeliverNow(x, answer("delivered now", func() {}))
+	q.DeliverNow(nil, x, answer("delivered now", func() {}))
 }
 
 // messageAt returns the number of the message at an offset.

@@ -76,7 +76,7 @@ func (w *world) writeToBeLost() {
 		w.after(time.Duration(i)*100*time.Millisecond, func() {
 			if n := w.leader(record.MetadataShard); n != nil {
 				topic := metadata.NewTopic{Name: fmt.Sprint("lost-", i), Partitions: 1, Replication: -1}
-				n.broker.Metadata.CreateTopics([]metadata.NewTopic{topic}, false, func([]metadata.TopicResult) {})
+				n.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{topic}, false, func([]metadata.TopicResult) {})
 				n.touch()
 			}
 		})

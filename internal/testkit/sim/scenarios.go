@@ -30,7 +30,7 @@ var scenarios = []scenario{
 	{"leader-without-metadata", func(o *Options) { o.Safety = 70 * time.Second }, (*world).leadWithoutMetadata},
 	{"abandoned-write", withoutQueues, (*world).abandonWrites},
 	{"abandoned-in-stall", withoutQueues, (*world).abandonInStall},
-	{"purge-in-stall", withoutQueues, (*world).purgeInStall},
+	{"abandoned-changes", withoutQueues, (*world).abandonChanges},
 	{"prompt-creation", func(o *Options) { o.Queues, o.Shards, o.NetDelay = 0, 4, 10*time.Millisecond }, (*world).createPromptly},
 	{"abandoned-commit", withoutQueues, (*world).abandonCommit},
 	{"schema-ids", withoutQueues, (*world).registerSchemas},
@@ -262,7 +262,7 @@ func (w *world) createPromptly() {
 		topic := metadata.NewTopic{Name: fmt.Sprint("wide-", i), Partitions: 8, Replication: -1}
 		w.after(time.Duration(11+2*i)*time.Second, func() {
 			w.ask(w.randomNode(), 800*time.Millisecond, func(b *broker.Broker, reply func(func())) {
-				b.Metadata.CreateTopics([]metadata.NewTopic{topic}, false, func(r []metadata.TopicResult) {
+				b.Metadata.CreateTopics(nil, []metadata.NewTopic{topic}, false, func(r []metadata.TopicResult) {
 					if reply(func() {}); r[0].Err != nil {
 						w.fail("creating %s: %v", topic.Name, r[0].Err)
 					}

@@ -57,7 +57,7 @@ func (r *registrar) change(name subject.Name, change subject.Change, done func(s
 	w := r.w
 	w.ask(w.randomNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
 		read := subject.Read{Name: name, Revision: b.Registry.Tenant("").Local().Subject(name).Revision}
-		b.Metadata.ChangeSchemas(&subject.Command{Name: name, Reads: []subject.Read{read}, Change: change}, func(result subject.Result, err error) {
+		b.Metadata.ChangeSchemas(nil, &subject.Command{Name: name, Reads: []subject.Read{read}, Change: change}, func(result subject.Result, err error) {
 			reply(func() {
 				if w.note("registrar: %T of %s: %v, %v", change, name, result.Versions, err); err == nil {
 					done(result)

@@ -78,7 +78,7 @@ func (h *shareHistory) begin() {
 	}}
 	again := func() { h.w.after(time.Second, h.begin) }
 	h.w.ask(h.w.randomNode(), 10*time.Second, func(b *broker.Broker, reply func(func())) {
-		b.Metadata.AlterSettings(cmd, false, func(err error) {
+		b.Metadata.AlterSettings(nil, cmd, false, func(err error) {
 			if h.ready = h.ready || err == nil; err != nil {
 				reply(again)
 				return

@@ -109,7 +109,7 @@ func (at *streamCall) open() bool {
 	for _, name := range []string{jobStream, doneStream} {
 		t := at.b.Metadata.TopicOf("", name)
 		if t == nil {
-			at.b.CreateStream("", name, func(_ *shard.Topic, err error) { at.end(err, func() {}) })
+			at.b.CreateStream(nil, "", name, func(_ *shard.Topic, err error) { at.end(err, func() {}) })
 			return false
 		}
 		parts = append(parts, t.Partitions[0])
@@ -129,7 +129,7 @@ func (c *streamClient) keep() streamStep {
 		cmd := [setUpSteps]redisstream.Command{
 			&redisstream.Configure{In: at.in, Window: all}, &redisstream.Configure{In: redisstream.In{Partition: at.done.ID()}, Window: all}, &redisstream.Create{In: at.in},
 		}[n]
-		at.b.RedisGroups.Propose(at.jobs, nil, cmd, func(_ any, err error) {
+		at.b.RedisGroups.Propose(nil, at.jobs, nil, cmd, func(_ any, err error) {
 			if is(err, redisstream.ErrExists) {
 				err = nil
 			}
@@ -192,7 +192,7 @@ func (c *streamClient) consume() streamStep {
 	case dice == 0 && !c.ending:
 		return func(at *streamCall) {
 			cmd := &redisstream.Release{In: at.in, Entries: runsOf(held), Count: redisstream.CountSame}
-			at.b.RedisGroups.Propose(at.jobs, nil, cmd, func(_ any, err error) { at.end(err, func() {}) })
+			at.b.RedisGroups.Propose(nil, at.jobs, nil, cmd, func(_ any, err error) { at.end(err, func() {}) })
 		}
 	}
 	return c.move(held, dice%2 == 0)
@@ -220,7 +220,7 @@ func (c *streamClient) read(at *streamCall) {
 		return
 	}
 	var offered []*streamJob
-	g.Deliver(&redisgroups.Delivery{
+	g.Deliver(nil, &redisgroups.Delivery{
 		Consumer: c.name, Most: c.batchSize(),
 		Each: func(id record.EntryID, r *record.Record) bool {
 			j := c.h.jobs[binary.LittleEndian.Uint64(r.Value)]
@@ -243,7 +243,7 @@ func (c *streamClient) read(at *streamCall) {
 func (c *streamClient) reclaim() streamStep {
 	asked := c.h.moment()
 	return func(at *streamCall) {
-		at.b.RedisGroups.Propose(at.jobs, nil, &redisstream.Reclaim{In: at.in, Consumer: c.name, MinIdle: 1000, Most: c.batchSize()}, func(r any, err error) {
+		at.b.RedisGroups.Propose(nil, at.jobs, nil, &redisstream.Reclaim{In: at.in, Consumer: c.name, MinIdle: 1000, Most: c.batchSize()}, func(r any, err error) {
 			at.end(err, func() {
 				for _, l := range r.(redisstream.Reclaimed).PendingEntries {
 					j := c.h.byID[l.ID]
@@ -259,7 +259,7 @@ func (c *streamClient) reclaim() streamStep {
 // set, it also deletes them from jobStream.
 func (c *streamClient) move(jobs []*streamJob, deleting bool) streamStep {
 	return func(at *streamCall) {
-		bundle, ack := at.b.NewBundle(at.jobs.Shard()), &redisstream.Ack{In: at.in}
+		bundle, ack := at.b.NewBundle(nil, at.jobs.Shard()), &redisstream.Ack{In: at.in}
 		for _, j := range jobs {
 			j.acking, ack.IDs = true, append(ack.IDs, j.id)
 			bundle.Append(at.done, j.entry(func(*shard.Append) {}))
@@ -268,7 +268,7 @@ func (c *streamClient) move(jobs []*streamJob, deleting bool) streamStep {
 		if deleting {
 			cmd = &redisstream.Delete{In: at.in, Ack: true, Refs: redisstream.OnlyAcked, Entries: runsOf(jobs)}
 		}
-		at.b.RedisGroups.Propose(at.jobs, bundle, cmd, func(any, error) {})
+		at.b.RedisGroups.Propose(nil, at.jobs, bundle, cmd, func(any, error) {})
 		bundle.Commit(func(err error) { at.end(err, func() { c.h.acknowledged(jobs) }) })
 	}
 }

@@ -106,7 +106,7 @@ func (f *topicCreator) next() {
 	n := f.w.randomNode()
 	linked, asked := f.w.linked(n), f.w.clock.Mono()
 	f.w.ask(n, 10*time.Second, func(b *broker.Broker, reply func(func())) {
-		b.Metadata.CreateTopics([]metadata.NewTopic{{Name: t.name, Partitions: t.partitions, Replication: -1, Config: t.config}}, false,
+		b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: t.name, Partitions: t.partitions, Replication: -1, Config: t.config}}, false,
 			func(r []metadata.TopicResult) {
 				reply(func() {
 					switch err := r[0].Err; {

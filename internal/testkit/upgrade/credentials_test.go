@@ -15,13 +15,13 @@ import (
 func checkPasswordReplacement(t *testing.T, leader, follower *broker.Broker) {
 	t.Helper()
 	if _, err := broker.AwaitValue(func(done func(bool, error)) {
-		leader.Metadata.PutUser(&metadata.UserSpec{Name: "ann", Password: "old"}, done)
+		leader.Metadata.PutUser(nil, &metadata.UserSpec{Name: "ann", Password: "old"}, done)
 	}); err != nil {
 		t.Fatal(err)
 	}
 	put := func(b *broker.Broker, m access.Mechanism) error {
 		v, _ := access.NewVerifier(m, m.String(), []byte("salt"), access.MinIterations)
-		return broker.Await(func(done func(error)) { b.Metadata.PutVerifier("ann", v, done) })
+		return broker.Await(func(done func(error)) { b.Metadata.PutVerifier(nil, "ann", v, done) })
 	}
 	if err := put(follower, access.ScramSHA256); !errors.Is(err, broker.ErrNotLeader) || !leader.Metadata.Authenticate("ann", "old", false) {
 		t.Errorf("at a follower: %v", err)

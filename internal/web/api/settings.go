@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
@@ -52,7 +53,7 @@ func putSetting(c *call, body apitypes.Setting) error {
 		change.Op = kafkaconfig.Delete
 	}
 	cmd := &dynamic.Alter{Resource: dynamic.Resource{Level: dynamic.Broker}, Changes: []kafkaconfig.Change{change}}
-	err := broker.AwaitContext(c.Context(), func(done func(error)) { b.Metadata.AlterSettings(cmd, false, done) })
+	err := broker.AwaitContext(c.Context(), func(done func(error)) { b.Metadata.AlterSettings(shard.ClientOf(c.Context()), cmd, false, done) })
 	if errors.Is(err, kafkaconfig.ErrInvalid) {
 		err = wrong("%w", err)
 	}

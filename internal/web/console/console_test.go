@@ -134,7 +134,7 @@ func (w *world) queue(name, dead string) *queues.Queue {
 	s := queues.DefaultQueueSettings()
 	s.DeadLetter, s.DeadLetterKey = dead != "", dead
 	q, err := broker.AwaitValueContext(w.t.Context(), func(done func(*queues.Queue, error)) {
-		w.s.Broker().DeclareQueue(&broker.QueueSpec{Tenant: "/", Name: name, Durable: true, Settings: s}, func(q *queues.Queue, _ bool, err error) { done(q, err) })
+		w.s.Broker().DeclareQueue(nil, &broker.QueueSpec{Tenant: "/", Name: name, Durable: true, Settings: s}, func(q *queues.Queue, _ bool, err error) { done(q, err) })
 	})
 	if err != nil {
 		w.t.Fatal(err)
@@ -219,11 +219,11 @@ func TestLogin(t *testing.T) {
 	w.host = "broker.example"
 	b := w.s.Broker()
 	for _, u := range []metadata.UserSpec{{Name: "ann", Password: "one", Tags: []string{"management"}}, {Name: "bob", Password: "two"}, {Name: "root", Password: "three", Tags: []string{"administrator"}}} {
-		if _, err := broker.AwaitValueContext(t.Context(), func(done func(bool, error)) { b.Metadata.PutUser(&u, done) }); err != nil {
+		if _, err := broker.AwaitValueContext(t.Context(), func(done func(bool, error)) { b.Metadata.PutUser(nil, &u, done) }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Metadata.SetPermission("ann", "/", "^app", "^app", "^app", done) }); err != nil {
+	if err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Metadata.SetPermission(nil, "ann", "/", "^app", "^app", "^app", done) }); err != nil {
 		t.Fatal(err)
 	}
 	login := func(user, password string) url.Values {
@@ -242,7 +242,7 @@ func TestLogin(t *testing.T) {
 	w.see("queues", "app.in")
 	w.refused(http.MethodPost, "redrive", url.Values{"name": {"other"}, "to": {"app.in"}}, 403, "Read access to queue &#39;other&#39;")
 	w.refused(http.MethodPost, "redrive", url.Values{"name": {"app.in"}, "to": {"other"}}, 403, "Write access to queue &#39;other&#39;")
-	if err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Metadata.DeleteUser("ann", done) }); err != nil {
+	if err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Metadata.DeleteUser(nil, "ann", done) }); err != nil {
 		t.Fatal(err)
 	}
 	w.see("queues", "Password")
@@ -318,7 +318,7 @@ func (w *world) first(q *queues.Queue) (value string) {
 func (w *world) topic(name string, partitions int32) []*queues.Queue {
 	w.t.Helper()
 	done := make(chan []metadata.TopicResult, 1)
-	w.s.Broker().Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []metadata.TopicResult) { done <- r })
+	w.s.Broker().Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []metadata.TopicResult) { done <- r })
 	if r := <-done; r[0].Err != nil {
 		w.t.Fatal(r[0].Err)
 	}
@@ -376,7 +376,7 @@ func TestMessages(t *testing.T) {
 	for i := range 3 {
 		w.send(q, fmt.Sprint("job ", i))
 	}
-	if _, err := broker.AwaitValueContext(t.Context(), func(done func(int64, error)) { q.Discard([]record.Offset{1}, []int{5}, done) }); err != nil {
+	if _, err := broker.AwaitValueContext(t.Context(), func(done func(int64, error)) { q.Discard(nil, []record.Offset{1}, []int{5}, done) }); err != nil {
 		t.Fatal(err)
 	}
 	if page := w.see("messages?name=jobs", "job 0", "job 2", "2 messages."); strings.Contains(page, "job 1") {

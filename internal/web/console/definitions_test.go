@@ -57,10 +57,10 @@ func TestUserPages(t *testing.T) {
 	w.refused(http.MethodGet, "users", nil, 403, "Only administrators")
 	w.refused(http.MethodPost, "delete-user", url.Values{"user": {"guest"}}, 403, "Only administrators")
 	// Kafka's topics are in the default vhost, whatever a request says.
-	if _, err := broker.AwaitValueContext(t.Context(), func(done func(bool, error)) { b.Metadata.CreateTenant("blue", metadata.TenantInfo{}, done) }); err != nil {
+	if _, err := broker.AwaitValueContext(t.Context(), func(done func(bool, error)) { b.Metadata.CreateTenant(nil, "blue", metadata.TenantInfo{}, done) }); err != nil {
 		t.Fatal(err)
 	}
-	if err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Metadata.SetPermission("app", "blue", ".*", ".*", ".*", done) }); err != nil {
+	if err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Metadata.SetPermission(nil, "app", "blue", ".*", ".*", ".*", done) }); err != nil {
 		t.Fatal(err)
 	}
 	w.topic("orders", 1)

@@ -83,14 +83,14 @@ func TestRedisGroup(t *testing.T) {
 	}
 	w.commit("billing", q.Topic(), 4)
 	b, create := w.s.Broker(), &redisstream.Create{In: redisstream.In{Partition: q.ID(), Group: "billing"}}
-	if _, err := broker.AwaitValueContext(t.Context(), func(done func(any, error)) { b.RedisGroups.Propose(q.Partition(), nil, create, done) }); err != nil {
+	if _, err := broker.AwaitValueContext(t.Context(), func(done func(any, error)) { b.RedisGroups.Propose(nil, q.Partition(), nil, create, done) }); err != nil {
 		t.Fatal(err)
 	}
 	next := func(want string) {
 		t.Helper()
 		var got string
 		_, err := broker.AwaitValueContext(t.Context(), func(done func(redisstream.Taken, error)) {
-			b.RedisGroups.Group(q.Partition(), []byte("billing")).Deliver(&redisgroups.Delivery{
+			b.RedisGroups.Group(q.Partition(), []byte("billing")).Deliver(nil, &redisgroups.Delivery{
 				Consumer: "worker", Most: 1, Done: done, Each: func(_ record.EntryID, r *record.Record) bool { got = string(r.Value); return false },
 			})
 		})

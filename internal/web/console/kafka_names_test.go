@@ -15,13 +15,13 @@ func TestTopicWithAnAlias(t *testing.T) {
 	w := start(t)
 	b := w.s.Broker()
 	for _, name := range []string{"a:b", "a+b"} {
-		if _, err := broker.AwaitValueContext(t.Context(), func(done func(*shard.Topic, error)) { b.CreateStream("", name, done) }); err != nil {
+		if _, err := broker.AwaitValueContext(t.Context(), func(done func(*shard.Topic, error)) { b.CreateStream(nil, "", name, done) }); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := broker.AwaitContext(t.Context(), func(done func(error)) {
 		topics := []metadata.NewTopic{{Name: "a.b", Partitions: 1, Replication: -1, AnyKafkaName: true}}
-		b.Metadata.CreateTopics(topics, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		b.Metadata.CreateTopics(nil, topics, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -123,7 +123,7 @@ func startWithProvider(t *testing.T) (*world, *provider) {
 	w.host = "broker.example"
 	for name, tags := range map[string][]string{"admins": {"administrator"}, "viewers": {"monitoring"}, "ann@example.com": {"monitoring"}, "app": nil} {
 		_, err := broker.AwaitValue(func(done func(bool, error)) {
-			w.s.Broker().Metadata.PutUser(&metadata.UserSpec{Name: name, Tags: tags}, done)
+			w.s.Broker().Metadata.PutUser(nil, &metadata.UserSpec{Name: name, Tags: tags}, done)
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -17,11 +17,11 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 	w := start(t)
 	w.queue("jobs", "")
 	_, err := broker.AwaitValueContext(t.Context(), func(done func(bool, error)) {
-		w.s.Broker().Metadata.PutUser(&metadata.UserSpec{Name: "ann", Password: "pw", Tags: []string{"management"}}, done)
+		w.s.Broker().Metadata.PutUser(nil, &metadata.UserSpec{Name: "ann", Password: "pw", Tags: []string{"management"}}, done)
 	})
 	if err == nil {
 		_, err = broker.AwaitValueContext(t.Context(), func(done func(bool, error)) {
-			w.s.Broker().Metadata.SetPermission("ann", "/", "^$", "^$", "^$", func(err error) { done(true, err) })
+			w.s.Broker().Metadata.SetPermission(nil, "ann", "/", "^$", "^$", "^$", func(err error) { done(true, err) })
 		})
 	}
 	if err != nil {
@@ -122,7 +122,7 @@ func TestCreateButtonsNeedConfigure(t *testing.T) {
 			t.Errorf("/%s offers to create an object", path)
 		}
 	}
-	err := broker.AwaitContext(t.Context(), func(done func(error)) { w.s.Broker().Metadata.SetPermission("ann", "/", "^app", "", "", done) })
+	err := broker.AwaitContext(t.Context(), func(done func(error)) { w.s.Broker().Metadata.SetPermission(nil, "ann", "/", "^app", "", "", done) })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -445,3 +446,6 @@ func write(w http.ResponseWriter, status int, v any) {
 	w.WriteHeader(status)
 	_, _ = w.Write(bytes.TrimSuffix(b.Bytes(), []byte("\n"))) // fails only if the client disconnected
 }
+
+// client returns the request's client, so that the broker can drop a change that it has abandoned.
+func (q *request) client() shard.Client { return shard.ClientOf(q.r.Context()) }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -29,6 +30,7 @@ import (
 // definition that fails is reported, and the import continues.
 type importing struct {
 	broker *broker.Broker
+	client shard.Client // nil for the import at start-up
 	sql    *sql.Engine
 	who    access.Principal // executes the SQL statements that have no owner
 	user   string           // the importing user, who gets full permissions in new vhosts
@@ -98,7 +100,8 @@ func (a *api) importDefinitions(q *request) {
 		return
 	}
 	im := &importing{
-		broker: q.broker, sql: a.node.SQL(), who: q.who, user: q.user, vhost: q.r.PathValue("vhost"), skip: q.r.FormValue("unsupported") == "skip",
+		broker: q.broker, client: q.client(), sql: a.node.SQL(), who: q.who, user: q.user,
+		vhost: q.r.PathValue("vhost"), skip: q.r.FormValue("unsupported") == "skip",
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
 	}
 	if q.r.FormValue("report") == "true" {

@@ -73,7 +73,7 @@ func (a *api) putLimit(q *request) {
 		return
 	}
 	q.settled(false, func(done func(error)) {
-		_, err := putParameter(q.broker, k, value)
+		_, err := putParameter(q.client(), q.broker, k, value)
 		done(err)
 	})
 }
@@ -85,7 +85,7 @@ func (a *api) deleteLimit(q *request) {
 		return
 	}
 	q.settled(false, func(done func(error)) {
-		q.broker.Metadata.DeleteParameter(k, func(err error) {
+		q.broker.Metadata.DeleteParameter(q.client(), k, func(err error) {
 			if errors.Is(err, broker.ErrUnknownParameter) {
 				err = nil
 			}

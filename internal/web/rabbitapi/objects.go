@@ -122,16 +122,16 @@ func (im *importing) hasCreated(id objectID) bool {
 // protocolDefinition is an object as one protocol defines it.
 type protocolDefinition interface {
 	// Create creates the object, or compares it with the existing one.
-	Create(*broker.Broker) error
+	Create(shard.Client, *broker.Broker) error
 	// Apply gives the settings to an object that an earlier list has created.
-	Apply(*broker.Broker) error
+	Apply(shard.Client, *broker.Broker) error
 }
 
 func (im *importing) define(vhost, name string, d protocolDefinition) error {
 	if im.hasCreated(objectID{vhost, name}) {
-		return d.Apply(im.broker)
+		return d.Apply(im.client, im.broker)
 	}
-	return im.creating(vhost, name, func() error { return d.Create(im.broker) })
+	return im.creating(vhost, name, func() error { return d.Create(im.client, im.broker) })
 }
 
 // vhostOf returns the vhost that a definition goes to. Unlike importing.home, it does not count
@@ -143,13 +143,13 @@ func (im *importing) vhostOf(vhost string) string {
 func (x *topicInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
 	return definition{called("topic", x.Name, x.Vhost), func() error {
-		return im.creating(x.Vhost, x.Name, func() error { return x.create(im.broker, im.displaced[objectID{x.Vhost, x.Name}] != nil) })
+		return im.creating(x.Vhost, x.Name, func() error { return x.create(im.client, im.broker, im.displaced[objectID{x.Vhost, x.Name}] != nil) })
 	}}
 }
 
 // create creates the topic. If the parameter displaced is set, the topic may get a Kafka name
 // that differs from its own name.
-func (x *topicInfo) create(b *broker.Broker, displaced bool) error {
+func (x *topicInfo) create(client shard.Client, b *broker.Broker, displaced bool) error {
 	t := metadata.NewTopic{Tenant: x.Vhost, Name: x.Name, Partitions: -1, Replication: -1, Config: x.Config.config(), AnyKafkaName: displaced}
 	if x.Partitions != nil {
 		t.Partitions = *x.Partitions
@@ -163,7 +163,7 @@ func (x *topicInfo) create(b *broker.Broker, displaced bool) error {
 		}
 	}
 	err := broker.Await(func(done func(error)) {
-		b.Metadata.CreateTopics([]metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		b.Metadata.CreateTopics(client, []metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 	has := b.Metadata.TopicOf(x.Vhost, x.Name)
 	switch {
@@ -193,7 +193,7 @@ func (x *sqsInfo) definition(im *importing) definition {
 			im.note(what, importWarning{errors.New("the sourceQueueArns of its RedriveAllowPolicy now name the queues of this vhost")})
 		}
 		im.afterwards(definition{"redrive policy of " + what, func() error {
-			return pass(kept(d.SetRedrivePolicy(im.broker, created)), sqs.ErrNoDeadLetterQueue)
+			return pass(kept(d.SetRedrivePolicy(im.client, im.broker, created)), sqs.ErrNoDeadLetterQueue)
 		}})
 		return nil
 	}}

@@ -168,7 +168,7 @@ func (x *topicConfigInfo) definition(im *importing) definition {
 			alter.Changes = append(alter.Changes, metadata.ConfigChange{Name: c.Name, Op: metadata.ConfigSet, Value: c.Value})
 		}
 		return broker.Await(func(done func(error)) {
-			im.broker.Metadata.AlterTopics([]metadata.AlterTopic{alter}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+			im.broker.Metadata.AlterTopics(im.client, []metadata.AlterTopic{alter}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 		})
 	}}
 }

@@ -69,7 +69,7 @@ func (x *redisInfo) definition(im *importing) definition {
 		}
 		var p *shard.Partition
 		err := im.creating(x.Vhost, x.Name, func() (err error) {
-			p, err = x.partition(im.broker)
+			p, err = x.partition(im.client, im.broker)
 			return err
 		})
 		if err != nil {
@@ -80,21 +80,21 @@ func (x *redisInfo) definition(im *importing) definition {
 		}
 		for _, name := range x.Groups {
 			create := &redisstream.Create{In: redisstream.In{Partition: p.ID(), Group: name}, At: redisstream.Position{Read: -1}}
-			if err := proposeCursor(im.broker, p, create); err != nil && !errors.Is(err, redisstream.ErrExists) {
+			if err := proposeCursor(im.client, im.broker, p, create); err != nil && !errors.Is(err, redisstream.ErrExists) {
 				return fmt.Errorf("its group '%s': %w", name, err)
 			}
 		}
-		return kept(x.configure(im.broker, p))
+		return kept(x.configure(im.client, im.broker, p))
 	}}
 }
 
 // partition returns the partition that the definition is about, and creates the stream if
 // there is none.
-func (x *redisInfo) partition(b *broker.Broker) (*shard.Partition, error) {
+func (x *redisInfo) partition(client shard.Client, b *broker.Broker) (*shard.Partition, error) {
 	t := b.Metadata.TopicOf(x.Vhost, x.Name)
 	if t == nil && x.Partition == 0 {
 		err := broker.Await(func(done func(error)) {
-			b.CreateStream(x.Vhost, x.Name, func(created *shard.Topic, err error) { t = created; done(err) })
+			b.CreateStream(client, x.Vhost, x.Name, func(created *shard.Topic, err error) { t = created; done(err) })
 		})
 		if err != nil {
 			return nil, err
@@ -111,7 +111,7 @@ func (x *redisInfo) partition(b *broker.Broker) (*shard.Partition, error) {
 
 // configure sets the stream's deduplication window for idempotent producers, unless the stream
 // already has a non-default window.
-func (x *redisInfo) configure(b *broker.Broker, p *shard.Partition) error {
+func (x *redisInfo) configure(client shard.Client, b *broker.Broker, p *shard.Partition) error {
 	if x.IdmpDuration == 0 && x.IdmpMaxSize == 0 {
 		return nil
 	}
@@ -128,10 +128,10 @@ func (x *redisInfo) configure(b *broker.Broker, p *shard.Partition) error {
 	case has != redisstream.DefaultWindow():
 		return fmt.Errorf("%w: its idmp_duration is %d and its idmp_maxsize %d", broker.ErrNotEquivalent, has.Seconds, has.Size)
 	default:
-		return proposeCursor(b, p, &redisstream.Configure{In: redisstream.In{Partition: p.ID()}, Window: want})
+		return proposeCursor(client, b, p, &redisstream.Configure{In: redisstream.In{Partition: p.ID()}, Window: want})
 	}
 }
 
-func proposeCursor(b *broker.Broker, p *shard.Partition, c redisstream.Command) error {
-	return broker.Await(func(done func(error)) { b.RedisGroups.Propose(p, nil, c, func(_ any, err error) { done(err) }) })
+func proposeCursor(client shard.Client, b *broker.Broker, p *shard.Partition, c redisstream.Command) error {
+	return broker.Await(func(done func(error)) { b.RedisGroups.Propose(client, p, nil, c, func(_ any, err error) { done(err) }) })
 }

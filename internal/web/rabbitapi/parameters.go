@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
@@ -81,44 +82,44 @@ func allParameters(b *broker.Broker, vhosts []string) []parameterInfo {
 }
 
 // put sets a parameter.
-func (p *parameterInfo) put(b *broker.Broker) (created bool, err error) {
+func (p *parameterInfo) put(client shard.Client, b *broker.Broker) (created bool, err error) {
 	if p.Component == parameter.TenantLimits {
 		created = len(limitsOf(b, p.Component, p.Vhost)) == 0
-		return created, p.putLimits(b)
+		return created, p.putLimits(client, b)
 	}
-	return putParameter(b, metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, p.Value)
+	return putParameter(client, b, metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, p.Value)
 }
 
 // putLimits sets a vhost's limits, and removes those that the value omits.
-func (p *parameterInfo) putLimits(b *broker.Broker) error {
+func (p *parameterInfo) putLimits(client shard.Client, b *broker.Broker) error {
 	var value rawObject
 	if err := json.Unmarshal(p.Value, &value); err != nil {
 		return fmt.Errorf("the limits of a vhost are an object: %w", err)
 	}
-	return setLimits(b, parameter.TenantLimits, p.Vhost, value)
+	return setLimits(client, b, parameter.TenantLimits, p.Vhost, value)
 }
 
 // setLimits gives a vhost or a user exactly these limits.
-func setLimits(b *broker.Broker, component, whose string, value map[string]json.RawMessage) error {
+func setLimits(client shard.Client, b *broker.Broker, component, whose string, value map[string]json.RawMessage) error {
 	for name := range limitsOf(b, component, whose) {
 		if _, stays := value[name]; !stays {
 			k := metadata.ParameterKey{Component: component, Tenant: whose, Name: name}
-			if err := broker.Await(func(done func(error)) { b.Metadata.DeleteParameter(k, done) }); err != nil {
+			if err := broker.Await(func(done func(error)) { b.Metadata.DeleteParameter(client, k, done) }); err != nil {
 				return err
 			}
 		}
 	}
 	for name, text := range value {
-		if _, err := putParameter(b, metadata.ParameterKey{Component: component, Tenant: whose, Name: name}, text); err != nil {
+		if _, err := putParameter(client, b, metadata.ParameterKey{Component: component, Tenant: whose, Name: name}, text); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func putParameter(b *broker.Broker, k metadata.ParameterKey, value json.RawMessage) (created bool, err error) {
+func putParameter(client shard.Client, b *broker.Broker, k metadata.ParameterKey, value json.RawMessage) (created bool, err error) {
 	err = broker.Await(func(done func(error)) {
-		b.Metadata.PutParameter(&metadata.Parameter{Key: k, Value: value}, func(is bool, err error) {
+		b.Metadata.PutParameter(client, &metadata.Parameter{Key: k, Value: value}, func(is bool, err error) {
 			created = is
 			done(err)
 		})
@@ -215,7 +216,7 @@ func (a *api) putParameter(q *request) {
 	if q.forbidden(q.authorizeParameter(&p)) {
 		return
 	}
-	if created, err = p.put(q.broker); err != nil {
+	if created, err = p.put(q.client(), q.broker); err != nil {
 		q.refused(err)
 		return
 	}
@@ -229,10 +230,10 @@ func (a *api) deleteParameter(q *request) {
 	case p.Component == parameter.TenantLimits && !q.admin:
 		fail(q.w, http.StatusBadRequest, "bad_request", "only administrators set limits")
 	case p.Component == parameter.TenantLimits:
-		q.settled(false, func(done func(error)) { done(setLimits(q.broker, p.Component, p.Vhost, nil)) })
+		q.settled(false, func(done func(error)) { done(setLimits(q.client(), q.broker, p.Component, p.Vhost, nil)) })
 	default:
 		k := metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}
-		q.settled(false, func(done func(error)) { q.broker.Metadata.DeleteParameter(k, done) })
+		q.settled(false, func(done func(error)) { q.broker.Metadata.DeleteParameter(q.client(), k, done) })
 	}
 }
 
@@ -280,7 +281,7 @@ func (a *api) putGlobalParameter(q *request) {
 	if g.Value, ok = q.value(); !ok {
 		return
 	}
-	created, err := g.put(q.broker)
+	created, err := g.put(q.client(), q.broker)
 	if err != nil {
 		q.refused(err)
 		return
@@ -288,13 +289,13 @@ func (a *api) putGlobalParameter(q *request) {
 	q.done(created)
 }
 
-func (g *globalInfo) put(b *broker.Broker) (created bool, err error) {
-	return putParameter(b, metadata.ParameterKey{Component: parameter.Global, Name: g.Name}, g.Value)
+func (g *globalInfo) put(client shard.Client, b *broker.Broker) (created bool, err error) {
+	return putParameter(client, b, metadata.ParameterKey{Component: parameter.Global, Name: g.Name}, g.Value)
 }
 
 func (a *api) deleteGlobalParameter(q *request) {
 	k := metadata.ParameterKey{Component: parameter.Global, Name: q.r.PathValue("name")}
-	err := broker.Await(func(done func(error)) { q.broker.Metadata.DeleteParameter(k, done) })
+	err := broker.Await(func(done func(error)) { q.broker.Metadata.DeleteParameter(q.client(), k, done) })
 	switch {
 	case errors.Is(err, broker.ErrUnknownParameter):
 		q.notFound()
@@ -317,5 +318,5 @@ func (a *api) putClusterName(q *request) {
 	if q.lacks(map[string]bool{"name": body.Name != ""}) {
 		return
 	}
-	q.settled(false, func(done func(error)) { q.broker.Metadata.SetClusterName(body.Name, done) })
+	q.settled(false, func(done func(error)) { q.broker.Metadata.SetClusterName(q.client(), body.Name, done) })
 }

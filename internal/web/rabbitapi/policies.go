@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -35,7 +36,7 @@ func allPolicies(b *broker.Broker, vhosts []string, operator bool) []policyInfo 
 }
 
 // put creates or replaces a policy for an import, which checks no permissions.
-func (p *policyInfo) put(b *broker.Broker, operator bool) error {
+func (p *policyInfo) put(client shard.Client, b *broker.Broker, operator bool) error {
 	t, err := wire.FromJSON(p.Definition)
 	if err != nil {
 		return err
@@ -46,7 +47,7 @@ func (p *policyInfo) put(b *broker.Broker, operator bool) error {
 	policy := &metadata.Policy{
 		Tenant: p.Vhost, Name: p.Name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: route.Table(t),
 	}
-	_, err = broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutPolicy(policy, done) })
+	_, err = broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutPolicy(client, policy, done) })
 	return err
 }
 

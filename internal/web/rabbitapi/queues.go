@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
@@ -95,7 +96,7 @@ func describeQueue(queue *queues.Queue) (info queueInfo, exclusive, declared boo
 
 // declare creates the queue without a permission check. It fails if the queue cannot get its
 // Kafka name.
-func (x *queueInfo) declare(b *broker.Broker) error {
+func (x *queueInfo) declare(client shard.Client, b *broker.Broker) error {
 	args, err := wire.FromJSON(x.Arguments)
 	if err != nil {
 		return err
@@ -105,7 +106,9 @@ func (x *queueInfo) declare(b *broker.Broker) error {
 	if err := amqp.CompleteQueue(b, spec, called("queue", x.Name, x.Vhost)); err != nil {
 		return err
 	}
-	return broker.Await(func(done func(error)) { b.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) { done(err) }) })
+	return broker.Await(func(done func(error)) {
+		b.DeclareQueue(client, spec, func(_ *queues.Queue, _ bool, err error) { done(err) })
+	})
 }
 
 func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *queues.Queue) (queueState, bool) {

@@ -22,7 +22,7 @@ func (x *ruleInfo) definition(im *importing) definition {
 		if err != nil {
 			return err
 		}
-		return broker.Await(func(done func(error)) { im.broker.Metadata.PutRules([]access.Rule{r}, done) })
+		return broker.Await(func(done func(error)) { im.broker.Metadata.PutRules(im.client, []access.Rule{r}, done) })
 	}}
 }
 

@@ -89,7 +89,7 @@ func (a *api) shovel(q *request) {
 
 func (a *api) deleteShovel(q *request) {
 	k := metadata.ParameterKey{Component: shovel.Component, Tenant: q.r.PathValue("vhost"), Name: q.r.PathValue("name")}
-	q.settled(false, func(done func(error)) { q.broker.Metadata.DeleteParameter(k, done) })
+	q.settled(false, func(done func(error)) { q.broker.Metadata.DeleteParameter(q.client(), k, done) })
 }
 
 func (a *api) restartShovel(q *request) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
@@ -74,20 +75,20 @@ func (u *userInfo) spec(name string) (*metadata.UserSpec, error) {
 }
 
 // load creates or updates the user, and replaces the user's limits.
-func (u *userInfo) load(b *broker.Broker) error {
+func (u *userInfo) load(client shard.Client, b *broker.Broker) error {
 	spec, err := u.spec(u.Name)
 	if err != nil {
 		return err
 	}
-	if _, err := putUser(b, spec); err != nil {
+	if _, err := putUser(client, b, spec); err != nil {
 		return err
 	}
-	return setLimits(b, parameter.UserLimits, u.Name, u.Limits)
+	return setLimits(client, b, parameter.UserLimits, u.Name, u.Limits)
 }
 
-func putUser(b *broker.Broker, s *metadata.UserSpec) (created bool, err error) {
+func putUser(client shard.Client, b *broker.Broker, s *metadata.UserSpec) (created bool, err error) {
 	err = broker.Await(func(done func(error)) {
-		b.Metadata.PutUser(s, func(is bool, err error) {
+		b.Metadata.PutUser(client, s, func(is bool, err error) {
 			created = is
 			done(err)
 		})
@@ -164,7 +165,7 @@ func (a *api) putUser(q *request) {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
 		return
 	}
-	created, err := putUser(q.broker, spec)
+	created, err := putUser(q.client(), q.broker, spec)
 	if err != nil {
 		q.refused(err)
 		return
@@ -379,7 +380,7 @@ func (a *api) putTopicPermission(q *request) {
 		return
 	}
 	q.settled(true, func(done func(error)) {
-		q.broker.Metadata.SetTopicPermission(user, vhost, *body.Exchange, *body.Write, *body.Read, done)
+		q.broker.Metadata.SetTopicPermission(q.client(), user, vhost, *body.Exchange, *body.Write, *body.Read, done)
 	})
 }
 
@@ -389,6 +390,6 @@ func (a *api) deleteTopicPermission(q *request) {
 		return
 	}
 	q.settled(false, func(done func(error)) {
-		q.broker.Metadata.ClearTopicPermission(q.r.PathValue("user"), q.r.PathValue("vhost"), q.r.PathValue("exchange"), done)
+		q.broker.Metadata.ClearTopicPermission(q.client(), q.r.PathValue("user"), q.r.PathValue("vhost"), q.r.PathValue("exchange"), done)
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
@@ -122,7 +123,7 @@ func (a *api) putVhost(q *request) {
 	}
 	info := metadata.TenantInfo{Description: body.Description, Tags: strings.Join(tagList(body.Tags), ","), QueueType: body.QueueType}
 	name := q.r.PathValue("vhost")
-	created, err := createVhost(q.broker, q.user, name, info)
+	created, err := createVhost(q.client(), q.broker, q.user, name, info)
 	if err != nil {
 		q.refused(err)
 		return
@@ -141,9 +142,9 @@ func (a *api) traced(vhost string) bool {
 
 // createVhost creates a vhost and gives its creator full permissions in it, as RabbitMQ's API
 // does.
-func createVhost(b *broker.Broker, user, name string, info metadata.TenantInfo) (created bool, err error) {
+func createVhost(client shard.Client, b *broker.Broker, user, name string, info metadata.TenantInfo) (created bool, err error) {
 	err = broker.Await(func(done func(error)) {
-		b.Metadata.CreateTenant(name, info, func(is bool, err error) {
+		b.Metadata.CreateTenant(client, name, info, func(is bool, err error) {
 			created = is
 			done(err)
 		})
@@ -151,7 +152,7 @@ func createVhost(b *broker.Broker, user, name string, info metadata.TenantInfo) 
 	if err != nil || !created || b.Metadata.User(user) == nil {
 		return created, err
 	}
-	return true, broker.Await(func(done func(error)) { b.Metadata.SetPermission(user, name, ".*", ".*", ".*", done) })
+	return true, broker.Await(func(done func(error)) { b.Metadata.SetPermission(client, user, name, ".*", ".*", ".*", done) })
 }
 
 func (a *api) deleteVhost(q *request) {

@@ -80,7 +80,7 @@ func newBackend(s *server.Server, tenant string) (*backend, error) {
 	}
 	b.ctx, b.cancel = context.WithTimeout(context.Background(), caseTimeout)
 	return b, broker.Await(func(done func(error)) {
-		b.broker.Metadata.CreateTenant(tenant, metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
+		b.broker.Metadata.CreateTenant(nil, tenant, metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
 	})
 }
 
@@ -89,7 +89,7 @@ func (b *backend) CreateTopic(name string, partitions int) error {
 		Name: name, Tenant: b.tenant, Partitions: int32(partitions), Replication: -1, Config: []metadata.Config{{Name: "retention.ms", Value: "-1"}},
 	}
 	return broker.Await(func(done func(error)) {
-		b.broker.Metadata.CreateTopics([]metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		b.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 }
 
@@ -162,7 +162,7 @@ func (b *backend) keepAllRecords() error {
 		changes = append(changes, metadata.AlterTopic{UUID: t.UUID, Changes: []metadata.ConfigChange{{Name: "retention.ms", Op: metadata.ConfigSet, Value: "-1"}}})
 	}
 	return broker.Await(func(done func(error)) {
-		b.broker.Metadata.AlterTopics(changes, false, func(results []metadata.TopicResult) {
+		b.broker.Metadata.AlterTopics(nil, changes, false, func(results []metadata.TopicResult) {
 			var err error
 			for _, r := range results {
 				err = errors.Join(err, r.Err)
@@ -242,7 +242,7 @@ func (b *backend) Read(topic string) (all []sqlcases.Record, err error) {
 
 func (b *backend) Close() {
 	b.cancel()
-	if err := broker.Await(func(done func(error)) { b.broker.DeleteTenant(b.tenant, done) }); err != nil {
+	if err := broker.Await(func(done func(error)) { b.broker.DeleteTenant(nil, b.tenant, done) }); err != nil {
 		fmt.Fprintln(os.Stderr, "deleting the case's tenant:", err)
 	}
 }

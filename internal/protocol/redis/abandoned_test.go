@@ -1,0 +1,80 @@
+package redis
+
+import (
+	"bytes"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// fakePeer is a connection that is either open or closed throughout.
+type fakePeer struct {
+	peer
+	closed bool
+}
+
+func (p fakePeer) hungUp() bool      { return p.closed }
+func (p fakePeer) awaitHungUp() bool { return p.closed }
+func (fakePeer) exposeHangUp()       {}
+
+// scriptedClock is a clock whose monotonic time comes from a function.
+type scriptedClock struct {
+	clock.Clock
+	mono func() time.Duration
+}
+
+func (c scriptedClock) Mono() time.Duration { return c.mono() }
+
+// In a cluster, EXEC stops if it is held up halfway and its client has disconnected. Neither the
+// remaining commands nor the appends that wait for the transaction's commit take effect.
+func TestAnAbandonedExecStops(t *testing.T) {
+	const stopped, completed = ":1 :1 :0", ":1 :2 :1"
+	for _, c := range []struct {
+		name                    string
+		cluster, heldUp, closed bool
+		want                    string
+	}{
+		{"abandoned", true, true, true, stopped},
+		{"the client waits", true, true, false, completed},
+		{"not held up", true, false, true, completed},
+		{"single node", false, true, true, completed},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			b, end := openBroker(t, vfs.NewMem())
+			t.Cleanup(end)
+			address, _ := serveOver(t, b, b)
+			other := dial(t, address)
+			other.do("XADD", "stream", "1-1", "n", "1")
+			other.do("XGROUP", "CREATE", "stream", "group", "0")
+
+			var s *session
+			var now time.Duration
+			server := New(Options{Broker: b, Access: b, Logger: slog.New(slog.DiscardHandler), Clock: scriptedClock{clock.System(), func() time.Duration {
+				if s != nil && c.heldUp && s.multi.running && s.answering.name == "xack" {
+					now = shard.AbandonDelay
+				}
+				return now
+			}}})
+			server.inCluster = func() bool { return c.cluster }
+			s = newSession(server, fakePeer{closed: c.closed}, access.Principal{})
+			memory := server.opts.Budget.Open("client", nil, func() {})
+			defer memory.Close()
+			s.memory = memory.Answers.NewReservation()
+			for _, line := range []string{"MULTI", "SET before 1", "XADD stream 2-1 n 2", "XACK stream group 1-1", "SET after 1", "EXEC"} {
+				s.exec(bytes.Fields([]byte(line)))
+			}
+			s.close()
+
+			got := other.do("EXISTS", "before") + " " + other.do("XLEN", "stream") + " " + other.do("EXISTS", "after")
+			if got != c.want || s.over != (c.want == stopped) {
+				t.Errorf("EXISTS before, XLEN stream, EXISTS after: got %s, want %s; the connection ends: %t", got, c.want, s.over)
+			}
+		})
+	}
+}
