@@ -73,6 +73,12 @@ func (b *budgetedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Close releases the memory, for a handler that goes on long after it has dropped the request.
+func (b *budgetedBody) Close() error {
+	b.memory.Release()
+	return b.ReadCloser.Close()
+}
+
 // Unwrap is for a handler that reads an endless body, and reserves memory itself.
 func (b *budgetedBody) Unwrap() io.ReadCloser { return b.ReadCloser }
 

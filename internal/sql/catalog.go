@@ -37,7 +37,12 @@ type catalog struct {
 func (s *Session) plan(ctx context.Context, statement Statement) (*plan.Result, *definitions, error) {
 	c := &catalog{caller: &s.caller, definitions: s.engine.definitions(s.tenant), blockingSchemas: blockingSchemas{s.registry()}}
 	c.valueColumns = s.valueColumns
-	c.sample = func(topic string) ([]plan.Sample, error) { return s.sample(ctx, topic) }
+	c.sample = func(topic string) ([]plan.Sample, error) {
+		if err := s.reserve(sampledBytes); err != nil {
+			return nil, err
+		}
+		return s.sample(ctx, topic)
+	}
 	planned, err := plan.Statement(statement.Tree, statement.Text, c, s.Properties)
 	return planned, c.definitions, cmp.Or(c.refusal, err)
 }

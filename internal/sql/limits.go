@@ -1,11 +1,15 @@
 package sql
 
-import "time"
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+)
 
 // Limits that users can meet.
 const (
 	// maxClientQueries bounds the queries and PRINT statements that one user waits for at one node.
-	maxClientQueries = 64
+	maxClientQueries = 1024
 	// maxPersistentQueries bounds the persistent queries that one user owns.
 	maxPersistentQueries = 1024
 	// maxSessionEntries bounds the properties of a session, and its variables.
@@ -30,6 +34,8 @@ const (
 const (
 	// turnTime is how long a query computes before it lets others.
 	turnTime = 2 * time.Millisecond
+	// longTurnTime is how long a query computes before it lets others in the middle of a batch.
+	longTurnTime = 20 * time.Millisecond
 	// retryInterval is the wait after the answer "not yet", and longestWait that of an idle query.
 	retryInterval = 10 * time.Millisecond
 	longestWait   = time.Minute
@@ -39,8 +45,22 @@ const (
 	// readAheadBytes is shared out among the reads of a query's partitions, but each gets leastReadBytes.
 	readAheadBytes = 2 << 20
 	leastReadBytes = 16 << 10
-	// partitionBytes is what a query takes from sql.memory for each partition that it reads.
-	partitionBytes = 16 << 10
+	// A query's reads start at firstReadBytes, and grow to usualReadBytes while it has a backlog. Only
+	// a larger batch makes a read larger.
+	firstReadBytes = 4 << 10
+	usualReadBytes = 256 << 10
+	// readCopies is how many times the size of a read is reserved: the records are copied, decoded,
+	// gathered into a batch of rows, and encoded.
+	readCopies = 4
+	// idleBytes is the size of the buffers that an idle query may keep. With it, the first read fits
+	// the allowance of the memory budget.
+	idleBytes = budget.Allowance - readCopies*firstReadBytes
+	// tokenBytes is the memory of a statement's tree and plan, for each of its words, literals and symbols.
+	tokenBytes = 512
+	// Even while it is idle, a query takes queryBytes from sql.memory, partitionBytes for each partition
+	// that it reads, and the memory of its plan.
+	queryBytes     = 4 << 10
+	partitionBytes = 2 << 10
 	// queueWindow is the number of offsets that a queue's leader is asked about at a time.
 	queueWindow = 1 << 16
 	// minTombstoneAge is how long the copy of a table assumes that its topic keeps a tombstone, whatever

@@ -38,12 +38,13 @@ type logs struct {
 	checkedTo                     map[record.PartitionID]record.Offset
 	schemasCurrent, schemasWanted bool
 
-	result  shard.Result
-	builder record.Builder
-	// lastRead has the bytes of the latest read of each partition, which its task may still hold, and
-	// held is their sum.
-	lastRead map[record.PartitionID]int
-	held     int
+	result shard.Result
+	// readLimit, unless it is 0, is the most bytes of a read for which memory is reserved. A larger
+	// batch raises it and sets memoryWanted, and is read in a later step. largeBatchIn is the partition
+	// that has last raised the limit.
+	readLimit    int
+	memoryWanted bool
+	largeBatchIn record.PartitionID
 }
 
 // window lists the unsettled messages of a queue in [from, to).
@@ -57,7 +58,7 @@ type window struct {
 
 // openLogs returns when this node has all records that were committed to the topics before the call.
 func (c *caller) openLogs(ctx context.Context, names []string, onlyUnsettled bool) (*logs, error) {
-	l := &logs{engine: c.engine, registry: c.registry(), topics: map[string]*shard.Topic{}, lastRead: map[record.PartitionID]int{}}
+	l := &logs{engine: c.engine, registry: c.registry(), topics: map[string]*shard.Topic{}}
 	if onlyUnsettled {
 		l.unsettled = map[record.PartitionID]*window{}
 	}
@@ -132,7 +133,7 @@ func readError(topic string, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, broker.ErrOffsetOutOfRange), errors.Is(err, broker.ErrUnknownPartition):
+	case errors.Is(err, exec.ErrNotYet), errors.Is(err, broker.ErrOffsetOutOfRange), errors.Is(err, broker.ErrUnknownPartition):
 		return exec.ErrNotYet // the next call of Bounds tells what has happened
 	}
 	return fmt.Errorf("reading the topic %s: %w", syntax.QuoteString(topic), err)
@@ -162,7 +163,7 @@ func (l *logs) Read(topic string, partition int, from record.Offset, maxBytes in
 		return w.to, nil
 	}
 	next, err = l.readCommitted(p, max(from, w.spans[i].First), w.to, maxBytes, func(batch []byte) bool {
-		batch = l.keepUnsettled(batch, w.spans)
+		batch = keepUnsettled(batch, w.spans)
 		return batch == nil || visit(batch)
 	})
 	return next, readError(topic, err)
@@ -171,10 +172,19 @@ func (l *logs) Read(topic string, partition int, from record.Offset, maxBytes in
 // readCommitted visits the batches of one read, without markers and aborted transactions.
 func (l *logs) readCommitted(p *shard.Partition, from, end record.Offset, maxBytes int, visit func([]byte) bool) (record.Offset, error) {
 	defer l.result.Release()
-	if err := p.Read(&l.result, from, end, min(maxBytes, max(readAheadBytes/l.partitions, leastReadBytes)), true); err != nil {
+	maxBytes = min(maxBytes, cmp.Or(l.readLimit, maxBytes), max(readAheadBytes/l.partitions, leastReadBytes))
+	l.result.MaxBatch = l.readLimit
+	if err := p.Read(&l.result, from, end, maxBytes, true); err != nil {
 		return 0, err
 	}
-	next, size := min(l.result.Next, end), 0
+	if size := l.result.Oversize; size > 0 {
+		l.readLimit, l.memoryWanted, l.largeBatchIn = size, true, p.ID()
+		return 0, exec.ErrNotYet
+	}
+	if l.largeBatchIn == p.ID() {
+		l.readLimit = min(l.readLimit, usualReadBytes)
+	}
+	next := min(l.result.Next, end)
 	if next > l.checkedTo[p.ID()] {
 		l.schemasCurrent = false
 	}
@@ -184,32 +194,32 @@ func (l *logs) readCommitted(p *shard.Partition, from, end record.Offset, maxByt
 		if err != nil || h.Control() || h.Transactional() && shard.IsAborted(aborted, &h) {
 			return true
 		}
-		if size += len(batch); visit(batch) {
+		if visit(batch) {
 			return true
 		}
 		next = min(next, h.LastOffset()+1)
 		return false
 	})
-	l.held, l.lastRead[p.ID()] = l.held+size-l.lastRead[p.ID()], size
 	return next, nil
 }
 
 // keepUnsettled returns a batch with only the records in the spans, or nil if there are none.
-func (l *logs) keepUnsettled(batch []byte, spans []queues.Span) []byte {
-	l.builder.Reset(record.Template(record.None))
+func keepUnsettled(batch []byte, spans []queues.Span) []byte {
+	var builder record.Builder
+	builder.Reset(record.Template(record.None))
 	err := record.Records(batch, func(r record.Record) error {
 		if queues.Covers(spans, r.Offset) {
-			return l.builder.AddAt(r)
+			return builder.AddAt(r)
 		}
 		return nil
 	})
 	if err != nil {
 		return batch // the task counts it as undecodable
 	}
-	if l.builder.Count() == 0 {
+	if builder.Count() == 0 {
 		return nil
 	}
-	kept, _ := l.builder.Batch() // nil after an error, which only compression can cause
+	kept, _ := builder.Batch() // nil after an error, which only compression can cause
 	return kept
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+	"unsafe"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
@@ -158,7 +159,7 @@ func (p *Printer) add(partition int, r *record.Record) bool {
 	if l.schemasWanted {
 		return false
 	}
-	p.batch, p.bytes = append(p.batch, out), p.bytes+len(out.Key)+len(out.Value)
+	p.batch, p.bytes = append(p.batch, out), p.bytes+int(unsafe.Sizeof(out))+len(out.Key)+len(out.Value)
 	p.skip, p.left = p.interval-1, p.left-1
 	return true
 }
@@ -187,6 +188,10 @@ func printable(schemas format.Schemas, idHeader, data []byte) (text, formatName 
 
 func (p *Printer) buffered() (rows, bytes int) { return len(p.batch), p.bytes }
 
+func (p *Printer) heldBytes() int { return p.bytes }
+
+func (*Printer) freeBuffers() {}
+
 func (*Printer) progress() (exec.Counters, int64) { return exec.Counters{}, 0 }
 
 // Next waits for at least one record, and returns false when the PRINT has ended.
@@ -195,8 +200,12 @@ func (p *Printer) Next() bool {
 		return true
 	}
 	p.batch = nil
+	p.Close()
 	return false
 }
+
+// Output returns the means to account for the encoded records.
+func (p *Printer) Output() Output { return Output{p.running} }
 
 // Batch returns the records that Next has found. The slice is valid until the next call of Next.
 func (p *Printer) Batch() []Printed { return p.batch }

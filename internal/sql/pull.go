@@ -36,7 +36,7 @@ func (r *running) currentRows(source *plan.Source) (local.Topics, error) {
 		return nil, errorf(Invalid, nil, "a pull query cannot read ROWOFFSET: add EMIT CHANGES, or remove the column")
 	}
 	t := r.logs.topics[source.Topic]
-	rows := &tableRows{source: source, ranges: keyRanges(source), oldest: math.MinInt64}
+	rows := &tableRows{logs: r.logs, source: source, ranges: keyRanges(source), oldest: math.MinInt64}
 	feeder := &tableFeeder{running: r, source: source}
 	err := r.retry(func() (err error) {
 		if feeder.key, err = format.NewDecoder(source.KeyFormat, source.KeyColumns, nil, r.logs); err != nil {
@@ -164,6 +164,7 @@ func keyRanges(source *plan.Source) (ranges []keyRange) {
 // tableRows implements local.Topics with the copies of one table. It numbers a partition's rows in the
 // order of their keys, and reports the offset tableEnd after the last.
 type tableRows struct {
+	logs       *logs
 	source     *plan.Source
 	ranges     []keyRange
 	partitions []*tablePartition
@@ -216,7 +217,8 @@ func (t *tableRows) Read(_ string, partition int, from record.Offset, maxBytes i
 	p, header := t.partitions[partition], record.Template(record.None)
 	header.BaseOffset = from
 	t.builder.Reset(header)
-	for room := min(maxBytes, batchBytes); room > 0 && p.number < len(t.ranges); {
+	defer func() { t.builder, t.record = record.Builder{}, record.Record{} }() // the memory budget does not count them
+	for room := min(maxBytes, batchBytes, t.logs.readLimit); room > 0 && p.number < len(t.ranges); {
 		r := t.ranges[p.number]
 		if p.resume != nil {
 			r.from, p.resume = p.resume, nil

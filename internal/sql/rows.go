@@ -34,6 +34,8 @@ type Rows struct {
 	batch  []exec.Row
 	values []types.Value
 	arena  types.Arena
+	// largestBatch is the most bytes that those three have held since they were last freed.
+	largestBatch int
 }
 
 // Query starts a SELECT. When it returns, the offsets at which the query begins are fixed: a push
@@ -54,20 +56,26 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 	if _, ok := statement.Tree.(*syntax.Query); !ok {
 		return errorf(Invalid, statement.Tree, "only a SELECT can be sent as a query")
 	}
-	planned, _, err := s.planCurrent(ctx, statement)
+	planned, d, err := s.planCurrent(ctx, statement)
 	if err != nil {
 		return err
 	}
 	p, info := planned.Plan, describePlan(planned.Plan)
 	info.Text, r.Mode, r.Client, r.Warnings = statement.Text, p.Mode, p.Client, planned.Warnings
-	var topics []string
+	var topics, relations []string
 	for _, source := range p.Sources() {
 		topics = append(topics, source.Topic)
+		if d.relation(source.Relation) != nil {
+			relations = append(relations, source.Relation)
+		}
 	}
 	if r.running, err = s.start(ctx, info, topics, p.Mode == plan.History); err != nil {
 		return err
 	}
-	r.ID = r.running.info.ID
+	r.ID, r.running.relations = r.running.info.ID, relations
+	if err := r.running.checkRelations(); err != nil { // a DROP may have followed the planning
+		return err
+	}
 	l := r.running.logs
 	for _, name := range topics {
 		if p.Mode == plan.Push && s.engine.forgetsSettled(l.topics[name]) {
@@ -75,14 +83,20 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 				"The query can miss messages that consumers of the queue %s settle quickly. The policy retention-ms keeps them.", syntax.QuoteString(name)))
 		}
 	}
-	options := local.Options{Topics: l, Schemas: l, Memory: s.engine.opts.Memory, Random: randomSource{}, Send: r.add, Report: r.running.report}
+	options := local.Options{
+		Topics: l, Schemas: l, Memory: s.engine.opts.Memory, Random: randomSource{},
+		Send: r.add, Report: r.running.report, Yield: r.running.yield,
+	}
 	if p.Mode == plan.Pull {
 		if options.Topics, err = r.running.currentRows(p.Sources()[0]); err != nil {
 			return err
 		}
 	}
 	return r.running.retry(func() (err error) {
-		r.query, err = local.NewQuery(p, options)
+		defer r.running.endTurn()
+		if err = r.running.beginTurn(); err == nil { // compiling a large plan takes time and memory
+			r.query, err = local.NewQuery(p, options)
+		}
 		return err
 	})
 }
@@ -103,24 +117,40 @@ func (r *Rows) add(row exec.Row) {
 func (r *Rows) step(now int64) (local.Status, error) { return r.query.Step(now) }
 
 func (r *Rows) buffered() (rows, bytes int) {
-	return len(r.batch), r.arena.Size() + len(r.values)*int(unsafe.Sizeof(types.Value{}))
+	return len(r.batch), r.arena.Size() + len(r.values)*int(unsafe.Sizeof(types.Value{})) + len(r.batch)*int(unsafe.Sizeof(exec.Row{}))
 }
+
+func (r *Rows) heldBytes() int {
+	_, bytes := r.buffered()
+	r.largestBatch = max(r.largestBatch, bytes)
+	return r.query.HeldBytes() + r.largestBatch
+}
+
+func (r *Rows) freeBuffers() {
+	r.freeBatch()
+	r.query.FreeBuffers()
+}
+
+func (r *Rows) freeBatch() { r.batch, r.values, r.arena, r.largestBatch = nil, nil, types.Arena{}, 0 }
 
 func (r *Rows) progress() (exec.Counters, int64) { return r.query.Counters(), r.query.Memory() }
 
 // Next waits for at least one row, and returns false when the query has ended.
 func (r *Rows) Next() bool {
-	if _, bytes := r.buffered(); bytes > 2*batchBytes { // the budget does not count spare buffers
-		r.batch, r.values, r.arena = nil, nil, types.Arena{}
+	if r.largestBatch > 2*batchBytes {
+		r.freeBatch()
 	}
 	r.batch, r.values = r.batch[:0], r.values[:0]
 	r.arena.Reset()
 	if r.running.next(r) {
 		return true
 	}
-	r.batch = nil
+	r.Close()
 	return false
 }
+
+// Output returns the means to account for the encoded rows.
+func (r *Rows) Output() Output { return Output{r.running} }
 
 // Batch returns the rows that Next has found. They are valid until the next call of Next or Close.
 // format.AppendJSON writes a value as JSON.
@@ -145,6 +175,7 @@ func (r *Rows) LastProblem() string {
 // Close ends the query and releases its memory. It may be called more than once.
 func (r *Rows) Close() {
 	if r.running != nil && r.running.close() && r.query != nil {
+		r.freeBatch()
 		r.query.Close()
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/local"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -41,26 +41,36 @@ type work interface {
 	step(now int64) (local.Status, error)
 	// buffered returns the size of the batch.
 	buffered() (rows, bytes int)
+	// heldBytes estimates the memory that counts against the memory budget, including the batch.
+	heldBytes() int
+	// freeBuffers frees the buffers that are kept only for speed. The batch must be empty.
+	freeBuffers()
 	// progress returns the counts so far, and the bytes that the work takes from sql.memory.
 	progress() (exec.Counters, int64)
 }
 
 // running drives a work on its client's goroutine. It takes turns with the other clients, waits for
-// records, and checks the principal's rights before each batch.
+// records, and checks its sources and the principal's rights before each batch.
 type running struct {
 	caller
 	// info never changes once the query is listed. Its Plan is nil for a PRINT.
 	info   Query
 	topics []string
-	ctx    context.Context //nolint:containedctx // the query lives as long as this context
-	cancel context.CancelCauseFunc
-	logs   *logs
+	// relations names the declared streams and tables that the query reads.
+	relations []string
+	work      work
+	ctx       context.Context //nolint:containedctx // the query lives as long as this context
+	cancel    context.CancelCauseFunc
+	logs      *logs
 
 	client *budget.Client
 	buffer budget.Reservation
 	// sending is the size of the batch that the client has, or 0.
 	sending int
 	pinned  int64
+	// hasTurn is set while the query may compute, and turnStart is the monotonic time since then.
+	hasTurn   bool
+	turnStart time.Duration
 
 	status local.Status
 	end    End
@@ -91,8 +101,12 @@ func (s *Session) start(ctx context.Context, info Query, topics []string, onlyUn
 		return nil, err
 	}
 	r.ctx, r.cancel = context.WithCancelCause(ctx)
+	disconnect := s.Disconnect
 	r.client = e.opts.Budget.Open("the SQL query "+r.info.ID, r.ctx.Done(), func() {
 		r.cancel(errorf(Overloaded, nil, "the client did not take the query's rows while memory was short: read them sooner"))
+		if disconnect != nil {
+			disconnect()
+		}
 	})
 	r.buffer = r.client.Answers.NewReservation()
 	if err = e.clients.add(r); err == nil {
@@ -100,7 +114,7 @@ func (s *Session) start(ctx context.Context, info Query, topics []string, onlyUn
 	}
 	if err == nil {
 		r.watch()
-		r.pinned = int64(r.logs.partitions) * partitionBytes
+		r.pinned = int64(queryBytes + r.logs.partitions*partitionBytes + planBytes(info.Text))
 		err = e.opts.Memory.Pin(r.pinned)
 	}
 	if err != nil {
@@ -118,6 +132,31 @@ func (r *running) checkRights() error {
 		}
 	}
 	r.accessVersion = version
+	return nil
+}
+
+// checkSources fails if a source was deleted or a right was withdrawn. It is cheap if nothing has changed.
+func (r *running) checkSources() error {
+	if r.engine.broker.Metadata.AccessVersion() == r.accessVersion {
+		return nil
+	}
+	if err := r.checkRights(); err != nil {
+		return err
+	}
+	for name, t := range r.logs.topics {
+		if r.engine.broker.Jobs.Topic(t.ID) == nil {
+			return deletedTopic(name)
+		}
+	}
+	return r.checkRelations()
+}
+
+func (r *running) checkRelations() error {
+	for _, name := range r.relations {
+		if r.engine.definitions(r.tenant).relation(name) == nil {
+			return fmt.Errorf("the query's source %s was deleted by DROP", syntax.FormatName(name))
+		}
+	}
 	return nil
 }
 
@@ -140,13 +179,14 @@ func (r *running) retry(open func() error) error {
 
 // next works until the batch, which the caller has emptied, has rows. It returns false when the query has ended.
 func (r *running) next(w work) (found bool) {
+	r.work = w
 	if r.sending > 0 {
 		r.client.Answers.EndTransfer(r.sending)
 		r.sending = 0
 	}
 	for !found && !r.closed && r.end == NotEnded && r.err == nil {
 		err := r.engine.guard(r.info.Text, func() (err error) {
-			found, err = r.advance(w)
+			found, err = r.advance()
 			return err
 		})
 		if cause := context.Cause(r.ctx); err != nil && errors.Is(cause, errTerminated) {
@@ -161,30 +201,20 @@ func (r *running) next(w work) (found bool) {
 }
 
 // advance waits if there is nothing to do, and takes one turn. It reports whether there are rows to deliver.
-func (r *running) advance(w work) (found bool, err error) {
+func (r *running) advance() (found bool, err error) {
 	if !r.status.More {
 		r.wait()
 	}
 	if err := context.Cause(r.ctx); err != nil {
 		return false, err
 	}
-	if err := r.buffer.Await(r.logs.held + batchBytes); err != nil {
+	if err := r.turn(); err != nil {
 		return false, err
 	}
-	if err := r.turn(w); err != nil {
+	if err := r.checkSources(); err != nil {
 		return false, err
 	}
-	if r.engine.broker.Metadata.AccessVersion() != r.accessVersion {
-		if err := r.checkRights(); err != nil {
-			return false, err
-		}
-	}
-	rows, bytes := w.buffered()
-	if !r.status.More { // the tasks have reached the ends of their partitions, and hold nothing
-		clear(r.logs.lastRead)
-		r.logs.held = 0
-	}
-	r.buffer.Resize(r.logs.held + bytes)
+	rows, bytes := r.work.buffered()
 	waited, err := r.logs.catchUp(r.ctx)
 	switch r.status.More = r.status.More || waited; {
 	case err != nil:
@@ -202,33 +232,6 @@ func (r *running) advance(w work) (found bool, err error) {
 	return rows > 0, nil
 }
 
-// turn steps the work until it has a full batch, has nothing to do, or has used up its time.
-func (r *running) turn(w work) (err error) {
-	e := r.engine
-	if err := acquire(r.ctx, e.turns); err != nil {
-		return err
-	}
-	defer func() {
-		<-e.turns
-		if r.status.More {
-			runtime.Gosched() // the shards' loops may be waiting for this core
-		}
-	}()
-	for deadline, now := e.opts.Clock.Mono()+turnTime, e.now(); ; {
-		if r.status, err = w.step(now); err != nil {
-			return err
-		}
-		if rows, bytes := w.buffered(); !r.status.More || rows >= batchRows || bytes >= batchBytes || e.opts.Clock.Mono() >= deadline {
-			break
-		}
-	}
-	counters, memory := w.progress()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.counters, r.memory = counters, memory+r.pinned
-	return nil
-}
-
 // watch notes the state of the inputs. The work must then look at all of them before the next wait.
 func (r *running) watch() {
 	r.changed, r.interests = r.engine.broker.WatchRoutes(), r.logs.interests(r.interests[:0])
@@ -236,7 +239,10 @@ func (r *running) watch() {
 
 // wait returns when records, topics or rights have changed since watch, the work's time is due, or the query is ended.
 func (r *running) wait() {
-	r.buffer.Release()
+	if r.logs.readLimit = firstReadBytes; r.work.heldBytes() > idleBytes {
+		r.work.freeBuffers()
+	}
+	r.buffer.Resize(r.work.heldBytes())
 	if r.waiter == nil {
 		r.woken = make(chan struct{}, 1)
 		r.waiter = r.engine.broker.NewWaiter(func() {

@@ -23,9 +23,46 @@ type Session struct {
 	// may the caller between statements. An invalid property fails the next statement that is
 	// planned; plan.CheckProperty finds it earlier.
 	Properties, Variables map[string]string
+	// Memory, if set, is reserved for the tree and the plan of a statement, from parsing it until it is
+	// executed or its query has started.
+	Memory RequestMemory
+	// Disconnect, if set, is called on another goroutine when the client of a query stalls while it
+	// holds memory. It must interrupt the front end's write, so that the front end closes the query.
+	Disconnect func()
 
 	caller
+	// reserved is the number of bytes taken from Memory.
+	reserved int
 }
+
+// RequestMemory is the memory budget's reservation for the request that a session serves.
+type RequestMemory interface {
+	// Take waits until n more bytes are reserved.
+	Take(n int) error
+	// Give releases n bytes.
+	Give(n int)
+}
+
+func (s *Session) reserve(bytes int) error {
+	if s.Memory == nil {
+		return nil
+	}
+	err := s.Memory.Take(bytes)
+	if err == nil {
+		s.reserved += bytes
+	}
+	return err
+}
+
+func (s *Session) release() {
+	if s.reserved > 0 {
+		s.Memory.Give(s.reserved)
+		s.reserved = 0
+	}
+}
+
+// planBytes estimates the memory of a statement's text, tree and plan.
+func planBytes(text string) int { return 2*len(text) + syntax.CountTokens(text)*tokenBytes }
 
 // NewSession returns a session of an authenticated or anonymous principal in a tenant ("" or "/" is
 // the default tenant). Each statement checks that the tenant exists and the principal may use it.
@@ -47,7 +84,7 @@ type Statement struct {
 // after the first error.
 func (s *Session) Statements(script string) iter.Seq2[Statement, error] {
 	return func(yield func(Statement, error) bool) {
-		for _, piece := range syntax.Split(script) {
+		for piece := range syntax.Pieces(script) {
 			if statement, err := s.parse(piece); !yield(statement, err) || err != nil {
 				return
 			}
@@ -57,10 +94,17 @@ func (s *Session) Statements(script string) iter.Seq2[Statement, error] {
 
 // Parse parses a text that must be exactly one statement.
 func (s *Session) Parse(text string) (Statement, error) {
-	switch pieces := syntax.Split(text); len(pieces) {
+	var pieces []syntax.Piece
+	for piece := range syntax.Pieces(text) {
+		if pieces = append(pieces, piece); len(pieces) > 1 {
+			break
+		}
+	}
+	switch len(pieces) {
 	case 0:
 		return Statement{}, asError(errorf(Syntax, nil, "the text has no statement"), text)
 	case 1:
+		pieces[0].Text = strings.Clone(pieces[0].Text) // a query must not keep the comments around it
 		return s.parse(pieces[0])
 	default:
 		return Statement{}, asError(errorf(Invalid, pieces[1], "only one statement is allowed here: send the others separately"), text)
@@ -69,6 +113,10 @@ func (s *Session) Parse(text string) (Statement, error) {
 
 func (s *Session) parse(piece syntax.Piece) (statement Statement, err error) {
 	err = s.engine.guard(piece.Text, func() (err error) {
+		s.release()
+		if err := s.reserve(syntax.CountTokens(piece.Text) * tokenBytes); err != nil {
+			return err
+		}
 		if statement.Tree, err = piece.Parse(s.Variables); err == nil {
 			statement.Text, err = syntax.Substitute(piece.Text, s.Variables)
 		}
@@ -83,6 +131,7 @@ func (s *Session) parse(piece syntax.Piece) (statement Statement, err error) {
 
 // attempt counts a statement, and runs f if the principal may use the tenant.
 func (s *Session) attempt(text string, f func() error) error {
+	defer s.release()
 	s.engine.statements.Add(1)
 	err := s.engine.guard(text, func() error {
 		if err := s.enter(); err != nil {

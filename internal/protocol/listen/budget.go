@@ -12,12 +12,15 @@ import (
 // it. If the request stalls, the budget closes its connection, which requires the http.Server
 // to use WithConn.
 func OpenRequest(b *budget.Budget, r *http.Request) *budget.Client {
-	return b.Open(r.RemoteAddr, r.Context().Done(), func() {
-		if nc, ok := r.Context().Value(connKey{}).(net.Conn); ok {
-			Reset(nc)
-			_ = nc.Close()
-		}
-	})
+	return b.Open(r.RemoteAddr, r.Context().Done(), func() { Disconnect(r) })
+}
+
+// Disconnect closes the connection of a request, if its http.Server uses WithConn.
+func Disconnect(r *http.Request) {
+	if nc, ok := r.Context().Value(connKey{}).(net.Conn); ok {
+		Reset(nc)
+		_ = nc.Close()
+	}
 }
 
 // ReadRequest reads once from the body of a request, and reports the progress to c.

@@ -32,7 +32,7 @@ type taskContext struct {
 	// out collects the operator's results for next, and arena holds their bytes.
 	out   *batch
 	arena types.Arena
-	next  consumer
+	next  *stepChain
 	// headerBytes is the size of the headers in out.
 	headerBytes int
 	// outRows is the number of rows at which out is passed on.
@@ -53,6 +53,8 @@ type taskContext struct {
 	// sorter is the stage's sort, or nil. heldBytes is the memory of rows outside the state.
 	sorter    *sorter
 	heldBytes int
+	// bufferBytes is the estimate of the buffers (see buffers.go), and largestBatch the batches' part of it.
+	bufferBytes, largestBatch int
 	// stopped is the bad record at which ON_ERROR='fail' has stopped the task.
 	stopped *Problem
 	pass
@@ -132,6 +134,14 @@ func (c *taskContext) endCall() error {
 // lambdas have done a step's work. It is cheap enough to ask after every row. It changes only when
 // results are emitted, so work that emits nothing needs a bound of its own.
 func (c *taskContext) full() bool { return c.isFull || c.lambdas.spent >= stepLambdaSteps }
+
+// yield calls Config.Yield.
+func (c *taskContext) yield() error {
+	if c.config.Yield == nil {
+		return nil
+	}
+	return c.config.Yield()
+}
 
 // count counts one event, such as a row that the operator has dropped.
 func (c *taskContext) count(what Counter) { c.counters[what]++ }

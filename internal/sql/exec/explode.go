@@ -18,6 +18,7 @@ type explode struct {
 	// rows are the input rows of the last call of evaluate.
 	rows, buffer []int
 	out          *batch
+	largestOut   int
 }
 
 type tableCall struct {
@@ -119,6 +120,7 @@ func (s *explode) appendRow(b *batch, row int) (more bool) {
 
 func (s *explode) flush(next consumer) (err error) {
 	if len(s.out.rows) > 0 {
+		s.c.noteBuffer(&s.largestOut, s.out.size())
 		err = next.consume(s.out)
 	}
 	s.out.clear()

@@ -140,7 +140,9 @@ func (s *sorter) consume(b *batch) error {
 		s.rows = append(s.rows, r)
 		s.c.heldBytes += r.size()
 		if s.sort.Keep > 0 && int64(len(s.rows))/2 >= s.sort.Keep {
-			s.order()
+			if err := s.order(); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -164,12 +166,22 @@ func (s *sorter) compare(a, b []types.Value) int {
 }
 
 // order sorts the rows, and discards those that the query does not need.
-func (s *sorter) order() {
-	slices.SortStableFunc(s.rows, func(a, b sortedRow) int { return s.compare(a.by, b.by) })
+func (s *sorter) order() (err error) {
+	comparisons := 0
+	slices.SortStableFunc(s.rows, func(a, b sortedRow) int {
+		if comparisons++; comparisons%yieldComparisons == 0 && err == nil {
+			err = s.c.yield()
+		}
+		if err != nil {
+			return 0 // equal rows are sorted quickly
+		}
+		return s.compare(a.by, b.by)
+	})
 	if keep := s.sort.Keep; keep > 0 && int64(len(s.rows)) > keep {
 		s.discard(s.rows[keep:])
 		s.rows, s.bar = s.rows[:keep], s.rows[keep-1].by
 	}
+	return err
 }
 
 func (s *sorter) discard(rows []sortedRow) {
@@ -182,7 +194,9 @@ func (s *sorter) discard(rows []sortedRow) {
 // drain passes on one batch of the sorted rows, and reports whether there are more.
 func (s *sorter) drain() (more bool, err error) {
 	if !s.sorted {
-		s.order()
+		if err := s.order(); err != nil {
+			return false, err
+		}
 		s.sorted = true
 	}
 	s.out.clear()

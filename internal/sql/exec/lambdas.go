@@ -55,6 +55,12 @@ func countLambdas(step *plan.Step, searches bool) (count int) {
 		}
 		return false
 	}
+	walkExpressions(step, visit)
+	return count
+}
+
+// walkExpressions walks the expressions of a step without state.
+func walkExpressions(step *plan.Step, visit func(*expr.Node) bool) {
 	switch {
 	case step.Filter != nil:
 		step.Filter.Condition.Walk(visit)
@@ -69,5 +75,4 @@ func countLambdas(step *plan.Step, searches bool) (count int) {
 			}
 		}
 	}
-	return count
 }

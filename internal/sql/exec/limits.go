@@ -23,6 +23,10 @@ const (
 const (
 	// batchBytes is the size at which a batch of rows is passed on, however few rows it has.
 	batchBytes = 256 << 10
+	// stageVectorBytes is the size of a stage's vectors from which its batches have fewer rows.
+	stageVectorBytes = 8 << 20
+	// yieldComparisons is how many comparisons a sort does between two calls of Config.Yield.
+	yieldComparisons = 4096
 	// stepOutputBytes and stepExplodedRows are the output at which a step leaves the rest of its
 	// batch of records to the next step.
 	stepOutputBytes  = 1 << 20

@@ -86,6 +86,7 @@ func (c *taskContext) cutAt(origin int) error {
 func (c *taskContext) run(next consumer, b *batch) (cut int, err error) {
 	c.cut, c.origin, c.outputBytes, c.explodedRows = noCut, -1, 0, 0
 	if len(b.rows) > 0 {
+		c.noteBuffer(&c.largestBatch, b.size()+c.arena.Size()+c.headerBytes)
 		c.lambdas.left = c.lambdas.perBatch
 		if err = next.consume(b); errors.Is(err, errCut) {
 			err = nil

@@ -15,9 +15,11 @@ const previousRowsSpace = 0
 
 // source feeds a stage from one partition of a topic.
 type source struct {
-	c       *taskContext
-	cursor  cursor
-	decoder *recordDecoder
+	c      *taskContext
+	cursor cursor
+	// decoder is nil after Task.FreeBuffers. largestArena is the most bytes that it has decoded at a time.
+	decoder      *recordDecoder
+	largestArena int
 	// lost is the part of Input.Lost that has been counted.
 	lost int64
 	// limit is the most records of the next batch. It shrinks when a batch is cut short, so that
@@ -31,9 +33,21 @@ type source struct {
 }
 
 func newSource(c *taskContext) (*source, error) {
-	decoder, err := newRecordDecoder(c)
 	input := c.env.Input(0)
-	return &source{c: c, cursor: cursor{Input: input}, lost: input.Lost(), decoder: decoder, limit: c.config.BatchRows, loadEnd: -1}, err
+	s := &source{c: c, cursor: cursor{Input: input}, lost: input.Lost(), limit: c.config.BatchRows, loadEnd: -1}
+	return s, s.openDecoder()
+}
+
+func (s *source) openDecoder() error {
+	if s.decoder != nil {
+		return nil
+	}
+	decoder, err := newRecordDecoder(s.c)
+	if err == nil {
+		s.decoder = decoder
+		s.c.bufferBytes += nodeBytes * (1 + len(decoder.keyColumns) + len(decoder.valueColumns))
+	}
+	return err
 }
 
 // step processes one batch of records, and reports whether there may be more.
@@ -82,6 +96,11 @@ func (s *source) publish(lastRowAt int64) (idleAt int64) {
 
 // process decodes records and passes their rows on. It returns how many records are done.
 func (s *source) process(records []record.Record) (done int, err error) {
+	if err := s.openDecoder(); errors.Is(err, format.ErrNotYet) {
+		return 0, ErrNotYet
+	} else if err != nil {
+		return 0, err
+	}
 	c, d := s.c, s.decoder
 	c.records = records
 	b := d.begin(len(records))
@@ -107,6 +126,7 @@ func (s *source) process(records []record.Record) (done int, err error) {
 		}
 		b.rows = append(b.rows, row)
 	}
+	c.noteBuffer(&s.largestArena, d.arena.Size())
 	stop, err := c.run(c.next, b)
 	if stop>>d.shift < done {
 		done = stop >> d.shift

@@ -35,7 +35,7 @@ func newSteps(c *taskContext, steps []*plan.Step, last consumer) (next consumer,
 		if err != nil {
 			return nil, err
 		}
-		next = newEvaluator(c, s, next)
+		next = newEvaluator(c, s, countVectors(step), next)
 	}
 	return next, nil
 }
@@ -61,10 +61,13 @@ type evaluator struct {
 	rows int
 	// steps is the work that the current slice may still do.
 	steps int
+	// vectors is the number of vectors that the computation fills, and largest the most bytes that it has needed.
+	vectors, largest int
 }
 
-func newEvaluator(c *taskContext, step computation, next consumer) *evaluator {
-	e := &evaluator{c: c, step: step, next: next, rows: 1}
+func newEvaluator(c *taskContext, step computation, vectors int, next consumer) *evaluator {
+	c.bufferBytes += vectors * nodeBytes
+	e := &evaluator{c: c, step: step, next: next, rows: 1, vectors: vectors}
 	e.functions = function.Context{Arena: &types.Arena{}, Random: c.config.Random, Fail: e.fail, Steps: &e.steps}
 	return e
 }
@@ -74,6 +77,9 @@ func (e *evaluator) consume(b *batch) error {
 	for rows := b.rows; len(rows) > 0; {
 		if len(rows) < len(b.rows) && len(b.origin) == 0 && e.c.canCut && e.c.lambdas.stepIsOver() {
 			return e.c.cutAt(rows[0])
+		}
+		if err := e.c.yield(); err != nil {
+			return err
 		}
 		n := min(len(rows), e.rows)
 		if b.kind[rows[n-1]] == rowPrevious {
@@ -90,6 +96,8 @@ func (e *evaluator) consume(b *batch) error {
 		e.steps = allowed
 		e.step.evaluate(&e.functions, &e.part)
 		size, work := e.functions.Arena.Size(), allowed-max(e.steps, 0)
+		lambdaRows := min(work, e.vectors*types.BatchRows) // each row of a vector in a lambda costs a step
+		e.c.noteBuffer(&e.largest, size+(e.vectors*len(b.kind)+lambdaRows)*vectorRowBytes)
 		if (size >= retryBytes || e.steps <= 0) && e.rows > 1 { // rows may have failed for lack of room or steps
 			e.c.problems, e.rows = e.c.problems[:problems], 1
 			e.c.lambdas.spent += work

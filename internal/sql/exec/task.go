@@ -52,6 +52,9 @@ type Config struct {
 	Random rand.Source
 	// BatchRows is the most rows of a batch, or 0 for types.BatchRows. No result depends on it.
 	BatchRows int
+	// Yield, if set, is called often during a step, so that a costly batch can be interrupted. It may
+	// block. Step returns its error.
+	Yield func() error
 }
 
 // HasState reports whether the tasks of a stage need Config.State.
@@ -107,7 +110,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 		return nil, errUnknownStep
 	}
 	lambdas, batchRows := newLambdaBudget(config.Plan.Stages[config.ID.Stage])
-	config.BatchRows = min(cmp.Or(config.BatchRows, batchRows), batchRows)
+	config.BatchRows = min(cmp.Or(config.BatchRows, batchRows), batchRows, fittingRows(config.Plan.Stages[config.ID.Stage]))
 	t := &Task{c: taskContext{
 		plan: config.Plan, stage: config.Plan.Stages[config.ID.Stage], env: env, config: &config, state: config.State,
 		functions: function.Context{Arena: &types.Arena{}, Random: config.Random}, outRows: config.BatchRows, mark: unheard(),
@@ -136,7 +139,8 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.next, err = newSteps(c, steps, last); err != nil {
+	c.next = &stepChain{c: c, steps: steps, last: last}
+	if err := c.next.compile(); err != nil {
 		return nil, err
 	}
 	return t, nil

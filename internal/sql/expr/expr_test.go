@@ -160,8 +160,8 @@ func TestLimits(t *testing.T) {
 		fields[i] = fmt.Sprintf("f%d := a", i)
 	}
 	for _, c := range [][2]string{
-		{"ARRAY[" + strings.Repeat("STRUCT(), ", 50_000) + "STRUCT(" + strings.Join(fields, ", ") + ")]", "more than 10000 parts"},
-		{"a = 1" + strings.Repeat(" AND a = 1", 100_000), "more than 10000 parts"},
+		{"ARRAY[" + strings.Repeat("STRUCT(), ", 30_000) + "STRUCT(" + strings.Join(fields, ", ") + ")]", "more than 10000 parts"},
+		{"a = 1" + strings.Repeat(" AND a = 1", 40_000), "more than 10000 parts"},
 		{reduce, "more than 10000 parts"},
 		{strings.Repeat("ARRAY[", 60) + "a" + strings.Repeat("]", 60), "the type is too large"},
 		{"a IN (1" + strings.Repeat(", 2", 50_000) + ")", "BOOLEAN: TRUE"},

@@ -44,6 +44,8 @@ type Options struct {
 	Send func(row exec.Row)
 	// Report, if set, receives each entry for the processing log.
 	Report func(p exec.Problem)
+	// Yield is exec.Config.Yield. It may call Query.HeldBytes.
+	Yield func() error
 }
 
 // flow is all tasks of one plan.
@@ -84,6 +86,9 @@ func (f *flow) open() error {
 		return err
 	}
 	for w := range f.workers {
+		if f.sink == nil && w.config.ID.Index > 0 {
+			continue // a stage's first task finds all errors, and Query.Step opens the others
+		}
 		if err := w.open(); err != nil {
 			return err
 		}
@@ -105,7 +110,7 @@ func (f *flow) workers(yield func(*worker) bool) {
 func (f *flow) addWorker(stage int) *worker {
 	w := &worker{flow: f, stage: f.plan.Stages[stage], config: exec.Config{
 		Plan: f.plan, ID: exec.TaskID{Stage: stage, Index: len(f.stages[stage])},
-		Limit: f.limit, Schemas: f.Schemas, Random: f.Random, BatchRows: f.tuning.BatchRows,
+		Limit: f.limit, Schemas: f.Schemas, Random: f.Random, BatchRows: f.tuning.BatchRows, Yield: f.Yield,
 	}}
 	f.stages[stage] = append(f.stages[stage], w)
 	if s := f.sink; s != nil {

@@ -7,8 +7,6 @@ const (
 	activeSources = 4
 	// readBytes is how much is read from an input at a time.
 	readBytes = 256 << 10
-	// keptBufferBytes is the largest buffer that an input keeps while it has nothing to read.
-	keptBufferBytes = 64 << 10
 	// stepOutputBytes is the output after which a task ends its step.
 	stepOutputBytes = 1 << 20
 )

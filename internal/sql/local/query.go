@@ -19,6 +19,9 @@ type Query struct {
 	// round lists the tasks that have yet to take their turn, and status sums up those that have.
 	round  []*worker
 	status Status
+	// held is HeldBytes. During a step it leaves out the reachableBytes of the task stepping.
+	held     int
+	stepping *worker
 }
 
 // Status is the outcome of a query's step.
@@ -50,6 +53,10 @@ func newQuery(p *plan.Plan, options Options, tuning Tuning) (*Query, error) {
 		}
 		return nil, err
 	}
+	for w := range q.flow.workers {
+		w.freeBuffers()
+		q.held += w.reachableBytes() // the inboxes are empty
+	}
 	return q, nil
 }
 
@@ -65,7 +72,10 @@ func (q *Query) Step(now int64) (Status, error) {
 	if len(q.round) > 0 && !f.limit.Reached() {
 		w := q.round[0]
 		q.round = q.round[1:]
-		if err := q.stepWorker(w, now); err != nil {
+		q.held, q.stepping = q.held-w.reachableBytes(), w
+		err := q.stepWorker(w, now)
+		q.held, q.stepping = q.held+w.reachableBytes(), nil
+		if err != nil {
 			return Status{}, err
 		}
 	}
@@ -135,11 +145,28 @@ func (q *Query) Counters() exec.Counters { return q.flow.counters() }
 // Memory returns the bytes that the query takes from Options.Memory.
 func (q *Query) Memory() (bytes int64) {
 	for w := range q.flow.workers {
-		if bytes += int64(w.pinned); w.config.State != nil {
-			bytes += int64(w.config.State.Bytes())
-		}
+		bytes += int64(w.stateBytes())
 	}
 	return bytes
+}
+
+// HeldBytes estimates the memory of the query's buffers and inboxes. It includes Memory unless the
+// query is a push query, whose state stays while the query is idle.
+func (q *Query) HeldBytes() int {
+	if q.stepping != nil {
+		return q.held + q.stepping.reachableBytes()
+	}
+	return q.held
+}
+
+// FreeBuffers frees the buffers that the query keeps only for speed. Records that were read but not
+// processed stay.
+func (q *Query) FreeBuffers() {
+	for w := range q.flow.workers {
+		q.held -= w.reachableBytes()
+		w.freeBuffers()
+		q.held += w.reachableBytes()
+	}
 }
 
 // Close releases the query's memory.

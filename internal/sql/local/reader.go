@@ -3,6 +3,7 @@ package local
 import (
 	"encoding/binary"
 	"math"
+	"unsafe"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -60,6 +61,18 @@ func (c *reader) rewind() {
 	c.window, c.at, c.unparsed, c.buffer, c.next = nil, 0, nil, nil, c.committed
 }
 
+// bufferBytes returns the memory of the reader's buffers.
+func (c *reader) bufferBytes() int {
+	return cap(c.buffer) + cap(c.window)*int(unsafe.Sizeof(record.Record{})) + cap(c.unparsed)*int(unsafe.Sizeof(unparsedBatch{}))
+}
+
+// freeBuffers frees the buffers if all their records are consumed.
+func (c *reader) freeBuffers() {
+	if c.at == len(c.window) && len(c.unparsed) == 0 {
+		c.window, c.at, c.unparsed, c.buffer = nil, 0, nil, nil
+	}
+}
+
 // Peek implements exec.Input.
 func (c *reader) Peek(limit int) ([]record.Record, error) {
 	for c.at == len(c.window) {
@@ -114,9 +127,6 @@ func (c *reader) read() (atEnd bool, err error) {
 		c.lost, c.next = c.lost+int64(start-c.next), start
 	}
 	if c.next >= min(end, c.until) {
-		if cap(c.buffer) > keptBufferBytes {
-			c.buffer, c.window, c.unparsed = nil, nil, nil
-		}
 		return true, nil
 	}
 	c.buffer = c.buffer[:0]

@@ -24,7 +24,9 @@ type worker struct {
 	// pending has the records for each output since the last commit, and last the dead letters.
 	pending      []record.Builder
 	pendingBytes int
-	changed      bool
+	// largestPending is the most bytes that the builders in pending have held.
+	largestPending int
+	changed        bool
 	// done means that the task of a query that ends has ended, and is closed.
 	done bool
 	// pinned is the task's memory outside its state, as last charged.
@@ -83,7 +85,51 @@ func (w *worker) close() {
 		in.rewind()
 	}
 	_ = w.flow.Memory.Pin(-int64(w.pinned)) // the error says that other queries hold too much
-	w.task, w.config.State, w.pinned, w.pendingBytes, w.changed = nil, nil, 0, 0, false
+	w.task, w.config.State, w.pinned, w.changed = nil, nil, 0, false
+	w.pending, w.pendingBytes, w.largestPending = nil, 0, 0
+}
+
+// stateBytes returns what the task takes from Options.Memory.
+func (w *worker) stateBytes() int {
+	if w.config.State == nil {
+		return w.pinned
+	}
+	return w.pinned + w.config.State.Bytes()
+}
+
+// reachableBytes returns the part of Query.HeldBytes that a step of this task can change. An inbox
+// counts for both its sender and its receiver.
+func (w *worker) reachableBytes() int {
+	bytes := w.largestPending
+	if w.task != nil {
+		bytes += w.task.BufferBytes()
+	}
+	if w.flow.bounded() {
+		bytes += w.stateBytes()
+	}
+	for _, in := range w.inputs {
+		bytes += in.bufferBytes()
+		if inbox, ok := in.partition.(*memoryLog); ok {
+			bytes += inbox.bytes
+		}
+	}
+	for _, inbox := range w.outputs {
+		bytes += inbox.bytes
+	}
+	return bytes
+}
+
+// freeBuffers frees what the task keeps only for speed. Its output must be committed.
+func (w *worker) freeBuffers() {
+	if w.task == nil {
+		return
+	}
+	w.task.FreeBuffers()
+	for _, in := range w.inputs {
+		in.freeBuffers()
+	}
+	clear(w.pending)
+	w.largestPending = 0
 }
 
 func (w *worker) step(now int64) (exec.Status, error) {
@@ -157,6 +203,7 @@ func (w *worker) Emit(to exec.Target, r *record.Record) error {
 	}
 	w.pending[to.Index].Add(*r)
 	w.pendingBytes += r.MaxSize()
+	w.largestPending = max(w.largestPending, w.pendingBytes)
 	return nil
 }
 

@@ -3,6 +3,8 @@ package syntax
 const (
 	// MaxStatementBytes bounds the text of a statement, also after variables are substituted.
 	MaxStatementBytes = 1 << 20
+	// maxTokens bounds the words, literals and symbols of a statement, and so the memory of its tree.
+	maxTokens = 200_000
 	// MaxDepth bounds the levels of an expression.
 	MaxDepth = 500
 	// maxSources bounds the streams, tables and subqueries that one statement reads.

@@ -37,6 +37,7 @@ type parser struct {
 	expected []string
 	depth    int
 	sources  int
+	tokens   int
 }
 
 func tooLong(at Pos) error {
@@ -71,6 +72,9 @@ func parse[T any](text string, start Pos, rule func(*parser) T) (result T, err e
 
 // advance consumes the current token and returns it.
 func (p *parser) advance() token {
+	if p.tokens++; p.tokens > maxTokens+1 { // the end of the text is a token too
+		failAt(p.token, "the statement has more than %d words, literals and symbols; split it into several", maxTokens)
+	}
 	p.previous, p.token, p.expected = p.token, p.lexer.next(), p.expected[:0]
 	return p.previous
 }

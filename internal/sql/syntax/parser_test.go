@@ -155,7 +155,7 @@ func TestMistakes(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	const many = 100_000
+	const many = maxTokens / 4
 	for _, c := range [][2]string{
 		{strings.Repeat("(", many), "levels deep"},
 		{strings.Repeat("NOT ", many), "levels deep"},
@@ -166,6 +166,7 @@ func TestLimits(t *testing.T) {
 		{"CAST(a AS " + strings.Repeat("ARRAY<", many), "levels deep"},
 		{"* FROM " + strings.Repeat("(SELECT * FROM ", many/2), "sources"},
 		{strings.Repeat("a", maxNameBytes+1), "the name is longer"},
+		{"a" + strings.Repeat(" OR a", maxTokens/2), "words, literals and symbols"},
 		{strings.Repeat(" ", MaxStatementBytes), "the statement is longer"},
 	} {
 		if _, err := Parse("SELECT " + c[0] + " FROM s"); err == nil || !strings.Contains(err.Error(), c[1]) {

@@ -1,6 +1,10 @@
 package syntax
 
-import "strings"
+import (
+	"iter"
+	"slices"
+	"strings"
+)
 
 // Piece is the text of one statement of a script.
 type Piece struct {
@@ -14,24 +18,42 @@ type Piece struct {
 
 // Split cuts a script at the semicolons outside quotes and comments. It leaves out empty
 // statements, and the comments between statements. It accepts any text.
-func Split(script string) (pieces []Piece) {
-	l := lexer{text: script, pos: Pos{Line: 1, Column: 1}}
-	for {
-		l.take(blankLength(script[l.offset:]))
-		rest := script[l.offset:]
-		if rest == "" {
-			return pieces
-		}
-		n := 0
-		for n < len(rest) && rest[n] != ';' {
-			enclosed, _ := enclosedLength(rest[n:])
-			n += max(enclosed, 1)
-		}
-		piece := Piece{Pos: l.pos, Complete: n < len(rest)}
-		if piece.Text = l.take(min(n+1, len(rest))); n > 0 {
-			pieces = append(pieces, piece)
+func Split(script string) []Piece { return slices.Collect(Pieces(script)) }
+
+// Pieces yields what Split returns, one piece at a time.
+func Pieces(script string) iter.Seq[Piece] {
+	return func(yield func(Piece) bool) {
+		l := lexer{text: script, pos: Pos{Line: 1, Column: 1}}
+		for {
+			l.take(blankLength(script[l.offset:]))
+			rest := script[l.offset:]
+			if rest == "" {
+				return
+			}
+			n := 0
+			for n < len(rest) && rest[n] != ';' {
+				enclosed, _ := enclosedLength(rest[n:])
+				n += max(enclosed, 1)
+			}
+			piece := Piece{Pos: l.pos, Complete: n < len(rest)}
+			if piece.Text = l.take(min(n+1, len(rest))); n > 0 && !yield(piece) {
+				return
+			}
 		}
 	}
+}
+
+// CountTokens returns an upper bound on the words, literals and symbols that the parser takes from a
+// statement, also after variables are substituted. It allocates nothing, and accepts any text.
+func CountTokens(text string) (count int) {
+	for ; count < maxTokens; count++ {
+		if text = text[blankLength(text):]; text == "" {
+			break
+		}
+		enclosed, _ := enclosedLength(text)
+		text = text[max(enclosed, runLength(text, isWordRune), 1):]
+	}
+	return count
 }
 
 // Complete reports whether text ends outside any statement, so that an interactive client need

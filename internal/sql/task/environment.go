@@ -49,13 +49,22 @@ type endsRequest struct {
 	retryAt time.Duration
 }
 
+// checkDefinition interrupts a step once the query was terminated, paused or replaced.
+func (e *environment) checkDefinition() error {
+	own := e.job.Job
+	if now := e.kind.opts.Broker.Metadata.Jobs().Jobs.Job(own.ID); now == nil || now.Revision != own.Revision {
+		return exec.ErrReopen
+	}
+	return nil
+}
+
 // connect finds the task's inputs and outputs, and fills in its configuration.
 func (e *environment) connect(c *exec.Config) error {
 	tasks, p := e.job.Job.Tasks, e.spec.Plan
 	e.id = IDOf(&tasks[e.job.Task])
 	*c = exec.Config{
 		Plan: p, ID: e.id, SinkOwners: e.spec.SinkOwners, KeySchemaID: e.spec.KeySchemaID, ValueSchemaID: e.spec.ValueSchemaID,
-		Schemas: &e.schemas, Random: randomSource{},
+		Schemas: &e.schemas, Random: randomSource{}, Yield: e.checkDefinition,
 	}
 	e.schemas.env = e
 	stage := p.Stages[e.id.Stage]

@@ -13,7 +13,8 @@ import (
 
 // statementByteCost is what SQL may allocate for each byte of a statement, beyond byteCost: it
 // parses the statement into a tree, and checks and plans that. This counts garbage too, about
-// 650 bytes per byte of a SELECT with thousands of expressions.
+// 650 bytes per byte of a SELECT with thousands of expressions. The engine reserves the part that
+// stays allocated from the memory budget.
 const statementByteCost = 1024
 
 // Lists show only what the user may describe, and a user can close only the user's own queries.

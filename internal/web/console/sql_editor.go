@@ -8,6 +8,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
@@ -30,7 +31,9 @@ func (q *request) sqlSession() (*sql.Session, error) {
 	if engine == nil {
 		return nil, ops.Errorf(ops.Unavailable, "SQL is not available until the node has started")
 	}
-	return engine.NewSession(q.who, q.vhost), nil
+	session := engine.NewSession(q.who, q.vhost)
+	session.Memory, session.Disconnect = listen.AnswerMemoryOf(q.Context()), func() { listen.Disconnect(q.Request) }
+	return session, nil
 }
 
 // sqlAnswer executes one statement, whose answer must have the given type.

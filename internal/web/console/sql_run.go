@@ -213,7 +213,7 @@ func showRows[T any](run *sqlRun, r *sqlResult, source batches[T], convert func(
 		}
 		if run.send != nil {
 			run.send("rows", r)
-			r.Rows = r.Rows[:0]
+			r.Rows = nil
 			status(".")
 		}
 	}

@@ -45,6 +45,8 @@ type call struct {
 	audit             *audit.Request
 	// c.refused is set if the response has status 401 or 403.
 	refused bool
+	// c.sent, if set, receives the number of bytes after each write.
+	sent func(bytes int)
 }
 
 // ServeHTTP implements http.Handler.
@@ -121,6 +123,7 @@ func (c *call) admitWrite() error {
 // session returns a new session of the client.
 func (c *call) session(properties, variables ksqltypes.Values) *sql.Session {
 	s := c.node.SQL().NewSession(c.who, c.tenant)
+	s.Memory, s.Disconnect = listen.AnswerMemoryOf(c.Context()), func() { listen.Disconnect(c.Request) }
 	maps.Copy(s.Properties, properties)
 	maps.Copy(s.Variables, variables)
 	return s

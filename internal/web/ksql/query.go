@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
 	"github.com/polylog-mq/polylog/internal/sql"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 )
 
@@ -66,13 +68,43 @@ func (c *call) run(session *sql.Session, text, field string, framing framing) er
 	return nil
 }
 
+// beginQuery prepares the response of a query that has started.
+func (c *call) beginQuery(id string, output sql.Output) {
+	c.w.Header().Set(ksqltypes.QueryIDHeader, id)
+	c.sent = output.Sent
+	_ = c.Body.Close() // releases the request's memory; the body was read to its end
+}
+
+// rowBuffers holds the buffers for encoded rows, so that an idle query needs none.
+var rowBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// sendBatch encodes and sends a batch, in parts of just above sendAbove bytes. It reports whether the
+// client has taken them.
+func sendBatch[T any](s *stream, output sql.Output, batch []T, sendAbove int, appendRow func(dst []byte, row *T) []byte) bool {
+	buffer := rowBuffers.Get().(*[]byte)
+	out := (*buffer)[:0]
+	for i := range batch {
+		if out = appendRow(out, &batch[i]); len(out) > sendAbove || i == len(batch)-1 && len(out) > 0 {
+			if output.Hold(len(out)); !s.send(out) {
+				return false
+			}
+			out = out[:0]
+		}
+	}
+	if cap(out) <= 2*writeStep {
+		*buffer = out
+		rowBuffers.Put(buffer)
+	}
+	return true
+}
+
 func sendRows(s *stream, session *sql.Session, statement sql.Statement, framing framing) error {
 	rows, err := session.Query(s.ctx, statement)
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
-	s.c.w.Header().Set(ksqltypes.QueryIDHeader, rows.ID)
+	s.c.beginQuery(rows.ID, rows.Output())
 	if !s.start(framing.mediaType(), framing.appendHeader(nil, rows), framing == asElements) {
 		return nil
 	}
@@ -80,20 +112,10 @@ func sendRows(s *stream, session *sql.Session, statement sql.Statement, framing 
 	if framing == asLines && s.c.ProtoMajor == 2 {
 		sendAbove = 0 // some clients parse each DATA frame as one row
 	}
-	var out []byte
+	appendRow := func(dst []byte, row *exec.Row) []byte { return framing.appendRow(dst, rows.Columns, row) }
 	for rows.Next() {
-		batch := rows.Batch()
-		for i := range batch {
-			out = framing.appendRow(out, rows.Columns, &batch[i])
-			if len(out) > sendAbove || i == len(batch)-1 && len(out) > 0 {
-				if !s.send(out) {
-					return nil
-				}
-				out = out[:0]
-			}
-		}
-		if cap(out) > 2*writeStep { // an idle query must not keep the memory of a large row
-			out = nil
+		if !sendBatch(s, rows.Output(), rows.Batch(), sendAbove, appendRow) {
+			return nil
 		}
 	}
 	s.end(framing.appendEnd(nil, rows, s.failure(rows.Err())))
@@ -107,28 +129,23 @@ func sendRecords(s *stream, session *sql.Session, statement sql.Statement) error
 		return err
 	}
 	defer printer.Close()
-	s.c.w.Header().Set(ksqltypes.QueryIDHeader, printer.ID)
+	s.c.beginQuery(printer.ID, printer.Output())
 	if !s.start(ksqltypes.Text, nil, false) {
 		return nil
 	}
 	var keyFormat, valueFormat string
+	appendRecord := func(dst []byte, record *sql.Printed) []byte {
+		if record.KeyFormat != "" && record.KeyFormat != keyFormat {
+			keyFormat, dst = record.KeyFormat, fmt.Appendln(dst, "Key format:", record.KeyFormat)
+		}
+		if record.ValueFormat != "" && record.ValueFormat != valueFormat {
+			valueFormat, dst = record.ValueFormat, fmt.Appendln(dst, "Value format:", record.ValueFormat)
+		}
+		return append(append(dst, record.String()...), '\n')
+	}
 	for printer.Next() {
-		var out []byte
-		batch := printer.Batch()
-		for i := range batch {
-			record := &batch[i]
-			if record.KeyFormat != "" && record.KeyFormat != keyFormat {
-				keyFormat, out = record.KeyFormat, fmt.Appendln(out, "Key format:", record.KeyFormat)
-			}
-			if record.ValueFormat != "" && record.ValueFormat != valueFormat {
-				valueFormat, out = record.ValueFormat, fmt.Appendln(out, "Value format:", record.ValueFormat)
-			}
-			if out = append(append(out, record.String()...), '\n'); len(out) > writeStep || i == len(batch)-1 {
-				if !s.send(out) {
-					return nil
-				}
-				out = out[:0]
-			}
+		if !sendBatch(s, printer.Output(), printer.Batch(), writeStep, appendRecord) {
+			return nil
 		}
 	}
 	var last []byte

@@ -21,7 +21,9 @@ func (c *call) write(p []byte, flush bool) (err error) {
 		_ = control.SetWriteDeadline(time.Now().Add(c.times.write)) // fails only on a closed connection
 		n := min(len(p), writeStep)
 		_, err = c.w.Write(p[:n])
-		p = p[n:]
+		if p = p[n:]; c.sent != nil {
+			c.sent(n)
+		}
 	}
 	if err == nil && flush {
 		if err = control.Flush(); err == nil {
