@@ -101,6 +101,12 @@ type flood struct {
 	rounds  int
 }
 
+// severalUsers is a protocol with a limit for each user, which the slow clients must not reach.
+type severalUsers interface {
+	// asUser returns a slow client's script with the login of that client's user.
+	asUser(script []byte, client int) []byte
+}
+
 // run opens the slow connections, each of which sends the given bytes and then does nothing. It
 // closes them once the server has disconnected some of them and has completed a large round
 // trip for the client p.
@@ -110,6 +116,9 @@ func (f *flood) run(ctx context.Context, script []byte, p protocol, half func(no
 	defer clients.Wait()
 	slow, stop := context.WithCancel(ctx)
 	defer stop()
+	// Count from before the first connection: the server may disconnect every client that it has
+	// admitted while the others still connect.
+	disconnected := half(f.serve(ctx)).Disconnects
 	for i := range *slowClients {
 		nc, err := (&net.Dialer{Control: smallBuffers}).DialContext(ctx, "tcp", f.address)
 		if err != nil {
@@ -119,12 +128,15 @@ func (f *flood) run(ctx context.Context, script []byte, p protocol, half func(no
 			_ = nc.(*net.TCPConn).SetLinger(0)
 			_ = nc.Close()
 		})
-		clients.Go(func() { _, _ = nc.Write(script) }) // the server may stop reading, or hang up
+		own := script
+		if users, ok := p.(severalUsers); ok {
+			own = users.asUser(script, i)
+		}
+		clients.Go(func() { _, _ = nc.Write(own) }) // the server may stop reading, or hang up
 		if i%200 == 0 {
 			f.serve(ctx)
 		}
 	}
-	disconnected := half(f.serve(ctx)).Disconnects
 	m := f.serveUntil(ctx, "stalled clients are disconnected", func(m nodeMemory) bool { return half(m).Disconnects > disconnected })
 	f.t.Logf("%d MiB used, %+v", m.UsedBytes>>20, half(m))
 	if err := p.roundTrip(largeBytes); err != nil {

@@ -3,6 +3,7 @@ package hostile
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -31,7 +32,6 @@ func insertBody(stream string, id, size int) string {
 		"INSERT INTO `%[1]s` VALUES (%d, '%s')", stream, id, strings.Repeat("#", size))
 }
 
-// post does not log in: the slow clients log in as guest, and reach that user's limit of queries.
 func (c *sqlClient) post(path, body string) ([]byte, error) {
 	r, err := http.NewRequestWithContext(c.ctx, http.MethodPost, "http://"+c.s.Address("sql")+path, strings.NewReader(body))
 	if err != nil {
@@ -54,7 +54,24 @@ func (*sqlClient) unfinishedRequest() []byte {
 	return unfinished(rawHTTP("POST /ksql", guest, insertBody("sql-"+bait, 0, largeBytes)))
 }
 
+// sqlUsers is the number of users among whom the slow readers are divided.
+const sqlUsers = 8
+
+func (*sqlClient) asUser(script []byte, client int) []byte {
+	if !bytes.HasPrefix(script, []byte("POST /query")) {
+		return script // thousands of copies of a large request would take gigabytes
+	}
+	login := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "reader-%d:secret", client%sqlUsers))
+	return bytes.Replace(script, []byte(guest), []byte("Authorization: Basic "+login), 1)
+}
+
 func (c *sqlClient) largeAnswer() []byte {
+	for i := range sqlUsers {
+		_, err := ask(c.ctx, "PUT", fmt.Sprint(c.s.HTTP(), "/api/users/reader-", i), "", `{"password":"secret","tags":""}`)
+		c.must(err)
+		_, err = ask(c.ctx, "PUT", fmt.Sprint(c.s.HTTP(), "/api/permissions/%2F/reader-", i), "", `{"configure":"","write":"","read":".*"}`)
+		c.must(err)
+	}
 	for id := range baitMessages {
 		_, err := c.post("/ksql", insertBody("sql-"+bait, id, largeBytes))
 		c.must(err)
