@@ -11,12 +11,16 @@ import (
 // or limit if all ids are smaller. It is a binary search that may read indexes from disk, but
 // no records. Errors: ErrNoPartition.
 func (s *Store) FindID(p record.PartitionID, from, limit record.Offset, id record.EntryID) (record.Offset, error) {
+	return s.searchID(p, from, limit, id, false)
+}
+
+func (s *Store) searchID(p record.PartitionID, from, limit record.Offset, id record.EntryID, held bool) (record.Offset, error) {
 	part := s.partitions.get(p)
 	if part == nil {
 		return 0, ErrNoPartition
 	}
 	for range maxRetries {
-		o, err := s.findID(part, from, limit, id)
+		o, err := s.findID(part, from, limit, id, held)
 		if !errors.Is(err, errGone) {
 			return o, err
 		}
@@ -24,10 +28,10 @@ func (s *Store) FindID(p record.PartitionID, from, limit record.Offset, id recor
 	return 0, fmt.Errorf("searching partition %d for entry %d-%d: %w too often", p, uint64(id.Time), id.Seq, errGone)
 }
 
-func (s *Store) findID(p *partition, from, limit record.Offset, id record.EntryID) (record.Offset, error) {
+func (s *Store) findID(p *partition, from, limit record.Offset, id record.EntryID, held bool) (record.Offset, error) {
 	p.mu.RLock()
 	dropped := p.drop.dropped
-	from, limit = max(from, p.logStart.now), min(limit, p.next)
+	from, limit = max(from, p.lowest(held)), min(limit, p.next)
 	p.mu.RUnlock()
 	if dropped {
 		return 0, ErrNoPartition

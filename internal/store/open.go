@@ -130,7 +130,7 @@ func (s *Store) restore(st *checkpoint.State) {
 			if f.Priority != AllPriorities {
 				at = &p.makeChain(f.Priority).logStart
 			}
-			*at = logStart{now: f.Offset, durable: f.Offset}
+			*at = logStart{now: f.Offset, saved: f.Offset, durable: f.Offset}
 			p.next = max(p.next, f.Offset)
 		}
 	}

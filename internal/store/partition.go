@@ -25,6 +25,7 @@ type partition struct {
 	chains []*chain
 	// logStart applies to all priorities.
 	logStart logStart
+	holds    []*Hold
 	drop     drop
 	// partition.unsaved is set while the partition is in partitionTable.unsaved.
 	unsaved bool
@@ -71,8 +72,10 @@ func compareSpans(a, b span) int { return cmp.Compare(a.first, b.first) }
 type logStart struct {
 	now, old     record.Offset
 	nowAt, oldAt record.Index
-	durable      record.Offset
-	durableAt    record.Index
+	// saved is the checkpointed value. Records below durable may be removed from the disk.
+	// durable <= saved <= now, and durable < saved only because of a Hold.
+	saved, durable record.Offset
+	durableAt      record.Index
 }
 
 func (f *logStart) raise(i record.Index, o record.Offset) bool {
@@ -89,16 +92,16 @@ func (f *logStart) raise(i record.Index, o record.Offset) bool {
 	return true
 }
 
-// cut marks the newest value set at or before index i as durable, and reports whether that is
-// the current value.
-func (f *logStart) cut(i record.Index) bool {
+// cut marks the newest value set at or before index i as saved, and as durable up to the offset
+// held. It reports whether the current value is durable.
+func (f *logStart) cut(i record.Index, held record.Offset) bool {
 	switch {
 	case f.nowAt <= i:
-		f.durable = f.now
+		f.saved = f.now
 	case f.oldAt <= i:
-		f.durable = max(f.durable, f.old)
+		f.saved = max(f.saved, f.old)
 	}
-	f.durableAt = i
+	f.durable, f.durableAt = max(f.durable, min(f.saved, held)), i
 	return f.durable == f.now
 }
 
@@ -222,10 +225,10 @@ func (s *span) release() {
 func (p *partition) settle(applied func(record.ShardID) record.Index) (rec checkpoint.Partition, more bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	i := applied(p.group)
-	done := p.logStart.cut(i)
+	i, held := applied(p.group), p.heldFrom()
+	done := p.logStart.cut(i, held)
 	for _, c := range p.chains {
-		done = c.logStart.cut(i) && done
+		done = c.logStart.cut(i, held) && done
 	}
 	done = p.compaction.cut(i) && done
 	if p.drop.dropped && p.drop.at <= i {
@@ -233,12 +236,12 @@ func (p *partition) settle(applied func(record.ShardID) record.Index) (rec check
 	}
 	p.prune(p.drop.durable)
 	rec = checkpoint.Partition{ID: p.id, Dropped: p.drop.durable, Cleaned: p.compaction.cleaned}
-	if p.logStart.durable > 0 {
-		rec.LogStarts = append(rec.LogStarts, checkpoint.LogStart{Priority: AllPriorities, Offset: p.logStart.durable})
+	if p.logStart.saved > 0 {
+		rec.LogStarts = append(rec.LogStarts, checkpoint.LogStart{Priority: AllPriorities, Offset: p.logStart.saved})
 	}
 	for _, c := range p.chains {
-		if c.logStart.durable > 0 {
-			rec.LogStarts = append(rec.LogStarts, checkpoint.LogStart{Priority: c.level, Offset: c.logStart.durable})
+		if c.logStart.saved > 0 {
+			rec.LogStarts = append(rec.LogStarts, checkpoint.LogStart{Priority: c.level, Offset: c.logStart.saved})
 		}
 	}
 	p.unsaved = !p.drop.durable && (!done || p.drop.dropped)

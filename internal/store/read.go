@@ -92,15 +92,15 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 	// at or above the log start offset never disappear.
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return p.readable(from)
+	return p.readable(from, dst.Held)
 }
 
 // readable returns an error if the offset cannot be read; p.mu is held.
-func (p *partition) readable(from record.Offset) error {
+func (p *partition) readable(from record.Offset, held bool) error {
 	if p.drop.dropped {
 		return ErrNoPartition
 	}
-	if from < p.logStart.now && !fault.On(fault.BelowLogStart) || from > p.next {
+	if from < p.lowest(held) && !fault.On(fault.BelowLogStart) || from > p.next {
 		return ErrOffsetOutOfRange
 	}
 	return nil
@@ -110,7 +110,7 @@ func (p *partition) readable(from record.Offset) error {
 func (r *Result) begin(s *Store, p *partition, from record.Offset, limit *record.Offset) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if err := p.readable(from); err != nil {
+	if err := p.readable(from, r.Held); err != nil {
 		return err
 	}
 	*limit = min(*limit, p.next)

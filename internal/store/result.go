@@ -33,6 +33,8 @@ type Result struct {
 	// batches that precede its start offset. The read fails only if it can return no batch at
 	// all.
 	Salvage bool
+	// Held, set by a caller that has a Hold, allows reads below the log start offset.
+	Held bool
 
 	// Buffers are the batches' bytes in order, shared and immutable.
 	Buffers [][]byte

@@ -41,9 +41,14 @@ func (p *Partition) Entries(res *Result, from, limit record.Offset, maxBytes int
 	if err := p.Read(res, from, limit, maxBytes, true); err != nil {
 		return from, err
 	}
-	aborted := p.Aborted(nil, from, min(res.Next, limit))
+	return res.Next, visitEntries(res, from, p.Aborted(nil, from, min(res.Next, limit)), fn)
+}
+
+// visitEntries calls fn for the records in res from an offset on, except markers and aborted
+// records.
+func visitEntries(res *Result, from record.Offset, aborted []topic.Aborted, fn func(id record.EntryID, r *record.Record) error) error {
 	var current record.Record // reused, because it escapes to the heap
-	err := res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
+	return res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
 		if h.Control() || h.Transactional() && IsAborted(aborted, h) {
 			return nil
 		}
@@ -58,7 +63,6 @@ func (p *Partition) Entries(res *Result, from, limit record.Offset, maxBytes int
 		})
 		return cmp.Or(err, ended)
 	})
-	return res.Next, err
 }
 
 // IsAborted reports whether a batch belongs to one of these aborted transactions.

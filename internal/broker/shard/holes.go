@@ -11,8 +11,7 @@ import (
 // filterDeleted removes individually deleted records from the batches that were added to dst
 // after the given store.Mark, by a read that began at the given offset. Batches without deleted
 // records are unchanged.
-func (p *Partition) filterDeleted(dst *Result, since store.Mark, from record.Offset) error {
-	holes := p.holes.Load()
+func filterDeleted(dst *Result, holes *topic.Holes, since store.Mark, from record.Offset) error {
 	if !holes.Within(from, dst.Next) {
 		return nil
 	}

@@ -177,7 +177,7 @@ func (p *Partition) Read(dst *Result, from, limit record.Offset, maxBytes int, m
 	mark := dst.Mark()
 	err := p.shard.node.Store.Read(dst, p.id, from, min(limit, high), maxBytes, minOne)
 	if err == nil {
-		err = p.filterDeleted(dst, mark, from)
+		err = filterDeleted(dst, p.holes.Load(), mark, from)
 	}
 	return p.shard.readError(err)
 }
@@ -314,6 +314,7 @@ func (p *Partition) Limited() bool { return p.limited.Load() }
 // is called on the shard's loop.
 func (p *Partition) publish() {
 	s := p.state
+	p.logStart.Store(int64(s.LogStart())) // first, so that View notices a trim
 	p.publishAborted()
 	if b := s.Boundaries(); b != p.boundaries.Load() {
 		p.boundaries.Store(b)
@@ -324,7 +325,6 @@ func (p *Partition) publish() {
 	if open := s.LastStable() < s.HighWatermark(); open != p.txnOpen.Load() {
 		p.txnOpen.Store(open)
 	}
-	p.logStart.Store(int64(s.LogStart()))
 	p.size.Store(s.Bytes())
 	p.highWatermark.Store(int64(visibleWatermark(s)))
 	p.lastStable.Store(int64(visibleStable(s)))

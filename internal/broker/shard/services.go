@@ -65,7 +65,7 @@ func (s *Shard) Read(dst *store.Result, p *Partition, from, limit record.Offset,
 	mark := dst.Mark()
 	err := s.node.Store.Read(dst, p.id, from, limit, maxBytes, true)
 	if err == nil {
-		err = p.filterDeleted(dst, mark, from)
+		err = filterDeleted(dst, p.holes.Load(), mark, from)
 	}
 	switch {
 	case err == nil, errors.Is(err, store.ErrNoPartition):

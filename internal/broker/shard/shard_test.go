@@ -495,3 +495,5 @@ func TestPublishToAMissingQueue(t *testing.T) {
 		}
 	}
 }
+
+func (*recordingStore) Hold(record.PartitionID, record.Offset) *store.Hold { return new(store.Hold) }

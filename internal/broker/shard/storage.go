@@ -16,6 +16,7 @@ type Storage interface {
 	DropPartition(g record.ShardID, i record.Index, p record.PartitionID)
 	PagesBetween(g record.ShardID, from, to []byte, yield func(key, value []byte) error) error
 	Read(dst *store.Result, p record.PartitionID, from, limit record.Offset, maxBytes int, minOne bool) error
+	Hold(p record.PartitionID, from record.Offset) *store.Hold
 	FindTime(p record.PartitionID, from, limit record.Offset, ts int64) (store.Found, bool, error)
 	FindID(p record.PartitionID, from, limit record.Offset, id record.EntryID) (record.Offset, error)
 	FindMarkers(p record.PartitionID, from, limit record.Offset) ([]record.Offset, error)

@@ -32,15 +32,17 @@ func (s *session) allows(a access.Action, t access.Type, name string) bool {
 // denied reports whether an explicit deny rule forbids action a on a resource, and audits the
 // refusal.
 func (s *session) denied(a access.Action, t access.Type, name []byte) bool {
-	if s.principal.Name == "" {
+	if s.principal.Name == "" || !s.ruleDenies(a, t, string(name)) {
 		return false
 	}
-	r := access.Resource{Tenant: s.tenant, Type: t, Name: string(name), Naming: access.RedisKey}
-	if !s.server.opts.Broker.Metadata.Denies(s.principal, a, r) {
-		return false
-	}
-	s.server.opts.Audit.Denied(s.entry(audit.Of(t, r.Name), "may not "+a.String()+" it"))
+	s.server.opts.Audit.Denied(s.entry(audit.Of(t, string(name)), "may not "+a.String()+" it"))
 	return true
+}
+
+// ruleDenies is like s.denied, but writes nothing to the audit log.
+func (s *session) ruleDenies(a access.Action, t access.Type, name string) bool {
+	r := access.Resource{Tenant: s.tenant, Type: t, Name: name, Naming: access.RedisKey}
+	return s.principal.Name != "" && s.server.opts.Broker.Metadata.Denies(s.principal, a, r)
 }
 
 // changed audits that the current command has created or deleted a resource.

@@ -87,6 +87,8 @@ const (
 	readStep    = 64 << 10
 	// writeTimeout is how long a client may take to read some of its answer.
 	writeTimeout = 60 * time.Second
+	// maxViewTime is how long trimmed entries are kept for a reply that is sent in pieces.
+	maxViewTime = 10 * time.Minute
 	// forever is the duration used for a wait without a timeout.
 	forever = 100 * 365 * 24 * time.Hour
 )

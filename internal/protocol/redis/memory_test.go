@@ -113,22 +113,71 @@ func TestAReplyWithinTheBudgetSurvivesATrim(t *testing.T) {
 	}
 }
 
-func TestAReplyWhoseEntriesVanishEndsTheConnection(t *testing.T) {
-	s := frugalServer(t, 2<<20)
-	reader, other := pipeClient(t, s), pipeClient(t, s)
-	for range 30 {
-		other.do("XADD", "s", "*", "v", strings.Repeat("#", 100_000))
-	}
+// replyAcross returns the reply to a command, and runs the function change after the reply's first
+// bytes have arrived.
+func replyAcross(t *testing.T, reader *client, command string, change func()) string {
+	t.Helper()
 	_ = reader.nc.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := io.WriteString(reader.nc, "XRANGE s - +\r\n"); err != nil {
+	if _, err := io.WriteString(reader.nc, command+"\r\nECHO done~\r\n"); err != nil {
 		t.Fatal(err)
 	}
-	if line, err := reader.in.ReadString('\n'); line != "*30\r\n" {
-		t.Fatalf("the reply starts with %q: %v", line, err)
+	if _, err := reader.in.Peek(1); err != nil {
+		t.Fatal(err)
 	}
-	other.do("XTRIM", "s", "MAXLEN", "0")
-	if rest, err := io.ReadAll(reader.in); err != nil || len(rest) > 2_000_000 {
-		t.Errorf("%d more bytes, then %v", len(rest), err)
+	change()
+	reply, err := reader.in.ReadString('~')
+	if err == nil {
+		_, err = reader.in.ReadString('\n')
+	}
+	if err != nil {
+		t.Fatalf("%s, after %d bytes: %v", command, len(reply), err)
+	}
+	return reply
+}
+
+// frugalReaderAndWriter returns two clients of one broker. The reader has a budget of 2 MiB to
+// itself: if the writer had to wait for that memory, a reader that pauses would be disconnected.
+func frugalReaderAndWriter(t *testing.T) (reader, writer *client) {
+	t.Helper()
+	s := frugalServer(t, 2<<20)
+	opts := s.opts
+	opts.Budget = budget.New(budget.DefaultLimit, opts.Logger)
+	second := New(opts)
+	t.Cleanup(func() { second.Shutdown(t.Context()) })
+	return pipeClient(t, s), pipeClient(t, second)
+}
+
+// fillStream creates the stream s with 30 entries of 100 KB.
+func fillStream(c *client) {
+	c.do("DEL", "s")
+	for i := 1; i <= 30; i++ {
+		c.do("XADD", "s", strconv.Itoa(i), "v", strings.Repeat("#", 100_000))
+	}
+}
+
+func TestAReplyInPiecesShowsOneMoment(t *testing.T) {
+	reader, other := frugalReaderAndWriter(t)
+	for _, command := range []string{"XRANGE s - +", "XREVRANGE s 29 2", "XREAD STREAMS s 0"} {
+		fillStream(other)
+		other.do("XDEL", "s", "20")
+		want := replyAcross(t, reader, command, func() {})
+		got := replyAcross(t, reader, command, func() {
+			other.do("XDEL", "s", "15")
+			other.do("XADD", "s", "MAXLEN", "1", "31", "a", "b")
+		})
+		if left := other.do("XLEN", "s"); got != want || len(want) < 2_500_000 || left != ":1" {
+			t.Errorf("%s: %d bytes, want %d; XLEN is %s", command, len(got), len(want), left)
+		}
+	}
+}
+
+func TestAReplyInPiecesEndsWithNullsIfTheStreamIsDeleted(t *testing.T) {
+	reader, other := frugalReaderAndWriter(t)
+	fillStream(other)
+	got := replyAcross(t, reader, "XRANGE s - +", func() { other.do("DEL", "s") })
+	// The shard may delete the entries only after DEL has been answered.
+	if entries, nulls := strings.Count(got, "#")/100_000, strings.Count(got, "*-1\r\n"); !strings.HasPrefix(got, "*30\r\n") || entries+nulls != 30 {
+		t.Errorf("%d entries and %d nulls in %.20q", entries, nulls, got)
 	}
 }
 

@@ -1,20 +1,24 @@
 package redis
 
 import (
+	"errors"
 	"math"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // A reply of XRANGE, XREVRANGE or XREAD for which the memory budget has no room is sent in pieces.
 // A reply starts with its number of entries, so the log is read twice: once to measure a large
-// reply and divide it into pieces, and once to write it.
+// reply and divide it into pieces, and once to write it. Both reads use one
+// shard.LogView, so they find the same entries even if the stream is trimmed meanwhile.
 
 // plannedRange is the entries of one stream that a reply will contain.
 type plannedRange struct {
-	part    *shard.Partition
+	view    *shard.LogView
 	from    record.Offset // the requested range is [from, to)
 	to      record.Offset
 	reverse bool
@@ -62,9 +66,9 @@ func (s *session) replySize(i id, r *record.Record) int {
 
 // planForward plans the entries in [from, to). It stops after count entries, or once they have
 // maxBytes.
-func (s *session) planForward(p *shard.Partition, from, to record.Offset, count, maxBytes int64) (plannedRange, error) {
-	plan := plannedRange{part: p, from: from, to: to}
-	err := s.walk(p, from, to, count, func(i id, r *record.Record) bool {
+func (s *session) planForward(v *shard.LogView, from, to record.Offset, count, maxBytes int64) (plannedRange, error) {
+	plan := plannedRange{view: v, from: from, to: to}
+	err := s.walkView(v, from, to, count, func(i id, r *record.Record) bool {
 		plan.add(r.Offset, s.replySize(i, r))
 		return plan.entries < count && plan.bytes < maxBytes
 	})
@@ -72,17 +76,17 @@ func (s *session) planForward(p *shard.Partition, from, to record.Offset, count,
 }
 
 // planBackward is planForward from the last entry to the first.
-func (s *session) planBackward(p *shard.Partition, from, to record.Offset, count, maxBytes int64) (plannedRange, error) {
+func (s *session) planBackward(v *shard.LogView, from, to record.Offset, count, maxBytes int64) (plannedRange, error) {
 	type entry struct {
 		offset record.Offset
 		size   int
 	}
-	plan := plannedRange{part: p, from: from, to: to, reverse: true}
+	plan := plannedRange{view: v, from: from, to: to, reverse: true}
 	var window []entry
-	for to > max(from, p.LogStartOffset()) {
+	for to > max(from, v.Start) {
 		begin := max(from, to-record.Offset(min(count-plan.entries, maxBatchCount)))
 		window = window[:0]
-		if err := s.walk(p, begin, to, int64(to-begin), func(i id, r *record.Record) bool {
+		if err := s.walkView(v, begin, to, int64(to-begin), func(i id, r *record.Record) bool {
 			window = append(window, entry{r.Offset, s.replySize(i, r)})
 			return true
 		}); err != nil {
@@ -99,7 +103,7 @@ func (s *session) planBackward(p *shard.Partition, from, to record.Offset, count
 }
 
 // writeWhole builds the array of the planned entries in memory, if the budget can spare that, and
-// reports whether it did. Entries that were deleted since they were counted give way to the next
+// reports whether it did. Entries that were compacted since they were counted give way to the next
 // ones in the range, because a client takes fewer than COUNT entries for the end of the stream.
 func (s *session) writeWhole(r *plannedRange) bool {
 	if r.entries == 0 || int64(len(s.B))+r.bytes > int64(s.maxReply()) {
@@ -114,13 +118,12 @@ func (s *session) writeWhole(r *plannedRange) bool {
 	if r.reverse {
 		write = s.writeReversed
 	}
-	s.failed(write(r.part, r.from, r.to, r.entries, math.MaxInt))
+	s.failed(write(r.view, r.from, r.to, r.entries, math.MaxInt))
 	return true
 }
 
-// writePlanned writes the entries as an array: whole if possible, or else in pieces. A reply in
-// pieces cannot be completed if entries were deleted since they were counted: writePlanned then
-// ends the connection and returns false.
+// writePlanned writes the entries as an array: whole if possible, or else in pieces. If a reply in
+// pieces cannot be sent or the log cannot be read, it ends the connection and returns false.
 func (s *session) writePlanned(r *plannedRange) bool {
 	if s.writeWhole(r) {
 		return true
@@ -135,23 +138,39 @@ func (s *session) writePlanned(r *plannedRange) bool {
 	return true
 }
 
-// writePiece writes the entries of a piece, and reports whether all of them still exist.
+// limitViews releases a reply's views after maxViewTime, so that a slow client cannot make the disk
+// fill up. The caller stops the timer when the reply is complete.
+func (s *session) limitViews(views ...*shard.LogView) clock.Timer {
+	return s.server.opts.Clock.AfterFunc(maxViewTime, func() { releaseAll(views) })
+}
+
+func releaseAll(views []*shard.LogView) {
+	for _, v := range views {
+		v.Release()
+	}
+}
+
+// writePiece writes the entries of a piece, and reports whether the log could be read. The length
+// of the reply has been sent already, so a null stands for each entry that the view has lost.
 func (s *session) writePiece(r *plannedRange, p piece) bool {
 	mark, n := len(s.B), 0
-	err := s.walk(r.part, p.from, p.to, int64(p.entries), func(i id, rec *record.Record) bool {
+	err := s.walkView(r.view, p.from, p.to, int64(p.entries), func(i id, rec *record.Record) bool {
 		start := len(s.B)
 		if s.writeEntry(i, rec); r.reverse {
 			slices.Reverse(s.B[start:]) // reversing the whole piece below restores the entry's bytes
 		}
 		n++
-		return true
+		return n < p.entries
 	})
 	if r.reverse {
 		slices.Reverse(s.B[mark:])
 	}
-	if err != nil || n != p.entries {
-		s.server.log.Info("closing a connection: entries of its unfinished reply can no longer be read", "client", s.about.address, "error", err)
+	if err != nil && !errors.Is(err, broker.ErrUnknownPartition) && !errors.Is(err, broker.ErrOffsetOutOfRange) {
+		s.server.log.Info("closing a connection: entries of its unfinished reply cannot be read", "client", s.about.address, "error", err)
 		return false
+	}
+	for range p.entries - n {
+		s.NullArray()
 	}
 	return true
 }
@@ -160,12 +179,16 @@ func (s *session) writePiece(r *plannedRange, p piece) bool {
 func (s *session) readInPieces(x *reads, positions []readPosition, w *waiting) (bool, error) {
 	var keys [][]byte
 	var plans []plannedRange
+	var views []*shard.LogView
+	defer func() { releaseAll(views) }()
 	count, bytes := x.maxCount, x.maxSize
 	for i := 0; i < len(x.keys) && count > 0 && bytes > 0; i++ {
-		p, end, err := s.resolve(&positions[i], x.keys[i], w)
+		p, err := s.resolve(&positions[i], x.keys[i], w)
 		var plan plannedRange
 		if p != nil {
-			plan, err = s.planForward(p, positions[i].next, end, min(x.count, count), bytes)
+			v := p.View()
+			views = append(views, &v)
+			plan, err = s.planForward(&v, positions[i].next, v.End, min(x.count, count), bytes)
 		}
 		if err != nil {
 			return true, err
@@ -178,6 +201,7 @@ func (s *session) readInPieces(x *reads, positions []readPosition, w *waiting) (
 	if len(plans) == 0 {
 		return false, nil
 	}
+	defer s.limitViews(views...).Stop()
 	mark := len(s.B)
 	if s.Array(len(plans)); s.Three {
 		s.B[mark] = '%'

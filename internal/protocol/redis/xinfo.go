@@ -70,7 +70,9 @@ func (s *session) describeStream(st *stream, x *streamInfo, full bool, count int
 	s.number("iids-duplicates", x.state.Duplicates)
 	if full {
 		s.String("entries")
-		if err := s.writeRange(st.part, x.Start, st.part.LastStable(), atMost(count), s.maxReply()); err != nil {
+		v := st.part.View()
+		defer v.Release()
+		if err := s.writeRange(&v, x.Start, v.End, atMost(count), s.maxReply()); err != nil {
 			return err
 		}
 		s.String("groups")

@@ -1,9 +1,12 @@
 package redis
 
 import (
+	"slices"
+
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
@@ -52,8 +55,8 @@ type streamInfo struct {
 	groups []groupInfo // by name
 }
 
-// survey collects a stream's state for XINFO; see session.describe for the limit on pending
-// entries.
+// survey collects a stream's state for XINFO, without the groups that the client may not describe.
+// See session.describe for the limit on pending entries.
 func (s *session) survey(st *stream, maxPending int) (*streamInfo, error) {
 	x, left := &streamInfo{}, maxListed
 	err := s.look(st, func(v redisgroups.View) {
@@ -62,6 +65,7 @@ func (s *session) survey(st *stream, maxPending int) (*streamInfo, error) {
 			x.groups = append(x.groups, s.describe(st, g, maxPending, &left))
 		}
 	})
+	x.groups = slices.DeleteFunc(x.groups, func(g groupInfo) bool { return s.ruleDenies(access.Describe, access.Group, g.name) })
 	if err == nil {
 		x.first, _, err = s.firstEntry(st, x.Start)
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -19,10 +18,16 @@ var errMuch = errors.New("the answer would be too large: ask for fewer entries a
 // The record is valid only during the call. The parameter want estimates how many entries will
 // be needed. walk waits while the memory budget has no room for the next entry.
 func (s *session) walk(p *shard.Partition, from, to record.Offset, want int64, fn func(id, *record.Record) bool) error {
+	v := p.View()
+	defer v.Release()
+	return s.walkView(&v, from, to, want, fn)
+}
+
+// walkView is walk for a reply that reads the stream more than once.
+func (s *session) walkView(v *shard.LogView, from, to record.Offset, want int64, fn func(id, *record.Record) bool) error {
 	defer func() { s.memory.Resize(min(s.memory.Size(), len(s.B))) }()
-	limit := p.LastStable()
 	slack, lacks := leastRead, 0 // the variable lacks is the size of a batch or entry that did not fit
-	for from = max(from, p.LogStartOffset()); from < min(to, limit); {
+	for from = max(from, v.Start); from < min(to, v.End); {
 		size := min(int(min(max(want, 0), int64(to-from), mostRead))*s.entrySize+slack, mostRead)
 		room, err := s.reserveRead(max(lacks, leastRead), size)
 		if err != nil {
@@ -30,7 +35,7 @@ func (s *session) walk(p *shard.Partition, from, to record.Offset, want int64, f
 		}
 		done, waited, resume := false, lacks, from
 		s.result.MaxBatch, lacks = room, 0
-		next, err := p.Entries(&s.result, from, limit, min(size, room), func(i id, r *record.Record) error {
+		next, err := v.Entries(&s.result, from, min(size, room), func(i id, r *record.Record) error {
 			n := len(r.Key) + len(r.Value) + entryOverhead
 			if r.Offset < to && n > waited && !s.memory.Try(s.cost(n)+s.result.Size) {
 				lacks, resume = max(n, s.result.Size), r.Offset
@@ -48,8 +53,6 @@ func (s *session) walk(p *shard.Partition, from, to record.Offset, want int64, f
 		}
 		s.result.Release()
 		switch {
-		case errors.Is(err, broker.ErrOffsetOutOfRange) && p.LogStartOffset() > from: // trimmed meanwhile
-			from = p.LogStartOffset()
 		case err != nil:
 			return err
 		case lacks > 0:
@@ -104,9 +107,9 @@ func insertArray(w *resp.Writer, mark, n int) {
 // writeEntries writes the entries in [from, to) as an array, and returns their number. It stops
 // after count entries, or once the reply buffer has reached the size in bytes given by the last
 // parameter.
-func (s *session) writeEntries(p *shard.Partition, from, to record.Offset, count int64, full int) (n int, err error) {
+func (s *session) writeEntries(v *shard.LogView, from, to record.Offset, count int64, full int) (n int, err error) {
 	mark := len(s.B)
-	if err := s.walk(p, from, to, count, func(i id, r *record.Record) bool {
+	if err := s.walkView(v, from, to, count, func(i id, r *record.Record) bool {
 		s.writeEntry(i, r)
 		n++
 		return int64(n) < count && len(s.B) < full
@@ -119,9 +122,9 @@ func (s *session) writeEntries(p *shard.Partition, from, to record.Offset, count
 }
 
 // writeRange is like writeEntries, but returns errMuch instead of truncating the reply.
-func (s *session) writeRange(p *shard.Partition, from, to record.Offset, count int64, full int) error {
+func (s *session) writeRange(v *shard.LogView, from, to record.Offset, count int64, full int) error {
 	mark := len(s.B)
-	_, err := s.writeEntries(p, from, to, count, full)
+	_, err := s.writeEntries(v, from, to, count, full)
 	if len(s.B) >= full {
 		s.B, err = s.B[:mark], errMuch
 	}
@@ -167,12 +170,11 @@ func (x *rangeOf) parse(args [][]byte, reverse bool) (refused string) {
 }
 
 // offsets returns where in a stream the range lies.
-func (x *rangeOf) offsets(p *shard.Partition) (from, to record.Offset, err error) {
-	limit := p.LastStable()
-	if from, err = p.FindID(x.first, limit); err != nil || x.last == mostID {
-		return from, limit, err
+func (x *rangeOf) offsets(v *shard.LogView) (from, to record.Offset, err error) {
+	if from, err = v.FindID(x.first); err != nil || x.last == mostID {
+		return from, v.End, err
 	}
-	to, err = p.FindID(x.last.Next(), limit)
+	to, err = v.FindID(x.last.Next())
 	return from, to, err
 }
 
@@ -198,7 +200,9 @@ func (s *session) answerRange(args [][]byte, reverse bool) {
 	case x.count < 0:
 		x.count = atMost(0)
 	}
-	from, to, err := x.offsets(st.part)
+	v := st.part.View()
+	defer v.Release()
+	from, to, err := x.offsets(&v)
 	if s.failed(err) {
 		return
 	}
@@ -206,9 +210,10 @@ func (s *session) answerRange(args [][]byte, reverse bool) {
 	if reverse {
 		write, plan = s.writeReversed, s.planBackward
 	}
-	if err = write(st.part, from, to, x.count, s.maxBuffered()); errors.Is(err, errMuch) && s.mayWriteInPieces() {
+	if err = write(&v, from, to, x.count, s.maxBuffered()); errors.Is(err, errMuch) && s.mayWriteInPieces() {
 		var r plannedRange
-		if r, err = plan(st.part, from, to, x.count, math.MaxInt64); err == nil {
+		if r, err = plan(&v, from, to, x.count, math.MaxInt64); err == nil {
+			defer s.limitViews(&v).Stop()
 			s.writePlanned(&r)
 		}
 	}
@@ -217,15 +222,15 @@ func (s *session) answerRange(args [][]byte, reverse bool) {
 
 // writeReversed is writeRange with the last entry first. It reads backwards piece by
 // piece.
-func (s *session) writeReversed(p *shard.Partition, from, to record.Offset, count int64, full int) error {
+func (s *session) writeReversed(v *shard.LogView, from, to record.Offset, count int64, full int) error {
 	mark, n := len(s.B), int64(0)
 	step := record.Offset(min(count, maxBatchCount))
 	var starts []int
 	var piece []byte
-	for from = max(from, p.LogStartOffset()); to > from && n < count; step = min(2*step, maxBatchCount) {
+	for from = max(from, v.Start); to > from && n < count; step = min(2*step, maxBatchCount) {
 		begin, at := max(from, to-step), len(s.B)
 		starts = starts[:0]
-		if err := s.walk(p, begin, to, int64(step), func(i id, r *record.Record) bool {
+		if err := s.walkView(v, begin, to, int64(step), func(i id, r *record.Record) bool {
 			starts = append(starts, len(s.B))
 			s.writeEntry(i, r)
 			return len(s.B) <= full

@@ -175,11 +175,13 @@ func xread(s *session, args [][]byte) {
 	s.block(&x, func(w *waiting) bool {
 		mark, most := len(s.B), s.maxBuffered()
 		answered, err := s.readStreams(&x, func(i int, count int64, full int) (int, error) {
-			p, end, err := s.resolve(&positions[i], x.keys[i], w)
+			p, err := s.resolve(&positions[i], x.keys[i], w)
 			if p == nil {
 				return -1, err
 			}
-			n, err := s.writeEntries(p, positions[i].next, end, count, min(full, most))
+			v := p.View()
+			defer v.Release()
+			n, err := s.writeEntries(&v, positions[i].next, v.End, count, min(full, most))
 			if len(s.B) >= most && s.mayWriteInPieces() {
 				err = cmp.Or(err, errMuch)
 			}
@@ -193,10 +195,10 @@ func xread(s *session, args [][]byte) {
 	})
 }
 
-// resolve sets c.next, and records in w what to wait for. It returns the stream's partition and
-// the end of its readable entries, or nil if there are no entries to read. As in Redis, a blocked
-// reader keeps waiting if its stream is deleted.
-func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Partition, end record.Offset, err error) {
+// resolve sets c.next, and records in w what to wait for. It returns the stream's partition, or nil
+// if there are no entries to read. As in Redis, a blocked reader keeps waiting if its stream is
+// deleted.
+func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Partition, err error) {
 	st, is := s.find(key)
 	if is != isStream || st.part.Settings() == nil {
 		if is == isStream { // the shard and the metadata disagree for now: retry soon
@@ -204,7 +206,7 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Par
 		}
 		w.missing = true
 		c.end, c.last, c.at = false, false, nil // all entries of a future stream are new
-		return nil, 0, nil
+		return nil, nil
 	}
 	seen := st.part.LastStable()
 	w.add(st.part, seen)
@@ -218,16 +220,16 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Par
 			c.next, err = st.part.FindID(c.after.Next(), seen)
 		}
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 		if c.end || c.last || c.next < seen { // cache the offset, unless future entries could still have ids below c.after
 			c.at = st
 		}
 	}
 	if c.next >= seen || c.after == mostID {
-		return nil, 0, nil
+		return nil, nil
 	}
-	return st.part, seen, nil
+	return st.part, nil
 }
 
 // lastEntry returns the offset of the last entry of a stream, its end if there is none.

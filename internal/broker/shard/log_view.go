@@ -1,0 +1,71 @@
+package shard
+
+import (
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// LogView is a partition's entries at one moment. Later appends, trims and deletions of single
+// entries do not change it. Compaction still removes entries, and deleting the partition makes
+// reads fail with ErrUnknownPartition. It is safe for concurrent use.
+type LogView struct {
+	// The entries are in the offsets [Start, End).
+	Start, End record.Offset
+
+	part    *Partition
+	hold    *store.Hold
+	holes   *topic.Holes
+	aborted *[]topic.Aborted
+}
+
+// View returns the partition's stable entries. The caller must call Release soon: until then,
+// this node frees no disk space of the partition.
+func (p *Partition) View() LogView {
+	v := LogView{part: p, hold: p.shard.node.Store.Hold(p.id, p.LogStartOffset())}
+	for {
+		v.Start, v.End = p.LogStartOffset(), p.LastStable()
+		v.holes, v.aborted = p.holes.Load(), p.aborted.Load()
+		if v.Start == p.LogStartOffset() { // a trim also shortens both lists
+			return v
+		}
+	}
+}
+
+// Release lets the store remove the entries that were trimmed meanwhile. Reading them may then
+// fail with ErrOffsetOutOfRange. It may be called more than once.
+func (v *LogView) Release() { v.hold.Release() }
+
+// FindID returns the first offset whose entry id is at least id, or End if there is none. It may
+// read the disk.
+func (v *LogView) FindID(id record.EntryID) (record.Offset, error) {
+	switch {
+	case v.part.settings.Load() == nil:
+		return 0, topic.ErrUnknownPartition
+	case v.Start >= v.End: // the store may not know the partition yet
+		return v.End, nil
+	}
+	o, err := v.hold.FindID(v.Start, v.End, id)
+	return o, v.part.shard.readError(err)
+}
+
+// Entries is like Partition.Entries. The offset from must be in [Start, End).
+func (v *LogView) Entries(res *Result, from record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
+	if from = v.holes.Skip(from, 0); from >= v.End {
+		return v.End, nil
+	}
+	mark := res.Mark()
+	res.Held = true
+	err := v.part.shard.node.Store.Read(res, v.part.id, from, v.End, maxBytes, true)
+	if res.Held = false; err == nil {
+		err = filterDeleted(res, v.holes, mark, from)
+	}
+	if err != nil {
+		return from, v.part.shard.readError(err)
+	}
+	var aborted []topic.Aborted
+	if v.aborted != nil {
+		aborted = topic.AbortedIn(nil, *v.aborted, from, min(res.Next, v.End))
+	}
+	return res.Next, visitEntries(res, from, aborted, fn)
+}
