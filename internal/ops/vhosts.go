@@ -34,11 +34,19 @@ func (o *Operator) PutVhost(ctx context.Context, t apitypes.Tenant) (created boo
 	if err := o.RequireAdministrator(); err != nil {
 		return false, err
 	}
-	if t.Name == "" { // the broker would treat "" as the default vhost
-		return false, Errorf(Invalid, "a vhost needs a name")
+	if err := CheckVhostName(t.Name); err != nil {
+		return false, err
 	}
 	info := metadata.TenantInfo{Description: t.Description, Tags: t.Tags, QueueType: t.QueueType}
 	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.CreateTenant(shard.ClientOf(ctx), t.Name, info, done) })
+}
+
+// CheckVhostName refuses the empty name, which the broker would take for the default vhost.
+func CheckVhostName(name string) error {
+	if name == "" {
+		return Errorf(Invalid, "a vhost needs a name")
+	}
+	return nil
 }
 
 // DeleteVhost deletes a vhost with everything in it, and closes its AMQP connections.

@@ -22,12 +22,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // importing is one import of definitions. It adds missing objects and keeps existing ones. A
 // definition that fails is reported, and the import continues.
+//
+// Only administrators may import, and that is checked once, at the start. With an ops.Operator it
+// would be checked for each definition, and a file that changes the importing user's tags would be
+// imported only in part.
 type importing struct {
 	broker *broker.Broker
 	client shard.Client // nil for the import at start-up
@@ -36,6 +41,10 @@ type importing struct {
 	user   string           // the importing user, who gets full permissions in new vhosts
 	vhost  string           // the target vhost; "" to use each definition's own
 	skip   bool             // if set, invalid shovels and upstreams do not count as failures
+
+	// audit receives a copy of request for each definition. It is nil for the import at start-up.
+	audit   *audit.Log
+	request audit.Entry
 
 	// Existing vhosts and policies, loaded on first use, so that the import can skip them.
 	vhosts   map[string]vhostInfo
@@ -103,6 +112,7 @@ func (a *api) importDefinitions(q *request) {
 		broker: q.broker, client: q.client(), sql: a.node.SQL(), who: q.who, user: q.user,
 		vhost: q.r.PathValue("vhost"), skip: q.r.FormValue("unsupported") == "skip",
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
+		audit: a.node.Audit(), request: audit.RequestOf(q.r.Context()).Entry,
 	}
 	if q.r.FormValue("report") == "true" {
 		im.streamProgress(q.w, parts)
@@ -291,7 +301,7 @@ func (im *importing) importPostponed() {
 		if im.over() {
 			break
 		}
-		if err := d.make(); err != nil {
+		if err := im.apply(d); err != nil {
 			im.note(d.what, err)
 		}
 	}
@@ -331,13 +341,26 @@ func (im *importing) makeOne(k *kind, text json.RawMessage) {
 
 // importCounted imports a definition, and adds the outcome to the report.
 func (im *importing) importCounted(d definition) {
-	if err := d.make(); err != nil {
+	if err := im.apply(d); err != nil {
 		im.note(d.what, err)
 		return
 	}
 	im.mu.Lock()
 	im.report.Definitions++
 	im.mu.Unlock()
+}
+
+// apply imports a definition, and records it in the audit log. The log gets only the status of a
+// failure, because the error's text may quote a secret from the file.
+func (im *importing) apply(d definition) error {
+	err := d.make()
+	e := im.request
+	if e.Target = d.what; err != nil {
+		status, _ := statusOf(err)
+		e.Error = fmt.Sprint(status, " ", http.StatusText(status))
+	}
+	im.audit.Changed(e)
+	return err
 }
 
 // readFields counts a definition's unknown fields. In the lists named by strictParts, an

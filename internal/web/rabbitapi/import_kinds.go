@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -175,6 +176,9 @@ func (v *vhostInfo) definition(im *importing) definition {
 
 // putVhost creates a vhost, or updates its metadata.
 func (im *importing) putVhost(v *vhostInfo) error {
+	if err := ops.CheckVhostName(v.Name); err != nil {
+		return err
+	}
 	info := v.info()
 	if im.vhosts == nil {
 		im.vhosts = describeVhosts(im.broker)

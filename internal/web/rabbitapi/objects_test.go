@@ -140,7 +140,7 @@ func TestDefinitionsKeepKafkaNames(t *testing.T) {
 	}
 	exported := from.ok(200, "GET", "/api/definitions", "")
 	for range 2 {
-		if report := to.imported("/api/definitions", exported); len(report.LeftOut) > 0 {
+		if report := to.imported("/api/definitions", exported); len(report.LeftOut) != 1 || !strings.Contains(report.LeftOut[0].Why, "stored, but has no effect") {
 			t.Fatalf("%+v", report)
 		}
 	}

@@ -15,14 +15,21 @@ import (
 // ruleInfo is a rule in definitions.
 type ruleInfo struct{ apitypes.Rule }
 
+// definition stores a rule even if it has no effect, unlike Operator.AddRules: Kafka's clients can
+// create such rules, so an export may contain them.
 func (x *ruleInfo) definition(im *importing) definition {
 	what := fmt.Sprintf("access rule for '%s'", x.Principal)
+	r, err := ops.ReadRule(x.Rule)
+	if err != nil {
+		return definition{what, func() error { return err }}
+	}
+	what += fmt.Sprintf(" (%s)", r)
 	return definition{what, func() error {
-		r, err := ops.ReadRule(x.Rule)
-		if err != nil {
-			return err
+		err := broker.Await(func(done func(error)) { im.broker.Metadata.PutRules(im.client, []access.Rule{r}, done) })
+		if reason := r.CheckEffective(); err == nil && reason != nil {
+			im.note(what, importWarning{fmt.Errorf("it is stored, but has no effect: %w", reason)})
 		}
-		return broker.Await(func(done func(error)) { im.broker.Metadata.PutRules(im.client, []access.Rule{r}, done) })
+		return err
 	}}
 }
 
