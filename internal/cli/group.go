@@ -47,6 +47,8 @@ type groupDetail struct {
 	Rebalance *rebalanceLine `json:"lastRebalance,omitempty" yaml:"lastRebalance,omitempty"`
 	// Settings holds only the settings that do not have their default value.
 	Settings map[string]string `json:"settings,omitempty" yaml:"settings,omitempty"`
+	// SettingsHidden is set if the user may describe the group, but not its settings.
+	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
 	// Pending counts a Redis group's pending entries.
 	Pending int64 `json:"pending,omitempty" yaml:"pending,omitempty"`
 }
@@ -134,7 +136,8 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 	if g.Cause != "" {
 		d.Rebalance = &rebalanceLine{time.UnixMilli(g.At).UTC(), g.Reason, g.Cause}
 	}
-	settings, _ := c.GroupSettings(ctx, name) // this needs a separate permission, so a failure is ignored
+	settings, err := c.GroupSettings(ctx, name) // a failure is no error: older Kafka versions have no group settings
+	d.SettingsHidden = errors.Is(err, kafkaclient.GroupDenied.Err())
 	for _, s := range settings {
 		if !s.Default {
 			d.Settings[s.Name] = s.Value
@@ -298,6 +301,9 @@ func (d *groupDetail) write(w io.Writer, wide bool) error {
 	}
 	if r := d.Rebalance; r != nil {
 		fmt.Fprintf(w, "rebalanced   %s ago: %s\n", ago(new(max(0, time.Since(r.At).Seconds()))), strings.Trim(strconv.Quote(r.Cause), `"`))
+	}
+	if d.SettingsHidden {
+		fmt.Fprintln(w, "settings     hidden: you lack the right describe-configs on this group")
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Settings)) {
 		fmt.Fprintf(w, "setting      %s=%s\n", name, d.Settings[name])

@@ -14,6 +14,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -278,6 +280,26 @@ func TestForwarding(t *testing.T) {
 	} {
 		if got := forwarding(c.listen, c.advertise, "--kafka-advertise"); (got == "") != (c.want == "") || !strings.HasSuffix(got, c.want) {
 			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+func TestDescribeWithoutTheRightToSeeSettings(t *testing.T) {
+	s := serve(t)
+	s.ok("", "topic", "create", "orders", "--config", "retention.ms=777000")
+	s.ok("", "group", "create", "billing", "--topic", "orders")
+	users := s.server.Broker().Metadata
+	_, err := broker.AwaitValue(func(done func(bool, error)) { users.PutUser(&metadata.UserSpec{Name: "ann", Password: "secret"}, done) })
+	if err == nil {
+		err = broker.Await(func(done func(error)) { users.SetPermission("ann", "/", "^$", "^$", ".*", done) })
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for noun, name := range map[string]string{"topic": "orders", "group": "billing"} {
+		out, errs, code := s.run("", noun, "describe", name, "--user", "ann:secret")
+		if code != 0 || !strings.Contains(out, "PARTITION") || !strings.Contains(out, "hidden: you lack") || strings.Contains(out, "777000") {
+			t.Errorf("%s describe: exit %d, %s%s", noun, code, out, errs)
 		}
 	}
 }

@@ -67,10 +67,13 @@ func (a *App) streamList() *cobra.Command {
 }
 
 func streamRetention(s *apitypes.Stream) string {
-	if s.RetentionMs < 0 {
+	switch {
+	case s.RetentionMs == nil:
+		return "hidden"
+	case *s.RetentionMs < 0:
 		return "unlimited"
 	}
-	return fmt.Sprintf("%.6gh", float64(s.RetentionMs)/float64(time.Hour.Milliseconds()))
+	return fmt.Sprintf("%.6gh", float64(*s.RetentionMs)/float64(time.Hour.Milliseconds()))
 }
 
 func (a *App) streamDescribe() *cobra.Command {

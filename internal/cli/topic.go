@@ -139,6 +139,8 @@ type topicDetail struct {
 	ID         string          `json:"id" yaml:"id"`
 	Partitions []partitionLine `json:"partitions" yaml:"partitions"`
 	Settings   []settingLine   `json:"settings" yaml:"settings"`
+	// SettingsHidden is set if the user may describe the topic, but not its settings.
+	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
 }
 
 type settingLine struct {
@@ -184,7 +186,8 @@ func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*to
 		return nil, err
 	}
 	settings, err := c.TopicSettings(ctx, name)
-	if err != nil {
+	hidden := errors.Is(err, kafkaclient.TopicDenied.Err())
+	if err != nil && !hidden {
 		return nil, err
 	}
 	start, err := c.Offsets(ctx, topic, kafkaclient.AtStart)
@@ -195,7 +198,7 @@ func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*to
 	if err != nil {
 		return nil, err
 	}
-	d := &topicDetail{Name: topic.Name, ID: uuid.UUID(topic.ID).String()}
+	d := &topicDetail{Name: topic.Name, ID: uuid.UUID(topic.ID).String(), SettingsHidden: hidden}
 	for _, s := range settings {
 		d.Settings = append(d.Settings, settingLine(s))
 	}
@@ -226,6 +229,10 @@ func (d *topicDetail) write(w io.Writer, wide bool) error {
 		return err
 	}
 	fmt.Fprintln(w)
+	if d.SettingsHidden {
+		_, err := fmt.Fprintln(w, "the settings are hidden: you lack the right describe-configs on this topic")
+		return err
+	}
 	t = newTable(w, "SETTING", "VALUE")
 	defaults := 0
 	for _, s := range d.Settings {

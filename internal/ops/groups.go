@@ -145,10 +145,19 @@ func (m *Meter) complete(b *broker.Broker, g *Group) {
 		if p.Lag > 0 {
 			p.Behind = m.age(b.QueueOf(p.Log), record.Offset(max(p.At, p.Start)))
 		}
-		g.Lag, g.Pending, g.Behind = g.Lag+p.Lag, g.Pending+p.Pending, max(g.Behind, p.Behind)
 	}
+	g.sumPositions()
 	slices.SortFunc(g.Positions, func(a, b Position) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 	})
 	slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.ID, b.ID)) })
+}
+
+// sumPositions computes the group's totals.
+func (g *Group) sumPositions() {
+	g.Lag, g.Pending, g.Behind = 0, 0, 0
+	for i := range g.Positions {
+		p := &g.Positions[i]
+		g.Lag, g.Pending, g.Behind = g.Lag+p.Lag, g.Pending+p.Pending, max(g.Behind, p.Behind)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -39,21 +40,57 @@ func (o *Operator) MeasureGroups(ctx context.Context) (all []Group, err error) {
 	o.refreshShards(ctx)
 	measured, err := o.node.Meter().Groups(ctx, o.broker)
 	for i := range measured {
-		g := &measured[i]
-		on, name := access.Group, g.Name
-		if g.Kind == Redis {
-			on, name = access.Topic, g.Stream
-		}
-		if g.Tenant == o.Tenant && o.Authorize(access.Describe, on, name) == nil &&
-			(g.Kind != Redis || o.authorizeGroup(access.Describe, GroupRef{Name: g.Name, Stream: g.Stream}) == nil) {
-			all = append(all, *g)
+		if g := &measured[i]; o.MayDescribeGroup(g) {
+			all = append(all, o.VisiblePart(g))
 		}
 	}
 	return all, err
 }
 
-// Group measures one group. The principal must be allowed to read as a member of it.
+// MayDescribeGroup reports whether lists and descriptions may show a group to the principal.
+func (o *Operator) MayDescribeGroup(g *Group) bool {
+	return g.Tenant == o.Tenant && (g.Kind != Redis || o.Authorize(access.Describe, access.Topic, g.Stream) == nil) &&
+		o.authorizeGroup(access.Describe, GroupRef{Name: g.Name, Stream: g.Stream}) == nil
+}
+
+// VisiblePart returns a group without the topics that the principal may not describe, as Kafka's
+// OffsetFetch omits them. Lag and pending records count only the other topics. It does not
+// change g.
+func (o *Operator) VisiblePart(g *Group) Group {
+	shown := *g
+	if g.Kind == Redis { // a Redis group is visible only with its stream
+		return shown
+	}
+	known := map[string]bool{}
+	hidden := func(topic string) bool {
+		if _, ok := known[topic]; !ok {
+			known[topic] = o.Authorize(access.Describe, access.Topic, topic) != nil
+		}
+		return known[topic]
+	}
+	shown.Positions = slices.DeleteFunc(slices.Clone(g.Positions), func(p Position) bool { return hidden(p.Topic) })
+	shown.sumPositions()
+	shown.Members = slices.Clone(g.Members)
+	for i, m := range g.Members {
+		shown.Members[i].Parts = slices.DeleteFunc(slices.Clone(m.Parts), func(part string) bool {
+			return hidden(part[:max(strings.LastIndexByte(part, '/'), 0)])
+		})
+	}
+	return shown
+}
+
+// Group measures the VisiblePart of one group. The principal must be allowed to read as a member
+// of it.
 func (o *Operator) Group(ctx context.Context, ref GroupRef) (*Group, error) {
+	g, err := o.wholeGroup(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	return new(o.VisiblePart(g)), nil
+}
+
+// wholeGroup is like Group, but includes the topics that the principal may not describe.
+func (o *Operator) wholeGroup(ctx context.Context, ref GroupRef) (*Group, error) {
 	id, err := o.groupID(ref)
 	if err != nil {
 		return nil, err
@@ -62,7 +99,8 @@ func (o *Operator) Group(ctx context.Context, ref GroupRef) (*Group, error) {
 	return o.measureGroup(ctx, id)
 }
 
-// currentGroup is Group for an operation that changes the group, and so must not act on old state.
+// currentGroup is wholeGroup for an operation that changes the group, and so must not act on old
+// state.
 func (o *Operator) currentGroup(ctx context.Context, ref GroupRef) (*Group, error) {
 	id, err := o.groupID(ref)
 	if err == nil {
@@ -137,7 +175,8 @@ func (o *Operator) DescribeGroup(g *Group) apitypes.Group {
 			Topic: p.Topic, Partition: p.Number, Committed: p.At, End: p.End, Lag: p.Lag, LagSeconds: p.Behind.Seconds(), Client: p.Member,
 		})
 	}
-	if g.Kind != Redis && o.Authorize(access.DescribeConfigs, access.Group, g.Name) == nil {
+	d.SettingsHidden = g.Kind != Redis && !o.MaySeeSettings(access.Group, g.Name)
+	if g.Kind != Redis && !d.SettingsHidden {
 		d.Settings = map[string]string{}
 		for _, s := range o.broker.Metadata.DynamicSettings().Of(dynamic.Resource{Level: dynamic.Group, Name: g.Name}) {
 			d.Settings[s.Name] = s.Value

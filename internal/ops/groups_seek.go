@@ -26,7 +26,7 @@ type plannedMove struct {
 func (o *Operator) SeekGroup(ctx context.Context, ref GroupRef, seek apitypes.Seek) ([]apitypes.Move, error) {
 	find := o.currentGroup
 	if seek.DryRun {
-		find = o.Group
+		find = o.wholeGroup
 	}
 	g, err := find(ctx, ref)
 	if err != nil {

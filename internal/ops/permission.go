@@ -29,6 +29,12 @@ func (o *Operator) Authorize(a access.Action, on access.Type, name string) error
 	return o.authorizeAsClient(a, on, name)
 }
 
+// MaySeeSettings reports whether a description may include the settings of a topic or group. As in
+// Kafka, that needs a permission of its own, which the tag monitoring does not grant.
+func (o *Operator) MaySeeSettings(on access.Type, name string) bool {
+	return o.Authorize(access.DescribeConfigs, on, name) == nil
+}
+
 // authorizeAlter checks the permissions to change a topic's or stream's partitions and its
 // settings, which are separate in Kafka and Kinesis.
 func (o *Operator) authorizeAlter(name string, partitions, settings bool) (err error) {

@@ -43,10 +43,7 @@ func isStream(t *shard.Topic) bool {
 }
 
 func (o *Operator) summarizeStream(t *shard.Topic) apitypes.Stream {
-	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t), RetentionMs: -1}
-	if t.Settings.Delete {
-		s.RetentionMs = t.Settings.RetentionMs
-	}
+	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t)}
 	for _, log := range t.Partitions {
 		entries, err := log.CountEntries()
 		if err == nil { // otherwise the partition is being created or deleted, or is unreadable
@@ -59,6 +56,15 @@ func (o *Operator) summarizeStream(t *shard.Topic) apitypes.Stream {
 		for _, c := range d.Consumers {
 			s.Consumers = append(s.Consumers, c.Name)
 		}
+	}
+	// Kinesis and RabbitMQ describe a stream with its retention. Kafka treats a topic's as a setting.
+	switch {
+	case !isStream(t) && !o.MaySeeSettings(access.Topic, t.Name):
+		s.SettingsHidden = true
+	case t.Settings.Delete:
+		s.RetentionMs = new(t.Settings.RetentionMs)
+	default:
+		s.RetentionMs = new(int64(-1))
 	}
 	return s
 }
@@ -85,12 +91,14 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 			return s, err
 		}
 		for i := range groups {
-			s.Groups = append(s.Groups, o.DescribeGroup(&groups[i]))
+			if g := &groups[i]; o.MayDescribeGroup(g) {
+				s.Groups = append(s.Groups, o.DescribeGroup(g))
+			}
 		}
 	}
 	if s.Type == apitypes.KinesisStream {
 		s.Shards = o.kinesisShards(ctx, t)
-	} else if len(t.Partitions) == 1 {
+	} else if len(t.Partitions) == 1 && o.Authorize(access.Consume, access.Topic, name) == nil { // as for XINFO STREAM
 		s.FirstID, s.LastID, err = entryIDRange(ctx, t.Partitions[0])
 	}
 	return s, err

@@ -40,9 +40,12 @@ func (o *Operator) Topic(ctx context.Context, name string) (apitypes.Topic, erro
 }
 
 func (o *Operator) describeTopic(t *shard.Topic) apitypes.Topic {
-	d := apitypes.Topic{Name: t.Name, KafkaName: o.kafkaNameOf(t), Settings: map[string]string{}}
-	for _, c := range t.Config {
-		d.Settings[c.Name] = c.Value
+	d := apitypes.Topic{Name: t.Name, KafkaName: o.kafkaNameOf(t), SettingsHidden: !o.MaySeeSettings(access.Topic, t.Name)}
+	if !d.SettingsHidden {
+		d.Settings = map[string]string{}
+		for _, c := range t.Config {
+			d.Settings[c.Name] = c.Value
+		}
 	}
 	for _, p := range t.Partitions {
 		d.Partitions = append(d.Partitions, apitypes.Partition{

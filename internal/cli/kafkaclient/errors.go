@@ -71,6 +71,8 @@ const (
 	IllegalGeneration    Code = 22
 	UnknownMemberID      Code = 25
 	RebalanceInProgress  Code = 27
+	TopicDenied          Code = 29
+	GroupDenied          Code = 30
 	unsupportedMechanism Code = 33
 	illegalSASLState     Code = 34
 	UnsupportedVersion   Code = 35

@@ -23,6 +23,8 @@ type Group struct {
 	Partitions  []GroupPartition `json:"partitions" yaml:"partitions"`
 	// Settings holds the settings that differ from the defaults.
 	Settings map[string]string `json:"settings,omitempty" yaml:"settings,omitempty"`
+	// SettingsHidden is set, and Settings omitted, if the user lacks the right describe-configs.
+	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
 }
 
 // GroupMember is a consumer of a group. Pending and LastSeen are set only in Redis groups.

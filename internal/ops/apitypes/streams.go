@@ -20,7 +20,10 @@ type Stream struct {
 	Entries   int64  `json:"entries" yaml:"entries"`
 	Bytes     int64  `json:"bytes" yaml:"bytes"`
 	// RetentionMs is -1 if entries never expire.
-	RetentionMs int64 `json:"retentionMs" yaml:"retentionMs"`
+	RetentionMs *int64 `json:"retentionMs,omitempty" yaml:"retentionMs,omitempty"`
+	// SettingsHidden is set, and RetentionMs omitted, for a Kafka topic on which the user lacks the
+	// right describe-configs.
+	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
 
 	// Mode, OpenShards, Shards and Consumers are set for a Kinesis stream. Consumers names the
 	// consumers that are registered for enhanced fan-out. A list of streams omits Shards.
@@ -30,7 +33,7 @@ type Stream struct {
 	Consumers  []string      `json:"consumers,omitempty" yaml:"consumers,omitempty"`
 
 	// FirstID and LastID are the ids of a Redis stream's oldest entry and of the last one added.
-	// Groups holds the Redis groups. A list of streams omits all three.
+	// They need the right to read. Groups holds the Redis groups. A list of streams omits all three.
 	FirstID string  `json:"firstId,omitempty" yaml:"firstId,omitempty"`
 	LastID  string  `json:"lastId,omitempty" yaml:"lastId,omitempty"`
 	Groups  []Group `json:"groups,omitempty" yaml:"groups,omitempty"`

@@ -7,7 +7,9 @@ type Topic struct {
 	KafkaName  string      `json:"kafkaName" yaml:"kafkaName"`
 	Partitions []Partition `json:"partitions" yaml:"partitions"`
 	// Settings holds the settings that differ from the defaults.
-	Settings map[string]string `json:"settings" yaml:"settings"`
+	Settings map[string]string `json:"settings,omitzero" yaml:"settings"`
+	// SettingsHidden is set, and Settings omitted, if the user lacks the right describe-configs.
+	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
 }
 
 // Partition is one log of a topic or stream. It holds the offsets [Start, End).

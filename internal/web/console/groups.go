@@ -117,7 +117,7 @@ type groupPage struct {
 	Stuck         *partTrack
 	Seek          *seekPlan
 	Topics        []string
-	Settings      map[string]string
+	Described     apitypes.Group // for the settings
 	// PendingEntries holds the oldest pending entries of a Redis group.
 	PendingEntries []apitypes.PendingEntry
 }
@@ -156,7 +156,7 @@ func groupView(q *request) (*view, error) {
 	if q.FormValue("to") != "" && !q.live {
 		p.Seek, err = q.plan(g, true)
 	}
-	p.Settings = q.ops.DescribeGroup(&g.Group).Settings
+	p.Described = q.ops.DescribeGroup(&g.Group)
 	if g.Kind == ops.Redis && g.Pending > 0 && err == nil {
 		p.PendingEntries, err = q.ops.PendingEntries(q.Context(), q.groupRef(), "", pageRows)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -79,7 +78,7 @@ func (q *request) group() (*groupTrack, error) {
 	h := q.c.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return newGroupTrack(now, h.groups[now.GroupID]).shownTo(q), nil
+	return newGroupTrack(now, h.groups[now.GroupID]), nil
 }
 
 // currentGroups measures the groups that the user may see. If that fails, as in an outage, it
@@ -96,28 +95,21 @@ func (q *request) currentGroups() (all []*groupTrack) {
 	defer h.mu.Unlock()
 	for i := range measured {
 		if g := &measured[i]; q.sees || q.mayUseGroup(g.Name, g.Stream) == nil {
-			all = append(all, newGroupTrack(g, h.groups[g.GroupID]).shownTo(q))
+			all = append(all, newGroupTrack(g, h.groups[g.GroupID]))
 		}
 	}
 	return all
 }
 
-// shownTo returns the group without the partitions of topics that the user may not describe. The
-// group's totals still include them. It does not change g.
+// shownTo returns the part of a sampled group that the user may see. The graphs still
+// cover the whole group. It does not change g.
 func (g *groupTrack) shownTo(q *request) *groupTrack {
-	if q.sees || g.Kind == ops.Redis { // a Redis group is visible only with its stream
+	if q.sees {
 		return g
 	}
-	hidden := func(topic string) bool { return q.mayLook(topic) != nil }
 	shown := *g
-	shown.Positions = slices.DeleteFunc(slices.Clone(g.Positions), func(p ops.Position) bool { return hidden(p.Topic) })
-	shown.Parts = slices.DeleteFunc(slices.Clone(g.Parts), func(p *partTrack) bool { return hidden(p.Topic) })
-	shown.Members = slices.Clone(g.Members)
-	for i, m := range g.Members {
-		shown.Members[i].Parts = slices.DeleteFunc(slices.Clone(m.Parts), func(part string) bool {
-			return hidden(part[:max(strings.LastIndexByte(part, '/'), 0)])
-		})
-	}
+	shown.Group = q.ops.VisiblePart(&g.Group)
+	shown.Parts = slices.DeleteFunc(slices.Clone(g.Parts), func(p *partTrack) bool { return g.Kind != ops.Redis && q.mayLook(p.Topic) != nil })
 	return &shown
 }
 
@@ -248,7 +240,7 @@ func (h *history) groupsOf(q *request) []*groupTrack {
 	defer h.mu.Unlock()
 	var all []*groupTrack
 	for _, g := range h.groups {
-		if g.Tenant == q.vhost && (q.sees || q.mayUseGroup(g.Name, g.Stream) == nil) {
+		if g.Tenant == q.vhost && (q.sees || q.mayUseGroup(g.Name, g.Stream) == nil && q.ops.MayDescribeGroup(&g.Group)) {
 			all = append(all, g.shownTo(q))
 		}
 	}

@@ -30,14 +30,17 @@ func (s *streamRow) Kinesis() bool { return s.Type == apitypes.KinesisStream }
 
 // Retention returns the retention in words.
 func (s *streamRow) Retention() string {
-	if s.RetentionMs < 0 {
+	switch {
+	case s.RetentionMs == nil:
+		return hiddenSetting
+	case *s.RetentionMs < 0:
 		return "unlimited"
 	}
-	return millis(s.RetentionMs)
+	return millis(*s.RetentionMs)
 }
 
-// RetentionHours returns the retention in the unit of Kinesis.
-func (s *streamRow) RetentionHours() int64 { return s.RetentionMs / time.Hour.Milliseconds() }
+// RetentionHours returns the retention of a Kinesis stream, which is never hidden.
+func (s *streamRow) RetentionHours() int64 { return *s.RetentionMs / time.Hour.Milliseconds() }
 
 func streamsView(q *request) (*view, error) {
 	var all []*streamRow

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -33,7 +34,7 @@ func topics(q *request) (*view, error) {
 	if q.vhost == metadata.DefaultTenant {
 		for t := range q.b.Metadata.TopicsOf(q.vhost) {
 			if parts := q.b.QueuesOf(q.vhost, t.Name); t.Definition == nil && len(parts) > 0 && q.mayLook(t.Name) == nil {
-				all = append(all, &topicRow{*q.logRow(parts), keeps(t)})
+				all = append(all, &topicRow{*q.logRow(parts), q.retention(t)})
 			}
 		}
 	}
@@ -47,8 +48,14 @@ func topics(q *request) (*view, error) {
 	return &view{page: "topics", Title: "Topics", Data: p}, nil
 }
 
-// keeps says in a few words how long a topic keeps its records.
-func keeps(t *shard.Topic) string {
+// hiddenSetting stands for a setting that the user may not see.
+const hiddenSetting = "hidden"
+
+// retention says in a few words how long a topic keeps its records.
+func (q *request) retention(t *shard.Topic) string {
+	if !q.ops.MaySeeSettings(access.Topic, t.Name) {
+		return hiddenSetting
+	}
 	var all []string
 	s := t.Settings
 	if s.Compact {
@@ -69,14 +76,15 @@ func keeps(t *shard.Topic) string {
 // topicPage is one topic.
 type topicPage struct {
 	messagesPage
-	KafkaName  string
-	Keeps      string
-	Partitions []partitionRow
-	Changed    []configRow // settings that differ from the defaults
-	Others     []configRow
-	Idle       []configRow // stored for Kafka clients, without effect
-	MayAlter   bool
-	Created    int64
+	KafkaName      string
+	Keeps          string
+	Partitions     []partitionRow
+	Changed        []configRow // settings that differ from the defaults
+	Others         []configRow
+	Idle           []configRow // stored for Kafka clients, without effect
+	MayAlter       bool
+	MaySeeSettings bool
+	Created        int64
 }
 
 // partitionRow is a partition of a topic.
@@ -105,7 +113,7 @@ func topicView(q *request) (*view, error) {
 	}
 	parts := q.b.QueuesOf(q.vhost, name)
 	p := &topicPage{
-		messagesPage: messagesPage{logRow: *q.logRow(parts)}, Keeps: keeps(t), Created: t.Created, KafkaName: cmp.Or(t.Spelled, t).Name,
+		messagesPage: messagesPage{logRow: *q.logRow(parts)}, Keeps: q.retention(t), Created: t.Created, KafkaName: cmp.Or(t.Spelled, t).Name,
 		MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
 	}
 	p.describe(q, parts)
@@ -114,7 +122,9 @@ func topicView(q *request) (*view, error) {
 			part.Number(), int64(part.LogStartOffset()), int64(part.HighWatermark()), part.Size(), part.Leader(), int64(part.HighWatermark() - part.LastStable()),
 		})
 	}
-	p.settings(t, q.b.Metadata.DynamicSettings())
+	if p.MaySeeSettings = q.ops.MaySeeSettings(access.Topic, name); p.MaySeeSettings {
+		p.settings(t, q.b.Metadata.DynamicSettings())
+	}
 	return &view{page: "topic", Title: name, Data: p}, nil
 }
 
