@@ -289,9 +289,11 @@ func TestDescribeWithoutTheRightToSeeSettings(t *testing.T) {
 	s.ok("", "topic", "create", "orders", "--config", "retention.ms=777000")
 	s.ok("", "group", "create", "billing", "--topic", "orders")
 	users := s.server.Broker().Metadata
-	_, err := broker.AwaitValue(func(done func(bool, error)) { users.PutUser(&metadata.UserSpec{Name: "ann", Password: "secret"}, done) })
+	_, err := broker.AwaitValue(func(done func(bool, error)) {
+		users.PutUser(nil, &metadata.UserSpec{Name: "ann", Password: "secret"}, done)
+	})
 	if err == nil {
-		err = broker.Await(func(done func(error)) { users.SetPermission("ann", "/", "^$", "^$", ".*", done) })
+		err = broker.Await(func(done func(error)) { users.SetPermission(nil, "ann", "/", "^$", "^$", ".*", done) })
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ func TestShareFetchSendsNothingAfterARevocation(t *testing.T) {
 		rights.deny = true
 		rights.mu.Unlock()
 		denial := access.Rule{Principal: access.Any, Type: access.Topic, Matching: access.Literal, Name: "t", Operation: access.OpRead, Deny: true, Host: access.Any}
-		if err := broker.Await(func(done func(error)) { r.broker.Metadata.PutRules([]access.Rule{denial}, done) }); err != nil {
+		if err := broker.Await(func(done func(error)) { r.broker.Metadata.PutRules(nil, []access.Rule{denial}, done) }); err != nil {
 			t.Error(err)
 		}
 	}))
