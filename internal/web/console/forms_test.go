@@ -65,10 +65,10 @@ func TestTargetWithSpaces(t *testing.T) {
 	}
 }
 
-func TestAMQPStreamIsCalledSo(t *testing.T) {
+func TestStreamNamesBothOfItsProtocols(t *testing.T) {
 	w := start(t)
 	w.do("new-queue", url.Values{"name": {"events"}, "type": {"stream"}})
-	w.see("stream?name=events", "An AMQP stream")
+	w.see("stream?name=events", "A Redis and AMQP stream")
 }
 
 // TestOnlyLivePagesRequestUpdates: the script requests no updates for a page marked data-still.
