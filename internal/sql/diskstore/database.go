@@ -81,9 +81,6 @@ func openDatabase(fs vfs.FS, dir string, cacheBytes int64) (*database, error) {
 	o := &pebble.Options{
 		FS: d.fs, Logger: h, DisableWAL: true, FormatMajorVersion: pebble.FormatValueSeparation,
 		CacheSize: cacheBytes, MemTableSize: uint64(cacheBytes / 8), MaxOpenFiles: maxOpenFiles,
-		// Pebble 2.1 can panic, on a goroutine of its own, while it collects the statistics of a
-		// file with range deletions. Without them, ordinary compactions reclaim deleted ranges.
-		DisableTableStats:          true,
 		L0StopWritesThreshold:      stallFiles,
 		CompactionConcurrencyRange: func() (int, int) { return 1, 1 },
 		EventListener: &pebble.EventListener{
@@ -104,7 +101,7 @@ func openDatabase(fs vfs.FS, dir string, cacheBytes int64) (*database, error) {
 	return d, nil
 }
 
-// abandon closes a database that has failed. When it returns, the database changes no more files.
+// abandon closes a database that has failed. When it returns, the database opens no more files.
 // It does not wait for Pebble, which never finishes if Fatalf has ended one of its goroutines.
 func (d *database) abandon() {
 	d.fs.detach()

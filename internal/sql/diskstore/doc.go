@@ -5,5 +5,5 @@
 // full disk, its files are deleted and the next Open starts empty.
 //
 // Pebble ends the process, or retries forever, when a write fails. So it never sees such an error:
-// its file system (fs.go) notes the failure, and from then on discards all writes.
+// its file system (fs.go) notes the failure, and from then on discards all writes and opens no file.
 package diskstore

@@ -10,12 +10,12 @@ import (
 )
 
 // failingFS hides the errors of writes from Pebble, and fails the database instead. After a
-// failure it changes nothing, so the folder can be given to a new database while the old one is
-// still closing.
+// failure it changes and opens no file, so the folder can be given to a new database while the old
+// one is still closing.
 type failingFS struct {
 	vfs.FS
 	health *health
-	mu     sync.RWMutex // read-locked during each change to the folder
+	mu     sync.RWMutex // read-locked during each change to the folder, and during Open
 }
 
 // change runs a change to the folder unless the database has failed, and reports whether it worked.
@@ -34,6 +34,17 @@ func (fs *failingFS) change(fn func() error) bool {
 func (fs *failingFS) detach() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+}
+
+// Open fails once the database has failed. The next database numbers its files from 1 again, and
+// Pebble's background work panics if it finds another database's table under the name of its own.
+func (fs *failingFS) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+	fs.mu.RLock()
+	defer fs.mu.RUnlock()
+	if err := fs.health.err(); err != nil {
+		return nil, err
+	}
+	return fs.FS.Open(name, options...)
 }
 
 // writable opens a file, or returns one that discards what is written if that fails.

@@ -136,6 +136,28 @@ func TestFailuresEndOnlyTheDatabase(t *testing.T) {
 	}
 }
 
+// A failed database may still flush and collect statistics when the next one has its folder.
+func TestFailedDatabaseReadsNoFileOfTheNext(t *testing.T) {
+	n := newNode(t)
+	old := n.open()
+	old.use(func(failed *pebble.DB) error { // keeps it open
+		old.health.check(errors.New("broken"))
+		next := n.open()
+		if err := errors.Join(next.Write([]store.Write{{Key: []byte("a"), End: []byte("z")}, write[0]}), next.flush()); err != nil {
+			t.Fatal(err)
+		}
+		// Both databases give their first table the same name.
+		if err := errors.Join(failed.DeleteRange([]byte("b"), []byte("c"), pebble.NoSync), failed.Set(write[0].Key, nil, pebble.NoSync), failed.Flush()); err != nil {
+			t.Fatal(err)
+		}
+		if value, closer, err := failed.Get(write[0].Key); err == nil {
+			t.Errorf("the failed database reads %q", value)
+			closer.Close()
+		}
+		return nil
+	})
+}
+
 func TestOpenOnAFullDisk(t *testing.T) {
 	n := newNode(t)
 	n.fs.SetQuota(1)
