@@ -9,6 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
+// wideWholeDigits is the number of digits before the point from which ROUND does not widen a
+// column's type. Statements written for ksqlDB rely on those result types.
+const wideWholeDigits = 17
+
 // rounding is a direction in which digits are dropped.
 type rounding uint8
 
@@ -97,13 +101,24 @@ func (m rounding) divide(n, unit int64) int64 {
 	return quotient
 }
 
+// decimalResult returns the type of a rounded DECIMAL. It has room for a carry, as from 9.5 to 10.
+func (m rounding) decimalResult(t *types.Type, args []Arg) *types.Type {
+	whole, scale := t.Precision-t.Scale, t.Scale
+	if len(args) == 1 && m >= nearest {
+		scale = 0
+	}
+	carries := m != towardsZero && (t.Scale > 0 || len(args) == 2)
+	keepsType := m == nearest && whole >= wideWholeDigits && args[0].Const == nil
+	if carries && !keepsType {
+		whole++
+	}
+	return types.DecimalOf(min(max(whole+scale, 1), types.MaxPrecision), scale)
+}
+
 func (m rounding) bindDecimal(b *binding) (rowFunc, error) {
 	t := b.params[0]
-	b.result = t
-	if len(b.args) == 1 && m >= nearest {
-		b.result = types.DecimalOf(max(t.Precision-t.Scale, 1), 0)
-	}
-	result := b.result
+	result := m.decimalResult(t, b.args)
+	b.result = result
 	return func(c *Context, a []types.Value) (types.Value, error) {
 		places := 0
 		if len(a) == 2 {

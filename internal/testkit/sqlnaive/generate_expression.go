@@ -53,7 +53,7 @@ func operations(letter byte) []string {
 		'd': {"($d $o $n)", "($n $o $d)", "CAST($n AS DOUBLE)", "ABS($d)", "(- $d)"},
 		'm': {
 			"($m $x $m)", "($m $x $w)", "($w $x $m)", "(CAST($m AS $t) / CAST($m AS $t))", "CAST($n AS $t)", "ABS($m)", "(- $m)",
-			"FLOOR($m + 0)", "ROUND($m + 0)", // the sum has room for the digit that rounding may add
+			"FLOOR($m)", "ROUND($m)",
 		},
 		's': {
 			"($s || $s)", "CONCAT($s, $s, $s)", "UCASE($s)", "TRIM($s)", "REPLACE($s, 'a', $s)", "SPLIT($s, ',')[$i]", "$r->Y",
