@@ -48,11 +48,14 @@ func writeRuleOf(to *queues.Queue) writeRule {
 // checkKey refuses, as Invalid, a key that AWS consumers cannot use. They expect a partition key
 // in each Kinesis record, and a message group id in each message of a FIFO queue.
 func (w *writeRule) checkKey(key []byte) error {
-	switch {
-	case w.isKinesis && !awskey.IsPartitionKey(key):
-		return Errorf(Invalid, "a record of the Kinesis stream %s needs a partition key of 1 to %d characters", w.name, awskey.PartitionKeyLength)
-	case w.fifo && !awskey.IsGroupID(key):
-		return Errorf(Invalid, "a message of the FIFO queue %s needs a message group id of 1 to %d ASCII characters, without spaces", w.name, awskey.GroupIDLength)
+	rule := awskey.AnyKey
+	if w.isKinesis {
+		rule = awskey.PartitionKey
+	} else if w.fifo {
+		rule = awskey.GroupID
+	}
+	if err := rule.Check(w.name, key); err != nil {
+		return Errorf(Invalid, "%w", err)
 	}
 	return nil
 }

@@ -25,7 +25,8 @@ type catalog struct {
 	*caller
 	*definitions
 	blockingSchemas
-	sample func(topic string) ([]plan.Sample, error)
+	session *Session
+	sample  func(topic string) ([]plan.Sample, error)
 	// valueColumns hides the later columns of some streams and tables: see Exported.ValueColumns.
 	valueColumns map[string]int
 	// refusal is why the statement must fail whatever the planner makes of it. The planner's own
@@ -36,7 +37,7 @@ type catalog struct {
 // plan plans a statement against the tenant's definitions at this node, and returns those too.
 func (s *Session) plan(ctx context.Context, statement Statement) (*plan.Result, *definitions, error) {
 	c := &catalog{caller: &s.caller, definitions: s.engine.definitions(s.tenant), blockingSchemas: blockingSchemas{s.registry()}}
-	c.valueColumns = s.valueColumns
+	c.session, c.valueColumns = s, s.valueColumns
 	c.sample = func(topic string) ([]plan.Sample, error) {
 		if err := s.reserve(sampledBytes); err != nil {
 			return nil, err
@@ -45,6 +46,17 @@ func (s *Session) plan(ctx context.Context, statement Statement) (*plan.Result, 
 	}
 	planned, err := plan.Statement(statement.Tree, statement.Text, c, s.Properties)
 	return planned, c.definitions, cmp.Or(c.refusal, err)
+}
+
+// Reserve implements plan.Catalog. The reservation for the statement's tokens covers its first parts.
+func (c *catalog) Reserve(parts int) error {
+	missing := parts*partBytes - c.session.reserved
+	if missing <= 0 {
+		return nil
+	}
+	err := c.session.reserve(missing)
+	c.refusal = cmp.Or(c.refusal, err)
+	return err
 }
 
 // planCurrent is like plan, but fails only with definitions that include every acknowledged change.

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -168,57 +167,4 @@ func (x *execution) changeOwner(client shard.Client, tree *syntax.AlterQuery) (A
 			return nil, err
 		}
 	}
-}
-
-// flush flushes the tenant's running queries in waves, each after the queries that it reads from.
-// That includes queries that the principal may not describe, but no message names those.
-func (x *execution) flush(ctx context.Context) (Answer, error) {
-	var waiting []*storedQuery
-	for _, q := range x.engine.definitions(x.tenant).queries {
-		switch {
-		case q.State == job.Running && q.spec.Plan != nil:
-			waiting = append(waiting, q)
-		case !x.seesQuery(q):
-		case q.State == job.Failed:
-			x.warn("The query %s was not flushed, because it has failed: %s", q.Name, q.Failure)
-		default:
-			x.warn("The query %s was not flushed, because it is paused.", q.Name)
-		}
-	}
-	for len(waiting) > 0 {
-		var wave, later []*storedQuery
-		for _, q := range waiting {
-			if slices.ContainsFunc(waiting, func(upstream *storedQuery) bool { return upstream.spec.Plan.Feeds(q.spec.Plan) }) {
-				later = append(later, q)
-			} else {
-				wave = append(wave, q)
-			}
-		}
-		if len(wave) == 0 { // the planner refuses cycles
-			wave, later = later, nil
-		}
-		if err := x.flushWave(ctx, wave); err != nil {
-			return nil, err
-		}
-		waiting = later
-	}
-	return &Command{ID: "flush/ALL/execute", Message: "The running queries have processed all earlier records.", Sequence: x.revision()}, nil
-}
-
-func (x *execution) flushWave(ctx context.Context, wave []*storedQuery) error {
-	var cancels []func()
-	defer func() {
-		for _, cancel := range cancels {
-			cancel()
-		}
-	}()
-	return awaitAll(ctx, wave, func(q *storedQuery, done func(error)) {
-		visible := x.seesQuery(q)
-		cancels = append(cancels, x.engine.opts.Jobs.Flush(q.ID, func(err error) {
-			if errors.Is(err, job.ErrUnknown) || !visible && kindOf(err) != Unavailable {
-				err = nil // terminated meanwhile, or another user's concern
-			}
-			done(err)
-		}))
-	})
 }

@@ -30,6 +30,11 @@ func TestFailingQueryCommitsTheRowsBeforeTheBadRecord(t *testing.T) {
 		<-now.Changed
 	}
 	n.selects("SELECT n FROM copied", "1", "2")
+
+	n.run("CREATE STREAM other AS SELECT n FROM numbers")
+	n.refuses("FLUSH", Invalid, "the query CSAS_COPIED_1 was not flushed, because it has failed: ")
+	n.selects("SELECT n FROM other", "1", "2", "4")
+	n.user("ann", nothing, nothing, nothing).run("FLUSH")
 }
 
 func TestNewPartitionsOfASourceAreCounted(t *testing.T) {

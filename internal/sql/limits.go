@@ -57,6 +57,8 @@ const (
 	idleBytes = budget.Allowance - readCopies*firstReadBytes
 	// tokenBytes is the memory of a statement's tree and plan, for each of its words, literals and symbols.
 	tokenBytes = 512
+	// partBytes is the memory for each of plan.Result.Parts. Stars and aliases add parts, but no tokens.
+	partBytes = 384
 	// Even while it is idle, a query takes queryBytes from sql.memory, partitionBytes for each partition
 	// that it reads, and the memory of its plan.
 	queryBytes     = 4 << 10

@@ -84,7 +84,7 @@ func (p *Printer) open(ctx context.Context, s *Session, statement Statement) err
 	} else if !found {
 		return errorf(NotFound, tree, "there is no topic %s; SHOW TOPICS lists them, and their case matters", syntax.QuoteString(tree.Topic))
 	}
-	if p.running, err = s.start(ctx, Query{Text: statement.Text}, []string{tree.Topic}, false); err != nil {
+	if p.running, err = s.start(ctx, Query{Text: statement.Text}, 0, []string{tree.Topic}, false); err != nil {
 		return err
 	}
 	p.ID, p.Topic, p.interval, p.left = p.running.info.ID, tree.Topic, tree.Interval, math.MaxInt64

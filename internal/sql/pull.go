@@ -51,6 +51,7 @@ func (r *running) currentRows(source *plan.Source) (local.Topics, error) {
 		}
 		return nil
 	})
+	r.logs.readLimit = firstReadBytes
 	if err == nil && source.KeyFormat.Window != "" {
 		err = rows.limitAge(t, r.engine.opts.Tasks.Retention(shard.TenantKey(t.Tenant), source.Relation))
 	}
@@ -96,11 +97,27 @@ func (f *tableFeeder) feed(c *store.Copy, partition int, end int64) error {
 	if err := context.Cause(f.ctx); err != nil {
 		return err
 	}
+	// Like a step of the query, a read needs memory and a turn.
+	l := f.logs
+	l.readLimit = max(l.readLimit, firstReadBytes)
+	defer f.buffer.Resize(0)
+	if err := f.buffer.Await(readCopies * l.readLimit); err != nil {
+		return err
+	}
+	defer f.endTurn()
+	if err := f.beginTurn(); err != nil {
+		return err
+	}
 	from := record.Offset(c.Next())
-	next, err := f.logs.readRecords(f.source.Topic, partition, from, func(r *record.Record) bool { return f.apply(c, r) })
+	next, err := l.readRecords(f.source.Topic, partition, from, func(r *record.Record) bool { return f.apply(c, r) })
+	if l.memoryWanted { // the next call reserves enough for the batch
+		l.memoryWanted = false
+		return nil
+	}
 	if err != nil {
 		return err
 	}
+	l.readLimit = max(l.readLimit, min(4*l.readLimit, batchBytes))
 	if next <= from { // for example, a key's schema is still being looked up
 		return exec.ErrNotYet
 	}

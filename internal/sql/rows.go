@@ -69,7 +69,7 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 			relations = append(relations, source.Relation)
 		}
 	}
-	if r.running, err = s.start(ctx, info, topics, p.Mode == plan.History); err != nil {
+	if r.running, err = s.start(ctx, info, planned.Parts, topics, p.Mode == plan.History); err != nil {
 		return err
 	}
 	r.ID, r.running.relations = r.running.info.ID, relations

@@ -91,8 +91,9 @@ type running struct {
 	problem  string
 }
 
-// start authorizes, admits and lists a query that reads the given topics. The caller must close it.
-func (s *Session) start(ctx context.Context, info Query, topics []string, onlyUnsettled bool) (_ *running, err error) {
+// start authorizes, admits and lists a query that reads the given topics, and whose plan has the given
+// number of parts. The caller must close it.
+func (s *Session) start(ctx context.Context, info Query, parts int, topics []string, onlyUnsettled bool) (_ *running, err error) {
 	e := s.engine
 	r := &running{caller: s.caller, info: info, topics: topics, status: local.Status{More: true}}
 	r.info.ID = fmt.Sprintf("TRANSIENT_%d_%d", e.broker.NodeID(), rand.Uint64N(1e15))
@@ -114,7 +115,7 @@ func (s *Session) start(ctx context.Context, info Query, topics []string, onlyUn
 	}
 	if err == nil {
 		r.watch()
-		r.pinned = int64(queryBytes + r.logs.partitions*partitionBytes + planBytes(info.Text))
+		r.pinned = int64(queryBytes + r.logs.partitions*partitionBytes + planBytes(info.Text, parts))
 		err = e.opts.Memory.Pin(r.pinned)
 	}
 	if err != nil {

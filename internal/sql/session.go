@@ -62,7 +62,9 @@ func (s *Session) release() {
 }
 
 // planBytes estimates the memory of a statement's text, tree and plan.
-func planBytes(text string) int { return 2*len(text) + syntax.CountTokens(text)*tokenBytes }
+func planBytes(text string, parts int) int {
+	return 2*len(text) + max(syntax.CountTokens(text)*tokenBytes, parts*partBytes)
+}
 
 // NewSession returns a session of an authenticated or anonymous principal in a tenant ("" or "/" is
 // the default tenant). Each statement checks that the tenant exists and the principal may use it.

@@ -185,6 +185,19 @@ func TestCostlyBatchEndsWithItsPersistentQuery(t *testing.T) {
 	}
 }
 
+func TestCostlyBatchEndsWithTheNode(t *testing.T) {
+	n := startCostlyNode(t)
+	n.run("CREATE STREAM sizes AS " + costlySelect)
+	until(t, "the query computes", exploding)
+	var closed atomic.Bool
+	go func() {
+		n.engine.opts.Jobs.Close()
+		closed.Store(true)
+	}()
+	until(t, "the job runtime is closed", closed.Load)
+	equal(t, n.engine.Totals().Persistent, "map[RUNNING:1]")
+}
+
 func TestDropEndsAnIdleQuery(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	n.run(declareOrders)
@@ -196,9 +209,9 @@ func TestDropEndsAnIdleQuery(t *testing.T) {
 }
 
 // countedMemory is a RequestMemory without a limit.
-type countedMemory struct{ bytes int }
+type countedMemory struct{ bytes, peak int }
 
-func (m *countedMemory) Take(n int) error { m.bytes += n; return nil }
+func (m *countedMemory) Take(n int) error { m.bytes += n; m.peak = max(m.peak, m.bytes); return nil }
 func (m *countedMemory) Give(n int)       { m.bytes -= n }
 
 func TestReservationCoversTreeAndPlan(t *testing.T) {
@@ -225,4 +238,44 @@ func TestReservationCoversTreeAndPlan(t *testing.T) {
 	}
 	_, err := n.Parse("SELECT id FROM orders WHERE amount IN (1" + strings.Repeat(",1", 100_000) + ")")
 	n.wantError("too many tokens", err, Syntax, "words, literals and symbols")
+}
+
+func TestReservationCoversStars(t *testing.T) {
+	n, memory := startNode(t, plentyOfMemory), &countedMemory{}
+	var columns []string
+	for i := range 2000 {
+		columns = append(columns, fmt.Sprintf("c%d INT", i))
+	}
+	n.run("CREATE STREAM wide (" + strings.Join(columns, ",") + ") WITH (KAFKA_TOPIC='wide', PARTITIONS=1, VALUE_FORMAT='JSON')")
+	n.query("SELECT c1 FROM wide").Close() // decodes the definition
+	n.Memory = memory
+	for _, text := range []string{"SELECT * FROM wide", "SELECT * FROM (SELECT * FROM (SELECT * FROM wide))"} {
+		before := liveHeap()
+		memory.peak = 0
+		rows := n.query(text)
+		grown, pinned := liveHeap()-before, n.engine.Totals().MemoryBytes
+		if t.Logf("%d bytes used, %d reserved, %d pinned", grown, memory.peak, pinned); grown > min(int64(memory.peak), pinned) {
+			t.Errorf("%.50s uses more than is reserved", text)
+		}
+		rows.Close()
+	}
+}
+
+func TestCatchingUpATableWaitsForMemory(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run(`CREATE SOURCE TABLE notes (id STRING PRIMARY KEY, t STRING) WITH (KAFKA_TOPIC='notes', PARTITIONS=1, VALUE_FORMAT='DELIMITED')`)
+	n.put("notes", n.engine.now(), "a="+strings.Repeat("x", 900_000))
+	other := n.engine.opts.Budget.Open("another client", nil, func() {})
+	all := other.Answers.NewReservation()
+	all.Resize(int(n.answers().Limit))
+	statement, err := n.Parse("SELECT LEN(t) FROM notes WHERE id = 'a'")
+	check(t, err)
+	var rows *Rows
+	var started sync.WaitGroup
+	started.Go(func() { rows, err = n.Query(t.Context(), statement) })
+	until(t, "the query waits for memory", func() bool { return n.answers().Waiting == 1 })
+	other.Close()
+	started.Wait()
+	check(t, err)
+	equal(t, drain(rows), "[900000]")
 }

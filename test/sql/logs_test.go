@@ -96,6 +96,17 @@ func TestKinesisSink(t *testing.T) {
 	}
 }
 
+func TestFIFOSinkNeedsGroupIDs(t *testing.T) {
+	w := start(t)
+	w.cli("", "queue create jobs.fifo --type sqs")
+	w.execute(`CREATE STREAM requests (id STRING KEY, n INT) WITH (KAFKA_TOPIC='requests', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE STREAM jobs WITH (KAFKA_TOPIC='jobs.fifo') AS SELECT id, n FROM requests;
+		INSERT INTO requests VALUES ('a', 1); INSERT INTO requests VALUES ('with space', 2); INSERT INTO requests (n) VALUES (3);`)
+	w.wantRows("SELECT id, n FROM jobs;", `["a",1]`)
+	w.wantDropped("unwritable", 2)
+	w.wantRefusal("INSERT INTO jobs VALUES ('with space', 4);", "message group id")
+}
+
 func TestQueueSourceIsObserved(t *testing.T) {
 	w := start(t)
 	w.cli("", "queue create numbers")
@@ -187,4 +198,17 @@ func TestSinkThatValidatesSchemas(t *testing.T) {
 	if out := w.cli("", "consume copied --exit --decode"); strings.TrimSpace(out) != `{"N":1}` {
 		t.Errorf("a consumer decodes %s", out)
 	}
+}
+
+func TestFlushFailsForAFullQueue(t *testing.T) {
+	w := start(t)
+	connection, err := amqp.Dial(w.server.AMQP())
+	check(t, err)
+	defer connection.Close()
+	channel, err := connection.Channel()
+	check(t, err)
+	_, err = channel.QueueDeclare("copied", true, false, false, false, amqp.Table{"x-max-length": 1, "x-overflow": "reject-publish"})
+	check(t, err)
+	w.execute(declareNumbers + createCopied + "INSERT INTO numbers VALUES (1); INSERT INTO numbers VALUES (2);")
+	w.wantRefusal("FLUSH;", "the query "+w.query().ID+` was not flushed: the queue \"copied\" is full`)
 }

@@ -27,7 +27,7 @@ func TestDeletingTheCreatorStopsAQuery(t *testing.T) {
 	w.server.Restart()
 	namesake.wantRefusal("RESUME "+id+";", "administrator")
 	w.wantRefusal("RESUME "+id+";", "owner")
-	w.wantRows(selectCopied, "[1]")
+	w.wantRowsNow(selectCopied, "[1]")
 
 	w.user("bob")
 	w.execute("ALTER QUERY " + id + " OWNER TO bob; RESUME " + id + ";")
@@ -41,7 +41,7 @@ func TestLosingARightStopsAQuery(t *testing.T) {
 	w.cli("", "permission deny ann read --topic numbers")
 	w.execute("INSERT INTO numbers VALUES (2);")
 	id := w.awaitFailure("numbers")
-	w.wantRows(selectCopied, "[1]")
+	w.wantRowsNow(selectCopied, "[1]")
 	w.cli("", "permission undeny ann read --topic numbers")
 	ann.execute("RESUME " + id + ";")
 	w.wantRows(selectCopied, "[1]", "[2]")

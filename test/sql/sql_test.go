@@ -63,6 +63,12 @@ func (w world) wantRefusal(script, reason string) {
 func (w world) wantRows(query string, want ...string) {
 	w.t.Helper()
 	w.execute("FLUSH;")
+	w.wantRowsNow(query, want...)
+}
+
+// wantRowsNow is wantRows without the flush.
+func (w world) wantRowsNow(query string, want ...string) {
+	w.t.Helper()
 	rows, err := w.client.Rows(query)
 	check(w.t, err)
 	wantSame(w.t, query, rows, want)
@@ -100,6 +106,7 @@ func (w world) awaitFailure(reason string) string {
 	if *q.State != "ERROR" || !strings.Contains(q.Failure, reason) {
 		w.t.Fatalf("the query is in the state %s because %q, want ERROR because of %q", *q.State, q.Failure, reason)
 	}
+	w.wantRefusal("FLUSH;", "the query "+q.ID+" was not flushed, because it has failed")
 	return q.ID
 }
 

@@ -258,3 +258,7 @@ func (e *Env) bufferBytes(free bool) (n int) {
 	}
 	return n + cap(e.encoded)
 }
+
+// Closing reports whether the runtime waits for the step to end, so that it can close. A costly step
+// should then return ErrReopen.
+func (e *Env) Closing() bool { return e.runner.rt.closed.Load() }

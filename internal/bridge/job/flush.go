@@ -21,12 +21,13 @@ var ErrNotRunning = errors.New("the job is not running")
 // transaction cannot be read yet. The stages are flushed in turn, each with the records that the
 // earlier ones have sent to it; see Env.FlushDue.
 //
-// Flush works at any node. It waits out elections, unreachable shards and full queues without a
-// time limit, until cancel is called; done may then still be called, or not at all. done runs as
-// in Asker.Ask. Errors: ErrNotRunning, ErrUnknown of package state/job, ErrClosed.
+// Flush works at any node. It waits out elections and backlogs, but not an obstacle that lasts,
+// such as a full queue. After cancel, done may still be called, or not at all. done runs as in
+// Asker.Ask. Errors: ErrNotRunning, *BlockedError, ErrUnknown of package state/job, ErrClosed.
 func (rt *Runtime) Flush(id ID, done func(error)) (cancel func()) {
 	f := &flush{rt: rt, id: id, done: done}
 	f.begin(0)
+	f.watch(nil)
 	return func() { f.ended.Store(true) }
 }
 
@@ -48,7 +49,7 @@ func (f *flush) end(err error) {
 func (f *flush) retry(last time.Duration, next func(delay time.Duration)) {
 	delay := nextDelay(last)
 	f.rt.opts.Clock.AfterFunc(delay, func() {
-		if f.rt.isClosed() {
+		if f.rt.closed.Load() {
 			f.end(broker.ErrClosed)
 		} else if !f.ended.Load() {
 			next(delay)

@@ -69,7 +69,7 @@ var errUnanswered = errors.New("the flush is not answered")
 func (r *rig) flush() error {
 	err := errUnanswered
 	defer r.rt.Flush(r.id, func(e error) { err = e })()
-	for i := 0; i < 1000 && errors.Is(err, errUnanswered); i++ {
+	for i := 0; i < 2000 && errors.Is(err, errUnanswered); i++ {
 		r.Advance(5 * time.Millisecond)
 	}
 	return err
@@ -168,7 +168,8 @@ func TestFullQueueAndDeletion(t *testing.T) {
 		return []*shard.Topic{n.Metadata.Topic("small")}
 	})
 	r.feed(0, 50)
-	if err := r.flush(); !errors.Is(err, errUnanswered) || len(r.values("small")) != 5 || len(r.values("out")) != 50 {
+	err := r.flush()
+	if blocked, ok := errors.AsType[*job.BlockedError](err); !ok || !blocked.Full || len(r.values("small")) != 5 || len(r.values("out")) != 50 {
 		t.Fatalf("%d records in the queue and %d in the topic; flush: %v", len(r.values("small")), len(r.values("out")), err)
 	}
 	tasks := func() (n int) {

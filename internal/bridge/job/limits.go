@@ -31,6 +31,12 @@ const (
 	// idleBufferTime is how long an idle task keeps its buffers.
 	idleBufferTime = time.Second
 
+	// A flush fails if a full queue has taken no record for fullQueueTimeout, or if another obstacle
+	// has lasted for blockedTimeout, which outlasts an election. It checks every obstacleInterval.
+	fullQueueTimeout = 5 * time.Second
+	blockedTimeout   = 30 * time.Second
+	obstacleInterval = time.Second
+
 	// A retry waits for firstRetryDelay, then twice as long each time, up to retryDelay.
 	firstRetryDelay = 2 * time.Millisecond
 	retryDelay      = 100 * time.Millisecond

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
@@ -40,9 +41,10 @@ type Options struct {
 type Runtime struct {
 	opts   Options
 	broker *broker.Broker
+	// closed is set with mu held.
+	closed atomic.Bool
 
 	mu      sync.Mutex
-	closed  bool
 	runners map[jobstate.Key]*runner
 	// jobs is the latest snapshot for whose tasks runners were created.
 	jobs *jobstate.Snapshot
@@ -81,11 +83,11 @@ func Start(o Options) *Runtime {
 	return rt
 }
 
-// Close waits for the running steps and closes all tasks and standbys. What the tasks have not
-// committed is computed again after the next start.
+// Close waits for the running steps (see Env.Closing) and closes all tasks and standbys. What the
+// tasks have not committed is computed again after the next start.
 func (rt *Runtime) Close() {
 	rt.mu.Lock()
-	rt.closed = true
+	rt.closed.Store(true)
 	for rt.turns > 0 {
 		rt.turnEnded.Wait()
 	}
@@ -98,12 +100,6 @@ func (rt *Runtime) Close() {
 	for _, r := range runners {
 		r.close()
 	}
-}
-
-func (rt *Runtime) isClosed() bool {
-	rt.mu.Lock()
-	defer rt.mu.Unlock()
-	return rt.closed
 }
 
 // definitions returns this node's snapshot of the jobs.
@@ -147,7 +143,7 @@ func (w watcher) DefinitionsChanged() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch jobs := w.definitions(); {
-	case w.closed:
+	case w.closed.Load():
 	case jobs != w.jobs:
 		w.jobs = jobs
 		for _, j := range jobs.All() {

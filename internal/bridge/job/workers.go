@@ -21,7 +21,7 @@ type jobQueue struct{ runners []*runner }
 
 // schedule makes sure that a turn of r begins after this call. mu is held.
 func (rt *Runtime) schedule(r *runner) {
-	if rt.closed || r.removed || r.wanted {
+	if rt.closed.Load() || r.removed || r.wanted {
 		return
 	}
 	if r.wanted = true; r.inTurn {
@@ -61,7 +61,7 @@ func (rt *Runtime) work() {
 func (rt *Runtime) beginTurn() (*runner, []func()) {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
-	if rt.closed || len(rt.ready) == 0 {
+	if rt.closed.Load() || len(rt.ready) == 0 {
 		rt.started--
 		return nil, nil
 	}

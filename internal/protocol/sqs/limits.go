@@ -16,8 +16,6 @@ const (
 	maxNumberDigits = 38
 	// maxTraceLen bounds an X-Amzn-Trace-Id header that becomes an attribute, in bytes.
 	maxTraceLen = 1024
-	// maxIDLen bounds the ids of groups, deduplication and attempts.
-	maxIDLen = 128
 
 	maxVisibility = 43_200 // s, total since the message was received
 	maxWait       = 20     // s

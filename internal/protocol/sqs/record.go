@@ -1,7 +1,6 @@
 package sqs
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/lib/awskey"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -212,9 +212,7 @@ func isAttributeName(name string) bool {
 
 // isID reports whether b can be the id of a group, or of a deduplication: letters,
 // digits and punctuation.
-func isID(b []byte) bool {
-	return len(b) > 0 && len(b) <= maxIDLen && bytes.IndexFunc(b, func(r rune) bool { return r <= ' ' || r > '~' }) < 0
-}
+func isID(b []byte) bool { return awskey.IsGroupID(b) }
 
 // message converts a delivery to the message in a ReceiveMessage response.
 func (r *request) message(d *queues.Delivery, in *receiveInput) message {

@@ -112,3 +112,6 @@ func (s *Sandbox) register(subject plan.Subject) (int32, error) {
 	}
 	return s.Register(subject.Name, 0, subject.Schema)
 }
+
+// Reserve implements plan.Catalog. A sandbox has no memory budget.
+func (*Sandbox) Reserve(int) error { return nil }

@@ -29,15 +29,15 @@ func (p *planner) newColumn(name string, t *types.Type, onDelete bool) int {
 // checkSize counts an expression against the bounds on a plan's size.
 func (p *planner) checkSize(at syntax.Node, n *expr.Node) error {
 	n.Walk(func(n *expr.Node) bool {
-		if p.parts <= maxPlanParts {
-			p.parts += partsOf(n.Type)
+		if p.result.Parts <= maxPlanParts {
+			p.result.Parts += partsOf(n.Type)
 		}
-		return p.parts <= maxPlanParts
+		return p.result.Parts <= maxPlanParts
 	})
-	if p.parts > maxPlanParts || len(p.columns) > maxPlanColumns {
+	if p.result.Parts > maxPlanParts || len(p.columns) > maxPlanColumns {
 		return syntax.Errorf(at, "the query is too large to plan: split it into several queries")
 	}
-	return nil
+	return p.catalog.Reserve(p.result.Parts)
 }
 
 func partsOf(t *types.Type) int {

@@ -30,6 +30,8 @@ type Catalog interface {
 	LatestID(subject string) int32
 	// Sample returns some records of a topic, from which the columns of an undeclared topic are guessed.
 	Sample(topic string) ([]Sample, error)
+	// Reserve is called as the plan grows, with Result.Parts so far. Its error ends the planning.
+	Reserve(parts int) error
 }
 
 // Query is a persistent query.
@@ -88,6 +90,9 @@ type Result struct {
 	CreateType *types.Field
 	DropType   string
 
+	// Parts counts the nodes of the selected expressions and the parts of their types, after stars and
+	// aliases are expanded. It is at most maxPlanParts.
+	Parts    int
 	Warnings []string
 }
 
@@ -122,7 +127,6 @@ type planner struct {
 
 	mode    Mode
 	columns []column // by id
-	parts   int      // counted against maxPlanParts
 	stages  []*Stage
 }
 

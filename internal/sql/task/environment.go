@@ -49,10 +49,10 @@ type endsRequest struct {
 	retryAt time.Duration
 }
 
-// checkDefinition interrupts a step once the query was terminated, paused or replaced.
+// checkDefinition interrupts a step once the query was terminated, paused or replaced, or the node stops.
 func (e *environment) checkDefinition() error {
 	own := e.job.Job
-	if now := e.kind.opts.Broker.Metadata.Jobs().Jobs.Job(own.ID); now == nil || now.Revision != own.Revision {
+	if now := e.kind.opts.Broker.Metadata.Jobs().Jobs.Job(own.ID); now == nil || now.Revision != own.Revision || e.job.Closing() {
 		return exec.ErrReopen
 	}
 	return nil
@@ -117,8 +117,6 @@ func (in *input) Peek(limit int) ([]record.Record, error) {
 // Input implements exec.Env.
 func (e *environment) Input(number int) exec.Input { return e.inputs[number] }
 
-var errPartitionKey = fmt.Errorf("a record of a Kinesis stream needs a key of 1 to %d characters: add PARTITION BY", awskey.PartitionKeyLength)
-
 var errUnregistered = errors.New("the topic validates schemas, and the record's schema is not registered under its subject")
 
 // Check implements exec.Env.
@@ -130,8 +128,10 @@ func (e *environment) Check(to exec.Target, r *record.Record) error {
 		}
 		return err
 	}
-	if to.Kind == exec.ToSink && e.sink.byKinesisShard && !awskey.IsPartitionKey(r.Key) {
-		return refusal{errPartitionKey}
+	if to.Kind == exec.ToSink && e.sink.keyRule != awskey.AnyKey {
+		if err := e.sink.keyRule.Check(e.sink.topic.Name, r.Key); err != nil {
+			return refusal{fmt.Errorf("%w: choose the key with PARTITION BY", err)}
+		}
 	}
 	switch err = out.Check(r); {
 	case err == nil:

@@ -3,6 +3,7 @@ package task
 import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/awskey"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 )
@@ -13,9 +14,9 @@ type sink struct {
 	topic *shard.Topic
 	// outputs is indexed by partition.
 	outputs []*job.Output
-	// byKinesisShard means that the topic is a Kinesis stream, where a key belongs to the Kinesis shard
+	// keyRule is awskey.PartitionKey for a Kinesis stream, where a key belongs to the Kinesis shard
 	// that has its hash.
-	byKinesisShard bool
+	keyRule awskey.Rule
 }
 
 // connectSink opens the sink's partitions.
@@ -32,7 +33,12 @@ func (e *environment) connectSink(c *exec.Config) error {
 		}
 		e.sink.outputs = append(e.sink.outputs, out)
 	}
-	e.sink.byKinesisShard = t.Resharded != nil || t.Definition == nil && len(t.ProtocolAttributes) > 0
+	switch byAWS := len(t.ProtocolAttributes) > 0; {
+	case t.Resharded != nil || byAWS && t.Definition == nil:
+		e.sink.keyRule = awskey.PartitionKey
+	case byAWS && e.kind.opts.Broker.QueueOf(t.Partitions[0]).OwnSettings().Grouped:
+		e.sink.keyRule = awskey.GroupID
+	}
 	c.SinkPartitions, c.HomePartition = len(t.Partitions), e.nearestPartition(t)
 	if e.spec.Plan.Sink.Table { // a key that moved would leave its old row behind
 		c.SinkPartitions = len(e.spec.SinkOwners)
@@ -58,7 +64,7 @@ func (e *environment) refreshSink() error {
 
 // partitionOf returns the partition for a record, given the one that Kafka's partitioner has chosen.
 func (s *sink) partitionOf(chosen int, key []byte) int {
-	if s.byKinesisShard {
+	if s.keyRule == awskey.PartitionKey {
 		return int(s.topic.KinesisShardOf(key).Partition)
 	}
 	return chosen

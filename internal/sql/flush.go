@@ -1,0 +1,101 @@
+package sql
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+)
+
+// flush flushes the tenant's running queries in waves, each after the queries that it reads from. A
+// query that has failed or is blocked fails the statement, after the others are flushed.
+//
+// Queries that the principal may not describe are flushed too. No message names them, and they fail
+// the statement only if the cluster is at fault.
+func (x *execution) flush(ctx context.Context) (Answer, error) {
+	var waiting []*storedQuery
+	var failures []error
+	for _, q := range x.engine.definitions(x.tenant).queries {
+		switch {
+		case q.State == jobstate.Running && q.spec.Plan != nil:
+			waiting = append(waiting, q)
+		case !x.seesQuery(q):
+		case q.State == jobstate.Paused:
+			x.warn("The query %s was not flushed, because it is paused.", q.Name)
+		default:
+			failure := x.engine.describeQueries(ctx, []*storedQuery{q}, false)[0].Failure
+			failures = append(failures, errorf(Invalid, nil, "the query %s was not flushed, because it has failed: %s", q.Name, failure))
+		}
+	}
+	for len(waiting) > 0 {
+		var wave, later []*storedQuery
+		for _, q := range waiting {
+			if slices.ContainsFunc(waiting, func(upstream *storedQuery) bool { return upstream.spec.Plan.Feeds(q.spec.Plan) }) {
+				later = append(later, q)
+			} else {
+				wave = append(wave, q)
+			}
+		}
+		if len(wave) == 0 { // the planner refuses cycles
+			wave, later = later, nil
+		}
+		failed, err := x.flushWave(ctx, wave)
+		if err != nil {
+			return nil, err
+		}
+		waiting, failures = later, append(failures, failed...)
+	}
+	if first, ok := errors.AsType[*Error](errors.Join(failures...)); ok {
+		return nil, errorf(first.Kind, nil, "%w", errors.Join(failures...))
+	}
+	return &Command{ID: "flush/ALL/execute", Message: "The running queries have processed all earlier records.", Sequence: x.revision()}, nil
+}
+
+// flushWave flushes queries at the same time, and returns their failures. err is the context's.
+func (x *execution) flushWave(ctx context.Context, wave []*storedQuery) (failures []error, err error) {
+	var cancels []func()
+	defer func() {
+		for _, cancel := range cancels {
+			cancel()
+		}
+	}()
+	outcomes := make([]error, len(wave))
+	err = awaitAll(ctx, wave, func(q *storedQuery, done func(error)) {
+		outcome := &outcomes[len(cancels)]
+		cancels = append(cancels, x.engine.opts.Jobs.Flush(q.ID, func(err error) {
+			*outcome = err
+			done(nil)
+		}))
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, q := range wave {
+		if failure := x.flushFailure(q, outcomes[i]); failure != nil {
+			failures = append(failures, failure)
+		}
+	}
+	return failures, nil
+}
+
+// flushFailure returns the *Error that the outcome of a query's flush causes, or nil.
+func (x *execution) flushFailure(q *storedQuery, outcome error) error {
+	if outcome == nil || errors.Is(outcome, jobstate.ErrUnknown) { // terminated meanwhile
+		return nil
+	}
+	kind := kindOf(outcome)
+	if blocked, ok := errors.AsType[*job.BlockedError](outcome); ok {
+		if kind = Unavailable; blocked.Full {
+			kind = Overloaded
+		}
+	}
+	switch {
+	case x.seesQuery(q):
+		return errorf(kind, nil, "the query %s was not flushed: %w", q.Name, outcome)
+	case kind == Unavailable:
+		return errorf(kind, nil, "a query of another user was not flushed, because a node or a shard is unavailable: try again later")
+	}
+	return nil
+}
