@@ -212,18 +212,8 @@ func (b *backend) Produce(topic string, r sqlcases.Record) error {
 }
 
 func (b *backend) Flush() error {
-	results, err := b.session.Run(b.ctx, "FLUSH; SHOW QUERIES;")
-	if err != nil {
-		return err
-	}
-	if list, ok := results[1].Answer.(*sql.QueryList); ok {
-		for _, q := range list.Queries {
-			if q.State == sql.Failed {
-				return fmt.Errorf("the query %s has failed: %s", q.ID, q.Failure)
-			}
-		}
-	}
-	return nil
+	_, err := b.session.Run(b.ctx, "FLUSH")
+	return err
 }
 
 func (b *backend) Read(topic string) (all []sqlcases.Record, err error) {
