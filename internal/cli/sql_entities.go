@@ -155,7 +155,7 @@ func (p *entityPrinter) source(d *ksqltypes.SourceDescription) {
 func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus bool) {
 	columns := []string{title, "TYPE", "STATE", "SINK", "OWNER"}
 	if withStatus {
-		columns = append(columns, "LAG", "IN", "OUT", "DROPPED")
+		columns = append(columns, "LAG", "IN", "OUT", "DROPPED", "NOT DROPPED")
 	}
 	if p.wide {
 		columns = append(columns, "STATEMENT")
@@ -164,9 +164,9 @@ func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus 
 		q := &all[i]
 		cells := []any{q.ID, q.QueryType, q.State, strings.Join(q.Sinks, ","), q.Owner}
 		if s := q.Status; withStatus && s != nil {
-			cells = append(cells, fmt.Sprint(s.Lag, yes("+?", s.UnknownTasks > 0)), s.RecordsIn, s.RecordsOut, countsOf(s.Dropped))
+			cells = append(cells, fmt.Sprint(s.Lag, yes("+?", s.UnknownTasks > 0)), s.RecordsIn, s.RecordsOut, countsOf(s.Dropped), countsOf(s.Events))
 		} else if withStatus {
-			cells = append(cells, "", "", "", "")
+			cells = append(cells, "", "", "", "", "")
 		}
 		return append(cells, strings.Join(strings.Fields(q.QueryString), " "))
 	})

@@ -71,6 +71,7 @@ func TestSQLScripts(t *testing.T) {
 		{[]string{"-e", "SHOW STREAMS"}, 0, "ORDERS   orders"},
 		{[]string{"-e", "SHOW TOPICS EXTENDED"}, 0, "RECORDS"},
 		{[]string{"-e", "DESCRIBE large EXTENDED"}, 0, "WRITTEN BY"},
+		{[]string{"-e", "SET 'auto.offset.reset' = 'earliest'; CREATE STREAM broken AS SELECT id, 1 / (id - 1) AS n FROM orders; FLUSH; DESCRIBE broken EXTENDED"}, 0, "expression-failed"},
 		{[]string{"-e", "EXPLAIN SELECT id FROM orders"}, 0, "ID       INTEGER"},
 		{[]string{"-e", "DESCRIBE FUNCTION abs; SHOW FUNCTIONS; SHOW PROPERTIES; SHOW QUERIES"}, 0, "RUNNING"},
 		{[]string{"-f", "wrong.sql"}, exitRefused, "\n  5 |   totl FROM orders;\n    |   ^\n"},

@@ -18,6 +18,8 @@ const (
 	NullKey                         // a table's record, a group or a joined row has no key
 	NullValue                       // an aggregate or a join ignored a stream's record without a value
 	Late                            // the row's window had closed
+	PartlyLate                      // a row that was kept had missed some of its windows, or may have missed matches
+	JoinUsedNewer                   // a stream's row was joined with a table's row that has a later timestamp
 
 	counterCount
 )
@@ -25,6 +27,7 @@ const (
 var counterNames = [counterCount]string{
 	"records-in", "records-out", "expression-failed", "join-missed", "join-row-newer",
 	"undecodable", "bad-timestamp", "unwritable", "removed", "null-key", "null-value", "late",
+	"partly-late", "join-used-newer",
 }
 
 // String returns the counter's name in status reports and metrics.

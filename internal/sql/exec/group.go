@@ -110,7 +110,7 @@ func (g *group) accepts(b *batch, row int) bool {
 
 // load makes a stored group the current one. No bytes are a group without rows.
 func (g *group) load(stored []byte) {
-	g.time, stored = cutGroupTime(stored)
+	g.time, stored = cutTime(stored)
 	for i := range g.calls {
 		var state []byte
 		state, stored = cutSized(stored)
@@ -118,7 +118,8 @@ func (g *group) load(stored []byte) {
 	}
 }
 
-func cutGroupTime(stored []byte) (time int64, rest []byte) {
+// cutTime returns the timestamp that a stored group or row begins with, and the bytes after it.
+func cutTime(stored []byte) (time int64, rest []byte) {
 	t, n := binary.Uvarint(stored)
 	return int64(t), stored[max(n, 0):]
 }
@@ -215,7 +216,7 @@ func (g *group) emitPut(before []byte, headers record.Headers) {
 
 // emitDelete emits the deletion of a stored group, with that group's timestamp.
 func (g *group) emitDelete(stored []byte, headers record.Headers) {
-	time, _ := cutGroupTime(stored)
+	time, _ := cutTime(stored)
 	g.emitPrevious(stored, time, headers)
 	for i := len(g.result) - len(g.calls); i < len(g.result); i++ {
 		g.result[i] = types.NullValue
@@ -227,7 +228,7 @@ func (g *group) emitPrevious(stored []byte, time int64, headers record.Headers) 
 	if !g.step.Previous || g.step.Final || stored == nil {
 		return
 	}
-	_, stored = cutGroupTime(stored)
+	_, stored = cutTime(stored)
 	values := g.result[len(g.result)-len(g.calls):]
 	for i := range g.calls {
 		var state []byte

@@ -178,7 +178,7 @@ func (o *sessions) merge(earlier, later int64) (kept int64) {
 	stored, _ := o.groups.Get(o.groupKey(earlier))
 	o.load(stored)
 	stored, _ = o.groups.Get(o.groupKey(later))
-	o.time, stored = cutGroupTime(stored)
+	o.time, stored = cutTime(stored)
 	o.current = kept
 	for i := range o.calls {
 		var state []byte
@@ -279,7 +279,7 @@ func (o *sessions) fire(timer []byte) (removed int, done bool) {
 	if !found {
 		return 0, true
 	}
-	if end, _ := cutGroupTime(stored); min(end, lastWindowEnd) > time {
+	if end, _ := cutTime(stored); min(end, lastWindowEnd) > time {
 		o.setTimer(key, session{end: min(end, lastWindowEnd), id: id})
 		return 0, true
 	}

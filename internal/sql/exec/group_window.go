@@ -78,7 +78,8 @@ func (o *windows) process(_ int, b *batch) (taken int, err error) {
 		time, closed, before := b.time[row], o.closedAt(watermark), updates
 		o.setKey(b.key[row])
 		last := time - time%advance
-		for n := min(last, size-1-time%advance) / advance; n >= 0; n-- {
+		total := min(last, size-1-time%advance)/advance + 1
+		for n := total - 1; n >= 0; n-- {
 			if start := last - n*advance; addTime(start, size) > closed {
 				o.update(b, row, start)
 				updates++
@@ -86,6 +87,8 @@ func (o *windows) process(_ int, b *batch) (taken int, err error) {
 		}
 		if updates == before {
 			o.c.count(Late)
+		} else if int64(updates-before) < total {
+			o.c.count(PartlyLate)
 		}
 	}
 	return taken, nil

@@ -130,12 +130,19 @@ func (o *streamJoin) join(side int, b *batch, index int) {
 		}
 		return
 	}
-	if row.time >= o.oldest() {
+	kept := row.time >= o.oldest()
+	if kept {
 		o.buffers[side].add(row.key, row.time, row.values)
 	}
 	o.rest = o.matches(&row)
+	late := o.rest.from < o.oldest() // rows that match it may be gone
 	o.rest.from = max(o.rest.from, o.oldest())
 	matched := o.rest.from <= o.rest.to && o.emitMatches(&row)
+	if late && (kept || matched || o.outer[side]) {
+		o.c.count(PartlyLate)
+	} else if late {
+		o.c.count(Late)
+	}
 	switch deadline := addTime(addTime(o.reach[side], o.Grace), row.time); {
 	case o.searching:
 		o.stored = row.append(o.stored[:0])

@@ -8,12 +8,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
-// lookupJoin joins a stream with a table. The task's merge decides which changes of the table a
-// row of the stream sees.
+// lookupJoin joins a stream with a table. The task's merge puts the rows that are waiting in the
+// order of their timestamps. For a row of the stream that comes after later changes of the table,
+// versions undoes those changes.
 type lookupJoin struct {
 	*joiner
 	immediate
 	table *store.Space
+	// versions stays empty with plan.Settings.TableFirst, which asks for the current rows.
+	versions rowVersions
 	// misses holds, in missSlots slots, the hash of a key that was missed, how often, and the highest
 	// timestamp of those rows. It serves only the counter JoinRowNewer, which tells users that they
 	// need polylog.join.table.first. A key displaces another that has the same slot.
@@ -24,11 +27,22 @@ type lookupJoin struct {
 // missSlots is the most keys whose misses a task remembers.
 const missSlots = 1 << 14
 
+func newLookupJoin(j *joiner, position []byte) *lookupJoin {
+	state := j.c.state
+	return &lookupJoin{joiner: j, table: state.Space(rightSide), versions: newRowVersions(state, position), misses: state.Space(leftSide)}
+}
+
+func (o *lookupJoin) appendPosition(dst []byte) []byte { return o.versions.appendPosition(dst) }
+
 func (o *lookupJoin) process(side int, b *batch) (taken int, err error) {
 	if side == rightSide {
 		return o.c.eachChange(b, func(row int) { o.change(b, row) }), nil
 	}
-	return o.c.eachChange(b, func(row int) { o.lookUp(b, row) }), nil
+	for o.work = 0; taken < len(b.rows) && !o.exhausted(); taken++ {
+		o.lookUp(b, b.rows[taken])
+		o.work++
+	}
+	return taken, nil
 }
 
 // keep applies a change to the stored rows of its table.
@@ -62,7 +76,7 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 		return
 	}
 	o.setRow(leftSide, b, row)
-	stored := o.match(o.table, b.key[row])
+	stored := o.rowAt(b.key[row], b.time[row])
 	switch {
 	case stored != nil:
 	case o.hasNullKey() && !o.LeftOuter:
@@ -73,8 +87,22 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 			return
 		}
 	}
-	decodeRow(o.sides[rightSide], stored)
+	if decodeRow(o.sides[rightSide], stored) > b.time[row] {
+		o.c.count(JoinUsedNewer)
+	}
 	o.c.emit(rowPut, b.time[row], b.headers[row], o.result)
+}
+
+// rowAt returns the row that the result's key had at a time, or nil. If nothing that old is known
+// about the key, it returns the oldest row that is known.
+func (o *lookupJoin) rowAt(key []byte, time int64) []byte {
+	current := o.match(o.table, key)
+	if since, _ := cutTime(current); current != nil && since <= time || o.hasNullKey() {
+		return current
+	}
+	row, undone := o.versions.rowAt(key, current, time)
+	o.work += undone
+	return row
 }
 
 // missesOf sets o.slot to that of a key, and returns what is remembered of the key's misses.
@@ -99,6 +127,9 @@ func (o *lookupJoin) miss(key []byte, time int64) {
 }
 
 func (o *lookupJoin) change(b *batch, row int) {
+	if !o.c.plan.Settings.TableFirst {
+		o.versions.add(b.key[row], storedRow(o.table, b.key[row]), b.time[row])
+	}
 	if o.keep(o.table, b, row); b.kind[row] != rowPut {
 		return
 	}

@@ -17,6 +17,12 @@ const (
 	maxClockLead = time.Hour
 	// maxOpenSessions bounds the open session windows of one key, which are stored as one value.
 	maxOpenSessions = 100_000
+	// A join of a stream with a table keeps a replaced row until the table's timestamps have passed the
+	// change by maxVersionAge. A task keeps at most maxVersions such rows, and searches at most
+	// maxVersionsOfKey for one row of the stream.
+	maxVersionAge    = time.Hour
+	maxVersions      = 100_000
+	maxVersionsOfKey = 1000
 )
 
 // Sizes of the units of work. No result depends on them.

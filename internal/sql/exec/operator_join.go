@@ -29,7 +29,7 @@ func newJoinOperator(c *taskContext, position []byte) (operator, error) {
 	case plan.StreamStream:
 		return newStreamJoin(j, position)
 	case plan.StreamTable:
-		return &lookupJoin{joiner: j, table: c.state.Space(rightSide), misses: c.state.Space(leftSide)}, nil
+		return newLookupJoin(j, position), nil
 	case plan.TableTable:
 		return newTableJoin(j), nil
 	case plan.ForeignKey:

@@ -193,12 +193,13 @@ func (p *program) eval(f *function.Context, b *batch, rows []int) *types.Vector 
 type filter struct {
 	condition      *expr.Program
 	table          bool
+	keepPrevious   bool
 	buffer, passed []int
 }
 
 func newFilter(f *plan.Filter) (*filter, error) {
 	condition, err := expr.Compile(f.Condition)
-	return &filter{condition: condition, table: f.Table}, err
+	return &filter{condition: condition, table: f.Table, keepPrevious: f.KeepPrevious}, err
 }
 
 func (s *filter) evaluate(f *function.Context, b *batch) {
@@ -226,7 +227,10 @@ func (s *filter) changes(b *batch) []int {
 	for _, row := range b.rows {
 		passes := len(passed) > 0 && passed[0] == row
 		if passes {
-			kept, passed = append(kept, row), passed[1:]
+			passed = passed[1:]
+		}
+		if passes = passes || s.keepPrevious && b.kind[row] == rowPrevious; passes {
+			kept = append(kept, row)
 		} else if previousPassed {
 			kept, b.kind[row] = append(kept, row), rowDelete
 		}

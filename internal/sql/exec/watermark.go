@@ -12,7 +12,7 @@ type watermarkClock struct {
 	watermark int64
 	// frozen is set in a query over history, whose watermark moves only when all senders are done.
 	frozen bool
-	// idleTimeout is plan.Aggregate.IdleTimeout.
+	// idleTimeout is the IdleTimeout of the stage's join or aggregate.
 	idleTimeout int64
 	// idleSince is the clock's time since which all senders have been idle, or Never. idleBase is
 	// the watermark that their marks give.
@@ -21,7 +21,9 @@ type watermarkClock struct {
 
 func newWatermarkClock(c *taskContext) watermarkClock {
 	w := watermarkClock{c: c, watermark: noTime, frozen: c.bounded(), idleSince: Never}
-	if steps := c.stage.Steps; len(steps) > 0 && steps[0].Aggregate != nil {
+	if j := c.stage.Join; j != nil {
+		w.idleTimeout = j.IdleTimeout
+	} else if steps := c.stage.Steps; len(steps) > 0 && steps[0].Aggregate != nil {
 		w.idleTimeout = steps[0].Aggregate.IdleTimeout
 	}
 	return w

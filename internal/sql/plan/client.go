@@ -57,7 +57,7 @@ func (p *planner) clientQuery(q *syntax.Query) error {
 		// A table starts at its end only on request, and only where no result depends on its past.
 		source.Earliest = false
 	}
-	return nil
+	return plan.handleVolatile(q)
 }
 
 // complete creates the result's plan, whose last stage is that of l.

@@ -95,7 +95,8 @@ func explainInput(stage *Stage) string {
 		kind := map[[2]bool]string{{false, false}: "inner", {true, false}: "left", {false, true}: "right", {true, true}: "full"}
 		text := fmt.Sprintf("%s %s join of stages %s", kind[[2]bool{j.LeftOuter, j.RightOuter}], j.Kind, from)
 		return text + when(j.Kind == StreamStream && j.Before != unbounded,
-			fmt.Sprintf(", from %s before to %s after, grace %s", duration(j.Before), duration(j.After), duration(j.Grace)))
+			fmt.Sprintf(", from %s before to %s after, grace %s", duration(j.Before), duration(j.After), duration(j.Grace))) +
+			when(j.IdleTimeout > 0, ", idle timeout "+duration(j.IdleTimeout))
 	}
 	s := stage.Source
 	if s == nil {

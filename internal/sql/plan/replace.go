@@ -20,6 +20,11 @@ func (p *planner) replace(s *syntax.Create, old, r *Relation) error {
 			return syntax.Errorf(s.Name, "the query %s fills %s: write AS SELECT, or TERMINATE it first", q.ID, syntax.FormatName(r.Name))
 		default:
 			p.result.Replaces, changed = q.ID, stateChange(q.Plan, p.result.Plan)
+			for i, stage := range p.result.Plan.Stages {
+				if changed == "" && !sameOnPrevious(q.Plan.Stages[i], stage) {
+					stage.keepPrevious()
+				}
+			}
 		}
 	}
 	if changed != "" {
@@ -68,15 +73,27 @@ func stateChange(old, next *Plan) string {
 			return "the query's sources"
 		case a.Source != nil && (a.Source.Previous != b.Source.Previous || a.Source.Previous && !sameFields(a.Columns, b.Columns)):
 			return "which columns of " + syntax.FormatName(a.Source.Relation) + " the query remembers"
-		case !reflect.DeepEqual(a.Join, b.Join):
+		case !sameJoin(a.Join, b.Join):
 			return "a join"
 		case !sameState(a.Steps, b.Steps):
 			return "the query's aggregates, window or ranking"
 		case a.Exchange != nil && (*a.Exchange != *b.Exchange || !sameFields(a.Output(), b.Output())):
 			return "the columns that the query groups by, aggregates or joins"
+		case a.regroups() && !sameOnPrevious(a, b):
+			return "how a table's rows are filtered or computed before they are grouped or joined, because earlier rows could not be taken back"
 		}
 	}
 	return ""
+}
+
+// sameJoin compares two joins, or nils, except for their IdleTimeout.
+func sameJoin(a, b *Join) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	other := *b
+	other.IdleTimeout = a.IdleTimeout
+	return *a == other
 }
 
 // sameState compares the steps with state of two stages. Only a first step can have any.

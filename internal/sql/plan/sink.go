@@ -94,6 +94,10 @@ func (p *planner) createAs(c *syntax.Create, r *Relation) error {
 			w.retention = a.Window.Retention
 		}
 	}
+	if _, exists := p.catalog.Topic(r.Topic); !exists && w.retention > 0 && !w.has("RETENTION_MS") {
+		p.warn("The table's topic deletes results whose timestamps are more than " + duration(w.retention) +
+			" behind the clock, so those of older records vanish at once. To process old records, add a longer WITH (RETENTION_MS=...).")
+	}
 	return p.ensureTopic(r, w, like)
 }
 
@@ -146,24 +150,45 @@ func (p *planner) write(s *selection, columns []output, r *Relation, w *with, re
 	plan.Settings.DeadLetterTopic, plan.Settings.FailOnError = w.deadLetterTopic, w.failOnError
 	plan.markSinkKey()
 	p.result.Subjects = subjectsOf(r)
-	final := false
-	for _, a := range plan.aggregates() {
-		if a.Final {
-			a.IdleTimeout, final = w.idleTimeout, true
-		}
+	if err := cmp.Or(plan.handleVolatile(w), p.setIdleTimeout(plan, w)); err != nil {
+		return err
 	}
-	switch {
-	case final && w.idleTimeout == 0:
-		p.warn("The last window stays open until a later record arrives. To close it when the input is idle, add WITH (IDLE_TIMEOUT='10 SECONDS').")
-	case !final && w.idleTimeout != 0:
-		return syntax.Errorf(w.at("IDLE_TIMEOUT"), "IDLE_TIMEOUT closes the windows of EMIT FINAL, which the query does not have: remove it")
-	case w.deadLetterTopic == r.Topic:
+	if w.deadLetterTopic == r.Topic {
 		return syntax.Errorf(w.at("DEAD_LETTER_TOPIC"), "the query writes its results to that topic: choose another DEAD_LETTER_TOPIC")
 	}
 	if _, exists := p.catalog.Topic(w.deadLetterTopic); w.deadLetterTopic != "" && !exists {
 		p.result.CreateTopics = append(p.result.CreateTopics, Topic{Name: w.deadLetterTopic, Partitions: 1})
 	}
 	return p.checkCycle(plan, w)
+}
+
+// setIdleTimeout gives IDLE_TIMEOUT to the stages that hold results back until the watermark moves.
+// A stage whose senders all run with the clock follows them instead, or it could get ahead of their rows.
+func (p *planner) setIdleTimeout(plan *Plan, w *with) error {
+	warning, runs := "", make([]bool, len(plan.Stages))
+	for i, s := range plan.Stages {
+		var timeout *int64
+		senders := s.Inputs
+		switch j := s.Join; {
+		case j != nil && j.Kind == StreamTable:
+			senders = senders[:1] // the watermark ignores the table
+		case j != nil && j.Deferred && (j.LeftOuter || j.RightOuter):
+			timeout, warning = &j.IdleTimeout, "The join's last unmatched rows wait until a later record arrives. To write them"
+		case len(s.Steps) > 0 && s.Steps[0].Aggregate != nil && s.Steps[0].Aggregate.Final:
+			timeout, warning = &s.Steps[0].Aggregate.IdleTimeout, "The last window stays open until a later record arrives. To close it"
+		}
+		runs[i] = len(senders) > 0 && !slices.ContainsFunc(senders, func(sender int) bool { return !runs[sender] })
+		if timeout != nil && !runs[i] {
+			*timeout, runs[i] = w.idleTimeout, true
+		}
+	}
+	switch {
+	case warning != "" && w.idleTimeout == 0:
+		p.warn(warning + " when the input is idle, add WITH (IDLE_TIMEOUT='10 SECONDS').")
+	case warning == "" && w.idleTimeout != 0:
+		return syntax.Errorf(w.at("IDLE_TIMEOUT"), "IDLE_TIMEOUT is for EMIT FINAL and for outer joins with a GRACE PERIOD, and the query has neither: remove it")
+	}
+	return nil
 }
 
 func (p *Plan) aggregates() (all []*Aggregate) {

@@ -34,6 +34,9 @@ type Step struct {
 type Filter struct {
 	Condition *expr.Node `json:"condition"`
 	Table     bool       `json:"table,omitempty"`
+	// KeepPrevious passes every previous row, because Condition cannot tell whether the row passed when
+	// it was new. The price is deletes of keys that had no result.
+	KeepPrevious bool `json:"keepPrevious,omitempty"`
 }
 
 // Project computes one column from each expression. An expression that fails yields NULL. It also
@@ -121,9 +124,10 @@ const (
 	// has passed its last possible match by Grace. A row with a NULL key is padded at once on an outer
 	// side. Rows are kept until the watermark has passed them by Before + After + Grace.
 	StreamStream JoinKind = "stream-stream"
-	// StreamTable keeps the right side's current rows, and ignores its previous rows. Each put of the left side is joined with the
-	// key's row, and keeps its timestamp; the left side's deletes are dropped. A row with a NULL
-	// key is padded if the join is LeftOuter.
+	// StreamTable keeps the right side's current rows and those that were recently replaced, and ignores
+	// its previous rows. Each put of the left side is joined with the key's row at the put's timestamp,
+	// or with the oldest that is kept; with Settings.TableFirst, with the current row. It keeps its
+	// timestamp. The left side's deletes are dropped. A row with a NULL key is padded if the join is LeftOuter.
 	StreamTable JoinKind = "stream-table"
 	// TableTable keeps both sides' current rows, and ignores previous rows of its inputs. After each
 	// change it emits the key's result as a put, or a delete if the key had a result and now has
@@ -157,6 +161,8 @@ type Join struct {
 	After    int64 `json:"after,omitempty"`
 	Grace    int64 `json:"grace,omitempty"`
 	Deferred bool  `json:"deferred,omitempty"`
+	// IdleTimeout is as in Aggregate, for an outer join that is Deferred.
+	IdleTimeout int64 `json:"idleTimeout,omitempty"`
 	// LeftKeys is that of ForeignKey.
 	LeftKeys int `json:"leftKeys,omitempty"`
 	// Previous makes a TableTable join emit the key's previous result, if it had one, before each change.

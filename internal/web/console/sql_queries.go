@@ -39,7 +39,7 @@ type sqlProblem struct {
 var counterReasons = map[exec.Counter]string{
 	exec.ExpressionFailed: "An expression failed",
 	exec.JoinMissed:       "The joined table had no row with the key",
-	exec.JoinRowNewer:     "The joined table's row was newer",
+	exec.JoinRowNewer:     "The joined table got a row with the key only later",
 	exec.Undecodable:      "The key or the value could not be decoded",
 	exec.BadTimestamp:     "The timestamp was invalid or too far ahead",
 	exec.Unwritable:       "The row could not be written to the sink",
@@ -47,6 +47,8 @@ var counterReasons = map[exec.Counter]string{
 	exec.NullKey:          "The key was NULL",
 	exec.NullValue:        "The record had no value",
 	exec.Late:             "The row was late: its window had closed",
+	exec.PartlyLate:       "The row was late for some of its windows or matches",
+	exec.JoinUsedNewer:    "The row was joined with a table row from a later time",
 }
 
 func problemsOf(counters *exec.Counters) (all []sqlProblem) {
