@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,15 +10,14 @@ import (
 	"math"
 	"slices"
 	"time"
+	"unsafe"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/format"
-	"github.com/polylog-mq/polylog/internal/sql/function"
 	"github.com/polylog-mq/polylog/internal/sql/local"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/store"
@@ -24,22 +25,26 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
-// A pull query reads this node's copy of a table's topic, which has the last record of each key:
+// A pull query reads this node's copy of a table's topic, which has the last record of each key in
+// each partition. If several partitions have the key, exec.Claim decides between them.
 //
 //	topic ─► tableFeeder ─► copy, by decoded key and window ─► tableRows ─► the query's source
 //
 // The bytes of a copy are specified in docs/format/sql-jobs.md.
 
 // currentRows returns what a pull query reads, once the copy has every record that this node has.
-func (r *running) currentRows(source *plan.Source) (local.Topics, error) {
+// It adds the bad records that it meets on the way to skipped.
+func (r *running) currentRows(source *plan.Source, skipped *exec.Counters) (local.Topics, error) {
 	if slices.ContainsFunc(source.Read, func(read plan.Read) bool { return read.Part == plan.PartOffset }) {
 		return nil, errorf(Invalid, nil, "a pull query cannot read ROWOFFSET: add EMIT CHANGES, or remove the column")
 	}
 	t := r.logs.topics[source.Topic]
 	rows := &tableRows{logs: r.logs, source: source, ranges: keyRanges(source), oldest: math.MinInt64}
-	feeder := &tableFeeder{running: r, source: source}
+	feeder := &tableFeeder{running: r, source: source, skipped: skipped}
 	err := r.retry(func() (err error) {
-		if feeder.key, err = format.NewDecoder(source.KeyFormat, source.KeyColumns, nil, r.logs); err != nil {
+		if feeder.decoder, err = exec.NewTableDecoder(source, r.logs); errors.Is(err, format.ErrNotYet) {
+			return exec.ErrNotYet
+		} else if err != nil {
 			return err
 		}
 		for len(rows.partitions) < len(t.Partitions) {
@@ -52,6 +57,10 @@ func (r *running) currentRows(source *plan.Source) (local.Topics, error) {
 		return nil
 	})
 	r.logs.readLimit = firstReadBytes
+	rows.cursors = make([]tableCursor, 1)
+	if slices.Contains(source.Read, plan.Read{Part: plan.PartPartition}) {
+		rows.cursors = make([]tableCursor, len(t.Partitions))
+	}
 	if err == nil && source.KeyFormat.Window != "" {
 		err = rows.limitAge(t, r.engine.opts.Tasks.Retention(shard.TenantKey(t.Tenant), source.Relation))
 	}
@@ -61,11 +70,16 @@ func (r *running) currentRows(source *plan.Source) (local.Topics, error) {
 // tableFeeder applies a topic's records to its copies.
 type tableFeeder struct {
 	*running
-	source *plan.Source
-	key    *format.Decoder
+	source  *plan.Source
+	decoder *exec.TableDecoder
+	skipped *exec.Counters
 
-	arena                types.Arena
-	keyBytes, valueBytes []byte
+	// several is set if the topic has more than one partition. Only then do its copies need each key's
+	// highest timestamp, and its tombstones.
+	several bool
+	// highest is at least the highest timestamp in the copy that is being fed.
+	highest int64
+	value   []byte
 }
 
 func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, error) {
@@ -73,8 +87,13 @@ func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, e
 	if err != nil {
 		return nil, err
 	}
-	// Tables that decode one topic's keys differently need different copies.
-	layout, err := json.Marshal(plan.Layout{KeyFormat: f.source.KeyFormat, KeyColumns: f.source.KeyColumns})
+	f.several, f.highest = len(t.Partitions) > 1, math.MaxInt64
+	// Tables that decode one topic differently skip different records, so they need different copies.
+	definition := []any{f.source.Layout, f.several}
+	if ts := f.source.Timestamp; ts != nil {
+		definition = append(definition, f.source.Read[ts.Column], ts.Format)
+	}
+	layout, err := json.Marshal(definition)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +104,12 @@ func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, e
 	if t.Settings.Compact {
 		log.TombstoneRetention = max(time.Duration(min(t.Settings.DeleteRetentionMs, math.MaxInt32))*time.Millisecond, minTombstoneAge)
 	}
-	view, err := f.engine.opts.Tasks.CatchUp(f.ctx, id, t.ID, log, func(c *store.Copy) error { return f.feed(c, partition, log.End) })
+	view, err := f.engine.opts.Tasks.CatchUp(f.ctx, id, t.ID, log, func(c *store.Copy) error {
+		if c.Next() == 0 {
+			f.highest = math.MinInt64 // the copy is empty
+		}
+		return f.feed(c, partition, log.End)
+	})
 	if errors.Is(err, job.ErrNotYet) {
 		err = errorf(Unavailable, nil, "this node cannot open its local store of SQL state: see its log, or ask another node")
 	}
@@ -109,7 +133,14 @@ func (f *tableFeeder) feed(c *store.Copy, partition int, end int64) error {
 		return err
 	}
 	from := record.Offset(c.Next())
-	next, err := l.readRecords(f.source.Topic, partition, from, func(r *record.Record) bool { return f.apply(c, r) })
+	var refused error
+	next, err := l.readRecords(f.source.Topic, partition, from, func(r *record.Record) bool {
+		refused = f.apply(c, partition, r)
+		return refused == nil
+	})
+	if refused != nil && !errors.Is(refused, format.ErrNotYet) {
+		return refused
+	}
 	if l.memoryWanted { // the next call reserves enough for the batch
 		l.memoryWanted = false
 		return nil
@@ -124,39 +155,57 @@ func (f *tableFeeder) feed(c *store.Copy, partition int, end int64) error {
 	return c.Advance(int64(next), end, f.engine.now())
 }
 
-// apply adds a record to a copy, and skips one without a readable key, as a table does. It returns
-// false if the record must be offered again.
-func (f *tableFeeder) apply(c *store.Copy, r *record.Record) bool {
-	spec := &f.source.KeyFormat
-	key, start, end, err := spec.CutWindow(r.Key)
-	if err != nil {
-		return true
+// apply adds a record to a copy, unless the table skips it. After format.ErrNotYet the record must be
+// offered again.
+func (f *tableFeeder) apply(c *store.Copy, partition int, r *record.Record) error {
+	key, tombstone, bad := f.decoder.Decode(r)
+	switch {
+	case errors.Is(bad.Err, format.ErrNotYet):
+		return bad.Err
+	case key == nil:
+		if f.skipped[bad.Reason]++; bad.Err != nil {
+			bad.Topic, bad.Partition, bad.Offset = f.source.Topic, int32(partition), r.Offset
+			f.report(bad)
+		}
+		return nil
+	case tombstone && !f.several:
+		c.Apply(int64(r.Offset), key, nil)
+		return nil
 	}
-	f.arena.Reset()
-	header, _ := r.Headers.Get(schema.KeyIDHeader)
-	values, null, err := f.key.DecodeValues(key, header, &f.arena)
-	if err != nil || null {
-		return !errors.Is(err, format.ErrNotYet)
+	highest := r.Timestamp
+	if f.several && highest < f.highest { // a lookup is slow, and records in the order of time need none
+		stored, found, err := c.Peek(key)
+		if err != nil {
+			return err
+		}
+		if found {
+			_, before, _ := cutVersion(stored)
+			highest = max(highest, before)
+		}
 	}
-	f.keyBytes = f.keyBytes[:0]
-	for i, v := range values {
-		f.keyBytes = function.Canonical(f.keyBytes, f.source.KeyColumns[i].Type, v)
+	f.highest = max(f.highest, highest)
+	f.value = codec.AppendVarint(codec.AppendVarint(f.value[:0], r.Offset), highest)
+	if !tombstone {
+		f.value = appendStoredRecord(f.value, r)
 	}
-	if spec.Window != "" {
-		f.keyBytes = store.AppendTime(store.AppendTime(f.keyBytes, start), end)
-	}
-	if r.Value == nil {
-		c.Apply(int64(r.Offset), f.keyBytes, nil)
-		return true
-	}
-	b := codec.AppendVarint(codec.AppendVarint(f.valueBytes[:0], r.Offset), r.Timestamp)
-	b = codec.AppendBytes(codec.AppendBytes(b, r.Key), r.Value)
+	c.Apply(int64(r.Offset), key, f.value)
+	return nil
+}
+
+// cutVersion splits a value of a copy into the record's offset, the key's highest timestamp, and the
+// stored record, which is empty for a tombstone.
+func cutVersion(value []byte) (offset record.Offset, highest int64, stored []byte) {
+	in := codec.NewReader(value)
+	offset, highest = record.Offset(in.Varint(0, math.MaxInt64)), in.Varint(math.MinInt64, math.MaxInt64)
+	return offset, highest, value[len(value)-in.Len():]
+}
+
+func appendStoredRecord(b []byte, r *record.Record) []byte {
+	b = codec.AppendBytes(codec.AppendBytes(codec.AppendVarint(b, r.Timestamp), r.Key), r.Value)
 	for name, value := range r.Headers.All() {
 		b = codec.AppendBytes(codec.AppendBool(codec.AppendBytes(b, name), value != nil), value)
 	}
-	f.valueBytes = b
-	c.Apply(int64(r.Offset), f.keyBytes, b)
-	return true
+	return b
 }
 
 // keyRange is a range of a copy's keys, [from, to). A nil to has no bound.
@@ -178,13 +227,16 @@ func keyRanges(source *plan.Source) (ranges []keyRange) {
 	return ranges
 }
 
-// tableRows implements local.Topics with the copies of one table. It numbers a partition's rows in the
-// order of their keys, and reports the offset tableEnd after the last.
+// tableRows implements local.Topics with the copies of one table. It numbers the rows in the order of
+// their keys, and reports the offset tableEnd after the last.
 type tableRows struct {
 	logs       *logs
 	source     *plan.Source
 	ranges     []keyRange
 	partitions []*tablePartition
+	// cursors has one element, for all rows. Only a query that reads ROWPARTITION has one for each
+	// partition, because every cursor reads all copies.
+	cursors []tableCursor
 	// oldest is the earliest start of a window, or end of a session, that RETENTION lets the query see.
 	oldest  int64
 	builder record.Builder
@@ -193,11 +245,18 @@ type tableRows struct {
 
 const tableEnd = math.MaxInt64 / 2
 
-// tablePartition is a query's position in one copy.
+// leastScanBytes is the least that a scan reads from one copy, however many partitions there are.
+const leastScanBytes = 2 << 10
+
+// tablePartition is the copy of one partition.
 type tablePartition struct {
 	view task.TableView
 	// logStart is the offset below which the topic no longer has records.
 	logStart record.Offset
+}
+
+// tableCursor is a query's position in the copies.
+type tableCursor struct {
 	// The next read continues in the range with this number, at the key resume unless that is nil.
 	number int
 	resume []byte
@@ -221,7 +280,7 @@ func (t *tableRows) limitAge(topic *shard.Topic, retention int64) error {
 }
 
 // Partitions implements local.Topics.
-func (t *tableRows) Partitions(string) (int, error) { return len(t.partitions), nil }
+func (t *tableRows) Partitions(string) (int, error) { return len(t.cursors), nil }
 
 // Bounds implements local.Topics.
 func (*tableRows) Bounds(string, int) (start, end record.Offset, err error) { return 0, tableEnd, nil }
@@ -231,27 +290,25 @@ func (*tableRows) OffsetAt(string, int, int64) (record.Offset, error) { return 0
 
 // Read implements local.Topics. from must be what the last call has returned.
 func (t *tableRows) Read(_ string, partition int, from record.Offset, maxBytes int, visit func([]byte) bool) (record.Offset, error) {
-	p, header := t.partitions[partition], record.Template(record.None)
+	p, header := &t.cursors[partition], record.Template(record.None)
 	header.BaseOffset = from
 	t.builder.Reset(header)
 	defer func() { t.builder, t.record = record.Builder{}, record.Record{} }() // the memory budget does not count them
 	for room := min(maxBytes, batchBytes, t.logs.readLimit); room > 0 && p.number < len(t.ranges); {
 		r := t.ranges[p.number]
 		if p.resume != nil {
-			r.from, p.resume = p.resume, nil
+			r.from = p.resume
 		}
-		err := p.view.Scan(r.from, r.to, func(key, value []byte) bool {
-			if room <= 0 {
-				p.resume = slices.Clone(key)
-				return false
-			}
-			room -= len(value)
-			t.add(p, value)
-			return true
-		})
+		entries, resume, err := t.scan(r, max(room/len(t.partitions), leastScanBytes))
 		if err != nil {
 			return 0, errorf(Unavailable, nil, "reading this node's copy of the table: %v", err)
 		}
+		for _, e := range entries {
+			if room -= len(e.key) + len(e.stored); len(e.stored) > 0 && (len(t.cursors) == 1 || e.claim.Partition == int64(partition)) {
+				t.add(e.stored)
+			}
+		}
+		p.resume = resume
 		if p.resume == nil {
 			p.number++
 		}
@@ -269,10 +326,42 @@ func (t *tableRows) Read(_ string, partition int, from record.Offset, maxBytes i
 	return from + record.Offset(max(t.builder.Count(), 1)), nil
 }
 
+// tableEntry is the last record of a key in one partition. stored is empty for a tombstone.
+type tableEntry struct {
+	key, stored []byte
+	claim       exec.Claim
+}
+
+// scan returns the deciding entry of each of a range's first keys, in order. It reads about share bytes
+// from each copy. resume is the key at which the range continues, or nil.
+func (t *tableRows) scan(r keyRange, share int) (entries []tableEntry, resume []byte, _ error) {
+	var arena types.Arena
+	for i, p := range t.partitions {
+		room := share
+		err := p.view.Scan(r.from, r.to, func(key, value []byte) bool {
+			if room <= 0 {
+				resume = slices.Clone(key)
+				r.to = resume
+				return false
+			}
+			room -= len(key) + len(value) + int(unsafe.Sizeof(tableEntry{}))
+			if offset, highest, stored := cutVersion(value); offset >= p.logStart {
+				entries = append(entries, tableEntry{arena.Copy(key), arena.Copy(stored), exec.Claim{Time: highest, Partition: int64(i)}})
+			}
+			return true
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	entries = slices.DeleteFunc(entries, func(e tableEntry) bool { return resume != nil && bytes.Compare(e.key, resume) >= 0 })
+	slices.SortFunc(entries, func(a, b tableEntry) int { return cmp.Or(bytes.Compare(a.key, b.key), b.claim.Compare(a.claim)) })
+	return slices.CompactFunc(entries, func(a, b tableEntry) bool { return bytes.Equal(a.key, b.key) }), resume, nil
+}
+
 // add adds a stored record to the batch, unless it is too old.
-func (t *tableRows) add(p *tablePartition, stored []byte) {
+func (t *tableRows) add(stored []byte) {
 	in, r, n := codec.NewReader(stored), &t.record, len(stored)
-	offset := record.Offset(in.Varint(0, math.MaxInt64))
 	r.Timestamp = in.Varint(math.MinInt64, math.MaxInt64)
 	r.Key, r.Value = notNull(in.Bytes(n)), notNull(in.Bytes(n))
 	r.Headers.Reset()
@@ -287,7 +376,7 @@ func (t *tableRows) add(p *tablePartition, stored []byte) {
 	if t.source.KeyFormat.Window == format.Session {
 		age = end
 	}
-	if offset >= p.logStart && age >= t.oldest {
+	if age >= t.oldest {
 		t.builder.Add(*r)
 	}
 }

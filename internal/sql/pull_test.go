@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
 )
 
 func (n *node) put(topic string, time int64, keysAndValues ...string) {
@@ -69,4 +71,51 @@ func TestPullWindowsWithinRetention(t *testing.T) {
 	n.selects("SELECT total FROM counts WHERE page = 'a'", "2", "3")
 	n.selects(fmt.Sprintf("SELECT total FROM counts WHERE page = 'a' AND WINDOWSTART > %d", start-2000), "3")
 	n.selects(fmt.Sprintf("SELECT total FROM counts WHERE page = 'a' AND WINDOWSTART <= %d", start-2000), "2")
+}
+
+func (n *node) putIn(topic string, partition int, time int64, key string, value []byte) {
+	n.t.Helper()
+	var builder record.Builder
+	builder.Add(record.Record{Timestamp: time, Key: []byte(key), Value: value})
+	batch, err := builder.Batch()
+	check(n.t, err)
+	targets := []*queues.Queue{n.broker.QueueOf(n.topic(topic).Partitions[partition])}
+	check(n.t, broker.Await(func(done func(error)) {
+		n.broker.Queues.Publish(&queues.Publish{Batch: batch, Targets: targets, Done: func(p *queues.Publish) { done(p.Err) }})
+	}))
+}
+
+func TestKeysThatChangePartitionStayUnique(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run(`CREATE TABLE p (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='p', PARTITIONS=3, VALUE_FORMAT='DELIMITED');
+		CREATE TABLE total AS SELECT COUNT(*) AS n, SUM(v) AS s FROM p`)
+	now := n.engine.now()
+	for _, key := range []string{"moved", "deleted", "stays", "backwards"} {
+		n.putIn("p", 1, now, key, []byte("1"))
+	}
+	n.selects("SELECT v FROM p", "1", "1", "1", "1")
+	n.putIn("p", 0, now+1, "moved", []byte("10"))
+	n.putIn("p", 2, now+1, "deleted", nil)
+	n.putIn("p", 2, now-1, "stays", []byte("100"))
+	n.putIn("p", 1, now-9, "backwards", []byte("1000"))
+	n.putIn("p", 0, now-5, "backwards", []byte("10000"))
+	n.run("FLUSH")
+	n.selects("SELECT * FROM p ORDER BY k", `"backwards" 1000`, `"moved" 10`, `"stays" 1`)
+	n.selects("SELECT k, ROWPARTITION FROM p ORDER BY k", `"backwards" 1`, `"moved" 0`, `"stays" 1`)
+	n.selects("SELECT v FROM p WHERE k IN ('moved', 'deleted')", "10")
+	n.selects("SELECT COUNT(*), SUM(v) FROM p", "3 1011")
+	n.selects("SELECT n, s FROM total", "3 1011")
+}
+
+func TestPullSkipsBadRecords(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run("CREATE TABLE p (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='p', PARTITIONS=1, VALUE_FORMAT='JSON')")
+	n.put("p", n.engine.now(), `z={"v":1}`, `a={"v":2}`, "a=oops")
+	rows := n.query("SELECT * FROM p")
+	if got := drain(rows); !slices.Equal(got, []string{`"a" 2`, `"z" 1`}) {
+		t.Errorf("the rows are %q", got)
+	}
+	if got := rows.LastProblem(); !strings.Contains(got, "offset 2") || rows.Counters()[exec.Undecodable] != 1 {
+		t.Errorf("the problem is %q, and the counters are %v", got, rows.Counters())
+	}
 }

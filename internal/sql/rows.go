@@ -30,6 +30,8 @@ type Rows struct {
 
 	running *running
 	query   *local.Query
+	// skipped counts the bad records that a pull query met while it brought the table's copy up to date.
+	skipped exec.Counters
 	// The rows of batch have their values in values, and the values have their bytes in arena.
 	batch  []exec.Row
 	values []types.Value
@@ -88,7 +90,7 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 		Send: r.add, Report: r.running.report, Yield: r.running.yield,
 	}
 	if p.Mode == plan.Pull {
-		if options.Topics, err = r.running.currentRows(p.Sources()[0]); err != nil {
+		if options.Topics, err = r.running.currentRows(p.Sources()[0], &r.skipped); err != nil {
 			return err
 		}
 	}
@@ -133,7 +135,11 @@ func (r *Rows) freeBuffers() {
 
 func (r *Rows) freeBatch() { r.batch, r.values, r.arena, r.largestBatch = nil, nil, types.Arena{}, 0 }
 
-func (r *Rows) progress() (exec.Counters, int64) { return r.query.Counters(), r.query.Memory() }
+func (r *Rows) progress() (exec.Counters, int64) {
+	counters := r.query.Counters()
+	counters.Add(&r.skipped)
+	return counters, r.query.Memory()
+}
 
 // Next waits for at least one row, and returns false when the query has ended.
 func (r *Rows) Next() bool {

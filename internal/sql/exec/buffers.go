@@ -38,7 +38,7 @@ func (t *Task) FreeBuffers() {
 		c.out.free()
 	}
 	if t.source != nil {
-		t.source.decoder, t.source.largestArena, t.source.key, t.source.row = nil, 0, nil, nil
+		t.source.decoder, t.source.largestArena = nil, 0
 	} else {
 		t.inboxes.taken = nil
 		for _, b := range t.inboxes.batches {

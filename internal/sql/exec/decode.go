@@ -22,15 +22,11 @@ type recordDecoder struct {
 	key, value *format.Decoder
 	// keyColumns and valueColumns have the batch's vector for each declared column, or nil.
 	keyColumns, valueColumns []*types.Vector
-	// wholeKey lists the vectors of the key and its window.
-	wholeKey []*types.Vector
 	// others lists the batch's columns that come from neither the key nor the value. timeColumn is
 	// ROWTIME, or nil.
 	others     []int
 	timeColumn *types.Vector
 	timestamp  *timestampColumn
-	// shift is 1 if each record has two rows, the first for the key's previous row, and otherwise 0.
-	shift int
 
 	batch *batch
 	arena types.Arena
@@ -38,37 +34,32 @@ type recordDecoder struct {
 	kept []record.Headers
 }
 
-func newRecordDecoder(c *taskContext) (d *recordDecoder, err error) {
-	s := c.stage.Source
+func newRecordDecoder(stage *plan.Stage, partition int, schemas format.Schemas) (d *recordDecoder, err error) {
+	s := stage.Source
 	d = &recordDecoder{
-		source: s, partition: c.config.ID.Index, batch: newBatch(c.stage.Columns),
+		source: s, partition: partition, batch: newBatch(stage.Columns),
 		keyColumns: make([]*types.Vector, len(s.KeyColumns)), valueColumns: make([]*types.Vector, len(s.ValueColumns)),
-	}
-	if s.Previous {
-		d.shift = 1
 	}
 	for i, read := range s.Read {
 		v := d.batch.columns[i]
 		switch read.Part {
 		case plan.PartKey:
-			d.keyColumns[read.Index], d.wholeKey = v, append(d.wholeKey, v)
+			d.keyColumns[read.Index] = v
 		case plan.PartValue:
 			d.valueColumns[read.Index] = v
 		case plan.PartTime:
 			d.timeColumn = v
-		case plan.PartWindowStart, plan.PartWindowEnd:
-			d.others, d.wholeKey = append(d.others, i), append(d.wholeKey, v)
 		default:
 			d.others = append(d.others, i)
 		}
 	}
-	if d.key, err = newColumnDecoder(s.KeyFormat, s.KeyColumns, d.keyColumns, c.config.Schemas); err != nil {
+	if d.key, err = newColumnDecoder(s.KeyFormat, s.KeyColumns, d.keyColumns, schemas); err != nil {
 		return nil, err
 	}
-	if d.value, err = newColumnDecoder(s.ValueFormat, s.ValueColumns, d.valueColumns, c.config.Schemas); err != nil {
+	if d.value, err = newColumnDecoder(s.ValueFormat, s.ValueColumns, d.valueColumns, schemas); err != nil {
 		return nil, err
 	}
-	d.timestamp, err = newTimestampColumn(s.Timestamp, c.stage.Columns)
+	d.timestamp, err = newTimestampColumn(s.Timestamp, stage.Columns)
 	return d, err
 }
 
@@ -84,8 +75,8 @@ func newColumnDecoder(spec format.Spec, columns []types.Field, vectors []*types.
 }
 
 // begin returns the batch with room for the given number of records, and no row selected.
-func (d *recordDecoder) begin(records int) *batch {
-	b, n := d.batch, records<<d.shift
+func (d *recordDecoder) begin(n int) *batch {
+	b := d.batch
 	for _, v := range b.columns {
 		v.Reset(v.Type, n)
 	}
@@ -187,6 +178,8 @@ func (d *recordDecoder) part(read *plan.Read, r *record.Record, start, end int64
 	switch {
 	case read.Part == plan.PartPartition:
 		return types.Value{Int: int64(d.partition)}
+	case read.Part == plan.PartRecordTime:
+		return types.Value{Int: r.Timestamp}
 	case read.Part == plan.PartOffset:
 		return types.Value{Int: int64(r.Offset)}
 	case read.Part == plan.PartHeader:

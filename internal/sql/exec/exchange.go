@@ -93,7 +93,7 @@ func (w *exchangeWriter) consume(b *batch) error {
 func (w *exchangeWriter) sendChange(b *batch, previous, row int) error {
 	c, keys := w.c, b.columns[:w.exchange.Keys]
 	// A table's change is never refused, because the receiver would keep the previous row.
-	refusable := previous < 0 && (c.stage.Source == nil || !c.stage.Source.Table)
+	refusable := previous < 0 && latestOf(c.stage) == nil && (c.stage.Source == nil || !c.stage.Source.Table)
 	if w.boundsTime && refusable && b.time[row] > c.now+maxClockLead.Milliseconds() {
 		return c.reject(b, row, Problem{Reason: BadTimestamp, Err: errFutureTimestamp}, nil)
 	}

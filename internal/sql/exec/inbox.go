@@ -35,7 +35,7 @@ type inboxes struct {
 	all []*inbox
 	// operator is nil in a stage without state.
 	operator operator
-	// merge is nil unless the stage is a join with a stream.
+	// merge is nil unless the stage is a join with a stream, or passes a table on to one.
 	merge      *merge
 	clock      watermarkClock
 	resumption resumption
@@ -70,7 +70,7 @@ func newInboxes(c *taskContext) (*inboxes, error) {
 		s.all = append(s.all, &inbox{cursor: cursor{Input: c.env.Input(i)}, number: i, sender: sender, side: side, mark: unheard()})
 		s.all[i].timeless = side == 1 && c.stage.Join != nil && c.stage.Join.Kind == plan.StreamTable
 	}
-	if j := c.stage.Join; j != nil && (j.Kind == plan.StreamStream || j.Kind == plan.StreamTable) {
+	if j := c.stage.Join; j != nil && (j.Kind == plan.StreamStream || j.Kind == plan.StreamTable) || latestOf(c.stage) != nil && feedsLookups(c.plan, c.config.ID.Stage) {
 		s.merge = newMerge(c, s.all)
 	}
 	if steps := c.stage.Steps; s.merge != nil && !c.bounded() {

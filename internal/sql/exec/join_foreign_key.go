@@ -62,7 +62,7 @@ func (o *foreignKeyJoin) changeLeft(b *batch, row int) {
 	o.ownKey = appendKey(o.ownKey[:0], columns[:o.LeftKeys], row)
 	if b.kind[row] != rowPut {
 		if o.referrers.Remove(key, o.ownKey); b.kind[row] == rowDelete {
-			partition := &o.sides[leftSide][o.LeftKeys]
+			partition := &o.sides[leftSide][o.LeftKeys+1]
 			partition.Int = ^partition.Int // tells the resolver that the left row itself is gone
 			o.pad(rightSide)
 			o.c.emit(rowDelete, b.time[row], b.headers[row], o.result)

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -40,12 +41,22 @@ type resolver struct {
 	stored, number []byte // buffers
 }
 
+// leftVersion orders the rows that a key of the left table has had.
+type leftVersion struct {
+	Claim
+	offset int64
+}
+
+// versionColumns is the number of columns that hold a leftVersion.
+const versionColumns = 3
+
 func newResolver(c *taskContext, step *plan.Step, position []byte) *resolver {
 	first, n := binary.Uvarint(position)
 	end, _ := binary.Uvarint(position[max(n, 0):])
+	latest := c.plan.Stages[c.stage.Inputs[0]].Inputs[leftSide]
 	return &resolver{
 		c: c, step: step.Resolve, last: c.state.Space(lastResultsSpace), deletions: c.state.Space(deletionsSpace),
-		first: first, end: end, source: c.plan.Stages[c.stage.Inputs[0]].Inputs[leftSide],
+		first: first, end: end, source: c.plan.Stages[latest].Inputs[0],
 		result: make([]types.Value, len(step.Columns)),
 	}
 }
@@ -61,26 +72,26 @@ func (o *resolver) process(_ int, b *batch) (taken int, err error) {
 }
 
 // load copies what is kept of a key's last result into o.result, and returns its state and version.
-func (o *resolver) load(key []byte) (state byte, partition, offset int64) {
+func (o *resolver) load(key []byte) (state byte, version leftVersion, found bool) {
 	stored, found := o.last.Get(key)
 	if !found {
-		return leftDeleted, -1, 0
+		return leftDeleted, version, false
 	}
 	kept := o.result[o.step.Keys:]
 	readValues(kept, stored[1:])
-	return stored[0], kept[0].Int, kept[1].Int
+	return stored[0], leftVersion{Claim{kept[0].Int, kept[1].Int}, kept[2].Int}, true
 }
 
 func (o *resolver) resolve(b *batch, row int) {
 	keys, key, state := o.step.Keys, b.key[row], byte(leftUnmatched)
-	partition, offset := b.columns[keys].Ints[row], b.columns[keys+1].Ints[row]
+	version := leftVersion{Claim{b.columns[keys].Ints[row], b.columns[keys+1].Ints[row]}, b.columns[keys+2].Ints[row]}
 	if b.kind[row] == rowPut {
 		state = leftJoined
-	} else if partition < 0 {
-		state, partition = leftDeleted, ^partition
+	} else if version.Partition < 0 {
+		state, version.Partition = leftDeleted, ^version.Partition
 	}
-	lastState, lastPartition, lastOffset := o.load(key)
-	if partition == lastPartition && offset < lastOffset {
+	lastState, last, found := o.load(key)
+	if found && cmp.Or(version.Compare(last.Claim), cmp.Compare(version.offset, last.offset)) < 0 {
 		return
 	}
 	if lastState == leftJoined && o.step.Previous {
@@ -90,12 +101,11 @@ func (o *resolver) resolve(b *batch, row int) {
 	for i, column := range b.columns {
 		o.result[i] = column.At(row)
 	}
-	o.result[keys].Int = partition
-	changed := partition != lastPartition || offset != lastOffset
-	if state == leftJoined || lastState == leftJoined || lastState == leftUnmatched && changed {
+	o.result[keys+1].Int = version.Partition
+	if state == leftJoined || lastState == leftJoined || lastState == leftUnmatched && version != last {
 		o.c.emit(b.kind[row], b.time[row], b.headers[row], o.result)
 	}
-	kept := o.result[keys : keys+2]
+	kept := o.result[keys : keys+versionColumns]
 	if state == leftJoined && o.step.Previous {
 		kept = o.result[keys:]
 	}
@@ -118,8 +128,8 @@ func (o *resolver) resume() (more bool, err error) {
 		}
 		o.number = binary.AppendUvarint(o.number[:0], o.first)
 		key := storedRow(o.deletions, o.number)
-		if state, partition, offset := o.load(key); state == leftDeleted && partition >= 0 {
-			if int64(o.c.mark.offset(TaskID{Stage: o.source, Index: int(partition)})) <= offset {
+		if state, version, found := o.load(key); found && state == leftDeleted {
+			if int64(o.c.mark.offset(TaskID{Stage: o.source, Index: int(version.Partition)})) <= version.offset {
 				break
 			}
 			o.last.Delete(key)

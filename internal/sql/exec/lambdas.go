@@ -26,7 +26,7 @@ func (b *lambdaBudget) stepIsOver() bool { return b.spent+(b.perBatch-b.left) >=
 func newLambdaBudget(stage *plan.Stage) (_ lambdaBudget, batchRows int) {
 	total, exploded := 0, false
 	for _, step := range stage.Steps {
-		n := countLambdas(step, exploded || stage.Source == nil || stage.Source.Previous)
+		n := countLambdas(step, exploded || stage.Source == nil)
 		if n > 0 && exploded { // a batch is one row, so that no result depends on its neighbours
 			return lambdaBudget{perBatch: maxExplodedSteps}, 1
 		}

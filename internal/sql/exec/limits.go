@@ -23,6 +23,9 @@ const (
 	maxVersionAge    = time.Hour
 	maxVersions      = 100_000
 	maxVersionsOfKey = 1000
+	// tombstoneAge is how long a query remembers a table's deleted key, so that an older record in
+	// another partition does not bring the row back. It is the default of delete.retention.ms.
+	tombstoneAge = 24 * time.Hour
 )
 
 // Sizes of the units of work. No result depends on them.

@@ -47,6 +47,8 @@ func newMerge(c *taskContext, all []*inbox) *merge {
 	m.requested.arrived = make([]record.Offset, len(all))
 	if j := c.stage.Join; j != nil && j.Kind == plan.StreamTable {
 		m.tableSide, m.loading = 1, c.plan.Settings.TableFirst
+	} else if latestOf(c.stage) != nil {
+		m.tableSide, m.loading = 0, c.plan.Settings.TableFirst
 	}
 	for side, stage := range c.stage.Inputs {
 		above := []int{stage}
@@ -56,6 +58,19 @@ func newMerge(c *taskContext, all []*inbox) *merge {
 		m.above[side] = above
 	}
 	return m
+}
+
+// feedsLookups reports whether a stage's rows reach a stream-table join. The join relies on getting
+// the changes of a table's partitions in the order of their timestamps.
+func feedsLookups(p *plan.Plan, stage int) bool {
+	for i, s := range p.Stages {
+		if slices.Contains(s.Inputs, stage) {
+			if stage = i; s.Join != nil && s.Join.Kind == plan.StreamTable {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // pick returns the inbox whose row comes next, or nil. It asks for a barrier only if mayAsk is set.

@@ -6,6 +6,9 @@ import "github.com/polylog-mq/polylog/internal/sql/plan"
 // The operator's input has the columns c.stage.Columns.
 func newStepOperator(c *taskContext, step *plan.Step, position []byte) (operator, error) {
 	switch {
+	case step.Latest != nil:
+		return newLatestRows(c, step, position), nil
+
 	case step.Aggregate != nil:
 		return newAggregation(c, step, position)
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 )
 
 // The headers that a dead letter has after those of the bad record. The last three are present if
@@ -29,7 +30,8 @@ type Problem struct {
 	Err    error
 	// InKey means that the record's key, and not its value, could not be decoded or encoded.
 	InKey bool
-	// Topic, Partition and Offset locate the source's record. Topic is "" behind an exchange.
+	// Topic, Partition and Offset locate the source's record. Topic is "" behind an exchange,
+	// and for a row of a pull query.
 	Topic     string
 	Partition int32
 	Offset    record.Offset
@@ -109,12 +111,8 @@ func (c *taskContext) settle() error {
 		if p.origin > c.cut || p.origin == c.cut && !stops {
 			continue
 		}
-		if len(c.records) > 0 {
-			index := p.origin
-			if c.stage.Source.Previous {
-				index /= 2
-			}
-			p.letter = c.records[index]
+		if len(c.records) > 0 && c.plan.Mode != plan.Pull { // a pull query reads a copy, which has other offsets
+			p.letter = c.records[p.origin]
 			p.Topic, p.Partition, p.Offset = c.stage.Source.Topic, int32(c.config.ID.Index), p.letter.Offset
 		}
 		if stops {

@@ -7,11 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/format"
-	"github.com/polylog-mq/polylog/internal/sql/types"
 )
-
-// previousRowsSpace is the key space in which a table's source keeps each key's row.
-const previousRowsSpace = 0
 
 // source feeds a stage from one partition of a topic.
 type source struct {
@@ -27,9 +23,6 @@ type source struct {
 	limit int
 	// loadEnd is the partition's end offset when the task first ran, or -1: see mark.loaded.
 	loadEnd record.Offset
-
-	key []byte
-	row []byte
 }
 
 func newSource(c *taskContext) (*source, error) {
@@ -42,7 +35,7 @@ func (s *source) openDecoder() error {
 	if s.decoder != nil {
 		return nil
 	}
-	decoder, err := newRecordDecoder(s.c)
+	decoder, err := newRecordDecoder(s.c.stage, s.c.config.ID.Index, s.c.config.Schemas)
 	if err == nil {
 		s.decoder = decoder
 		s.c.bufferBytes += nodeBytes * (1 + len(decoder.keyColumns) + len(decoder.valueColumns))
@@ -105,8 +98,7 @@ func (s *source) process(records []record.Record) (done int, err error) {
 	c.records = records
 	b := d.begin(len(records))
 	for ; done < len(records) && d.arena.Size() < batchBytes; done++ {
-		row := done<<d.shift | d.shift
-		bad := d.decode(&records[done], row)
+		bad := d.decode(&records[done], done)
 		if bad.Err != nil && errors.Is(bad.Err, format.ErrNotYet) {
 			if done == 0 {
 				return 0, ErrNotYet
@@ -114,49 +106,22 @@ func (s *source) process(records []record.Record) (done int, err error) {
 			break
 		}
 		if bad.Err != nil || bad.Reason == NullKey {
-			c.problems = append(c.problems, rowProblem{Problem: bad, origin: row, count: 1})
+			c.problems = append(c.problems, rowProblem{Problem: bad, origin: done, count: 1})
 			if c.stopsAt(&bad) {
 				done++
 				break
 			}
 			continue
 		}
-		if c.stage.Source.Previous {
-			s.remember(b, row)
-		}
-		b.rows = append(b.rows, row)
+		b.rows = append(b.rows, done)
 	}
 	c.noteBuffer(&s.largestArena, d.arena.Size())
 	stop, err := c.run(c.next, b)
-	if stop>>d.shift < done {
-		done = stop >> d.shift
+	if stop < done {
+		done = stop
 		s.limit = max(1, done)
 	} else {
 		s.limit = min(2*s.limit, c.config.BatchRows)
 	}
 	return done, err
-}
-
-// remember stores a table's row under its key, and selects the key's previous row, if it has one, as
-// the row before.
-func (s *source) remember(b *batch, row int) {
-	d, state := s.decoder, s.c.state.Space(previousRowsSpace)
-	s.key = appendKey(s.key[:0], d.wholeKey, row)
-	stored, found := state.Get(s.key)
-	if found {
-		stored = d.arena.Copy(stored)
-		for _, column := range b.columns {
-			var v types.Value
-			v, stored = types.ReadValue(stored)
-			column.Set(row-1, v)
-		}
-		b.kind[row-1], b.time[row-1], b.headers[row-1] = rowPrevious, b.time[row], b.headers[row]
-		b.rows = append(b.rows, row-1)
-	}
-	if b.kind[row] == rowPut {
-		s.row = appendValues(s.row[:0], b.columns, row)
-		state.Put(s.key, s.row)
-	} else if found {
-		state.Delete(s.key)
-	}
 }

@@ -59,13 +59,10 @@ type Config struct {
 
 // HasState reports whether the tasks of a stage need Config.State.
 func HasState(s *plan.Stage) bool {
-	if s.Source != nil {
-		return s.Source.Previous
-	}
 	if s.Join != nil || len(s.Steps) == 0 {
 		return s.Join != nil
 	}
-	return s.Steps[0].Aggregate != nil || s.Steps[0].Resolve != nil || s.Steps[0].Rank != nil
+	return s.Steps[0].Latest != nil || s.Steps[0].Aggregate != nil || s.Steps[0].Resolve != nil || s.Steps[0].Rank != nil
 }
 
 // Status is the outcome of a step.
@@ -119,7 +116,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	c := &t.c
 	if c.stage.Source != nil {
 		t.source, err = newSource(c)
-		c.canCut = !c.stage.Source.Previous
+		c.canCut = true
 	} else {
 		t.inboxes, err = newInboxes(c)
 	}

@@ -330,6 +330,9 @@ func TestGroupsMatchAModel(t *testing.T) {
 			want := groupModel(events, source == "latest")
 			got, _ := runQuery(t, tuning, 4, query, 0, events)
 			expectTable(t, tuning, got, want)
+			if source == "latest" {
+				tuning.Tasks = 1 // with more, the changes of a table's different keys interleave in any order
+			}
 			got, _ = runQuery(t, tuning, 1, query, 0, events)
 			expectChanges(t, tuning, got, want)
 		}

@@ -277,7 +277,7 @@ func TestDeletedLeftRowsAreForgotten(t *testing.T) {
 	check(t, s.Flush())
 	joinRow{topic: "l", id: "last", value: "v"}.produce(t, s, AnyPartition)
 	check(t, s.Flush())
-	if entries := slices.Concat(storedEntries(t, s.queries[0].stages[2][0]), storedEntries(t, s.queries[0].stages[3][0])); len(entries) != 1 {
+	if entries := slices.Concat(storedEntries(t, s.queries[0].stages[4][0]), storedEntries(t, s.queries[0].stages[5][0])); len(entries) != 1 {
 		t.Errorf("the state is %q", entries)
 	}
 }
@@ -328,7 +328,7 @@ func TestTableFirstWithALateTask(t *testing.T) {
 		want = append(want, "old")
 	}
 	stages := s.queries[0].stages
-	for _, w := range []*worker{stages[0][0], stages[1][0], stages[2][0]} {
+	for _, w := range []*worker{stages[0][0], stages[1][0], stages[2][0], stages[3][0]} {
 		_, err := s.turn(w)
 		check(t, err)
 	}
@@ -354,11 +354,22 @@ func TestJoinStateFormat(t *testing.T) {
 			row.produce(t, s, 0)
 			check(t, s.Flush())
 		}
-		for i, stage := range s.queries[0].stages[2:] {
+		stages := s.queries[0].stages
+		first := slices.IndexFunc(stages, func(tasks []*worker) bool { return tasks[0].stage.Join != nil })
+		for i, stage := range stages[first:] {
 			text += "\n" + []string{from, "its resolve step"}[i] + "\n  " + strings.Join(storedEntries(t, stage[0]), "\n  ") + "\n"
 		}
 	}
 	script.Section(t, "../../../docs/format/sql-state.md", "joins", text+"```\n")
+}
+
+func TestTableStateFormat(t *testing.T) {
+	s := joinSandbox(t, Tuning{MemoryBytes: 1 << 20}, 2)
+	execute(t, s, "CREATE TABLE j AS SELECT id, v FROM lt WHERE v <> '';")
+	joinRow{topic: "l", id: "a", value: "x", time: 1000}.produce(t, s, 1)
+	joinRow{topic: "l", id: "b", time: 1001}.produce(t, s, 1)
+	check(t, s.Flush())
+	script.Section(t, "../../../docs/format/sql-state.md", "tables", "```\n"+strings.Join(storedEntries(t, s.queries[0].stages[1][0]), "\n")+"\n```\n")
 }
 
 // BenchmarkJoins measures a record on each side. With one key, the time must not grow with b.N.

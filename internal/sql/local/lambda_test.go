@@ -34,7 +34,7 @@ func TestLambdasKeepStepsShort(t *testing.T) {
 	for query, most := range map[string]int64{
 		"CREATE STREAM r AS SELECT id, n + 1 FROM s;":                                     200,
 		"CREATE STREAM r AS SELECT id, " + sum + " FROM s;":                               16,
-		"CREATE TABLE r AS SELECT id, " + sum + " FROM t WHERE " + sum + " > 0;":          8,
+		"CREATE STREAM r AS SELECT id, " + sum + " FROM s WHERE " + sum + " > 0;":         8,
 		"CREATE STREAM r AS SELECT id, EXPLODE(FILTER(ARRAY[n], x => x > 0)) + 1 FROM s;": 16,
 	} {
 		w := lambdaSandbox(t, query, records...).queries[0].stages[0][0]

@@ -305,16 +305,18 @@ func TestExchangeFormat(t *testing.T) {
 		CREATE TABLE people (id STRING PRIMARY KEY, city STRING) WITH (kafka_topic='people', value_format='JSON', partitions=1);
 		CREATE TABLE cities AS SELECT city, COUNT(*) AS n FROM people GROUP BY city;`)
 	check(t, s.Produce("people", 0, parseRecord(`a | {"city":"x"} | 1000`), parseRecord(`a | {"city":"y"} | 900`), parseRecord(`a | {"city":"y"} | 1001`)))
-	sender, receiver := s.queries[0].stages[0][0], s.queries[0].stages[1][0]
-	_, err := s.turn(sender)
-	check(t, err)
+	source, sender, receiver := s.queries[0].stages[0][0], s.queries[0].stages[1][0], s.queries[0].stages[2][0]
+	for _, w := range []*worker{source, sender} {
+		_, err := s.turn(w)
+		check(t, err)
+	}
 	text := "```\n"
 	check(t, record.Records(receiver.inputs[0].partition.(*memoryLog).batches[0].data, func(r record.Record) error {
 		text += fmt.Sprintf("timestamp %4d   key %-5s   value % x\n", r.Timestamp, fmt.Sprintf("% x", r.Key), r.Value)
 		return nil
 	}))
 	check(t, s.Flush())
-	text += fmt.Sprintf("\nthe sender's position     % x\nthe receiver's position   % x\n```\n", sender.position, receiver.position)
+	text += fmt.Sprintf("\nthe source's position      % x\nthe aggregate's position   % x\n```\n", source.position, receiver.position)
 	script.Section(t, "../../../docs/format/sql-exchange.md", "example", text)
 }
 

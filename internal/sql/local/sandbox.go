@@ -251,7 +251,7 @@ func (s *Sandbox) selectRows(p *plan.Plan) (rows []exec.Row, err error) {
 		rows = append(rows, row)
 	}
 	if p.Mode == plan.Pull {
-		if options.Topics, err = s.currentRows(p.Sources()[0].Topic); err != nil {
+		if options.Topics, err = s.currentRows(p.Sources()[0], &options); err != nil {
 			return nil, err
 		}
 	}

@@ -1,14 +1,17 @@
 package local
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 )
 
@@ -155,25 +158,20 @@ func (s *Sandbox) Records(topic string, partition int, from record.Offset) (reco
 	return records, err
 }
 
-// currentRows returns what a pull query reads: a table's topic with only the last record of each key,
-// and without tombstones.
-func (s *Sandbox) currentRows(topic string) (Topics, error) {
-	t, err := s.topics.find(topic)
+// currentRows returns what a pull query reads: a table's topic with only the row of each key.
+func (s *Sandbox) currentRows(source *plan.Source, options *Options) (Topics, error) {
+	t, err := s.topics.find(source.Topic)
+	if err != nil {
+		return nil, err
+	}
+	partitions, err := s.rowsByPartition(source, len(t.partitions), options)
 	if err != nil {
 		return nil, err
 	}
 	current := &memoryTopic{Topic: t.Topic}
 	for p, l := range t.partitions {
-		records, err := s.Records(topic, p, 0)
-		if err != nil {
-			return nil, err
-		}
-		last := map[string]record.Offset{}
-		for _, r := range records {
-			last[string(r.Key)] = r.Offset
-		}
 		var b record.Builder
-		for _, r := range slices.DeleteFunc(records, func(r record.Record) bool { return r.Value == nil || last[string(r.Key)] != r.Offset }) {
+		for _, r := range partitions[p] {
 			if err := b.AddAt(r); err != nil {
 				return nil, err
 			}
@@ -188,5 +186,46 @@ func (s *Sandbox) currentRows(topic string) (Topics, error) {
 		}
 		current.partitions = append(current.partitions, rows)
 	}
-	return memoryTopics{topic: current}, nil
+	return memoryTopics{source.Topic: current}, nil
+}
+
+// rowsByPartition returns the records that are a table's rows, in the order of their offsets.
+func (s *Sandbox) rowsByPartition(source *plan.Source, partitions int, options *Options) ([][]record.Record, error) {
+	decoder, err := exec.NewTableDecoder(source, options.Schemas)
+	if err != nil {
+		return nil, err
+	}
+	type row struct {
+		record.Record
+		claim   exec.Claim
+		deleted bool
+	}
+	latest := map[string]row{}
+	for p := range partitions {
+		records, err := s.Records(source.Topic, p, 0)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range records {
+			key, deleted, bad := decoder.Decode(&r)
+			if bad.Err != nil {
+				bad.Topic, bad.Partition, bad.Offset = source.Topic, int32(p), r.Offset
+				options.Report(bad)
+			}
+			claim, replaces := exec.Claim{Time: r.Timestamp, Partition: int64(p)}, key != nil
+			if last, found := latest[string(key)]; found {
+				claim, replaces = last.claim.Update(claim)
+			}
+			if replaces {
+				latest[string(key)] = row{r, claim, deleted}
+			}
+		}
+	}
+	rows := make([][]record.Record, partitions)
+	for _, r := range slices.SortedFunc(maps.Values(latest), func(a, b row) int { return cmp.Compare(a.Offset, b.Offset) }) {
+		if !r.deleted {
+			rows[r.claim.Partition] = append(rows[r.claim.Partition], r.Record)
+		}
+	}
+	return rows, nil
 }

@@ -53,9 +53,9 @@ func (p *planner) clientQuery(q *syntax.Query) error {
 	plan := p.complete(l)
 	plan.Client = client
 	plan.Settings.TableFirst = plan.Settings.TableFirst || p.mode == History && !p.props.tableFirstSet
-	if source := l.stage.Source; p.mode == Push && source != nil && p.props.offsetReset == "latest" {
+	if steps := l.stage.Steps; p.mode == Push && len(steps) > 0 && steps[0].Latest != nil && p.props.offsetReset == "latest" {
 		// A table starts at its end only on request, and only where no result depends on its past.
-		source.Earliest = false
+		plan.Stages[0].Source.Earliest = false
 	}
 	return plan.handleVolatile(q)
 }

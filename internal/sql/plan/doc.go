@@ -22,7 +22,7 @@
 //	previous  the row that a table's key had until now
 //
 // A change of a table is a put or a delete. Where the plan asks for previous rows (see
-// [Source.Previous]), the change is preceded by the key's previous row, if it had one, with the
+// [Latest.Previous]), the change is preceded by the key's previous row, if it had one, with the
 // timestamp and headers of the change. So a previous row is always followed at once by a put or a
 // delete, and the two are a pair. Only an exchange separates a pair: see [Exchange.Regroup].
 //

@@ -104,7 +104,7 @@ func explainInput(stage *Stage) string {
 	}
 	text := fmt.Sprintf("read %s %s from topic %s", kindName(s.Table), syntax.FormatName(s.Relation), syntax.QuoteString(s.Topic)) +
 		when(len(stage.Columns) > 0, ": "+names(stage.Columns)) + explainTimestamp(s.Timestamp, stage.Columns) +
-		when(!s.Earliest, ", new records only") + when(s.Previous, ", remembering each key's row")
+		when(!s.Earliest, ", new records only")
 	if r := s.Range; r != nil {
 		text += explainBounds("partitions", r.Partition) + explainBounds("offsets", r.Offset) + when(r.MinTime > 0, fmt.Sprint(", times from ", r.MinTime))
 	}
@@ -141,6 +141,8 @@ func explainStep(s *Step, in []types.Field) string {
 				when(w.Kind == format.Hopping, " every "+duration(w.Advance)) + ", grace " + duration(w.Grace)
 		}
 		return text + when(a.Final, ", final results only") + when(a.IdleTimeout > 0, ", idle timeout "+duration(a.IdleTimeout))
+	case s.Latest != nil:
+		return "take the latest record" + per(s.Latest.Keys) + when(s.Latest.Previous, ", remembering each key's row")
 	case s.Resolve != nil:
 		return "drop outdated results" + per(s.Resolve.Keys)
 	case s.Rank != nil:

@@ -88,7 +88,7 @@ func (j *joinOp) lower(p *planner, need []int, previous bool) *pipe {
 func (b *builder) join(j *syntax.Join) error {
 	p := b.p
 	op := &joinOp{rightFirst: len(p.columns), earlier: b.lastJoin}
-	b.lastJoin = op
+	b.lastJoin, p.joins = op, true
 	right, err := p.from(j.Source)
 	if err != nil {
 		return err
@@ -205,7 +205,7 @@ func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, r form, o
 	default:
 		source := b.scope.inputs[0].source
 		op.Kind, op.LeftKeys = ForeignKey, len(b.keys)
-		op.own = append(b.keyIDs(), source.id(PartPartition), source.id(PartOffset))
+		op.own = append(b.keyIDs(), source.id(PartRecordTime), source.id(PartPartition), source.id(PartOffset))
 	}
 	return nil
 }

@@ -104,7 +104,8 @@ type Exchange struct {
 // Source reads a topic and decodes its records, with one task per partition.
 //
 // A record whose value is null becomes a delete. A table drops records whose key is null. Every
-// source drops records with a negative timestamp.
+// source drops records with a negative timestamp. Except in a pull query, a table's source sends its
+// rows to a [Latest] step, and reads all columns, so that all queries skip the same bad records.
 type Source struct {
 	// Relation is the stream's or table's name; for an undeclared topic, the topic's.
 	Relation string `json:"relation"`
@@ -116,10 +117,6 @@ type Source struct {
 	// Timestamp, if set, takes the row's timestamp (and ROWTIME) from a column of the stage. A
 	// delete keeps its record's timestamp unless that column is a key column.
 	Timestamp *Timestamp `json:"timestamp,omitempty"`
-	// Previous makes the task remember each key's row, and emit it before the key's next change. A
-	// delete of a key without a row is still emitted. The key is the record's whole decoded key,
-	// whose columns and window bounds are then all in Read.
-	Previous bool `json:"previous,omitempty"`
 	// Earliest starts at the log start offset instead of the end.
 	Earliest bool `json:"earliest,omitempty"`
 	// Range narrows what a query over history reads, and Lookup what a pull query reads. Both are
@@ -147,6 +144,7 @@ const (
 	PartHeaders     Part = "headers"     // all headers, as ARRAY<STRUCT<KEY STRING, VALUE BYTES>>
 	PartHeader      Part = "header"      // the value of the last header named Header, as BYTES
 	PartTime        Part = "time"        // ROWTIME, a BIGINT
+	PartRecordTime  Part = "recordTime"  // the record's own timestamp, a BIGINT
 	PartPartition   Part = "partition"   // ROWPARTITION, an INT
 	PartOffset      Part = "offset"      // ROWOFFSET, a BIGINT
 	PartWindowStart Part = "windowStart" // WINDOWSTART, a BIGINT

@@ -71,8 +71,10 @@ func stateChange(old, next *Plan) string {
 			return "the query's sources, joins or grouping"
 		case a.Source != nil && (a.Source.Topic != b.Source.Topic || a.Source.Table != b.Source.Table):
 			return "the query's sources"
-		case a.Source != nil && (a.Source.Previous != b.Source.Previous || a.Source.Previous && !sameFields(a.Columns, b.Columns)):
-			return "which columns of " + syntax.FormatName(a.Source.Relation) + " the query remembers"
+		case a.Source != nil && a.Source.Table:
+			if !sameTableRows(old.receiver(i), next.receiver(i)) {
+				return "which columns of " + syntax.FormatName(a.Source.Relation) + " the query remembers"
+			}
 		case !sameJoin(a.Join, b.Join):
 			return "a join"
 		case !sameState(a.Steps, b.Steps):
@@ -94,6 +96,21 @@ func sameJoin(a, b *Join) bool {
 	other := *b
 	other.IdleTimeout = a.IdleTimeout
 	return *a == other
+}
+
+// receiver returns the stage to which a stage sends its rows.
+func (p *Plan) receiver(stage int) *Stage {
+	return p.Stages[slices.IndexFunc(p.Stages, func(s *Stage) bool { return slices.Contains(s.Inputs, stage) })]
+}
+
+// sameTableRows compares two stages that receive the records of a table. If its rows are not stored,
+// columns may be added at the end: they are NULL in the rows that were sent before.
+func sameTableRows(a, b *Stage) bool {
+	was, is := a.Columns, b.Columns
+	if !a.Steps[0].Latest.Previous {
+		is = is[:min(len(was), len(is))]
+	}
+	return *a.Steps[0].Latest == *b.Steps[0].Latest && sameFields(was, is)
 }
 
 // sameState compares the steps with state of two stages. Only a first step can have any.

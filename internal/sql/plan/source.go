@@ -120,13 +120,30 @@ func (s *sourceOp) keyIDs() (ids []int) {
 }
 
 func (s *sourceOp) lower(p *planner, need []int, previous bool) *pipe {
+	if !s.relation.Table || p.mode == Pull {
+		return s.read(p, need)
+	}
+	keys := append(s.keyIDs(), without([]int{s.id(PartWindowStart), s.id(PartWindowEnd)}, []int{-1})...)
+	ids := slices.Concat(keys, []int{s.id(PartRecordTime), s.id(PartPartition)})
+	var declared []int
+	for i := range s.relation.Columns {
+		declared = append(declared, s.first+i)
+	}
+	if p.mode == Persistent && !previous && !p.joins {
+		// Nothing stores these rows, so all columns are sent, and CREATE OR REPLACE can select others.
+		ids, need = append(ids, s.id(PartTime), s.id(PartOffset)), declared
+	}
+	ids = append(ids, without(need, ids)...)
+	sender := s.read(p, union(ids, declared)).send(ids, Exchange{Keys: len(keys)})
+	return p.newPipe(&Stage{Inputs: []int{sender}}, ids).add(&Step{Latest: &Latest{Keys: len(keys), Previous: previous}}, ids)
+}
+
+// read returns the stage that decodes the columns need.
+func (s *sourceOp) read(p *planner, need []int) *pipe {
 	r := s.relation
 	source := &Source{
-		Relation: r.Name, Topic: r.Topic, Table: r.Table, Layout: r.Layout(), Previous: previous && r.Table,
+		Relation: r.Name, Topic: r.Topic, Table: r.Table, Layout: r.Layout(),
 		Earliest: r.Table || p.props.offsetReset == "earliest" || p.mode == History,
-	}
-	if source.Previous {
-		need = union(need, s.keyIDs(), without([]int{s.id(PartWindowStart), s.id(PartWindowEnd)}, []int{-1}))
 	}
 	if need = union(need); r.Timestamp != nil {
 		id := s.first + r.Timestamp.Column
@@ -183,6 +200,9 @@ func (p *planner) from(s syntax.Source) (*input, error) {
 	if r.KeyFormat.Window != "" {
 		start, end := add(windowStart, types.BigIntType, Read{Part: PartWindowStart}), add(windowEnd, types.BigIntType, Read{Part: PartWindowEnd})
 		in.pseudo, in.bounds = append(in.pseudo, start, end), []int{start.id, end.id}
+	}
+	if r.Table {
+		add("record time", types.BigIntType, Read{Part: PartRecordTime})
 	}
 	if undeclared := r.Version == 0; undeclared {
 		in.pseudo = append(in.pseudo, add(rowHeaders, headersType(), Read{Part: PartHeaders}))

@@ -128,6 +128,7 @@ type planner struct {
 	mode    Mode
 	columns []column // by id
 	stages  []*Stage
+	joins   bool // whether the statement has a join
 }
 
 // Statement plans a *syntax.Query, Create, InsertSelect, InsertValues, Alter, Drop, CreateType or

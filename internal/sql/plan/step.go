@@ -9,12 +9,13 @@ import (
 // Step is one operator. Exactly one of its pointers is set. Unless a step says otherwise, a row
 // that it emits has the kind, timestamp and headers of the row that caused it.
 //
-// A step with state (Aggregate, Resolve, Rank, Collect) is the first of a stage that has Inputs and
-// no Join, and its key is the leading columns of its input, as it is the exchange's.
+// A step with state (Latest, Aggregate, Resolve, Rank, Collect) is the first of a stage that has Inputs
+// and no Join, and its key is the leading columns of its input, as it is the exchange's.
 type Step struct {
 	Filter    *Filter    `json:"filter,omitempty"`
 	Project   *Project   `json:"project,omitempty"`
 	Explode   *Explode   `json:"explode,omitempty"`
+	Latest    *Latest    `json:"latest,omitempty"`
 	Aggregate *Aggregate `json:"aggregate,omitempty"`
 	Resolve   *Resolve   `json:"resolve,omitempty"`
 	Rank      *Rank      `json:"rank,omitempty"`
@@ -64,6 +65,18 @@ type Call struct {
 	// Distinct makes an aggregate see each combination of arguments once per group, however many
 	// rows have it. On a table it is retracted when the last of those rows is.
 	Distinct bool `json:"distinct,omitempty"`
+}
+
+// Latest turns the records of a table's partitions into the table's changes. The first Keys columns
+// are the primary key and its window. The next two are the record's own timestamp and its partition.
+//
+// A key belongs to the partition in which it has had its highest timestamp, the higher partition on a
+// tie. A row from that partition passes, with that highest timestamp in place of its own in the column.
+// Other rows are dropped. A delete of a key without a row passes too. A deleted key is forgotten after a day.
+type Latest struct {
+	Keys int `json:"keys"`
+	// Previous emits the key's previous row, if it had one, before each change.
+	Previous bool `json:"previous,omitempty"`
 }
 
 // Window divides time. Tumbling and hopping windows are [start, start + Size), where start is a
@@ -170,11 +183,11 @@ type Join struct {
 }
 
 // Resolve puts the results of a foreign-key join in order, since those of one left key may come
-// from several tasks. The first Keys columns are the left table's key. The next two are the left
-// row's version: its ROWPARTITION and ROWOFFSET.
+// from several tasks. The first Keys columns are the left table's key. The next three are the left
+// row's version: the timestamp that Latest has set, ROWPARTITION and ROWOFFSET.
 //
-// Resolve remembers each key's last version, and drops a row of the same partition with a lower
-// offset. It also drops a delete unless the key's last emitted row was a put, or a left row that
+// Resolve remembers each key's last version, and drops a row with a lower one.
+// It also drops a delete unless the key's last emitted row was a put, or a left row that
 // existed has changed. Columns are unchanged, but for ROWPARTITION: the join inverts its bits when
 // the left row itself is deleted, and Resolve restores them.
 type Resolve struct {

@@ -10,6 +10,8 @@ const (
 	maxWaitingLogEntries = 256
 	// tableCopyAge is how long a node keeps its copy of a table after the last pull query.
 	tableCopyAge = 24 * time.Hour
+	// tableRebuildAge is how long the copy of a compacted table is used before it is built again.
+	tableRebuildAge = 7 * 24 * time.Hour
 	// The copy of a table is built again once retention has removed more offsets than the topic still
 	// has, and at least minRemovedOffsets.
 	minRemovedOffsets = 100_000

@@ -19,12 +19,13 @@ type tableCopy struct {
 	users  int
 	usedAt time.Duration
 
-	// feeding has an element during CatchUp, and guards firstStart and changes of current.
+	// feeding has an element during CatchUp, and guards firstStart, openedAt and changes of current.
 	feeding chan struct{}
 	// current is nil while the copy is closed.
 	current atomic.Pointer[store.Copy]
-	// firstStart is the log start offset when the copy was opened.
+	// firstStart is the log start offset when the copy was opened, and openedAt the monotonic time.
 	firstStart int64
+	openedAt   time.Duration
 }
 
 // TableView reads the copy of a partition of a table. It is safe for concurrent use.
@@ -58,8 +59,9 @@ func (k *Kind) CatchUp(ctx context.Context, id store.CopyID, topic record.TopicI
 	case <-ctx.Done():
 		return TableView{}, context.Cause(ctx)
 	}
-	// Rows that retention has removed leave the copy only when it is built again.
-	if c := t.current.Load(); c != nil && (c.Next() < log.Start || log.Start-t.firstStart > max(log.End-log.Start, minRemovedOffsets)) {
+	// Rows that retention has removed leave the copy only when it is built again, and so do tombstones.
+	old := log.TombstoneRetention > 0 && k.opts.Clock.Mono()-t.openedAt >= tableRebuildAge
+	if c := t.current.Load(); c != nil && (old || c.Next() < log.Start || log.Start-t.firstStart > max(log.End-log.Start, minRemovedOffsets)) {
 		k.closeTable(id, t)
 	}
 	err := k.feedTable(id, t, log, feed)
@@ -78,7 +80,7 @@ func (k *Kind) feedTable(id store.CopyID, t *tableCopy, log store.Log, feed func
 			return err
 		}
 		t.current.Store(c)
-		t.firstStart = log.Start
+		t.firstStart, t.openedAt = log.Start, k.opts.Clock.Mono()
 	}
 	for err = c.Advance(c.Next(), log.End, now()); err == nil && c.Next() < log.End; {
 		if err = feed(c); err == nil {

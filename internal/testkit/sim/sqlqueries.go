@@ -87,7 +87,7 @@ func skewedJoin() sqlQuery {
 	}
 }
 
-// input implements jobPlan.input. A table's key keeps to one partition.
+// input implements jobPlan.input. A table's keys move between partitions if only the final rows count.
 func (q sqlQuery) input(rng *rand.Rand, source, partition, partitions, n int) record.Record {
 	key := rng.IntN(30)
 	if q.key != nil {
@@ -95,7 +95,10 @@ func (q sqlQuery) input(rng *rand.Rand, source, partition, partitions, n int) re
 	}
 	r := record.Record{Timestamp: int64(n) * rowInterval, Value: fmt.Appendf(nil, "%d,%d", rng.IntN(8), n)}
 	if q.sources[source] == "TABLE" {
-		if key += partition - key%partitions; rng.IntN(8) == 0 {
+		if !q.final {
+			key += partition - key%partitions
+		}
+		if rng.IntN(8) == 0 {
 			r.Value = nil
 		}
 	}
@@ -198,6 +201,7 @@ func wantPairs(a, b []sqlRow) (want []string) {
 func wantJoined(on func(sqlRow) string) func(a, b []sqlRow) []string {
 	current := func(changes []sqlRow) map[string]sqlRow {
 		rows := map[string]sqlRow{}
+		slices.SortStableFunc(changes, func(x, y sqlRow) int { return cmp.Compare(x.time, y.time) }) // the higher partition wins a tie
 		for _, r := range changes {
 			if rows[r.k] = r; r.g == "" {
 				delete(rows, r.k)

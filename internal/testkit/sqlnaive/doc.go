@@ -9,6 +9,6 @@
 // language that the generator writes, and panics at anything else.
 //
 // A case has one right result, however its partitions interleave: no row is late, a key of a table
-// stays in one partition, and aggregates whose result depends on the order are used only where that
-// order is promised.
+// changes partition only with a later timestamp, and aggregates whose result depends on the order are
+// used only where that order is promised.
 package sqlnaive

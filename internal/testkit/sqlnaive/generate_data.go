@@ -30,6 +30,8 @@ func (g *generator) source(table bool) string {
 // inputs generates the records of all sources.
 func (g *generator) inputs() {
 	var now int64
+	// A key that moves may skip its earlier rows, and a persistent query shows the groups that they emptied.
+	moves := g.c.History || !strings.Contains(g.c.Query, "GROUP BY")
 	afterTable, ids := false, 2+g.IntN(8)
 	for n := range g.IntN(60 * len(g.sources)) {
 		in := Input{Topic: pick(g, g.sources...)}
@@ -43,6 +45,9 @@ func (g *generator) inputs() {
 		id := min(g.IntN(ids), g.IntN(ids+3))
 		if in.id, in.Partition = int32(id), id%g.partitions[in.Topic]; g.oneIn(15) {
 			in.id, in.Partition = nil, 0
+		}
+		if isTable(in.Topic) && in.id != nil && moves {
+			g.move(&in)
 		}
 		if !g.oneIn(8) {
 			in.columns = g.columns(n)
@@ -58,6 +63,20 @@ func (g *generator) inputs() {
 			in.Timestamp = EndTime
 			g.add(in)
 		}
+	}
+}
+
+// move puts a table's record into the partition of its key's last record. Now and then it moves the key
+// to another partition, but only with a timestamp that makes this record the key's row.
+func (g *generator) move(in *Input) {
+	latest := true
+	for _, earlier := range g.c.Inputs {
+		if earlier.Topic == in.Topic && earlier.id == in.id {
+			in.Partition, latest = earlier.Partition, latest && earlier.Timestamp < in.Timestamp
+		}
+	}
+	if latest && g.oneIn(4) {
+		in.Partition = g.IntN(g.partitions[in.Topic])
 	}
 }
 
