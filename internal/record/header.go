@@ -160,6 +160,9 @@ func AddSequence(seq, n int32) int32 {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// Checksum returns the CRC-32C of any bytes.
+func Checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
+
 // checksum returns the CRC-32C of a whole batch.
 func checksum(batch []byte) uint32 { return crc32.Checksum(batch[posAttr:], castagnoli) }
 

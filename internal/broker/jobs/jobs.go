@@ -79,20 +79,18 @@ func (x *Jobs) TopicDeleted(id record.TopicID, done func(deleted bool)) {
 }
 
 // Propose proposes an encoded job.Claim, Commit, Trim or Retire to a shard that this node leads.
-// The command must not change until done is called. It does not check Alarm or Accepting. Errors:
-// those of the command, ErrNotLeader, ErrUnknownFate, ErrBusy, ErrTooLarge, ErrClosed, ErrStorage.
+// The command must not change until done is called, and never after ErrUnknownFate. It does not check Alarm or
+// Accepting. Errors: those of the command, ErrNotLeader, ErrUnknownFate, ErrBusy, ErrTooLarge, ErrClosed, ErrStorage.
 func (x *Jobs) Propose(home record.ShardID, command []byte, done func(job.Result, error)) {
-	x.node.Shard(home).Propose(shard.KindTask, command, typed(done))
+	x.node.Shard(home).ProposeBulk(shard.KindTask, command, typed(done))
 }
 
 // Deliver sends records to their target's shard, and passes done the offset that the target
 // expects next. It copies the batches. Errors: those of job.Deliver and shard.Proposer, and
 // shard.ErrRejected if the target is a full queue or inbox, or its leader has an Alarm.
 func (x *Jobs) Deliver(d *job.Deliver, done func(next record.Offset, err error)) {
-	b := x.node.Shard(d.Target.Shard).NewBundle(shard.NoClient)
-	body := d.AppendTo(make([]byte, 0, len(d.Batches.Data)+128))
-	b.Propose(shard.KindTask, body, typed(func(r job.Result, err error) { done(r.Next, err) }))
-	b.Commit(func(error) {}) // the part's callback receives the error too
+	answer := typed(func(r job.Result, err error) { done(r.Next, err) })
+	x.node.Shard(d.Target.Shard).ProposeGated(shard.KindTask, len(d.Batches.Data)+128, d.AppendTo, answer)
 }
 
 // Flush asks tasks of a shard to flush. When done receives nil, Status at this node reflects the

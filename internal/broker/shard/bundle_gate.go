@@ -24,6 +24,8 @@ type gatedAppend struct {
 // gateBundle passes a proposal through the gates if it is a bundle, just before it is encoded.
 func (s *Shard) gateBundle(p Encodable) {
 	switch p := p.(type) {
+	case *bulkCommand:
+		s.gateBundle(&p.Command)
 	case *Command:
 		if p.kind == KindBundle {
 			p.gated.release()

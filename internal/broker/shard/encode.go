@@ -34,7 +34,7 @@ func (s *Shard) Encode(dst []byte, now record.LogTime, batch []replica.Proposal)
 			p.position().index = at
 			s.gateBundle(p)
 			at++
-			dst = p.AppendTo(dst)
+			dst = s.appendCommand(dst, p)
 		default:
 			panic(fmt.Sprintf("broker: a proposal of type %T", p))
 		}

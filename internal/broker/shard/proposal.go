@@ -150,13 +150,11 @@ func (l *Locals) nextAppend() *appendProposal {
 // is not a *Command.
 func (l *Locals) Command() *Command {
 	if l.viaProposalQueue {
-		c, _ := l.local.(*Command)
-		return c
+		return commandOf(l.local)
 	}
 	if l.next == len(l.order) {
 		return nil
 	}
 	l.next++
-	c, _ := l.order[l.next-1].(*Command)
-	return c
+	return commandOf(l.order[l.next-1])
 }

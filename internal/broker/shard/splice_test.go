@@ -30,14 +30,18 @@ func TestSpliceIsEncode(t *testing.T) {
 			partition: x.s.parts[1], batch: batchOf(t, 1+i, -1, 0), spliced: i != 1, publishState: publishState{publisher: nopPublisher{}, targets: targets},
 		})
 	}
+	for _, spliced := range []bool{true, false} {
+		body := []byte("the body of a command")
+		batch = append(batch, &bulkCommand{Command{kind: KindTask, body: body}, spliced, record.Checksum(body)})
+	}
 	want := x.s.Encode(nil, x.now, batch)
 	dst, splices := x.s.Splice(nil, nil, x.now, batch)
 	e := store.Entry{Data: dst, Splices: splices}
 	if got := e.Whole(); !bytes.Equal(got, want) {
 		t.Errorf("spliced, an entry has %d bytes, encoded %d, and they differ", len(got), len(want))
 	}
-	if len(splices) != 9 {
-		t.Errorf("%d batches were left where they lie, want the 9 that are spliced and whose topic keeps their times", len(splices))
+	if len(splices) != 10 {
+		t.Errorf("%d batches were left where they lie, want the 9 that are spliced and whose topic keeps their times, and one command", len(splices))
 	}
 	for i, s := range splices {
 		if sum := crc32.Checksum(s.Bytes, crc32.MakeTable(crc32.Castagnoli)); sum != s.Sum {
