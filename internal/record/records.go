@@ -138,32 +138,23 @@ func (h *Header) Inflate(dst, body []byte) (_ []byte, err error) {
 
 // each walks the decompressed records.
 func (h *Header) each(body []byte, fn func(Record) error) error {
-	r := reader{b: body}
-	last := int64(-1)
-	for i := range h.Count {
-		rec, delta, ok := h.next(&r)
-		if !ok {
-			return fmt.Errorf("%w: record %d of %d is malformed", ErrInvalid, i, h.Count)
+	c := h.cursor(body)
+	var rec Record
+	for {
+		if ok, err := c.Next(&rec); !ok {
+			return err
 		}
-		if delta <= last || delta > int64(h.LastOffsetDelta) {
-			return fmt.Errorf("%w: record %d has offset delta %d after %d", ErrInvalid, i, delta, last)
-		}
-		last = delta
 		if err := fn(rec); err != nil {
 			return err
 		}
 	}
-	if len(r.b) > 0 {
-		return fmt.Errorf("%w: %d bytes follow the last record", ErrInvalid, len(r.b))
-	}
-	return nil
 }
 
-// next reads one record.
-func (h *Header) next(r *reader) (rec Record, delta int64, ok bool) {
+// next reads one record into rec, and returns its offset delta.
+func (h *Header) next(r *reader, rec *Record) (delta int64, ok bool) {
 	size := r.varint()
 	if size < 0 || size > int64(len(r.b)) {
-		return rec, 0, false
+		return 0, false
 	}
 	in := reader{b: r.b[:size]}
 	r.b = r.b[size:]
@@ -176,7 +167,7 @@ func (h *Header) next(r *reader) (rec Record, delta int64, ok bool) {
 	if h.LogAppendTime() {
 		rec.Timestamp = h.MaxTimestamp
 	}
-	return rec, delta, !in.bad && !r.bad && len(in.b) == 0
+	return delta, !in.bad && !r.bad && len(in.b) == 0
 }
 
 // reader consumes values from the front of b. bad is set once a read fails.
@@ -186,6 +177,10 @@ type reader struct {
 }
 
 func (r *reader) varint() int64 {
+	if b := r.b; len(b) > 0 && b[0] < 0x80 { // most lengths and counts take one byte
+		r.b = b[1:]
+		return int64(b[0]>>1) ^ -int64(b[0]&1)
+	}
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
 		r.fail()

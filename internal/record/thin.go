@@ -94,7 +94,8 @@ func (h *Header) thinned(dst, body []byte, stays []bool, base int64) []byte {
 	r := reader{b: body}
 	for _, stays := range stays {
 		at := r.b
-		rec, delta, _ := h.next(&r)
+		var rec Record
+		delta, _ := h.next(&r, &rec)
 		switch raw := at[:len(at)-len(r.b)]; {
 		case !stays:
 		case base == h.BaseTimestamp:

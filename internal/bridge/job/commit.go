@@ -175,7 +175,7 @@ func (e *Env) encode() (err error) {
 	if log := e.changelog; log != nil {
 		c.Changelog.Data = log.out.take()
 	}
-	e.encoded = c.AppendTo(e.encoded[:0])
+	e.encoded = c.AppendTo(withRoom(e.encoded[:0], e.bytes))
 	clear(c.Outputs) // so that idle buffers can be freed
 	c.Changelog.Data = nil
 	e.dirty, e.bytes, e.runner.memory.lastUse = false, 0, e.runner.now

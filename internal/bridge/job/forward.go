@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -34,6 +35,12 @@ type outbox struct {
 	// warned is set once the current refusal is logged.
 	warned bool
 }
+
+// deliveryBuffers holds the batches that were read from an outbox, and those that the target accepts,
+// until the broker has copied the delivery.
+type deliveryBuffers struct{ read, accepted []byte }
+
+var deliveryBufferPool = sync.Pool{New: func() any { return new(deliveryBuffers) }}
 
 // outboxBytes returns the size of the task's outboxes.
 func (r *runner) outboxBytes() (bytes int64) {
@@ -100,6 +107,8 @@ func (r *runner) propose(a *attempt, cmd jobstate.TaskCommand) {
 // deliver sends the next records of an outbox, which ends at the given offset.
 func (r *runner) deliver(o *outbox, end record.Offset) {
 	d := &jobstate.Deliver{Sender: r.key, Outbox: o.partition.ID(), From: o.confirmed, Target: o.target, BodyBytes: -1}
+	buffers := deliveryBufferPool.Get().(*deliveryBuffers)
+	defer deliveryBufferPool.Put(buffers)
 	sink, err := r.sinkOf(o)
 	switch {
 	case errors.Is(err, errDeleted):
@@ -109,7 +118,7 @@ func (r *runner) deliver(o *outbox, end record.Offset) {
 	case r.deliveringBytes > 0 && !r.reserve(deliveryBytes): // one delivery may always run, since it frees the disk
 		err = ErrNotYet
 	default:
-		err = r.fill(d, o, sink, end)
+		err = r.fill(d, o, sink, end, buffers)
 	}
 	if err != nil {
 		r.refused(o, err)
@@ -173,18 +182,28 @@ func (r *runner) refused(o *outbox, err error) {
 
 // fill sets a delivery's batches: those of the outbox from d.From on that the sink accepts. sink
 // is nil for an inbox. If it returns nil, there is at least one.
-func (r *runner) fill(d *jobstate.Deliver, o *outbox, sink *shard.Partition, end record.Offset) (err error) {
+func (r *runner) fill(d *jobstate.Deliver, o *outbox, sink *shard.Partition, end record.Offset, buffers *deliveryBuffers) (err error) {
 	var result shard.Result
 	defer result.Release()
 	if err := o.partition.Read(&result, d.From, end, deliveryBytes, true); err != nil {
 		return err
 	}
-	d.Batches.Data, err = make([]byte, 0, result.Size), ErrNotYet
-	for _, batch := range result.Batches {
-		if err = r.addBatch(d, o, sink, batch); err != nil || d.Batches.Records >= o.limit {
+	buffers.read = buffers.read[:0]
+	for _, b := range result.Buffers {
+		buffers.read = append(buffers.read, b...)
+	}
+	d.Batches.Data, err = buffers.accepted[:0], ErrNotYet
+	for rest := buffers.read; len(rest) > 0; {
+		size, malformed := record.Size(rest)
+		if malformed != nil || size > len(rest) {
 			break
 		}
+		if err = r.addBatch(d, o, sink, rest[:size]); err != nil || d.Batches.Records >= o.limit {
+			break
+		}
+		rest = rest[size:]
 	}
+	buffers.accepted = d.Batches.Data
 	if d.Batches.Records > 0 {
 		return nil
 	}

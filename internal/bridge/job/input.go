@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -33,9 +34,15 @@ type Input struct {
 	records []record.Record
 	head    int
 	readTo  record.Offset
-	data    []byte
-	batches []inputBatch
-	result  shard.Result
+
+	// data holds the records of the loaded batches, which end at the offset loadedTo. The batches before
+	// batches[decoding] are decoded, and cursor is the position in that one.
+	data     []byte
+	batches  []inputBatch
+	loadedTo record.Offset
+	decoding int
+	cursor   record.Cursor
+	result   shard.Result
 }
 
 const notInbox = -1
@@ -108,7 +115,7 @@ func (in *Input) Lost() int64 { return in.lost }
 // SeekTo makes a changelog continue at an offset, which must not be above End. It must not be
 // called on a source or an inbox.
 func (in *Input) SeekTo(offset record.Offset) {
-	in.next, in.records, in.head = offset, in.records[:0], 0
+	in.next, in.records, in.head, in.batches = offset, in.records[:0], 0, in.batches[:0]
 }
 
 func (in *Input) moveTo(offset record.Offset) {
@@ -120,7 +127,9 @@ func (in *Input) moveTo(offset record.Offset) {
 // read fills in.records with the records from in.next on.
 func (in *Input) read() error {
 	p, r := in.partition, in.runner
-	in.records, in.head = in.records[:0], 0
+	if err := in.decode(); err != nil || len(in.records) > 0 {
+		return err
+	}
 	if p.Undefined() {
 		r.retrySoon()
 		return ErrNotYet
@@ -132,12 +141,13 @@ func (in *Input) read() error {
 	if in.next >= end {
 		return nil
 	}
-	r.memory.lastUse = r.now
 	if err := in.load(end); err != nil {
+		in.batches = in.batches[:0]
 		return in.explain(err)
 	}
+	in.beginBatch(0)
 	if err := in.decode(); err != nil {
-		return fmt.Errorf("reading %s after offset %d: %w", in.name(), in.next, err)
+		return err
 	}
 	switch {
 	case len(in.records) > 0:
@@ -179,11 +189,12 @@ func (in *Input) load(end record.Offset) error {
 	if err := in.partition.Read(&in.result, in.next, end, readBytes, true); err != nil {
 		return err
 	}
-	in.data, in.batches, in.readTo = in.data[:0], in.batches[:0], min(in.result.Next, end)
-	aborted := in.partition.Aborted(nil, in.next, in.readTo)
+	in.data, in.batches, in.loadedTo = withRoom(in.data[:0], in.result.Size), in.batches[:0], min(in.result.Next, end)
+	in.runner.memory.lastUse = in.runner.now
+	aborted := in.partition.Aborted(nil, in.next, in.loadedTo)
 	return in.result.Walk(func(_ *store.Run, h *record.Header, records []byte) (err error) {
 		if len(in.data) >= inflatedBytes {
-			in.readTo = h.BaseOffset
+			in.loadedTo = h.BaseOffset
 			return record.SkipRest
 		}
 		if h.Control() || h.Transactional() && shard.IsAborted(aborted, h) {
@@ -200,34 +211,54 @@ func (in *Input) load(end record.Offset) error {
 	})
 }
 
-// decode fills in.records from the loaded batches.
-func (in *Input) decode() error {
-	full := false
-	add := func(r record.Record) error {
-		if full = len(in.records) == readRecords; full {
-			in.readTo = r.Offset
-			return record.SkipRest
-		}
-		if r.Offset >= in.next {
-			in.records = append(in.records, r)
-		}
-		return nil
+// beginBatch moves the cursor to the start of a loaded batch, or past the last one.
+func (in *Input) beginBatch(i int) {
+	if in.decoding, in.cursor = i, (record.Cursor{}); i >= len(in.batches) || in.batches[i].damaged {
+		return
 	}
-	start := 0
-	for i := 0; i < len(in.batches) && !full; i++ {
-		b := &in.batches[i]
-		if !b.damaged {
-			err := b.header.Records(in.data[start:b.end], add)
-			if b.damaged = err != nil; b.damaged && !in.isSource() {
-				return err
+	b, start := &in.batches[i], 0
+	if i > 0 {
+		start = in.batches[i-1].end
+	}
+	var err error
+	in.cursor, err = b.header.Cursor(in.data[start:b.end])
+	b.damaged = err != nil
+}
+
+// decode replaces in.records by the next records of the loaded batches.
+func (in *Input) decode() error {
+	in.records, in.head, in.readTo = in.records[:0], 0, in.loadedTo
+	var r record.Record
+	for in.decoding < len(in.batches) {
+		if n := len(in.records); n == readRecords {
+			in.readTo = in.records[n-1].Offset + 1
+			break
+		}
+		ok, err := in.cursor.Next(&r)
+		if ok {
+			if r.Offset >= in.next {
+				in.records = append(in.records, r)
 			}
+			continue
 		}
-		if last := b.header.LastOffset(); b.damaged && (len(in.records) == 0 || in.records[len(in.records)-1].Offset < last) {
-			_ = add(record.Record{Offset: last, Timestamp: DamagedTime}) // the error only says that in.records is full
+		if b := &in.batches[in.decoding]; b.damaged || err != nil {
+			if !in.isSource() {
+				in.records, in.batches = in.records[:0], in.batches[:0]
+				return fmt.Errorf("reading %s after offset %d: %w", in.name(), in.next, cmp.Or(err, record.ErrInvalid))
+			}
+			in.addDamaged(b.header.LastOffset())
 		}
-		start = b.end
+		in.beginBatch(in.decoding + 1)
 	}
 	return nil
+}
+
+// addDamaged adds the record that stands for the malformed records of a batch, unless the batch's last
+// offset was decoded.
+func (in *Input) addDamaged(last record.Offset) {
+	if n := len(in.records); last >= in.next && (n == 0 || in.records[n-1].Offset < last) {
+		in.records = append(in.records, record.Record{Offset: last, Timestamp: DamagedTime})
+	}
 }
 
 // explain translates the error of a read.
@@ -266,6 +297,7 @@ func (in *Input) name() string {
 func (in *Input) bufferBytes(free bool) int {
 	if free {
 		in.records, in.head, in.data, in.batches, in.result = nil, 0, nil, nil, shard.Result{}
+		in.cursor = record.Cursor{}
 	}
 	return cap(in.data) + cap(in.records)*int(unsafe.Sizeof(record.Record{})) + cap(in.batches)*int(unsafe.Sizeof(inputBatch{}))
 }

@@ -83,6 +83,7 @@ func (o *Output) endBatch() {
 		return
 	}
 	batch, err := o.builder.Batch()
+	o.batches = withRoom(o.batches, len(batch))
 	switch {
 	case err != nil:
 	case o.direct && o.partition != nil:
@@ -95,6 +96,15 @@ func (o *Output) endBatch() {
 	}
 	o.builderBytes = max(o.builderBytes, len(batch))
 	o.builder.Reset(record.Template(record.None))
+}
+
+// withRoom returns a buffer that can take n more bytes. It leaves room for more than append does, which
+// would copy a large buffer again for each batch.
+func withRoom(buffer []byte, n int) []byte {
+	if n <= cap(buffer)-len(buffer) {
+		return buffer
+	}
+	return append(make([]byte, 0, (len(buffer)+n)*3/2), buffer...)
 }
 
 // take returns the commit's batches, which are valid until the next Add.
