@@ -199,7 +199,9 @@ func (e *Env) Hold(bytes int) {
 // Full reports whether the commit is large enough. It is cheap, so a task whose records have many
 // results can call it for each. Outputs accept more in any case, but a whole commit above 128 MiB
 // fails the job.
-func (e *Env) Full() bool { return e.bytes >= e.runner.rt.opts.CommitBytes }
+func (e *Env) Full() bool {
+	return e.bytes >= e.runner.rt.opts.CommitBytes || e.changelog == nil && e.bytes >= statelessCommitBytes
+}
 
 // Settled reports whether everything that the task has done is durable: no commit is being
 // gathered or in flight. Only then does the task's state equal its changelog.

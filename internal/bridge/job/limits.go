@@ -13,23 +13,27 @@ const (
 	// MaxRecordBytes bounds one record that a task writes, whatever its target accepts.
 	MaxRecordBytes = 32 << 20
 
+	// statelessCommitBytes replaces DefaultCommitBytes for a task without a changelog. Producers wait
+	// while a commit is written, and a large one pays off only by merging changes of state.
+	statelessCommitBytes = 256 << 10
 	// stepTime is how long a task may run before it yields its worker.
 	stepTime = 2 * time.Millisecond
 	// commitInterval is how long a busy task gathers a commit.
 	commitInterval = 100 * time.Millisecond
 	// batchBytes is the size at which an output starts a new batch.
-	batchBytes = 256 << 10
+	batchBytes = 64 << 10
 	// readBytes is the size of one read of an input. A read decompresses batches until it has
-	// inflatedBytes, and decodes at most readRecords records.
-	readBytes     = 256 << 10
+	// inflatedBytes. Their records are decoded readRecords at a time, so that they stay in the CPU's cache.
+	readBytes     = 128 << 10
 	inflatedBytes = 1 << 20
-	readRecords   = 1 << 16
+	readRecords   = 1 << 10
 	// deliveryBytes is the size of one read of an outbox.
 	deliveryBytes = 512 << 10
 	// stepBytes is the memory that must be free in the budget before a step.
 	stepBytes = 1 << 20
-	// idleBufferTime is how long an idle task keeps its buffers.
-	idleBufferTime = time.Second
+	// idleBufferTime is how long an idle task keeps its buffers, unless memory is scarce. It spans the
+	// pauses of an input that comes in bursts.
+	idleBufferTime = 10 * time.Second
 
 	// A flush fails if a full queue has taken no record for fullQueueTimeout, or if another obstacle
 	// has lasted for blockedTimeout, which outlasts an election. It checks every obstacleInterval.
