@@ -2,6 +2,7 @@ package diskstore
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"runtime"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/sql/store"
@@ -178,7 +180,18 @@ func (d *database) Scan(from, to []byte, yield func(key, value []byte) bool) err
 
 // Write implements store.Database.
 func (d *database) Write(writes []store.Write) error {
-	b := new(pebble.Batch) // filled here, because guard may return while its function still runs
+	const writeOverhead = 1 + 2*binary.MaxVarintLen32 // the kind and two lengths
+	size := batchrepr.HeaderLen
+	for i := range writes {
+		size += writeOverhead + len(writes[i].Key) + len(writes[i].Value) + len(writes[i].End)
+	}
+	var b *pebble.Batch // filled here, because guard may return while its function still runs
+	if err := d.use(func(db *pebble.DB) error {
+		b = db.NewBatchWithSize(size)
+		return nil
+	}); err != nil {
+		return err
+	}
 	for _, w := range writes {
 		switch { // these calls fail only on a batch with an index
 		case w.End != nil:
