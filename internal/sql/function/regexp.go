@@ -43,7 +43,8 @@ type javaRegexp struct {
 	first *regexp.Regexp
 	// next finds the later matches. It starts with any character, the one before the position of
 	// the search, so that ^ and \b see it. Its group 1 is the match.
-	next *regexp.Regexp
+	next    *regexp.Regexp
+	literal requiredLiteral
 	// size is the work for one byte of text, at most.
 	size int
 }
@@ -61,6 +62,7 @@ func compileRegexp(pattern string) (*javaRegexp, error) {
 			return nil, errors.New("the regular expression is too large; use smaller counts in {n,m}")
 		}
 		re.size *= 1 + tree.MaxCap()/groupsPerInstruction
+		re.literal = longestLiteral(tree)
 		re.first, err = regexp.Compile(translated)
 	}
 	if err == nil {
@@ -175,7 +177,7 @@ func (re *javaRegexp) each(c *Context, text []byte, visit func(match []int) bool
 		return err
 	}
 	reader := meteredReader{budget: min(searchBudget(text), work.room())}
-	for n, match := 0, re.first.FindSubmatchIndex(text); match != nil && visit(match); n++ {
+	for n, match := 0, re.findFirst(text); match != nil && visit(match); n++ {
 		from := match[1] // of the character before the position of the search
 		if match[0] < match[1] {
 			_, size := utf8.DecodeLastRune(text[match[0]:from])
@@ -194,14 +196,7 @@ func (re *javaRegexp) each(c *Context, text []byte, visit func(match []int) bool
 		if reader.budget < 0 || work.room() == 0 {
 			return errSlowSearch
 		}
-		if match != nil {
-			match = match[2:]
-		}
-		for i := range match {
-			if match[i] >= 0 {
-				match[i] += from
-			}
-		}
+		match = matchOfNext(match, from)
 	}
 	return nil
 }
@@ -231,7 +226,7 @@ func regexpExtract(c *Context, re *javaRegexp, a []types.Value) (types.Value, er
 	if err := work.pay(len(a[1].Bytes)); err != nil {
 		return fail(err)
 	}
-	return group(a[1].Bytes, re.first.FindSubmatchIndex(a[1].Bytes), n), nil
+	return group(a[1].Bytes, re.findFirst(a[1].Bytes), n), nil
 }
 
 func regexpExtractAll(c *Context, re *javaRegexp, a []types.Value) (types.Value, error) {
