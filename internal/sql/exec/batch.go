@@ -89,7 +89,7 @@ func (b *batch) originOf(row int) int {
 // appendValues appends the encoded values of one row (see types.AppendValue).
 func appendValues(dst []byte, columns []*types.Vector, row int) []byte {
 	for _, v := range columns {
-		dst = types.AppendValue(dst, v.At(row))
+		dst = v.AppendEncoded(dst, row)
 	}
 	return dst
 }

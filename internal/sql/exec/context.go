@@ -98,11 +98,8 @@ func (c *taskContext) emit(kind rowKind, time int64, headers record.Headers, val
 		}
 	}
 	b.add(kind, time, own)
-	for i, v := range values {
-		if len(v.Bytes) > 0 {
-			v.Bytes = c.arena.Copy(v.Bytes)
-		}
-		b.columns[i].Append(v)
+	for i := range values {
+		b.columns[i].AppendCopy(&values[i], &c.arena)
 	}
 	if kind != rowPrevious && (len(b.kind) >= c.outRows || c.arena.Size()+c.headerBytes >= batchBytes) {
 		c.flush()

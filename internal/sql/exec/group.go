@@ -161,7 +161,7 @@ func (g *group) apply(b *batch, row, change int, seen distinctValues) {
 		call := &g.calls[i]
 		for j, n := range call.nodes {
 			if n.Op == expr.OpColumn {
-				call.args[j] = b.columns[n.Index].At(row)
+				b.columns[n.Index].Load(&call.args[j], row)
 			} else {
 				call.args[j] = n.Value()
 			}

@@ -35,7 +35,7 @@ func appendKey(dst []byte, columns []*types.Vector, row int) []byte {
 		if kind := v.Type.Kind; kind == types.Double || v.Type.Nested() {
 			dst = function.Canonical(dst, v.Type, v.At(row))
 		} else {
-			dst = types.AppendValue(dst, v.At(row))
+			dst = v.AppendEncoded(dst, row)
 		}
 	}
 	return dst

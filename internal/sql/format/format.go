@@ -196,7 +196,7 @@ func NewDecoder(s Spec, columns []types.Field, wanted []bool, schemas Schemas) (
 func (d *Decoder) Decode(data, header []byte, out []*types.Vector, row int, a *types.Arena) (null bool, err error) {
 	values, null, err := d.DecodeValues(data, header, a)
 	for _, i := range d.wanted {
-		out[i].Set(row, values[i])
+		out[i].Store(row, &values[i])
 	}
 	return null, err
 }
@@ -261,7 +261,7 @@ func NewEncoder(s Spec, columns []types.Field, registered int32, schemas Schemas
 // stands alone and is NULL (but a DELIMITED value is then an empty line). After an error, which means a bad row, dst is returned unchanged.
 func (e *Encoder) Append(dst []byte, in []*types.Vector, row int) (out []byte, null bool, err error) {
 	for i := range e.values {
-		e.values[i] = in[i].At(row)
+		in[i].Load(&e.values[i], row)
 	}
 	return e.AppendValues(dst, e.values)
 }

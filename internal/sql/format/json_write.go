@@ -40,7 +40,15 @@ func jsonRowWriter(s Spec, columns []types.Field) rowWriter {
 	return func(dst []byte, row []types.Value) ([]byte, error) {
 		dst = append(dst, '{')
 		for i, label := range labels {
-			dst = style.append(append(dst, label...), columns[i].Type, row[i])
+			dst = append(dst, label...)
+			switch t, v := columns[i].Type, &row[i]; { // the common types are written without a copy of the Value
+			case t.Kind == types.String && !v.Null:
+				dst = style.appendString(dst, v.Bytes)
+			case (t.Kind == types.BigInt || t.Kind == types.Int) && !v.Null:
+				dst = strconv.AppendInt(dst, v.Int, 10)
+			default:
+				dst = style.append(dst, t, *v)
+			}
 		}
 		return append(dst, '}'), nil
 	}

@@ -17,17 +17,6 @@ var errDivisionByZero = errors.New("division by zero")
 
 var powersOfTen = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
 
-// signExtend reads a big-endian, signed integer of at most 8 bytes.
-func signExtend(b []byte) (n int64) {
-	if len(b) > 0 && b[0] >= 0x80 {
-		n = -1
-	}
-	for _, c := range b {
-		n = n<<8 | int64(c)
-	}
-	return n
-}
-
 func magnitude(n int64) uint64 {
 	if n < 0 {
 		return -uint64(n)
@@ -48,7 +37,7 @@ func smallAt(t *types.Type, v types.Value, scale int) (_ int64, ok bool) {
 		return 0, false
 	}
 	if len(v.Bytes) > 0 {
-		v.Int = signExtend(v.Bytes)
+		v.Int = types.SignExtend(v.Bytes)
 	}
 	return multiplySmall(v.Int, powersOfTen[shift])
 }
@@ -103,7 +92,7 @@ func decimalSign(v types.Value) int {
 	switch {
 	case v.Int < 0 || len(v.Bytes) > 0 && v.Bytes[0] >= 0x80:
 		return -1
-	case v.Int == 0 && len(v.Bytes) <= 1 && signExtend(v.Bytes) == 0:
+	case v.Int == 0 && len(v.Bytes) <= 1 && types.SignExtend(v.Bytes) == 0:
 		return 0
 	default:
 		return 1

@@ -130,7 +130,7 @@ func numberFromBytes(size int) rowFunc {
 		case len(a[0].Bytes) != size:
 			return fail(errByteCount)
 		case len(a) == 1 || isWord(a[1], "BIG_ENDIAN"):
-			return integer(signExtend(a[0].Bytes))
+			return integer(types.SignExtend(a[0].Bytes))
 		case !isWord(a[1], "LITTLE_ENDIAN"):
 			return fail(errByteOrder)
 		}
@@ -138,6 +138,6 @@ func numberFromBytes(size int) rowFunc {
 		for i, b := range a[0].Bytes {
 			reversed[size-1-i] = b
 		}
-		return integer(signExtend(reversed[:size]))
+		return integer(types.SignExtend(reversed[:size]))
 	}
 }

@@ -3,6 +3,7 @@ package function
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -66,16 +67,16 @@ func (s *Scalar) Run(c *Context, args []*types.Vector, rows []int, out *types.Ve
 		s.vector(args, rows, out)
 		return
 	}
+	s.values = slices.Grow(s.values[:0], len(args))[:len(args)]
 	for _, row := range rows {
-		s.values = s.values[:0]
-		for _, arg := range args {
-			s.values = append(s.values, arg.At(row))
+		for i, arg := range args {
+			arg.Load(&s.values[i], row)
 		}
 		v, err := s.Call(c, s.values)
 		if err != nil && c.Fail != nil {
 			c.Fail(row, err)
 		}
-		out.Set(row, v)
+		out.Store(row, &v)
 	}
 }
 

@@ -22,7 +22,7 @@ func Compare(t *types.Type, a, b types.Value) int {
 		return cmp.Compare(a.Int, b.Int)
 	case t.Kind == types.Decimal:
 		if len(a.Bytes) <= 8 && len(b.Bytes) <= 8 {
-			return cmp.Compare(signExtend(a.Bytes), signExtend(b.Bytes))
+			return cmp.Compare(types.SignExtend(a.Bytes), types.SignExtend(b.Bytes))
 		}
 		return types.Unscaled(new(big.Int), t, a).Cmp(types.Unscaled(new(big.Int), t, b))
 	case !t.Nested():

@@ -147,7 +147,7 @@ func summingDecimals(t *types.Type) fixedState {
 				w = w[1:]
 			}
 			if len(w) == 8 {
-				return smallDecimal(c, t, signExtend(w))
+				return smallDecimal(c, t, types.SignExtend(w))
 			}
 			return types.DecimalValue(c.Arena, t, types.SetTwosComplement(new(big.Int), w), t.Scale, types.Exact)
 		},

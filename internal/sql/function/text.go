@@ -32,8 +32,8 @@ func defineText(r *registry) {
 		right.row("value "+t+"; length INT; padding "+t+" -> "+t, m.pad(false))
 		part.row("value "+t+"; position INT | length INT -> "+t, m.substring)
 	}
-	r.define("LCASE", "The text in lower case.").row("text STRING -> STRING", changeCase(unicode.ToLower, unicode.ToLower))
-	r.define("UCASE", "The text in upper case.").row("text STRING -> STRING", upperCase())
+	r.define("LCASE", "The text in lower case.").row("text STRING -> STRING", withASCIICase('A', changeCase(unicode.ToLower, unicode.ToLower)))
+	r.define("UCASE", "The text in upper case.").row("text STRING -> STRING", withASCIICase('a', upperCase()))
 	r.define("INITCAP", "The text with the first letter of each word in upper case, and the others in lower case.").
 		row("text STRING -> STRING", changeCase(unicode.ToUpper, unicode.ToLower))
 	r.define("TRIM", "Removes spaces and control characters from both ends.").
@@ -164,6 +164,23 @@ func changeCase(initial, other func(rune) rune) rowFunc {
 		for _, r := range string(a[0].Bytes) {
 			if out, change = utf8.AppendRune(out, change(r)), other; unicode.IsSpace(r) {
 				change = initial
+			}
+		}
+		return c.keep(out)
+	}
+}
+
+// withASCIICase changes the case of the 26 letters from first on, and leaves a text that is not ASCII
+// to the slower function general.
+func withASCIICase(first byte, general rowFunc) rowFunc {
+	return func(c *Context, a []types.Value) (types.Value, error) {
+		out := append(c.Arena.Begin(), a[0].Bytes...)
+		for i, b := range out {
+			if b >= utf8.RuneSelf {
+				return general(c, a)
+			}
+			if b-first < 26 {
+				out[i] ^= 'a' - 'A'
 			}
 		}
 		return c.keep(out)

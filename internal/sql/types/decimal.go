@@ -38,6 +38,17 @@ func Unscaled(z *big.Int, t *Type, v Value) *big.Int {
 	return SetTwosComplement(z, v.Bytes)
 }
 
+// SignExtend reads a big-endian, signed integer of at most 8 bytes.
+func SignExtend(b []byte) (n int64) {
+	if len(b) > 0 && b[0] >= 0x80 {
+		n = -1
+	}
+	for _, c := range b {
+		n = n<<8 | int64(c)
+	}
+	return n
+}
+
 // SetTwosComplement sets z to the big-endian, signed integer in b, and returns z.
 func SetTwosComplement(z *big.Int, b []byte) *big.Int {
 	z.SetBytes(b)
@@ -156,10 +167,13 @@ func parseSmallDecimal(t *Type, text []byte) (unscaled int64, ok bool) {
 func AppendDecimal(dst []byte, t *Type, v Value) []byte {
 	var buf [24]byte
 	var digits []byte
-	if t.HoldsBytes() {
-		digits = SetTwosComplement(new(big.Int), v.Bytes).Append(nil, 10)
-	} else {
+	switch {
+	case !t.HoldsBytes():
 		digits = strconv.AppendInt(buf[:0], v.Int, 10)
+	case len(v.Bytes) <= 8:
+		digits = strconv.AppendInt(buf[:0], SignExtend(v.Bytes), 10)
+	default:
+		digits = SetTwosComplement(new(big.Int), v.Bytes).Append(nil, 10)
 	}
 	if digits[0] == '-' {
 		dst, digits = append(dst, '-'), digits[1:]

@@ -52,12 +52,22 @@ func AppendValue(dst []byte, v Value) []byte {
 	case v.Null:
 		return append(dst, tagNull)
 	case len(v.Bytes) > 0:
-		return append(binary.AppendUvarint(dst, uint64(len(v.Bytes))+tagFixed), v.Bytes...)
-	case -varintLimit < v.Int && v.Int < varintLimit:
-		return binary.AppendVarint(append(dst, tagVarint), v.Int)
+		return appendBytes(dst, v.Bytes)
 	default:
-		return binary.LittleEndian.AppendUint64(append(dst, tagFixed), uint64(v.Int))
+		return appendNumber(dst, v.Int)
 	}
+}
+
+// appendBytes appends the encoding of at least one byte.
+func appendBytes(dst, b []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))+tagFixed), b...)
+}
+
+func appendNumber(dst []byte, n int64) []byte {
+	if -varintLimit < n && n < varintLimit {
+		return binary.AppendVarint(append(dst, tagVarint), n)
+	}
+	return binary.LittleEndian.AppendUint64(append(dst, tagFixed), uint64(n))
 }
 
 // ReadValue decodes the first value of src, and returns the bytes after it. The value aliases

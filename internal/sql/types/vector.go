@@ -48,8 +48,21 @@ func (v *Vector) At(row int) Value {
 	}
 }
 
-// Set replaces the value of a row. It does not copy the value's bytes.
-func (v *Vector) Set(row int, x Value) {
+// Load is At for loops that run for each value: it sets *dst field by field. A Value is too large for
+// the compiler to keep in registers, and copying one that was just written stalls the processor.
+func (v *Vector) Load(dst *Value, row int) {
+	dst.Bytes, dst.Int, dst.Null = nil, 0, v.Null[row]
+	switch {
+	case dst.Null:
+	case v.holdsBytes:
+		dst.Bytes = v.Bytes[row]
+	default:
+		dst.Int = v.Ints[row]
+	}
+}
+
+// Store is Set without a copy of the Value: see Load.
+func (v *Vector) Store(row int, x *Value) {
 	v.Null[row] = x.Null
 	if v.holdsBytes {
 		v.Bytes[row] = x.Bytes
@@ -58,6 +71,22 @@ func (v *Vector) Set(row int, x Value) {
 	}
 }
 
+// AppendEncoded is AppendValue for the value of a row.
+func (v *Vector) AppendEncoded(dst []byte, row int) []byte {
+	switch {
+	case v.Null[row]:
+		return append(dst, tagNull)
+	case !v.holdsBytes:
+		return appendNumber(dst, v.Ints[row])
+	case len(v.Bytes[row]) == 0:
+		return appendNumber(dst, 0)
+	}
+	return appendBytes(dst, v.Bytes[row])
+}
+
+// Set replaces the value of a row. It does not copy the value's bytes.
+func (v *Vector) Set(row int, x Value) { v.Store(row, &x) }
+
 // Append adds a row. It does not copy the value's bytes.
 func (v *Vector) Append(x Value) {
 	v.Null = append(v.Null, x.Null)
@@ -65,5 +94,18 @@ func (v *Vector) Append(x Value) {
 		v.Bytes = append(v.Bytes, x.Bytes)
 	} else {
 		v.Ints = append(v.Ints, x.Int)
+	}
+}
+
+// AppendCopy adds a row whose bytes are copied into an arena.
+func (v *Vector) AppendCopy(x *Value, a *Arena) {
+	v.Null = append(v.Null, x.Null)
+	switch {
+	case !v.holdsBytes:
+		v.Ints = append(v.Ints, x.Int)
+	case len(x.Bytes) == 0:
+		v.Bytes = append(v.Bytes, x.Bytes)
+	default:
+		v.Bytes = append(v.Bytes, a.Copy(x.Bytes))
 	}
 }
