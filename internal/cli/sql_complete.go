@@ -35,7 +35,7 @@ func (sh *sqlShell) onKey(ctx context.Context, line string, pos int, key rune) (
 		sh.names = new(ksqltypes.Names)
 		_ = sh.ask(ctx, "names", syntax.Piece{}, sh.names) // keywords and functions need no server
 	}
-	word, candidates := completeSQL(sh.names, strings.Join(append(slices.Clip(sh.lines), line[:pos]), "\n"), line[pos:])
+	word, candidates := completeSQL(sh.names, strings.Join(append(slices.Clip(sh.lines), sh.history.typed(line[:pos])), "\n"), line[pos:])
 	if len(candidates) == 0 || len(word) > pos {
 		return "", 0, false
 	}
@@ -64,12 +64,16 @@ func wordsOf(text string) []string {
 // completeSQL returns the word that ends at the cursor, and the sorted words that may replace it.
 func completeSQL(names *ksqltypes.Names, before, after string) (word string, candidates []string) {
 	head := strings.TrimRightFunc(before, isNameRune)
-	if strings.Count(before, "`")%2 == 1 {
-		head = before[:strings.LastIndex(before, "`")]
+	if quote := syntax.OpenQuote(before); quote >= 0 {
+		head = before[:quote]
 	}
 	word = before[len(head):]
+	groups := vocabulary(names, wordsOf(head), wordsOf(after))
+	if strings.HasPrefix(word, "'") {
+		groups = [][]string{quotedTopics(names, wordsOf(head), strings.HasPrefix(after, "'"))}
+	}
 	fold := func(text string) string { return strings.ToUpper(strings.TrimPrefix(text, "`")) }
-	for _, candidates = range vocabulary(names, wordsOf(head), wordsOf(after)) {
+	for _, candidates = range groups {
 		candidates = slices.DeleteFunc(candidates, func(c string) bool { return !strings.HasPrefix(fold(c), fold(word)) || escape(c, "") != c })
 		if len(candidates) > 0 {
 			break
@@ -77,6 +81,18 @@ func completeSQL(names *ksqltypes.Names, before, after string) (word string, can
 	}
 	slices.Sort(candidates)
 	return word, slices.Compact(candidates)
+}
+
+// quotedTopics returns the topics as strings, if a string after the given words names a topic. With
+// closed, the line already has the closing quote.
+func quotedTopics(names *ksqltypes.Names, before []string, closed bool) (all []string) {
+	if len(before) == 0 || !slices.Contains([]string{"FROM", "JOIN", "PRINT", "TOPIC", "KAFKA_TOPIC", "DEAD_LETTER_TOPIC"}, before[len(before)-1]) {
+		return nil
+	}
+	for _, topic := range names.Topics {
+		all = append(all, strings.TrimSuffix(syntax.QuoteString(topic), yes("'", closed)))
+	}
+	return all
 }
 
 // vocabulary returns the words that may stand between others, in groups. The most likely group is first.

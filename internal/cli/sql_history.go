@@ -17,6 +17,8 @@ type sqlHistory struct {
 	entries []string
 	// path is "" if the user has no home folder, and after the file could not be written.
 	path string
+	// recalled is set once the editor has shown an entry in its current line.
+	recalled bool
 }
 
 func (a *App) loadSQLHistory() *sqlHistory {
@@ -43,16 +45,20 @@ func (*sqlHistory) Add(string) {}
 func (h *sqlHistory) Len() int { return len(h.entries) }
 
 // At returns an entry, counting from the newest.
-func (h *sqlHistory) At(i int) string { return h.entries[len(h.entries)-1-i] }
+func (h *sqlHistory) At(i int) string {
+	h.recalled = true
+	return h.entries[len(h.entries)-1-i]
+}
 
 // remember adds the lines of a statement, and saves them in a file that only the user can read.
 // As in many shells, a statement that starts with a space is left out.
 func (h *sqlHistory) remember(lines []string) error {
-	if strings.HasPrefix(lines[0], " ") {
+	entry := historyEntry(lines)
+	if entry == "" || entry[0] == ' ' && lines[0] != "" {
 		return nil
 	}
 	added := func(entries []string) []string {
-		entries = slices.Compact(append(entries, historyEntries(lines)...))
+		entries = slices.Compact(append(entries, strings.TrimPrefix(entry, " ")))
 		return entries[max(len(entries)-maxHistory, 0):]
 	}
 	if h.entries = added(h.entries); h.path == "" {
@@ -66,20 +72,33 @@ func (h *sqlHistory) remember(lines []string) error {
 	return err
 }
 
-// historyEntries joins a statement's lines, except where that would change its meaning: after a
-// comment, and inside quotes.
-func historyEntries(lines []string) (entries []string) {
+// historyEntry joins a statement's lines with spaces. Where that would change its meaning, after a
+// comment and inside quotes, it keeps the line end as a symbol.
+func historyEntry(lines []string) string {
+	var entry strings.Builder
 	joinable, text := false, ""
-	for _, line := range lines {
-		if joinable {
-			entries[len(entries)-1] += " " + strings.TrimLeft(line, " \t")
-		} else {
-			entries = append(entries, line)
+	for i, line := range lines {
+		switch {
+		case i == 0:
+			entry.WriteString(line)
+		case !joinable:
+			entry.WriteString("\n" + line)
+		case strings.TrimSpace(line) != "":
+			entry.WriteString(" " + strings.TrimLeft(line, " \t"))
 		}
 		text += line
 		after := syntax.Split(text + " x;")
 		joinable = len(after) > 0 && after[len(after)-1].Complete && !strings.Contains(line, "--")
 		text += "\n"
 	}
-	return slices.DeleteFunc(entries, func(entry string) bool { return strings.TrimSpace(entry) == "" })
+	return strings.NewReplacer("\n", "↵", "\t", "⇥", "↵", "␛↵", "⇥", "␛⇥", "␛", "␛␛").Replace(entry.String())
+}
+
+// typed returns the text that the editor's line stands for. The editor has only one line, so a recalled
+// entry shows line ends and tabs as symbols.
+func (h *sqlHistory) typed(line string) string {
+	if !h.recalled {
+		return line
+	}
+	return strings.NewReplacer("↵", "\n", "⇥", "\t", "␛↵", "↵", "␛⇥", "⇥", "␛␛", "␛").Replace(line)
 }

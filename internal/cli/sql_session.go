@@ -141,7 +141,7 @@ func sqlRefusal(failure *ksqltypes.Error, piece syntax.Piece) error {
 	switch {
 	case failure.Status() == http.StatusUnauthorized:
 		e.hint = "log in with --user name:password"
-	case failure.Status() == http.StatusNotFound || failure.Kind == "not found":
+	case failure.Kind == "not found":
 		e.code = exitNotFound
 	}
 	return e

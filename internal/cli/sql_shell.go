@@ -84,6 +84,7 @@ func (s *sqlSession) converse(ctx context.Context, size func() (width, height in
 		if sh.editor.SetPrompt("sql> "); len(sh.lines) > 0 {
 			sh.editor.SetPrompt("  -> ")
 		}
+		sh.history.recalled = false
 		line, err := sh.editor.ReadLine()
 		switch {
 		case errors.Is(err, io.EOF):
@@ -93,7 +94,7 @@ func (s *sqlSession) converse(ctx context.Context, size func() (width, height in
 			return err
 		case sh.keys.interrupted:
 			sh.keys.interrupted, sh.lines = false, nil
-		case sh.enter(ctx, line):
+		case sh.enter(ctx, sh.history.typed(line)):
 			return nil
 		}
 	}
@@ -110,7 +111,7 @@ func (sh *sqlShell) enter(ctx context.Context, line string) (leave bool) {
 			return false
 		}
 	}
-	sh.lines = append(sh.lines, line)
+	sh.lines = append(sh.lines, strings.Split(line, "\n")...)
 	text := strings.Join(sh.lines, "\n")
 	if !syntax.Complete(text) {
 		return false

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -79,6 +78,12 @@ func TestSQLScripts(t *testing.T) {
 		{[]string{"-e", "SHOW TYPES; SELECT totl FROM orders"}, exitRefused, "polylog: line 1, column 20: "},
 		{[]string{"-e", "SELECT FROM"}, exitRefused, "  1 | SELECT FROM\n    |        ^\n"},
 		{[]string{"-e", "DESCRIBE nothing"}, exitNotFound, "NOTHING"},
+		{[]string{"-e", "SELECT * FROM nothing"}, exitNotFound, "NOTHING"},
+		{[]string{"-e", "SELECT * FROM 'nothing'"}, exitNotFound, "nothing"},
+		{[]string{"-e", "DROP STREAM nothing"}, exitNotFound, "NOTHING"},
+		{[]string{"-e", "DROP TYPE nothing"}, exitNotFound, "NOTHING"},
+		{[]string{"-e", "INSERT INTO nothing VALUES (1)"}, exitNotFound, "NOTHING"},
+		{[]string{"-e", "SELECT '${x}', totl FROM orders", "-d", "x=" + strings.Repeat("a", 30)}, exitRefused, "line 1, column 16: "},
 		{[]string{"-e", "SHOW TYPES", "--vhost", "none"}, exitNotFound, "none"},
 		{[]string{"-e", "SHOW TYPES", "-u", "ann:wrong"}, exitRefused, "log in with --user"},
 		{[]string{"-e", "SET 'auto.offset.reset' = 'soon'"}, exitRefused, "auto.offset.reset"},
@@ -187,6 +192,8 @@ func TestSQLShell(t *testing.T) {
 		{"SELECT nothing FROM orders;\r", "error: line 1, column 8"},
 		{"SELECT 40 + 2 FROM orders;\r", "1 row"},
 		{"\x1b[A\r", "1 row"},
+		{"SELECT -- a comment\r LEN('a\rb') * 111 FROM orders;\r", "333"},
+		{"\x1b[A\r", "333"},
 		{" SHOW TYPES;\r", "NAME"},
 		{"exit\r", ""},
 	} {
@@ -202,15 +209,16 @@ func TestSQLShell(t *testing.T) {
 	if info, err := os.Stat(history.path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the history file: %v, %v", info, err)
 	}
-	if history.Len() != 6 || history.At(4) != "INSERT INTO ORDERS (id) VALUES (77);" {
+	if history.Len() != 7 || history.At(5) != "INSERT INTO ORDERS (id) VALUES (77);" {
 		t.Errorf("the history is %q", history.entries)
 	}
 }
 
 func TestSQLHistoryKeepsTheMeaning(t *testing.T) {
-	got := historyEntries([]string{"SELECT a, -- why", "  'x", " y'", "", "  FROM s;"})
-	if want := []string{"SELECT a, -- why", "  'x", " y'  FROM s;"}; !slices.Equal(got, want) {
-		t.Errorf("%q, want %q", got, want)
+	entry := historyEntry([]string{"SELECT a, -- why", "  'x\t↵␛", "", " y'", "", "  FROM s;"})
+	got := (&sqlHistory{recalled: true}).typed(entry)
+	if want := "SELECT a, -- why\n  'x\t↵␛\n\n y' FROM s;"; got != want || strings.ContainsAny(entry, "\n\t") {
+		t.Errorf("the entry %q stands for %q, want %q", entry, got, want)
 	}
 }
 
@@ -220,15 +228,19 @@ func TestSQLCompletion(t *testing.T) {
 		Topics:    []string{"orders", "page-views", "page\x1b"}, Queries: []string{"CSAS_A_1"},
 	}
 	for text, want := range map[string]string{
-		"sel|":                     "SELECT",
-		"SELECT * FROM o|":         "ORDERS",
-		"SELECT * FROM `page|":     "`page-views`",
-		"SELECT * FROM orders wh|": "WHEN WHERE",
-		"SELECT z| FROM orders":    "ZIP `zone`",
-		"SELECT z|":                "ZIP ZODIAC `zone`",
-		"SELECT uca|":              "UCASE(",
-		"SHOW str|":                "STREAM STREAMS STRING STRUCT",
-		"PAUSE |":                  "CSAS_A_1",
+		"sel|":                             "SELECT",
+		"SELECT * FROM o|":                 "ORDERS",
+		"SELECT * FROM `page|":             "`page-views`",
+		"SELECT * FROM orders wh|":         "WHEN WHERE",
+		"SELECT z| FROM orders":            "ZIP `zone`",
+		"SELECT z|":                        "ZIP ZODIAC `zone`",
+		"SELECT * FROM 'o|":                "'orders'",
+		"SELECT * FROM 'page-v|'":          "'page-views",
+		"SELECT '`' -- it's\nFROM 'page-|": "'page-views'",
+		"SELECT 'o|":                       "",
+		"SELECT uca|":                      "UCASE(",
+		"SHOW str|":                        "STREAM STREAMS STRING STRUCT",
+		"PAUSE |":                          "CSAS_A_1",
 	} {
 		before, after, _ := strings.Cut(text, "|")
 		if _, got := completeSQL(names, before, after); strings.Join(got, " ") != want {

@@ -33,6 +33,15 @@ type Checkup struct {
 	CertificateDays int
 }
 
+// DefaultCheckup returns a Checkup of all checks with their default thresholds.
+func DefaultCheckup() Checkup {
+	return Checkup{MaxLag: apitypes.DefaultMaxLag, CertificateDays: apitypes.DefaultCertificateDays}
+}
+
+// CheckupTime bounds how long health checks wait for shards. It is shorter than the command
+// line's timeout for the response.
+const CheckupTime = 8 * time.Second
+
 // checkup is the state of a running Checkup.
 type checkup struct {
 	Checkup

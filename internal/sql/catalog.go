@@ -27,8 +27,8 @@ type catalog struct {
 	blockingSchemas
 	session *Session
 	sample  func(topic string) ([]plan.Sample, error)
-	// valueColumns hides the later columns of some streams and tables: see Exported.ValueColumns.
-	valueColumns map[string]int
+	// imported shows streams, tables and types as an imported query knows them.
+	imported imported
 	// refusal is why the statement must fail whatever the planner makes of it. The planner's own
 	// error could reveal the columns of a stream that the principal may not describe.
 	refusal error
@@ -37,7 +37,7 @@ type catalog struct {
 // plan plans a statement against the tenant's definitions at this node, and returns those too.
 func (s *Session) plan(ctx context.Context, statement Statement) (*plan.Result, *definitions, error) {
 	c := &catalog{caller: &s.caller, definitions: s.engine.definitions(s.tenant), blockingSchemas: blockingSchemas{s.registry()}}
-	c.session, c.valueColumns = s, s.valueColumns
+	c.session, c.imported = s, s.imported
 	c.sample = func(topic string) ([]plan.Sample, error) {
 		if err := s.reserve(sampledBytes); err != nil {
 			return nil, err
@@ -75,7 +75,7 @@ func (c *catalog) Relation(name string) *plan.Relation {
 	}
 	if c.refusal = cmp.Or(c.refusal, r.err); r.declared != nil {
 		c.refusal = cmp.Or(c.refusal, c.authorizeDescribe(r.declared.Topic))
-		if count, ok := c.valueColumns[name]; ok {
+		if count, ok := c.imported.valueColumns[name]; ok {
 			return withValueColumns(r.declared, count)
 		}
 	}
@@ -92,6 +92,9 @@ func (c *catalog) RelationNames() (names []string) {
 }
 
 func (c *catalog) Type(name string) *types.Type {
+	if t := c.imported.types[name]; t != nil {
+		return t
+	}
 	r := c.byKey[relation.Key{IsType: true, Name: name}]
 	if r == nil {
 		return nil
@@ -144,7 +147,7 @@ func (c *catalog) Sample(topic string) ([]plan.Sample, error) { return c.sample(
 func (c *caller) topic(name string) (*shard.Topic, error) {
 	switch t := c.engine.broker.Metadata.TopicOf(c.tenant, name); {
 	case t == nil:
-		return nil, fmt.Errorf("the topic %s does not exist", syntax.QuoteString(name))
+		return nil, errorf(NotFound, nil, "the topic %s does not exist", syntax.QuoteString(name))
 	case t.Definition != nil && t.Definition.Exclusive:
 		return nil, fmt.Errorf("the queue %s is exclusive to one connection: use a queue that is not", syntax.QuoteString(name))
 	default:

@@ -256,7 +256,7 @@ func (c *caller) register(ctx context.Context, subjects []plan.Subject) (ids sch
 func (c *change) relationChange() (_ *relation.Change, err error) {
 	p, change := c.planned, &relation.Change{Tenant: c.tenant, Revision: c.known.revision}
 	key, ok := c.changedKey()
-	put := relation.Relation{Name: key.Name, Kind: relation.Stream, Owner: c.who.Name}
+	put := relation.Relation{Name: key.Name, Kind: relation.Stream, Owner: c.creator().Name, OwnerDeleted: c.creator().Deleted}
 	if old := c.known.byKey[key]; old != nil {
 		put.Owner, put.OwnerDeleted = old.Owner, old.OwnerDeleted
 	}

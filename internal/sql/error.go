@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
@@ -24,7 +25,7 @@ const (
 	Invalid ErrorKind = iota
 	// Syntax means that the text does not follow the grammar.
 	Syntax
-	// NotFound means that the tenant, or an object to describe or control, does not exist.
+	// NotFound means that the tenant, or an object that the statement names, does not exist.
 	NotFound
 	// Denied means that the principal lacks a right.
 	Denied
@@ -87,7 +88,12 @@ func asError(err error, statement string) error {
 	} else if mistake, ok := errors.AsType[*syntax.Error](err); ok {
 		if e.Pos, e.Message = mistake.Pos, mistake.Message; mistake.Syntax {
 			e.Kind = Syntax
+		} else if mistake.NotFound {
+			e.Kind = NotFound
 		}
+	}
+	if errors.Is(err, broker.ErrClosed) { // its text is about a replication group
+		e.Message = strings.Replace(e.Message, broker.ErrClosed.Error(), "the server is stopping", 1)
 	}
 	e.Statement = statement
 	return &e

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/state/relation"
 )
 
 // Exported is a type, a stream, a table or a persistent query, as the statement that creates it.
@@ -19,8 +19,14 @@ type Exported struct {
 	// Properties are those of the session that executes the statement.
 	Properties map[string]string `json:"properties,omitempty"`
 	// Owner is "" for what only administrators may change.
-	Owner  string `json:"owner,omitempty"`
-	Paused bool   `json:"paused,omitempty"`
+	Owner string `json:"owner,omitempty"`
+	// OwnerDeleted says that Owner names a deleted user, and not the user who may have that name now.
+	// The query does not run until an administrator names another owner.
+	OwnerDeleted bool `json:"owner_deleted,omitempty"`
+	Paused       bool `json:"paused,omitempty"`
+	// Types has, as SQL, the named types of the query that were dropped or declared differently
+	// since it was created.
+	Types map[string]string `json:"types,omitempty"`
 	// ValueColumns has, for each stream or table that has gained columns since the query was
 	// created, the number of value columns that the query knows.
 	ValueColumns map[string]int `json:"value_columns,omitempty"`
@@ -41,7 +47,7 @@ func (e *Engine) Export(tenant string) (all []Exported, _ error) {
 		}
 	}
 	for _, r := range d.relations { // a declaration spells out its types, so it depends on nothing
-		x := Exported{Owner: ownerName(r.Owner, r.OwnerDeleted)}
+		x := Exported{Owner: r.Owner, OwnerDeleted: r.OwnerDeleted}
 		switch {
 		case r.err != nil:
 			return nil, r.err
@@ -62,8 +68,8 @@ func (e *Engine) Export(tenant string) (all []Exported, _ error) {
 		waiting = slices.Delete(waiting, i, i+1)
 		delete(missing, q.spec.Plan.Sink.Relation)
 		all = append(all, Exported{
-			Statement: q.spec.Statement, Properties: q.spec.Properties, Owner: ownerName(q.Owner.Name, q.Owner.Deleted),
-			Paused: stateOf(q.Job) == Paused, ValueColumns: d.knownColumns(q.spec.Plan),
+			Statement: q.spec.Statement, Properties: q.spec.Properties, Owner: q.Owner.Name, OwnerDeleted: q.Owner.Deleted,
+			Paused: stateOf(q.Job) == Paused, Types: d.formerTypes(q), ValueColumns: d.knownColumns(q.spec.Plan),
 		})
 	}
 	return all, nil
@@ -100,11 +106,14 @@ func withValueColumns(r *plan.Relation, count int) *plan.Relation {
 	return &earlier
 }
 
-func ownerName(name string, deleted bool) string {
-	if deleted {
-		return ""
-	}
-	return name
+// formerTypes returns Exported.Types for a query.
+func (d *definitions) formerTypes(q *storedQuery) map[string]string {
+	former := maps.Clone(q.spec.Types)
+	maps.DeleteFunc(former, func(name, then string) bool {
+		r := d.byKey[relation.Key{IsType: true, Name: name}]
+		return r != nil && r.named != nil && r.named.String() == then
+	})
+	return former
 }
 
 // declaration returns a statement that declares a stream or table as it is now. The original one
@@ -161,39 +170,4 @@ func withClause(r *plan.Relation) (with []string) {
 		add("TIMESTAMP_FORMAT", t.Format)
 	}
 	return with
-}
-
-// Import executes an exported statement as the session's principal, and sets its properties in the
-// session. It does nothing if the type, stream or table exists, or a query with the same text does.
-func (s *Session) Import(ctx context.Context, x Exported) error {
-	maps.Copy(s.Properties, x.Properties)
-	statement, err := s.Parse(x.Statement)
-	if err != nil {
-		return err
-	}
-	d := s.engine.definitions(s.tenant)
-	switch tree := statement.Tree.(type) {
-	case *syntax.CreateType:
-		tree.IfNotExists = true
-	case *syntax.Create:
-		if d.relation(tree.Name.Text) != nil {
-			return nil
-		}
-	case *syntax.InsertSelect:
-		if slices.ContainsFunc(d.queries, func(q *storedQuery) bool { return q.spec.Statement == statement.Text }) {
-			return nil
-		}
-	default:
-		return errorf(Invalid, nil, "a definition must be a CREATE, or an INSERT INTO with a SELECT")
-	}
-	s.valueColumns = x.ValueColumns
-	result, err := s.Execute(ctx, statement)
-	s.valueColumns = nil
-	if err != nil {
-		return err
-	}
-	if command, ok := result.Answer.(*Command); ok && x.Paused && command.QueryID != "" {
-		_, err = s.Run(ctx, "PAUSE "+syntax.FormatName(command.QueryID))
-	}
-	return err
 }

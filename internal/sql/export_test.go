@@ -1,6 +1,9 @@
 package sql
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 const declareLAndM = `CREATE STREAM l (v STRING) WITH (KAFKA_TOPIC='l', VALUE_FORMAT='JSON', PARTITIONS=1);
 	CREATE STREAM m (v STRING) WITH (KAFKA_TOPIC='m', VALUE_FORMAT='JSON', PARTITIONS=1);`
@@ -14,10 +17,30 @@ func TestImportedQueriesKeepTheirColumns(t *testing.T) {
 	to.createTopic("l")
 	to.createTopic("m")
 	for _, x := range all {
-		check(t, to.engine.NewSession(to.who, "").Import(t.Context(), x))
+		check(t, to.engine.NewSession(to.who, "").Import(t.Context(), x, to.who))
 	}
 	to.run("INSERT INTO l VALUES ('a', 1); FLUSH")
 	to.selects("SELECT * FROM c", `"a"`)
 	to.selects("SELECT v FROM m", `"a"`)
 	to.selects("SELECT w FROM d", "1")
+}
+
+func TestImportedQueriesKeepTheirTypes(t *testing.T) {
+	from, to := startNode(t, plentyOfMemory), startNode(t, plentyOfMemory)
+	from.run(declareLAndM + `CREATE TYPE dropped AS STRUCT<a INT>; CREATE TYPE changed AS INT; CREATE TYPE kept AS BIGINT;
+		CREATE STREAM c AS SELECT CAST(NULL AS ARRAY<dropped>) d, CAST(v AS changed) c, CAST(v AS kept) k FROM l;
+		DROP TYPE dropped; DROP TYPE changed; CREATE TYPE changed AS STRING`)
+	all, err := from.engine.Export("")
+	check(t, err)
+	equal(t, all[len(all)-1].Types, "map[CHANGED:INTEGER DROPPED:STRUCT<`A` INTEGER>]")
+	to.createTopic("l")
+	to.createTopic("m")
+	for _, x := range all {
+		check(t, to.engine.NewSession(to.who, "").Import(t.Context(), x, to.who))
+	}
+	to.run("INSERT INTO l VALUES ('7'); FLUSH")
+	to.selects("SELECT * FROM c", "null 7 7")
+	again, err := to.engine.Export("")
+	check(t, err)
+	equal(t, again, fmt.Sprint(all))
 }

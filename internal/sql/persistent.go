@@ -80,7 +80,7 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 	}
 	q := task.Query{
 		Plan: p.Plan, Statement: c.statement.Text, Properties: plan.HonouredProperties(c.Properties), Insert: p.Relation == nil,
-		KeySchemaID: ids.key, ValueSchemaID: ids.value,
+		Types: p.Types, KeySchemaID: ids.key, ValueSchemaID: ids.value,
 	}
 	if p.Replaces != "" {
 		return task.Replace(e.broker, c.known.query(p.Replaces).Job, q)
@@ -89,7 +89,10 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 		create, err := broker.AwaitValue(func(done func(*jobstate.Create, error)) { task.Define(e.broker, e.opts.Jobs, c.tenant, q, done) })
 		switch {
 		case err == nil:
-			create.Owner, create.Name = metadata.OwnerOf(c.who), p.NewQueryID(c.known.revision, func(id string) bool { return c.known.query(id) != nil })
+			create.Owner, create.Name = c.creator(), p.NewQueryID(c.known.revision, func(id string) bool { return c.known.query(id) != nil })
+			if c.imported.paused {
+				create.State = jobstate.Paused
+			}
 			return create, nil
 		case !errors.Is(err, job.ErrNotYet):
 			return nil, err
@@ -100,6 +103,14 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 			return nil, err
 		}
 	}
+}
+
+// creator returns the owner of what the statement creates.
+func (c *change) creator() jobstate.Owner {
+	if c.imported.owner != nil {
+		return *c.imported.owner
+	}
+	return metadata.OwnerOf(c.who)
 }
 
 // checkPartitionChange refuses to move the keys of a query's sink to other partitions. A query with

@@ -3,8 +3,8 @@ package sql
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
@@ -49,22 +49,8 @@ func (c *caller) authorizeAdmin() error {
 
 // authorize checks a right on a topic, under all of the topic's names.
 func (c *caller) authorize(a access.Action, topic string) error {
-	err := c.engine.broker.Authorize(c.who, a, access.Resource{Tenant: c.tenant, Type: access.Topic, Name: topic})
-	if err == nil {
-		return nil
-	}
-	return topicRefusal{err}
+	return job.Authorize(c.engine.broker, c.who, job.Right{Action: a, Resource: access.Resource{Tenant: c.tenant, Type: access.Topic, Name: topic}})
 }
-
-// topicRefusal is a refusal that says "topic" where the broker says "queue". SQL reaches every
-// topic, queue and stream as a topic, and must not tell a refused user which of them a name is.
-type topicRefusal struct{ error }
-
-func (r topicRefusal) Error() string {
-	return strings.Replace(r.error.Error(), "access to queue '", "access to topic '", 1)
-}
-
-func (r topicRefusal) Unwrap() error { return r.error }
 
 // authorizeCreate also accepts Kafka's right to create any topic, unless a rule denies this one.
 // An administrator has that right only to manage the cluster, so it does not count here.

@@ -57,6 +57,13 @@ func TestWhatEndsAQuery(t *testing.T) {
 	drain(abandoned)
 	n.wantError("a cancelled query", abandoned.Err(), Unavailable, "canceled")
 
+	for _, text := range []string{"SELECT * FROM orders", "SELECT COUNT(*) FROM orders"} {
+		partial := n.query(text)
+		n.run("TERMINATE " + partial.ID)
+		drain(partial)
+		n.wantError("a terminated query over history", partial.Err(), Invalid, "terminated before")
+	}
+
 	orphan, stopped := n.query(push), n.query(push)
 	next := nextLater(orphan)
 	n.run("DROP STREAM orders DELETE TOPIC")
@@ -64,7 +71,7 @@ func TestWhatEndsAQuery(t *testing.T) {
 	n.wantError("a query of a deleted topic", orphan.Err(), Invalid, "deleted")
 	n.engine.Close()
 	drain(stopped)
-	n.wantError("a query of a stopping node", stopped.Err(), Unavailable, "another node")
+	n.wantError("a query of a stopping node", stopped.Err(), Unavailable, "the server is stopping: run the query again")
 }
 
 type panickingWork struct{ *Rows }

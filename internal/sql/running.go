@@ -29,11 +29,11 @@ const (
 	NotEnded     End = iota
 	Completed        // a pull query or a query over history has returned all its rows
 	LimitReached     // LIMIT
-	Terminated       // TERMINATE or Session.CloseQuery
+	Terminated       // TERMINATE or Session.CloseQuery of a push query or a PRINT; other queries fail
 )
 
 // errTerminated is the cause of a context that TERMINATE or Session.CloseQuery has ended.
-var errTerminated = errors.New("the query was terminated")
+var errTerminated = errors.New("the query was terminated before it had returned all its rows")
 
 // work is what a client waits for: a SELECT or a PRINT.
 type work interface {
@@ -190,7 +190,7 @@ func (r *running) next(w work) (found bool) {
 			found, err = r.advance()
 			return err
 		})
-		if cause := context.Cause(r.ctx); err != nil && errors.Is(cause, errTerminated) {
+		if cause := context.Cause(r.ctx); err != nil && errors.Is(cause, errTerminated) && r.follows() {
 			r.end = Terminated
 		} else if err != nil && cause != nil {
 			r.err = asError(cause, r.info.Text)
@@ -200,6 +200,9 @@ func (r *running) next(w work) (found bool) {
 	}
 	return found
 }
+
+// follows reports whether the work waits for new records, so that its client expects no complete result.
+func (r *running) follows() bool { return r.info.Plan == nil || r.info.Plan.Mode == plan.Push }
 
 // advance waits if there is nothing to do, and takes one turn. It reports whether there are rows to deliver.
 func (r *running) advance() (found bool, err error) {

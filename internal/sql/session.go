@@ -17,8 +17,8 @@ import (
 // one for each request. It is not safe for concurrent use, but the Rows, Printers and Inserters that
 // it returns are independent of it.
 type Session struct {
-	// valueColumns is Exported.ValueColumns while Import executes a statement.
-	valueColumns map[string]int
+	// imported is set while Import executes a statement.
+	imported imported
 	// Properties and Variables are never nil. SET, UNSET, DEFINE and UNDEFINE change them, and so
 	// may the caller between statements. An invalid property fails the next statement that is
 	// planned; plan.CheckProperty finds it earlier.

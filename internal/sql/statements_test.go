@@ -174,7 +174,7 @@ func TestInserter(t *testing.T) {
 	_, err = insert(`{"id":1}`)
 	n.wantError("after DROP", err, Invalid, "dropped")
 	_, err = n.NewInserter(t.Context(), "people")
-	n.wantError("no target", err, Invalid, "no stream or table")
+	n.wantError("no target", err, NotFound, "no stream or table")
 }
 
 func TestProcessingLogIsAStream(t *testing.T) {

@@ -57,17 +57,21 @@ func (q *storedQuery) describe() *Query {
 	return &d
 }
 
+func (e *Engine) describeQuery(q *storedQuery) *Query {
+	d := q.describe()
+	if d.State == Failed {
+		if err := e.checkTopics(q); err != nil { // the runtime knows only the topic's id
+			d.Failure = err.Error()
+		}
+	}
+	return d
+}
+
 // describeQueries describes persistent queries, in their order. With withStatus it asks the shards of
 // all queries at once, and leaves out each status that does not arrive in time.
 func (e *Engine) describeQueries(ctx context.Context, stored []*storedQuery, withStatus bool) (all []*Query) {
 	for _, q := range stored {
-		d := q.describe()
-		if d.State == Failed {
-			if err := e.checkTopics(q); err != nil { // the runtime knows only the topic's id
-				d.Failure = err.Error()
-			}
-		}
-		all = append(all, d)
+		all = append(all, e.describeQuery(q))
 	}
 	if !withStatus || len(stored) == 0 {
 		return all
@@ -138,4 +142,15 @@ func (e *Engine) partitionStatus(q *storedQuery, definition *job.TaskDefinition,
 		p.Lag = int64(max(p.End-max(p.Next, p.Start), 0))
 	}
 	return p
+}
+
+// FailedQueries returns the tenant's failed queries that the principal may describe, as this node knows
+// them and without a Status. It does not block, and does not check that the principal may use the tenant.
+func (s *Session) FailedQueries() (failed []*Query) {
+	for _, q := range s.engine.definitions(s.tenant).queries {
+		if q.State == jobstate.Failed && s.seesQuery(q) {
+			failed = append(failed, s.engine.describeQuery(q))
+		}
+	}
+	return failed
 }

@@ -148,7 +148,7 @@ func exploding() bool {
 }
 
 func TestCostlyBatchEndsWithItsQuery(t *testing.T) {
-	for how, message := range map[string]string{"disconnect": "canceled", "TERMINATE": "", "DROP STREAM texts": "deleted"} {
+	for how, message := range map[string]string{"disconnect": "canceled", "TERMINATE": "terminated", "DROP STREAM texts": "deleted"} {
 		n := startCostlyNode(t)
 		n.engine.turns = make(chan struct{}, 1)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -168,7 +168,7 @@ func TestCostlyBatchEndsWithItsQuery(t *testing.T) {
 			n.run(how)
 		}
 		until(t, how+" has ended the batch", func() bool { return !exploding() })
-		if next() || (message == "") != (rows.End() == Terminated) || !strings.Contains(fmt.Sprint(rows.Err()), message) {
+		if next() || !strings.Contains(fmt.Sprint(rows.Err()), message) {
 			t.Errorf("after %s: %v, %v", how, rows.End(), rows.Err())
 		}
 		cancel()

@@ -38,15 +38,15 @@ var listeners = map[string]string{
 	"localhost:15672": "http",
 }
 
-func TestExamples(t *testing.T) { runPage(t, "../../README.md", "") }
-
-func TestSQLGuide(t *testing.T) {
-	runPage(t, "../../docs/guide/sql.md", "export PATH=\"$PWD/bin:$PATH\"\n")
+// A reader goes on from the README to the SQL guide with the same server, so their names must not clash.
+func TestExamples(t *testing.T) {
+	s := harness.Start(t)
+	t.Run("README", func(t *testing.T) { runPage(t, s, "../../README.md", "") })
+	t.Run("SQL", func(t *testing.T) { runPage(t, s, "../../docs/guide/sql.md", "export PATH=\"$PWD/bin:$PATH\"\n") })
 }
 
-// runPage runs a page's examples against a new server. exports has the export lines that the page
-// takes for granted.
-func runPage(t *testing.T, path, exports string) {
+// runPage runs a page's examples. exports has the export lines that the page takes for granted.
+func runPage(t *testing.T, s *harness.Server, path, exports string) {
 	page, err := os.ReadFile(path)
 	check(t, err)
 	examples := examplePattern.FindAllStringSubmatch(string(page), -1)
@@ -55,7 +55,6 @@ func runPage(t *testing.T, path, exports string) {
 		t.Fatal("the page has no examples, or no pip command for them")
 	}
 	// The examples start where "make run" leaves the reader: a running server, and bin/polylog.
-	s := harness.Start(t)
 	dir := t.TempDir()
 	binary, err := filepath.Abs(harness.Binary(t))
 	check(t, err)

@@ -101,8 +101,8 @@ func (r *runner) checkDefinition(kind Kind) error {
 		return err
 	}
 	for _, right := range kind.Rights(j) {
-		if err := b.Authorize(who, right.Action, right.Resource); err != nil {
-			return fmt.Errorf("the job's owner lacks a right: %w", err)
+		if err := Authorize(b, who, right); err != nil {
+			return fmt.Errorf("the owner lacks a right: %w", err)
 		}
 	}
 	var missing []TaskDefinition

@@ -196,7 +196,7 @@ func (m *machine) changeJob(now record.LogTime, change *relation.Change, cmd job
 	if m.routes.Tenant(change.Tenant) == nil {
 		return nil, fmt.Errorf("%w: '%s'", route.ErrUnknownTenant, route.TenantName(change.Tenant))
 	}
-	if o := named.Owner; o.Stored && m.users.Snapshot().User(o.Name) == nil {
+	if o := named.Owner; o.Stored && !o.Deleted && m.users.Snapshot().User(o.Name) == nil {
 		return nil, fmt.Errorf("%w: '%s'", access.ErrUnknownUser, o.Name)
 	}
 	for _, name := range slices.Concat(named.Reads, named.Writes) {

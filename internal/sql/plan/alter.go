@@ -101,7 +101,7 @@ func (p *planner) dropType(s *syntax.DropType) error {
 	case s.IfExists:
 		p.warn(fmt.Sprintf("There is no type %s, so nothing was dropped.", name))
 	default:
-		return syntax.Errorf(s.Name, "there is no type %s; SHOW TYPES lists the declared types", name)
+		return syntax.NotFoundf(s.Name, "there is no type %s; SHOW TYPES lists the declared types", name)
 	}
 	return nil
 }

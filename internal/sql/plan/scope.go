@@ -78,7 +78,16 @@ func (s *scope) condition(e syntax.Expr) (*expr.Node, error) {
 }
 
 // Type implements expr.Scope.
-func (s *scope) Type(name string) *types.Type { return s.p.catalog.Type(name) }
+func (s *scope) Type(name string) *types.Type {
+	t, result := s.p.catalog.Type(name), &s.p.result
+	if t != nil {
+		if result.Types == nil {
+			result.Types = map[string]string{}
+		}
+		result.Types[name] = t.String()
+	}
+	return t
+}
 
 // Replace implements expr.Scope.
 func (s *scope) Replace(e syntax.Expr) (*expr.Node, error) {

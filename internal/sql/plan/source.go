@@ -222,14 +222,14 @@ func (p *planner) resolveSource(s syntax.Source) (*Relation, error) {
 	}
 	for _, topic := range topics {
 		if _, exists := p.catalog.Topic(topic); exists && p.mode == Persistent {
-			return nil, syntax.Errorf(s, "there is no stream or table %s, only a topic: declare one with CREATE STREAM ... WITH (KAFKA_TOPIC=%s)",
+			return nil, syntax.NotFoundf(s, "there is no stream or table %s, only a topic: declare one with CREATE STREAM ... WITH (KAFKA_TOPIC=%s)",
 				syntax.FormatName(s.Name), syntax.QuoteString(topic))
 		} else if exists {
 			return p.undeclared(s, topic)
 		}
 	}
 	if s.Topic {
-		return nil, syntax.Errorf(s, "there is no topic %s; SHOW TOPICS lists them", syntax.QuoteString(s.Name))
+		return nil, syntax.NotFoundf(s, "there is no topic %s; SHOW TOPICS lists them", syntax.QuoteString(s.Name))
 	}
 	return p.relation(s, s.Name)
 }

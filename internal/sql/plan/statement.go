@@ -69,6 +69,8 @@ type Subject struct {
 // Result lists what the caller must do to execute a statement, in this order. If nothing but
 // Warnings is set, IF EXISTS or IF NOT EXISTS has made the statement do nothing.
 type Result struct {
+	// Types has the definition, as SQL, of each named type that an expression uses.
+	Types map[string]string
 	// CreateTopics do not exist yet.
 	CreateTopics []Topic
 	Subjects     []Subject
@@ -177,7 +179,7 @@ func (p *planner) relation(at syntax.Node, name string) (*Relation, error) {
 	if hint == "" {
 		hint = "; SHOW STREAMS and SHOW TABLES list them"
 	}
-	return nil, syntax.Errorf(at, "there is no stream or table %s%s", syntax.FormatName(name), hint)
+	return nil, syntax.NotFoundf(at, "there is no stream or table %s%s", syntax.FormatName(name), hint)
 }
 
 // errorAt gives an error of another package a position, and keeps nil.

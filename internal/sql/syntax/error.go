@@ -18,6 +18,8 @@ type Error struct {
 	Message string
 	// Syntax is set if the text does not follow the grammar.
 	Syntax bool
+	// NotFound is set if the statement names a stream, table or topic that does not exist, or drops such a type.
+	NotFound bool
 }
 
 // Error returns the message, preceded by the position if there is one.
@@ -31,4 +33,9 @@ func (e *Error) Error() string {
 // Errorf returns an *Error at the position of a node, or at a Pos.
 func Errorf(at Node, format string, args ...any) error {
 	return &Error{Pos: at.Position(), Message: fmt.Sprintf(format, args...)}
+}
+
+// NotFoundf is like Errorf, and sets Error.NotFound.
+func NotFoundf(at Node, format string, args ...any) error {
+	return &Error{Pos: at.Position(), Message: fmt.Sprintf(format, args...), NotFound: true}
 }

@@ -53,6 +53,8 @@ type lexer struct {
 	text   string
 	offset int
 	pos    Pos
+	// original, if set, is the text to which positions refer.
+	original *original
 }
 
 // failAt abandons parsing. The function parse recovers the error.
@@ -72,7 +74,11 @@ func (p Pos) after(text string) Pos {
 
 func (l *lexer) take(n int) string {
 	taken := l.text[l.offset : l.offset+n]
-	l.offset, l.pos = l.offset+n, l.pos.after(taken)
+	written := taken
+	if o := l.original; o != nil {
+		written = o.text[o.offset(l.offset):o.offset(l.offset+n)]
+	}
+	l.offset, l.pos = l.offset+n, l.pos.after(written)
 	return taken
 }
 

@@ -45,7 +45,12 @@ func tooLong(at Pos) error {
 }
 
 // parse applies a rule of the grammar, which must consume the whole text.
-func parse[T any](text string, start Pos, rule func(*parser) T) (result T, err error) {
+func parse[T any](text string, start Pos, rule func(*parser) T) (T, error) {
+	return parseWith(lexer{text: text, pos: start}, rule)
+}
+
+func parseWith[T any](l lexer, rule func(*parser) T) (result T, err error) {
+	text, start := l.text, l.pos
 	if len(text) > MaxStatementBytes {
 		return result, tooLong(start)
 	}
@@ -61,7 +66,7 @@ func parse[T any](text string, start Pos, rule func(*parser) T) (result T, err e
 			panic(r)
 		}
 	}()
-	p := &parser{lexer: lexer{text: text, pos: start}}
+	p := &parser{lexer: l}
 	p.advance()
 	parsed := rule(p)
 	if p.token.kind != endToken {

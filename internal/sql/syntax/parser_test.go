@@ -246,3 +246,19 @@ func TestDamagedStatements(t *testing.T) {
 		}
 	}
 }
+
+func TestPositionsAfterVariables(t *testing.T) {
+	variables := map[string]string{"long": strings.Repeat("a", 30), "n": "-1", "lines": "a\n'b", "none": ""}
+	for text, want := range map[string]Pos{
+		"SELECT '${long}', ? FROM s":            {1, 19},
+		"SELECT ${n} -${n}, ${long}_x ? FROM s": {1, 30},
+		"SELECT '${lines}${none}',\n ${n} ?":    {2, 7},
+		"PRINT ${long}.${long} ?":               {1, 23},
+		"SELECT a FROM s LIMIT ${long}":         {1, 23},
+	} {
+		_, err := Split(text)[0].Parse(variables)
+		if e, ok := errors.AsType[*Error](err); !ok || e.Pos != want {
+			t.Errorf("%q: %v, want an error at %v", text, err, want)
+		}
+	}
+}

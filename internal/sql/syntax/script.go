@@ -3,6 +3,7 @@ package syntax
 import (
 	"iter"
 	"slices"
+	"sort"
 	"strings"
 )
 
@@ -63,14 +64,26 @@ func Complete(text string) bool {
 	return len(pieces) == 0 || pieces[len(pieces)-1].Complete
 }
 
+// OpenQuote returns the offset of the quote that text leaves open, or -1.
+func OpenQuote(text string) int {
+	for i := 0; i < len(text); {
+		n, closed := enclosedLength(text[i:])
+		if !closed && isQuote(text[i]) {
+			return i
+		}
+		i += max(n, 1)
+	}
+	return -1
+}
+
 // Parse substitutes variables, which may be nil, and parses the statement. Positions refer to
 // the script. The error is an *Error.
 func (p Piece) Parse(variables map[string]string) (Statement, error) {
-	text, err := substitute(p.Text, p.Pos, variables)
+	text, values, err := substitute(p.Text, p.Pos, variables)
 	if err != nil {
 		return nil, err
 	}
-	return parse(text, p.Pos, (*parser).terminatedStatement)
+	return parseWith(lexer{text: text, pos: p.Pos, original: &original{p.Text, values}}, (*parser).terminatedStatement)
 }
 
 // Substitute replaces each ${name} outside comments with the variable's value. Names match
@@ -78,12 +91,36 @@ func (p Piece) Parse(variables map[string]string) (Statement, error) {
 // structure of the statement: inside quotes it is escaped, and elsewhere it must be one name or
 // literal. The error is an *Error.
 func Substitute(text string, variables map[string]string) (string, error) {
-	return substitute(text, Pos{Line: 1, Column: 1}, variables)
+	text, _, err := substitute(text, Pos{Line: 1, Column: 1}, variables)
+	return text, err
 }
 
-func substitute(text string, start Pos, variables map[string]string) (string, error) {
+// substitution says that the bytes [start, end) of a statement are the value of the variable at
+// [nameStart, nameEnd) of its original text.
+type substitution struct{ start, end, nameStart, nameEnd int }
+
+// original is a statement as the user wrote it, before its variables were substituted.
+type original struct {
+	text   string
+	values []substitution // ascending
+}
+
+// offset converts an offset of the substituted text. An offset inside a value becomes that of its variable.
+func (o *original) offset(substituted int) int {
+	i := sort.Search(len(o.values), func(i int) bool { return o.values[i].start > substituted })
+	if i == 0 {
+		return substituted
+	}
+	v := o.values[i-1]
+	if substituted < v.end {
+		return v.nameStart
+	}
+	return v.nameEnd + substituted - v.end
+}
+
+func substitute(text string, start Pos, variables map[string]string) (_ string, values []substitution, _ error) {
 	if len(variables) == 0 || !strings.Contains(text, "${") {
-		return text, nil
+		return text, nil, nil
 	}
 	folded := foldNames(variables)
 	var out strings.Builder
@@ -111,17 +148,22 @@ func substitute(text string, start Pos, variables map[string]string) (string, er
 		case quote != "":
 			value = strings.ReplaceAll(value, quote, quote+quote)
 		case !singleToken(value):
-			return "", Errorf(start.after(text[:i]), "the variable %s must hold one name or literal; for text, write '${%[1]s}'", name)
+			return "", nil, Errorf(start.after(text[:i]), "the variable %s must hold one name or literal; for text, write '${%[1]s}'", name)
 		case value[0] == '-' && strings.HasSuffix(out.String(), "-"):
 			value = " " + value // two hyphens would start a comment
 		}
 		if out.Len()+len(value) > MaxStatementBytes {
-			return "", tooLong(start)
+			return "", nil, tooLong(start)
 		}
+		if len(values) == maxTokens {
+			return "", nil, Errorf(start, "the statement uses variables more than %d times; split it into several", maxTokens)
+		}
+		nameEnd := i + len("${}") + len(name)
+		values = append(values, substitution{out.Len(), out.Len() + len(value), i, nameEnd})
 		out.WriteString(value)
-		i += len("${}") + len(name)
+		i = nameEnd
 	}
-	return out.String(), nil
+	return out.String(), values, nil
 }
 
 // foldNames returns the variables by their names in upper case. Of names that differ only in

@@ -22,6 +22,8 @@ type Query struct {
 	// Statement is the text as the user wrote it, and Properties are those of the user's session.
 	Statement  string            `json:"statement"`
 	Properties map[string]string `json:"properties,omitempty"`
+	// Types has the named types of the statement, as SQL. They may have been dropped since.
+	Types map[string]string `json:"types,omitempty"`
 	// Insert is set for INSERT INTO ... SELECT. Any other query was created with its sink.
 	Insert bool `json:"insert,omitempty"`
 	// KeySchemaID and ValueSchemaID are the ids under which the sink's schemas are registered, if

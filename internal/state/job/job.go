@@ -53,7 +53,7 @@ type Owner struct {
 	Name, Host, AccessKey string
 	Loopback, Stored      bool
 	// Deleted is set when the stored user is deleted. A new user of the same name does not
-	// own the job.
+	// own the job. A job may also be created with such an owner; it then fails before its first step.
 	Deleted bool
 }
 

@@ -38,7 +38,7 @@ func Health(s ops.Node, m *ops.Meter, failed int) http.Handler {
 			fail(w, wrong("%v", err))
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), checkupTime)
+		ctx, cancel := context.WithTimeout(r.Context(), ops.CheckupTime)
 		defer cancel()
 		switch report, err := m.Health(ctx, s, asked); {
 		case err != nil:
@@ -51,12 +51,8 @@ func Health(s ops.Node, m *ops.Meter, failed int) http.Handler {
 	}))
 }
 
-// checkupTime bounds how long health checks wait for shards. It is shorter than the command
-// line's timeout for the response.
-const checkupTime = 8 * time.Second
-
 func readCheckup(query url.Values) (ops.Checkup, error) {
-	c := ops.Checkup{MaxLag: apitypes.DefaultMaxLag, CertificateDays: apitypes.DefaultCertificateDays}
+	c := ops.DefaultCheckup()
 	for key, values := range query {
 		var err error
 		switch text := values[0]; key {

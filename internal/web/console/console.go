@@ -17,6 +17,7 @@ type console struct {
 	history  *history
 	scans    scans
 	schemas  schemas
+	health   healthReport
 }
 
 //go:embed assets pages

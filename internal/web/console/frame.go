@@ -8,6 +8,7 @@ import (
 	"html/template"
 	"io/fs"
 	"net/http"
+	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -144,18 +145,19 @@ var functions = template.FuncMap{
 	"titled": func(f *frame, title string, x any) titled { return titled{f, title, x} },
 }
 
+// whole converts a template's number, which may have a named type such as record.Offset. Anything
+// else makes the template fail, and is not shown as 0.
 func whole(n any) int64 {
-	switch n := n.(type) {
-	case int:
-		return int64(n)
-	case int32:
-		return int64(n)
-	case int64:
-		return n
-	case uint64:
-		return int64(n)
+	switch v := reflect.Indirect(reflect.ValueOf(n)); {
+	case !v.IsValid():
+		return 0
+	case v.CanUint():
+		return int64(v.Uint())
+	case v.CanFloat():
+		return int64(v.Float())
+	default:
+		return v.Int()
 	}
-	return 0
 }
 
 func countAny(n any, word ...string) string { return count(whole(n), word...) }
@@ -271,6 +273,10 @@ var administration = []link{
 // navigation lists the pages, with a count on those that need attention.
 func (q *request) navigation(page string) []link {
 	dead, behind := q.c.history.needing(q)
+	failed := ""
+	if n := len(q.failedQueries()); n > 0 {
+		failed = count(n)
+	}
 	all := []link{
 		{Href: "", Name: "Overview"},
 		{Href: "dead-letters", Name: "Dead letters", Count: dead},
@@ -281,7 +287,7 @@ func (q *request) navigation(page string) []link {
 		{Href: "streams", Name: "Streams"},
 		{Href: "schemas", Name: "Schemas"},
 		{Href: "sql", Name: "SQL"},
-		{Href: "sql-queries", Name: "SQL queries"},
+		{Href: "sql-queries", Name: "SQL queries", Count: failed},
 		{Href: "exchanges", Name: "Exchanges"},
 		{Href: "connections", Name: "Connections"},
 	}
@@ -375,7 +381,7 @@ func (c *console) repeat(q *request) {
 				return
 			}
 		}
-		if !q.pause(tick) || !q.identify() || q.enter() != nil {
+		if !q.pause(tick) || !q.stillLoggedIn() {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 type overviewPage struct {
 	Headline, Rest string
 	Needs          []want
+	Checks         []checkRow
 	Written, Died  *chart
 	Changes        []event
 	Version, Up    string
@@ -30,6 +31,8 @@ type want struct {
 	Href, Do    string
 	Rank        int
 	Count       int64 // the problem's size; larger ones sort first
+	// check names the health check that reports the same problem, if there is one.
+	check string
 }
 
 // port is a listener.
@@ -55,6 +58,17 @@ func overview(q *request) (*view, error) {
 			p.Needs = append(p.Needs, *n)
 		}
 	}
+	for _, x := range q.failedQueries() {
+		p.Needs = append(p.Needs, want{
+			Mark: "bad", Word: "Failed", Title: x.ID + ": the SQL query has stopped", Text: capital(x.Failure) + ".",
+			Href: q.link("sql-query", "name", x.ID), Do: "View query", check: "queries",
+		})
+	}
+	var err error
+	if p.Checks, err = q.healthChecks(); err != nil {
+		return nil, err
+	}
+	p.Needs = q.withFailedChecks(p.Needs, p.Checks)
 	slices.SortStableFunc(p.Needs, func(a, b want) int {
 		return cmp.Or(cmp.Compare(a.Rank, b.Rank), cmp.Compare(b.Count, a.Count))
 	})
@@ -64,10 +78,10 @@ func overview(q *request) (*view, error) {
 			topics++
 		}
 	}
-	p.Empty = queuesView == 0 && topics == 0 && len(groups) == 0
+	p.Empty = queuesView == 0 && topics == 0 && len(groups) == 0 && len(p.Needs) == 0
 	p.say(queuesView, len(groups))
 	if len(p.Needs) > maxNeeds {
-		p.Needs, p.Rest = p.Needs[:maxNeeds], fmt.Sprintf("These are the first %d; Queues and Groups list all.", maxNeeds)
+		p.Needs, p.Rest = p.Needs[:maxNeeds], fmt.Sprintf("These are the first %d; Queues, Groups and SQL queries list all.", maxNeeds)
 	}
 	if len(p.Needs) == 0 && len(q.alarms()) > 0 {
 		p.Headline, p.Rest = "The server needs attention.", "Queues and groups are keeping up."
@@ -142,6 +156,7 @@ func (q *request) needOfQueue(x *queueRow) *want {
 		n.Title = fmt.Sprintf("%s: %s", x.Name, count(x.Dies.Count, "dead letter"))
 		n.Text = fmt.Sprintf("Since %s: %s. They are kept in %s.", clock(x.Dies.First), strings.TrimSuffix(x.Dies.Why, "."), x.Dies.Target)
 		n.Href, n.Do, n.Count = q.link("dead-letters"), "Inspect and redrive", x.Dies.Count
+		n.check = "dead-letters"
 	}
 	return n
 }
@@ -158,12 +173,12 @@ func (q *request) needOfGroup(g *groupTrack) *want {
 		}
 		return &want{
 			Mark: "warn", Word: "Dead letters", Rank: 1, Title: g.Name + ": " + count(g.Archived, "dead letter"), Count: g.Archived,
-			Text: "The share group rejected these records, or they reached its delivery limit.", Href: g.Href(), Do: "View group",
+			Text: "The share group rejected these records, or they reached its delivery limit.", Href: g.Href(), Do: "View group", check: "dead-letters",
 		}
 	}
 	return &want{
 		Mark: v.Mark, Word: v.Word, Rank: v.rank, Title: g.String() + ": " + strings.ToLower(headline[:1]) + strings.TrimSuffix(headline[1:], "."),
-		Text: text, Href: g.Href(), Do: "View group",
+		Text: text, Href: g.Href(), Do: "View group", check: "lag",
 	}
 }
 

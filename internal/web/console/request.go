@@ -67,6 +67,13 @@ func (q *request) identify() bool {
 	return q.all
 }
 
+// stillLoggedIn reports whether the login with which a long request began is still valid, and may
+// still use the route. A login that has ended does not become that of a trusted local client.
+func (q *request) stillLoggedIn() bool {
+	before := q.who
+	return q.identify() && q.who.Name == before.Name && q.b.Metadata.AccessSnapshot().IsCurrent(before) && q.enter() == nil
+}
+
 // audit records the user and the form's target for the audit log.
 func (q *request) audit() {
 	e := audit.RequestOf(q.Context())

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
@@ -99,20 +101,25 @@ func runSQL(q *request) (*view, error) {
 
 // streamSQL executes the editor's statements, and sends their results as server-sent events:
 // "result" begins a statement's result, "rows" adds to it, "status" replaces its summary, and
-// "done" ends the run. The run ends when the browser disconnects.
+// "done" ends the run. The run ends when the browser disconnects, the login ends or the server stops.
 func streamSQL(q *request) {
-	ctx, cancel := context.WithCancel(q.Context())
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(q.Context())
+	defer cancel(nil)
+	watcher := *q // checking a login changes the request and its audit entry
+	watcher.Request = q.WithContext(audit.WithRequest(ctx, new(audit.Request)))
 	go func() {
-		defer cancel()
-		for q.pause(actionTime) {
+		for watcher.pause(tick) {
+			if !watcher.stillLoggedIn() {
+				cancel(errLoginEnded)
+			}
 		}
+		cancel(broker.ErrClosed)
 	}()
 	e, f := newEvents(q), &frame{view: &view{}, q: q}
 	run := &sqlRun{q: q, send: func(event string, r *sqlResult) {
 		var b bytes.Buffer
 		if templates()["sql"].ExecuteTemplate(&b, event, titled{f, "", r}) != nil || !e.send(event, b.Bytes()) {
-			cancel()
+			cancel(nil)
 		}
 	}}
 	run.script(ctx)

@@ -95,6 +95,15 @@ func (q *request) newSQLQueries(queries []*sql.Query) (all []*sqlQuery) {
 	return all
 }
 
+// failedQueries returns the vhost's failed queries that the user may see.
+func (q *request) failedQueries() []*sql.Query {
+	engine := q.c.node.SQL()
+	if engine == nil || q.ops == nil {
+		return nil
+	}
+	return engine.NewSession(q.who, q.vhost).FailedQueries()
+}
+
 // sqlQueriesPage is the list of queries, with the numbers of those that do not run.
 type sqlQueriesPage struct {
 	table[*sqlQuery]

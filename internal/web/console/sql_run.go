@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -15,6 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
+
+var errLoginEnded = errors.New("the login is no longer valid: log in again")
 
 // sqlResult is what the editor shows for one statement.
 type sqlResult struct {
@@ -200,8 +201,8 @@ func showRows[T any](run *sqlRun, r *sqlResult, source batches[T], convert func(
 		}
 	}
 	for !cut && source.Next() {
-		if !run.q.identify() || run.q.enter() != nil {
-			return ops.Errorf(ops.Denied, "the login is no longer valid: log in again")
+		if !run.q.stillLoggedIn() {
+			return errLoginEnded
 		}
 		batch := source.Batch()
 		if cut = !r.Live && total+len(batch) > maxSQLRows; cut {

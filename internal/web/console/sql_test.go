@@ -1,12 +1,17 @@
 package console_test
 
 import (
+	"bufio"
 	"html"
+	"io"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 // sql runs statements as a browser without JavaScript does.
@@ -50,7 +55,7 @@ func TestSQLQueries(t *testing.T) {
 	w.do("produce", url.Values{"name": {"orders"}, "value": {"not JSON"}})
 	w.sql("FLUSH")
 	id := regexp.MustCompile(`CSAS_COPY_\d+`).FindString(w.see("sql-queries", `data-l="in">2<`, `data-l="out">1<`, `data-l="dropped">1<`))
-	w.see("sql-query?name="+id, "could not be decoded", "Last errors", "<h2>Plan</h2>", "Source partitions")
+	w.see("sql-query?name="+id, "could not be decoded", "Last errors", "<h2>Plan</h2>", "Source partitions", `data-l="position">2<`, `data-l="end">2<`)
 	w.see("sql-relation?name=ORDERS", "Read by", id)
 	w.see("sql-relation?name=COPY", "Written by", id)
 	control := func(verb string) url.Values { return url.Values{"name": {id}, "do": {verb}} }
@@ -67,4 +72,69 @@ func TestSQLQueries(t *testing.T) {
 	w.do("logout", url.Values{})
 	w.host = ""
 	w.do("control-sql-query", control("terminate"), "No queries yet")
+}
+
+func TestOverviewShowsWhatHealthReports(t *testing.T) {
+	w := start(t)
+	w.do("put-vhost", url.Values{"name": {"empty"}})
+	w.sql(createOrders + "CREATE STREAM copy WITH (ON_ERROR='fail') AS SELECT * FROM orders")
+	w.see("", "Everything is healthy")
+	w.do("produce", url.Values{"name": {"orders"}, "value": {"not JSON"}})
+	meta := w.s.Broker().Metadata
+	for now := meta.Jobs(); now.Jobs.All()[0].Failure == ""; now = meta.Jobs() {
+		<-now.Changed
+	}
+	const menu, problem = "SQL queries <b>1</b>", "the SQL query has stopped"
+	page := w.see("", "One issue needs attention now", menu, problem)
+	report, err := w.s.Meter().Health(t.Context(), w.s, ops.DefaultCheckup())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range report.Checks {
+		if !strings.Contains(strings.ToLower(page), "<td>"+strings.ReplaceAll(c.Name, "-", " ")+"</td>") ||
+			c.Status != apitypes.StatusOK && !strings.Contains(html.UnescapeString(page), c.Message) {
+			t.Errorf("the overview lacks the check %+v", c)
+		}
+	}
+	w.see("?vhost=empty", "One issue is worth a look", "Health check: Queries")
+
+	w.logIn("ann", "/", ".*")
+	w.see("", menu, problem)
+	w.logIn("bob", "/", "^other$")
+	if page := w.see(""); strings.Contains(page, "CSAS_COPY") || strings.Contains(page, "Health checks") {
+		t.Errorf("a user without rights sees the query or the checks:\n%s", page)
+	}
+}
+
+// A browser on the server's machine is trusted without a login, which must not keep a user's query alive.
+func TestPushQueryEndsWithTheLogin(t *testing.T) {
+	for _, write := range []bool{true, false} {
+		w := start(t)
+		w.sql(createOrders)
+		w.logIn("ann", "/", ".*")
+		w.host = ""
+		w.do("login", url.Values{"user": {"ann"}, "password": {"pw"}}, "Logged in as ann")
+		form := url.Values{"sql": {"SELECT name FROM orders EMIT CHANGES LIMIT 1"}}
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, w.base+"sql", strings.NewReader(form.Encode()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header = http.Header{"Accept": {"text/event-stream"}, "Content-Type": {"application/x-www-form-urlencoded"}}
+		answer, err := w.http.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		events := bufio.NewReader(answer.Body)
+		if first, _ := events.ReadString('\n'); first != "event: result\n" {
+			t.Fatalf("the first line is %q", first)
+		}
+		if w.do("logout", url.Values{}); write {
+			w.sql("INSERT INTO orders VALUES (1, 'later')")
+		}
+		rest, _ := io.ReadAll(events)
+		_ = answer.Body.Close()
+		if text := string(rest); strings.Contains(text, "later") || !strings.Contains(text, "no longer valid") {
+			t.Errorf("after the logout, the browser receives:\n%s", text)
+		}
+	}
 }

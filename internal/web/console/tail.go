@@ -74,7 +74,7 @@ func follow(q *request) {
 // stillReads reports whether the request's login is still valid, and whether its user may still
 // read the topic.
 func (q *request) stillReads(name string) bool {
-	return q.identify() && q.enter() == nil && q.mayRead(name) == nil
+	return q.stillLoggedIn() && q.mayRead(name) == nil
 }
 
 // newer returns the matching records at or after the given cursor, and advances that cursor.

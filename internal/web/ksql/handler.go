@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -94,7 +95,20 @@ func (h *Handler) match(c *call) (*Route, error) {
 		status = http.StatusMethodNotAllowed
 		c.w.Header().Set("Allow", route.Method)
 	}
+	if h.prefix == "" && status == http.StatusNotFound && strings.HasPrefix(path, "/v1/") {
+		return nil, failure(status, "this port serves only ksqlDB's API, which has no %s %s: use the server's HTTP port%s", c.Method, c.URL.Path, h.httpPort())
+	}
 	return nil, failure(status, "the SQL API has no %s %s", c.Method, c.URL.Path)
+}
+
+// httpPort returns a space and the port of http.listen, or "" if that listener is off.
+func (h *Handler) httpPort() string {
+	for _, l := range h.node.Listening() {
+		if _, port, err := net.SplitHostPort(l.Address); err == nil && l.Protocol == "http" {
+			return " " + port
+		}
+	}
+	return ""
 }
 
 // admit authenticates the client. The engine checks its rights.

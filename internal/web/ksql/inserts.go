@@ -2,6 +2,7 @@ package ksql
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -64,7 +65,7 @@ func insertAll(s *stream, inserter *sql.Inserter, in *lineReader, rows [][]byte,
 	for err == nil {
 		if len(rows) > 0 {
 			var n int
-			if err = s.c.admitWrite(); err == nil {
+			if err = cmp.Or(s.c.admitWrite(), s.checkLogin()); err == nil {
 				n, err = inserter.Insert(s.ctx, rows)
 			}
 			if n > 0 && !s.send(out.committed(n)) {

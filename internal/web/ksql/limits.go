@@ -18,8 +18,11 @@ const (
 	// within insertRowTime.
 	insertIdleTime = 10 * time.Minute
 	insertRowTime  = 30 * time.Second
-	// watchInterval is how often a stream checks its client's login, and sends a sign of life.
+	// watchInterval is how often an idle stream checks its client's login, and sends a sign of life.
 	watchInterval = 5 * time.Second
+	// loginReuseTime is how long a check of the login is reused while no user or token changes. Checking a
+	// password can be slow, and a token can expire.
+	loginReuseTime = 100 * time.Millisecond
 
 	// insertCopies is how many times the memory of inserted rows is reserved: they are read, parsed
 	// and encoded.

@@ -2,10 +2,14 @@ package ksql_test
 
 import (
 	"encoding/json"
+	"fmt"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
+	"github.com/polylog-mq/polylog/internal/sql"
 )
 
 func TestMetricsAndHealth(t *testing.T) {
@@ -76,4 +80,75 @@ func TestGuestDoesNotOwnImportedQueries(t *testing.T) {
 	if exported := guest.expect("GET /v1/management/definitions", "", 200); strings.Contains(exported, `"owner":"guest"`) {
 		t.Errorf("guest owns the query: %s", exported)
 	}
+}
+
+// awaitFailure waits until a query has failed, and returns what SHOW QUERIES then answers.
+func (c client) awaitFailure() string {
+	c.t.Helper()
+	for now := c.node.Broker().Metadata.Jobs(); c.node.SQL().Totals().Persistent[sql.Failed] == 0; now = c.node.Broker().Metadata.Jobs() {
+		select {
+		case <-now.Changed:
+		case <-time.After(time.Minute):
+			c.t.Fatal("no query has failed")
+		}
+	}
+	return c.run("SHOW QUERIES EXTENDED")
+}
+
+func TestImportedQueryWithoutItsOwnerStaysStopped(t *testing.T) {
+	source := start(t)
+	source.addUser("eve", "secret")
+	eve := source
+	eve.user = "eve"
+	eve.run(orders + "CREATE STREAM copy AS SELECT * FROM orders")
+	const definitions = " /v1/management/definitions"
+	ofVhost := source.onHTTPPort("").expect("GET"+definitions+"/%2F", "", 200) // has no users
+	source.onHTTPPort("").expect("DELETE /v1/users/eve", "", 204)
+	deleted := source.onHTTPPort("").expect("GET"+definitions, "", 200)
+	source.addUser("eve", "secret")
+	recreated := source.onHTTPPort("").expect("GET"+definitions, "", 200)
+
+	for _, step := range [][2]string{{"/%2F", ofVhost}, {"", deleted}, {"", recreated}} {
+		target := start(t)
+		target.onHTTPPort("").expect("POST"+definitions+step[0], step[1], 204)
+		target.addUser("eve", "secret")
+		target.run("INSERT INTO orders VALUES (1, 'tea')")
+		id := regexp.MustCompile(`CSAS_COPY_\d+`).FindString(target.awaitFailure())
+		target.expect("POST /ksql", statement("RESUME "+id), 403, "was deleted")
+		namesake := target
+		namesake.user = "eve"
+		namesake.expect("POST /ksql", statement("DROP STREAM copy"), 403, "only an administrator")
+		if rows := target.expect("POST /query-stream", statement("SELECT * FROM copy"), 200); strings.Contains(rows, "tea") {
+			t.Errorf("the query has run: %s", rows)
+		}
+		target.run("ALTER QUERY " + id + " OWNER TO eve; RESUME " + id + "; FLUSH")
+		target.expect("POST /query-stream", statement("SELECT * FROM copy"), 200, "tea")
+	}
+}
+
+func TestImportedQueryWithoutAnOwnerHasTheImportersRights(t *testing.T) {
+	const route, copying = "POST /v1/management/definitions", `{"sql_statements":[{"statement":"CREATE STREAM b AS SELECT * FROM orders"}]}`
+	c := start(t)
+	c.run(orders)
+	importer := c.onHTTPPort("")
+	mayRead := func(name, pattern string) {
+		c.onHTTPPort("").expect(route, fmt.Sprintf(`{"users":[{"name":%q,"password":"secret","tags":"administrator"}],
+			"permissions":[{"user":%[1]q,"vhost":"/","configure":".*","write":".*","read":%q}]}`, name, pattern), 204)
+	}
+	for _, importer.user = range []string{"guest", "ann"} {
+		mayRead(importer.user, "^$")
+		importer.expect(route, copying, 400, "read access to topic 'orders'")
+	}
+	mayRead("ann", ".*")
+	importer.expect(route, copying, 204)
+	mayRead("ann", "^$")
+	contains(t, c.awaitFailure(), "read access to topic 'orders'")
+	c.onHTTPPort("").expect("DELETE /v1/users/ann", "", 204)
+	c.onHTTPPort("").expect("GET /v1/management/definitions", "", 200, `"owner":"ann","owner_deleted":true`)
+}
+
+func TestSQLPortNamesTheHTTPPort(t *testing.T) {
+	c := start(t)
+	_, port, _ := strings.Cut(c.node.Address("http", false), ":")
+	c.expect("POST /v1/sql/query", "", 404, "HTTP port "+port)
 }

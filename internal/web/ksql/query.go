@@ -1,6 +1,7 @@
 package ksql
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -113,12 +114,12 @@ func sendRows(s *stream, session *sql.Session, statement sql.Statement, framing 
 		sendAbove = 0 // some clients parse each DATA frame as one row
 	}
 	appendRow := func(dst []byte, row *exec.Row) []byte { return framing.appendRow(dst, rows.Columns, row) }
-	for rows.Next() {
-		if !sendBatch(s, rows.Output(), rows.Batch(), sendAbove, appendRow) {
+	for err == nil && rows.Next() {
+		if err = s.checkLogin(); err == nil && !sendBatch(s, rows.Output(), rows.Batch(), sendAbove, appendRow) {
 			return nil
 		}
 	}
-	s.end(framing.appendEnd(nil, rows, s.failure(rows.Err())))
+	s.end(framing.appendEnd(nil, rows, s.failure(cmp.Or(err, rows.Err()))))
 	return nil
 }
 
@@ -143,13 +144,13 @@ func sendRecords(s *stream, session *sql.Session, statement sql.Statement) error
 		}
 		return append(append(dst, record.String()...), '\n')
 	}
-	for printer.Next() {
-		if !sendBatch(s, printer.Output(), printer.Batch(), writeStep, appendRecord) {
+	for err == nil && printer.Next() {
+		if err = s.checkLogin(); err == nil && !sendBatch(s, printer.Output(), printer.Batch(), writeStep, appendRecord) {
 			return nil
 		}
 	}
 	var last []byte
-	if e := s.failure(printer.Err()); e != nil {
+	if e := s.failure(cmp.Or(err, printer.Err())); e != nil {
 		last = append(appendJSON(nil, e), '\n')
 	}
 	s.end(last)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
 	"github.com/polylog-mq/polylog/internal/security/audit"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // times holds writeTime and watchInterval, which tests shorten.
@@ -40,6 +41,11 @@ type stream struct {
 	ctx     context.Context //nolint:containedctx // a stream lives for one request
 	cancel  context.CancelCauseFunc
 	watcher sync.WaitGroup
+	// checking serializes checkLogin, so that an invalid login is audited once.
+	checking sync.Mutex
+	// The login was last found valid at checkedAt, with the users and tokens of checked.
+	checked   *access.Snapshot
+	checkedAt time.Time
 
 	mu sync.Mutex // guards the response and keepAlive
 	// keepAlive is set while the format allows empty lines, which keep proxies from closing an idle response.
@@ -68,9 +74,7 @@ func (s *stream) watch() {
 			return
 		case <-ticker.C:
 		}
-		// The request's own audit entry belongs to the handler's goroutine.
-		if _, err := s.c.node.Identify(s.c.WithContext(audit.WithRequest(s.ctx, new(audit.Request)))); err != nil {
-			s.cancel(failure(http.StatusUnauthorized, "the login is no longer valid: %v", err))
+		if s.checkLogin() != nil {
 			return
 		}
 		s.mu.Lock()
@@ -79,6 +83,29 @@ func (s *stream) watch() {
 		}
 		s.mu.Unlock()
 	}
+}
+
+// checkLogin ends the stream, and fails, if the client's login is no longer valid. It is called after
+// a batch was read and before that is passed on, so no row that follows a revocation gets through.
+func (s *stream) checkLogin() error {
+	s.checking.Lock()
+	defer s.checking.Unlock()
+	if login, ok := errors.AsType[*ksqltypes.Error](context.Cause(s.ctx)); ok {
+		return login
+	}
+	users := s.c.node.Broker().Metadata.AccessSnapshot()
+	if users == s.checked && time.Since(s.checkedAt) < loginReuseTime {
+		return nil
+	}
+	// The request's own audit entry belongs to the handler's goroutine.
+	_, err := s.c.node.Identify(s.c.WithContext(audit.WithRequest(s.ctx, new(audit.Request))))
+	if err != nil {
+		err = failure(http.StatusUnauthorized, "the login is no longer valid: %v", err)
+		s.cancel(err)
+		return err
+	}
+	s.checked, s.checkedAt = users, time.Now()
+	return nil
 }
 
 // start sends the status and the first bytes, which may be none.

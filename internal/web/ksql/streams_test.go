@@ -157,3 +157,32 @@ func TestStreamsEndWithTheLogin(t *testing.T) {
 		acks.line(`"error_code":40100`)
 	})
 }
+
+func TestNoRowFollowsARevocation(t *testing.T) {
+	c := start(t)
+	c.run(orders)
+	c.addUser("ann", "secret")
+	var token struct{ ID, Secret string }
+	if err := json.Unmarshal([]byte(c.onHTTPPort("").open("POST /v1/tokens", strings.NewReader(`{"user":"ann"}`)).rest()), &token); err != nil {
+		t.Fatal(err)
+	}
+	unwatched, login := c.withTimes(time.Minute, time.Hour), []string{"Authorization", "Bearer " + token.Secret}
+	rows := unwatched.open("POST /query-stream", strings.NewReader(statement("SELECT * FROM orders EMIT CHANGES LIMIT 2")), login...)
+	records := unwatched.open("POST /query", strings.NewReader(statement("PRINT orders LIMIT 2")), login...)
+	body, in := io.Pipe()
+	defer in.Close()
+	go fmt.Fprint(in, "{\"target\":\"orders\"}\n{\"item\":\"before\"}\n")
+	acks := unwatched.open("POST /inserts-stream", body, login...)
+	acks.line(`"ok"`)
+	rows.line("queryId")
+	rows.line("before")
+	records.line("format")
+	records.line("before")
+
+	c.onHTTPPort("").expect("DELETE /v1/tokens/"+token.ID, "", 204)
+	fmt.Fprintln(in, `{"item":"after"}`)
+	acks.line(`"error_code":40100`)
+	c.run("INSERT INTO orders VALUES (1, 'after')")
+	rows.line(`"error_code":40100`)
+	records.line(`"error_code":40100`)
+}

@@ -30,26 +30,30 @@ func (o *objects) addSQL(engine *sql.Engine, vhost, said string) error {
 }
 
 // definition executes the statement with the rights of its owner. The importing user is an
-// administrator, who could give the query to any user anyway.
+// administrator, who could give the query to any user anyway. A query whose owner is gone is created
+// but does not run, because it would otherwise gain the importing user's rights.
 func (x *statementInfo) definition(im *importing) definition {
 	vhost := im.vhostOf(x.Vhost)
 	what := called("SQL statement", fmt.Sprintf("%.80s", x.Statement), vhost)
 	return definition{what, func() error {
-		who := im.broker.Metadata.AccessSnapshot().LoggedIn(im.who, x.Owner)
-		owned := x.Owner != "" && who.Stored
-		if !owned {
-			who = im.who
+		exported, who, owner := x.Exported, im.who, im.who
+		switch named := im.broker.Metadata.AccessSnapshot().LoggedIn(im.who, x.Owner); {
+		case x.OwnerDeleted || x.Owner != "" && !named.Stored:
+			exported.OwnerDeleted = true
+		case x.Owner != "":
+			who, owner = named, named
+		case who.Name == access.GuestName && who.Loopback:
+			// The CLI logs in as guest by default, and deleting that user must not stop the query. The
+			// client is on this machine, so it could have created the same query without a login.
+			owner = access.Principal{Tenant: who.Tenant, Host: who.Host, Loopback: true}
 		}
-		if x.Owner == "" && who.Name == access.GuestName && who.Loopback {
-			// The CLI logs in as guest by default. Deleting that user must not stop the query.
-			who = access.Principal{Tenant: who.Tenant, Host: who.Host, Loopback: true}
-		}
-		err := im.sql.NewSession(who, vhost).Import(context.Background(), x.Exported)
+		err := im.sql.NewSession(who, vhost).Import(context.Background(), exported, owner)
 		if e, ok := errors.AsType[*sql.Error](err); ok && e.Kind == sql.Unavailable {
 			return fmt.Errorf("%w: %w", broker.ErrUnavailable, err)
 		}
-		if err == nil && x.Owner != "" && !owned {
-			im.note(what, importWarning{fmt.Errorf("there is no user '%s', so the importing user is the owner", x.Owner)})
+		if err == nil && exported.OwnerDeleted {
+			im.note(what, importWarning{fmt.Errorf("its owner '%s' was deleted or does not exist here; only administrators can change it, "+
+				"and a query stays stopped until ALTER QUERY names an owner", x.Owner)})
 		}
 		return err
 	}}
