@@ -45,7 +45,9 @@ func TestDefinitions(t *testing.T) {
 		DEFINE least='7'; SET 'auto.offset.reset'='earliest';
 		CREATE STREAM y AS SELECT k, n FROM z WHERE n > ${least}; PAUSE ALL;
 		CREATE TABLE a AS SELECT k, COUNT(*) FROM y GROUP BY k;
-		INSERT INTO y SELECT * FROM ended`)
+		INSERT INTO y SELECT * FROM ended;
+		CREATE TYPE gone AS INT; CREATE STREAM typed AS SELECT k, CAST(NULL AS gone) AS g FROM ended; DROP TYPE gone;
+		ALTER STREAM z ADD COLUMN later INT`)
 	export := func(c client) (whole, statements string) {
 		whole = c.onHTTPPort("").expect("GET /v1/management/definitions", "", 200)
 		var parts map[string]json.RawMessage
@@ -55,7 +57,7 @@ func TestDefinitions(t *testing.T) {
 		return whole, string(parts["sql_statements"])
 	}
 	whole, want := export(source)
-	contains(t, want, `"paused":true`, `"owner":"ann"`, `"auto.offset.reset":"earliest"`, "N DECIMAL(5, 2)", "WRAP_SINGLE_VALUE=false", "CREATE STREAM ENDED (")
+	contains(t, want, `"types":{"GONE":"INTEGER"}`, `"value_columns":{`, `"paused":true`, `"owner":"ann"`, `"auto.offset.reset":"earliest"`, "N DECIMAL(5, 2)", "WRAP_SINGLE_VALUE=false", "CREATE STREAM ENDED (")
 	for range 2 {
 		target.onHTTPPort("").expect("POST /v1/management/definitions", whole, 204)
 		if _, got := export(target); got != want {

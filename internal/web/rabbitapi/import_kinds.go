@@ -99,7 +99,7 @@ var kinds = []kind{
 		reader(bindingInfo{Kind: "queue"}),
 	}, {
 		"sql_statements", "SQL statement", 1, false,
-		[]string{"vhost", "statement", "properties", "owner", "paused"},
+		statementFields(),
 		reader(statementInfo{}),
 	}, {
 		"parameters", "parameter", 1, false,

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -15,6 +17,16 @@ import (
 type statementInfo struct {
 	Vhost string `json:"vhost,omitempty"`
 	sql.Exported
+}
+
+// statementFields returns the JSON fields of statementInfo, so that an import accepts all that an export writes.
+func statementFields() (names []string) {
+	for _, f := range reflect.VisibleFields(reflect.TypeFor[statementInfo]()) {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // addSQL exports a vhost's SQL definitions under the vhost name said.
