@@ -91,14 +91,16 @@ func (o *Operator) Queue(ctx context.Context, name string) (apitypes.Queue, erro
 	return o.describeQueue(ctx, q)
 }
 
-// recountTime is how long a description waits for current counts from a queue's leader. During an
-// outage it shows the last known counts.
+// recountTime is how long a description waits for a queue's current settings and counts. During
+// an outage it shows the last known ones.
 const recountTime = time.Second
 
 func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes.Queue, error) {
 	brief, cancel := context.WithTimeout(ctx, recountTime)
 	defer cancel()
-	_ = Recount(brief, []*queues.Queue{q}) // see recountTime
+	// The effective settings come from this node's replica, which may not have the last change yet.
+	_ = broker.AwaitContext(brief, func(done func(error)) { o.broker.ReadBarrier(q.Partition().Shard(), done) })
+	_ = Recount(brief, []*queues.Queue{q})
 	out := o.summarizeQueue(q)
 	out.Settings = describeSettings(q)
 	if d, _ := sqs.DefinitionOf(q); d != nil {
