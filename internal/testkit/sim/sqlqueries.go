@@ -200,13 +200,16 @@ func wantPairs(a, b []sqlRow) (want []string) {
 // wantJoined joins the last rows of two tables, the left one's by the given column.
 func wantJoined(on func(sqlRow) string) func(a, b []sqlRow) []string {
 	current := func(changes []sqlRow) map[string]sqlRow {
+		// A key's row is its last record in the partition that has its highest timestamp. The changes are
+		// sorted by partition and offset, so the higher partition wins a tie.
 		rows := map[string]sqlRow{}
-		slices.SortStableFunc(changes, func(x, y sqlRow) int { return cmp.Compare(x.time, y.time) }) // the higher partition wins a tie
 		for _, r := range changes {
-			if rows[r.k] = r; r.g == "" {
-				delete(rows, r.k)
+			if old, found := rows[r.k]; !found || r.time >= old.time || r.partition == old.partition {
+				r.time = max(r.time, old.time)
+				rows[r.k] = r
 			}
 		}
+		maps.DeleteFunc(rows, func(_ string, r sqlRow) bool { return r.g == "" })
 		return rows
 	}
 	return func(a, b []sqlRow) (want []string) {
