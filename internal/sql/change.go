@@ -26,6 +26,7 @@ import (
 // change is the execution of CREATE, INSERT INTO ... SELECT, ALTER or DROP.
 type change struct {
 	*execution
+	client shard.Client
 	// planned and known are those of the current attempt.
 	planned *plan.Result
 	known   *definitions
@@ -39,9 +40,10 @@ func (x *execution) change(ctx context.Context) (Answer, error) {
 		return nil, err
 	}
 	defer func() { <-x.engine.changing }()
-	// A client that leaves must not leave half a statement behind.
+	c := &change{execution: x, client: shard.ClientOf(ctx)}
+	// A disconnect alone must not leave half a statement behind. A step that the cluster holds up
+	// is still dropped, through c.client.
 	ctx = context.WithoutCancel(ctx)
-	c := &change{execution: x}
 	for attempt := 1; ; attempt++ {
 		command, err := c.attempt(ctx)
 		overtaken := errors.Is(err, relation.ErrStale) || errors.Is(err, job.ErrUnknown) || errors.Is(err, broker.ErrTopicExists)
@@ -74,7 +76,7 @@ func (c *change) attempt(ctx context.Context) (_ *Command, err error) {
 	if err := broker.Await(func(done func(error)) { b.RequireLevel(member.Level2, done) }); err != nil {
 		return nil, err
 	}
-	if err := c.createTopics(shard.ClientOf(ctx)); err != nil {
+	if err := c.createTopics(c.client); err != nil {
 		return nil, err
 	}
 	ids, created, err := c.register(ctx, p.Subjects)
@@ -90,7 +92,7 @@ func (c *change) attempt(ctx context.Context) (_ *Command, err error) {
 		return nil, err
 	}
 	j, err := broker.AwaitValue(func(done func(*job.Job, error)) {
-		b.Metadata.ChangeRelations(shard.ClientOf(ctx), relations, jobCommand, done)
+		b.Metadata.ChangeRelations(c.client, relations, jobCommand, done)
 	})
 	if err != nil {
 		return nil, err
@@ -300,7 +302,7 @@ func (c *caller) subjectsOf(r *plan.Relation) (names []subject.Name) {
 func (c *change) deleteTopic(ctx context.Context, r *plan.Relation, command *Command) error {
 	if t := c.engine.broker.Metadata.TopicOf(c.tenant, r.Topic); t != nil {
 		command.Message += fmt.Sprintf(" The %s %s was deleted.", describeTopic(t).Kind, syntax.QuoteString(t.Name))
-		if err := c.engine.deleteLog(shard.ClientOf(ctx), t); err != nil {
+		if err := c.engine.deleteLog(c.client, t); err != nil {
 			return errorf(kindOf(err), nil, "the %s was dropped, but deleting its topic %s failed: %v", r.Kind(), syntax.QuoteString(r.Topic), err)
 		}
 	}

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -209,8 +210,9 @@ func (x *execution) execute(ctx context.Context) (Answer, error) {
 	case *syntax.AssertValues, *syntax.AssertRelation:
 		return nil, errorf(Invalid, tree, "this ASSERT belongs in a test file: run the file with polylog sql test")
 	}
-	// The other statements must see what was changed through other nodes.
-	if err := x.engine.broker.Metadata.AwaitDefinitions(); err != nil {
+	// The other statements must see what was changed through other nodes. A client that has given
+	// up during that wait may have continued at another node.
+	if err := cmp.Or(x.engine.broker.Metadata.AwaitDefinitions(), context.Cause(ctx)); err != nil {
 		return nil, err
 	}
 	switch tree := x.statement.Tree.(type) {

@@ -55,11 +55,19 @@ var overtakings = []overtaking{
 		viaAdmin("GET", "/v1/exchanges/x", ""), "200 OK", "200 OK",
 	},
 	{
+		"SQL DROP", viaSQL("CREATE STREAM IF NOT EXISTS kept (n INT) WITH (KAFKA_TOPIC='kept', VALUE_FORMAT='JSON', PARTITIONS=1);"),
+		viaSQL("DROP STREAM kept DELETE TOPIC;"), viaSQL("INSERT INTO kept VALUES (1);"), viaAdmin("GET", "/v1/topics/kept", ""), "200 OK", "200 OK",
+	},
+	{
 		"Kafka DeleteTopics", viaAdmin("GET", "/v1/queues", ""), viaKafka(&kmsg.DeleteTopicsRequest{
 			TimeoutMillis: 60_000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("again")}},
 		}),
 		viaSQS("CreateQueue", `{"QueueName":"again"}`), viaSQS("GetQueueUrl", `{"QueueName":"again"}`), "200 OK", "200 OK",
 	},
+}
+
+func viaSQL(statement string) request {
+	return viaAdmin("POST", "/v1/sql/ksql", fmt.Sprintf(`{"ksql":%q}`, statement))
 }
 
 var createTable = viaDynamoDB("CreateTable", `{"TableName":"leases","BillingMode":"PAY_PER_REQUEST",
