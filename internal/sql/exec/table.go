@@ -92,6 +92,7 @@ func (o *latestRows) change(b *batch, row int) {
 		previous := readValues(head[:], stored)
 		var replaces bool
 		if claim, replaces = (Claim{Time: head[0].Int, Partition: head[1].Int}).Update(claim); !replaces {
+			o.c.count(Late)
 			return
 		}
 		if o.step.Previous && head[2].Int == notDeleted {
