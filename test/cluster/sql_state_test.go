@@ -20,7 +20,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-var sqlState = flag.Int("sql-state", 0, "MiB of state in the tests of large SQL state; 0 skips them")
+var sqlState = flag.Int("sql-state", 16, "MiB of state in the tests of large SQL state; make sql-state raises it")
 
 // textBytes is the size of the text that the query keeps for each key.
 const textBytes = 1024
@@ -32,13 +32,6 @@ type largeState struct {
 	keys     int
 	producer *kgo.Client
 	sink     *sinkReader
-}
-
-func needLargeState(t *testing.T) {
-	t.Helper()
-	if *sqlState == 0 {
-		t.Skip("run by make sql-state")
-	}
 }
 
 // firstText returns a key's text, which does not compress well.
@@ -117,7 +110,6 @@ func queryStatus(t *testing.T, s *harness.Server) *ksqltypes.Status {
 }
 
 func TestSQLStateFailsOver(t *testing.T) {
-	needLargeState(t)
 	nodes := three(t)
 	until(t, nodes[1], "led by all nodes", spread)
 	servers := slices.Collect(maps.Values(nodes))
@@ -141,7 +133,6 @@ func TestSQLStateFailsOver(t *testing.T) {
 }
 
 func TestSQLStateLargerThanMemory(t *testing.T) {
-	needLargeState(t)
 	size := int64(*sqlState) << 20
 	s := harness.Start(t, "--sql-memory", fmt.Sprint(size/10>>10, "KiB"))
 	l := loadLargeState(t, s)
