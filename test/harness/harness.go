@@ -267,8 +267,30 @@ func (s *Server) Stop() time.Duration {
 	return time.Since(began)
 }
 
-// Freeze stops the process from running (SIGSTOP); Thaw lets it go on.
-func (s *Server) Freeze() { s.signal(syscall.SIGSTOP) }
+// Freeze stops the process from running (SIGSTOP); Thaw lets it go on. On a busy machine threads
+// keep running for a while after the signal, so on Linux Freeze waits until all have stopped.
+func (s *Server) Freeze() {
+	s.signal(syscall.SIGSTOP)
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	for hasRunningThread(s.cmd.Process.Pid) {
+		<-tick.C
+	}
+}
+
+// hasRunningThread reports whether /proc lists a thread of the process that is neither stopped
+// nor dead.
+func hasRunningThread(pid int) bool {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
+	for _, file := range files {
+		// The state follows the program's name, which is in parentheses.
+		stat, err := os.ReadFile(file)
+		if state := stat[bytes.LastIndexByte(stat, ')')+1:]; err == nil && !bytes.ContainsAny(state[:min(2, len(state))], "TtZX") {
+			return true
+		}
+	}
+	return false
+}
 
 // Thaw undoes Freeze.
 func (s *Server) Thaw() { s.signal(syscall.SIGCONT) }
