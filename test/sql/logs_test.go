@@ -128,7 +128,12 @@ func TestQueueSourceIsObserved(t *testing.T) {
 	take(`{"N":1}`)
 	w.execute("RESUME ALL;")
 	w.wantRows(selectCopied, "[1]", "[2]")
-	w.wantRows("SELECT n FROM numbers;", "[2]")
+	// AMQP does not confirm an automatic acknowledgement, so the message may still be in flight.
+	w.eventually("only the second message is left", func() bool {
+		rows, err := w.client.Rows("SELECT n FROM numbers;")
+		check(t, err)
+		return len(rows) == 1 && rows[0] == "[2]"
+	})
 	take(`{"N":2}`)
 }
 
