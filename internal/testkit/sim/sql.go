@@ -60,9 +60,12 @@ func (q sqlQuery) jobPlan(w *world) *jobPlan {
 		return fmt.Sprintf("WITH (KAFKA_TOPIC='%s', VALUE_FORMAT='DELIMITED')", name)
 	}
 	var sources strings.Builder
-	for i, kind := range q.sources {
-		name, key := string(rune('a'+i)), map[string]string{"STREAM": "KEY", "TABLE": "PRIMARY KEY"}[kind]
-		fmt.Fprintf(&sources, "CREATE %s %s (k STRING %s, g STRING, n BIGINT) %s;", kind, name, key, addTopic(name, 3-i))
+	for i, name := range q.sources {
+		kind, key := "STREAM", "KEY"
+		if isTable(name) {
+			kind, key = "TABLE", "PRIMARY KEY"
+		}
+		fmt.Fprintf(&sources, "CREATE %s %s (id STRING %s, g STRING, n BIGINT) %s;", kind, name, key, addTopic(name, 3-i))
 	}
 	script += sources.String() + fmt.Sprintf("CREATE %s result %s AS %s;", q.sink, addTopic("result", 4), q.text)
 	if _, err := sandbox.Execute(script); err != nil {

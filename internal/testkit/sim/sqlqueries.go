@@ -1,41 +1,33 @@
 package sim
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/sqlnaive"
 )
 
-// sqlQuery is a persistent query whose result does not depend on how its partitions interleave, with
-// a direct computation of that result. Its sources are named a and b, and have the columns k (the
-// key), g and n, where n is unique.
+// sqlQuery is a persistent query whose result does not depend on how its partitions interleave, so that
+// package sqlnaive can compute it. Its sources have the columns id (the key), g and n, where n is
+// unique. It selects its key first, and if it has a window, the window's start last.
 type sqlQuery struct {
 	name string
-	// sources and sink are "STREAM" or "TABLE".
-	sources    []string
+	// sources are the names of the sources. A table's name begins with T.
+	sources []string
+	// sink is "STREAM" or "TABLE".
 	sink, text string
 	// backfill is as in jobPlan.
 	backfill int
 	// key chooses the key of a record. Without it, one of 30 keys is drawn.
 	key func(rng *rand.Rand) int
-	// want returns the sink's records as "key=value", in any order. With final, they are only the
-	// last record of each key that is not deleted.
-	want  func(a, b []sqlRow) []string
-	final bool
-}
-
-// sqlRow is a record of a source. Its g is "" if it is a tombstone.
-type sqlRow struct {
-	partition int
-	time      int64
-	k, g      string
-	n         int64
+	// final means that only the last record of each key in the sink is promised, and not every record.
+	final, windowed bool
 }
 
 // Event time advances by rowInterval with each record, and windows last windowSize, in ms.
@@ -44,45 +36,39 @@ const (
 	windowSize  = 5000
 )
 
+func isTable(source string) bool { return source[0] == 'T' }
+
 func sqlQueries() []sqlQuery {
-	stream, tables := []string{"STREAM"}, []string{"TABLE", "TABLE"}
+	const pairs = "SELECT a.id AS id, a.n AS x, b.n AS y "
+	stream, tables := []string{"S1"}, []string{"T1", "T2"}
 	return []sqlQuery{{
-		name: "repartition", sources: stream, sink: "STREAM", want: wantRepartitioned,
-		text: "SELECT g, n * 2 AS twice FROM a WHERE n % 5 <> 0 PARTITION BY g",
+		name: "repartition", sources: stream, sink: "STREAM",
+		text: "SELECT g AS g, n * 2 AS twice FROM s1 WHERE n % 5 <> 0 PARTITION BY g",
 	}, groupedCount(), {
-		name: "windows", sources: stream, sink: "TABLE", want: wantWindows,
-		text: "SELECT g, COUNT(*) AS total, SUM(n) AS summed FROM a WINDOW TUMBLING (SIZE 5 SECONDS) GROUP BY g EMIT FINAL",
+		name: "windows", sources: stream, sink: "TABLE", windowed: true,
+		text: "SELECT g AS g, COUNT(*) AS total, SUM(n) AS summed, WINDOWSTART AS since FROM s1 " +
+			"WINDOW TUMBLING (SIZE 5 SECONDS, GRACE PERIOD 0 SECONDS) GROUP BY g EMIT FINAL",
 	}, {
-		name: "stream-join", sources: []string{"STREAM", "STREAM"}, sink: "STREAM", want: wantPairs,
-		text: "SELECT a.k, a.n, b.n FROM a JOIN b WITHIN 5 SECONDS GRACE PERIOD 90 SECONDS ON a.k = b.k",
+		name: "stream-join", sources: []string{"S1", "S2"}, sink: "STREAM",
+		text: pairs + "FROM s1 a JOIN s2 b WITHIN 5 SECONDS GRACE PERIOD 90 SECONDS ON a.id = b.id",
 	}, {
-		name: "table-join", sources: tables, sink: "TABLE", final: true, want: wantJoined(func(r sqlRow) string { return r.k }),
-		text: "SELECT a.k, a.n, b.n FROM a JOIN b ON a.k = b.k",
+		name: "table-join", sources: tables, sink: "TABLE", final: true, text: pairs + "FROM t1 a JOIN t2 b ON a.id = b.id",
 	}, {
-		name: "foreign-key-join", sources: tables, sink: "TABLE", final: true, want: wantJoined(func(r sqlRow) string { return r.g }),
-		text: "SELECT a.k, a.n, b.n FROM a JOIN b ON a.g = b.k",
+		name: "foreign-key-join", sources: tables, sink: "TABLE", final: true, text: pairs + "FROM t1 a JOIN t2 b ON a.g = b.id",
 	}, skewedJoin()}
 }
 
 func groupedCount() sqlQuery {
 	return sqlQuery{
-		name: "count", sources: []string{"STREAM"}, sink: "TABLE", text: "SELECT k, COUNT(*) AS total FROM a GROUP BY k",
+		name: "count", sources: []string{"S1"}, sink: "TABLE", text: "SELECT id AS id, COUNT(*) AS total FROM s1 GROUP BY id",
 		key: func(rng *rand.Rand) int { return rng.IntN(150) },
-		want: func(a, _ []sqlRow) (want []string) {
-			counts := map[string]int{}
-			for _, r := range a {
-				counts[r.k]++
-				want = append(want, fmt.Sprintf("%s=%d", r.k, counts[r.k]))
-			}
-			return want
-		},
 	}
 }
 
 func skewedJoin() sqlQuery {
 	return sqlQuery{
-		name: "skewed-join", sources: []string{"STREAM", "TABLE"}, sink: "STREAM", backfill: 12_000, want: wantLookups,
-		text: "SELECT a.k, a.n, b.n FROM a LEFT JOIN b ON a.k = b.k",
+		name: "skewed-join", sources: []string{"S1", "T2"}, sink: "STREAM", backfill: 12_000,
+		text: "SELECT a.id AS id, a.n AS x, b.n AS y FROM s1 a LEFT JOIN t2 b ON a.id = b.id",
 		key:  func(rng *rand.Rand) int { return max(rng.IntN(100)-80, 0) },
 	}
 }
@@ -94,7 +80,7 @@ func (q sqlQuery) input(rng *rand.Rand, source, partition, partitions, n int) re
 		key = q.key(rng)
 	}
 	r := record.Record{Timestamp: int64(n) * rowInterval, Value: fmt.Appendf(nil, "%d,%d", rng.IntN(8), n)}
-	if q.sources[source] == "TABLE" {
+	if isTable(q.sources[source]) {
 		if !q.final {
 			key += partition - key%partitions
 		}
@@ -102,7 +88,7 @@ func (q sqlQuery) input(rng *rand.Rand, source, partition, partitions, n int) re
 			r.Value = nil
 		}
 	}
-	if q.name == "windows" && rng.IntN(10) == 0 { // some of these are late
+	if q.windowed && rng.IntN(10) == 0 { // some of these are late
 		r.Timestamp = max(r.Timestamp-rng.Int64N(2*windowSize), 0)
 	}
 	r.Key = fmt.Append(nil, key)
@@ -111,17 +97,7 @@ func (q sqlQuery) input(rng *rand.Rand, source, partition, partitions, n int) re
 
 // verify implements jobPlan.verify.
 func (q sqlQuery) verify(topics []topicRecords) error {
-	var sources [2][]sqlRow
-	for i, t := range topics[:len(q.sources)] {
-		for partition, records := range t {
-			for _, r := range records {
-				row := sqlRow{partition: partition, time: r.Timestamp, k: string(r.Key)}
-				_, _ = fmt.Sscan(strings.Replace(string(r.Value), ",", " ", 1), &row.g, &row.n) // a tombstone has neither
-				sources[i] = append(sources[i], row)
-			}
-		}
-	}
-	got, want := q.results(topics[len(q.sources)]), q.want(sources[0], sources[1])
+	got, want := q.results(topics[len(q.sources)]), q.interpret(topics)
 	slices.Sort(got)
 	slices.Sort(want)
 	for i := range max(len(got), len(want)) {
@@ -135,7 +111,7 @@ func (q sqlQuery) verify(topics []topicRecords) error {
 	return nil
 }
 
-// results returns the sink's records in the form of sqlQuery.want.
+// results returns the sink's records as "key=value", or "key@start=value" with a window.
 func (q sqlQuery) results(sink topicRecords) (rows []string) {
 	last := map[string]string{}
 	for _, r := range slices.Concat(sink...) {
@@ -154,88 +130,38 @@ func (q sqlQuery) results(sink topicRecords) (rows []string) {
 	return rows
 }
 
-func wantRepartitioned(a, _ []sqlRow) (want []string) {
-	for _, r := range a {
-		if r.n%5 != 0 {
-			want = append(want, fmt.Sprintf("%s=%d", r.g, 2*r.n))
-		}
-	}
-	return want
-}
-
-// wantWindows leaves out the rows that are late in their partition, and the windows that some
-// partition has not passed.
-func wantWindows(a, _ []sqlRow) (want []string) {
-	type window struct {
-		g     string
-		start int64
-	}
-	var streamTimes [3]int64
-	counts, sums := map[window]int{}, map[window]int64{}
-	for _, r := range a {
-		streamTimes[r.partition] = max(streamTimes[r.partition], r.time)
-		if w := (window{r.g, r.time - r.time%windowSize}); w.start+windowSize > streamTimes[r.partition] {
-			counts[w], sums[w] = counts[w]+1, sums[w]+r.n
-		}
-	}
-	for w, count := range counts {
-		if w.start+windowSize <= slices.Min(streamTimes[:]) {
-			want = append(want, fmt.Sprintf("%s@%d=%d,%d", w.g, w.start, count, sums[w]))
-		}
-	}
-	return want
-}
-
-func wantPairs(a, b []sqlRow) (want []string) {
-	for _, left := range a {
-		for _, right := range b {
-			if left.k == right.k && max(left.time-right.time, right.time-left.time) <= windowSize {
-				want = append(want, fmt.Sprintf("%s=%d,%d", left.k, left.n, right.n))
+// interpret returns what the sink should hold according to the naive interpreter, in the form of results.
+func (q sqlQuery) interpret(topics []topicRecords) (rows []string) {
+	sources := map[string][][]sqlnaive.Record{}
+	for i, name := range q.sources {
+		sources[name] = make([][]sqlnaive.Record, len(topics[i]))
+		for partition, records := range topics[i] {
+			for _, r := range records {
+				sources[name][partition] = append(sources[name][partition], decodeInput(r))
 			}
 		}
 	}
-	return want
+	for _, row := range sqlnaive.Interpret(q.text, sources, !q.final) {
+		cells := make([]string, len(row))
+		for i, v := range row {
+			if v != nil {
+				cells[i] = fmt.Sprint(v)
+			}
+		}
+		if q.windowed {
+			cells[0] += "@" + cells[len(cells)-1]
+		}
+		rows = append(rows, cells[0]+"="+strings.Join(cells[1:], ","))
+	}
+	return rows
 }
 
-// wantJoined joins the last rows of two tables, the left one's by the given column.
-func wantJoined(on func(sqlRow) string) func(a, b []sqlRow) []string {
-	current := func(changes []sqlRow) map[string]sqlRow {
-		// A key's row is its last record in the partition that has its highest timestamp. The changes are
-		// sorted by partition and offset, so the higher partition wins a tie.
-		rows := map[string]sqlRow{}
-		for _, r := range changes {
-			if old, found := rows[r.k]; !found || r.time >= old.time || r.partition == old.partition {
-				r.time = max(r.time, old.time)
-				rows[r.k] = r
-			}
-		}
-		maps.DeleteFunc(rows, func(_ string, r sqlRow) bool { return r.g == "" })
-		return rows
+// decodeInput decodes a record that sqlQuery.input has created.
+func decodeInput(r record.Record) sqlnaive.Record {
+	decoded := sqlnaive.Record{Time: r.Timestamp, Key: string(r.Key)}
+	if g, digits, found := strings.Cut(string(r.Value), ","); found {
+		n, _ := strconv.ParseInt(digits, 10, 64) // input wrote a number
+		decoded.Columns = map[string]any{"G": g, "N": n}
 	}
-	return func(a, b []sqlRow) (want []string) {
-		others := current(b)
-		for _, left := range current(a) {
-			if right, ok := others[on(left)]; ok {
-				want = append(want, fmt.Sprintf("%s=%d,%d", left.k, left.n, right.n))
-			}
-		}
-		return want
-	}
-}
-
-// wantLookups joins each row of a stream with the table as of the row's timestamp.
-func wantLookups(a, b []sqlRow) (want []string) {
-	byTime := func(x, y sqlRow) int { return cmp.Compare(x.time, y.time) }
-	slices.SortFunc(a, byTime)
-	slices.SortFunc(b, byTime)
-	table := map[string]string{}
-	for _, r := range a {
-		for ; len(b) > 0 && b[0].time <= r.time; b = b[1:] {
-			if table[b[0].k] = fmt.Sprint(b[0].n); b[0].g == "" {
-				delete(table, b[0].k)
-			}
-		}
-		want = append(want, fmt.Sprintf("%s=%d,%s", r.k, r.n, table[r.k]))
-	}
-	return want
+	return decoded
 }

@@ -4,6 +4,8 @@
 //	Generate(seed) --> Case --Setup, Query, Inputs--> the engine --sink's records--> Case.Check
 //	                     \------> the interpreter ------rows-------------------------^
 //
+// The simulator checks its own queries and data with [Interpret].
+//
 // The interpreter shares only the parser with the engine. It walks the syntax tree once for each row,
 // holds all rows in slices, and has no batches, stages, state or watermarks. It knows the part of the
 // language that the generator writes, and panics at anything else.

@@ -15,6 +15,8 @@ type row struct {
 	// columns has each value under "NAME" and under "SOURCE.NAME". A missing column is NULL.
 	columns object
 	time    int64
+	// partition is that of the source's record.
+	partition int
 	// noValue is set for a stream's record whose value is null.
 	noValue bool
 	// replaced is set for a version that was replaced or deleted, at the time until.

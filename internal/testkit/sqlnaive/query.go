@@ -24,13 +24,47 @@ type interpreter struct {
 	inputs []Input
 	// history is set for a query over history, which sees only final rows.
 	history bool
+	// partitions, unless it is nil, has the number of each topic's partitions, and means that none of them
+	// becomes idle. everyChange is as in Interpret.
+	partitions  map[string]int
+	everyChange bool
+}
+
+// inOrderOfChanges sorts the records of each of a table's keys by the highest timestamp that the key
+// has had in the record's partition, and then by partition. The last one is the key's row.
+func inOrderOfChanges(inputs []Input) []Input {
+	type change struct {
+		Input
+		highest int64
+	}
+	changes, highest := map[any][]change{}, map[[2]any]int64{}
+	for _, in := range inputs {
+		place := [2]any{in.id, in.Partition}
+		highest[place] = max(highest[place], in.Timestamp)
+		changes[in.id] = append(changes[in.id], change{in, highest[place]})
+	}
+	for _, list := range changes {
+		slices.SortStableFunc(list, func(a, b change) int {
+			return cmp.Or(cmp.Compare(a.highest, b.highest), cmp.Compare(a.Partition, b.Partition))
+		})
+	}
+	return each(inputs, func(in Input) Input {
+		next := changes[in.id][0]
+		changes[in.id] = changes[in.id][1:]
+		return next.Input
+	})
 }
 
 // read returns a declared stream or table. Its topic has the same name.
 func (in interpreter) read(name string) relation {
 	result, last := relation{table: isTable(name)}, map[any]int{}
-	for _, input := range keep(in.inputs, func(input Input) bool { return input.Topic == name }) {
+	inputs := keep(in.inputs, func(input Input) bool { return input.Topic == name })
+	if result.table {
+		inputs = inOrderOfChanges(inputs)
+	}
+	for _, input := range inputs {
 		r := row{columns: object{"ID": input.id, "ROWTIME": input.Timestamp}, time: input.Timestamp, noValue: input.columns == nil}
+		r.partition = input.Partition
 		maps.Copy(r.columns, input.columns)
 		if i, found := last[input.id]; found && result.table {
 			result.rows[i].replaced, result.rows[i].until = true, r.time
@@ -158,15 +192,15 @@ func number(rows []row, c *syntax.Call) (result []row) {
 
 // groups returns a row for each group, or for each of its windows. A group stays when it has lost all its rows.
 func (in interpreter) groups(rows []row, q *syntax.Query) (result []row) {
-	var streamTime int64
-	for _, r := range rows {
-		streamTime = max(streamTime, r.time)
-	}
+	rows, watermark := in.onTime(rows, q)
 	for _, group := range partition(rows, q.GroupBy) {
 		if !in.history && slices.Contains(group[0].values(q.GroupBy), nil) {
 			continue // a table has no NULL key
 		}
 		if q.Window == nil {
+			for n := 1; in.everyChange && n < len(group); n++ {
+				result = append(result, row{columns: group[0].columns, group: group[:n]})
+			}
 			result = append(result, row{columns: group[0].columns, group: current(group)})
 			continue
 		}
@@ -175,12 +209,31 @@ func (in interpreter) groups(rows []row, q *syntax.Query) (result []row) {
 			if q.Window.Kind == syntax.Session {
 				closesAt += q.Window.Size.Milliseconds() + 1
 			}
-			if q.Emit != syntax.EmitFinal || closesAt <= streamTime {
+			if q.Emit != syntax.EmitFinal || closesAt <= watermark {
 				result = append(result, row{columns: group[0].columns, group: w.rows}.with("WINDOWSTART", w.start).with("WINDOWEND", w.end))
 			}
 		}
 	}
 	return result
+}
+
+// onTime returns the rows that are not late, and the final watermark. With in.partitions, a window
+// must be a tumbling one directly on a source.
+func (in interpreter) onTime(rows []row, q *syntax.Query) (kept []row, watermark int64) {
+	if in.partitions == nil || q.Window == nil {
+		for _, r := range rows {
+			watermark = max(watermark, r.time)
+		}
+		return rows, watermark
+	}
+	size, streamTimes := q.Window.Size.Milliseconds(), make([]int64, in.partitions[q.From.Name])
+	for _, r := range rows {
+		streamTimes[r.partition] = max(streamTimes[r.partition], r.time)
+		if closesAt := r.time - r.time%size + size + q.Window.Grace.Milliseconds(); closesAt > streamTimes[r.partition] {
+			kept = append(kept, r)
+		}
+	}
+	return kept, slices.Min(streamTimes)
 }
 
 type window struct {

@@ -53,7 +53,7 @@ var layers = []layer{
 	{folder: "internal/web", order: []string{"*", "api", "."}},
 	{folder: "internal/server", order: []string{"config", "."}},
 	{folder: "internal/cli", order: []string{"*", "."}},
-	{folder: "internal/testkit", order: []string{"compat crashfs script testlog", "brokertest jobtest", "*"}},
+	{folder: "internal/testkit", order: []string{"compat crashfs script testlog", "brokertest jobtest sqlnaive", "*"}},
 	{folder: "polylogtest", order: []string{"."}, private: true},
 	{folder: "cmd", order: []string{"*"}, private: true},
 	{folder: "bench", private: true},
