@@ -26,6 +26,9 @@ type obstacle struct {
 	// outbox and start name the oldest record that a sink has not taken, if that is the obstacle.
 	outbox record.PartitionID
 	start  record.Offset
+	// task, epoch and sequence name the last commit of a task that has stalled, if that is the obstacle.
+	task            int
+	epoch, sequence uint64
 }
 
 // watch checks the job's status until the flush has ended, and ends it if an obstacle lasts too long.
@@ -72,8 +75,30 @@ func (rt *Runtime) obstacles(s *Status, err error) (all []obstacle) {
 		}
 		for k, box := range t.Outboxes {
 			if extent := t.OutboxExtents[k]; extent.Start < extent.End && !box.Target.IsInbox() {
-				all = append(all, obstacle{rt.blockedBy(box.Target), box.Partition, extent.Start})
+				all = append(all, obstacle{BlockedError: rt.blockedBy(box.Target), outbox: box.Partition, start: extent.Start})
 			}
+		}
+	}
+	return append(all, awaitedTasks(s, rt.broker.NodeID())...)
+}
+
+// awaitedTasks returns an obstacle for each task at another node than self whose next commit a flush or
+// a sender waits for, and that does not wait for a target itself. A node does not know the alarms of the
+// others, so it notices them only by the missing commits.
+func awaitedTasks(s *Status, self record.NodeID) (all []obstacle) {
+	hasRecordsWaiting := map[int]bool{}
+	for i := range s.Tasks {
+		for k, extent := range s.Tasks[i].OutboxExtents {
+			if target := s.Tasks[i].Outboxes[k].Target; target.IsInbox() && extent.Start < extent.End {
+				hasRecordsWaiting[int(target.Task)] = true
+			}
+		}
+	}
+	for i := range s.Tasks {
+		t := &s.Tasks[i]
+		if t.Err == nil && t.Node != self && t.Node != 0 && t.Undelivered() == 0 && (t.Flushed < t.FlushAsked || hasRecordsWaiting[i]) {
+			reason := fmt.Sprintf("its task at node %d commits nothing: run polylog health at that node, which may be short of disk or memory", t.Node)
+			all = append(all, obstacle{BlockedError: BlockedError{Reason: reason}, task: i, epoch: t.Epoch, sequence: t.Sequence})
 		}
 	}
 	return all
