@@ -162,7 +162,7 @@ func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus 
 	}
 	p.table(columns, len(all), func(i int) []any {
 		q := &all[i]
-		cells := []any{q.ID, q.QueryType, q.State, strings.Join(q.Sinks, ","), q.Owner}
+		cells := []any{q.ID, typeOfQuery(q.QueryType, &q.Details), q.State, strings.Join(q.Sinks, ","), q.Owner}
 		if s := q.Status; withStatus && s != nil {
 			cells = append(cells, fmt.Sprint(s.Lag, yes("+?", s.UnknownTasks > 0)), s.RecordsIn, s.RecordsOut, countsOf(s.Dropped), countsOf(s.Events))
 		} else if withStatus {
@@ -177,11 +177,18 @@ func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus 
 	}
 }
 
+func typeOfQuery(queryType string, d *ksqltypes.Details) string {
+	if d.History {
+		return "HISTORY"
+	}
+	return queryType
+}
+
 func stateOf(d *ksqltypes.QueryDescription) string { return *cmp.Or(d.State, new(string)) }
 
 func (p *entityPrinter) query(d *ksqltypes.QueryDescription) {
 	facts := []string{
-		"Query", d.ID, "Type", d.QueryType, "State", stateOf(d), "Failure", d.Failure, "Owner", d.Owner,
+		"Query", d.ID, "Type", typeOfQuery(d.QueryType, &d.Details), "State", stateOf(d), "Failure", d.Failure, "Owner", d.Owner,
 		"Sources", strings.Join(d.Sources, ", "), "Sink", strings.Join(d.Sinks, ", "),
 	}
 	if s := d.Status; s != nil {

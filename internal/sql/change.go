@@ -49,7 +49,7 @@ func (x *execution) change(ctx context.Context) (Answer, error) {
 		overtaken := errors.Is(err, relation.ErrStale) || errors.Is(err, job.ErrUnknown) || errors.Is(err, broker.ErrTopicExists)
 		switch {
 		case err == nil:
-			x.result.Warnings = append(x.result.Warnings, c.planned.Warnings...)
+			x.result.Warnings = append(x.result.Warnings, c.warnings()...)
 			return command, nil
 		case overtaken && attempt < maxAttempts && x.engine.broker.Metadata.AwaitDefinitions() == nil:
 			continue

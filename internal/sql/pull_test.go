@@ -2,11 +2,13 @@ package sql
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -118,4 +120,70 @@ func TestPullSkipsBadRecords(t *testing.T) {
 	if got := rows.LastProblem(); !strings.Contains(got, "offset 2") || rows.Counters()[exec.Undecodable] != 1 {
 		t.Errorf("the problem is %q, and the counters are %v", got, rows.Counters())
 	}
+}
+
+func TestPushQueryFromLatestAgreesWithPull(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run(`CREATE TABLE p (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='p', PARTITIONS=2, VALUE_FORMAT='DELIMITED');
+		SET 'auto.offset.reset' = 'latest'`)
+	now := n.engine.now()
+	for _, key := range []string{"a", "b", "c"} {
+		n.putIn("p", 1, now, key, []byte("1"))
+	}
+	n.putIn("p", 1, now, "d", []byte("oops"))
+	rows := n.query("SELECT * FROM p EMIT CHANGES LIMIT 1")
+	n.putIn("p", 0, now-1, "a", []byte("2"))
+	n.putIn("p", 0, now-1, "b", nil)
+	n.putIn("p", 0, now+1, "c", []byte("3"))
+	equal(t, drain(rows), `["c" 3]`)
+	equal(t, rows.LastProblem(), "")
+	n.selects("SELECT * FROM p ORDER BY k", `"a" 1`, `"b" 1`, `"c" 3`)
+}
+
+func TestTombstonesAreKeptOrTheUserIsWarned(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	warns := func(want bool, statement string, warnings []string) {
+		t.Helper()
+		if strings.Contains(fmt.Sprint(warnings), "polylog topic alter theirs --config delete.retention.ms=") != want || len(warnings) > 1 || !want && len(warnings) > 0 {
+			t.Errorf("%s warns of %q", statement, warnings)
+		}
+	}
+	run := func(want bool, statements ...string) {
+		t.Helper()
+		for _, s := range statements {
+			warns(want, s, n.run(s).Warnings)
+		}
+	}
+	run(false, "CREATE TABLE ours (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='ours', PARTITIONS=2, VALUE_FORMAT='JSON')",
+		"CREATE TABLE derived AS SELECT * FROM ours", "DESCRIBE ours EXTENDED", "DESCRIBE derived EXTENDED")
+	equal(t, n.topic("ours").Settings.DeleteRetentionMs, fmt.Sprint(int64(math.MaxInt64)))
+
+	n.await(func(done func(error)) {
+		compacted := metadata.NewTopic{Name: "theirs", Partitions: 1, Replication: -1, Config: []metadata.Config{{Name: "cleanup.policy", Value: "compact"}}}
+		n.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{compacted}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+	})
+	const columns = " (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='theirs', VALUE_FORMAT='JSON')"
+	run(false, "CREATE TABLE theirs"+columns)
+	check(t, n.growTopic("theirs", 2))
+	run(true, "CREATE TABLE again"+columns, "CREATE TABLE copied AS SELECT * FROM theirs", "DESCRIBE theirs EXTENDED")
+	warns(true, "SELECT", n.query("SELECT * FROM theirs").Warnings)
+}
+
+func TestWindowsExpireByStreamTime(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run(`CREATE STREAM clicks (page STRING KEY, n INT) WITH (KAFKA_TOPIC='clicks', PARTITIONS=1, VALUE_FORMAT='DELIMITED', RETENTION_MS=-1);
+		CREATE TABLE plain AS SELECT page, COUNT(*) AS total FROM clicks WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY page;
+		CREATE TABLE counts AS SELECT page, COUNT(*) AS total FROM clicks WINDOW TUMBLING (SIZE 100 MILLISECONDS, RETENTION 1 SECOND) GROUP BY page`)
+	for i, time := range []int64{1000, 2000, 5000, 5500} { // in 1970
+		n.put("clicks", time, fmt.Sprint(i, "=1"))
+		n.run("FLUSH")
+	}
+	equal(t, []int64{n.topic("PLAIN").Settings.RetentionMs, n.topic("COUNTS").Settings.RetentionMs}, "[-1 -1]")
+	partition := n.topic("COUNTS").Partitions[0]
+	for partition.LogStartOffset() < 2 {
+		check(t, n.engine.sleep(t.Context(), retryInterval))
+	}
+	equal(t, partition.LogStartOffset(), "2")
+	n.selects("SELECT WINDOWSTART FROM counts", "5000", "5500")
+	n.selects("SELECT WINDOWSTART FROM plain", "1000", "2000", "5000", "5000")
 }

@@ -3,6 +3,7 @@ package sql
 import (
 	"context"
 	"fmt"
+	"slices"
 	"unsafe"
 
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -63,7 +64,7 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 		return err
 	}
 	p, info := planned.Plan, describePlan(planned.Plan)
-	info.Text, r.Mode, r.Client, r.Warnings = statement.Text, p.Mode, p.Client, planned.Warnings
+	info.Text, r.Mode, r.Client, r.Warnings = statement.Text, p.Mode, p.Client, slices.Concat(planned.Warnings, s.sourceWarnings(d, p))
 	var topics, relations []string
 	for _, source := range p.Sources() {
 		topics = append(topics, source.Topic)

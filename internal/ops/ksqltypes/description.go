@@ -89,7 +89,7 @@ type Query struct {
 	QueryString     string   `json:"queryString"`
 	Sinks           []string `json:"sinks"`
 	SinkKafkaTopics []string `json:"sinkKafkaTopics"`
-	// QueryType is "PERSISTENT", "PUSH" or "PULL". A query over history is "PULL".
+	// QueryType is "PERSISTENT", "PUSH" or "PULL". A query over history is "PULL", and has Details.History.
 	QueryType string `json:"queryType"`
 	// State is "RUNNING", "PAUSED" or "ERROR". StatusCount maps it to 1.
 	State       string         `json:"state"`
@@ -102,6 +102,8 @@ type Details struct {
 	// Owner is the user with whose rights the query runs.
 	Owner   string    `json:"owner,omitempty"`
 	Created time.Time `json:"created,omitzero"`
+	// History is set for a query over history, for which ksqlDB's clients know no type.
+	History bool `json:"history,omitempty"`
 	// Failure is the reason for the state "ERROR".
 	Failure string `json:"failure,omitempty"`
 	// Status is set by EXTENDED, and by EXPLAIN of a query's id.

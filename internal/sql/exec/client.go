@@ -18,7 +18,11 @@ type Row struct {
 
 // RowLimit is the number of rows that a client still wants. The tasks of a query's last stage share
 // it, so they must not run concurrently.
-type RowLimit struct{ left int64 }
+type RowLimit struct {
+	left int64
+	// Muted discards rows without counting them.
+	Muted bool
+}
 
 // NewRowLimit returns the limit of a query that has sent no rows.
 func NewRowLimit(p *plan.Plan) *RowLimit {
@@ -53,7 +57,7 @@ func (w *clientWriter) consume(b *batch) error {
 	c, limit := w.c, w.c.config.Limit
 	for _, row := range b.rows {
 		tombstone := b.kind[row] == rowDelete
-		if b.kind[row] == rowPrevious || tombstone && !c.plan.Client.Table || limit.Reached() {
+		if b.kind[row] == rowPrevious || tombstone && !c.plan.Client.Table || limit.Reached() || limit.Muted {
 			continue
 		}
 		if err := c.begin(b, row); err != nil {

@@ -121,6 +121,9 @@ func (o *sessions) add(b *batch, row int) {
 		before, _ := o.groups.Get(o.groupKey(merged.id))
 		o.load(before)
 	}
+	if time-o.gap < open && (len(near) == 0 || time < near[0].start) { // it may belong to a session that has closed
+		o.c.count(PartlyLate)
+	}
 	o.current = merged.id
 	o.apply(b, row, +1, o)
 	after, ok := o.encode()
@@ -304,6 +307,14 @@ func (o *sessions) fire(timer []byte) (removed int, done bool) {
 		o.lists.Put(key, o.list)
 	}
 	return removed, true
+}
+
+// dueAt implements waiter.
+func (o *sessions) dueAt() int64 {
+	if bucket, found := o.timers.First(0); found {
+		return addTime(bucket*o.width, addTime(o.gap, o.grace))
+	}
+	return Never
 }
 
 // delay implements delayer: a final result has the timestamp of its session's end.

@@ -165,6 +165,14 @@ func (o *windows) emitBucket(end int64) (done bool) {
 	return done
 }
 
+// dueAt implements waiter.
+func (o *windows) dueAt() int64 {
+	if end, found := o.groups.First(0); found {
+		return addTime(end*o.width, o.window.Grace)
+	}
+	return Never
+}
+
 // delay implements delayer: a final result may have the timestamp of its window's start.
 func (o *windows) delay() int64 {
 	if !o.step.Final {

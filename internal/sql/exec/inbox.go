@@ -103,7 +103,7 @@ func (s *inboxes) wakeAt() int64 {
 	if s.merge != nil && s.merge.asking || s.resumption.asking() {
 		return s.c.now + retryInterval
 	}
-	return s.clock.wakeAt()
+	return s.clock.wakeAt(s.operator)
 }
 
 // step processes about one batch of rows, and reports whether there may be more.

@@ -92,6 +92,9 @@ func (o *streamJoin) appendPosition(dst []byte) []byte {
 
 func (o *streamJoin) advance(watermark int64) { o.watermark = max(o.watermark, watermark) }
 
+// dueAt implements waiter.
+func (o *streamJoin) dueAt() int64 { return o.earliest }
+
 // oldest returns the lowest timestamp of the rows that are still kept. Buckets expire later than
 // their rows, and no result may depend on when.
 func (o *streamJoin) oldest() int64 { return max(0, o.watermark-o.retention) }

@@ -127,8 +127,17 @@ func (o *lookupJoin) miss(key []byte, time int64) {
 }
 
 func (o *lookupJoin) change(b *batch, row int) {
+	change := rowVersion{key: b.key[row], until: b.time[row]}
+	if o.Superseded {
+		change.claim = Claim{Time: b.columns[o.Keys].Ints[row], Partition: b.columns[o.Keys+1].Ints[row]}
+		if b.columns[o.Keys+2].At(row).Int != 0 {
+			o.insert(change, b, row)
+			return
+		}
+	}
 	if !o.c.plan.Settings.TableFirst {
-		o.versions.add(b.key[row], storedRow(o.table, b.key[row]), b.time[row])
+		change.row = storedRow(o.table, change.key)
+		o.versions.add(change, b.kind[row] != rowPut)
 	}
 	if o.keep(o.table, b, row); b.kind[row] != rowPut {
 		return
@@ -137,6 +146,17 @@ func (o *lookupJoin) change(b *batch, row int) {
 		if o.misses.Delete(o.slot[:]); b.time[row] > latest {
 			o.c.counters[JoinRowNewer] += misses
 		}
+	}
+}
+
+// insert handles a change that was read after a later one of its key from another partition.
+func (o *lookupJoin) insert(change rowVersion, b *batch, row int) {
+	var changed []byte
+	if b.kind[row] == rowPut {
+		changed = o.encodeRow(b, row, b.columns[o.Keys:])
+	}
+	if !o.versions.insert(change, changed, storedRow(o.table, change.key)) {
+		o.c.count(Late)
 	}
 }
 

@@ -1,10 +1,12 @@
 package exec
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/sql/store"
+	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
 // The key spaces of rowVersions: see docs/format/sql-state.md.
@@ -16,8 +18,8 @@ const (
 // rowVersions keeps the rows that recent changes of a table have replaced, so that a stream's row
 // that arrives after such a change still finds the row of its own time.
 //
-// The versions of all keys form one queue, numbered in the order of the changes. Each version links
-// to the one before it with the same key:
+// The versions of all keys form one queue, numbered in the order in which the changes were read. Each
+// version links to the one before it with the same key, in the order of their claims:
 //
 //	queue    first --> 7: a=1 until 9s    8: b=5 until 9s    9: a=2 until 12s <-- end - 1
 //	                   ^-------------------------------------'
@@ -32,8 +34,9 @@ type rowVersions struct {
 
 // rowVersion is what a key held before a change.
 type rowVersion struct {
-	// until is the timestamp of the change.
+	// until is the timestamp of the change, and claim its claim, or zero without plan.Join.Superseded.
 	until int64
+	claim Claim
 	// earlier is the number of the key's version before this one, which may have been forgotten.
 	earlier uint64
 	// row is empty if the key had been deleted.
@@ -59,9 +62,30 @@ func (v *rowVersions) keyOf(number uint64) []byte {
 func (v *rowVersions) load(number uint64) rowVersion {
 	stored := storedRow(v.queue, v.keyOf(number))
 	until, stored := cutTime(stored)
+	claim, stored := cutClaim(stored)
 	earlier, n := binary.Uvarint(stored)
 	key, row := cutSized(stored[max(n, 0):])
-	return rowVersion{until: until, earlier: earlier, key: key, row: row}
+	return rowVersion{until: until, claim: claim, earlier: earlier, key: key, row: row}
+}
+
+// cutClaim returns the claim in the first two of some values, and the bytes after them.
+func cutClaim(stored []byte) (_ Claim, rest []byte) {
+	var values [2]types.Value
+	rest = readValues(values[:], stored)
+	return Claim{Time: values[0].Int, Partition: values[1].Int}, rest
+}
+
+func (v *rowVersions) store(number uint64, version rowVersion) {
+	v.value = appendInts(binary.AppendUvarint(v.value[:0], uint64(version.until)), version.claim.Time, version.claim.Partition)
+	v.value = append(codec.AppendBytes(binary.AppendUvarint(v.value, version.earlier), version.key), version.row...)
+	v.queue.Put(v.keyOf(number), v.value)
+}
+
+// push appends a version to the queue, and returns its number.
+func (v *rowVersions) push(version rowVersion) uint64 {
+	v.store(v.end, version)
+	v.end++
+	return v.end - 1
 }
 
 // latestOf returns the number of a key's latest version, or 0.
@@ -73,16 +97,64 @@ func (v *rowVersions) latestOf(key []byte) uint64 {
 	return number
 }
 
-// add records that a change at the given time replaces a key's row, which is nil if it had none.
-func (v *rowVersions) add(key, row []byte, time int64) {
-	if earlier := v.latestOf(key); row != nil || earlier != 0 {
-		v.value = binary.AppendUvarint(binary.AppendUvarint(v.value[:0], uint64(time)), earlier)
-		v.value = append(codec.AppendBytes(v.value, key), row...)
-		v.queue.Put(v.keyOf(v.end), v.value)
-		v.latest.Put(key, v.keyOf(v.end))
-		v.end++
+// add records a key's latest change. A key's first row needs no version, because the row itself has
+// its timestamp and its claim.
+func (v *rowVersions) add(change rowVersion, deletes bool) {
+	if change.earlier = v.latestOf(change.key); change.row != nil || change.earlier != 0 || deletes {
+		v.latest.Put(change.key, v.keyOf(v.push(change)))
 	}
-	v.forget(time - maxVersionAge.Milliseconds())
+	v.forget(change.until - maxVersionAge.Milliseconds())
+}
+
+// insert records a superseded change, which gave the key the row changed, or nil. The key's versions
+// become what they would be if the changes had been read in the order of their claims. current is the
+// key's row, or nil. insert reports false if the versions of that time are no longer kept.
+func (v *rowVersions) insert(change rowVersion, changed, current []byte) bool {
+	defer v.forget(change.until - maxVersionAge.Milliseconds())
+	// next is the earliest change after the new one, and has the given number. A key's first row has none.
+	next, number := rowVersion{key: change.key, row: current, earlier: v.latestOf(change.key)}, uint64(0)
+	for searched := 0; next.earlier >= v.first; searched++ {
+		if searched == maxVersionsOfKey {
+			return false
+		}
+		version := v.load(next.earlier)
+		if change.follows(version.claim) {
+			break
+		}
+		next, number = version, next.earlier
+	}
+	next.key, next.row = change.key, bytes.Clone(next.row) // the store's bytes do not outlive a write
+	if next.earlier < v.first && len(next.row) > 0 {
+		since, columns := cutTime(next.row)
+		if claim, _ := cutClaim(columns); !change.follows(claim) { // the oldest known row is later too
+			first := v.push(rowVersion{until: since, claim: claim, key: change.key})
+			if next.earlier = first; number == 0 {
+				v.latest.Put(change.key, v.keyOf(first))
+			} else {
+				v.store(number, next)
+			}
+			next, number = rowVersion{until: since, claim: claim, key: change.key}, first
+		}
+	}
+	if number == 0 || len(next.row) == 0 && next.earlier != 0 && next.earlier < v.first {
+		return false
+	}
+	if change.row, change.earlier = next.row, next.earlier; len(change.row) > 0 || change.earlier != 0 || changed == nil {
+		next.earlier = v.push(change)
+	}
+	next.row = changed
+	v.store(number, next)
+	return true
+}
+
+// follows reports whether a change comes after one with the given claim, which was read before it.
+// Within a partition it always does, and then takes over that claim if it is higher.
+func (r *rowVersion) follows(earlier Claim) bool {
+	claim, follows := earlier.Update(r.claim)
+	if follows {
+		r.claim = claim
+	}
+	return follows
 }
 
 // forget removes the oldest versions if they ended before a time, or if there are too many. It

@@ -59,6 +59,9 @@ const (
 	markInterval = 100
 	// retryInterval is how long a task waits after the answer "not yet".
 	retryInterval = 10
-	// clockInterval is how often a watermark that runs with the clock moves.
-	clockInterval = 100
+	// clockInterval is the step of a watermark that runs with the clock. While no result is due, a task
+	// moves it after longestClockSleep, or after sendersClockSleep if it sends the watermark on.
+	clockInterval     = 100
+	sendersClockSleep = 1000
+	longestClockSleep = 10_000
 )

@@ -56,6 +56,12 @@ type delayer interface {
 	delay() int64
 }
 
+// waiter is an operator whose results wait for the watermark.
+type waiter interface {
+	// dueAt returns a watermark below which the operator has nothing to emit, or Never.
+	dueAt() int64
+}
+
 // errUnknownStep is the error of a plan that a newer program wrote.
 var errUnknownStep = errors.New("the plan has a step that this version cannot run: upgrade the node")
 

@@ -194,12 +194,13 @@ type filter struct {
 	condition      *expr.Program
 	table          bool
 	keepPrevious   bool
+	everyChange    bool
 	buffer, passed []int
 }
 
 func newFilter(f *plan.Filter) (*filter, error) {
 	condition, err := expr.Compile(f.Condition)
-	return &filter{condition: condition, table: f.Table, keepPrevious: f.KeepPrevious}, err
+	return &filter{condition: condition, table: f.Table, keepPrevious: f.KeepPrevious, everyChange: f.EveryChange}, err
 }
 
 func (s *filter) evaluate(f *function.Context, b *batch) {
@@ -231,7 +232,7 @@ func (s *filter) changes(b *batch) []int {
 		}
 		if passes = passes || s.keepPrevious && b.kind[row] == rowPrevious; passes {
 			kept = append(kept, row)
-		} else if previousPassed {
+		} else if previousPassed || s.everyChange {
 			kept, b.kind[row] = append(kept, row), rowDelete
 		}
 		previousPassed = passes && b.kind[row] == rowPrevious

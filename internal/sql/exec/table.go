@@ -92,7 +92,7 @@ func (o *latestRows) change(b *batch, row int) {
 		previous := readValues(head[:], stored)
 		var replaces bool
 		if claim, replaces = (Claim{Time: head[0].Int, Partition: head[1].Int}).Update(claim); !replaces {
-			o.c.count(Late)
+			o.supersede(b, row)
 			return
 		}
 		if o.step.Previous && head[2].Int == notDeleted {
@@ -102,9 +102,7 @@ func (o *latestRows) change(b *batch, row int) {
 			o.c.emit(rowPrevious, b.time[row], b.headers[row], o.result)
 		}
 	}
-	for i, column := range b.columns {
-		o.result[i] = column.At(row)
-	}
+	o.setResult(b, row, false)
 	o.result[keys].Int = claim.Time
 	o.c.emit(b.kind[row], b.time[row], b.headers[row], o.result)
 
@@ -117,6 +115,28 @@ func (o *latestRows) change(b *batch, row int) {
 		o.stored = appendValues(o.stored, b.columns[keys+2:], row)
 	}
 	o.claims.Put(key, o.stored)
+}
+
+// supersede handles a record whose key has a later row in another partition.
+func (o *latestRows) supersede(b *batch, row int) {
+	if !o.step.Superseded {
+		o.c.count(Late)
+		return
+	}
+	o.setResult(b, row, true)
+	o.c.emit(b.kind[row], b.time[row], b.headers[row], o.result)
+}
+
+func (o *latestRows) setResult(b *batch, row int, superseded bool) {
+	for i, column := range b.columns {
+		o.result[i] = column.At(row)
+	}
+	if o.step.Superseded {
+		last := &o.result[len(o.result)-1]
+		if *last = (types.Value{}); superseded {
+			last.Int = 1
+		}
+	}
 }
 
 // addTombstone appends a deleted key to the queue, and returns its number.

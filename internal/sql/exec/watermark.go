@@ -70,10 +70,18 @@ func (w *watermarkClock) lowestBesides(all []*inbox, except *inbox) int64 {
 	return lowest
 }
 
-// wakeAt returns when the clock next moves the watermark, or Never.
-func (w *watermarkClock) wakeAt() int64 {
+// wakeAt returns when the clock should next move the watermark, or Never. Each move costs a commit, so
+// the task sleeps until its operator has results, but not for long if later stages follow its watermark.
+func (w *watermarkClock) wakeAt(op operator) int64 {
 	if w.idleSince == Never {
 		return Never
 	}
-	return max(w.idleSince+w.idleTimeout, w.c.now) + clockInterval
+	sleep := int64(longestClockSleep)
+	if w.c.stage.Exchange != nil {
+		sleep = sendersClockSleep
+	}
+	if o, ok := op.(waiter); ok {
+		sleep = min(sleep, o.dueAt()-max(w.watermark, 0))
+	}
+	return max(w.idleSince+w.idleTimeout, w.c.now) + max(sleep-sleep%clockInterval, clockInterval)
 }

@@ -63,6 +63,7 @@ type flow struct {
 // open creates the tasks.
 func (f *flow) open() error {
 	f.limit, f.stages = exec.NewRowLimit(f.plan), make([][]*worker, len(f.plan.Stages))
+	f.limit.Muted = f.plan.Client != nil && f.plan.Client.OnlyNew
 	for i, stage := range f.plan.Stages {
 		if stage.Source != nil {
 			continue
@@ -159,7 +160,9 @@ func (f *flow) addPartitions(atStart bool) error {
 				return err
 			}
 			w := f.addWorker(i)
-			if w.config.End = end; !f.bounded() {
+			if w.config.End = end; f.limit.Muted && !atStart {
+				end = start
+			} else if !f.limit.Muted && !f.bounded() {
 				end = math.MaxInt64
 			}
 			w.inputs = []*reader{{partition: topicPartition{f.Topics, stage.Source.Topic, p}, next: start, committed: start, until: end}}
@@ -167,6 +170,22 @@ func (f *flow) addPartitions(atStart bool) error {
 		}
 	}
 	return nil
+}
+
+// unmute lets a query with plan.Client.OnlyNew read on and send rows, once all older records have had
+// their effects. Until then its sources end at the offsets of its start.
+func (f *flow) unmute() {
+	for w := range f.workers {
+		if slices.ContainsFunc(w.inputs, func(in *reader) bool { return in.Next() < min(in.until, in.HighWatermark()) }) {
+			return
+		}
+	}
+	f.limit.Muted = false
+	for w := range f.workers {
+		for _, in := range w.inputs {
+			in.until = math.MaxInt64
+		}
+	}
 }
 
 func (f *flow) bounded() bool { return f.plan.Mode == plan.History || f.plan.Mode == plan.Pull }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/sql/exec"
 )
 
 // The join has read each batch of the table's changes before the stream's rows of the same period
@@ -47,4 +49,55 @@ func TestStreamBehindItsTableMatchesAModel(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Each partition of the table gets its records at other moments, so the join reads them in any order.
+// The reference has read them all at once, in the order of their timestamps.
+func TestJoinIgnoresTheOrderOfATablesPartitions(t *testing.T) {
+	for _, table := range []string{"rt", "(SELECT id, UCASE(v) AS v FROM rt WHERE v NOT LIKE '%3')"} {
+		for seed := range uint64(24) {
+			random, tuning := rand.New(rand.NewPCG(seed, 6)), joinTunings(seed)[seed%4]
+			var partitions [3][]joinRow
+			for i := range int64(30) {
+				change := joinRow{topic: "r", id: fmt.Sprint("k", random.IntN(3)), time: 10 + i/2*2}
+				if random.IntN(4) > 0 {
+					change.value = fmt.Sprint("r", i)
+				}
+				p := random.IntN(len(partitions))
+				partitions[p] = append(partitions[p], change)
+			}
+			expectLines(t, fmt.Sprint(table, tuning), joinAfterTable(t, tuning, table, partitions, random), joinAfterTable(t, Tuning{}, table, partitions, nil))
+		}
+	}
+}
+
+// joinAfterTable writes a table's partitions, and then joins a row for each key and time. With random
+// it interleaves the partitions, and flushes after each record.
+func joinAfterTable(t *testing.T, tuning Tuning, table string, partitions [3][]joinRow, random *rand.Rand) (results []string) {
+	s := joinSandbox(t, tuning, len(partitions)+1)
+	id := execute(t, s, "CREATE STREAM j AS SELECT ls.id, ls.v, r.v FROM ls LEFT JOIN "+table+" r ON ls.id = r.id;").QueryID
+	for p := 0; len(partitions[0])+len(partitions[1])+len(partitions[2]) > 0; p = (p + 1) % len(partitions) {
+		if len(partitions[p]) == 0 || random != nil && random.IntN(1+3*p) > 0 {
+			continue
+		}
+		partitions[p][0].produce(t, s, p)
+		if partitions[p] = partitions[p][1:]; random != nil {
+			check(t, s.Flush())
+		}
+	}
+	check(t, s.Flush())
+	for time := range int64(42) {
+		for _, key := range []string{"k0", "k1", "k2"} {
+			joinRow{topic: "l", id: key, value: fmt.Sprint(key, "@", time), time: time}.produce(t, s, 0)
+		}
+	}
+	check(t, s.Flush())
+	counters, err := s.Counters(id)
+	if check(t, err); counters[exec.Late] != 0 {
+		t.Errorf("%d records were dropped as late", counters[exec.Late])
+	}
+	for _, r := range sinkRecords(t, s) {
+		results = append(results, string(r.Value))
+	}
+	return results
 }

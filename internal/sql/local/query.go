@@ -98,6 +98,9 @@ func (q *Query) beginRound(now int64) error {
 			return err
 		}
 	}
+	if q.flow.limit.Muted {
+		q.flow.unmute()
+	}
 	// A join with a stream needs all its senders running. Other queries save their buffers.
 	sources := activeSources
 	if !q.flow.bounded() || slices.ContainsFunc(q.flow.plan.Stages, func(s *plan.Stage) bool { return s.Join != nil }) {

@@ -42,3 +42,29 @@ func TestBurstAfterSilence(t *testing.T) {
 		}
 	}
 }
+
+// A watermark that runs with the clock wakes its task when a result is due, and otherwise rarely.
+func TestIdleTimeoutSleepsUntilAResultIsDue(t *testing.T) {
+	for query, create := range map[string]string{
+		"SELECT id, COUNT(*) AS n FROM ls WINDOW TUMBLING (SIZE 35 SECONDS) GROUP BY id EMIT FINAL":         "TABLE",
+		"SELECT id, COUNT(*) AS n FROM ls WINDOW SESSION (35 SECONDS) GROUP BY id EMIT FINAL":               "TABLE",
+		"SELECT ls.id, ls.v FROM ls LEFT JOIN rs WITHIN 30 SECONDS GRACE PERIOD 5 SECONDS ON ls.id = rs.id": "STREAM",
+	} {
+		s := joinSandbox(t, Tuning{}, 1)
+		execute(t, s, "CREATE "+create+" j WITH (IDLE_TIMEOUT='1 SECOND') AS "+query+";")
+		joinRow{topic: "l", id: "a", value: "x"}.produce(t, s, 0)
+		check(t, s.Flush())
+		stages, writtenAfter, wakes := s.queries[0].stages, int64(0), 0
+		for ; s.Now < testNow+600_000; wakes++ {
+			status, err := stages[len(stages)-1][0].step(s.Now)
+			check(t, err)
+			s.Now = status.WakeAt
+			if check(t, s.Flush()); writtenAfter == 0 && len(sinkRecords(t, s)) > 0 {
+				writtenAfter = s.Now - testNow
+			}
+		}
+		if writtenAfter < 36_000 || writtenAfter > 36_100 || wakes > 200 {
+			t.Errorf("%s: the result was written after %d ms, and the task woke %d times in ten minutes", query, writtenAfter, wakes)
+		}
+	}
+}

@@ -180,7 +180,9 @@ func (w *worker) commit() error {
 			inbox.trim(in.committed)
 		}
 	}
-	w.counters.Add(new(w.task.TakeCounts()))
+	if counts := w.task.TakeCounts(); !w.flow.limit.Muted {
+		w.counters.Add(&counts)
+	}
 	w.pendingBytes, w.changed = 0, false
 	return nil
 }
@@ -225,7 +227,7 @@ func (w *worker) Ends() ([]exec.SourceOffset, bool) { return w.flow.ends() }
 
 // Report implements exec.Env.
 func (w *worker) Report(p exec.Problem) {
-	if w.flow.Report != nil {
+	if w.flow.Report != nil && !w.flow.limit.Muted {
 		w.flow.Report(p)
 	}
 }

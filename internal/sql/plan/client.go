@@ -52,10 +52,10 @@ func (p *planner) clientQuery(q *syntax.Query) error {
 	}
 	plan := p.complete(l)
 	plan.Client = client
-	plan.Settings.TableFirst = plan.Settings.TableFirst || p.mode == History && !p.props.tableFirstSet
+	plan.Settings.TableFirst = p.tableFirst()
 	if steps := l.stage.Steps; p.mode == Push && len(steps) > 0 && steps[0].Latest != nil && p.props.offsetReset == "latest" {
-		// A table starts at its end only on request, and only where no result depends on its past.
-		plan.Stages[0].Source.Earliest = false
+		// A table's earlier rows are left out only on request, and only where no result is computed from them.
+		client.OnlyNew = true
 	}
 	return plan.handleVolatile(q)
 }

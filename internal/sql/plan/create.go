@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -218,7 +219,10 @@ func (p *planner) ensureTopic(r *Relation, w *with, like Topic) error {
 	case r.Table:
 		t.Config["cleanup.policy"] = "compact"
 	}
-	if w.has("RETENTION_MS") || w.retention > 0 {
+	if r.Table && !r.Derived { // producers may move a key, and its tombstone must outlive its row in the old partition
+		t.Config["delete.retention.ms"] = strconv.FormatInt(math.MaxInt64, 10)
+	}
+	if w.has("RETENTION_MS") || w.retention != 0 {
 		t.Config["retention.ms"] = strconv.FormatInt(w.retention, 10)
 	}
 	p.result.CreateTopics = append(p.result.CreateTopics, t)

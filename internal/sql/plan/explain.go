@@ -40,7 +40,7 @@ func (p *Plan) Explain() string {
 			line("  key " + explainFormat(k.KeyFormat, k.KeyColumns))
 			line("  value " + explainFormat(k.ValueFormat, k.ValueColumns))
 		default:
-			line("return " + fieldList(p.Client.Columns))
+			line("return " + fieldList(p.Client.Columns) + when(p.Client.OnlyNew, ", new changes only"))
 		}
 	}
 	if t := p.Settings.DeadLetterTopic; t != "" {
@@ -142,7 +142,8 @@ func explainStep(s *Step, in []types.Field) string {
 		}
 		return text + when(a.Final, ", final results only") + when(a.IdleTimeout > 0, ", idle timeout "+duration(a.IdleTimeout))
 	case s.Latest != nil:
-		return "take the latest record" + per(s.Latest.Keys) + when(s.Latest.Previous, ", remembering each key's row")
+		return "take the latest record" + per(s.Latest.Keys) + when(s.Latest.Previous, ", remembering each key's row") +
+			when(s.Latest.Superseded, ", passing superseded records on")
 	case s.Resolve != nil:
 		return "drop outdated results" + per(s.Resolve.Keys)
 	case s.Rank != nil:

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/expr"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
 // defaultGrace is how long windows and joins stay open by default, their own length included.
@@ -25,6 +26,8 @@ type joinOp struct {
 	rightFirst, rightEnd int
 	// own is the left table's key and then its row's version, in a foreign-key join.
 	own []int
+	// order is the columns that Join.Superseded describes.
+	order []int
 	// earlier is the join of the same query that gives the left side, or nil.
 	earlier *joinOp
 	// leftWhere and rightWhere are the conditions that have been pushed down to the sides.
@@ -61,8 +64,8 @@ func where(side *computeOp, conditions []*expr.Node) operator {
 }
 
 func (j *joinOp) lower(p *planner, need []int, previous bool) *pipe {
-	left, right := slices.Clone(j.own), []int(nil)
-	for _, id := range without(need, j.keys) {
+	left, right := slices.Clone(j.own), slices.Clone(j.order)
+	for _, id := range without(need, slices.Concat(j.keys, j.order)) {
 		if j.rightFirst <= id && id < j.rightEnd {
 			right = append(right, id)
 		} else if !slices.Contains(j.own, id) {
@@ -195,7 +198,10 @@ func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, r form, o
 	case !b.table && op.RightOuter:
 		return syntax.Errorf(j, "only the stream triggers a join with a table, so it cannot be RIGHT or FULL: write JOIN or LEFT JOIN")
 	case !b.table:
-		op.Kind = StreamTable
+		if op.Kind = StreamTable; !b.p.tableFirst() {
+			op.order = b.p.passSuperseded(right.op)
+			op.Superseded = op.order != nil
+		}
 	case onKey:
 		op.Kind = TableTable
 	case op.RightOuter:
@@ -208,6 +214,27 @@ func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, r form, o
 		op.own = append(b.keyIDs(), source.id(PartRecordTime), source.id(PartPartition), source.id(PartOffset))
 	}
 	return nil
+}
+
+// tableFirst returns Settings.TableFirst for the query.
+func (p *planner) tableFirst() bool {
+	return p.props.Settings.TableFirst || p.mode == History && !p.props.tableFirstSet
+}
+
+// passSuperseded makes a table pass on its superseded rows, and returns the columns that
+// Join.Superseded describes. It returns nil if the table is more than a filtered and projected source.
+func (p *planner) passSuperseded(table operator) (order []int) {
+	switch op := table.(type) {
+	case *computeOp:
+		return p.passSuperseded(op.input)
+	case *filterOp:
+		order = p.passSuperseded(op.input)
+		op.everyChange = order != nil
+	case *sourceOp:
+		op.superseded = []int{p.newColumn("superseded", types.BooleanType, true)}
+		order = []int{op.id(PartRecordTime), op.id(PartPartition), op.superseded[0]}
+	}
+	return order
 }
 
 // within sets the bounds of a join of two streams.

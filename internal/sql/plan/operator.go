@@ -247,11 +247,13 @@ type filterOp struct {
 	input     operator
 	condition *expr.Node
 	table     bool
+	// everyChange is Filter.EveryChange.
+	everyChange bool
 }
 
 func (f *filterOp) lower(p *planner, need []int, _ bool) *pipe {
-	l := f.input.lower(p, union(need, expr.Columns(f.condition)), f.table)
-	return l.add(&Step{Filter: &Filter{Condition: l.place(f.condition), Table: f.table}}, l.ids)
+	l := f.input.lower(p, union(need, expr.Columns(f.condition)), f.table && !f.everyChange)
+	return l.add(&Step{Filter: &Filter{Condition: l.place(f.condition), Table: f.table, EveryChange: f.everyChange}}, l.ids)
 }
 
 type explodeOp struct {

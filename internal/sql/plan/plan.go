@@ -205,6 +205,9 @@ type Sink struct {
 	// Timestamp, if set, takes the record's timestamp from a column of the rows. A delete keeps
 	// its own.
 	Timestamp *Timestamp `json:"timestamp,omitempty"`
+	// Retention, unless it is 0, is how far a record may be behind the topic's highest timestamp before
+	// the query deletes it. It applies only if the topic's policy is compact,delete with retention.ms=-1.
+	Retention int64 `json:"retention,omitempty"`
 }
 
 // Client describes the rows that a client receives. Previous rows are skipped, and so are a
@@ -216,4 +219,7 @@ type Client struct {
 	Keys []int `json:"keys,omitempty"`
 	// Table means that the rows are a table's changes, so a delete is a tombstone.
 	Table bool `json:"table,omitempty"`
+	// OnlyNew makes a push query first read all that its table holds at the start, without sending rows.
+	// Those records decide whether a later one is its key's row.
+	OnlyNew bool `json:"onlyNew,omitempty"`
 }

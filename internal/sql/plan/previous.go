@@ -27,7 +27,7 @@ func (s *Stage) stepsOnPrevious() []*Step {
 		return steps
 	}
 	for i, step := range slices.Backward(steps) {
-		if step.Filter != nil && step.Filter.Table {
+		if step.Filter != nil && step.Filter.Table && !step.Filter.EveryChange {
 			return steps[:i+1]
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/sql/expr"
 	"github.com/polylog-mq/polylog/internal/sql/format"
@@ -13,6 +14,9 @@ import (
 
 // placeholderKey is the key column of a table that aggregates without GROUP BY. Its value is always 1.
 const placeholderKey = "ROWKEY"
+
+// defaultRetention is how long the topic of a windowed table keeps a window without RETENTION.
+const defaultRetention = int64(7 * 24 * time.Hour / time.Millisecond)
 
 // persistent plans the SELECT of a persistent query, and splits its columns into key and value.
 func (p *planner) persistent(q *syntax.Query) (s *selection, keys, values []output, err error) {
@@ -90,13 +94,10 @@ func (p *planner) createAs(c *syntax.Create, r *Relation) error {
 	}
 	p.result.Plan.Sink.Timestamp = sinkTimestamp(r, len(keys), len(s.bounds))
 	for _, a := range p.result.Plan.aggregates() {
-		if a.Window != nil && r.Table && !w.has("RETENTION_MS") {
-			w.retention = a.Window.Retention
+		if window := a.Window; window != nil && r.Table && r.KeyFormat.Window != "" && !w.has("RETENTION_MS") {
+			p.result.Plan.Sink.Retention = cmp.Or(window.Retention, max(defaultRetention, window.Size+window.Grace))
+			w.retention = -1 // the topic's own retention goes by the clock
 		}
-	}
-	if _, exists := p.catalog.Topic(r.Topic); !exists && w.retention > 0 && !w.has("RETENTION_MS") {
-		p.warn("The table's topic deletes results whose timestamps are more than " + duration(w.retention) +
-			" behind the clock, so those of older records vanish at once. To process old records, add a longer WITH (RETENTION_MS=...).")
 	}
 	return p.ensureTopic(r, w, like)
 }

@@ -100,6 +100,8 @@ type sourceOp struct {
 	reads    []Read
 	// condition is the query's WHERE, if this is its only source.
 	condition *expr.Node
+	// superseded is empty, or the id of the column that Latest.Superseded adds.
+	superseded []int
 }
 
 // id returns the id of a pseudo-column, or -1.
@@ -133,9 +135,10 @@ func (s *sourceOp) lower(p *planner, need []int, previous bool) *pipe {
 		// Nothing stores these rows, so all columns are sent, and CREATE OR REPLACE can select others.
 		ids, need = append(ids, s.id(PartTime), s.id(PartOffset)), declared
 	}
-	ids = append(ids, without(need, ids)...)
+	ids = append(ids, without(need, slices.Concat(ids, s.superseded))...)
 	sender := s.read(p, union(ids, declared)).send(ids, Exchange{Keys: len(keys)})
-	return p.newPipe(&Stage{Inputs: []int{sender}}, ids).add(&Step{Latest: &Latest{Keys: len(keys), Previous: previous}}, ids)
+	latest := &Latest{Keys: len(keys), Previous: previous, Superseded: len(s.superseded) > 0}
+	return p.newPipe(&Stage{Inputs: []int{sender}}, ids).add(&Step{Latest: latest}, slices.Concat(ids, s.superseded))
 }
 
 // read returns the stage that decodes the columns need.

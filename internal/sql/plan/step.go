@@ -38,6 +38,8 @@ type Filter struct {
 	// KeepPrevious passes every previous row, because Condition cannot tell whether the row passed when
 	// it was new. The price is deletes of keys that had no result.
 	KeepPrevious bool `json:"keepPrevious,omitempty"`
+	// EveryChange emits every row of a table that fails as a delete, and needs no previous rows.
+	EveryChange bool `json:"everyChange,omitempty"`
 }
 
 // Project computes one column from each expression. An expression that fails yields NULL. It also
@@ -77,6 +79,9 @@ type Latest struct {
 	Keys int `json:"keys"`
 	// Previous emits the key's previous row, if it had one, before each change.
 	Previous bool `json:"previous,omitempty"`
+	// Superseded passes the rows from other partitions too, for a join with Join.Superseded. It adds a
+	// last column, a BOOLEAN that is true in those rows. Previous is not set.
+	Superseded bool `json:"superseded,omitempty"`
 }
 
 // Window divides time. Tumbling and hopping windows are [start, start + Size), where start is a
@@ -176,6 +181,10 @@ type Join struct {
 	Deferred bool  `json:"deferred,omitempty"`
 	// IdleTimeout is as in Aggregate, for an outer join that is Deferred.
 	IdleTimeout int64 `json:"idleTimeout,omitempty"`
+	// Superseded means that the table of StreamTable has three columns from Latest after its key: the
+	// timestamp, the partition, and whether the row is superseded. A superseded row does not change the
+	// current row, but takes its place among the replaced ones.
+	Superseded bool `json:"superseded,omitempty"`
 	// LeftKeys is that of ForeignKey.
 	LeftKeys int `json:"leftKeys,omitempty"`
 	// Previous makes a TableTable join emit the key's previous result, if it had one, before each change.

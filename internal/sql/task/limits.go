@@ -20,6 +20,9 @@ const (
 	// standbyInterval how often an idle standby notes that its copy is current.
 	upkeepInterval  = time.Second
 	standbyInterval = 10 * time.Minute
+	// Expired windows are deleted from a sink once per retention period, but within these bounds.
+	shortestTrimInterval = time.Second
+	longestTrimInterval  = time.Hour
 	// sweepInterval is how often the local store is searched for copies that nothing needs.
 	sweepInterval = time.Minute
 	// reopenDelay is the pause after the local store could not be opened.

@@ -20,6 +20,7 @@ type task struct {
 	exec *exec.Task
 	// flushed means that the commit being gathered completes a flush, so its marks must not wait.
 	flushed bool
+	trimmer windowTrimmer
 }
 
 // Step implements job.Task.
@@ -40,6 +41,7 @@ func (t *task) step(now int64, budget job.Budget) (more bool, err error) {
 	if err := env.refreshSink(); err != nil {
 		return false, err
 	}
+	t.trimmer.step(env, now)
 	if t.state != nil {
 		if more, err = t.state.follow(now, budget); err != nil || t.state.working == nil {
 			return more, err

@@ -62,6 +62,7 @@ func TestEntities(t *testing.T) {
 		{"DESCRIBE orders", `"@type":"sourceDescription"`, `{"name":"ID","schema":{"type":"INTEGER","fields":null,"memberSchema":null,"text":"INTEGER"},"type":"KEY"}`, `"sourceConstraints":["TOTALS"]`},
 		{"DESCRIBE totals EXTENDED", `"extended":true`, `"errorStats":"null-key: 1"`, `"logEndOffset":2,"consumerOffset":2`},
 		{"DESCRIBE STREAMS", `"@type":"source_descriptions"`},
+		{"EXPLAIN SELECT id FROM orders", `"queryType":"PULL"`, `"history":true`},
 		{"EXPLAIN SELECT id FROM orders EMIT CHANGES", `"@type":"queryDescription"`, `"queryType":"PUSH"`, `"state":null`, `"queryErrors":[]`},
 		{"CREATE TYPE t AS STRUCT<a ARRAY<DECIMAL(4, 2)>>; SHOW TYPES", `"@type":"type_list"`, `"parameters":{"precision":4,"scale":2}`},
 		{"SHOW FUNCTIONS", `"@type":"function_names"`, `{"name":"ABS","type":"SCALAR"`},
