@@ -10,7 +10,6 @@ import (
 
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sys/unix"
 )
 
 // Produce is a load of Produce requests with acks=all and one batch each. Connection i writes
@@ -188,8 +187,13 @@ func (w *producer) send(c *conn, sent chan<- time.Time, slots chan<- struct{}) e
 		return err
 	}
 	var gap time.Duration
+	var pace *alarm
 	next := time.Now()
 	if w.load.Rate > 0 {
+		if pace, err = newAlarm(); err != nil {
+			return err
+		}
+		defer pace.close()
 		gap = time.Duration(float64(time.Second) / w.load.Rate)
 		// Stagger the connections' first requests over one send interval, so that they do not
 		// all send at the same moment.
@@ -198,7 +202,9 @@ func (w *producer) send(c *conn, sent chan<- time.Time, slots chan<- struct{}) e
 	for i := uint32(0); w.load.Requests == 0 || i < uint32(w.load.Requests); i++ {
 		if gap > 0 {
 			next = next.Add(gap)
-			pause(time.Until(next))
+			if err := pace.sleepUntil(next); err != nil {
+				return err
+			}
 		}
 		now := time.Now()
 		if now.After(w.end) {
@@ -217,17 +223,6 @@ func (w *producer) send(c *conn, sent chan<- time.Time, slots chan<- struct{}) e
 		}
 	}
 	return nil
-}
-
-// pause is a precise time.Sleep. In an idle Go program, timers are rounded to whole
-// milliseconds, and that delay would count as server latency.
-func pause(d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	t := unix.NsecToTimespec(int64(d))
-	for unix.Nanosleep(&t, &t) == unix.EINTR { // t holds the remaining time
-	}
 }
 
 // receive reads an answer for each request sent.

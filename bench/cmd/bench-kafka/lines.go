@@ -83,6 +83,7 @@ func (o options) lines() (rows []runner.Line) {
 		// Polylog's cache grows after a consumer has lagged, so the first lagging consumer has its own line.
 		{name: "catch up from level 0, first lagging consumer", limit: report.Loopback, skipSynced: true, noWarmup: true, prepare: []preparation{resetCache, backlog}, load: catchUp, goals: fetches},
 		{name: "catch up from level 0, later lagging consumers", limit: report.Loopback, skipSynced: true, prepare: []preparation{backlog}, load: catchUp, goals: fetches},
+		{name: "second pass over 1.5 GB", limit: report.Loopback, skipSynced: true, noWarmup: true, prepare: []preparation{resetCache, fill(records100B, 3850), unmeasured(catchUp)}, load: catchUp, goals: fetches},
 		{name: "catch up from level 1, 32 partitions of 5 KB batches", limit: report.Loopback, partitions: 32, skipSynced: true, prepare: []preparation{fill(small, 2500), awaitRewrite}, load: fetch(load.Fetch{Connections: 32, MaxBytes: mib, Size: 1000, Once: true}), goals: fetches},
 		{name: "produce and consume at once, 650 x 100 B", limit: report.DiskWrite, load: flow(records100B, 1)},
 		{name: "fan-out to 10 groups, 64 x 1 KB", limit: report.Loopback, load: flow(load.Produce{Connections: 2, InFlight: 2, Records: 64, Size: 1000}, 10)},

@@ -85,6 +85,14 @@ func fill(p load.Produce, requests int) preparation {
 	}
 }
 
+// unmeasured runs a workload as a preparation.
+func unmeasured(w workload) preparation {
+	return func(ctx context.Context, t topic) error {
+		_, err := w(ctx, t, func() {}, func() {})
+		return err
+	}
+}
+
 // resetCache restarts Polylog, which empties its cache and shrinks it to its initial size.
 // Kafka has no cache of its own.
 func resetCache(ctx context.Context, t topic) error {
