@@ -122,6 +122,9 @@ func Start(ctx context.Context, opts Options) (*Server, error) {
 	if err := s.startOrClose(ctx); err != nil {
 		return nil, err
 	}
+	if !opts.Embedded {
+		unmapStartupPages()
+	}
 	return s, nil
 }
 

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package server
+
+// unmapStartupPages does nothing outside Linux.
+func unmapStartupPages() {}
