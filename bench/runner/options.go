@@ -30,12 +30,6 @@ type Options struct {
 	program               string
 }
 
-// With -budget, a round lasts at most this long.
-const (
-	budgetDuration = 2 * time.Second
-	budgetWarmup   = 500 * time.Millisecond
-)
-
 // Flags declares the shared flags. A program then declares its own with package flag, and calls
 // Parse. The defaults of all flags define a full run; see shortenedBy.
 func Flags() *Options { return newOptions(flag.CommandLine) }
@@ -54,11 +48,11 @@ func newOptions(f *flag.FlagSet) *Options {
 	f.IntVar(&o.firstPort, "first-port", 0, "give the servers free loopback ports from this number up (default: any free ports)")
 	f.StringVar(&o.only, "only", "", "run only the lines whose names match this regular expression")
 	f.IntVar(&o.Rounds, "rounds", 3, "measurements of each line on each server")
-	f.DurationVar(&o.Duration, "duration", 4*time.Second, "measured time of a round")
-	f.DurationVar(&o.Warmup, "warmup", time.Second, "unmeasured time at the start of each round, in addition to the line's warm-up")
+	f.DurationVar(&o.Duration, "duration", 2*time.Second, "measured time of a round")
+	f.DurationVar(&o.Warmup, "warmup", 500*time.Millisecond, "unmeasured time at the start of each round, in addition to the line's warm-up")
 	f.DurationVar(&o.FirstWarmup, "first-warmup", 30*time.Second, "minimum warm-up of each server on its first line")
 	f.DurationVar(&o.maxWarmup, "max-warmup", 10*time.Minute, "end a warm-up after this time even if the server is still getting faster; 0 skips warm-ups")
-	f.DurationVar(&o.Budget, "budget", 0, "approximate time for all lines: shortens loads and warm-ups, and skips rounds after the first")
+	f.DurationVar(&o.Budget, "budget", 0, "approximate time for all lines: shortens warm-ups, and skips rounds after the first")
 	f.StringVar(&o.binary, "binary", "", "measure this polylog binary instead of building the checkout")
 	f.StringVar(&o.against, "against", "", "another polylog binary, measured as an additional column")
 	f.BoolVar(&o.skipPeers, "skip-peers", false, "measure Polylog only")
@@ -73,12 +67,6 @@ func (o *Options) Alias(alias, name string) {
 // SetFirstWarmup changes the default of -first-warmup. Call it before Alias and Parse.
 func (o *Options) SetFirstWarmup(d time.Duration) {
 	o.FirstWarmup, o.flags.Lookup("first-warmup").DefValue = d, d.String()
-}
-
-// SetRound changes the defaults of -warmup and -duration. Call it before Parse.
-func (o *Options) SetRound(warmup, duration time.Duration) {
-	o.Warmup, o.flags.Lookup("warmup").DefValue = warmup, warmup.String()
-	o.Duration, o.flags.Lookup("duration").DefValue = duration, duration.String()
 }
 
 // NeutralString declares a string flag that cannot make a run partial, such as the path of a peer.
@@ -115,9 +103,6 @@ func (o *Options) parse(args []string) error {
 	o.Partial = o.shortenedBy()
 	if len(o.Partial) > 0 && o.results != "" && o.isPublished(o.results) {
 		return fmt.Errorf("a run with %s cannot write to bench/results; omit -results or choose another folder", o.Partial[0])
-	}
-	if o.Budget > 0 {
-		o.Duration, o.Warmup = min(o.Duration, budgetDuration), min(o.Warmup, budgetWarmup)
 	}
 	return nil
 }

@@ -101,10 +101,10 @@ func TestWarmupThenAlternatingRounds(t *testing.T) {
 		{"no throughput at all", "", rates(0), nil, "pppp kkkk PK KP PK"},
 		{"a JVM that compiles", "", rates(34, 50, 70, 85), nil, "pppp kkkkkkk PK KP PK"},
 		{"one slow step is no plateau", "", rates(40, 50, 45, 80, 100), nil, "pppp kkkkkkkk PK KP PK"},
-		{"only the first line has a minimum", "-first-warmup 12s", flat, two, "pppppp kkkkkk PK KP PK pppp kkkk PK KP PK"},
+		{"only the first line has a minimum", "-first-warmup 6s", flat, two, "pppppp kkkkkk PK KP PK pppp kkkk PK KP PK"},
 		{"no warm-up, still all rounds", "-rounds 4", flat, []Line{{NoWarmup: true}}, "PK KP PK KP"},
 		{"a failed peer stops", "", rates(9, 9, 9, 9, 9, -1), nil, "pppp kkkk PK KP P"},
-		{"a budget keeps one round of each line", "-budget 8s", flat, two, "pp PK PK"},
+		{"a budget keeps one round of each line", "-budget 4s", flat, two, "pp PK PK"},
 	} {
 		if got := runScripts(t, c.args, flat, c.peer, c.lines...).trace; got != strings.ReplaceAll(c.want, " ", "") {
 			t.Errorf("%s: loads ran as %s, want %s", c.name, got, c.want)
@@ -113,7 +113,7 @@ func TestWarmupThenAlternatingRounds(t *testing.T) {
 }
 
 func TestSlowRiseIsNoPlateau(t *testing.T) {
-	s := runScripts(t, "-first-warmup 30s", rates(100), func(n int) float64 { return 1e4 * math.Pow(1.01, float64(min(n, 60))) })
+	s := runScripts(t, "-first-warmup 15s", rates(100), func(n int) float64 { return 1e4 * math.Pow(1.01, float64(min(n, 60))) })
 	if steps := strings.Count(s.trace, "k"); steps < 60 || steps > 150 {
 		t.Errorf("the rate rises by 1 %% a step for 60 steps, but the warm-up had %d", steps)
 	}

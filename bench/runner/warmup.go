@@ -10,7 +10,7 @@ import (
 
 const (
 	// warmupStep is the duration of one step of a warm-up.
-	warmupStep = 2 * time.Second
+	warmupStep = time.Second
 	// minWindow is the smallest number of steps that are averaged to detect a trend.
 	minWindow = 2
 	// tolerance is the factor by which a server must improve to count as still getting faster.

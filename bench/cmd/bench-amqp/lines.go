@@ -245,8 +245,8 @@ var queueTypes = map[string]amqp.Queue{classic: "classic", quorum: "quorum"}
 // row converts the line for the runner. Each run of its load gets new queues.
 func (l line) row() runner.Line {
 	r := runner.Line{Name: l.name, Limit: l.limit, Goals: l.goals, NoWarmup: l.capacity, MinRecords: l.minRecords}
-	if l.capacity {
-		r.Without = []string{bare} // the bare server keeps no queues
+	if l.limit == report.NoLimit {
+		r.Without = []string{bare} // it is measured only where the disk or the network is the limit
 	}
 	if l.queues == 0 {
 		r.Without = append(r.Without, quorum) // the queue type plays no part

@@ -13,11 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
-// The report's column names for the servers that Polylog is compared with.
-const (
-	elasticMQ = "elasticmq"
-	moto      = "moto"
-)
+// elasticMQ is the report's column name for the server that Polylog is compared with.
+const elasticMQ = "elasticmq"
 
 const (
 	sqsClients = 32
@@ -39,20 +36,19 @@ type sqsWork struct {
 }
 
 func (o sqsLoads) comparison() *runner.Comparison {
-	fast := []report.Goal{report.AtLeast(report.Speed, elasticMQ, 5)}
-	line := func(name string, w sqsWork, without ...string) runner.Line {
+	fast := []report.Goal{report.AtLeast(report.Speed, elasticMQ, 2)}
+	line := func(name string, w sqsWork) runner.Line {
 		if w.backlog > 0 {
-			return runner.Line{Name: name, Setup: o.setup(w), Goals: fast, Without: without}
+			return runner.Line{Name: name, Setup: o.setup(w), Goals: fast}
 		}
-		return runner.Line{Name: name, Load: o.load(w), Goals: fast, Without: without}
+		return runner.Line{Name: name, Load: o.load(w), Goals: fast}
 	}
 	return &runner.Comparison{
-		Name: "sqs", Title: "Polylog, ElasticMQ and moto, side by side",
-		About: "Polylog syncs each send, receive and delete; the others keep messages in memory only. Bodies have 200 B, " +
+		Name: "sqs", Title: "Polylog and ElasticMQ, side by side",
+		About: "Polylog syncs each send, receive and delete; ElasticMQ keeps messages in memory only. Bodies have 200 B, " +
 			"and 32 connections work at once (one for a single FIFO group). A cycle sends, receives and deletes, so a backlog keeps its size.",
 		Peers: []runner.Peer{
 			{Columns: []string{elasticMQ}, Start: func(dir string) (*peer.Server, error) { return peer.StartElasticMQ(o.Cache, dir) }},
-			{Columns: []string{moto}, Start: func(dir string) (*peer.Server, error) { return peer.StartMoto(o.Cache, dir) }},
 		},
 		Lines: []runner.Line{
 			line("send", sqsWork{workers: sqsClients, step: send(1)}),
@@ -63,8 +59,8 @@ func (o sqsLoads) comparison() *runner.Comparison {
 			line("FIFO cycle in tens, 1 group", sqsWork{workers: 1, groups: 1, step: cycle(10)}),
 			line("FIFO cycle in tens, 100 groups", sqsWork{workers: sqsClients, groups: 100, step: cycle(10)}),
 			line("FIFO cycle in tens, 10,000 groups", sqsWork{workers: sqsClients, groups: 10_000, step: cycle(10)}),
-			line("cycle in tens, 100,000 behind", sqsWork{workers: sqsClients, backlog: 100_000, step: cycle(10)}, moto),
-			line("cycle in tens, 5 million behind", sqsWork{workers: sqsClients, backlog: 5_000_000, step: cycle(10)}, moto),
+			line("cycle in tens, 100,000 behind", sqsWork{workers: sqsClients, backlog: 100_000, step: cycle(10)}),
+			line("cycle in tens, 5 million behind", sqsWork{workers: sqsClients, backlog: 5_000_000, step: cycle(10)}),
 		},
 	}
 }

@@ -45,7 +45,7 @@ type loads struct {
 
 func main() {
 	l := &loads{Options: runner.Flags()}
-	flag.IntVar(&l.events, "events", 4, "times per round that a node is killed, and that one is stopped")
+	flag.IntVar(&l.events, "events", 2, "times per round that a node is killed, and that one is stopped")
 	l.SetFirstWarmup(2 * time.Minute) // three JVMs that share a few cores compile for minutes
 	l.Alias("jvm-warmup", "first-warmup")
 	l.Parse()

@@ -22,7 +22,7 @@ const about = "The group has one member per partition once the last %d have join
 func main() {
 	o := runner.Flags()
 	members := flag.Int("members", 1000, "final number of members, and of partitions")
-	joins := flag.Int("joins", 7, "number of members that join one at a time and are measured")
+	joins := flag.Int("joins", 3, "number of members that join one at a time and are measured")
 	o.Parse()
 	if *joins < 1 || *joins >= *members {
 		runner.ExitOn(errors.New("-joins must be at least 1 and less than -members"))

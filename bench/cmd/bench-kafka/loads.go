@@ -26,7 +26,7 @@ type workload func(ctx context.Context, t topic, count, end func()) (load.Result
 // row converts the line for the runner.
 func (l line) row() runner.Line {
 	r := runner.Line{Name: l.name, Limit: l.limit, Goals: l.goals, NoWarmup: l.noWarmup, Load: l.run}
-	if l.skipSynced {
+	if !l.alsoSynced {
 		r.Without = []string{synced}
 	}
 	if l.keepTopic {
@@ -170,12 +170,16 @@ func transactions(x load.Transactions) workload {
 	}
 }
 
+// javaTime is about how long Kafka's own tool produces. Each round starts a new JVM, which needs
+// more than a usual round to compile its code.
+const javaTime = 5 * time.Second
+
 func (o options) java(j load.Java) workload {
 	return func(ctx context.Context, t topic, count, end func()) (_ load.Result, err error) {
 		if j.Lib, err = peer.InstallKafka(o.Cache); err != nil {
 			return load.Result{}, err
 		}
-		j.Addr, j.Topic, j.Duration = t.Server.Addr, t.name, t.Warmup+t.Duration
+		j.Addr, j.Topic, j.Duration = t.Server.Addr, t.name, javaTime
 		return j.Run(ctx, count, end)
 	}
 }

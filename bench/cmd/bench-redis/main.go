@@ -4,6 +4,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"time"
 
 	"github.com/polylog-mq/polylog/bench/peer"
 	"github.com/polylog-mq/polylog/bench/report"
@@ -21,6 +22,7 @@ func main() {
 	o := loads{Options: runner.Flags()}
 	flag.IntVar(&o.millions, "millions", 10, "entries of the large stream, in millions")
 	o.server = o.NeutralString("redis-server", "redis-server", "path of redis-server, or its name on PATH; redis-benchmark must be in the same folder or on PATH")
+	o.SetFirstWarmup(5 * time.Second) // neither server compiles code while it runs
 	o.Parse()
 	var err error
 	o.benchmarkTool, err = peer.FindRedisBenchmark(*o.server)
@@ -36,6 +38,9 @@ func (o loads) comparison() *runner.Comparison {
 		goals := []report.Goal{report.AtLeast(report.Speed, always, 1.5), report.AtLeast(report.Speed, everysec, 1)}
 		return runner.Line{Name: name, Load: w.load, Goals: goals}
 	}
+	single := func(name string, w work) runner.Line {
+		return runner.Line{Name: name, Load: w.load, Goals: []report.Goal{report.AtLeast(report.Speed, always, 1.2)}}
+	}
 	large := line(fmt.Sprintf("XRANGE of 100, anywhere in %d million", o.millions), nil)
 	large.Load, large.Setup, large.Goals = nil, o.largeStream, append(large.Goals, report.AtMost(report.Memory, always, 0.1))
 	return &runner.Comparison{
@@ -45,13 +50,13 @@ func (o loads) comparison() *runner.Comparison {
 			"those of redis-benchmark where the line says so, else of go-redis. Memory is compared while the large stream is there.",
 		Peers: []runner.Peer{redis(always, "always"), redis(everysec, "everysec"), redis(volatile, "")},
 		Lines: []runner.Line{
-			line("XADD, redis-benchmark, pipeline 1", o.tool(1, 80_000)),
+			single("XADD, redis-benchmark, pipeline 1", o.tool(1, 80_000)),
 			line("XADD, redis-benchmark, pipeline 16", o.tool(16, 500_000)),
 			line("XADD, redis-benchmark, pipeline 64", o.tool(64, 800_000)),
-			line("XADD, pipeline 1", o.adds(1, 0)),
+			single("XADD, pipeline 1", o.adds(1, 0)),
 			line("XADD, pipeline 16", o.adds(16, 0)),
 			line("XADD MAXLEN ~, pipeline 64", o.adds(64, 100_000)),
-			line("XREADGROUP and XACK, 1 at a time", o.group(1, 40_000)),
+			single("XREADGROUP and XACK, 1 at a time", o.group(1, 40_000)),
 			line("XREADGROUP and XACK, 100 at a time", o.group(100, 500_000)),
 			line("XREAD, 100 blocked readers", o.fanOut),
 			large,

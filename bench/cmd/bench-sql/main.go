@@ -25,7 +25,6 @@ func main() {
 	flag.IntVar(&o.events, "events", 100_000, "events in each round of a query, and in each step of its warm-up")
 	group := o.NeutralString("group", "", "run only the queries that are stateless, or only those that are stateful; each group has its own page")
 	o.SetFirstWarmup(20 * time.Second)
-	o.SetRound(500*time.Millisecond, 2*time.Second)
 	o.Parse()
 	switch *group {
 	case "":
