@@ -20,8 +20,12 @@ type Service struct {
 	JSON   string // the version of AWS JSON
 }
 
-// answerTime is the timeout of one request.
-const answerTime = time.Minute
+// answerTime is the timeout of one request. To save work, a connection's deadline is renewed at
+// most once per renewalTime.
+const (
+	answerTime  = time.Minute
+	renewalTime = time.Second
+)
 
 // Conn is one HTTP/1.1 connection, for one goroutine. It connects when it is first
 // used, and again after a server has closed it.
@@ -29,6 +33,7 @@ type Conn struct {
 	addr    string
 	head    []byte // constant start of every request, up to the action
 	socket  net.Conn
+	renewed time.Time // when the socket's deadline was set
 	reader  *bufio.Reader
 	request []byte
 	answer  bytes.Buffer
@@ -56,10 +61,13 @@ func (c *Conn) Write(action string, body []byte) (err error) {
 		if c.socket, err = net.DialTimeout("tcp", c.addr, answerTime); err != nil {
 			return err
 		}
-		c.reader = bufio.NewReaderSize(c.socket, 16<<10)
+		c.reader, c.renewed = bufio.NewReaderSize(c.socket, 16<<10), time.Time{}
 	}
-	if err := c.socket.SetDeadline(time.Now().Add(answerTime)); err != nil {
-		return err
+	if time.Since(c.renewed) > renewalTime {
+		c.renewed = time.Now()
+		if err := c.socket.SetDeadline(c.renewed.Add(answerTime)); err != nil {
+			return err
+		}
 	}
 	b := append(append(append(c.request[:0], c.head...), action...), "\r\nContent-Length: "...)
 	c.request = append(append(strconv.AppendInt(b, int64(len(body)), 10), "\r\n\r\n"...), body...)
@@ -70,6 +78,18 @@ func (c *Conn) Write(action string, body []byte) (err error) {
 // Read returns the body of the next answer, which is valid until the next Read. Any
 // status but 200 is an error.
 func (c *Conn) Read() ([]byte, error) {
+	if _, err := c.reader.Peek(1); err != nil {
+		return nil, err
+	}
+	arrived, _ := c.reader.Peek(c.reader.Buffered())
+	if header, body, ok := plainSuccess(arrived); ok && header+body <= c.reader.Size() {
+		answer, err := c.reader.Peek(header + body)
+		if err != nil {
+			return nil, err
+		}
+		_, err = c.reader.Discard(len(answer))
+		return answer[header:], err
+	}
 	r, err := http.ReadResponse(c.reader, nil)
 	if err != nil {
 		return nil, err
@@ -86,6 +106,32 @@ func (c *Conn) Read() ([]byte, error) {
 		return nil, fmt.Errorf("%s: %.200s", r.Status, c.answer.Bytes())
 	}
 	return c.answer.Bytes(), nil
+}
+
+// plainSuccess returns the sizes of a response's header and body, in bytes, if b starts with the
+// whole header of a 200 response that has a Content-Length and keeps the connection open. It is
+// much cheaper than http.ReadResponse, which allocates every header field.
+func plainSuccess(b []byte) (header, body int, ok bool) {
+	if !bytes.HasPrefix(b, []byte("HTTP/1.1 200")) {
+		return 0, 0, false
+	}
+	body = -1
+	for line := range bytes.Lines(b) {
+		header += len(line)
+		name, value, _ := bytes.Cut(line, []byte(":"))
+		switch value = bytes.TrimSpace(value); {
+		case string(line) == "\r\n":
+			return header, body, body >= 0
+		case bytes.EqualFold(name, []byte("Content-Length")):
+			n, err := strconv.Atoi(string(value))
+			if body = n; err != nil {
+				return 0, 0, false
+			}
+		case bytes.EqualFold(name, []byte("Connection")) && !bytes.EqualFold(value, []byte("keep-alive")):
+			return 0, 0, false
+		}
+	}
+	return 0, 0, false
 }
 
 // Close closes the socket, if there is one.
