@@ -39,12 +39,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{s: s, w: w, r: r, memory: memory, in: s.buffers.get(&memory.Requests), out: s.buffers.get(&memory.Answers)}
 	defer s.buffers.put(x.in)
 	defer s.buffers.put(x.out)
-	id, err := uuid.NewRandom()
-	if err != nil {
-		http.Error(w, "no random numbers", http.StatusInternalServerError)
-		return
-	}
-	x.call = Call{Context: r.Context(), RequestID: id.String(), Path: pathOf(r), Origin: originOf(r), exchange: x}
+	x.call = Call{Context: r.Context(), RequestID: uuid.NewString(), Path: pathOf(r), Origin: originOf(r), exchange: x}
 	x.call.TraceID = r.Header.Get("X-Amzn-Trace-Id")
 	result, err := x.serve()
 	err = x.call.confirmed(err)
@@ -75,7 +70,11 @@ func (x *exchange) serve() (result reflect.Value, err error) {
 		x.version = "1.1"
 	}
 	setReadDeadline(x.w, transferTimeout(x.r.ContentLength))
-	setWriteDeadline(x.w, transferTimeout(x.r.ContentLength)) // for "100 Continue"; the previous deadline has passed
+	// Reading the body may write "100 Continue". HTTP/2 removes the header Expect, and must not
+	// get this deadline: it resets the stream when the deadline passes, even during a long poll.
+	if x.r.Header["Expect"] != nil {
+		setWriteDeadline(x.w, transferTimeout(x.r.ContentLength))
+	}
 	if err := x.readBody(); err != nil {
 		return result, err
 	}
@@ -248,10 +247,8 @@ func (x *exchange) write(status int) {
 		return
 	}
 	x.s.buffers.empty(x.in)
-	h := x.w.Header()
-	h.Set("X-Amzn-Requestid", x.call.RequestID)
-	h.Set("Content-Length", strconv.Itoa(len(x.out.b)))
-	h.Set("Content-Type", x.contentType())
+	h, values := x.w.Header(), []string{x.call.RequestID, strconv.Itoa(len(x.out.b)), x.contentType()}
+	h["X-Amzn-Requestid"], h["Content-Length"], h["Content-Type"] = values[0:1:1], values[1:2:2], values[2:3:3]
 	x.w.WriteHeader(status)
 	_ = x.send() // an error means that the client is gone
 }

@@ -229,6 +229,40 @@ func TestShutdownEndsWaiting(t *testing.T) {
 	}
 }
 
+// deadlineRecorder remembers the latest deadlines of a request.
+type deadlineRecorder struct {
+	*httptest.ResponseRecorder
+	read, write time.Time
+}
+
+func (w *deadlineRecorder) SetReadDeadline(t time.Time) error {
+	w.read = t
+	return nil
+}
+
+func (w *deadlineRecorder) SetWriteDeadline(t time.Time) error {
+	w.write = t
+	return nil
+}
+
+// HTTP/2 resets a stream when its write deadline passes, which would cut off a long poll.
+func TestNoDeadlineDuringOperation(t *testing.T) {
+	w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
+	poll := On("Poll", func(*Call, *nothing) (*nothing, error) {
+		if !w.read.IsZero() || !w.write.IsZero() {
+			t.Errorf("the operation runs with the read deadline %v and the write deadline %v", w.read, w.write)
+		}
+		return new(nothing), nil
+	})
+	s := New(Options{Services: []Service{{Target: "Echo_1", Operations: []Operation{poll}}}, Logger: slog.New(slog.DiscardHandler)})
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader("{}"))
+	r.Header.Set("X-Amz-Target", "Echo_1.Poll")
+	s.ServeHTTP(w, r)
+	if w.Code != http.StatusOK || w.write.IsZero() {
+		t.Errorf("status %d, written with the deadline %v", w.Code, w.write)
+	}
+}
+
 // stopped is a clock fixed at the time when the requests of signature_test.go were signed.
 type stopped struct{ clock.Clock }
 

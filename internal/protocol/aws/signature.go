@@ -197,6 +197,9 @@ func normalPath(r *http.Request) string {
 // pathOf returns the path that operations see. It is derived from the signed form, so that two
 // paths with the same signature cannot name different queues.
 func pathOf(r *http.Request) string {
+	if r.RequestURI == "/" {
+		return "/"
+	}
 	normal := normalPath(r)
 	if p, err := url.PathUnescape(normal); err == nil {
 		return p
