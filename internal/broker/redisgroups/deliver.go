@@ -2,6 +2,7 @@ package redisgroups
 
 import (
 	"errors"
+	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // Delivery is a consumer's request for the next entries of a group.
@@ -38,6 +40,8 @@ type distributor struct {
 	next redisstream.Position
 	// entrySize is the approximate size of an entry in the latest read, in bytes.
 	entrySize int
+	// slow is set while the holder of mu makes a read that may take long.
+	slow atomic.Bool
 
 	// The remaining fields are atomic: the shard's loop changes them and cannot wait for mu.
 	inFlight atomic.Int32
@@ -52,7 +56,14 @@ const (
 	minReadBytes = 1 << 10 // bytes
 	maxReadBytes = 1 << 20
 	maxSpare     = 1 << 14 // entries
+	// A read is slow if it needs the disk, more than maxQuickEntries entries, or a batch of more
+	// than maxQuickBatch bytes.
+	maxQuickEntries = 16
+	maxQuickBatch   = 64 << 10
 )
+
+// errSlow ends a read of TryDeliver that would be slow.
+var errSlow = errors.New("the entries cannot be read quickly")
 
 // Deliver gives the next entries to a consumer. It may read the disk, and does not wait for
 // the commit.
@@ -60,30 +71,58 @@ func (g *Group) Deliver(client shard.Client, d *Delivery) {
 	k := &g.distributor
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	g.deliverLocked(client, d, false)
+}
+
+// TryDeliver is Deliver for a caller that must not block. It returns false if it would have to
+// read the disk, a large batch or many entries, or wait for another consumer that does. Nothing
+// is delivered then: d.Done is not called, and the caller must discard the entries that d.Each
+// has received.
+func (g *Group) TryDeliver(client shard.Client, d *Delivery) bool {
+	k := &g.distributor
+	for !k.mu.TryLock() { // Lock could still be waiting when the holder begins a slow read
+		if k.slow.Load() {
+			return false
+		}
+		runtime.Gosched()
+	}
+	defer k.mu.Unlock()
+	return g.deliverLocked(client, d, true)
+}
+
+// deliverLocked implements Deliver or, with quickOnly, TryDeliver.
+func (g *Group) deliverLocked(client shard.Client, d *Delivery, quickOnly bool) bool {
+	k := &g.distributor
 	idle := k.inFlight.Load() == 0 // read first, so that the position includes all deliveries
 	at := g.position.Load()
 	if at == nil {
 		d.Done(redisstream.Taken{}, redisstream.ErrUnknown)
-		return
+		return true
 	}
 	if k.failed.Swap(false) || idle || k.next.ID.Compare(at.ID) < 0 {
 		k.next = *at
 	}
 	cmd := &redisstream.Read{In: g.in, Consumer: d.Consumer, After: k.next.ID, Most: min(d.Most, redisstream.MaxIDs), Settled: d.Settled}
-	if err := g.read(cmd, d); err != nil {
+	before := k.next
+	switch err := g.read(cmd, d, quickOnly); {
+	case errors.Is(err, errSlow):
+		k.next = before
+		return false
+	case err != nil:
 		k.failed.Store(true)
 		d.Done(redisstream.Taken{}, err)
-		return
+		return true
 	}
 	if !g.recordPoll(d.Consumer, len(cmd.Entries) > 0) {
 		d.Done(redisstream.Taken{}, nil)
-		return
+		return true
 	}
 	k.inFlight.Add(1)
 	g.component.x.Propose(client, g.part, nil, cmd, func(result any, err error) {
 		t, _ := result.(redisstream.Taken)
 		d.Done(t, g.finishDelivery(cmd, t, err))
 	})
+	return true
 }
 
 // finishDelivery records the outcome of a delivery, and returns its error.
@@ -105,9 +144,15 @@ func (g *Group) finishDelivery(cmd *redisstream.Read, t redisstream.Taken, err e
 }
 
 // read fills a command with the entries after distributor.next, and advances that position past
-// the requested entries.
-func (g *Group) read(cmd *redisstream.Read, d *Delivery) error {
+// the requested entries. With quickOnly it returns errSlow instead of making a slow read.
+func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 	k := &g.distributor
+	many := d.Most > maxQuickEntries
+	if many && quickOnly {
+		return errSlow
+	}
+	k.allowSlow(many)
+	defer k.allowSlow(false)
 	limit, from := g.part.LastStable(), max(k.next.Next, g.part.LogStartOffset())
 	n, want := 0, min(cmd.Most+int(k.spare.Load()), redisstream.MaxIDs)
 	each := func(id record.EntryID, r *record.Record) error {
@@ -127,9 +172,17 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery) error {
 	}
 	for from < limit && n < want {
 		next, err := g.part.Entries(&k.result, from, limit, min((want-n)*k.entrySize+minReadBytes, maxReadBytes), each)
-		k.entrySize = k.result.Size / max(int(next-from), 1)
+		slow := errors.Is(err, store.ErrOnDisk) || k.result.Oversize > 0
+		if !slow {
+			k.entrySize = k.result.Size / max(int(next-from), 1)
+		}
 		k.result.Release()
 		switch {
+		case slow && quickOnly:
+			return errSlow
+		case slow:
+			k.allowSlow(true)
+			next = from
 		case errors.Is(err, topic.ErrOffsetOutOfRange) && g.part.LogStartOffset() > from:
 			next = g.part.LogStartOffset()
 		case err != nil:
@@ -144,4 +197,12 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery) error {
 	}
 	g.drained.Store(int64(limit))
 	return nil
+}
+
+// allowSlow sets whether the next reads may use the disk and take large batches. k.mu is held.
+func (k *distributor) allowSlow(allow bool) {
+	k.slow.Store(allow)
+	if k.result.InMemory, k.result.MaxBatch = true, maxQuickBatch; allow {
+		k.result.InMemory, k.result.MaxBatch = false, 0
+	}
 }

@@ -111,6 +111,10 @@ func (r *Runner) Read(n int) {
 // immediately.
 func (r *Runner) Idle() { r.readsLeft = 0 }
 
+// Keep records that a request needed the connection's own goroutine, which therefore keeps the
+// socket for the next reads.
+func (r *Runner) Keep() { r.readsLeft = keepReads }
+
 // KeepsSocket reports whether the connection's goroutine continues to read the socket itself
 // for now, although the poller could read it.
 func (r *Runner) KeepsSocket() bool { return r.watch != nil && r.readsLeft > 0 }

@@ -10,7 +10,7 @@ import (
 
 // answers holds the replies to a pipeline's commands, in order. A reply that depends on the
 // broker leaves a gap, which is filled once all of the pipeline's operations have completed.
-// The connection's goroutine owns this struct; other goroutines may call only a.ended.
+// The goroutine that runs the session owns this struct; other goroutines may call only a.ended.
 type answers struct {
 	resp.Writer
 	ids idWriter
@@ -30,6 +30,16 @@ type answers struct {
 	under atomic.Int32
 	all   chan struct{}
 	spare []byte
+
+	// yield suspends the session's coroutine. It is nil while the session may block; see
+	// polled.go.
+	yield func(need) bool
+	// keepSocket is set when a command has needed the connection's goroutine.
+	keepSocket bool
+	// flushLater asks a flusher to resume the coroutine. The call of a.ended that completes a
+	// wait calls it if a.wait has set a.suspended.
+	flushLater func()
+	suspended  bool
 }
 
 // gap marks the position of a reply that is not known yet.
@@ -58,19 +68,27 @@ func (a *answers) began() { a.under.Add(1) }
 
 // ended completes an operation in flight. Any goroutine may call it.
 func (a *answers) ended() {
-	if a.under.Add(-1) == 0 {
-		a.all <- struct{}{}
+	if a.under.Add(-1) > 0 {
+		return
+	}
+	suspended := a.suspended // read first: after the send the session may begin its next wait
+	a.all <- struct{}{}
+	if suspended {
+		a.flushLater()
 	}
 }
 
-// wait blocks until no operation is in flight. It first calls the given function, which may
-// complete some operations.
+// wait returns when no operation is in flight. A session that may block first calls the given
+// function, which may complete some operations.
 func (a *answers) wait(help func()) {
 	if a.under.Load() == 1 {
 		return
 	}
-	help()
+	if a.suspended = a.polled(); !a.suspended {
+		help()
+	}
 	if a.under.Add(-1) > 0 {
+		a.suspend(needsBroker)
 		<-a.all
 	}
 	a.under.Store(1)

@@ -113,7 +113,14 @@ func (s *session) send(a *adding) {
 		b.Append(a.part, &a.Append)
 		return
 	}
-	a.NoCopy, a.Client = true, s.client()
+	if a.part.ValidatesSchemas() || s.polled() && s.server.opts.Broker.Replicated(a.part.Shard()) {
+		s.leavePoller()
+	}
+	if a.NoCopy = true; s.polled() {
+		a.part.Append(&a.Append) // wakes the loop, since the poller must not help
+		return
+	}
+	a.Client = s.client()
 	a.part.AppendAnywhere(&a.Append)
 }
 
@@ -149,5 +156,9 @@ func (s *session) settle() {
 }
 
 // help runs a step of the broker's loop on this goroutine, for the appends that were submitted
-// without waking the loop.
-func (s *session) help() { s.server.opts.Broker.Help() }
+// without waking the loop. A client that finds the loop idle gains nothing from the poller.
+func (s *session) help() {
+	if s.server.opts.Broker.Help() {
+		s.keepSocket = true
+	}
+}

@@ -10,6 +10,7 @@ import (
 // entry describes the current command for the audit log. Its arguments are left out: they may
 // be passwords or messages.
 func (s *session) entry(target, failure string) audit.Entry {
+	s.leavePoller() // the audit log writes to a file
 	e := audit.Entry{Protocol: protocolName, Who: s.principal, Target: target, Error: failure}
 	if c := s.about.latest.Load(); c != nil {
 		e.Operation = strings.ToUpper(strings.ReplaceAll(c.full, "|", " "))

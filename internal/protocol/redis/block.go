@@ -84,6 +84,7 @@ func (s *session) block(x *reads, try func(w *waiting) bool) {
 			s.NullArray()
 			return
 		}
+		s.leavePoller()
 		if !w.missing {
 			routes = rights
 		}

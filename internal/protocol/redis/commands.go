@@ -63,6 +63,9 @@ const (
 	anybody
 	// The flag keyspace marks commands that look at all keys.
 	keyspace
+	// pollable marks commands that the poller may start. They call leavePoller before any step
+	// that can block.
+	pollable
 )
 
 func (c *command) has(f flags) bool { return c.flags&f != 0 }
@@ -92,9 +95,9 @@ func (c *command) keysOf(args [][]byte) (list [][]byte) {
 var commands = [...][]command{streamCommands, stringCommands, genericCommands, transactionCommands, connectionCommands, serverCommands}
 
 var streamCommands = []command{
-	{name: "xack", arity: -4, run: xack, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast | prompt, group: "stream", since: "5.0.0", summary: "Acknowledges entries."},
+	{name: "xack", arity: -4, run: xack, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast | prompt | pollable, group: "stream", since: "5.0.0", summary: "Acknowledges entries."},
 	{name: "xackdel", arity: -6, run: xackdel, keys: oneKey, groupArg: 2, needs: access.Delete, flags: write | fast | prompt, group: "stream", since: "8.2.0", summary: "Acknowledges entries and deletes them."},
-	{name: "xadd", arity: -5, run: xadd, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "stream", since: "5.0.0", summary: "Appends an entry to a stream, and creates it if need be."},
+	{name: "xadd", arity: -5, run: xadd, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | pollable, group: "stream", since: "5.0.0", summary: "Appends an entry to a stream, and creates it if need be."},
 	{name: "xautoclaim", arity: -6, run: xautoclaim, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast, group: "stream", since: "6.2.0", summary: "Gives a consumer what others of its group have had for too long."},
 	{name: "xcfgset", arity: -2, run: xcfgset, keys: oneKey, needs: access.Alter, flags: write | fast, group: "stream", since: "8.6.0", summary: "Sets how long a stream remembers the messages of idempotent producers, and how many."},
 	{name: "xclaim", arity: -6, run: xclaim, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast, group: "stream", since: "5.0.0", summary: "Gives a consumer entries that others of its group have."},
@@ -118,7 +121,7 @@ var streamCommands = []command{
 	{name: "xpending", arity: -3, run: xpending, keys: oneKey, groupArg: 2, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Tells what a group's consumers have not acknowledged."},
 	{name: "xrange", arity: -4, run: xrange, keys: oneKey, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Reads the entries from one id to another."},
 	{name: "xread", arity: -4, run: xread, keys: keys{of: keysOfRead}, needs: access.Consume, flags: readonly | blocking | movable, group: "stream", since: "5.0.0", summary: "Reads the entries of streams after given ids, and waits for them if there are none."},
-	{name: "xreadgroup", arity: -7, run: xreadgroup, keys: keys{of: keysOfRead}, needs: access.Consume, flags: write | blocking | movable, group: "stream", since: "5.0.0", summary: "Delivers entries to a consumer of a group, and waits for them if there are none."},
+	{name: "xreadgroup", arity: -7, run: xreadgroup, keys: keys{of: keysOfRead}, needs: access.Consume, flags: write | blocking | movable | pollable, group: "stream", since: "5.0.0", summary: "Delivers entries to a consumer of a group, and waits for them if there are none."},
 	{name: "xrevrange", arity: -4, run: xrevrange, keys: oneKey, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Reads the entries from one id to another, the latest first."},
 	{name: "xsetid", arity: -3, run: xsetid, keys: oneKey, needs: access.Alter, flags: write | fast, group: "stream", since: "5.0.0", summary: "Sets the id that a stream goes on from."},
 	{name: "xtrim", arity: -4, run: xtrim, keys: oneKey, needs: access.Delete, flags: write | prompt | overriding, group: "stream", since: "5.0.0", summary: "Removes entries from the beginning of a stream."},

@@ -15,7 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
 
-// conn is one connection. Except for Drain and Abort, only its own goroutine may use it.
+// conn is one connection. Except for Drain and Abort, only its own goroutine may use it, or its
+// coroutine while the poller has the socket (polled.go).
 type conn struct {
 	nc      net.Conn
 	socket  *listen.Socket // nil: only nc can read and write
@@ -24,6 +25,8 @@ type conn struct {
 	parser  resp.Parser
 	once    sync.Once
 	drained atomic.Bool
+
+	coroutine coroutine
 
 	// in[start:end] is input that has not been executed yet.
 	in         []byte
@@ -47,7 +50,7 @@ var (
 
 func (s *Server) newConn(nc net.Conn) *conn {
 	s.accepted.Add(1)
-	c := &conn{nc: nc, run: listen.NewRunner(s.opts.Broker, keptBuffer), room: make(chan struct{}, 1)}
+	c := &conn{nc: nc, run: listen.NewRunner(s.opts.Broker, maxPolledBytes), room: make(chan struct{}, 1)}
 	c.session = newSession(s, c, listen.Peer(nc.RemoteAddr().String()))
 	c.session.about.address, c.session.about.local = nc.RemoteAddr().String(), nc.LocalAddr().String()
 	c.memory = s.opts.Budget.Open(c.session.about.address, nil, func() {
@@ -59,7 +62,9 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	c.memory.Answers.CloseIfGone(func() bool { return listen.HungUp(nc) }) // close a disconnected client that waits for memory, as Redis drops a blocked one
 	c.resume = func() { signal(c.room) }
 	c.socket = listen.NewSocket(nc)
-	c.run.Watch(s.poller, c.socket, func([]byte, bool) (int, bool) { return 0, false })
+	flusher := s.flushers.Assign()
+	c.session.flushLater = func() { flusher.Add(c) }
+	c.run.Watch(s.poller, c.socket, c.take)
 	return c
 }
 
@@ -120,6 +125,14 @@ func (c *conn) serve() error {
 		if err := c.pause(); err != nil {
 			return err
 		}
+		if c.mayLend() {
+			if err := c.lend(); err != nil {
+				return err
+			}
+			if c.start < c.end {
+				continue
+			}
+		}
 		if err := c.fill(); err != nil {
 			if c.drained.Load() {
 				return errDraining
@@ -132,7 +145,7 @@ func (c *conn) serve() error {
 // pipeline runs all complete commands in the buffer, and replies to them.
 func (c *conn) pipeline() error {
 	s := c.session
-	for !s.over {
+	for commands := 1; !s.over; commands++ {
 		if last := s.streak.command; last == nil || last.has(anybody) { // only a command allowed before login can change the login state
 			if c.parser.Limits = (resp.Limits{Args: maxArgs, Bulk: maxBulk}); !s.known() {
 				c.parser.Limits = resp.Limits{Args: maxStrangeArgs, Bulk: maxStrangeBulk}
@@ -147,7 +160,9 @@ func (c *conn) pipeline() error {
 		if n == 0 {
 			break
 		}
-		c.start, c.due = c.start+n, 0
+		if c.start, c.due = c.start+n, 0; commands > maxPolledCommands {
+			s.leavePoller()
+		}
 		if len(args) > 0 {
 			s.exec(args)
 		}
@@ -176,6 +191,28 @@ func (c *conn) write() error {
 	if !s.memory.Overdraw(len(s.B)) {
 		return errNoMemory
 	}
+	b := s.B
+	if s.polled() && len(b) <= maxPolledBytes {
+		n, err := c.socket.Write(b)
+		if err != nil {
+			return err
+		}
+		b = b[n:]
+	}
+	if len(b) > maxPolledBytes || len(b) > 0 && s.polled() {
+		s.leavePoller()
+	}
+	if len(b) > 0 {
+		if err := c.writeAll(b); err != nil {
+			return err
+		}
+	}
+	s.written(c.kept(2 * gathered))
+	return nil
+}
+
+// writeAll writes b, and waits for the client to accept it.
+func (c *conn) writeAll(b []byte) error {
 	c.memory.Requests.Park()
 	defer c.memory.Requests.Unpark(0)
 	if now := time.Now(); c.slow.Sub(now) < writeTimeout/2 {
@@ -184,7 +221,7 @@ func (c *conn) write() error {
 			return err
 		}
 	}
-	for b := s.B; len(b) > 0; { // each chunk gets its own write deadline
+	for len(b) > 0 { // each chunk gets its own write deadline
 		c.memory.Answers.BeginTransfer()
 		n, err := c.nc.Write(b[:min(len(b), mostRead)])
 		if c.memory.Answers.EndTransfer(n); err != nil {
@@ -197,7 +234,6 @@ func (c *conn) write() error {
 			}
 		}
 	}
-	s.written(c.kept(2 * gathered))
 	return nil
 }
 
@@ -216,6 +252,7 @@ func (c *conn) pause() error {
 	if c.session.server.opts.Broker.Accepting(c.resume) {
 		return nil
 	}
+	c.session.leavePoller()
 	if <-c.room; c.drained.Load() {
 		return errDraining
 	}
@@ -235,6 +272,7 @@ func (c *conn) fill() error {
 	}
 	n, err := c.read()
 	c.end += n
+	c.run.Read(n)
 	if n > 0 {
 		return nil
 	}

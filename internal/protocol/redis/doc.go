@@ -5,7 +5,7 @@
 //
 // The table in commands.go lists every command with its arity, permission and handler;
 // docs/protocol/redis.md is generated from it. Each command or family has a file named after
-// it. Package resp does the encoding, and only conn.go uses the socket.
+// it. Package resp does the encoding, and only conn.go and polled.go use the socket.
 //
 // # The path of a command
 //
@@ -14,6 +14,9 @@
 // batch, and each leaves a gap among the replies (answers.go). When the buffer is used up, or a
 // command depends on earlier writes, the goroutine waits once for all of them and fills the
 // gaps. One commit thus serves the whole pipeline, and the pipelines of other connections.
+//
+// While a client sends only small XADD, XREADGROUP and XACK commands, its goroutine sleeps. The
+// server's poller then runs the same code, and a flusher writes the replies (polled.go).
 //
 // Within MULTI the writes to one shard are gathered into one proposal (multi.go). In a cluster
 // a read first waits until this node has caught up (fresh.go).

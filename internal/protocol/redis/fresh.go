@@ -22,6 +22,7 @@ func (s *session) barrier(shard record.ShardID) error {
 	if !b.Replicated(shard) {
 		return nil
 	}
+	s.leavePoller()
 	if len(s.flying) > 0 {
 		s.help() // run pending appends first; see session.await
 	}
@@ -31,6 +32,7 @@ func (s *session) barrier(shard record.ShardID) error {
 // checkAbandoned is called when a command was held up. If the client has disconnected, it ends
 // the session and returns true.
 func (s *session) checkAbandoned() bool {
+	s.leavePoller()
 	if s.peer.awaitHungUp() {
 		s.abandoned, s.over = true, true
 	}
@@ -99,6 +101,7 @@ func (s *session) refresh(c *command, args [][]byte) error {
 	if !s.server.inCluster() {
 		return nil
 	}
+	s.leavePoller()
 	// A transaction is admitted as a whole, by its EXEC, unless it is held up halfway.
 	if s.multi.running {
 		previous := s.multi.started

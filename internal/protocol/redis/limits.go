@@ -29,6 +29,13 @@ const (
 	// entryOverhead is about how many bytes an entry takes in an answer beside its fields.
 	entryOverhead = 64
 
+	// maxPolledBytes is the most bytes of commands that the poller runs at a time, and of replies
+	// that a flusher writes. Larger work is left to the connections' goroutines, which can use all
+	// cores. It must not exceed firstBuffer.
+	maxPolledBytes = 4 << 10
+	// maxPolledCommands is the longest pipeline that the poller runs.
+	maxPolledCommands = 3
+
 	// gathered is how many bytes of answers are gathered before they are written.
 	gathered = 64 << 10
 	// piecewiseBytes is the size above which a range of entries is measured before it is written.

@@ -66,8 +66,9 @@ type Server struct {
 
 	streamCounts streamCounts
 
-	poller *listen.Poller
-	gate   *listen.Gate[*conn]
+	poller   *listen.Poller
+	flushers *listen.Flushers
+	gate     *listen.Gate[*conn]
 }
 
 // protocolName is the name of this protocol in logs.
@@ -87,6 +88,7 @@ func New(opts Options) *Server {
 	s := &Server{
 		opts: opts, table: newTable(), log: opts.Logger.With("protocol", protocolName), started: opts.Clock.Now(),
 		readTimeout: readTimeout, poller: listen.NewPoller(max(1, runtime.GOMAXPROCS(0)/2)),
+		flushers: listen.NewFlushers(runtime.GOMAXPROCS(0) / 2),
 	}
 	s.inCluster = func() bool { return opts.Broker.Replicated(record.MetadataShard) }
 	s.tuning.init()

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// session is a connection's protocol state. The connection's goroutine owns it, except for
+// session is a connection's protocol state. It has the same owner as its conn, except for
 // s.about, which other connections read.
 type session struct {
 	answers
@@ -36,6 +36,7 @@ type session struct {
 	fields  [][]byte // of the entry being written
 	// entrySize is about how many bytes an entry of the latest read took.
 	entrySize int
+	delivery  *delivery // nil before the first XREADGROUP
 	streak    streak
 
 	multi transaction
@@ -141,6 +142,9 @@ func (s *session) exec(args [][]byte) {
 // dispatch finds a command, and runs it or puts it into the transaction.
 func (s *session) dispatch(args [][]byte) {
 	c := s.server.table.lookup(args)
+	if c == nil || !c.has(pollable) || s.multi.begun {
+		s.leavePoller()
+	}
 	s.track(c)
 	s.answering = nil
 	if text := s.refuse(c, args); text != "" {

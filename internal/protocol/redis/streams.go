@@ -145,6 +145,7 @@ func (s *session) make(key []byte) (*stream, bool) {
 
 // await starts a broker operation and waits for its result.
 func (s *session) await(do func(done func(error))) error {
+	s.leavePoller()
 	s.beginWrite()
 	err := broker.Await(func(done func(error)) {
 		do(done)

@@ -42,6 +42,9 @@ func (s *session) prepare(st *stream, t *trim, adding int64) (err error) {
 			t.Limit = min(t.Step, math.MaxInt64/trimSteps) * trimSteps
 		}
 	}
+	if t.By == redisstream.TrimByID || st.part.LastMarker() >= st.part.LogStartOffset() {
+		s.leavePoller() // finding an id or the gaps of transactions may read the disk
+	}
 	if t.By == redisstream.TrimByID {
 		if t.Before, err = s.seek(st, t.Least); err != nil {
 			return err

@@ -142,35 +142,70 @@ func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 	return failed(err) || answered
 }
 
-// deliver assigns the group's next entries to the consumer, writes them, and returns their
-// number.
-func (s *session) deliver(g *redisgroups.Group, x *groupRead, most, full int) (int, error) {
-	mark := len(s.B)
-	bounds := append(make([]int, 0, min(most, maxBatchCount)+1), mark) // positions in the reply buffer at which each entry starts and ends
-	d := &redisgroups.Delivery{Consumer: string(x.consumer), Most: most, Settled: x.settled}
+// delivery is the state of session.deliver. A session reuses it, to avoid allocating.
+type delivery struct {
+	redisgroups.Delivery
+
+	claims bool
+	full   int   // size of the reply buffer from which no entry is added
+	bounds []int // positions in the reply buffer at which each entry starts and ends
+	got    redisstream.Taken
+	err    error
+}
+
+// newDelivery returns a delivery that writes its entries to the session's reply.
+func (s *session) newDelivery() *delivery {
+	d := new(delivery)
 	d.Each = func(i id, r *record.Record) bool {
-		if x.claims {
+		if d.claims {
 			s.writeRedelivered(i, r, 0, 0)
 		} else {
 			s.writeEntry(i, r)
 		}
-		bounds = append(bounds, len(s.B))
-		return len(s.B) < full && s.mayGrow()
+		d.bounds = append(d.bounds, len(s.B))
+		return len(s.B) < d.full && s.mayGrow()
 	}
-	for ; ; bounds = bounds[:1] {
-		var got redisstream.Taken
-		err := s.await(func(done func(error)) {
-			d.Done = func(t redisstream.Taken, err error) {
-				got = t
-				done(err)
-			}
-			g.Deliver(s.client(), d)
-		})
-		s.B = append(s.B[:mark], s.B[bounds[got.Skipped]:bounds[got.Skipped+got.N]]...)
-		if !errors.Is(err, redisstream.ErrMoved) {
-			return got.N, err
+	d.Done = func(t redisstream.Taken, err error) {
+		d.got, d.err = t, err
+		s.ended()
+	}
+	return d
+}
+
+// deliver assigns the group's next entries to the consumer, writes them, and returns their
+// number. It also waits for the pipeline's acknowledgements in flight.
+func (s *session) deliver(g *redisgroups.Group, x *groupRead, most, full int) (int, error) {
+	if s.delivery == nil {
+		s.delivery = s.newDelivery()
+	}
+	d, mark := s.delivery, len(s.B)
+	if d.Consumer != string(x.consumer) {
+		d.Consumer = string(x.consumer)
+	}
+	d.Most, d.Settled, d.claims, d.full = most, x.settled, x.claims, full
+	for {
+		d.bounds = append(d.bounds[:0], mark)
+		s.began()
+		if !s.polled() {
+			g.Deliver(s.client(), &d.Delivery)
+		} else if !g.TryDeliver(s.client(), &d.Delivery) {
+			s.leavePoller()
+			s.B, d.bounds = s.B[:mark], d.bounds[:1]
+			g.Deliver(s.client(), &d.Delivery)
+		}
+		s.beginWrite()
+		s.wait(func() {}) // no help is needed: a proposal wakes the loop
+		s.endWrite()
+		s.noteOutcome(d.err)
+		s.B = append(s.B[:mark], s.B[d.bounds[d.got.Skipped]:d.bounds[d.got.Skipped+d.got.N]]...)
+		if !errors.Is(d.err, redisstream.ErrMoved) {
+			break
 		}
 	}
+	if len(d.bounds) > maxBatchCount || len(d.Consumer) > redisstream.MaxNameLen {
+		s.delivery = nil // too large to keep
+	}
+	return d.got.N, d.err
 }
 
 // writeRedelivered writes an entry in the format of CLAIM: with the ms since its last delivery,
