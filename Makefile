@@ -73,6 +73,10 @@ bench-sql: ## compare streaming SQL with Kafka Streams and Flink on Nexmark; ARG
 bench-security: ## measure the cost of SCRAM and TLS for Kafka clients
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)
 
+.PHONY: bench-overview
+bench-overview: ## draw the manual's plot from bench/results
+	cd bench && $(GO) run ./cmd/bench-overview
+
 bench-scrub: ## measure the scrubber's cost for a producer; fails unless it is clearly below 3 %
 	cd test && $(GO) test ./cluster -v -run '^$$' -bench ScrubCost -benchtime 1x -timeout 30m
 

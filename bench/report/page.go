@@ -167,12 +167,12 @@ func (r *Report) plots() []plot {
 		l := &r.Lines[i]
 		var speeds, cpus, latencies, costs []bar
 		for _, c := range peers {
-			speeds = append(speeds, bar{"× " + c, l.ratio(ours, c, Sample.PerSecond)})
-			cpus = append(cpus, bar{"× " + c, l.ratio(ours, c, Sample.CPUPerGB)})
+			speeds = append(speeds, bar{series: "× " + c, value: l.ratio(ours, c, Sample.PerSecond)})
+			cpus = append(cpus, bar{series: "× " + c, value: l.ratio(ours, c, Sample.CPUPerGB)})
 		}
 		for _, c := range l.Columns {
-			latencies = append(latencies, bar{c + ", p50", l.median(c, p50)}, bar{c + ", p99", l.median(c, p99)})
-			costs = append(costs, bar{c, l.median(c, Sample.CPUPerRecord)})
+			latencies = append(latencies, bar{series: c + ", p50", value: l.median(c, p50)}, bar{series: c + ", p99", value: l.median(c, p99)})
+			costs = append(costs, bar{series: c, value: l.median(c, Sample.CPUPerRecord)})
 		}
 		speed.add(l.Name, speeds...)
 		cpu.add(l.Name, cpus...)

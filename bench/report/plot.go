@@ -24,6 +24,16 @@ type group struct {
 type bar struct {
 	series string
 	value  float64
+	// lowest and highest are the range of the rounds, or 0 if it is not shown.
+	lowest, highest float64
+}
+
+// label returns the text beside the bar.
+func (b bar) label(unit string) string {
+	if b.highest == 0 {
+		return fmt.Sprintf("%.3g %s", b.value, unit)
+	}
+	return fmt.Sprintf("%.2g %s (%.2g–%.2g)", b.value, unit, b.lowest, b.highest)
 }
 
 // add adds a group of bars, omitting bars without a value.
@@ -102,8 +112,8 @@ func (p *plot) svg() string {
 			if p.reference > 0 {
 				from, to = min(s.at(p.reference), to), max(s.at(p.reference), to)
 			}
-			fmt.Fprintf(&b, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="%s"/><text x="%.1f" y="%d" font-size="9">%.3g %s</text>`+"\n",
-				from, y, max(1, to-from), barHeight-2, colours[slices.Index(series, r.series)%len(colours)], to+4, y+barHeight-3, r.value, p.unit)
+			fmt.Fprintf(&b, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="%s"/><text x="%.1f" y="%d" font-size="9">%s</text>`+"\n",
+				from, y, max(1, to-from), barHeight-2, colours[slices.Index(series, r.series)%len(colours)], to+4, y+barHeight-3, r.label(p.unit))
 			y += barHeight
 		}
 		y += groupGap
