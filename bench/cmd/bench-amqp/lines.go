@@ -19,7 +19,7 @@ type workload func(ctx context.Context, t runner.Target, prefix string, count, e
 // line is one row of the comparison.
 type line struct {
 	name   string
-	queues int // durable queues that are declared before each load and deleted after it
+	queues int // durable queues that the load needs
 	load   workload
 	limit  report.Limit
 	// capacity marks a line that builds up a fixed number of objects. It has no warm-up of its own.
@@ -242,7 +242,11 @@ func declare(o options) workload {
 // queueTypes maps RabbitMQ's columns to their queue types.
 var queueTypes = map[string]amqp.Queue{classic: "classic", quorum: "quorum"}
 
-// row converts the line for the runner. Each run of its load gets new queues.
+// manyQueues is the most queues that are declared anew for each run of a load. RabbitMQ needs too
+// long for more, so the warm-up and all rounds share them.
+const manyQueues = 100
+
+// row converts the line for the runner.
 func (l line) row() runner.Line {
 	r := runner.Line{Name: l.name, Limit: l.limit, Goals: l.goals, NoWarmup: l.capacity, MinRecords: l.minRecords}
 	if l.limit == report.NoLimit {
@@ -251,13 +255,27 @@ func (l line) row() runner.Line {
 	if l.queues == 0 {
 		r.Without = append(r.Without, quorum) // the queue type plays no part
 	}
+	if l.queues > manyQueues {
+		r.Setup = l.setup
+		return r
+	}
 	r.Load = func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
-		addr, prefix := t.Server.AMQP, fmt.Sprintf("bench-%d-", time.Now().UnixNano())
-		if err := amqp.Declare(addr, queueTypes[t.Column], prefix, l.queues); err != nil {
+		work, cleanup, err := l.setup(ctx, t)
+		if err != nil {
 			return load.Result{}, err
 		}
-		result, err := l.load(ctx, t, prefix, count, end)
-		return result, errors.Join(err, amqp.Delete(addr, prefix, l.queues))
+		result, err := work(ctx, t, count, end)
+		return result, errors.Join(err, cleanup())
 	}
 	return r
+}
+
+// setup declares the line's queues; see runner.Line.Setup.
+func (l line) setup(_ context.Context, t runner.Target) (runner.Load, func() error, error) {
+	addr, prefix := t.Server.AMQP, fmt.Sprintf("bench-%d-", time.Now().UnixNano())
+	work := func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
+		return l.load(ctx, t, prefix, count, end)
+	}
+	cleanup := func() error { return amqp.Delete(addr, prefix, l.queues) }
+	return work, cleanup, amqp.Declare(addr, queueTypes[t.Column], prefix, l.queues)
 }

@@ -32,7 +32,7 @@ func main() {
 	flag.IntVar(&o.queued, "queued", 1_000_000, "messages in the line about queued messages")
 	flag.DurationVar(&o.queuing, "queuing", 5*time.Minute, "time limit for publishing -queued messages; a slower server is measured with fewer")
 	flag.IntVar(&o.idle, "idle", 10_000, "connections in the line about idle connections; the limit on open files must be higher")
-	flag.IntVar(&o.declared, "declared", 10_000, "queues in the line about declaring queues")
+	flag.IntVar(&o.declared, "declared", 2000, "queues in the line about declaring queues")
 	skipRabbit := flag.Bool("skip-rabbitmq", false, "leave RabbitMQ out")
 	bareAddr := flag.String("bare", "", "internal: run as the bare server on this address, with files in -scratch")
 	rabbit := o.NeutralString("rabbitmq-server", "rabbitmq-server", "path of rabbitmq-server, or its name on PATH")
