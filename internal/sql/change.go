@@ -73,6 +73,9 @@ func (c *change) attempt(ctx context.Context) (_ *Command, err error) {
 	if err := c.check(); err != nil {
 		return nil, err
 	}
+	if err := c.checkSinkKeys(ctx); err != nil {
+		return nil, err
+	}
 	if err := broker.Await(func(done func(error)) { b.RequireLevel(member.Level2, done) }); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
@@ -55,6 +56,43 @@ func (c *change) checkQuery(p *plan.Result) error {
 	}
 	if p.Replaces == "" && owned >= maxPersistentQueries {
 		return errorf(Overloaded, nil, "%s already owns %d persistent queries: TERMINATE some", c.who, owned)
+	}
+	return nil
+}
+
+// checkSinkKeys refuses a new query whose table's topic has keys in other partitions than the query would
+// write them to. Those old rows could have later timestamps than the new ones, and would then stay.
+//
+// It reads the first records of each partition, which are the ones from before partitions were added.
+func (c *change) checkSinkKeys(ctx context.Context) error {
+	p := c.planned.Plan
+	if p == nil || !p.Sink.Table || c.planned.Replaces != "" {
+		return nil
+	}
+	t := c.engine.broker.Metadata.TopicOf(c.tenant, p.Sink.Topic)
+	if t == nil || len(t.Partitions) == 1 {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer c.engine.opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
+	l, err := c.openLogs(ctx, []string{t.Name}, false)
+	for number := 0; err == nil && number < len(t.Partitions); number++ {
+		partition, wanted, left := t.Partitions[number], number, checkedSinkKeys
+		err = l.scan(ctx, t.Name, number, partition.LogStartOffset(), partition.LastStable(), func(r *record.Record) bool {
+			if left--; r.Key != nil {
+				wanted = task.PartitionOf(t, p.Sink, r.Key)
+			}
+			return wanted == number && left > 0
+		})
+		if wanted != number {
+			return fmt.Errorf("the topic %s has a key in partition %d that the query would write to partition %d, as after partitions were added, "+
+				"so old rows could hide new ones: choose another KAFKA_TOPIC, or first delete the topic",
+				syntax.QuoteString(t.Name), number, wanted)
+		}
+	}
+	if err != nil {
+		return errorf(Unavailable, nil, "checking the keys in the topic %s: %v", syntax.QuoteString(t.Name), err)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func (r *running) currentRows(source *plan.Source, skipped *exec.Counters) (loca
 		return nil, errorf(Invalid, nil, "a pull query cannot read ROWOFFSET: add EMIT CHANGES, or remove the column")
 	}
 	t := r.logs.topics[source.Topic]
-	rows := &tableRows{logs: r.logs, source: source, ranges: keyRanges(source), oldest: math.MinInt64}
+	rows := &tableRows{logs: r.logs, ranges: keyRanges(source)}
 	feeder := &tableFeeder{running: r, source: source, skipped: skipped}
 	err := r.retry(func() (err error) {
 		if feeder.decoder, err = exec.NewTableDecoder(source, r.logs); errors.Is(err, format.ErrNotYet) {
@@ -61,9 +61,6 @@ func (r *running) currentRows(source *plan.Source, skipped *exec.Counters) (loca
 	if slices.Contains(source.Read, plan.Read{Part: plan.PartPartition}) {
 		rows.cursors = make([]tableCursor, len(t.Partitions))
 	}
-	if err == nil && source.KeyFormat.Window != "" {
-		err = rows.limitAge(t, r.engine.opts.Tasks.Retention(shard.TenantKey(t.Tenant), source.Relation))
-	}
 	return rows, err
 }
 
@@ -74,11 +71,8 @@ type tableFeeder struct {
 	decoder *exec.TableDecoder
 	skipped *exec.Counters
 
-	// several is set if the topic has more than one partition. Only then do its copies need each key's
-	// highest timestamp, and its tombstones.
+	// several is set if the topic has more than one partition. Only then do its copies need tombstones.
 	several bool
-	// highest is at least the highest timestamp in the copy that is being fed.
-	highest int64
 	value   []byte
 }
 
@@ -87,7 +81,7 @@ func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, e
 	if err != nil {
 		return nil, err
 	}
-	f.several, f.highest = len(t.Partitions) > 1, math.MaxInt64
+	f.several = len(t.Partitions) > 1
 	// Tables that decode one topic differently skip different records, so they need different copies.
 	definition := []any{f.source.Layout, f.several}
 	if ts := f.source.Timestamp; ts != nil {
@@ -104,12 +98,7 @@ func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, e
 	if t.Settings.Compact {
 		log.TombstoneRetention = max(time.Duration(min(t.Settings.DeleteRetentionMs, math.MaxInt32))*time.Millisecond, minTombstoneAge)
 	}
-	view, err := f.engine.opts.Tasks.CatchUp(f.ctx, id, t.ID, log, func(c *store.Copy) error {
-		if c.Next() == 0 {
-			f.highest = math.MinInt64 // the copy is empty
-		}
-		return f.feed(c, partition, log.End)
-	})
+	view, err := f.engine.opts.Tasks.CatchUp(f.ctx, id, t.ID, log, func(c *store.Copy) error { return f.feed(c, partition, log.End) })
 	if errors.Is(err, job.ErrNotYet) {
 		err = errorf(Unavailable, nil, "this node cannot open its local store of SQL state: see its log, or ask another node")
 	}
@@ -172,19 +161,7 @@ func (f *tableFeeder) apply(c *store.Copy, partition int, r *record.Record) erro
 		c.Apply(int64(r.Offset), key, nil)
 		return nil
 	}
-	highest := r.Timestamp
-	if f.several && highest < f.highest { // a lookup is slow, and records in the order of time need none
-		stored, found, err := c.Peek(key)
-		if err != nil {
-			return err
-		}
-		if found {
-			_, before, _ := cutVersion(stored)
-			highest = max(highest, before)
-		}
-	}
-	f.highest = max(f.highest, highest)
-	f.value = codec.AppendVarint(codec.AppendVarint(f.value[:0], r.Offset), highest)
+	f.value = codec.AppendVarint(codec.AppendVarint(f.value[:0], r.Offset), r.Timestamp)
 	if !tombstone {
 		f.value = appendStoredRecord(f.value, r)
 	}
@@ -192,16 +169,16 @@ func (f *tableFeeder) apply(c *store.Copy, partition int, r *record.Record) erro
 	return nil
 }
 
-// cutVersion splits a value of a copy into the record's offset, the key's highest timestamp, and the
-// stored record, which is empty for a tombstone.
-func cutVersion(value []byte) (offset record.Offset, highest int64, stored []byte) {
+// cutVersion splits a value of a copy into the record's offset, its timestamp, and the stored record,
+// which is empty for a tombstone.
+func cutVersion(value []byte) (offset record.Offset, timestamp int64, stored []byte) {
 	in := codec.NewReader(value)
-	offset, highest = record.Offset(in.Varint(0, math.MaxInt64)), in.Varint(math.MinInt64, math.MaxInt64)
-	return offset, highest, value[len(value)-in.Len():]
+	offset, timestamp = record.Offset(in.Varint(0, math.MaxInt64)), in.Varint(math.MinInt64, math.MaxInt64)
+	return offset, timestamp, value[len(value)-in.Len():]
 }
 
 func appendStoredRecord(b []byte, r *record.Record) []byte {
-	b = codec.AppendBytes(codec.AppendBytes(codec.AppendVarint(b, r.Timestamp), r.Key), r.Value)
+	b = codec.AppendBytes(codec.AppendBytes(b, r.Key), r.Value)
 	for name, value := range r.Headers.All() {
 		b = codec.AppendBytes(codec.AppendBool(codec.AppendBytes(b, name), value != nil), value)
 	}
@@ -231,14 +208,11 @@ func keyRanges(source *plan.Source) (ranges []keyRange) {
 // their keys, and reports the offset tableEnd after the last.
 type tableRows struct {
 	logs       *logs
-	source     *plan.Source
 	ranges     []keyRange
 	partitions []*tablePartition
 	// cursors has one element, for all rows. Only a query that reads ROWPARTITION has one for each
 	// partition, because every cursor reads all copies.
 	cursors []tableCursor
-	// oldest is the earliest start of a window, or end of a session, that RETENTION lets the query see.
-	oldest  int64
 	builder record.Builder
 	record  record.Record
 }
@@ -260,23 +234,6 @@ type tableCursor struct {
 	// The next read continues in the range with this number, at the key resume unless that is nil.
 	number int
 	resume []byte
-}
-
-// limitAge hides the windows that are more than retention ms older than the table's latest record.
-func (t *tableRows) limitAge(topic *shard.Topic, retention int64) error {
-	if retention == 0 {
-		return nil
-	}
-	for _, p := range topic.Partitions {
-		latest, err := p.MaxTimestamp(p.LastStable())
-		if err != nil {
-			return readError(topic.Name, err)
-		}
-		if latest.Offset >= 0 {
-			t.oldest = max(t.oldest, latest.Timestamp-retention)
-		}
-	}
-	return nil
 }
 
 // Partitions implements local.Topics.
@@ -305,7 +262,7 @@ func (t *tableRows) Read(_ string, partition int, from record.Offset, maxBytes i
 		}
 		for _, e := range entries {
 			if room -= len(e.key) + len(e.stored); len(e.stored) > 0 && (len(t.cursors) == 1 || e.claim.Partition == int64(partition)) {
-				t.add(e.stored)
+				t.add(e.claim.Time, e.stored)
 			}
 		}
 		p.resume = resume
@@ -345,8 +302,8 @@ func (t *tableRows) scan(r keyRange, share int) (entries []tableEntry, resume []
 				return false
 			}
 			room -= len(key) + len(value) + int(unsafe.Sizeof(tableEntry{}))
-			if offset, highest, stored := cutVersion(value); offset >= p.logStart {
-				entries = append(entries, tableEntry{arena.Copy(key), arena.Copy(stored), exec.Claim{Time: highest, Partition: int64(i)}})
+			if offset, timestamp, stored := cutVersion(value); offset >= p.logStart {
+				entries = append(entries, tableEntry{arena.Copy(key), arena.Copy(stored), exec.Claim{Time: timestamp, Partition: int64(i)}})
 			}
 			return true
 		})
@@ -359,10 +316,10 @@ func (t *tableRows) scan(r keyRange, share int) (entries []tableEntry, resume []
 	return slices.CompactFunc(entries, func(a, b tableEntry) bool { return bytes.Equal(a.key, b.key) }), resume, nil
 }
 
-// add adds a stored record to the batch, unless it is too old.
-func (t *tableRows) add(stored []byte) {
+// add adds a stored record to the batch.
+func (t *tableRows) add(timestamp int64, stored []byte) {
 	in, r, n := codec.NewReader(stored), &t.record, len(stored)
-	r.Timestamp = in.Varint(math.MinInt64, math.MaxInt64)
+	r.Timestamp = timestamp
 	r.Key, r.Value = notNull(in.Bytes(n)), notNull(in.Bytes(n))
 	r.Headers.Reset()
 	for in.Len() > 0 && in.Err() == nil {
@@ -372,13 +329,7 @@ func (t *tableRows) add(stored []byte) {
 		}
 		r.Headers.Add(string(name), value)
 	}
-	_, age, end, _ := t.source.KeyFormat.CutWindow(r.Key)
-	if t.source.KeyFormat.Window == format.Session {
-		age = end
-	}
-	if age >= t.oldest {
-		t.builder.Add(*r)
-	}
+	t.builder.Add(*r)
 }
 
 func notNull(b []byte) []byte {

@@ -60,13 +60,12 @@ func TestPullScansALargeTable(t *testing.T) {
 	}
 }
 
-func TestPullWindowsWithinRetention(t *testing.T) {
+func TestPullSelectsWindows(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	n.run(`CREATE STREAM clicks (page STRING KEY, n INT) WITH (KAFKA_TOPIC='clicks', PARTITIONS=2, VALUE_FORMAT='DELIMITED');
 		CREATE TABLE counts AS SELECT page, COUNT(*) AS total FROM clicks
 		WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 HOUR, GRACE PERIOD 0 SECONDS) GROUP BY page`)
 	start := n.engine.now() / 1000 * 1000
-	n.put("clicks", start-2*3600_000, "a=1")
 	n.put("clicks", start-2000, "a=1", "a=1", "b=1")
 	n.put("clicks", start-1000, "a=1", "a=1", "a=1")
 	n.run("FLUSH")
@@ -102,11 +101,11 @@ func TestKeysThatChangePartitionStayUnique(t *testing.T) {
 	n.putIn("p", 1, now-9, "backwards", []byte("1000"))
 	n.putIn("p", 0, now-5, "backwards", []byte("10000"))
 	n.run("FLUSH")
-	n.selects("SELECT * FROM p ORDER BY k", `"backwards" 1000`, `"moved" 10`, `"stays" 1`)
-	n.selects("SELECT k, ROWPARTITION FROM p ORDER BY k", `"backwards" 1`, `"moved" 0`, `"stays" 1`)
+	n.selects("SELECT * FROM p ORDER BY k", `"backwards" 10000`, `"moved" 10`, `"stays" 1`)
+	n.selects("SELECT k, ROWPARTITION FROM p ORDER BY k", `"backwards" 0`, `"moved" 0`, `"stays" 1`)
 	n.selects("SELECT v FROM p WHERE k IN ('moved', 'deleted')", "10")
-	n.selects("SELECT COUNT(*), SUM(v) FROM p", "3 1011")
-	n.selects("SELECT n, s FROM total", "3 1011")
+	n.selects("SELECT COUNT(*), SUM(v) FROM p", "3 10011")
+	n.selects("SELECT n, s FROM total", "3 10011")
 }
 
 func TestPullSkipsBadRecords(t *testing.T) {
@@ -169,21 +168,38 @@ func TestTombstonesAreKeptOrTheUserIsWarned(t *testing.T) {
 	warns(true, "SELECT", n.query("SELECT * FROM theirs").Warnings)
 }
 
-func TestWindowsExpireByStreamTime(t *testing.T) {
-	n := startNode(t, plentyOfMemory)
-	n.run(`CREATE STREAM clicks (page STRING KEY, n INT) WITH (KAFKA_TOPIC='clicks', PARTITIONS=1, VALUE_FORMAT='DELIMITED', RETENTION_MS=-1);
-		CREATE TABLE plain AS SELECT page, COUNT(*) AS total FROM clicks WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY page;
-		CREATE TABLE counts AS SELECT page, COUNT(*) AS total FROM clicks WINDOW TUMBLING (SIZE 100 MILLISECONDS, RETENTION 1 SECOND) GROUP BY page`)
-	for i, time := range []int64{1000, 2000, 5000, 5500} { // in 1970
-		n.put("clicks", time, fmt.Sprint(i, "=1"))
+// Compaction removes the records of partition 0 that have the keys' highest timestamps.
+func TestCompactionChangesNoRow(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		n := startNode(t, plentyOfMemory)
+		n.run(`CREATE TABLE p (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='p', PARTITIONS=2, VALUE_FORMAT='DELIMITED');
+			CREATE TABLE copied AS SELECT * FROM p`)
+		now := n.engine.now()
+		for key, last := range map[string][]byte{"updated": []byte("3"), "deleted": nil} {
+			if n.putIn("p", 1, now-2000, key, []byte("1")); !compacted {
+				n.putIn("p", 0, now-1000, key, []byte("2"))
+			}
+			n.run("FLUSH")
+			n.putIn("p", 0, now-3000, key, last)
+		}
 		n.run("FLUSH")
+		for _, query := range []string{"SELECT * FROM p", "SELECT * FROM copied", "SELECT DISTINCT k, v FROM p"} {
+			n.selects(query+" ORDER BY k", `"deleted" 1`, `"updated" 1`)
+		}
 	}
-	equal(t, []int64{n.topic("PLAIN").Settings.RetentionMs, n.topic("COUNTS").Settings.RetentionMs}, "[-1 -1]")
-	partition := n.topic("COUNTS").Partitions[0]
-	for partition.LogStartOffset() < 2 {
-		check(t, n.engine.sleep(t.Context(), retryInterval))
-	}
-	equal(t, partition.LogStartOffset(), "2")
-	n.selects("SELECT WINDOWSTART FROM counts", "5000", "5500")
-	n.selects("SELECT WINDOWSTART FROM plain", "1000", "2000", "5000", "5000")
+}
+
+func TestDeletedRecordsOfATableCauseAWarning(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.createTopic("p")
+	check(t, n.growTopic("p", 2))
+	n.run("CREATE TABLE p (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='p', VALUE_FORMAT='DELIMITED')")
+	n.putIn("p", 0, n.engine.now(), "a", []byte("1"))
+	n.putIn("p", 1, n.engine.now(), "a", nil)
+	equal(t, n.query("SELECT * FROM p").Warnings, "[]")
+	n.await(func(done func(error)) {
+		n.topic("p").Partitions[1].DeleteRecords(nil, 1, func(_ record.Offset, err error) { done(err) })
+	})
+	n.warns(n.query("SELECT * FROM p").Warnings, "The first records of P in partition 1 were deleted")
+	n.warns(n.run("DESCRIBE p EXTENDED").Warnings, "The first records of P in partition 1 were deleted")
 }

@@ -102,10 +102,12 @@ func (x *execution) describe(ctx context.Context, tree *syntax.Describe) (Answer
 	case r == nil:
 		hint := cmp.Or(syntax.DidYouMean(tree.Name.Text, c.RelationNames()), "; SHOW STREAMS and SHOW TABLES list them")
 		return nil, errorf(NotFound, tree.Name, "there is no stream or table %s%s", syntax.FormatName(tree.Name.Text), hint)
-	case r.Table && tree.Extended:
-		x.result.Warnings = append(x.result.Warnings, x.tombstoneWarnings(c.definitions, r.Name, r.Topic)...)
 	}
-	return x.describeRelations(ctx, c.definitions, []*storedRelation{c.relation(tree.Name.Text)}, tree.Extended)[0], nil
+	r := x.describeRelations(ctx, c.definitions, []*storedRelation{c.relation(tree.Name.Text)}, tree.Extended)[0]
+	if tree.Extended {
+		x.result.Warnings = append(x.result.Warnings, x.relationWarnings(c.definitions, r)...)
+	}
+	return r, nil
 }
 
 func (c *caller) describeRelations(ctx context.Context, d *definitions, stored []*storedRelation, extended bool) (all []*Relation) {

@@ -20,6 +20,7 @@ const (
 	Late                            // the row's window had closed, or another partition had a later row of a table's key
 	PartlyLate                      // a row that was kept had missed some of its windows, or may have missed its session or matches
 	JoinUsedNewer                   // a stream's row was joined with a table's row that has a later timestamp
+	Expired                         // a result was older than the sink's retention when it was written; the Env counts it
 
 	counterCount
 )
@@ -27,7 +28,7 @@ const (
 var counterNames = [counterCount]string{
 	"records-in", "records-out", "expression-failed", "join-missed", "join-row-newer",
 	"undecodable", "bad-timestamp", "unwritable", "removed", "null-key", "null-value", "late",
-	"partly-late", "join-used-newer",
+	"partly-late", "join-used-newer", "expired",
 }
 
 // String returns the counter's name in status reports and metrics.

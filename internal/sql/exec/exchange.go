@@ -45,20 +45,12 @@ func newExchangeWriter(c *taskContext) (w *exchangeWriter, err error) {
 	for i := range w.receivers {
 		w.receivers[i] = receiver{sent: unheard(), sentAt: -markInterval}
 	}
-	w.boundsTime = c.stage.Source != nil && closesWindows(c.plan)
+	w.boundsTime = c.stage.Source != nil && c.plan.HasWindows()
 	if c.config.SinkOwners != nil && followsSink(c.plan, c.config.ID.Stage) {
 		w.keyValues = make([]types.Value, w.exchange.Keys)
 		w.sinkKey, err = newKeyEncoder(c)
 	}
 	return w, err
-}
-
-// closesWindows reports whether the watermark decides any of the plan's results.
-func closesWindows(p *plan.Plan) bool {
-	return p.Mode != plan.History && slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool {
-		return s.Join != nil && s.Join.Kind == plan.StreamStream ||
-			len(s.Steps) > 0 && s.Steps[0].Aggregate != nil && s.Steps[0].Aggregate.Window != nil
-	})
 }
 
 // followsSink reports whether a stage sends to the last stage, and all senders to that have the

@@ -73,9 +73,9 @@ func newInboxes(c *taskContext) (*inboxes, error) {
 	if j := c.stage.Join; j != nil && (j.Kind == plan.StreamStream || j.Kind == plan.StreamTable) || latestOf(c.stage) != nil && feedsLookups(c.plan, c.config.ID.Stage) {
 		s.merge = newMerge(c, s.all)
 	}
-	if steps := c.stage.Steps; s.merge != nil && !c.bounded() {
+	if s.merge != nil && !c.bounded() {
 		s.resumption.ends = s.merge
-	} else if len(steps) > 0 && steps[0].Aggregate != nil && steps[0].Aggregate.Window != nil && !c.bounded() {
+	} else if c.stage.Window() != nil && !c.bounded() {
 		s.resumption.ends = newMerge(c, s.all)
 	}
 	return s, nil

@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"cmp"
 	"encoding/binary"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -41,10 +40,9 @@ type resolver struct {
 	stored, number []byte // buffers
 }
 
-// leftVersion orders the rows that a key of the left table has had.
+// leftVersion identifies a change of the left table: see plan.Latest. Its number orders a key's changes.
 type leftVersion struct {
-	Claim
-	offset int64
+	number, partition, offset int64
 }
 
 // versionColumns is the number of columns that hold a leftVersion.
@@ -79,19 +77,19 @@ func (o *resolver) load(key []byte) (state byte, version leftVersion, found bool
 	}
 	kept := o.result[o.step.Keys:]
 	readValues(kept, stored[1:])
-	return stored[0], leftVersion{Claim{kept[0].Int, kept[1].Int}, kept[2].Int}, true
+	return stored[0], leftVersion{kept[0].Int, kept[1].Int, kept[2].Int}, true
 }
 
 func (o *resolver) resolve(b *batch, row int) {
 	keys, key, state := o.step.Keys, b.key[row], byte(leftUnmatched)
-	version := leftVersion{Claim{b.columns[keys].Ints[row], b.columns[keys+1].Ints[row]}, b.columns[keys+2].Ints[row]}
+	version := leftVersion{b.columns[keys].Ints[row], b.columns[keys+1].Ints[row], b.columns[keys+2].Ints[row]}
 	if b.kind[row] == rowPut {
 		state = leftJoined
-	} else if version.Partition < 0 {
-		state, version.Partition = leftDeleted, ^version.Partition
+	} else if version.partition < 0 {
+		state, version.partition = leftDeleted, ^version.partition
 	}
 	lastState, last, found := o.load(key)
-	if found && cmp.Or(version.Compare(last.Claim), cmp.Compare(version.offset, last.offset)) < 0 {
+	if found && version.number < last.number {
 		return
 	}
 	if lastState == leftJoined && o.step.Previous {
@@ -101,7 +99,7 @@ func (o *resolver) resolve(b *batch, row int) {
 	for i, column := range b.columns {
 		o.result[i] = column.At(row)
 	}
-	o.result[keys+1].Int = version.Partition
+	o.result[keys+1].Int = version.partition
 	if state == leftJoined || lastState == leftJoined || lastState == leftUnmatched && version != last {
 		o.c.emit(b.kind[row], b.time[row], b.headers[row], o.result)
 	}
@@ -129,7 +127,7 @@ func (o *resolver) resume() (more bool, err error) {
 		o.number = binary.AppendUvarint(o.number[:0], o.first)
 		key := storedRow(o.deletions, o.number)
 		if state, version, found := o.load(key); found && state == leftDeleted {
-			if int64(o.c.mark.offset(TaskID{Stage: o.source, Index: int(version.Partition)})) <= version.offset {
+			if int64(o.c.mark.offset(TaskID{Stage: o.source, Index: int(version.partition)})) <= version.offset {
 				break
 			}
 			o.last.Delete(key)

@@ -3,6 +3,7 @@ package exec
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/sql/store"
@@ -19,7 +20,8 @@ const (
 // that arrives after such a change still finds the row of its own time.
 //
 // The versions of all keys form one queue, numbered in the order in which the changes were read. Each
-// version links to the one before it with the same key, in the order of their claims:
+// version links to the one before it with the same key, in the order of their claims, except that the
+// changes from one partition keep their order:
 //
 //	queue    first --> 7: a=1 until 9s    8: b=5 until 9s    9: a=2 until 12s <-- end - 1
 //	                   ^-------------------------------------'
@@ -37,6 +39,8 @@ type rowVersion struct {
 	// until is the timestamp of the change, and claim its claim, or zero without plan.Join.Superseded.
 	until int64
 	claim Claim
+	// outOfOrder means that an earlier version from another partition may have a higher claim.
+	outOfOrder bool
 	// earlier is the number of the key's version before this one, which may have been forgotten.
 	earlier uint64
 	// row is empty if the key had been deleted.
@@ -63,9 +67,9 @@ func (v *rowVersions) load(number uint64) rowVersion {
 	stored := storedRow(v.queue, v.keyOf(number))
 	until, stored := cutTime(stored)
 	claim, stored := cutClaim(stored)
-	earlier, n := binary.Uvarint(stored)
+	link, n := binary.Uvarint(stored)
 	key, row := cutSized(stored[max(n, 0):])
-	return rowVersion{until: until, claim: claim, earlier: earlier, key: key, row: row}
+	return rowVersion{until: until, claim: claim, outOfOrder: link&1 != 0, earlier: link >> 1, key: key, row: row}
 }
 
 // cutClaim returns the claim in the first two of some values, and the bytes after them.
@@ -76,8 +80,12 @@ func cutClaim(stored []byte) (_ Claim, rest []byte) {
 }
 
 func (v *rowVersions) store(number uint64, version rowVersion) {
+	link := version.earlier << 1
+	if version.outOfOrder {
+		link |= 1
+	}
 	v.value = appendInts(binary.AppendUvarint(v.value[:0], uint64(version.until)), version.claim.Time, version.claim.Partition)
-	v.value = append(codec.AppendBytes(binary.AppendUvarint(v.value, version.earlier), version.key), version.row...)
+	v.value = append(codec.AppendBytes(binary.AppendUvarint(v.value, link), version.key), version.row...)
 	v.queue.Put(v.keyOf(number), v.value)
 }
 
@@ -119,6 +127,7 @@ func (v *rowVersions) insert(change rowVersion, changed, current []byte) bool {
 		}
 		version := v.load(next.earlier)
 		if change.follows(version.claim) {
+			change.outOfOrder = version.outOfOrder || change.claim.Compare(version.claim) < 0
 			break
 		}
 		next, number = version, next.earlier
@@ -148,13 +157,9 @@ func (v *rowVersions) insert(change rowVersion, changed, current []byte) bool {
 }
 
 // follows reports whether a change comes after one with the given claim, which was read before it.
-// Within a partition it always does, and then takes over that claim if it is higher.
+// Within a partition it always does.
 func (r *rowVersion) follows(earlier Claim) bool {
-	claim, follows := earlier.Update(r.claim)
-	if follows {
-		r.claim = claim
-	}
-	return follows
+	return r.claim.Partition == earlier.Partition || r.claim.Compare(earlier) > 0
 }
 
 // forget removes the oldest versions if they ended before a time, or if there are too many. It
@@ -180,6 +185,11 @@ func (v *rowVersions) rowAt(key, current []byte, time int64) (row []byte, undone
 	for number := v.latestOf(key); number >= v.first && undone < maxVersionsOfKey; undone++ {
 		version := v.load(number)
 		if version.until <= time {
+			if version.outOfOrder {
+				var searched int
+				row, searched = v.bestBefore(version, row, time)
+				undone += searched
+			}
 			break
 		}
 		row, number = version.row, version.earlier
@@ -188,4 +198,29 @@ func (v *rowVersions) rowAt(key, current []byte, time int64) (row []byte, undone
 		return nil, undone
 	}
 	return row, undone
+}
+
+// bestBefore applies the rule of Claim to a change, which gave the key the row changed, and to those of
+// the key's earlier changes that are not later than a time. It also returns how many versions it has read.
+func (v *rowVersions) bestBefore(change rowVersion, changed []byte, time int64) (row []byte, searched int) {
+	row, best, partitions := changed, change.claim, []int64{change.claim.Partition}
+	compete := func(since int64, claim Claim, candidate []byte) {
+		if since > time || slices.Contains(partitions, claim.Partition) {
+			return
+		}
+		if partitions = append(partitions, claim.Partition); claim.Compare(best) > 0 {
+			row, best = candidate, claim
+		}
+	}
+	for ; change.earlier >= v.first && searched < maxVersionsOfKey; searched++ {
+		earlier := v.load(change.earlier)
+		compete(earlier.until, earlier.claim, change.row)
+		change = earlier
+	}
+	if len(change.row) > 0 { // the oldest known row
+		since, columns := cutTime(change.row)
+		claim, _ := cutClaim(columns)
+		compete(since, claim, change.row)
+	}
+	return row, searched
 }

@@ -23,8 +23,8 @@ const (
 	maxVersionAge    = time.Hour
 	maxVersions      = 100_000
 	maxVersionsOfKey = 1000
-	// tombstoneAge is how long a query remembers a table's deleted key, so that an older record in
-	// another partition does not bring the row back. It is the default of delete.retention.ms.
+	// tombstoneAge is how long a query remembers a deleted key of a table whose keys cannot move, in case
+	// partitions are added. It is the default of delete.retention.ms.
 	tombstoneAge = 24 * time.Hour
 )
 

@@ -34,6 +34,18 @@ func (t *Task) AppendPosition(dst []byte) []byte {
 	return dst
 }
 
+// Watermark returns the watermark in the position of a task that has inboxes. It is negative if the task
+// has none yet, or if the position cannot be read.
+func Watermark(position []byte) int64 {
+	r := codec.NewReader(position)
+	version := r.Byte()
+	new(mark).read(&r)
+	if watermark := r.Varint(noTime, math.MaxInt64); version == positionVersion && r.Err() == nil {
+		return watermark
+	}
+	return noTime
+}
+
 // restore reads a position, and returns the operator's part of it.
 func (t *Task) restore(position []byte) (rest []byte, err error) {
 	if len(position) == 0 {

@@ -13,9 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
-// Claim decides which partition has a table's row, if the key has records in several. Time is the
-// highest record timestamp that the key has had in the partition. The row is the last record in the
-// partition with the highest claim, so it does not depend on the order in which partitions are read.
+// Claim is a record's own timestamp and its partition. If a table's key has records in several
+// partitions, each partition's last record of the key competes, and the one with the highest claim is
+// the row. Compaction keeps those records, and the order in which partitions are read does not matter.
 type Claim struct {
 	Time, Partition int64
 }
@@ -25,44 +25,58 @@ func (c Claim) Compare(o Claim) int {
 	return cmp.Or(cmp.Compare(c.Time, o.Time), cmp.Compare(c.Partition, o.Partition))
 }
 
-// Update returns the key's claim after a record, and whether that record is now the key's row.
-func (c Claim) Update(r Claim) (_ Claim, replaces bool) {
-	if r.Compare(c) > 0 {
-		return r, true
-	}
-	return c, r.Partition == c.Partition
-}
-
 // The key spaces of latestRows: see docs/format/sql-state.md.
 const (
-	claimsSpace = iota
+	keysSpace = iota
 	tombstonesSpace
+	supersededSpace
 )
 
-// notDeleted is the tombstone number of a key that has a row.
-const notDeleted = -1
+// The values of lastRecord.tombstone that are not numbers in the queue of tombstones.
+const (
+	notDeleted     = -1
+	neverForgotten = -2
+)
 
-// latestRows runs a plan.Latest.
+// lastRecord describes a key's last record in one partition.
+type lastRecord struct {
+	Claim
+	// time is the row's timestamp, which differs from Claim.Time with a TIMESTAMP column.
+	time      int64
+	tombstone int64
+}
+
+// latestRows runs a plan.Latest. It stores the columns of every last record, because a record that has
+// lost wins again if the winner's partition continues with an earlier timestamp.
 type latestRows struct {
 	c    *taskContext
 	step *plan.Latest
-	// claims holds each key's claim, the number of its tombstone, and its row if previous rows are needed.
-	claims *store.Space
+	// keys holds each key's last records, the winner first, and then the winner's columns. superseded
+	// holds the columns of the others, by partition and key.
+	keys, superseded *store.Space
 	// tombstones is a queue of deleted keys, numbered from first up to end.
 	tombstones *store.Space
 	first, end uint64
-	watermark  int64
+	// changes counts the changes that the task has emitted.
+	changes   int64
+	watermark int64
 
-	result         []types.Value
-	stored, number []byte // buffers
+	// records are those of the key that was loaded last.
+	records                      []lastRecord
+	result                       []types.Value
+	columns, stored, key, number []byte // buffers
 }
 
 func newLatestRows(c *taskContext, step *plan.Step, position []byte) *latestRows {
-	first, n := binary.Uvarint(position)
-	end, _ := binary.Uvarint(position[max(n, 0):])
+	var numbers [3]uint64
+	for i := range numbers {
+		number, n := binary.Uvarint(position)
+		numbers[i], position = number, position[max(n, 0):]
+	}
 	return &latestRows{
-		c: c, step: step.Latest, claims: c.state.Space(claimsSpace), tombstones: c.state.Space(tombstonesSpace),
-		first: first, end: end, result: make([]types.Value, len(step.Columns)),
+		c: c, step: step.Latest, first: numbers[0], end: numbers[1], changes: int64(numbers[2]),
+		keys: c.state.Space(keysSpace), superseded: c.state.Space(supersededSpace), tombstones: c.state.Space(tombstonesSpace),
+		result: make([]types.Value, len(step.Columns)),
 	}
 }
 
@@ -75,7 +89,7 @@ func latestOf(s *plan.Stage) *plan.Latest {
 }
 
 func (o *latestRows) appendPosition(dst []byte) []byte {
-	return codec.AppendUvarint(codec.AppendUvarint(dst, o.first), o.end)
+	return codec.AppendUvarint(codec.AppendUvarint(codec.AppendUvarint(dst, o.first), o.end), uint64(o.changes))
 }
 
 func (o *latestRows) advance(watermark int64) { o.watermark = watermark }
@@ -84,37 +98,109 @@ func (o *latestRows) process(_ int, b *batch) (taken int, err error) {
 	return o.c.eachChange(b, func(row int) { o.change(b, row) }), nil
 }
 
+// load sets o.records, and returns the winner's columns.
+func (o *latestRows) load(key []byte) (columns []byte) {
+	stored := storedRow(o.keys, key)
+	count, n := binary.Uvarint(stored)
+	o.records, stored = o.records[:0], stored[max(n, 0):]
+	for range count {
+		var v [4]types.Value
+		stored = readValues(v[:], stored)
+		o.records = append(o.records, lastRecord{Claim{v[0].Int, v[1].Int}, v[2].Int, v[3].Int})
+	}
+	return stored
+}
+
+// save stores o.records and the winner's columns.
+func (o *latestRows) save(key, columns []byte) {
+	o.stored = binary.AppendUvarint(o.stored[:0], uint64(len(o.records)))
+	for _, r := range o.records {
+		o.stored = appendInts(o.stored, r.Time, r.Partition, r.time, r.tombstone)
+	}
+	o.stored = append(o.stored, columns...)
+	o.keys.Put(key, o.stored)
+}
+
+// compete makes r the last record of its partition, and returns the winner, which it moves to the front.
+func (o *latestRows) compete(r lastRecord) (winner lastRecord) {
+	o.records = append(slices.DeleteFunc(o.records, func(old lastRecord) bool { return old.Partition == r.Partition }), r)
+	for i := range o.records {
+		if o.records[i].Compare(o.records[0].Claim) > 0 {
+			o.records[0], o.records[i] = o.records[i], o.records[0]
+		}
+	}
+	return o.records[0]
+}
+
+// keyIn returns a key of o.superseded, which is valid until the next call.
+func (o *latestRows) keyIn(partition int64, key []byte) []byte {
+	o.key = append(binary.AppendUvarint(o.key[:0], uint64(partition)), key...)
+	return o.key
+}
+
 func (o *latestRows) change(b *batch, row int) {
 	keys, key := o.step.Keys, b.key[row]
-	claim := Claim{Time: b.columns[keys].Ints[row], Partition: b.columns[keys+1].Ints[row]}
-	if stored, found := o.claims.Get(key); found {
-		var head [3]types.Value
-		previous := readValues(head[:], stored)
-		var replaces bool
-		if claim, replaces = (Claim{Time: head[0].Int, Partition: head[1].Int}).Update(claim); !replaces {
-			o.supersede(b, row)
-			return
-		}
-		if o.step.Previous && head[2].Int == notDeleted {
-			readValues(o.result[:keys], key)
-			copy(o.result[keys:], head[:2])
-			readValues(o.result[keys+2:], previous)
-			o.c.emit(rowPrevious, b.time[row], b.headers[row], o.result)
-		}
+	r := lastRecord{Claim{b.columns[keys].Ints[row], b.columns[keys+1].Ints[row]}, b.time[row], notDeleted}
+	if o.columns = o.columns[:0]; b.kind[row] == rowDelete {
+		r.tombstone = o.addTombstone(key, b.time[row])
+	} else {
+		o.columns = appendValues(o.columns, b.columns[keys+2:], row)
 	}
-	o.setResult(b, row, false)
-	o.result[keys].Int = claim.Time
-	o.c.emit(b.kind[row], b.time[row], b.headers[row], o.result)
+	columns, before := o.load(key), lastRecord{Claim: r.Claim, tombstone: neverForgotten}
+	if len(o.records) > 0 {
+		before = o.records[0]
+	}
+	winner := o.compete(r)
+	wins, moves := winner.Partition == r.Partition, winner.Partition != before.Partition
+	if (wins || moves) && o.step.Previous && before.tombstone == notDeleted {
+		o.setStored(key, before, columns)
+		o.c.emit(rowPrevious, b.time[row], b.headers[row], o.result)
+	}
+	switch {
+	case wins:
+		if moves {
+			o.superseded.Put(o.keyIn(before.Partition, key), columns)
+		}
+		columns = o.columns
+		o.setResult(b, row, false)
+		o.emitChange(winner, b.headers[row])
+	case moves: // the winner's partition has gone back in time, so another partition's record wins again
+		columns = storedRow(o.superseded, o.keyIn(winner.Partition, key))
+		// A delete keeps the position of the record that caused it: see plan.Latest.
+		if o.setResult(b, row, false); winner.tombstone == notDeleted {
+			o.setStored(key, winner, columns)
+		}
+		o.emitChange(winner, b.headers[row])
+	}
+	if o.save(key, columns); moves {
+		o.superseded.Delete(o.keyIn(winner.Partition, key))
+	}
+	if !wins {
+		o.superseded.Put(o.keyIn(r.Partition, key), o.columns)
+		o.supersede(b, row)
+	}
+}
 
-	tombstone := int64(notDeleted)
-	if b.kind[row] == rowDelete {
-		tombstone = o.addTombstone(key, b.time[row])
+// emitChange emits o.result as the key's new row, or as its deletion.
+func (o *latestRows) emitChange(winner lastRecord, headers record.Headers) {
+	order, kind := o.result[o.step.Keys:], rowPut
+	if o.changes++; o.step.Superseded {
+		order[0].Int, order[1].Int = winner.Time, winner.Partition
+	} else {
+		order[0].Int = o.changes
 	}
-	o.stored = appendInts(o.stored[:0], claim.Time, claim.Partition, tombstone)
-	if o.step.Previous && tombstone == notDeleted {
-		o.stored = appendValues(o.stored, b.columns[keys+2:], row)
+	if winner.tombstone != notDeleted {
+		kind = rowDelete
 	}
-	o.claims.Put(key, o.stored)
+	o.c.emit(kind, winner.time, headers, o.result)
+}
+
+// setStored sets o.result to a stored record, and leaves the column that Latest.Superseded adds alone.
+func (o *latestRows) setStored(key []byte, r lastRecord, columns []byte) {
+	keys := o.step.Keys
+	readValues(o.result[:keys], key)
+	o.result[keys], o.result[keys+1] = types.Value{Int: r.Time}, types.Value{Int: r.Partition}
+	readValues(o.result[keys+2:len(o.c.stage.Columns)], columns)
 }
 
 // supersede handles a record whose key has a later row in another partition.
@@ -139,8 +225,15 @@ func (o *latestRows) setResult(b *batch, row int, superseded bool) {
 	}
 }
 
-// addTombstone appends a deleted key to the queue, and returns its number.
+// keysCanMove reports whether a key can have records in several partitions. A tombstone is then needed
+// permanently, because another partition can always bring a record that is older.
+func (o *latestRows) keysCanMove() bool { return !o.step.Derived && len(o.c.config.Senders) > 1 }
+
+// addTombstone appends a deleted key to the queue, and returns its number, or else neverForgotten.
 func (o *latestRows) addTombstone(key []byte, time int64) int64 {
+	if o.keysCanMove() {
+		return neverForgotten
+	}
 	o.number = binary.AppendUvarint(o.number[:0], o.end)
 	// A timestamp in the future would keep all later tombstones too.
 	o.stored = append(appendInts(o.stored[:0], o.c.now, min(time, o.c.now)), key...)
@@ -156,14 +249,14 @@ func (o *latestRows) resume() (more bool, err error) {
 			return true, nil
 		}
 		o.number = binary.AppendUvarint(o.number[:0], o.first)
-		var head [3]types.Value
+		var head [2]types.Value
 		o.stored = append(o.stored[:0], storedRow(o.tombstones, o.number)...)
-		key := readValues(head[:2], o.stored)
+		key := readValues(head[:], o.stored)
 		if processedAt, time := head[0].Int, head[1].Int; o.c.now-processedAt < tombstoneAge.Milliseconds() || o.watermark < time {
 			break
 		}
-		if readValues(head[:], storedRow(o.claims, key)); head[2].Int == int64(o.first) {
-			o.claims.Delete(key)
+		if o.load(key); !o.keysCanMove() && len(o.records) == 1 && o.records[0].tombstone == int64(o.first) {
+			o.keys.Delete(key)
 		}
 		o.tombstones.Delete(o.number)
 	}

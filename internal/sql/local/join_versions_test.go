@@ -3,6 +3,7 @@ package local
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -100,4 +101,48 @@ func joinAfterTable(t *testing.T, tuning Tuning, table string, partitions [3][]j
 		results = append(results, string(r.Value))
 	}
 	return results
+}
+
+// Keys move between partitions, and timestamps go back and forth in each. A stream's row must get the
+// row that the table's rule gives for the records up to its time.
+func TestJoinWithTimestampsInAnyOrderMatchesAModel(t *testing.T) {
+	for seed := range uint64(40) {
+		random, tuning := rand.New(rand.NewPCG(seed, 7)), joinTunings(seed)[seed%4]
+		var partitions [3][]joinRow
+		for i := range 30 {
+			change := joinRow{topic: "r", id: fmt.Sprint("k", random.IntN(3)), time: random.Int64N(40)}
+			if random.IntN(4) > 0 {
+				change.value = fmt.Sprint("r", i)
+			}
+			p := random.IntN(len(partitions))
+			partitions[p] = append(partitions[p], change)
+		}
+		results := joinAfterTable(t, tuning, "rt", partitions, random)
+		for time := range int64(42) {
+			for key, row := range rowsUpTo(partitions, time) {
+				if want := fmt.Sprint(key, "@", time, ",", row.value); !slices.Contains(results, want) {
+					t.Fatalf("%+v: the result %s is missing", tuning, want)
+				}
+			}
+		}
+	}
+}
+
+// rowsUpTo returns each key's row or tombstone among the records that are not later than a time.
+func rowsUpTo(partitions [3][]joinRow, time int64) map[string]joinRow {
+	rows := map[string]joinRow{}
+	for _, records := range partitions {
+		last := map[string]joinRow{}
+		for _, r := range records {
+			if r.time <= time {
+				last[r.id] = r
+			}
+		}
+		for key, r := range last {
+			if r.time >= rows[key].time {
+				rows[key] = r
+			}
+		}
+	}
+	return rows
 }

@@ -206,18 +206,20 @@ func (s *Sandbox) rowsByPartition(source *plan.Source, partitions int, options *
 		if err != nil {
 			return nil, err
 		}
+		last := map[string]row{}
 		for _, r := range records {
 			key, deleted, bad := decoder.Decode(&r)
 			if bad.Err != nil {
 				bad.Topic, bad.Partition, bad.Offset = source.Topic, int32(p), r.Offset
 				options.Report(bad)
 			}
-			claim, replaces := exec.Claim{Time: r.Timestamp, Partition: int64(p)}, key != nil
-			if last, found := latest[string(key)]; found {
-				claim, replaces = last.claim.Update(claim)
+			if key != nil {
+				last[string(key)] = row{r, exec.Claim{Time: r.Timestamp, Partition: int64(p)}, deleted}
 			}
-			if replaces {
-				latest[string(key)] = row{r, claim, deleted}
+		}
+		for key, r := range last {
+			if other, found := latest[key]; !found || r.claim.Compare(other.claim) > 0 {
+				latest[key] = r
 			}
 		}
 	}

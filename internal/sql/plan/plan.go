@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -81,6 +83,21 @@ func (s *Stage) Output() []types.Field {
 		return s.Columns
 	}
 	return s.Steps[len(s.Steps)-1].Columns
+}
+
+// Window returns the window of the stage's aggregate, or nil.
+func (s *Stage) Window() *Window {
+	if len(s.Steps) == 0 || s.Steps[0].Aggregate == nil {
+		return nil
+	}
+	return s.Steps[0].Aggregate.Window
+}
+
+// HasWindows reports whether the query has WINDOW or WITHIN.
+func (p *Plan) HasWindows() bool {
+	return slices.ContainsFunc(p.Stages, func(s *Stage) bool {
+		return s.Window() != nil || s.Join != nil && s.Join.Kind == StreamStream && s.Join.Before != unbounded
+	})
 }
 
 // Exchange sends each row, with all its columns, to the task that owns its key.
@@ -205,8 +222,9 @@ type Sink struct {
 	// Timestamp, if set, takes the record's timestamp from a column of the rows. A delete keeps
 	// its own.
 	Timestamp *Timestamp `json:"timestamp,omitempty"`
-	// Retention, unless it is 0, is how far a record may be behind the topic's highest timestamp before
-	// the query deletes it. It applies only if the topic's policy is compact,delete with retention.ms=-1.
+	// Retention, unless it is 0, is how far the watermark and the clock must have passed a window's end
+	// before the query deletes the window. It is never less than the time for which a window stays open.
+	// It applies only if the topic's policy is compact,delete with retention.ms=-1.
 	Retention int64 `json:"retention,omitempty"`
 }
 

@@ -103,7 +103,7 @@ func (p *Plan) receiver(stage int) *Stage {
 	return p.Stages[slices.IndexFunc(p.Stages, func(s *Stage) bool { return slices.Contains(s.Inputs, stage) })]
 }
 
-// sameTableRows compares two stages that receive the records of a table. If its rows are not stored,
+// sameTableRows compares two stages that receive the records of a table. Without previous rows,
 // columns may be added at the end: they are NULL in the rows that were sent before.
 func sameTableRows(a, b *Stage) bool {
 	was, is := a.Columns, b.Columns

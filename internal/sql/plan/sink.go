@@ -93,9 +93,9 @@ func (p *planner) createAs(c *syntax.Create, r *Relation) error {
 		return err
 	}
 	p.result.Plan.Sink.Timestamp = sinkTimestamp(r, len(keys), len(s.bounds))
-	for _, a := range p.result.Plan.aggregates() {
-		if window := a.Window; window != nil && r.Table && r.KeyFormat.Window != "" && !w.has("RETENTION_MS") {
-			p.result.Plan.Sink.Retention = cmp.Or(window.Retention, max(defaultRetention, window.Size+window.Grace))
+	for _, stage := range p.result.Plan.Stages {
+		if sink, window := p.result.Plan.Sink, stage.Window(); window != nil && r.Table && r.KeyFormat.Window != "" && !w.has("RETENTION_MS") {
+			sink.Retention = max(sink.Retention, cmp.Or(window.Retention, defaultRetention), window.Size+window.Grace)
 			w.retention = -1 // the topic's own retention goes by the clock
 		}
 	}
@@ -190,15 +190,6 @@ func (p *planner) setIdleTimeout(plan *Plan, w *with) error {
 		return syntax.Errorf(w.at("IDLE_TIMEOUT"), "IDLE_TIMEOUT is for EMIT FINAL and for outer joins with a GRACE PERIOD, and the query has neither: remove it")
 	}
 	return nil
-}
-
-func (p *Plan) aggregates() (all []*Aggregate) {
-	for _, s := range p.Stages {
-		if len(s.Steps) > 0 && s.Steps[0].Aggregate != nil {
-			all = append(all, s.Steps[0].Aggregate)
-		}
-	}
-	return all
 }
 
 // markSinkKey sets SinkKey on the exchanges into the last stage, if their key reaches the sink

@@ -132,12 +132,12 @@ func (s *sourceOp) lower(p *planner, need []int, previous bool) *pipe {
 		declared = append(declared, s.first+i)
 	}
 	if p.mode == Persistent && !previous && !p.joins {
-		// Nothing stores these rows, so all columns are sent, and CREATE OR REPLACE can select others.
+		// Nothing is computed from previous rows, so all columns are sent, and CREATE OR REPLACE can select others.
 		ids, need = append(ids, s.id(PartTime), s.id(PartOffset)), declared
 	}
 	ids = append(ids, without(need, slices.Concat(ids, s.superseded))...)
 	sender := s.read(p, union(ids, declared)).send(ids, Exchange{Keys: len(keys)})
-	latest := &Latest{Keys: len(keys), Previous: previous, Superseded: len(s.superseded) > 0}
+	latest := &Latest{Keys: len(keys), Derived: s.relation.Derived, Previous: previous, Superseded: len(s.superseded) > 0}
 	return p.newPipe(&Stage{Inputs: []int{sender}}, ids).add(&Step{Latest: latest}, slices.Concat(ids, s.superseded))
 }
 

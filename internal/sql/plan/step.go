@@ -72,15 +72,21 @@ type Call struct {
 // Latest turns the records of a table's partitions into the table's changes. The first Keys columns
 // are the primary key and its window. The next two are the record's own timestamp and its partition.
 //
-// A key belongs to the partition in which it has had its highest timestamp, the higher partition on a
-// tie. A row from that partition passes, with that highest timestamp in place of its own in the column.
-// Other rows are dropped. A delete of a key without a row passes too. A deleted key is forgotten after a day.
+// A key's row is the last record of one partition: the one with the highest timestamp, and on a tie the
+// higher partition. Each record that changes the row emits the new row, which may be an earlier record
+// of another partition. Other records are dropped. A delete of a key without a row passes too.
+//
+// In the result, the timestamp's column has a number that grows with each change of the key. A delete
+// has the other columns, such as ROWPARTITION and ROWOFFSET, of the record that caused it.
 type Latest struct {
 	Keys int `json:"keys"`
+	// Derived means that a query writes the table, so that each key stays in one partition.
+	Derived bool `json:"derived,omitempty"`
 	// Previous emits the key's previous row, if it had one, before each change.
 	Previous bool `json:"previous,omitempty"`
-	// Superseded passes the rows from other partitions too, for a join with Join.Superseded. It adds a
-	// last column, a BOOLEAN that is true in those rows. Previous is not set.
+	// Superseded passes the other records too, for a join with Join.Superseded. It adds a last column, a
+	// BOOLEAN that is true in those rows. Every row then has its own record's timestamp and partition.
+	// Previous is not set.
 	Superseded bool `json:"superseded,omitempty"`
 }
 
@@ -96,7 +102,7 @@ type Window struct {
 	// Grace is how long after its end (for a session, its end plus the gap) a window closes. The
 	// planner has applied the default.
 	Grace int64 `json:"grace,omitempty"`
-	// Retention is how long after its start pull queries see a window; 0 means no bound.
+	// Retention is the query's RETENTION, or 0: see Sink.Retention.
 	Retention int64 `json:"retention,omitempty"`
 }
 
@@ -193,7 +199,7 @@ type Join struct {
 
 // Resolve puts the results of a foreign-key join in order, since those of one left key may come
 // from several tasks. The first Keys columns are the left table's key. The next three are the left
-// row's version: the timestamp that Latest has set, ROWPARTITION and ROWOFFSET.
+// row's version: the number that Latest has set, ROWPARTITION and ROWOFFSET.
 //
 // Resolve remembers each key's last version, and drops a row with a lower one.
 // It also drops a delete unless the key's last emitted row was a put, or a left row that

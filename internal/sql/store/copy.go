@@ -258,15 +258,6 @@ func (c *Copy) Get(key []byte) (value []byte, found bool, err error) {
 	return value, found, nil
 }
 
-// Peek is Get, but also sees the records that are not flushed yet. The value is valid until the next
-// call of Apply. It is not safe for concurrent use.
-func (c *Copy) Peek(key []byte) (value []byte, found bool, err error) {
-	if _, e := c.gathered.find(key, c.gathered.hash(key)); e != nil {
-		return e.value(), e[0]&flagDeleted == 0, nil
-	}
-	return c.Get(key)
-}
-
 // Scan calls yield for the keys in [from, to) in the order of their bytes, until it returns false.
 // A nil to has no bound; PrefixEnd gives the bound for a prefix. The slices are valid during the call.
 func (c *Copy) Scan(from, to []byte, yield func(key, value []byte) bool) error {

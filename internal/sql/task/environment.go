@@ -148,6 +148,9 @@ func (e *environment) Emit(to exec.Target, r *record.Record) error {
 	if err == nil {
 		err = out.Add(r)
 	}
+	if err == nil && to.Kind == exec.ToSink && r.Timestamp < e.sink.oldestKept {
+		e.job.Count(int(exec.Expired), 1)
+	}
 	if err != nil && errors.Is(err, job.ErrNotYet) { // the exec.Task cannot repeat a row
 		return exec.ErrReopen
 	}

@@ -23,6 +23,8 @@ const (
 	// Expired windows are deleted from a sink once per retention period, but within these bounds.
 	shortestTrimInterval = time.Second
 	longestTrimInterval  = time.Hour
+	// trimReadBytes is how much of a sink one step searches for expired windows.
+	trimReadBytes = 1 << 20
 	// sweepInterval is how often the local store is searched for copies that nothing needs.
 	sweepInterval = time.Minute
 	// reopenDelay is the pause after the local store could not be opened.

@@ -4,8 +4,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/awskey"
+	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 )
 
 // sink is where a task of the last stage writes.
@@ -17,6 +19,32 @@ type sink struct {
 	// keyRule is awskey.PartitionKey for a Kinesis stream, where a key belongs to the Kinesis shard
 	// that has its hash.
 	keyRule awskey.Rule
+	// oldestKept is OldestKept as of the current step.
+	oldestKept int64
+}
+
+// OldestKept returns the timestamp below which a topic's retention deletes a record that is written now.
+// It is negative if there is none. Both times are in ms since 1970.
+func OldestKept(t *shard.Topic, now int64) int64 {
+	if s := t.Settings; s.Delete && s.RetentionMs >= 0 && !s.LogAppendTime {
+		return now - s.RetentionMs
+	}
+	return -1
+}
+
+func isKinesis(t *shard.Topic) bool {
+	return t.Resharded != nil || len(t.ProtocolAttributes) > 0 && t.Definition == nil
+}
+
+// PartitionOf returns the partition of a sink's topic to which a new query would write a record's key.
+func PartitionOf(t *shard.Topic, s *plan.Sink, key []byte) int {
+	if isKinesis(t) {
+		return int(t.KinesisShardOf(key).Partition)
+	}
+	if proper, _, _, err := s.KeyFormat.CutWindow(key); err == nil {
+		key = proper
+	}
+	return int(murmur.Sum(key) % uint32(len(t.Partitions)))
 }
 
 // connectSink opens the sink's partitions.
@@ -33,10 +61,10 @@ func (e *environment) connectSink(c *exec.Config) error {
 		}
 		e.sink.outputs = append(e.sink.outputs, out)
 	}
-	switch byAWS := len(t.ProtocolAttributes) > 0; {
-	case t.Resharded != nil || byAWS && t.Definition == nil:
+	switch {
+	case isKinesis(t):
 		e.sink.keyRule = awskey.PartitionKey
-	case byAWS && e.kind.opts.Broker.QueueOf(t.Partitions[0]).OwnSettings().Grouped:
+	case len(t.ProtocolAttributes) > 0 && e.kind.opts.Broker.QueueOf(t.Partitions[0]).OwnSettings().Grouped:
 		e.sink.keyRule = awskey.GroupID
 	}
 	c.SinkPartitions, c.HomePartition = len(t.Partitions), e.nearestPartition(t)
@@ -47,16 +75,16 @@ func (e *environment) connectSink(c *exec.Config) error {
 }
 
 // refreshSink returns job.ErrReopen if the sink has new partitions or Kinesis shards.
-func (e *environment) refreshSink() error {
+func (e *environment) refreshSink(now int64) error {
 	old := e.sink.topic
 	if old == nil {
 		return nil
 	}
 	t := e.kind.opts.Broker.Jobs.Topic(old.ID)
-	if t == nil || t == old { // the runtime notices a deletion
+	if t == nil { // the runtime notices a deletion
 		return nil
 	}
-	if e.sink.topic = t; len(t.Partitions) != len(old.Partitions) || (t.Resharded == nil) != (old.Resharded == nil) {
+	if e.sink.topic, e.sink.oldestKept = t, OldestKept(t, now); len(t.Partitions) != len(old.Partitions) || (t.Resharded == nil) != (old.Resharded == nil) {
 		return job.ErrReopen
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 )
@@ -133,30 +132,4 @@ func (c *copies) expireTable(id store.CopyID) bool {
 	delete(c.tables, id)
 	delete(c.inUse, id)
 	return true
-}
-
-// Retention returns the RETENTION, in ms, of the windows that a query writes to a table, or 0.
-func (k *Kind) Retention(tenant, table string) int64 {
-	_, writers := k.opts.Broker.Metadata.Jobs().Jobs.Using(tenant, table)
-	for _, j := range writers {
-		if retention := k.retentionOf(j); retention > 0 {
-			return retention
-		}
-	}
-	return 0
-}
-
-func (k *Kind) retentionOf(j *job.Job) int64 {
-	_, spec, err := k.queryOf(j)
-	if err != nil {
-		return 0 // the job has failed with this error
-	}
-	for _, stage := range spec.Plan.Stages {
-		for _, step := range stage.Steps {
-			if step.Aggregate != nil && step.Aggregate.Window != nil {
-				return step.Aggregate.Window.Retention
-			}
-		}
-	}
-	return 0
 }

@@ -38,7 +38,7 @@ func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
 func (t *task) step(now int64, budget job.Budget) (more bool, err error) {
 	env := &t.env
 	env.blocked = budget.Spent()
-	if err := env.refreshSink(); err != nil {
+	if err := env.refreshSink(now); err != nil {
 		return false, err
 	}
 	t.trimmer.step(env, now)

@@ -10,7 +10,6 @@
 // holds all rows in slices, and has no batches, stages, state or watermarks. It knows the part of the
 // language that the generator writes, and panics at anything else.
 //
-// A case has one right result, however its partitions interleave: no row is late, a key of a table
-// changes partition only with a later timestamp, and aggregates whose result depends on the order are
-// used only where that order is promised.
+// A case has one right result, however its partitions interleave: no row is late, and aggregates
+// whose result depends on the order are used only where that order is promised.
 package sqlnaive

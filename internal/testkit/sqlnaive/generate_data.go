@@ -66,16 +66,14 @@ func (g *generator) inputs() {
 	}
 }
 
-// move puts a table's record into the partition of its key's last record. Now and then it moves the key
-// to another partition, but only with a timestamp that makes this record the key's row.
+// move puts a table's record into the partition of its key's last record, or now and then into any.
 func (g *generator) move(in *Input) {
-	latest := true
 	for _, earlier := range g.c.Inputs {
 		if earlier.Topic == in.Topic && earlier.id == in.id {
-			in.Partition, latest = earlier.Partition, latest && earlier.Timestamp < in.Timestamp
+			in.Partition = earlier.Partition
 		}
 	}
-	if latest && g.oneIn(4) {
+	if g.oneIn(4) {
 		in.Partition = g.IntN(g.partitions[in.Topic])
 	}
 }

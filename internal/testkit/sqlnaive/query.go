@@ -30,22 +30,25 @@ type interpreter struct {
 	everyChange bool
 }
 
-// inOrderOfChanges sorts the records of each of a table's keys by the highest timestamp that the key
-// has had in the record's partition, and then by partition. The last one is the key's row.
+// inOrderOfChanges sorts the records of each of a table's keys by the lowest timestamp that the key
+// has in the record's partition from that record on, and then by partition. The last one is the key's row.
 func inOrderOfChanges(inputs []Input) []Input {
 	type change struct {
 		Input
-		highest int64
+		lowest int64
 	}
-	changes, highest := map[any][]change{}, map[[2]any]int64{}
+	changes := map[any][]change{}
 	for _, in := range inputs {
-		place := [2]any{in.id, in.Partition}
-		highest[place] = max(highest[place], in.Timestamp)
-		changes[in.id] = append(changes[in.id], change{in, highest[place]})
+		for i := range changes[in.id] {
+			if earlier := &changes[in.id][i]; earlier.Partition == in.Partition {
+				earlier.lowest = min(earlier.lowest, in.Timestamp)
+			}
+		}
+		changes[in.id] = append(changes[in.id], change{in, in.Timestamp})
 	}
 	for _, list := range changes {
 		slices.SortStableFunc(list, func(a, b change) int {
-			return cmp.Or(cmp.Compare(a.highest, b.highest), cmp.Compare(a.Partition, b.Partition))
+			return cmp.Or(cmp.Compare(a.lowest, b.lowest), cmp.Compare(a.Partition, b.Partition))
 		})
 	}
 	return each(inputs, func(in Input) Input {

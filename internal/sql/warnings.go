@@ -1,0 +1,118 @@
+package sql
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/task"
+)
+
+// tombstoneWarnings returns warnings if a deleted row of a table can come back, or else nil. Compaction
+// and the deletion of records work within a partition, so they can remove a key's tombstone and keep the
+// key's older row in another partition. A query that writes the table keeps each key in one partition.
+func (c *caller) tombstoneWarnings(d *definitions, table, topic string) (warnings []string) {
+	t := c.engine.broker.Metadata.TopicOf(c.tenant, topic)
+	if t == nil || len(t.Partitions) == 1 ||
+		slices.ContainsFunc(d.queries, func(q *storedQuery) bool { return q.spec.Sink == t.ID && q.spec.Plan.Sink.Table }) {
+		return nil
+	}
+	if t.Settings.Compact && t.Settings.DeleteRetentionMs != math.MaxInt64 {
+		warnings = append(warnings, fmt.Sprintf("If a key of %s has moved to another partition and is deleted, its old row comes back once "+
+			"compaction removes the tombstone. To keep tombstones, %s",
+			syntax.FormatName(table), alterHint(t, fmt.Sprint("delete.retention.ms=", int64(math.MaxInt64)))))
+	}
+	if i := slices.IndexFunc(t.Partitions, func(p *shard.Partition) bool { return p.LogStartOffset() > 0 }); i >= 0 {
+		warnings = append(warnings, fmt.Sprintf("The first records of %s in partition %d were deleted, and only queries that were running "+
+			"then still know them. If one was the row or the tombstone of a key that had moved, other queries see the key's old row "+
+			"from another partition: write the key again.", syntax.FormatName(table), i))
+	}
+	return warnings
+}
+
+// alterHint ends a warning with the command that changes a topic's settings.
+func alterHint(t *shard.Topic, settings ...string) string {
+	if t.Definition != nil {
+		return "use a topic instead of a " + describeTopic(t).Kind + "."
+	}
+	return "run: polylog topic alter " + t.Name + " --config " + strings.Join(settings, " --config ")
+}
+
+// sourceWarnings returns the tombstoneWarnings of the tables that a plan reads.
+func (c *caller) sourceWarnings(d *definitions, p *plan.Plan) (warnings []string) {
+	for _, source := range p.Sources() {
+		if source.Table {
+			warnings = append(warnings, c.tombstoneWarnings(d, source.Relation, source.Topic)...)
+		}
+	}
+	return warnings
+}
+
+// sinkWarnings returns a warning if the settings of a persistent query's topic do not fit its results, or
+// else nil. hasExpired reports whether the query has results from before a time, in ms since 1970.
+func (c *caller) sinkWarnings(p *plan.Plan, hasExpired func(oldestKept int64) bool) []string {
+	t := c.engine.broker.Metadata.TopicOf(c.tenant, p.Sink.Topic)
+	if t == nil {
+		return nil
+	}
+	warn := func(problem string, settings ...string) []string {
+		return []string{fmt.Sprintf("The topic %s %s, %s", syntax.QuoteString(t.Name), problem, alterHint(t, settings...))}
+	}
+	byClock, windows := t.Settings.Delete && t.Settings.RetentionMs >= 0, p.Sink.Retention != 0
+	deletes := fmt.Sprintf("deletes records that are older than its retention.ms=%d", t.Settings.RetentionMs)
+	hasRetention := slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool { return s.Window() != nil && s.Window().Retention != 0 })
+	switch oldestKept := task.OldestKept(t, c.engine.now()); {
+	case windows && byClock:
+		return warn(deletes+", so windows over older records vanish at once. To keep them", "cleanup.policy=compact,delete", "retention.ms=-1")
+	case windows && hasRetention && !task.DeletesWindows(t):
+		return warn("does not let the query delete windows. For RETENTION to apply", "cleanup.policy=compact,delete", "retention.ms=-1")
+	case byClock && p.Sink.Table && p.Sink.KeyFormat.Window == "":
+		return warn(deletes+", so the table loses the rows that have not changed for that long. To keep them", "cleanup.policy=compact")
+	case oldestKept > 0 && hasExpired(oldestKept):
+		return warn(deletes+", and the query has such results. To keep them", "retention.ms=-1")
+	}
+	return nil
+}
+
+// readsBefore reports whether a new query begins with a stream's record from before a time. It looks only
+// at the first record of each partition. The counter exec.Expired reveals the other cases.
+func (c *caller) readsBefore(p *plan.Plan, time int64) bool {
+	return slices.ContainsFunc(p.Sources(), func(source *plan.Source) bool {
+		t := c.engine.broker.Metadata.TopicOf(c.tenant, source.Topic)
+		return t != nil && source.Earliest && !source.Table && slices.ContainsFunc(t.Partitions, func(p *shard.Partition) bool {
+			first, err := p.OffsetForTime(0, p.LastStable())
+			return err == nil && first.Offset >= 0 && first.Timestamp < time
+		})
+	})
+}
+
+// relationWarnings returns the warnings of DESCRIBE EXTENDED.
+func (c *caller) relationWarnings(d *definitions, r *Relation) (warnings []string) {
+	if r.Table {
+		warnings = c.tombstoneWarnings(d, r.Name, r.Topic)
+	}
+	for _, q := range r.Writers {
+		if q.Plan != nil {
+			warnings = append(warnings, c.sinkWarnings(q.Plan, func(int64) bool { return q.Status != nil && q.Status.Counters[exec.Expired] > 0 })...)
+		}
+	}
+	return slices.Compact(warnings)
+}
+
+// warnings returns those of a change that has succeeded.
+func (c *change) warnings() []string {
+	p := c.planned
+	if p.Plan != nil {
+		hasExpired := func(oldestKept int64) bool { return p.Replaces == "" && c.readsBefore(p.Plan, oldestKept) }
+		return slices.Concat(p.Warnings, c.sourceWarnings(c.known, p.Plan), c.sinkWarnings(p.Plan, hasExpired))
+	}
+	if r := p.Relation; r != nil && r.Table && !slices.ContainsFunc(p.CreateTopics, func(t plan.Topic) bool { return t.Name == r.Topic }) {
+		return slices.Concat(p.Warnings, c.tombstoneWarnings(c.known, r.Name, r.Topic))
+	}
+	return p.Warnings
+}
