@@ -49,6 +49,7 @@ var counterReasons = map[exec.Counter]string{
 	exec.Late:             "The row was late: its window had closed",
 	exec.PartlyLate:       "The row was late for some of its windows or matches",
 	exec.JoinUsedNewer:    "The row was joined with a table row from a later time",
+	exec.Expired:          "The result was older than the retention of its topic",
 }
 
 func problemsOf(counters *exec.Counters) (all []sqlProblem) {
