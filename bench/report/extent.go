@@ -16,6 +16,6 @@ type Extent struct {
 
 // String describes the method for the report's page.
 func (e Extent) String() string {
-	return fmt.Sprintf("each server is warmed up on each line until it stops getting faster (at least %v on its first line), "+
+	return fmt.Sprintf("each server is warmed up on each line until it stops getting faster (at least %v on the first line of each kind), "+
 		"then measured in %d alternating rounds of %v, each after %v unmeasured", e.FirstWarmup, e.Rounds, e.Duration, e.Warmup)
 }

@@ -41,8 +41,11 @@ type Line struct {
 	// NoWarmup is for a line that measures a one-time event, such as a restart, or that repeats
 	// an earlier line's load at length. It has as many rounds as any other line.
 	NoWarmup bool
-	Limit    report.Limit
-	Goals    []report.Goal
+	// NewCode marks a line that is the first to use a large part of a server, such as its first
+	// receive. It has the same minimum warm-up as the first line.
+	NewCode bool
+	Limit   report.Limit
+	Goals   []report.Goal
 	// MinRecords is the number of records that the line's name promises. The report notes a
 	// round that has fewer.
 	MinRecords int64
@@ -82,6 +85,9 @@ func (r *run) lines(ctx context.Context, lines []Line) error {
 // line warms every server up and then runs the rounds. A failed load is noted in the report, and
 // the other servers continue. An error means that the run was interrupted or a server has exited.
 func (r *run) line(ctx context.Context, l Line, expired func() bool) error {
+	if l.NewCode {
+		clear(r.warmed)
+	}
 	var cells []*cell
 	for _, t := range r.targets {
 		if slices.Contains(l.Without, t.Column) {

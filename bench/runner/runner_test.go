@@ -102,6 +102,7 @@ func TestWarmupThenAlternatingRounds(t *testing.T) {
 		{"a JVM that compiles", "", rates(34, 50, 70, 85), nil, "pppp kkkkkkk PK KP PK"},
 		{"one slow step is no plateau", "", rates(40, 50, 45, 80, 100), nil, "pppp kkkkkkkk PK KP PK"},
 		{"only the first line has a minimum", "-first-warmup 6s", flat, two, "pppppp kkkkkk PK KP PK pppp kkkk PK KP PK"},
+		{"new code has the minimum again", "-first-warmup 6s", flat, []Line{{Name: "a"}, {Name: "b", NewCode: true}}, strings.Repeat("pppppp kkkkkk PK KP PK", 2)},
 		{"no warm-up, still all rounds", "-rounds 4", flat, []Line{{NoWarmup: true}}, "PK KP PK KP"},
 		{"a failed peer stops", "", rates(9, 9, 9, 9, 9, -1), nil, "pppp kkkk PK KP P"},
 		{"a budget keeps one round of each line", "-budget 4s", flat, two, "pp PK PK"},

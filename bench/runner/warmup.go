@@ -41,8 +41,8 @@ func improving(steps []report.Sample) bool {
 	return rate > oldRate*tolerance || latency*tolerance < oldLatency
 }
 
-// warm runs work in steps until the server stops getting faster. On its first line a server is
-// warmed for at least -first-warmup, because a JVM can be slow and steady while it compiles.
+// warm runs work in steps until the server stops getting faster. On its first line, and on a line
+// with NewCode, a server is warmed for at least -first-warmup, because a JVM can be slow and steady while it compiles.
 // If -max-warmup or the line's share of -budget ends the warm-up, the report becomes partial.
 func (r *run) warm(ctx context.Context, name string, work Load, t Target, expired func() bool) error {
 	o, began := r.options, r.now()

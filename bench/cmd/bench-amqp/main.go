@@ -29,7 +29,7 @@ const (
 
 func main() {
 	o := options{Options: runner.Flags()}
-	flag.IntVar(&o.queued, "queued", 1_000_000, "messages in the line about queued messages")
+	flag.IntVar(&o.queued, "queued", 500_000, "messages in the line about queued messages")
 	flag.DurationVar(&o.queuing, "queuing", 5*time.Minute, "time limit for publishing -queued messages; a slower server is measured with fewer")
 	flag.IntVar(&o.idle, "idle", 10_000, "connections in the line about idle connections; the limit on open files must be higher")
 	flag.IntVar(&o.declared, "declared", 2000, "queues in the line about declaring queues")

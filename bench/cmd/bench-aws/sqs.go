@@ -43,6 +43,10 @@ func (o sqsLoads) comparison() *runner.Comparison {
 		}
 		return runner.Line{Name: name, Load: o.load(w), Goals: fast}
 	}
+	first := func(l runner.Line) runner.Line {
+		l.NewCode = true
+		return l
+	}
 	return &runner.Comparison{
 		Name: "sqs", Title: "Polylog and ElasticMQ, side by side",
 		About: "Polylog syncs each send, receive and delete; ElasticMQ keeps messages in memory only. Bodies have 200 B, " +
@@ -53,14 +57,13 @@ func (o sqsLoads) comparison() *runner.Comparison {
 		Lines: []runner.Line{
 			line("send", sqsWork{workers: sqsClients, step: send(1)}),
 			line("send in tens", sqsWork{workers: sqsClients, step: send(10)}),
-			line("cycle", sqsWork{workers: sqsClients, step: cycle(1)}),
+			first(line("cycle", sqsWork{workers: sqsClients, step: cycle(1)})),
 			line("cycle in tens", sqsWork{workers: sqsClients, step: cycle(10)}),
 			{Name: "long-poll wake, one at a time", Load: o.load(sqsWork{workers: 1, step: wake})},
-			line("FIFO cycle in tens, 1 group", sqsWork{workers: 1, groups: 1, step: cycle(10)}),
+			first(line("FIFO cycle in tens, 1 group", sqsWork{workers: 1, groups: 1, step: cycle(10)})),
 			line("FIFO cycle in tens, 100 groups", sqsWork{workers: sqsClients, groups: 100, step: cycle(10)}),
 			line("FIFO cycle in tens, 10,000 groups", sqsWork{workers: sqsClients, groups: 10_000, step: cycle(10)}),
-			line("cycle in tens, 100,000 behind", sqsWork{workers: sqsClients, backlog: 100_000, step: cycle(10)}),
-			line("cycle in tens, 5 million behind", sqsWork{workers: sqsClients, backlog: 5_000_000, step: cycle(10)}),
+			line("cycle in tens, 1 million behind", sqsWork{workers: sqsClients, backlog: 1_000_000, step: cycle(10)}),
 		},
 	}
 }

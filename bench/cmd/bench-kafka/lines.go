@@ -20,6 +20,7 @@ type line struct {
 	alsoSynced bool              // the line also runs on "kafka, synced"
 	keepTopic  bool              // the warm-up and all rounds share one topic
 	noWarmup   bool              // see runner.Line.NoWarmup
+	newCode    bool              // see runner.Line.NewCode
 	prepare    []preparation
 	load       workload
 	goals      []report.Goal
@@ -64,14 +65,14 @@ var (
 )
 
 func (o options) lines() (rows []runner.Line) {
+	// The first line of each kind has many requests a second, so that the JVM compiles its code.
 	backlog, catchUp := fill(records100B, 2500), fetch(load.Fetch{Connections: 6, MaxBytes: mib, Size: 100, Once: true})
 	for _, l := range []line{
-		{name: "produce, 1 connection, one at a time, 100 B", alsoSynced: true, limit: report.SyncLatency, load: produce(load.Produce{Connections: 1, InFlight: 1, Records: 1, Size: 100}), goals: alone},
 		{name: "produce, 64 connections, one at a time, 100 B", alsoSynced: true, load: produce(load.Produce{Connections: 64, InFlight: 1, Records: 1, Size: 100}), goals: singles},
+		{name: "produce, 1 connection, one at a time, 100 B", alsoSynced: true, limit: report.SyncLatency, load: produce(load.Produce{Connections: 1, InFlight: 1, Records: 1, Size: 100}), goals: alone},
 		{name: "produce, 1000 connections, one at a time, 100 B", load: produce(load.Produce{Connections: 1000, InFlight: 1, Records: 1, Size: 100})},
 		{name: "produce, 6 connections, 650 x 100 B, 5 in flight", alsoSynced: true, limit: report.DiskWrite, load: produce(records100B), goals: batches},
 		{name: "produce, 6 connections, 64 x 1 KB, 5 in flight", alsoSynced: true, limit: report.DiskWrite, load: produce(records1KB), goals: batches},
-		{name: "produce, 6 connections, 6 x 10 KB, 5 in flight", limit: report.DiskWrite, load: produce(load.Produce{Connections: 6, InFlight: 5, Records: 6, Size: 10_000})},
 		{name: "produce, 6 connections, 1 x 100 KB, 5 in flight", limit: report.DiskWrite, load: produce(load.Produce{Connections: 6, InFlight: 5, Records: 1, Size: 100_000})},
 		{name: "produce, 6 connections, 650 x 100 B, lz4", limit: report.DiskWrite, load: produce(compressed(load.LZ4))},
 		{name: "produce, 6 connections, 650 x 100 B, zstd", limit: report.DiskWrite, load: produce(compressed(load.Zstd))},
@@ -79,7 +80,7 @@ func (o options) lines() (rows []runner.Line) {
 		{name: "produce, 16 connections, 16 x 100 B, 16 partitions", partitions: 16, load: produce(spread)},
 		{name: "produce, 16 connections, 16 x 100 B, 256 partitions", partitions: 256, load: produce(spread)},
 		{name: "open loop, 16 connections x 100/s, 100 B", alsoSynced: true, load: produce(load.Produce{Connections: 16, Records: 1, Size: 100, Rate: 100}), goals: paced},
-		{name: "open loop, 16 connections x 100/s, 10 x 1 KB", load: produce(load.Produce{Connections: 16, Records: 10, Size: 1000, Rate: 100})},
+		{name: "fan-out to 10 groups, 64 x 1 KB", newCode: true, limit: report.Loopback, load: flow(load.Produce{Connections: 2, InFlight: 2, Records: 64, Size: 1000}, 10), goals: fanOut},
 		{name: "open loop, end to end, 1k records/s", load: endToEnd(1, 62.5)},
 		{name: "open loop, end to end, 10k records/s", alsoSynced: true, load: endToEnd(1, 625), goals: []report.Goal{{Figure: report.P99, AtMost: 3}}},
 		{name: "open loop, end to end, 50k records/s", load: endToEnd(10, 312.5)},
@@ -91,14 +92,10 @@ func (o options) lines() (rows []runner.Line) {
 		{name: "second pass over 1.5 GB", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache, fill(records100B, 3850), unmeasured(catchUp)}, load: catchUp, goals: secondPass},
 		{name: "catch up from level 1, 32 partitions of 5 KB batches", limit: report.Loopback, partitions: 32, prepare: []preparation{fill(small, 2500), awaitRewrite}, load: fetch(load.Fetch{Connections: 32, MaxBytes: mib, Size: 1000, Once: true}), goals: fetches},
 		{name: "produce and consume at once, 650 x 100 B", limit: report.DiskWrite, load: flow(records100B, 1)},
-		{name: "fan-out to 10 groups, 64 x 1 KB", limit: report.Loopback, load: flow(load.Produce{Connections: 2, InFlight: 2, Records: 64, Size: 1000}, 10), goals: fanOut},
-		{name: "transactions of 1000 x 100 B, 4 clients (franz-go)", alsoSynced: true, load: transactions(load.Transactions{Clients: 4, Records: 1000, Size: 100})},
+		{name: "transactions of 1000 x 100 B, 4 clients (franz-go)", newCode: true, alsoSynced: true, load: transactions(load.Transactions{Clients: 4, Records: 1000, Size: 100})},
 		{name: "franz-go produce, 100 B", limit: report.DiskWrite, load: client(load.Client{Size: 100}), goals: clients},
 		{name: "franz-go consume, 100 B", limit: report.Loopback, load: client(load.Client{Size: 100, Consume: true}), goals: readers},
-		{name: "franz-go produce, 1 KB", limit: report.DiskWrite, load: client(load.Client{Size: 1000})},
-		{name: "franz-go consume, 1 KB", limit: report.Loopback, load: client(load.Client{Size: 1000, Consume: true}), goals: readers},
 		{name: "ProducerPerformance, 100 B", limit: report.DiskWrite, noWarmup: true, load: o.java(load.Java{Size: 100, Rate: 400_000}), goals: clients},
-		{name: "ProducerPerformance, 1 KB", limit: report.DiskWrite, noWarmup: true, load: o.java(load.Java{Size: 1000, Rate: 87_000}), goals: clients},
 		{name: "sustained, retention deletes, 64 x 1 KB", limit: report.DiskWrite, noWarmup: true, config: retention, load: sustained(records1KB, o.sustained)},
 		{name: "catch up from level 0, cold", limit: report.Loopback, noWarmup: true, prepare: []preparation{backlog, resetCache, dropPageCache}, load: catchUp},
 		// Kafka takes minutes to create and delete this many partitions.

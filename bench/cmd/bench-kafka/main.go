@@ -20,13 +20,13 @@ type options struct {
 // Upper bounds for -sustained and -restart-gb in a run with -budget.
 const (
 	budgetSustained = 5 * time.Second
-	budgetRestartGB = 2
+	budgetRestartGB = 1
 )
 
 func main() {
 	o := options{Options: runner.Flags()}
 	flag.DurationVar(&o.sustained, "sustained", 15*time.Second, "measured time of each round of the sustained load")
-	flag.Float64Var(&o.restartGB, "restart-gb", 5, "gigabytes of values that a server holds when it is killed and restarted")
+	flag.Float64Var(&o.restartGB, "restart-gb", 3, "gigabytes of values that a server holds when it is killed and restarted")
 	o.Alias("skip-kafka", "skip-peers")
 	o.Parse()
 	if o.Budget > 0 {

@@ -20,7 +20,7 @@ const (
 
 func main() {
 	o := loads{Options: runner.Flags()}
-	flag.IntVar(&o.millions, "millions", 10, "entries of the large stream, in millions")
+	flag.IntVar(&o.millions, "millions", 5, "entries of the large stream, in millions")
 	o.server = o.NeutralString("redis-server", "redis-server", "path of redis-server, or its name on PATH; redis-benchmark must be in the same folder or on PATH")
 	o.SetFirstWarmup(5 * time.Second) // neither server compiles code while it runs
 	o.Parse()
