@@ -18,6 +18,9 @@ const (
 	sampledRecords = 200
 	// sampledBytes is the size at which sampling stops earlier.
 	sampledBytes = 1 << 20
+	// checkedSinkBytes bounds the records that a topic with several partitions may hold when a new query
+	// starts to write a table to it. CREATE reads them all.
+	checkedSinkBytes = 128 << 20
 )
 
 const (
@@ -65,8 +68,6 @@ const (
 	partitionBytes = 2 << 10
 	// queueWindow is the number of offsets that a queue's leader is asked about at a time.
 	queueWindow = 1 << 16
-	// checkedSinkKeys is how many records of each partition CREATE reads from a table's existing topic.
-	checkedSinkKeys = 1000
 	// minTombstoneAge is how long the copy of a table assumes that its topic keeps a tombstone, whatever
 	// delete.retention.ms says. A copy must be built within that time.
 	minTombstoneAge = time.Minute

@@ -63,7 +63,7 @@ func (c *change) checkQuery(p *plan.Result) error {
 // checkSinkKeys refuses a new query whose table's topic has keys in other partitions than the query would
 // write them to. Those old rows could have later timestamps than the new ones, and would then stay.
 //
-// It reads the first records of each partition, which are the ones from before partitions were added.
+// Any record can be such a row, so it reads them all, and refuses a topic that is too large for that.
 func (c *change) checkSinkKeys(ctx context.Context) error {
 	p := c.planned.Plan
 	if p == nil || !p.Sink.Table || c.planned.Replaces != "" {
@@ -77,18 +77,22 @@ func (c *change) checkSinkKeys(ctx context.Context) error {
 	defer cancel()
 	defer c.engine.opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
 	l, err := c.openLogs(ctx, []string{t.Name}, false)
-	for number := 0; err == nil && number < len(t.Partitions); number++ {
-		partition, wanted, left := t.Partitions[number], number, checkedSinkKeys
+	const wayOut = "choose another KAFKA_TOPIC, or first delete the topic"
+	for number, size := 0, 0; err == nil && number < len(t.Partitions); number++ {
+		partition, wanted := t.Partitions[number], number
 		err = l.scan(ctx, t.Name, number, partition.LogStartOffset(), partition.LastStable(), func(r *record.Record) bool {
-			if left--; r.Key != nil {
+			if size += r.MaxSize(); r.Key != nil {
 				wanted = task.PartitionOf(t, p.Sink, r.Key)
 			}
-			return wanted == number && left > 0
+			return wanted == number && size <= checkedSinkBytes
 		})
-		if wanted != number {
+		switch {
+		case wanted != number:
 			return fmt.Errorf("the topic %s has a key in partition %d that the query would write to partition %d, as after partitions were added, "+
-				"so old rows could hide new ones: choose another KAFKA_TOPIC, or first delete the topic",
-				syntax.QuoteString(t.Name), number, wanted)
+				"so old rows could hide new ones: %s", syntax.QuoteString(t.Name), number, wanted, wayOut)
+		case size > checkedSinkBytes:
+			return fmt.Errorf("the topic %s holds more than %d MiB, too much to check that no old row in another partition would hide a new one: %s",
+				syntax.QuoteString(t.Name), checkedSinkBytes>>20, wayOut)
 		}
 	}
 	if err != nil {

@@ -82,7 +82,7 @@ func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, e
 		return nil, err
 	}
 	f.several = len(t.Partitions) > 1
-	// Tables that decode one topic differently skip different records, so they need different copies.
+	// Tables that decode one topic differently find different records bad, so they need different copies.
 	definition := []any{f.source.Layout, f.several}
 	if ts := f.source.Timestamp; ts != nil {
 		definition = append(definition, f.source.Read[ts.Column], ts.Format)
@@ -148,14 +148,18 @@ func (f *tableFeeder) feed(c *store.Copy, partition int, end int64) error {
 // offered again.
 func (f *tableFeeder) apply(c *store.Copy, partition int, r *record.Record) error {
 	key, tombstone, bad := f.decoder.Decode(r)
-	switch {
-	case errors.Is(bad.Err, format.ErrNotYet):
+	if errors.Is(bad.Err, format.ErrNotYet) {
 		return bad.Err
+	}
+	if bad.Err != nil {
+		bad.Topic, bad.Partition, bad.Offset = f.source.Topic, int32(partition), r.Offset
+		f.report(bad)
+	}
+	if bad.Err != nil || key == nil {
+		f.skipped[bad.Reason]++
+	}
+	switch {
 	case key == nil:
-		if f.skipped[bad.Reason]++; bad.Err != nil {
-			bad.Topic, bad.Partition, bad.Offset = f.source.Topic, int32(partition), r.Offset
-			f.report(bad)
-		}
 		return nil
 	case tombstone && !f.several:
 		c.Apply(int64(r.Offset), key, nil)

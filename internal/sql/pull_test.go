@@ -76,8 +76,15 @@ func TestPullSelectsWindows(t *testing.T) {
 
 func (n *node) putIn(topic string, partition int, time int64, key string, value []byte) {
 	n.t.Helper()
+	n.putBatch(topic, partition, []record.Record{{Timestamp: time, Key: []byte(key), Value: value}})
+}
+
+func (n *node) putBatch(topic string, partition int, records []record.Record) {
+	n.t.Helper()
 	var builder record.Builder
-	builder.Add(record.Record{Timestamp: time, Key: []byte(key), Value: value})
+	for _, r := range records {
+		builder.Add(r)
+	}
 	batch, err := builder.Batch()
 	check(n.t, err)
 	targets := []*queues.Queue{n.broker.QueueOf(n.topic(topic).Partitions[partition])}
@@ -108,12 +115,12 @@ func TestKeysThatChangePartitionStayUnique(t *testing.T) {
 	n.selects("SELECT n, s FROM total", "3 10011")
 }
 
-func TestPullSkipsBadRecords(t *testing.T) {
+func TestPullReportsBadRecords(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	n.run("CREATE TABLE p (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='p', PARTITIONS=1, VALUE_FORMAT='JSON')")
 	n.put("p", n.engine.now(), `z={"v":1}`, `a={"v":2}`, "a=oops")
 	rows := n.query("SELECT * FROM p")
-	if got := drain(rows); !slices.Equal(got, []string{`"a" 2`, `"z" 1`}) {
+	if got := drain(rows); !slices.Equal(got, []string{`"z" 1`}) {
 		t.Errorf("the rows are %q", got)
 	}
 	if got := rows.LastProblem(); !strings.Contains(got, "offset 2") || rows.Counters()[exec.Undecodable] != 1 {
@@ -185,6 +192,34 @@ func TestCompactionChangesNoRow(t *testing.T) {
 		n.run("FLUSH")
 		for _, query := range []string{"SELECT * FROM p", "SELECT * FROM copied", "SELECT DISTINCT k, v FROM p"} {
 			n.selects(query+" ORDER BY k", `"deleted" 1`, `"updated" 1`)
+		}
+	}
+}
+
+// Compaction removes the records of partition 0 that precede the bad ones.
+func TestBadRecordsAreTombstones(t *testing.T) {
+	for _, bad := range []string{"oops", `{"v":3,"at_":"oops"}`, `{"v":3,"at_":null}`} {
+		for _, compacted := range []bool{false, true} {
+			n := startNode(t, plentyOfMemory)
+			n.run(`CREATE TABLE p (k STRING PRIMARY KEY, v INT, at_ BIGINT) WITH (KAFKA_TOPIC='p', PARTITIONS=2, VALUE_FORMAT='JSON', TIMESTAMP='at_');
+				CREATE TABLE copied AS SELECT * FROM p`)
+			now, good := n.engine.now(), []byte(`{"v":1,"at_":1}`)
+			n.putIn("p", 1, now-2, "moved", good)
+			n.putIn("p", 1, now-2, "deleted", good)
+			n.putIn("p", 1, now+1, "later", good)
+			for key, value := range map[string][]byte{"alone": good, "moved": good, "deleted": nil, "later": good} {
+				if !compacted {
+					n.putIn("p", 0, now-1, key, value)
+				}
+				n.run("FLUSH")
+				n.putIn("p", 0, now, key, []byte(bad))
+			}
+			n.run("FLUSH")
+			for _, query := range []string{"SELECT k, v FROM p", "SELECT k, v FROM copied", "SELECT DISTINCT k, v FROM p"} {
+				n.selects(query, `"later" 1`)
+			}
+			counters := answer[Relation](n.client, "DESCRIBE copied EXTENDED").Writers[0].Status.Counters
+			equal(t, counters[exec.Undecodable]+counters[exec.BadTimestamp], "4")
 		}
 	}
 }

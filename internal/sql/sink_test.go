@@ -2,10 +2,13 @@ package sql
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/lib/murmur"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 )
 
@@ -62,6 +65,69 @@ func TestOnlyExpiredWindowsAreDeleted(t *testing.T) {
 	}
 }
 
+// PAUSE and RESUME open the tasks again, as a restart or a new leader does.
+func TestRestartsDoNotPostponeTheDeletionOfWindows(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run(fmt.Sprintf(declareClicks, 1) + `; CREATE TABLE counts AS SELECT page, COUNT(*) AS total FROM clicks
+		WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 SECOND) GROUP BY page`)
+	beforeWrite := n.engine.now()
+	n.put("clicks", 1000, "old=1")
+	n.put("clicks", 5000, "a=1")
+	for n.topic("COUNTS").Partitions[0].LogStartOffset() == 0 {
+		n.run("FLUSH; PAUSE ALL")
+		check(t, n.engine.sleep(t.Context(), retryInterval))
+		n.run("RESUME ALL; FLUSH")
+		check(t, n.engine.sleep(t.Context(), retryInterval))
+	}
+	if n.engine.now()-beforeWrite < 1000 {
+		t.Error("consumers had less than the retention period to read the window")
+	}
+	n.selects("SELECT page FROM counts", `"a"`)
+}
+
+func TestOnlyOneQueryWritesATablesTopic(t *testing.T) {
+	const (
+		table   = "CREATE TABLE %s WITH (KAFKA_TOPIC='out') AS SELECT page, COUNT(*) AS n FROM clicks WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY page"
+		refusal = "only one query may write to a table's topic"
+	)
+	n := startNode(t, plentyOfMemory)
+	n.createTopic("out")
+	n.run(fmt.Sprintf(declareClicks, 1) + "; CREATE STREAM target (page STRING KEY, n BIGINT) WITH (KAFKA_TOPIC='out', VALUE_FORMAT='DELIMITED')")
+	for i, other := range []string{
+		fmt.Sprintf(table, "windows"),
+		"CREATE TABLE totals WITH (KAFKA_TOPIC='out') AS SELECT page, COUNT(*) AS n FROM clicks GROUP BY page",
+		"CREATE STREAM copied WITH (KAFKA_TOPIC='out') AS SELECT * FROM clicks",
+		"CREATE STREAM careful WITH (DEAD_LETTER_TOPIC='out') AS SELECT * FROM clicks",
+		"INSERT INTO target SELECT * FROM clicks",
+	} {
+		name := fmt.Sprint("counts", i)
+		n.run(fmt.Sprintf(table, name))
+		n.run(strings.Replace(fmt.Sprintf(table, name), "CREATE", "CREATE OR REPLACE", 1))
+		n.refuses(other, Invalid, refusal)
+		n.run("DROP TABLE " + name + ";" + other)
+		n.refuses(fmt.Sprintf(table, name), Invalid, refusal)
+		n.run("TERMINATE ALL")
+	}
+
+	// Each engine stands for a node, and knows nothing of the statement that the other is executing.
+	other := New(n.engine.opts)
+	t.Cleanup(other.Close)
+	for round := range 10 {
+		outcomes := make(chan error)
+		for i, e := range []*Engine{n.engine, other} {
+			go func() {
+				_, err := e.NewSession(n.who, "").Run(t.Context(), fmt.Sprintf(table, fmt.Sprint("racing", round, "_", i)))
+				outcomes <- err
+			}()
+		}
+		first, second := <-outcomes, <-outcomes
+		if (first == nil) == (second == nil) || !strings.Contains(fmt.Sprint(first, second), refusal) {
+			t.Fatalf("the statements end with %v and %v, want one success and one refusal", first, second)
+		}
+		n.run("TERMINATE ALL")
+	}
+}
+
 func TestSinksThatLoseResultsCauseAWarning(t *testing.T) {
 	const (
 		windows    = "SELECT page, COUNT(*) AS total FROM clicks WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 HOUR) GROUP BY page"
@@ -77,6 +143,9 @@ func TestSinksThatLoseResultsCauseAWarning(t *testing.T) {
 	n.warns(n.run("DESCRIBE early EXTENDED").Warnings, "polylog topic alter EARLY --config retention.ms=-1")
 	equal(t, answer[Relation](n.client, "DESCRIBE early EXTENDED").Writers[0].Status.Counters[exec.Expired], "1")
 	equal(t, n.run("CREATE STREAM kept WITH (RETENTION_MS=-1) AS SELECT * FROM clicks").Warnings, "[]")
+	equal(t, n.run("CREATE TABLE forever WITH (RETENTION_MS=-1) AS "+windows).Warnings, "[]")
+	n.warns(n.run("SET 'auto.offset.reset' = 'latest'; CREATE TABLE daily WITH (RETENTION_MS=86400000) AS "+windows).Warnings, "DAILY"+forWindows)
+	n.run("SET 'auto.offset.reset' = 'earliest'")
 
 	for _, c := range []struct{ kind, name, policy, query, fix string }{
 		{"TABLE", "DELETING", "delete", windows, forWindows},
@@ -113,4 +182,30 @@ func TestATablesKeysMustStayInTheirPartitions(t *testing.T) {
 		n.run(create(100) + "; FLUSH")
 		n.selects("SELECT COUNT(*), SUM(total) FROM sums", "12 1200")
 	}
+}
+
+func TestEveryRecordOfATablesTopicIsChecked(t *testing.T) {
+	const create = "CREATE TABLE sums AS SELECT page, SUM(n) AS total FROM clicks GROUP BY page"
+	n := startNode(t, plentyOfMemory)
+	n.run(fmt.Sprintf(declareClicks, 2) + ";" + create + "; DROP TABLE sums")
+	home := int(murmur.Sum([]byte("a")) % 2)
+	keyOfOther := "b"
+	for int(murmur.Sum([]byte(keyOfOther))%2) == home {
+		keyOfOther += "b"
+	}
+	usual := slices.Repeat([]record.Record{{Timestamp: 1, Key: []byte("a"), Value: []byte("1")}}, 5000)
+	n.putBatch("SUMS", home, usual)
+	n.run(create + "; DROP TABLE sums")
+	n.putIn("SUMS", home, 1, keyOfOther, []byte("1"))
+	n.putBatch("SUMS", home, usual)
+	n.refuses(create, Invalid, "so old rows could hide new ones")
+
+	check(t, n.engine.deleteLog(nil, n.topic("SUMS")))
+	n.createTopic("SUMS") // not compacted, so that it keeps its size
+	check(t, n.growTopic("SUMS", 2))
+	value := make([]byte, 512<<10)
+	for range checkedSinkBytes / len(value) {
+		n.putIn("SUMS", home, n.engine.now(), "a", value)
+	}
+	n.refuses(create, Invalid, "holds more than 128 MiB")
 }

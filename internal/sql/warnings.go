@@ -63,15 +63,15 @@ func (c *caller) sinkWarnings(p *plan.Plan, hasExpired func(oldestKept int64) bo
 	warn := func(problem string, settings ...string) []string {
 		return []string{fmt.Sprintf("The topic %s %s, %s", syntax.QuoteString(t.Name), problem, alterHint(t, settings...))}
 	}
-	byClock, windows := t.Settings.Delete && t.Settings.RetentionMs >= 0, p.Sink.Retention != 0
+	byClock, windows := t.Settings.Delete && t.Settings.RetentionMs >= 0, p.Sink.Table && p.Sink.KeyFormat.Window != ""
 	deletes := fmt.Sprintf("deletes records that are older than its retention.ms=%d", t.Settings.RetentionMs)
 	hasRetention := slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool { return s.Window() != nil && s.Window().Retention != 0 })
 	switch oldestKept := task.OldestKept(t, c.engine.now()); {
 	case windows && byClock:
 		return warn(deletes+", so windows over older records vanish at once. To keep them", "cleanup.policy=compact,delete", "retention.ms=-1")
-	case windows && hasRetention && !task.DeletesWindows(t):
+	case p.Sink.Retention != 0 && hasRetention && !task.DeletesWindows(t):
 		return warn("does not let the query delete windows. For RETENTION to apply", "cleanup.policy=compact,delete", "retention.ms=-1")
-	case byClock && p.Sink.Table && p.Sink.KeyFormat.Window == "":
+	case byClock && p.Sink.Table:
 		return warn(deletes+", so the table loses the rows that have not changed for that long. To keep them", "cleanup.policy=compact")
 	case oldestKept > 0 && hasExpired(oldestKept):
 		return warn(deletes+", and the query has such results. To keep them", "retention.ms=-1")

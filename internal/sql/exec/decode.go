@@ -85,11 +85,14 @@ func (d *recordDecoder) begin(n int) *batch {
 	return b
 }
 
-// decode writes a record into one row of the batch. The record must be dropped if the result has
-// an error, or the reason NullKey.
-func (d *recordDecoder) decode(r *record.Record, row int) Problem {
+// decode writes a record into one row of the batch, unless the record must be dropped. bad has an error,
+// or the reason NullKey, if the record must be counted.
+//
+// A table's record with a good key is never dropped: if it is bad, its row is a delete. Compaction removes
+// the key's earlier records in its favour, so their row must be gone before compaction too.
+func (d *recordDecoder) decode(r *record.Record, row int) (written bool, bad Problem) {
 	if r.Timestamp == DamagedTime {
-		return Problem{Reason: Undecodable, Err: errDamagedBatch}
+		return false, Problem{Reason: Undecodable, Err: errDamagedBatch}
 	}
 	b := d.batch
 	var keyID, valueID []byte
@@ -103,36 +106,53 @@ func (d *recordDecoder) decode(r *record.Record, row int) Problem {
 		nullKey, err = d.key.Decode(key, keyID, d.keyColumns, row, &d.arena)
 	}
 	if err != nil {
-		return Problem{Reason: Undecodable, Err: err, InKey: true}
+		return false, Problem{Reason: Undecodable, Err: err, InKey: true}
 	}
 	if nullKey && d.source.Table {
-		return Problem{Reason: NullKey}
+		return false, Problem{Reason: NullKey}
 	}
 	if d.value != nil {
 		if nullValue, err = d.value.Decode(r.Value, valueID, d.valueColumns, row, &d.arena); err != nil {
-			return Problem{Reason: Undecodable, Err: err}
+			bad.Reason, bad.Err = Undecodable, err
 		}
-	}
-	b.kind[row] = rowPut
-	if nullValue {
-		b.kind[row] = rowDelete
 	}
 	for _, i := range d.others {
 		b.columns[i].Set(row, d.part(&d.source.Read[i], r, start, end))
 	}
 	time := r.Timestamp
-	if t := d.timestamp; t != nil && (!nullValue || d.source.Read[t.column].Part == plan.PartKey) {
+	switch t := d.timestamp; {
+	case bad.Err != nil:
+	case t != nil && (!nullValue || d.source.Read[t.column].Part == plan.PartKey):
 		if time, err = t.read(b, row); err != nil {
-			return Problem{Reason: BadTimestamp, Err: err}
+			bad.Reason, bad.Err = BadTimestamp, err
 		}
-	} else if time < 0 {
-		return Problem{Reason: BadTimestamp, Err: errNegativeTimestamp}
+	case time < 0:
+		bad.Reason, bad.Err = BadTimestamp, errNegativeTimestamp
 	}
-	b.time[row] = time
+	if bad.Err != nil {
+		if !d.source.Table || errors.Is(bad.Err, format.ErrNotYet) {
+			return false, bad
+		}
+		nullValue, time = true, max(r.Timestamp, 0)
+		d.clearValue(row)
+	}
+	b.kind[row], b.time[row] = rowPut, time
+	if nullValue {
+		b.kind[row] = rowDelete
+	}
 	if d.timeColumn != nil {
 		d.timeColumn.Set(row, types.Value{Int: time})
 	}
-	return Problem{}
+	return true, bad
+}
+
+// clearValue sets a row's value columns to NULL.
+func (d *recordDecoder) clearValue(row int) {
+	for _, v := range d.valueColumns {
+		if v != nil {
+			v.Set(row, types.NullValue)
+		}
+	}
 }
 
 // readHeaders returns the headers that name schemas, and removes from the row those that describe

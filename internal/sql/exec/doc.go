@@ -17,7 +17,8 @@
 //
 // A sender's stream time is the highest timestamp that it has sent. Each row of an exchange carries
 // it, and progress marks carry it to the receivers that get no rows. A receiver's watermark is the
-// lowest stream time of the senders that are not idle, or the highest if all are. It never goes back.
+// lowest stream time of the senders that are not idle, or the highest if all are. An idle sender holds
+// it at the present, or at its own stream time if that is later. It never goes back.
 //
 // # Determinism
 //

@@ -60,7 +60,8 @@ const (
 	// retryInterval is how long a task waits after the answer "not yet".
 	retryInterval = 10
 	// clockInterval is the step of a watermark that runs with the clock. While no result is due, a task
-	// moves it after longestClockSleep, or after sendersClockSleep if it sends the watermark on.
+	// moves it after longestClockSleep, or after sendersClockSleep if it sends the watermark on, or if the
+	// watermark waits for the present.
 	clockInterval     = 100
 	sendersClockSleep = 1000
 	longestClockSleep = 10_000

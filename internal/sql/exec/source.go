@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 )
 
 // source feeds a stage from one partition of a topic.
@@ -98,7 +99,7 @@ func (s *source) process(records []record.Record) (done int, err error) {
 	c.records = records
 	b := d.begin(len(records))
 	for ; done < len(records) && d.arena.Size() < batchBytes; done++ {
-		bad := d.decode(&records[done], done)
+		written, bad := d.decode(&records[done], done)
 		if bad.Err != nil && errors.Is(bad.Err, format.ErrNotYet) {
 			if done == 0 {
 				return 0, ErrNotYet
@@ -111,9 +112,11 @@ func (s *source) process(records []record.Record) (done int, err error) {
 				done++
 				break
 			}
-			continue
+			written = written && c.plan.Mode != plan.Pull // a pull query has no earlier row to delete
 		}
-		b.rows = append(b.rows, done)
+		if written {
+			b.rows = append(b.rows, done)
+		}
 	}
 	c.noteBuffer(&s.largestArena, d.arena.Size())
 	stop, err := c.run(c.next, b)

@@ -270,7 +270,7 @@ func appendInts(dst []byte, numbers ...int64) []byte {
 	return dst
 }
 
-// TableDecoder finds the keys of a table's records for pull queries. It skips the same records as
+// TableDecoder finds the keys of a table's records for pull queries. It finds the same records bad as
 // any other query of the table. It is not safe for concurrent use.
 type TableDecoder struct {
 	decoder *recordDecoder
@@ -298,12 +298,13 @@ func NewTableDecoder(source *plan.Source, schemas format.Schemas) (*TableDecoder
 // tombstone. The key is the key columns as function.Canonical encodes them, then the window's start
 // and end, if any, as store.AppendTime does.
 //
-// The key is nil if the table skips the record, and bad then has the reason. If bad.Err wraps
-// format.ErrNotYet, the record must be offered again.
+// The key is nil if the table skips the record, and bad then has the reason. A bad record with a good
+// key is a tombstone. If bad.Err wraps format.ErrNotYet, the record must be offered again.
 func (t *TableDecoder) Decode(r *record.Record) (key []byte, tombstone bool, bad Problem) {
 	d := t.decoder
 	b := d.begin(1)
-	if bad = d.decode(r, 0); bad.Err != nil || bad.Reason == NullKey {
+	written, bad := d.decode(r, 0)
+	if !written {
 		return nil, false, bad
 	}
 	t.key = appendKey(t.key[:0], d.keyColumns, 0)
@@ -311,5 +312,5 @@ func (t *TableDecoder) Decode(r *record.Record) (key []byte, tombstone bool, bad
 		_, start, end, _ := spec.CutWindow(r.Key) // decode has checked the window
 		t.key = store.AppendTime(store.AppendTime(t.key, start), end)
 	}
-	return t.key, b.kind[0] == rowDelete, Problem{}
+	return t.key, b.kind[0] == rowDelete, bad
 }

@@ -17,6 +17,8 @@ type watermarkClock struct {
 	// idleSince is the clock's time since which all senders have been idle, or Never. idleBase is
 	// the watermark that their marks give.
 	idleSince, idleBase int64
+	// heldByClock means that all senders are idle, and that one of them is ahead of the present.
+	heldByClock bool
 }
 
 func newWatermarkClock(c *taskContext) watermarkClock {
@@ -40,6 +42,8 @@ func (w *watermarkClock) read(all []*inbox) int64 {
 			highest = max(highest, in.mark.time)
 		}
 	}
+	reached := min(highest, w.lowestBesides(all, nil))
+	w.heldByClock = idle && !w.frozen && reached < highest
 	switch now := w.c.now; {
 	case w.frozen && done:
 		return endOfTime
@@ -47,24 +51,29 @@ func (w *watermarkClock) read(all []*inbox) int64 {
 		return noTime
 	case !idle:
 		w.idleSince = Never
-		return w.lowestBesides(all, nil)
-	case w.idleTimeout == 0 || highest == noTime:
-		return highest
-	case w.idleSince == Never || highest > w.watermark:
-		w.idleSince, w.idleBase = now, max(highest, w.watermark)
-		return highest
+		return reached
+	case w.idleTimeout == 0 || reached == noTime:
+		return reached
+	case w.idleSince == Never || reached > w.watermark:
+		w.idleSince, w.idleBase = now, max(reached, w.watermark)
+		return reached
 	default:
 		ran := max(0, now-w.idleSince-w.idleTimeout)
 		return w.idleBase + ran - ran%clockInterval
 	}
 }
 
-// lowestBesides returns the lowest stream time of the senders that are not idle, except one.
+// lowestBesides returns the lowest stream time of the senders, except one. An idle sender counts as having
+// reached the present, because its next rows are likely to be current.
 func (w *watermarkClock) lowestBesides(all []*inbox, except *inbox) int64 {
 	lowest := int64(math.MaxInt64)
 	for _, in := range all {
-		if in != except && in.holdsBack() {
+		switch {
+		case in == except || in.timeless:
+		case in.holdsBack():
 			lowest = min(lowest, in.mark.time)
+		default:
+			lowest = min(lowest, max(in.mark.time, w.c.now-w.c.now%clockInterval))
 		}
 	}
 	return lowest
@@ -73,6 +82,9 @@ func (w *watermarkClock) lowestBesides(all []*inbox, except *inbox) int64 {
 // wakeAt returns when the clock should next move the watermark, or Never. Each move costs a commit, so
 // the task sleeps until its operator has results, but not for long if later stages follow its watermark.
 func (w *watermarkClock) wakeAt(op operator) int64 {
+	if w.heldByClock {
+		return w.c.now + sendersClockSleep
+	}
 	if w.idleSince == Never {
 		return Never
 	}

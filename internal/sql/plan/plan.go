@@ -120,9 +120,10 @@ type Exchange struct {
 
 // Source reads a topic and decodes its records, with one task per partition.
 //
-// A record whose value is null becomes a delete. A table drops records whose key is null. Every
-// source drops records with a negative timestamp. Except in a pull query, a table's source sends its
-// rows to a [Latest] step, and reads all columns, so that all queries skip the same bad records.
+// A record whose value is null becomes a delete. A table drops records whose key is null or bad,
+// and makes a delete of a record whose value or timestamp is bad. A stream drops all bad records.
+// Except in a pull query, a table's source sends its rows to a [Latest] step, and reads all columns, so
+// that all queries find the same records bad.
 type Source struct {
 	// Relation is the stream's or table's name; for an undeclared topic, the topic's.
 	Relation string `json:"relation"`

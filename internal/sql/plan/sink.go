@@ -209,6 +209,24 @@ func (p *Plan) markSinkKey() {
 	}
 }
 
+// checkSoleWriter refuses the statement's plan if a table's topic would be written by two queries, with
+// results or with dead letters. They would replace each other's rows, and delete each other's windows.
+func (p *planner) checkSoleWriter(at syntax.Node) error {
+	plan := p.result.Plan
+	for _, q := range p.catalog.Queries() {
+		for _, topic := range plan.Targets() {
+			if q.ID != p.result.Replaces && slices.Contains(q.Plan.Targets(), topic) && (plan.writesTableTo(topic) || q.Plan.writesTableTo(topic)) {
+				return syntax.Errorf(at, "the query %s already writes to the topic %s, and only one query may write to a table's topic: "+
+					"choose another topic, or first TERMINATE %[1]s", q.ID, syntax.QuoteString(topic))
+			}
+		}
+	}
+	return nil
+}
+
+// writesTableTo reports whether a persistent query's result is a table in the topic.
+func (p *Plan) writesTableTo(topic string) bool { return p.Sink.Table && p.Sink.Topic == topic }
+
 // checkCycle refuses a plan whose output would come back to it through other queries.
 func (p *planner) checkCycle(plan *Plan, w *with) error {
 	reads := func(plan *Plan, topic string) bool {

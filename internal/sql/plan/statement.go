@@ -162,6 +162,9 @@ func Statement(s syntax.Statement, text string, catalog Catalog, properties map[
 	default:
 		err = syntax.Errorf(s, "this statement has no plan: only SELECT, CREATE, INSERT, ALTER and DROP have one")
 	}
+	if err == nil && p.result.Plan != nil {
+		err = p.checkSoleWriter(s)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -22,19 +22,22 @@ func DeletesWindows(t *shard.Topic) bool {
 // plan.Sink.Retention. A topic's own retention goes by the clock, and would delete the results of old
 // records at once.
 //
-// A round asks for the query's watermark, and searches each partition for the first record whose window
-// has not expired. It reads the window from the key, because a record's timestamp can be any column.
-// The next round deletes the records before that one, so that consumers have time to read the results
-// of a backfill. A round that fails is made up for by the next.
+// A round asks for the query's watermark, and deletes each partition's records up to the first that must
+// be kept. A record is kept until its window has expired. The window is read from the key, because a
+// record's timestamp can be any column. A record is also kept for one interval after it was written, so
+// that consumers have time to read the results of a backfill.
+//
+// A round needs nothing from earlier ones, and a task starts with a round, so restarts postpone nothing.
 type windowTrimmer struct {
 	// dueAt is the clock's time of the next round, in ms.
 	dueAt int64
-	// Windows that end before oldestEnd have expired.
-	oldestEnd int64
-	// expired holds, by partition, an offset below which all records have expired.
-	expired map[int]record.Offset
-	// unsearched lists the partitions that the round has yet to search.
+	// A record can be deleted if its window ends before oldestEnd, and it was written before oldestWrite.
+	oldestEnd   int64
+	oldestWrite record.LogTime
+	// unsearched lists the partitions that the round has yet to search. In the first of them, all records
+	// below the offset expired can be deleted.
 	unsearched []int
+	expired    record.Offset
 }
 
 // step starts a round if one is due, and continues its search.
@@ -43,51 +46,54 @@ func (w *windowTrimmer) step(e *environment, now int64) {
 	if t == nil || sink.Retention == 0 {
 		return
 	}
-	if now >= w.dueAt {
-		w.dueAt = now + min(max(sink.Retention, shortestTrimInterval.Milliseconds()), longestTrimInterval.Milliseconds())
-		if DeletesWindows(t) {
-			w.startRound(e, now)
+	if now >= w.dueAt && len(w.unsearched) == 0 {
+		interval := min(max(sink.Retention, shortestTrimInterval.Milliseconds()), longestTrimInterval.Milliseconds())
+		if w.dueAt = now + interval; DeletesWindows(t) {
+			w.startRound(e, now, interval)
 		}
 	}
-	e.job.WakeAfter(time.Duration(w.dueAt-now) * time.Millisecond)
 	if len(w.unsearched) == 0 {
+		e.job.WakeAfter(time.Duration(w.dueAt-now) * time.Millisecond)
 		return
 	}
-	if !w.search(t.Partitions[w.unsearched[0]], &sink.KeyFormat) {
-		w.unsearched = w.unsearched[1:]
+	if p := t.Partitions[w.unsearched[0]]; !w.search(p, &sink.KeyFormat) {
+		if w.expired > p.LogStartOffset() { // the next round makes up for a failure
+			p.DeleteRecords(shard.NoClient, w.expired, func(record.Offset, error) {})
+		}
+		w.unsearched, w.expired = w.unsearched[1:], 0
 	}
 	e.job.Wake()
 }
 
-func (w *windowTrimmer) startRound(e *environment, now int64) {
+// startRound lists the partitions to search once the watermark is known. If that fails, as it may while
+// the cluster starts, the next round comes early.
+func (w *windowTrimmer) startRound(e *environment, now, interval int64) {
 	var own []int
 	for i, p := range e.sink.topic.Partitions {
-		if p.Shard() != e.job.Job.Tasks[e.job.Task].Home {
-			continue
-		}
-		if own = append(own, i); w.expired[i] > p.LogStartOffset() {
-			p.DeleteRecords(shard.NoClient, w.expired[i], func(record.Offset, error) {})
+		if p.Shard() == e.job.Job.Tasks[e.job.Task].Home {
+			own = append(own, i)
 		}
 	}
-	if w.expired == nil {
-		w.expired = map[int]record.Offset{}
-	}
-	e.askWatermark(func(watermark int64) {
-		if watermark >= 0 { // a timestamp in the future must not expire the present
-			w.oldestEnd, w.unsearched = min(watermark, now)-e.spec.Plan.Sink.Retention, own
+	e.askWatermark(func(watermark int64, err error) {
+		if err != nil {
+			w.dueAt = min(w.dueAt, now+shortestTrimInterval.Milliseconds())
+		} else if watermark >= 0 { // a timestamp in the future must not expire the present
+			w.oldestEnd, w.oldestWrite = min(watermark, now)-e.spec.Plan.Sink.Retention, record.LogTime(now-interval)
+			w.unsearched, w.expired = own, 0
 		}
 	})
 }
 
-// search moves a partition's offset in w.expired on by one read, and reports whether another is needed.
+// search moves w.expired on by one read, and reports whether another is needed.
 func (w *windowTrimmer) search(p *shard.Partition, keys *format.Spec) (more bool) {
 	var result shard.Result
 	defer result.Release()
-	number, kept := int(p.Number()), record.Offset(math.MaxInt64)
-	from, end := max(w.expired[number], p.LogStartOffset()), p.LastStable()
-	next, err := p.Entries(&result, from, end, trimReadBytes, func(_ record.EntryID, r *record.Record) error {
+	kept := record.Offset(math.MaxInt64)
+	from, end := max(w.expired, p.LogStartOffset()), p.LastStable()
+	next, err := p.Entries(&result, from, end, trimReadBytes, func(id record.EntryID, r *record.Record) error {
+		_, start, windowEnd, err := keys.CutWindow(r.Key)
 		// The end of the last possible window overflows, and is then before its start.
-		if _, start, windowEnd, err := keys.CutWindow(r.Key); err == nil && (windowEnd >= w.oldestEnd || windowEnd < start) {
+		if id.Time >= w.oldestWrite || err == nil && (windowEnd >= w.oldestEnd || windowEnd < start) {
 			kept = r.Offset
 			return record.SkipRest
 		}
@@ -96,13 +102,13 @@ func (w *windowTrimmer) search(p *shard.Partition, keys *format.Spec) (more bool
 	if err != nil || next <= from {
 		return false
 	}
-	w.expired[number] = min(kept, next, end)
+	w.expired = min(kept, next, end)
 	return next < min(kept, end)
 }
 
 // askWatermark passes done the lowest committed watermark of the tasks that have windows, because any
-// of them may write to any partition. It does not call done if a request fails.
-func (e *environment) askWatermark(done func(watermark int64)) {
+// of them may write to any partition. Otherwise it calls done for each request that fails.
+func (e *environment) askWatermark(done func(watermark int64, err error)) {
 	j := e.job.Job
 	var watermarks []int64
 	var requests []job.TaskStatuses
@@ -114,10 +120,11 @@ func (e *environment) askWatermark(done func(watermark int64)) {
 	for _, request := range requests {
 		e.job.Ask(request, func(a job.Answer, err error) {
 			if err != nil {
+				done(0, err)
 				return
 			}
 			if watermarks = append(watermarks, exec.Watermark(a.Tasks[0].Position)); len(watermarks) == len(requests) {
-				done(slices.Min(watermarks))
+				done(slices.Min(watermarks), nil)
 			}
 		})
 	}
