@@ -25,6 +25,7 @@ func (n *node) warns(warnings []string, text string) {
 
 // In each case only the window of the key "old" has expired. It is the sink's first record.
 func TestOnlyExpiredWindowsAreDeleted(t *testing.T) {
+	t.Parallel()
 	const minute = 60_000
 	type click struct {
 		page      string
