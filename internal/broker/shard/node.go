@@ -81,6 +81,9 @@ type Node struct {
 
 	// Schemas must be set before the first write to a topic that validates schemas.
 	Schemas SchemaValidator
+	// Cold reads the records that only the bucket has. It must be set before the first read,
+	// and may stay nil on a node that never has a bucket.
+	Cold *store.Cold
 
 	// Topics and Routes are published by the metadata group.
 	Topics *Topics

@@ -94,8 +94,8 @@ var bans = []ban{
 		because: "only the protocols and the cluster transport may use sockets",
 	},
 	{
-		path: "net/", in: belowProtocols,
-		because: "only the protocols and the cluster transport may use sockets",
+		path: "net/", in: belowProtocols, except: []string{"internal/store/bucket"},
+		because: "only the protocols, the cluster transport and the bucket may use sockets",
 	},
 	{
 		path: "net", names: socketCalls, in: []string{"internal/protocol"}, except: []string{"internal/protocol/listen"},

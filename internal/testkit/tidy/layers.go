@@ -37,7 +37,7 @@ type layer struct {
 var layers = []layer{
 	{folder: "internal/lib", order: []string{"*", "kafkaconfig"}},
 	{folder: "internal/record", order: []string{".", "*"}},
-	{folder: "internal/store", order: []string{"cache", "*", "."}},
+	{folder: "internal/store", order: []string{"bucket cache", "*", "."}},
 	{folder: "internal/replica", order: []string{"."}},
 	{folder: "internal/state", order: []string{"*"}, pure: []string{
 		"internal/record", "internal/lib/page", "internal/lib/codec", "internal/lib/deadline", "internal/lib/fault",
@@ -53,7 +53,7 @@ var layers = []layer{
 	{folder: "internal/web", order: []string{"*", "api", "."}},
 	{folder: "internal/server", order: []string{"config", "."}},
 	{folder: "internal/cli", order: []string{"*", "."}},
-	{folder: "internal/testkit", order: []string{"compat crashfs script testlog", "brokertest jobtest sqlnaive", "*"}},
+	{folder: "internal/testkit", order: []string{"buckettest compat crashfs script testlog", "brokertest jobtest sqlnaive", "*"}},
 	{folder: "polylogtest", order: []string{"."}, private: true},
 	{folder: "cmd", order: []string{"*"}, private: true},
 	{folder: "bench", private: true},
