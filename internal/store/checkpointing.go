@@ -286,7 +286,7 @@ func (p *partition) indexed(f *file, s *segment.Span) {
 func (s *Store) settlePartitions(c *cut) {
 	for _, p := range s.partitions.takeUnsaved() {
 		rec, more := p.settle(func(g record.ShardID) record.Index { return c.groups[g].Applied })
-		if rec.Dropped || len(rec.LogStarts) > 0 || rec.Cleaned > 0 {
+		if rec.Dropped || len(rec.LogStarts) > 0 || rec.Cleaned > 0 || rec.LocalStart > 0 {
 			s.pending.partitions[p.id] = rec
 		}
 		if more {

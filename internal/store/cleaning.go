@@ -44,6 +44,9 @@ type cleaning struct {
 func newCleaning(s *Store, d *dirt, how *Compaction) *cleaning {
 	c := &cleaning{s: s, p: d.p, how: *how, until: d.upto, expiry: s.expiry(d.p, how.At)}
 	c.thin.Keep = c.keep
+	if how.Tiered {
+		c.expiry = math.MinInt64
+	}
 	// Give readers the full tombstone retention from the current wall-clock time, even if log
 	// time is behind it.
 	now := max(s.o.Clock.Now().UnixMilli(), int64(how.At), 1)
@@ -251,7 +254,7 @@ func (j *job) chunk() {
 	if ch == nil {
 		return
 	}
-	j.low = max(p.logStart.durable, ch.logStart.durable)
+	j.low = p.keptFrom(ch)
 	for i := ch.find(c.next); i < len(ch.spans) && ch.spans[i].first < c.upto; i++ {
 		s := ch.spans[i]
 		if len(j.spans) > 0 && j.bytes+int64(s.bytes) > j.s.o.Rewriting.CompactChunk {

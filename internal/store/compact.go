@@ -25,6 +25,9 @@ type Compaction struct {
 	// DeleteRetention is how long a tombstone, or the marker of an emptied transaction,
 	// is kept after its first compaction, in ms.
 	DeleteRetention int64
+	// Tiered keeps tombstones and commit markers whatever their age. The records that they refer
+	// to may be in object storage, where nothing is compacted.
+	Tiered bool
 	// Aborted reports whether a producer's transactional record at an offset below Below
 	// was aborted. It must be safe for concurrent use.
 	Aborted func(producer int64, o record.Offset) bool
@@ -171,7 +174,7 @@ func (p *partition) dirt(c *Compaction) dirt {
 	if level0 == nil {
 		return d
 	}
-	low := max(p.logStart.now, level0.logStart.now)
+	low := p.readableFrom(level0)
 	d.from, d.upto = max(p.compaction.cleaned, low), c.Below
 	if fault.On(fault.CompactIgnoresDirtyPoint) {
 		d.upto = p.next
@@ -259,7 +262,7 @@ func (s *Store) clean(budget int) (bool, error) {
 func (s *Store) giveUp(c *cleaning, err error) (bool, error) {
 	s.cleaning = nil
 	switch {
-	case errors.Is(err, errGone) || errors.Is(err, ErrNoPartition) || errors.Is(err, ErrOffsetOutOfRange):
+	case errors.Is(err, errGone) || errors.Is(err, ErrNoPartition) || errors.Is(err, ErrOffsetOutOfRange) || errors.Is(err, ErrNotLocal):
 		return true, nil // partition dropped, trimmed or moved concurrently
 	case errors.Is(err, ErrDamaged):
 		c.p.mu.Lock()
@@ -315,7 +318,7 @@ func (p *partition) exchange(level uint8, lo, hi record.Offset, spans []span) (g
 		return nil
 	}
 	c := p.makeChain(level)
-	low := max(p.logStart.durable, c.logStart.durable)
+	low := p.keptFrom(c)
 	kept := c.spans[:0:0]
 	ends := map[*file]record.Offset{} // per file, the end of the last span kept
 	for _, s := range c.spans {

@@ -35,6 +35,12 @@
 // drop the records that are settled according to the durable checkpoint. The other invariants
 // of compaction apply; a partition's last record and transaction markers are kept.
 //
+// # Evicted records
+//
+// SetLocalStart removes this node's copy of records that are in object storage (ADR 49). Reads
+// skip absent records, as compaction requires. So a partition must have no other gap from its local
+// log start offset on, and every read or search below that offset fails with ErrNotLocal.
+//
 // # Damage
 //
 // Damage lists the files in which a reader, a rewrite, Scrub or Open has found damage. A

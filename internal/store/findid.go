@@ -9,7 +9,7 @@ import (
 
 // FindID returns the offset of the first record in [from, limit) whose entry id is at least id,
 // or limit if all ids are smaller. It is a binary search that may read indexes from disk, but
-// no records. Errors: ErrNoPartition.
+// no records. Errors: ErrNoPartition, and ErrNotLocal if a part of the range is evicted.
 func (s *Store) FindID(p record.PartitionID, from, limit record.Offset, id record.EntryID) (record.Offset, error) {
 	return s.searchID(p, from, limit, id, false)
 }
@@ -21,6 +21,9 @@ func (s *Store) searchID(p record.PartitionID, from, limit record.Offset, id rec
 	}
 	for range maxRetries {
 		o, err := s.findID(part, from, limit, id, held)
+		if err := part.checkLocal(from, limit, held); err != nil {
+			return 0, err
+		}
 		if !errors.Is(err, errGone) {
 			return o, err
 		}
@@ -32,9 +35,13 @@ func (s *Store) findID(p *partition, from, limit record.Offset, id record.EntryI
 	p.mu.RLock()
 	dropped := p.drop.dropped
 	from, limit = max(from, p.lowest(held)), min(limit, p.next)
+	evicted := from < min(limit, p.localStart.now)
 	p.mu.RUnlock()
 	if dropped {
 		return 0, ErrNoPartition
+	}
+	if evicted {
+		return 0, ErrNotLocal
 	}
 	var it runIter
 	defer it.release()

@@ -8,7 +8,8 @@ import (
 )
 
 // FindTime finds the first record with an offset in [from, limit) and a
-// timestamp of at least ts milliseconds; false if there is none.
+// timestamp of at least ts milliseconds; false if there is none. Like all searches, it returns
+// ErrNotLocal if a part of the range is evicted.
 func (s *Store) FindTime(p record.PartitionID, from, limit record.Offset, ts int64) (Found, bool, error) {
 	return s.search(p, from, limit, func(q *query) (best Found, ok bool, err error) {
 		for _, sp := range q.spans {
@@ -71,6 +72,9 @@ func (s *Store) search(p record.PartitionID, from, limit record.Offset, find fun
 			return Found{}, false, err
 		}
 		f, ok, err := find(q)
+		if err := part.checkLocal(from, limit, false); err != nil {
+			return Found{}, false, err
+		}
 		if !errors.Is(err, errGone) {
 			return f, ok, err
 		}
@@ -88,6 +92,9 @@ func (q *query) look() error {
 	}
 	q.limit = min(q.limit, p.next)
 	q.from = max(q.from, p.logStart.now)
+	if q.from < min(q.limit, p.localStart.now) {
+		return ErrNotLocal
+	}
 	for _, c := range p.chains {
 		for i := c.find(max(q.from, c.logStart.now)); i < len(c.spans) && c.spans[i].first < q.limit; i++ {
 			q.spans = append(q.spans, prioritySpan{c.level, c.spans[i]})

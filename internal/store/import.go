@@ -28,6 +28,8 @@ type Import struct {
 	done  []*finished
 	next  map[record.PartitionID]record.Offset
 	ended bool
+	// localStarts holds the offsets of SetLocalStart.
+	localStarts map[record.PartitionID]record.Offset
 }
 
 // NewImport begins the installation of a snapshot of group g.
@@ -192,6 +194,7 @@ func (im *Import) Commit(cut GroupCut) error {
 		}
 		return err
 	}
+	im.raiseLocalStarts() // first, so that no read finds the new records after a gap
 	s.install(im.done, nil, nil)
 	im.DropPages()
 	im.ended = true
@@ -212,6 +215,7 @@ func (im *Import) commit(cut *GroupCut) error {
 		return err
 	}
 	c.Groups[0].Staged = im.pages
+	im.saveLocalStarts(c)
 	return s.commit(c)
 }
 

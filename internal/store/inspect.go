@@ -108,7 +108,7 @@ func (in *inspection) checkRun(s *Store, x *chainSpan) (int, error) {
 		return 0, err
 	}
 	x.key.p.mu.RLock()
-	deleted := r.Last < max(x.key.p.logStart.durable, x.key.p.chain(x.key.level).logStart.durable)
+	deleted := r.Last < x.key.p.keptFrom(x.key.p.chain(x.key.level))
 	x.key.p.mu.RUnlock()
 	if deleted {
 		return int(r.Len), nil

@@ -125,6 +125,8 @@ func (s *Store) restore(st *checkpoint.State) {
 			p.drop = drop{dropped: true, durable: true}
 		}
 		p.compaction.cleaned = rec.Cleaned
+		p.localStart = logStart{now: rec.LocalStart, saved: rec.LocalStart, durable: rec.LocalStart}
+		p.next = rec.LocalStart
 		for _, f := range rec.LogStarts {
 			at := &p.logStart
 			if f.Priority != AllPriorities {
@@ -281,7 +283,7 @@ func newSpan(f *file, in *segment.Span) span {
 // has replaced the spans.
 func (p *partition) arrange() error {
 	for _, c := range p.chains {
-		low := max(p.logStart.durable, c.logStart.durable)
+		low := p.keptFrom(c)
 		c.spans = slices.DeleteFunc(c.spans, func(s span) bool {
 			if s.last < low {
 				s.release()

@@ -132,7 +132,7 @@ func (p *partition) replace(level uint8, spans []span, old map[*file]bool) {
 		return
 	}
 	c := p.makeChain(level)
-	low := max(p.logStart.durable, c.logStart.durable)
+	low := p.keptFrom(c)
 	kept := c.spans[:0:0]
 	for i := range c.spans {
 		if s := &c.spans[i]; old[s.file] {

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 	"sync"
@@ -25,8 +26,10 @@ type partition struct {
 	chains []*chain
 	// logStart applies to all priorities.
 	logStart logStart
-	holds    []*Hold
-	drop     drop
+	// localStart is the local log start offset: the records below it are only in object storage.
+	localStart logStart
+	holds      []*Hold
+	drop       drop
 	// partition.unsaved is set while the partition is in partitionTable.unsaved.
 	unsaved bool
 	// partition.dead is the size in bytes of the spans below the log start offsets, at the last
@@ -163,7 +166,7 @@ func (p *partition) add(f *file, r *memRun) {
 func (p *partition) start() record.Offset {
 	first, found := p.next, false
 	for _, c := range p.chains {
-		low := max(p.logStart.now, c.logStart.now)
+		low := p.readableFrom(c)
 		if i := c.find(low); i < len(c.spans) {
 			if o := max(low, c.spans[i].first); !found || o < first {
 				first, found = o, true
@@ -182,7 +185,7 @@ func (c *chain) find(o record.Offset) int {
 // is set. The caller holds p.mu.
 func (p *partition) prune(all bool) {
 	for _, c := range p.chains {
-		low := max(p.logStart.durable, c.logStart.durable)
+		low := p.keptFrom(c)
 		n := c.find(low)
 		if all {
 			n = len(c.spans)
@@ -202,7 +205,7 @@ func (p *partition) passed() int64 {
 	for _, c := range p.chains {
 		n := len(c.spans)
 		if !p.drop.dropped {
-			n = c.find(max(p.logStart.now, c.logStart.now))
+			n = c.find(p.readableFrom(c))
 		}
 		for i := range c.spans[:n] {
 			dead += int64(c.spans[i].bytes)
@@ -230,12 +233,20 @@ func (p *partition) settle(applied func(record.ShardID) record.Index) (rec check
 	for _, c := range p.chains {
 		done = c.logStart.cut(i, held) && done
 	}
+	done = p.localStart.cut(i, math.MaxInt64) && done
 	done = p.compaction.cut(i) && done
 	if p.drop.dropped && p.drop.at <= i {
 		p.drop.durable = true
 	}
 	p.prune(p.drop.durable)
-	rec = checkpoint.Partition{ID: p.id, Dropped: p.drop.durable, Cleaned: p.compaction.cleaned}
+	p.unsaved = !p.drop.durable && (!done || p.drop.dropped)
+	return p.saved(), p.unsaved
+}
+
+// saved returns the partition's checkpoint record as of the last call of partition.settle. The
+// caller holds p.mu.
+func (p *partition) saved() checkpoint.Partition {
+	rec := checkpoint.Partition{ID: p.id, Dropped: p.drop.durable, Cleaned: p.compaction.cleaned, LocalStart: p.localStart.saved}
 	if p.logStart.saved > 0 {
 		rec.LogStarts = append(rec.LogStarts, checkpoint.LogStart{Priority: AllPriorities, Offset: p.logStart.saved})
 	}
@@ -244,8 +255,7 @@ func (p *partition) settle(applied func(record.ShardID) record.Index) (rec check
 			rec.LogStarts = append(rec.LogStarts, checkpoint.LogStart{Priority: c.level, Offset: c.logStart.saved})
 		}
 	}
-	p.unsaved = !p.drop.durable && (!done || p.drop.dropped)
-	return rec, p.unsaved
+	return rec
 }
 
 // partitionTable holds all partitions that have, or had, records on this node.

@@ -18,7 +18,8 @@ import (
 // they are small; sealed data is verified.
 //
 // dst.Next is the offset for the next read: after the last batch, or from if there was none.
-// Errors: ErrNoPartition, ErrOffsetOutOfRange, ErrDamaged; nothing is then added to dst.
+// Errors: ErrNoPartition, ErrOffsetOutOfRange, ErrNotLocal, ErrDamaged; nothing is then added to
+// dst.
 func (s *Store) Read(dst *Result, p record.PartitionID, from, limit record.Offset, maxBytes int, minOne bool) error {
 	part := s.partitions.get(p)
 	if part == nil {
@@ -102,6 +103,9 @@ func (p *partition) readable(from record.Offset, held bool) error {
 	}
 	if from < p.lowest(held) && !fault.On(fault.BelowLogStart) || from > p.next {
 		return ErrOffsetOutOfRange
+	}
+	if from < p.localStart.now {
+		return ErrNotLocal
 	}
 	return nil
 }

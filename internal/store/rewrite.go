@@ -246,7 +246,7 @@ func (j *job) take(k chainKey) {
 	if c == nil {
 		return
 	}
-	j.low = max(k.p.logStart.durable, c.logStart.durable)
+	j.low = k.p.keptFrom(c)
 	j.settled = j.s.pagesOf(k.p, j.low)
 	between := true
 	for i := range c.spans {

@@ -176,11 +176,11 @@ type talliedSpan struct {
 
 // take resets the tally to a partition's spans; p.mu is held.
 func (t *tally) take(s *Store, p *partition) {
-	t.pages, t.spans = s.pagesOf(p, p.logStart.durable), t.spans[:0]
+	t.pages, t.spans = s.pagesOf(p, max(p.logStart.durable, p.localStart.durable)), t.spans[:0]
 	for _, c := range p.chains {
 		for i := range c.spans {
 			x := talliedSpan{span: c.spans[i]}
-			x.settled = offsetRange{0, max(p.logStart.durable, c.logStart.durable) - 1}.overlap(x.first, x.last)
+			x.settled = offsetRange{0, p.keptFrom(c) - 1}.overlap(x.first, x.last)
 			t.spans = append(t.spans, x)
 		}
 	}

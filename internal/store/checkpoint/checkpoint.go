@@ -91,6 +91,8 @@ type Partition struct {
 	Dropped   bool
 	LogStarts []LogStart
 	Cleaned   record.Offset
+	// LocalStart is the offset below which the records are only in object storage, or 0.
+	LocalStart record.Offset
 }
 
 // State is a checkpoint without its pages.

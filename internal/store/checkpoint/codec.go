@@ -112,8 +112,11 @@ func appendPartition(p *Partition) []byte {
 	for _, f := range p.LogStarts {
 		b = binary.AppendUvarint(append(b, f.Priority), uint64(f.Offset))
 	}
-	if p.Cleaned > 0 {
+	if p.Cleaned > 0 || p.LocalStart > 0 {
 		b = binary.AppendUvarint(b, uint64(p.Cleaned))
+	}
+	if p.LocalStart > 0 {
+		b = binary.AppendUvarint(b, uint64(p.LocalStart))
 	}
 	return b
 }
@@ -212,6 +215,9 @@ func parsePartition(key, b []byte) (Partition, error) {
 	}
 	if len(v.b) > 0 { // absent if the partition was never compacted
 		p.Cleaned = record.Offset(v.uvarint())
+	}
+	if len(v.b) > 0 { // absent if no record was ever evicted
+		p.LocalStart = record.Offset(v.uvarint())
 	}
 	return p, v.err("a partition")
 }

@@ -62,5 +62,8 @@ func (s *State) print(w io.Writer) {
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		fmt.Fprintf(w, "partition %d dropped %t floors %v compacted below %d\n", p.ID, p.Dropped, p.LogStarts, p.Cleaned)
+		if p.LocalStart > 0 {
+			fmt.Fprintf(w, "  local from %d\n", p.LocalStart)
+		}
 	}
 }
