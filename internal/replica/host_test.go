@@ -73,7 +73,7 @@ func TestQuestionsBeyondALimitAreDropped(t *testing.T) {
 	c := newCluster(t, 14, 3)
 	l := c.leader()
 	for range maxServing + 100 {
-		l.group().receiveSnapshot(9, &SnapshotMessage{Kind: WantData, Range: Range{100, 0, 1}})
+		l.group().receiveSnapshot(9, &SnapshotMessage{Kind: WantData, Range: Range{Partition: 100, Next: 1}})
 	}
 	if got := len(l.host.work.todo); got != maxServing {
 		t.Fatalf("%d questions wait", got)

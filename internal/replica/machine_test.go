@@ -227,7 +227,7 @@ func (m *machine) Restore(pages PageSource) error {
 func (m *machine) SnapshotRanges(pages PageSource) (out []Range, err error) {
 	err = pages(func(key, value []byte) error {
 		if k := key[0]; k < partitions {
-			out = append(out, Range{m.partition(int(k)), 0, record.Offset(binary.LittleEndian.Uint64(value))})
+			out = append(out, Range{Partition: m.partition(int(k)), Next: record.Offset(binary.LittleEndian.Uint64(value))})
 		}
 		return nil
 	})

@@ -304,6 +304,13 @@ func (s *memStore) trim(p record.PartitionID, logStart record.Offset) {
 	}
 }
 
+// LocalStart returns 0: tests of eviction use the real store.
+func (s *memStore) LocalStart(record.PartitionID) record.Offset { return 0 }
+
+func (im *memImport) SetLocalStart(record.PartitionID, record.Offset) {
+	panic("the store in memory does not evict")
+}
+
 func (s *memStore) Bounds(p record.PartitionID) (first, next record.Offset, err error) {
 	runs := s.now.data[p]
 	if len(runs) == 0 {

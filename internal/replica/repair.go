@@ -198,6 +198,9 @@ func (r *repairer) copyLocal(j *repairJob) {
 	if r.job != j {
 		return
 	}
+	if r.skipEvicted(j) {
+		return
+	}
 	m := &SnapshotMessage{From: j.left.From, Range: j.left}
 	switch damaged, err := j.g.readData(m); {
 	case err == nil:
@@ -215,6 +218,23 @@ func (r *repairer) copyLocal(j *repairJob) {
 		j.widen()
 		r.ask(j)
 	}
+}
+
+// skipEvicted moves a job past the records that this node has evicted, which the other members
+// may lack too. It reports whether that has finished the job.
+func (r *repairer) skipEvicted(j *repairJob) (finished bool) {
+	local := r.store.LocalStart(j.left.Partition)
+	if local <= j.left.From {
+		return false
+	}
+	if j.twin != nil && j.twin.Base < local {
+		j.twin = nil
+	}
+	if j.left.From = local; local < j.left.Next {
+		return false
+	}
+	r.finish(j)
+	return true
 }
 
 // wanted returns the range to ask another member for.
@@ -246,6 +266,9 @@ func (r *repairer) ask(j *repairJob) {
 	if j.twin != nil && j.refusals >= len(sources) { // the others have compacted that batch
 		j.widen()
 		j.refusals = 0
+	}
+	if r.skipEvicted(j) {
+		return
 	}
 	if j.refusals >= repairRounds*len(sources) {
 		r.giveUp(j, errNoCopy)
@@ -381,12 +404,13 @@ func (r *repairer) serve(g *Group, to record.NodeID, m *SnapshotMessage) {
 	p := m.Range.Partition
 	answer := &SnapshotMessage{Kind: SendRepair, From: m.From, Range: m.Range}
 	epoch := r.store.CompactionEpoch(p)
-	// Records that this member has not received yet must not be reported as deleted.
+	// Records that this member has not received yet, or has evicted, must not be reported as
+	// deleted. The asking member evicts damaged records itself once it knows that they are tiered.
 	_, next, err := r.store.Bounds(p)
 	if err == nil && next >= m.Range.Next {
 		_, err = g.readData(answer)
 	}
-	if err != nil || next < m.Range.Next || r.store.CompactionEpoch(p) != epoch {
+	if err != nil || next < m.Range.Next || answer.Least != 0 || r.store.CompactionEpoch(p) != epoch {
 		answer = &SnapshotMessage{Kind: SendRepair, From: m.From, Range: m.Range, Last: true}
 	}
 	g.Post(func() {

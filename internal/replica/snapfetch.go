@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"sync"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -46,6 +48,9 @@ type fetch struct {
 	needed  []Range                      // ranges that the pages reference
 	missing []Range                      // ranges still to fetch, in order
 	got     map[record.PartitionID]Range // ranges fetched, across all checkpoints
+	// localStarts holds, across all checkpoints, the offsets below which records were skipped
+	// because they are in object storage.
+	localStarts map[record.PartitionID]record.Offset
 
 	asked bool // a request is unanswered
 	ticks int  // age of that request
@@ -93,6 +98,7 @@ func (g *Group) offered(from record.NodeID, m *raftpb.Message) {
 	if g.fetch == nil {
 		g.fetch = &fetch{
 			applied: g.Applied(), into: g.host.store.newImport(g.id), got: map[record.PartitionID]Range{},
+			localStarts: map[record.PartitionID]record.Offset{},
 		}
 	}
 	f := g.fetch
@@ -303,8 +309,12 @@ func (g *Group) findMissing() error {
 		if err != nil && !errors.Is(err, store.ErrNoPartition) {
 			return err
 		}
-		if r.From = max(r.From, next, f.got[r.Partition].Next); r.From < r.Next {
-			f.missing = append(f.missing, r)
+		have := max(next, f.got[r.Partition].Next)
+		if r.Tiered && have < r.From {
+			f.skipTiered(r.Partition, r.From)
+		}
+		if from := max(r.From, have); from < r.Next {
+			f.missing = append(f.missing, Range{Partition: r.Partition, From: from, Next: r.Next})
 		}
 	}
 	f.phase, f.turn = fetchData, 0
@@ -312,6 +322,13 @@ func (g *Group) findMissing() error {
 		f.phase = fetchWait
 	}
 	return nil
+}
+
+// skipTiered notes that the snapshot will lack some of a partition's records below an offset.
+func (f *fetch) skipTiered(p record.PartitionID, below record.Offset) {
+	if !fault.On(fault.GapAfterSnapshot) {
+		f.localStarts[p] = max(f.localStarts[p], below)
+	}
 }
 
 // takeData handles a SendData message and schedules the write.
@@ -394,7 +411,11 @@ func (g *Group) added(m *SnapshotMessage) {
 	f.adding = false
 	g.host.moves.spent(len(m.Body))
 	g.host.fetched.Add(uint64(len(m.Body)))
-	done := Range{m.Range.Partition, m.From, m.Range.Next}
+	done := Range{Partition: m.Range.Partition, From: m.From, Next: m.Range.Next}
+	// The source may have evicted beyond the snapshot's end, but the log supplies those records.
+	if local := min(record.Offset(m.Least), done.Next); local > done.From {
+		f.skipTiered(done.Partition, local)
+	}
 	if got := f.got[done.Partition]; got.Next > 0 {
 		done.From = got.From
 	}
@@ -430,7 +451,13 @@ func (g *Group) tryInstall() {
 	f.phase = fetchCommit
 	g.reads.end(ErrUnknown)
 	cut := store.GroupCut{Group: g.id, Applied: f.at, Term: f.term, Conf: conf, CompactTo: f.at}
-	g.host.work.add(func() { g.fetchWork(f, f.into.Commit(cut), g.install) })
+	localStarts := maps.Clone(f.localStarts)
+	g.host.work.add(func() {
+		for p, o := range localStarts {
+			f.into.SetLocalStart(p, o)
+		}
+		g.fetchWork(f, f.into.Commit(cut), g.install)
+	})
 }
 
 // install restarts the group from the snapshot that the store now holds, and passes the MsgSnap

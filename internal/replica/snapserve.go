@@ -266,8 +266,8 @@ func sumPages(pages []store.Page) (sum uint32) {
 }
 
 // serveData answers a WantData from the local store. This member has applied at least the
-// snapshot's index, so any record that it no longer has was deleted by the log, and the
-// receiver does not need it.
+// snapshot's index, so any record that it no longer has was deleted by the log or is in object
+// storage, and the receiver does not need it.
 func (g *Group) serveData(to record.NodeID, m *SnapshotMessage) {
 	answer := &SnapshotMessage{Kind: SendData, At: m.At, From: m.From, Range: m.Range}
 	if _, err := g.readData(answer); err != nil {
@@ -285,11 +285,24 @@ func (g *Group) cannotServe(to record.NodeID, err error) {
 }
 
 // readData reads the intact records of m.Range from m.From on, as many as fit in a message. If
-// the first batch fails its checksum, that batch is returned with the error.
+// the first batch fails its checksum, that batch is returned with the error. If records of the
+// range are evicted, it sets m.Least to the local log start offset.
 func (g *Group) readData(m *SnapshotMessage) (damaged store.DamagedBatch, err error) {
+	for {
+		// ErrNotLocal means that the local log start offset has risen during the read.
+		if damaged, err = g.readLocalData(m); !errors.Is(err, store.ErrNotLocal) {
+			return damaged, err
+		}
+	}
+}
+
+func (g *Group) readLocalData(m *SnapshotMessage) (damaged store.DamagedBatch, err error) {
 	p, until := m.Range.Partition, m.Range.Next
 	first, next, err := g.host.store.Bounds(p)
 	from := max(m.From, first)
+	if local := g.host.store.LocalStart(p); local > m.From { // after Bounds, which skips evicted records
+		m.Least, from = record.Index(local), max(from, local)
+	}
 	if errors.Is(err, store.ErrNoPartition) || err == nil && from >= min(next, until) {
 		return damaged, nil
 	}

@@ -223,7 +223,7 @@ func TestAMemberThatLagsServesNoData(t *testing.T) {
 	c.must(l.propose(1, 10, 100))
 	c.converge()
 	g := c.others(l)[0].group()
-	want := SnapshotMessage{Kind: WantData, At: g.Applied() + 1, Range: Range{g.host.Group(1).sm.(*machine).partition(0), 0, 5}}
+	want := SnapshotMessage{Kind: WantData, At: g.Applied() + 1, Range: Range{Partition: g.host.Group(1).sm.(*machine).partition(0), Next: 5}}
 	g.receiveSnapshot(l.id, &want)
 	c.settle()
 	if c.seen["snapshot-4"] != 0 {

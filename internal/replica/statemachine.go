@@ -81,6 +81,10 @@ type Entry struct {
 type Range struct {
 	Partition  record.PartitionID
 	From, Next record.Offset
+	// Tiered is set only by SnapshotRanges, if the records below From are in object storage. The
+	// range may then be empty. A member that lacks some of those records must raise its local log
+	// start offset to From.
+	Tiered bool
 }
 
 // Proposal is a command submitted to a group.

@@ -22,6 +22,7 @@ type storage interface {
 	LoadPages(g record.ShardID, yield func(key, value []byte) error) error
 
 	Bounds(p record.PartitionID) (first, next record.Offset, err error)
+	LocalStart(p record.PartitionID) record.Offset
 	Read(dst *store.Result, p record.PartitionID, from, limit record.Offset, maxBytes int, minOne bool) error
 	newImport(g record.ShardID) importer
 }
@@ -42,6 +43,7 @@ type importer interface {
 	Pages(yield func(key, value []byte) error) error
 	DropPages()
 	Add(run store.Run, data []byte) error
+	SetLocalStart(p record.PartitionID, o record.Offset)
 	Commit(cut store.GroupCut) error
 	Abort()
 }

@@ -85,7 +85,8 @@ const (
 	WantData
 	// SendData carries Runs, with their bytes in Body: all records from the requested offset
 	// (From) to Range.Next. Records of that range that are absent were deleted, so the receiver
-	// does not need them.
+	// does not need them. If the sender has evicted records of the range, the field Least holds
+	// its local log start offset, and the receiver adopts that offset.
 	SendData
 	// Fetching tells the leader that the snapshot it offered is being fetched.
 	Fetching

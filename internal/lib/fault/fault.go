@@ -26,6 +26,14 @@ const (
 	BlindScrubber
 	// RepairDropsRun leaves out some of the records that it copies (replica).
 	RepairDropsRun
+	// EvictBeforeAdd evicts the records of an upload that has only begun (broker).
+	EvictBeforeAdd
+	// GapAfterSnapshot installs a snapshot without raising the local log start offsets (replica).
+	GapAfterSnapshot
+	// AddAfterAbort adds an object whose upload was aborted (state/tier).
+	AddAfterAbort
+	// TombstoneOverTier removes tombstones although older records of their keys are tiered (broker).
+	TombstoneOverTier
 	// MixCompacted repairs a compacted partition from two members' copies (replica).
 	MixCompacted
 	// BelowLogStart delivers records that were deleted (broker, store).
@@ -199,7 +207,9 @@ const (
 
 var names = [...]string{
 	"none", "ack-before-sync", "drop-tail", "lose-log", "recycle-early", "checkpoint-ahead", "skip-checksum",
-	"blind-scrubber", "repair-drops-run", "mix-compacted",
+	"blind-scrubber", "repair-drops-run",
+	"evict-before-add", "gap-after-snapshot", "add-after-abort", "tombstone-over-tier",
+	"mix-compacted",
 	"below-floor", "skip-dedup", "forget-dedup", "reorder-batches", "low-watermark", "high-watermark", "lose-offset",
 	"zombie-commit", "stale-read", "greedy-retention", "forget-vote", "poison-command", "lose-decision",
 	"stable-ahead", "forget-aborted",
