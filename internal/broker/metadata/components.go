@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/relation"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/subject"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -69,6 +70,11 @@ func (m *machine) listComponents() []component {
 		reset:   func() shard.Section { m.relations = relation.New(); return m.relations },
 		apply:   m.applyRelations,
 		publish: m.publishJobs,
+	}, {
+		kind:    shard.KindTierLocation,
+		reset:   func() shard.Section { m.tierLocation = tier.NewLocation(); return m.tierLocation },
+		apply:   m.applyTierLocation,
+		publish: m.publishTierSetting,
 	}, {
 		kind:    shard.KindMember,
 		reset:   func() shard.Section { m.members = member.New(); return m.members },

@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/relation"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/subject"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -38,6 +39,8 @@ type machine struct {
 	// jobs and relations hold the definitions of jobs, and the streams, tables and types of SQL.
 	jobs      *job.Catalog
 	relations *relation.State
+	// tierLocation is the cluster's object storage.
+	tierLocation *tier.Location
 	// members holds the nodes and the placement of shards.
 	members *member.State
 	pages   shard.Pages
@@ -303,6 +306,7 @@ func (m *machine) Restore(source replica.PageSource) error {
 	m.meta.node.AddShards(m.catalog.Shards())
 	m.RestoredSenders()
 	m.restoreQueues()
+	m.allowTieredTopics()
 	m.meta.node.PublishSlots(m.catalog)
 	m.publish()
 	m.meta.publishOnly(m.catalog.Topics())

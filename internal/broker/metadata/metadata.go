@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/subject"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 )
 
 // Options holds the dependencies of a node's Metadata. All are required.
@@ -58,6 +59,9 @@ type Metadata struct {
 	schemas    atomic.Pointer[subject.Snapshot]
 	members    atomic.Pointer[members]
 	jobs       atomic.Pointer[JobsAndRelations]
+	// tierSetting and tierWatcher belong to TierSetting and WatchTierSetting.
+	tierSetting atomic.Pointer[tier.Setting]
+	tierWatcher atomic.Pointer[func()]
 	// partitionGuard is nil until GuardPartitions is called.
 	partitionGuard atomic.Pointer[PartitionGuard]
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has

@@ -39,6 +39,7 @@ const (
 
 	KindBundle Kind = 20 // several commands as one, see Bundle
 	KindTask   Kind = 21 // job.TaskCommand
+	KindTier   Kind = 22 // tier.Command
 
 	KindRoute  Kind = 32 // route.Command, in the metadata group
 	KindAccess Kind = 33 // access.Command, in the metadata group
@@ -49,6 +50,8 @@ const (
 	KindSubject   Kind = 42 // subject.Command, in the metadata group
 	KindJob       Kind = 43 // job.Command, in the metadata group
 	KindRelation  Kind = 44 // relation.Change, in the metadata group
+
+	KindTierLocation Kind = 45 // tier.LocationCommand, in the metadata group
 )
 
 // ofMetadata reports whether commands of this kind are for the metadata group. All others are

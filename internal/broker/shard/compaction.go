@@ -3,6 +3,7 @@ package shard
 import (
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -30,6 +31,7 @@ func (s *Shard) compact(i record.Index, st *topic.Partition) {
 	s.node.Store.SetCompaction(s.id, i, p.id, &store.Compaction{
 		Below: c.Below, Overdue: c.Overdue, At: c.At,
 		DirtyPermille: set.MinCleanableDirtyPermille, DeleteRetention: set.DeleteRetentionMs,
+		Tiered: len(s.tiers.Objects(p.id)) > 0 && !fault.On(fault.TombstoneOverTier),
 		Aborted: func(producer int64, o record.Offset) bool {
 			return slices.ContainsFunc(topic.AbortedIn(nil, aborted, o, o+1), func(a topic.Aborted) bool { return a.Producer == producer })
 		},

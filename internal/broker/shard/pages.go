@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -122,6 +124,8 @@ func (s *Shard) reset() {
 	s.pages.Add(PageTopics, s.topics)
 	s.pages.Add(PageProducers, s.producers)
 	s.pages.Add(PageDedupKeys, s.dedupKeys)
+	s.tiers = tier.NewIndex()
+	s.pages.Add(KindTier, s.tiers)
 	s.pages.Add(PageSenders, s.ResetSenders())
 	for _, c := range s.components {
 		c.Reset()
@@ -146,6 +150,7 @@ func (s *Shard) Restore(source replica.PageSource) error {
 			delete(gone, id)
 		}
 		s.define(st)
+		s.publishObjects(s.parts[id])
 		if st.HighWatermark() > st.LogStart() {
 			s.node.Store.SetEnd(id, st.HighWatermark())
 		}
@@ -162,25 +167,30 @@ func (s *Shard) Restore(source replica.PageSource) error {
 	return nil
 }
 
-// SnapshotRanges implements replica.StateMachine.
+// SnapshotRanges implements replica.StateMachine. Tiered records are left out.
 func (s *Shard) SnapshotRanges(source replica.PageSource) ([]replica.Range, error) {
-	topics := topic.NewPartitions()
+	topics, tiers := topic.NewPartitions(), tier.NewIndex()
 	err := source(func(key, value []byte) error {
-		if len(key) == 0 || PageKind(key[0]) != PageTopics {
-			return nil
+		switch {
+		case len(key) == 0:
+		case PageKind(key[0]) == PageTopics:
+			return topics.RestorePage(key[1:], value)
+		case PageKind(key[0]) == KindTier:
+			return tiers.RestorePage(key[1:], value)
 		}
-		return topics.RestorePage(key[1:], value)
+		return nil
 	})
 	if err == nil {
-		err = topics.Restored()
+		err = errors.Join(topics.Restored(), tiers.Restored())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading a snapshot of shard %d: %w", s.id, err)
 	}
 	var ranges []replica.Range
 	for _, p := range topics.All() {
+		end := tier.End(tiers.Objects(p.ID()))
 		if from, next := p.LogStart(), p.HighWatermark(); from < next {
-			ranges = append(ranges, replica.Range{Partition: p.ID(), From: from, Next: next})
+			ranges = append(ranges, replica.Range{Partition: p.ID(), From: max(from, end), Next: next, Tiered: end > from})
 		}
 	}
 	return ranges, nil

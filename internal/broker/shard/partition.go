@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -43,6 +44,8 @@ type Partition struct {
 	// holes are the individually deleted records, nil if there never were any.
 	holes atomic.Pointer[topic.Holes]
 	gaps  gapIndex
+	// tiered holds the result of Tiered, nil if it is empty.
+	tiered atomic.Pointer[[]tier.Object]
 	// txnOpen means that an open transaction has written to this partition.
 	txnOpen atomic.Bool
 
@@ -393,5 +396,6 @@ func (p *Partition) drop() {
 	p.state = nil
 	p.settings.Store(nil)
 	p.dropped.Store(true)
+	p.tiered.Store(nil)
 	p.waiters.wakeAll()
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -21,6 +22,9 @@ type Shard struct {
 	producers   *dedup.Table
 	dedupKeys   *dedup.Keys
 	countedKeys int64 // this shard's share of Node.dedupKeys
+	tiers       *tier.Index
+	// tiersChanged lists the partitions whose objects the current entry may have changed.
+	tiersChanged []record.PartitionID
 	// splices collects the batches that Splice does not copy, while splicing is set.
 	splices  []store.Splice
 	splicing bool
@@ -105,6 +109,8 @@ func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 			err = s.applyTopic(e, payload)
 		case KindBundle:
 			err = s.applyBundle(e, payload, cmds.pos)
+		case KindTier:
+			err = s.applyTier(e, payload)
 		case KindMark:
 			err = s.applyMark(e, payload, cmds.pos)
 		default:
@@ -172,6 +178,7 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 	}
 	for _, f := range s.fx.LogStarts {
 		s.node.Store.SetLogStart(s.id, e.Index, f.Partition, store.AllPriorities, f.Offset)
+		s.trimTiers(e, f.Partition, f.Offset)
 		if p := s.parts[f.Partition]; p != nil {
 			p.publish()
 			p.publishEpochs()
@@ -215,8 +222,10 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 	}
 	for _, id := range s.fx.Dropped {
 		s.node.Store.DropPartition(s.id, e.Index, id)
+		s.trimTiers(e, id, math.MaxInt64)
 		s.drop(id)
 	}
+	s.publishTiers(e)
 	s.fx.Reset()
 	return err
 }

@@ -77,6 +77,11 @@ func (n *recordingStore) FindMarkers(record.PartitionID, record.Offset, record.O
 	return nil, nil
 }
 
+func (*recordingStore) SetLocalStart(record.ShardID, record.Index, record.PartitionID, record.Offset) {
+}
+
+func (*recordingStore) LocalStart(record.PartitionID) record.Offset { return 0 }
+
 func (n *recordingStore) FindMaxTime(record.PartitionID, record.Offset, record.Offset) (store.Found, bool, error) {
 	return store.Found{}, false, nil
 }

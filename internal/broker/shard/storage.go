@@ -9,6 +9,8 @@ import (
 type Storage interface {
 	AddRuns(g record.ShardID, i record.Index, runs []store.Run)
 	SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, priority uint8, o record.Offset)
+	SetLocalStart(g record.ShardID, i record.Index, p record.PartitionID, o record.Offset)
+	LocalStart(p record.PartitionID) record.Offset
 	SetCompaction(g record.ShardID, i record.Index, p record.PartitionID, c *store.Compaction)
 	SetSettled(g record.ShardID, p record.PartitionID, by store.Settled)
 	NoteSettled(bytes int64)

@@ -93,6 +93,7 @@ type Catalog struct {
 	shards        []shard // ascending by id
 	slots         [Slots]record.ShardID
 	defaults      []Config // topic defaults that differ from configDefs
+	tiered        bool     // see AllowTiered
 
 	topics map[ID]*Topic // tombstones included
 	pages  *page.Set[catalogPage]

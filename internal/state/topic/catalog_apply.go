@@ -178,6 +178,11 @@ func (c *Catalog) configured(cmd *CreateTopic) ([]Config, *Settings, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	for _, pair := range cmd.Config {
+		if err := c.checkTiered(pair.Name, pair.Value); err != nil {
+			return nil, nil, err
+		}
+	}
 	t := Topic{Lease: cmd.Lease, Attributes: cmd.Attributes}
 	settings, err := t.settingsWith(config, c.defaults)
 	return config, settings, err
@@ -297,6 +302,11 @@ func (c *Catalog) altered(cmd *AlterConfigs) ([]Config, *Settings, error) {
 	config, err := configDefs.Alter(t.Config, t.inherited(c.defaults), cmd.Replace, cmd.Changes)
 	if err != nil {
 		return nil, nil, err
+	}
+	for _, ch := range cmd.Changes {
+		if err := c.checkTiered(ch.Name, ch.Value); err != nil && ch.Op == ConfigSet {
+			return nil, nil, err
+		}
 	}
 	settings, err := t.settingsWith(config, c.defaults)
 	return config, settings, err

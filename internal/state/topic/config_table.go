@@ -102,14 +102,14 @@ var configDefs = kafkaconfig.NewTable("topic", []kafkaconfig.Def{
 		Doc: "The replicas whose replication Kafka throttles on the leader's side: pairs partition:broker, or *.",
 	},
 	{
-		Name: "local.retention.bytes", Type: kafkaconfig.Long, Default: "-2", Synonym: "log.local.retention.bytes",
+		Name: localBytesSetting, Type: kafkaconfig.Long, Default: "-2", Synonym: "log.local.retention.bytes", Honoured: true,
 		Min: -2, Max: math.MaxInt64,
-		Doc: "How many bytes stay on local disk once they are in tiered storage; -2 means retention.bytes. There is no tiered storage here.",
+		Doc: "How many bytes of a tiered partition stay on local disk. With a negative value they stay until the disk fills up.",
 	},
 	{
-		Name: "local.retention.ms", Type: kafkaconfig.Long, Default: "-2", Synonym: "log.local.retention.ms",
+		Name: localMsSetting, Type: kafkaconfig.Long, Default: "-2", Synonym: "log.local.retention.ms", Honoured: true,
 		Min: -2, Max: math.MaxInt64,
-		Doc: "How long records stay on local disk once they are in tiered storage, in ms; -2 means retention.ms. There is no tiered storage here.",
+		Doc: "How long the records of a tiered topic stay on local disk, in ms. With a negative value they stay until the disk fills up.",
 	},
 	{
 		Name: "max.compaction.lag.ms", Type: kafkaconfig.Long, Default: maxLong, Synonym: "log.cleaner.max.compaction.lag.ms", Honoured: true,
@@ -159,16 +159,16 @@ var configDefs = kafkaconfig.NewTable("topic", []kafkaconfig.Def{
 		Doc: "Whether Kafka allocates a segment's file at once. Polylog's files are always allocated.",
 	},
 	{
-		Name: "remote.log.copy.disable", Type: kafkaconfig.Boolean, Default: "false",
-		Doc: "Whether copying to tiered storage is off. There is no tiered storage here.",
+		Name: copyDisableSetting, Type: kafkaconfig.Boolean, Default: "false", Honoured: true,
+		Doc: "Whether uploads to object storage are stopped. Records that are already there stay readable.",
 	},
 	{
 		Name: "remote.log.delete.on.disable", Type: kafkaconfig.Boolean, Default: "false",
-		Doc: "Whether switching tiered storage off deletes what is there. There is no tiered storage here.",
+		Doc: "Whether Kafka deletes tiered records when tiering is switched off. Polylog keeps them until retention removes them.",
 	},
 	{
-		Name: "remote.storage.enable", Type: kafkaconfig.Boolean, Default: "false", Refuse: refuseTrue,
-		Doc: "Whether the topic uses tiered storage. There is none here, so true is refused, as by a Kafka broker without it.",
+		Name: tieredSetting, Type: kafkaconfig.Boolean, Default: "false", Honoured: true,
+		Doc: "Whether old records move to object storage. In a cluster with tier.url they do, unless this is set to false on the topic. Without tier.url, true is refused.",
 	},
 	{
 		Name: "retention.bytes", Type: kafkaconfig.Long, Default: "-1", Synonym: "log.retention.bytes", Honoured: true,
@@ -205,13 +205,6 @@ var configDefs = kafkaconfig.NewTable("topic", []kafkaconfig.Def{
 		Doc: "Whether a replica that may lack records can lead. Here it never can.",
 	},
 })
-
-func refuseTrue(v string) error {
-	if v == "true" {
-		return errors.New("there is no tiered storage here")
-	}
-	return nil
-}
 
 func refuseZero(v string) error {
 	if v == "0" {

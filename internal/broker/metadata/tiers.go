@@ -1,0 +1,58 @@
+package metadata
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/tier"
+)
+
+// TierSetting returns this node's snapshot of the cluster's object storage. It takes no lock.
+func (x *Metadata) TierSetting() *tier.Setting { return x.tierSetting.Load() }
+
+// WatchTierSetting sets the only function that is called after a change of TierSetting. The
+// function runs on the metadata group's loop and must not block.
+func (x *Metadata) WatchTierSetting(changed func()) { x.tierWatcher.Store(&changed) }
+
+// ChangeTierSetting proposes a command, and calls done once this node has applied it. done must
+// not block. Errors: tier.ErrStale, ErrUpgradeUnfinished, and those of shard.Proposer.
+func (x *Metadata) ChangeTierSetting(cmd tier.LocationCommand, done func(error)) {
+	x.node.RequireLevel(member.Level2, func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		x.machine.Proposer().Propose(shard.NoClient, shard.KindTierLocation, cmd.AppendTo(nil), func(_ any, err error) { done(err) })
+	})
+}
+
+func (m *machine) applyTierLocation(now record.LogTime, payload []byte) error {
+	cmd, err := tier.DecodeLocationCommand(payload)
+	if err != nil {
+		return err
+	}
+	var nodes []record.NodeID
+	for _, n := range m.members.Snapshot().Nodes() {
+		nodes = append(nodes, n.ID)
+	}
+	err = m.tierLocation.Apply(now, cmd, nodes)
+	if local := m.locals.Command(); local != nil {
+		local.Err = err
+	}
+	m.allowTieredTopics() // now, because a later command of this entry may depend on it
+	return nil
+}
+
+func (m *machine) allowTieredTopics() { m.catalog.AllowTiered(m.tierLocation.Setting().URL != "") }
+
+// publishTierSetting makes the setting readable from any goroutine.
+func (m *machine) publishTierSetting() {
+	s := m.tierLocation.Setting()
+	if m.meta.tierSetting.Load() == s {
+		return
+	}
+	m.meta.tierSetting.Store(s)
+	if changed := m.meta.tierWatcher.Load(); changed != nil {
+		(*changed)()
+	}
+}
