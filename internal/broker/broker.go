@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/registry"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
+	"github.com/polylog-mq/polylog/internal/broker/tiers"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -40,6 +41,8 @@ type Broker struct {
 	Registry *registry.Registry
 	// Jobs holds the tasks of jobs; Metadata has their definitions.
 	Jobs *jobs.Jobs
+	// Tiers moves old records to object storage.
+	Tiers *tiers.Tiers
 
 	opts    Options
 	cluster [16]byte
@@ -74,6 +77,7 @@ func Open(opts Options) (*Broker, error) {
 	})
 	b.Registry = registry.New(b.Metadata, b.Authorize, opts.Budget)
 	b.node.Schemas = b.Registry
+	b.openTiers()
 	b.Queues, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks
 	b.Groups, groups = coordinator.New(b.node, b.metadataHooks, b.Metadata, opts.Groups)
@@ -92,6 +96,7 @@ func Open(opts Options) (*Broker, error) {
 	b.node.DropOrphans(opts.Store.Partitions(), func(id record.ShardID) record.Index { return opts.Store.Log(id).LastIndex() })
 	opts.Host.Repair(b.repairOptions())
 	b.ready.expect(len(b.node.Shards()) + 2)
+	b.Tiers.Start(b.ready.done)
 	return b, nil
 }
 
@@ -131,6 +136,10 @@ func (b *Broker) leaderChanged(id record.ShardID, self bool, leader record.NodeI
 // returns ctx's error if ctx ends first. The store and the host stay open: stop them
 // afterwards.
 func (b *Broker) Close(ctx context.Context) error {
+	defer b.Tiers.Close()
+	if cold := b.Cold(); cold != nil {
+		defer cold.Close()
+	}
 	select {
 	case <-b.Drain():
 		return nil

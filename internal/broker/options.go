@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/tiers"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -72,6 +73,11 @@ type Options struct {
 	// Background runs work that may wait for a disk, outside the loops. The default is a few
 	// goroutines; a deterministic test runs the work inline.
 	Background func(func())
+	// Tiers holds the settings for object storage.
+	Tiers tiers.Options
+	// Cold describes the cache of records that are read from object storage; the broker sets its
+	// Bucket, Clock and Logger. Without Cold.FS such records cannot be read.
+	Cold store.ColdOptions
 }
 
 // Node is a member of the cluster as clients see it.

@@ -48,6 +48,9 @@ type repairer struct {
 type repairFailure struct {
 	retryAt, pause time.Duration
 	local          bool // the local store has failed to supply the range
+	// localStart is the partition's local log start offset at the failure. Once it rises, the
+	// damaged records may no longer be needed.
+	localStart record.Offset
 }
 
 // repairJob is the repair of one range.
@@ -170,7 +173,8 @@ func (r *repairer) begin() {
 		bad := r.ranges[0]
 		id, ok := r.GroupOf(bad.Partition)
 		g, last := r.host.Group(id), r.failed[bad]
-		if !ok || g == nil || r.host.clock.Mono() < last.retryAt || last.local && len(r.sources(g)) == 0 ||
+		hopeless := last.local && last.localStart == r.store.LocalStart(bad.Partition)
+		if !ok || g == nil || r.host.clock.Mono() < last.retryAt || hopeless && len(r.sources(g)) == 0 ||
 			slices.ContainsFunc(r.waiting, func(j *repairJob) bool { return j.bad.Partition == bad.Partition }) {
 			continue
 		}
@@ -360,7 +364,7 @@ func (r *repairer) finish(j *repairJob) {
 // commit lets a complete job take effect if the checkpoint allows it, and reports whether
 // the job has ended.
 func (r *repairer) commit(j *repairJob) (ended bool) {
-	if durable, _, _, _ := r.store.Applied(j.g.id); j.known && durable >= j.need {
+	if durable, _, _, _ := r.store.Applied(j.g.id); j.known && durable >= j.need && !j.into.NeedsCheckpoint() {
 		if err := j.into.Commit(); err != nil {
 			r.giveUp(j, err)
 		}
@@ -385,7 +389,10 @@ func (r *repairer) giveUp(j *repairJob, err error) {
 			"shard", uint32(j.g.id), "of", r.Describe(j.bad.Partition), "first", int64(j.bad.First), "last", int64(j.bad.Last), "reason", err)
 	}
 	pause := min(max(2*last.pause, minRepairPause), maxRepairPause)
-	r.failed[j.bad] = repairFailure{retryAt: r.host.clock.Mono() + pause, pause: pause, local: errors.Is(err, errNoSource)}
+	r.failed[j.bad] = repairFailure{
+		retryAt: r.host.clock.Mono() + pause, pause: pause,
+		local: errors.Is(err, errNoSource), localStart: r.store.LocalStart(j.bad.Partition),
+	}
 }
 
 // close aborts all jobs.

@@ -238,6 +238,10 @@ func (s *Server) storeOptions() store.Options {
 // open recovers the data folder and starts the layers above the store.
 func (s *Server) open(ctx context.Context) (*entry, error) {
 	c := &s.opts.Config
+	tiering, err := tierOptions(&c.Tier)
+	if err != nil {
+		return nil, err
+	}
 	st, err := store.Open(s.storeOptions())
 	if err != nil {
 		return nil, refuseData(c.Data.Dir, err)
@@ -262,7 +266,7 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 		Node:   node, Nodes: []broker.Node{s.self(node)}, Store: st, Host: s.host, Clock: s.opts.Clock, Logger: s.log,
 		Policy: access.Policy{Insecure: c.Insecure}, Shards: c.Data.Shards, Observer: s.observer(node),
 		Memory: s.memory.now, DefaultPartitions: int32(c.Kafka.DefaultPartitions), AutoCreate: c.Kafka.AutoCreateTopics, Groups: s.groups(),
-		ConsumerTimeout: c.AMQP.ConsumerTimeout, Joins: e.folder.Shards,
+		ConsumerTimeout: c.AMQP.ConsumerTimeout, Joins: e.folder.Shards, Tiers: tiering, Cold: s.coldOptions(),
 	})
 	if err != nil {
 		return nil, refuseData(c.Data.Dir, err)

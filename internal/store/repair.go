@@ -18,6 +18,9 @@ type Repair struct {
 	// compaction epoch at the time when that range was chosen.
 	from, next record.Offset
 	epoch      uint64
+	// localStart is the partition's local log start offset when Finish was called. The copy may
+	// lack the records below it.
+	localStart record.Offset
 }
 
 // NewRepair starts the repair of a range. It returns nil if the range no longer exists, or if
@@ -95,12 +98,22 @@ func (r *Repair) Add(run Run, data []byte) error {
 // Finish syncs the added records and frees the write buffers. Add must not be called
 // afterwards.
 func (r *Repair) Finish() error {
+	r.localStart = r.s.LocalStart(r.p.id)
 	if r.files.out != nil {
 		if err := r.files.finishFile(); err != nil {
 			return err
 		}
 	}
 	return syncDir(r.s.o.FS, r.s.segmentDir())
+}
+
+// NeedsCheckpoint reports whether Commit must wait for a checkpoint, because the copy leaves out
+// records whose eviction is not durable yet. No replay repeats an eviction, so a crash would leave
+// a gap.
+func (r *Repair) NeedsCheckpoint() bool {
+	r.p.mu.RLock()
+	defer r.p.mu.RUnlock()
+	return r.p.localStart.saved < r.localStart
 }
 
 // Commit makes readers use the added records; the next checkpoint makes that durable. Finish
@@ -114,7 +127,7 @@ func (r *Repair) Commit() error {
 	defer s.rewriting.Unlock()
 	s.cutting.Lock()
 	defer s.cutting.Unlock()
-	if x, ok := s.spanOf(r.bad); !ok || x.first < r.from || x.last >= r.next || r.straddled() || s.compactionEpoch(r.p) != r.epoch {
+	if x, ok := s.spanOf(r.bad); !ok || x.first < r.from || x.last >= r.next || r.straddled() || s.compactionEpoch(r.p) != r.epoch || r.NeedsCheckpoint() {
 		return ErrConflict
 	}
 	// Abort any rewrite or compaction in progress, which would later reinstall the spans that

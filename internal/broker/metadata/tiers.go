@@ -17,12 +17,17 @@ func (x *Metadata) WatchTierSetting(changed func()) { x.tierWatcher.Store(&chang
 // ChangeTierSetting proposes a command, and calls done once this node has applied it. done must
 // not block. Errors: tier.ErrStale, ErrUpgradeUnfinished, and those of shard.Proposer.
 func (x *Metadata) ChangeTierSetting(cmd tier.LocationCommand, done func(error)) {
+	body := cmd.AppendTo(nil)
+	if _, err := tier.DecodeLocationCommand(body); err != nil { // logging it would stop every node
+		done(err)
+		return
+	}
 	x.node.RequireLevel(member.Level2, func(err error) {
 		if err != nil {
 			done(err)
 			return
 		}
-		x.machine.Proposer().Propose(shard.NoClient, shard.KindTierLocation, cmd.AppendTo(nil), func(_ any, err error) { done(err) })
+		x.machine.Proposer().Propose(shard.NoClient, shard.KindTierLocation, body, func(_ any, err error) { done(err) })
 	})
 }
 

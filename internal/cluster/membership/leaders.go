@@ -29,7 +29,7 @@ func (r *report) rank() int {
 		return 0
 	case r.Starting:
 		return 1
-	case r.Partial:
+	case r.Partial || r.NoBucket:
 		return 2
 	case r.Loopback:
 		return 3
@@ -127,6 +127,7 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 		c.Loopback = len(n.Addresses) > 0 && !slices.ContainsFunc(n.Addresses, func(a member.Address) bool { return !isLoopback(a.Address) })
 	}
 	c.Damaged, c.Unreadable = m.broker.Health().Damaged > 0, len(m.host.Unreadable()) > 0
+	c.NoBucket = m.broker.BucketUnreachable()
 	whole := true
 	for id := range m.peerAddresses {
 		whole = whole && (m.hears(id) || !m.reachedByOthers(id))

@@ -35,6 +35,8 @@ type Broker interface {
 	// HandOver transfers the leadership of a group to another node.
 	HandOver(id record.ShardID, to record.NodeID, done func(error))
 	Health() shard.Health
+	// BucketUnreachable reports whether this node cannot upload to the cluster's object storage.
+	BucketUnreachable() bool
 }
 
 // Metadata is what the manager needs of the metadata group. *metadata.Metadata implements it.

@@ -48,6 +48,8 @@ type condition struct {
 	Unreadable bool `json:"unreadable,omitempty"`
 	// Partial means that the node cannot reach a peer that other nodes reach.
 	Partial bool `json:"partial,omitempty"`
+	// NoBucket means that the node cannot upload to the cluster's object storage.
+	NoBucket bool `json:"noBucket,omitempty"`
 	// Loopback means that Kafka clients on other machines cannot reach the node.
 	Loopback bool `json:"loopback,omitempty"`
 	// Steady means that the node has neither restarted nor been unfit to lead for steadyAfter.

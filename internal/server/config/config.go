@@ -22,6 +22,7 @@ type Config struct {
 	Registry Registry
 	SQL      SQL
 	HTTP     HTTP
+	Tier     Tier
 	Cluster  struct {
 		UpgradeAfter time.Duration
 		Listen       string
@@ -73,6 +74,8 @@ func Default() Config {
 	c.Memory.RefuseAbove = "60%"
 	c.Memory.Cache = "50%"
 	c.SQL.Memory = "25%"
+	c.Tier.Credentials = CredentialsKeys
+	c.Tier.CacheBytes = "10%"
 	c.Log.Level = "info"
 	c.Log.Format = "text"
 	return c

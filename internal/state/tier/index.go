@@ -79,6 +79,9 @@ func (x *Index) Released() []Released {
 	})
 }
 
+// ReleasedCount returns the number of released objects.
+func (x *Index) ReleasedCount() int { return len(x.released) }
+
 // Apply applies a command. After ErrStale nothing has changed; after ErrRefused the object of an
 // Add is released.
 func (x *Index) Apply(e Entry, cmd Command, logs Logs) error {

@@ -102,6 +102,8 @@ func Open(tb testing.TB, o Options) (*Node, error) {
 		Fatal: func(err error) { n.Failed = err },
 	})
 	bo := broker.Options{Store: n.Store, Host: n.Host, Clock: o.Clock, Rand: n.random(), Logger: o.Logger, Shards: 4, Background: func(f func()) { f() }}
+	bo.Tiers.Background = bo.Background
+	bo.Cold = store.ColdOptions{FS: o.FS, Dir: "cold", CacheBytes: 64 << 20, Background: bo.Background}
 	if o.Broker != nil {
 		o.Broker(&bo)
 	}

@@ -1,0 +1,32 @@
+package broker
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker/tiers"
+	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/store/bucket"
+)
+
+// openTiers creates the parts that write to and read from object storage. Neither does anything
+// in a cluster without it.
+func (b *Broker) openTiers() {
+	b.Tiers = tiers.New(b.node, b.opts.Store, b.Metadata, b.opts.Tiers)
+	o := b.opts.Cold
+	if o.FS == nil {
+		return
+	}
+	o.Clock = b.opts.Clock
+	o.Bucket = func() bucket.Bucket {
+		if current, _, ok := b.Tiers.Bucket(); ok {
+			return current
+		}
+		return nil
+	}
+	b.node.Cold = store.NewCold(o)
+}
+
+// Cold returns the reader of records that are only in object storage, or nil without Options.Cold.
+func (b *Broker) Cold() *store.Cold { return b.node.Cold }
+
+// BucketUnreachable reports whether this node has been unable to upload to the cluster's object
+// storage for some time.
+func (b *Broker) BucketUnreachable() bool { return b.Tiers.Unreachable() }

@@ -1,0 +1,121 @@
+package tiers
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/tier"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Each node evicts on its own, and always whole objects, oldest first.
+
+// localObjects returns the objects of which this node still has records.
+func localObjects(p *shard.Partition) []tier.Object {
+	objects := p.Tiered()
+	if len(objects) == 0 {
+		return nil
+	}
+	return objects[tier.Find(objects, p.LocalStart()):]
+}
+
+// evict applies a partition's local retention, and reports whether tiered records remain that may
+// be evicted for space. It runs on the loop.
+func (w *worker) evict(p *shard.Partition, how topic.Tiering) (more bool) {
+	objects := localObjects(p)
+	if len(objects) == 0 || w.conditions.bucketLost {
+		return false
+	}
+	n := 0
+	switch {
+	case w.conditions.damaged[p.ID()]:
+		// A repair cannot fetch records that the other nodes have evicted. With all tiered records
+		// evicted here, it needs only records that all nodes have.
+		n = len(objects)
+	case how.Evict:
+		n = max(w.tooOld(objects, how.LocalMs), w.tooLarge(p, objects, how.LocalBytes))
+	}
+	if n > 0 {
+		w.shard.Evict(p, objects[n-1].Last+1)
+	}
+	return how.Evict && n < len(objects)
+}
+
+// tooOld returns how many leading objects have only records older than ms.
+func (w *worker) tooOld(objects []tier.Object, ms int64) (n int) {
+	now := w.tiers.node.Clock.Now().UnixMilli()
+	for ; ms >= 0 && n < len(objects); n++ {
+		newest := objects[n].MaxTime
+		if newest < 0 { // the records have no timestamps
+			newest = int64(objects[n].LastID.Time)
+		}
+		if now-newest <= ms {
+			break
+		}
+	}
+	return n
+}
+
+// tooLarge returns how many leading objects can be evicted while the given number of bytes stays
+// local.
+func (w *worker) tooLarge(p *shard.Partition, objects []tier.Object, bytes int64) int {
+	if bytes < 0 {
+		return 0
+	}
+	return sort.Search(len(objects), func(i int) bool {
+		return w.tiers.store.LocalBytes(p.ID(), objects[i].Last+1, p.HighWatermark()) < bytes
+	})
+}
+
+// usedAbove returns by how many bytes the disk's usage exceeds a percentage; it is not positive if
+// the usage is lower or unknown.
+func (t *Tiers) usedAbove(percent int64) int64 {
+	h := t.store.Health()
+	// A large disk.refuse-free makes the disk full earlier.
+	usable := int64(h.Total) - int64(min(h.FullBelow, h.Total))
+	return int64(h.Total) - int64(h.Free) - usable/100*percent
+}
+
+// diskShort reports whether evicting tiered records has not freed enough space.
+func (t *Tiers) diskShort() bool { return t.usedAbove(shortPercent) > 0 }
+
+// eviction is an object whose records can be evicted.
+type eviction struct {
+	worker    *worker
+	partition *shard.Partition
+	end       record.Offset
+	bytes     int64
+	// written is the time of the last entry id. It rises within a partition, and producers'
+	// timestamps do not affect it.
+	written uint64
+}
+
+// evictForSpace evicts the node's oldest tiered records while its disk is over evictPercent full.
+func (t *Tiers) evictForSpace() {
+	excess := t.usedAbove(evictPercent)
+	if excess <= 0 || t.bucketLost() {
+		return
+	}
+	var all []eviction
+	for _, w := range t.workers {
+		for _, p := range w.summary.Load().evictable {
+			objects := localObjects(p)
+			for i, left := 0, excess; i < len(objects) && left > 0; i++ {
+				o := &objects[i]
+				all = append(all, eviction{w, p, o.Last + 1, int64(o.Size), uint64(o.LastID.Time)})
+				left -= int64(o.Size)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b eviction) int { return cmp.Compare(a.written, b.written) })
+	for _, e := range all {
+		if excess <= 0 {
+			return
+		}
+		excess -= e.bytes
+		e.worker.shard.Post(func() { e.worker.shard.Evict(e.partition, e.end) })
+	}
+}

@@ -1,0 +1,64 @@
+package tiers
+
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Status is one node's view of object storage.
+type Status struct {
+	// URL is the cluster's bucket, "" if there is none. Timeline is the prefix of new objects.
+	URL      string
+	Timeline uint64
+	// NextURL is the bucket that this node or a pending change asks for instead, or "". Confirmed
+	// lists the nodes that have accepted it, and ChangeErr says why this node has not.
+	NextURL   string
+	Confirmed []record.NodeID
+	ChangeErr error
+	// Err says why this node cannot use the bucket, and FailingFor for how long.
+	Err        error
+	FailingFor time.Duration
+	// DeleteErr says why released objects could not be deleted in the last round.
+	DeleteErr error
+	Usage
+	// Uploading counts the uploads in progress. The other counters cover the time since the node
+	// started.
+	Uploading                                                     int
+	UploadedObjects, UploadedBytes, FailedUploads, DeletedObjects int64
+}
+
+// Usage says how much data is tiered. It is at most about a second old.
+type Usage struct {
+	// Objects and Bytes cover the live objects of all shards; Released counts the objects that
+	// wait to be deleted.
+	Objects, Bytes, Released int64
+	// WaitingBytes is the size of the records that are not tiered yet, in the tiered partitions that
+	// this node leads.
+	WaitingBytes int64
+}
+
+// Status returns this node's view. It does no I/O.
+func (t *Tiers) Status() Status {
+	setting := t.setting()
+	s := Status{URL: setting.URL, Timeline: setting.Timeline}
+	if t.wantsOther(setting) {
+		s.NextURL = t.opts.URL
+	}
+	if c := setting.Pending; c != nil && (s.NextURL == "" || s.NextURL == c.URL) {
+		s.NextURL, s.Confirmed = c.URL, c.Confirmed
+	}
+	for _, w := range t.workers {
+		u := &w.summary.Load().usage
+		s.Usage = Usage{s.Objects + u.Objects, s.Bytes + u.Bytes, s.Released + u.Released, s.WaitingBytes + u.WaitingBytes}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l, q := &t.location, &t.uploads
+	if s.Err = l.err; s.Err != nil {
+		s.FailingFor = t.node.Clock.Mono() - l.failingSince
+	}
+	s.ChangeErr, s.DeleteErr, s.DeletedObjects = l.changeErr, t.deletes.err, t.deletes.objects
+	s.Uploading, s.UploadedObjects, s.UploadedBytes, s.FailedUploads = q.active, q.objects, q.bytes, q.failures
+	return s
+}

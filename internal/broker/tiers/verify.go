@@ -1,0 +1,145 @@
+package tiers
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/state/tier"
+	"github.com/polylog-mq/polylog/internal/store/bucket"
+)
+
+// Report compares the shards' indexes with a listing of the bucket.
+type Report struct {
+	// Objects and Bytes cover the live objects that were looked for.
+	Objects, Bytes int64
+	// Missing lists the live objects that the bucket lacks, or has with another size.
+	Missing []tier.Object
+	// Unknown lists the objects of the cluster's timeline that no index names, in key order. They
+	// are never deleted automatically: another cluster may have written them.
+	Unknown []bucket.Info
+	// Uploading counts the uploads that were in progress in the cluster.
+	Uploading int
+}
+
+// Verify compares the indexes with the bucket, without changing either. It reads no object.
+// Errors: ErrNoStorage, the bucket's, and those of shard.Node.ReadBarrier.
+func (t *Tiers) Verify(done func(*Report, error)) { t.verify(t.setting().URL, done) }
+
+// inventory is the objects of all shards.
+type inventory struct {
+	// live holds one list for each partition.
+	live [][]tier.Object
+	// other holds the begun and the released objects; begun counts the former.
+	other []tier.Object
+	begun int
+}
+
+// takeInventory reads the indexes, with all commands that were committed before the call.
+func (t *Tiers) takeInventory(done func(*inventory, error)) {
+	inv := &inventory{}
+	t.eachWorker(func(w *worker, next func(error)) {
+		t.node.ReadBarrier(w.shard.ID(), unlessFailed(next, func() {
+			w.shard.Post(func() {
+				inv.add(w.shard.TierIndex())
+				next(nil)
+			})
+		}))
+	}, func(err error) { done(inv, err) })
+}
+
+func (inv *inventory) add(x *tier.Index) {
+	for _, p := range x.Partitions() {
+		inv.live = append(inv.live, x.Objects(p))
+	}
+	begun := x.Begun()
+	inv.other, inv.begun = append(inv.other, begun...), inv.begun+len(begun)
+	for _, o := range x.Released() {
+		inv.other = append(inv.other, o.Object)
+	}
+}
+
+// verify takes an inventory before and after the listing, because objects come and go meanwhile.
+func (t *Tiers) verify(url string, done func(*Report, error)) {
+	failed := func(err error) { done(nil, err) }
+	b, err := t.open(url)
+	if err != nil {
+		failed(err)
+		return
+	}
+	t.takeInventory(func(before *inventory, err error) {
+		if err != nil {
+			failed(err)
+			return
+		}
+		t.background(listTimeout, func(ctx context.Context) {
+			timeline := t.setting().Timeline
+			listed, err := list(ctx, b, timeline, before)
+			if err != nil {
+				failed(err)
+				return
+			}
+			t.takeInventory(func(after *inventory, err error) {
+				if err != nil {
+					failed(err)
+					return
+				}
+				t.background(listTimeout, func(context.Context) { done(compare(timeline, before, after, listed), nil) })
+			})
+		})
+	})
+}
+
+// list lists the objects of a timeline, and of every timeline that has live objects, by key.
+func list(ctx context.Context, b bucket.Bucket, timeline uint64, inv *inventory) (map[string]bucket.Info, error) {
+	timelines := map[uint64]bool{timeline: true}
+	for _, objects := range inv.live {
+		for i := range objects {
+			timelines[objects[i].Timeline] = true
+		}
+	}
+	listed := map[string]bucket.Info{}
+	for _, id := range slices.Sorted(maps.Keys(timelines)) {
+		err := b.List(ctx, tier.DataPrefix(id), func(info bucket.Info) error {
+			listed[info.Key] = info
+			return nil
+		})
+		if err != nil {
+			return nil, fmt.Errorf("listing %s: %w", tier.DataPrefix(id), err)
+		}
+	}
+	return listed, nil
+}
+
+// compare empties the map of listed objects, except for the unknown ones.
+func compare(timeline uint64, before, after *inventory, listed map[string]bucket.Info) *Report {
+	r := &Report{Uploading: max(before.begun, after.begun)}
+	wasLive := map[uint64]bool{}
+	for _, o := range slices.Concat(before.live...) {
+		wasLive[o.Name] = true
+	}
+	live := slices.Concat(after.live...)
+	for _, o := range live {
+		if !wasLive[o.Name] { // the listing may have missed it
+			r.Uploading++
+			continue
+		}
+		r.Objects, r.Bytes = r.Objects+1, r.Bytes+int64(o.Size)
+		if listed[o.Key()].Size != int64(o.Size) {
+			r.Missing = append(r.Missing, o)
+		}
+	}
+	for _, known := range slices.Concat(before.live, [][]tier.Object{live, before.other, after.other}) {
+		for i := range known {
+			delete(listed, known[i].Key())
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(listed)) {
+		if strings.HasPrefix(key, tier.DataPrefix(timeline)) {
+			r.Unknown = append(r.Unknown, listed[key])
+		}
+	}
+	return r
+}

@@ -1,0 +1,54 @@
+package config
+
+import "errors"
+
+// Tier holds the settings tier.*.
+type Tier struct {
+	URL                                   string
+	Credentials, AccessKey, SecretKeyFile string
+	CacheBytes                            Amount
+	UploadRate                            Size
+}
+
+// The values of tier.credentials.
+const (
+	CredentialsKeys = "keys"
+	CredentialsRole = "role"
+)
+
+func (t *Tier) check() error {
+	switch {
+	case (t.AccessKey == "") != (t.SecretKeyFile == ""):
+		return errors.New("tier.access-key and tier.secret-key-file: set both or neither")
+	case t.AccessKey != "" && t.Credentials == CredentialsRole:
+		return errors.New("tier.access-key: a role needs no keys; remove them, or set tier.credentials to keys")
+	}
+	return nil
+}
+
+var tierSettings = []setting{
+	{
+		"tier.url", "object storage for old records and the backup: s3://BUCKET/PREFIX?region=REGION, or file:///FOLDER that all nodes share; the cluster remembers it. Empty: the cluster's, if it has one",
+		func(c *Config) any { return &c.Tier.URL }, nil,
+	},
+	{
+		"tier.credentials", "how this node signs its requests to S3: keys (tier.access-key; anonymous without one), or role (of the pod, the container or the instance)",
+		func(c *Config) any { return &c.Tier.Credentials }, oneOf(CredentialsKeys, CredentialsRole),
+	},
+	{
+		"tier.access-key", "access key id for S3",
+		func(c *Config) any { return &c.Tier.AccessKey }, nil,
+	},
+	{
+		"tier.secret-key-file", "file with the secret of that access key",
+		func(c *Config) any { return &c.Tier.SecretKeyFile }, nil,
+	},
+	{
+		"tier.cache-bytes", "disk space for records that were read from object storage: a size, or a share of the disk of data.dir",
+		func(c *Config) any { return &c.Tier.CacheBytes }, amount,
+	},
+	{
+		"tier.upload-rate", "how much this node uploads per second, unless its disk is over 80% full; 0: no limit",
+		func(c *Config) any { return &c.Tier.UploadRate }, nil,
+	},
+}
