@@ -31,6 +31,9 @@ type machine struct {
 	ticks   []record.LogTime        // log time of each entry without commands
 	holds   int                     // entries with Hold
 
+	// tieredEnd is the offset below which a snapshot says that partition 0 is tiered.
+	tieredEnd record.Offset
+
 	leads   []bool         // the self arguments of LeaderChanged
 	due     record.LogTime // the next deadline, 0 for none
 	onTick  func(now record.LogTime)
@@ -227,7 +230,11 @@ func (m *machine) Restore(pages PageSource) error {
 func (m *machine) SnapshotRanges(pages PageSource) (out []Range, err error) {
 	err = pages(func(key, value []byte) error {
 		if k := key[0]; k < partitions {
-			out = append(out, Range{Partition: m.partition(int(k)), Next: record.Offset(binary.LittleEndian.Uint64(value))})
+			r := Range{Partition: m.partition(int(k)), Next: record.Offset(binary.LittleEndian.Uint64(value))}
+			if k == 0 && m.tieredEnd > 0 {
+				r.From, r.Tiered = m.tieredEnd, true
+			}
+			out = append(out, r)
 		}
 		return nil
 	})

@@ -26,7 +26,7 @@ func localObjects(p *shard.Partition) []tier.Object {
 // be evicted for space. It runs on the loop.
 func (w *worker) evict(p *shard.Partition, how topic.Tiering) (more bool) {
 	objects := localObjects(p)
-	if len(objects) == 0 || w.conditions.bucketLost {
+	if len(objects) == 0 || w.conditions.keepLocal {
 		return false
 	}
 	n := 0
@@ -96,7 +96,7 @@ type eviction struct {
 // evictForSpace evicts the node's oldest tiered records while its disk is over evictPercent full.
 func (t *Tiers) evictForSpace() {
 	excess := t.usedAbove(evictPercent)
-	if excess <= 0 || t.bucketLost() {
+	if excess <= 0 || t.keepLocal() {
 		return
 	}
 	var all []eviction

@@ -27,6 +27,8 @@ type locationState struct {
 	failingSince time.Duration
 	checking     bool
 	check        backoff
+	// lost is set from the bucket's answer that it lacks the marker until the marker is read again.
+	lost bool
 
 	// changing is set while a step of a change of the URL runs. changeErr is the last step's result.
 	changing  bool
@@ -44,15 +46,15 @@ func (t *Tiers) wantsOther(s *tier.Setting) bool { return t.opts.URL != "" && t.
 func (t *Tiers) mayUpload(s *tier.Setting) bool {
 	l := &t.location
 	confirms := s.Pending != nil && (t.opts.URL == "" || slices.Contains(s.Pending.Confirmed, t.node.ID))
-	return s.URL != "" && l.checked == s.Place && l.err == nil && !t.wantsOther(s) && !confirms && !l.changing
+	return t.isReady() && s.URL != "" && l.checked == s.Place && l.err == nil && !t.wantsOther(s) && !confirms && !l.changing
 }
 
-// bucketLost reports whether the bucket has answered that it lacks the marker. Local records may
-// then be the only copies.
-func (t *Tiers) bucketLost() bool {
+// keepLocal reports whether the bucket lacks the marker, or has not been asked since the start.
+// Local records may then be the only copies. An outage is no reason to keep them.
+func (t *Tiers) keepLocal() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return errors.Is(t.location.err, errNoMarker) || errors.Is(t.location.err, bucket.ErrNoBucket)
+	return t.location.lost || t.location.checked.URL == ""
 }
 
 // Unreachable reports whether this node has been unable to upload for some time, so that another
@@ -85,6 +87,7 @@ func (t *Tiers) checkBucket() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		l.checking, l.checked = false, place
+		l.lost = errors.Is(err, errNoMarker) || errors.Is(err, bucket.ErrNoBucket) || l.lost && err != nil
 		switch {
 		case err != nil:
 			t.bucketFailed(err)

@@ -86,7 +86,7 @@ func New(n *shard.Node, s *store.Store, m Metadata, o Options) *Tiers {
 	return t
 }
 
-// Start is called once, when all shards are open. Nothing is sent to the bucket until ready is
+// Start is called once, when all shards are open. Nothing is uploaded or deleted until ready is
 // closed, which must mean that this node has caught up with the metadata log.
 func (t *Tiers) Start(ready <-chan struct{}) {
 	t.ready = ready
@@ -160,12 +160,10 @@ func (t *Tiers) tick() {
 	if t.node.Closed() {
 		return
 	}
-	select {
-	case <-t.ready:
-		t.checkBucket()
+	t.checkBucket()
+	if t.isReady() {
 		t.changeLocation()
 		t.startDeleting()
-	default:
 	}
 	t.evictForSpace()
 	conditions := t.conditions()
@@ -177,6 +175,15 @@ func (t *Tiers) tick() {
 	defer t.mu.Unlock()
 	if t.ctx.Err() == nil {
 		t.timer.Reset(roundInterval)
+	}
+}
+
+func (t *Tiers) isReady() bool {
+	select {
+	case <-t.ready:
+		return true
+	default:
+		return false
 	}
 }
 

@@ -41,8 +41,8 @@ type conditions struct {
 	defaults []topic.Config
 	// damaged holds the partitions with local records that cannot be read.
 	damaged map[record.PartitionID]bool
-	// diskShort and bucketLost are the results of the methods of Tiers with these names.
-	diskShort, bucketLost bool
+	// diskShort and keepLocal are the results of the methods of Tiers with these names.
+	diskShort, keepLocal bool
 }
 
 func newWorker(t *Tiers, s *shard.Shard) *worker {
@@ -52,7 +52,7 @@ func newWorker(t *Tiers, s *shard.Shard) *worker {
 }
 
 func (t *Tiers) conditions() *conditions {
-	c := &conditions{damaged: map[record.PartitionID]bool{}, diskShort: t.diskShort(), bucketLost: t.bucketLost()}
+	c := &conditions{damaged: map[record.PartitionID]bool{}, diskShort: t.diskShort(), keepLocal: t.keepLocal()}
 	if s := t.metadata.DynamicSettings(); s != nil {
 		c.defaults = s.Defaults(topic.ConfigDefs())
 	}
