@@ -77,7 +77,7 @@ func Open(rawURL string, c Credentials) (Bucket, error) {
 	case "file":
 		return openFolder(u)
 	case "s3":
-		return openS3(u, c)
+		return openS3(u, c, nil)
 	}
 	return nil, fmt.Errorf("%w: the URL must start with file:// or s3://", ErrInvalid)
 }

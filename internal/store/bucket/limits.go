@@ -1,9 +1,17 @@
 package bucket
 
+import "time"
+
 const (
 	// maxKeyBytes bounds a key, and the prefix in a URL. Together they stay below S3's limit.
 	maxKeyBytes = 500
 	// maxFolderCalls bounds the concurrent calls into a folder, and so the threads that a
 	// hanging file system can block.
 	maxFolderCalls = 64
+	// maxS3Attempts bounds the requests of one call. Callers retry too, at their own pace.
+	maxS3Attempts = 3
+	// maxReservedBytes bounds the memory that a response's stated length alone can allocate.
+	maxReservedBytes = 256 << 20
+	// roleTimeout bounds a request for the keys of a role.
+	roleTimeout = 10 * time.Second
 )

@@ -1,10 +1,202 @@
 package bucket
 
 import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
 	"fmt"
+	"io"
+	"math"
+	"net/http"
 	"net/url"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-func openS3(u *url.URL, _ Credentials) (Bucket, error) {
-	return nil, fmt.Errorf("%w: %s", ErrInvalid, u)
+// s3 is a bucket of Amazon S3 or a compatible store.
+type s3 struct {
+	client *minio.Core
+	name   string
+	// prefix precedes every key. It is empty or ends with "/".
+	prefix string
+}
+
+// openS3 sends all requests through transport, also those for a role's keys. If transport is nil,
+// it uses the library's default.
+func openS3(u *url.URL, c Credentials, transport http.RoundTripper) (Bucket, error) {
+	b := &s3{name: u.Host, prefix: strings.Trim(u.Path, "/")}
+	if err := s3utils.CheckValidBucketName(b.name); err != nil || strings.Contains(b.name, ":") {
+		return nil, fmt.Errorf("%w: %q is not the name of a bucket; write s3://NAME/PREFIX, and add ?endpoint=URL for a store other than Amazon's",
+			ErrInvalid, b.name)
+	}
+	if b.prefix != "" {
+		if err := CheckKey(b.prefix); err != nil {
+			return nil, err
+		}
+		b.prefix += "/"
+	}
+	host, o, err := s3Options(u)
+	if err == nil && transport == nil {
+		transport, err = minio.DefaultTransport(o.Secure)
+	}
+	if err == nil {
+		o.Transport = transport
+		o.Creds, err = c.provider(transport)
+	}
+	if err == nil {
+		b.client, err = minio.NewCore(host, o)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	return b, nil
+}
+
+// s3Options returns the host and the options that the parameters of a URL name. Without a region,
+// the client asks Amazon for the bucket's, and assumes us-east-1 at other stores.
+func s3Options(u *url.URL) (host string, o *minio.Options, err error) {
+	query, err := url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return "", nil, err
+	}
+	for name := range query {
+		if name != "endpoint" && name != "region" {
+			return "", nil, fmt.Errorf("the URL has the parameter %q; only endpoint and region are known", name)
+		}
+	}
+	o = &minio.Options{Secure: true, Region: query.Get("region"), MaxRetries: maxS3Attempts}
+	if !query.Has("endpoint") {
+		return "s3.amazonaws.com", o, nil
+	}
+	e, err := url.Parse(query.Get("endpoint"))
+	if err != nil || e.Scheme != "http" && e.Scheme != "https" || e.Host == "" || e.User != nil || strings.Trim(e.Path, "/") != "" {
+		return "", nil, errors.New("the endpoint must be http://HOST[:PORT] or https://HOST[:PORT]")
+	}
+	o.Secure, o.Region = e.Scheme == "https", cmp.Or(o.Region, s3utils.GetRegionFromURL(*e), "us-east-1")
+	return e.Host, o, nil
+}
+
+// provider returns the source of the keys that sign requests. It never searches for keys.
+func (c *Credentials) provider(transport http.RoundTripper) (*credentials.Credentials, error) {
+	switch {
+	case c.Role && (c.AccessKey != "" || c.SecretKey != ""):
+		return nil, errors.New("give either a role or keys, not both")
+	case c.Role:
+		return credentials.New(&role{credentials.IAM{Client: &http.Client{Transport: transport, Timeout: roleTimeout}}}), nil
+	case (c.AccessKey == "") != (c.SecretKey == ""):
+		return nil, errors.New("give both an access key and a secret key")
+	}
+	return credentials.NewStaticV4(c.AccessKey, c.SecretKey, c.SessionToken), nil
+}
+
+// errNoRole marks a failure to get the keys of a role.
+var errNoRole = errors.New("cannot get the keys of this node's role")
+
+// role marks the errors of the library's provider with errNoRole.
+type role struct{ credentials.IAM }
+
+func (r *role) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	v, err := r.IAM.RetrieveWithCredContext(cc)
+	if err != nil {
+		err = fmt.Errorf("%w: %w", errNoRole, err)
+	}
+	return v, err
+}
+
+// explain translates an error of the client, and names the operation and the object.
+func (b *s3) explain(verb, key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	kind := ErrUnavailable
+	response, _ := errors.AsType[minio.ErrorResponse](err)
+	switch {
+	case response.Code == "NoSuchKey":
+		kind = ErrNotFound
+	case response.Code == "NoSuchBucket":
+		kind = ErrNoBucket
+	case response.StatusCode == http.StatusForbidden, response.StatusCode == http.StatusUnauthorized, errors.Is(err, errNoRole),
+		response.Code == "ExpiredToken", response.Code == "InvalidToken", response.Code == "AuthorizationHeaderMalformed":
+		kind = ErrDenied
+	}
+	if response.Code != "" {
+		err = fmt.Errorf("%s: %w", response.Code, err)
+	}
+	return fmt.Errorf("%s s3://%s/%s%s: %w: %w", verb, b.name, b.prefix, key, kind, err)
+}
+
+// Put sends one request with a Content-MD5 header, the only checksum that all stores verify. The
+// signature covers that header, so the body needs no second hash.
+func (b *s3) Put(ctx context.Context, key string, data []byte) error {
+	if err := CheckKey(key); err != nil {
+		return err
+	}
+	sum := md5.Sum(data)
+	_, err := b.client.PutObject(ctx, b.name, b.prefix+key, bytes.NewReader(data), int64(len(data)),
+		base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
+	return b.explain("writing", key, err)
+}
+
+func (b *s3) Get(ctx context.Context, key string, offset, length int64) ([]byte, error) {
+	if err := CheckRange(key, offset); err != nil {
+		return nil, err
+	}
+	var o minio.GetObjectOptions
+	if length >= 0 && length < math.MaxInt64-offset {
+		o.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+max(length, 1)-1)) // HTTP has no empty range
+	} else if length = math.MaxInt64; offset > 0 {
+		o.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	}
+	body, info, header, err := b.client.GetObject(ctx, b.name, b.prefix+key, o)
+	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable { // the object ends before the offset
+		return nil, nil
+	}
+	if err != nil {
+		return nil, b.explain("reading", key, err)
+	}
+	defer body.Close()
+	if offset > 0 && info.Size != 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", offset)) {
+		return nil, b.explain("reading", key, errors.New("the store did not return the requested range"))
+	}
+	// The HTTP client fails the read if the body is shorter than its Content-Length.
+	data := bytes.NewBuffer(make([]byte, 0, min(max(info.Size, 0), length, maxReservedBytes)+bytes.MinRead))
+	if _, err := data.ReadFrom(io.LimitReader(body, length)); err != nil {
+		return nil, b.explain("reading", key, err)
+	}
+	return data.Bytes(), nil
+}
+
+func (b *s3) Delete(ctx context.Context, key string) error {
+	if err := CheckKey(key); err != nil {
+		return err
+	}
+	err := b.explain("deleting", key, b.client.RemoveObject(ctx, b.name, b.prefix+key, minio.RemoveObjectOptions{}))
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+func (b *s3) List(ctx context.Context, prefix string, each func(Info) error) error {
+	if err := CheckPrefix(prefix); err != nil {
+		return err
+	}
+	for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}) {
+		if o.Err != nil {
+			return b.explain("listing", prefix, o.Err)
+		}
+		// Other programs may have added keys, such as markers for folders.
+		if key, ok := strings.CutPrefix(o.Key, b.prefix); ok && CheckKey(key) == nil {
+			if err := each(Info{Key: key, Size: o.Size, Modified: o.LastModified}); err != nil {
+				return err
+			}
+		}
+	}
+	return b.explain("listing", prefix, ctx.Err()) // the iterator ends silently if the context does
 }
