@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 	"github.com/polylog-mq/polylog/internal/store/segment"
 	"github.com/polylog-mq/polylog/internal/store/wal"
@@ -19,6 +20,7 @@ func (a *App) debugCommand() *cobra.Command {
 	return noun("debug", "Look inside the files of a data folder",
 		a.dumpNoun("wal", "Files of the write-ahead log (*.wal)", "FILE...", wal.Dump),
 		a.dumpNoun("segment", "Data files and run indexes of segments", "FILE...", segment.Dump),
+		a.dumpNoun("object", "Tiered objects, in a bucket's folder or downloaded", "FILE...", store.DumpObject),
 		a.dumpNoun("checkpoint", "The checkpoint, a folder; the server must be stopped", "FOLDER", checkpoint.Dump),
 		a.dumpNoun("registry", "The schema registry in a checkpoint folder; the server must be stopped", "FOLDER", dumpRegistry),
 		a.dumpNoun("jobs", "Jobs, their tasks, and SQL's streams and tables in a checkpoint folder; the server must be stopped", "FOLDER", dumpJobs),

@@ -247,11 +247,11 @@ func (s *Store) dispensable(g record.ShardID, i record.Index) bool {
 	return ok && i <= d.Applied && s.o.Replicated != nil && s.o.Replicated(d.Conf)
 }
 
-// IsReported reports whether err is damage that the store has logged itself, so that
-// readers need not log it with every attempt.
+// IsReported reports whether err is damage or a failure of the bucket. The store logs both
+// itself, so readers need not log them with every attempt, and a later attempt may succeed.
 func IsReported(err error) bool {
 	_, ok := errors.AsType[*DamageError](err)
-	return ok
+	return ok || errors.Is(err, ErrBucket)
 }
 
 // IsDamage reports whether err means that stored bytes are missing or differ from the bytes

@@ -59,7 +59,7 @@ func (s *Store) findID(p *partition, from, limit record.Offset, id record.EntryI
 		case r.FirstID.Compare(id) >= 0:
 			limit = min(r.Base, at) // no records lie between at and r.Base
 		case r.IDOf(r.Last).Compare(id) < 0:
-			from = max(from, r.Last+1)
+			from = min(max(from, r.Last+1), limit)
 		default:
 			return min(max(r.Base+record.Offset(id.Seq-r.FirstID.Seq), from), limit), nil
 		}

@@ -22,6 +22,9 @@ type Result struct {
 	// InMemory, set by the caller, forbids file reads: a read stops before the first
 	// record on disk, or returns ErrOnDisk if it would start there.
 	InMemory bool
+	// NoWait, set by the caller, forbids waiting for the bucket: a read stops before the first
+	// record that is not cached, or returns ErrCold if it would start there.
+	NoWait bool
 	// Ahead, set by the caller, is how many bytes of long runs to read ahead, cache
 	// space permitting.
 	Ahead int

@@ -55,3 +55,16 @@ func (r *Run) String() string {
 	return fmt.Sprintf("partition %d level %d offsets %d-%d epoch %d flags %04b log time %d largest time %d first id %d-%d at %d bytes %d",
 		r.Partition, r.Priority, r.Base, r.Last, r.Epoch, r.Flags, r.LogTime, r.MaxTimestamp, r.FirstID.Time, r.FirstID.Seq, r.Pos, r.Len)
 }
+
+// AppendRuns encodes runs, which are sorted by offset within each priority, like a block of a run
+// index.
+func AppendRuns(dst []byte, runs []Run) []byte {
+	prev := &Run{}
+	for i := range runs {
+		dst, prev = appendRun(dst, prev, &runs[i]), &runs[i]
+	}
+	return dst
+}
+
+// DecodeRuns is the inverse of AppendRuns. It reports whether b holds exactly n runs.
+func DecodeRuns(b []byte, n int) ([]Run, bool) { return decodeRuns(nil, b, n) }
