@@ -55,6 +55,12 @@ var (
 	// ErrDamaged: stored bytes do not match their checksum. Kafka:
 	// KAFKA_STORAGE_ERROR.
 	ErrDamaged = store.ErrDamaged
+	// ErrBucket: tiered records cannot be read at the moment; the reader keeps its position and
+	// tries again. Kafka: KAFKA_STORAGE_ERROR.
+	ErrBucket = store.ErrBucket
+	// ErrCold: tiered records are being loaded. Only a reader that has asked not to wait gets
+	// it, and no client does; see shard.Interest.
+	ErrCold = store.ErrCold
 
 	// ErrUnknownTopic: no topic of this name. Kafka: UNKNOWN_TOPIC_OR_PARTITION.
 	ErrUnknownTopic = topic.ErrUnknownTopic

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// IsReported reports whether err is damage that has been logged already, so that a protocol
-// need not log it with every request.
+// IsReported reports whether err is damage or a failure of the bucket. Both are logged already, so
+// a protocol need not log them with every request, and a later attempt may succeed.
 func IsReported(err error) bool { return store.IsReported(err) }
 
 // repairOptions returns the callbacks that the host needs to repair damaged records.

@@ -14,7 +14,7 @@ func (b *Broker) openTiers() {
 	if o.FS == nil {
 		return
 	}
-	o.Clock = b.opts.Clock
+	o.Clock, o.Logger = b.opts.Clock, b.node.Log
 	o.Bucket = func() bucket.Bucket {
 		if current, _, ok := b.Tiers.Bucket(); ok {
 			return current

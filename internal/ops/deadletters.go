@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 
@@ -90,17 +91,22 @@ const (
 
 // countDeadLetters returns how many of a queue's ready messages were dead-lettered; clients may
 // also publish to a dead-letter target. Messages beyond the read limit are counted only if all
-// the messages read were dead letters.
+// the messages read were dead letters. Health does not depend on the bucket: if it would have to be
+// read, all messages count.
 func countDeadLetters(q *queues.Queue) (int64, error) {
 	ready := q.Stats().Ready
 	if ready <= 0 {
 		return 0, nil
 	}
 	r := q.Browse(max(q.Partition().LastStable()-maxCountedRecords, 0))
+	r.NoWait = true
 	defer r.Close()
 	var letters, records int64
 	for bytes := 0; bytes < maxCountedBytes && records < maxCountedRecords; {
 		more, err := r.Fill()
+		if errors.Is(err, broker.ErrCold) || errors.Is(err, broker.ErrBucket) {
+			return ready, nil
+		}
 		if err != nil && !q.Deleted() {
 			return 0, err
 		}

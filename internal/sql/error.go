@@ -113,7 +113,7 @@ func kindOf(err error) ErrorKind {
 		return Overloaded
 	case is(context.Canceled, context.DeadlineExceeded, budget.ErrClosed, relation.ErrStale, store.ErrLost,
 		broker.ErrUnavailable, broker.ErrNotLeader, broker.ErrUnknownFate, broker.ErrClosed, broker.ErrUpgradeUnfinished,
-		broker.ErrDiskFull, broker.ErrNoRoom, broker.ErrStorage, broker.ErrDamaged, broker.ErrResharded):
+		broker.ErrDiskFull, broker.ErrNoRoom, broker.ErrStorage, broker.ErrDamaged, broker.ErrBucket, broker.ErrResharded):
 		return Unavailable
 	}
 	return Invalid

@@ -37,6 +37,9 @@ type logs struct {
 	// while no later record has been read, so that an unknown schema id needs no new barrier.
 	checkedTo                     map[record.PartitionID]record.Offset
 	schemasCurrent, schemasWanted bool
+	// offsetsAt has the results of OffsetAt. A query starts over after each "not yet", and must not
+	// load the earlier partitions' blocks from the bucket again.
+	offsetsAt map[timeSearch]record.Offset
 
 	result shard.Result
 	// readLimit, unless it is 0, is the most bytes of a read for which memory is reserved. A larger
@@ -121,12 +124,26 @@ func (l *logs) OffsetAt(topic string, partition int, time int64) (record.Offset,
 	if err != nil {
 		return 0, err
 	}
+	search := timeSearch{p.ID(), time}
+	if o, known := l.offsetsAt[search]; known {
+		return o, nil
+	}
 	end := p.LastStable()
-	found, err := p.OffsetForTime(time, end)
+	found, err := p.TryOffsetForTime(time, end)
 	if err != nil || found.Offset < 0 {
 		return end, readError(topic, err)
 	}
+	if l.offsetsAt == nil {
+		l.offsetsAt = map[timeSearch]record.Offset{}
+	}
+	l.offsetsAt[search] = found.Offset
 	return found.Offset, nil
+}
+
+// timeSearch is a search for the first record of a partition at or after a time, in ms.
+type timeSearch struct {
+	partition record.PartitionID
+	time      int64
 }
 
 func readError(topic string, err error) error {
@@ -135,6 +152,8 @@ func readError(topic string, err error) error {
 		return nil
 	case errors.Is(err, exec.ErrNotYet), errors.Is(err, broker.ErrOffsetOutOfRange), errors.Is(err, broker.ErrUnknownPartition):
 		return exec.ErrNotYet // the next call of Bounds tells what has happened
+	case errors.Is(err, broker.ErrCold): // a query must not wait during its turn
+		return exec.ErrNotYet
 	}
 	return fmt.Errorf("reading the topic %s: %w", syntax.QuoteString(topic), err)
 }
@@ -173,7 +192,7 @@ func (l *logs) Read(topic string, partition int, from record.Offset, maxBytes in
 func (l *logs) readCommitted(p *shard.Partition, from, end record.Offset, maxBytes int, visit func([]byte) bool) (record.Offset, error) {
 	defer l.result.Release()
 	maxBytes = min(maxBytes, cmp.Or(l.readLimit, maxBytes), max(readAheadBytes/l.partitions, leastReadBytes))
-	l.result.MaxBatch = l.readLimit
+	l.result.MaxBatch, l.result.NoWait = l.readLimit, true
 	if err := p.Read(&l.result, from, end, maxBytes, true); err != nil {
 		return 0, err
 	}

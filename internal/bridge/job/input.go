@@ -186,6 +186,7 @@ func (in *Input) skipRemoved() error {
 // held between steps.
 func (in *Input) load(end record.Offset) error {
 	defer in.result.Release()
+	in.result.NoWait = true // the worker also runs other tasks
 	if err := in.partition.Read(&in.result, in.next, end, readBytes, true); err != nil {
 		return err
 	}
@@ -270,6 +271,11 @@ func (in *Input) explain(err error) error {
 		if in.env != nil {
 			in.env.Report(fmt.Sprintf("%s is damaged after offset %d, and the job waits for the repair", in.name(), in.next))
 		}
+	case errors.Is(err, broker.ErrBucket):
+		if in.env != nil {
+			in.env.Report(fmt.Sprintf("%s is in object storage from offset %d on, and the job waits until it can be read", in.name(), in.next))
+		}
+	case errors.Is(err, broker.ErrCold):
 	case !isPassing(err):
 		return fmt.Errorf("reading %s at offset %d: %w", in.name(), in.next, err)
 	}

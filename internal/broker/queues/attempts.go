@@ -68,7 +68,7 @@ func (d *dispatcher) repeatReceive(g *request) bool {
 	if len(ids) == 0 || !d.holdsAll(ids) || int64(d.q.logTime()-d.Set().TimedLease(ids[0].Offset).Since) >= attemptWindowMs {
 		return false
 	}
-	d.q.shard.RunInBackground(func() {
+	d.q.shard.RunRead(d.part, func() {
 		found, err := d.reread(ids)
 		d.q.shard.Post(func() {
 			switch {

@@ -38,7 +38,7 @@ func (d *dispatcher) measureBodies() {
 	counted := d.CountedBytes()
 	d.bodies.running = true
 	d.q.shard.Expect(1)
-	d.q.shard.RunInBackground(func() {
+	d.q.shard.RunRead(d.part, func() {
 		measured, err := d.queue.bodyBytes(ranges)
 		d.q.shard.Post(func() {
 			d.q.shard.Expect(-1)

@@ -1,10 +1,12 @@
 package queues
 
 import (
+	"errors"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // A dead letter is checked like any other write. If a target queue refuses it, the dead letter
@@ -62,16 +64,19 @@ func (q *Queue) DeadLetterRefusal(done func(waiting int64, reason error)) {
 			return
 		}
 		waiting, firstTimedLease := q.set.DeadLettering(), q.set.FirstLeased(dead.Offset)
-		q.owner.shard.RunInBackground(func() { done(waiting, q.checkDead(dead, firstTimedLease, &settings)) })
+		q.owner.shard.RunRead(q.part, func() { done(waiting, q.checkDead(dead, firstTimedLease, &settings)) })
 	})
 }
 
 // checkDead reads a dead letter and checks it against its present targets. It may wait for
-// the disk.
+// the disk. A record that is still being loaded from the bucket is not stuck.
 func (q *Queue) checkDead(dead lease.Dead, firstTimedLease record.LogTime, settings *lease.Settings) error {
 	var buffer readBuffer
 	defer buffer.release()
 	rec, err := q.readOne(&buffer, dead.Offset)
+	if errors.Is(err, store.ErrCold) {
+		return nil
+	}
 	if rec == nil {
 		return err
 	}

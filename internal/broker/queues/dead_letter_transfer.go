@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // deadLetterTransfer moves a batch of a queue's dead letters, in the order in which they were
@@ -44,8 +45,9 @@ func (d *dispatcher) transferDead() {
 	for _, dead := range d.Set().Deaths(0, maxDeadLetters) {
 		rec, err := d.queue.readOne(&d.deadRead, dead.Offset)
 		if err != nil {
-			d.q.log.Error("a dead letter cannot be read", "partition", d.part.ID(), "offset", dead.Offset, "reason", err)
-			d.retryPending(rereadDelay)
+			if len(t.deaths) == 0 { // otherwise the next transfer starts with this record
+				d.deadReadFailed(dead.Offset, err)
+			}
 			break
 		}
 		n, err := t.add(dead, rec)
@@ -65,6 +67,16 @@ func (d *dispatcher) transferDead() {
 		return
 	}
 	t.send()
+}
+
+// deadReadFailed arranges another attempt to read the oldest dead letter.
+func (d *dispatcher) deadReadFailed(o record.Offset, err error) {
+	if !errors.Is(err, store.ErrCold) {
+		d.readFailed(o, err)
+		return
+	}
+	d.transferring = true
+	store.WhenLoaded(err, d.resumeTransfers)
 }
 
 // add adds a dead letter to the transfer and returns its size, or why it is refused. rec is nil
@@ -189,12 +201,13 @@ func routeLetter(router *Router, a *deadletter.Address, s *lease.Settings) (Rout
 	return router.RouteAll(exchange, keys, a.Headers)
 }
 
-// readOne reads one record of any priority through a buffer; nil if it does not exist.
+// readOne reads one record of any priority through a buffer; nil if it does not exist. It
+// returns store.ErrCold instead of waiting for the bucket.
 func (q *Queue) readOne(buffer *readBuffer, o record.Offset) (*bufferedRecord, error) {
 	f, known := buffer.seek(o)
 	if !known {
 		buffer.release()
-		l := readRequest{from: o, limit: q.part.HighWatermark(), size: 1}
+		l := readRequest{from: o, limit: q.part.HighWatermark(), size: 1, noWait: true}
 		if err := l.readInto(buffer, q); err != nil {
 			return nil, err
 		}
@@ -264,11 +277,14 @@ func (t *deadLetterTransfer) retry(err error) {
 // one.
 func (d *dispatcher) retryTransfer(after time.Duration) {
 	d.notifyAllWaiters()
-	d.q.clock.AfterFunc(after, func() {
-		d.q.shard.Post(func() {
-			d.transferring = false
-			d.workNow()
-		})
+	d.q.clock.AfterFunc(after, d.resumeTransfers)
+}
+
+// resumeTransfers ends the current transfer and starts the next one. Any goroutine may call it.
+func (d *dispatcher) resumeTransfers() {
+	d.q.shard.Post(func() {
+		d.transferring = false
+		d.workNow()
 	})
 }
 

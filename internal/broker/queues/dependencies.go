@@ -27,8 +27,8 @@ type Loop interface {
 	// for them instead of sleeping. A negative n lowers the expected number. Expect must be
 	// called on the loop.
 	Expect(n int)
-	// RunInBackground runs fn, which may wait for the disk, outside the loop.
-	RunInBackground(fn func())
+	// RunRead runs fn outside the loop. It may wait for the disk or the bucket to read p.
+	RunRead(p *shard.Partition, fn func())
 	// Closed reports whether the node is closing.
 	Closed() bool
 }
@@ -81,7 +81,7 @@ type Log interface {
 type Records interface {
 	// Read adds records of a partition to dst; see store.Store.Read. A deleted partition adds
 	// nothing. It returns store.ErrOnDisk if dst.InMemory is set and the disk would have to be
-	// read.
+	// read. It waits for tiered records, unless dst.NoWait is set.
 	Read(dst *store.Result, p *shard.Partition, from, limit record.Offset, maxBytes int) error
 	// FindGaps finds transaction markers and aborted records; see shard.Shard.
 	FindGaps(p *shard.Partition, from, limit record.Offset) (gaps []lease.Gap, to record.Offset, err error)

@@ -53,9 +53,10 @@ type storedRun struct {
 
 func (f *fakeShard) Post(fn func())               { f.posted = append(f.posted, fn) }
 func (f *fakeShard) Expect(int)                   {}
-func (f *fakeShard) RunInBackground(fn func())    { fn() }
 func (f *fakeShard) LeadsAlone() bool             { return f.alone }
 func (f *fakeShard) ConfirmLead(done func(error)) { f.confirms = append(f.confirms, done) }
+
+func (f *fakeShard) RunRead(_ *shard.Partition, fn func()) { fn() }
 
 func (f *fakeShard) Submit(p replica.Proposal)                      { f.proposed = append(f.proposed, p) }
 func (f *fakeShard) ProposalDone(_ replica.Proposal, e error) error { return e }

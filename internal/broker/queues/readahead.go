@@ -76,7 +76,7 @@ func (d *dispatcher) prefetch(w lease.Want, r *readBuffer) {
 func (d *dispatcher) startRead(w lease.Want, l readRequest, ahead bool) {
 	d.readAhead.loading, d.readAhead.loaded = true, w
 	d.q.shard.Expect(1)
-	d.q.shard.RunInBackground(func() {
+	d.q.shard.RunRead(d.part, func() {
 		for more := true; more; ahead = true {
 			more = d.load(w, &l, ahead)
 		}
@@ -145,11 +145,12 @@ type readRequest struct {
 	onePriority bool // read only records of one priority
 	priority    uint8
 	inMemory    bool
+	noWait      bool // see store.Result.NoWait
 }
 
 // readInto performs the read on a queue's partition.
 func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
-	r.res.Ahead = 0
+	r.res.Ahead, r.res.NoWait = 0, l.noWait
 	if l.size == diskReadBytes { // a backlog is being drained sequentially
 		r.res.Ahead = drainAhead
 	}

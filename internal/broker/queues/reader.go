@@ -16,6 +16,9 @@ import (
 // it. It skips control records and open or aborted transactions. Except for Leave, it
 // is not safe for concurrent use.
 type Reader struct {
+	// NoWait, set by the caller, makes Fill return ErrCold instead of waiting for the bucket.
+	NoWait bool
+
 	q    *Queue
 	next record.Offset
 	// seen is the watermark that the last read was limited by.
@@ -45,8 +48,8 @@ func (q *Queue) Browse(from record.Offset) *Reader {
 func (r *Reader) StartAt(from record.Offset) { r.next = from }
 
 // Fill reads more records if Take has none left, and reports whether there are any now.
-// If not, the reader has reached the end. It may read the disk. ErrUnknownQueue (it was
-// deleted), ErrDamaged, ErrStorage, ErrClosed.
+// If not, the reader has reached the end. It may read the disk and wait for the bucket. Errors:
+// ErrUnknownQueue (it was deleted), ErrDamaged, ErrBucket, ErrStorage, ErrClosed.
 func (r *Reader) Fill() (bool, error) {
 	ok, _, err := r.FillWithin(math.MaxInt)
 	return ok, err
@@ -69,7 +72,7 @@ func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
 		}
 		r.buffer.records, r.buffer.res.MaxBatch = list[:0], limit // reuse its memory
 		size := min(max(2*r.buffer.size, minReadBytes), streamReadBytes, limit)
-		l := readRequest{from: r.next, limit: r.seen, size: size}
+		l := readRequest{from: r.next, limit: r.seen, size: size, noWait: r.NoWait}
 		err := l.readInto(&r.buffer, r.q)
 		switch {
 		case errors.Is(err, topic.ErrOffsetOutOfRange): // retention moved the log start offset
@@ -167,10 +170,10 @@ func (r *Reader) Close() {
 
 // Last returns the offset of the last readable record below the offset given as end, or that
 // offset itself if the log is empty. The given offset must not exceed the last stable offset.
-// Last may read the disk.
+// Last may read the disk, and returns ErrCold instead of waiting for the bucket.
 func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 	p := q.part
-	l := readRequest{from: max(p.LogStartOffset(), end-lastRecordScan), limit: end, size: streamReadBytes}
+	l := readRequest{from: max(p.LogStartOffset(), end-lastRecordScan), limit: end, size: streamReadBytes, noWait: true}
 	if l.from >= end {
 		return end, nil
 	}
@@ -187,9 +190,14 @@ func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 
 // AppendTime returns when the first record at or after offset o was appended, in ms since the
 // Unix epoch, or 0 if no such record can be read. It may read the disk. Lag in seconds is
-// measured from this time, because producers can set any timestamp on a record.
+// measured from this time, because producers can set any timestamp on a record. For a record that
+// only the bucket has, the time is an estimate.
 func (q *Queue) AppendTime(o record.Offset) int64 {
+	if ms, tiered := q.part.EstimateAppendTime(o); tiered {
+		return ms
+	}
 	r := q.Browse(o)
+	r.NoWait = true
 	defer r.Close()
 	if more, err := r.Fill(); err != nil || !more {
 		return 0

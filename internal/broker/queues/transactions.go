@@ -103,7 +103,7 @@ func (t *transactions) takeMarkers(below record.Offset) []record.Offset {
 func (d *dispatcher) searchGaps(from, limit record.Offset) {
 	d.txns.searching = true
 	d.q.shard.Expect(1)
-	d.q.shard.RunInBackground(func() {
+	d.q.shard.RunRead(d.part, func() {
 		gaps, to, err := d.q.shard.FindGaps(d.part, from, limit)
 		d.q.shard.Post(func() {
 			d.q.shard.Expect(-1)

@@ -65,13 +65,24 @@ const (
 // errSlow ends a read of TryDeliver that would be slow.
 var errSlow = errors.New("the entries cannot be read quickly")
 
-// Deliver gives the next entries to a consumer. It may read the disk, and does not wait for
-// the commit.
+// Deliver gives the next entries to a consumer. It may read the disk and wait for the bucket, and
+// does not wait for the commit.
 func (g *Group) Deliver(client shard.Client, d *Delivery) {
+	for cold := g.tryDeliver(client, d); cold != nil; cold = g.tryDeliver(client, d) {
+		if err := store.AwaitLoad(cold); err != nil {
+			d.Done(redisstream.Taken{}, err)
+			return
+		}
+	}
+}
+
+// tryDeliver is Deliver, except that it does nothing but return store.ErrCold if the first entry
+// must be loaded from the bucket. The caller can then wait without the group's lock.
+func (g *Group) tryDeliver(client shard.Client, d *Delivery) (cold error) {
 	k := &g.distributor
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	g.deliverLocked(client, d, false)
+	return g.deliverLocked(client, d, false)
 }
 
 // TryDeliver is Deliver for a caller that must not block. It returns false if it would have to
@@ -87,17 +98,18 @@ func (g *Group) TryDeliver(client shard.Client, d *Delivery) bool {
 		runtime.Gosched()
 	}
 	defer k.mu.Unlock()
-	return g.deliverLocked(client, d, true)
+	return g.deliverLocked(client, d, true) == nil
 }
 
-// deliverLocked implements Deliver or, with quickOnly, TryDeliver.
-func (g *Group) deliverLocked(client shard.Client, d *Delivery, quickOnly bool) bool {
+// deliverLocked implements Deliver or, with quickOnly, TryDeliver. It returns errSlow or
+// store.ErrCold if it has not called d.Done and will not.
+func (g *Group) deliverLocked(client shard.Client, d *Delivery, quickOnly bool) error {
 	k := &g.distributor
 	idle := k.inFlight.Load() == 0 // read first, so that the position includes all deliveries
 	at := g.position.Load()
 	if at == nil {
 		d.Done(redisstream.Taken{}, redisstream.ErrUnknown)
-		return true
+		return nil
 	}
 	if k.failed.Swap(false) || idle || k.next.ID.Compare(at.ID) < 0 {
 		k.next = *at
@@ -105,24 +117,24 @@ func (g *Group) deliverLocked(client shard.Client, d *Delivery, quickOnly bool) 
 	cmd := &redisstream.Read{In: g.in, Consumer: d.Consumer, After: k.next.ID, Most: min(d.Most, redisstream.MaxIDs), Settled: d.Settled}
 	before := k.next
 	switch err := g.read(cmd, d, quickOnly); {
-	case errors.Is(err, errSlow):
+	case errors.Is(err, errSlow), errors.Is(err, store.ErrCold):
 		k.next = before
-		return false
+		return err
 	case err != nil:
 		k.failed.Store(true)
 		d.Done(redisstream.Taken{}, err)
-		return true
+		return nil
 	}
 	if !g.recordPoll(d.Consumer, len(cmd.Entries) > 0) {
 		d.Done(redisstream.Taken{}, nil)
-		return true
+		return nil
 	}
 	k.inFlight.Add(1)
 	g.component.x.Propose(client, g.part, nil, cmd, func(result any, err error) {
 		t, _ := result.(redisstream.Taken)
 		d.Done(t, g.finishDelivery(cmd, t, err))
 	})
-	return true
+	return nil
 }
 
 // finishDelivery records the outcome of a delivery, and returns its error.
@@ -170,6 +182,7 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 		}
 		return nil
 	}
+	k.result.NoWait = true
 	for from < limit && n < want {
 		next, err := g.part.Entries(&k.result, from, limit, min((want-n)*k.entrySize+minReadBytes, maxReadBytes), each)
 		slow := errors.Is(err, store.ErrOnDisk) || k.result.Oversize > 0
@@ -185,6 +198,8 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 			next = from
 		case errors.Is(err, topic.ErrOffsetOutOfRange) && g.part.LogStartOffset() > from:
 			next = g.part.LogStartOffset()
+		case errors.Is(err, store.ErrCold) && n > 0: // the consumer gets the entries so far
+			want = n
 		case err != nil:
 			return err
 		case next <= from:

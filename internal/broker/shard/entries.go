@@ -18,8 +18,8 @@ func (p *Partition) Len() int64 {
 }
 
 // FindID returns the first offset below limit whose entry id is at least id, or limit
-// if there is none. It may read the disk. Errors are those of Read, except
-// ErrOffsetOutOfRange.
+// if there is none. It may read the disk and wait for the bucket. Errors are those of Read,
+// except ErrOffsetOutOfRange.
 func (p *Partition) FindID(id record.EntryID, limit record.Offset) (record.Offset, error) {
 	if p.settings.Load() == nil {
 		return 0, topic.ErrUnknownPartition
@@ -28,7 +28,7 @@ func (p *Partition) FindID(id record.EntryID, limit record.Offset) (record.Offse
 	if logStart >= limit { // the store may not know the partition yet
 		return limit, nil
 	}
-	o, err := p.shard.node.Store.FindID(p.id, logStart, limit, id)
+	o, err := logReader{part: p}.findID(logStart, limit, id)
 	return o, p.shard.readError(err)
 }
 

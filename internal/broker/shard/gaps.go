@@ -74,7 +74,7 @@ func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
 			return gaps, nil
 		}
 		to := min(end, from+gapSearchOffsets)
-		offsets, err := p.shard.node.Store.FindMarkers(p.id, from, to)
+		offsets, err := logReader{part: p}.findMarkers(from, to)
 		if err = p.shard.readError(err); err == nil {
 			err = p.eachAborted(from, to, func(h *record.Header, _ []byte) error {
 				for o := max(h.BaseOffset, from); o <= h.LastOffset() && o < to; o++ {
@@ -121,7 +121,7 @@ func (p *Partition) gapsIn(from, to record.Offset) (gaps []lease.Gap, err error)
 	if from == to {
 		return nil, nil
 	}
-	markers, err := p.shard.node.Store.FindMarkers(p.id, from, to)
+	markers, err := logReader{part: p}.findMarkers(from, to)
 	if err != nil {
 		return nil, p.shard.readError(err)
 	}

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -17,6 +18,7 @@ type LogView struct {
 	hold    *store.Hold
 	holes   *topic.Holes
 	aborted *[]topic.Aborted
+	objects []tier.Object
 }
 
 // View returns the partition's stable entries. The caller must call Release soon: until then,
@@ -25,8 +27,8 @@ func (p *Partition) View() LogView {
 	v := LogView{part: p, hold: p.shard.node.Store.Hold(p.id, p.LogStartOffset())}
 	for {
 		v.Start, v.End = p.LogStartOffset(), p.LastStable()
-		v.holes, v.aborted = p.holes.Load(), p.aborted.Load()
-		if v.Start == p.LogStartOffset() { // a trim also shortens both lists
+		v.holes, v.aborted, v.objects = p.holes.Load(), p.aborted.Load(), p.Tiered()
+		if v.Start == p.LogStartOffset() { // a trim also shortens these lists
 			return v
 		}
 	}
@@ -37,7 +39,7 @@ func (p *Partition) View() LogView {
 func (v *LogView) Release() { v.hold.Release() }
 
 // FindID returns the first offset whose entry id is at least id, or End if there is none. It may
-// read the disk.
+// read the disk and wait for the bucket.
 func (v *LogView) FindID(id record.EntryID) (record.Offset, error) {
 	switch {
 	case v.part.settings.Load() == nil:
@@ -45,7 +47,7 @@ func (v *LogView) FindID(id record.EntryID) (record.Offset, error) {
 	case v.Start >= v.End: // the store may not know the partition yet
 		return v.End, nil
 	}
-	o, err := v.hold.FindID(v.Start, v.End, id)
+	o, err := logReader{part: v.part, view: v}.findID(v.Start, v.End, id)
 	return o, v.part.shard.readError(err)
 }
 
@@ -56,7 +58,7 @@ func (v *LogView) Entries(res *Result, from record.Offset, maxBytes int, fn func
 	}
 	mark := res.Mark()
 	res.Held = true
-	err := v.part.shard.node.Store.Read(res, v.part.id, from, v.End, maxBytes, true)
+	err := logReader{part: v.part, view: v}.read(res, from, v.End, maxBytes, true)
 	if res.Held = false; err == nil {
 		err = filterDeleted(res, v.holes, mark, from)
 	}

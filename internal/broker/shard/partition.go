@@ -161,9 +161,10 @@ type Result = store.Result
 // LastStable). With minOne the first batch is added even if it exceeds maxBytes. Base offsets
 // and leader epochs are those of the log. The first batch may begin below the requested offset.
 //
-// Read may read the disk: call it from a goroutine that may wait. dst.Release must be called
-// once the buffers have been written out. Errors: ErrOffsetOutOfRange if the requested offset
-// lies outside [LogStartOffset, HighWatermark], ErrUnknownPartition, ErrDamaged, ErrStorage.
+// Read may read the disk: call it from a goroutine that may wait. For tiered records it also
+// waits for the bucket, or returns ErrCold if dst.NoWait is set. dst.Release must be called once
+// the buffers have been written out. Errors: ErrOffsetOutOfRange if the requested offset lies
+// outside [LogStartOffset, HighWatermark], ErrUnknownPartition, ErrDamaged, ErrBucket, ErrStorage.
 func (p *Partition) Read(dst *Result, from, limit record.Offset, maxBytes int, minOne bool) error {
 	if p.settings.Load() == nil {
 		return topic.ErrUnknownPartition
@@ -178,7 +179,7 @@ func (p *Partition) Read(dst *Result, from, limit record.Offset, maxBytes int, m
 		return nil
 	}
 	mark := dst.Mark()
-	err := p.shard.node.Store.Read(dst, p.id, from, min(limit, high), maxBytes, minOne)
+	err := logReader{part: p}.read(dst, from, min(limit, high), maxBytes, minOne)
 	if err == nil {
 		err = filterDeleted(dst, p.holes.Load(), mark, from)
 	}
@@ -206,19 +207,29 @@ type TimeOffset struct {
 }
 
 // OffsetForTime returns the first record below limit whose timestamp is at
-// least ts (ms). It may read the disk and look into a batch.
+// least ts (ms). It may read the disk, wait for the bucket, and look into a batch.
 func (p *Partition) OffsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
-	return p.find(limit, func(from, limit record.Offset) (store.Found, bool, error) {
-		return p.shard.node.Store.FindTime(p.id, from, limit, ts)
-	})
+	return logReader{part: p}.offsetForTime(ts, limit)
+}
+
+// TryOffsetForTime is OffsetForTime that returns ErrCold instead of waiting for the bucket.
+func (p *Partition) TryOffsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
+	return logReader{part: p, noWait: true}.offsetForTime(ts, limit)
+}
+
+func (r logReader) offsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
+	return r.part.find(limit, func(from, limit record.Offset) (store.Found, bool, error) { return r.findTime(from, limit, ts) })
 }
 
 // MaxTimestamp returns the record with the largest timestamp below limit
-// (Kafka's ListOffsets -3). It may read the disk.
+// (Kafka's ListOffsets -3). It may read the disk and wait for the bucket.
 func (p *Partition) MaxTimestamp(limit record.Offset) (TimeOffset, error) {
-	return p.find(limit, func(from, limit record.Offset) (store.Found, bool, error) {
-		return p.shard.node.Store.FindMaxTime(p.id, from, limit)
-	})
+	return p.find(limit, logReader{part: p}.findMaxTime)
+}
+
+// TryMaxTimestamp is MaxTimestamp that returns ErrCold instead of waiting for the bucket.
+func (p *Partition) TryMaxTimestamp(limit record.Offset) (TimeOffset, error) {
+	return p.find(limit, logReader{part: p, noWait: true}.findMaxTime)
 }
 
 func (p *Partition) find(limit record.Offset, in func(from, limit record.Offset) (store.Found, bool, error)) (TimeOffset, error) {

@@ -14,9 +14,6 @@ import (
 // replica.Group.Expect.
 func (s *Shard) Expect(n int) { s.group.Expect(n) }
 
-// RunInBackground runs a function that may wait for a disk, outside the loop.
-func (s *Shard) RunInBackground(fn func()) { s.node.background.run(fn) }
-
 // Closed reports whether the node is closing.
 func (s *Shard) Closed() bool { return s.node.closed.Load() }
 
@@ -63,7 +60,7 @@ func (s *Shard) Proposer(id record.ShardID) Proposer { return s.node.Proposer(id
 // from any goroutine, so it uses none of the loop's state.
 func (s *Shard) Read(dst *store.Result, p *Partition, from, limit record.Offset, maxBytes int) error {
 	mark := dst.Mark()
-	err := s.node.Store.Read(dst, p.id, from, limit, maxBytes, true)
+	err := logReader{part: p}.read(dst, from, limit, maxBytes, true)
 	if err == nil {
 		err = filterDeleted(dst, p.holes.Load(), mark, from)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // Waiter is a long poll. It wakes once: when enough bytes were appended to its partitions, when
@@ -53,6 +54,8 @@ type Interest struct {
 	Seen record.Offset
 	// Stable means that this watermark was LastStable, not HighWatermark.
 	Stable bool
+	// Cold, if not nil, is the ErrCold that the last read returned. The end of that load wakes too.
+	Cold error
 }
 
 // NewWaiter returns a waiter that calls wake once for each Wait that is not canceled. wake runs
@@ -89,6 +92,9 @@ func (w *Waiter) Wait(parts []Interest, need int, timeout time.Duration) {
 			w.fire(generation)
 			return
 		}
+		if err := parts[i].Cold; err != nil {
+			w.fireWhenLoaded(err, generation)
+		}
 	}
 	if w.timer == nil {
 		w.timer = w.clock.AfterFunc(timeout, w.expire)
@@ -124,6 +130,10 @@ func (w *Waiter) fire(generation uint64) {
 	if generation&1 == 1 && w.generation.CompareAndSwap(generation, generation+1) {
 		w.wake()
 	}
+}
+
+func (w *Waiter) fireWhenLoaded(cold error, generation uint64) {
+	store.WhenLoaded(cold, func() { w.fire(generation) })
 }
 
 func (w *Waiter) expire() {

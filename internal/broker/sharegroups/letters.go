@@ -31,6 +31,8 @@ type transfer struct {
 	// records caches the dead-lettered records read so far; nil marks a record that no longer
 	// exists.
 	records map[record.Offset]*record.Record
+	// noWait makes reads return store.ErrCold instead of waiting for the bucket.
+	noWait bool
 }
 
 // sendLetters begins the next transfer, unless one is under way. c.mu is held.
@@ -43,7 +45,7 @@ func (h *handle) sendLetters() {
 		handle: h, settings: h.share.Settings(), deaths: slices.Clone(h.share.Set().Deaths(0, shard.MaxLetters)),
 		records: map[record.Offset]*record.Record{},
 	}
-	h.c.shard.Post(func() { h.c.Node.RunInBackground(t.run) }) // not under c.mu
+	h.c.shard.Post(func() { h.c.shard.RunRead(h.part, t.run) }) // not under c.mu
 }
 
 // source returns the pseudo partition id by which targets deduplicate the share's dead letters.
@@ -168,7 +170,7 @@ func (t *transfer) record(o record.Offset) (*record.Record, error) {
 	if rec, ok := t.records[o]; ok {
 		return rec, nil
 	}
-	var res shard.Result
+	res := shard.Result{NoWait: t.noWait}
 	defer res.Release()
 	err := t.part.Read(&res, o, t.part.HighWatermark(), 1, true)
 	if err == nil {

@@ -1,6 +1,7 @@
 package sharegroups
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -24,8 +25,10 @@ type reading struct {
 	memory int
 }
 
-// readBatches adds batches to dst within the memory bound; see shard.Partition.Read.
+// readBatches adds batches to dst within the memory bound; see shard.Partition.Read. It does not
+// wait for the bucket, because the share's other members wait for this read.
 func (r *reading) readBatches(from, to record.Offset, maxBytes int, minOne bool) error {
+	r.dst.NoWait = true
 	if r.dst.MaxBatch = 0; r.memory > 0 {
 		r.dst.MaxBatch = max(r.memory-r.dst.Size, 1)
 	}
@@ -36,7 +39,7 @@ func (r *reading) readBatches(from, to record.Offset, maxBytes int, minOne bool)
 // and which to skip.
 func (r *reading) fill(cmd *lease.Exchange, chosen []lease.Range) error {
 	end, err := r.read(chosen)
-	if err != nil {
+	if err != nil && (r.dst.Size == 0 || !errors.Is(err, store.ErrCold)) {
 		return err
 	}
 	batches, err := r.deliverable(chosen[0].First, end)
@@ -48,7 +51,7 @@ func (r *reading) fill(cmd *lease.Exchange, chosen []lease.Range) error {
 }
 
 // read reads the batches of the chosen records into dst, and returns the offset up to which it
-// has read them.
+// has read them, also after an error.
 func (r *reading) read(chosen []lease.Range) (end record.Offset, err error) {
 	want := r.want
 	for _, c := range chosen {
@@ -60,7 +63,7 @@ func (r *reading) read(chosen []lease.Range) (end record.Offset, err error) {
 			break
 		}
 		if err := r.readBatches(from, to, r.maxBytes-r.dst.Size, r.dst.Size == 0); err != nil {
-			return 0, err
+			return end, err
 		}
 		switch end = r.dst.Next; {
 		case end >= to:
@@ -70,7 +73,7 @@ func (r *reading) read(chosen []lease.Range) (end record.Offset, err error) {
 		}
 		// The next batch extends beyond the wanted records.
 		if err := r.readBatches(end, r.limit, 1, true); err != nil {
-			return 0, err
+			return end, err
 		}
 		if r.dst.Oversize > 0 {
 			return end, nil

@@ -1,10 +1,12 @@
 package sharegroups
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // Refusal says why the dead letters of a share group cannot leave a partition.
@@ -32,7 +34,8 @@ func (x *Shares) ShareRefusals(done func([]Refusal)) {
 			}
 			c.Node.RunInBackground(func() {
 				for j, t := range transfers {
-					if _, waiting[j].Reason = t.checkedLetter(t.deaths[0]); waiting[j].Reason != nil {
+					if _, err := t.checkedLetter(t.deaths[0]); err != nil && !errors.Is(err, store.ErrCold) {
+						waiting[j].Reason = err
 						found[i] = append(found[i], waiting[j])
 					}
 				}
@@ -55,6 +58,7 @@ func (c *component) oldestLetters() (waiting []Refusal, transfers []*transfer) {
 			waiting = append(waiting, Refusal{Group: h.group, Topic: t.Name, Waiting: x.Set().DeadLettering()})
 			transfers = append(transfers, &transfer{
 				handle: h, settings: x.Settings(), deaths: slices.Clone(x.Set().Deaths(0, 1)), records: map[record.Offset]*record.Record{},
+				noWait: true,
 			})
 		}
 	}

@@ -4,12 +4,14 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // Request holds a member's acknowledgements and the partitions to fetch from. Pass it to
@@ -30,6 +32,8 @@ type Request struct {
 	Memory, Oversize int
 
 	places []*place
+	// awaitsLoads is true during a wait for records from the bucket. Each wait has its own.
+	awaitsLoads *atomic.Bool
 }
 
 // Part is one partition of a Request.
@@ -52,6 +56,8 @@ type Part struct {
 	Records  *shard.Result
 
 	handle *handle
+	// cold is the store.ErrCold that kept the latest Exchange from acquiring records, or nil.
+	cold error
 }
 
 // Release ends a wait and frees the memory of the records. It may be called repeatedly, and
@@ -88,7 +94,7 @@ func (r *Request) plan(member string, config dynamic.GroupConfig) (steps []step)
 		p := &r.Parts[i]
 		p.releaseRecords()
 		cmd := lease.Exchange{Member: member, Acks: p.takeAcks()}
-		if p.Acquired = nil; p.Err != nil || left.records <= 0 && len(cmd.Acks) == 0 {
+		if p.Acquired, p.cold = nil, nil; p.Err != nil || left.records <= 0 && len(cmd.Acks) == 0 {
 			continue
 		}
 		p.Err = p.plan(&cmd, rulesOf(config, p.handle.queue.Load().Settings), &left)
@@ -150,6 +156,9 @@ func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
 	}
 	switch err := r.fill(cmd, chosen); {
 	case errors.Is(err, topic.ErrOffsetOutOfRange): // retention has overtaken the read
+		return nil
+	case errors.Is(err, store.ErrCold):
+		p.cold = err
 		return nil
 	case err != nil:
 		return err

@@ -68,7 +68,7 @@ func (o *Options) queueSettings(p *shard.Partition, done func(*lease.Settings)) 
 }
 
 // firstOffset returns where a group begins in a partition (share.auto.offset.reset). It may
-// read the disk.
+// read the disk and wait for the bucket.
 func (o *Options) firstOffset(group string, p *shard.Partition) (record.Offset, error) {
 	reset := o.Definitions.GroupConfig(group).Text("share.auto.offset.reset")
 	if reset == "earliest" {

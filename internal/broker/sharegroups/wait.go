@@ -3,9 +3,11 @@ package sharegroups
 import (
 	"container/list"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // waitList holds the fetches that wait for one share, the oldest first.
@@ -81,7 +83,11 @@ func (h *handle) offer() {
 // woken only then.
 func (r *Request) Wait(wake func()) {
 	for i := range r.Parts {
-		if p := &r.Parts[i]; p.Fetch && p.Err == nil {
+		switch p := &r.Parts[i]; {
+		case !p.Fetch || p.Err != nil:
+		case p.cold != nil: // the wait list would wake at once, because records are available
+			r.awaitLoad(p.cold, wake)
+		default:
 			at := &place{handle: p.handle, wake: wake}
 			r.places = append(r.places, at)
 			at.update((*waitList).add)
@@ -89,8 +95,26 @@ func (r *Request) Wait(wake func()) {
 	}
 }
 
+// awaitLoad calls wake when a load has ended, unless the wait has ended before.
+func (r *Request) awaitLoad(cold error, wake func()) {
+	if r.awaitsLoads == nil {
+		r.awaitsLoads = new(atomic.Bool)
+		r.awaitsLoads.Store(true)
+	}
+	waiting := r.awaitsLoads
+	store.WhenLoaded(cold, func() {
+		if waiting.Swap(false) {
+			wake()
+		}
+	})
+}
+
 // endWait leaves all wait lists, which lets the next fetch be woken.
 func (r *Request) endWait() {
+	if r.awaitsLoads != nil {
+		r.awaitsLoads.Store(false)
+		r.awaitsLoads = nil
+	}
 	for _, at := range r.places {
 		at.update((*waitList).remove)
 	}

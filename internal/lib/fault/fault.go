@@ -34,6 +34,10 @@ const (
 	AddAfterAbort
 	// TombstoneOverTier removes tombstones although older records of their keys are tiered (broker).
 	TombstoneOverTier
+	// ColdIsOutOfRange reports a tiered offset as out of range (broker).
+	ColdIsOutOfRange
+	// ColdIsCompacted skips tiered records, as if compaction had removed them (broker).
+	ColdIsCompacted
 	// MixCompacted repairs a compacted partition from two members' copies (replica).
 	MixCompacted
 	// BelowLogStart delivers records that were deleted (broker, store).
@@ -209,6 +213,7 @@ var names = [...]string{
 	"none", "ack-before-sync", "drop-tail", "lose-log", "recycle-early", "checkpoint-ahead", "skip-checksum",
 	"blind-scrubber", "repair-drops-run",
 	"evict-before-add", "gap-after-snapshot", "add-after-abort", "tombstone-over-tier",
+	"cold-is-out-of-range", "cold-is-compacted",
 	"mix-compacted",
 	"below-floor", "skip-dedup", "forget-dedup", "reorder-batches", "low-watermark", "high-watermark", "lose-offset",
 	"zombie-commit", "stale-read", "greedy-retention", "forget-vote", "poison-command", "lose-decision",

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"errors"
 	"math"
 	"slices"
 
@@ -73,7 +74,7 @@ func (ch *channel) consumeStream(queues []*queues.Queue, m *wire.BasicConsume, t
 		return err
 	}
 	from, err := start()
-	if broker.IsReported(err) { // corrupt data, which the node may repair
+	if broker.IsReported(err) || errors.Is(err, broker.ErrCold) { // the streamer tries again
 		s.start = start
 	} else if err != nil {
 		return err
@@ -81,6 +82,7 @@ func (ch *channel) consumeStream(queues []*queues.Queue, m *wire.BasicConsume, t
 	c := &consumer{ch: ch, tag: []byte(tag), queue: q, prefetch: ch.prefetch, stream: s}
 	c.setOptions(m)
 	s.reader = q.Read(from)
+	s.reader.NoWait = true // the streamer also serves the connection's other consumers
 	s.waiter = ch.server.opts.Broker.NewWaiter(func() { ch.streamer.add(c) })
 	ch.mu.Lock()
 	ch.consumers[tag] = c
@@ -130,7 +132,7 @@ func streamStart(q *queues.Queue, args wire.Table, where string, now int64) (sta
 // offsetAt returns the offset of the first record whose timestamp is at least ms. If no such
 // record lies below the given end offset, it returns the end offset.
 func offsetAt(p *shard.Partition, ms int64, end record.Offset) (record.Offset, error) {
-	found, err := p.OffsetForTime(ms, end)
+	found, err := p.TryOffsetForTime(ms, end)
 	if err != nil || found.Offset < 0 {
 		return end, err
 	}

@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -135,7 +136,12 @@ func (c *consumer) serve() (more bool) {
 	switch ok, err := c.fillStream(); {
 	case errors.Is(err, budget.ErrClosed): // the session is ending, and will schedule the consumer for cleanup
 		return false
-	case broker.IsReported(err): // corrupt data, which the node may repair
+	case errors.Is(err, broker.ErrCold):
+		loaded := s.reader.Skip()
+		loaded.Cold = err
+		s.waiter.Wait([]shard.Interest{loaded}, math.MaxInt, streamWaitTimeout)
+		return false
+	case broker.IsReported(err): // damage that the node may repair, or an outage of the bucket
 		s.waiter.Wait(nil, 1, streamRereadDelay)
 		return false
 	case err != nil:

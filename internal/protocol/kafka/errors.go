@@ -162,6 +162,7 @@ var codes = []struct {
 	{broker.ErrNoRoom, errKafkaStorageError},
 	{broker.ErrStorage, errKafkaStorageError},
 	{broker.ErrDamaged, errKafkaStorageError},
+	{broker.ErrBucket, errKafkaStorageError},
 
 	{broker.ErrUnknownTopic, errUnknownTopicOrPartition},
 	{broker.ErrUnknownTopicID, errUnknownTopicID},

@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"errors"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
@@ -18,6 +20,9 @@ import (
 // limit. Supports fetch sessions (KIP-227), leader epoch checks (KIP-320) and
 // divergence detection by last fetched epoch (KIP-595). read_committed stops at the
 // last stable offset and gets the aborted transactions in the returned range.
+//
+// A partition whose records are being loaded from the bucket has none yet, and the others are
+// answered meanwhile.
 //
 // The wait begins when all earlier requests of the connection are answered.
 // Known gaps: there is no nearer replica to send a client to; followers do not
@@ -67,6 +72,10 @@ type fetchFound struct {
 	// aborted lists the aborted transactions among the records that were read, for
 	// read_committed.
 	aborted []topic.Aborted
+	// cold is the broker.ErrCold of the read, or nil. bucketFailed means that the code is for
+	// broker.ErrBucket. It does not end the wait, so clients do not spin during an outage.
+	cold         error
+	bucketFailed bool
 }
 
 func (s *Server) fetchCall() *fetchCall {
@@ -228,7 +237,7 @@ func (f *fetchCall) read() (ready bool) {
 		f.readReserved(p, maxBytes-size, size == 0)
 		size += p.found.result.Size
 		// Do not wait if records were left out because of a limit.
-		ready = ready || p.found.code != errNone || p.found.diverges || p.found.result.More
+		ready = ready || p.found.code != errNone && !p.found.bucketFailed || p.found.diverges || p.found.result.More
 	}
 	f.records.Resize(size)
 	return f.lacks == 0 && (ready || readable == 0 || size >= min(f.minBytes, max(maxBytes, 1)))
@@ -266,13 +275,19 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 	if a.diverges || from >= limit || maxBytes <= 0 && !first {
 		return
 	}
-	if err := p.partition.Read(&a.result, from, limit, maxBytes, first); err != nil {
+	a.result.NoWait = true
+	switch err := p.partition.Read(&a.result, from, limit, maxBytes, first); {
+	case err == nil:
+		if f.committed() && a.result.Size > 0 {
+			a.aborted = p.partition.Aborted(a.aborted, from, a.result.Next)
+		}
+	case errors.Is(err, broker.ErrCold):
+		a.cold = err
+	case errors.Is(err, broker.ErrBucket):
+		a.code, a.bucketFailed = codeOf(err), true
+	default:
 		a.code = codeOf(err)
 		a.highWatermark, a.lastStable, a.logStart = -1, -1, -1
-		return
-	}
-	if f.committed() && a.result.Size > 0 {
-		a.aborted = p.partition.Aborted(a.aborted, from, a.result.Next)
 	}
 }
 
@@ -315,7 +330,7 @@ func (f *fetchCall) wait(timeout time.Duration) {
 			seen = p.found.lastStable
 		}
 		interests = append(interests, shard.Interest{
-			Partition: p.partition, Seen: record.Offset(seen), Stable: f.committed(),
+			Partition: p.partition, Seen: record.Offset(seen), Stable: f.committed(), Cold: p.found.cold,
 		})
 	}
 	s.interests = interests

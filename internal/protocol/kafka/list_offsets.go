@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -18,8 +20,9 @@ import (
 //	-1      the end (the last stable offset for read_committed)
 //	-2      the log start offset
 //	-3      the record with the largest timestamp (version 7)
-//	-4      the first local offset, which is the log start offset (version 8)
-//	-5, -6  always offset -1: there is no tiered storage (versions 9 and 11)
+//	-4      the first offset on this node's disk (version 8)
+//	-5      the last tiered offset, or -1 if no record is tiered (version 9)
+//	-6      the offset after that one, or -1 if no record is tiered (version 11)
 //
 // A partition with the tagged field of wire.SetAppendTime gets, besides its answer, the time at
 // which the record at that field's offset was appended.
@@ -117,17 +120,22 @@ func (c *call) listOffset(p *shard.Partition, req *kmsg.ListOffsetsRequest,
 
 // lookUp finds the offset that a timestamp stands for, below limit.
 func lookUp(p *shard.Partition, timestamp int64, limit record.Offset) (shard.TimeOffset, error) {
-	nothing := shard.TimeOffset{Offset: -1, Timestamp: -1, Epoch: -1}
+	at := func(o record.Offset) (shard.TimeOffset, error) {
+		return shard.TimeOffset{Offset: o, Timestamp: -1, Epoch: p.EpochAt(o)}, nil
+	}
 	switch timestamp {
 	case latestTimestamp:
 		return shard.TimeOffset{Offset: limit, Timestamp: -1, Epoch: p.Epoch()}, nil
-	case earliestTimestamp, earliestLocalTimestamp:
-		logStart := p.LogStartOffset()
-		return shard.TimeOffset{Offset: logStart, Timestamp: -1, Epoch: p.EpochAt(logStart)}, nil
+	case earliestTimestamp:
+		return at(p.LogStartOffset())
+	case earliestLocalTimestamp:
+		return at(p.LocalStart())
 	case maxTimestamp:
 		return p.MaxTimestamp(limit)
-	case latestTieredTimestamp, earliestPendingUpload:
-		return nothing, nil
+	case latestTieredTimestamp:
+		return at(p.TieredEnd() - 1)
+	case earliestPendingUpload:
+		return at(cmp.Or(p.TieredEnd(), -1))
 	default:
 		return p.OffsetForTime(timestamp, limit)
 	}

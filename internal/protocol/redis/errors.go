@@ -30,6 +30,7 @@ var errorCodes = []struct {
 	{broker.ErrNotLeader, "READONLY another node leads this stream"},
 	{broker.ErrClosed, "LOADING the server is stopping"},
 	{broker.ErrBusy, "TRYAGAIN the server is busy"},
+	{broker.ErrBucket, "TRYAGAIN these entries are in object storage, which cannot be read at the moment"},
 	{broker.ErrDiskFull, "MISCONF the disk is full: nothing is written until it has room"},
 	{broker.ErrNoRoom, "MISCONF the disk might have no room for this"},
 	{broker.ErrMemoryLow, "OOM command not allowed when used memory > 'maxmemory'."},

@@ -86,7 +86,7 @@ func (w *windowTrimmer) startRound(e *environment, now, interval int64) {
 
 // search moves w.expired on by one read, and reports whether another is needed.
 func (w *windowTrimmer) search(p *shard.Partition, keys *format.Spec) (more bool) {
-	var result shard.Result
+	result := shard.Result{NoWait: true} // the worker also runs other tasks
 	defer result.Release()
 	kept := record.Offset(math.MaxInt64)
 	from, end := max(w.expired, p.LogStartOffset()), p.LastStable()

@@ -23,6 +23,7 @@ func (c *census) truncated() bool { return c.read >= deadLettersAtOnce || c.byte
 func takeCensus(target *queues.Queue, published, held int64) *census {
 	c := &census{at: time.Now(), published: published, held: held, bySource: map[string]int64{}}
 	r := target.Browse(0)
+	r.NoWait = true
 	defer r.Close()
 	for !c.truncated() {
 		if more, err := r.Fill(); !more || err != nil {

@@ -116,6 +116,7 @@ func (h *history) followDeadLetters() {
 			t.next = end - deadLettersAtOnce
 		}
 		r := t.queue.Browse(t.next)
+		r.NoWait = true // a sample must not wait for the bucket
 		for more, err := r.Fill(); more && err == nil; more, err = r.Fill() {
 			for rec := r.Take(); rec != nil; rec = r.Take() {
 				h.countDeadLetter(t, rec)
