@@ -19,18 +19,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// openBroker runs a broker on a store in fs, until the returned function is called.
-func openBroker(tb testing.TB, fs vfs.FS) (b *broker.Broker, st *store.Store, end func()) {
+// openBroker runs a broker on a store in fs, until the returned function is called. adjust may be
+// nil.
+func openBroker(tb testing.TB, fs vfs.FS, adjust func(*broker.Options)) (b *broker.Broker, st *store.Store, end func()) {
 	tb.Helper()
 	st, err := store.Open(store.Options{FS: fs, Dir: "data", WALFileSize: 4 << 20})
 	if err != nil {
 		tb.Fatal(err)
 	}
 	host := replica.New(replica.Options{Node: 1, Store: st, Fatal: func(err error) { tb.Error(err) }})
-	b, err = broker.Open(broker.Options{
-		Store: st, Host: host, Shards: 3, AutoCreate: true, Policy: access.Policy{Insecure: true},
-	})
-	if err != nil {
+	o := broker.Options{Store: st, Host: host, Shards: 3, AutoCreate: true, Policy: access.Policy{Insecure: true}}
+	if adjust != nil {
+		adjust(&o)
+	}
+	if b, err = broker.Open(o); err != nil {
 		tb.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -67,6 +69,7 @@ type rig struct {
 	broker  *broker.Broker
 	store   *store.Store
 	fs      vfs.FS
+	options func(*broker.Options)
 	end     func() // closes the broker
 }
 
@@ -81,7 +84,7 @@ func newRig(tb testing.TB, set ...func(*Server)) *rig {
 // begin opens a broker and a connection to it.
 func (r *rig) begin(tb testing.TB, set ...func(*Server)) {
 	tb.Helper()
-	b, st, end := openBroker(tb, r.fs)
+	b, st, end := openBroker(tb, r.fs, r.options)
 	s := New(Options{Broker: b, Access: b, Logger: slog.New(slog.DiscardHandler)})
 	for _, f := range set {
 		f(s)
