@@ -41,6 +41,12 @@
 // skip absent records, as compaction requires. So a partition must have no other gap from its local
 // log start offset on, and every read or search below that offset fails with ErrNotLocal.
 //
+// # Tiered records
+//
+// Export encodes a range of a partition as an object for the bucket (package bucket). Tiered reads
+// a partition across its objects and the local files. It gets the objects' blocks from the node's
+// Cold, which loads them and caches them (package blockcache).
+//
 // # Damage
 //
 // Damage lists the files in which a reader, a rewrite, Scrub or Open has found damage. A
