@@ -64,6 +64,7 @@ func (s *Server) becomeSoleVoter(ctx context.Context, st *store.Store, folder *m
 	if err != nil {
 		return refuseData(s.opts.Config.Data.Dir, err)
 	}
+	b.Tiers.Close() // the recovery leaves object storage alone
 	running, halt := context.WithCancel(context.Background())
 	var all sync.WaitGroup
 	all.Go(func() { host.Run(running) })

@@ -81,7 +81,7 @@ func TestOneMechanicalName(t *testing.T) {
 		"kafka.listen": "127.0.0.1:7", "amqp.listen": "localhost:7", "http.listen": "[::1]:7", "aws.listen": "localhost:7", "aws.tls-listen": "127.0.0.1:8", "redis.listen": "localhost:7", "redis.tls-listen": "127.0.0.1:8", "kafka.advertise": "host:7", "kafka.tls-advertise": "host:7",
 		"kafka.tls-listen": "127.0.0.1:8", "amqp.tls-listen": "127.0.0.1:8", "http.tls-listen": "127.0.0.1:8", "amqp.tls-login-from": "common_name", "amqp.product-version": "4.0.5",
 		"cluster.listen": "10.0.0.1:7633", "cluster.advertise": "host:7633", "cluster.seeds": "host:7,other:7",
-		"log.level": "error", "log.format": "json", "kafka.auto-create-topics": "false", "disk.warn-free": "3GiB", "kafka.tls-principal-mapping": "DEFAULT",
+		"log.level": "error", "log.format": "json", "tier.credentials": "role", "tier.cache-bytes": "3MiB", "kafka.auto-create-topics": "false", "disk.warn-free": "3GiB", "kafka.tls-principal-mapping": "DEFAULT",
 		"tracing.endpoint": "http://localhost:7", "sql.listen": "localhost:7", "sql.tls-listen": "127.0.0.1:8", "registry.listen": "localhost:7", "registry.tls-listen": "127.0.0.1:8", "http.oidc-issuer": "https://a", "http.oidc-console-url": "https://b", "http.oidc-group-users": "a=b",
 	}
 	seen := map[string]string{}
@@ -123,6 +123,10 @@ func TestOneMechanicalName(t *testing.T) {
 		switch s.key {
 		case "cluster.seeds":
 			needs = []string{"--cluster-secret-file=x"}
+		case "tier.access-key":
+			needs = []string{"--tier-secret-key-file=x"}
+		case "tier.secret-key-file":
+			needs = []string{"--tier-access-key=x"}
 		case "cluster.replace":
 			needs = []string{"--cluster-join=x"}
 		}
@@ -200,6 +204,8 @@ func TestRefusals(t *testing.T) {
 		{"seeds that are none", "", nil, []string{"--cluster-seeds=a:1,,b:1"}, "is not a list of host:port"},
 		{"two ways to join", "", nil, []string{"--cluster-seeds=a:1", "--cluster-secret-file=x", "--cluster-join=x"}, "not by both"},
 		{"who replaces nobody", "", nil, []string{"--cluster-replace=2"}, "only a joining node"},
+		{"half a key", "", nil, []string{"--tier-access-key=a"}, "set both or neither"},
+		{"a role with keys", "", nil, []string{"--tier-credentials=role", "--tier-access-key=a", "--tier-secret-key-file=b"}, "a role needs no keys"},
 		{"no such file", "", []string{"POLYLOG_CONFIG=/nowhere/polylog.yaml"}, nil, "/nowhere/polylog.yaml: no such file"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
