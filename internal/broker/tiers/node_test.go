@@ -143,6 +143,10 @@ func (n *node) wantWhole(p *shard.Partition) {
 	if got := len(n.Values(p, local)); got != int(p.HighWatermark()-local) {
 		n.t.Fatalf("there are %d records from %d to %d", got, local, p.HighWatermark())
 	}
+	all, err := brokertest.ReadValues(p, p.LogStartOffset())
+	if err != nil || len(all) != int(p.HighWatermark()-p.LogStartOffset()) {
+		n.t.Fatalf("a consumer reads %d records from %d to %d: %v", len(all), p.LogStartOffset(), p.HighWatermark(), err)
+	}
 	if err := n.Store.Read(new(store.Result), p.ID(), local-1, local, 1, true); local > p.LogStartOffset() && !errors.Is(err, store.ErrNotLocal) {
 		n.t.Fatalf("reading an evicted record from the store: %v", err)
 	}

@@ -153,6 +153,7 @@ func TestDeleting(t *testing.T) {
 	n.Advance(3 * time.Second)
 	all := len(p.Tiered())
 	p.DeleteRecords(nil, p.Tiered()[1].Last, func(record.Offset, error) {})
+	n.Settle()
 	want := func(when string, stored int, released int64) {
 		t.Helper()
 		if s := n.Tiers.Status(); n.stored() != stored || s.Released != released {

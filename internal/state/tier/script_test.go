@@ -27,7 +27,8 @@ type checkpoint map[string][]byte
 func (c checkpoint) restore(t *testing.T, from, to pagedState) {
 	t.Helper()
 	from.Freeze()
-	for !from.EncodePages(func(key, value []byte) { c[string(key)] = value }, func() bool { return false }) {
+	for done := false; !done; {
+		done = from.EncodePages(func(key, value []byte) { c[string(key)] = value }, func() bool { return false })
 	}
 	maps.DeleteFunc(c, func(_ string, value []byte) bool { return value == nil })
 	for key, value := range c {
