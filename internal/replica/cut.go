@@ -229,7 +229,7 @@ func (c *groupCutting) durable() {
 // compactTo returns how far a checkpoint taken now may compact the log. The sole member of a
 // group keeps no entries. A member of a replicated group keeps a few, for members that lag
 // briefly, and a leader keeps a bounded amount more for members that it knows to lag. Entries
-// that the store must discard for a repair are never kept.
+// that the store must discard for a repair are never kept. The backup may keep more (backup.go).
 func (g *Group) compactTo() record.Index {
 	to := g.Applied()
 	if !g.alone() {
@@ -241,7 +241,7 @@ func (g *Group) compactTo() record.Index {
 	if r := g.host.repairs; r != nil {
 		to = max(to, min(g.Applied(), r.store.CompactAtLeast(g.id)))
 	}
-	return max(to, g.cut.compacted)
+	return max(g.keepForBackup(to), g.cut.compacted)
 }
 
 // slowest returns the index after which the slowest other member still needs the log.

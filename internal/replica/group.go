@@ -62,6 +62,7 @@ type Group struct {
 
 	leading
 	handing *handOver
+	pause   pause
 	// restTicks is the number of ticks before this member may campaign again (see abdicate).
 	restTicks int
 	peerTicks int // ticks until Status.Peers is refreshed
@@ -73,6 +74,7 @@ type Group struct {
 	replicated     replicated
 	cut            groupCut
 	offers         []offer
+	openBases      int // BaseReaders that are not closed
 	incoming
 	comparisons
 }
@@ -211,6 +213,9 @@ func (g *Group) settle() {
 		}
 	}
 	g.goOnHandingOver()
+	if g.pause.done != nil {
+		g.confirmLogEnd()
+	}
 	g.armDeadline()
 	g.tryInstall()
 	g.loop.startTicks()

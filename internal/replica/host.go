@@ -63,6 +63,7 @@ type Host struct {
 	tune      tuning
 	alone     bool        // see Options
 	histories func() bool // see AllowHistories
+	backup    Backup      // nil until SetBackup
 
 	loops  []*loop
 	bytes  atomic.Int64 // total size of all groups' unanswered proposals

@@ -141,6 +141,20 @@ const (
 	pageSessionIdle = 10 * time.Second
 )
 
+// Limits of the backup.
+const (
+	// maxBackupLogBytes is how far back in the WAL a group keeps entries for the backup, but at
+	// most the disk's size divided by backupDiskShare. Each start reads that much.
+	maxBackupLogBytes = 4 << 30
+	backupDiskShare   = 4
+	// maxBackupLogEntries bounds the entries that one group keeps for the backup, because each
+	// takes memory.
+	maxBackupLogEntries = 1 << 18
+	// restoredTerms is added to a restored group's term. Kafka's clients then see a leader epoch
+	// above any that the lost cluster reached after the cut, and notice the truncation.
+	restoredTerms = 1000
+)
+
 // tuning holds the limits that tests override.
 type tuning struct {
 	// entryBytes is the size at which no more proposals are added to an entry.

@@ -201,7 +201,7 @@ func (g *Group) propose() {
 func (g *Group) mayPropose() bool {
 	t, flying := &g.host.tune, len(g.inFlight)
 	switch {
-	case g.members.asked != nil || g.handing != nil:
+	case g.members.asked != nil || g.handing != nil || g.pause.timer != nil:
 		return false
 	case flying == 0:
 		return true
@@ -241,7 +241,7 @@ func (g *Group) gather() *batch {
 // It returns false if Raft dropped the entry.
 func (g *Group) proposeBatch(b *batch) bool {
 	now, mono := g.logTime()
-	body := appendEntryHeader(g.newBody(b), now, g.clock.Holding())
+	body := appendEntryHeader(g.newBody(b), now, g.holdsExpiry())
 	if b.bulk && g.splicer != nil {
 		body, b.splices = g.splicer.Splice(body, b.splices, now, b.proposals)
 	} else {

@@ -67,8 +67,8 @@ type Entry struct {
 	Term  record.Term
 	// Now is the log time of everything in the entry.
 	Now record.LogTime
-	// Hold is set if log time has recently jumped by more than an hour: expiry and retention
-	// must delete nothing in this entry.
+	// Hold is set if log time has recently jumped by more than an hour, or if the cluster is
+	// paused after a restore: expiry and retention must delete nothing in this entry.
 	Hold bool
 	// Data is the body that Encode returned.
 	Data []byte

@@ -31,14 +31,24 @@ func (g *Group) resetReplicated(limit record.LogTime) {
 	if g.alone() {
 		g.replicated.until = math.MaxInt64
 	}
-	g.log.log.KeepTombstones(g.replicated.until)
+	g.keepTombstones()
+}
+
+// keepTombstones tells the store which tombstones to keep. While a base is being copied it keeps
+// all of them, because the base may already hold the records that they delete.
+func (g *Group) keepTombstones() {
+	from := g.replicated.until
+	if g.openBases > 0 {
+		from = 0
+	}
+	g.log.log.KeepTombstones(from)
 }
 
 // raiseReplicated notes that every member has all entries before a log time.
 func (g *Group) raiseReplicated(t record.LogTime) {
 	if t > g.replicated.until {
 		g.replicated.until = t
-		g.log.log.KeepTombstones(t)
+		g.keepTombstones()
 	}
 }
 

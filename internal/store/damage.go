@@ -220,9 +220,12 @@ func (s *Store) RetireDamaged() (checkpointDue bool) {
 // Recovery reads every WAL file from the oldest retained entry of any group onward, and none of
 // those files can be freed. So no group may keep entries in or before a damaged file, or more
 // than maxLogBytes before the end of the WAL.
-func (s *Store) CompactAtLeast(g record.ShardID) (to record.Index) {
+func (s *Store) CompactAtLeast(g record.ShardID) record.Index { return s.CompactBeyond(g, maxLogBytes) }
+
+// CompactBeyond is CompactAtLeast with the given number of bytes in place of maxLogBytes.
+func (s *Store) CompactBeyond(g record.ShardID, bytes int64) (to record.Index) {
 	active := uint64(s.wal.Active())
-	last := active - min(active, uint64(max(maxLogBytes/s.o.WALFileSize, 1))+1)
+	last := active - min(active, uint64(max(bytes/s.o.WALFileSize, 1))+1)
 	for _, d := range s.damaged.list() {
 		if d.id.Level == 0 {
 			last = max(last, d.id.Num)

@@ -206,6 +206,16 @@ const (
 	FlushUncommitted
 	// MarkOvertakesRows lets a source's progress mark count records that it has not read yet (sql/exec).
 	MarkOvertakesRows
+	// CutUnchecked accepts a cut although a log has grown during the pause (replica).
+	CutUnchecked
+	// BaseValidTooEarly uses a base for cuts that were taken while it was copied (cluster/backup).
+	BaseValidTooEarly
+	// DeleteUnderBackup deletes tiered objects that a kept cut needs (cluster/backup).
+	DeleteUnderBackup
+	// CopyDeletes lets a restored copy delete objects of the original's timeline (cluster/backup).
+	CopyDeletes
+	// TwoOwners ignores the manifests of another cluster in the same timeline (cluster/backup).
+	TwoOwners
 	end
 )
 
@@ -232,6 +242,7 @@ var names = [...]string{
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",
 	"resend-abandoned", "forward-commit", "reuse-schema-id",
 	"ignore-epoch", "accept-repeat", "half-commit", "flush-uncommitted", "mark-overtakes-rows",
+	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners",
 }
 
 // String returns the bug's name.
