@@ -4,6 +4,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/backup"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -75,6 +76,11 @@ func (m *machine) listComponents() []component {
 		reset:   func() shard.Section { m.tierLocation = tier.NewLocation(); return m.tierLocation },
 		apply:   m.applyTierLocation,
 		publish: m.publishTierSetting,
+	}, {
+		kind:    shard.KindBackup,
+		reset:   func() shard.Section { m.backup = backup.New(); return m.backup },
+		apply:   m.applyBackup,
+		publish: m.publishBackup,
 	}, {
 		kind:    shard.KindMember,
 		reset:   func() shard.Section { m.members = member.New(); return m.members },

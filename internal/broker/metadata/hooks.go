@@ -66,6 +66,9 @@ func (h Hooks) DeleteUnused(queue *shard.Topic, used func() bool) {
 	})
 }
 
+// HoldsExpiry reports whether the cluster is paused after a restore.
+func (h Hooks) HoldsExpiry() bool { return h.meta.Backup().Paused }
+
 // Owner returns the route.Owner for a session of this node, or with 0 for the node's
 // incarnation.
 func (h Hooks) Owner(session uint64) route.Owner { return h.meta.owner(session) }

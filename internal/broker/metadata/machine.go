@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/backup"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -41,6 +42,7 @@ type machine struct {
 	relations *relation.State
 	// tierLocation is the cluster's object storage.
 	tierLocation *tier.Location
+	backup       *backup.State
 	// members holds the nodes and the placement of shards.
 	members *member.State
 	pages   shard.Pages
@@ -163,6 +165,9 @@ func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 		i := slices.IndexFunc(m.components, func(c component) bool { return c.kind == kind })
 		if i < 0 {
 			return fmt.Errorf("%w: command of unknown kind %d", shard.ErrBody, kind)
+		}
+		if kind != shard.KindBackup {
+			m.meta.backup.lastChange.Store(uint64(e.Index))
 		}
 		if err := m.components[i].apply(e.Now, payload); err != nil {
 			return err

@@ -62,6 +62,7 @@ type Metadata struct {
 	// tierSetting and tierWatcher belong to TierSetting and WatchTierSetting.
 	tierSetting atomic.Pointer[tier.Setting]
 	tierWatcher atomic.Pointer[func()]
+	backup      publishedBackup
 	// partitionGuard is nil until GuardPartitions is called.
 	partitionGuard atomic.Pointer[PartitionGuard]
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has

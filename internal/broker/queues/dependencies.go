@@ -112,6 +112,8 @@ type Definitions interface {
 	// DeleteUnused deletes a queue if used() still returns false when the metadata group calls
 	// it. Failures are not reported.
 	DeleteUnused(queue *shard.Topic, used func() bool)
+	// HoldsExpiry reports whether idle queues must be kept for now.
+	HoldsExpiry() bool
 	// Owner returns the owner identity of a session of this node or, if its
 	// number is 0, of this incarnation of the node.
 	Owner(session uint64) route.Owner

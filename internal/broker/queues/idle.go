@@ -75,7 +75,7 @@ func (x *Queues) checkExpiry(q *Queue) {
 		q.idle.watched.Store(false)
 		return
 	}
-	if q.Stats().Consumers > 0 || !q.decidesExpiry() {
+	if q.Stats().Consumers > 0 || !q.decidesExpiry() || x.definitions.HoldsExpiry() {
 		q.idle.used.Store(int64(x.node.Clock.Mono()))
 	}
 	idle := (int64(x.node.Clock.Mono()) - q.idle.used.Load()) / int64(time.Millisecond)

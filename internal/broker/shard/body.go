@@ -52,6 +52,7 @@ const (
 	KindRelation  Kind = 44 // relation.Change, in the metadata group
 
 	KindTierLocation Kind = 45 // tier.LocationCommand, in the metadata group
+	KindBackup       Kind = 46 // backup.Command, in the metadata group
 )
 
 // ofMetadata reports whether commands of this kind are for the metadata group. All others are

@@ -73,6 +73,10 @@ type (
 	// SetLevelAlone is SetLevel for a node that is in no cluster. Errors: ErrFounded,
 	// ErrInvalid.
 	SetLevelAlone struct{ Level uint32 }
+
+	// Dissolve forgets the nodes, the placements, the invitations and the authority, so that a
+	// node that was restored from a backup is in no cluster. The feature level stays.
+	Dissolve struct{}
 )
 
 func (*Found) command()         {}
@@ -84,6 +88,7 @@ func (*Retire) command()        {}
 func (*SetLevel) command()      {}
 func (*Abandon) command()       {}
 func (*SetLevelAlone) command() {}
+func (*Dissolve) command()      {}
 
 // The first byte of a logged command. They are part of the log's format: never
 // change one, and give a new form a new number.
@@ -97,7 +102,9 @@ const (
 	kindSetLevel = 7
 	kindAbandon  = 8
 
-	kindSetLevelAlone = 9 // since feature level 2
+	// Since feature level 2.
+	kindSetLevelAlone = 9
+	kindDissolve      = 10
 )
 
 func (i *Info) appendTo(dst []byte) []byte {
@@ -196,6 +203,9 @@ func (c *SetLevelAlone) AppendTo(dst []byte) []byte {
 	return codec.AppendUvarint(append(dst, kindSetLevelAlone), c.Level)
 }
 
+// AppendTo implements Command.
+func (*Dissolve) AppendTo(dst []byte) []byte { return append(dst, kindDissolve) }
+
 // DecodeCommand decodes a command without validating its fields: Apply rejects invalid input
 // identically on every replica, and such input must not look like log corruption. It does not
 // retain b.
@@ -219,6 +229,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &SetLevel{uint32(r.Uvarint(math.MaxUint32))}
 	case kindSetLevelAlone:
 		cmd = &SetLevelAlone{uint32(r.Uvarint(math.MaxUint32))}
+	case kindDissolve:
+		cmd = &Dissolve{}
 	case kindAbandon:
 		cmd = &Abandon{readNode(&r)}
 	default:

@@ -156,6 +156,9 @@ func (s *Snapshot) Authority() Authority { return s.authority }
 // FeatureLevel returns the feature level at which all replicas apply entries, starting at 1.
 func (s *Snapshot) FeatureLevel() uint32 { return max(s.level, 1) }
 
+// LastNode returns the highest node id that has been assigned, 0 before the cluster is founded.
+func (s *Snapshot) LastNode() record.NodeID { return s.last }
+
 // Node returns a node, retired or not, nil if there is none of this id.
 func (s *Snapshot) Node(id record.NodeID) *Node { return s.nodes[id] }
 

@@ -77,10 +77,15 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, now.founder), now.last)
 		return codec.AppendUvarint(codec.AppendUvarint(dst, now.revision), now.level), true
 	case pageNode:
-		return now.nodes[record.NodeID(k.id)].appendTo(dst), true
+		if n := now.nodes[record.NodeID(k.id)]; n != nil {
+			return n.appendTo(dst), true
+		}
+		return nil, false
 	case pagePlace:
-		p := now.places[record.ShardID(k.id)]
-		return p.appendTo(dst), true
+		if p := now.places[record.ShardID(k.id)]; p != nil {
+			return p.appendTo(dst), true
+		}
+		return nil, false
 	default:
 		i, ok := s.snapshot.invitations[k.hash]
 		return codec.AppendUvarint(codec.AppendVarint(dst, i.until), i.node), ok

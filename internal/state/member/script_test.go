@@ -50,6 +50,8 @@ func (w *world) run(c *script.Command) string {
 		return w.apply(&Retire{node})
 	case "abandon":
 		return w.apply(&Abandon{node})
+	case "dissolve":
+		return w.apply(&Dissolve{})
 	case "level-alone":
 		return w.apply(&SetLevelAlone{uint32(c.Int("to", 1))})
 	case "level":

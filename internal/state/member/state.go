@@ -3,6 +3,7 @@ package member
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/page"
@@ -50,6 +51,9 @@ func (s *State) Apply(now record.LogTime, cmd Command) (Result, error) {
 		return Result{}, s.found(cmd)
 	case *SetLevelAlone:
 		return Result{}, s.setLevelAlone(cmd.Level)
+	case *Dissolve:
+		s.dissolve()
+		return Result{}, nil
 	}
 	if !s.snapshot.Founded() {
 		return Result{}, ErrNotFounded
@@ -291,6 +295,20 @@ func (s *State) abandon(cmd *Abandon) error {
 		}
 	}
 	return nil
+}
+
+func (s *State) dissolve() {
+	old := s.snapshot
+	for _, id := range slices.Sorted(maps.Keys(old.nodes)) {
+		s.pages.Touch(pageKey{kind: pageNode, id: uint64(id)})
+	}
+	for _, id := range slices.Sorted(maps.Keys(old.places)) {
+		s.pages.Touch(pageKey{kind: pagePlace, id: uint64(id)})
+	}
+	for _, hash := range s.outdated(math.MaxInt64) {
+		s.pages.Touch(pageKey{kind: pageInvitation, hash: hash})
+	}
+	s.root(func(next *Snapshot) { *next = Snapshot{level: old.level, invitations: map[[32]byte]invitation{}} })
 }
 
 func (s *State) retire(cmd *Retire) error {
