@@ -56,7 +56,7 @@ var (
 	// goroutine.
 	simulated = []string{
 		"internal/record", "internal/lib/page", "internal/lib/amqpdata", "internal/store", "internal/replica", "internal/state",
-		"internal/broker", "internal/protocol", "internal/bridge/job",
+		"internal/broker", "internal/protocol", "internal/bridge/job", "internal/cluster/backup",
 	}
 	// belowProtocols are the layers below the protocols, which must not use the network
 	// themselves.

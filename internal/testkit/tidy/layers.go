@@ -44,7 +44,7 @@ var layers = []layer{
 		"internal/lib/immutable", "internal/lib/ipaddr", "internal/lib/regex", "internal/lib/kafkaconfig",
 	}},
 	{folder: "internal/broker", order: []string{"shard deadletter", "*", "."}},
-	{folder: "internal/cluster", order: []string{"transport", "membership"}},
+	{folder: "internal/cluster", order: []string{"transport backup", "membership"}},
 	{folder: "internal/security", order: []string{"*"}},
 	{folder: "internal/protocol", order: []string{"listen", "aws", "*"}},
 	{folder: "internal/bridge", order: []string{"link", "*"}},

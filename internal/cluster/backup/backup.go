@@ -1,0 +1,251 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	state "github.com/polylog-mq/polylog/internal/state/backup"
+	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/store/bucket"
+)
+
+// Options holds the dependencies and settings of a node's backup. The first six are required.
+type Options struct {
+	Broker *broker.Broker
+	Host   *replica.Host
+	Store  *store.Store
+	Clock  clock.Clock
+	Logger *slog.Logger
+	// Open returns the bucket at a URL, with this node's credentials. It must not block.
+	Open func(url string) (bucket.Bucket, error)
+	// Send passes a message to Backup.Received on another node. It must not block, and may lose
+	// the message. It is needed only in a cluster.
+	Send func(to record.NodeID, message []byte)
+	// Rand is the source of ids. Only Step reads it. Default: crypto/rand.Reader.
+	Rand io.Reader
+	// Interval and Retention default to DefaultInterval and DefaultRetention.
+	Interval, Retention time.Duration
+	// Key, if not nil, encrypts the metadata group's objects. It has 32 bytes, for AES-256.
+	Key []byte
+	// SecretsKey is the key of the access keys' secrets. It is backed up only with a Key.
+	SecretsKey []byte
+}
+
+// Backup is one node's part of the backup. It does nothing until the cluster has a bucket. All
+// methods may be called from any goroutine, but Step, Run and Close not concurrently.
+type Backup struct {
+	o          Options
+	meta       *metadata.Metadata
+	encryption encryption
+	// streams has one element per group, in order, so the metadata group is the first.
+	streams []*stream
+	wake    chan struct{}
+
+	// Only Step uses these fields.
+	leader *leader // nil unless this node leads the metadata group
+	uploads
+
+	mu      sync.Mutex
+	inbox   []func()
+	closed  bool
+	url     string // of b.bucket
+	bucket  bucket.Bucket
+	attempt *attempt
+	// failures holds the last error of each activity that has not succeeded since.
+	failures map[string]error
+	// behindSince is when a change was first seen that is in no manifest, on the monotonic clock.
+	// It is valid while behind is set; behindCut is the newest cut at that time.
+	behind      bool
+	behindSince time.Duration
+	behindCut   uint64
+}
+
+// New returns a node's backup and connects it to the host and the tiers. The broker must be open,
+// and the host must not have run yet.
+func New(o Options) (*Backup, error) {
+	o.Interval, o.Retention = cmp.Or(o.Interval, DefaultInterval), cmp.Or(o.Retention, DefaultRetention)
+	o.Rand = cmp.Or(o.Rand, rand.Reader)
+	e, err := newEncryption(o.Key)
+	if err != nil {
+		return nil, err
+	}
+	b := &Backup{o: o, meta: o.Broker.Metadata, encryption: e, wake: make(chan struct{}, 1), failures: map[string]error{}}
+	for _, id := range append([]record.ShardID{record.MetadataShard}, o.Broker.Shards()...) {
+		b.streams = append(b.streams, &stream{id: id, group: o.Host.Group(id)})
+	}
+	o.Host.SetBackup(b)
+	o.Broker.Tiers.SetGuard(b)
+	return b, nil
+}
+
+// stream returns a group's stream, or nil if there is no such group.
+func (b *Backup) stream(g record.ShardID) *stream {
+	i, ok := slices.BinarySearchFunc(b.streams, g, func(s *stream, g record.ShardID) int { return cmp.Compare(s.id, g) })
+	if !ok {
+		return nil
+	}
+	return b.streams[i]
+}
+
+// NeedsLogAfter implements replica.Backup. A leader needs what it has not uploaded. Any other
+// member needs what the latest cut lacks, because it would continue from there as leader.
+func (b *Backup) NeedsLogAfter(g record.ShardID) (record.Index, bool) {
+	s := b.stream(g)
+	if s == nil || !b.enabled() {
+		return 0, false
+	}
+	return cmp.Or(record.Index(s.uploaded.Load()), b.meta.Backup().Latest.Position(g).LogEnd), true
+}
+
+// HoldsExpiry implements replica.Backup.
+func (b *Backup) HoldsExpiry() bool { return b.meta.Backup().Paused }
+
+func (b *Backup) enabled() bool { return b.meta.TierSetting().URL != "" }
+
+// Run calls Step whenever there may be work, until ctx is done, and then calls Close. Without a
+// bucket it has no timer.
+func (b *Backup) Run(ctx context.Context) {
+	defer b.Close()
+	poll := b.o.Clock.AfterFunc(pollInterval, b.signal)
+	for ctx.Err() == nil {
+		poll.Stop()
+		changed := b.meta.WatchBackup()
+		if b.Step(ctx) {
+			continue
+		}
+		if b.enabled() {
+			poll.Reset(pollInterval)
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-b.wake:
+		}
+	}
+	poll.Stop()
+}
+
+// Step does a bounded amount of work, and reports whether there was any. It blocks on the bucket
+// and the disk. After false it must be called again within a second, or when the loops have run.
+func (b *Backup) Step(ctx context.Context) bool {
+	worked := b.runInbox()
+	if !b.enabled() {
+		return worked
+	}
+	b.watchDelay()
+	t, err := b.target()
+	if b.report("opening the bucket", err); err != nil {
+		return worked
+	}
+	worked = b.lead(ctx, t) || worked
+	if t.begun() {
+		worked = b.upload(ctx, t) || worked
+	}
+	return worked
+}
+
+// Close releases the checkpoint that is being copied. It must be called before the store closes.
+func (b *Backup) Close() {
+	b.mu.Lock()
+	b.closed = true
+	b.mu.Unlock()
+	b.endCopy()
+	b.runInbox()
+}
+
+// target is the state of the backup at one moment, and the place that it is written to.
+type target struct {
+	timeline
+	*state.Snapshot
+	// url is the cluster's present setting, to which timeline.bucket belongs.
+	url string
+}
+
+// begun reports whether the state belongs to the present bucket.
+func (t *target) begun() bool { return t.URL == t.url }
+
+func (b *Backup) target() (*target, error) {
+	s := b.meta.Backup() // first, because the setting is published first
+	setting := b.meta.TierSetting()
+	if setting.URL == "" {
+		return nil, ErrNoBackup
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.url != setting.URL {
+		opened, err := b.o.Open(setting.URL)
+		if err != nil {
+			return nil, err
+		}
+		b.url, b.bucket = setting.URL, opened
+	}
+	return &target{timeline{b.bucket, cmp.Or(s.Timeline, setting.Timeline)}, s, setting.URL}, nil
+}
+
+// later lets the next Step run f. After Close it returns false, and f never runs.
+func (b *Backup) later(f func()) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.closed {
+		b.inbox = append(b.inbox, f)
+		b.signal()
+	}
+	return !b.closed
+}
+
+func (b *Backup) runInbox() bool {
+	b.mu.Lock()
+	inbox := b.inbox
+	b.inbox = nil
+	b.mu.Unlock()
+	for _, f := range inbox {
+		f()
+	}
+	return len(inbox) > 0
+}
+
+// signal wakes Run.
+func (b *Backup) signal() {
+	select {
+	case b.wake <- struct{}{}:
+	default:
+	}
+}
+
+// report records the outcome of an activity for Status, and logs the first of a series of
+// failures.
+func (b *Backup) report(activity string, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err == nil {
+		delete(b.failures, activity)
+		return
+	}
+	if b.failures[activity] == nil && !errors.Is(err, context.Canceled) {
+		b.o.Logger.Warn("the backup has failed and will try again", "while", activity, "error", err)
+	}
+	b.failures[activity] = err
+}
+
+// newID returns a random number other than 0.
+func newID(random io.Reader) (uint64, error) {
+	var id [8]byte
+	if _, err := io.ReadFull(random, id[:]); err != nil {
+		return 0, fmt.Errorf("drawing an id: %w", err)
+	}
+	return max(binary.BigEndian.Uint64(id[:]), 1), nil
+}

@@ -1,0 +1,47 @@
+package backup
+
+import "time"
+
+const (
+	// DefaultInterval is the time between two cuts, and DefaultRetention how far back a restore
+	// can go, unless chosen otherwise.
+	DefaultInterval  = time.Minute
+	DefaultRetention = 24 * time.Hour
+
+	// objectBytes is the size at which an object is ended. readBytes is how much log is read from
+	// the store at a time.
+	objectBytes = 32 << 20
+	readBytes   = 1 << 20
+	// A group gets a new base when its log since the last one is larger than both that base and
+	// rebaseBytes, or when it has changed and the base is older than rebaseAge.
+	rebaseBytes = 256 << 20
+	rebaseAge   = 24 * time.Hour
+
+	// minPause is how long a cut may hold back proposals. The limit doubles after each failed
+	// cut, up to maxPause.
+	minPause = 50 * time.Millisecond
+	maxPause = 400 * time.Millisecond
+	// answerTimeout is how long a cut waits for the ends of the logs, and uploadTimeout how long
+	// it waits for the uploads.
+	answerTimeout = 3 * time.Second
+	uploadTimeout = time.Hour
+	// callTimeout bounds one call of the bucket.
+	callTimeout = 2 * time.Minute
+	// retryDelay is the wait after a failure, and pollInterval the longest time between two calls
+	// of Step.
+	retryDelay   = 5 * time.Second
+	pollInterval = time.Second
+
+	// overdueIntervals is the number of intervals after which a change that is in no cut makes
+	// the backup overdue.
+	overdueIntervals = 5
+	// takeOverDelay is the time from Resume until a restored cluster may delete the objects of
+	// the lost one.
+	takeOverDelay = time.Hour
+
+	// A restore downloads up to downloadObjects objects or downloadBytes at once.
+	downloadObjects = 16
+	downloadBytes   = 128 << 20
+	// maxReason bounds the text with which a node refuses a request, in bytes.
+	maxReason = 1 << 10
+)
