@@ -149,6 +149,9 @@ func (s *Server) WaitsFor() string {
 	if reason := s.rebuilding.Load(); reason != nil {
 		return *reason
 	}
+	if reason := s.restoring.Load(); reason != nil {
+		return *reason
+	}
 	if m := s.calls.Manager(); m != nil && m.WaitsFor() != "" {
 		return m.WaitsFor()
 	}

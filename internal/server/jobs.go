@@ -11,13 +11,23 @@ func (s *Server) jobKinds() map[string]job.Kind {
 	return map[string]job.Kind{task.KindName: s.sqlTasks}
 }
 
-// runJobs starts the job runtime, which has no goroutine or timer while there is no job.
+// runJobs starts the job runtime, which has no goroutine or timer while there is no job. In a
+// restored cluster, jobs wait until it is resumed.
 func (s *Server) runJobs() {
 	c := &s.opts.Config.Jobs
-	s.jobs.Store(job.Start(job.Options{
+	paused := s.Broker().Metadata.Backup().Paused
+	jobs := job.Start(job.Options{
 		Broker: s.Broker(), Kinds: s.jobKinds(), Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
-		Workers: c.Workers, Paused: c.Paused,
-	}))
+		Workers: c.Workers, Paused: c.Paused, Deferred: paused,
+	})
+	s.jobs.Store(jobs)
+	if paused {
+		s.running.Go(func() {
+			if s.backup.AwaitResumed(s.halted) == nil {
+				jobs.Begin()
+			}
+		})
+	}
 }
 
 // Jobs returns the job runtime, or nil until the node has started.

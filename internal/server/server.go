@@ -23,6 +23,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
@@ -73,6 +74,10 @@ type Server struct {
 	// rebuilding says what a damaged node is waiting for. It is nil unless the node is being
 	// rebuilt.
 	rebuilding atomic.Pointer[string]
+	// restoring describes the restore in progress, and is nil if there is none. restored is set if
+	// this start has restored the data folder.
+	restoring atomic.Pointer[string]
+	restored  bool
 
 	listeners []listener
 	services  []runningService // written only while the server starts
@@ -86,6 +91,7 @@ type Server struct {
 	broker atomic.Pointer[broker.Broker] // nil until the data folder is open
 	amqp   *amqp.Server
 	keys   *accessKeys
+	backup *backup.Backup
 	http   *http.Server
 
 	tracer     *tracing.Tracer
@@ -105,6 +111,7 @@ type Server struct {
 	haltLinks  func(context.Context) // returns once shovels and federation have stopped, or ctx is done
 
 	halt    context.CancelFunc // stops the background goroutines
+	halted  context.Context    // ends with s.halt
 	running sync.WaitGroup
 	stop    sync.Once
 	begun   chan struct{} // closed when startup succeeds or fails
@@ -192,7 +199,13 @@ func (s *Server) start(ctx context.Context) error {
 		return err
 	}
 	s.markDefaultPorts(defaultPorts)
+	if err := s.awaitReplay(ctx); err != nil {
+		return err
+	}
 	if err := s.awaitShards(ctx); err != nil {
+		return err
+	}
+	if err := s.checkRestored(); err != nil {
 		return err
 	}
 	if e.founds {
@@ -247,8 +260,14 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 		return nil, refuseData(c.Data.Dir, err)
 	}
 	s.store = st
+	if err := s.refuseUnfinishedRestore(); err != nil {
+		return nil, err
+	}
 	e, err := s.enter(ctx, st)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.restore(ctx, tiering.Open); err != nil {
 		return nil, err
 	}
 	node := record.NodeID(1)
@@ -274,14 +293,25 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 	if s.keys, err = openVault(s.opts.FS, c.Data.Dir, c.AWS.SecretsKey, b); err != nil {
 		return nil, &Refusal{Setting: "aws.secrets-key", Err: err, Way: "name a file with 64 hexadecimal digits, or none"}
 	}
+	if err := s.openBackup(b, tiering.Open); err != nil {
+		return nil, err
+	}
 	if err := s.members.Attach(s.host, b, b.Metadata, e.listener); err != nil {
 		return nil, fmt.Errorf("becoming a member of the cluster: %w", err)
 	}
 	s.broker.Store(b)
+	s.runBackground()
+	return e, nil
+}
+
+// runBackground starts the goroutines that run until Server.halt.
+func (s *Server) runBackground() {
+	c, st := &s.opts.Config, s.store
 	ctx, halt := context.WithCancel(context.Background())
-	s.halt = halt
+	s.halt, s.halted = halt, ctx
 	s.running.Go(func() { s.host.Run(ctx) })
 	s.running.Go(func() { s.members.Run(ctx) })
+	s.running.Go(func() { s.backup.Run(ctx) })
 	if s.tracer != nil {
 		s.running.Go(func() { s.tracer.Run(ctx) })
 	}
@@ -294,7 +324,6 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 			s.fail(err)
 		}
 	})
-	return e, nil
 }
 
 func (s *Server) runLinks() {
@@ -307,6 +336,9 @@ func (s *Server) runLinks() {
 	ended := make(chan struct{})
 	s.running.Go(func() {
 		defer close(ended)
+		if s.backup.AwaitResumed(ctx) != nil {
+			return
+		}
 		var both sync.WaitGroup
 		both.Go(func() { s.Broker().WhileController(ctx, s.shovels.Run) })
 		both.Go(func() { s.Broker().WhileController(ctx, s.federation.Run) })

@@ -29,6 +29,8 @@ type Options struct {
 	Workers int
 	// Paused makes this node run no task or standby, and forward no outbox.
 	Paused bool
+	// Deferred has the same effect as Paused until Begin is called.
+	Deferred bool
 	// Go starts a worker, and must return without waiting for it. Default: a new goroutine.
 	Go func(func())
 	// Asker answers the requests to other shards. Default: LocalAsker.
@@ -70,17 +72,27 @@ func Start(o Options) *Runtime {
 	rt.turnEnded.L, rt.queues = &rt.mu, map[ID]*jobQueue{}
 	if o.Paused {
 		o.Logger.Warn("this node runs no jobs, because jobs.paused is set")
-		return rt
+	}
+	if !o.Deferred {
+		rt.Begin()
+	}
+	return rt
+}
+
+// Begin starts to run jobs, unless Options.Paused is set. It may be called once, and only with
+// Options.Deferred.
+func (rt *Runtime) Begin() {
+	if rt.opts.Paused {
+		return
 	}
 	w := watcher{rt}
-	o.Broker.Jobs.Watch(w)
+	rt.broker.Jobs.Watch(w)
 	w.DefinitionsChanged()
-	for _, home := range o.Broker.Shards() {
-		for _, k := range o.Broker.Jobs.PublishedKeys(home) {
+	for _, home := range rt.broker.Shards() {
+		for _, k := range rt.broker.Jobs.PublishedKeys(home) {
 			w.TaskChanged(home, k)
 		}
 	}
-	return rt
 }
 
 // Close waits for the running steps (see Env.Closing) and closes all tasks and standbys. What the

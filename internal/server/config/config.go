@@ -23,6 +23,8 @@ type Config struct {
 	SQL      SQL
 	HTTP     HTTP
 	Tier     Tier
+	Backup   Backup
+	Restore  Restore
 	Cluster  struct {
 		UpgradeAfter time.Duration
 		Listen       string
@@ -76,6 +78,8 @@ func Default() Config {
 	c.SQL.Memory = "25%"
 	c.Tier.Credentials = CredentialsKeys
 	c.Tier.CacheBytes = "10%"
+	c.Backup.Interval = time.Minute
+	c.Backup.Retention = 24 * time.Hour
 	c.Log.Level = "info"
 	c.Log.Format = "text"
 	return c

@@ -82,6 +82,7 @@ func TestOneMechanicalName(t *testing.T) {
 		"kafka.tls-listen": "127.0.0.1:8", "amqp.tls-listen": "127.0.0.1:8", "http.tls-listen": "127.0.0.1:8", "amqp.tls-login-from": "common_name", "amqp.product-version": "4.0.5",
 		"cluster.listen": "10.0.0.1:7633", "cluster.advertise": "host:7633", "cluster.seeds": "host:7,other:7",
 		"log.level": "error", "log.format": "json", "tier.credentials": "role", "tier.cache-bytes": "3MiB", "kafka.auto-create-topics": "false", "disk.warn-free": "3GiB", "kafka.tls-principal-mapping": "DEFAULT",
+		"restore.mode": "take-over", "restore.at": "2026-01-02T15:04:05Z", "restore.timeline": "00000000000000a1",
 		"tracing.endpoint": "http://localhost:7", "sql.listen": "localhost:7", "sql.tls-listen": "127.0.0.1:8", "registry.listen": "localhost:7", "registry.tls-listen": "127.0.0.1:8", "http.oidc-issuer": "https://a", "http.oidc-console-url": "https://b", "http.oidc-group-users": "a=b",
 	}
 	seen := map[string]string{}
@@ -103,33 +104,7 @@ func TestOneMechanicalName(t *testing.T) {
 		if nested {
 			yaml = section + ":\n  " + leaf + ": " + quote(value) + "\n"
 		}
-		var needs []string // other settings that this one requires
-		for _, other := range []string{"tls-listen=localhost:1", "tls-cert=x", "tls-key=x", "tls-client-ca=x"} {
-			protocol, name, _ := strings.Cut(s.key, ".")
-			if strings.HasPrefix(name, "tls-") && !strings.HasPrefix(other, name+"=") {
-				needs = append(needs, "--"+protocol+"-"+other)
-			}
-		}
-		for _, other := range []string{"kafka.oauth-jwks", "kafka.oauth-issuer", "kafka.oauth-audience"} {
-			if strings.HasPrefix(s.key, "kafka.oauth-") && other != s.key {
-				needs = append(needs, "--"+flagName(other)+"=x")
-			}
-		}
-		for _, other := range []string{"http.oidc-issuer", "http.oidc-client-id", "http.oidc-console-url", "http.oidc-user-claim"} {
-			if strings.HasPrefix(s.key, "http.oidc-") && other != s.key {
-				needs = append(needs, "--"+flagName(other)+"=https://x")
-			}
-		}
-		switch s.key {
-		case "cluster.seeds":
-			needs = []string{"--cluster-secret-file=x"}
-		case "tier.access-key":
-			needs = []string{"--tier-secret-key-file=x"}
-		case "tier.secret-key-file":
-			needs = []string{"--tier-access-key=x"}
-		case "cluster.replace":
-			needs = []string{"--cluster-join=x"}
-		}
+		needs := requiredFlags(s.key)
 		for way, l := range map[string]*Loaded{
 			"nested file": mustLoad(t, yaml, nil, needs...),
 			"dotted file": mustLoad(t, s.key+": "+quote(value)+"\n", nil, needs...),
@@ -141,6 +116,43 @@ func TestOneMechanicalName(t *testing.T) {
 			}
 		}
 	}
+}
+
+// requiredFlags returns flags for the other settings that a setting requires.
+func requiredFlags(key string) (needs []string) {
+	for _, other := range []string{"tls-listen=localhost:1", "tls-cert=x", "tls-key=x", "tls-client-ca=x"} {
+		protocol, name, _ := strings.Cut(key, ".")
+		if strings.HasPrefix(name, "tls-") && !strings.HasPrefix(other, name+"=") {
+			needs = append(needs, "--"+protocol+"-"+other)
+		}
+	}
+	for _, other := range []string{"kafka.oauth-jwks", "kafka.oauth-issuer", "kafka.oauth-audience"} {
+		if strings.HasPrefix(key, "kafka.oauth-") && other != key {
+			needs = append(needs, "--"+flagName(other)+"=x")
+		}
+	}
+	for _, other := range []string{"http.oidc-issuer", "http.oidc-client-id", "http.oidc-console-url", "http.oidc-user-claim"} {
+		if strings.HasPrefix(key, "http.oidc-") && other != key {
+			needs = append(needs, "--"+flagName(other)+"=https://x")
+		}
+	}
+	switch key {
+	case "cluster.seeds":
+		needs = []string{"--cluster-secret-file=x"}
+	case "tier.access-key":
+		needs = []string{"--tier-secret-key-file=x"}
+	case "tier.secret-key-file":
+		needs = []string{"--tier-access-key=x"}
+	case "restore.from":
+		needs = []string{"--restore-mode=copy"}
+	case "restore.mode":
+		needs = []string{"--restore-from=x"}
+	case "restore.at", "restore.timeline":
+		needs = []string{"--restore-from=x", "--restore-mode=copy"}
+	case "cluster.replace":
+		needs = []string{"--cluster-join=x"}
+	}
+	return needs
 }
 
 func quote(s string) string { return `"` + s + `"` }
@@ -173,6 +185,9 @@ func TestRefusals(t *testing.T) {
 		args       []string
 		want       string
 	}{
+		{"a restore without a mode", "restore.from: x\n", nil, nil, "restore.mode: choose copy for a drill"},
+		{"a restore without a bucket", "restore.mode: copy\n", nil, nil, "restore.from: the other restore settings need"},
+		{"a restore at no time", "restore: {from: x, mode: copy, at: noon}\n", nil, nil, `restore.at: "noon" is not a time`},
 		{"unknown key", "kafka:\n  lisen: x\n", nil, nil, "there is no setting kafka.lisen; did you mean kafka.listen?"},
 		{"unknown key in a dotted file", "kafka.listne: x\n", nil, nil, "did you mean kafka.listen?"},
 		{"forgotten section", "auto-create-topics: false\n", nil, nil, "did you mean kafka.auto-create-topics?"},

@@ -150,7 +150,7 @@ func (l *Loaded) set(key string, value any) error {
 
 // check validates settings that depend on each other.
 func (l *Loaded) check() error {
-	errs := []error{l.Tier.check()}
+	errs := []error{l.Tier.check(), l.Restore.check()}
 	for _, p := range l.protocols() {
 		errs = append(errs, p.check())
 	}

@@ -21,7 +21,7 @@ type setting struct {
 
 // settings is the table of everything that can be set, in the order in which
 // it is shown.
-var settings = slices.Concat(dataSettings, tierSettings, protocolSettings(), nodeSettings)
+var settings = slices.Concat(dataSettings, tierSettings, backupSettings, protocolSettings(), nodeSettings)
 
 var dataSettings = []setting{
 	{
@@ -102,7 +102,7 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Jobs.Workers }, between(0, 1024),
 	},
 	{
-		"jobs.paused", "run no job on this node, whatever the job's state; for a node restored from a backup, or one that a job keeps from starting",
+		"jobs.paused", "run no job on this node, whatever the job's state; for a node started on a copy of a data folder, or one that a job keeps from starting",
 		func(c *Config) any { return &c.Jobs.Paused }, nil,
 	},
 

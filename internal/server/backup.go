@@ -1,0 +1,61 @@
+package server
+
+import (
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/backup"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/store/bucket"
+)
+
+// backupService names the backup's messages among the calls between nodes.
+const backupService = "backup"
+
+// backupKey reads backup.key-file. It returns nil if the setting is empty.
+func (s *Server) backupKey() ([]byte, error) {
+	path := s.opts.Config.Backup.KeyFile
+	if path == "" {
+		return nil, nil
+	}
+	key, err := readVaultKey(s.opts.FS, path)
+	if err != nil {
+		return nil, &Refusal{
+			Setting: "backup.key-file", Err: fmt.Errorf("%s: %w", path, err),
+			Way: "create one with 'openssl rand -hex 32', and keep a copy outside the cluster",
+		}
+	}
+	return key, nil
+}
+
+// openBackup creates the node's backup, before the host runs.
+func (s *Server) openBackup(b *broker.Broker, open func(url string) (bucket.Bucket, error)) error {
+	key, err := s.backupKey()
+	if err != nil {
+		return err
+	}
+	c := &s.opts.Config.Backup
+	s.backup, err = backup.New(backup.Options{
+		Broker: b, Host: s.host, Store: s.store, Clock: s.opts.Clock, Logger: s.log, Open: open,
+		Send:     func(to record.NodeID, message []byte) { s.calls.Tell(to, backupService, message) },
+		Interval: c.Interval, Retention: c.Retention, Key: key, SecretsKey: s.sharedVaultKey(),
+	})
+	if err != nil {
+		return err
+	}
+	s.calls.Handle(backupService, func(message []byte) []byte {
+		if err := s.backup.Received(message); err != nil {
+			s.log.Warn("a message from another node is ignored", "error", err)
+		}
+		return nil
+	})
+	return nil
+}
+
+// Backup returns the node's backup. Like Broker, it returns nil until the data folder is open.
+func (s *Server) Backup() *backup.Backup {
+	if s.Broker() == nil {
+		return nil
+	}
+	return s.backup
+}
