@@ -29,6 +29,13 @@
 //	POST            /v1/cluster/invitations    Invite, Invitation
 //	POST            /v1/cluster/nodes/{id}/drain
 //	GET             /v1/cluster/nodes/{id}/safe-to-stop  SafeToStop
+//	GET             /v1/tier                   Tier
+//	POST            /v1/tier/verify            VerifyTier, TierReport
+//	POST            /v1/tier/take-over         TakeOver, TakenOver
+//	GET             /v1/backup                 Backup
+//	GET POST        /v1/backup/cuts            []Cut; NewCut, Cut
+//	POST            /v1/backup/verify          VerifyBackup, BackupReport
+//	POST            /v1/backup/resume
 //	GET POST        /v1/access-keys            []AccessKey; NewAccessKey, NewAccessKey
 //	DELETE          /v1/access-keys/{id}
 //	GET POST        /v1/tokens                 []Token; NewToken, Token

@@ -19,6 +19,8 @@ type Partition struct {
 	Start     int64  `json:"start" yaml:"start"`
 	End       int64  `json:"end" yaml:"end"`
 	Bytes     int64  `json:"bytes" yaml:"bytes"`
+	// Tiered is nil unless some of the records are in object storage.
+	Tiered *TieredPartition `json:"tiered,omitempty" yaml:"tiered,omitempty"`
 }
 
 // NewTopic creates a topic.
