@@ -10,6 +10,12 @@ import (
 // TierSetting returns this node's snapshot of the cluster's object storage. It takes no lock.
 func (x *Metadata) TierSetting() *tier.Setting { return x.tierSetting.Load() }
 
+// HasObjectStorage reports whether the cluster has a bucket, as far as this node knows.
+func (x *Metadata) HasObjectStorage() bool {
+	s := x.TierSetting()
+	return s != nil && s.URL != ""
+}
+
 // WatchTierSetting sets the only function that is called after a change of TierSetting. The
 // function runs on the metadata group's loop and must not block.
 func (x *Metadata) WatchTierSetting(changed func()) { x.tierWatcher.Store(&changed) }

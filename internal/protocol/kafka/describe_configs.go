@@ -107,11 +107,11 @@ func (c *call) settingsOf(kind kmsg.ConfigResourceType, name string) (out []conf
 // topicSettings returns every setting of a topic, with the given values overriding the
 // defaults.
 func (c *call) topicSettings(config []metadata.Config, inherits bool) []configEntry {
-	set := &dynamic.Snapshot{}
+	meta, set := c.server.opts.Broker.Metadata, &dynamic.Snapshot{}
 	if inherits {
-		set = c.server.opts.Broker.Metadata.DynamicSettings()
+		set = meta.DynamicSettings()
 	}
-	return entriesOf(topic.ConfigDefs(), config, kmsg.ConfigSourceDynamicTopicConfig, set)
+	return entriesOf(topic.EffectiveConfigDefs(meta.HasObjectStorage()), config, kmsg.ConfigSourceDynamicTopicConfig, set)
 }
 
 // entriesOf returns an entry for every setting in defs. The second parameter holds, in any

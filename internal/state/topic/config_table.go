@@ -168,7 +168,7 @@ var configDefs = kafkaconfig.NewTable("topic", []kafkaconfig.Def{
 	},
 	{
 		Name: tieredSetting, Type: kafkaconfig.Boolean, Default: "false", Honoured: true,
-		Doc: "Whether old records move to object storage. In a cluster with tier.url they do, unless this is set to false on the topic. Without tier.url, true is refused.",
+		Doc: "Whether old records move to object storage. In a cluster with tier.url they do, unless this is set to false or the topic is compacted. Without tier.url, true is refused.",
 	},
 	{
 		Name: "retention.bytes", Type: kafkaconfig.Long, Default: "-1", Synonym: "log.retention.bytes", Honoured: true,

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"fmt"
+	"iter"
 	"strconv"
 	"strings"
 
@@ -47,6 +48,23 @@ func TieringOf(config, defaults []Config) Tiering {
 	}
 	on := get(tieredSetting) != "false"
 	return Tiering{Upload: on && get(copyDisableSetting) != "true", Evict: on, LocalMs: limit(localMsSetting), LocalBytes: limit(localBytesSetting)}
+}
+
+// EffectiveConfigDefs is ConfigDefs with the defaults to show to clients: in a cluster that has
+// object storage, remote.storage.enable defaults to true.
+func EffectiveConfigDefs(hasObjectStorage bool) iter.Seq[*kafkaconfig.Def] {
+	return func(yield func(*kafkaconfig.Def) bool) {
+		for d := range ConfigDefs() {
+			if hasObjectStorage && d.Name == tieredSetting {
+				enabled := *d
+				enabled.Default = "true"
+				d = &enabled
+			}
+			if !yield(d) {
+				return
+			}
+		}
+	}
 }
 
 // KeepsSettled reports whether the partition is a queue that retains its settled records.
