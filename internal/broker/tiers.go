@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/tiers"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
@@ -26,6 +27,9 @@ func (b *Broker) openTiers() {
 
 // Cold returns the reader of records that are only in object storage, or nil without Options.Cold.
 func (b *Broker) Cold() *store.Cold { return b.node.Cold }
+
+// DescribePartition names a partition for an operator: its topic, number and vhost.
+func (b *Broker) DescribePartition(id record.PartitionID) string { return b.node.Describe(id) }
 
 // BucketUnreachable reports whether this node has been unable to upload to the cluster's object
 // storage for some time.

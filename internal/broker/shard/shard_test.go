@@ -82,6 +82,8 @@ func (*recordingStore) SetLocalStart(record.ShardID, record.Index, record.Partit
 
 func (*recordingStore) LocalStart(record.PartitionID) record.Offset { return 0 }
 
+func (*recordingStore) LocalBytes(record.PartitionID, record.Offset, record.Offset) int64 { return 0 }
+
 func (n *recordingStore) FindMaxTime(record.PartitionID, record.Offset, record.Offset) (store.Found, bool, error) {
 	return store.Found{}, false, nil
 }

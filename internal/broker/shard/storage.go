@@ -11,6 +11,7 @@ type Storage interface {
 	SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, priority uint8, o record.Offset)
 	SetLocalStart(g record.ShardID, i record.Index, p record.PartitionID, o record.Offset)
 	LocalStart(p record.PartitionID) record.Offset
+	LocalBytes(p record.PartitionID, from, limit record.Offset) int64
 	SetCompaction(g record.ShardID, i record.Index, p record.PartitionID, c *store.Compaction)
 	SetSettled(g record.ShardID, p record.PartitionID, by store.Settled)
 	NoteSettled(bytes int64)

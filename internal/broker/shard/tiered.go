@@ -27,6 +27,24 @@ func (p *Partition) Tiered() []tier.Object {
 // TieredEnd returns the offset after the last tiered record, or 0 if no record is tiered.
 func (p *Partition) TieredEnd() record.Offset { return tier.End(p.Tiered()) }
 
+// TieredBytes returns the size of the partition's objects.
+func (p *Partition) TieredBytes() (bytes int64) {
+	objects := p.Tiered()
+	for i := range objects {
+		bytes += int64(objects[i].Size)
+	}
+	return bytes
+}
+
+// LocalBytes estimates the size of the records on this node's own disk. It reads no file.
+func (p *Partition) LocalBytes() int64 {
+	start := p.LocalStart()
+	if start <= p.LogStartOffset() {
+		return p.Size()
+	}
+	return p.shard.node.Store.LocalBytes(p.id, start, p.HighWatermark())
+}
+
 // LocalStart returns the first offset that this node has on its own disk; it is at least
 // LogStartOffset. After a snapshot it can exceed TieredEnd until this node has applied more of
 // the log. The offsets between the two exist, and a reader must try again.

@@ -27,6 +27,8 @@ type locationState struct {
 	failingSince time.Duration
 	checking     bool
 	check        backoff
+	// appendedBefore is the store's count of appended bytes at failingSince.
+	appendedBefore uint64
 	// lost is set from the bucket's answer that it lacks the marker until the marker is read again.
 	lost bool
 
@@ -105,7 +107,7 @@ func (t *Tiers) checkBucket() {
 func (t *Tiers) bucketFailed(err error) {
 	l, now := &t.location, t.node.Clock.Mono()
 	if l.err == nil && t.ctx.Err() == nil {
-		l.failingSince = now
+		l.failingSince, l.appendedBefore = now, t.store.Stats().Appended.Load()
 		t.node.Log.Warn("object storage fails: records stay on the local disk until it works again", "url", l.checked.URL, "err", err)
 	}
 	l.err = err

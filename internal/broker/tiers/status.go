@@ -16,9 +16,11 @@ type Status struct {
 	NextURL   string
 	Confirmed []record.NodeID
 	ChangeErr error
-	// Err says why this node cannot use the bucket, and FailingFor for how long.
-	Err        error
-	FailingFor time.Duration
+	// Err says why this node cannot use the bucket, and FailingFor for how long. AppendedMeanwhile
+	// counts the bytes that the node has appended to its log in that time.
+	Err               error
+	FailingFor        time.Duration
+	AppendedMeanwhile uint64
 	// DeleteErr says why released objects could not be deleted in the last round.
 	DeleteErr error
 	Usage
@@ -57,6 +59,7 @@ func (t *Tiers) Status() Status {
 	l, q := &t.location, &t.uploads
 	if s.Err = l.err; s.Err != nil {
 		s.FailingFor = t.node.Clock.Mono() - l.failingSince
+		s.AppendedMeanwhile = t.store.Stats().Appended.Load() - l.appendedBefore
 	}
 	s.ChangeErr, s.DeleteErr, s.DeletedObjects = l.changeErr, t.deletes.err, t.deletes.objects
 	s.Uploading, s.UploadedObjects, s.UploadedBytes, s.FailedUploads = q.active, q.objects, q.bytes, q.failures

@@ -71,7 +71,7 @@ func (w *worker) considerUpload(p *shard.Partition, how topic.Tiering) (bytes in
 	}
 	b := backlog{bytes: t.store.LocalBytes(p.ID(), from, limit), waited: now - r.since, diskShort: w.conditions.diskShort}
 	if st := p.State(); st.Settings().Lease != "" && !st.KeepsSettled() {
-		b.queue, b.tieredBytes = true, sizeOf(p.Tiered())
+		b.queue, b.tieredBytes = true, p.TieredBytes()
 	}
 	if !r.busy && now >= r.retry.at && b.due(how, int64(t.opts.ObjectBytes)) {
 		r.busy = true

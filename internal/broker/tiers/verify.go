@@ -13,8 +13,9 @@ import (
 
 // Report compares the shards' indexes with a listing of the bucket.
 type Report struct {
-	// Objects and Bytes cover the live objects that were looked for.
+	// Objects and Bytes cover the live objects that were looked for, and Live lists them.
 	Objects, Bytes int64
+	Live           []tier.Object
 	// Missing lists the live objects that the bucket lacks, or has with another size.
 	Missing []tier.Object
 	// Unknown lists the objects of the cluster's timeline that no index names, in key order. They
@@ -126,7 +127,7 @@ func compare(timeline uint64, before, after *inventory, listed map[string]bucket
 			r.Uploading++
 			continue
 		}
-		r.Objects, r.Bytes = r.Objects+1, r.Bytes+int64(o.Size)
+		r.Objects, r.Bytes, r.Live = r.Objects+1, r.Bytes+int64(o.Size), append(r.Live, o)
 		if listed[o.Key()].Size != int64(o.Size) {
 			r.Missing = append(r.Missing, o)
 		}

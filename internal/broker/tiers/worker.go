@@ -100,7 +100,7 @@ func (w *worker) round() {
 			sum.usage.WaitingBytes += w.considerUpload(p, how)
 		}
 		sum.usage.Objects += int64(len(objects))
-		sum.usage.Bytes += sizeOf(objects)
+		sum.usage.Bytes += p.TieredBytes()
 		if w.evict(p, how) {
 			sum.evictable = append(sum.evictable, p)
 		}
@@ -126,11 +126,4 @@ func (w *worker) abortAbandoned() {
 // runs on the loop, between entries.
 func (w *worker) propose(cmd tier.Command, done func(error)) {
 	w.shard.ProposeOwn(shard.KindTier, cmd.AppendTo(nil), func(_ any, err error) { w.shard.Post(func() { done(err) }) })
-}
-
-func sizeOf(objects []tier.Object) (bytes int64) {
-	for i := range objects {
-		bytes += int64(objects[i].Size)
-	}
-	return bytes
 }

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -54,6 +55,8 @@ type Backup struct {
 	// streams has one element per group, in order, so the metadata group is the first.
 	streams []*stream
 	wake    chan struct{}
+	// uploadedBytes counts since the node started.
+	uploadedBytes atomic.Int64
 
 	// Only Step uses these fields.
 	leader *leader // nil unless this node leads the metadata group
@@ -114,7 +117,7 @@ func (b *Backup) NeedsLogAfter(g record.ShardID) (record.Index, bool) {
 // HoldsExpiry implements replica.Backup.
 func (b *Backup) HoldsExpiry() bool { return b.meta.Backup().Paused }
 
-func (b *Backup) enabled() bool { return b.meta.TierSetting().URL != "" }
+func (b *Backup) enabled() bool { return b.meta.HasObjectStorage() }
 
 // Run calls Step whenever there may be work, until ctx is done, and then calls Close. Without a
 // bucket it has no timer.
@@ -191,9 +194,24 @@ func (b *Backup) target() (*target, error) {
 		if err != nil {
 			return nil, err
 		}
-		b.url, b.bucket = setting.URL, opened
+		b.url, b.bucket = setting.URL, countingBucket{opened, &b.uploadedBytes}
 	}
 	return &target{timeline{b.bucket, cmp.Or(s.Timeline, setting.Timeline)}, s, setting.URL}, nil
+}
+
+// countingBucket adds the size of each stored object to a counter.
+type countingBucket struct {
+	bucket.Bucket
+	bytes *atomic.Int64
+}
+
+// Put implements bucket.Bucket.
+func (c countingBucket) Put(ctx context.Context, key string, data []byte) error {
+	err := c.Bucket.Put(ctx, key, data)
+	if err == nil {
+		c.bytes.Add(int64(len(data)))
+	}
+	return err
 }
 
 // later lets the next Step run f. After Close it returns false, and f never runs.

@@ -19,6 +19,8 @@ var (
 	ErrNoBackup = errors.New("there is no backup, because tier.url is not set")
 	// ErrNoCut reports that the bucket has no cut, or none that is old enough.
 	ErrNoCut = errors.New("no cut was found")
+	// ErrUnknownTimeline refuses TakeOver.
+	ErrUnknownTimeline = errors.New("this cluster has never used the timeline")
 	// ErrNotPaused refuses Resume.
 	ErrNotPaused = state.ErrNotPaused
 )
@@ -33,6 +35,8 @@ type Status struct {
 	Oldest, Newest time.Time
 	// BaseBytes and LogBytes are about what a restore of the newest cut reads.
 	BaseBytes, LogBytes uint64
+	// UploadedBytes counts since the node started.
+	UploadedBytes int64
 	// Encrypted is set if this node has a key.
 	Encrypted bool
 	// Behind is for how long this node has had a change that is in no cut. Overdue is set if that
@@ -55,7 +59,7 @@ func (b *Backup) Status() Status {
 	s := b.meta.Backup()
 	status := Status{
 		Enabled: true, Timeline: b.meta.TierSetting().Timeline, Cuts: int(s.Kept.Count), Encrypted: b.encryption.id != 0,
-		Paused: s.Paused, Stopped: slices.Clone(s.Kept.Stopped),
+		Paused: s.Paused, Stopped: slices.Clone(s.Kept.Stopped), UploadedBytes: b.uploadedBytes.Load(),
 	}
 	if s.Kept.Count > 0 {
 		status.Oldest, status.Newest = time.UnixMilli(s.Kept.Oldest), time.UnixMilli(s.Kept.Newest)
@@ -215,7 +219,7 @@ func (b *Backup) AwaitResumed(ctx context.Context) error {
 
 // TakeOver makes this cluster the owner of those of its timelines that nobody owns, and returns
 // them. If only is not 0, it takes that timeline from whichever cluster owns it. Other clusters
-// that use a timeline may then lose its objects. Error: ErrNoBackup.
+// that use a timeline may then lose its objects. Errors: ErrNoBackup, ErrUnknownTimeline.
 func (b *Backup) TakeOver(ctx context.Context, only uint64) (taken []uint64, err error) {
 	t, err := b.target()
 	if err != nil {
@@ -223,7 +227,7 @@ func (b *Backup) TakeOver(ctx context.Context, only uint64) (taken []uint64, err
 	}
 	timelines := t.timelines()
 	if only != 0 && !slices.Contains(timelines, only) {
-		return nil, fmt.Errorf("this cluster has never used timeline %016x", only)
+		return nil, fmt.Errorf("%w %016x", ErrUnknownTimeline, only)
 	}
 	for _, id := range timelines {
 		ok, err := timeline{t.bucket, id}.transfer(ctx, t.id, func(owner uint64) bool { return id == only || only == 0 && owner == nobody })
@@ -252,9 +256,10 @@ type Report struct {
 }
 
 // Verify reads and checks the bases and log objects of the newest cut at or before a time; the
-// zero time stands for no limit. It does not read tiered objects. Errors: ErrNoBackup, ErrNoCut,
-// ErrKey, and ErrDamaged for the manifest.
-func (b *Backup) Verify(ctx context.Context, at time.Time) (*Report, error) {
+// zero time stands for no limit. It does not read tiered objects. After each object it calls
+// progress, unless that is nil, with the bytes read so far and an estimate of the total. Errors:
+// ErrNoBackup, ErrNoCut, ErrKey, and ErrDamaged for the manifest.
+func (b *Backup) Verify(ctx context.Context, at time.Time, progress func(done, total int64)) (*Report, error) {
 	t, err := b.target()
 	if err != nil {
 		return nil, err
@@ -264,6 +269,10 @@ func (b *Backup) Verify(ctx context.Context, at time.Time) (*Report, error) {
 		return nil, err
 	}
 	r := &Report{Cut: t.describe(m.listed())}
+	var total int64
+	for i := range m.Positions {
+		total += int64(m.Positions[i].Base.Bytes + m.Positions[i].LogBytes)
+	}
 	for i := range m.Positions {
 		p := &m.Positions[i]
 		e, err := b.encryption.forBase(&p.Base)
@@ -278,6 +287,9 @@ func (b *Backup) Verify(ctx context.Context, at time.Time) (*Report, error) {
 			if err == nil {
 				r.Objects, r.Bytes = r.Objects+1, r.Bytes+int64(len(object))
 				_, err = o.decode(object, e, p, discard{})
+			}
+			if progress != nil {
+				progress(r.Bytes, max(total, r.Bytes))
 			}
 			return r.note(err)
 		})
