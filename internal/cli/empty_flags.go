@@ -12,10 +12,10 @@ var (
 	// destructiveVerbs name the commands that delete, move or overwrite something.
 	destructiveVerbs = []string{
 		"ack", "allow", "alter", "cancel", "claim", "clear", "close", "delete", "delete-consumer", "deny", "import", "merge", "now",
-		"purge", "redrive", "remove", "revoke", "seek", "set", "split", "trim",
+		"purge", "redrive", "remove", "revoke", "seek", "set", "split", "take-over", "trim",
 	}
 	// selectorFlags name the flags that select what such a command acts on.
-	selectorFlags = []string{"apply-to", "default", "filter", "from", "group", "name", "stream", "topic", "transactional-id", "vhost"}
+	selectorFlags = []string{"apply-to", "default", "filter", "from", "group", "name", "stream", "timeline", "topic", "transactional-id", "vhost"}
 )
 
 // checkEmptyFlags returns a usage error if a destructive command is given an empty selector. That

@@ -6,6 +6,8 @@ import (
 	"net/http"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/tiers"
+	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -61,7 +63,7 @@ var sentinels = []struct {
 		broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrUnknownTenant, broker.ErrUnknownUser,
 		broker.ErrUnknownToken, broker.ErrUnknownKey, broker.ErrUnknownTopic, broker.ErrUnknownPolicy,
 		broker.ErrNotScheduled, member.ErrUnknownNode, broker.ErrUnknownPartition, group.ErrUnknownGroup,
-		redisstream.ErrUnknown,
+		redisstream.ErrUnknown, backup.ErrNoCut, backup.ErrUnknownTimeline,
 	}},
 	{Conflict, []error{
 		member.ErrTooMany, membership.ErrNoSuccessor, membership.ErrNotUpgraded, broker.ErrUpgradeUnfinished,
@@ -70,6 +72,7 @@ var sentinels = []struct {
 		broker.ErrRejected, broker.ErrInvalidRecord, broker.ErrInvalidTimestamp, broker.ErrTooLarge,
 		broker.ErrListTooLarge, broker.ErrTopicExists, broker.ErrChanged, topic.ErrNotDeletable,
 		group.ErrNotEmpty, group.ErrUnknownMember, group.ErrWrongType, group.ErrSubscribed,
+		tiers.ErrNoStorage, backup.ErrNoBackup, backup.ErrNotPaused, backup.ErrKey, backup.ErrDamaged, backup.ErrNewerFormat,
 	}},
 	{Denied, []error{
 		broker.ErrReserved, broker.ErrDefaultTenant, access.ErrDenied,

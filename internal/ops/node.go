@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
@@ -66,10 +67,11 @@ type Components interface {
 	Sampler() *Sampler
 	Operations() *Operations
 
-	// Broker, Store and Members return nil until the data folder is open.
+	// Broker, Store, Members and Backup return nil until the data folder is open.
 	Broker() *broker.Broker
 	Store() *store.Store
 	Members() *membership.Manager
+	Backup() *backup.Backup
 	// Tracer may be called once Broker is available. It returns nil if tracing is off.
 	Tracer() *tracing.Tracer
 	// SQL returns the SQL engine, or nil before the node serves.

@@ -55,6 +55,8 @@ type Operations struct {
 	mu      sync.Mutex
 	all     []*Operation
 	stopped bool
+	// verifying is held while a verification downloads objects, each of which it keeps in memory.
+	verifying sync.Mutex
 }
 
 // Operation is a running or finished operation. It is safe for concurrent use.

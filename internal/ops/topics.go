@@ -50,6 +50,7 @@ func (o *Operator) describeTopic(t *shard.Topic) apitypes.Topic {
 	for _, p := range t.Partitions {
 		d.Partitions = append(d.Partitions, apitypes.Partition{
 			Partition: p.Number(), Leader: uint64(p.Leader()), Start: int64(p.LogStartOffset()), End: int64(p.HighWatermark()), Bytes: p.Size(),
+			Tiered: DescribeTiered(p),
 		})
 	}
 	return d

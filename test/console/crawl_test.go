@@ -30,6 +30,11 @@ var notCrawled = map[string]string{
 	"GET /oidc-callback":    "package web/console",
 	"GET /find":             "package web/console",
 	"POST /finish-upgrade":  "package opstest: it needs a cluster",
+	"POST /verify-tier":     "package opstest: it needs a bucket",
+	"POST /take-over":       "package opstest: it needs a bucket",
+	"POST /back-up":         "package opstest: it needs a bucket",
+	"POST /verify-backup":   "package opstest: it needs a bucket",
+	"POST /resume-restored": "package opstest: it needs a bucket",
 	"POST /delete-consumer": "package opstest",
 	"POST /job":             "package web/console: it needs a redrive that is still running",
 }

@@ -77,6 +77,8 @@ func TestChangesAreAudited(t *testing.T) {
 	all := append(creations(),
 		creation{&kafkaProtocol, createTopic(topic, false), `"CreateTopics","target":"topic 'orders'","error":"the response has the error codes [36]"}`},
 		creation{&httpProtocol, httpRequest("PATCH /v1/topics/"+topic, basic(root, password), `{"partitions":2}`), `"PATCH /v1/topics/orders"}`},
+		creation{&httpProtocol, httpRequest("POST /v1/backup/cuts", basic(root, password), ""), `"POST /v1/backup/cuts","error":"409 Conflict"}`},
+		creation{&httpProtocol, httpRequest("POST /v1/backup/verify", basic(root, password), ""), ""},
 		creation{&kafkaProtocol, createTopic("dry-run", true), ""},
 		creation{&amqpProtocol, creations()[1].request, ""}, // the queue exists by now
 		creation{&redisProtocol, creations()[2].request, ""},

@@ -46,9 +46,10 @@ var sparesRecords = map[string]string{
 		POST+/register-consumer POST+/deregister-consumer POST+/put-acl POST+/delete-acl POST+/put-quota POST+/delete-quota
 		POST+/new-access-key POST+/delete-access-key POST+/new-token POST+/delete-token POST+/put-vhost POST+/protect-vhost
 		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/finish-upgrade
-		POST+/control-sql-query`,
+		POST+/control-sql-query POST+/verify-tier POST+/back-up POST+/verify-backup`,
 	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
-		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge`,
+		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge
+		POST+/v1/tier/verify POST+/v1/backup/cuts POST+/v1/backup/verify`,
 	"sql": `POST+/query POST+/query-stream POST+/close-query`,
 	"registry": `POST+/subjects/{subject} POST+/subjects/{subject}/versions DELETE+/subjects/{subject} DELETE+/subjects/{subject}/versions/{version}
 		POST+/compatibility/subjects/{subject}/versions POST+/compatibility/subjects/{subject}/versions/{version}
@@ -83,6 +84,10 @@ var testedElsewhere = map[string]string{
 	"console POST /delete-policy":                       "as /v1/policies",
 	"console POST /delete-vhost":                        "as /v1/tenants",
 	"http POST /v1/operations/{name}/resume":            "continues a redrive",
+	"http POST /v1/backup/resume":                       "lets retention, expiry and jobs continue after a restore: package cluster/backup",
+	"http POST /v1/tier/take-over":                      "lets the cluster delete the objects that it has released: package cluster/backup",
+	"console POST /resume-restored":                     "as /v1/backup/resume",
+	"console POST /take-over":                           "as /v1/tier/take-over",
 }
 
 // servedOperations returns every operation of every listener, as "protocol name".

@@ -287,7 +287,7 @@ func administrationRights(n *node) {
 	n.addUser("watcher", "monitoring")
 	n.addUser("manager", "management")
 	n.addUser("plain")
-	for _, path := range []string{"/acls", "/credentials", "/quotas", "/vhosts", "/cluster", "/v1/rules", "/v1/tokens", "/v1/quotas"} {
+	for _, path := range []string{"/acls", "/credentials", "/quotas", "/vhosts", "/cluster", "/storage", "/v1/rules", "/v1/tokens", "/v1/quotas", "/v1/tier", "/v1/backup"} {
 		if status, _ := n.as("watcher:secret").tryAPI("GET", path, ""); status != 403 {
 			n.t.Errorf("%s gives a monitoring user status %d", path, status)
 		}

@@ -48,11 +48,14 @@ func everywhere(t *testing.T, tests map[string]func(*node)) {
 // single starts a node that listens for all protocols.
 func single(t *testing.T) *node { return startNode(t, "") }
 
-func startNode(t *testing.T, invitation string) *node {
+func startNode(t *testing.T, invitation string, changes ...func(*config.Config)) *node {
 	t.Helper()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Cluster.Listen, c.Cluster.Join = "data", 2, anyPort, invitation
 	c.ListenOn(anyPort)
+	for _, change := range changes {
+		change(&c)
+	}
 	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), Version: "test", FS: vfs.NewMem(), Embedded: true})
 	if err != nil {
 		t.Fatal(err)
@@ -62,9 +65,12 @@ func startNode(t *testing.T, invitation string) *node {
 }
 
 // follower starts a cluster of three nodes, and returns a node that leads no shard.
-func follower(t *testing.T) *node {
+func follower(t *testing.T) *node { return followerOf(single(t)) }
+
+// followerOf adds two nodes to a single one, and returns a node that leads no shard.
+func followerOf(first *node) *node {
+	t := first.t
 	t.Helper()
-	first := single(t)
 	var last *node
 	for range 2 {
 		token, err := first.Members().Invite(t.Context(), membership.Addresses{Listen: anyPort})

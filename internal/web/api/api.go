@@ -52,6 +52,9 @@ type call struct {
 	tenant string
 	// existed is set if the object that a PUT declares already existed.
 	existed bool
+	// w is the response. Only a route with progress writes to it, and then sets streamed.
+	w        http.ResponseWriter
+	streamed bool
 }
 
 func wrong(format string, args ...any) error {
@@ -77,7 +80,7 @@ func guard(n ops.Node, rt endpoint) http.Handler {
 			fail(w, err)
 			return
 		}
-		c := &call{Request: r, node: n, ops: op, b: b, tenant: op.Tenant}
+		c := &call{Request: r, node: n, ops: op, b: b, tenant: op.Tenant, w: w}
 		if err := c.checkQuery(&rt); err != nil {
 			fail(w, err)
 			return
@@ -88,6 +91,7 @@ func guard(n ops.Node, rt endpoint) http.Handler {
 			w.Header().Set(apitypes.Existed, "true")
 		}
 		switch {
+		case c.streamed:
 		case err != nil:
 			fail(w, err)
 		case body == nil:

@@ -26,6 +26,7 @@ func allRoutes() []endpoint {
 		ruleRoutes(),
 		scheduleRoutes(),
 		settingRoutes(),
+		storageRoutes(),
 		streamRoutes(),
 		tenantRoutes(),
 		tokenRoutes(),

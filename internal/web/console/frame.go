@@ -268,6 +268,7 @@ var administration = []link{
 	{Href: "quotas", Name: "Quotas"},
 	{Href: "vhosts", Name: "Vhosts"},
 	{Href: "cluster", Name: "Cluster"},
+	{Href: "storage", Name: "Object storage"},
 }
 
 // navigation lists the pages, with a count on those that need attention.

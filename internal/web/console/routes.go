@@ -157,6 +157,13 @@ var routes = []pageRoute{
 	{pattern: "POST /drain-node", need: administrator, handle: drainNode},
 	{pattern: "POST /finish-upgrade", need: administrator, handle: finishUpgrade},
 
+	{pattern: "GET /storage", need: administrator, handle: storageView, live: true},
+	{pattern: "POST /verify-tier", need: administrator, handle: verifyTier},
+	{pattern: "POST /take-over", need: administrator, handle: takeOver},
+	{pattern: "POST /back-up", need: administrator, handle: backUp},
+	{pattern: "POST /verify-backup", need: administrator, handle: verifyBackup},
+	{pattern: "POST /resume-restored", need: administrator, handle: resumeRestored},
+
 	{pattern: "GET /node", need: user, handle: nodeView, live: true},
 	{pattern: "GET /connections", need: user, handle: connections, live: true},
 	{pattern: "POST /close", need: user, handle: closeConnection},

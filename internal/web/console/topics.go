@@ -13,7 +13,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -85,6 +84,8 @@ type topicPage struct {
 	MayAlter       bool
 	MaySeeSettings bool
 	Created        int64
+	// TieredBytes and LocalBytes are sums over the partitions.
+	TieredBytes, LocalBytes int64
 }
 
 // partitionRow is a partition of a topic.
@@ -94,6 +95,8 @@ type partitionRow struct {
 	Size       int64
 	Leader     record.NodeID
 	Open       int64 // records from the first open transaction on
+	// TieredBytes are in object storage, and LocalBytes on this node's disk.
+	TieredBytes, LocalBytes int64
 }
 
 // configRow is a setting of a topic.
@@ -118,19 +121,23 @@ func topicView(q *request) (*view, error) {
 	}
 	p.describe(q, parts)
 	for _, part := range t.Partitions {
-		p.Partitions = append(p.Partitions, partitionRow{
-			part.Number(), int64(part.LogStartOffset()), int64(part.HighWatermark()), part.Size(), part.Leader(), int64(part.HighWatermark() - part.LastStable()),
-		})
+		row := partitionRow{
+			Number: part.Number(), Start: int64(part.LogStartOffset()), End: int64(part.HighWatermark()), Size: part.Size(), Leader: part.Leader(),
+			Open: int64(part.HighWatermark() - part.LastStable()), TieredBytes: part.TieredBytes(), LocalBytes: part.LocalBytes(),
+		}
+		p.Partitions = append(p.Partitions, row)
+		p.TieredBytes, p.LocalBytes = p.TieredBytes+row.TieredBytes, p.LocalBytes+row.LocalBytes
 	}
 	if p.MaySeeSettings = q.ops.MaySeeSettings(access.Topic, name); p.MaySeeSettings {
-		p.settings(t, q.b.Metadata.DynamicSettings())
+		p.settings(t, q.b.Metadata)
 	}
 	return &view{page: "topic", Title: name, Data: p}, nil
 }
 
 // settings lists all of a topic's settings.
-func (p *topicPage) settings(t *shard.Topic, brokers *dynamic.Snapshot) {
-	for d := range topic.ConfigDefs() {
+func (p *topicPage) settings(t *shard.Topic, meta *metadata.Metadata) {
+	brokers := meta.DynamicSettings()
+	for d := range topic.EffectiveConfigDefs(meta.HasObjectStorage()) {
 		row := configRow{Name: d.Name, Value: d.Default, Default: d.Default, Doc: d.Doc}
 		if t.InheritsDefaults() {
 			row.Value, row.Default = brokers.Default(d), brokers.Default(d)

@@ -77,6 +77,34 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader for {{ $value }} shards."
           description: Their topics and queues take no messages until a majority of the nodes is back.
+      - alert: PolylogObjectStorageFailing
+        expr: polylog_tier_failing_seconds > 300 or increase(polylog_tier_reads_total{result="failed"}[5m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to or read from object storage."
+          description: Run 'polylog tier status', which names the cause. New records stay on the local disk meanwhile.
+      - alert: PolylogBackupOverdue
+        expr: polylog_backup_overdue == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has changes that have been in no backup for five intervals."
+          description: Run 'polylog backup status' on each node. A restore would lose these changes.
+      - alert: PolylogRestoreNotResumed
+        expr: polylog_backup_paused == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} was restored, and its jobs and retention are still paused."
+          description: Check the restored data, then run 'polylog backup resume'.
+      - alert: PolylogBucketWithoutOwner
+        expr: polylog_tier_stopped_timelines > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} deletes no expired objects, because two clusters have used its timeline."
+          description: Run 'polylog tier take-over' on the cluster that you keep.
   - name: polylog-consumers
     rules:
       - alert: PolylogGroupBehind

@@ -25,6 +25,8 @@ func writeNode(s *scrape) {
 	writeResources(s)
 	writeStore(s)
 	writeCluster(s)
+	writeTier(s)
+	writeBackup(s)
 	writeRegistry(s)
 	writeSQL(s)
 	writeTracing(s)

@@ -1,0 +1,152 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/cluster/backup"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// Operator.BackUp stops waiting for its cut when this node has uploaded nothing for the given
+// time: cutFailureTime while it knows of a failure, and otherwise cutSilenceTime, because only the
+// other nodes may have work to do.
+const (
+	cutFailureTime = 30 * time.Second
+	cutSilenceTime = time.Hour
+)
+
+// Backup describes the continuous backup. It does not contact the bucket.
+func (o *Operator) Backup() (apitypes.Backup, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return apitypes.Backup{}, err
+	}
+	return DescribeBackup(o.node), nil
+}
+
+// DescribeBackup is Operator.Backup without the permission check. The node must have a Broker.
+func DescribeBackup(n Node) apitypes.Backup { return describeBackup(new(n.Backup().Status())) }
+
+func describeBackup(s *backup.Status) apitypes.Backup {
+	d := apitypes.Backup{
+		Enabled: s.Enabled, Cuts: s.Cuts, Oldest: s.Oldest.UTC(), Newest: s.Newest.UTC(),
+		BaseBytes: int64(s.BaseBytes), LogBytes: int64(s.LogBytes), UploadedBytes: s.UploadedBytes,
+		BehindMs: s.Behind.Milliseconds(), Overdue: s.Overdue, Encrypted: s.Encrypted, Paused: s.Paused,
+	}
+	if s.Enabled {
+		d.Timeline = timelineName(s.Timeline)
+	}
+	if s.Err != nil {
+		d.Error = strings.ReplaceAll(s.Err.Error(), "\n", "; ")
+	}
+	d.Warnings = backupWarnings(&d)
+	return d
+}
+
+func describeCut(c backup.Cut) apitypes.Cut {
+	return apitypes.Cut{Timeline: timelineName(c.Timeline), Sequence: c.Sequence, Time: c.Time.UTC()}
+}
+
+// Cuts lists the cuts of all timelines in the bucket, by timeline and then oldest first.
+func (o *Operator) Cuts(ctx context.Context) ([]apitypes.Cut, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return nil, err
+	}
+	cuts, err := o.node.Backup().List(ctx)
+	list := make([]apitypes.Cut, len(cuts))
+	for i, c := range cuts {
+		list[i] = describeCut(c)
+	}
+	return list, err
+}
+
+// BackUp creates a cut that holds everything acknowledged before the call, and returns when the
+// cut can be restored. If it stops waiting, the cluster still creates the cut as soon as it can.
+func (o *Operator) BackUp(ctx context.Context, asked apitypes.NewCut, report Reporter) (apitypes.Cut, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return apitypes.Cut{}, err
+	}
+	wait := cutWait{before: o.node.Backup().Status().UploadedBytes}
+	look := func() (apitypes.Progress, error) {
+		b := DescribeBackup(o.node)
+		return wait.step(b.UploadedBytes, cmp.Or(b.Error, DescribeTier(o.node).Error))
+	}
+	var cut backup.Cut
+	err := runWatched(ctx, o.node, report, look, func(ctx context.Context) (err error) {
+		cut, err = o.node.Backup().Now(ctx, asked.Full)
+		return err
+	})
+	if err != nil {
+		return apitypes.Cut{}, err
+	}
+	return describeCut(cut), nil
+}
+
+// cutWait decides how long Operator.BackUp waits.
+type cutWait struct {
+	// before and last are the node's count of uploaded bytes at the start and at the last step.
+	before, last int64
+	// silent is for how long that count has not risen, and failing for how much of that time
+	// there has been a problem.
+	silent, failing time.Duration
+}
+
+// step is called at each progressInterval, with the node's present failure or "".
+func (w *cutWait) step(uploaded int64, problem string) (apitypes.Progress, error) {
+	w.silent, w.failing = w.silent+progressInterval, w.failing+progressInterval
+	if uploaded > max(w.before, w.last) {
+		w.last, w.silent, w.failing = uploaded, 0, 0
+	}
+	if problem == "" {
+		w.failing = 0
+	}
+	p := apitypes.Progress{Bytes: uploaded - w.before, Problem: problem}
+	switch {
+	case w.failing >= cutFailureTime:
+		return p, fmt.Errorf("the cut is not in the bucket yet, and the cluster keeps trying: %s", problem)
+	case w.silent >= cutSilenceTime:
+		return p, fmt.Errorf("the cut is not in the bucket after %s, and the cluster keeps trying: run 'polylog backup status' on each node", cutSilenceTime)
+	}
+	return p, nil
+}
+
+// VerifyBackup downloads and checks the objects that a restore of one cut would read, apart from
+// tiered objects. A missing or damaged object is a part of the report, and no error.
+func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup, report Reporter) (result apitypes.BackupReport, err error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return result, err
+	}
+	verifying := &o.node.Operations().verifying
+	if !verifying.TryLock() {
+		return result, errVerifying
+	}
+	defer verifying.Unlock()
+	var progress transfer
+	var found *backup.Report
+	err = runWatched(ctx, o.node, report, progress.look, func(ctx context.Context) (err error) {
+		found, err = o.node.Backup().Verify(ctx, asked.At, progress.set)
+		return err
+	})
+	if err != nil {
+		return result, err
+	}
+	result = apitypes.BackupReport{
+		OK: len(found.Problems) == 0, Cut: describeCut(found.Cut), Objects: found.Objects, Bytes: found.Bytes, Problems: []string{},
+	}
+	for _, problem := range firstReported(found.Problems) {
+		result.Problems = append(result.Problems, problem.Error())
+	}
+	return result, nil
+}
+
+// Resume lets the jobs, shovels, federation, retention and expiry of a restored cluster continue.
+// It is a Conflict if the cluster is not paused.
+func (o *Operator) Resume(ctx context.Context) error {
+	if err := o.RequireAdministrator(); err != nil {
+		return err
+	}
+	return o.node.Backup().Resume(ctx)
+}

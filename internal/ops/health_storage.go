@@ -1,0 +1,103 @@
+package ops
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// The checks tier and backup are never critical: a node serves recent records without its bucket,
+// and a probe must not restart it because of the bucket.
+
+// failedReadTime is how long the check tier warns after a failed read from the bucket.
+const failedReadTime = 5 * time.Minute
+
+func checkTier(t *apitypes.Tier) (status, message string) {
+	switch {
+	case len(t.Warnings) > 0:
+		return warning, strings.Join(t.Warnings, "; ")
+	case !t.Enabled:
+		return ok, "no object storage"
+	}
+	return ok, fmt.Sprintf("%s in %s", size(uint64(t.Bytes)), t.URL)
+}
+
+func (f *tierFacts) warnings() []string {
+	all := []string{}
+	if f.Err != nil {
+		all = append(all, fmt.Sprintf("this node has been unable to use the bucket for %s, and %s: %v", f.FailingFor.Round(time.Second), f.diskForecast(), f.Err))
+	}
+	if age := f.now.Sub(f.reads.LastErrorAt); f.reads.LastError != nil && age < failedReadTime {
+		all = append(all, fmt.Sprintf("a read failed %s ago: %v", age.Round(time.Second), f.reads.LastError))
+	}
+	switch {
+	case f.NextURL == "":
+	case f.ChangeErr != nil:
+		all = append(all, fmt.Sprintf("tier.url %s is not in effect yet: %v", f.NextURL, f.ChangeErr))
+	default:
+		all = append(all, fmt.Sprintf("tier.url %s is not in effect yet: every node must run and accept it (so far: %v)", f.NextURL, f.Confirmed))
+	}
+	if len(f.stopped) > 0 {
+		all = append(all, fmt.Sprintf("two clusters have used timeline %s, so nothing is deleted there: run 'polylog tier take-over' on the cluster that you keep",
+			strings.Join(timelineNames(f.stopped), ", ")))
+	}
+	if f.DeleteErr != nil {
+		all = append(all, fmt.Sprintf("objects that are no longer needed cannot be deleted: %v", f.DeleteErr))
+	}
+	return all
+}
+
+// diskForecast says how long the disk lasts if the outage continues. It assumes that every appended
+// byte stays, although retention and eviction may free space.
+func (f *tierFacts) diskForecast() string {
+	const week = 7 * 24 * time.Hour
+	room := f.disk.Free - min(f.disk.Free, f.disk.FullBelow)
+	switch {
+	case f.disk.Total > 0 && room == 0:
+		return "its disk is full"
+	case f.disk.Total == 0 || f.AppendedMeanwhile == 0:
+		return "new records stay on its disk"
+	}
+	left := float64(f.FailingFor) * float64(room) / float64(f.AppendedMeanwhile)
+	if left > float64(week) {
+		return "at this write rate its disk lasts more than a week"
+	}
+	return fmt.Sprintf("at this write rate its disk lasts about %s", time.Duration(left).Round(time.Second))
+}
+
+func checkBackup(b *apitypes.Backup) (status, message string) {
+	switch {
+	case len(b.Warnings) > 0:
+		return warning, strings.Join(b.Warnings, "; ")
+	case !b.Enabled:
+		return ok, "none, because there is no object storage"
+	}
+	return ok, "the newest cut is from " + b.Newest.Format(time.RFC3339)
+}
+
+// backupWarnings judges by the age of the oldest change that is in no cut. The age of the newest
+// cut says nothing, because an idle cluster creates none.
+func backupWarnings(b *apitypes.Backup) []string {
+	all := []string{}
+	if !b.Enabled {
+		return all
+	}
+	if b.Paused {
+		all = append(all, "the cluster was restored: jobs, shovels, federation, retention and expiry are paused until 'polylog backup resume'")
+	}
+	switch {
+	case b.Overdue:
+		all = append(all, fmt.Sprintf("the changes of the last %s are in no cut", (time.Duration(b.BehindMs)*time.Millisecond).Round(time.Second)))
+	case b.Cuts == 0:
+		all = append(all, "the first cut is not complete yet")
+	}
+	if b.Error != "" {
+		all = append(all, "the backup fails while "+b.Error)
+	}
+	if !b.Encrypted {
+		all = append(all, "password hashes and the cluster's keys are not encrypted in the bucket: set backup.key-file")
+	}
+	return all
+}

@@ -1,0 +1,63 @@
+package ops
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// progressInterval is the time between two reports of progress.
+const progressInterval = time.Second
+
+// Reporter receives the progress of a long method of Operator, once a second. It is called on
+// another goroutine, but never concurrently and never after the method has returned. It may be nil.
+type Reporter func(apitypes.Progress)
+
+// runWatched runs work, and meanwhile passes the results of look to report. It cancels the work if
+// look fails or the node stops, and then returns that reason in place of the work's error.
+func runWatched(ctx context.Context, n Node, report Reporter, look func() (apitypes.Progress, error), work func(context.Context) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel(nil)
+	watcher.Go(func() {
+		ticker := time.NewTicker(progressInterval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+			}
+			switch p, err := look(); {
+			case n.State() != Serving:
+				cancel(broker.ErrClosed)
+			case err != nil:
+				cancel(err)
+			case report != nil:
+				report(p)
+			}
+		}
+	})
+	err := work(ctx)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// transfer is the progress of a download. It is safe for concurrent use.
+type transfer struct{ done, total atomic.Int64 }
+
+func (t *transfer) set(done, total int64) {
+	t.total.Store(total)
+	t.done.Store(done)
+}
+
+func (t *transfer) look() (apitypes.Progress, error) {
+	return apitypes.Progress{Bytes: t.done.Load(), TotalBytes: t.total.Load()}, nil
+}

@@ -1,0 +1,211 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/tiers"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/tier"
+	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/store/bucket"
+)
+
+const (
+	// maxReported bounds each list of objects in the report of a verification.
+	maxReported = 1000
+	// objectReadTime bounds the download of one object for a verification.
+	objectReadTime = 5 * time.Minute
+)
+
+var errVerifying = Errorf(Conflict, "this node is already downloading objects for a verification: wait for it, or ask another node")
+
+// Tier describes the cluster's object storage. It does not contact the bucket.
+func (o *Operator) Tier() (apitypes.Tier, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return apitypes.Tier{}, err
+	}
+	return DescribeTier(o.node), nil
+}
+
+// DescribeTier is Operator.Tier without the permission check. The node must have a Broker.
+func DescribeTier(n Node) apitypes.Tier {
+	b := n.Broker()
+	facts := tierFacts{Status: b.Tiers.Status(), disk: b.Health().Health, stopped: n.Backup().Status().Stopped, now: time.Now()}
+	if cold := b.Cold(); cold != nil {
+		facts.reads = cold.Status()
+	}
+	d := facts.describe()
+	d.Node = uint64(b.NodeID())
+	return d
+}
+
+// tierFacts is what the parts of a node know about object storage at one moment.
+type tierFacts struct {
+	tiers.Status
+	reads   store.ColdStatus
+	disk    store.Health
+	stopped []uint64
+	now     time.Time
+}
+
+func (f *tierFacts) describe() apitypes.Tier {
+	d := apitypes.Tier{
+		Enabled: f.URL != "", URL: f.URL, NextURL: f.NextURL,
+		Objects: f.Objects, Bytes: f.Bytes, ReleasedObjects: f.Released, WaitingBytes: f.WaitingBytes,
+		CacheBytes: f.reads.CachedBytes, CacheLimitBytes: f.reads.CacheLimit,
+		TierTraffic: apitypes.TierTraffic{
+			Uploads: f.UploadedObjects, UploadedBytes: f.UploadedBytes, FailedUploads: f.FailedUploads, DeletedObjects: f.DeletedObjects,
+			Reads: int64(f.reads.Loads), ReadBytes: int64(f.reads.LoadedBytes), FailedReads: int64(f.reads.Failures),
+		},
+		FailingMs: f.FailingFor.Milliseconds(), StoppedTimelines: timelineNames(f.stopped), Warnings: f.warnings(),
+	}
+	if d.Enabled {
+		d.Timeline = timelineName(f.Timeline)
+	}
+	if f.Err != nil {
+		d.Error = f.Err.Error()
+	}
+	return d
+}
+
+// timelineName returns a timeline as it appears in keys, and as restore.timeline takes it.
+func timelineName(id uint64) string { return fmt.Sprintf("%016x", id) }
+
+func timelineNames(ids []uint64) []string {
+	names := make([]string, len(ids))
+	for i, id := range ids {
+		names[i] = timelineName(id)
+	}
+	return names
+}
+
+// DescribeTiered says where a partition's records are. It returns nil if none is in object storage.
+func DescribeTiered(p *shard.Partition) *apitypes.TieredPartition {
+	end := p.TieredEnd()
+	if end == 0 {
+		return nil
+	}
+	return &apitypes.TieredPartition{End: int64(end), Bytes: p.TieredBytes(), LocalStart: int64(p.LocalStart()), LocalBytes: p.LocalBytes()}
+}
+
+// VerifyTier compares the cluster's tiered objects with the bucket, and changes neither. A missing
+// or damaged object is a part of the report, and no error.
+func (o *Operator) VerifyTier(ctx context.Context, asked apitypes.VerifyTier, report Reporter) (result apitypes.TierReport, err error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return result, err
+	}
+	var progress transfer
+	err = runWatched(ctx, o.node, report, progress.look, func(ctx context.Context) (err error) {
+		var damaged map[uint64]bool
+		if asked.Read {
+			if damaged, err = o.findDamagedObjects(ctx, &progress); err != nil {
+				return err
+			}
+		}
+		// The listing comes last, because objects may be released and deleted during a long download.
+		listing, err := broker.AwaitValueContext(ctx, o.broker.Tiers.Verify)
+		if err == nil {
+			result = o.describeListing(listing, damaged)
+		}
+		return err
+	})
+	return result, err
+}
+
+// findDamagedObjects downloads the live objects, and returns the names of those with wrong content.
+func (o *Operator) findDamagedObjects(ctx context.Context, progress *transfer) (map[uint64]bool, error) {
+	verifying := &o.node.Operations().verifying
+	if !verifying.TryLock() {
+		return nil, errVerifying
+	}
+	defer verifying.Unlock()
+	listing, err := broker.AwaitValueContext(ctx, o.broker.Tiers.Verify)
+	if err != nil {
+		return nil, err
+	}
+	from, _, opened := o.broker.Tiers.Bucket()
+	if !opened {
+		return nil, tiers.ErrNoStorage
+	}
+	damaged, done := map[uint64]bool{}, int64(0)
+	for i := range listing.Live {
+		progress.set(done, listing.Bytes)
+		object := &listing.Live[i]
+		switch err := verifyObject(ctx, from, object); {
+		case errors.Is(err, bucket.ErrNotFound): // the next listing tells whether it is still needed
+		case errors.Is(err, store.ErrDamaged):
+			damaged[object.Name] = true
+		case err != nil:
+			return nil, err
+		}
+		done += int64(object.Size)
+	}
+	progress.set(done, listing.Bytes)
+	return damaged, nil
+}
+
+func verifyObject(ctx context.Context, from bucket.Bucket, o *tier.Object) error {
+	ctx, cancel := context.WithTimeout(ctx, objectReadTime)
+	defer cancel()
+	return store.VerifyObject(ctx, from, store.Object{
+		Key: o.Key(), Partition: o.Partition, First: o.First, Last: o.Last, MaxTime: o.MaxTime, LastID: o.LastID, Size: o.Size,
+	})
+}
+
+// describeListing builds a report. An object with the wrong size is reported only as missing.
+func (o *Operator) describeListing(listing *tiers.Report, damagedNames map[uint64]bool) apitypes.TierReport {
+	for i := range listing.Missing {
+		delete(damagedNames, listing.Missing[i].Name)
+	}
+	var damaged []tier.Object
+	for _, object := range listing.Live {
+		if damagedNames[object.Name] {
+			damaged = append(damaged, object)
+		}
+	}
+	r := apitypes.TierReport{
+		OK: len(listing.Missing)+len(damaged) == 0, Objects: listing.Objects, Bytes: listing.Bytes,
+		MissingCount: len(listing.Missing), DamagedCount: len(damaged), UnknownCount: len(listing.Unknown),
+		Missing: o.describeObjects(listing.Missing), Damaged: o.describeObjects(damaged), Unknown: []apitypes.StoredObject{},
+	}
+	for _, info := range firstReported(listing.Unknown) {
+		r.Unknown = append(r.Unknown, apitypes.StoredObject{Key: info.Key, Bytes: info.Size})
+	}
+	return r
+}
+
+func (o *Operator) describeObjects(objects []tier.Object) []apitypes.TieredObject {
+	list := []apitypes.TieredObject{}
+	for _, object := range firstReported(objects) {
+		list = append(list, apitypes.TieredObject{
+			StoredObject: apitypes.StoredObject{Key: object.Key(), Bytes: int64(object.Size)},
+			Of:           o.broker.DescribePartition(object.Partition), First: int64(object.First), Last: int64(object.Last),
+		})
+	}
+	return list
+}
+
+func firstReported[T any](all []T) []T { return all[:min(len(all), maxReported)] }
+
+// TakeOver makes this cluster the owner of timelines, so that it deletes the objects there that it
+// no longer needs. Another cluster that still needs them loses records.
+func (o *Operator) TakeOver(ctx context.Context, asked apitypes.TakeOver) (apitypes.TakenOver, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return apitypes.TakenOver{}, err
+	}
+	var only uint64
+	if asked.Timeline != "" {
+		var err error
+		if only, err = strconv.ParseUint(asked.Timeline, 16, 64); err != nil || only == 0 {
+			return apitypes.TakenOver{}, Errorf(Invalid, "%q is not a timeline, which has 16 hexadecimal digits", asked.Timeline)
+		}
+	}
+	taken, err := o.node.Backup().TakeOver(ctx, only)
+	return apitypes.TakenOver{Timelines: timelineNames(taken)}, err
+}

@@ -1,0 +1,175 @@
+package opstest
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/server/config"
+)
+
+// fails runs a command that must end with the given exit code, and returns all its output.
+func (n *node) fails(code int, args ...string) string {
+	n.t.Helper()
+	out, errs, got := n.tryCLI("", args...)
+	if got != code {
+		n.t.Errorf("polylog %s: exit %d, want %d\n%s%s", strings.Join(args, " "), got, code, out, errs)
+	}
+	return out + errs
+}
+
+// must ends the test if err is not nil.
+func (n *node) must(err error) {
+	n.t.Helper()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func (n *node) tier() apitypes.Tier { return decoded[apitypes.Tier](n, n.api("GET", "/v1/tier", "")) }
+
+// showsTieredDefault checks the remote.storage.enable that Kafka's DescribeConfigs reports.
+func (n *node) showsTieredDefault(topic, want string) {
+	n.t.Helper()
+	if out := n.cli("topic", "describe", topic, "-o", "wide"); !regexp.MustCompile(`remote\.storage\.enable +` + want).MatchString(out) {
+		n.t.Errorf("remote.storage.enable of %s is not %s:\n%s", topic, want, out)
+	}
+}
+
+func TestWithoutObjectStorage(t *testing.T) {
+	n := single(t)
+	for _, noun := range []string{"tier", "backup"} {
+		n.contains(n.cli(noun, "status"), "no object storage")
+		n.contains(n.cli("check", noun), "no object storage")
+	}
+	n.contains(n.page("/storage"), "no object storage")
+	for _, command := range []string{"tier verify", "tier verify --read", "tier take-over", "backup list", "backup now", "backup verify", "backup resume"} {
+		n.contains(n.fails(5, strings.Fields(command)...), "tier.url")
+	}
+	for _, form := range []string{"/verify-tier", "/take-over", "/back-up", "/verify-backup", "/resume-restored"} {
+		if status, _ := n.trySubmit(form); status != http.StatusConflict {
+			t.Errorf("%s: status %d", form, status)
+		}
+	}
+	n.contains(n.fails(2, "backup", "verify", "--at", "noon"), "is not a time")
+	n.contains(n.fails(2, "tier", "take-over", "--timeline", ""), "is empty")
+	n.contains(n.fails(5, "tier", "take-over", "--timeline", "xyz"), "is not a timeline")
+	n.cli("topic", "create", "local")
+	n.showsTieredDefault("local", "false")
+}
+
+// TestObjectStorage follows one record into a bucket and back into a restored cluster. Each step
+// builds on the one before.
+func TestObjectStorage(t *testing.T) {
+	for name, at := range map[string]func(*node) *node{"single": func(n *node) *node { return n }, "follower": followerOf} {
+		t.Run(name, func(t *testing.T) {
+			folder := t.TempDir()
+			n := at(startNode(t, "", func(c *config.Config) { c.Tier.URL = "file://" + folder }))
+			n.eventually("the cluster has a bucket", func() bool { return n.tier().Enabled })
+			tierOneRecord(n, folder)
+			verifyTieredObjects(n, folder)
+			backUpAndVerify(n, folder)
+			restoreAndResume(n, folder)
+		})
+	}
+}
+
+func tierOneRecord(n *node, folder string) {
+	n.api("PUT", "/v1/topics/old", `{"partitions":1,"settings":{"local.retention.bytes":"0"}}`)
+	n.api("PUT", "/v1/topics/off", `{"partitions":1,"settings":{"remote.storage.enable":"false"}}`)
+	n.showsTieredDefault("old", "true")
+	n.showsTieredDefault("off", "false")
+	n.api("POST", "/v1/topics/old/records", `[{"value":"an old record"}]`)
+	var tiered *apitypes.TieredPartition
+	n.eventually("only the bucket has the record", func() bool {
+		tiered = decoded[apitypes.Topic](n, n.api("GET", "/v1/topics/old", "")).Partitions[0].Tiered
+		return tiered != nil && tiered.LocalStart == 1 && n.tier().Objects == 1
+	})
+	status := decoded[apitypes.Tier](n, n.cli("tier", "status", "-o", "json"))
+	if tiered.End != 1 || tiered.LocalBytes != 0 || tiered.Bytes == 0 || tiered.Bytes != status.Bytes {
+		n.t.Errorf("the partition has %+v, and the cluster %+v", tiered, status)
+	}
+	listing{"/v1/tier", "/storage", []string{"tier", "status"}}.shows(n, true, "file://"+folder, status.Timeline)
+	n.contains(n.page("/topic", "name", "old"), "in object storage, 0 bytes on this node")
+	n.contains(n.api("GET", "/metrics", ""), "\npolylog_tier_enabled 1\n", `polylog_tier_objects{state="live"} 1`)
+	n.contains(n.cli("check", "tier"), folder)
+}
+
+func verifyTieredObjects(n *node, folder string) {
+	files, err := filepath.Glob(filepath.Join(folder, n.tier().Timeline, "data", "*", "*"))
+	if err != nil || len(files) == 0 {
+		n.t.Fatalf("the bucket has the objects %v: %v", files, err)
+	}
+	n.contains(n.cli("tier", "verify", "--read"), "in 1 object: 0 missing, 0 damaged, 0 unknown")
+	n.contains(n.submit("/verify-tier"), "The bucket has every tiered object")
+
+	// An aborted upload may have left a second file, so all are changed.
+	originals := map[string][]byte{}
+	for _, file := range files {
+		originals[file], err = os.ReadFile(file)
+		n.must(err)
+		changed := slices.Clone(originals[file])
+		changed[len(changed)/2] ^= 1
+		n.must(os.WriteFile(file, changed, 0o600))
+	}
+	n.cli("tier", "verify") // the size is right
+	n.contains(n.fails(1, "tier", "verify", "--read"), "0 missing, 1 damaged", "0-0", "old, partition 0")
+
+	for _, file := range files {
+		n.must(os.Rename(file, file+"-moved"))
+	}
+	n.contains(n.fails(1, "tier", "verify", "--read"), "1 missing, 0 damaged", "-moved")
+	n.contains(n.submit("/verify-tier"), "The bucket lacks 1 of 1 tiered object")
+	if r := decoded[apitypes.TierReport](n, n.api("POST", "/v1/tier/verify", "")); r.OK || len(r.Missing) != 1 || len(r.Unknown) != len(files) {
+		n.t.Errorf("the API reports %+v", r)
+	}
+
+	for file, data := range originals {
+		n.must(os.WriteFile(file, data, 0o600))
+	}
+	n.contains(n.cli("tier", "verify"), "0 missing", "-moved") // an unknown object is no failure
+}
+
+func backUpAndVerify(n *node, folder string) {
+	cut := decoded[apitypes.Cut](n, n.cli("backup", "now", "-o", "json"))
+	at := cut.Time.Format(apitypes.CutTimeLayout)
+	n.contains(n.cli("backup", "list"), cut.Timeline, at)
+	n.contains(n.submit("/back-up"), "is in the bucket")
+	listing{"/v1/backup", "/storage", []string{"backup", "status"}}.shows(n, true, cut.Timeline, "set backup.key-file")
+	n.contains(n.fails(1, "check", "backup"), "not encrypted")
+	if r := decoded[apitypes.BackupReport](n, n.cli("backup", "verify", "--at", at, "-o", "json")); !r.OK || r.Objects == 0 || r.Cut.Time.After(cut.Time) {
+		n.t.Errorf("the cut %+v has the report %+v", cut, r)
+	}
+	n.contains(n.fails(4, "backup", "verify", "--at", "2001-01-01T00:00:00Z"), "the oldest is from")
+
+	n.must(os.RemoveAll(filepath.Join(folder, cut.Timeline, "base", "0")))
+	n.contains(n.fails(1, "backup", "verify"), "/base/0/", "backup now --full")
+	n.contains(n.submit("/verify-backup"), "cannot be restored")
+	n.cli("backup", "now", "--full")
+	n.contains(n.submit("/verify-backup"), "is intact")
+	lines := strings.Split(strings.TrimSpace(n.api("POST", "/v1/backup/verify?progress=true", "")), "\n")
+	if last := decoded[apitypes.ProgressLine[apitypes.BackupReport]](n, lines[len(lines)-1]); last.Result == nil || !last.Result.OK {
+		n.t.Errorf("the response with progress is %q", lines)
+	}
+}
+
+func restoreAndResume(original *node, folder string) {
+	n := startNode(original.t, "", func(c *config.Config) { c.Restore = config.Restore{From: "file://" + folder, Mode: config.RestoreCopy} })
+	n.contains(n.cli("consume", "old", "--exit"), "an old record")
+	paused := listing{"/v1/backup", "/storage", []string{"backup", "status"}}
+	paused.shows(n, true, "polylog backup resume")
+	n.contains(n.api("GET", "/metrics", ""), "\npolylog_backup_paused 1\n")
+	n.contains(n.submit("/resume-restored"), "has resumed")
+	paused.shows(n, false, "polylog backup resume")
+	n.contains(n.fails(5, "backup", "resume"), "not paused")
+
+	timeline := original.tier().Timeline
+	n.contains(n.submit("/take-over"), "Nothing was changed")
+	n.contains(n.fails(4, "tier", "take-over", "--timeline", "1"), "never used")
+	n.contains(n.cli("tier", "take-over", "--timeline", timeline), "now owns timeline "+timeline)
+}
