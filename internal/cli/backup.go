@@ -116,10 +116,10 @@ func (a *App) backupVerify() *cobra.Command {
 			if err == nil {
 				err = a.show(r, func(w io.Writer, _ bool) error { return showBackupReport(w, r) })
 			}
-			if err != nil || r.OK {
+			if err != nil || len(r.Problems) == 0 {
 				return err
 			}
-			return hinted{errors.New("the cut cannot be restored"), "'polylog backup now --full' creates a complete one", exitFailed}
+			return hinted{errors.New("the cut cannot be restored: " + r.Problems[0]), "'polylog backup now --full' creates a complete one", exitFailed}
 		},
 	}
 	cmd.Flags().StringVar(&at, "at", "", "check the newest cut at or before this time, like 2026-01-02T15:04:05Z; default: the newest of all")

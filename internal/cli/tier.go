@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -80,10 +81,11 @@ func (a *App) tierVerify() *cobra.Command {
 			if err != nil || r.OK {
 				return err
 			}
-			return hinted{
-				fmt.Errorf("the records of %s cannot be read from the bucket", plural(r.MissingCount+r.DamagedCount, "object")),
-				"put back earlier versions of the objects, or delete the records up to each object's last offset", exitFailed,
+			err = fmt.Errorf("the records of %s cannot be read from the bucket", plural(r.MissingCount+r.DamagedCount, "object"))
+			if listed := slices.Concat(r.Missing, r.Damaged); len(listed) > 0 {
+				err = fmt.Errorf("%w, starting with %s", err, listed[0].Key)
 			}
+			return hinted{err, "put back earlier versions of the objects, or delete the records up to each object's last offset", exitFailed}
 		},
 	}
 	cmd.Flags().BoolVar(&asked.Read, "read", false, "also download every object and check its content")
