@@ -127,7 +127,7 @@ func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup
 	var progress transfer
 	var found *backup.Report
 	err = runWatched(ctx, o.node, report, progress.look, func(ctx context.Context) (err error) {
-		found, err = o.node.Backup().Verify(ctx, asked.At, progress.set)
+		found, err = o.node.Backup().VerifyWithProgress(ctx, asked.At, progress.set)
 		return err
 	})
 	if err != nil {

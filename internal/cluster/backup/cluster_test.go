@@ -397,7 +397,7 @@ func (n *node) wantWhole() {
 		if c.Timeline != n.timeline() {
 			continue
 		}
-		r, err := n.backup.Verify(n.w.t.Context(), c.Time, nil)
+		r, err := n.backup.Verify(n.w.t.Context(), c.Time)
 		if err != nil || len(r.Problems) > 0 || r.Objects <= testShards {
 			n.w.t.Fatalf("cut %d: %+v, %v", c.Sequence, r, err)
 		}

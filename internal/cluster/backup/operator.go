@@ -256,10 +256,15 @@ type Report struct {
 }
 
 // Verify reads and checks the bases and log objects of the newest cut at or before a time; the
-// zero time stands for no limit. It does not read tiered objects. After each object it calls
-// progress, unless that is nil, with the bytes read so far and an estimate of the total. Errors:
-// ErrNoBackup, ErrNoCut, ErrKey, and ErrDamaged for the manifest.
-func (b *Backup) Verify(ctx context.Context, at time.Time, progress func(done, total int64)) (*Report, error) {
+// zero time stands for no limit. It does not read tiered objects. Errors: ErrNoBackup, ErrNoCut,
+// ErrKey, and ErrDamaged for the manifest.
+func (b *Backup) Verify(ctx context.Context, at time.Time) (*Report, error) {
+	return b.VerifyWithProgress(ctx, at, func(_, _ int64) {})
+}
+
+// VerifyWithProgress is like Verify. After each object it calls progress with the bytes read so far
+// and an estimate of the total.
+func (b *Backup) VerifyWithProgress(ctx context.Context, at time.Time, progress func(done, total int64)) (*Report, error) {
 	t, err := b.target()
 	if err != nil {
 		return nil, err
@@ -288,9 +293,7 @@ func (b *Backup) Verify(ctx context.Context, at time.Time, progress func(done, t
 				r.Objects, r.Bytes = r.Objects+1, r.Bytes+int64(len(object))
 				_, err = o.decode(object, e, p, discard{})
 			}
-			if progress != nil {
-				progress(r.Bytes, max(total, r.Bytes))
-			}
+			progress(r.Bytes, max(total, r.Bytes))
 			return r.note(err)
 		})
 		if err != nil {

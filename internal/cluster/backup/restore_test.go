@@ -194,7 +194,7 @@ func TestDamagedAndMissingObjects(t *testing.T) {
 	if _, err := w.plan(RestoreOptions{}); !errors.Is(err, bucket.ErrNotFound) {
 		t.Errorf("restoring a log with a gap: %v", err)
 	}
-	report, err := n.backup.Verify(t.Context(), time.Time{}, nil)
+	report, err := n.backup.Verify(t.Context(), time.Time{})
 	if err != nil || len(report.Problems) != 2 || !errors.Is(report.Problems[0], ErrDamaged) || !errors.Is(report.Problems[1], bucket.ErrNotFound) {
 		t.Fatalf("%+v, %v", report, err)
 	}
