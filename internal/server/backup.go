@@ -12,8 +12,8 @@ import (
 // backupService names the backup's messages among the calls between nodes.
 const backupService = "backup"
 
-// backupKey reads backup.key-file. It returns nil if the setting is empty.
-func (s *Server) backupKey() ([]byte, error) {
+// readBackupKey reads backup.key-file. It returns nil if the setting is empty.
+func (s *Server) readBackupKey() ([]byte, error) {
 	path := s.opts.Config.Backup.KeyFile
 	if path == "" {
 		return nil, nil
@@ -29,16 +29,12 @@ func (s *Server) backupKey() ([]byte, error) {
 }
 
 // openBackup creates the node's backup, before the host runs.
-func (s *Server) openBackup(b *broker.Broker, open func(url string) (bucket.Bucket, error)) error {
-	key, err := s.backupKey()
-	if err != nil {
-		return err
-	}
+func (s *Server) openBackup(b *broker.Broker, open func(url string) (bucket.Bucket, error)) (err error) {
 	c := &s.opts.Config.Backup
 	s.backup, err = backup.New(backup.Options{
 		Broker: b, Host: s.host, Store: s.store, Clock: s.opts.Clock, Logger: s.log, Open: open,
 		Send:     func(to record.NodeID, message []byte) { s.calls.Tell(to, backupService, message) },
-		Interval: c.Interval, Retention: c.Retention, Key: key, SecretsKey: s.sharedVaultKey(),
+		Interval: c.Interval, Retention: c.Retention, Key: s.backupKey, SecretsKey: s.sharedVaultKey(),
 	})
 	if err != nil {
 		return err

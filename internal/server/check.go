@@ -50,5 +50,7 @@ func (s *Server) checkFiles() (errs []error) {
 	note(s.prepareOpenID())
 	_, err := clusterSecret(c.Cluster.SecretFile)
 	note(err)
+	_, err = s.prepareBucket()
+	note(err)
 	return errs
 }

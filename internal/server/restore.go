@@ -68,12 +68,10 @@ func (s *Server) restore(ctx context.Context, open func(url string) (bucket.Buck
 func (s *Server) planRestore(ctx context.Context, open func(url string) (bucket.Bucket, error)) (*backup.Restore, error) {
 	c := &s.opts.Config.Restore
 	o := backup.RestoreOptions{
-		URL: c.From, Clock: s.opts.Clock, Logger: s.log, TakeOver: c.Mode == config.RestoreTakeOver, Progress: s.restoreProgress(),
+		URL: c.From, Clock: s.opts.Clock, Logger: s.log, TakeOver: c.Mode == config.RestoreTakeOver, Key: s.backupKey,
+		Progress: s.restoreProgress(),
 	}
 	var err, badTime, badTimeline error
-	if o.Key, err = s.backupKey(); err != nil {
-		return nil, err
-	}
 	o.Bucket, err = open(c.From)
 	o.At, badTime = c.Time()
 	o.Timeline, badTimeline = c.TimelineID()

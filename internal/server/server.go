@@ -94,6 +94,8 @@ type Server struct {
 	backup *backup.Backup
 	http   *http.Server
 
+	backupKey []byte // nil without backup.key-file
+
 	tracer     *tracing.Tracer
 	jobs       atomic.Pointer[job.Runtime] // nil until the node has started
 	sql        atomic.Pointer[sql.Engine]  // likewise
@@ -251,7 +253,7 @@ func (s *Server) storeOptions() store.Options {
 // open recovers the data folder and starts the layers above the store.
 func (s *Server) open(ctx context.Context) (*entry, error) {
 	c := &s.opts.Config
-	tiering, err := tierOptions(&c.Tier)
+	tiering, err := s.prepareBucket()
 	if err != nil {
 		return nil, err
 	}
@@ -395,6 +397,10 @@ func (s *Server) close() {
 	end := time.Now().Add(drainTime)
 	drain, cancel := context.WithDeadline(context.Background(), end)
 	defer cancel()
+	if b := s.Broker(); b != nil {
+		// Closing a connection does not end a read that waits for the bucket.
+		defer context.AfterFunc(drain, b.Cold().Close)()
+	}
 	s.closeListeners(false)
 	s.operations.Stop(drain)
 	if engine := s.SQL(); engine != nil {

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"os"
 
 	"github.com/polylog-mq/polylog/internal/broker/tiers"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -19,16 +19,25 @@ const coldFolder = "cold"
 // assumedDisk stands for the size of a disk whose size is unknown, in bytes.
 const assumedDisk = 10 << 30
 
-// tierOptions checks the settings tier.*. It does not contact the bucket, because no start waits
-// for the bucket.
+// prepareBucket checks the settings for object storage, and reads the files that they name. It
+// does not contact the bucket, because no start waits for the bucket.
+func (s *Server) prepareBucket() (o tiers.Options, err error) {
+	if s.backupKey, err = s.readBackupKey(); err != nil {
+		return o, err
+	}
+	return tierOptions(&s.opts.Config.Tier)
+}
+
 func tierOptions(c *config.Tier) (tiers.Options, error) {
 	keys := bucket.Credentials{AccessKey: c.AccessKey, Role: c.Credentials == config.CredentialsRole}
 	if c.SecretKeyFile != "" {
-		secret, err := os.ReadFile(c.SecretKeyFile)
+		secret, err := textfile.ReadFile(c.SecretKeyFile)
+		if keys.SecretKey = string(bytes.TrimSpace(secret)); err == nil && keys.SecretKey == "" {
+			err = fmt.Errorf("%s is empty", c.SecretKeyFile)
+		}
 		if err != nil {
 			return tiers.Options{}, &Refusal{Setting: "tier.secret-key-file", Err: err, Way: "name a file that holds the secret key"}
 		}
-		keys.SecretKey = string(bytes.TrimSpace(secret))
 	}
 	o := tiers.Options{
 		URL: c.URL, UploadRate: int64(c.UploadRate),
