@@ -196,11 +196,10 @@ func (s *Server) start(ctx context.Context) error {
 	if err := s.rebuild(ctx); err != nil {
 		return err
 	}
-	e, err := s.open(ctx)
+	e, err := s.open(ctx, defaultPorts)
 	if err != nil {
 		return err
 	}
-	s.markDefaultPorts(defaultPorts)
 	if err := s.awaitReplay(ctx); err != nil {
 		return err
 	}
@@ -251,7 +250,7 @@ func (s *Server) storeOptions() store.Options {
 }
 
 // open recovers the data folder and starts the layers above the store.
-func (s *Server) open(ctx context.Context) (*entry, error) {
+func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, error) {
 	c := &s.opts.Config
 	tiering, err := s.prepareBucket()
 	if err != nil {
@@ -262,6 +261,7 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 		return nil, refuseData(c.Data.Dir, err)
 	}
 	s.store = st
+	s.markDefaultPorts(defaultPorts) // now, because the folder is no longer new if a restore or a join fails
 	if err := s.refuseUnfinishedRestore(); err != nil {
 		return nil, err
 	}

@@ -34,3 +34,14 @@ func TestBadBucketSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedRestoreKeepsTheDefaultPorts(t *testing.T) {
+	c, fs := settings(), vfs.NewMem()
+	c.Restore = config.Restore{From: "file://" + t.TempDir(), Mode: config.RestoreCopy}
+	allowed := func() int { return len(prepare(Options{Config: c, FS: fs}).chooseDefaultPorts()) }
+	want := allowed()
+	wantRefusal(t, fs, c, "restore.from")
+	if got := allowed(); got != want {
+		t.Errorf("the next start would open %d of %d optional ports", got, want)
+	}
+}
