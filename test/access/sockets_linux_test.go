@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -26,28 +24,7 @@ func TestDefaultSocketsAreLoopback(t *testing.T) {
 			flags = append(flags, "--"+strings.ReplaceAll(s.Key, ".", "-")+"="+net.JoinHostPort(host, "0"))
 		}
 	}
-	process := fmt.Sprint("/proc/", harness.Start(t, flags...).Pid())
-	files, err := filepath.Glob(process + "/fd/*")
-	check(t, err)
-	own := map[string]bool{}
-	for _, file := range files {
-		if target, err := os.Readlink(file); err == nil {
-			own[target] = true
-		}
-	}
-	sockets := 0
-	for _, table := range []string{"tcp", "tcp6", "udp", "udp6"} {
-		text, _ := os.ReadFile(process + "/net/" + table) // there may be no IPv6
-		for line := range strings.Lines(string(text)) {
-			const localAddress, inode = 1, 9 // columns; addresses are little-endian words in hex
-			if f := strings.Fields(line); own["socket:["+f[inode]+"]"] {
-				sockets++
-				if host, _, _ := strings.Cut(f[localAddress], ":"); host != "0100007F" && host != "00000000000000000000000001000000" {
-					t.Errorf("a %s socket is bound to %s", table, f[localAddress])
-				}
-			}
-		}
-	}
+	sockets := harness.LoopbackSockets(t, harness.Start(t, flags...).Pid())
 	if len(flags) < len(sessions) || sockets < len(flags) {
 		t.Errorf("%d sockets were found for the listeners %v", sockets, flags)
 	}

@@ -1,7 +1,8 @@
 // Package stored writes data folders that later releases must open without loss. It uses real
 // clients to fill a server with every kind of stored object, twice: the first set ends up in
 // the checkpoint, and the second only in the WAL. The server is then stopped cleanly in one
-// run, and killed with SIGKILL in another. The same is done with three nodes.
+// run, and killed with SIGKILL in another. The same is done with three nodes, and with a
+// bucket that holds tiered records and the backup.
 //
 //	cd test && POLYLOG_BINARY=/path/to/the/release go test ./stored -write ../../internal/testkit/upgrade/testdata/RELEASE
 //

@@ -41,7 +41,7 @@ func TestStoredByEarlierReleases(t *testing.T) {
 		t.Fatal("there are no folders:", err)
 	}
 	for _, path := range folders {
-		if filepath.Base(path) == clusterArchive {
+		if name := filepath.Base(path); name == clusterArchive || name == bucketArchive {
 			continue
 		}
 		release := filepath.Dir(path)
@@ -80,8 +80,11 @@ func unpacked(t *testing.T, path string, after time.Duration) *folder {
 }
 
 // start starts a server on a data folder. On an error it fails the test and returns nil.
-func (f *folder) start(dir string) *server.Server {
+func (f *folder) start(dir string, adjust ...func(*config.Config)) *server.Server {
 	c := config.Default()
+	for _, change := range adjust {
+		change(&c)
+	}
 	c.Data.Dir, c.AMQP.Listen = dir, ""
 	for _, listen := range []*string{&c.Kafka.Listen, &c.AWS.Listen, &c.Redis.Listen, &c.Registry.Listen, &c.SQL.Listen, &c.HTTP.Listen} {
 		*listen = "127.0.0.1:0"
