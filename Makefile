@@ -86,6 +86,10 @@ bench-amqp: ## compare Polylog with RabbitMQ; ARGS="-only REGEXP ..."
 bench-aws: ## compare Polylog with other SQS and Kinesis servers; ARGS="-service sqs ..."
 	cd bench && $(GO) run ./cmd/bench-aws $(ARGS)
 
+.PHONY: bench-tiers
+bench-tiers: ## measure object storage: producing, cold reads, an outage, a restore; needs root; ARGS="-group reading ..."
+	cd bench && $(GO) run ./cmd/bench-tiers $(ARGS)
+
 .PHONY: bench-monitoring
 bench-monitoring: build ## measure the cost of console and metrics with 10,000 topics and queues; takes two minutes
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./monitoring -run Scale -scale $(CURDIR)/bench/results/monitoring.md

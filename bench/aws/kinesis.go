@@ -2,6 +2,7 @@ package aws
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -112,6 +113,24 @@ func (s *Stream) Getter(worker, limit int) (func() (int, error), error) {
 		}
 		return n, err
 	}, err
+}
+
+// ReadShard reads the first shard of an existing stream from its start. It calls each with the first
+// bytes of every record's data, until each wants no more or fails. prefixBytes must be a multiple of 3.
+func ReadShard(ctx context.Context, addr, stream string, prefixBytes int, each func([]byte) (more bool, err error)) error {
+	c := kinesis.Conn(addr)
+	defer c.Close()
+	answer, err := c.Call("GetShardIterator", fmt.Appendf(nil, `{"StreamName":%q,"ShardId":"shardId-%012d","ShardIteratorType":"TRIM_HORIZON"}`, stream, 0))
+	for next := firstString(answer, "ShardIterator"); err == nil && ctx.Err() == nil; next = firstString(answer, "NextShardIterator") {
+		answer, err = c.Call("GetRecords", fmt.Appendf(nil, `{"ShardIterator":%q}`, next))
+		for data := range Strings(answer, "Data") {
+			prefix, _ := base64.StdEncoding.AppendDecode(nil, data[:min(len(data), prefixBytes/3*4)]) // each notices bad data
+			if more, err := each(prefix); !more {
+				return err
+			}
+		}
+	}
+	return errors.Join(err, ctx.Err())
 }
 
 // Subscribe subscribes to the first shard on a worker's connection, which serves nothing else

@@ -3,6 +3,7 @@ package aws
 import (
 	"bytes"
 	"fmt"
+	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -66,6 +67,9 @@ func (q *Queue) Delete() error {
 	_, err := c.conn.Call("DeleteQueue", append(c.begin(), '}'))
 	return err
 }
+
+// Name returns the queue's name.
+func (q *Queue) Name() string { return path.Base(q.url) }
 
 // Sent returns how many messages the queue's clients have sent, or are sending.
 func (q *Queue) Sent() int { return int(q.sent.Load()) }

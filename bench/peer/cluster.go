@@ -68,48 +68,85 @@ func (s *Server) Grow(flags ...string) error {
 		return err
 	}
 	for id := 2; id <= 3; id++ {
-		token, err := s.awaitCluster(nil, "invite", "--listen", own)
-		if err != nil {
+		if err := s.addNode(id, []string{"--listen", own}, flags); err != nil {
 			return err
 		}
-		dir, err := nodeFolder(s.Dir, id)
-		if err != nil {
-			return err
-		}
-		addr, err := freePort()
-		if err != nil {
-			return err
-		}
-		n, err := StartPolylog(s.args[0], dir, append([]string{"--cluster-join", string(token), "--cluster-listen", addr}, flags...)...)
-		if err != nil {
-			return err
-		}
+	}
+	_, err = s.Await("cluster", "safe-to-stop", "1")
+	return err
+}
+
+// addNode invites and starts the node that will get the given id.
+func (s *Server) addNode(id int, inviteFlags, flags []string) error {
+	token, err := s.Await(append([]string{"cluster", "invite"}, inviteFlags...)...)
+	if err != nil {
+		return err
+	}
+	dir, err := nodeFolder(s.Dir, id)
+	if err != nil {
+		return err
+	}
+	addr, err := freePort()
+	if err != nil {
+		return err
+	}
+	n, err := StartPolylog(s.args[0], dir, append([]string{"--cluster-join", string(token), "--cluster-listen", addr}, flags...)...)
+	if err == nil {
 		s.Others = append(s.Others, n)
 	}
-	_, err = s.awaitCluster(nil, "safe-to-stop", "1")
 	return err
+}
+
+// ReplaceLast kills the newest node of a Polylog cluster, which has the given id, and replaces it
+// with an empty one. It returns the time from that node's start until any node can be lost.
+func (s *Server) ReplaceLast(id int, flags ...string) (time.Duration, error) {
+	last := len(s.Others) - 1
+	if err := s.Others[last].Kill(); err != nil {
+		return 0, err
+	}
+	s.Others = s.Others[:last]
+	_, err := s.await(func(out []byte) bool {
+		type node struct {
+			ID    int
+			Alive bool
+		}
+		var status struct{ Nodes []node }
+		return json.Unmarshal(out, &status) == nil && slices.Contains(status.Nodes, node{id, false})
+	}, "cluster", "status", "--format", "json")
+	if err == nil {
+		err = s.addNode(id+1, nil, append([]string{"--cluster-replace", fmt.Sprint(id)}, flags...))
+	}
+	if err != nil {
+		return 0, err
+	}
+	_, err = s.Await("cluster", "safe-to-stop", "1")
+	return time.Since(s.Others[last].Began), err
 }
 
 // AwaitSpread returns when each node of a Polylog cluster leads its share of the shards.
 func (s *Server) AwaitSpread() error {
-	_, err := s.awaitCluster(func(out []byte) bool {
+	_, err := s.await(func(out []byte) bool {
 		type shard struct{ ID, Leader int }
 		var status struct{ Shards []shard }
 		misplaced := func(x shard) bool { return x.ID > 0 && x.Leader != x.ID%3+1 }
 		return json.Unmarshal(out, &status) == nil && !slices.ContainsFunc(status.Shards, misplaced)
-	}, "status", "--format", "json")
+	}, "cluster", "status", "--format", "json")
 	return err
 }
 
-// awaitCluster repeats a "polylog cluster" command until it succeeds and ok accepts its output.
-// A nil ok accepts any output.
-func (s *Server) awaitCluster(ok func([]byte) bool, args ...string) (out []byte, err error) {
+// Await repeats a command of Polylog's command line until it succeeds, and returns its output.
+func (s *Server) Await(args ...string) ([]byte, error) {
+	return s.await(func([]byte) bool { return true }, args...)
+}
+
+// await is like Await, but also repeats the command until ok accepts its output.
+func (s *Server) await(ok func([]byte) bool, args ...string) (out []byte, err error) {
 	for began := time.Now(); time.Since(began) < 5*time.Minute; time.Sleep(200 * time.Millisecond) {
-		cmd := exec.Command(s.args[0], append([]string{"cluster"}, args...)...)
-		cmd.Env = append(os.Environ(), "POLYLOG_HTTP=http://"+s.HTTP)
-		if out, err = cmd.Output(); err == nil && (ok == nil || ok(out)) {
+		cmd := exec.Command(s.args[0], args...)
+		cmd.Env = append(os.Environ(), "POLYLOG_HTTP=http://"+s.HTTP, "POLYLOG_BROKERS="+s.Addr)
+		if out, err = cmd.Output(); err == nil && ok(out) {
 			return bytes.TrimSpace(out), nil
 		}
 	}
-	return nil, errors.Join(fmt.Errorf("polylog cluster %s: not as expected after five minutes: %s", args[0], out), err)
+	return nil, errors.Join(fmt.Errorf("polylog %s: not as expected after five minutes: %s", strings.Join(args, " "), out), err)
 }

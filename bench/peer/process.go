@@ -38,6 +38,8 @@ type Server struct {
 	exited  chan struct{} // closed when the process is gone
 	outcome error         // exit status; valid once exited is closed
 	after   []string      // command that stops the server's helper daemons
+
+	cleanups []func() error // see AfterStop
 }
 
 // Usage is what a server process has used so far.
@@ -143,14 +145,22 @@ const logTailBytes = 2000
 // Restart starts a stopped or killed server again, with the same data and addresses.
 func (s *Server) Restart() error { return s.launch() }
 
+// AfterStop adds a function that the next Stop calls when the server has ended.
+func (s *Server) AfterStop(cleanup func() error) { s.cleanups = append(s.cleanups, cleanup) }
+
 // Stop ends the server and waits for it.
 func (s *Server) Stop() (err error) {
 	if len(s.Others) == 0 {
-		return s.terminate()
+		err = s.terminate()
+	} else {
+		for _, n := range s.Nodes() { // a graceful stop of the last nodes would wait for a majority
+			err = errors.Join(err, n.Kill())
+		}
 	}
-	for _, n := range s.Nodes() { // a graceful stop of the last nodes would wait for a majority
-		err = errors.Join(err, n.Kill())
+	for _, cleanup := range s.cleanups {
+		err = errors.Join(err, cleanup())
 	}
+	s.cleanups = nil
 	return err
 }
 
@@ -182,6 +192,9 @@ func (s *Server) stopHelpers() {
 
 // Kill ends the server as a crash would.
 func (s *Server) Kill() error {
+	if s.Exited() != nil && s.stopped.Load() { // its process id may belong to another process by now
+		return nil
+	}
 	if err := s.signal(syscall.SIGKILL); err != nil {
 		return fmt.Errorf("kill %s: %w", s.Name, err)
 	}

@@ -17,6 +17,8 @@ const (
 	CPU   Figure = "CPU time per byte"
 	// Efficiency is the inverse of the server's CPU time per record.
 	Efficiency Figure = "records per CPU second"
+	// Throughput is the speed in MB of values a second.
+	Throughput Figure = "throughput"
 	// Memory is the server's resident memory at the end of a round.
 	Memory Figure = "memory"
 )
@@ -31,6 +33,8 @@ func (f Figure) of() func(Sample) float64 {
 		return Sample.CPUPerGB
 	case Efficiency:
 		return efficiency
+	case Throughput:
+		return Sample.MegabytesPerSecond
 	case Memory:
 		return resident
 	default:
@@ -44,7 +48,7 @@ type Goal struct {
 	Figure Figure `json:"figure"`
 	Over   string `json:"over"` // the other column
 	// OverLine, in place of Over, names another line of the first column. Without either, the
-	// bound is on the figure itself, which must be a latency in ms.
+	// bound is on the figure itself, which must be Throughput or a latency in ms.
 	OverLine string  `json:"over_line,omitempty"`
 	AtLeast  float64 `json:"at_least,omitempty"`
 	AtMost   float64 `json:"at_most,omitempty"`
@@ -138,6 +142,9 @@ func (r *Report) outcomes() (all []outcome) {
 // ownOutcome evaluates a goal that involves no other column, if it has measurements.
 func (r *Report) ownOutcome(l *Line, ours string, g Goal) []outcome {
 	v := outcome{line: l.Name, what: string(g.Figure), unit: " ms", goal: g, got: l.median(ours, g.Figure.of())}
+	if g.Figure == Throughput {
+		v.unit = " MB/s"
+	}
 	if g.OverLine != "" {
 		base := r.line(g.OverLine).median(ours, g.Figure.of())
 		if base == 0 {
