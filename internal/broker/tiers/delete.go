@@ -67,7 +67,7 @@ func (t *Tiers) startDeleting() {
 		if err != nil && d.err == nil && t.ctx.Err() == nil {
 			t.node.Log.Warn("objects that are no longer needed stay in the bucket for now", "err", err)
 		}
-		d.running, d.at, d.err = false, t.node.Clock.Mono()+deleteInterval, err
+		d.running, d.at, d.err = false, t.node.Clock.Mono()+min(deleteInterval, t.opts.DeleteDelay), err
 	})
 }
 
@@ -99,7 +99,7 @@ func (w *worker) deleteReleased(guard Guard, url string, done func(error)) {
 	t := w.tiers
 	var objects []tier.Released
 	if w.shard.Leads() {
-		latest := record.LogTime(t.node.Clock.Now().Add(-deleteDelay).UnixMilli())
+		latest := record.LogTime(t.node.Clock.Now().Add(-t.opts.DeleteDelay).UnixMilli())
 		objects = slices.DeleteFunc(w.shard.TierIndex().Released(), func(o tier.Released) bool { return o.At > latest })
 	}
 	b, err := t.open(url)

@@ -32,6 +32,9 @@ type Options struct {
 	// ObjectBytes is the size of a full object. All other size thresholds follow from it, so a test
 	// can scale them down. Default 32 MiB.
 	ObjectBytes int
+	// DeleteDelay is how long a released object stays, so that a test can shorten it. Default: an
+	// hour.
+	DeleteDelay time.Duration
 	// Background runs work that waits for the disk or the bucket. Default: a new goroutine.
 	Background func(func())
 }
@@ -77,7 +80,7 @@ type openedBucket struct {
 
 // New returns a node's Tiers, which does nothing before Start.
 func New(n *shard.Node, s *store.Store, m Metadata, o Options) *Tiers {
-	o.ObjectBytes = cmp.Or(o.ObjectBytes, defaultObjectBytes)
+	o.ObjectBytes, o.DeleteDelay = cmp.Or(o.ObjectBytes, defaultObjectBytes), cmp.Or(o.DeleteDelay, deleteDelay)
 	if o.Open == nil {
 		o.Open = func(url string) (bucket.Bucket, error) { return bucket.Open(url, bucket.Credentials{}) }
 	}

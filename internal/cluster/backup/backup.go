@@ -40,6 +40,11 @@ type Options struct {
 	Rand io.Reader
 	// Interval and Retention default to DefaultInterval and DefaultRetention.
 	Interval, Retention time.Duration
+	// ObjectBytes is the size at which an object is ended; the threshold for a new base follows
+	// from it. TakeOverDelay is the time from Resume until the lost cluster's objects may be
+	// deleted. A test can scale both down. Defaults: 32 MiB and an hour.
+	ObjectBytes   int
+	TakeOverDelay time.Duration
 	// Key, if not nil, encrypts the metadata group's objects. It has 32 bytes, for AES-256.
 	Key []byte
 	// SecretsKey is the key of the access keys' secrets. It is backed up only with a Key.
@@ -81,6 +86,7 @@ type Backup struct {
 // and the host must not have run yet.
 func New(o Options) (*Backup, error) {
 	o.Interval, o.Retention = cmp.Or(o.Interval, DefaultInterval), cmp.Or(o.Retention, DefaultRetention)
+	o.ObjectBytes, o.TakeOverDelay = cmp.Or(o.ObjectBytes, objectBytes), cmp.Or(o.TakeOverDelay, takeOverDelay)
 	o.Rand = cmp.Or(o.Rand, rand.Reader)
 	e, err := newEncryption(o.Key)
 	if err != nil {

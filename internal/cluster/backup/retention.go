@@ -75,7 +75,7 @@ func (b *Backup) survey(ctx context.Context) error {
 // own to kept. A restored cluster leaves the lost cluster's objects alone until some time after
 // Resume, so that the operator can still choose another cut.
 func (b *Backup) ownership(ctx context.Context, t *target, kept *state.Kept) (owned []uint64, err error) {
-	settled := !t.Paused && b.o.Clock.Now().Sub(time.UnixMilli(int64(t.Resumed))) >= takeOverDelay
+	settled := !t.Paused && b.o.Clock.Now().Sub(time.UnixMilli(int64(t.Resumed))) >= b.o.TakeOverDelay
 	for _, id := range t.timelines() {
 		owner, _, err := timeline{t.bucket, id}.owner(ctx)
 		switch {

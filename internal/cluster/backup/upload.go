@@ -129,13 +129,14 @@ func (b *Backup) restart(s *stream, at state.Position) {
 func (b *Backup) baseDue(s *stream) bool {
 	base := &s.at.Base
 	old := b.o.Clock.Now().Sub(time.UnixMilli(base.Created)) > rebaseAge
-	return base.ID == 0 || s.at.LogBytes > max(base.Bytes, rebaseBytes) || old && s.group.Applied() > base.Index
+	least := rebaseBytes * uint64(b.o.ObjectBytes) / objectBytes
+	return base.ID == 0 || s.at.LogBytes > max(base.Bytes, least) || old && s.group.Applied() > base.Index
 }
 
 func (b *Backup) logDue(s *stream) bool {
 	end := s.at.LogEnd
 	return end != 0 && s.group.Applied() > end &&
-		(s.wanted != nil && s.wanted.Index > end || s.group.LogAtRisk(end) || b.o.Store.Log(s.id).Exceeds(end, objectBytes))
+		(s.wanted != nil && s.wanted.Index > end || s.group.LogAtRisk(end) || b.o.Store.Log(s.id).Exceeds(end, b.o.ObjectBytes))
 }
 
 // answerUpload answers a cut's request once the bucket has everything up to the cut's index.
@@ -172,7 +173,7 @@ func (b *Backup) uploadLog(ctx context.Context, t *target, s *stream) error {
 	}
 	o := logObject{first: s.at.LogEnd + 1, last: s.at.LogEnd, id: id, previous: s.at.LogID}
 	object := newObject()
-	for applied := s.group.Applied(); o.last < applied && len(object) < objectBytes; {
+	for applied := s.group.Applied(); o.last < applied && len(object) < b.o.ObjectBytes; {
 		entries, err := b.o.Store.Log(s.id).Entries(o.last+1, applied+1, readBytes)
 		if errors.Is(err, store.ErrCompacted) || errors.Is(err, store.ErrDamaged) {
 			b.o.Logger.Info("the backup starts again with a base, because it lacks a part of the log", "group", uint32(s.id), "reason", err)
@@ -271,7 +272,7 @@ func (b *Backup) copyObject(ctx context.Context, t *target, c *baseCopy) (err er
 	key := t.baseKey(s.id, &c.base, c.base.Objects)
 	if c.object == nil {
 		e := baseEncoder{newObject()}
-		for c.more = true; c.more && len(e.object) < objectBytes; {
+		for c.more = true; c.more && len(e.object) < b.o.ObjectBytes; {
 			if c.more, err = c.reader.Read(&e); err != nil {
 				b.endCopy()
 				return fmt.Errorf("reading group %d: %w", s.id, err)
