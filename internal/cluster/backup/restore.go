@@ -14,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/tiers"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -258,6 +259,8 @@ func (r *Restore) startMetadata(ctx context.Context, st *store.Store, timeline u
 	defer host.Close()
 	b, err := broker.Open(broker.Options{
 		Store: st, Host: host, Clock: r.o.Clock, Logger: r.o.Logger, Rand: r.o.Rand, Background: func(f func()) { f() },
+		// The replayed metadata names the lost cluster's URL, which this node must not contact.
+		Tiers: tiers.Options{Open: func(string) (bucket.Bucket, error) { return r.o.Bucket, nil }},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("opening the restored metadata: %w", err)
