@@ -26,6 +26,8 @@ type Campaign struct {
 	Clusters bool
 	// SQL runs only SQL queries; see Options.OnlySQL.
 	SQL bool
+	// Tiers runs every seed with object storage; see Options.WithTiers.
+	Tiers bool
 	// KeepGoing prints each failure and continues; otherwise the first ends the campaign.
 	KeepGoing bool
 	Out       io.Writer
@@ -44,6 +46,8 @@ type Summary struct {
 	runs map[int]int // by size of cluster
 	// The virtual time, split by the kind of run: one node, growing cluster, three nodes.
 	single, growing, three time.Duration
+	// tiered is the part of the virtual time that had object storage.
+	tiered time.Duration
 }
 
 // Speed returns the ratio of virtual time to CPU time.
@@ -65,6 +69,9 @@ func (c Campaign) Run() Summary {
 			o := Derive(seed, nodes)
 			if c.SQL {
 				o = o.OnlySQL()
+			}
+			if c.Tiers {
+				o = o.WithTiers()
 			}
 			if c.Safety > 0 {
 				o.Safety = c.Safety
@@ -109,6 +116,9 @@ func (s *Summary) add(o Options, r Result, out io.Writer) (failed bool) {
 	default:
 		s.single += r.Virtual
 	}
+	if o.Tiers {
+		s.tiered += r.Virtual
+	}
 	if s.Coverage[o.Nodes] == nil {
 		s.Coverage[o.Nodes] = &Coverage{}
 	}
@@ -139,7 +149,8 @@ func (s *Summary) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%d runs, %d of them counted; %.1f simulated hours in %v of one core: %.0f times real time\n",
 		s.Runs, s.Counted, s.Virtual.Hours(), s.CPU.Round(time.Millisecond), s.Speed())
-	fmt.Fprintf(&text, "hours: %.2f with 1 node, %.2f with 1 that grows to 3, %.2f with 3\n", s.single.Hours(), s.growing.Hours(), s.three.Hours())
+	fmt.Fprintf(&text, "hours: %.2f with 1 node, %.2f with 1 that grows to 3, %.2f with 3; %.2f of all with object storage\n",
+		s.single.Hours(), s.growing.Hours(), s.three.Hours(), s.tiered.Hours())
 	one, three := s.Coverage[1], s.Coverage[3]
 	if one == nil {
 		one = &Coverage{}

@@ -22,6 +22,9 @@ func (w *world) begin() error {
 	if err := w.makeGenesis(); err != nil {
 		return fmt.Errorf("beginning a cluster: %w", err)
 	}
+	if w.o.Tiers {
+		w.beginTiers()
+	}
 	for _, n := range w.nodes {
 		if err := n.start(); err != nil {
 			return err
@@ -205,6 +208,9 @@ func (w *world) heal() {
 	for _, a := range w.actors {
 		a.finish()
 	}
+	if w.tiering != nil {
+		w.tiering.heal()
+	}
 }
 
 // actor is a simulated client.
@@ -223,6 +229,11 @@ func (w *world) quiescent() bool { return w.unfinished() == "" }
 func (w *world) unfinished() string {
 	for _, a := range w.actors {
 		if what := a.busy(); what != "" {
+			return what
+		}
+	}
+	if w.tiering != nil {
+		if what := w.tiering.unfinished(); what != "" {
 			return what
 		}
 	}

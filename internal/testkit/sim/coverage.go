@@ -37,6 +37,10 @@ type Coverage struct {
 	Shared                        int // deliveries to the share group
 	Messages, Lost                int
 	Forwarded                     int // messages between brokers
+	Uploads, ObjectsDeleted       int // tiered objects
+	ColdLoads                     int // tables and blocks read from the bucket
+	LateWrites                    int // puts and deletes that took effect after they had failed
+	Cuts, Restores                int // of the backup
 
 	terms map[record.ShardID]record.Term
 }
@@ -59,6 +63,9 @@ func (c *Coverage) collect(p *process) {
 	c.Settled += int(s.Settled.Load())
 	c.Freed += int(s.FilesFreed.Load())
 	c.Installs += int(p.host.Installed())
+	if p.backup != nil {
+		c.ColdLoads += int(p.broker.Cold().Status().Loads)
+	}
 }
 
 // counter is one coverage counter. The fields one and three hold the minimum average per run
@@ -115,6 +122,12 @@ func (c *Coverage) counters() []counter {
 		{"messages", &c.Messages, 0, 5000},
 		{"messages lost", &c.Lost, 0, 100},
 		{"forwarded", &c.Forwarded, 0, 100},
+		{"objects uploaded", &c.Uploads, 2, 2},
+		{"objects deleted", &c.ObjectsDeleted, 0.1, 0.1},
+		{"cold loads", &c.ColdLoads, 1, 1},
+		{"late writes", &c.LateWrites, 0.05, 0.05},
+		{"cuts", &c.Cuts, 0.5, 0.5},
+		{"restores", &c.Restores, 0.1, 0.1},
 	}
 }
 

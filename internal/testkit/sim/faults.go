@@ -40,12 +40,19 @@ const (
 	faultKinds
 )
 
+// The faults of the bucket are drawn separately, and only in runs that have one.
+const (
+	bucketDown = faultKinds + iota
+	bucketSlow
+	bucketFlaky
+)
+
 func (k faultKind) String() string {
 	return [...]string{
 		"power cut", "power cut at an operation", "power cut everywhere", "pause", "one-way cut", "isolation", "lossy network",
 		"slow disk", "failing disk", "full disk", "clock jump", "leader transfer", "bit flip", "power cut after a vote",
 		"lost member", "kill", "stop", "failing reads", "rolled-back disk", "drain and restart",
-		"stalled connections", "lagging group",
+		"stalled connections", "lagging group", "bucket outage", "slow bucket", "flaky bucket",
 	}[k]
 }
 
@@ -77,6 +84,9 @@ func (w *world) schedule() {
 			lasts: upTo(w.faults, 6*time.Second), a: w.faults.IntN(60), b: w.faults.IntN(1 << 20),
 		}
 		w.plan = append(w.plan, f)
+	}
+	if w.tiering != nil {
+		w.tiering.planFaults()
 	}
 	for i := range w.plan {
 		f := &w.plan[i]
@@ -149,6 +159,8 @@ func (w *world) inject(f *plannedFault, n *node) bool {
 		d := n.disk
 		d.capacity = d.used + int64(f.a)*4096
 		until(func() { n.disk.capacity = 0 })
+	case bucketDown, bucketSlow, bucketFlaky:
+		w.tiering.inject(f, n)
 	default:
 		return w.injectInCluster(f, n, until)
 	}

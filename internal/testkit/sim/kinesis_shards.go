@@ -180,14 +180,15 @@ func (r *resharding) verify() {
 		case !n.damaged:
 			agreed = t.Lineage()
 			r.sawEnds(t)
-			r.verifyRecords(n, t)
+			r.verifyNoneLost(n, r.verifyRecords(n, t))
 		}
 	})
 }
 
 // verifyRecords reads parent shards before their children. Each record must be in the Kinesis
-// shard that it was put to, and a key's acknowledged records must be in order.
-func (r *resharding) verifyRecords(n *node, t *shard.Topic) {
+// shard that it was put to, and a key's acknowledged records must be in order. It returns which
+// puts it has found.
+func (r *resharding) verifyRecords(n *node, t *shard.Topic) []bool {
 	found, last := make([]bool, len(r.puts)), map[topic.HashKey]int{}
 	for _, s := range t.Lineage().KinesisShards {
 		x := t.Extent(&s)
@@ -198,7 +199,7 @@ func (r *resharding) verifyRecords(n *node, t *shard.Topic) {
 			id, err := messageAt(t.Partitions[s.Partition], o)
 			if err != nil || id >= len(r.puts) {
 				r.w.fail("node %d: Kinesis shard %d has put %d at offset %d: %v", n.id, s.Number, id, o, err)
-				return
+				return found
 			}
 			switch p := r.puts[id]; {
 			case found[id] || p.refused || p.kinesisShard != s.Number || p.acked && p.offset != o:
@@ -211,6 +212,10 @@ func (r *resharding) verifyRecords(n *node, t *shard.Topic) {
 			found[id] = true
 		}
 	}
+	return found
+}
+
+func (r *resharding) verifyNoneLost(n *node, found []bool) {
 	for id, p := range r.puts {
 		if p.acked && !found[id] {
 			r.w.fail("node %d: put %d was acknowledged by Kinesis shard %d and is lost", n.id, id, p.kinesisShard)

@@ -37,6 +37,11 @@ func TestWhatMakesNoDifference(t *testing.T) {
 		{"a crash at every 40th sync", func(_ *Options, v *variant) { v.cutEvery = 40 }},
 		{"a crash at every 90th sync, checkpoints", func(o *Options, v *variant) { o.Checkpoint, v.cutEvery = 8<<10, 90 }},
 		{"3 nodes, a crash at every 70th sync", func(o *Options, v *variant) { o.Nodes, v.cutEvery = 3, 70 }},
+		{"all records in a bucket", func(o *Options, _ *variant) { *o = o.WithTiers(); o.Crowded = true }},
+		{"all records in a bucket, 3 nodes, a crash at every 140th sync", func(o *Options, v *variant) {
+			*o = o.WithTiers()
+			o.Crowded, o.Nodes, v.cutEvery = true, 3, 140
+		}},
 	}
 	for seed := range uint64(3) {
 		want := ""
@@ -89,11 +94,7 @@ func (w *world) script(seed uint64) (string, error) {
 		w.actors = append(w.actors, s)
 		s.next()
 	}
-	defer func() {
-		for _, n := range w.nodes {
-			n.close()
-		}
-	}()
+	defer w.close()
 	if err := w.guarded(); err != nil {
 		return "", err
 	}

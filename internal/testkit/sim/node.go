@@ -14,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -79,6 +80,10 @@ type process struct {
 	// jobs is nil unless the run has jobs. Its worker starts no work before workerStalled.
 	jobs          *job.Runtime
 	workerStalled time.Duration
+	// backup is nil unless the run has object storage. Of the coroutines, only running is not asleep.
+	backup     *backup.Backup
+	coroutines []*coroutine
+	running    *coroutine
 	// p.dead is set once the power was cut during a disk operation; whatever the process does
 	// afterwards is ignored. p.left is the disk as of that moment.
 	dead bool
@@ -116,22 +121,8 @@ func (n *node) start() error {
 	}
 	o := &n.w.o
 	ck := nodeClock{n.w.clock, n, p}
-	so := store.Options{
-		FS: n.disk, Dir: "data", WALFileSize: o.WALFile, TailBytes: o.Tail, CheckpointBytes: o.Checkpoint,
-		Rewriting: store.Rewriting{MinFiles: 2, MaxFiles: 4, OwnFile: 32 << 10, MaxDebt: 64 << 20},
-		Salt:      n.w.seeded(), Clock: ck, Logger: logger, Replicated: replica.Replicated,
-	}
-	switch v := &n.w.variant; {
-	case v.folder != "":
-		so.FS, so.Dir = osfs.New(), v.folder
-	case v.direct:
-		so.FS = crashfs.Direct{FS: n.disk}
-	}
-	if v := &n.w.variant; v.rewriting != (store.Rewriting{}) {
-		so.Rewriting = v.rewriting
-	}
 	var err error
-	p.store, err = store.Open(so)
+	p.store, err = store.Open(n.storeOptions(ck, logger))
 	if err != nil {
 		n.down = true
 		return fmt.Errorf("node %d does not open: %w", n.id, err)
@@ -147,15 +138,17 @@ func (n *node) start() error {
 		Fatal: func(err error) { p.failed = err },
 	})
 	p.host.AllowHistories(func() bool { return o.Histories })
-	p.broker, err = broker.Open(broker.Options{
+	bo := broker.Options{
 		Node: n.id, Nodes: n.w.members(), Store: p.store, Host: p.host, Clock: ck, Rand: n.w.seeded(), Logger: logger,
 		Shards: o.Shards, Joins: n.joins, Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
-	})
-	if err != nil {
+	}
+	p.useBucket(&bo)
+	if p.broker, err = broker.Open(bo); err != nil {
 		n.down = true
 		return fmt.Errorf("node %d does not open: %w", n.id, errors.Join(err, p.store.Close()))
 	}
 	p.broker.Connect(p, uint64(n.incarnations))
+	p.startBackup(ck, logger)
 	if o.Jobs {
 		p.startJobs(ck, logger)
 	}
@@ -163,6 +156,27 @@ func (n *node) start() error {
 	n.w.note("node %d starts, incarnation %d", n.id, n.incarnations)
 	n.touch()
 	return nil
+}
+
+func (n *node) storeOptions(ck clock.Clock, logger *slog.Logger) store.Options {
+	o := &n.w.o
+	so := store.Options{
+		FS: n.disk, Dir: "data", WALFileSize: o.WALFile, TailBytes: o.Tail, CheckpointBytes: o.Checkpoint,
+		Rewriting: store.Rewriting{MinFiles: 2, MaxFiles: 4, OwnFile: 32 << 10, MaxDebt: 64 << 20},
+		Salt:      n.w.seeded(), Clock: ck, Logger: logger, Replicated: replica.Replicated,
+	}
+	switch v := &n.w.variant; {
+	case o.Crowded:
+		so.FS = crowdedDisk{n.disk}
+	case v.folder != "":
+		so.FS, so.Dir = osfs.New(), v.folder
+	case v.direct:
+		so.FS = crashfs.Direct{FS: n.disk}
+	}
+	if v := &n.w.variant; v.rewriting != (store.Rewriting{}) {
+		so.Rewriting = v.rewriting
+	}
+	return so
 }
 
 // logs writes a node's log output to the trace.
@@ -298,6 +312,9 @@ func (p *process) end() error {
 		return nil
 	}
 	p.ended = true
+	if p.stopCoroutines(); p.backup != nil {
+		p.backup.Close()
+	}
 	p.host.Close()
 	return p.store.Close()
 }
@@ -394,6 +411,11 @@ func (t transport) Send(to record.NodeID, m replica.Message) {
 	if m.Snapshot != nil && m.Snapshot.Kind == replica.SendData {
 		id := m.Snapshot.Range.Partition
 		logStart, _, _ := t.p.store.Bounds(id) // 0 for a partition that is gone
+		if t.p.store.LocalStart(id) > 0 {      // the store's bounds also leave out evicted records
+			if p := t.p.partition(id); p != nil {
+				logStart = p.LogStartOffset()
+			}
+		}
 		w.servedLogStarts[id] = max(w.servedLogStarts[id], logStart)
 	}
 	copies := 1

@@ -60,6 +60,14 @@ type Options struct {
 	FaultEvery      time.Duration
 	Grows           bool // from one node to three, and back to one
 	Histories       bool // replicas compare their histories, as from feature level 2
+
+	// Tiers gives the cluster object storage. WithTiers sets it, together with the fields below.
+	Tiers           bool
+	ObjectBytes     int           // the size of a full tiered object
+	LocalBytes      int64         // local.retention.bytes of the topics that are not compacted; 0: not set
+	Crowded         bool          // see crowdedDisk
+	BucketDelay     time.Duration // maximum latency of the bucket in one direction
+	BackupRetention time.Duration
 }
 
 // Derive returns the options that a seed determines for a cluster of 1 or 3 nodes.
@@ -67,7 +75,7 @@ func Derive(seed uint64, nodes int) Options {
 	rng := rand.New(rand.NewPCG(seed, 0x0b5e55ed))
 	one := func(ds ...time.Duration) time.Duration { return ds[rng.IntN(len(ds))] }
 	ms := time.Millisecond
-	return Options{
+	o := Options{
 		Seed: seed, Nodes: nodes, Safety: 4 * time.Minute, Liveness: time.Minute,
 		Shards:     1 + rng.IntN(3),
 		WALFile:    []int64{256 << 10, 512 << 10}[rng.IntN(2)],
@@ -92,15 +100,23 @@ func Derive(seed uint64, nodes int) Options {
 		MixedMembers:   []int{0, 2, 3}[rng.IntN(3)],
 		GroupBytes:     []int64{0, 0, 8 << 10}[rng.IntN(3)],
 	}
+	if seed%13 >= 10 {
+		return o.WithTiers()
+	}
+	return o
 }
 
 // String lists the options that determine the run.
 func (o Options) String() string {
-	return fmt.Sprintf("seed=%d nodes=%d safety=%v shards=%d wal=%d tail=%d cache=%d checkpoint=%d keep=%d busy=%d "+
+	text := fmt.Sprintf("seed=%d nodes=%d safety=%v shards=%d wal=%d tail=%d cache=%d checkpoint=%d keep=%d busy=%d "+
 		"producers=%d plain=%d readers=%d members=%d migrants=%d sharers=%d putters=%d admins=%d careless=%d txns=%d keyed=%d queues=%d pace=%v net=%v loss=%v dup=%v sync=%v survival=%v faults=%v grows=%v",
 		o.Seed, o.Nodes, o.Safety, o.Shards, o.WALFile, o.Tail, o.Cache, o.Checkpoint, o.KeepLog, o.GroupBytes,
 		o.Producers, o.Plain, o.Readers, o.Members, o.MixedMembers, o.ShareConsumers, o.Putters, o.Admins, o.Fuzzers, o.TxnProducers, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows)
+	if o.Tiers {
+		text += fmt.Sprintf(" objects=%d local=%d crowded=%v bucket=%v", o.ObjectBytes, o.LocalBytes, o.Crowded, o.BucketDelay)
+	}
+	return text
 }
 
 // Command returns the shell command that reproduces the run.
@@ -114,6 +130,9 @@ func (o Options) Command() string {
 	}
 	if o.SQL {
 		args += " -sql"
+	}
+	if o.Tiers {
+		args += " -tiers"
 	}
 	if o.Mute {
 		args += " -mute"

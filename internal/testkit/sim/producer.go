@@ -30,6 +30,7 @@ type producer struct {
 	target  *node
 	ending  bool
 	resting bool // the producer is pausing before it sends again
+	deletes bool // all records for a compacted topic are tombstones
 	// s.last describes the most recently acknowledged record.
 	last struct {
 		order  int
@@ -138,6 +139,9 @@ func (s *producer) make() *batch {
 		id := w.send(s)
 		if s.topic.compacted {
 			w.sendKeyed(id, &r)
+		}
+		if s.deletes {
+			w.records[id].delete, r.Value = true, nil
 		}
 		mark(&r, id)
 		builder.Add(r)

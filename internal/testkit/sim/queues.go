@@ -88,6 +88,7 @@ type message struct {
 	sent      time.Duration
 	place     record.Offset
 	copied    bool
+	stored    record.Offset // like m.place, but set for all queues
 	delivered int
 	// m.dispatched is how often a leader has sent the message to a worker. A delivery counts
 	// toward the delivery limit even if it is lost in transit, or reaches a worker that has
@@ -259,6 +260,7 @@ const dedupWindow = 5 * time.Minute
 // at only one offset.
 func (h *queueHistory) placed(id int, o record.Offset) {
 	m := &h.messages[id]
+	m.stored = o + 1
 	switch {
 	case !m.queue.dedup:
 	case m.place == 0:

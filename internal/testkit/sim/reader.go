@@ -97,6 +97,7 @@ func (w *world) fetchUpTo(n *node, p *shard.Partition, l *partitionLog, from, li
 		}
 	case is(f.err, broker.ErrUnknownPartition):
 	case n.damaged || n.mayFail:
+	case n.w.tiering != nil && n.w.tiering.excusesRead(n, p, from, f.err):
 	default:
 		w.fail("node %d cannot read %s at %d: %v", n.id, l.name, from, f.err)
 	}

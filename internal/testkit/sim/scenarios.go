@@ -50,6 +50,16 @@ var scenarios = []scenario{
 		w.after(11*time.Second, w.floodLeader)
 		w.after(12*time.Second, w.shrinkToLeader)
 	}},
+	{"failing-bucket", tiered(70 * time.Second), (*world).failBucket},
+	{"tiered-snapshot", tiered(time.Minute, withoutEviction), (*world).returnAfterUploads},
+	{"aborted-upload", tiered(85 * time.Second), (*world).returnDuringUpload},
+	{"tiered-tombstones", tiered(90*time.Second, oneNode), (*world).compactTiered},
+	{"oldest-cut", tiered(70*time.Second, oneNode), (*world).restoreOldest},
+	{"delayed-cuts", tiered(50*time.Second, withTransactions), (*world).delayCuts},
+	{"slow-base", tiered(90*time.Second, oneNode, withoutCheckpoints), (*world).copyBaseSlowly},
+	{"restored-copy", tiered(70*time.Second, oneNode), (*world).runRestoredCopy},
+	{"folder-copy", tiered(70*time.Second, oneNode), runFolderCopy(0)},
+	{"old-folder-copy", tiered(80*time.Second, oneNode), runFolderCopy(10 * time.Second)},
 }
 
 // busy makes groups slow and gives them small proposal queues.

@@ -41,6 +41,25 @@ func TestSQLSeeds(t *testing.T) {
 	}
 }
 
+// TestTierSeeds runs the usual clients with object storage, and restores some of the cuts.
+func TestTierSeeds(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		for seed := *from; seed < *from+*seeds; seed++ {
+			t.Run(fmt.Sprintf("nodes=%d/seed=%d", nodes, seed), func(t *testing.T) {
+				o := Derive(seed, nodes).WithTiers()
+				o.Safety = time.Minute
+				r := Run(o)
+				if r.Failure != nil {
+					t.Fatal(r.Failure)
+				}
+				if r.Coverage.Uploads == 0 || r.Coverage.Restores == 0 {
+					t.Errorf("the run has not used the bucket: %v", r.Coverage)
+				}
+			})
+		}
+	}
+}
+
 func TestScenarios(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
@@ -54,12 +73,11 @@ func TestScenarios(t *testing.T) {
 // TestASeedAlwaysTellsTheSame runs seeds twice: the product must have no randomness except from
 // the seed.
 func TestASeedAlwaysTellsTheSame(t *testing.T) {
-	for _, nodes := range []int{1, 3} {
-		o := Derive(7, nodes)
+	for _, o := range []Options{Derive(7, 1), Derive(7, 3), Derive(7, 3).WithTiers()} {
 		o.Safety = time.Minute
 		one, two := Run(o), Run(o)
 		if one.Trace != two.Trace && !one.Unrepeatable {
-			t.Errorf("%d nodes: one run has the trace %x, another %x", nodes, one.Trace, two.Trace)
+			t.Errorf("%v: one run has the trace %x, another %x", o, one.Trace, two.Trace)
 		}
 	}
 }

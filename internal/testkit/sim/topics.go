@@ -69,6 +69,11 @@ func (w *world) topicPlans() []*topicPlan {
 			&topicPlan{name: "ledger", partitions: 3, config: []metadata.Config{{Name: "retention.ms", Value: "-1"}}},
 			&topicPlan{name: "balances", partitions: 2, compacted: true, config: compacted})
 	}
+	for _, t := range plans {
+		if w.o.LocalBytes > 0 && !t.compacted {
+			t.config = append(t.config, metadata.Config{Name: "local.retention.bytes", Value: fmt.Sprint(w.o.LocalBytes)})
+		}
+	}
 	return plans
 }
 

@@ -32,6 +32,9 @@ func (w *world) verify() {
 	w.shares.verify()
 	w.verifyTransactions()
 	w.linear.verify()
+	if w.tiering != nil && w.failure == nil {
+		w.tiering.verify()
+	}
 }
 
 // verifyPartition reads a partition from every node: they must agree, and hold

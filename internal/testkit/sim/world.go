@@ -38,6 +38,9 @@ type world struct {
 	queues    queueHistory
 	shares    *shareHistory // nil in a run without a share group
 	reshards  *resharding   // nil without putters
+	tiering   *tiering      // nil without object storage
+	// guests are other clusters that share this world's clock and bucket.
+	guests []*world
 	// servedLogStarts holds, by partition, the highest log start offset of any member that sent
 	// snapshot data.
 	servedLogStarts map[record.PartitionID]record.Offset
@@ -114,14 +117,22 @@ func Run(o Options) Result { return newWorld(o).run() }
 func (w *world) run() Result {
 	o := w.o
 	err := w.guarded()
-	for _, n := range w.nodes {
-		n.close()
-	}
+	w.close()
 	r := Result{Trace: w.hash, Coverage: w.cover, Virtual: w.clock.Mono(), Unrepeatable: w.unrepeatable}
 	if err != nil {
 		r.Failure = &Failure{Options: o, At: w.clock.Mono(), Err: err, Faults: len(w.plan)}
 	}
 	return r
+}
+
+// close ends all processes.
+func (w *world) close() {
+	for _, n := range w.nodes {
+		n.close()
+	}
+	for _, g := range w.guests {
+		g.close()
+	}
 }
 
 func newWorld(o Options) *world {
@@ -208,6 +219,11 @@ func (w *world) settle() {
 		w.touched = append(w.touched[:0], w.touched[1:]...)
 		n.touched = false
 		n.work()
+	}
+	for _, g := range w.guests {
+		if g.settle(); g.failure != nil {
+			w.fail("in the second cluster: %v", g.failure)
+		}
 	}
 }
 

@@ -27,6 +27,7 @@ type flags struct {
 	twice        bool
 	clusters     bool
 	sql          bool
+	tiers        bool
 	keepGoing    bool
 	shrink       bool
 	planted      bool
@@ -51,6 +52,7 @@ func main() {
 	flag.BoolVar(&f.twice, "twice", false, "run every seed twice and compare")
 	flag.BoolVar(&f.clusters, "clusters", false, "skip the runs that never have more than one node")
 	flag.BoolVar(&f.sql, "sql", false, "run only persistent SQL queries and their clients")
+	flag.BoolVar(&f.tiers, "tiers", false, "run every seed with object storage, not only 3 of 13")
 	flag.BoolVar(&f.keepGoing, "keep-going", false, "print each failure and continue with the next seed")
 	flag.BoolVar(&f.shrink, "shrink", false, "look for a failure with fewer faults")
 	flag.BoolVar(&f.planted, "planted", false, "plant one bug after the other and catch it; needs the build tag planted")
@@ -94,6 +96,9 @@ func (f *flags) one() error {
 		if f.sql {
 			o = o.OnlySQL()
 		}
+		if f.tiers {
+			o = o.WithTiers()
+		}
 		if f.safety > 0 {
 			o.Safety = f.safety
 		}
@@ -124,7 +129,7 @@ func (f *flags) one() error {
 func (f *flags) campaign() error {
 	c := sim.Campaign{
 		First: f.from, Seeds: f.seeds, For: f.limit, Nodes: f.nodes, Safety: f.safety,
-		Twice: f.twice, SQL: f.sql, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
+		Twice: f.twice, SQL: f.sql, Tiers: f.tiers, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
 	}
 	s := c.Run()
 	fmt.Print(s.String())
