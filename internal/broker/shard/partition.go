@@ -227,11 +227,6 @@ func (p *Partition) MaxTimestamp(limit record.Offset) (TimeOffset, error) {
 	return p.find(limit, logReader{part: p}.findMaxTime)
 }
 
-// TryMaxTimestamp is MaxTimestamp that returns ErrCold instead of waiting for the bucket.
-func (p *Partition) TryMaxTimestamp(limit record.Offset) (TimeOffset, error) {
-	return p.find(limit, logReader{part: p, noWait: true}.findMaxTime)
-}
-
 func (p *Partition) find(limit record.Offset, in func(from, limit record.Offset) (store.Found, bool, error)) (TimeOffset, error) {
 	none := TimeOffset{Offset: -1, Timestamp: -1, Epoch: -1}
 	if p.settings.Load() == nil {
