@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -25,6 +26,8 @@ type s3 struct {
 	name   string
 	// prefix precedes every key. It is empty or ends with "/".
 	prefix string
+	// needsMD5 is set once the store has ignored or refused a CRC-32C.
+	needsMD5 atomic.Bool
 }
 
 // openS3 sends all requests through transport, also those for a role's keys. If transport is nil,
@@ -131,15 +134,31 @@ func (b *s3) explain(verb, key string, err error) error {
 	return fmt.Errorf("%s s3://%s/%s%s: %w: %w", verb, b.name, b.prefix, key, kind, err)
 }
 
-// Put sends one request with a Content-MD5 header, the only checksum that all stores verify. The
-// signature covers that header, so the body needs no second hash.
+// Put sends a CRC-32C, which a store that has verified it repeats in its response. At any other
+// store Put sends the object again, and all later ones, with a Content-MD5 header. All stores verify
+// that, but MD5 takes thirty times as long. The signature covers either header, so the body needs no
+// second hash.
 func (b *s3) Put(ctx context.Context, key string, data []byte) error {
 	if err := CheckKey(key); err != nil {
 		return err
 	}
+	put := func(contentMD5 string, headers map[string]string) (minio.UploadInfo, error) {
+		return b.client.PutObject(ctx, b.name, b.prefix+key, bytes.NewReader(data), int64(len(data)), contentMD5, "",
+			minio.PutObjectOptions{DisableContentSha256: true, UserMetadata: headers})
+	}
+	if !b.needsMD5.Load() {
+		crc := minio.ChecksumCRC32C.ChecksumBytes(data).Encoded()
+		info, err := put("", map[string]string{minio.ChecksumCRC32C.Key(): crc})
+		status := minio.ToErrorResponse(err).StatusCode
+		if err == nil && info.ChecksumCRC32C == crc || err != nil && status != http.StatusBadRequest && status != http.StatusNotImplemented {
+			return b.explain("writing", key, err)
+		}
+	}
 	sum := md5.Sum(data)
-	_, err := b.client.PutObject(ctx, b.name, b.prefix+key, bytes.NewReader(data), int64(len(data)),
-		base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
+	_, err := put(base64.StdEncoding.EncodeToString(sum[:]), nil)
+	if err == nil {
+		b.needsMD5.Store(true)
+	}
 	return b.explain("writing", key, err)
 }
 

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"crypto/md5"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -28,6 +30,8 @@ type mockS3 struct {
 	// roleRequests counts the requests for the role's keys.
 	roleRequests atomic.Int32
 }
+
+const crcHeader = "X-Amz-Checksum-Crc32c"
 
 var staticKeys = bucket.Credentials{AccessKey: "good", SecretKey: "secret"}
 
@@ -79,7 +83,7 @@ func refuse(w http.ResponseWriter, status int, code string) {
 func (m *mockS3) serve(w http.ResponseWriter, r *http.Request) {
 	name, key, _ := strings.Cut(r.URL.Path[1:], "/")
 	body, _ := io.ReadAll(r.Body)
-	sum := md5.Sum(body)
+	sum, crc := md5.Sum(body), binary.BigEndian.AppendUint32(nil, crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
 	switch {
 	case name == "role":
 		m.roleRequests.Add(1)
@@ -90,9 +94,11 @@ func (m *mockS3) serve(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, "NoSuchBucket")
 	case key == "":
 		m.list(w, r)
-	case r.Method == http.MethodPut && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]):
+	case r.Method == http.MethodPut && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]) &&
+		r.Header.Get(crcHeader) != base64.StdEncoding.EncodeToString(crc):
 		refuse(w, http.StatusBadRequest, "BadDigest")
 	case r.Method == http.MethodPut:
+		w.Header().Set(crcHeader, r.Header.Get(crcHeader))
 		m.objects.Put(r.Context(), key, body)
 	case r.Method == http.MethodDelete:
 		m.objects.Delete(r.Context(), key)
@@ -123,6 +129,36 @@ func (m *mockS3) list(w http.ResponseWriter, r *http.Request) {
 func TestS3(t *testing.T) {
 	for _, location := range []string{"logs", "logs/some/prefix/"} {
 		buckettest.Conformance(t, func(t *testing.T) bucket.Bucket { return startS3(t, nil).open(location, staticKeys) })
+	}
+}
+
+func TestS3FallsBackToMD5(t *testing.T) {
+	for name, c := range map[string]struct {
+		// status answers a request with a CRC, unless it is 0.
+		status int
+		want   string
+	}{
+		"verified": {0, "cc"}, "ignored": {http.StatusOK, "cmm"}, "invalid": {http.StatusBadRequest, "cmm"}, "unknown": {http.StatusNotImplemented, "cmm"},
+	} {
+		checksums := make(chan string, 4)
+		m := startS3(t, func(w http.ResponseWriter, r *http.Request) bool {
+			if r.Header.Get(crcHeader) == "" {
+				checksums <- "m"
+				return false
+			}
+			if checksums <- "c"; c.status != 0 {
+				refuse(w, c.status, "InvalidArgument")
+			}
+			return c.status != 0
+		})
+		b, got := m.open("logs", staticKeys), ""
+		err := errors.Join(b.Put(t.Context(), "a", []byte("one")), b.Put(t.Context(), "b", []byte("two")))
+		for len(checksums) > 0 {
+			got += <-checksums
+		}
+		if err != nil || got != c.want || len(m.objects.Keys()) != 2 {
+			t.Errorf("%s: the requests are %q, want %q; the bucket has %v: %v", name, got, c.want, m.objects.Keys(), err)
+		}
 	}
 }
 
