@@ -19,6 +19,9 @@ import (
 // BucketDelay is the time that a Bucket adds to each request.
 const BucketDelay = 30 * time.Millisecond
 
+// checksumHeader is repeated in the response to an upload, as Amazon S3 does.
+const checksumHeader = "X-Amz-Checksum-Crc32c"
+
 // Bucket is a folder behind the four S3 requests that Polylog uses. It runs in this process, listens
 // on loopback, and checks neither signatures nor checksums.
 type Bucket struct {
@@ -91,6 +94,7 @@ func (b *Bucket) serve(w http.ResponseWriter, r *http.Request) {
 	case !filepath.IsLocal(key):
 		err = fs.ErrNotExist
 	case r.Method == http.MethodPut:
+		w.Header().Set(checksumHeader, r.Header.Get(checksumHeader))
 		err = b.put(key, r.Body)
 	case r.Method == http.MethodDelete:
 		if err = os.Remove(path); err == nil {
