@@ -118,9 +118,9 @@ const (
 type Health struct {
 	State HealthState
 	Err   error // the cause when Dead
-	// Free and Total are the file system's free and total bytes at the last check, or 0 if
-	// unknown.
-	Free, Total uint64
+	// Free, Used and Total are the file system's bytes at the last check, or 0 if unknown. Total
+	// includes the blocks that the file system reserves, which are neither free nor used.
+	Free, Used, Total uint64
 	// FullBelow is the free space in bytes below which the disk counts as full.
 	FullBelow uint64
 	// Debt is the size of the files awaiting a rewrite, divided by the maximum allowed for that

@@ -30,8 +30,8 @@ var (
 type ColdOptions struct {
 	// Bucket returns the cluster's current bucket, or nil if there is none. It must not block.
 	Bucket func() bucket.Bucket
-	// FS and Dir name the folder of the block cache. It is created at the first cold read, and
-	// files left in it by an earlier process are deleted.
+	// FS and Dir name the folder of the block cache. It is created at the first cold read. Files
+	// left in it by an earlier process are deleted then, or by LimitCache.
 	FS  vfs.FS
 	Dir string
 	// CacheBytes bounds the block cache on disk.
@@ -51,7 +51,7 @@ type ColdStatus struct {
 	Failures uint64
 	// Pending is the number of loads that are queued or running.
 	Pending int
-	// CachedBytes is the size of the block cache on disk, and CacheLimit its limit.
+	// CachedBytes is the size of the block cache on disk, and CacheLimit its current limit.
 	CachedBytes, CacheLimit int64
 	// LastError is the latest of the Failures, and LastErrorAt its time.
 	LastError   error
@@ -62,11 +62,9 @@ type ColdStatus struct {
 // in memory, then in the block cache, and then starts a load, which all readers share. All
 // methods may be called concurrently.
 type Cold struct {
-	o    ColdOptions
-	disk *blockcache.Disk
-	// aheadLimit bounds aheadBytes, so that read-ahead does not evict blocks before they are used.
-	aheadLimit int64
-	running    sync.WaitGroup
+	o       ColdOptions
+	disk    *blockcache.Disk
+	running sync.WaitGroup
 
 	// mu guards the remaining fields. It is never held during I/O.
 	mu     sync.Mutex
@@ -97,10 +95,9 @@ func NewCold(o ColdOptions) *Cold {
 	}
 	return &Cold{
 		o: o, disk: blockcache.New(o.FS, o.Dir, o.CacheBytes),
-		aheadLimit: min(max(o.CacheBytes, coldBlockMemory)/2, maxNodeAhead),
-		tables:     blockcache.NewLRU[string, *objectTable](coldTableMemory),
-		blocks:     blockcache.NewLRU[blockcache.Key, *objectBlock](coldBlockMemory),
-		loads:      map[blockcache.Key]*load{}, ahead: map[blockcache.Key]aheadBlock{},
+		tables: blockcache.NewLRU[string, *objectTable](coldTableMemory),
+		blocks: blockcache.NewLRU[blockcache.Key, *objectBlock](coldBlockMemory),
+		loads:  map[blockcache.Key]*load{}, ahead: map[blockcache.Key]aheadBlock{},
 	}
 }
 
@@ -117,13 +114,19 @@ func (c *Cold) Close() {
 	c.running.Wait()
 }
 
+// LimitCache lets the block cache grow by at most the given number of bytes, and never beyond
+// ColdOptions.CacheBytes. If the number is negative, it deletes that much from the cache.
+func (c *Cold) LimitCache(growth int64) {
+	c.disk.SetLimit(min(max(c.disk.Size()+growth, 0), c.o.CacheBytes))
+}
+
 // Status returns the current status.
 func (c *Cold) Status() ColdStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.status
 	s.Pending = len(c.needed) + len(c.speculative) + len(c.active)
-	s.CachedBytes, s.CacheLimit = c.disk.Size(), c.o.CacheBytes
+	s.CachedBytes, s.CacheLimit = c.disk.Size(), c.disk.Limit()
 	return s
 }
 

@@ -366,9 +366,11 @@ func (c *Cold) queueGroup(o *Object, t *objectTable, first, end int, filter uint
 // cached reports whether a block is in memory or on disk. c.mu is held.
 func (c *Cold) cached(key blockcache.Key) bool { return c.blocks.Has(key) || c.disk.Has(key) }
 
-// roomAhead reports whether the node may read more bytes ahead. c.mu is held.
+// roomAhead reports whether the node may read more bytes ahead. Read-ahead gets half of the cache,
+// so that it does not evict blocks before they are used. c.mu is held.
 func (c *Cold) roomAhead(bytes int64) bool {
-	if c.aheadBytes+bytes > c.aheadLimit {
+	limit := min(max(c.disk.Limit(), coldBlockMemory)/2, maxNodeAhead)
+	if c.aheadBytes+bytes > limit {
 		now := c.o.Clock.Mono()
 		for key, b := range c.ahead {
 			if now-b.at >= aheadLifetime {
@@ -376,7 +378,7 @@ func (c *Cold) roomAhead(bytes int64) bool {
 			}
 		}
 	}
-	return c.aheadBytes+bytes <= c.aheadLimit
+	return c.aheadBytes+bytes <= limit
 }
 
 // forgetAhead stops counting a block as read ahead. c.mu is held.

@@ -11,9 +11,9 @@ import (
 
 // disk is the result of the last free-space check.
 type disk struct {
-	mu          sync.Mutex
-	free, total uint64 // 0: unknown
-	state       HealthState
+	mu                sync.Mutex
+	free, used, total uint64 // 0: unknown
+	state             HealthState
 
 	looked atomic.Int64 // monotonic time of Health's last check
 }
@@ -37,7 +37,7 @@ func (s *Store) LookAtDisk() {
 			d.free, d.total, d.state, u = next.AvailBytes, next.TotalBytes, state, next
 		}
 	}
-	if d.state != before {
+	if d.used = u.UsedBytes; d.state != before {
 		s.report(d.state, u)
 		s.wakeRewriter() // the rewriter reclaims space
 	}
@@ -118,7 +118,7 @@ func (s *Store) Health() Health {
 	}
 	h := Health{State: s.room(), Debt: math.Float64frombits(s.debt.Load())}
 	s.disk.mu.Lock()
-	h.Free, h.Total = s.disk.free, s.disk.total
+	h.Free, h.Used, h.Total = s.disk.free, s.disk.used, s.disk.total
 	s.disk.mu.Unlock()
 	h.FullBelow = s.o.fullBelow(h.Total)
 	for _, d := range s.Damage() {

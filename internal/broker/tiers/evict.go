@@ -71,12 +71,12 @@ func (w *worker) tooLarge(p *shard.Partition, objects []tier.Object, bytes int64
 }
 
 // usedAbove returns by how many bytes the disk's usage exceeds a percentage; it is not positive if
-// the usage is lower or unknown.
+// the usage is lower or unknown. Like df, it leaves out the blocks that the file system reserves.
 func (t *Tiers) usedAbove(percent int64) int64 {
 	h := t.store.Health()
 	// A large disk.refuse-free makes the disk full earlier.
-	usable := int64(h.Total) - int64(min(h.FullBelow, h.Total))
-	return int64(h.Total) - int64(h.Free) - usable/100*percent
+	usable := max(int64(h.Used+h.Free)-int64(h.FullBelow), 0)
+	return int64(h.Used) - usable/100*percent
 }
 
 // diskShort reports whether evicting tiered records has not freed enough space.
@@ -96,7 +96,7 @@ type eviction struct {
 // evictForSpace evicts the node's oldest tiered records while its disk is over evictPercent full.
 func (t *Tiers) evictForSpace() {
 	excess := t.usedAbove(evictPercent)
-	if excess <= 0 || t.keepLocal() {
+	if excess <= 0 || t.keepLocal() || t.node.Clock.Mono() < t.freedAt && !t.diskShort() {
 		return
 	}
 	var all []eviction
@@ -115,7 +115,14 @@ func (t *Tiers) evictForSpace() {
 		if excess <= 0 {
 			return
 		}
-		excess -= e.bytes
+		excess, t.freedAt = excess-e.bytes, t.node.Clock.Mono()+freeingTime
 		e.worker.shard.Post(func() { e.worker.shard.Evict(e.partition, e.end) })
+	}
+}
+
+// limitCache keeps the cache of tiered records from filling the disk beyond shortPercent.
+func (t *Tiers) limitCache() {
+	if cold := t.node.Cold; cold != nil && t.store.Health().Total > 0 {
+		cold.LimitCache(-t.usedAbove(shortPercent))
 	}
 }

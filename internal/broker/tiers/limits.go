@@ -19,6 +19,9 @@ const (
 	// busy node. Above shortPercent eviction has not been enough, and small objects are uploaded.
 	evictPercent = 70
 	shortPercent = 80
+	// freeingTime is how long a checkpoint and the next look at the disk take to show an eviction.
+	// Evicting again before that would remove the same excess twice.
+	freeingTime = 5 * time.Second
 
 	// roundInterval is the time between two looks at a shard's partitions.
 	roundInterval = time.Second

@@ -39,7 +39,7 @@ type node struct {
 	disk    *disk
 }
 
-// disk is a file system whose usage, in percent, the test sets.
+// disk is a file system whose usage, in percent, the test sets. Most of its blocks are reserved.
 type disk struct {
 	vfs.FS
 	used uint64
@@ -47,7 +47,7 @@ type disk struct {
 
 func (d *disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	used := diskBytes / 100 * d.used
-	return vfs.DiskUsage{AvailBytes: diskBytes - used, TotalBytes: diskBytes, UsedBytes: used}, nil
+	return vfs.DiskUsage{AvailBytes: diskBytes - used, TotalBytes: 4 * diskBytes, UsedBytes: used}, nil
 }
 
 // start starts a node with a URL, "" or "a", and waits until the URL is in effect.

@@ -57,6 +57,9 @@ type Tiers struct {
 	// ready and workers are set by Start.
 	ready   <-chan struct{}
 	workers []*worker
+	// freedAt is when the disk's usage will reflect the last eviction for space, on the monotonic
+	// clock. Only tick uses it.
+	freedAt time.Duration
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -169,6 +172,7 @@ func (t *Tiers) tick() {
 		t.startDeleting()
 	}
 	t.evictForSpace()
+	t.limitCache()
 	conditions := t.conditions()
 	for _, w := range t.workers {
 		w.postRound(conditions)

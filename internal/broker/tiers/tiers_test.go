@@ -96,6 +96,20 @@ func TestAFullDiskEvictsOnlyTieredRecords(t *testing.T) {
 	n.wantWhole(p)
 }
 
+func TestTheCacheGivesWayOnAShortDisk(t *testing.T) {
+	n := start(t, "a")
+	p := n.create("t", "local.retention.bytes=0")
+	for _, used := range []uint64{50, 85, 50} {
+		n.write(p, 100)
+		n.disk.used = used
+		n.Advance(5 * time.Second)
+		n.wantWhole(p)
+		if cached := n.Cold().Status().CachedBytes; (cached == 0) != (used == 85) {
+			t.Errorf("at %d%% the cache holds %d bytes", used, cached)
+		}
+	}
+}
+
 func TestAnOutageLosesAndLeaksNothing(t *testing.T) {
 	n := start(t, "a")
 	n.Tiers.SetGuard(&guard{fate: tiers.Delete})

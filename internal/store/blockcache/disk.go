@@ -25,9 +25,8 @@ type Key struct {
 
 // Disk is the cache. All methods may be called concurrently, and none holds a lock during I/O.
 type Disk struct {
-	fs    vfs.FS
-	dir   string
-	limit int64
+	fs  vfs.FS
+	dir string
 	// sweep deletes the files of an earlier process.
 	sweep sync.Once
 	// lastFile is the number of the newest file. Numbers are not reused.
@@ -43,9 +42,9 @@ type file struct {
 }
 
 // New returns an empty cache of at most limit bytes in a folder. It does no I/O: the first Put
-// creates the folder, or deletes the blocks that it finds there.
+// creates the folder, and the first Put or SetLimit deletes the blocks that it finds there.
 func New(fs vfs.FS, dir string, limit int64) *Disk {
-	return &Disk{fs: fs, dir: dir, limit: limit, files: NewLRU[Key, file](limit)}
+	return &Disk{fs: fs, dir: dir, files: NewLRU[Key, file](limit)}
 }
 
 // Size returns the bytes in the cache.
@@ -53,6 +52,23 @@ func (d *Disk) Size() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.files.Size()
+}
+
+// Limit returns the most bytes that the cache may hold.
+func (d *Disk) Limit() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.files.limit
+}
+
+// SetLimit changes the limit, and deletes the blocks that exceed it.
+func (d *Disk) SetLimit(limit int64) {
+	d.sweep.Do(d.deleteOldFiles)
+	d.mu.Lock()
+	d.files.limit = limit
+	removed := d.files.Shrink(limit)
+	d.mu.Unlock()
+	d.delete(removed)
 }
 
 // Has reports whether a block is in the cache. It does no I/O.
@@ -92,7 +108,7 @@ func (d *Disk) read(f file) ([]byte, error) {
 // the cache gives back half of its space.
 func (d *Disk) Put(key Key, data []byte) bool {
 	d.sweep.Do(d.deleteOldFiles)
-	if int64(len(data)) > d.limit {
+	if int64(len(data)) > d.Limit() {
 		return false
 	}
 	f := file{d.lastFile.Add(1), len(data)}
@@ -105,10 +121,14 @@ func (d *Disk) Put(key Key, data []byte) bool {
 		removed = append(d.files.Shrink(d.files.Size()/2), f)
 	}
 	d.mu.Unlock()
-	for _, old := range removed {
-		_ = d.fs.Remove(d.path(old))
-	}
+	d.delete(removed)
 	return err == nil
+}
+
+func (d *Disk) delete(files []file) {
+	for _, f := range files {
+		_ = d.fs.Remove(d.path(f))
+	}
 }
 
 func (d *Disk) write(f file, data []byte) error {

@@ -80,3 +80,17 @@ func TestFullDiskFreesSpace(t *testing.T) {
 		t.Errorf("%d bytes in the files %q", d.Size(), files(t, fs))
 	}
 }
+
+func TestSetLimitFreesSpace(t *testing.T) {
+	fs := vfs.NewMem()
+	d := New(fs, "cache", 100)
+	for i := range 4 {
+		d.Put(Key{"a", i}, []byte("x"))
+	}
+	if d.SetLimit(1); d.Put(Key{"b", 0}, []byte("xx")) || !d.Has(Key{"a", 3}) || len(files(t, fs)) != 1 {
+		t.Errorf("%d bytes in the files %q", d.Size(), files(t, fs))
+	}
+	if New(fs, "cache", 100).SetLimit(100); len(files(t, fs)) != 0 {
+		t.Errorf("after a restart the folder has %q", files(t, fs))
+	}
+}
