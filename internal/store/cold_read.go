@@ -209,9 +209,12 @@ func (t *Tiered) FindID(from, limit record.Offset, id record.EntryID) (record.Of
 	return found, err
 }
 
-// FindMarkers is like Store.FindMarkers. It reads the objects' tables, but no blocks.
+// FindMarkers is like Store.FindMarkers. It reads only the tables of objects that have markers.
 func (t *Tiered) FindMarkers(from, limit record.Offset) (offsets []record.Offset, err error) {
-	err = t.each(from, limit, func(n int, _ Object) (bool, error) {
+	err = t.each(from, limit, func(n int, object Object) (bool, error) {
+		if !object.HasMarkers {
+			return true, nil
+		}
 		o, err := t.open(n, t.NoWait)
 		if err != nil {
 			return false, err

@@ -41,6 +41,8 @@ type Object struct {
 	// LastID is the entry id of its last record.
 	LastID record.EntryID
 	Size   uint32 // in bytes
+	// HasMarkers is set if the object holds a transaction marker.
+	HasMarkers bool
 }
 
 // damaged returns the error for an object that is wrong at a position.

@@ -130,6 +130,6 @@ func (w *objectWriter) finish() ([]byte, Object, error) {
 		return nil, Object{}, ErrNothingToExport
 	}
 	data := w.table.appendTo(w.data, &w.object)
-	w.object.Size = uint32(len(data))
+	w.object.Size, w.object.HasMarkers = uint32(len(data)), len(w.table.markers) > 0
 	return data, w.object, nil
 }

@@ -39,7 +39,7 @@ func smallObject(tb testing.TB) ([]byte, Object) {
 // The example in the format's page is the golden file.
 func TestObjectGolden(t *testing.T) {
 	data, o := smallObject(t)
-	want := Object{Key: "object", Partition: 7, First: 98, Last: 110, MaxTime: 1010, LastID: record.EntryID{Time: 1110}, Size: uint32(len(data))}
+	want := Object{Key: "object", Partition: 7, First: 98, Last: 110, MaxTime: 1010, LastID: record.EntryID{Time: 1110}, Size: uint32(len(data)), HasMarkers: true}
 	if o != want {
 		t.Errorf("got %+v, want %+v", o, want)
 	}

@@ -3,7 +3,6 @@ package shard
 import (
 	"errors"
 	"slices"
-	"sort"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -125,15 +124,10 @@ func joinObjects(earlier, current []tier.Object) []tier.Object {
 	if len(current) == 0 {
 		return earlier
 	}
-	if released := objectAt(earlier, current[0].First); released > 0 {
+	if released := tier.Find(earlier, current[0].First); released > 0 {
 		return slices.Concat(earlier[:released], current)
 	}
 	return current
-}
-
-// objectAt returns the index of the first object that ends at or after an offset.
-func objectAt(objects []tier.Object, o record.Offset) int {
-	return sort.Search(len(objects), func(i int) bool { return objects[i].Last >= o })
 }
 
 // objectList implements store.Objects.
@@ -144,7 +138,9 @@ func (l objectList) Key(i int) string { return l[i].Key() }
 
 func (l objectList) At(i int) store.Object {
 	o := &l[i]
-	return store.Object{Partition: o.Partition, First: o.First, Last: o.Last, MaxTime: o.MaxTime, LastID: o.LastID, Size: o.Size}
+	return store.Object{
+		Partition: o.Partition, First: o.First, Last: o.Last, MaxTime: o.MaxTime, LastID: o.LastID, Size: o.Size, HasMarkers: o.HasMarkers,
+	}
 }
 
 // RunRead runs a function that reads a partition, outside the loop. The function may wait for the
@@ -164,7 +160,7 @@ func (s *Shard) RunRead(p *Partition, fn func()) {
 func (p *Partition) EstimateAppendTime(o record.Offset) (ms int64, ok bool) {
 	objects := p.Tiered()
 	o = max(o, p.LogStartOffset())
-	i := objectAt(objects, o)
+	i := tier.Find(objects, o)
 	if i == len(objects) || o >= p.LocalStart() {
 		return 0, false
 	}

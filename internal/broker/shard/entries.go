@@ -2,9 +2,12 @@ package shard
 
 import (
 	"cmp"
+	"errors"
+	"sort"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -21,6 +24,23 @@ func (p *Partition) Len() int64 {
 // if there is none. It may read the disk and wait for the bucket. Errors are those of Read,
 // except ErrOffsetOutOfRange.
 func (p *Partition) FindID(id record.EntryID, limit record.Offset) (record.Offset, error) {
+	return logReader{part: p}.offsetOfID(id, limit)
+}
+
+// FindIDOrEarlier is FindID for a caller that must not depend on the bucket. If the search needs
+// records that are not cached, it returns the first offset of their object.
+func (p *Partition) FindIDOrEarlier(id record.EntryID, limit record.Offset) (record.Offset, error) {
+	o, err := logReader{part: p, noWait: true}.offsetOfID(id, limit)
+	if !errors.Is(err, store.ErrCold) && !errors.Is(err, store.ErrBucket) {
+		return o, err
+	}
+	objects := p.Tiered()
+	older := sort.Search(len(objects), func(i int) bool { return objects[i].LastID.Compare(id) >= 0 })
+	return min(max(tier.End(objects[:older]), p.LogStartOffset()), limit), nil
+}
+
+func (r logReader) offsetOfID(id record.EntryID, limit record.Offset) (record.Offset, error) {
+	p := r.part
 	if p.settings.Load() == nil {
 		return 0, topic.ErrUnknownPartition
 	}
@@ -28,7 +48,7 @@ func (p *Partition) FindID(id record.EntryID, limit record.Offset) (record.Offse
 	if logStart >= limit { // the store may not know the partition yet
 		return limit, nil
 	}
-	o, err := logReader{part: p}.findID(logStart, limit, id)
+	o, err := r.findID(logStart, limit, id)
 	return o, p.shard.readError(err)
 }
 

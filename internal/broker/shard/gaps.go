@@ -42,13 +42,18 @@ func (x *gapIndex) known() *topic.Gaps {
 
 // CountEntries returns which offsets below LastStable hold entries. It logs nothing. If a
 // transaction may have ended since the last call, it searches the store, which may read the
-// disk: the indexes of the log, and the batches around aborted transactions. Errors are
-// those of Read, except ErrOffsetOutOfRange.
-func (p *Partition) CountEntries() (topic.Entries, error) {
+// disk and wait for the bucket: it reads the indexes of the log, and the batches around aborted
+// transactions. Errors are those of Read, except ErrOffsetOutOfRange.
+func (p *Partition) CountEntries() (topic.Entries, error) { return p.CountEntriesAfter(func() {}) }
+
+// CountEntriesAfter is CountEntries that calls prepare before it searches, and so before it can
+// block.
+func (p *Partition) CountEntriesAfter(prepare func()) (topic.Entries, error) {
 	x := &p.gaps
 	end := p.LastStable() // read first: lastMarker is published before LastStable advances
 	gaps := x.known()
 	if from := max(gaps.Through(), p.LogStartOffset()); from < end && from <= p.LastMarker() {
+		prepare()
 		var err error
 		if gaps, err = p.findGaps(end); err != nil {
 			return topic.Entries{}, err

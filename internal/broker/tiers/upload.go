@@ -148,7 +148,7 @@ func (u *upload) export() {
 		u.data = data
 		u.object = tier.Object{
 			Timeline: u.setting.Timeline, Partition: p.ID(),
-			First: o.First, Last: o.Last, MaxTime: o.MaxTime, LastID: o.LastID, Size: o.Size,
+			First: o.First, Last: o.Last, MaxTime: o.MaxTime, LastID: o.LastID, Size: o.Size, HasMarkers: o.HasMarkers,
 		}
 		if err == nil {
 			u.object.Name, err = t.randomName()

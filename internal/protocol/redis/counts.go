@@ -37,7 +37,7 @@ func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 	b := s.server.opts.Broker
 	for {
 		logged := st.part.LoggedGaps()
-		e, err := st.part.CountEntries()
+		e, err := st.part.CountEntriesAfter(s.leavePoller)
 		if err != nil {
 			return err
 		}

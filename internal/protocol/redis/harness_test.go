@@ -23,15 +23,18 @@ import (
 )
 
 // openBroker runs a broker on a store in fs, until the returned function is called.
-func openBroker(tb testing.TB, fs vfs.FS) (b *broker.Broker, end func()) {
+func openBroker(tb testing.TB, fs vfs.FS, adjust ...func(*broker.Options)) (b *broker.Broker, end func()) {
 	tb.Helper()
 	st, err := store.Open(store.Options{FS: fs, Dir: "data", WALFileSize: 4 << 20})
 	if err != nil {
 		tb.Fatal(err)
 	}
 	host := replica.New(replica.Options{Node: 1, Store: st, Fatal: func(err error) { tb.Error(err) }})
-	b, err = broker.Open(broker.Options{Store: st, Host: host, Shards: 3, AutoCreate: true, Policy: access.Policy{Insecure: true}})
-	if err != nil {
+	o := broker.Options{Store: st, Host: host, Shards: 3, AutoCreate: true, Policy: access.Policy{Insecure: true}}
+	for _, f := range adjust {
+		f(&o)
+	}
+	if b, err = broker.Open(o); err != nil {
 		tb.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

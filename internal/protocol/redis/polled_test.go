@@ -26,6 +26,15 @@ type polledRig struct {
 func newPolledRig(t *testing.T) *polledRig {
 	t.Helper()
 	address, server := serve(t)
+	r := pollServer(t, address, server)
+	r.other.do("XADD", "s", "1-1", "a", "b")
+	r.other.do("XGROUP", "CREATE", "s", "g", "0")
+	return r
+}
+
+// pollServer is newPolledRig for a running server, and creates no stream.
+func pollServer(t *testing.T, address string, server *Server) *polledRig {
+	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -43,8 +52,6 @@ func newPolledRig(t *testing.T) *polledRig {
 	}
 	r.conn.in = make([]byte, firstBuffer)
 	r.conn.session.flushLater = func() { r.flushes <- struct{}{} }
-	r.other.do("XADD", "s", "1-1", "a", "b")
-	r.other.do("XGROUP", "CREATE", "s", "g", "0")
 	r.takeOver = r.conn.startCoroutine()
 	t.Cleanup(func() { _ = r.takeOver(nil) })
 	return r

@@ -42,11 +42,13 @@ func (s *session) prepare(st *stream, t *trim, adding int64) (err error) {
 			t.Limit = min(t.Step, math.MaxInt64/trimSteps) * trimSteps
 		}
 	}
-	if t.By == redisstream.TrimByID || st.part.LastMarker() >= st.part.LogStartOffset() {
-		s.leavePoller() // finding an id or the gaps of transactions may read the disk
-	}
 	if t.By == redisstream.TrimByID {
-		if t.Before, err = s.seek(st, t.Least); err != nil {
+		s.leavePoller() // finding an id may read the disk
+		find := st.part.FindID
+		if t.roughly { // it may keep more entries, so it need not wait for the bucket
+			find = st.part.FindIDOrEarlier
+		}
+		if t.Before, err = s.seekWith(find, st, t.Least); err != nil {
 			return err
 		}
 	}

@@ -20,6 +20,9 @@ type Object struct {
 	LastID  record.EntryID
 	// Size is the object's length in bytes.
 	Size uint32
+	// HasMarkers is set if the object holds a transaction marker. Counting the entries of a stream
+	// reads only such objects.
+	HasMarkers bool
 }
 
 // Key returns the object's key, relative to the bucket's URL.
@@ -51,7 +54,7 @@ func readName(r *codec.Reader) Object {
 func (o *Object) appendTo(dst []byte) []byte {
 	dst = codec.AppendUvarint(codec.AppendUvarint(o.appendName(dst), uint64(o.First)), uint64(o.Last))
 	dst = codec.AppendUvarint(codec.AppendVarint(dst, o.MaxTime), uint64(o.LastID.Time))
-	return codec.AppendUvarint(codec.AppendUvarint(dst, o.LastID.Seq), o.Size)
+	return codec.AppendBool(codec.AppendUvarint(codec.AppendUvarint(dst, o.LastID.Seq), o.Size), o.HasMarkers)
 }
 
 func readObject(r *codec.Reader) Object {
@@ -59,7 +62,7 @@ func readObject(r *codec.Reader) Object {
 	o.First, o.Last = record.Offset(r.Uvarint(math.MaxInt64)), record.Offset(r.Uvarint(math.MaxInt64))
 	o.MaxTime = r.Varint(math.MinInt64, math.MaxInt64)
 	o.LastID = record.EntryID{Time: record.LogTime(readUint(r)), Seq: readUint(r)}
-	o.Size = uint32(r.Uvarint(math.MaxUint32))
+	o.Size, o.HasMarkers = uint32(r.Uvarint(math.MaxUint32)), r.Bool()
 	return o
 }
 

@@ -63,7 +63,7 @@ func parseCommand(c *script.Command) Command {
 	o := Object{
 		Timeline: 300, Name: uint64(c.Int("name", 0)), Partition: record.PartitionID(c.Int("partition", 7)),
 		First: record.Offset(c.Int("first", 0)), Last: record.Offset(c.Int("last", 0)),
-		MaxTime: 1700000000000, LastID: record.EntryID{Time: 1700000000001, Seq: 2}, Size: 4096,
+		MaxTime: 1700000000000, LastID: record.EntryID{Time: 1700000000001, Seq: 2}, Size: 4096, HasMarkers: true,
 	}
 	return map[string]Command{
 		"begin": &Begin{o.Timeline, o.Name, o.Partition}, "add": &Add{o}, "abort": &Abort{o.Name}, "deleted": &Deleted{[]uint64{o.Name}},
