@@ -101,17 +101,12 @@ func startSeaweed(t *testing.T) string {
 		harness.Missing(t, "SeaweedFS's program weed is not on PATH; .ci/run shows how to install it")
 	}
 	dir, address := t.TempDir(), harness.Reserve(t)
-	weed := func(args ...string) *exec.Cmd {
-		cmd := exec.Command("weed", args...)
-		// It must find neither the user's configuration nor credentials in the environment.
-		cmd.Dir, cmd.Env, cmd.SysProcAttr = dir, []string{"HOME=" + dir}, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		return cmd
-	}
-	help, _ := weed("server", "-h").CombinedOutput() // its exit code is not 0
 	log, err := os.Create(filepath.Join(dir, "log"))
 	check(t, err)
 	defer log.Close()
-	cmd := weed(seaweedArguments(t, dir, address, string(help))...)
+	cmd := exec.Command("weed", seaweedArguments(t, dir, address)...)
+	// It must find neither the user's configuration nor credentials in the environment.
+	cmd.Dir, cmd.Env, cmd.SysProcAttr = dir, []string{"HOME=" + dir}, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Stdout, cmd.Stderr = log, log
 	check(t, cmd.Start())
 	ended := make(chan struct{})
@@ -151,9 +146,9 @@ func startSeaweed(t *testing.T) string {
 }
 
 // seaweedArguments binds every listener to a reserved port of 127.0.0.1, or turns it off. By
-// default SeaweedFS binds the machine's address, and newer versions send usage statistics. A version
-// that does not know the flag for either refuses to start.
-func seaweedArguments(t *testing.T, dir, s3Address, help string) []string {
+// default SeaweedFS binds the machine's address, and it can send usage statistics. The flags are
+// those of the version in .ci/run.
+func seaweedArguments(t *testing.T, dir, s3Address string) []string {
 	port := func(address string) string {
 		_, number, err := net.SplitHostPort(address)
 		check(t, err)
@@ -162,16 +157,16 @@ func seaweedArguments(t *testing.T, dir, s3Address, help string) []string {
 	args := []string{
 		"server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none",
 		"-dir=" + dir, "-master.volumeSizeLimitMB=64", "-volume.max=100",
-		"-s3", "-s3.port=" + port(s3Address), "-s3.config=" + tempFile(t, s3Identities),
+		"-s3", "-s3.port.iceberg=0", "-s3.port=" + port(s3Address), "-s3.config=" + tempFile(t, s3Identities),
 		"-filer.localSocket=" + filepath.Join(dir, "filer.sock"), "-s3.localSocket=" + filepath.Join(dir, "s3.sock"),
 	}
-	for _, listener := range []string{"master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port.grpc"} {
-		args = append(args, "-"+listener+"="+port(harness.Reserve(t)))
-	}
-	for flag, value := range map[string]string{"-s3.port.iceberg": "0", "-s3.port.lance": "0", "-grpc.localSocketDir": dir} { // of newer versions
-		if strings.Contains(help, flag) {
-			args = append(args, flag+"="+value)
+	for _, service := range []string{"master", "volume", "filer", "s3"} {
+		if service != "s3" {
+			args = append(args, "-"+service+".port="+port(harness.Reserve(t)))
 		}
+		grpc := port(harness.Reserve(t))
+		args = append(args, "-"+service+".port.grpc="+grpc)
+		t.Cleanup(func() { _ = os.Remove("/tmp/seaweedfs-" + service + "-grpc-" + grpc + ".sock") }) // no flag moves it
 	}
 	return args
 }
