@@ -1,4 +1,4 @@
-package tiers_test
+package tierstest
 
 import (
 	"context"
