@@ -36,7 +36,9 @@ type Options struct {
 	// Send passes a message to Backup.Received on another node. It must not block, and may lose
 	// the message. It is needed only in a cluster.
 	Send func(to record.NodeID, message []byte)
-	// Rand is the source of ids. Only Step reads it. Default: crypto/rand.Reader.
+	// Background runs a write to the bucket. Default: a new goroutine, for which Close waits.
+	Background func(func())
+	// Rand is the source of ids. Run reads it from two goroutines. Default: crypto/rand.Reader.
 	Rand io.Reader
 	// Interval and Retention default to DefaultInterval and DefaultRetention.
 	Interval, Retention time.Duration
@@ -59,17 +61,18 @@ type Backup struct {
 	encryption encryption
 	// streams has one element per group, in order, so the metadata group is the first.
 	streams []*stream
-	wake    chan struct{}
 	// uploadedBytes counts since the node started.
 	uploadedBytes atomic.Int64
+	// putting holds the goroutines of the default Options.Background.
+	putting sync.WaitGroup
 
-	// Only Step uses these fields.
-	leader *leader // nil unless this node leads the metadata group
+	// The worker rounds owns b.leader, which is nil unless this node leads the metadata group. The
+	// worker uploader owns b.uploads.
+	rounds, uploader *worker
+	leader           *leader
 	uploads
 
 	mu      sync.Mutex
-	inbox   []func()
-	closed  bool
 	url     string // of b.bucket
 	bucket  bucket.Bucket
 	attempt *attempt
@@ -92,7 +95,10 @@ func New(o Options) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Backup{o: o, meta: o.Broker.Metadata, encryption: e, wake: make(chan struct{}, 1), failures: map[string]error{}}
+	b := &Backup{o: o, meta: o.Broker.Metadata, encryption: e, rounds: newWorker(), uploader: newWorker(), failures: map[string]error{}}
+	if o.Background == nil {
+		b.o.Background = b.putting.Go
+	}
 	for _, id := range append([]record.ShardID{record.MetadataShard}, o.Broker.Shards()...) {
 		b.streams = append(b.streams, &stream{id: id, group: o.Host.Group(id)})
 	}
@@ -125,55 +131,50 @@ func (b *Backup) HoldsExpiry() bool { return b.meta.Backup().Paused }
 
 func (b *Backup) enabled() bool { return b.meta.HasObjectStorage() }
 
-// Run calls Step whenever there may be work, until ctx is done, and then calls Close. Without a
-// bucket it has no timer.
+// Run does the work of Step until ctx is done, and then calls Close. Rounds have a goroutine of
+// their own, so no upload waits for a listing or a deletion. Without a bucket Run has no timer.
 func (b *Backup) Run(ctx context.Context) {
 	defer b.Close()
-	poll := b.o.Clock.AfterFunc(pollInterval, b.signal)
-	for ctx.Err() == nil {
-		poll.Stop()
-		changed := b.meta.WatchBackup()
-		if b.Step(ctx) {
-			continue
-		}
-		if b.enabled() {
-			poll.Reset(pollInterval)
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-b.wake:
-		}
-	}
-	poll.Stop()
+	var rounds sync.WaitGroup
+	defer rounds.Wait()
+	rounds.Go(func() { b.drive(ctx, b.rounds, b.stepRounds) })
+	b.drive(ctx, b.uploader, b.stepUploads)
 }
 
 // Step does a bounded amount of work, and reports whether there was any. It blocks on the bucket
-// and the disk. After false it must be called again within a second, or when the loops have run.
+// and the disk. After false it must be called again within a second, or when the loops or
+// Options.Background have run.
 func (b *Backup) Step(ctx context.Context) bool {
-	worked := b.runInbox()
+	worked := b.stepRounds(ctx)
+	return b.stepUploads(ctx) || worked
+}
+
+func (b *Backup) stepRounds(ctx context.Context) bool {
+	worked := b.rounds.runInbox()
+	t, err := b.target() // stepUploads reports the error
+	return err == nil && b.lead(ctx, t) || worked
+}
+
+func (b *Backup) stepUploads(ctx context.Context) bool {
+	worked := b.uploader.runInbox()
 	if !b.enabled() {
 		return worked
 	}
 	b.watchDelay()
 	t, err := b.target()
-	if b.report("opening the bucket", err); err != nil {
-		return worked
-	}
-	worked = b.lead(ctx, t) || worked
-	if t.begun() {
-		worked = b.upload(ctx, t) || worked
-	}
-	return worked
+	b.report("opening the bucket", err)
+	return err == nil && t.begun() && b.upload(ctx, t) || worked
 }
 
-// Close releases the checkpoint that is being copied. It must be called before the store closes.
+// Close releases the checkpoints that are being copied, and waits for the writes, which end with
+// the context that Step was given. It must be called before the store closes.
 func (b *Backup) Close() {
-	b.mu.Lock()
-	b.closed = true
-	b.mu.Unlock()
-	b.endCopy()
-	b.runInbox()
+	b.rounds.close()
+	b.uploader.close()
+	for _, s := range b.streams {
+		s.endCopy()
+	}
+	b.putting.Wait()
 }
 
 // target is the state of the backup at one moment, and the place that it is written to.
@@ -190,7 +191,7 @@ func (t *target) begun() bool { return t.URL == t.url }
 func (b *Backup) target() (*target, error) {
 	s := b.meta.Backup() // first, because the setting is published first
 	setting := b.meta.TierSetting()
-	if setting.URL == "" {
+	if setting == nil || setting.URL == "" {
 		return nil, ErrNoBackup
 	}
 	b.mu.Lock()
@@ -218,36 +219,6 @@ func (c countingBucket) Put(ctx context.Context, key string, data []byte) error 
 		c.bytes.Add(int64(len(data)))
 	}
 	return err
-}
-
-// later lets the next Step run f. After Close it returns false, and f never runs.
-func (b *Backup) later(f func()) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.closed {
-		b.inbox = append(b.inbox, f)
-		b.signal()
-	}
-	return !b.closed
-}
-
-func (b *Backup) runInbox() bool {
-	b.mu.Lock()
-	inbox := b.inbox
-	b.inbox = nil
-	b.mu.Unlock()
-	for _, f := range inbox {
-		f()
-	}
-	return len(inbox) > 0
-}
-
-// signal wakes Run.
-func (b *Backup) signal() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
 }
 
 // report records the outcome of an activity for Status, and logs the first of a series of

@@ -49,6 +49,9 @@ type world struct {
 	inFlight []func()
 	// frozen stops the calls of Backup.Step.
 	frozen bool
+	// putTime is how long an upload takes, and putting counts the uploads in progress.
+	putTime time.Duration
+	putting int
 }
 
 type node struct {
@@ -107,10 +110,23 @@ func (w *world) open(fs *crashfs.FS, st *store.Store, peers map[record.NodeID]*n
 	w.must(err)
 	o := w.options
 	o.Broker, o.Host, o.Store, o.Clock, o.Logger, o.Open, o.Rand, o.Send = n.Broker, n.host, st, w.clock, quiet, open, w.random(), n.sendBackup
+	o.Background = w.background
 	n.backup, err = New(o)
 	w.must(err)
 	w.nodes = append(w.nodes, n)
 	return n
+}
+
+func (w *world) background(put func()) {
+	if w.putTime == 0 {
+		put()
+		return
+	}
+	w.putting++
+	w.clock.AfterFunc(w.putTime, func() {
+		w.putting--
+		put()
+	})
 }
 
 // start starts a single node on a file system, which may be empty.

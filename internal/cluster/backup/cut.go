@@ -22,8 +22,8 @@ import (
 //	unpause   confirm that it still ends there, and that this entry is committed
 //	upload    say which objects hold the log up to there
 //
-// The first two phases run on the goroutines that deliver the messages. They never wait for Step,
-// which may be waiting for the bucket.
+// The first two phases run on the goroutines that deliver the messages. They never wait for a
+// worker, which may be waiting for the bucket or the disk.
 
 // phase is the first byte of a message.
 type phase uint8
@@ -104,7 +104,7 @@ func (b *Backup) handle(m *message) {
 	case m.phase == phaseUnpause:
 		s.group.Unpause(replica.LogEnd{Term: m.Term, Index: m.Index}, func(err error) { b.reply(m, err) })
 	case m.phase == phaseUpload:
-		b.later(func() { s.wanted = m })
+		b.uploader.later(func() { s.wanted = m })
 	}
 }
 
@@ -197,9 +197,9 @@ func (b *Backup) answered(m *message) {
 		a.cut.Time = b.o.Clock.Now().UnixMilli()
 		send = b.enter(a, phaseUnpause)
 	case a.phase == phasePause:
-	case a.err != nil, a.phase == phaseUpload && complete:
+	case a.phase == phaseUnpause && a.err != nil, a.phase == phaseUpload && complete:
 		a.done = true
-		b.signal()
+		b.rounds.signal()
 	case complete:
 		send = b.enter(a, phaseUpload)
 	}

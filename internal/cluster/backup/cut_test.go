@@ -212,12 +212,7 @@ func TestLatePuts(t *testing.T) {
 	n.cut()
 	timeline := n.timeline()
 	for _, folder := range []string{"/log/", "/cut/"} {
-		w.bucket.SetFaults(func(c buckettest.Call) (f buckettest.Fault) {
-			if c.Op == buckettest.Put && strings.Contains(c.Key, folder) {
-				f = buckettest.Fault{Err: bucket.ErrUnavailable, Late: true}
-			}
-			return f
-		})
+		w.failPuts(func(key string) bool { return strings.Contains(key, folder) })
 		n.write("t", folder)
 		made := n.request(false)
 		w.advance(4 * retryDelay)

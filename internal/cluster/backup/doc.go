@@ -15,10 +15,11 @@
 // The metadata group's leader runs a round at each interval (round.go):
 //
 //  1. It checks that no other cluster writes to the timeline (owner.go).
-//  2. It takes a cut, waits for the uploads (upload.go), logs the cut, and writes the manifest.
+//  2. It takes a cut, waits for the uploads (upload.go, base.go), logs the cut, and writes the
+//     manifest.
 //  3. It logs which cuts are kept, and deletes the objects that none of them needs (retention.go).
 //
-// No loop, acknowledgement, start or election waits for the bucket: only Step, the operator's
-// methods and a restore call it. Step never waits for a loop or for another node, so a simulator
-// can call it in place of Run.
+// No loop, acknowledgement, start or election waits for the bucket: only the rounds, the writes in
+// the background (put.go), the operator's methods and a restore call it. Step never waits for a
+// loop or for another node, so a simulator can call it in place of Run.
 package backup

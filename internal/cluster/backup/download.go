@@ -35,8 +35,12 @@ func (t timeline) logParts(ctx context.Context, p *state.Position) (parts []part
 		return nil, nil
 	}
 	byID := map[uint64]part{}
-	err = t.list(ctx, t.logFolder(p.Group), 4, func(info bucket.Info, n []uint64) {
-		byID[n[2]] = part{info.Key, info.Size, logObjectOf(n)}
+	err = t.listWhile(ctx, t.logFolder(p.Group), 4, func(info bucket.Info, n []uint64) bool {
+		o := logObjectOf(n)
+		if o.last > p.Base.Index {
+			byID[o.id] = part{info.Key, info.Size, o}
+		}
+		return o.last <= p.LogEnd
 	})
 	if err != nil {
 		return nil, err

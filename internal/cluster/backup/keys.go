@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -87,15 +88,27 @@ func (t timeline) listCuts(ctx context.Context) (cuts []listedCut, err error) {
 // list calls each for the folder's objects, in key order. It skips objects whose name does not
 // consist of the given count of numbers.
 func (t timeline) list(ctx context.Context, folder string, count int, each func(bucket.Info, []uint64)) error {
+	return t.listWhile(ctx, folder, count, func(info bucket.Info, n []uint64) bool {
+		each(info, n)
+		return true
+	})
+}
+
+// errListed ends a listing early.
+var errListed = errors.New("enough objects were listed")
+
+// listWhile is like list, but ends when each returns false. A busy group has tens of thousands of
+// log objects, and most callers need only the oldest.
+func (t timeline) listWhile(ctx context.Context, folder string, count int, each func(bucket.Info, []uint64) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	err := t.bucket.List(ctx, folder, func(info bucket.Info) error {
-		if numbers := parseKey(folder, info.Key); len(numbers) == count {
-			each(info, numbers)
+		if numbers := parseKey(folder, info.Key); len(numbers) == count && !each(info, numbers) {
+			return errListed
 		}
 		return nil
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, errListed) {
 		return fmt.Errorf("listing %s: %w", folder, err)
 	}
 	return nil

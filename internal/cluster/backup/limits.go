@@ -12,6 +12,11 @@ const (
 	// the store at a time.
 	objectBytes = 32 << 20
 	readBytes   = 1 << 20
+	// A node holds one full log object in memory for each windowMemory bytes of its memory limit, but
+	// at least one and at most windowObjects. maxPuts bounds the number of smaller ones.
+	windowMemory  = 256 << 20
+	windowObjects = 4
+	maxPuts       = 32
 	// A group gets a new base when its log since the last one is larger than both that base and
 	// rebaseBytes, or when it has changed and the base is older than rebaseAge.
 	rebaseBytes = 256 << 20
@@ -31,6 +36,10 @@ const (
 	// of Step.
 	retryDelay   = 5 * time.Second
 	pollInterval = time.Second
+	// lastBasePause is the longest wait after a base could not be read.
+	lastBasePause = 10 * time.Minute
+	// maxGarbage bounds the objects that one round finds to delete.
+	maxGarbage = 100_000
 
 	// overdueIntervals is the number of intervals after which a change that is in no cut makes
 	// the backup overdue.

@@ -37,10 +37,10 @@ func (t timeline) transfer(ctx context.Context, to uint64, accept func(owner uin
 	return err == nil, err
 }
 
-// transferAll gives those of the timelines that one cluster owns to another.
-func transferAll(ctx context.Context, b bucket.Bucket, timelines []uint64, from, to uint64) error {
+// transferAll gives those of the timelines that have one of the given owners to another.
+func transferAll(ctx context.Context, b bucket.Bucket, timelines, from []uint64, to uint64) error {
 	for _, id := range timelines {
-		if _, err := (timeline{b, id}).transfer(ctx, to, func(owner uint64) bool { return owner == from }); err != nil {
+		if _, err := (timeline{b, id}).transfer(ctx, to, func(owner uint64) bool { return slices.Contains(from, owner) }); err != nil {
 			return err
 		}
 	}
@@ -53,7 +53,7 @@ func (t *target) stopDeleting(ctx context.Context) error {
 	if t.Left == 0 {
 		return nil
 	}
-	return transferAll(ctx, t.bucket, t.Former, t.Left, nobody)
+	return transferAll(ctx, t.bucket, t.Former, []uint64{t.Left}, nobody)
 }
 
 // timelines returns the cluster's timelines, the present one last.

@@ -162,8 +162,15 @@ func (r *Restore) Run(ctx context.Context, into *store.Store) error {
 	if err != nil {
 		return err
 	}
+	owners := []uint64{r.from.id}
 	if r.o.TakeOver { // first, so that the old owner stops deleting
-		if _, err := r.from.transfer(ctx, timeline, func(uint64) bool { return true }); err != nil {
+		_, err := r.from.transfer(ctx, timeline, func(owner uint64) bool {
+			if owner != nobody { // an earlier restore may have taken the former timelines too
+				owners = append(owners, owner)
+			}
+			return true
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -173,14 +180,14 @@ func (r *Restore) Run(ctx context.Context, into *store.Store) error {
 	if err := into.Bootstrap(store.Meta{Cluster: cluster, Node: r.manifest.lastNode + 1}, nil); err != nil {
 		return err
 	}
-	// The metadata is replayed while the shards are still empty. So no shard ever runs without the
-	// pause, or with the lost cluster's timeline.
+	// The metadata is replayed while the shards are still empty, and so have no member. No shard ever
+	// runs without the pause, or with the lost cluster's timeline.
 	if err := r.loadGroup(ctx, into, 0); err != nil {
 		return err
 	}
 	former, err := r.startMetadata(ctx, into, timeline)
 	if err == nil && r.o.TakeOver {
-		err = transferAll(ctx, r.o.Bucket, former, r.from.id, timeline)
+		err = transferAll(ctx, r.o.Bucket, former, owners, timeline)
 	}
 	for i := 1; i < len(r.manifest.Positions) && err == nil; i++ {
 		err = r.loadGroup(ctx, into, i)
@@ -265,7 +272,7 @@ func (r *Restore) startMetadata(ctx context.Context, st *store.Store, timeline u
 	if err != nil {
 		return nil, fmt.Errorf("opening the restored metadata: %w", err)
 	}
-	defer b.Tiers.Close()
+	b.Tiers.Close() // the replay leaves object storage alone
 	defer b.Drain()
 	settle := func(succeeded func() bool) error {
 		for worked := true; worked && failed == nil && ctx.Err() == nil; {

@@ -19,6 +19,9 @@ import (
 // Each round deletes the manifests that have expired, and the objects that no listed manifest
 // needs. An object is therefore deleted at least one round after the last manifest that names it,
 // and a listed cut is always whole.
+//
+// A manifest may also land after its writer has given up, and then precede the oldest listed cut.
+// So nothing is deleted until that cut is older than the retention: the late one has then expired.
 
 // deleting is the activity of deleteGarbage, for report.
 const deleting = "deleting expired objects"
@@ -29,6 +32,9 @@ type cleaner struct {
 	// the timelines that c.owned lists.
 	garbage []string
 	owned   []uint64
+	// behind is set if an earlier round's garbage is left. The round then looks for none, because it
+	// would find the same keys again.
+	behind bool
 	// swept holds, for each folder of a base, the index up to which it was searched for garbage.
 	swept map[string]record.Index
 	// oldest is the manifest of the oldest cut, or nil.
@@ -50,6 +56,7 @@ func (b *Backup) survey(ctx context.Context) error {
 	if !slices.Equal(owned, l.owned) || l.swept == nil {
 		l.cleaner = cleaner{owned: owned, swept: map[string]record.Index{}}
 	}
+	l.behind = len(l.garbage) > 0
 	for _, id := range owned {
 		deletable := true
 		if id == t.id {
@@ -95,12 +102,13 @@ func (b *Backup) ownership(ctx context.Context, t *target, kept *state.Kept) (ow
 // expire adds expired manifests to the garbage. cuts[i] expires when successors[i] is older than
 // the retention, so that every moment within the retention has a cut at or before it.
 func (b *Backup) expire(t timeline, cuts, successors []listedCut) {
-	l, limit := b.leader, b.o.Clock.Now().Add(-b.o.Retention).UnixMilli()
-	for i := 0; i < len(cuts) && successors[i].time < limit; i++ {
-		if key := t.cutKey(cuts[i]); !slices.Contains(l.garbage, key) {
-			l.garbage = append(l.garbage, key)
-		}
+	for i := 0; i < len(cuts) && !b.leader.behind && b.beyondRetention(successors[i]); i++ {
+		b.leader.garbage = append(b.leader.garbage, t.cutKey(cuts[i]))
 	}
+}
+
+func (b *Backup) beyondRetention(c listedCut) bool {
+	return c.time < b.o.Clock.Now().Add(-b.o.Retention).UnixMilli()
 }
 
 // cleanFormer deletes the backup in a timeline that the cluster has taken over, as its cuts
@@ -126,6 +134,9 @@ func (b *Backup) cleanFormer(ctx context.Context, former timeline) (bool, error)
 // cut's indexes. If its manifest is damaged, nothing is deleted until it has expired.
 func (b *Backup) cleanBeforeOldest(ctx context.Context, t *target) (horizon []state.GroupIndex, err error) {
 	l := b.leader
+	if !b.beyondRetention(l.cuts[0]) {
+		return nil, nil
+	}
 	if l.oldest == nil || l.oldest.listed() != l.cuts[0] {
 		m, err := t.readManifest(ctx, l.cuts[0])
 		if errors.Is(err, ErrDamaged) {
@@ -155,23 +166,23 @@ func (b *Backup) cleanBeforeOldest(ctx context.Context, t *target) (horizon []st
 // in progress.
 func (b *Backup) sweep(ctx context.Context, t timeline, g record.ShardID, index record.Index) error {
 	l, bases := b.leader, t.baseFolder(g)
-	if l.swept[bases] >= index {
+	if l.behind || l.swept[bases] >= index || len(l.garbage) >= maxGarbage {
 		return nil
 	}
-	err := t.list(ctx, bases, 3, func(info bucket.Info, n []uint64) {
-		if n[0] < uint64(index) {
-			l.garbage = append(l.garbage, info.Key)
+	upTo := func(last record.Index) func(bucket.Info, []uint64) bool {
+		return func(info bucket.Info, n []uint64) bool {
+			more := n[0] <= uint64(last) && len(l.garbage) < maxGarbage
+			if more {
+				l.garbage = append(l.garbage, info.Key)
+			}
+			return more
 		}
-	})
-	if err != nil {
+	}
+	if err := t.listWhile(ctx, bases, 3, upTo(index-1)); err != nil {
 		return err
 	}
-	err = t.list(ctx, t.logFolder(g), 4, func(info bucket.Info, n []uint64) {
-		if n[0] <= uint64(index) {
-			l.garbage = append(l.garbage, info.Key)
-		}
-	})
-	if err == nil {
+	err := t.listWhile(ctx, t.logFolder(g), 4, upTo(index))
+	if err == nil && len(l.garbage) < maxGarbage {
 		l.swept[bases] = index
 	}
 	return err
@@ -183,9 +194,12 @@ func (b *Backup) deleteGarbage(ctx context.Context, t *target) bool {
 	if len(l.garbage) == 0 || !t.begun() {
 		return false
 	}
-	err := t.delete(ctx, l.garbage[0])
+	key := l.garbage[0]
+	err := t.delete(ctx, key)
 	if l.garbage = l.garbage[1:]; err != nil {
 		l.cleaner = cleaner{}
+	} else if len(l.cuts) > 1 && key == t.cutKey(l.cuts[0]) {
+		l.cuts = l.cuts[1:] // the round in progress has listed it
 	}
 	b.report(deleting, err)
 	return true

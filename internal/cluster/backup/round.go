@@ -15,7 +15,7 @@ import (
 // runningRound is the activity of a round, for report.
 const runningRound = "making a cut"
 
-// leader is the state of the node that leads the metadata group, for one term. Only Step uses it.
+// leader is the state of the node that leads the metadata group, for one term.
 type leader struct {
 	term record.Term
 	// A round starts at due, or on request. After a failure none starts before retryAt. Both are
@@ -89,7 +89,7 @@ func (b *Backup) failRound(err error) {
 	if errors.Is(err, errCut) {
 		l.pause = min(2*l.pause, maxPause)
 	}
-	// Elections and first bases make cuts fail too, so only a series of failures is reported.
+	// Elections and slow messages make cuts fail too, so only a series of failures is reported.
 	if errors.Is(err, errCut) && l.pause < maxPause || errors.Is(err, state.ErrStale) {
 		b.o.Logger.Debug("the backup will try again", "reason", err)
 		return
@@ -102,7 +102,7 @@ func (b *Backup) propose(cmd state.Command, then func(context.Context) error) {
 	l := b.leader
 	l.logging = true
 	b.meta.ChangeBackup(cmd, func(_ record.Index, err error) {
-		b.later(func() {
+		b.rounds.later(func() {
 			if b.leader != l {
 				return
 			}
@@ -114,10 +114,16 @@ func (b *Backup) propose(cmd state.Command, then func(context.Context) error) {
 	})
 }
 
-// begin starts the backup anew in a timeline; the next round follows at once.
-func (b *Backup) begin(t *target, timeline uint64) {
+// begin starts the backup anew in a timeline; the next round follows at once. The warning, if there
+// is one, is logged only if the command shows that t was current.
+func (b *Backup) begin(t *target, timeline uint64, warning string, args ...any) {
 	b.leader.due, b.leader.cleaner = 0, cleaner{}
-	b.propose(&state.Begin{Generation: t.Generation, Sequence: t.Sequence, URL: t.url, Timeline: timeline}, nil)
+	b.propose(&state.Begin{Generation: t.Generation, Sequence: t.Sequence, URL: t.url, Timeline: timeline}, func(context.Context) error {
+		if warning != "" {
+			b.o.Logger.Warn(warning, args...)
+		}
+		return nil
+	})
 }
 
 // startRound checks the timeline, and starts a cut if anything has changed. t was read before the
@@ -125,7 +131,7 @@ func (b *Backup) begin(t *target, timeline uint64) {
 func (b *Backup) startRound(ctx context.Context, t *target) (err error) {
 	l := b.leader
 	if !t.begun() {
-		b.begin(t, t.id)
+		b.begin(t, t.id, "")
 		return nil
 	}
 	if err := t.stopDeleting(ctx); err != nil {
@@ -148,8 +154,7 @@ func (b *Backup) startRound(ctx context.Context, t *target) (err error) {
 	case len(l.cuts) > 0 && t.Foreign(newest.CutID) && !fault.On(fault.TwoOwners):
 		return b.leave(t, "another cluster writes to this cluster's timeline, so one of them runs on a copy of a data folder")
 	case newest.Sequence < t.Kept.Sequence:
-		b.o.Logger.Warn("the newest cut has disappeared from the bucket: the backup starts again with new bases")
-		b.begin(t, t.id)
+		b.begin(t, t.id, "the newest cut has disappeared from the bucket: the backup starts again with new bases")
 		return nil
 	case l.hasCut && !b.changed(t.Snapshot):
 		return b.survey(ctx)
@@ -167,8 +172,7 @@ func (b *Backup) startRound(ctx context.Context, t *target) (err error) {
 func (b *Backup) leave(t *target, reason string) error {
 	id, err := newID(b.o.Rand)
 	if err == nil {
-		b.o.Logger.Warn(reason+"; this cluster begins a new timeline", "old", keyOf("", t.id), "new", keyOf("", id))
-		b.begin(t, id)
+		b.begin(t, id, reason+"; this cluster begins a new timeline", "old", keyOf("", t.id), "new", keyOf("", id))
 	}
 	return err
 }
@@ -186,6 +190,10 @@ func (b *Backup) changed(s *state.Snapshot) bool {
 func (b *Backup) logCut(a *attempt) error {
 	l := b.leader
 	l.cutting = false
+	if a.err != nil && a.done && a.phase == phaseUpload { // errNoValidBase; now every group has a base
+		l.due = 0
+		return nil
+	}
 	for _, p := range a.cut.Positions {
 		if a.err == nil && p.Base.Index < l.target.Latest.Position(p.Group).Base.Index {
 			a.err = fmt.Errorf("group %d has used an outdated base", p.Group) // its objects may be deleted

@@ -1,18 +1,22 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	state "github.com/polylog-mq/polylog/internal/state/backup"
 	"github.com/polylog-mq/polylog/internal/store"
 )
+
+// The uploader reads objects from the disk, one after the other, and never waits for the bucket:
+// several objects are written at once (put.go), also of one group.
 
 // The activities of uploading, for report.
 const (
@@ -29,7 +33,7 @@ type stream struct {
 	// uploaded is chain.at.LogEnd, for the loops.
 	uploaded atomic.Uint64
 
-	// Only Step uses the remaining fields. term is 0 unless this node leads.
+	// Only the uploader uses the remaining fields. term is 0 unless this node leads.
 	term       record.Term
 	generation uint64
 	// wanted is a cut's unanswered request for an upload, or nil.
@@ -41,59 +45,52 @@ type stream struct {
 type chain struct {
 	// at.LogEnd is 0 until the first base is opened, and at.Base.ID until a cut has used that base.
 	at state.Position
+	// logs holds the objects after at.LogEnd, in order, until their predecessors are stored too.
+	logs []pendingLog
 	// next is a complete base that no cut has used yet. c.logBefore is the value of at.LogBytes
 	// when its copy began.
 	next      state.Base
 	logBefore uint64
 	// least, if not 0, says that a new base is due, and which index its checkpoint must have.
 	least record.Index
+	// copy is the base in progress, or nil.
+	copy *baseCopy
+
+	// The last failures of reading. The log is not read before logAfter, and no base is opened
+	// before baseAfter, on the monotonic clock.
+	logErr, baseErr                error
+	logAfter, baseAfter, basePause time.Duration
+}
+
+// pendingLog is a log object that has been read.
+type pendingLog struct {
+	logObject
+	put   *put
+	bytes uint64
 }
 
 // uploads is the state that a node's streams share.
 type uploads struct {
-	turn int // the stream whose log is looked at first
-	// copy is the base in progress, or nil. There is one at a time.
-	copy *baseCopy
-	// No log is uploaded before logAfter, and no base before baseAfter, on the monotonic clock.
-	logAfter, baseAfter time.Duration
+	turn              int // the stream whose log is looked at first
+	logPuts, basePuts window
 	// checkpointAfter is when watchDelay may ask for the next checkpoint.
 	checkpointAfter time.Duration
 }
 
-// baseCopy is a base that is being uploaded.
-type baseCopy struct {
-	stream *stream
-	reader *replica.BaseReader // nil while it is being opened
-	base   state.Base
-	// object is the next object, which is kept until it is written. more is false if it is the last.
-	object []byte
-	more   bool
-}
-
-// upload writes one object if one is due. Logs come first, because cuts wait for them and they
-// take space on the disk.
+// upload starts to write one log object and one object of a base, if they are due.
 func (b *Backup) upload(ctx context.Context, t *target) bool {
-	leads := false
+	var logErr, baseErr error
 	for _, s := range b.streams {
 		b.follow(s, t)
+		s.advanceLog()
+		s.advanceCopy()
 		b.answerUpload(s)
-		leads = leads || s.term != 0
+		logErr, baseErr = cmp.Or(logErr, s.logErr), cmp.Or(baseErr, s.baseErr)
 	}
-	if !leads {
-		b.report(uploadingLog, nil)
-		b.report(uploadingBase, nil)
-	}
-	for i := 0; i < len(b.streams) && b.o.Clock.Mono() >= b.logAfter; i++ {
-		b.turn = (b.turn + 1) % len(b.streams)
-		if s := b.streams[b.turn]; b.logDue(s) {
-			err := b.uploadLog(ctx, t, s)
-			if b.report(uploadingLog, err); err != nil {
-				b.logAfter = b.o.Clock.Mono() + retryDelay
-			}
-			return true
-		}
-	}
-	return b.o.Clock.Mono() >= b.baseAfter && b.uploadBase(ctx, t)
+	b.report(uploadingLog, cmp.Or(b.retryPuts(ctx, &b.logPuts), logErr))
+	b.report(uploadingBase, cmp.Or(b.retryPuts(ctx, &b.basePuts), baseErr))
+	worked := b.uploadLog(ctx, t)
+	return b.uploadBase(ctx, t) || worked
 }
 
 // follow adapts a stream to the group's leadership and to the latest cut. A new leader continues
@@ -110,7 +107,7 @@ func (b *Backup) follow(s *stream, t *target) {
 		if term == 0 || logged.Base.KeyID != b.encryption.ofGroup(s.id).id {
 			logged = state.Position{}
 		}
-		b.restart(s, logged)
+		s.restart(logged)
 	}
 	if term != 0 && s.least == 0 && s.next.ID == 0 && b.baseDue(s) {
 		s.least = s.group.Applied()
@@ -118,25 +115,22 @@ func (b *Backup) follow(s *stream, t *target) {
 }
 
 // restart discards a stream's chain and continues from a position, which may be empty.
-func (b *Backup) restart(s *stream, at state.Position) {
-	if b.copy != nil && b.copy.stream == s {
-		b.endCopy()
+func (s *stream) restart(at state.Position) {
+	s.endCopy()
+	for _, o := range s.logs {
+		o.put.abandoned = true
 	}
 	s.chain = chain{at: at}
 	s.uploaded.Store(uint64(at.LogEnd))
 }
 
-func (b *Backup) baseDue(s *stream) bool {
-	base := &s.at.Base
-	old := b.o.Clock.Now().Sub(time.UnixMilli(base.Created)) > rebaseAge
-	least := rebaseBytes * uint64(b.o.ObjectBytes) / objectBytes
-	return base.ID == 0 || s.at.LogBytes > max(base.Bytes, least) || old && s.group.Applied() > base.Index
-}
-
-func (b *Backup) logDue(s *stream) bool {
-	end := s.at.LogEnd
-	return end != 0 && s.group.Applied() > end &&
-		(s.wanted != nil && s.wanted.Index > end || s.group.LogAtRisk(end) || b.o.Store.Log(s.id).Exceeds(end, b.o.ObjectBytes))
+// advanceLog extends the chain by the objects that are stored without a gap.
+func (s *stream) advanceLog() {
+	for len(s.logs) > 0 && s.logs[0].put.stored {
+		o := s.logs[0]
+		s.at.LogID, s.at.LogEnd, s.at.LogBytes, s.logs = o.id, o.last, s.at.LogBytes+o.bytes, s.logs[1:]
+		s.uploaded.Store(uint64(o.last))
+	}
 }
 
 // answerUpload answers a cut's request once the bucket has everything up to the cut's index.
@@ -164,20 +158,51 @@ func (b *Backup) answerUpload(s *stream) {
 	s.wanted = nil
 }
 
-// uploadLog writes the next log object. If entries are no longer on the disk, the chain is broken
-// and the stream starts again with a base.
-func (b *Backup) uploadLog(ctx context.Context, t *target, s *stream) error {
-	id, err := newID(b.o.Rand)
-	if err != nil {
+// uploadLog starts to write the next log object that is due. The groups take turns.
+func (b *Backup) uploadLog(ctx context.Context, t *target) bool {
+	if !b.logPuts.hasRoom(b.logWindow() * b.o.ObjectBytes) {
+		return false
+	}
+	for range b.streams {
+		b.turn = (b.turn + 1) % len(b.streams)
+		s := b.streams[b.turn]
+		id, end := s.at.LogID, s.at.LogEnd
+		if n := len(s.logs); n > 0 {
+			id, end = s.logs[n-1].id, s.logs[n-1].last
+		}
+		if !b.logDue(s, end) {
+			continue
+		}
+		if s.logErr = b.copyLog(ctx, t, s, logObject{first: end + 1, last: end, previous: id}); s.logErr != nil {
+			s.logAfter = b.o.Clock.Mono() + retryDelay
+		}
+		return true
+	}
+	return false
+}
+
+// logDue reports whether the entries after an index should be uploaded now.
+func (b *Backup) logDue(s *stream, end record.Index) bool {
+	if end == 0 || s.group.Applied() <= end || b.o.Clock.Mono() < s.logAfter {
+		return false
+	}
+	return s.wanted != nil && s.wanted.Index > end || b.o.Store.Log(s.id).Exceeds(end, b.o.ObjectBytes) ||
+		len(s.logs) == 0 && s.group.LogAtRisk(end)
+}
+
+// copyLog reads the entries from o.first on into an object, and starts to write it. If they are no
+// longer on the disk, the chain is broken and the stream starts again with a base.
+func (b *Backup) copyLog(ctx context.Context, t *target, s *stream, o logObject) (err error) {
+	if o.id, err = newID(b.o.Rand); err != nil {
 		return err
 	}
-	o := logObject{first: s.at.LogEnd + 1, last: s.at.LogEnd, id: id, previous: s.at.LogID}
-	object := newObject()
+	log := b.o.Store.Log(s.id)
+	object := b.buffer(log.Exceeds(o.last, b.o.ObjectBytes))
 	for applied := s.group.Applied(); o.last < applied && len(object) < b.o.ObjectBytes; {
-		entries, err := b.o.Store.Log(s.id).Entries(o.last+1, applied+1, readBytes)
+		entries, err := log.Entries(o.last+1, applied+1, min(readBytes, b.o.ObjectBytes))
 		if errors.Is(err, store.ErrCompacted) || errors.Is(err, store.ErrDamaged) {
 			b.o.Logger.Info("the backup starts again with a base, because it lacks a part of the log", "group", uint32(s.id), "reason", err)
-			b.restart(s, state.Position{})
+			s.restart(state.Position{})
 			return nil
 		}
 		if err != nil {
@@ -190,116 +215,15 @@ func (b *Backup) uploadLog(ctx context.Context, t *target, s *stream) error {
 	}
 	key := t.logKey(s.id, o)
 	object = b.encryption.ofGroup(s.id).seal(key, object)
-	if err := t.put(ctx, key, object); err != nil {
-		return err
-	}
-	s.at.LogID, s.at.LogEnd = o.id, o.last
-	s.at.LogBytes += uint64(len(object))
-	s.uploaded.Store(uint64(o.last))
+	s.logs = append(s.logs, pendingLog{o, b.write(ctx, &b.logPuts, t.timeline, key, object), uint64(len(object))})
 	return nil
 }
 
-// uploadBase opens the next base that is due, or writes the next object of the open one.
-func (b *Backup) uploadBase(ctx context.Context, t *target) bool {
-	if c := b.copy; c != nil {
-		if c.reader != nil {
-			b.endBaseStep(b.copyObject(ctx, t, c))
-		}
-		return c.reader != nil
+// buffer returns a buffer for an object. If the object is likely to become full, the buffer has
+// that capacity, and some more for the read that fills it.
+func (b *Backup) buffer(full bool) []byte {
+	if full {
+		return slices.Grow(newObject(), b.o.ObjectBytes+b.o.ObjectBytes/16)
 	}
-	var due *stream // a group without a base comes first, because no cut is possible without it
-	for _, s := range b.streams {
-		if s.least != 0 && (due == nil || due.at.Base.ID != 0 && s.at.Base.ID == 0) {
-			due = s
-		}
-	}
-	if due != nil {
-		b.endBaseStep(b.openBase(t, due))
-	}
-	return due != nil
-}
-
-func (b *Backup) endBaseStep(err error) {
-	if err != nil {
-		b.report(uploadingBase, err)
-		b.baseAfter = b.o.Clock.Mono() + retryDelay
-	}
-}
-
-func (b *Backup) openBase(t *target, s *stream) error {
-	keyID := b.encryption.ofGroup(s.id).id
-	if keyID == 0 && t.Latest.Position(s.id).Base.KeyID != 0 {
-		return fmt.Errorf("%w; this node does not write the metadata unencrypted unless new bases are requested", ErrKey)
-	}
-	id, err := newID(b.o.Rand)
-	if err != nil {
-		return err
-	}
-	c := &baseCopy{stream: s, base: state.Base{ID: id, Created: b.o.Clock.Now().UnixMilli(), KeyID: keyID}}
-	b.copy = c
-	s.group.OpenBase(s.least, func(r *replica.BaseReader, err error) {
-		if !b.later(func() { b.opened(c, r, err) }) && r != nil {
-			r.Close()
-		}
-	})
-	return nil
-}
-
-// opened handles the result of replica.Group.OpenBase.
-func (b *Backup) opened(c *baseCopy, r *replica.BaseReader, err error) {
-	switch s := c.stream; {
-	case b.copy != c:
-		if r != nil {
-			r.Close()
-		}
-	case errors.Is(err, replica.ErrBusy): // the checkpoint is being written
-		b.copy, b.baseAfter = nil, b.o.Clock.Mono()+pollInterval
-	case err != nil:
-		b.copy = nil
-		b.endBaseStep(err)
-	default:
-		c.reader, c.base.Index, c.base.Term, c.base.Time = r, r.Index, r.Term, r.Time
-		if s.logBefore = s.at.LogBytes; s.at.LogEnd == 0 {
-			s.at.LogEnd = r.Index
-			s.uploaded.Store(uint64(r.Index))
-		}
-	}
-}
-
-// copyObject writes the next object of a base.
-func (b *Backup) copyObject(ctx context.Context, t *target, c *baseCopy) (err error) {
-	s := c.stream
-	key := t.baseKey(s.id, &c.base, c.base.Objects)
-	if c.object == nil {
-		e := baseEncoder{newObject()}
-		for c.more = true; c.more && len(e.object) < b.o.ObjectBytes; {
-			if c.more, err = c.reader.Read(&e); err != nil {
-				b.endCopy()
-				return fmt.Errorf("reading group %d: %w", s.id, err)
-			}
-		}
-		c.object = b.encryption.ofGroup(s.id).seal(key, e.object)
-		if c.base.ValidFrom = s.group.Applied(); fault.On(fault.BaseValidTooEarly) {
-			c.base.ValidFrom = c.base.Index
-		}
-	}
-	if err := t.put(ctx, key, c.object); err != nil {
-		return err
-	}
-	b.report(uploadingBase, nil)
-	c.base.Objects++
-	c.base.Bytes += uint64(len(c.object))
-	if c.object = nil; !c.more {
-		s.next, s.least = c.base, 0
-		b.endCopy()
-	}
-	return nil
-}
-
-// endCopy releases the base in progress, if there is one.
-func (b *Backup) endCopy() {
-	if b.copy != nil && b.copy.reader != nil {
-		b.copy.reader.Close()
-	}
-	b.copy = nil
+	return newObject()
 }

@@ -63,10 +63,14 @@ type Snapshot struct {
 	Resumed record.LogTime
 }
 
-// Foreign reports whether the newest cut in the timeline was made by another cluster. A cut
-// that is older than all known cuts is not: the newer manifests have been lost.
+// Foreign reports whether the newest cut in the timeline was made by another cluster. A forgotten
+// sequence number proves nothing: the newer manifests may have been lost, or this one may have
+// landed very late. If there is another cluster, it notices this cluster's next cut instead.
 func (s *Snapshot) Foreign(newest CutID) bool {
-	return !slices.Contains(s.Known, newest) && (len(s.Known) == 0 || newest.Sequence >= s.Known[0].Sequence)
+	if i := slices.IndexFunc(s.Known, func(id CutID) bool { return id.Sequence == newest.Sequence }); i >= 0 {
+		return s.Known[i] != newest
+	}
+	return len(s.Known) == 0 || newest.Sequence > s.Known[len(s.Known)-1].Sequence
 }
 
 // Expired reports whether no kept cut needs the tiered objects of a group that were released at

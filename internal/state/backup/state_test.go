@@ -88,4 +88,7 @@ func TestUnconfirmedCutsAreBounded(t *testing.T) {
 	if n := s.Snapshot(); len(n.Known) != maxUnconfirmed || n.Foreign(CutID{1, 7}) || n.Foreign(CutID{2 * maxUnconfirmed, 7}) {
 		t.Errorf("known cuts: %v", n.Known)
 	}
+	if s.Snapshot().Foreign(CutID{2, 7}) {
+		t.Error("a forgotten cut whose manifest lands late looks like another cluster's")
+	}
 }

@@ -118,6 +118,7 @@ func (p *process) startBackup(c clock.Clock, logger *slog.Logger) {
 	p.backup, err = backup.New(backup.Options{
 		Broker: p.broker, Host: p.host, Store: p.store, Clock: c, Logger: logger, Open: p.openBucket, Send: p.sendBackup, Rand: w.seeded(),
 		Interval: backupInterval, Retention: w.o.BackupRetention, ObjectBytes: backupObjectBytes, TakeOverDelay: takeOverDelay,
+		Background: p.spawn,
 	})
 	if err != nil {
 		w.fail("node %d: %v", p.n.id, err)
