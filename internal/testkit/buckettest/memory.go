@@ -51,6 +51,7 @@ type Memory struct {
 
 	mu      sync.Mutex
 	objects map[string]object
+	keys    []string // of objects, sorted
 	late    []func()
 	faults  func(Call) Fault
 	counts  map[Op]int
@@ -117,7 +118,15 @@ func (m *Memory) Damage(key string, offset int) bool {
 func (m *Memory) Keys() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Sorted(maps.Keys(m.objects))
+	return slices.Clone(m.keys)
+}
+
+// Has reports whether an object exists. It is not counted as a call.
+func (m *Memory) Has(key string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_, found := m.objects[key]
+	return found
 }
 
 // Calls returns how often a method was called, including the calls that failed.
@@ -132,7 +141,7 @@ func (m *Memory) Clone() *Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := NewMemory(m.now)
-	c.objects = maps.Clone(m.objects)
+	c.objects, c.keys = maps.Clone(m.objects), slices.Clone(m.keys)
 	return c
 }
 
@@ -175,7 +184,12 @@ func (m *Memory) Put(ctx context.Context, key string, data []byte) error {
 		return err
 	}
 	data = slices.Clone(data)
-	return m.do(ctx, Call{Op: Put, Key: key, Length: int64(len(data))}, func() { m.objects[key] = object{data, m.now()} })
+	return m.do(ctx, Call{Op: Put, Key: key, Length: int64(len(data))}, func() {
+		if i, found := slices.BinarySearch(m.keys, key); !found {
+			m.keys = slices.Insert(m.keys, i, key)
+		}
+		m.objects[key] = object{data, m.now()}
+	})
 }
 
 // Get implements bucket.Bucket.
@@ -203,7 +217,12 @@ func (m *Memory) Delete(ctx context.Context, key string) error {
 	if err := bucket.CheckKey(key); err != nil {
 		return err
 	}
-	return m.do(ctx, Call{Op: Delete, Key: key}, func() { delete(m.objects, key) })
+	return m.do(ctx, Call{Op: Delete, Key: key}, func() {
+		if i, found := slices.BinarySearch(m.keys, key); found {
+			m.keys = slices.Delete(m.keys, i, i+1)
+		}
+		delete(m.objects, key)
+	})
 }
 
 // List implements bucket.Bucket.
@@ -213,13 +232,11 @@ func (m *Memory) List(ctx context.Context, prefix string, each func(bucket.Info)
 	}
 	var infos []bucket.Info
 	err := m.do(ctx, Call{Op: List, Key: prefix}, func() {
-		for key, o := range m.objects {
-			if strings.HasPrefix(key, prefix) {
-				infos = append(infos, bucket.Info{Key: key, Size: int64(len(o.data)), Modified: o.modified})
-			}
+		for i, _ := slices.BinarySearch(m.keys, prefix); i < len(m.keys) && strings.HasPrefix(m.keys[i], prefix); i++ {
+			o := m.objects[m.keys[i]]
+			infos = append(infos, bucket.Info{Key: m.keys[i], Size: int64(len(o.data)), Modified: o.modified})
 		}
 	})
-	slices.SortFunc(infos, func(a, b bucket.Info) int { return strings.Compare(a.Key, b.Key) })
 	for i := 0; err == nil && i < len(infos); i++ {
 		err = each(infos[i])
 	}
