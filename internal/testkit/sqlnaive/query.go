@@ -271,7 +271,7 @@ func windows(group []row, w *syntax.Window) (result []window) {
 	return result
 }
 
-// join tries every pair of rows.
+// join tries every pair of rows. The condition compares a value of the left row with one of the right.
 func (in interpreter) join(left, right relation, j syntax.Join) relation {
 	lookUp := !left.table && right.table && !in.history
 	if left.rows = current(left.rows); !lookUp {
@@ -281,16 +281,21 @@ func (in interpreter) join(left, right relation, j syntax.Join) relation {
 	eager := j.Within != nil && j.Within.Grace == nil && !in.history
 	result := relation{table: left.table}
 	leftMatched, rightMatched := map[int]bool{}, map[int]bool{}
+	on := j.On.(*syntax.Binary)
+	rightKeys := each(right.rows, func(r row) any { return r.value(on.Right) })
 	for i, l := range left.rows {
-		for k, r := range right.rows {
+		leftKey := l.value(on.Left)
+		for k := range right.rows {
+			r := &right.rows[k]
 			if lookUp && (r.time > l.time || r.replaced && r.until <= l.time) {
 				continue
 			}
 			if w := j.Within; w != nil && (r.time < l.time-w.Before.Milliseconds() || r.time > l.time+w.After.Milliseconds()) {
 				continue
 			}
-			both := row{columns: maps.Clone(l.columns), time: max(l.time, r.time)}
-			if maps.Copy(both.columns, r.columns); isTrue(both.value(j.On)) {
+			if holds(on.Op, leftKey, rightKeys[k]) {
+				both := row{columns: maps.Clone(l.columns), time: max(l.time, r.time)}
+				maps.Copy(both.columns, r.columns)
 				result.rows = append(result.rows, both)
 				leftMatched[i] = leftMatched[i] || !eager || r.time < l.time
 				rightMatched[k] = rightMatched[k] || !eager || l.time < r.time
@@ -308,7 +313,6 @@ func (in interpreter) join(left, right relation, j syntax.Join) relation {
 		}
 	}
 	// The key of a full join is that of the side that has a row.
-	on := j.On.(*syntax.Binary)
 	result.rows = each(result.rows, func(r row) row { return r.with("ROWKEY", cmp.Or(r.value(on.Left), r.value(on.Right))) })
 	return result
 }

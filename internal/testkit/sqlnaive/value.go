@@ -139,8 +139,13 @@ func holds(op string, x, y any) bool {
 	if either[float64](x, y) && (math.IsNaN(double(x)) || math.IsNaN(double(y))) {
 		return op == "<>"
 	}
-	c := compare(x, y)
-	return map[string]bool{"=": c == 0, "<>": c != 0, "<": c < 0, "<=": c <= 0, ">": c > 0, ">=": c >= 0}[op]
+	switch c := compare(x, y); {
+	case c < 0:
+		return op == "<" || op == "<=" || op == "<>"
+	case c > 0:
+		return op == ">" || op == ">=" || op == "<>"
+	}
+	return op == "=" || op == "<=" || op == ">="
 }
 
 func cast(v any, to *syntax.Type) any {
