@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/tiers"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
@@ -49,31 +51,84 @@ func (w *world) eachPartition(visit func(*node, *shard.Partition)) {
 	})
 }
 
-// watermarks holds each partition's highest high watermark on any node at one moment. A later cut
-// must include those records.
-type watermarks struct {
-	at   time.Time
+// progress is what the cluster had committed at one moment. A later cut must include all of it.
+type progress struct {
+	at time.Time
+	// lastCut is the sequence number of the last cut that a running node had applied.
+	lastCut uint64
+	// high holds each partition's highest high watermark on any node.
 	high map[record.PartitionID]record.Offset
+	// accepted counts each queue's settled messages.
+	accepted map[*queuePlan]int64
+	jobs     []job.ID
+	schemas  []int32
+	// auditStreams checks the Redis streams. It is nil until they are set up.
+	auditStreams streamStep
 }
 
-// auditOffsets notes the high watermarks, and checks that leaders have evicted only tiered records.
-// A follower may be ahead of its index after a snapshot.
-func (t *tiering) auditOffsets() {
-	marks := watermarks{t.w.clock.Now(), map[record.PartitionID]record.Offset{}}
+// noteProgress records the present progress.
+func (t *tiering) noteProgress() {
+	w := t.w
+	now := progress{at: w.clock.Now(), high: map[record.PartitionID]record.Offset{}, accepted: map[*queuePlan]int64{}}
+	w.alive(func(n *node) {
+		if m := n.broker.Metadata; m.HasObjectStorage() {
+			now.lastCut = max(now.lastCut, m.Backup().Sequence)
+		}
+	})
+	w.eachPartition(func(_ *node, p *shard.Partition) { now.high[p.ID()] = max(now.high[p.ID()], p.HighWatermark()) })
+	for i := range w.queues.messages {
+		if m := &w.queues.messages[i]; m.accepted {
+			now.accepted[m.queue]++
+		}
+	}
+	for _, a := range w.actors {
+		switch a := a.(type) {
+		case *jobClient:
+			if a.id != 0 {
+				now.jobs = append(now.jobs, a.id)
+			}
+		case *registrar:
+			now.schemas = a.kept
+		case *streamClient:
+			if a.h.ready() {
+				now.auditStreams = a.h.audit()
+			}
+		}
+	}
+	t.progress = append(t.progress, now)
+}
+
+// progressBefore returns the latest progress that certainly precedes a cut. After a jump of a clock
+// the cut's time says little, but its leader had applied the preceding cut.
+func (t *tiering) progressBefore(c *writtenCut) progress {
+	for _, p := range slices.Backward(t.progress) {
+		if p.at.Add(t.w.fastest).UnixMilli() < c.time || p.lastCut+1 < c.sequence {
+			return p
+		}
+	}
+	return progress{}
+}
+
+// auditEviction checks that leaders have evicted only tiered records. A follower may be ahead of its
+// index after a snapshot.
+func (t *tiering) auditEviction() {
 	t.w.eachPartition(func(n *node, p *shard.Partition) {
-		marks.high[p.ID()] = max(marks.high[p.ID()], p.HighWatermark())
 		if end := max(p.TieredEnd(), p.LogStartOffset()); p.LocalStart() > end && n.host.Group(p.Shard()).IsLeader() {
 			t.w.fail("node %d has evicted offsets %d to %d of partition %d, which are not tiered", n.id, end, p.LocalStart(), p.ID())
 		}
 	})
-	t.watermarks = append(t.watermarks, marks)
 }
 
 // auditObjects checks that the bucket has the objects in each node's index.
 func (t *tiering) auditObjects() {
 	t.w.eachPartition(func(n *node, p *shard.Partition) {
 		for _, o := range p.Tiered() {
-			if key := o.Key(); !t.bucket.has(key) && !t.lags(n, p, key) {
+			key := t.keys[o]
+			if key == "" {
+				key = o.Key()
+				t.keys[o] = key
+			}
+			if !t.bucket.Has(key) && !t.lags(n, p, key) {
 				t.w.fail("the bucket lacks %s, in which node %d expects offsets %d to %d", key, n.id, o.First, o.Last)
 			}
 		}
@@ -106,6 +161,11 @@ type writtenCut struct {
 	key                string
 	timeline, sequence uint64
 	time               int64
+	// before is progress that the cut must include.
+	before progress
+	// settling says for each message of a queue whether a client had asked to accept or cancel it when
+	// the manifest arrived.
+	settling []bool
 }
 
 // addCut notes a manifest that has just arrived in time. One that arrives late, or after its
@@ -119,6 +179,11 @@ func (t *tiering) addCut(key string) {
 		return
 	}
 	t.w.cover.Cuts++
+	c.before, c.settling = t.progressBefore(&c), make([]bool, len(t.w.queues.messages))
+	for i := range c.settling {
+		m := &t.w.queues.messages[i]
+		c.settling[i] = m.accepting || m.cancelling
+	}
 	if t.cuts = append(t.cuts, c); t.drillsAll {
 		t.planDrill(c)
 	}
@@ -126,7 +191,7 @@ func (t *tiering) addCut(key string) {
 
 // keptCuts returns the cuts whose manifests are in the bucket, oldest first.
 func (t *tiering) keptCuts() []writtenCut {
-	return slices.DeleteFunc(slices.Clone(t.cuts), func(c writtenCut) bool { return !t.bucket.has(c.key) })
+	return slices.DeleteFunc(slices.Clone(t.cuts), func(c writtenCut) bool { return !t.bucket.Has(c.key) })
 }
 
 // auditCuts reads the bases and logs of all kept cuts. Only a drill can tell which tiered objects a
@@ -154,4 +219,27 @@ func (t *tiering) auditCuts() {
 			w.fail("cut %d is kept and is not whole: %v", c.sequence, r.Problems[0])
 		}
 	}
+}
+
+// auditLeaks checks that an index names each tiered object in the bucket, unless the cluster has
+// deleted the object and a late put has created it again.
+func (t *tiering) auditLeaks() {
+	if t.rivaled {
+		return // the other cluster's objects are in the same timeline
+	}
+	t.w.insist("comparing the indexes with the bucket", func(b *broker.Broker, done func(error)) {
+		b.Tiers.Verify(func(r *tiers.Report, err error) {
+			if done(err); err != nil {
+				return
+			}
+			for _, o := range r.Missing {
+				t.w.fail("the bucket lacks %s, or has it with another size", o.Key())
+			}
+			for _, o := range r.Unknown {
+				if t.deleted[o.Key] == nil {
+					t.w.fail("%s has leaked: no index names it, and nobody has deleted it", o.Key)
+				}
+			}
+		})
+	})
 }

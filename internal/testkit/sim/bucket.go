@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"time"
@@ -19,16 +20,11 @@ var errBucketFault = fmt.Errorf("%w: an injected fault", bucket.ErrUnavailable)
 type sharedBucket struct {
 	*buckettest.Memory
 	// contents holds a hash of each object that was ever written.
-	contents map[string]uint64
+	contents map[string]uint32
 }
 
 func newSharedBucket(m *buckettest.Memory) *sharedBucket {
-	return &sharedBucket{m, map[string]uint64{}}
-}
-
-func (b *sharedBucket) has(key string) bool {
-	_, err := b.Get(context.Background(), key, 0, 0)
-	return err == nil
+	return &sharedBucket{m, map[string]uint32{}}
 }
 
 // bucketFault makes calls of the bucket slow, or makes them fail.
@@ -140,7 +136,7 @@ func (c bucketClient) Put(_ context.Context, key string, data []byte) error {
 	t, data := c.t, slices.Clone(data)
 	t.checkWrite(buckettest.Put, key)
 	return c.call(buckettest.Put, key, func(late bool) error {
-		sum := hashOf(string(data))
+		sum := crc32.ChecksumIEEE(data)
 		if earlier, ok := t.bucket.contents[key]; ok && earlier != sum {
 			t.w.fail("%s is written again with other content", key)
 		}

@@ -220,9 +220,9 @@ type Caught struct {
 	Failure *Failure
 }
 
-// Plant enables one planted bug and tries to detect it: first with the first seed, then in the
-// scenarios, then with the other seeds. Each seed runs with 1 and 3 nodes. A failing run is a
-// detection only if the same run passes without the bug.
+// Plant enables one planted bug and tries to detect it: first in its own scenario, if tierBugs names
+// one, then with the first seed, in all scenarios, and with the other seeds. Each seed runs with 1
+// and 3 nodes. A failing run is a detection only if the same run passes without the bug.
 func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	catches := func(by string, run func() Result) bool {
 		fault.Plant(b)
@@ -232,13 +232,17 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 		}
 		return c.Failure != nil
 	}
+	inScenario := func(s scenario) bool { return catches("scenario "+s.name, func() Result { return s.run(nil) }) }
+	if slices.ContainsFunc(scenarios, func(s scenario) bool { return s.name == tierBugs[b] && inScenario(s) }) {
+		return c
+	}
 	for seed := uint64(1); seed <= seeds; seed++ {
 		for _, nodes := range []int{1, 3} {
 			if catches(fmt.Sprintf("seed %d, %d nodes", seed, nodes), func() Result { return Run(Derive(seed, nodes)) }) {
 				return c
 			}
 		}
-		if seed == 1 && slices.ContainsFunc(scenarios, func(s scenario) bool { return catches("scenario "+s.name, s.run) }) {
+		if seed == 1 && slices.ContainsFunc(scenarios, inScenario) {
 			return c
 		}
 	}

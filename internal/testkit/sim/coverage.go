@@ -162,6 +162,8 @@ func (c Coverage) Short(o Options) string {
 		return "no query has written a result"
 	case !o.SQL && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
 		return fmt.Sprintf("only %d records were acknowledged", c.Acked)
+	case o.Tiers && (c.Uploads == 0 || c.Restores == 0):
+		return "nothing was tiered, or no cut was restored"
 	case !o.Mute && c.Faults < int(o.Safety.Minutes()):
 		return fmt.Sprintf("only %d faults happened", c.Faults)
 	case o.Nodes > 1 && c.Elections < 2:

@@ -23,8 +23,6 @@ import (
 type drill struct {
 	cut    writtenCut
 	bucket *buckettest.Memory
-	// marks holds high watermarks from before the cut.
-	marks watermarks
 }
 
 // drillRandomCut plans a drill of a kept cut. In half of the cases it takes the oldest, whose
@@ -45,11 +43,6 @@ func (t *tiering) planDrill(c writtenCut) {
 			_ = d.bucket.Delete(context.Background(), key) // the copy has no faults
 		}
 	}
-	for _, m := range t.watermarks {
-		if m.at.Add(t.w.fastest).UnixMilli() < c.time {
-			d.marks = m
-		}
-	}
 	t.drills = append(t.drills, d)
 }
 
@@ -66,6 +59,7 @@ func (t *tiering) verify() {
 	for i := 0; i < len(t.drills) && t.w.failure == nil; i++ {
 		t.w.runDrill(&t.drills[i])
 	}
+	t.auditLeaks()
 }
 
 // runDrill restores a cut in a world of its own, and checks it against this world's history.
@@ -75,10 +69,11 @@ func (w *world) runDrill(d *drill) {
 	defer r.close()
 	cover := w.cover
 	if n := r.restore(d.cut.timeline, w.tiering.rng.IntN(2) == 0); n != nil {
-		(&restored{w: w, r: r, n: n, marks: d.marks}).verify()
+		(&restored{w: w, r: r, n: n, cut: &d.cut}).verify()
 	}
 	w.cover = cover
 	w.cover.Restores++
+	w.note("the restored cluster has the trace %x", r.hash)
 	if err := errors.Join(w.failure, r.failure); err != nil {
 		w.failure = fmt.Errorf("after a restore of cut %d: %w", d.cut.sequence, err)
 	}
@@ -160,6 +155,24 @@ func (w *world) operate(what string, do func(*broker.Broker, func(error))) {
 			})
 		})
 	}, func() { w.fail("%s: no answer", what) })
+}
+
+// insist repeats a request at the leader of the metadata group until it succeeds, and returns as
+// await does.
+func (w *world) insist(what string, do func(*broker.Broker, func(error))) bool {
+	last, asking := errors.New("no answer"), false
+	return w.await(func() string {
+		if last == nil {
+			return ""
+		}
+		if !asking {
+			asking = true
+			w.ask(w.leader(record.MetadataShard), 10*time.Second, func(b *broker.Broker, reply func(func())) {
+				do(b, func(err error) { reply(func() { last, asking = err, false }) })
+			}, func() { asking = false })
+		}
+		return fmt.Sprintf("%s: %v", what, last)
+	})
 }
 
 // await runs a world that has a clock of its own until waitsFor returns "". It reports whether

@@ -48,8 +48,17 @@ func (t topicRecords) values() (values []string) {
 
 func keptForever() []metadata.Config { return []metadata.Config{{Name: "retention.ms", Value: "-1"}} }
 
-func jobPlans() []*jobPlan {
-	forever, queue := keptForever(), queues.DefaultQueueSettings()
+// jobTopicConfig returns the settings of a job's sources and sinks. Their records are tiny, so with
+// object storage a node keeps only those of the last seconds.
+func (w *world) jobTopicConfig() []metadata.Config {
+	if w.o.Tiers {
+		return append(keptForever(), metadata.Config{Name: "local.retention.bytes", Value: "512"})
+	}
+	return keptForever()
+}
+
+func (w *world) jobPlans() []*jobPlan {
+	forever, queue := w.jobTopicConfig(), queues.DefaultQueueSettings()
 	counting := &jobPlan{
 		name: "counting",
 		topics: []metadata.NewTopic{
@@ -121,7 +130,7 @@ type jobClient struct {
 }
 
 func (w *world) makeJobActors() (clients []*jobClient) {
-	for _, plan := range jobPlans() {
+	for _, plan := range w.jobPlans() {
 		c := &jobClient{w: w, plan: plan}
 		w.actors, clients = append(w.actors, c), append(clients, c)
 	}
@@ -265,7 +274,7 @@ func (c *jobClient) check(p *process) {
 	for _, t := range c.plan.topicsAt(p) {
 		records, err := jobtest.Records(t)
 		if err != nil {
-			return // the disk is damaged; another node is asked
+			return // the disk is damaged or the bucket has just failed; another flush follows
 		}
 		topics = append(topics, records)
 	}

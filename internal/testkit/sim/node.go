@@ -434,7 +434,7 @@ func (t transport) Send(to record.NodeID, m replica.Message) {
 			delay = upTo(w.net, maxLateness)
 		}
 		w.after(delay, func() {
-			if dst := w.node(to); dst != nil && !dst.down && !slices.Contains(dst.deafTo, m.Group) {
+			if dst := w.node(to); dst != nil && !dst.down && !slices.Contains(dst.deafTo, arriving.Group) {
 				dst.receive(n.id, arriving)
 			}
 		})

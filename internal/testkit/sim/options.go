@@ -121,8 +121,9 @@ func (o Options) String() string {
 
 // Command returns the shell command that reproduces the run.
 func (o Options) Command() string {
+	const command = "go run ./internal/testkit/sim/cmd/polylog-sim "
 	if o.scenario != "" {
-		return "go test ./internal/testkit/sim -run TestScenarios/" + o.scenario
+		return command + "-scenario " + o.scenario + " -trace"
 	}
 	args := fmt.Sprintf("-seed %d -nodes %d -safety %v", o.Seed, o.Nodes, o.Safety)
 	if len(o.Drop) > 0 {
@@ -137,7 +138,7 @@ func (o Options) Command() string {
 	if o.Mute {
 		args += " -mute"
 	}
-	return "go run ./internal/testkit/sim/cmd/polylog-sim " + args + " -trace"
+	return command + args + " -trace"
 }
 
 func (o *Options) dropped(n int) bool { return o.Mute || slices.Contains(o.Drop, n) }

@@ -139,6 +139,7 @@ func (w *world) behind(l *partitionLog, n *node, first record.Offset) bool {
 // records at or after the given offset.
 func (w *world) check(l *partitionLog, n *node, from record.Offset, batches [][]byte) (next record.Offset, count int) {
 	next = from
+	how := fmt.Sprintf("read from node %d", n.id)
 	for i, b := range batches {
 		h, err := record.Validate(b, record.Checks{})
 		if err != nil {
@@ -153,7 +154,7 @@ func (w *world) check(l *partitionLog, n *node, from record.Offset, batches [][]
 		}
 		o := h.BaseOffset
 		if h.Control() {
-			w.ends(l, o, fmt.Sprintf("read from node %d", n.id))
+			w.ends(l, o, how)
 			l.batchSize(o, len(b))
 			next = o + 1
 			continue
@@ -167,7 +168,7 @@ func (w *world) check(l *partitionLog, n *node, from record.Offset, batches [][]
 				w.missing(l, n, o, r.Offset)
 				o = r.Offset
 			}
-			w.at(l, o, id, fmt.Sprintf("read from node %d", n.id))
+			w.at(l, o, id, how)
 			o++
 			count++
 			return nil

@@ -8,7 +8,9 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
@@ -16,9 +18,9 @@ import (
 // prefixes of the original's, and together hold no effect without its cause.
 type restored struct {
 	// w is the original's world. r is the restored cluster's, and n its only node.
-	w, r  *world
-	n     *node
-	marks watermarks
+	w, r *world
+	n    *node
+	cut  *writtenCut
 	// clients holds a new incarnation of each transactional producer.
 	clients map[*txnProducer]*incarnation
 	// ends holds the offset after each partition's last record, apart from markers.
@@ -35,6 +37,9 @@ func (c *restored) verify() {
 	c.verifyQueues()
 	c.verifyPuts()
 	c.verifyOffsets()
+	c.verifyShares()
+	c.verifyStreams()
+	c.verifySchemas()
 	c.verifyJobs()
 }
 
@@ -92,13 +97,18 @@ func (c *restored) settling() string {
 // verifyWatermarks checks that the cut has all records that were committed before it.
 func (c *restored) verifyWatermarks() {
 	for _, p := range c.n.partitions() {
-		if high := c.marks.high[p.ID()]; p.HighWatermark() < high {
+		if high := c.cut.before.high[p.ID()]; p.HighWatermark() < high {
 			c.w.fail("partition %d ends at %d, and had reached %d before the cut", p.ID(), p.HighWatermark(), high)
 		}
 	}
 	for _, id := range c.w.order {
-		if l := c.w.logs[id]; c.marks.high[id] > 0 && !l.topic.passing && c.n.partition(id) == nil {
+		if l := c.w.logs[id]; c.cut.before.high[id] > 0 && !l.topic.passing && c.n.partition(id) == nil {
 			c.w.fail("%s is missing, and had records before the cut", l.name)
+		}
+	}
+	for _, plan := range c.w.queues.plans {
+		if c.cut.before.accepted[plan] > 0 && c.n.broker.Queue("", plan.name) == nil {
+			c.w.fail("the queue %s is missing, and had messages before the cut", plan.name)
 		}
 	}
 }
@@ -186,8 +196,8 @@ func (c *restored) verifyTransactions(original []transaction) {
 	}
 }
 
-// verifyQueues checks that each dead letter has its message, and that each message which no client
-// has ever settled is still in its queue or among the dead letters.
+// verifyQueues checks that each dead letter has its message. A message that no client had settled
+// must be in its queue or among the dead letters, and one that was settled before the cut must be gone.
 func (c *restored) verifyQueues() {
 	w, h, b := c.w, &c.w.queues, c.n.broker
 	letters := b.Queue("", dead)
@@ -211,16 +221,21 @@ func (c *restored) verifyQueues() {
 			w.fail("message %d is %d times among the dead letters; rejected: %v", id, m.dead, m.rejecting)
 		case m.dead == 1 && !stored:
 			w.fail("message %d is among the dead letters, and has never reached its queue", id)
-		case m.dead == 0 && stored && !m.accepting && !m.cancelling:
+		case m.dead == 0 && stored && (id >= len(c.cut.settling) || !c.cut.settling[id]):
 			unsettled[m.queue]++
 		}
 	}
 	for _, plan := range h.plans {
-		if unsettled[plan] == 0 {
-			continue
+		q := b.Queue("", plan.name)
+		if q == nil {
+			continue // verifyWatermarks reports a missing queue
 		}
-		if s := b.Queue("", plan.name).Stats(); s.Ready+s.Unacked+s.Scheduled < unsettled[plan] {
+		s, stored, accepted := q.Stats(), int64(q.Partition().HighWatermark()), c.cut.before.accepted[plan]
+		switch held := s.Ready + s.Unacked + s.Scheduled; {
+		case held+s.DeadLettering < unsettled[plan]:
 			w.fail("%d messages of %s are neither settled nor dead letters, and the queue has %+v", unsettled[plan], plan.name, s)
+		case held > stored-accepted:
+			w.fail("%d of the %d messages of %s were settled before the cut, and the queue has %+v", accepted, stored, plan.name, s)
 		}
 	}
 }
@@ -266,12 +281,76 @@ func (c *restored) verifyOffsets() {
 	})
 }
 
+// verifyShares checks that each dead letter of the share group has its record, and that the group has
+// passed only records that are accepted or have a dead letter.
+func (c *restored) verifyShares() {
+	h, letters := c.w.shares, partitionAt(c.n.broker, shareLetters, 0)
+	if h == nil || letters == nil || c.failed() {
+		return
+	}
+	starts := map[int32]record.Offset{}
+	c.r.insist("fetching the share group's offsets", func(b *broker.Broker, done func(error)) {
+		b.ShareGroups.ShareOffsets(shareGroup, func(all []sharegroups.Offset, err error) {
+			for _, o := range all {
+				starts[o.Partition.Number()] = o.Start
+			}
+			done(err)
+		})
+	})
+	for _, r := range h.records {
+		r.letters = 0
+	}
+	if err := h.readLetters(letters); err != nil {
+		c.w.fail("reading %s: %v", shareLetters, err)
+	}
+	for part := range h.topic.partitions {
+		end := partitionAt(c.n.broker, h.topic.name, part).HighWatermark()
+		for o := range max(h.starts[part], starts[part]) {
+			switch r, passed := h.record(sharePlace{part, o}), o < starts[part]; {
+			case r.letters > 1, o >= end && (passed || r.letters > 0):
+				c.w.fail("share group: {%d %d} has %d dead letters; the group is at %d of %d", part, o, r.letters, starts[part], end)
+			case passed && r.letters == 0 && (!r.asked[lease.AckAccept] || r.final != nil && !r.accepted):
+				c.w.fail("share group: {%d %d} is lost", part, o)
+			}
+		}
+	}
+}
+
+// verifyStreams audits the Redis streams against what their clients knew before the cut.
+func (c *restored) verifyStreams() {
+	audit := c.cut.before.auditStreams
+	if audit == nil || c.failed() {
+		return
+	}
+	c.r.insist("auditing the streams", func(b *broker.Broker, done func(error)) {
+		if at := (&streamCall{b: b, end: func(err error, _ func()) { done(err) }}); at.open() {
+			audit(at)
+		} else {
+			c.w.fail("a stream is missing, and was set up before the cut")
+		}
+	})
+}
+
+// verifySchemas checks that each id names the original's schema, and that none is missing.
+func (c *restored) verifySchemas() {
+	for _, a := range c.w.actors {
+		if r, ok := a.(*registrar); ok {
+			r.inspect(c.n, c.n.broker.Registry.Tenant("").Local(), c.cut.before.schemas...)
+		}
+	}
+}
+
 // verifyJobs resumes the cluster and flushes its jobs. Their sinks must again hold the result of
 // each input exactly once.
 func (c *restored) verifyJobs() {
 	r, p := c.r, c.n.process
 	if !c.w.o.Jobs || c.failed() {
 		return
+	}
+	for _, id := range c.cut.before.jobs {
+		if p.broker.Metadata.Jobs().Jobs.Job(id) == nil {
+			c.w.fail("job %v is missing, and was created before the cut", id)
+		}
 	}
 	r.resumeRestored()
 	p.startJobs(nodeClock{r.clock, c.n, p}, slog.New(slog.DiscardHandler))

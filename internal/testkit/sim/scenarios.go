@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -54,6 +55,7 @@ var scenarios = []scenario{
 	{"tiered-snapshot", tiered(time.Minute, withoutEviction), (*world).returnAfterUploads},
 	{"aborted-upload", tiered(85 * time.Second), (*world).returnDuringUpload},
 	{"tiered-tombstones", tiered(90*time.Second, oneNode), (*world).compactTiered},
+	{"tiered-queries", tiered(50*time.Second, withQueries), (*world).queryTiered},
 	{"oldest-cut", tiered(70*time.Second, oneNode), (*world).restoreOldest},
 	{"delayed-cuts", tiered(50*time.Second, withTransactions), (*world).delayCuts},
 	{"slow-base", tiered(90*time.Second, oneNode, withoutCheckpoints), (*world).copyBaseSlowly},
@@ -67,10 +69,19 @@ func busy(o *Options) {
 	o.GroupBytes, o.SyncTime, o.NetDelay, o.Safety = 12<<10, 30*time.Millisecond, 30*time.Millisecond, 20*time.Second
 }
 
-// run runs the scenario.
-func (s *scenario) run() Result {
+// RunScenario runs the scenario with the given name, and returns false if there is none. trace is
+// Options.Trace.
+func RunScenario(name string, trace io.Writer) (Result, bool) {
+	i := slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == name })
+	if i < 0 {
+		return Result{}, false
+	}
+	return scenarios[i].run(trace), true
+}
+
+func (s *scenario) run(trace io.Writer) Result {
 	o := Derive(1, 3) // with seed 1, the second queue has message groups
-	o.scenario, o.Mute, o.Safety = s.name, true, time.Minute
+	o.scenario, o.Mute, o.Safety, o.Trace = s.name, true, time.Minute, trace
 	o.Queues, o.Shards, o.Loss, o.GroupBytes = 1, 1, 0, 0
 	s.adjust(&o)
 	w := newWorld(o)

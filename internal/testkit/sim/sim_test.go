@@ -28,12 +28,14 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestSQLSeeds runs SQL queries under random faults.
+// TestSQLSeeds runs SQL queries under random faults, with object storage in odd seeds.
 func TestSQLSeeds(t *testing.T) {
 	for seed := *from; seed < *from+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			o := Derive(seed, 3).OnlySQL()
-			o.Safety = 40 * time.Second
+			if o.Safety = 40 * time.Second; seed%2 == 1 {
+				o = o.WithTiers()
+			}
 			if r := Run(o); r.Failure != nil {
 				t.Fatal(r.Failure)
 			}
@@ -63,7 +65,7 @@ func TestTierSeeds(t *testing.T) {
 func TestScenarios(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
-			if r := s.run(); r.Failure != nil {
+			if r := s.run(nil); r.Failure != nil {
 				t.Fatal(r.Failure)
 			}
 		})

@@ -53,7 +53,7 @@ func (q sqlQuery) jobPlan(w *world) *jobPlan {
 	script := `SET 'auto.offset.reset'='earliest'; SET 'cache.max.bytes.buffering'='0'; SET 'polylog.idle.ms'='86400000';`
 	addTopic := func(name string, partitions int) string {
 		name = q.name + "-" + name
-		j.topics = append(j.topics, metadata.NewTopic{Name: name, Partitions: int32(partitions), Replication: -1, Config: keptForever()})
+		j.topics = append(j.topics, metadata.NewTopic{Name: name, Partitions: int32(partitions), Replication: -1, Config: w.jobTopicConfig()})
 		if err := sandbox.CreateTopic(plan.Topic{Name: name, Partitions: partitions}); err != nil {
 			w.fail("%s: %v", q.name, err)
 		}

@@ -7,8 +7,17 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
+
+// tierBugs names the scenario that is written to catch each planted bug of object storage.
+var tierBugs = map[fault.Bug]string{
+	fault.EvictBeforeAdd: "failing-bucket", fault.ColdIsOutOfRange: "failing-bucket", fault.ColdIsCompacted: "failing-bucket",
+	fault.GapAfterSnapshot: "tiered-snapshot", fault.AddAfterAbort: "aborted-upload", fault.TombstoneOverTier: "tiered-tombstones",
+	fault.DeleteUnderBackup: "oldest-cut", fault.CutUnchecked: "delayed-cuts", fault.BaseValidTooEarly: "slow-base",
+	fault.CopyDeletes: "restored-copy", fault.TwoOwners: "folder-copy",
+}
 
 // tiered returns a function that adjusts a scenario for object storage, and then applies more.
 func tiered(lasts time.Duration, more ...func(*Options)) func(*Options) {
@@ -109,6 +118,20 @@ func (w *world) compactTiered() {
 		})
 	})
 	w.expect("records are evicted", func() bool { return partitionAt(w.nodes[0].broker, t.name, 0).LocalStart() > 0 })
+}
+
+func withQueries(o *Options) { o.Jobs, o.Shards, o.ObjectBytes = true, 2, 4<<10 }
+
+// queryTiered starts a join on records that only the bucket has, during an outage of the bucket, and
+// runs an aggregation beside it.
+func (w *world) queryTiered() {
+	join := skewedJoin()
+	join.backfill = 3000
+	w.startQueries(join, groupedCount())
+	w.after(22*time.Second, func() { w.tiering.impair(bucketFault{failures: 1}, 10*time.Second) })
+	w.expect("queries have read from the bucket", func() bool {
+		return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.broker.Cold().Status().Loads > 0 })
+	})
 }
 
 // restoreOldest restores the oldest cut of a topic whose objects retention keeps releasing.

@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	backupstate "github.com/polylog-mq/polylog/internal/state/backup"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 	"github.com/polylog-mq/polylog/internal/testkit/buckettest"
@@ -63,10 +64,12 @@ type tiering struct {
 
 	// deleted holds, for each tiered object that the cluster has deleted, what the deleting node had
 	// applied in each group.
-	deleted    map[string][]record.Index
-	cuts       []writtenCut
-	watermarks []watermarks
-	drills     []drill
+	deleted map[string][]record.Index
+	// keys caches Object.Key.
+	keys     map[tier.Object]string
+	cuts     []writtenCut
+	progress []progress
+	drills   []drill
 	// drillsAll makes every cut the subject of a drill.
 	drillsAll bool
 	// requested is the index of the request for the last cut, or 0.
@@ -74,14 +77,15 @@ type tiering struct {
 }
 
 func newTiering(w *world, b *sharedBucket) *tiering {
-	return &tiering{w: w, rng: rand.New(rand.NewPCG(w.o.Seed, 200)), bucket: b, deleted: map[string][]record.Index{}}
+	return &tiering{w: w, rng: rand.New(rand.NewPCG(w.o.Seed, 200)), bucket: b, deleted: map[string][]record.Index{}, keys: map[tier.Object]string{}}
 }
 
 // beginTiers creates the bucket and schedules its checks, before any node starts.
 func (w *world) beginTiers() {
 	t := newTiering(w, newSharedBucket(buckettest.NewMemory(w.clock.Now)))
 	w.tiering = t
-	w.every(time.Second, t.auditOffsets)
+	w.every(time.Second, t.noteProgress)
+	w.every(time.Second, t.auditEviction)
 	w.every(5*time.Second, t.auditObjects)
 	w.every(20*time.Second, t.auditCuts)
 	for range 2 {

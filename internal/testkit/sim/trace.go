@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"encoding/binary"
 	"fmt"
 	"hash"
 )
@@ -15,12 +16,11 @@ type trace struct {
 
 // note adds an event.
 func (t *trace) note(format string, args ...any) {
-	t.line = fmt.Appendf(t.line[:0], "%12.6f ", t.w.clock.Mono().Seconds())
-	t.line = fmt.Appendf(t.line, format, args...)
-	t.line = append(t.line, '\n')
+	now := t.w.clock.Mono()
+	t.line = fmt.Appendf(binary.LittleEndian.AppendUint64(t.line[:0], uint64(now)), format, args...)
 	_, _ = t.hasher.Write(t.line)
 	t.hash = t.hasher.Sum64()
 	if t.w.o.Trace != nil {
-		_, _ = t.w.o.Trace.Write(t.line)
+		fmt.Fprintf(t.w.o.Trace, "%12.6f %s\n", now.Seconds(), t.line[8:])
 	}
 }

@@ -114,10 +114,13 @@ func (w *world) verifyRecord(l *partitionLog, n *node, o record.Offset, id uint6
 		w.fail("node %d: record %d at %d of %s is of transaction %v, the batch says otherwise", n.id, id, o, l.name, t)
 	case t == nil:
 	case leftOut:
-		w.cover.LeftOut++
-		w.decided(t, aborted, fmt.Sprintf("left out at %d of %s on node %d", o, l.name, n.id))
+		if w.cover.LeftOut++; t.txnOutcome != aborted {
+			w.decided(t, aborted, fmt.Sprintf("left out at %d of %s on node %d", o, l.name, n.id))
+		}
 	default:
-		w.decided(t, committed, fmt.Sprintf("shown at %d of %s on node %d", o, l.name, n.id))
+		if t.txnOutcome != committed {
+			w.decided(t, committed, fmt.Sprintf("shown at %d of %s on node %d", o, l.name, n.id))
+		}
 		return []*transaction{t}
 	}
 	return nil

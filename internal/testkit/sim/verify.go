@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"hash/crc32"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -91,7 +92,7 @@ func (w *world) verifyPartition(l *partitionLog) {
 			w.fail("record %d was acknowledged at offset %d of %s and is lost", id, r.offset, l.name)
 		}
 	}
-	w.note("%s: %d to %d, hash %x", l.name, logStart, high, hashOf(string(want)))
+	w.note("%s: %d to %d, hash %x", l.name, logStart, high, crc32.ChecksumIEEE(want))
 }
 
 // readAll reads all of a partition from a node.
@@ -110,7 +111,9 @@ func (w *world) readAll(n *node, p *shard.Partition, l *partitionLog) (all []byt
 			w.fail("node %d does not get beyond %d of %s", n.id, at, l.name)
 			return nil, false
 		}
-		all = append(all, bytes.Join(f.batches, nil)...)
+		for _, b := range f.batches {
+			all = append(all, b...)
+		}
 		at = next
 	}
 	return all, w.failure == nil

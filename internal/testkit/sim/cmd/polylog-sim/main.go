@@ -5,8 +5,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
+	"runtime"
 	"runtime/debug"
+	"runtime/pprof"
 	"strconv"
 	"strings"
 	"time"
@@ -33,6 +36,8 @@ type flags struct {
 	planted      bool
 	plantedSeeds uint64
 	only         string
+	scenario     string
+	profile      string
 }
 
 // gcPercent trades memory for speed: a run keeps little and allocates much.
@@ -48,7 +53,7 @@ func main() {
 	flag.DurationVar(&f.safety, "safety", 0, "virtual time of the phase with faults; 0: the usual")
 	flag.StringVar(&f.drop, "drop", "", "with -seed: numbers of faults to leave out, with commas")
 	flag.BoolVar(&f.mute, "mute", false, "with -seed: leave out all faults")
-	flag.BoolVar(&f.trace, "trace", false, "with -seed: print what happens")
+	flag.BoolVar(&f.trace, "trace", false, "with -seed or -scenario: print what happens")
 	flag.BoolVar(&f.twice, "twice", false, "run every seed twice and compare")
 	flag.BoolVar(&f.clusters, "clusters", false, "skip the runs that never have more than one node")
 	flag.BoolVar(&f.sql, "sql", false, "run only persistent SQL queries and their clients")
@@ -58,7 +63,11 @@ func main() {
 	flag.BoolVar(&f.planted, "planted", false, "plant one bug after the other and catch it; needs the build tag planted")
 	flag.Uint64Var(&f.plantedSeeds, "within", 100, "with -planted: how many seeds a bug may take")
 	flag.StringVar(&f.only, "bug", "", "the bug to plant, alone")
+	flag.StringVar(&f.scenario, "scenario", "", "run this scenario alone")
+	flag.StringVar(&f.profile, "cpuprofile", "", "write a CPU profile to this file")
 	flag.Parse()
+	// A run has one goroutine. With a second thread, each yield and each call of Pebble would wake it.
+	runtime.GOMAXPROCS(1)
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
@@ -72,22 +81,61 @@ func (f *flags) run() error {
 	if (f.planted || f.only != "") && !fault.Planted {
 		return errors.New("bugs are planted only by a build with -tags planted")
 	}
+	if f.profile != "" {
+		file, err := os.Create(f.profile)
+		if err != nil {
+			return err
+		}
+		defer file.Close() //nolint:errcheck // the reader of the profile notices a short one
+		if err := pprof.StartCPUProfile(file); err != nil {
+			return err
+		}
+		defer pprof.StopCPUProfile()
+	}
 	switch {
 	case f.planted:
 		return f.plant()
+	case f.scenario != "":
+		return f.oneScenario()
 	case f.seed > 0:
 		return f.one()
 	}
 	return f.campaign()
 }
 
-// one runs one seed.
-func (f *flags) one() error {
+// plantChosen plants the bug that -bug names, if any.
+func (f *flags) plantChosen() {
 	for _, b := range fault.All() {
 		if b.String() == f.only {
 			fault.Plant(b)
 		}
 	}
+}
+
+// traceWriter returns where the trace goes, or nil.
+func (f *flags) traceWriter() io.Writer {
+	if f.trace {
+		return os.Stdout
+	}
+	return nil
+}
+
+func (f *flags) oneScenario() error {
+	f.plantChosen()
+	r, found := sim.RunScenario(f.scenario, f.traceWriter())
+	if !found {
+		return fmt.Errorf("there is no scenario %q: scenarios.go lists them", f.scenario)
+	}
+	fmt.Printf("trace %016x: %v\n", r.Trace, r.Coverage)
+	if r.Failure != nil {
+		return r.Failure
+	}
+	return nil
+}
+
+// one runs one seed.
+func (f *flags) one() error {
+	f.plantChosen()
 	for _, nodes := range []int{1, 3} {
 		if f.nodes != 0 && f.nodes != nodes {
 			continue
@@ -102,16 +150,13 @@ func (f *flags) one() error {
 		if f.safety > 0 {
 			o.Safety = f.safety
 		}
-		o.Mute = f.mute
+		o.Mute, o.Trace = f.mute, f.traceWriter()
 		for _, n := range strings.FieldsFunc(f.drop, func(r rune) bool { return r == ',' }) {
 			number, err := strconv.Atoi(n)
 			if err != nil {
 				return fmt.Errorf("-drop: %w", err)
 			}
 			o.Drop = append(o.Drop, number)
-		}
-		if f.trace {
-			o.Trace = os.Stdout
 		}
 		r := sim.Run(o)
 		fmt.Printf("%d nodes, trace %016x: %v\n", nodes, r.Trace, r.Coverage)
