@@ -141,6 +141,9 @@ func (n *node) partition(topic string, partition int32, by map[int64]string) par
 	for next := c.Start; next == c.Start || next < c.End; {
 		req := kmsg.NewPtrFetchRequest()
 		req.MaxBytes, req.IsolationLevel, req.SessionEpoch = 64<<20, 1, -1
+		if next < c.Stable { // tiered records must be loaded first
+			req.MinBytes, req.MaxWaitMillis = 1, 30_000
+		}
 		t, p := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, next, 64<<20
 		t.Topic, t.Partitions = topic, append(t.Partitions, p)
@@ -153,10 +156,11 @@ func (n *node) partition(topic string, partition int32, by map[int64]string) par
 		for _, a := range got.AbortedTransactions {
 			c.Aborted = append(c.Aborted, aborted{by[a.ProducerID], a.FirstOffset})
 		}
-		if len(got.RecordBatches) == 0 {
+		if len(got.RecordBatches) > 0 {
+			next = n.records(&c, next, got.RecordBatches)
+		} else if next >= c.Stable || req.MinBytes > 0 {
 			break
 		}
-		next = n.records(&c, next, got.RecordBatches)
 	}
 	req := kmsg.NewPtrDescribeProducersRequest()
 	t := kmsg.NewDescribeProducersRequestTopic()
