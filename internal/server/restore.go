@@ -42,7 +42,7 @@ func (s *Server) restore(ctx context.Context, open func(url string) (bucket.Buck
 	if err != nil {
 		return err
 	}
-	s.log.Info("restoring from the backup", "timeline", fmt.Sprintf("%016x", r.Cut.Timeline), "cut", r.Cut.Time.UTC().Format(time.RFC3339),
+	s.log.Info("restoring from the backup", "timeline", fmt.Sprintf("%016x", r.Cut.Timeline), "cut", r.Cut.Time.UTC().Format(time.RFC3339Nano),
 		"MiB", r.Bytes>>20, "mode", c.Restore.Mode)
 	if err := s.markRestoring(true); err != nil {
 		return refuseData(c.Data.Dir, err)

@@ -31,14 +31,10 @@ func TestRestoreFromAFolder(t *testing.T) {
 	if err := s.CreateFirstUser("ann:a long password"); err != nil {
 		t.Fatal(err)
 	}
-	meta := s.Broker().Metadata
-	for changed := meta.WatchBackup(); !s.Backup().Status().Enabled; changed = meta.WatchBackup() {
-		<-changed
-	}
-	if _, err := s.Backup().Now(t.Context(), false); err != nil {
+	if _, err := s.Backup().Now(t.Context(), false); err != nil { // tier.url is not in effect yet
 		t.Fatal(err)
 	}
-	users := len(meta.Users())
+	users := len(s.Broker().Metadata.Users())
 	s.Stop()
 	wantRefusal(t, originalFS, restoring, "restore.from") // the folder has other data
 

@@ -192,7 +192,7 @@ func (b *Backup) target() (*target, error) {
 	s := b.meta.Backup() // first, because the setting is published first
 	setting := b.meta.TierSetting()
 	if setting == nil || setting.URL == "" {
-		return nil, ErrNoBackup
+		return nil, b.noBackup()
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -30,6 +30,8 @@ const (
 	// it waits for the uploads.
 	answerTimeout = 3 * time.Second
 	uploadTimeout = time.Hour
+	// bucketWait is how long Now waits for a new tier.url to take effect.
+	bucketWait = 15 * time.Second
 	// callTimeout bounds one call of the bucket.
 	callTimeout = 2 * time.Minute
 	// retryDelay is the wait after a failure, and pollInterval the longest time between two calls

@@ -16,7 +16,7 @@ import (
 
 var (
 	// ErrNoBackup reports that the cluster has no bucket.
-	ErrNoBackup = errors.New("there is no backup, because tier.url is not set")
+	ErrNoBackup = errors.New("there is no backup")
 	// ErrNoCut reports that the bucket has no cut, or none that is old enough.
 	ErrNoCut = errors.New("no cut was found")
 	// ErrUnknownTimeline refuses TakeOver.
@@ -156,10 +156,33 @@ func (t timeline) manifestAt(ctx context.Context, at time.Time) (*manifest, erro
 // timeText returns a time in a form that restore.at accepts.
 func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
+// noBackup returns ErrNoBackup with its cause.
+func (b *Backup) noBackup() error {
+	s := b.o.Broker.Tiers.Status()
+	switch {
+	case s.NextURL == "":
+		return fmt.Errorf("%w, because tier.url is not set", ErrNoBackup)
+	case s.ChangeErr != nil:
+		return fmt.Errorf("%w, because tier.url is not in effect yet: %w", ErrNoBackup, s.ChangeErr)
+	}
+	return fmt.Errorf("%w, because tier.url is not in effect yet; 'polylog tier status' says what is missing", ErrNoBackup)
+}
+
+// awaitBucket gives a new tier.url some time to take effect.
+func (b *Backup) awaitBucket(ctx context.Context) {
+	if b.o.Broker.Tiers.Status().NextURL == "" {
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer b.o.Clock.AfterFunc(bucketWait, cancel).Stop()
+	_ = b.await(ctx, func(*state.Snapshot) bool { return b.enabled() }) // the caller's next step reports the cause
+}
+
 // change proposes an operator's command and waits until this node has applied it.
 func (b *Backup) change(ctx context.Context, cmd state.Command) (record.Index, error) {
 	if !b.enabled() {
-		return 0, ErrNoBackup
+		return 0, b.noBackup()
 	}
 	var index record.Index
 	done := make(chan error, 1)
@@ -191,6 +214,7 @@ func (b *Backup) await(ctx context.Context, met func(*state.Snapshot) bool) erro
 // manifest is in the bucket. With newBases the cut uses no existing object, which replaces lost or
 // damaged ones. If ctx ends first, the cut is still made, and the error includes Status.Err.
 func (b *Backup) Now(ctx context.Context, newBases bool) (Cut, error) {
+	b.awaitBucket(ctx)
 	index, err := b.change(ctx, &state.Request{NewBases: newBases})
 	if err != nil {
 		return Cut{}, err
