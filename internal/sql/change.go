@@ -272,6 +272,7 @@ func (c *change) relationChange() (_ *relation.Change, err error) {
 	case !ok:
 		return change, nil
 	case p.Relation != nil:
+		put.Topic = p.Relation.Topic
 		if put.Definition, err = json.Marshal(p.Relation); p.Relation.Table {
 			put.Kind = relation.Table
 		}

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -146,33 +145,16 @@ func TestPushQueryFromLatestAgreesWithPull(t *testing.T) {
 	n.selects("SELECT * FROM p ORDER BY k", `"a" 1`, `"b" 1`, `"c" 3`)
 }
 
-func TestTombstonesAreKeptOrTheUserIsWarned(t *testing.T) {
+// Package brokertest checks what compaction does with the tombstones of a stored table's topic.
+func TestATableIsStoredWithItsTopic(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
-	warns := func(want bool, statement string, warnings []string) {
-		t.Helper()
-		if strings.Contains(fmt.Sprint(warnings), "polylog topic alter theirs --config delete.retention.ms=") != want || len(warnings) > 1 || !want && len(warnings) > 0 {
-			t.Errorf("%s warns of %q", statement, warnings)
-		}
-	}
-	run := func(want bool, statements ...string) {
-		t.Helper()
-		for _, s := range statements {
-			warns(want, s, n.run(s).Warnings)
-		}
-	}
-	run(false, "CREATE TABLE ours (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='ours', PARTITIONS=2, VALUE_FORMAT='JSON')",
-		"CREATE TABLE derived AS SELECT * FROM ours", "DESCRIBE ours EXTENDED", "DESCRIBE derived EXTENDED")
+	n.user("ann", ".*", ".*", ".*")
+	id := answer[Command](n.client, `CREATE TABLE declared (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='ours', PARTITIONS=2, VALUE_FORMAT='JSON');
+		ALTER TABLE declared ADD COLUMN w INT; CREATE TABLE derived AS SELECT * FROM declared`).QueryID
+	n.run("ALTER QUERY " + id + " OWNER TO ann")
+	stored := n.broker.Metadata.Jobs().Relations.All("")
+	equal(t, []string{stored[0].Topic, stored[1].Topic}, "[ours DERIVED]")
 	equal(t, n.topic("ours").Settings.DeleteRetentionMs, fmt.Sprint(int64(math.MaxInt64)))
-
-	n.await(func(done func(error)) {
-		compacted := metadata.NewTopic{Name: "theirs", Partitions: 1, Replication: -1, Config: []metadata.Config{{Name: "cleanup.policy", Value: "compact"}}}
-		n.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{compacted}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
-	})
-	const columns = " (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='theirs', VALUE_FORMAT='JSON')"
-	run(false, "CREATE TABLE theirs"+columns)
-	check(t, n.growTopic("theirs", 2))
-	run(true, "CREATE TABLE again"+columns, "CREATE TABLE copied AS SELECT * FROM theirs", "DESCRIBE theirs EXTENDED")
-	warns(true, "SELECT", n.query("SELECT * FROM theirs").Warnings)
 }
 
 // Compaction removes the records of partition 0 that have the keys' highest timestamps.

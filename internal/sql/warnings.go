@@ -2,7 +2,6 @@ package sql
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -13,19 +12,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/task"
 )
 
-// tombstoneWarnings returns warnings if a deleted row of a table can come back, or else nil. Compaction
-// and the deletion of records work within a partition, so they can remove a key's tombstone and keep the
-// key's older row in another partition. A query that writes the table keeps each key in one partition.
+// tombstoneWarnings returns a warning if an old row of a table can have come back, or else nil. Records are
+// deleted within a partition, so a key can lose its tombstone and keep its older row in another partition.
+// A query that writes the table keeps each key in one partition.
 func (c *caller) tombstoneWarnings(d *definitions, table, topic string) (warnings []string) {
 	t := c.engine.broker.Metadata.TopicOf(c.tenant, topic)
 	if t == nil || len(t.Partitions) == 1 ||
 		slices.ContainsFunc(d.queries, func(q *storedQuery) bool { return q.spec.Sink == t.ID && q.spec.Plan.Sink.Table }) {
 		return nil
-	}
-	if t.Settings.Compact && t.Settings.DeleteRetentionMs != math.MaxInt64 {
-		warnings = append(warnings, fmt.Sprintf("If a key of %s has moved to another partition and is deleted, its old row comes back once "+
-			"compaction removes the tombstone. To keep tombstones, %s",
-			syntax.FormatName(table), alterHint(t, fmt.Sprint("delete.retention.ms=", int64(math.MaxInt64)))))
 	}
 	if i := slices.IndexFunc(t.Partitions, func(p *shard.Partition) bool { return p.LogStartOffset() > 0 }); i >= 0 {
 		warnings = append(warnings, fmt.Sprintf("The first records of %s in partition %d were deleted, and only queries that were running "+

@@ -39,11 +39,13 @@ type cleaning struct {
 	expired bool           // the current batch's delete horizon has passed
 	marking bool           // the current batch is a marker to keep
 	buf     []byte
+	// needsTombstones is the answer of Compaction.NeedsTombstones.
+	needsTombstones bool
 }
 
 func newCleaning(s *Store, d *dirt, how *Compaction) *cleaning {
 	c := &cleaning{s: s, p: d.p, how: *how, until: d.upto, expiry: s.expiry(d.p, how.At)}
-	c.thin.Keep = c.keep
+	c.thin.Keep, c.needsTombstones = c.keep, how.NeedsTombstones != nil && how.NeedsTombstones()
 	if how.Tiered {
 		c.expiry = math.MinInt64
 	}
@@ -153,7 +155,7 @@ func unlessUnreadable(err error) error {
 // keep reports whether a record survives. Records without a key are removed, as in
 // Kafka.
 func (c *cleaning) keep(r *record.Record) bool {
-	return c.marking || r.Key != nil && (r.Value != nil || !c.expired) && !c.keys.superseded(r.Key, r.Offset)
+	return c.marking || r.Key != nil && (r.Value != nil || !c.expired || c.needsTombstones) && !c.keys.superseded(r.Key, r.Offset)
 }
 
 // batch compacts a batch whose first offset is base. It returns the remainder (nil if

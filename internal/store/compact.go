@@ -28,6 +28,9 @@ type Compaction struct {
 	// Tiered keeps tombstones and commit markers whatever their age. The records that they refer
 	// to may be in object storage, where nothing is compacted.
 	Tiered bool
+	// NeedsTombstones, unless it is nil, is asked when a compaction starts. If it reports true, that
+	// compaction removes no tombstone because of its age. It must be safe for concurrent use.
+	NeedsTombstones func() bool
 	// Aborted reports whether a producer's transactional record at an offset below Below
 	// was aborted. It must be safe for concurrent use.
 	Aborted func(producer int64, o record.Offset) bool

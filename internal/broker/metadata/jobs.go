@@ -213,6 +213,26 @@ func (m *machine) changeJob(now record.LogTime, change *relation.Change, cmd job
 	return m.jobs.Apply(now, cmd)
 }
 
+// needsTombstones reports whether a table is declared over a topic in which a key can move to another
+// partition. Compaction works within a partition, so without its tombstone a deleted key would get its
+// older row back. A job that writes a table keeps each key in one partition.
+//
+// A topic that this node does not know yet may be such a topic.
+func (x *Metadata) needsTombstones(id record.TopicID) bool {
+	t := x.node.Topics.ByID(id)
+	if t == nil || len(t.Partitions) == 1 {
+		return t == nil
+	}
+	now, tenant := x.Jobs(), shard.TenantKey(t.Tenant)
+	return slices.ContainsFunc(now.Relations.All(tenant), func(r *relation.Relation) bool {
+		if r.Kind != relation.Table || r.Topic != t.Name {
+			return false
+		}
+		_, writers := now.Jobs.Using(tenant, r.Name)
+		return len(writers) == 0
+	})
+}
+
 // PartitionGuard returns why a job cannot follow if partitions are added to a topic or, with reshard,
 // if the topic's Kinesis shards are split or merged. It must not block.
 type PartitionGuard func(t *shard.Topic, reshard bool) error

@@ -79,7 +79,7 @@ type Metadata struct {
 // New returns a node's Metadata and its internal API.
 func New(o Options) (*Metadata, Hooks) {
 	b := &Metadata{node: o.Node, opts: o}
-	b.machine = newMachine(b)
+	b.machine, o.Node.NeedsTombstones = newMachine(b), b.needsTombstones
 	return b, Hooks{b}
 }
 

@@ -28,9 +28,14 @@ func (s *Shard) compact(i record.Index, st *topic.Partition) {
 	}
 	p.compacted = true
 	c, aborted := st.Compaction(), st.Aborted()
+	var needsTombstones func() bool
+	if s.node.NeedsTombstones != nil && !p.id.Hidden() {
+		id := st.Topic()
+		needsTombstones = func() bool { return s.node.NeedsTombstones(id) }
+	}
 	s.node.Store.SetCompaction(s.id, i, p.id, &store.Compaction{
 		Below: c.Below, Overdue: c.Overdue, At: c.At,
-		DirtyPermille: set.MinCleanableDirtyPermille, DeleteRetention: set.DeleteRetentionMs,
+		DirtyPermille: set.MinCleanableDirtyPermille, DeleteRetention: set.DeleteRetentionMs, NeedsTombstones: needsTombstones,
 		Tiered: len(s.tiers.Objects(p.id)) > 0 && !fault.On(fault.TombstoneOverTier),
 		Aborted: func(producer int64, o record.Offset) bool {
 			return slices.ContainsFunc(topic.AbortedIn(nil, aborted, o, o+1), func(a topic.Aborted) bool { return a.Producer == producer })

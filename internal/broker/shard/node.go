@@ -84,6 +84,9 @@ type Node struct {
 	// Cold reads the records that only the bucket has. It must be set before the first read,
 	// and may stay nil on a node that never has a bucket.
 	Cold *store.Cold
+	// NeedsTombstones reports whether compaction must keep a topic's tombstones whatever their age.
+	// It is nil or set before a shard is opened, and is safe for concurrent use.
+	NeedsTombstones func(record.TopicID) bool
 
 	// Topics and Routes are published by the metadata group.
 	Topics *Topics

@@ -219,7 +219,7 @@ func (p *planner) ensureTopic(r *Relation, w *with, like Topic) error {
 	case r.Table:
 		t.Config["cleanup.policy"] = "compact"
 	}
-	if r.Table && !r.Derived { // producers may move a key, and its tombstone must outlive its row in the old partition
+	if r.Table && !r.Derived { // a moved key's tombstone must outlive its old row, also while the table is dropped
 		t.Config["delete.retention.ms"] = strconv.FormatInt(math.MaxInt64, 10)
 	}
 	if w.has("RETENTION_MS") || w.retention != 0 {

@@ -48,7 +48,7 @@ func DecodeChange(b []byte) (c *Change, jobCommand []byte, err error) {
 	for range r.Count(math.MaxInt32, 2) {
 		c.Drop = append(c.Drop, Key{r.Bool(), r.String(math.MaxInt32)})
 	}
-	for range r.Count(math.MaxInt32, 5) {
+	for range r.Count(math.MaxInt32, 6) {
 		c.Put = append(c.Put, readRelation(&r))
 	}
 	jobCommand = r.Bytes(math.MaxInt32)
@@ -61,12 +61,12 @@ func DecodeChange(b []byte) (c *Change, jobCommand []byte, err error) {
 // appendTo appends all fields but Revision.
 func (r *Relation) appendTo(dst []byte) []byte {
 	dst = codec.AppendBytes(append(codec.AppendBytes(dst, r.Name), byte(r.Kind)), r.Owner)
-	return codec.AppendBytes(codec.AppendBool(dst, r.OwnerDeleted), r.Definition)
+	return codec.AppendBytes(codec.AppendBytes(codec.AppendBool(dst, r.OwnerDeleted), r.Topic), r.Definition)
 }
 
 func readRelation(r *codec.Reader) Relation {
 	return Relation{
 		Name: r.String(math.MaxInt32), Kind: Kind(r.Byte()), Owner: r.String(math.MaxInt32), OwnerDeleted: r.Bool(),
-		Definition: bytes.Clone(r.Bytes(math.MaxInt32)),
+		Topic: r.String(math.MaxInt32), Definition: bytes.Clone(r.Bytes(math.MaxInt32)),
 	}
 }

@@ -28,7 +28,7 @@ func TestFormat(t *testing.T) {
 	changes := map[string]*Change{
 		"put": {Tenant: "shop", Put: []Relation{
 			{Name: "s", Kind: Stream, Owner: "ann", Definition: []byte("one")},
-			{Name: "t", Kind: Table, Owner: "bob", OwnerDeleted: true, Definition: []byte("two")},
+			{Name: "t", Kind: Table, Owner: "bob", OwnerDeleted: true, Topic: "u", Definition: []byte("two")},
 			{Name: "s", Kind: Type, Definition: []byte("three")},
 		}},
 		"drop": {Tenant: "shop", Revision: 1, Drop: []Key{{true, "s"}, {false, "t"}}},

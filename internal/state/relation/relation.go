@@ -63,6 +63,8 @@ type Relation struct {
 	Owner string
 	// OwnerDeleted is set when that user is deleted. A new user of the same name is not the owner.
 	OwnerDeleted bool
+	// Topic names the topic of a stream or table, which need not exist.
+	Topic string
 	// Definition is not interpreted.
 	Definition []byte
 	// Revision is the tenant's revision at the relation's last Change, which assigns it. No two

@@ -12,6 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/job"
+	"github.com/polylog-mq/polylog/internal/state/relation"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -222,6 +224,61 @@ func TestTombstonesGoInTheEnd(t *testing.T) {
 	n.roll(p)
 	n.compact()
 	n.want(p, "after it", "3:c=1 7:b=3")
+}
+
+func TestTombstonesStayWhileATableNeedsThem(t *testing.T) {
+	table := relation.Relation{Name: "T", Kind: relation.Table, Topic: "t"}
+	for name, c := range map[string]struct {
+		partitions int32
+		declared   relation.Relation
+		written    bool
+		want       string
+	}{
+		"a table":                {2, table, false, "1:a"},
+		"one partition":          {1, table, false, ""},
+		"a job writes the table": {2, table, true, ""},
+		"a stream":               {2, relation.Relation{Name: "T", Kind: relation.Stream, Topic: "t"}, false, ""},
+		"another topic's table":  {2, relation.Relation{Name: "T", Kind: relation.Table, Topic: "u"}, false, ""},
+	} {
+		n := Start(t, Options{})
+		p := n.compacted("delete.retention.ms=1000")
+		change := func(change *relation.Change, command job.Command) {
+			change.Revision = n.Metadata.Jobs().Relations.Revision("")
+			if err := n.Ask(func(done func(error)) {
+				n.Metadata.ChangeRelations(nil, change, command, func(_ *job.Job, err error) { done(err) })
+			}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		compactLater := func() {
+			n.Advance(time.Minute)
+			n.roll(p)
+			n.roll(p)
+			n.compact()
+		}
+		n.put(p, "a=1", "a")
+		compactLater()
+		n.want(p, "with its delete horizon", "1:a")
+		var writer job.Command
+		if c.written {
+			writer = &job.Create{Job: job.Job{Kind: "sql", Name: "Q", Writes: []string{"T"}, Tasks: []job.TaskDefinition{{Home: p.Shard()}}}}
+		}
+		change(&relation.Change{Put: []relation.Relation{c.declared}}, writer)
+		if c.partitions > 1 {
+			if _, err := n.Grow("t", c.partitions); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n = n.Restart()
+		n.Settle()
+		p = n.Metadata.Topic("t").Partitions[0]
+		compactLater()
+		if n.want(p, name, c.want); c.want != "" {
+			change(&relation.Change{Drop: []relation.Key{table.Key()}}, nil)
+			compactLater()
+			n.want(p, "after the table was dropped", "")
+		}
+	}
 }
 
 func TestCompactionComesAndGoesWithThePolicy(t *testing.T) {
