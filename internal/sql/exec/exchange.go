@@ -22,6 +22,9 @@ type exchangeWriter struct {
 	keyValues []types.Value
 	// boundsTime is set if timestamps far ahead of the clock are refused.
 	boundsTime bool
+	// table is set if the rows are a table's changes. They are never refused, because the receiver would
+	// keep the previous row.
+	table bool
 
 	receivers []receiver
 	// lastRowAt is the clock's time when a row was last sent.
@@ -45,12 +48,26 @@ func newExchangeWriter(c *taskContext) (w *exchangeWriter, err error) {
 	for i := range w.receivers {
 		w.receivers[i] = receiver{sent: unheard(), sentAt: -markInterval}
 	}
-	w.boundsTime = c.stage.Source != nil && c.plan.HasWindows()
+	w.boundsTime, w.table = c.stage.Source != nil && c.plan.HasWindows(), sendsTable(c.stage)
 	if c.config.SinkOwners != nil && followsSink(c.plan, c.config.ID.Stage) {
 		w.keyValues = make([]types.Value, w.exchange.Keys)
 		w.sinkKey, err = newKeyEncoder(c)
 	}
 	return w, err
+}
+
+// sendsTable reports whether a stage's rows are the changes of a table.
+func sendsTable(s *plan.Stage) bool {
+	switch {
+	case s.Source != nil:
+		return s.Source.Table
+	case s.Join != nil:
+		return s.Join.Kind == plan.TableTable || s.Join.Kind == plan.ForeignKey
+	case len(s.Steps) == 0:
+		return false
+	}
+	first := s.Steps[0]
+	return first.Latest != nil || first.Resolve != nil || first.Aggregate != nil && !first.Aggregate.Final || first.Rank != nil && first.Rank.Order != nil
 }
 
 // followsSink reports whether a stage sends to the last stage, and all senders to that have the
@@ -84,9 +101,7 @@ func (w *exchangeWriter) consume(b *batch) error {
 // sendChange sends a row, and its previous row unless that is -1.
 func (w *exchangeWriter) sendChange(b *batch, previous, row int) error {
 	c, keys := w.c, b.columns[:w.exchange.Keys]
-	// A table's change is never refused, because the receiver would keep the previous row.
-	refusable := previous < 0 && latestOf(c.stage) == nil && (c.stage.Source == nil || !c.stage.Source.Table)
-	if w.boundsTime && refusable && b.time[row] > c.now+maxClockLead.Milliseconds() {
+	if w.boundsTime && !w.table && b.time[row] > c.now+maxClockLead.Milliseconds() {
 		return c.reject(b, row, Problem{Reason: BadTimestamp, Err: errFutureTimestamp}, nil)
 	}
 	time := c.mark.time
@@ -104,7 +119,7 @@ func (w *exchangeWriter) sendChange(b *batch, previous, row int) error {
 		}
 	}
 	w.encode(b, w.key, byte(b.kind[row]), previous, row, time)
-	if err := c.charge(w.record.MaxSize()); err != nil && refusable {
+	if err := c.charge(w.record.MaxSize()); err != nil && !w.table {
 		return c.reject(b, row, Problem{Reason: Unwritable, Err: err}, nil)
 	}
 	return w.send(time)

@@ -83,17 +83,40 @@ func (w *sinkWriter) consume(b *batch) error {
 			bad.Err = c.charge(r.MaxSize())
 		}
 		var err error
-		switch {
-		case bad.Err != nil:
-			err = c.reject(b, row, bad, r)
-		case w.changes == nil:
-			c.counters[RecordsOut]++
-			err = c.env.Emit(to, r)
-		case w.changes.add(to, hash, r) >= mergeBytes:
-			err = w.flush()
+		if bad.Err == nil {
+			err = w.write(to, hash)
+		} else if err = c.reject(b, row, bad, r); err == nil && w.sink.Table && r.Key != nil {
+			err = w.writeTombstone(to, hash, b.time[row])
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// write writes w.record, or holds it back for merging.
+func (w *sinkWriter) write(to Target, hash uint32) error {
+	if w.changes == nil {
+		w.c.counters[RecordsOut]++
+		return w.c.env.Emit(to, &w.record)
+	}
+	if w.changes.add(to, hash, &w.record) >= mergeBytes {
+		return w.flush()
+	}
+	return nil
+}
+
+// writeTombstone deletes the key of w.record, which cannot be written, so that the key's previous row does
+// not look current. The sink may have refused the headers or the timestamp. If it refuses even a current
+// tombstone without headers, it refuses the key itself, which then has no row.
+func (w *sinkWriter) writeTombstone(to Target, hash uint32, time int64) error {
+	for _, time := range [...]int64{time, w.c.now} {
+		w.record = record.Record{Timestamp: time, Key: w.record.Key}
+		if err := w.c.env.Check(to, &w.record); err == nil {
+			return w.write(to, hash)
+		} else if errors.Is(err, ErrNotYet) {
+			return ErrReopen
 		}
 	}
 	return nil

@@ -208,7 +208,8 @@ type Lookup struct {
 }
 
 // Sink writes each row as a record, with the row's timestamp and headers. A delete has a null
-// value; previous rows are skipped. A record without key columns has a null key.
+// value; previous rows are skipped. A record without key columns has a null key. A table's row that
+// cannot be written is a bad record, and is written as a delete.
 //
 // The rows' columns are KeyColumns, then the window's start and end if the key has a window, then
 // ValueColumns.
