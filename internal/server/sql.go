@@ -34,7 +34,7 @@ func (s *Server) prepareSQL() {
 // runSQL creates the SQL engine, which has no goroutine or timer.
 func (s *Server) runSQL(jobs *job.Runtime) {
 	s.sql.Store(sql.New(sql.Options{
-		Broker: s.Broker(), Jobs: jobs, Tasks: s.sqlTasks, Write: ops.WriteRecords,
+		Broker: s.Broker(), Jobs: jobs, Tasks: s.sqlTasks, Peers: s.Calls(), Write: ops.WriteRecords,
 		Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
 		Memory: s.sqlMemory, Workers: s.opts.Config.Jobs.Workers,
 	}))

@@ -30,6 +30,7 @@ type change struct {
 	// planned and known are those of the current attempt.
 	planned *plan.Result
 	known   *definitions
+	sink    sinkCheck
 	// The topics and schemas that any attempt has created.
 	createdTopics  []*shard.Topic
 	createdSchemas []registry.Version
@@ -41,12 +42,10 @@ func (x *execution) change(ctx context.Context) (Answer, error) {
 	}
 	defer func() { <-x.engine.changing }()
 	c := &change{execution: x, client: shard.ClientOf(ctx)}
-	// A disconnect alone must not leave half a statement behind. A step that the cluster holds up
-	// is still dropped, through c.client.
-	ctx = context.WithoutCancel(ctx)
 	for attempt := 1; ; attempt++ {
 		command, err := c.attempt(ctx)
-		overtaken := errors.Is(err, relation.ErrStale) || errors.Is(err, job.ErrUnknown) || errors.Is(err, broker.ErrTopicExists)
+		overtaken := errors.Is(err, relation.ErrStale) || errors.Is(err, job.ErrUnknown) || errors.Is(err, broker.ErrTopicExists) ||
+			errors.Is(err, errSinkChanged)
 		switch {
 		case err == nil:
 			x.result.Warnings = append(x.result.Warnings, c.warnings()...)
@@ -54,13 +53,16 @@ func (x *execution) change(ctx context.Context) (Answer, error) {
 		case overtaken && attempt < maxAttempts && x.engine.broker.Metadata.AwaitDefinitions() == nil:
 			continue
 		case !errors.Is(err, broker.ErrUnknownFate):
-			c.undo(ctx)
+			c.undo(context.WithoutCancel(ctx))
 		}
 		return nil, err
 	}
 }
 
-func (c *change) attempt(ctx context.Context) (_ *Command, err error) {
+func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
+	// A disconnect alone must not leave half a statement behind. A step that the cluster holds up
+	// is still dropped, through c.client.
+	ctx := context.WithoutCancel(clientCtx)
 	if c.planned, c.known, err = c.plan(ctx, c.statement); err != nil {
 		return nil, err
 	}
@@ -73,7 +75,10 @@ func (c *change) attempt(ctx context.Context) (_ *Command, err error) {
 	if err := c.check(); err != nil {
 		return nil, err
 	}
-	if err := c.checkSinkKeys(ctx); err != nil {
+	if err := c.checkSinkKeys(clientCtx); err != nil {
+		return nil, err
+	}
+	if err := c.check(); err != nil { // a right may have been withdrawn during a long check
 		return nil, err
 	}
 	if err := broker.Await(func(done func(error)) { b.RequireLevel(member.Level2, done) }); err != nil {

@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,32 +39,31 @@ func (c *caller) visibleQueries(d *definitions) []*storedQuery {
 }
 
 // control executes TERMINATE, PAUSE and RESUME. ALL means the persistent queries that the principal owns.
-func (x *execution) control(client shard.Client, tree *syntax.Control) (Answer, error) {
+func (x *execution) control(ctx context.Context, tree *syntax.Control) (Answer, error) {
 	verb, d := strings.ToLower(tree.Verb), x.engine.definitions(x.tenant)
 	outcome := strings.TrimSuffix(verb, "e") + "ed"
 	command := &Command{ID: verb + "/" + tree.ID.Text + "/execute", Message: fmt.Sprintf("Query %s %s.", tree.ID.Text, outcome)}
 	var chosen []*storedQuery
-	switch client := x.clientQuery(tree.ID.Text); {
+	switch q, unknown := x.visibleQuery(d, tree.ID); {
 	case tree.All:
 		chosen = slices.DeleteFunc(slices.Clone(d.queries), func(q *storedQuery) bool { return x.authorizeQueryChange(q) != nil })
 		command.ID, command.Message = verb+"/ALL/execute", fmt.Sprintf("%d of %d queries %s.", len(chosen), len(x.visibleQueries(d)), outcome)
-	case client != nil && tree.Verb != "TERMINATE":
-		return nil, errorf(Invalid, tree, "a client waits for the query %s, so it can only be terminated", client.info.ID)
-	case client != nil:
-		client.cancel(errTerminated)
-	default:
-		q, err := x.visibleQuery(d, tree.ID)
-		if err == nil {
-			err = x.authorizeQueryChange(q)
+	case unknown != nil:
+		running, err := x.clientQuery(ctx, tree.ID.Text, tree.Verb == "TERMINATE")
+		if running == nil {
+			return nil, cmp.Or(err, unknown)
+		} else if tree.Verb != "TERMINATE" {
+			return nil, errorf(Invalid, tree, "a client waits for the query %s, so it can only be terminated", running.ID)
 		}
-		if err != nil {
+	default:
+		if err := x.authorizeQueryChange(q); err != nil {
 			return nil, err
 		}
 		chosen = append(chosen, q)
 	}
 	var failures []error
 	for _, q := range chosen {
-		if err := x.controlQuery(client, q, tree.Verb); err != nil {
+		if err := x.controlQuery(shard.ClientOf(ctx), q, tree.Verb); err != nil {
 			failures = append(failures, fmt.Errorf("the query %s was not %s: %w", q.Name, outcome, err))
 			if kindOf(err) == Unavailable {
 				break

@@ -28,6 +28,7 @@ type Options struct {
 	Jobs *job.Runtime
 	// Tasks is the kind of those jobs, and has the node's copies of tables.
 	Tasks *task.Kind
+	Peers Peers
 	// Write appends records to a topic, queue or stream, by the rules of the protocol that created it,
 	// and returns when they are committed. If the log's settings refuse one record, it writes none.
 	// It checks no rights.
@@ -52,6 +53,8 @@ type Engine struct {
 	// changing has an element while a statement changes definitions, so that the statements of one
 	// node do not make each other stale.
 	changing chan struct{}
+	// checking has an element while a statement reads a whole topic: see sinkCheck.
+	checking chan struct{}
 
 	decoded decodedTenants
 	clients clientQueries
@@ -62,8 +65,9 @@ type Engine struct {
 // New returns an engine. It allocates almost nothing. A broker can have only one.
 func New(o Options) *Engine {
 	workers := cmp.Or(o.Workers, max(runtime.GOMAXPROCS(0)/2, 1))
-	e := &Engine{opts: o, broker: o.Broker, turns: make(chan struct{}, workers), changing: make(chan struct{}, 1)}
+	e := &Engine{opts: o, broker: o.Broker, turns: make(chan struct{}, workers), changing: make(chan struct{}, 1), checking: make(chan struct{}, 1)}
 	o.Broker.Metadata.GuardPartitions(e.checkPartitionChange)
+	o.Peers.Handle(serviceClientQueries, e.servePeer)
 	return e
 }
 

@@ -18,9 +18,12 @@ const (
 	sampledRecords = 200
 	// sampledBytes is the size at which sampling stops earlier.
 	sampledBytes = 1 << 20
-	// checkedSinkBytes bounds the records that a topic with several partitions may hold when a new query
-	// starts to write a table to it. CREATE reads them all.
-	checkedSinkBytes = 128 << 20
+	// sinkStallTimeout is how long CREATE TABLE ... AS waits for the next records of the topic that it checks.
+	sinkStallTimeout = 30 * time.Second
+	// peerTimeout bounds the wait for the clients' queries of another node, and maxPeerAnswerBytes the
+	// descriptions that it sends.
+	peerTimeout        = 2 * time.Second
+	maxPeerAnswerBytes = 16 << 20
 )
 
 const (
@@ -28,6 +31,8 @@ const (
 	maxAttempts = 20
 	// statusTimeout bounds the wait for the status of queries.
 	statusTimeout = 5 * time.Second
+	// sinkReportInterval is the time between two log entries about the check of a table's topic.
+	sinkReportInterval = 10 * time.Second
 	// assertTimeout is the default of ASSERT's TIMEOUT, and assertInterval the time between two looks.
 	assertTimeout  = time.Second
 	assertInterval = 50 * time.Millisecond

@@ -332,6 +332,9 @@ func (l *logs) readRecords(topic string, partition int, from record.Offset, visi
 // scan visits the records from an offset on, at least up to end, until visit returns false. It blocks.
 func (l *logs) scan(ctx context.Context, topic string, partition int, from, end record.Offset, visit func(r *record.Record) bool) error {
 	for more := true; more && from < end; {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
 		next, err := l.readRecords(topic, partition, from, func(r *record.Record) bool {
 			more = visit(r)
 			return more

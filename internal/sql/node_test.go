@@ -16,6 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -46,7 +47,7 @@ func startNode(t *testing.T, memoryBytes int64) *node {
 	tasks := task.NewKind(task.Options{Broker: b, Clock: clock.System(), Logger: log, Memory: memory, Store: disk})
 	jobs := job.Start(job.Options{Broker: b, Kinds: map[string]job.Kind{task.KindName: tasks}, Clock: clock.System(), Logger: log})
 	e := New(Options{
-		Broker: b, Jobs: jobs, Tasks: tasks, Write: publish, Clock: clock.System(), Logger: log,
+		Broker: b, Jobs: jobs, Tasks: tasks, Peers: new(membership.Calls), Write: publish, Clock: clock.System(), Logger: log,
 		Budget: budget.New(64<<20, log), Memory: memory,
 	})
 	t.Cleanup(func() {

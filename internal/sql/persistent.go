@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
@@ -60,47 +59,6 @@ func (c *change) checkQuery(p *plan.Result) error {
 	return nil
 }
 
-// checkSinkKeys refuses a new query whose table's topic has keys in other partitions than the query would
-// write them to. Those old rows could have later timestamps than the new ones, and would then stay.
-//
-// Any record can be such a row, so it reads them all, and refuses a topic that is too large for that.
-func (c *change) checkSinkKeys(ctx context.Context) error {
-	p := c.planned.Plan
-	if p == nil || !p.Sink.Table || c.planned.Replaces != "" {
-		return nil
-	}
-	t := c.engine.broker.Metadata.TopicOf(c.tenant, p.Sink.Topic)
-	if t == nil || len(t.Partitions) == 1 {
-		return nil
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer c.engine.opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
-	l, err := c.openLogs(ctx, []string{t.Name}, false)
-	const wayOut = "choose another KAFKA_TOPIC, or first delete the topic"
-	for number, size := 0, 0; err == nil && number < len(t.Partitions); number++ {
-		partition, wanted := t.Partitions[number], number
-		err = l.scan(ctx, t.Name, number, partition.LogStartOffset(), partition.LastStable(), func(r *record.Record) bool {
-			if size += r.MaxSize(); r.Key != nil {
-				wanted = task.PartitionOf(t, p.Sink, r.Key)
-			}
-			return wanted == number && size <= checkedSinkBytes
-		})
-		switch {
-		case wanted != number:
-			return fmt.Errorf("the topic %s has a key in partition %d that the query would write to partition %d, as after partitions were added, "+
-				"so old rows could hide new ones: %s", syntax.QuoteString(t.Name), number, wanted, wayOut)
-		case size > checkedSinkBytes:
-			return fmt.Errorf("the topic %s holds more than %d MiB, too much to check that no old row in another partition would hide a new one: %s",
-				syntax.QuoteString(t.Name), checkedSinkBytes>>20, wayOut)
-		}
-	}
-	if err != nil {
-		return errorf(Unavailable, nil, "checking the keys in the topic %s: %v", syntax.QuoteString(t.Name), err)
-	}
-	return nil
-}
-
 // forgetsSettled reports whether t is a queue that does not keep its settled messages.
 func (e *Engine) forgetsSettled(t *shard.Topic) bool {
 	if !isQueue(t) {
@@ -130,6 +88,8 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 	for began := e.opts.Clock.Mono(); ; {
 		create, err := broker.AwaitValue(func(done func(*jobstate.Create, error)) { task.Define(e.broker, e.opts.Jobs, c.tenant, q, done) })
 		switch {
+		case err == nil && c.sinkHasChanged():
+			return nil, errSinkChanged
 		case err == nil:
 			create.Owner, create.Name = c.creator(), p.NewQueryID(c.known.revision, func(id string) bool { return c.known.query(id) != nil })
 			if c.imported.paused {

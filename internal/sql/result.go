@@ -97,7 +97,7 @@ type Topic struct {
 	Records int64
 }
 
-// QueryList lists the persistent queries of the tenant, and the queries that clients of this node wait for.
+// QueryList lists the persistent queries of the tenant, and the queries that its clients wait for at any node.
 type QueryList struct {
 	// Extended is set by EXTENDED. The queries then have a Status.
 	Extended bool
@@ -121,7 +121,8 @@ type Query struct {
 	// Text is the statement that created the query.
 	Text string
 	// Plan is read-only. Its Mode says whether the query is persistent. It is nil only for a stored
-	// plan that this program cannot read; Failure then says why.
+	// plan that this program cannot read; Failure then says why. For a client's query at another node it
+	// has only its Mode.
 	Plan *plan.Plan
 	// PlanText is the plan as EXPLAIN prints it.
 	PlanText string
@@ -164,7 +165,7 @@ type Status struct {
 	Nodes map[record.NodeID]int
 	// DiskBytes is the size of the query's changelogs, inboxes and outboxes, on each replica.
 	DiskBytes int64
-	// MemoryBytes is the query's share of sql.memory at this node.
+	// MemoryBytes is the query's share of sql.memory at this node, or for a client's query at the client's node.
 	MemoryBytes int64
 }
 

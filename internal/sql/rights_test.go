@@ -1,9 +1,11 @@
 package sql
 
 import (
+	"context"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -61,9 +63,9 @@ func TestOnlyOwnersChangeThings(t *testing.T) {
 		bob.refuses(text, Denied, "'ann'")
 	}
 	push := ann.query("SELECT * FROM orders EMIT CHANGES")
-	bob.wantError("closing ann's query", bob.CloseQuery(push.ID), NotFound, "")
+	bob.wantError("closing ann's query", bob.CloseQuery(t.Context(), push.ID), NotFound, "")
 	equal(t, len(answer[QueryList](bob, "SHOW QUERIES").Queries), "1")
-	check(t, ann.CloseQuery(push.ID))
+	check(t, ann.CloseQuery(t.Context(), push.ID))
 
 	// A new user of the same name inherits nothing, and RESUME names no new owner.
 	n.run("PAUSE " + id)
@@ -97,4 +99,35 @@ func TestWithdrawnRightEndsQueries(t *testing.T) {
 	for _, err := range []error{waiting.Err(), resting.Err(), err} {
 		ann.wantError("after a denial", err, Denied, "orders")
 	}
+}
+
+// onePeer stands for a cluster whose only other node has the given engine.
+type onePeer struct{ engine *Engine }
+
+func (onePeer) Handle(string, func([]byte) []byte) {}
+
+func (p onePeer) Ask(_ context.Context, _ record.NodeID, _ string, request []byte) []byte {
+	return p.engine.servePeer(request)
+}
+
+func (p onePeer) AskAll(_ context.Context, _ string, request []byte) [][]byte {
+	return [][]byte{p.engine.servePeer(request)}
+}
+
+func TestOnlyOwnersSeeQueriesAtOtherNodes(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	ann, bob := n.user("ann", ".*", ".*", ".*"), n.user("bob", ".*", ".*", ".*")
+	ann.run(declareOrders)
+	ann.query("SELECT * FROM orders EMIT CHANGES")
+	n.await(func(done func(error)) {
+		n.broker.Metadata.CreateTenant(nil, "other", metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
+	})
+	o := n.engine.opts
+	o.Peers = onePeer{n.engine}
+	other := New(o)
+	t.Cleanup(other.Close)
+	count := func(c *client, tenant string) int {
+		return len(answer[QueryList](&client{other.NewSession(c.who, tenant), t}, "SHOW QUERIES").Queries)
+	}
+	equal(t, []int{count(ann, ""), count(bob, ""), count(n.client, ""), count(n.client, "other")}, "[1 0 1 0]")
 }

@@ -21,7 +21,7 @@ import (
 //	for rows.Next() { send(rows.Batch()) }
 //	rows.Err(), rows.End()
 type Rows struct {
-	// ID is unique in the cluster. SHOW QUERIES at this node lists it.
+	// ID is unique in the cluster. SHOW QUERIES lists it.
 	ID string
 	// Mode is plan.Push, plan.Pull or plan.History.
 	Mode plan.Mode

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -96,7 +95,7 @@ type running struct {
 func (s *Session) start(ctx context.Context, info Query, parts int, topics []string, onlyUnsettled bool) (_ *running, err error) {
 	e := s.engine
 	r := &running{caller: s.caller, info: info, topics: topics, status: local.Status{More: true}}
-	r.info.ID = fmt.Sprintf("TRANSIENT_%d_%d", e.broker.NodeID(), rand.Uint64N(1e15))
+	r.info.ID = fmt.Sprintf("%s%d_%d", clientQueryPrefix, e.broker.NodeID(), rand.Uint64N(1e15))
 	r.info.State, r.info.Owner, r.info.Created, r.info.Properties = Running, s.who.Name, e.opts.Clock.Now(), plan.HonouredProperties(s.Properties)
 	if err := r.checkRights(); err != nil {
 		return nil, err
@@ -283,7 +282,10 @@ func (r *running) report(p exec.Problem) {
 
 func (r *running) describe(withStatus bool) *Query {
 	q := r.info
-	if q.PlanText = q.Plan.Explain(); withStatus {
+	if q.Plan != nil {
+		q.PlanText = q.Plan.Explain()
+	}
+	if withStatus {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if q.Status = (&Status{Counters: r.counters, MemoryBytes: r.memory}); r.problem != "" {
@@ -356,36 +358,4 @@ func (c *clientQueries) close() {
 	for r := range c.all {
 		r.cancel(errStopping)
 	}
-}
-
-// clientQueries returns the tenant's running queries that the principal has started, or all for an
-// administrator. The text of a query may contain values, so other users do not see it.
-func (c *caller) clientQueries() []*running {
-	return slices.DeleteFunc(c.engine.clients.list(), func(r *running) bool {
-		return r.tenant != c.tenant || r.ctx.Err() != nil || !c.owns(r.who.Name, false)
-	})
-}
-
-// clientQuery returns one of clientQueries by its id, or nil.
-func (c *caller) clientQuery(id string) *running {
-	for _, r := range c.clientQueries() {
-		if strings.EqualFold(r.info.ID, id) {
-			return r
-		}
-	}
-	return nil
-}
-
-// CloseQuery ends a query or a PRINT that a client of this node waits for. The principal must be the
-// one that started it, or an administrator.
-func (s *Session) CloseQuery(id string) error {
-	if err := s.enter(); err != nil {
-		return asError(err, "")
-	}
-	r := s.clientQuery(id)
-	if r == nil {
-		return errorf(NotFound, nil, "no query %.100q runs for %s at this node", id, s.who)
-	}
-	r.cancel(errTerminated)
-	return nil
 }

@@ -223,7 +223,7 @@ func (x *execution) execute(ctx context.Context) (Answer, error) {
 	case *syntax.Explain:
 		return x.explain(ctx, tree)
 	case *syntax.Control:
-		return x.control(shard.ClientOf(ctx), tree)
+		return x.control(ctx, tree)
 	case *syntax.AlterQuery:
 		return x.changeOwner(shard.ClientOf(ctx), tree)
 	case *syntax.Flush:

@@ -24,12 +24,7 @@ func (x *execution) show(ctx context.Context, tree *syntax.Show) (Answer, error)
 		list.Relations = x.describeRelations(ctx, d, chosen, tree.Extended)
 		return list, nil
 	case "QUERIES":
-		queries := x.engine.describeQueries(ctx, x.visibleQueries(d), tree.Extended)
-		for _, r := range x.clientQueries() {
-			if r.info.Plan != nil {
-				queries = append(queries, r.describe(tree.Extended))
-			}
-		}
+		queries := append(x.engine.describeQueries(ctx, x.visibleQueries(d), tree.Extended), x.clientQueries(ctx, tree.Extended)...)
 		slices.SortFunc(queries, func(a, b *Query) int { return cmp.Compare(a.ID, b.ID) })
 		return &QueryList{Extended: tree.Extended, Queries: queries}, nil
 	case "TOPICS":
@@ -148,14 +143,15 @@ func describeFunction(tree *syntax.DescribeFunction) (Answer, error) {
 
 func (x *execution) explain(ctx context.Context, tree *syntax.Explain) (Answer, error) {
 	if tree.Statement == nil {
-		if r := x.clientQuery(tree.ID.Text); r != nil && r.info.Plan != nil {
-			return r.describe(true), nil
+		q, unknown := x.visibleQuery(x.engine.definitions(x.tenant), tree.ID)
+		if unknown == nil {
+			return x.engine.describeQueries(ctx, []*storedQuery{q}, true)[0], nil
 		}
-		q, err := x.visibleQuery(x.engine.definitions(x.tenant), tree.ID)
-		if err != nil {
-			return nil, err
+		running, err := x.clientQuery(ctx, tree.ID.Text, false)
+		if running == nil || running.Plan == nil {
+			return nil, cmp.Or(err, unknown)
 		}
-		return x.engine.describeQueries(ctx, []*storedQuery{q}, true)[0], nil
+		return running, nil
 	}
 	statement := Statement{Text: syntax.Format(tree.Statement), Tree: tree.Statement}
 	planned, _, err := x.plan(ctx, statement)

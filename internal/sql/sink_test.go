@@ -1,12 +1,16 @@
 package sql
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -200,13 +204,59 @@ func TestEveryRecordOfATablesTopicIsChecked(t *testing.T) {
 	n.putIn("SUMS", home, 1, keyOfOther, []byte("1"))
 	n.putBatch("SUMS", home, usual)
 	n.refuses(create, Invalid, "so old rows could hide new ones")
+}
 
-	check(t, n.engine.deleteLog(nil, n.topic("SUMS")))
+func TestATableCanReuseALargeTopic(t *testing.T) {
+	const create = "CREATE TABLE sums AS SELECT page, SUM(n) AS total FROM clicks GROUP BY page"
+	n := startNode(t, plentyOfMemory)
+	n.run(fmt.Sprintf(declareClicks, 2))
 	n.createTopic("SUMS") // not compacted, so that it keeps its size
 	check(t, n.growTopic("SUMS", 2))
-	value := make([]byte, 512<<10)
-	for range checkedSinkBytes / len(value) {
+	home, value := int(murmur.Sum([]byte("a"))%2), make([]byte, 512<<10)
+	for range 260 {
 		n.putIn("SUMS", home, n.engine.now(), "a", value)
 	}
-	n.refuses(create, Invalid, "holds more than 128 MiB")
+	n.run(create + "; DROP TABLE sums")
+	n.putIn("SUMS", 1-home, n.engine.now(), "a", nil)
+	n.refuses(create, Invalid, "so old rows could hide new ones")
+}
+
+// watchedClock calls a function when a timer is first set.
+type watchedClock struct {
+	clock.Clock
+	first func()
+}
+
+func (c watchedClock) AfterFunc(d time.Duration, f func()) clock.Timer {
+	c.first()
+	return c.Clock.AfterFunc(d, f)
+}
+
+// interrupted returns a client of another engine. Its first CREATE TABLE ... AS calls interrupt when it
+// begins to read its topic.
+func (n *node) interrupted(interrupt func(*client)) *client {
+	c, o := &client{t: n.t}, n.engine.opts
+	o.Clock = watchedClock{o.Clock, sync.OnceFunc(func() { interrupt(&client{c.engine.NewSession(n.who, ""), n.t}) })}
+	c.Session = New(o).NewSession(n.who, "")
+	n.t.Cleanup(c.engine.Close)
+	return c
+}
+
+func TestWhatHappensWhileATablesTopicIsChecked(t *testing.T) {
+	const create = "CREATE TABLE sums AS SELECT page, SUM(n) AS total FROM clicks GROUP BY page"
+	n := startNode(t, plentyOfMemory)
+	n.run(fmt.Sprintf(declareClicks, 2) + ";" + create)
+	for i := range 12 {
+		n.put("clicks", n.engine.now(), fmt.Sprint("k", i, "=1"))
+	}
+	n.run("FLUSH; DROP TABLE sums")
+
+	n.interrupted(func(other *client) { other.run("CREATE TYPE meanwhile AS INT") }).run(create + "; DROP TABLE sums; DROP TYPE meanwhile")
+
+	ctx, disconnect := context.WithCancel(t.Context())
+	_, err := n.interrupted(func(*client) { disconnect() }).Run(ctx, create)
+	n.wantError("after a disconnect", err, Unavailable, "checking the keys")
+
+	n.interrupted(func(*client) { check(t, n.growTopic("SUMS", 3)) }).refuses(create, Invalid, "so old rows could hide new ones")
+	equal(t, answer[QueryList](n.client, "SHOW QUERIES").Queries, "[]")
 }

@@ -171,3 +171,34 @@ func TestUpgradeMustBeFinalForSQL(t *testing.T) {
 		t.Errorf("after the upgrade, the query wrote %v, %v", rows, err)
 	}
 }
+
+func TestClientsQueriesAreSeenAndTerminatedAtAnyNode(t *testing.T) {
+	servers := three(t, fewShards...)
+	execute(t, servers[1], "CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=1);")
+	const push = "SELECT n FROM s EMIT CHANGES;"
+	ended := make(chan error)
+	go func() {
+		_, err := servers[1].SQL().Rows(push)
+		ended <- err
+	}()
+	var id string
+	eventually(t, "another node lists the query", func() bool {
+		answers, err := servers[2].SQL().Execute("SHOW QUERIES EXTENDED;")
+		check(t, err)
+		for _, q := range answers[0].QueryDescriptions {
+			if id = q.ID; q.QueryType != "PUSH" || len(q.Fields) != 1 || q.Status == nil || !strings.HasPrefix(push, q.StatementText) {
+				t.Errorf("the query is described as %+v", q)
+			}
+		}
+		return id != ""
+	})
+	execute(t, servers[3], "EXPLAIN "+id+"; TERMINATE "+id+";")
+	check(t, <-ended)
+	if _, err := servers[3].SQL().Execute("TERMINATE " + id + ";"); err == nil || !strings.Contains(err.Error(), "there is no query") {
+		t.Errorf("the second TERMINATE ends with %v", err)
+	}
+	servers[1].Kill()
+	if _, err := servers[3].SQL().Execute("TERMINATE " + id + ";"); err == nil || !strings.Contains(err.Error(), "node 1, which does not answer") {
+		t.Errorf("without the client's node, TERMINATE ends with %v", err)
+	}
+}

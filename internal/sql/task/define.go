@@ -60,7 +60,7 @@ func Replace(b *broker.Broker, j *job.Job, q Query) (*jobstate.Replace, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Spec{Query: q, SinkOwners: old.SinkOwners}
+	s := &Spec{Query: q, SinkOwners: old.SinkOwners, SinkShards: old.SinkShards}
 	if _, err := s.resolve(b, j.Tenant); err != nil {
 		return nil, err
 	}
@@ -106,9 +106,10 @@ func (s *Spec) resolve(b *broker.Broker, tenant string) (topics map[record.Topic
 	return topics, err
 }
 
-// firstTasks sets SinkOwners, and returns the tasks with which the job is created.
+// firstTasks sets SinkOwners and SinkShards, and returns the tasks with which the job is created.
 func (s *Spec) firstTasks(topics map[record.TopicID]*shard.Topic) (tasks []job.TaskDefinition, err error) {
 	var homes []record.ShardID
+	s.SinkShards = countKinesisShards(topics[s.Sink])
 	for _, p := range topics[s.Sink].Partitions {
 		if !slices.Contains(homes, p.Shard()) {
 			homes = append(homes, p.Shard())

@@ -1,6 +1,8 @@
 package task
 
 import (
+	"fmt"
+
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/awskey"
@@ -47,9 +49,36 @@ func PartitionOf(t *shard.Topic, s *plan.Sink, key []byte) int {
 	return int(murmur.Sum(key) % uint32(len(t.Partitions)))
 }
 
+// SamePartitions reports whether two views are of one topic, and PartitionOf is the same for both.
+func SamePartitions(a, b *shard.Topic) bool {
+	return a.ID == b.ID && len(a.Partitions) == len(b.Partitions) && countKinesisShards(a) == countKinesisShards(b)
+}
+
+// countKinesisShards returns how many Kinesis shards a Kinesis stream has ever had, and 0 for any other topic.
+func countKinesisShards(t *shard.Topic) (count int32) {
+	if isKinesis(t) {
+		for _, open := range t.Lineage().Open {
+			count = max(count, open.Number+1)
+		}
+	}
+	return count
+}
+
+// checkSinkShards fails if a table's keys have moved to other Kinesis shards. That is refused while the
+// query exists, but can coincide with its creation.
+func (s *Spec) checkSinkShards(t *shard.Topic) error {
+	if s.Plan.Sink.Table && s.SinkShards != 0 && s.SinkShards != countKinesisShards(t) {
+		return fmt.Errorf("the shards of %q changed while the query was created, so old rows could hide new ones: drop the table, and create it again", t.Name)
+	}
+	return nil
+}
+
 // connectSink opens the sink's partitions.
 func (e *environment) connectSink(c *exec.Config) error {
 	t, err := e.topic(e.spec.Sink)
+	if err == nil {
+		err = e.spec.checkSinkShards(t)
+	}
 	if err != nil {
 		return err
 	}
@@ -86,6 +115,9 @@ func (e *environment) refreshSink(now int64) error {
 	}
 	if e.sink.topic, e.sink.oldestKept = t, OldestKept(t, now); len(t.Partitions) != len(old.Partitions) || (t.Resharded == nil) != (old.Resharded == nil) {
 		return job.ErrReopen
+	}
+	if t != old {
+		return e.spec.checkSinkShards(t)
 	}
 	return nil
 }

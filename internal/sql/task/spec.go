@@ -42,8 +42,11 @@ type Spec struct {
 	// DeadLetters is 0 if the query has no dead-letter topic.
 	DeadLetters record.TopicID `json:"deadLetters,omitempty"`
 	// SinkOwners has, for each partition that the sink had at first, the index of the tasks that are
-	// in its shard, among those of a stage behind an exchange.
+	// in its shard, among those of a stage behind an exchange. A table is written only to those partitions.
 	SinkOwners []int `json:"sinkOwners"`
+	// SinkShards is the number of Kinesis shards that the sink had ever had when the query was defined. It
+	// is 0 unless the sink was a Kinesis stream.
+	SinkShards int32 `json:"sinkShards,omitempty"`
 }
 
 // Decode reads Job.Spec. It refuses a plan of a later version.

@@ -166,5 +166,5 @@ func closeQuery(c *call) error {
 	if request.QueryID == "" {
 		return failure(http.StatusBadRequest, `the request needs the field "queryId"`)
 	}
-	return c.session(nil, nil).CloseQuery(request.QueryID)
+	return c.session(nil, nil).CloseQuery(c.Context(), request.QueryID)
 }

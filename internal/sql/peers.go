@@ -1,0 +1,134 @@
+package sql
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+)
+
+// Peers carries requests to the engines of the other nodes. An answer is empty if the node does not give one.
+type Peers interface {
+	Handle(service string, handler func(request []byte) (answer []byte))
+	Ask(ctx context.Context, node record.NodeID, service string, request []byte) []byte
+	// AskAll returns the answers of the other nodes that are not empty.
+	AskAll(ctx context.Context, service string, request []byte) [][]byte
+}
+
+// serviceClientQueries takes a clientRequest, and answers with a []*Query. Both are JSON.
+const serviceClientQueries = "sql.client-queries"
+
+// clientQueryPrefix begins the id of a client's query. The number of the client's node follows.
+const clientQueryPrefix = "TRANSIENT_"
+
+// clientRequest selects among the queries and PRINT statements that the clients of a node wait for.
+type clientRequest struct {
+	Tenant string
+	// The text of a query may contain values, so only an administrator sees those of other users. The
+	// asking node has checked who that is.
+	User  string
+	Admin bool
+	// ID is "" for all queries, without the PRINT statements.
+	ID                    string
+	WithStatus, Terminate bool
+}
+
+func (c *caller) newClientRequest(id string) clientRequest {
+	return clientRequest{Tenant: c.tenant, User: c.who.Name, Admin: c.authorizeAdmin() == nil, ID: id}
+}
+
+// perform describes the selected queries of this node, and terminates them if the request says so.
+func (e *Engine) perform(request clientRequest) (found []*Query) {
+	for _, r := range e.clients.list() {
+		switch {
+		case r.tenant != request.Tenant || r.ctx.Err() != nil:
+		case !request.Admin && (request.User == "" || request.User != r.who.Name):
+		case request.ID == "" && r.info.Plan != nil, strings.EqualFold(r.info.ID, request.ID):
+			if found = append(found, r.describe(request.WithStatus)); request.Terminate {
+				r.cancel(errTerminated)
+			}
+		}
+	}
+	return found
+}
+
+// servePeer answers another node's clientRequest.
+func (e *Engine) servePeer(text []byte) []byte {
+	var request clientRequest
+	if json.Unmarshal(text, &request) != nil {
+		return nil
+	}
+	all, size := []json.RawMessage{}, 0
+	for _, q := range e.perform(request) {
+		if q.Plan != nil {
+			q.Plan = &plan.Plan{Mode: q.Plan.Mode}
+		}
+		described, _ := json.Marshal(q) // plain structs always encode
+		if size += len(described); size > maxPeerAnswerBytes && len(all) > 0 {
+			break
+		}
+		all = append(all, described)
+	}
+	answer, _ := json.Marshal(all)
+	return answer
+}
+
+// clientQueries describes the queries that the principal may see, of all nodes that answer.
+func (c *caller) clientQueries(ctx context.Context, withStatus bool) []*Query {
+	e, request := c.engine, c.newClientRequest("")
+	request.WithStatus = withStatus
+	all := e.perform(request)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer e.opts.Clock.AfterFunc(peerTimeout, cancel).Stop()
+	text, _ := json.Marshal(request) // strings always encode
+	for _, answer := range e.opts.Peers.AskAll(ctx, serviceClientQueries, text) {
+		var theirs []*Query
+		if err := json.Unmarshal(answer, &theirs); err != nil {
+			e.opts.Logger.Warn("cannot read the SQL queries of another node's clients", "error", err)
+			continue
+		}
+		all = append(all, theirs...)
+	}
+	return all
+}
+
+// clientQuery describes a client's query or PRINT at any node, and may terminate it. It returns nil if the
+// principal may see none with the id.
+func (c *caller) clientQuery(ctx context.Context, id string, terminate bool) (*Query, error) {
+	var node record.NodeID
+	if _, err := fmt.Sscanf(strings.ToUpper(id), clientQueryPrefix+"%d_", &node); err != nil {
+		return nil, nil //nolint:nilerr // the id is not that of a client's query
+	}
+	e, request := c.engine, c.newClientRequest(id)
+	request.WithStatus, request.Terminate = true, terminate
+	found := e.perform(request)
+	if node != e.broker.NodeID() && slices.ContainsFunc(e.broker.Nodes(), func(n broker.Node) bool { return n.ID == node }) {
+		text, _ := json.Marshal(request) // strings always encode
+		if json.Unmarshal(e.opts.Peers.Ask(ctx, node, serviceClientQueries, text), &found) != nil {
+			return nil, errorf(Unavailable, nil, "the query %.100q belongs to a client of node %d, which does not answer: try again", id, node)
+		}
+	}
+	if len(found) == 0 {
+		return nil, nil
+	}
+	return found[0], nil
+}
+
+// CloseQuery ends a query or a PRINT that a client of any node waits for. The principal must be the one
+// that started it, or an administrator.
+func (s *Session) CloseQuery(ctx context.Context, id string) error {
+	if err := s.enter(); err != nil {
+		return asError(err, "")
+	}
+	q, err := s.clientQuery(ctx, id, true)
+	if q == nil && err == nil {
+		return errorf(NotFound, nil, "no query %.100q runs for %s", id, s.who)
+	}
+	return err
+}
