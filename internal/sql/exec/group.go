@@ -50,10 +50,11 @@ func newAggregation(c *taskContext, step *plan.Step, position []byte) (operator,
 		}
 		g.calls = append(g.calls, bound)
 	}
-	c.functions.Sequence, _ = binary.Varint(position)
+	var n int
+	c.functions.Sequence, n = binary.Varint(position)
 	switch w := g.step.Window; {
 	case w == nil:
-		return newGroupBy(g), nil
+		return newGroupBy(g, position[max(n, 0):]), nil
 	case w.Advance == 0:
 		return newSessions(g), nil
 	default:

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -14,6 +15,7 @@ const (
 	closingSpace
 	sessionsSpace
 	timersSpace
+	pastGroupsSpace
 )
 
 // groupBy is an aggregation without windows, of a stream or a table.
@@ -22,12 +24,21 @@ type groupBy struct {
 	groups   *store.Space
 	distinct *store.Space // the number of rows by call, group key and arguments
 	ended    bool         // the input has ended
+	past     *timelines   // nil without plan.Aggregate.Corrections
 
 	groupKey, distinctKey []byte
 }
 
-func newGroupBy(g *group) *groupBy {
-	return &groupBy{group: g, groups: g.c.state.Space(groupsSpace), distinct: g.c.state.Space(distinctSpace)}
+func newGroupBy(g *group, position []byte) *groupBy {
+	o := &groupBy{group: g, groups: g.c.state.Space(groupsSpace), distinct: g.c.state.Space(distinctSpace)}
+	if g.step.Corrections {
+		o.past, _ = newTimelines(g.c, pastGroupsSpace, position)
+	}
+	return o
+}
+
+func (o *groupBy) appendPosition(dst []byte) []byte {
+	return o.past.appendPosition(o.group.appendPosition(dst))
 }
 
 func (o *groupBy) process(_ int, b *batch) (taken int, err error) {
@@ -62,24 +73,39 @@ func (o *groupBy) process(_ int, b *batch) (taken int, err error) {
 // update retracts one row from a group and adds another, and emits the group. A negative number
 // stands for no row.
 func (o *groupBy) update(b *batch, retracted, added int) {
-	row := max(retracted, added)
-	o.groupKey = b.key[row]
-	before, found := o.groups.Get(o.groupKey)
-	if !found && added < 0 {
-		return
+	o.groupKey = b.key[max(retracted, added)]
+	before, time := storedRow(o.groups, o.groupKey), int64(0)
+	if o.past != nil {
+		before = bytes.Clone(before)
+		if time = o.correct(b, retracted, added, before); time == noTime {
+			return
+		}
+	}
+	if after := o.change(b, retracted, added, before, time); after != nil {
+		o.groups.Put(o.groupKey, after)
+	}
+}
+
+// change does the work of update on a stored group or nil, whose timestamp it raises to at least time.
+// It returns the group to store, or nil.
+func (o *groupBy) change(b *batch, retracted, added int, before []byte, time int64) (after []byte) {
+	if before == nil && added < 0 {
+		return nil
 	}
 	o.load(before)
-	if found && retracted >= 0 {
+	o.time = max(o.time, time)
+	if before != nil && retracted >= 0 {
 		o.apply(b, retracted, -1, o)
 	}
 	if added >= 0 {
 		o.apply(b, added, +1, o)
 	}
-	if after, ok := o.encode(); ok {
+	after, ok := o.encode()
+	if ok {
 		o.setKey(o.groupKey)
-		o.emitPut(before, b.headers[row])
-		o.groups.Put(o.groupKey, after)
+		o.emitPut(before, b.headers[max(retracted, added)])
 	}
+	return after
 }
 
 func (o *groupBy) see(call int, args []byte, change int) bool {

@@ -70,7 +70,7 @@ func newInboxes(c *taskContext) (*inboxes, error) {
 		s.all = append(s.all, &inbox{cursor: cursor{Input: c.env.Input(i)}, number: i, sender: sender, side: side, mark: unheard()})
 		s.all[i].timeless = side == 1 && c.stage.Join != nil && c.stage.Join.Kind == plan.StreamTable
 	}
-	if j := c.stage.Join; j != nil && (j.Kind == plan.StreamStream || j.Kind == plan.StreamTable) || latestOf(c.stage) != nil && feedsLookups(c.plan, c.config.ID.Stage) {
+	if merges(c.plan, c.config.ID.Stage) {
 		s.merge = newMerge(c, s.all)
 	}
 	if s.merge != nil && !c.bounded() {

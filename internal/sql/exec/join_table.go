@@ -16,7 +16,9 @@ type lookupJoin struct {
 	immediate
 	table *store.Space
 	// versions stays empty with plan.Settings.TableFirst, which asks for the current rows.
-	versions rowVersions
+	versions *rowVersions
+	// past is nil without plan.Join.Corrections, and otherwise has the versions.
+	past *timelines
 	// misses holds, in missSlots slots, the hash of a key that was missed, how often, and the highest
 	// timestamp of those rows. It serves only the counter JoinRowNewer, which tells users that they
 	// need polylog.join.table.first. A key displaces another that has the same slot.
@@ -29,10 +31,22 @@ const missSlots = 1 << 14
 
 func newLookupJoin(j *joiner, position []byte) *lookupJoin {
 	state := j.c.state
-	return &lookupJoin{joiner: j, table: state.Space(rightSide), versions: newRowVersions(state, position), misses: state.Space(leftSide)}
+	o := &lookupJoin{joiner: j, table: state.Space(rightSide), misses: state.Space(leftSide)}
+	if j.Corrections {
+		o.past, _ = newTimelines(j.c, versionsSpace, position)
+		o.versions = &o.past.rowVersions
+	} else {
+		o.versions = new(newRowVersions(state, position))
+	}
+	return o
 }
 
-func (o *lookupJoin) appendPosition(dst []byte) []byte { return o.versions.appendPosition(dst) }
+func (o *lookupJoin) appendPosition(dst []byte) []byte {
+	if o.past != nil {
+		return o.past.appendPosition(dst)
+	}
+	return o.versions.appendPosition(dst)
+}
 
 func (o *lookupJoin) process(side int, b *batch) (taken int, err error) {
 	if side == rightSide {
@@ -52,6 +66,14 @@ func (j *joiner) keep(table *store.Space, b *batch, row int) {
 	} else {
 		table.Delete(b.key[row])
 	}
+}
+
+// changedRow returns the row that a change gives its key, as encodeRow does, or nil for a delete.
+func (j *joiner) changedRow(b *batch, row int) []byte {
+	if b.kind[row] != rowPut {
+		return nil
+	}
+	return j.encodeRow(b, row, b.columns[j.Keys:])
 }
 
 // match returns a table's stored row for the result's key, whose encoding is key, or nil.
@@ -97,7 +119,7 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 // about the key, it returns the oldest row that is known.
 func (o *lookupJoin) rowAt(key []byte, time int64) []byte {
 	current := o.match(o.table, key)
-	if since, _ := cutTime(current); current != nil && since <= time || o.hasNullKey() {
+	if since, _ := cutTime(current); current != nil && since <= time && o.past == nil || o.hasNullKey() {
 		return current
 	}
 	row, undone := o.versions.rowAt(key, current, time)
@@ -135,7 +157,11 @@ func (o *lookupJoin) change(b *batch, row int) {
 			return
 		}
 	}
-	if !o.c.plan.Settings.TableFirst {
+	if o.past != nil {
+		if !o.correct(b, row) {
+			return
+		}
+	} else if !o.c.plan.Settings.TableFirst {
 		change.row = storedRow(o.table, change.key)
 		o.versions.add(change, b.kind[row] != rowPut)
 	}
@@ -151,11 +177,7 @@ func (o *lookupJoin) change(b *batch, row int) {
 
 // insert handles a change that was read after a later one of its key from another partition.
 func (o *lookupJoin) insert(change rowVersion, b *batch, row int) {
-	var changed []byte
-	if b.kind[row] == rowPut {
-		changed = o.encodeRow(b, row, b.columns[o.Keys:])
-	}
-	if !o.versions.insert(change, changed, storedRow(o.table, change.key)) {
+	if !o.versions.insert(change, o.changedRow(b, row), storedRow(o.table, change.key)) {
 		o.c.count(Late)
 	}
 }
@@ -165,10 +187,22 @@ type tableJoin struct {
 	*joiner
 	immediate
 	tables [2]*store.Space
+	// past has nils without plan.Join.Corrections.
+	past [2]*timelines
 }
 
-func newTableJoin(j *joiner) *tableJoin {
-	return &tableJoin{joiner: j, tables: [2]*store.Space{j.c.state.Space(leftSide), j.c.state.Space(rightSide)}}
+func newTableJoin(j *joiner, position []byte) *tableJoin {
+	o := &tableJoin{joiner: j}
+	for side := range o.tables {
+		if o.tables[side] = j.c.state.Space(side); j.Corrections {
+			o.past[side], position = newTimelines(j.c, pastRowsSpace+2*side, position)
+		}
+	}
+	return o
+}
+
+func (o *tableJoin) appendPosition(dst []byte) []byte {
+	return o.past[rightSide].appendPosition(o.past[leftSide].appendPosition(dst))
 }
 
 func (o *tableJoin) process(side int, b *batch) (taken int, err error) {
@@ -181,24 +215,42 @@ func (o *tableJoin) hasResult(side int, own, other bool) bool {
 }
 
 func (o *tableJoin) change(side int, b *batch, row int) {
-	o.setRow(side, b, row)
-	other := o.match(o.tables[1-side], b.key[row])
-	before := storedRow(o.tables[side], b.key[row])
-	time := max(b.time[row], decodeRow(o.sides[1-side], other))
-	isPut, hadResult := b.kind[row] == rowPut, o.hasResult(side, before != nil, other != nil)
+	time := b.time[row]
+	if o.Corrections {
+		if time = o.correct(side, b, row); time == noTime {
+			return
+		}
+	}
+	o.emitChange(side, b, row, storedRow(o.tables[side], b.key[row]), storedRow(o.tables[1-side], b.key[row]), time, 0)
+	o.keep(o.tables[side], b, row)
+}
+
+// emitChange emits the result of a change on one side, given the stored rows of that side and of the other.
+// until is the end of a correction, or 0.
+func (o *tableJoin) emitChange(side int, b *batch, row int, before, other []byte, time, until int64) {
+	if o.setRow(side, b, row); o.hasNullKey() {
+		other = nil
+	}
+	time = max(time, decodeRow(o.sides[1-side], other))
+	emit := func(kind rowKind) {
+		if o.Corrections {
+			o.result[o.Keys] = types.Value{Int: until}
+		}
+		o.c.emit(kind, time, b.headers[row], o.result)
+	}
+	isPut, hadResult := b.kind[row] == rowPut, o.hasResult(side, len(before) > 0, len(other) > 0)
 	if hadResult && o.Previous {
 		decodeRow(o.sides[side], before)
-		o.c.emit(rowPrevious, time, b.headers[row], o.result)
+		emit(rowPrevious)
 		o.setRow(side, b, row)
 	}
 	if !isPut {
 		o.pad(side)
 	}
-	if o.hasResult(side, isPut, other != nil) {
-		o.c.emit(rowPut, time, b.headers[row], o.result)
+	if o.hasResult(side, isPut, len(other) > 0) {
+		emit(rowPut)
 	} else if hadResult {
 		o.pad(1 - side)
-		o.c.emit(rowDelete, time, b.headers[row], o.result)
+		emit(rowDelete)
 	}
-	o.keep(o.tables[side], b, row)
 }

@@ -30,6 +30,8 @@ type rowVersions struct {
 	queue, latest *store.Space
 	// The queue holds the numbers from first up to end. Numbers start at 1, so that 0 means none.
 	first, end uint64
+	// forgotten is the latest end of a version that was removed. Only timelines stores it.
+	forgotten int64
 
 	number, value []byte // buffers
 }
@@ -174,7 +176,7 @@ func (v *rowVersions) forget(before int64) {
 			v.latest.Delete(oldest.key)
 		}
 		v.queue.Delete(v.keyOf(v.first))
-		v.first++
+		v.first, v.forgotten = v.first+1, max(v.forgotten, oldest.until)
 	}
 }
 

@@ -23,6 +23,8 @@ const (
 	maxVersionAge    = time.Hour
 	maxVersions      = 100_000
 	maxVersionsOfKey = 1000
+	// maxCorrectedVersions bounds the versions of a key that one correction concerns, and those after them.
+	maxCorrectedVersions = 100
 	// tombstoneAge is how long a query remembers a deleted key of a table whose keys cannot move, in case
 	// partitions are added. It is the default of delete.retention.ms.
 	tombstoneAge = 24 * time.Hour

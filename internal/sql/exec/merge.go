@@ -60,8 +60,20 @@ func newMerge(c *taskContext, all []*inbox) *merge {
 	return m
 }
 
-// feedsLookups reports whether a stage's rows reach a stream-table join. The join relies on getting
-// the changes of a table's partitions in the order of their timestamps.
+// merges reports whether a stage takes its rows in the order of their timestamps. A join with a stream does,
+// and so do the stages that compute its table, because the join looks up the table's past rows.
+func merges(p *plan.Plan, stage int) bool {
+	s := p.Stages[stage]
+	switch {
+	case s.Join != nil && (s.Join.Kind == plan.StreamStream || s.Join.Kind == plan.StreamTable):
+		return true
+	case latestOf(s) != nil:
+		return feedsLookups(p, stage)
+	}
+	return sendsTable(s) && s.Window() == nil && !p.Settings.TableFirst && feedsLookups(p, stage)
+}
+
+// feedsLookups reports whether a stage's rows reach a stream-table join.
 func feedsLookups(p *plan.Plan, stage int) bool {
 	for i, s := range p.Stages {
 		if slices.Contains(s.Inputs, stage) {

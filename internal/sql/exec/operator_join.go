@@ -20,6 +20,7 @@ const (
 const (
 	unfinishedSpace = 2
 	unmatchedSpace  = 3
+	pastRowsSpace   = 2 // and the next three
 )
 
 // newJoinOperator returns the operator of c.stage.Join.
@@ -31,7 +32,7 @@ func newJoinOperator(c *taskContext, position []byte) (operator, error) {
 	case plan.StreamTable:
 		return newLookupJoin(j, position), nil
 	case plan.TableTable:
-		return newTableJoin(j), nil
+		return newTableJoin(j, position), nil
 	case plan.ForeignKey:
 		return newForeignKeyJoin(j, position), nil
 	}

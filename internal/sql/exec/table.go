@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -30,6 +31,7 @@ const (
 	keysSpace = iota
 	tombstonesSpace
 	supersededSpace
+	pastRecordsSpace
 )
 
 // The values of lastRecord.tombstone that are not numbers in the queue of tombstones.
@@ -60,6 +62,8 @@ type latestRows struct {
 	// changes counts the changes that the task has emitted.
 	changes   int64
 	watermark int64
+	// past is nil without plan.Latest.Corrections.
+	past *timelines
 
 	// records are those of the key that was loaded last.
 	records                      []lastRecord
@@ -73,11 +77,15 @@ func newLatestRows(c *taskContext, step *plan.Step, position []byte) *latestRows
 		number, n := binary.Uvarint(position)
 		numbers[i], position = number, position[max(n, 0):]
 	}
-	return &latestRows{
+	o := &latestRows{
 		c: c, step: step.Latest, first: numbers[0], end: numbers[1], changes: int64(numbers[2]),
 		keys: c.state.Space(keysSpace), superseded: c.state.Space(supersededSpace), tombstones: c.state.Space(tombstonesSpace),
 		result: make([]types.Value, len(step.Columns)),
 	}
+	if o.step.Corrections {
+		o.past, _ = newTimelines(c, pastRecordsSpace, position)
+	}
+	return o
 }
 
 // latestOf returns the stage's first step if that is a plan.Latest, or nil.
@@ -89,7 +97,7 @@ func latestOf(s *plan.Stage) *plan.Latest {
 }
 
 func (o *latestRows) appendPosition(dst []byte) []byte {
-	return codec.AppendUvarint(codec.AppendUvarint(codec.AppendUvarint(dst, o.first), o.end), uint64(o.changes))
+	return o.past.appendPosition(codec.AppendUvarint(codec.AppendUvarint(codec.AppendUvarint(dst, o.first), o.end), uint64(o.changes)))
 }
 
 func (o *latestRows) advance(watermark int64) { o.watermark = watermark }
@@ -147,14 +155,24 @@ func (o *latestRows) change(b *batch, row int) {
 		o.columns = appendValues(o.columns, b.columns[keys+2:], row)
 	}
 	columns, before := o.load(key), lastRecord{Claim: r.Claim, tombstone: neverForgotten}
-	if len(o.records) > 0 {
+	known := len(o.records) > 0
+	if known {
 		before = o.records[0]
 	}
 	winner := o.compete(r)
+	previousTime, time := b.time[row], winner.time
+	if o.past != nil {
+		var current []byte
+		if columns = bytes.Clone(columns); known {
+			current = before.appendTimelineRow(nil, columns)
+		}
+		time = o.correct(b, row, r, current)
+		previousTime = time
+	}
 	wins, moves := winner.Partition == r.Partition, winner.Partition != before.Partition
 	if (wins || moves) && o.step.Previous && before.tombstone == notDeleted {
 		o.setStored(key, before, columns)
-		o.c.emit(rowPrevious, b.time[row], b.headers[row], o.result)
+		o.c.emit(rowPrevious, previousTime, b.headers[row], o.result)
 	}
 	switch {
 	case wins:
@@ -163,14 +181,14 @@ func (o *latestRows) change(b *batch, row int) {
 		}
 		columns = o.columns
 		o.setResult(b, row, false)
-		o.emitChange(winner, b.headers[row])
+		o.emitChange(winner, time, b.headers[row])
 	case moves: // the winner's partition has gone back in time, so another partition's record wins again
 		columns = storedRow(o.superseded, o.keyIn(winner.Partition, key))
 		// A delete keeps the position of the record that caused it: see plan.Latest.
 		if o.setResult(b, row, false); winner.tombstone == notDeleted {
 			o.setStored(key, winner, columns)
 		}
-		o.emitChange(winner, b.headers[row])
+		o.emitChange(winner, time, b.headers[row])
 	}
 	if o.save(key, columns); moves {
 		o.superseded.Delete(o.keyIn(winner.Partition, key))
@@ -182,7 +200,7 @@ func (o *latestRows) change(b *batch, row int) {
 }
 
 // emitChange emits o.result as the key's new row, or as its deletion.
-func (o *latestRows) emitChange(winner lastRecord, headers record.Headers) {
+func (o *latestRows) emitChange(winner lastRecord, time int64, headers record.Headers) {
 	order, kind := o.result[o.step.Keys:], rowPut
 	if o.changes++; o.step.Superseded {
 		order[0].Int, order[1].Int = winner.Time, winner.Partition
@@ -192,10 +210,10 @@ func (o *latestRows) emitChange(winner lastRecord, headers record.Headers) {
 	if winner.tombstone != notDeleted {
 		kind = rowDelete
 	}
-	o.c.emit(kind, winner.time, headers, o.result)
+	o.c.emit(kind, time, headers, o.result)
 }
 
-// setStored sets o.result to a stored record, and leaves the column that Latest.Superseded adds alone.
+// setStored sets o.result to a stored record, and leaves alone a column that the step adds.
 func (o *latestRows) setStored(key []byte, r lastRecord, columns []byte) {
 	keys := o.step.Keys
 	readValues(o.result[:keys], key)
@@ -205,12 +223,12 @@ func (o *latestRows) setStored(key []byte, r lastRecord, columns []byte) {
 
 // supersede handles a record whose key has a later row in another partition.
 func (o *latestRows) supersede(b *batch, row int) {
-	if !o.step.Superseded {
+	if o.step.Superseded {
+		o.setResult(b, row, true)
+		o.c.emit(b.kind[row], b.time[row], b.headers[row], o.result)
+	} else if o.past == nil {
 		o.c.count(Late)
-		return
 	}
-	o.setResult(b, row, true)
-	o.c.emit(b.kind[row], b.time[row], b.headers[row], o.result)
 }
 
 func (o *latestRows) setResult(b *batch, row int, superseded bool) {

@@ -18,18 +18,20 @@ type aggregateOp struct {
 	groups                []form
 	inputKeys             []int
 	keys, bounds, results []int
+	// until is empty, or the id of the column that Aggregate.Corrections describes. It is above the input's other ids.
+	until []int
 	// written are the calls with their arguments as expressions, by which repeated calls are found.
 	written []Call
 }
 
 func (a *aggregateOp) lower(p *planner, _ []int, previous bool) *pipe {
-	args := callColumns(a.Calls)
+	args := append(callColumns(a.Calls), a.until...)
 	l := a.input.lower(p, union(a.inputKeys, args), a.Retract)
 	step := a.Aggregate
 	step.OnSource, step.Previous = l.stage.Source != nil && a.Window != nil, previous && !a.Final
 	l = l.exchange(a.inputKeys, args, a.Retract)
 	step.Calls = l.placeCalls(a.Calls)
-	return l.add(&Step{Aggregate: &step}, slices.Concat(a.keys, a.bounds, a.results))
+	return l.add(&Step{Aggregate: &step}, slices.Concat(a.keys, a.bounds, a.until, a.results))
 }
 
 // hasAggregate reports whether a query calls an aggregate function.

@@ -26,6 +26,19 @@
 // timestamp and headers of the change. So a previous row is always followed at once by a put or a
 // delete, and the two are a pair. Only an exchange separates a pair: see [Exchange.Regroup].
 //
+// # Corrections
+//
+// A stream is joined with the row that a table had at each record's time. If that table is a subquery that
+// groups or joins, a record that is read after later ones changes the subquery's past results. Its steps
+// then emit corrections: a change, with its previous row, that holds from its timestamp up to an end, and
+// leaves the current row alone. The end is a BIGINT column, which is 0 in an ordinary change. The
+// timestamps of a key's ordinary changes never go back.
+//
+//	records of a key, as read    a at 10    c at 30    b at 20, from another partition
+//	rows                         a at 10    c at 30    b instead of a, from 20 up to 30
+//
+// # Columns and storage
+//
 // Pseudo-columns and window bounds are ordinary columns, which exist only if the query uses them.
 //
 // Plans and relations are stored as JSON: see docs/format/sql-plans.md.

@@ -143,7 +143,7 @@ func explainStep(s *Step, in []types.Field) string {
 		return text + when(a.Final, ", final results only") + when(a.IdleTimeout > 0, ", idle timeout "+duration(a.IdleTimeout))
 	case s.Latest != nil:
 		return "take the latest record" + per(s.Latest.Keys) + when(s.Latest.Previous, ", passing previous rows on") +
-			when(s.Latest.Superseded, ", passing superseded records on")
+			when(s.Latest.Superseded, ", passing superseded records on") + when(s.Latest.Corrections, ", correcting past rows")
 	case s.Resolve != nil:
 		return "drop outdated results" + per(s.Resolve.Keys)
 	case s.Rank != nil:

@@ -26,8 +26,9 @@ type joinOp struct {
 	rightFirst, rightEnd int
 	// own is the left table's key and then its row's version, in a foreign-key join.
 	own []int
-	// order is the columns that Join.Superseded describes.
-	order []int
+	// leftOrder and order are the columns of the left and the right side that Join.Superseded or
+	// Join.Corrections describes.
+	leftOrder, order []int
 	// earlier is the join of the same query that gives the left side, or nil.
 	earlier *joinOp
 	// leftWhere and rightWhere are the conditions that have been pushed down to the sides.
@@ -64,8 +65,8 @@ func where(side *computeOp, conditions []*expr.Node) operator {
 }
 
 func (j *joinOp) lower(p *planner, need []int, previous bool) *pipe {
-	left, right := slices.Clone(j.own), slices.Clone(j.order)
-	for _, id := range without(need, slices.Concat(j.keys, j.order)) {
+	left, right := slices.Concat(j.own, j.leftOrder), slices.Clone(j.order)
+	for _, id := range without(need, slices.Concat(j.keys, j.leftOrder, j.order)) {
 		if j.rightFirst <= id && id < j.rightEnd {
 			right = append(right, id)
 		} else if !slices.Contains(j.own, id) {
@@ -200,7 +201,9 @@ func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, r form, o
 	case !b.table:
 		if op.Kind = StreamTable; !b.p.tableFirst() {
 			op.order = b.p.passSuperseded(right.op)
-			op.Superseded = op.order != nil
+			if op.Superseded = op.order != nil; !op.Superseded && correctable(right.op) {
+				op.Corrections, op.order = true, b.p.passCorrections(right.op)
+			}
 		}
 	case onKey:
 		op.Kind = TableTable
@@ -235,6 +238,44 @@ func (p *planner) passSuperseded(table operator) (order []int) {
 		order = []int{op.id(PartRecordTime), op.id(PartPartition), op.superseded[0]}
 	}
 	return order
+}
+
+// correctable reports whether all of a table's steps can emit corrections. A join on a foreign key and a
+// DISTINCT aggregate cannot, because they do not keep the past of their sets.
+func correctable(table operator) bool {
+	switch op := table.(type) {
+	case *computeOp:
+		return correctable(op.input)
+	case *filterOp:
+		return correctable(op.input)
+	case *aggregateOp:
+		return op.Retract && !slices.ContainsFunc(op.Calls, func(c Call) bool { return c.Distinct }) && correctable(op.input)
+	case *joinOp:
+		return op.Kind == TableTable && correctable(op.left) && correctable(op.right)
+	case *sourceOp:
+		return op.relation.Table
+	}
+	return false
+}
+
+// passCorrections makes a correctable table emit corrections, and returns the column with their end.
+func (p *planner) passCorrections(table operator) (until []int) {
+	switch op := table.(type) {
+	case *computeOp:
+		until = p.passCorrections(op.input)
+	case *filterOp:
+		until = p.passCorrections(op.input)
+	case *aggregateOp:
+		op.Corrections, op.until = true, p.passCorrections(op.input)
+		until = op.until
+	case *joinOp:
+		op.Corrections, op.leftOrder, op.order = true, p.passCorrections(op.left), p.passCorrections(op.right)
+		until = op.leftOrder
+	case *sourceOp:
+		op.until = []int{p.newColumn("corrected until", types.BigIntType, true)}
+		until = op.until
+	}
+	return until
 }
 
 // within sets the bounds of a join of two streams.

@@ -100,8 +100,8 @@ type sourceOp struct {
 	reads    []Read
 	// condition is the query's WHERE, if this is its only source.
 	condition *expr.Node
-	// superseded is empty, or the id of the column that Latest.Superseded adds.
-	superseded []int
+	// superseded and until are empty, or the id of the column that Latest.Superseded or Latest.Corrections adds.
+	superseded, until []int
 }
 
 // id returns the id of a pseudo-column, or -1.
@@ -135,10 +135,10 @@ func (s *sourceOp) lower(p *planner, need []int, previous bool) *pipe {
 		// Nothing is computed from previous rows, so all columns are sent, and CREATE OR REPLACE can select others.
 		ids, need = append(ids, s.id(PartTime), s.id(PartOffset)), declared
 	}
-	ids = append(ids, without(need, slices.Concat(ids, s.superseded))...)
+	ids = append(ids, without(need, slices.Concat(ids, s.superseded, s.until))...)
 	sender := s.read(p, union(ids, declared)).send(ids, Exchange{Keys: len(keys)})
-	latest := &Latest{Keys: len(keys), Derived: s.relation.Derived, Previous: previous, Superseded: len(s.superseded) > 0}
-	return p.newPipe(&Stage{Inputs: []int{sender}}, ids).add(&Step{Latest: latest}, slices.Concat(ids, s.superseded))
+	latest := &Latest{Keys: len(keys), Derived: s.relation.Derived, Previous: previous, Superseded: len(s.superseded) > 0, Corrections: len(s.until) > 0}
+	return p.newPipe(&Stage{Inputs: []int{sender}}, ids).add(&Step{Latest: latest}, slices.Concat(ids, s.superseded, s.until))
 }
 
 // read returns the stage that decodes the columns need.

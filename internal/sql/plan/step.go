@@ -88,6 +88,9 @@ type Latest struct {
 	// BOOLEAN that is true in those rows. Every row then has its own record's timestamp and partition.
 	// Previous is not set.
 	Superseded bool `json:"superseded,omitempty"`
+	// Corrections emits corrections (see the package comment), whose end is a last column that it adds.
+	// Superseded is not set.
+	Corrections bool `json:"corrections,omitempty"`
 }
 
 // Window divides time. Tumbling and hopping windows are [start, start + Size), where start is a
@@ -135,6 +138,9 @@ type Aggregate struct {
 	IdleTimeout int64 `json:"idleTimeout,omitempty"`
 	// Previous emits the group's previous result, if it had one, before each put and delete.
 	Previous bool `json:"previous,omitempty"`
+	// Corrections takes and emits corrections. Their end is the input's last column, and is a column of
+	// the result after the key. Retract is set, and no call is Distinct.
+	Corrections bool `json:"corrections,omitempty"`
 }
 
 // JoinKind says what a join's inputs are.
@@ -191,6 +197,9 @@ type Join struct {
 	// timestamp, the partition, and whether the row is superseded. A superseded row does not change the
 	// current row, but takes its place among the replaced ones.
 	Superseded bool `json:"superseded,omitempty"`
+	// Corrections means that each table has corrections, whose end is its first column after the key.
+	// TableTable emits corrections too, with their end in the left side's column.
+	Corrections bool `json:"corrections,omitempty"`
 	// LeftKeys is that of ForeignKey.
 	LeftKeys int `json:"leftKeys,omitempty"`
 	// Previous makes a TableTable join emit the key's previous result, if it had one, before each change.
