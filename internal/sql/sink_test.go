@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 const declareClicks = `CREATE STREAM clicks (page STRING KEY, n BIGINT)
@@ -259,4 +261,32 @@ func TestWhatHappensWhileATablesTopicIsChecked(t *testing.T) {
 
 	n.interrupted(func(*client) { check(t, n.growTopic("SUMS", 3)) }).refuses(create, Invalid, "so old rows could hide new ones")
 	equal(t, answer[QueryList](n.client, "SHOW QUERIES").Queries, "[]")
+}
+
+// The changes are let through, as if they had passed the guard just before the queries were created.
+func TestPartitionsThatChangeAsAQueryStartsMoveNoKey(t *testing.T) {
+	const query = " AS SELECT page, SUM(n) AS total FROM clicks GROUP BY page"
+	n := startNode(t, plentyOfMemory)
+	n.broker.Metadata.GuardPartitions(func(*shard.Topic, bool) error { return nil })
+	n.run(fmt.Sprintf(declareClicks, 2) + "; CREATE TABLE sums" + query)
+	check(t, n.growTopic("SUMS", 3))
+	for i := range 12 {
+		n.put("clicks", n.engine.now(), fmt.Sprint("k", i, "=1"))
+	}
+	n.run("FLUSH")
+	equal(t, n.topic("SUMS").Partitions[2].HighWatermark(), "0")
+
+	scale := func(shards int) {
+		stream := n.topic("SHARDED")
+		command := &topic.Reshard{UUID: stream.UUID, Next: stream.Lineage().Next(), Steps: stream.Lineage().Scale(shards)}
+		n.await(func(done func(error)) {
+			n.broker.Metadata.Reshard(nil, command, func(_ *shard.Topic, err error) { done(err) })
+		})
+	}
+	n.createTopic("SHARDED")
+	scale(2)
+	n.run("CREATE TABLE sharded" + query + "; FLUSH")
+	scale(3)
+	n.put("clicks", n.engine.now(), "k0=1")
+	n.refuses("FLUSH", Invalid, "changed while the query was created")
 }

@@ -170,3 +170,41 @@ func TestJoinedSubqueriesReadTheirTablesInOrder(t *testing.T) {
 		}
 	}
 }
+
+// Each key stays in one partition, where its timestamps go back and forth.
+func TestJoinedSubqueriesWithTimestampsInAnyOrder(t *testing.T) {
+	for _, subquery := range correctedSubqueries {
+		for seed := range uint64(8) {
+			random, tuning := rand.New(rand.NewPCG(seed, 10)), joinTunings(seed)[seed%4]
+			s := newSubqueryTest(t, subquery, tuning, random)
+			for _, topic := range []string{"l", "r"} {
+				var partitions [3][]joinRow
+				for _, row := range slices.Concat(s.partitions[topic][:]...) {
+					p := int(row.id[1]) % len(partitions)
+					row.time = random.Int64N(subqueryTimes)
+					partitions[p] = append(partitions[p], row)
+				}
+				s.partitions[topic] = &partitions
+			}
+			s.writeTables(random)
+			s.ask(tuning)
+		}
+	}
+}
+
+// The subquery's second row has more than the 16 MiB that a stream's row may have in an exchange.
+func TestLargeRowsOfATableReachTheNextStage(t *testing.T) {
+	s := joinSandbox(t, Tuning{}, 1)
+	execute(t, s, `CREATE TABLE j AS SELECT x.id, LEN(a) + LEN(b) + LEN(c) AS size
+		FROM (SELECT id, LPAD('', n, 'a') AS a, LPAD('', n, 'b') AS b, LPAD('', n, 'c') AS c
+			FROM (SELECT id, SUM(CAST(v AS INT)) AS n FROM ls GROUP BY id)) x JOIN rt ON x.id = rt.id;`)
+	for _, row := range []joinRow{{topic: "r", id: "k", value: "r"}, {topic: "l", id: "k", value: "1"}, {topic: "l", id: "k", value: "5999999"}} {
+		row.produce(t, s, 0)
+		check(t, s.Flush())
+	}
+	var got []string
+	for _, r := range sinkRecords(t, s) {
+		got = append(got, string(r.Value))
+	}
+	expectLines(t, "the sizes", got, []string{"3", "18000000"})
+}

@@ -55,13 +55,11 @@ func SamePartitions(a, b *shard.Topic) bool {
 }
 
 // countKinesisShards returns how many Kinesis shards a Kinesis stream has ever had, and 0 for any other topic.
-func countKinesisShards(t *shard.Topic) (count int32) {
-	if isKinesis(t) {
-		for _, open := range t.Lineage().Open {
-			count = max(count, open.Number+1)
-		}
+func countKinesisShards(t *shard.Topic) int32 {
+	if !isKinesis(t) {
+		return 0
 	}
-	return count
+	return t.Lineage().Next()
 }
 
 // checkSinkShards fails if a table's keys have moved to other Kinesis shards. That is refused while the
