@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -44,6 +46,16 @@ func (t topicRecords) values() (values []string) {
 		values = append(values, string(r.Value))
 	}
 	return values
+}
+
+func (t topicRecords) equal(other topicRecords) bool {
+	return slices.EqualFunc(t, other, func(a, b []record.Record) bool {
+		return slices.EqualFunc(a, b, func(x, y record.Record) bool { return x.Timestamp == y.Timestamp && sameContent(x, y) })
+	})
+}
+
+func sameContent(a, b record.Record) bool {
+	return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
 }
 
 func keptForever() []metadata.Config { return []metadata.Config{{Name: "retention.ms", Value: "-1"}} }
@@ -127,6 +139,16 @@ type jobClient struct {
 	// sent counts the inputs, and waiting the requests without an outcome.
 	sent, waiting   int
 	ending, checked bool
+	acked           []ackedInputs
+	// restored is set in a restored cluster, which lacks the inputs after its cut.
+	restored bool
+}
+
+// ackedInputs is a batch that a source has acknowledged.
+type ackedInputs struct {
+	source, partition int
+	base              record.Offset
+	records           []record.Record
 }
 
 func (w *world) makeJobActors() (clients []*jobClient) {
@@ -208,7 +230,7 @@ func (c *jobClient) create(p *process, done func()) {
 	})
 }
 
-// feed appends some inputs. The outcome does not matter, since the check reads the sources.
+// feed appends some inputs. It does not repeat a failed append, since the check reads the sources.
 func (c *jobClient) feed(p *process, done func()) {
 	topics, rng := c.plan.topicsAt(p), c.w.clients
 	if topics == nil || c.plan.backfill > 0 && c.sent >= c.plan.backfill {
@@ -219,15 +241,38 @@ func (c *jobClient) feed(p *process, done func()) {
 	partitions := topics[source].Partitions
 	partition := rng.IntN(len(partitions))
 	var b record.Builder
+	var records []record.Record
 	for range 1 + rng.IntN(max(6, c.plan.backfill/40)) {
 		c.sent++
-		b.Add(c.plan.input(rng, source, partition, len(partitions), c.sent))
+		r := c.plan.input(rng, source, partition, len(partitions), c.sent)
+		records = append(records, r)
+		b.Add(r)
 	}
 	batch, err := b.Batch()
 	if err != nil {
 		c.w.fail("building a batch: %v", err)
 	}
-	partitions[partition].AppendAnywhere(&shard.Append{Batch: batch, Done: func(*shard.Append) { done() }})
+	partitions[partition].AppendAnywhere(&shard.Append{Batch: batch, Done: func(a *shard.Append) {
+		if a.Err == nil && !p.over() {
+			c.acked = append(c.acked, ackedInputs{source, partition, a.Base, records})
+		}
+		done()
+	}})
+}
+
+// verifySources checks that a read of the sources has returned each acknowledged input at its offset.
+// Otherwise the job and its check could miss the same records.
+func (c *jobClient) verifySources(topics []topicRecords) error {
+	for _, a := range c.acked {
+		read, end := topics[a.source][a.partition], int(a.base)+len(a.records)
+		if c.restored && int(a.base) >= len(read) {
+			continue
+		}
+		if end > len(read) || !slices.EqualFunc(read[a.base:end], a.records, sameContent) {
+			return fmt.Errorf("%s/%d lacks the records that it has acknowledged at offset %d", c.plan.topics[a.source].Name, a.partition, a.base)
+		}
+	}
+	return nil
 }
 
 // refuteFailure fails the run if the job has failed: no fault of the cluster may cause that.
@@ -278,7 +323,7 @@ func (c *jobClient) check(p *process) {
 		}
 		topics = append(topics, records)
 	}
-	if err := c.plan.verify(topics); err != nil {
+	if err := errors.Join(c.verifySources(topics), c.plan.verify(topics)); err != nil {
 		c.w.fail("the job %s: %v", c.plan.name, err)
 	}
 	results := len(slices.Concat(topics[c.plan.sources]...))

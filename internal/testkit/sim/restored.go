@@ -357,7 +357,7 @@ func (c *restored) verifyJobs() {
 	var clients []*jobClient
 	for _, a := range c.w.actors {
 		if k, ok := a.(*jobClient); ok && p.broker.Metadata.Jobs().Jobs.Job(k.id) != nil {
-			client := &jobClient{w: r, plan: k.plan, id: k.id, ending: true}
+			client := &jobClient{w: r, plan: k.plan, id: k.id, ending: true, acked: k.acked, restored: true}
 			clients = append(clients, client)
 			client.begin()
 		}

@@ -48,7 +48,7 @@ func (w *world) startQueries(queries ...sqlQuery) {
 
 // jobPlan plans the query. Its sources have 3 and 2 partitions, and its sink has 4.
 func (q sqlQuery) jobPlan(w *world) *jobPlan {
-	j := &jobPlan{name: q.name, sources: len(q.sources), backfill: q.backfill, input: q.input, verify: q.verify}
+	j := &jobPlan{name: q.name, sources: len(q.sources), backfill: q.backfill, input: q.input, verify: q.verifier()}
 	sandbox := local.NewSandbox(0, local.Tuning{})
 	script := `SET 'auto.offset.reset'='earliest'; SET 'cache.max.bytes.buffering'='0'; SET 'polylog.idle.ms'='86400000';`
 	addTopic := func(name string, partitions int) string {

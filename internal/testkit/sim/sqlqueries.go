@@ -95,11 +95,23 @@ func (q sqlQuery) input(rng *rand.Rand, source, partition, partitions, n int) re
 	return r
 }
 
-// verify implements jobPlan.verify.
-func (q sqlQuery) verify(topics []topicRecords) error {
-	got, want := q.results(topics[len(q.sources)]), q.interpret(topics)
+// verifier returns jobPlan.verify. It interprets the query again only if the sources differ, since
+// a restored cluster often has those of the original.
+func (q sqlQuery) verifier() func([]topicRecords) error {
+	var interpreted []topicRecords
+	var want []string
+	return func(topics []topicRecords) error {
+		if sources := topics[:len(q.sources)]; !slices.EqualFunc(sources, interpreted, topicRecords.equal) {
+			interpreted, want = sources, q.interpret(sources)
+			slices.Sort(want)
+		}
+		return compareRows(q.results(topics[len(q.sources)]), want)
+	}
+}
+
+// compareRows compares a sink's rows with the expected ones, which are sorted.
+func compareRows(got, want []string) error {
 	slices.Sort(got)
-	slices.Sort(want)
 	for i := range max(len(got), len(want)) {
 		switch {
 		case i == len(want) || i < len(got) && got[i] < want[i]:

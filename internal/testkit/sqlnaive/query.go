@@ -39,14 +39,16 @@ func inOrderOfChanges(inputs []Input) []Input {
 	}
 	changes := map[any][]change{}
 	for _, in := range inputs {
-		for i := range changes[in.id] {
-			if earlier := &changes[in.id][i]; earlier.Partition == in.Partition {
-				earlier.lowest = min(earlier.lowest, in.Timestamp)
-			}
-		}
 		changes[in.id] = append(changes[in.id], change{in, in.Timestamp})
 	}
 	for _, list := range changes {
+		lowest := map[int]int64{} // by partition
+		for i, c := range slices.Backward(list) {
+			if later, found := lowest[c.Partition]; found {
+				list[i].lowest = min(c.lowest, later)
+			}
+			lowest[c.Partition] = list[i].lowest
+		}
 		slices.SortStableFunc(list, func(a, b change) int {
 			return cmp.Or(cmp.Compare(a.lowest, b.lowest), cmp.Compare(a.Partition, b.Partition))
 		})
