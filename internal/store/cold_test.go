@@ -276,6 +276,31 @@ func TestOutageIsReportedAndEnds(t *testing.T) {
 	}
 }
 
+// failingLocal is a store whose reads take their batches, and then fail.
+type failingLocal struct{ *Store }
+
+func (l failingLocal) Read(dst *Result, p record.PartitionID, from, limit record.Offset, maxBytes int, minOne bool) error {
+	defer dst.rewind(dst.mark())
+	return errors.Join(l.Store.Read(dst, p, from, limit, maxBytes, minOne), ErrDamaged)
+}
+
+func TestFailedLocalReadAddsNothingToTieredRecords(t *testing.T) {
+	x := newTieredPair(t, 0)
+	x.fill(10, 8, 1)
+	x.tier(x.end/2, 1<<20)
+	log := x.log()
+	log.Local = failingLocal{x.s}
+	var got, want Result
+	if err := errors.Join(log.Read(&got, 0, x.end, 1<<20, true), x.s.Read(&want, localPartition, 0, log.LocalStart, 1<<20, true)); err != nil {
+		t.Fatal(err)
+	}
+	if g, w := slices.Concat(got.Buffers...), slices.Concat(want.Buffers...); !slices.Equal(g, w) || got.Next != want.Next {
+		t.Errorf("got %d bytes up to offset %d, want %d up to %d", len(g), got.Next, len(w), want.Next)
+	}
+	got.Release()
+	want.Release()
+}
+
 func TestMissingRecordsAreNeverSkipped(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(x *tieredPair)

@@ -71,7 +71,11 @@ type Result struct {
 // mark is a position in a result to which it can be rolled back.
 type mark struct{ buffers, runs, size int }
 
-func (r *Result) mark() mark { return mark{len(r.Buffers), len(r.Runs), r.Size} }
+// mark ends the last buffer, because bytes that were added to it could not be rolled back or replaced.
+func (r *Result) mark() mark {
+	r.open = false
+	return mark{len(r.Buffers), len(r.Runs), r.Size}
+}
 
 func (r *Result) rewind(m mark) {
 	r.Buffers, r.Runs, r.Size = r.Buffers[:m.buffers], r.Runs[:m.runs], m.size
