@@ -40,8 +40,12 @@ type flags struct {
 	profile      string
 }
 
-// gcPercent trades memory for speed: a run keeps little and allocates much.
-const gcPercent = 400
+// A run keeps little and allocates much, so gcPercent trades memory for speed. The collector counts
+// ballastBytes as live, although they are never touched, and so runs less often on a small heap.
+const (
+	gcPercent    = 400
+	ballastBytes = 48 << 20
+)
 
 func main() {
 	var f flags
@@ -71,7 +75,10 @@ func main() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
-	if err := f.run(); err != nil {
+	ballast := make([]byte, ballastBytes)
+	err := f.run()
+	runtime.KeepAlive(ballast)
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
