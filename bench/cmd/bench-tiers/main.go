@@ -43,17 +43,19 @@ func main() {
 	flag.Int64Var(&l.restoreMB, "restore-mb", 1_000, "size of the untiered records in the cluster that is restored")
 	flag.DurationVar(&l.sustain, "sustain", 10*time.Second, "measured time of a round of producing, in place of -duration")
 	flag.DurationVar(&l.outage, "outage", 10*time.Minute, "duration of the bucket's outage")
-	group := l.NeutralString("group", "", "run only the lines about writing, or only those about reading; each group has its own page")
+	group := l.NeutralString("group", "", "run only one group of lines: writing, reading or failures; each has its own page")
 	l.Parse()
 	switch *group {
 	case "":
-		l.Main(l.writing(), l.reading())
+		l.Main(l.writing(), l.reading(), l.failures())
 	case "writing":
 		l.Main(l.writing())
 	case "reading":
 		l.Main(l.reading())
+	case "failures":
+		l.Main(l.failures())
 	default:
-		runner.ExitOn(fmt.Errorf("-group is %q; write writing or reading", *group))
+		runner.ExitOn(fmt.Errorf("-group is %q; write writing, reading or failures", *group))
 	}
 }
 
