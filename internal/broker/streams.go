@@ -12,20 +12,20 @@ import (
 var streamArguments = route.AppendText(nil, "x-queue-type", "stream")
 
 // CreateStream creates a stream with unlimited retention. If a topic or queue of this
-// name exists, it is returned unchanged. It answers when the stream can be used.
+// name exists, it is returned unchanged, and created is false. It answers when the stream can be used.
 // ErrUnknownTenant, ErrInvalidTopic, ErrPolicy, ErrNotLeader, ErrBusy; ErrUpgradeUnfinished
 // if its Kafka name is taken, see QueueSpec.NeedsKafkaName.
-func (b *Broker) CreateStream(client shard.Client, tenant, name string, done func(*shard.Topic, error)) {
+func (b *Broker) CreateStream(client shard.Client, tenant, name string, done func(t *shard.Topic, created bool, err error)) {
 	spec := &QueueSpec{Tenant: tenant, Name: name, Durable: true, Arguments: streamArguments, NeedsKafkaName: true}
-	b.DeclareQueue(client, spec, func(_ *queues.Queue, _ bool, err error) {
+	b.DeclareQueue(client, spec, func(_ *queues.Queue, created bool, err error) {
 		if t := b.Metadata.TopicOf(tenant, name); t != nil {
-			done(t, nil) // may be a queue, in which case the declaration was refused
+			done(t, created, nil) // may be a queue, in which case the declaration was refused
 			return
 		}
 		if err == nil {
 			err = ErrUnknownTopic // it was deleted at once
 		}
-		done(nil, err)
+		done(nil, created, err)
 	})
 }
 

@@ -146,9 +146,10 @@ func (o *Operator) CreateStream(ctx context.Context, name string, spec apitypes.
 	if err := o.Authorize(access.Create, access.Topic, name); err != nil {
 		return err
 	}
+	taken := Errorf(Conflict, "a stream, topic or queue called '%s' exists already", name)
 	switch {
 	case o.broker.Metadata.TopicOf(o.Tenant, name) != nil:
-		return Errorf(Conflict, "a stream, topic or queue called '%s' exists already", name)
+		return taken
 	case spec.Type == apitypes.KinesisStream:
 		d := kinesis.Definition{Name: name, Tenant: o.Tenant, Shards: cmp.Or(spec.Shards, 1), RetentionHours: spec.RetentionHours}
 		return fromKinesis(d.Create(shard.ClientOf(ctx), o.broker))
@@ -157,7 +158,12 @@ func (o *Operator) CreateStream(ctx context.Context, name string, spec apitypes.
 	case spec.StreamChange != apitypes.StreamChange{}:
 		return Errorf(Invalid, "only Kinesis streams take shards and a retention in hours")
 	}
-	_, err := broker.AwaitValueContext(ctx, func(done func(*shard.Topic, error)) { o.broker.CreateStream(shard.ClientOf(ctx), o.Tenant, name, done) })
+	created, err := broker.AwaitValueContext(ctx, func(done func(bool, error)) {
+		o.broker.CreateStream(shard.ClientOf(ctx), o.Tenant, name, func(_ *shard.Topic, created bool, err error) { done(created, err) })
+	})
+	if err == nil && !created {
+		return taken
+	}
 	return err
 }
 

@@ -158,7 +158,7 @@ func TestImportedACLs(t *testing.T) {
 // the stream's key, which differs from the topic name.
 func TestAllowWithoutRulesKnowsEveryName(t *testing.T) {
 	b, done := newRig(t).broker, make(chan error, 1)
-	b.CreateStream(nil, "", "acct:pay", func(_ *shard.Topic, err error) { done <- err })
+	b.CreateStream(nil, "", "acct:pay", func(_ *shard.Topic, _ bool, err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

@@ -17,12 +17,17 @@ type adding struct {
 	answers *answers
 	part    *shard.Partition
 	builder record.Builder // backs Append.Batch
+	retry   retry
 }
 
 // fill implements filler for the nth entry.
 func (a *adding) fill(w *resp.Writer, n int) {
 	if a.Err != nil {
 		w.Error(errorText(a.Err))
+		return
+	}
+	if a.retry.reply != nil {
+		w.B = append(w.B, a.retry.reply...)
 		return
 	}
 	i := a.ID
@@ -42,18 +47,23 @@ func (s *Server) newAdding() *adding {
 
 // add puts an entry into the batch for its stream, and leaves a gap for its id. Entries with
 // the same trim share a batch, since trimming once after all of them gives the same result. An
-// entry that the shard may reject individually (alone) gets its own batch.
-func (s *session) add(st *stream, fields [][]byte, terms *shard.Conditions, alone bool) {
+// entry that the shard may reject individually gets its own batch.
+func (s *session) add(st *stream, x *adds) {
+	fields, alone := x.fields, x.explicit || x.names != nil
 	r := s.packer.pack(fields)
 	r.Timestamp = s.streak.began.UnixMilli()
 	a := s.openBatch(st)
-	if a != nil && (alone || terms.Trim != a.Conditions.Trim || a.builder.Size()+entrySize(&r, fields) > st.largest()) {
+	if a != nil && (alone || x.trim != a.retry.trim || x.dontMake != a.retry.dontMake || a.builder.Size()+entrySize(&r, fields) > st.largest()) {
 		s.send(a)
 		a = nil
 	}
 	if a == nil {
 		a = s.beginBatch(st)
-		a.Conditions = *terms
+		a.Conditions = shard.Conditions{ID: x.id, AnySeq: x.anySeq, Trim: x.trim.Trim, Message: x.message()}
+		a.retry = retry{trim: x.trim, dontMake: x.dontMake}
+		if st.alone && !s.multi.running {
+			a.retry.command, a.retry.key = s.answering, st.topic.Name
+		}
 	}
 	s.leave(a, a.builder.Count())
 	a.builder.Add(r)
@@ -102,11 +112,14 @@ func (s *session) send(a *adding) {
 		}
 	}
 	s.flying = append(s.flying, a)
-	s.began()
-	if a.Batch, a.Err = a.builder.Batch(); a.Err != nil {
-		s.ended()
-		return
+	if a.Batch, a.Err = a.builder.Batch(); a.Err == nil {
+		s.proposeBatch(a)
 	}
+}
+
+// proposeBatch proposes a finished batch to its partition.
+func (s *session) proposeBatch(a *adding) {
+	s.began()
 	limit := &a.Conditions.Trim.Limit // LIMIT applies to each XADD, so multiply it by the batch's entries
 	*limit = min(*limit, math.MaxInt64/maxBatchCount) * int64(a.builder.Count())
 	if b := s.bundle(a.part); b != nil {
@@ -140,11 +153,12 @@ func (s *session) settle() {
 	}
 	s.wait(s.help)
 	s.endWrite()
+	s.retryDeleted()
 	s.complete()
 	for i, a := range s.flying {
 		s.noteOutcome(a.Err)
 		s.flying[i] = nil
-		a.answers, a.part = nil, nil
+		a.answers, a.part, a.retry = nil, nil, retry{}
 		if errors.Is(a.Err, broker.ErrUnknownFate) {
 			continue // do not reuse the batch: the log may still write from its buffer
 		}

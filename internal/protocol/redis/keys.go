@@ -29,12 +29,14 @@ func del(s *session, args [][]byte) {
 			return
 		}
 		err := s.await(func(done func(error)) { s.server.opts.Broker.DeleteStream(s.client(), st.topic, done) })
-		if err != nil && errorText(err) != errNoKey {
-			s.Error(errorText(err))
+		delete(s.streams, string(key))
+		if wasDeleted(err) { // by another client
+			continue
+		}
+		if s.failed(err) {
 			return
 		}
 		s.changed(access.Topic, string(key))
-		delete(s.streams, string(key))
 		n++
 	}
 	s.Int(n)
@@ -81,7 +83,7 @@ func flush(s *session, args [][]byte) {
 		}
 	}
 	for _, done := range under {
-		if err := <-done; err != nil && errorText(err) != errNoKey {
+		if err := <-done; err != nil && !wasDeleted(err) {
 			failed = err
 		}
 	}

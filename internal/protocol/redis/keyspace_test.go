@@ -36,7 +36,7 @@ func (c *counting) DescribesAll(access.Principal, string) bool { return !c.restr
 func createStreams(t *testing.T, b *broker.Broker, names []string) {
 	answers := make(chan error, len(names))
 	for _, name := range names {
-		b.CreateStream(nil, "", name, func(_ *shard.Topic, err error) { answers <- err })
+		b.CreateStream(nil, "", name, func(_ *shard.Topic, _ bool, err error) { answers <- err })
 	}
 	for range names {
 		if err := <-answers; err != nil {

@@ -63,6 +63,8 @@ const (
 
 	// knownStreams is how many streams a connection remembers by their keys.
 	knownStreams = 1 << 10
+	// maxRecreations is how often a command creates its stream while other clients delete it.
+	maxRecreations = 16
 	// maxScanHidden bounds the keys that one SCAN passes over because the client may not
 	// describe them.
 	maxScanHidden = 1 << 10

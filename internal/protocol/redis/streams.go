@@ -52,6 +52,7 @@ func (s *session) find(key []byte) (*stream, kind) {
 			return st, isStream
 		}
 		delete(s.streams, string(key))
+		s.settleAdds()
 	}
 	if s.value(key) != nil {
 		return nil, isString
@@ -59,6 +60,7 @@ func (s *session) find(key []byte) (*stream, kind) {
 	st, is := s.server.find(s.tenant, key)
 	if is == isStream {
 		if len(s.streams) >= knownStreams {
+			s.settleAdds()
 			clear(s.streams)
 		}
 		s.streams[string(key)] = st
@@ -117,30 +119,47 @@ func (s *session) read(key []byte) (st *stream, ok bool) {
 
 // make returns the stream at key, creating it if needed. On failure it writes the error reply
 // and ok is false.
-func (s *session) make(key []byte) (*stream, bool) {
-	if st, ok := s.read(key); st != nil || !ok {
-		return st, ok
+func (s *session) make(key []byte) (st *stream, ok bool) {
+	st, ok = s.read(key)
+	for try := 0; ok && st == nil; try++ { // another client may delete the new stream at once
+		if try == maxRecreations {
+			return nil, !s.failed(broker.ErrUnknownPartition)
+		}
+		st, ok = s.create(key)
 	}
+	return st, ok
+}
+
+// create creates a stream, and returns it unless it has been deleted again. On failure it writes
+// the error reply and ok is false.
+func (s *session) create(key []byte) (st *stream, ok bool) {
 	if !s.alsoMay(access.Create, key) {
 		return nil, false
 	}
+	created := false
 	err := s.await(func(done func(error)) {
-		s.server.opts.Broker.CreateStream(s.client(), s.tenant, string(key), func(_ *shard.Topic, err error) { done(err) })
+		s.server.opts.Broker.CreateStream(s.client(), s.tenant, string(key), func(_ *shard.Topic, isNew bool, err error) {
+			created = isNew
+			done(err)
+		})
 	})
-	if err != nil {
-		s.Error(errorText(err))
-		return nil, false
+	if created {
+		s.changed(access.Topic, string(key))
 	}
-	s.changed(access.Topic, string(key))
+	if err != nil {
+		return nil, wasDeleted(err) || !s.failed(err)
+	}
 	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) { // authorize again: rules for the new stream's Kafka name now apply too
 		return nil, false
 	}
-	st, ok := s.infoStream(key) // it may be deleted already
+	st, ok = s.read(key)
 	t := &s.server.tuning
-	if w := (redisstream.Window{Seconds: t.idmpSeconds.Load(), Size: t.idmpSize.Load()}); ok && w != redisstream.DefaultWindow() {
-		_, err = propose[any](s, st, &redisstream.Configure{In: in(st, nil), Window: w})
+	if w := (redisstream.Window{Seconds: t.idmpSeconds.Load(), Size: t.idmpSize.Load()}); st != nil && w != redisstream.DefaultWindow() {
+		if _, err = propose[any](s, st, &redisstream.Configure{In: in(st, nil), Window: w}); err != nil {
+			return nil, wasDeleted(err) || !s.failed(err)
+		}
 	}
-	return st, ok && !s.failed(err)
+	return st, ok
 }
 
 // await starts a broker operation and waits for its result.

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -88,7 +87,7 @@ func xadd(s *session, args [][]byte) {
 		}
 	}
 	if !s.failed(s.prepare(st, &a.trim, 1)) {
-		s.add(st, a.fields, &shard.Conditions{ID: a.id, AnySeq: a.anySeq, Trim: a.trim.Trim, Message: a.message()}, a.explicit || a.names != nil)
+		s.add(st, &a)
 	}
 }
 

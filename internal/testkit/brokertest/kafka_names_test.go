@@ -16,7 +16,7 @@ func createStreams(t *testing.T, n *Node, names ...string) {
 	t.Helper()
 	created := 0
 	for _, name := range names {
-		n.CreateStream(nil, "", name, func(_ *shard.Topic, err error) {
+		n.CreateStream(nil, "", name, func(_ *shard.Topic, _ bool, err error) {
 			if created++; err != nil {
 				t.Errorf("creating %s: %v", name, err)
 			}

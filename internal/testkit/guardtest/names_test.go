@@ -45,7 +45,7 @@ func namedQueue(name string) named {
 func namedStream(name string) named {
 	return named{"acct:" + name, "acct." + name, "", func(n *node) {
 		n.await(func(done func(error)) {
-			n.Broker().CreateStream(nil, "", "acct:"+name, func(_ *shard.Topic, err error) { done(err) })
+			n.Broker().CreateStream(nil, "", "acct:"+name, func(_ *shard.Topic, _ bool, err error) { done(err) })
 		})
 	}}
 }

@@ -109,7 +109,7 @@ func (at *streamCall) open() bool {
 	for _, name := range []string{jobStream, doneStream} {
 		t := at.b.Metadata.TopicOf("", name)
 		if t == nil {
-			at.b.CreateStream(nil, "", name, func(_ *shard.Topic, err error) { at.end(err, func() {}) })
+			at.b.CreateStream(nil, "", name, func(_ *shard.Topic, _ bool, err error) { at.end(err, func() {}) })
 			return false
 		}
 		parts = append(parts, t.Partitions[0])

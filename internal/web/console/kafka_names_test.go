@@ -15,7 +15,9 @@ func TestTopicWithAnAlias(t *testing.T) {
 	w := start(t)
 	b := w.s.Broker()
 	for _, name := range []string{"a:b", "a+b"} {
-		if _, err := broker.AwaitValueContext(t.Context(), func(done func(*shard.Topic, error)) { b.CreateStream(nil, "", name, done) }); err != nil {
+		if err := broker.Await(func(done func(error)) {
+			b.CreateStream(nil, "", name, func(_ *shard.Topic, _ bool, err error) { done(err) })
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -94,7 +94,7 @@ func (x *redisInfo) partition(client shard.Client, b *broker.Broker) (*shard.Par
 	t := b.Metadata.TopicOf(x.Vhost, x.Name)
 	if t == nil && x.Partition == 0 {
 		err := broker.Await(func(done func(error)) {
-			b.CreateStream(client, x.Vhost, x.Name, func(created *shard.Topic, err error) { t = created; done(err) })
+			b.CreateStream(client, x.Vhost, x.Name, func(stream *shard.Topic, _ bool, err error) { t = stream; done(err) })
 		})
 		if err != nil {
 			return nil, err
