@@ -12,6 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// shareFetchBytes is fetch.max.bytes. Kafka's cost per fetch grows with this limit, even if it
+// returns only a few records, so Java's default of 50 MiB would flatter Polylog.
+const shareFetchBytes = 1 << 20
+
 // shareMember is one consumer of a share group. It sends no heartbeats once the group has
 // formed, because a load is shorter than the session timeout.
 type shareMember struct {
@@ -30,7 +34,7 @@ func (s Share) join(ctx context.Context) (members []*shareMember, err error) {
 	for range s.Consumers {
 		m := &shareMember{beat: kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: newID(), SubscribedTopicNames: []string{s.Topic}}}
 		m.next = kmsg.ShareFetchRequest{
-			GroupID: &group, MemberID: &m.beat.MemberID, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 50 << 20,
+			GroupID: &group, MemberID: &m.beat.MemberID, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: shareFetchBytes,
 			MaxRecords: int32(s.MaxRecords), BatchSize: int32(s.MaxRecords),
 		}
 		if s.Exact {

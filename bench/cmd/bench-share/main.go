@@ -43,7 +43,8 @@ func (o *loads) comparison() *runner.Comparison {
 	return &runner.Comparison{
 		Name: "share", Title: "Share groups on Polylog and Apache Kafka, side by side",
 		About: "Polylog syncs every record, acquisition and acknowledgement before it answers; Kafka has its defaults and syncs none. " +
-			"Topics have 3 partitions, values 100 B, and every record is accepted. A backlog has batches of 100; a line ends early when it " +
+			"Topics have 3 partitions, values 100 B, and every record is accepted. Consumers set fetch.max.bytes to 1 MiB, because Kafka is " +
+			"slower with the default of 50 MiB. A backlog has batches of 100; a line ends early when it " +
 			"has taken half of it, and its latency is that of a fetch. End to end is from the producer's schedule to a consumer.",
 		Peers: []runner.Peer{{Columns: []string{kafka}, Start: func(dir string) (*peer.Server, error) { return peer.StartKafka(o.Cache, dir) }}},
 		Lines: []runner.Line{
