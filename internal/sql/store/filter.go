@@ -1,5 +1,7 @@
 package store
 
+import "github.com/cespare/xxhash/v2"
+
 // filter is a Bloom filter of the keys that a Space has evicted. It grows by adding layers, each
 // up to four times as large as the one before. A key sets five bits in one word of the last layer.
 type filter struct {
@@ -13,6 +15,10 @@ const (
 	keysPerWord    = 4
 	minFilterWords = 4
 )
+
+// filterHash has no random seed, unlike the table's hash. A false match makes Space.Delete log a
+// tombstone, and the simulator needs the same log in every run.
+func filterHash(key []byte) uint64 { return xxhash.Sum64(key) }
 
 func filterBits(hash uint64) uint64 {
 	return 1<<(hash>>34&63) | 1<<(hash>>40&63) | 1<<(hash>>46&63) | 1<<(hash>>52&63) | 1<<(hash>>58)

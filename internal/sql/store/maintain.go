@@ -98,13 +98,13 @@ func (s *Space) evictOrKeep(slot int, e entry, hash uint64) {
 		s.keep(slot, e, hash)
 		return
 	}
-	s.noteEvicted(hash)
+	s.noteEvicted(e.key())
 	s.remove(slot, e)
 }
 
-func (s *Space) noteEvicted(hash uint64) {
+func (s *Space) noteEvicted(key []byte) {
 	before := s.evicted.bytes
-	s.evicted.add(hash, s.count, int(s.state.memory.share()/2)-s.state.filterBytes)
+	s.evicted.add(filterHash(key), s.count, int(s.state.memory.share()/2)-s.state.filterBytes)
 	s.state.filterBytes += s.evicted.bytes - before
 }
 
@@ -128,7 +128,7 @@ func (s *State) loadPage() {
 		case e != nil:
 		case short:
 			space.touch()
-			space.noteEvicted(hash)
+			space.noteEvicted(key)
 		default:
 			space.adopt(key, value, hash)
 		}

@@ -34,7 +34,7 @@ func (s *Space) Get(key []byte) (value []byte, found bool) {
 	hash := s.hash(key)
 	_, e := s.find(key, hash)
 	if e == nil {
-		if !s.mayBeInCopy(hash) {
+		if !s.mayBeInCopy(key) {
 			return nil, false
 		}
 		if e = s.load(key, hash); e == nil {
@@ -59,7 +59,7 @@ func (s *Space) Put(key, value []byte) {
 func (s *Space) Delete(key []byte) {
 	hash := s.hash(key)
 	switch slot, e := s.find(key, hash); {
-	case e == nil && !s.mayBeInCopy(hash), e != nil && e.has(flagDeleted):
+	case e == nil && !s.mayBeInCopy(key), e != nil && e.has(flagDeleted):
 	case s.state.copy == nil:
 		s.touch()
 		s.remove(slot, e)
@@ -110,7 +110,9 @@ func (s *Space) touch() {
 // complete reports whether all keys are in memory.
 func (s *Space) complete() bool { return !s.cold && s.evicted.empty() }
 
-func (s *Space) mayBeInCopy(hash uint64) bool { return s.cold || s.evicted.matches(hash) }
+func (s *Space) mayBeInCopy(key []byte) bool {
+	return s.cold || !s.evicted.empty() && s.evicted.matches(filterHash(key))
+}
 
 // load reads a key that is not in memory from the Copy, and returns its entry or nil.
 func (s *Space) load(key []byte, hash uint64) entry {
