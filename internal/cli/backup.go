@@ -103,7 +103,8 @@ func (a *App) backupVerify() *cobra.Command {
 	var at string
 	cmd := &cobra.Command{
 		Use: "verify", Short: "Download and check everything that a restore would download", Args: arguments(0, 0),
-		Long: "Let the server download and check the snapshots and the log of one cut. Nothing is changed.\n\n" +
+		Long: "Let the server download and check the snapshots and the log of one cut, and look for the tiered\n" +
+			"objects whose records were deleted since. If the newest cut is incomplete, the cluster creates a complete one.\n\n" +
 			"The exit code is 1 if an object is missing or damaged. 'polylog tier verify' checks the tiered records.",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			var asked apitypes.VerifyBackup

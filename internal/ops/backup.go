@@ -3,10 +3,12 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
@@ -28,7 +30,13 @@ func (o *Operator) Backup() (apitypes.Backup, error) {
 }
 
 // DescribeBackup is Operator.Backup without the permission check. The node must have a Broker.
-func DescribeBackup(n Node) apitypes.Backup { return describeBackup(new(n.Backup().Status())) }
+func DescribeBackup(n Node) apitypes.Backup {
+	d := describeBackup(new(n.Backup().Status()))
+	if _, finding := n.Operations().findings.warnings(); finding != "" {
+		d.Warnings = append(d.Warnings, finding)
+	}
+	return d
+}
 
 func describeBackup(s *backup.Status) apitypes.Backup {
 	d := apitypes.Backup{
@@ -42,7 +50,7 @@ func describeBackup(s *backup.Status) apitypes.Backup {
 	if s.Err != nil {
 		d.Error = strings.ReplaceAll(s.Err.Error(), "\n", "; ")
 	}
-	d.Warnings = backupWarnings(&d)
+	d.Warnings = backupWarnings(&d, errors.Is(s.Err, backup.ErrKey))
 	return d
 }
 
@@ -113,8 +121,9 @@ func (w *cutWait) step(uploaded int64, problem string) (apitypes.Progress, error
 	return p, nil
 }
 
-// VerifyBackup downloads and checks the objects that a restore of one cut would read, apart from
-// tiered objects. A missing or damaged object is a part of the report, and no error.
+// VerifyBackup downloads and checks the objects that a restore of one cut would read, and looks for
+// the tiered objects that were released since. A missing or damaged object is a part of the report,
+// and no error. If the newest cut needs it too, the cluster creates a complete one.
 func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup, report Reporter) (result apitypes.BackupReport, err error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return result, err
@@ -127,8 +136,10 @@ func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup
 	var progress transfer
 	var found *backup.Report
 	err = runWatched(ctx, o.node, report, progress.look, func(ctx context.Context) (err error) {
-		found, err = o.node.Backup().VerifyWithProgress(ctx, asked.At, progress.set)
-		return err
+		if found, err = o.node.Backup().VerifyWithProgress(ctx, asked.At, progress.set); err != nil {
+			return err
+		}
+		return o.findGoneObjects(ctx, found)
 	})
 	if err != nil {
 		return result, err
@@ -139,7 +150,26 @@ func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup
 	for _, problem := range firstReported(found.Problems) {
 		result.Problems = append(result.Problems, problem.Error())
 	}
+	o.node.Operations().findings.noteBackup(&result)
+	if err := o.node.Backup().Repair(ctx, found); err != nil {
+		result.Problems = append(result.Problems, "no complete cut could be requested: "+err.Error())
+	}
 	return result, nil
+}
+
+// findGoneObjects adds to a report the tiered objects that were released after its cut, and that
+// the bucket lacks. VerifyTier checks only the live ones.
+func (o *Operator) findGoneObjects(ctx context.Context, r *backup.Report) error {
+	listing, err := broker.AwaitValueContext(ctx, o.broker.Tiers.Verify)
+	if err != nil {
+		return err
+	}
+	for _, object := range listing.Gone {
+		if r.Precedes(object.Shard, object.Index) {
+			r.Problems = append(r.Problems, fmt.Errorf("the tiered object %s, whose records were deleted after the cut, is missing or has the wrong size", object.Key()))
+		}
+	}
+	return nil
 }
 
 // Resume lets the jobs, shovels, federation, retention and expiry of a restored cluster continue.

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -43,6 +44,15 @@ func (f *tierFacts) warnings() []string {
 		all = append(all, fmt.Sprintf("two clusters have used timeline %s, so nothing is deleted there: run 'polylog tier take-over' on the cluster that you keep",
 			strings.Join(timelineNames(f.stopped), ", ")))
 	}
+	for _, id := range f.disowned {
+		if slices.Contains(f.Former, id) {
+			all = append(all, fmt.Sprintf("another cluster owns timeline %[1]s, and may delete tiered records that this cluster still needs: "+
+				"to keep this cluster instead, stop the other and run 'polylog tier take-over --timeline %[1]s'", timelineName(id)))
+		}
+	}
+	if f.finding != "" {
+		all = append(all, f.finding)
+	}
 	if f.DeleteErr != nil {
 		all = append(all, fmt.Sprintf("objects that are no longer needed cannot be deleted: %v", f.DeleteErr))
 	}
@@ -78,10 +88,14 @@ func checkBackup(b *apitypes.Backup) (status, message string) {
 }
 
 // backupWarnings judges by the age of the oldest change that is in no cut. The age of the newest
-// cut says nothing, because an idle cluster creates none.
-func backupWarnings(b *apitypes.Backup) []string {
+// cut says nothing, because an idle cluster creates none. lacksKey means that the backup has
+// stopped rather than write unencrypted.
+func backupWarnings(b *apitypes.Backup, lacksKey bool) []string {
 	all := []string{}
 	if !b.Enabled {
+		if b.Error != "" {
+			all = append(all, b.Error)
+		}
 		return all
 	}
 	if b.Paused {
@@ -96,7 +110,7 @@ func backupWarnings(b *apitypes.Backup) []string {
 	if b.Error != "" {
 		all = append(all, "the backup fails while "+b.Error)
 	}
-	if !b.Encrypted {
+	if !b.Encrypted && !lacksKey {
 		all = append(all, "password hashes and the cluster's keys are not encrypted in the bucket: set backup.key-file")
 	}
 	return all

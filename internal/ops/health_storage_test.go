@@ -38,6 +38,8 @@ func TestTierCheck(t *testing.T) {
 		{func(f *tierFacts) { f.URL, f.NextURL, f.ChangeErr = "", "s3://b", denied }, warning, "s3://b is not in effect yet: denied"},
 		{func(f *tierFacts) { f.NextURL, f.Confirmed = "s3://b", []record.NodeID{1, 3} }, warning, "so far: [1 3]"},
 		{func(f *tierFacts) { f.stopped = []uint64{255} }, warning, "timeline 00000000000000ff, so nothing is deleted"},
+		{func(f *tierFacts) { f.disowned, f.Former = []uint64{255}, []uint64{255} }, warning, "another cluster owns timeline 00000000000000ff"},
+		{func(f *tierFacts) { f.disowned = []uint64{255} }, ok, "s3://a"},
 		{func(f *tierFacts) { f.DeleteErr = denied }, warning, "cannot be deleted: denied"},
 	} {
 		f := tierFacts{Status: tiers.Status{URL: "s3://a"}, disk: store.Health{Total: 20 << 30, Free: 10 << 30, FullBelow: 1 << 30}, now: now}
@@ -55,6 +57,7 @@ func TestBackupCheck(t *testing.T) {
 	}{
 		{func(s *backup.Status) { s.Behind = time.Minute }, ok, "2001-01-01T00:00:00Z"}, // an old cut alone is no problem
 		{func(s *backup.Status) { *s = backup.Status{} }, ok, "no object storage"},
+		{func(s *backup.Status) { *s = backup.Status{Err: errors.New("not in effect")} }, warning, "not in effect"},
 		{func(s *backup.Status) { s.Cuts = 0 }, warning, "the first cut"},
 		{func(s *backup.Status) { s.Behind, s.Overdue = 6*time.Minute, true }, warning, "the last 6m0s are in no cut"},
 		{func(s *backup.Status) { s.Err = errors.Join(errors.New("a"), errors.New("b")) }, warning, "fails while a; b"},

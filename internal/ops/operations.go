@@ -57,6 +57,7 @@ type Operations struct {
 	stopped bool
 	// verifying is held while a verification downloads objects, each of which it keeps in memory.
 	verifying sync.Mutex
+	findings  findings
 }
 
 // Operation is a running or finished operation. It is safe for concurrent use.

@@ -35,8 +35,12 @@ func (o *Operator) Tier() (apitypes.Tier, error) {
 
 // DescribeTier is Operator.Tier without the permission check. The node must have a Broker.
 func DescribeTier(n Node) apitypes.Tier {
-	b := n.Broker()
-	facts := tierFacts{Status: b.Tiers.Status(), disk: b.Health().Health, stopped: n.Backup().Status().Stopped, now: time.Now()}
+	b, backup := n.Broker(), n.Backup().Status()
+	facts := tierFacts{Status: b.Tiers.Status(), disk: b.Health().Health, stopped: backup.Stopped, now: time.Now()}
+	if !backup.Paused { // a drill reads the original's objects on purpose
+		facts.disowned = backup.Disowned
+	}
+	facts.finding, _ = n.Operations().findings.warnings()
 	if cold := b.Cold(); cold != nil {
 		facts.reads = cold.Status()
 	}
@@ -52,6 +56,9 @@ type tierFacts struct {
 	disk    store.Health
 	stopped []uint64
 	now     time.Time
+	// disowned lists the timelines that another cluster owns. finding is from a verification.
+	disowned []uint64
+	finding  string
 }
 
 func (f *tierFacts) describe() apitypes.Tier {
@@ -110,10 +117,17 @@ func (o *Operator) VerifyTier(ctx context.Context, asked apitypes.VerifyTier, re
 		}
 		// The listing comes last, because objects may be released and deleted during a long download.
 		listing, err := broker.AwaitValueContext(ctx, o.broker.Tiers.Verify)
-		if err == nil {
-			result = o.describeListing(listing, damaged)
+		if err != nil {
+			return err
 		}
-		return err
+		result = o.describeListing(listing, damaged)
+		findings := &o.node.Operations().findings
+		if !asked.Read { // a listing cannot tell whether the content has been repaired
+			damaged = findings.damagedObjects()
+		}
+		missing, wrong := unreadableObjects(listing, damaged)
+		findings.noteTier(len(missing)+len(wrong), damaged)
+		return nil
 	})
 	return result, err
 }
@@ -158,21 +172,26 @@ func verifyObject(ctx context.Context, from bucket.Bucket, o *tier.Object) error
 	})
 }
 
-// describeListing builds a report. An object with the wrong size is reported only as missing.
-func (o *Operator) describeListing(listing *tiers.Report, damagedNames map[uint64]bool) apitypes.TierReport {
-	for i := range listing.Missing {
-		delete(damagedNames, listing.Missing[i].Name)
-	}
-	var damaged []tier.Object
+// unreadableObjects returns the live objects that the bucket lacks, and those that have the wrong
+// size or one of the given names.
+func unreadableObjects(listing *tiers.Report, damagedNames map[uint64]bool) (missing, damaged []tier.Object) {
 	for _, object := range listing.Live {
-		if damagedNames[object.Name] {
+		switch resized, differs := listing.Resized[object.Name]; {
+		case differs && !resized:
+			missing = append(missing, object)
+		case resized || damagedNames[object.Name]:
 			damaged = append(damaged, object)
 		}
 	}
+	return missing, damaged
+}
+
+func (o *Operator) describeListing(listing *tiers.Report, damagedNames map[uint64]bool) apitypes.TierReport {
+	missing, damaged := unreadableObjects(listing, damagedNames)
 	r := apitypes.TierReport{
-		OK: len(listing.Missing)+len(damaged) == 0, Objects: listing.Objects, Bytes: listing.Bytes,
-		MissingCount: len(listing.Missing), DamagedCount: len(damaged), UnknownCount: len(listing.Unknown),
-		Missing: o.describeObjects(listing.Missing), Damaged: o.describeObjects(damaged), Unknown: []apitypes.StoredObject{},
+		OK: len(missing)+len(damaged) == 0, Objects: listing.Objects, Bytes: listing.Bytes,
+		MissingCount: len(missing), DamagedCount: len(damaged), UnknownCount: len(listing.Unknown),
+		Missing: o.describeObjects(missing), Damaged: o.describeObjects(damaged), Unknown: []apitypes.StoredObject{},
 	}
 	for _, info := range firstReported(listing.Unknown) {
 		r.Unknown = append(r.Unknown, apitypes.StoredObject{Key: info.Key, Bytes: info.Size})

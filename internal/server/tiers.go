@@ -51,7 +51,7 @@ func tierOptions(c *config.Tier) (tiers.Options, error) {
 		err = fmt.Errorf("the URL is longer than %d bytes", tier.MaxURLLen)
 	}
 	if err != nil {
-		return o, &Refusal{Setting: "tier.url", Err: err, Way: "name a bucket as s3://BUCKET/PREFIX, or a folder as file:///FOLDER"}
+		return o, &Refusal{Setting: "tier.url", Err: err, Way: "name a bucket as s3://BUCKET/PREFIX, or a folder as file:///FOLDER; a prefix may have ASCII letters, digits, '-', '_', '.' and '/'"}
 	}
 	return o, nil
 }

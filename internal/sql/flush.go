@@ -15,6 +15,9 @@ import (
 // Queries that the principal may not describe are flushed too. No message names them, and they fail
 // the statement only if the cluster is at fault.
 func (x *execution) flush(ctx context.Context) (Answer, error) {
+	if x.engine.broker.Metadata.Backup().Paused {
+		return nil, errorf(Invalid, nil, "no query runs, because the cluster was restored: 'polylog backup resume' ends the pause")
+	}
 	var waiting []*storedQuery
 	var failures []error
 	for _, q := range x.engine.definitions(x.tenant).queries {

@@ -59,6 +59,9 @@ func (q *storedQuery) describe() *Query {
 
 func (e *Engine) describeQuery(q *storedQuery) *Query {
 	d := q.describe()
+	if d.State == Running && e.broker.Metadata.Backup().Paused {
+		d.State = Paused
+	}
 	if d.State == Failed {
 		if err := e.checkTopics(q); err != nil { // the runtime knows only the topic's id
 			d.Failure = err.Error()

@@ -15,9 +15,6 @@ import (
 // This file makes sure that all nodes use the same bucket. A node that uploaded to a folder that
 // only it can see would make the other nodes evict their copies.
 
-// errNoMarker reports a place that is not the cluster's bucket, or that has been emptied.
-var errNoMarker = errors.New("the cluster's marker is missing: check that all nodes see the same bucket or folder, and that nothing else deletes objects in it")
-
 // locationState is what this node knows about the bucket. Times are on the monotonic clock.
 type locationState struct {
 	// checked is the place whose marker this node has last tried to read, and err is the result or
@@ -110,7 +107,7 @@ func (t *Tiers) bucketFailed(err error) {
 		l.failingSince, l.appendedBefore = now, t.store.Stats().Appended.Load()
 		t.node.Log.Warn("object storage fails: records stay on the local disk until it works again", "url", l.checked.URL, "err", err)
 	}
-	l.err = err
+	l.err, l.lost = err, l.lost || errors.Is(err, errNoMarker)
 	l.check.failed(now)
 }
 
@@ -119,15 +116,7 @@ func (t *Tiers) readMarker(ctx context.Context, p tier.Place) error {
 	if err != nil {
 		return err
 	}
-	key := p.MarkerKey()
-	data, err := b.Get(ctx, key, 0, int64(len(key))+1)
-	if errors.Is(err, bucket.ErrNotFound) || err == nil && string(data) != key {
-		err = errNoMarker
-	}
-	if err != nil {
-		return fmt.Errorf("reading %s: %w", key, err)
-	}
-	return nil
+	return markedBucket{b, p.MarkerKey()}.check(ctx)
 }
 
 func (t *Tiers) writeMarker(ctx context.Context, p tier.Place) error {

@@ -1,6 +1,7 @@
 package tiers
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -11,6 +12,8 @@ type Status struct {
 	// URL is the cluster's bucket, "" if there is none. Timeline is the prefix of new objects.
 	URL      string
 	Timeline uint64
+	// Former lists the earlier timelines that hold live objects. It may have duplicates.
+	Former []uint64
 	// NextURL is the bucket that this node or a pending change asks for instead, or "". Confirmed
 	// lists the nodes that have accepted it, and ChangeErr says why this node has not.
 	NextURL   string
@@ -51,7 +54,9 @@ func (t *Tiers) Status() Status {
 		s.NextURL, s.Confirmed = c.URL, c.Confirmed
 	}
 	for _, w := range t.workers {
-		u := &w.summary.Load().usage
+		sum := w.summary.Load()
+		u := &sum.usage
+		s.Former = append(s.Former, sum.former...)
 		s.Usage = Usage{s.Objects + u.Objects, s.Bytes + u.Bytes, s.Released + u.Released, s.WaitingBytes + u.WaitingBytes}
 	}
 	t.mu.Lock()
@@ -64,4 +69,15 @@ func (t *Tiers) Status() Status {
 	s.ChangeErr, s.DeleteErr, s.DeletedObjects = l.changeErr, t.deletes.err, t.deletes.objects
 	s.Uploading, s.UploadedObjects, s.UploadedBytes, s.FailedUploads = q.active, q.objects, q.bytes, q.failures
 	return s
+}
+
+// Explain adds to an error why the cluster has no bucket. URL must be "".
+func (s *Status) Explain(err error) error {
+	switch {
+	case s.NextURL == "":
+		return fmt.Errorf("%w, because tier.url is not set", err)
+	case s.ChangeErr != nil:
+		return fmt.Errorf("%w, because tier.url is not in effect yet: %w", err, s.ChangeErr)
+	}
+	return fmt.Errorf("%w, because tier.url is not in effect yet; 'polylog tier status' says what is missing", err)
 }

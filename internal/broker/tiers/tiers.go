@@ -17,7 +17,7 @@ import (
 )
 
 // ErrNoStorage reports that the cluster has no object storage.
-var ErrNoStorage = errors.New("the cluster has no object storage: start the nodes with tier.url")
+var ErrNoStorage = errors.New("the cluster has no object storage")
 
 // Options holds a node's settings for object storage. With the zero value, the node uses the
 // cluster's bucket, if there is one, without credentials.

@@ -189,7 +189,7 @@ func (u *upload) put(ctx context.Context) {
 	w, t := u.worker, u.worker.tiers
 	b, err := t.open(u.setting.URL)
 	if err == nil {
-		err = b.Put(ctx, u.object.Key(), u.data)
+		err = RequireMarker(b, u.setting.Place).Put(ctx, u.object.Key(), u.data)
 	}
 	u.data = nil
 	t.countPut(int64(u.object.Size), err)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
@@ -16,8 +17,13 @@ type Report struct {
 	// Objects and Bytes cover the live objects that were looked for, and Live lists them.
 	Objects, Bytes int64
 	Live           []tier.Object
-	// Missing lists the live objects that the bucket lacks, or has with another size.
+	// Missing lists the live objects that the bucket lacks, or has with another size. Resized has
+	// an entry for each of their names, which is true in the latter case.
 	Missing []tier.Object
+	Resized map[uint64]bool
+	// Gone lists the released objects that the bucket lacks, or has with another size. That matters
+	// only to the cuts from before their release.
+	Gone []Released
 	// Unknown lists the objects of the cluster's timeline that no index names, in key order. They
 	// are never deleted automatically: another cluster may have written them.
 	Unknown []bucket.Info
@@ -25,9 +31,22 @@ type Report struct {
 	Uploading int
 }
 
+// Released is a released object of a shard.
+type Released struct {
+	tier.Released
+	Shard record.ShardID
+}
+
 // Verify compares the indexes with the bucket, without changing either. It reads no object.
 // Errors: ErrNoStorage, the bucket's, and those of shard.Node.ReadBarrier.
-func (t *Tiers) Verify(done func(*Report, error)) { t.verify(t.setting().URL, done) }
+func (t *Tiers) Verify(done func(*Report, error)) {
+	s := t.Status()
+	if s.URL == "" {
+		done(nil, s.Explain(ErrNoStorage))
+		return
+	}
+	t.verify(s.URL, done)
+}
 
 // inventory is the objects of all shards.
 type inventory struct {
@@ -36,6 +55,8 @@ type inventory struct {
 	// other holds the begun and the released objects; begun counts the former.
 	other []tier.Object
 	begun int
+	// released holds the released objects that were once live.
+	released []Released
 }
 
 // takeInventory reads the indexes, with all commands that were committed before the call.
@@ -44,14 +65,14 @@ func (t *Tiers) takeInventory(done func(*inventory, error)) {
 	t.eachWorker(func(w *worker, next func(error)) {
 		t.node.ReadBarrier(w.shard.ID(), unlessFailed(next, func() {
 			w.shard.Post(func() {
-				inv.add(w.shard.TierIndex())
+				inv.add(w.shard.ID(), w.shard.TierIndex())
 				next(nil)
 			})
 		}))
 	}, func(err error) { done(inv, err) })
 }
 
-func (inv *inventory) add(x *tier.Index) {
+func (inv *inventory) add(g record.ShardID, x *tier.Index) {
 	for _, p := range x.Partitions() {
 		inv.live = append(inv.live, x.Objects(p))
 	}
@@ -59,6 +80,9 @@ func (inv *inventory) add(x *tier.Index) {
 	inv.other, inv.begun = append(inv.other, begun...), inv.begun+len(begun)
 	for _, o := range x.Released() {
 		inv.other = append(inv.other, o.Object)
+		if o.Size > 0 {
+			inv.released = append(inv.released, Released{o, g})
+		}
 	}
 }
 
@@ -93,13 +117,16 @@ func (t *Tiers) verify(url string, done func(*Report, error)) {
 	})
 }
 
-// list lists the objects of a timeline, and of every timeline that has live objects, by key.
+// list lists the objects of a timeline, and of every timeline that has live or released ones, by key.
 func list(ctx context.Context, b bucket.Bucket, timeline uint64, inv *inventory) (map[string]bucket.Info, error) {
 	timelines := map[uint64]bool{timeline: true}
 	for _, objects := range inv.live {
 		for i := range objects {
 			timelines[objects[i].Timeline] = true
 		}
+	}
+	for i := range inv.released {
+		timelines[inv.released[i].Timeline] = true
 	}
 	listed := map[string]bucket.Info{}
 	for _, id := range slices.Sorted(maps.Keys(timelines)) {
@@ -116,7 +143,7 @@ func list(ctx context.Context, b bucket.Bucket, timeline uint64, inv *inventory)
 
 // compare empties the map of listed objects, except for the unknown ones.
 func compare(timeline uint64, before, after *inventory, listed map[string]bucket.Info) *Report {
-	r := &Report{Uploading: max(before.begun, after.begun)}
+	r := &Report{Uploading: max(before.begun, after.begun), Resized: map[uint64]bool{}}
 	wasLive := map[uint64]bool{}
 	for _, o := range slices.Concat(before.live...) {
 		wasLive[o.Name] = true
@@ -128,8 +155,13 @@ func compare(timeline uint64, before, after *inventory, listed map[string]bucket
 			continue
 		}
 		r.Objects, r.Bytes, r.Live = r.Objects+1, r.Bytes+int64(o.Size), append(r.Live, o)
+		if info, found := listed[o.Key()]; info.Size != int64(o.Size) {
+			r.Missing, r.Resized[o.Name] = append(r.Missing, o), found
+		}
+	}
+	for _, o := range before.released {
 		if listed[o.Key()].Size != int64(o.Size) {
-			r.Missing = append(r.Missing, o)
+			r.Gone = append(r.Gone, o)
 		}
 	}
 	for _, known := range slices.Concat(before.live, [][]tier.Object{live, before.other, after.other}) {

@@ -2,6 +2,7 @@ package tiers
 
 import (
 	"maps"
+	"slices"
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -33,6 +34,17 @@ type summary struct {
 	usage Usage
 	// evictable lists the partitions with tiered records that this node may evict.
 	evictable []*shard.Partition
+	// former lists the earlier timelines that hold live objects.
+	former []uint64
+}
+
+// addFormer notes the timelines of a partition's objects. Those of the present timeline come last.
+func (s *summary) addFormer(objects []tier.Object, present uint64) {
+	for i := 0; i < len(objects) && objects[i].Timeline != present; i++ {
+		if !slices.Contains(s.former, objects[i].Timeline) {
+			s.former = append(s.former, objects[i].Timeline)
+		}
+	}
 }
 
 // conditions are the facts about the node that all rounds of one tick share. They are immutable.
@@ -89,7 +101,8 @@ func (w *worker) postRound(c *conditions) {
 // round looks at all partitions of the shard.
 func (w *worker) round() {
 	sum := &summary{usage: Usage{Released: int64(w.shard.TierIndex().ReleasedCount())}}
-	leads := w.shard.Leads() && w.tiers.setting().URL != ""
+	setting := w.tiers.setting()
+	leads := w.shard.Leads() && setting.URL != ""
 	for _, p := range w.shard.Partitions() {
 		objects := p.Tiered()
 		if len(objects) == 0 && !leads {
@@ -101,6 +114,7 @@ func (w *worker) round() {
 		}
 		sum.usage.Objects += int64(len(objects))
 		sum.usage.Bytes += p.TieredBytes()
+		sum.addFormer(objects, setting.Timeline)
 		if w.evict(p, how) {
 			sum.evictable = append(sum.evictable, p)
 		}

@@ -216,9 +216,9 @@ func (rd *reader) finish(kafka *kgo.Client) bool {
 	return rd.Until != nil && rd.positions != nil && len(rd.positions) == 0
 }
 
-// check runs when no records arrive, and finds two causes that kgo does not report. The server
-// may be down, which kgo would retry forever. Or compaction has removed the last records of
-// the range, so that no record will ever move the position to the end.
+// check runs when no records arrive, and finds the causes that kgo does not report. The server
+// may be down or unable to read the records, which kgo would retry forever. Or compaction has
+// removed the last records of the range, so that no record will ever move the position to the end.
 //
 // It runs on its own goroutine, so that a silent server does not delay the records of others.
 func (rd *reader) check(ctx context.Context, from map[int32]int64, afterSilence bool) {
@@ -226,7 +226,7 @@ func (rd *reader) check(ctx context.Context, from map[int32]int64, afterSilence 
 	if afterSilence { // the silent server may be the bootstrap server
 		server = rd.client.responsive(ctx)
 	}
-	found, err := rd.client.peek(ctx, server, rd.Topic, from)
+	found, err := rd.client.peek(ctx, server, rd.Topic, from, min(fetchWait, rd.client.opts.Timeout/8))
 	rd.mu.Lock()
 	defer rd.mu.Unlock()
 	defer rd.wake()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,7 +21,7 @@ type peeked struct {
 // Timestamps returns, by partition, the timestamp (ms) of the first record at or after an
 // offset. A partition is omitted if one fetch finds no record there.
 func (c *Client) Timestamps(ctx context.Context, topic Topic, at map[int32]int64) (map[int32]int64, error) {
-	found, err := c.peek(ctx, bootstrap{c.kafka}, topic, at)
+	found, err := c.peek(ctx, bootstrap{c.kafka}, topic, at, 0)
 	timestamps, times := map[int32]int64{}, exactTimestamps{client: c, topic: topic}
 	for n, p := range found {
 		if p.first == nil {
@@ -35,14 +36,25 @@ func (c *Client) Timestamps(ctx context.Context, topic Topic, at map[int32]int64
 	return timestamps, err
 }
 
-// peek looks for the first record at or after an offset in each partition, without waiting
-// for new records. It asks server for the partitions' leaders.
-func (c *Client) peek(ctx context.Context, server kmsg.Requestor, topic Topic, at map[int32]int64) (map[int32]peeked, error) {
+// peek looks for the first record at or after an offset in each partition. It asks server for the
+// partitions' leaders.
+//
+// A server answers without records and without an error while it loads them from its bucket. So
+// only a caller that lets the server wait learns reliably that they cannot be read.
+func (c *Client) peek(ctx context.Context, server kmsg.Requestor, topic Topic, at map[int32]int64, wait time.Duration) (map[int32]peeked, error) {
 	found, pending := map[int32]peeked{}, maps.Clone(at)
+	var unreadable error
 	err := c.retry(ctx, retriable, func(ctx context.Context) error {
 		current, err := fetchTopics(ctx, server, false, topic.Name)
 		for err == nil && len(pending) > 0 {
-			err = c.peekOnce(ctx, topic, current[0].Partitions, pending, found)
+			err = c.peekOnce(ctx, topic, current[0].Partitions, pending, found, wait)
+		}
+		switch {
+		case wait > 0 && codeOf(err) == StorageError:
+			unreadable = err
+		case err == nil && unreadable != nil && len(found) == 0: // the server is trying again
+			pending = maps.Clone(at)
+			return unreadable
 		}
 		return err
 	})
@@ -51,7 +63,7 @@ func (c *Client) peek(ctx context.Context, server kmsg.Requestor, topic Topic, a
 
 // peekOnce sends one fetch to one leader. Unless it fails, it removes at least one partition
 // from the map of pending partitions.
-func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partition, pending map[int32]int64, found map[int32]peeked) error {
+func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partition, pending map[int32]int64, found map[int32]peeked, wait time.Duration) error {
 	partitions = slices.DeleteFunc(slices.Clone(partitions), func(p Partition) bool { _, ok := pending[p.Number]; return !ok })
 	if len(partitions) == 0 {
 		return UnknownTopic.Err()
@@ -66,7 +78,7 @@ func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partiti
 			asked[p.Number] = pending[p.Number]
 		}
 	}
-	resp, err := c.fetch(ctx, topic, leader, asked)
+	resp, err := c.fetch(ctx, topic, leader, asked, wait)
 	if err != nil {
 		return err
 	}
@@ -81,8 +93,8 @@ func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partiti
 	return err
 }
 
-// fetch sends one fetch request, which does not wait for new records, to a leader.
-func (c *Client) fetch(ctx context.Context, topic Topic, leader int32, from map[int32]int64) (*kmsg.FetchResponse, error) {
+// fetch sends one fetch request to a leader, which waits up to the given time for records.
+func (c *Client) fetch(ctx context.Context, topic Topic, leader int32, from map[int32]int64, wait time.Duration) (*kmsg.FetchResponse, error) {
 	t := kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID}
 	for _, n := range slices.Sorted(maps.Keys(from)) {
 		f := kmsg.NewFetchRequestTopicPartition()
@@ -91,6 +103,9 @@ func (c *Client) fetch(ctx context.Context, topic Topic, leader int32, from map[
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics, req.MaxBytes, req.SessionEpoch = []kmsg.FetchRequestTopic{t}, fetchBytes, -1
+	if wait > 0 {
+		req.MinBytes, req.MaxWaitMillis = 1, int32(wait.Milliseconds())
+	}
 	if c.opts.ReadCommitted {
 		req.IsolationLevel = 1
 	}

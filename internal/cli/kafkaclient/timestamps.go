@@ -55,7 +55,7 @@ func (e *exactTimestamps) refetch(ctx context.Context, from int64) error {
 	if i < 0 {
 		return LeaderNotAvailable.Err()
 	}
-	resp, err := e.client.fetch(ctx, e.topic, current[0].Partitions[i].Leader, map[int32]int64{e.partition: from})
+	resp, err := e.client.fetch(ctx, e.topic, current[0].Partitions[i].Leader, map[int32]int64{e.partition: from}, 0)
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return err
 	}

@@ -16,10 +16,12 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/tiers"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	state "github.com/polylog-mq/polylog/internal/state/backup"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
@@ -73,7 +75,7 @@ type Backup struct {
 	uploads
 
 	mu      sync.Mutex
-	url     string // of b.bucket
+	place   tier.Place // of b.bucket
 	bucket  bucket.Bucket
 	attempt *attempt
 	// failures holds the last error of each activity that has not succeeded since.
@@ -196,12 +198,12 @@ func (b *Backup) target() (*target, error) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.url != setting.URL {
+	if b.place != setting.Place {
 		opened, err := b.o.Open(setting.URL)
 		if err != nil {
 			return nil, err
 		}
-		b.url, b.bucket = setting.URL, countingBucket{opened, &b.uploadedBytes}
+		b.place, b.bucket = setting.Place, countingBucket{tiers.RequireMarker(opened, setting.Place), &b.uploadedBytes}
 	}
 	return &target{timeline{b.bucket, cmp.Or(s.Timeline, setting.Timeline)}, s, setting.URL}, nil
 }

@@ -77,7 +77,7 @@ func (b *Backup) failBase(s *stream, err error) {
 func (b *Backup) openBase(t *target, s *stream) error {
 	keyID := b.encryption.ofGroup(s.id).id
 	if keyID == 0 && t.Latest.Position(s.id).Base.KeyID != 0 {
-		return fmt.Errorf("%w; this node does not write the metadata unencrypted unless new bases are requested", ErrKey)
+		return fmt.Errorf("%w; this node does not write the metadata unencrypted unless you run 'polylog backup now --full'", ErrKey)
 	}
 	id, err := newID(b.o.Rand)
 	if err != nil {

@@ -27,7 +27,8 @@ var (
 
 // Status is the state of the backup, as one node knows it.
 type Status struct {
-	// Enabled is false if the cluster has no bucket. All other fields are then zero.
+	// Enabled is false if the cluster has no bucket. All other fields are then zero, but Err says
+	// why a tier.url is not in effect.
 	Enabled  bool
 	Timeline uint64
 	// Cuts is the number of kept cuts. Oldest and Newest are zero if there is none.
@@ -47,6 +48,8 @@ type Status struct {
 	Paused bool
 	// Stopped lists the timelines in which nothing is deleted until TakeOver.
 	Stopped []uint64
+	// Disowned lists the cluster's earlier timelines that another cluster owns.
+	Disowned []uint64
 	// Err holds this node's present failures, or is nil.
 	Err error
 }
@@ -54,12 +57,15 @@ type Status struct {
 // Status returns the present state. It does not call the bucket.
 func (b *Backup) Status() Status {
 	if !b.enabled() {
+		if s := b.o.Broker.Tiers.Status(); s.URL == "" && s.NextURL != "" {
+			return Status{Err: s.Explain(ErrNoBackup)}
+		}
 		return Status{}
 	}
 	s := b.meta.Backup()
 	status := Status{
 		Enabled: true, Timeline: b.meta.TierSetting().Timeline, Cuts: int(s.Kept.Count), Encrypted: b.encryption.id != 0,
-		Paused: s.Paused, Stopped: slices.Clone(s.Kept.Stopped), UploadedBytes: b.uploadedBytes.Load(),
+		Paused: s.Paused, Stopped: slices.Clone(s.Kept.Stopped), Disowned: slices.Clone(s.Kept.Disowned), UploadedBytes: b.uploadedBytes.Load(),
 	}
 	if s.Kept.Count > 0 {
 		status.Oldest, status.Newest = time.UnixMilli(s.Kept.Oldest), time.UnixMilli(s.Kept.Newest)
@@ -135,22 +141,32 @@ func List(ctx context.Context, in bucket.Bucket) (all []Cut, err error) {
 	return all, nil
 }
 
-// manifestAt returns the newest cut that was made at or before a time. The zero time stands for
-// no limit. Error: ErrNoCut.
+// manifestAt returns the manifest of the cut that cutAt selects.
 func (t timeline) manifestAt(ctx context.Context, at time.Time) (*manifest, error) {
-	cuts, err := t.listCuts(ctx)
+	c, err := t.cutAt(ctx, at)
 	if err != nil {
 		return nil, err
 	}
+	return t.readManifest(ctx, c)
+}
+
+// cutAt returns the newest cut that was made at or before a time. The zero time stands for no
+// limit. Error: ErrNoCut.
+func (t timeline) cutAt(ctx context.Context, at time.Time) (listedCut, error) {
+	cuts, err := t.listCuts(ctx)
+	if err != nil {
+		return listedCut{}, err
+	}
 	for _, c := range slices.Backward(cuts) {
 		if at.IsZero() || c.time <= at.UnixMilli() {
-			return t.readManifest(ctx, c)
+			return c, nil
 		}
 	}
 	if len(cuts) == 0 {
-		return nil, fmt.Errorf("%w in timeline %016x", ErrNoCut, t.id)
+		return listedCut{}, fmt.Errorf("%w in timeline %016x", ErrNoCut, t.id)
 	}
-	return nil, fmt.Errorf("%w at or before %s: the oldest is from %s", ErrNoCut, timeText(at), timeText(time.UnixMilli(cuts[0].time)))
+	return listedCut{}, fmt.Errorf("%w in timeline %016x at or before %s: the oldest is from %s",
+		ErrNoCut, t.id, timeText(at), timeText(time.UnixMilli(cuts[0].time)))
 }
 
 // timeText returns a time in a form that restore.at accepts.
@@ -159,13 +175,7 @@ func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 // noBackup returns ErrNoBackup with its cause.
 func (b *Backup) noBackup() error {
 	s := b.o.Broker.Tiers.Status()
-	switch {
-	case s.NextURL == "":
-		return fmt.Errorf("%w, because tier.url is not set", ErrNoBackup)
-	case s.ChangeErr != nil:
-		return fmt.Errorf("%w, because tier.url is not in effect yet: %w", ErrNoBackup, s.ChangeErr)
-	}
-	return fmt.Errorf("%w, because tier.url is not in effect yet; 'polylog tier status' says what is missing", ErrNoBackup)
+	return s.Explain(ErrNoBackup)
 }
 
 // awaitBucket gives a new tier.url some time to take effect.
@@ -277,11 +287,36 @@ type Report struct {
 	// Problems has one error for each object that is missing (bucket.ErrNotFound) or damaged
 	// (ErrDamaged). Of a group's log, only the last missing object is named.
 	Problems []error
+
+	// cut is zero if the manifest is damaged. broken holds its positions that have a problem.
+	cut    state.Cut
+	broken []state.Position
+}
+
+// Precedes reports whether the cut was made before an entry of a group.
+func (r *Report) Precedes(g record.ShardID, index record.Index) bool {
+	return len(r.cut.Positions) > 0 && r.cut.Position(g).Index < index
+}
+
+// Repair asks for a complete cut, if the newest cut shares a problem of the report. It does not
+// wait for the cut.
+func (b *Backup) Repair(ctx context.Context, r *Report) error {
+	s := b.meta.Backup()
+	newBases := slices.ContainsFunc(r.broken, func(p state.Position) bool { return p.Base == s.Latest.Position(p.Group).Base })
+	if !newBases && (len(r.Problems) == 0 || r.Cut.Sequence != s.Latest.Sequence) {
+		return nil
+	}
+	// New bases would end the encryption, which only the operator may decide.
+	if _, err := b.encryption.forBase(new(s.Latest.Position(record.MetadataShard).Base)); err != nil {
+		return err
+	}
+	_, err := b.change(ctx, &state.Request{NewBases: newBases})
+	return err
 }
 
 // Verify reads and checks the bases and log objects of the newest cut at or before a time; the
 // zero time stands for no limit. It does not read tiered objects. Errors: ErrNoBackup, ErrNoCut,
-// ErrKey, and ErrDamaged for the manifest.
+// ErrKey.
 func (b *Backup) Verify(ctx context.Context, at time.Time) (*Report, error) {
 	return b.VerifyWithProgress(ctx, at, func(_, _ int64) {})
 }
@@ -293,17 +328,22 @@ func (b *Backup) VerifyWithProgress(ctx context.Context, at time.Time, progress 
 	if err != nil {
 		return nil, err
 	}
-	m, err := t.manifestAt(ctx, at)
+	c, err := t.cutAt(ctx, at)
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Cut: t.describe(m.listed())}
+	r := &Report{Cut: t.describe(c)}
+	m, err := t.readManifest(ctx, c)
+	if err != nil {
+		return r, r.note(err)
+	}
+	r.cut = m.Cut
 	var total int64
 	for i := range m.Positions {
 		total += int64(m.Positions[i].Base.Bytes + m.Positions[i].LogBytes)
 	}
 	for i := range m.Positions {
-		p := &m.Positions[i]
+		p, known := &m.Positions[i], len(r.Problems)
 		e, err := b.encryption.forBase(&p.Base)
 		if err != nil {
 			return nil, err
@@ -322,6 +362,9 @@ func (b *Backup) VerifyWithProgress(ctx context.Context, at time.Time, progress 
 		})
 		if err != nil {
 			return nil, err
+		}
+		if len(r.Problems) > known {
+			r.broken = append(r.broken, *p)
 		}
 	}
 	return r, nil

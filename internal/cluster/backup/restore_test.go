@@ -177,7 +177,7 @@ func TestDamagedAndMissingObjects(t *testing.T) {
 		n.cut()
 	}
 	from := timeline{w.bucket, n.timeline()}
-	latest := n.Metadata.Backup().Latest
+	latest, generation := n.Metadata.Backup().Latest, n.Metadata.Backup().Generation
 	p, meta := latest.Position(g), latest.Position(record.MetadataShard)
 	log, err := from.logParts(t.Context(), &p)
 	w.must(err)
@@ -198,8 +198,37 @@ func TestDamagedAndMissingObjects(t *testing.T) {
 	if err != nil || len(report.Problems) != 2 || !errors.Is(report.Problems[0], ErrDamaged) || !errors.Is(report.Problems[1], bucket.ErrNotFound) {
 		t.Fatalf("%+v, %v", report, err)
 	}
-	w.until("the cut is made", n.request(true))
+	for range 2 { // the second finds that the new bases replace the damaged ones
+		w.must(w.call(w.settle, func(ctx context.Context) error { return n.backup.Repair(ctx, report) }))
+		w.advance(DefaultInterval)
+	}
+	if got := n.Metadata.Backup().Generation; got != generation+1 {
+		t.Errorf("the generation has gone from %d to %d", generation, got)
+	}
 	w.restore(RestoreOptions{}).wantValues("t", "a", "b")
+
+	cuts := w.keys(n.timeline(), "cut/")
+	w.bucket.Damage(cuts[len(cuts)-1], 10)
+	if report, err = n.backup.Verify(t.Context(), time.Time{}); err != nil || len(report.Problems) != 1 {
+		t.Errorf("with a damaged manifest: %+v, %v", report, err)
+	}
+}
+
+func TestNoCutWithoutTheMarker(t *testing.T) {
+	w := newWorld(t)
+	n := w.start(crashfs.New())
+	n.create("t", 1)
+	before, marker := n.cut(), n.Metadata.TierSetting().MarkerKey()
+	w.must(w.bucket.Delete(t.Context(), marker))
+	n.write("t", "a")
+	made := n.request(false)
+	w.advance(2 * DefaultInterval)
+	if err := n.backup.Status().Err; n.Metadata.Backup().Sequence != before.Sequence || err == nil || !strings.Contains(err.Error(), "marker") {
+		t.Fatalf("after cut %d: %+v, %v", before.Sequence, n.Metadata.Backup(), err)
+	}
+	w.must(w.bucket.Put(t.Context(), marker, []byte(marker)))
+	w.until("the cut is made", made)
+	w.restore(RestoreOptions{}).wantValues("t", "a")
 }
 
 func TestEmptiedBucketGetsNewBases(t *testing.T) {

@@ -121,6 +121,9 @@ func TestTakeOverDeletesOnlyAfterResume(t *testing.T) {
 	if s := n.Metadata.Backup(); !slices.Equal(s.Kept.Disowned, []uint64{id}) || len(r.backup.Status().Stopped) > 0 {
 		t.Errorf("the old cluster has %+v, the new one %+v", s.Kept, r.backup.Status())
 	}
+	if disowned, former := n.backup.Status().Disowned, n.Tiers.Status().Former; !slices.Contains(disowned, id) || !slices.Contains(former, id) {
+		t.Errorf("the old cluster has lost the timelines %x, and has objects in %x", disowned, former)
+	}
 }
 
 func TestCopyOfADataFolderStopsAllDeleting(t *testing.T) {

@@ -56,8 +56,8 @@ type TierReport struct {
 	MissingCount int            `json:"missingCount" yaml:"missingCount"`
 	DamagedCount int            `json:"damagedCount" yaml:"damagedCount"`
 	UnknownCount int            `json:"unknownCount" yaml:"unknownCount"`
-	Missing      []TieredObject `json:"missing" yaml:"missing" doc:"Objects that the bucket lacks, or has with another size."`
-	Damaged      []TieredObject `json:"damaged" yaml:"damaged" doc:"Objects with wrong content. Only a request with read finds them."`
+	Missing      []TieredObject `json:"missing" yaml:"missing" doc:"Objects that the bucket lacks."`
+	Damaged      []TieredObject `json:"damaged" yaml:"damaged" doc:"Objects with the wrong size or content. Only a request with read checks the content."`
 	Unknown      []StoredObject `json:"unknown" yaml:"unknown" doc:"Objects in the cluster's timeline that the cluster does not know, and never deletes."`
 }
 

@@ -51,6 +51,7 @@ var brokerErrors = [...]struct {
 	{broker.ErrNotLeader, aws.ErrUnavailable},
 	{broker.ErrUnknownFate, aws.ErrUnavailable},
 	{broker.ErrClosed, aws.ErrUnavailable},
+	{broker.ErrBucket, aws.ErrUnavailable},
 }
 
 // ofBroker maps an error of the broker. Others are left as they are.

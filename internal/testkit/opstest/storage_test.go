@@ -74,7 +74,9 @@ func TestObjectStorage(t *testing.T) {
 			tierOneRecord(n, folder)
 			verifyTieredObjects(n, folder)
 			backUpAndVerify(n, folder)
+			timeline := n.tier().Timeline
 			restoreAndResume(n, folder)
+			verifyReleasedObjects(n, folder, timeline)
 		})
 	}
 }
@@ -119,6 +121,14 @@ func verifyTieredObjects(n *node, folder string) {
 	}
 	n.cli("tier", "verify") // the size is right
 	n.contains(n.fails(1, "tier", "verify", "--read"), "0 missing, 1 damaged", "0-0", "old, partition 0")
+	n.cli("tier", "verify")
+	n.contains(n.fails(1, "check", "tier"), "a verification has found")
+
+	for _, file := range files {
+		n.must(os.Truncate(file, 10))
+	}
+	n.contains(n.fails(1, "tier", "verify"), "0 missing, 1 damaged")
+	n.contains(n.submit("/verify-tier"), "The bucket lacks 1 of 1 tiered object")
 
 	for _, file := range files {
 		n.must(os.Rename(file, file+"-moved"))
@@ -129,10 +139,30 @@ func verifyTieredObjects(n *node, folder string) {
 		n.t.Errorf("the API reports %+v", r)
 	}
 
+	n.contains(n.fails(5, "consume", "old", "--exit", "--timeout", "2s"), "object storage", "polylog health")
+
 	for file, data := range originals {
 		n.must(os.WriteFile(file, data, 0o600))
 	}
 	n.contains(n.cli("tier", "verify"), "0 missing", "-moved") // an unknown object is no failure
+	n.wantNoFinding("tier")
+}
+
+func (n *node) wantNoFinding(noun string) {
+	n.t.Helper()
+	if out := n.cli(noun, "status"); strings.Contains(out, "a verification has found") {
+		n.t.Errorf("the warning has outlived its cause:\n%s", out)
+	}
+}
+
+func verifyReleasedObjects(n *node, folder, timeline string) {
+	cut := decoded[apitypes.Cut](n, n.cli("backup", "now", "-o", "json"))
+	n.api("DELETE", "/v1/topics/old", "")
+	n.eventually("the object is released", func() bool { return n.tier().Objects == 0 })
+	n.must(os.RemoveAll(filepath.Join(folder, timeline, "data")))
+	n.contains(n.fails(1, "backup", "verify", "--at", cut.Time.Format(apitypes.CutTimeLayout)), "deleted after the cut")
+	n.cli("backup", "now")
+	n.cli("backup", "verify")
 }
 
 func backUpAndVerify(n *node, folder string) {
@@ -149,9 +179,13 @@ func backUpAndVerify(n *node, folder string) {
 
 	n.must(os.RemoveAll(filepath.Join(folder, cut.Timeline, "base", "0")))
 	n.contains(n.fails(1, "backup", "verify"), "/base/0/", "backup now --full")
+	n.cli("backup", "now") // the verification has asked for new bases
+	n.contains(n.fails(1, "check", "backup"), "a verification has found")
+	n.must(os.RemoveAll(filepath.Join(folder, cut.Timeline, "base", "0")))
 	n.contains(n.submit("/verify-backup"), "cannot be restored")
 	n.cli("backup", "now", "--full")
 	n.contains(n.submit("/verify-backup"), "is intact")
+	n.wantNoFinding("backup")
 	lines := strings.Split(strings.TrimSpace(n.api("POST", "/v1/backup/verify?progress=true", "")), "\n")
 	if last := decoded[apitypes.ProgressLine[apitypes.BackupReport]](n, lines[len(lines)-1]); last.Result == nil || !last.Result.OK {
 		n.t.Errorf("the response with progress is %q", lines)
@@ -164,6 +198,9 @@ func restoreAndResume(original *node, folder string) {
 	paused := listing{"/v1/backup", "/storage", []string{"backup", "status"}}
 	paused.shows(n, true, "polylog backup resume")
 	n.contains(n.api("GET", "/metrics", ""), "\npolylog_backup_paused 1\n")
+	if _, errs, code := n.tryCLI("FLUSH;\n", "sql"); code == 0 || !strings.Contains(errs, "polylog backup resume") {
+		n.t.Errorf("FLUSH in a paused cluster: exit %d\n%s", code, errs)
+	}
 	n.contains(n.submit("/resume-restored"), "has resumed")
 	paused.shows(n, false, "polylog backup resume")
 	n.contains(n.fails(5, "backup", "resume"), "not paused")
@@ -172,4 +209,6 @@ func restoreAndResume(original *node, folder string) {
 	n.contains(n.submit("/take-over"), "Nothing was changed")
 	n.contains(n.fails(4, "tier", "take-over", "--timeline", "1"), "never used")
 	n.contains(n.cli("tier", "take-over", "--timeline", timeline), "now owns timeline "+timeline)
+	original.cli("backup", "now")
+	original.contains(original.fails(1, "check", "tier"), "another cluster owns timeline "+timeline)
 }

@@ -330,3 +330,30 @@ func TestTombstonesStayWhileOlderRecordsAreTiered(t *testing.T) {
 		t.Error("the tombstone has outlived the tiered records")
 	}
 }
+
+func TestAnUnmountedFolderGetsNoRecords(t *testing.T) {
+	for _, duringPut := range []bool{false, true} {
+		n := start(t, "a")
+		p, marker := n.create("t", "local.retention.bytes=0"), n.Metadata.TierSetting().MarkerKey()
+		unmounted := !duringPut
+		n.bucket().SetFaults(func(c buckettest.Call) buckettest.Fault {
+			if unmounted = unmounted || c.Op == buckettest.Put; unmounted && c.Key == marker {
+				return buckettest.Fault{Err: bucket.ErrNotFound}
+			}
+			return buckettest.Fault{}
+		})
+		n.write(p, 100)
+		n.Advance(15 * time.Second)
+		if err := n.Tiers.Status().Err; p.TieredEnd() != 0 || p.LocalStart() != 0 || err == nil || !strings.Contains(err.Error(), "marker") {
+			t.Fatalf("%d records are tiered and %d evicted, and the error is %v", p.TieredEnd(), p.LocalStart(), err)
+		}
+		if !duringPut && n.stored() != 0 {
+			t.Errorf("the folder has %v", n.bucket().Keys())
+		}
+		n.bucket().Fail(nil)
+		if n.Advance(time.Minute); p.LocalStart() != 100 {
+			t.Errorf("with the folder back, %d records are evicted", p.LocalStart())
+		}
+		n.wantWhole(p)
+	}
+}

@@ -40,9 +40,9 @@ func verifyTier(q *request) (*view, error) {
 	}
 	text := fmt.Sprintf("The bucket has every tiered object: %s, %s.", count(r.Objects, "object"), size(r.Bytes))
 	if !r.OK {
-		first := r.Missing[0]
+		first := slices.Concat(r.Missing, r.Damaged)[0]
 		text = fmt.Sprintf("The bucket lacks %s of %s, such as %s with the offsets %d to %d of %s. 'polylog tier verify' lists them.",
-			count(r.MissingCount), count(r.Objects, "tiered object"), first.Key, first.First, first.Last, first.Of)
+			count(r.MissingCount+r.DamagedCount), count(r.Objects, "tiered object"), first.Key, first.First, first.Last, first.Of)
 	}
 	if r.UnknownCount > 0 {
 		text += fmt.Sprintf(" It also has %s that the cluster does not know.", count(r.UnknownCount, "object"))
