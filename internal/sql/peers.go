@@ -78,22 +78,26 @@ func (e *Engine) servePeer(text []byte) []byte {
 	return answer
 }
 
-// clientQueries describes the queries that the principal may see, of all nodes that answer.
-func (c *caller) clientQueries(ctx context.Context, withStatus bool) []*Query {
-	e, request := c.engine, c.newClientRequest("")
+// clientQueries describes the queries that the principal may see, of all nodes that answer, and warns of the others.
+func (x *execution) clientQueries(ctx context.Context, withStatus bool) []*Query {
+	e, request := x.engine, x.newClientRequest("")
 	request.WithStatus = withStatus
 	all := e.perform(request)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer e.opts.Clock.AfterFunc(peerTimeout, cancel).Stop()
 	text, _ := json.Marshal(request) // strings always encode
+	silent := len(e.broker.Nodes()) - 1
 	for _, answer := range e.opts.Peers.AskAll(ctx, serviceClientQueries, text) {
 		var theirs []*Query
 		if err := json.Unmarshal(answer, &theirs); err != nil {
 			e.opts.Logger.Warn("cannot read the SQL queries of another node's clients", "error", err)
 			continue
 		}
-		all = append(all, theirs...)
+		all, silent = append(all, theirs...), silent-1
+	}
+	if silent > 0 {
+		x.result.Warnings = append(x.result.Warnings, fmt.Sprintf("%d of the other nodes did not answer, so their clients' queries are missing: try again.", silent))
 	}
 	return all
 }

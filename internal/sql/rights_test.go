@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 const nothing = "^$"
@@ -130,4 +131,25 @@ func TestOnlyOwnersSeeQueriesAtOtherNodes(t *testing.T) {
 		return len(answer[QueryList](&client{other.NewSession(c.who, tenant), t}, "SHOW QUERIES").Queries)
 	}
 	equal(t, []int{count(ann, ""), count(bob, ""), count(n.client, ""), count(n.client, "other")}, "[1 0 1 0]")
+}
+
+func TestShowQueriesWarnsOfNodesThatDoNotAnswer(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	equal(t, n.run("SHOW QUERIES").Warnings, "[]")
+	authority := member.Authority{Certificate: []byte("c"), Key: []byte("k")}
+	for _, command := range []member.Command{
+		&member.Found{Node: 1, Key: []byte("1"), Authority: authority, Info: member.Info{Peers: "127.0.0.1:1", Level: member.HighestLevel}},
+		&member.Join{Vouched: true, Key: []byte("2"), Info: member.Info{Peers: "127.0.0.1:2", Level: member.HighestLevel}},
+	} {
+		n.await(func(done func(error)) {
+			n.broker.Metadata.ChangeMembers(command, func(_ member.Result, err error) { done(err) })
+		})
+	}
+	n.warns(n.run("SHOW QUERIES").Warnings, "1 of the other nodes did not answer")
+
+	o := n.engine.opts
+	o.Peers = onePeer{n.engine}
+	other := &client{New(o).NewSession(n.who, ""), t}
+	t.Cleanup(other.engine.Close)
+	equal(t, other.run("SHOW QUERIES").Warnings, "[]")
 }

@@ -29,6 +29,8 @@ type sinkCheck struct {
 	topic *shard.Topic
 	// next has each partition's first offset that is not checked.
 	next []record.Offset
+	// hasRecords means that the topic had records before the query started.
+	hasRecords bool
 }
 
 // checkSinkKeys refuses a new query whose table's topic has keys in other partitions than the query
@@ -45,8 +47,9 @@ func (c *change) checkSinkKeys(ctx context.Context) error {
 	}
 	isNew := c.sink.topic == nil || !task.SamePartitions(c.sink.topic, t)
 	if isNew {
-		c.sink = sinkCheck{t, make([]record.Offset, len(t.Partitions))}
+		c.sink = sinkCheck{topic: t, next: make([]record.Offset, len(t.Partitions))}
 	}
+	c.sink.hasRecords = describeTopic(t).Records > 0
 	if len(t.Partitions) == 1 {
 		return nil
 	}
@@ -69,6 +72,15 @@ func (c *change) sinkHasChanged() bool {
 	}
 	t := c.engine.broker.Metadata.TopicOf(c.tenant, c.sink.topic.Name)
 	return t == nil || !task.SamePartitions(c.sink.topic, t)
+}
+
+// warnings returns a warning if the table starts with rows that its query has not written, or else nil.
+func (s *sinkCheck) warnings() []string {
+	if !s.hasRecords {
+		return nil
+	}
+	return []string{fmt.Sprintf("The topic %s already has records. Each old row stays in the table until the query writes its key, even if the query "+
+		"would not give that row. To start empty, drop the table with DELETE TOPIC, and create it again.", syntax.QuoteString(s.topic.Name))}
 }
 
 // read checks the records that are not checked yet. It holds one read at a time in memory.

@@ -54,7 +54,7 @@ func TestOnlyExpiredWindowsAreDeleted(t *testing.T) {
 			n := startNode(t, plentyOfMemory)
 			n.run(fmt.Sprintf("SET 'polylog.idle.ms' = '3600000';"+declareClicks, c.partitions))
 			created := n.run("CREATE TABLE counts WITH (PARTITIONS=1" + c.with + `) AS SELECT page, COUNT(*) AS total FROM clicks
-				WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 SECOND) GROUP BY page`)
+				WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 SECOND, GRACE PERIOD 0 SECONDS) GROUP BY page`)
 			equal(t, created.Warnings, "[]")
 			for _, r := range c.clicks {
 				if r.time < 0 {
@@ -72,11 +72,19 @@ func TestOnlyExpiredWindowsAreDeleted(t *testing.T) {
 	}
 }
 
+func TestRetentionDoesNotShortenTheDefaultGrace(t *testing.T) {
+	const create = "CREATE TABLE counts AS SELECT page, COUNT(*) AS total FROM clicks WINDOW TUMBLING (SIZE 1 HOUR, RETENTION %d HOURS) GROUP BY page"
+	n := startNode(t, plentyOfMemory)
+	n.run(fmt.Sprintf(declareClicks, 1))
+	n.refuses(fmt.Sprintf(create, 23), Invalid, "plus its GRACE PERIOD, which is 23 HOURS")
+	n.run(fmt.Sprintf(create, 24))
+}
+
 // PAUSE and RESUME open the tasks again, as a restart or a new leader does.
 func TestRestartsDoNotPostponeTheDeletionOfWindows(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	n.run(fmt.Sprintf(declareClicks, 1) + `; CREATE TABLE counts AS SELECT page, COUNT(*) AS total FROM clicks
-		WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 SECOND) GROUP BY page`)
+		WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 SECOND, GRACE PERIOD 0 SECONDS) GROUP BY page`)
 	beforeWrite := n.engine.now()
 	n.put("clicks", 1000, "old=1")
 	n.put("clicks", 5000, "a=1")
@@ -137,7 +145,7 @@ func TestOnlyOneQueryWritesATablesTopic(t *testing.T) {
 
 func TestSinksThatLoseResultsCauseAWarning(t *testing.T) {
 	const (
-		windows    = "SELECT page, COUNT(*) AS total FROM clicks WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 HOUR) GROUP BY page"
+		windows    = "SELECT page, COUNT(*) AS total FROM clicks WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 1 HOUR, GRACE PERIOD 1 MINUTE) GROUP BY page"
 		forWindows = " --config cleanup.policy=compact,delete --config retention.ms=-1"
 	)
 	n := startNode(t, plentyOfMemory)
@@ -181,7 +189,7 @@ func TestATablesKeysMustStayInTheirPartitions(t *testing.T) {
 			return fmt.Sprintf("CREATE TABLE sums AS SELECT page, SUM(n * %d) AS total FROM clicks %s GROUP BY page", factor, window)
 		}
 		n.run(create(1) + "; FLUSH; DROP TABLE sums")
-		equal(t, n.run(create(10)).Warnings, "[]")
+		n.warns(n.run(create(10)).Warnings, "The topic 'SUMS' already has records")
 		n.run("FLUSH; DROP TABLE sums")
 		check(t, n.growTopic("SUMS", 3))
 		n.refuses(create(100), Invalid, "choose another KAFKA_TOPIC, or first delete the topic")

@@ -103,7 +103,7 @@ func (c *change) warnings() []string {
 	p := c.planned
 	if p.Plan != nil {
 		hasExpired := func(oldestKept int64) bool { return p.Replaces == "" && c.readsBefore(p.Plan, oldestKept) }
-		return slices.Concat(p.Warnings, c.sourceWarnings(c.known, p.Plan), c.sinkWarnings(p.Plan, hasExpired))
+		return slices.Concat(p.Warnings, c.sourceWarnings(c.known, p.Plan), c.sinkWarnings(p.Plan, hasExpired), c.sink.warnings())
 	}
 	if r := p.Relation; r != nil && r.Table && !slices.ContainsFunc(p.CreateTopics, func(t plan.Topic) bool { return t.Name == r.Topic }) {
 		return slices.Concat(p.Warnings, c.tombstoneWarnings(c.known, r.Name, r.Topic))

@@ -15,6 +15,15 @@ var ErrNotYet = errors.New("the input cannot be read yet")
 // after any error, and shortly creates it again from the last commit.
 var ErrReopen = errors.New("the task must continue from its last commit")
 
+// Refusal is the error of a topic that refuses one record, and may accept others.
+type Refusal struct{ Err error }
+
+// Error returns the reason.
+func (r Refusal) Error() string { return r.Err.Error() }
+
+// Unwrap returns the cause.
+func (r Refusal) Unwrap() error { return r.Err }
+
 // DamagedTime is the timestamp of a record that an Input shows in place of a batch's malformed
 // records. A source treats it as one bad record.
 const DamagedTime = math.MinInt64
@@ -45,7 +54,7 @@ type Env interface {
 	// inbox for each of Config.Senders, in that order.
 	Input(number int) Input
 
-	// Check returns the reason why a sink or a dead-letter topic would refuse a record, or nil. The
+	// Check returns a Refusal if a sink or a dead-letter topic would refuse a record, or nil. Its
 	// reason contains no value of the record. Check is not called for inboxes. If it returns ErrNotYet,
 	// the step fails with ErrReopen.
 	Check(to Target, r *record.Record) error

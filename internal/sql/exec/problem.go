@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -17,6 +18,7 @@ import (
 const (
 	HeaderReason    = "polylog.sql.reason" // a Counter's name
 	HeaderError     = "polylog.sql.error"
+	HeaderOmitted   = "polylog.sql.omitted" // one of omissions, if the topic refuses the whole record
 	HeaderTopic     = "polylog.sql.topic"
 	HeaderPartition = "polylog.sql.partition"
 	HeaderOffset    = "polylog.sql.offset"
@@ -156,35 +158,59 @@ func (c *taskContext) keepsDeadLetters() bool {
 	return c.plan.Sink != nil && c.plan.Settings.DeadLetterTopic != ""
 }
 
-// deadLetter writes a bad record to the dead-letter topic, with its origin and the reason. It gets
-// the clock's time, because retention would remove an old record at once.
+// omissions lists the parts of a bad record that its dead letter can do without, in the order in which they are tried.
+var omissions = [...]string{"", "headers", "value", "value,headers", "key", "key,value,headers"}
+
+// deadLetter writes as much of a bad record as the dead-letter topic accepts. If that is nothing, it
+// tells the processing log.
 func (c *taskContext) deadLetter(p *rowProblem) error {
-	var why record.Headers
-	why.Add(HeaderReason, []byte(p.Reason.String()))
-	why.Add(HeaderError, []byte(p.Err.Error()))
-	if p.Topic != "" {
-		why.Add(HeaderTopic, []byte(p.Topic))
-		why.Add(HeaderPartition, strconv.AppendInt(nil, int64(p.Partition), 10))
-		why.Add(HeaderOffset, strconv.AppendInt(nil, int64(p.Offset), 10))
+	var err error
+	to := Target{Kind: ToDeadLetters}
+	for _, omitted := range omissions {
+		r := p.letterWithout(omitted, c.now)
+		err = c.env.Check(to, &r)
+		switch _, refused := errors.AsType[Refusal](err); {
+		case err == nil:
+			return c.env.Emit(to, &r)
+		case errors.Is(err, ErrNotYet):
+			return ErrReopen
+		case !refused:
+			return fmt.Errorf("writing to the dead-letter topic %q: %w", c.plan.Settings.DeadLetterTopic, err)
+		}
 	}
-	r := record.Record{Timestamp: c.now, Key: p.letter.Key, Value: p.letter.Value}
-	for _, headers := range []record.Headers{p.letter.Headers, why} {
-		for name, value := range headers.All() {
+	lost := p.Problem
+	lost.Reason, lost.InKey = Unwritable, false
+	lost.Err = fmt.Errorf("the dead-letter topic %q refuses the dead letter: %w", c.plan.Settings.DeadLetterTopic, err)
+	c.env.Report(lost)
+	return nil
+}
+
+// letterWithout returns a dead letter, with the bad record's origin and the reason. It gets the clock's time, because
+// retention would remove an old record at once. The origin replaces an omitted key, because a compacted topic needs one.
+func (p *rowProblem) letterWithout(omitted string, now int64) record.Record {
+	r := record.Record{Timestamp: now, Key: p.letter.Key, Value: p.letter.Value}
+	if strings.Contains(omitted, "key") {
+		r.Key = fmt.Appendf(nil, "%s/%d/%d", p.Topic, p.Partition, p.Offset)
+	}
+	if strings.Contains(omitted, "value") {
+		r.Value = nil
+	}
+	if !strings.Contains(omitted, "headers") {
+		for name, value := range p.letter.Headers.All() {
 			r.Headers.Add(string(name), value)
 		}
 	}
-	to := Target{Kind: ToDeadLetters}
-	err := c.env.Check(to, &r)
-	if err != nil && !errors.Is(err, ErrNotYet) { // most likely too large: keep at least where it came from
-		r.Key, r.Value, r.Headers = nil, nil, why
-		err = c.env.Check(to, &r)
+	r.Headers.Add(HeaderReason, []byte(p.Reason.String()))
+	r.Headers.Add(HeaderError, []byte(p.Err.Error()))
+	if omitted != "" {
+		r.Headers.Add(HeaderOmitted, []byte(omitted))
 	}
-	if errors.Is(err, ErrNotYet) {
-		return ErrReopen
-	} else if err != nil {
-		return fmt.Errorf("the dead-letter topic %q refuses a record: %w", c.plan.Settings.DeadLetterTopic, err)
+	if p.Topic != "" {
+		r.Headers.Add(HeaderTopic, []byte(p.Topic))
+		r.Headers.Add(HeaderPartition, strconv.AppendInt(nil, int64(p.Partition), 10))
+		r.Headers.Add(HeaderOffset, strconv.AppendInt(nil, int64(p.Offset), 10))
 	}
-	return c.env.Emit(to, &r)
+	return r
 }
 
 var errRowOutput = fmt.Errorf("the results of one row are larger than %d MiB", maxRowOutputBytes>>20)

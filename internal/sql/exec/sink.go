@@ -75,8 +75,10 @@ func (w *sinkWriter) consume(b *batch) error {
 			hash += uint32(start*31 + end)
 		}
 		if bad.Err == nil {
-			if bad.Err = c.env.Check(to, r); bad.Err != nil && errors.Is(bad.Err, ErrNotYet) {
-				return ErrReopen
+			if bad.Err = c.env.Check(to, r); bad.Err != nil {
+				if bad.Err = w.dropHeaders(to, bad.Err); errors.Is(bad.Err, ErrNotYet) {
+					return ErrReopen
+				}
 			}
 		}
 		if bad.Err == nil {
@@ -93,6 +95,21 @@ func (w *sinkWriter) consume(b *batch) error {
 		}
 	}
 	return nil
+}
+
+// dropHeaders removes the headers of a table's record that the sink has refused, if that saves the row. It
+// returns the error that remains.
+func (w *sinkWriter) dropHeaders(to Target, refusal error) error {
+	headers := w.record.Headers
+	if !w.sink.Table || headers.Len() == 0 || errors.Is(refusal, ErrNotYet) {
+		return refusal
+	}
+	w.record.Headers = record.Headers{}
+	err := w.c.env.Check(to, &w.record)
+	if err != nil {
+		w.record.Headers = headers
+	}
+	return err
 }
 
 // write writes w.record, or holds it back for merging.

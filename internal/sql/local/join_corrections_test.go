@@ -121,9 +121,9 @@ func (s *subqueryTest) writeTables(random *rand.Rand) {
 	}
 }
 
-// ask joins a row for each key and time, and compares the results with the model.
-func (s *subqueryTest) ask(what any) {
-	var want, got []string
+// ask joins a row for each key and time, and compares the results with the model's, which it returns.
+func (s *subqueryTest) ask(what any) (want []string) {
+	var got []string
 	for time := range int64(subqueryTimes) {
 		l, r := rowsUpTo(*s.partitions["l"], time), rowsUpTo(*s.partitions["r"], time)
 		for _, rows := range []map[string]joinRow{l, r} {
@@ -141,6 +141,7 @@ func (s *subqueryTest) ask(what any) {
 		got = append(got, string(r.Value))
 	}
 	expectLines(s.t, fmt.Sprint(s.subquery.text, what), got, want)
+	return want
 }
 
 // Each record is processed before the next is written, so many come after later ones of their key or group.
@@ -167,6 +168,19 @@ func TestJoinedSubqueriesReadTheirTablesInOrder(t *testing.T) {
 			s := newSubqueryTest(t, subquery, tuning, rand.New(rand.NewPCG(seed, 9)))
 			s.writeTables(nil)
 			s.ask(tuning)
+		}
+	}
+}
+
+func TestHistoryJoinsTheSubquerysRowOfEachTime(t *testing.T) {
+	for _, subquery := range slices.Concat(correctedSubqueries, uncorrectedSubqueries) {
+		for seed := range uint64(4) {
+			tuning := joinTunings(seed)[seed%2]
+			s := newSubqueryTest(t, subquery, tuning, rand.New(rand.NewPCG(seed, 11)))
+			s.writeTables(nil)
+			want := s.ask(tuning)
+			s.Properties["polylog.join.table.first"] = "false"
+			expectHistory(t, s.Sandbox, "SELECT asks.v, x.v FROM asks LEFT JOIN ("+subquery.text+") x ON asks.id = x.id;", want)
 		}
 	}
 }

@@ -192,10 +192,14 @@ func (w *worker) Input(number int) exec.Input { return w.inputs[number] }
 
 // Check implements exec.Env.
 func (w *worker) Check(to exec.Target, r *record.Record) error {
+	topic := w.flow.sink.topic
 	if to.Kind == exec.ToDeadLetters {
-		return w.flow.sink.deadLetters.check(r)
+		topic = w.flow.sink.deadLetters
 	}
-	return w.flow.sink.topic.check(r)
+	if err := topic.check(r); err != nil {
+		return exec.Refusal{Err: err}
+	}
+	return nil
 }
 
 // Emit implements exec.Env.

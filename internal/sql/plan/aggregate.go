@@ -57,7 +57,9 @@ func (b *builder) groupBy() error {
 	if len(q.PartitionBy) > 0 {
 		return syntax.Errorf(q.PartitionBy[0], "GROUP BY already sets the key: remove PARTITION BY")
 	}
-	p.settle(&b.flow)
+	if !p.needsPast {
+		p.settle(&b.flow)
+	}
 	a := &aggregateOp{input: newCompute(b.op)}
 	a.Keys, a.Retract, a.NullKeys = len(q.GroupBy), b.changing(), p.mode == History
 	var err error
@@ -107,9 +109,7 @@ func windowOf(s *syntax.Window, final bool) (*Window, error) {
 		w.Grace = max(0, defaultGrace-w.Size)
 	}
 	if s.Retention != nil {
-		if w.Retention = s.Retention.Milliseconds(); s.Grace == nil {
-			w.Grace = max(0, min(w.Grace, w.Retention-w.Size))
-		}
+		w.Retention = s.Retention.Milliseconds()
 	}
 	switch {
 	case w.Size == 0:
@@ -119,7 +119,8 @@ func windowOf(s *syntax.Window, final bool) (*Window, error) {
 	case w.Kind == format.Hopping && w.Size/w.Advance > maxWindowsPerRow:
 		return nil, syntax.Errorf(s, "each row would be in more than %d windows: raise ADVANCE BY", maxWindowsPerRow)
 	case s.Retention != nil && w.Retention < w.Size+w.Grace:
-		return nil, syntax.Errorf(s, "RETENTION must be at least the window's size plus its GRACE PERIOD")
+		return nil, syntax.Errorf(s, "RETENTION must be at least the window's size plus its GRACE PERIOD, which is %s: raise RETENTION, or set a shorter GRACE PERIOD",
+			duration(w.Grace))
 	}
 	return w, nil
 }

@@ -93,8 +93,10 @@ func (b *builder) join(j *syntax.Join) error {
 	p := b.p
 	op := &joinOp{rightFirst: len(p.columns), earlier: b.lastJoin}
 	b.lastJoin, p.joins = op, true
+	outer := p.needsPast
+	p.needsPast = outer || !b.table && !p.tableFirst()
 	right, err := p.from(j.Source)
-	if err != nil {
+	if p.needsPast = outer; err != nil {
 		return err
 	}
 	op.rightEnd = len(p.columns)

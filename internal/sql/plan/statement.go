@@ -131,6 +131,8 @@ type planner struct {
 	columns []column // by id
 	stages  []*Stage
 	joins   bool // whether the statement has a join
+	// needsPast is set while planning a subquery whose past rows a join with a stream looks up.
+	needsPast bool
 }
 
 // Statement plans a *syntax.Query, Create, InsertSelect, InsertValues, Alter, Drop, CreateType or

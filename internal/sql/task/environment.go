@@ -130,16 +130,16 @@ func (e *environment) Check(to exec.Target, r *record.Record) error {
 	}
 	if to.Kind == exec.ToSink && e.sink.keyRule != awskey.AnyKey {
 		if err := e.sink.keyRule.Check(e.sink.topic.Name, r.Key); err != nil {
-			return refusal{fmt.Errorf("%w: choose the key with PARTITION BY", err)}
+			return exec.Refusal{Err: fmt.Errorf("%w: choose the key with PARTITION BY", err)}
 		}
 	}
 	switch err = out.Check(r); {
 	case err == nil:
 		return nil
 	case errors.Is(err, job.ErrNotYet): // this node is not behind: the sink's schemas are older than the job
-		return refusal{errUnregistered}
+		return exec.Refusal{Err: errUnregistered}
 	}
-	return refusal{err}
+	return exec.Refusal{Err: err}
 }
 
 // Emit implements exec.Env.

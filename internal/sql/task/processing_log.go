@@ -57,18 +57,13 @@ type logError struct {
 	Topic        string `json:"topic,omitempty"`
 }
 
-// refusal marks the error of a topic that refuses a record.
-type refusal struct{ error }
-
-func (r refusal) Unwrap() error { return r.error }
-
 func messageOf(p *exec.Problem) logMessage {
 	e := &logError{ErrorMessage: jobstate.ShortError(p.Error())}
 	target := "value"
 	if p.InKey {
 		target = "key"
 	}
-	switch _, refused := errors.AsType[refusal](p.Err); {
+	switch _, refused := errors.AsType[exec.Refusal](p.Err); {
 	case p.Reason == exec.Undecodable:
 		e.Target, e.Topic = target, p.Topic
 		return logMessage{Type: deserializationError, Deserialization: e}
