@@ -306,9 +306,9 @@ func (b *Backup) Repair(ctx context.Context, r *Report) error {
 	if !newBases && (len(r.Problems) == 0 || r.Cut.Sequence != s.Latest.Sequence) {
 		return nil
 	}
-	// New bases would end the encryption, which only the operator may decide.
-	if _, err := b.encryption.forBase(new(s.Latest.Position(record.MetadataShard).Base)); err != nil {
-		return err
+	// A leader without the key would write new bases unencrypted, which only the operator may risk.
+	if newBases && s.Latest.Position(record.MetadataShard).Base.KeyID != 0 {
+		return errors.New("the backup is encrypted: check that every node has its key, and run 'polylog backup now --full'")
 	}
 	_, err := b.change(ctx, &state.Request{NewBases: newBases})
 	return err
