@@ -113,7 +113,7 @@ type Server struct {
 	haltLinks  func(context.Context) // returns once shovels and federation have stopped, or ctx is done
 
 	halt    context.CancelFunc // stops the background goroutines
-	halted  context.Context    // ends with s.halt
+	halted  context.Context    //nolint:containedctx // it ends with s.halt, and so lives as long as the server
 	running sync.WaitGroup
 	stop    sync.Once
 	begun   chan struct{} // closed when startup succeeds or fails

@@ -324,12 +324,13 @@ func (c *Cold) queueAhead(objects []Object, finished int, filter uint64) {
 			continue
 		}
 		// Groups are aligned and are never cut short, so that each request is of full size.
-		for end := 0; from < len(t.blocks) && left > 0; from = end {
-			end = min(from-from%blocksPerLoad+blocksPerLoad, len(t.blocks))
+		for from < len(t.blocks) && left > 0 {
+			end := min(from-from%blocksPerLoad+blocksPerLoad, len(t.blocks))
 			left -= int64(t.blocks[end-1].pos + t.blocks[end-1].size - t.blocks[from].pos)
 			if !c.queueGroup(o, t, from, end, filter) {
 				return
 			}
+			from = end
 		}
 	}
 }

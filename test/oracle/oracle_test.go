@@ -176,10 +176,10 @@ func TestDialogues(t *testing.T) {
 	var mu sync.Mutex
 	seen, same := map[string]bool{}, 0
 	each(all, func(file string, d *dialogue, n int) {
-		differs, err := hold(s, d, n)
+		name := strings.TrimSuffix(filepath.Base(file), ".txt") + ": " + d.name
+		differs, err := hold(s, d, n, meant[name] != "")
 		mu.Lock()
 		defer mu.Unlock()
-		name := strings.TrimSuffix(filepath.Base(file), ".txt") + ": " + d.name
 		if seen[name] {
 			t.Errorf("%s: there are two of them", name)
 		}
@@ -211,8 +211,12 @@ func TestDialogues(t *testing.T) {
 // hold runs a dialogue and returns the first difference, or "". A method without a reply may be
 // overtaken by one on another channel, as in RabbitMQ, so a difference is reported only if it
 // persists with longer pauses between the steps.
-func hold(s *harness.Server, d *dialogue, n int) (differs string, err error) {
-	for try, quiet := range []time.Duration{10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond} {
+func hold(s *harness.Server, d *dialogue, n int, listed bool) (differs string, err error) {
+	silences := []time.Duration{10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond}
+	if listed { // the difference may be an extra answer, which a short silence would miss
+		silences = silences[len(silences)-1:]
+	}
+	for try, quiet := range silences {
 		r := &run{address: s.Address("amqp"), api: s.HTTP() + "/api/", prefix: fmt.Sprintf("o%d-%d-", n, try), patience: 3 * time.Second, quiet: quiet}
 		answers, err := r.hold(d, true)
 		if err != nil {

@@ -61,7 +61,7 @@ type Tiers struct {
 	// clock. Only tick uses it.
 	freedAt time.Duration
 
-	ctx     context.Context // ends with Close
+	ctx     context.Context //nolint:containedctx // it ends with Close, and interrupts the background requests
 	cancel  context.CancelFunc
 	running sync.WaitGroup // the goroutines of Tiers.background
 

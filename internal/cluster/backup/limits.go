@@ -3,9 +3,9 @@ package backup
 import "time"
 
 const (
-	// DefaultInterval is the time between two cuts, and DefaultRetention how far back a restore
-	// can go, unless chosen otherwise.
-	DefaultInterval  = time.Minute
+	// DefaultInterval is the default time between two cuts.
+	DefaultInterval = time.Minute
+	// DefaultRetention is how far back a restore can go by default.
 	DefaultRetention = 24 * time.Hour
 
 	// objectBytes is the size at which an object is ended. readBytes is how much log is read from

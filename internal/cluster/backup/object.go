@@ -74,7 +74,7 @@ func newObject() []byte { return append([]byte(magic), objectVersion, 0) }
 // so an object is valid only under that key.
 func (e encryption) seal(key string, object []byte) []byte {
 	if e.aead != nil {
-		object = e.aead.Seal(append([]byte(magic), objectVersion, 1), nil, object[headerSize:], []byte(key))
+		object = e.aead.Seal(append([]byte(magic), objectVersion, 1), nil, object[headerSize:], []byte(key)) //nolint:gosec // the AEAD chooses a random nonce
 	}
 	return binary.LittleEndian.AppendUint32(object, checksum(key, object))
 }

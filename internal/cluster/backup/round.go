@@ -213,7 +213,7 @@ func (b *Backup) writeManifest(ctx context.Context, cut *state.Cut) error {
 	m := manifest{Cut: *cut, level: members.FeatureLevel(), lastNode: max(members.LastNode(), b.o.Broker.NodeID())}
 	key := l.target.cutKey(m.listed())
 	if aead := b.encryption.aead; aead != nil && b.o.SecretsKey != nil {
-		m.secretsKey = aead.Seal(nil, nil, b.o.SecretsKey, []byte(key))
+		m.secretsKey = aead.Seal(nil, nil, b.o.SecretsKey, []byte(key)) //nolint:gosec // the AEAD chooses a random nonce
 	}
 	if err := l.target.put(ctx, key, m.encode(key)); err != nil {
 		return err

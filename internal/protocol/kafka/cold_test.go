@@ -59,7 +59,7 @@ func TestFetchDoesNotWaitForTheBucket(t *testing.T) {
 	req.MaxWaitMillis = 600_000
 	req.Topics[0].Partitions = append(req.Topics[0].Partitions, fetchPartition(1, 0))
 	both := r.ask(req).(*kmsg.FetchResponse).Topics[0].Partitions
-	r.is(fmt.Sprint(both[0].ErrorCode, both[0].HighWatermark, both[0].RecordBatches, values(t, both[1].RecordBatches)), "0 4 [] map[0:hot]")
+	r.is(fmt.Sprint(both[0].ErrorCode, both[0].HighWatermark, len(both[0].RecordBatches), values(t, both[1].RecordBatches)), "0 4 0 map[0:hot]")
 
 	req.Topics[0].Partitions = req.Topics[0].Partitions[:1]
 	sent := r.send(req)

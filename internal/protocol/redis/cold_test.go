@@ -47,7 +47,7 @@ func newColdRig(t *testing.T) (*polledRig, *buckettest.Memory) {
 	return pollServer(t, address, server), objects
 }
 
-func TestWritesDoNotNeedTheBucket(t *testing.T) {
+func TestWritesDoNotNeedTheBucket(t *testing.T) { //nolint:tparallel // the rig's subtest must end before the restart
 	t.Parallel()
 	r, objects := newColdRig(t)
 	objects.Fail(bucket.ErrUnavailable)
@@ -66,7 +66,7 @@ func TestWritesDoNotNeedTheBucket(t *testing.T) {
 	}
 }
 
-func TestThePollerLeavesTieredEntries(t *testing.T) {
+func TestThePollerLeavesTieredEntries(t *testing.T) { //nolint:tparallel // the rig's subtest must end before the restart
 	t.Parallel()
 	r, objects := newColdRig(t)
 	if got := r.poll(commandBytes("XREADGROUP GROUP g c COUNT 1 STREAMS s >")); got != needsGoroutine {

@@ -156,8 +156,6 @@ func (immediate) advance(int64) {}
 
 func (immediate) resume() (more bool, err error) { return false, nil }
 
-func (immediate) appendPosition(dst []byte) []byte { return dst }
-
 // eachChange calls handle for the leading rows of b, until the commit is full, and returns how many
 // rows that were. It skips previous rows, and never stops inside a pair.
 func (c *taskContext) eachChange(b *batch, handle func(row int)) (taken int) {

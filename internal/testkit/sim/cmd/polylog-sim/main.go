@@ -93,7 +93,7 @@ func (f *flags) run() error {
 		if err != nil {
 			return err
 		}
-		defer file.Close() //nolint:errcheck // the reader of the profile notices a short one
+		defer file.Close()
 		if err := pprof.StartCPUProfile(file); err != nil {
 			return err
 		}
