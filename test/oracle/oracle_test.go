@@ -126,7 +126,7 @@ func TestRandom(t *testing.T) {
 			t.Errorf("%s: RabbitMQ: %v", d.name, err)
 			return
 		}
-		differs, err := hold(s, said, n)
+		differs, err := hold(s, said, n, false)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
