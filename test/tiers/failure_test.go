@@ -61,7 +61,7 @@ func TestOutage(t *testing.T) {
 	go func() { waiting <- readAMQP(n, "amqp", 0, end) }()
 	n.wantStorageError("kafka")
 	check(t, contains(fmt.Sprint(readRedis(n, "redis", 0, end)), "TRYAGAIN"))
-	check(t, contains(fmt.Sprint(readKinesis(n, "kinesis", 0, end)), "StatusCode: 500"))
+	check(t, contains(fmt.Sprint(readKinesis(n, "kinesis", 0, end)), "StatusCode: 503"))
 
 	// The tail is served, also while its uploads fail.
 	check(t, readKafka(n, "kafka", end-tailRecords, end))
