@@ -144,7 +144,7 @@ func (s *subqueryTest) ask(what any) (want []string) {
 	return want
 }
 
-// Each record is processed before the next is written, so many come after later ones of their key or group.
+// Each record is processed before the next is written, so many arrive after a newer record of their key or group.
 func TestJoinedSubqueriesCorrectTheirPast(t *testing.T) {
 	for _, subquery := range correctedSubqueries {
 		for seed := range uint64(12) {
