@@ -3,6 +3,7 @@ package job
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -97,9 +98,12 @@ func deleted(p *shard.Partition, role string) error {
 func (e *Env) step() (more bool, err error) {
 	r, clock := e.runner, e.runner.rt.opts.Clock
 	// The end of either kind of back-pressure causes a turn.
-	e.blocked = r.outboxBytes() >= int64(r.rt.opts.OutboxBytes) || !r.reserve(stepBytes)
+	full := r.outboxBytes() >= int64(r.rt.opts.OutboxBytes)
+	reads := !full || slices.ContainsFunc(e.inputs, func(in *Input) bool { return in.ignoresOutboxes })
+	e.hasMemory = reads && r.reserve(stepBytes)
+	e.blocked = full || !e.hasMemory
 	for _, in := range e.inputs {
-		if in.partition != nil && !e.blocked {
+		if in.partition != nil && !in.blocked() {
 			r.watch(in.partition)
 		}
 	}

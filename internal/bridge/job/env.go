@@ -33,8 +33,8 @@ type Env struct {
 	// stepTime is the wall time of the current step.
 	stepTime record.LogTime
 	wakeAt   time.Duration // 0: no timer
-	// blocked is set during a step under back-pressure.
-	blocked bool
+	// blocked is set during a step under back-pressure, and hasMemory if the step's memory is reserved.
+	blocked, hasMemory bool
 	// flushAsked is the request to flush for which the inputs' flushEnd was set.
 	flushAsked uint64
 	// answers are callbacks into the task that wait for its next turn.

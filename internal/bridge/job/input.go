@@ -29,6 +29,8 @@ type Input struct {
 	next, committed record.Offset
 	flushEnd        record.Offset
 	lost            int64
+	// ignoresOutboxes is set by IgnoreOutboxes.
+	ignoresOutboxes bool
 
 	// records[head:] are the decoded records in [next, readTo). They point into data.
 	records []record.Record
@@ -65,7 +67,7 @@ type inputBatch struct {
 // step. It may read the disk. After ErrNotYet another step is certain; Step must return any
 // other error.
 func (in *Input) Peek(limit int) ([]record.Record, error) {
-	if in.env != nil && in.env.blocked {
+	if in.env != nil && in.blocked() {
 		return nil, ErrNotYet
 	}
 	if in.head == len(in.records) && in.partition != nil {
@@ -75,6 +77,13 @@ func (in *Input) Peek(limit int) ([]record.Record, error) {
 	}
 	return in.records[in.head:min(in.head+limit, len(in.records))], nil
 }
+
+// IgnoreOutboxes keeps the input readable while the task's outboxes are full. Its records must cause no
+// output. The task then gets a step for each commit, and whenever the input grows.
+func (in *Input) IgnoreOutboxes() { in.ignoresOutboxes = true }
+
+// blocked reports whether back-pressure keeps the task from reading the input in this step.
+func (in *Input) blocked() bool { return in.env.blocked && !(in.ignoresOutboxes && in.env.hasMemory) }
 
 // Advance consumes the first n records that Peek has returned in this step and that are not
 // consumed yet. They stay valid as Peek says.

@@ -3,13 +3,56 @@ package exec
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
 // This file has what the operators do for corrections, which package plan describes.
+
+var (
+	errTooLateToCorrect = errors.New("a record is too far out of time order to correct the past of a joined subquery, " +
+		"so a stream's records may be joined with rows that lack it")
+	errNoCorrections = errors.New("a record is out of time order, and a joined subquery with a foreign key, a window or QUALIFY " +
+		"cannot correct its past, so a stream's records may be joined with rows that lack it")
+	errRowForgotten = errors.New("a stream's record is so far behind the joined table that the table's row of its time may no longer be kept")
+)
+
+// missedPast counts and reports that a join with a stream may lack a table's past row.
+func (c *taskContext) missedPast(err error) {
+	c.count(PartlyLate)
+	c.env.Report(Problem{Reason: PartlyLate, Err: err})
+}
+
+// lacksCorrections reports whether a stage computes a table whose past rows are looked up, and cannot correct them.
+func lacksCorrections(p *plan.Plan, stage int) bool {
+	s := p.Stages[stage]
+	if s.Source != nil || !sendsTable(s) || latestOf(s) != nil || p.Settings.TableFirst || !feedsLookups(p, stage) {
+		return false
+	}
+	if s.Join != nil {
+		return !s.Join.Corrections
+	}
+	return s.Steps[0].Aggregate == nil || !s.Steps[0].Aggregate.Corrections
+}
+
+// disorder counts the rows that a stage without corrections takes after later ones.
+type disorder struct{ latest int64 }
+
+// note looks at the rows that the operator has taken from a batch. It does nothing if d is nil.
+func (d *disorder) note(c *taskContext, b *batch, taken int) {
+	if d == nil {
+		return
+	}
+	for _, row := range b.rows[:taken] {
+		if b.time[row] < d.latest && b.kind[row] != rowPrevious {
+			c.missedPast(errNoCorrections)
+		}
+		d.latest = max(d.latest, b.time[row])
+	}
+}
 
 // timelines keeps the past rows of an operator's keys, so that they can be corrected. A row begins with
 // a timestamp, and a key's versions are in the order of their ends:
@@ -17,10 +60,7 @@ import (
 //	versions    nothing until 10 <-- a until 20 <-- b until 30        current row: c
 //
 // The operator stores the current row. It passes a copy, since the store's bytes do not outlive a write.
-type timelines struct {
-	rowVersions
-	c *taskContext
-}
+type timelines struct{ rowVersions }
 
 // period is a time, from one timestamp up to another, in which a key had one row.
 type period struct {
@@ -29,16 +69,10 @@ type period struct {
 	number uint64
 }
 
-// newTimelines uses a key space and the one after it. It returns the rest of the position too.
+// newTimelines is like newRowVersions.
 func newTimelines(c *taskContext, space int, position []byte) (_ *timelines, rest []byte) {
-	var numbers [3]uint64
-	for i := range numbers {
-		number, n := binary.Uvarint(position)
-		numbers[i], position = number, position[max(n, 0):]
-	}
-	return &timelines{c: c, rowVersions: rowVersions{
-		queue: c.state.Space(space), latest: c.state.Space(space + 1), first: max(numbers[0], 1), end: max(numbers[1], 1), forgotten: int64(numbers[2]),
-	}}, position
+	versions, rest := newRowVersions(c, space, position)
+	return &timelines{versions}, rest
 }
 
 // appendPosition appends nothing if t is nil.
@@ -46,7 +80,7 @@ func (t *timelines) appendPosition(dst []byte) []byte {
 	if t == nil {
 		return dst
 	}
-	return codec.AppendUvarint(t.rowVersions.appendPosition(dst), uint64(t.forgotten))
+	return t.rowVersions.appendPosition(dst)
 }
 
 // changeTime returns when a change with a timestamp can replace a key's current row: not before that row
@@ -60,36 +94,23 @@ func (t *timelines) changeTime(key, current []byte, time int64) int64 {
 }
 
 // split makes one of a key's versions end at a time. At changeTime, that records the replacement of the
-// current row. It reports false if the key's row of that time is no longer kept, or is too far back.
+// current row. It reports false if the key's row of that time is no longer kept.
 func (t *timelines) split(key, current []byte, time int64) bool {
-	next, number := rowVersion{row: current, earlier: t.latestOf(key)}, uint64(0)
-	for searched := 0; next.earlier >= t.first; searched++ {
-		version := t.load(next.earlier)
-		if version.until == time {
-			return true
-		} else if version.until < time {
-			break
-		} else if searched == maxCorrectedVersions {
-			return false
-		}
-		next, number = version, next.earlier
+	next, number, _ := t.seek(key, current, time)
+	if next.earlier >= t.first && t.load(next.earlier).until == time {
+		return true
 	}
 	if since, _ := cutTime(next.row); since > time {
 		return false
 	}
 	next.key, next.row = key, bytes.Clone(next.row)
-	if next.earlier = t.push(rowVersion{until: time, earlier: next.earlier, key: key, row: next.row}); number == 0 {
-		t.latest.Put(key, t.keyOf(next.earlier))
+	if earlier := (rowVersion{until: time, earlier: next.earlier, key: key, row: next.row}); number == 0 {
+		t.pushLatest(earlier)
 	} else {
+		next.earlier = t.push(earlier)
 		t.store(number, next)
 	}
 	return true
-}
-
-// trim forgets a few of the versions that ended long before a time.
-func (t *timelines) trim(time int64) {
-	t.forget(time - maxVersionAge.Milliseconds())
-	t.forgotten = min(t.forgotten, t.c.now) // a timestamp in the future must not prevent all corrections
 }
 
 // replace records that a key's current row ends at its changeTime.
@@ -105,11 +126,16 @@ func (t *timelines) periods(key, current []byte, from, until int64) (all []perio
 		return nil
 	}
 	if t.trim(from); from < t.forgotten || !t.split(key, current, from) {
-		t.c.count(PartlyLate)
+		t.c.missedPast(errTooLateToCorrect)
 		return nil
 	}
 	t.split(key, current, until)
-	for number := t.latestOf(key); ; {
+	next, _, _ := t.seek(key, current, until)
+	for number := next.earlier; ; {
+		if number < t.first || len(all) > maxCorrectedVersions {
+			t.c.missedPast(errTooLateToCorrect)
+			return nil
+		}
 		version := t.load(number)
 		if len(all) > 0 {
 			all[len(all)-1].from = version.until
@@ -118,10 +144,8 @@ func (t *timelines) periods(key, current []byte, from, until int64) (all []perio
 			slices.Reverse(all)
 			return all
 		}
-		if version.key, version.row = key, bytes.Clone(version.row); version.until <= until {
-			all = append(all, period{rowVersion: version, number: number})
-		}
-		number = version.earlier
+		version.key, version.row = key, bytes.Clone(version.row)
+		all, number = append(all, period{rowVersion: version, number: number}), version.earlier
 	}
 }
 
@@ -145,21 +169,58 @@ func cutTimelineRow(row []byte) (r lastRecord, columns []byte) {
 }
 
 // correct handles the past of a key whose record r has competed. current is the winner until then, as a
-// row of o.past, or nil. The result is the timestamp of the key's ordinary change, if it has one.
-func (o *latestRows) correct(b *batch, row int, r lastRecord, current []byte) (time int64) {
+// row of o.past, or nil. goesBack means that r replaces a record of its partition that had a higher claim.
+// The result is the timestamp of the key's ordinary change, if it has one.
+func (o *latestRows) correct(b *batch, row int, r lastRecord, current []byte, goesBack bool) (time int64) {
 	key, winner := b.key[row], o.records[0]
 	before, _ := cutTimelineRow(current)
-	time = o.past.changeTime(key, current, 0)
-	if winner.Partition != r.Partition && winner.Partition == before.Partition {
-		o.correctWith(b, row, r, o.columns, current, time)
-		return time
+	changes := winner.Partition == r.Partition || winner.Partition != before.Partition
+	if time = o.past.changeTime(key, current, 0); changes {
+		time = max(time, r.time, winner.time)
 	}
-	time = max(time, r.time, winner.time)
-	if o.correctWith(b, row, r, o.columns, current, time); winner.Partition != r.Partition {
+	if o.correctWith(b, row, r, o.columns, current, time); goesBack && len(o.records) > 1 {
+		o.competeAgain(b, row, r, current, time)
+	}
+	if changes && winner.Partition != r.Partition {
 		o.correctWith(b, row, winner, bytes.Clone(storedRow(o.superseded, o.keyIn(winner.Partition, key))), current, time)
 	}
-	o.past.replace(key, current, time)
+	if changes {
+		o.past.replace(key, current, time)
+	}
+	if o.keysCanMove() {
+		o.recent.pushLatest(rowVersion{
+			until: o.recent.changeTime(key, nil, r.time), earlier: o.recent.latestOf(key), key: key, row: r.appendTimelineRow(nil, o.columns),
+		})
+		o.recent.trim(r.time)
+	}
 	return time
+}
+
+// competeAgain offers the other partitions' records from r's time on for the key's past up to a time, since
+// they may have lost to a record that r has replaced.
+func (o *latestRows) competeAgain(b *batch, row int, r lastRecord, current []byte, until int64) {
+	replacedAt := map[int64]int64{} // by partition: the lowest timestamp of the records that follow
+	for number, searched := o.recent.latestOf(b.key[row]), 0; number >= o.recent.first; searched++ {
+		version := o.recent.load(number)
+		if version.until < r.time {
+			return
+		} else if searched == maxCorrectedVersions {
+			o.c.missedPast(errTooLateToCorrect)
+			return
+		}
+		other, columns := cutTimelineRow(version.row)
+		end, found := replacedAt[other.Partition]
+		if !found {
+			end = until
+		}
+		if other.Partition != r.Partition && other.time >= r.time {
+			o.correctWith(b, row, other, columns, current, end)
+		}
+		number, replacedAt[other.Partition] = version.earlier, min(end, other.time)
+	}
+	if r.time < o.recent.forgotten {
+		o.c.missedPast(errTooLateToCorrect)
+	}
 }
 
 // correctWith makes a record the key's row from its timestamp up to a time, wherever it wins.
@@ -203,16 +264,31 @@ func (o *groupBy) correct(b *batch, retracted, added int, current []byte) (time 
 		if len(p.row) == 0 {
 			p.row = nil
 		}
-		*end = p.until
+		*end, o.from, o.until = p.until, p.from, p.until
 		if after := o.change(b, retracted, added, p.row, p.from); after != nil {
 			o.past.set(p, after)
 		}
 	}
-	if *end = 0; time != noTime {
+	if *end, o.from, o.until = 0, time, 0; time != noTime {
 		o.past.replace(o.groupKey, current, time)
 	}
 	return time
 }
+
+// seeInPast is see for the period that is being corrected. key is that of the arguments' count, and stored
+// its current value. Each change of a count ends a period of its group, so the count has one value in the period.
+func (o *groupBy) seeInPast(key, stored []byte, change int) bool {
+	var before int64
+	for _, p := range o.pastCounts.periods(key, countRow(stored), o.from, o.until) {
+		_, count := cutTime(p.row)
+		before, _ = binary.Varint(count)
+		o.pastCounts.set(p, countRow(binary.AppendVarint(nil, max(before+int64(change), 0))))
+	}
+	return before == 0 && change > 0 || before == 1 && change < 0
+}
+
+// countRow returns a stored count as a row of a timeline, whose timestamp is 0.
+func countRow(stored []byte) []byte { return append([]byte{0}, stored...) }
 
 // correct handles the past of a key that has a change or a correction on one side. The result is the
 // timestamp of the key's ordinary change, or noTime if it has none.

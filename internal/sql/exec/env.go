@@ -64,6 +64,9 @@ type Env interface {
 	// target is behind. Step and Commit must still be called then, because the task's marks keep
 	// its other receivers running.
 	Full() bool
+	// HasRoom reports whether the task may go on changing its state although Full is true. It must be true
+	// now and then while a target stays behind, and the inputs that ReadsAhead names must be readable then.
+	HasRoom() bool
 
 	// RequestEnds asks for the end offsets of all partitions of the query's sources. The answer must
 	// be no older than the request. Only joins with a stream, and windows, ask.

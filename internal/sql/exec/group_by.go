@@ -15,7 +15,9 @@ const (
 	closingSpace
 	sessionsSpace
 	timersSpace
-	pastGroupsSpace
+	pastGroupsSpace // and the next
+	_
+	pastCountsSpace // and the next
 )
 
 // groupBy is an aggregation without windows, of a stream or a table.
@@ -25,6 +27,10 @@ type groupBy struct {
 	distinct *store.Space // the number of rows by call, group key and arguments
 	ended    bool         // the input has ended
 	past     *timelines   // nil without plan.Aggregate.Corrections
+	// pastCounts is the past of distinct. from and until are the period of the change that is being applied,
+	// and until is 0 unless that is a correction.
+	pastCounts  *timelines
+	from, until int64
 
 	groupKey, distinctKey []byte
 }
@@ -32,13 +38,14 @@ type groupBy struct {
 func newGroupBy(g *group, position []byte) *groupBy {
 	o := &groupBy{group: g, groups: g.c.state.Space(groupsSpace), distinct: g.c.state.Space(distinctSpace)}
 	if g.step.Corrections {
-		o.past, _ = newTimelines(g.c, pastGroupsSpace, position)
+		o.past, position = newTimelines(g.c, pastGroupsSpace, position)
+		o.pastCounts, _ = newTimelines(g.c, pastCountsSpace, position)
 	}
 	return o
 }
 
 func (o *groupBy) appendPosition(dst []byte) []byte {
-	return o.past.appendPosition(o.group.appendPosition(dst))
+	return o.pastCounts.appendPosition(o.past.appendPosition(o.group.appendPosition(dst)))
 }
 
 func (o *groupBy) process(_ int, b *batch) (taken int, err error) {
@@ -112,8 +119,13 @@ func (o *groupBy) see(call int, args []byte, change int) bool {
 	key := append(append(binary.AppendUvarint(o.distinctKey[:0], uint64(call)), o.groupKey...), args...)
 	o.distinctKey = key
 	stored, found := o.distinct.Get(key)
-	if found && !o.step.Retract {
+	switch {
+	case o.until != 0:
+		return o.seeInPast(key, stored, change)
+	case found && !o.step.Retract:
 		return false // a stream needs no count, and the changelog no record
+	case o.pastCounts != nil:
+		o.pastCounts.replace(key, countRow(stored), o.from)
 	}
 	rows, _ := binary.Varint(stored)
 	if rows += int64(change); rows <= 0 {

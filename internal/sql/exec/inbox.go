@@ -39,6 +39,8 @@ type inboxes struct {
 	merge      *merge
 	clock      watermarkClock
 	resumption resumption
+	// disorder is nil unless the stage computes a joined table whose past it cannot correct.
+	disorder *disorder
 	// batches has a batch for each side.
 	batches []*batch
 	// taken lists the records in the current batch, to give back those that the operator leaves.
@@ -70,6 +72,9 @@ func newInboxes(c *taskContext) (*inboxes, error) {
 		s.all = append(s.all, &inbox{cursor: cursor{Input: c.env.Input(i)}, number: i, sender: sender, side: side, mark: unheard()})
 		s.all[i].timeless = side == 1 && c.stage.Join != nil && c.stage.Join.Kind == plan.StreamTable
 	}
+	if lacksCorrections(c.plan, c.config.ID.Stage) {
+		s.disorder = &disorder{}
+	}
 	if merges(c.plan, c.config.ID.Stage) {
 		s.merge = newMerge(c, s.all)
 	}
@@ -94,6 +99,9 @@ func (s *inboxes) start(position []byte) (steps []*plan.Step, err error) {
 		}
 		c.out = newBatch(columns)
 		s.operator.advance(s.clock.watermark)
+	}
+	if join, ok := s.operator.(*lookupJoin); ok && s.merge.ahead != nil {
+		s.merge.ahead.join = join
 	}
 	return steps, nil
 }
@@ -128,6 +136,10 @@ func (s *inboxes) step() (more bool, err error) {
 		n, err := s.deliver()
 		if err != nil {
 			return false, err
+		}
+		if n == 0 && s.merge != nil && s.merge.ahead != nil && s.merge.ahead.rest() {
+			c.changed, s.busy = true, true
+			continue
 		}
 		if n == 0 {
 			s.publish()
@@ -279,7 +291,11 @@ func (s *inboxes) deliver() (int, error) {
 func (s *inboxes) process(side int, b *batch) (taken int, err error) {
 	c := s.c
 	if s.operator != nil {
+		if side == rightSide && s.merge != nil && s.merge.ahead != nil {
+			s.merge.ahead.follow()
+		}
 		taken, err = s.operator.process(side, b)
+		s.disorder.note(c, b, taken)
 		return taken, errors.Join(err, c.endCall())
 	}
 	cut, err := c.run(c.next, b)

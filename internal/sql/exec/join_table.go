@@ -3,27 +3,39 @@ package exec
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"math"
 
 	"github.com/polylog-mq/polylog/internal/sql/store"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
-// lookupJoin joins a stream with a table. The task's merge puts the rows that are waiting in the
-// order of their timestamps. For a row of the stream that comes after later changes of the table,
-// versions undoes those changes.
+// lookupJoin joins a stream with a table. The task reads the table ahead of the stream (see readAhead), so
+// for each row of the stream, versions undoes the later changes.
 type lookupJoin struct {
 	*joiner
-	immediate
 	table *store.Space
 	// versions stays empty with plan.Settings.TableFirst, which asks for the current rows.
 	versions *rowVersions
 	// past is nil without plan.Join.Corrections, and otherwise has the versions.
 	past *timelines
+	// tableTime is the highest timestamp of the table's rows. passed is how far the stream has caught up: the
+	// join has processed the records that the stream had when those rows were read, or has reached their time.
+	tableTime int64
+	passed    tablePosition
+	// caughtUp means that this holds for the table's next rows too. streamTime is the time that the stream has reached.
+	caughtUp   bool
+	streamTime int64
 	// misses holds, in missSlots slots, the hash of a key that was missed, how often, and the highest
 	// timestamp of those rows. It serves only the counter JoinRowNewer, which tells users that they
 	// need polylog.join.table.first. A key displaces another that has the same slot.
 	misses *store.Space
 	slot   [2]byte
+}
+
+// tablePosition says how much of its table a join has read: the next number of a version, and the highest timestamp.
+type tablePosition struct {
+	version uint64
+	time    int64
 }
 
 // missSlots is the most keys whose misses a task remembers.
@@ -33,24 +45,69 @@ func newLookupJoin(j *joiner, position []byte) *lookupJoin {
 	state := j.c.state
 	o := &lookupJoin{joiner: j, table: state.Space(rightSide), misses: state.Space(leftSide)}
 	if j.Corrections {
-		o.past, _ = newTimelines(j.c, versionsSpace, position)
+		o.past, position = newTimelines(j.c, versionsSpace, position)
 		o.versions = &o.past.rowVersions
 	} else {
-		o.versions = new(newRowVersions(state, position))
+		o.versions = &rowVersions{}
+		*o.versions, position = newRowVersions(j.c, versionsSpace, position)
 	}
+	var numbers [3]uint64
+	readNumbers(numbers[:], position)
+	o.tableTime, o.passed = int64(numbers[0]), tablePosition{version: max(numbers[1], 1), time: int64(numbers[2])}
+	o.versions.held = o.passed.version
 	return o
 }
 
 func (o *lookupJoin) appendPosition(dst []byte) []byte {
-	if o.past != nil {
-		return o.past.appendPosition(dst)
+	return appendNumbers(o.versions.appendPosition(dst), uint64(o.tableTime), o.passed.version, uint64(o.passed.time))
+}
+
+func (o *lookupJoin) position() tablePosition { return tablePosition{o.versions.end, o.tableTime} }
+
+// pass notes that the stream has caught up with a position, and reports whether that is news.
+func (o *lookupJoin) pass(p tablePosition) (changed bool) {
+	p = tablePosition{max(p.version, o.passed.version), max(p.time, o.passed.time)}
+	changed, o.passed, o.versions.held = p != o.passed, p, p.version
+	return changed
+}
+
+// release lets go of the versions that the stream has passed. Those that ended before the stream's time
+// are among them, so that a long table is not kept whole for a stream of current records.
+func (o *lookupJoin) release() {
+	v := o.versions
+	if v.heldTime = math.MaxInt64; o.caughtUp {
+		o.pass(o.position())
+		return
 	}
-	return o.versions.appendPosition(dst)
+	v.heldTime = o.streamTime
+	for n := 0; n < 2 && v.held < v.end && v.load(v.held).until <= o.streamTime; n++ {
+		o.pass(tablePosition{version: v.held + 1})
+	}
+}
+
+func (*lookupJoin) advance(int64) {}
+
+// resume removes the versions that are too many once the stream has caught up.
+func (o *lookupJoin) resume() (more bool, err error) {
+	for n := 0; n < silentWork && o.versions.tooMany(); n++ {
+		o.versions.trim(0)
+	}
+	return o.versions.tooMany(), nil
 }
 
 func (o *lookupJoin) process(side int, b *batch) (taken int, err error) {
 	if side == rightSide {
-		return o.c.eachChange(b, func(row int) { o.change(b, row) }), nil
+		for _, row := range b.rows { // they have no results, so a full commit does not matter
+			if b.kind[row] != rowPrevious {
+				o.tableTime = max(o.tableTime, b.time[row])
+				o.release()
+				o.change(b, row)
+			}
+		}
+		if o.caughtUp {
+			o.pass(o.position())
+		}
+		return len(b.rows), nil
 	}
 	for o.work = 0; taken < len(b.rows) && !o.exhausted(); taken++ {
 		o.lookUp(b, b.rows[taken])
@@ -115,15 +172,23 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 	o.c.emit(rowPut, b.time[row], b.headers[row], o.result)
 }
 
-// rowAt returns the row that the result's key had at a time, or nil. If nothing that old is known
-// about the key, it returns the oldest row that is known.
+// rowAt returns the row that the result's key had at a time, or nil. If nothing that old is known about
+// the key, it returns the oldest row that is known, unless that row was only read ahead.
 func (o *lookupJoin) rowAt(key []byte, time int64) []byte {
 	current := o.match(o.table, key)
 	if since, _ := cutTime(current); current != nil && since <= time && o.past == nil || o.hasNullKey() {
 		return current
 	}
-	row, undone := o.versions.rowAt(key, current, time)
-	o.work += undone
+	row, steps := o.versions.rowAt(key, current, time)
+	o.work += steps
+	since, _ := cutTime(row)
+	switch {
+	case o.c.plan.Settings.TableFirst || row != nil && since <= time:
+	case time < o.versions.forgotten:
+		o.c.missedPast(errRowForgotten)
+	case since > o.passed.time:
+		return nil
+	}
 	return row
 }
 
@@ -139,7 +204,10 @@ func (o *lookupJoin) missesOf(key []byte) (hash uint32, misses, latest int64) {
 }
 
 func (o *lookupJoin) miss(key []byte, time int64) {
-	o.c.count(JoinMissed)
+	if o.c.count(JoinMissed); o.match(o.table, key) != nil {
+		o.c.count(JoinRowNewer)
+		return
+	}
 	hash, misses, latest := o.missesOf(key)
 	o.stored = o.stored[:0]
 	for _, n := range [...]int64{int64(hash), misses + 1, max(latest, time)} {

@@ -17,14 +17,15 @@ const (
 	maxClockLead = time.Hour
 	// maxOpenSessions bounds the open session windows of one key, which are stored as one value.
 	maxOpenSessions = 100_000
-	// A join of a stream with a table keeps a replaced row until the table's timestamps have passed the
-	// change by maxVersionAge. A task keeps at most maxVersions such rows, and searches at most
-	// maxVersionsOfKey for one row of the stream.
-	maxVersionAge    = time.Hour
-	maxVersions      = 100_000
+	// A join of a stream with a table keeps a replaced row until the stream has caught up with the change,
+	// and then until the table's timestamps have passed it by maxVersionAge. A task keeps at most maxVersions
+	// rows with which the stream has caught up.
+	maxVersionAge = time.Hour
+	maxVersions   = 100_000
+	// maxVersionsOfKey bounds the later versions of a key before which a change from another partition is sorted in.
 	maxVersionsOfKey = 1000
-	// maxCorrectedVersions bounds the versions of a key that one correction concerns, and those after them.
-	maxCorrectedVersions = 100
+	// maxCorrectedVersions bounds the versions of a key that one correction concerns.
+	maxCorrectedVersions = 1000
 	// tombstoneAge is how long a query remembers a deleted key of a table whose keys cannot move, in case
 	// partitions are added. It is the default of delete.retention.ms.
 	tombstoneAge = 24 * time.Hour

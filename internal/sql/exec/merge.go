@@ -17,6 +17,10 @@ import (
 type merge struct {
 	c   *taskContext
 	all []*inbox
+	// ordered are the inboxes that are merged: all, or with ahead those of the stream.
+	ordered []*inbox
+	// ahead is nil unless the stage reads a table ahead of a stream.
+	ahead *readAhead
 	// tableSide is the side that is a table, or -1.
 	tableSide int
 	// loading means that the stream waits for all that the table held at the query's start.
@@ -42,7 +46,7 @@ type barrier struct {
 }
 
 func newMerge(c *taskContext, all []*inbox) *merge {
-	m := &merge{c: c, all: all, tableSide: -1, reached: make([]bool, len(all))}
+	m := &merge{c: c, all: all, ordered: all, tableSide: -1, reached: make([]bool, len(all))}
 	m.barrier = barrier{arrived: make([]record.Offset, len(all)), progress: noTime}
 	m.requested.arrived = make([]record.Offset, len(all))
 	if j := c.stage.Join; j != nil && j.Kind == plan.StreamTable {
@@ -56,6 +60,10 @@ func newMerge(c *taskContext, all []*inbox) *merge {
 			above = append(above, c.plan.Stages[above[i]].Inputs...)
 		}
 		m.above[side] = above
+	}
+	if inputs := c.stage.Inputs; ReadsAhead(c.plan, c.config.ID.Stage, inputs[len(inputs)-1]) {
+		m.ordered = slices.DeleteFunc(slices.Clone(all), func(in *inbox) bool { return in.side == rightSide })
+		m.ahead = &readAhead{merge: m, covering: 1, tables: slices.DeleteFunc(slices.Clone(all), func(in *inbox) bool { return in.side == leftSide })}
 	}
 	return m
 }
@@ -104,8 +112,19 @@ func (m *merge) choose() (next *inbox, needsBarrier bool) {
 			return next, false
 		}
 	}
+	if next, needsBarrier = m.chooseEarliest(); m.ahead != nil {
+		return m.ahead.chooseAhead(next, needsBarrier)
+	}
+	return next, needsBarrier
+}
+
+// covers reports whether the barrier is newer than the inbox's next row.
+func (m *merge) covers(in *inbox) bool { return in.head().Offset < m.barrier.arrived[in.number] }
+
+// chooseEarliest is choose for the inboxes that are merged.
+func (m *merge) chooseEarliest() (next *inbox, needsBarrier bool) {
 	var time int64
-	for _, in := range m.all {
+	for _, in := range m.ordered {
 		if !in.hasRow() {
 			continue
 		}
@@ -116,15 +135,15 @@ func (m *merge) choose() (next *inbox, needsBarrier bool) {
 	if next == nil {
 		return nil, false
 	}
-	covered := next.head().Offset < m.barrier.arrived[next.number]
-	for i, in := range m.all {
+	covered := m.covers(next)
+	for _, in := range m.ordered {
 		switch {
 		case in.hasRow() || in.mark.done:
 		case !in.empty():
 			return nil, false
 		case in.mark.progress > time:
 		case in.mark.progress == time && (in.side != m.tableSide || next.side == m.tableSide):
-		case !covered || !m.reached[i]:
+		case !covered || !m.reached[in.number]:
 			return nil, !covered
 		}
 	}
@@ -172,10 +191,18 @@ func (m *merge) renew() bool {
 	return true
 }
 
+// nextBarrier returns the value of m.barriers from which the barrier was requested after this call.
+func (m *merge) nextBarrier() int {
+	if m.asking {
+		return m.barriers + 2
+	}
+	return m.barriers + 1
+}
+
 // highest returns the highest timestamp that any sender is known to have reached.
 func (m *merge) highest() int64 {
 	highest := int64(noTime)
-	for _, in := range m.all {
+	for _, in := range m.ordered {
 		if highest = max(highest, in.mark.progress); in.hasRow() {
 			highest = max(highest, in.head().Timestamp)
 		}
@@ -184,9 +211,12 @@ func (m *merge) highest() int64 {
 }
 
 // marked notes that an inbox has a new mark, or that there is a new barrier.
-func (m *merge) marked(in *inbox) {
+func (m *merge) marked(in *inbox) { m.reached[in.number] = m.hasReached(in, m.barrier.ends) }
+
+// hasReached reports whether an inbox's mark is at some end offsets, which are nil if they are not known.
+func (m *merge) hasReached(in *inbox, ends []SourceOffset) bool {
 	fromSource := m.c.plan.Stages[in.sender.Stage].Source != nil
-	m.reached[in.number] = in.mark.done || m.barrier.ends != nil && !slices.ContainsFunc(m.barrier.ends, func(end SourceOffset) bool {
+	return in.mark.done || ends != nil && !slices.ContainsFunc(ends, func(end SourceOffset) bool {
 		matters := end.Task == in.sender || !fromSource && slices.Contains(m.above[in.side], end.Task.Stage)
 		return matters && in.mark.offset(end.Task) < end.Offset
 	})
@@ -204,12 +234,12 @@ func (m *merge) progress() int64 {
 
 func (m *merge) lowest() int64 {
 	lowest := int64(math.MaxInt64)
-	for i, in := range m.all {
+	for _, in := range m.ordered {
 		switch {
 		case in.hasRow():
 			lowest = min(lowest, in.head().Timestamp)
 		case in.mark.done:
-		case m.reached[i] && in.empty():
+		case m.reached[in.number] && in.empty():
 			lowest = min(lowest, max(in.mark.progress, m.barrier.progress))
 		default:
 			lowest = min(lowest, in.mark.progress)

@@ -28,6 +28,9 @@ func (t *Task) AppendPosition(dst []byte) []byte {
 	for _, in := range s.all {
 		dst = in.mark.append(in.sender.append(dst))
 	}
+	if s.disorder != nil {
+		dst = codec.AppendVarint(dst, s.disorder.latest)
+	}
 	if s.operator != nil {
 		dst = s.operator.appendPosition(dst)
 	}
@@ -79,5 +82,8 @@ func (s *inboxes) restore(r *codec.Reader) {
 			return
 		}
 		s.all[i].mark.read(r)
+	}
+	if s.disorder != nil {
+		s.disorder.latest = r.Varint(0, math.MaxInt64)
 	}
 }

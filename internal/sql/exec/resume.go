@@ -26,9 +26,7 @@ func (r *resumption) update(all []*inbox) {
 	}
 	active := slices.ContainsFunc(all, func(in *inbox) bool { return !in.timeless && !in.mark.idle })
 	if active && !r.active {
-		if r.awaited = m.barriers + 1; m.asking { // that request is from before the input resumed
-			r.awaited++
-		}
+		r.awaited = m.nextBarrier()
 		for _, in := range all {
 			in.unconfirmed = in.mark.idle && !in.timeless
 			r.pending = r.pending || in.unconfirmed

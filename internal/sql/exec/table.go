@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -31,7 +30,9 @@ const (
 	keysSpace = iota
 	tombstonesSpace
 	supersededSpace
-	pastRecordsSpace
+	pastRecordsSpace // and the next
+	_
+	recentRecordsSpace // and the next
 )
 
 // The values of lastRecord.tombstone that are not numbers in the queue of tombstones.
@@ -62,8 +63,9 @@ type latestRows struct {
 	// changes counts the changes that the task has emitted.
 	changes   int64
 	watermark int64
-	// past is nil without plan.Latest.Corrections.
-	past *timelines
+	// past and recent are nil without plan.Latest.Corrections. past has each key's winners. recent has all its
+	// records as they were read, if keys can move; a version's end is the highest timestamp so far.
+	past, recent *timelines
 
 	// records are those of the key that was loaded last.
 	records                      []lastRecord
@@ -73,17 +75,15 @@ type latestRows struct {
 
 func newLatestRows(c *taskContext, step *plan.Step, position []byte) *latestRows {
 	var numbers [3]uint64
-	for i := range numbers {
-		number, n := binary.Uvarint(position)
-		numbers[i], position = number, position[max(n, 0):]
-	}
+	position = readNumbers(numbers[:], position)
 	o := &latestRows{
 		c: c, step: step.Latest, first: numbers[0], end: numbers[1], changes: int64(numbers[2]),
 		keys: c.state.Space(keysSpace), superseded: c.state.Space(supersededSpace), tombstones: c.state.Space(tombstonesSpace),
 		result: make([]types.Value, len(step.Columns)),
 	}
 	if o.step.Corrections {
-		o.past, _ = newTimelines(c, pastRecordsSpace, position)
+		o.past, position = newTimelines(c, pastRecordsSpace, position)
+		o.recent, _ = newTimelines(c, recentRecordsSpace, position)
 	}
 	return o
 }
@@ -97,7 +97,7 @@ func latestOf(s *plan.Stage) *plan.Latest {
 }
 
 func (o *latestRows) appendPosition(dst []byte) []byte {
-	return o.past.appendPosition(codec.AppendUvarint(codec.AppendUvarint(codec.AppendUvarint(dst, o.first), o.end), uint64(o.changes)))
+	return o.recent.appendPosition(o.past.appendPosition(appendNumbers(dst, o.first, o.end, uint64(o.changes))))
 }
 
 func (o *latestRows) advance(watermark int64) { o.watermark = watermark }
@@ -159,6 +159,7 @@ func (o *latestRows) change(b *batch, row int) {
 	if known {
 		before = o.records[0]
 	}
+	goesBack := slices.ContainsFunc(o.records, func(old lastRecord) bool { return old.Partition == r.Partition && old.Time > r.Time })
 	winner := o.compete(r)
 	previousTime, time := b.time[row], winner.time
 	if o.past != nil {
@@ -166,7 +167,7 @@ func (o *latestRows) change(b *batch, row int) {
 		if columns = bytes.Clone(columns); known {
 			current = before.appendTimelineRow(nil, columns)
 		}
-		time = o.correct(b, row, r, current)
+		time = o.correct(b, row, r, current, goesBack)
 		previousTime = time
 	}
 	wins, moves := winner.Partition == r.Partition, winner.Partition != before.Partition

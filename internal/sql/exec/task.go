@@ -190,6 +190,8 @@ func (t *Task) Step(now int64) (status Status, err error) {
 func (t *Task) work() (more bool, err error) {
 	c := &t.c
 	switch {
+	case c.isFull && c.stopped == nil && t.inboxes.canDrain():
+		return true, t.inboxes.drain()
 	case c.isFull || c.stopped != nil:
 		return true, nil //nolint:nilerr // the rows before the stop are committed first
 	case c.sorter != nil && t.inputEnded():

@@ -65,14 +65,20 @@ var correctedSubqueries = []joinedSubquery{
 		}
 		return sums
 	}},
+	{"SELECT ref AS id, SUM(DISTINCT CAST(v AS INT) % 3) AS v FROM lt GROUP BY ref HAVING COUNT(*) > 0", func(l, _ map[string]joinRow) map[string]string {
+		remainders := map[string]joinRow{}
+		for _, row := range l {
+			n, _ := strconv.Atoi(row.value)
+			row.value = strconv.Itoa(n % 3)
+			remainders[row.ref+row.value] = row
+		}
+		return sumByRef(remainders, func(joinRow) bool { return true })
+	}},
 }
 
 var uncorrectedSubqueries = []joinedSubquery{
 	{"SELECT lt.id AS id, lt.v + rt.v AS v FROM lt JOIN rt ON lt.ref = rt.id", func(l, r map[string]joinRow) map[string]string {
 		return pairs(l, r, func(row joinRow) string { return row.ref }, false)
-	}},
-	{"SELECT ref AS id, SUM(DISTINCT CAST(v AS INT)) AS v FROM lt GROUP BY ref HAVING COUNT(*) > 0", func(l, _ map[string]joinRow) map[string]string {
-		return sumByRef(l, func(joinRow) bool { return true })
 	}},
 }
 

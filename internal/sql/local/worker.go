@@ -218,6 +218,9 @@ func (w *worker) Full() bool {
 	return w.pendingBytes >= min(stepOutputBytes, w.flow.inboxBytes()) || w.blocked()
 }
 
+// HasRoom implements exec.Env.
+func (w *worker) HasRoom() bool { return w.blocked() }
+
 // blocked reports whether one of the task's receivers is behind.
 func (w *worker) blocked() bool {
 	return w.stage.Exchange != nil && slices.ContainsFunc(w.outputs, func(l *memoryLog) bool { return l.bytes >= w.flow.inboxBytes() })

@@ -20,6 +20,8 @@ type aggregateOp struct {
 	keys, bounds, results []int
 	// until is empty, or the id of the column that Aggregate.Corrections describes. It is above the input's other ids.
 	until []int
+	// dropsEmpty means that a group is deleted when it loses its last row: see isDeclaredTable.
+	dropsEmpty bool
 	// written are the calls with their arguments as expressions, by which repeated calls are found.
 	written []Call
 }
@@ -48,6 +50,30 @@ func hasAggregate(q *syntax.Query) (found bool) {
 	return found
 }
 
+// isDeclaredTable reports whether a table is a source, perhaps filtered and projected. Its groups stay when they
+// have lost all rows, as in ksqlDB. Those of any other table do not, because the rows that a join or a GROUP BY
+// has in passing depend on the order in which it reads its input.
+func isDeclaredTable(table operator) bool {
+	switch op := table.(type) {
+	case *computeOp:
+		return isDeclaredTable(op.input)
+	case *filterOp:
+		return isDeclaredTable(op.input)
+	}
+	_, isSource := table.(*sourceOp)
+	return isSource
+}
+
+// dropEmptyGroups filters the aggregation's result as HAVING COUNT(*) > 0 does.
+func (b *builder) dropEmptyGroups() error {
+	rows := &syntax.Call{Name: "COUNT", Star: true}
+	condition, err := b.above("HAVING", false).condition(&syntax.Binary{Op: ">", Left: rows, Right: &syntax.Literal{Kind: types.Int, Text: "0"}})
+	if err == nil {
+		b.filter(condition)
+	}
+	return err
+}
+
 // groupBy starts an aggregation. Its calls are added while the clauses above it are checked.
 func (b *builder) groupBy() error {
 	p, q := b.p, b.q
@@ -57,11 +83,15 @@ func (b *builder) groupBy() error {
 	if len(q.PartitionBy) > 0 {
 		return syntax.Errorf(q.PartitionBy[0], "GROUP BY already sets the key: remove PARTITION BY")
 	}
-	if !p.needsPast {
+	keepsEmpty := len(q.GroupBy) > 0 && hasAggregate(q) && b.changing() && isDeclaredTable(b.op)
+	if p.mode == History && keepsEmpty && !p.currentRowsOnly {
+		p.retracts = true
+	} else if !p.needsPast {
 		p.settle(&b.flow)
 	}
 	a := &aggregateOp{input: newCompute(b.op)}
 	a.Keys, a.Retract, a.NullKeys = len(q.GroupBy), b.changing(), p.mode == History
+	a.dropsEmpty = a.Retract && a.Keys > 0 && !keepsEmpty
 	var err error
 	if a.groups, err = b.keyForms("GROUP BY", q.GroupBy); err != nil {
 		return err

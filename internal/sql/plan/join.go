@@ -242,8 +242,8 @@ func (p *planner) passSuperseded(table operator) (order []int) {
 	return order
 }
 
-// correctable reports whether all of a table's steps can emit corrections. A join on a foreign key and a
-// DISTINCT aggregate cannot, because they do not keep the past of their sets.
+// correctable reports whether all of a table's steps can emit corrections. A join on a foreign key, a window
+// and a rank cannot.
 func correctable(table operator) bool {
 	switch op := table.(type) {
 	case *computeOp:
@@ -251,7 +251,7 @@ func correctable(table operator) bool {
 	case *filterOp:
 		return correctable(op.input)
 	case *aggregateOp:
-		return op.Retract && !slices.ContainsFunc(op.Calls, func(c Call) bool { return c.Distinct }) && correctable(op.input)
+		return op.Window == nil && (!op.Retract || correctable(op.input))
 	case *joinOp:
 		return op.Kind == TableTable && correctable(op.left) && correctable(op.right)
 	case *sourceOp:
@@ -268,7 +268,11 @@ func (p *planner) passCorrections(table operator) (until []int) {
 	case *filterOp:
 		until = p.passCorrections(op.input)
 	case *aggregateOp:
-		op.Corrections, op.until = true, p.passCorrections(op.input)
+		if op.Corrections = true; op.Retract {
+			op.until = p.passCorrections(op.input)
+		} else { // a stream's rows are all ordinary changes
+			op.until = []int{op.input.define(p, "corrected until", expr.Constant(types.Value{}, types.BigIntType), false)}
+		}
 		until = op.until
 	case *joinOp:
 		op.Corrections, op.leftOrder, op.order = true, p.passCorrections(op.left), p.passCorrections(op.right)

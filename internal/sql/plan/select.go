@@ -211,6 +211,11 @@ func (b *builder) finish(orderBy []syntax.Order) (*selection, error) {
 	if err != nil {
 		return nil, err
 	}
+	if b.aggregate != nil && b.aggregate.dropsEmpty && (hasAggregate(q) || p.mode == History) {
+		if err := b.dropEmptyGroups(); err != nil {
+			return nil, err
+		}
+	}
 	if err := b.filterResults(items); err != nil {
 		return nil, err
 	}

@@ -133,6 +133,9 @@ type planner struct {
 	joins   bool // whether the statement has a join
 	// needsPast is set while planning a subquery whose past rows a join with a stream looks up.
 	needsPast bool
+	// retracts means that a query over history groups a table's changes, as the other kinds of queries do, so
+	// that it has the same empty groups. currentRowsOnly forbids that.
+	retracts, currentRowsOnly bool
 }
 
 // Statement plans a *syntax.Query, Create, InsertSelect, InsertValues, Alter, Drop, CreateType or
@@ -146,7 +149,10 @@ func Statement(s syntax.Statement, text string, catalog Catalog, properties map[
 	}
 	switch s := s.(type) {
 	case *syntax.Query:
-		err = p.clientQuery(s)
+		if err = p.clientQuery(s); err != nil && p.retracts { // MAX, for example, cannot take back a row
+			p = &planner{catalog: catalog, props: p.props, currentRowsOnly: true}
+			err = p.clientQuery(s)
+		}
 	case *syntax.Create:
 		err = p.create(s, text)
 	case *syntax.InsertSelect:

@@ -139,7 +139,7 @@ type Aggregate struct {
 	// Previous emits the group's previous result, if it had one, before each put and delete.
 	Previous bool `json:"previous,omitempty"`
 	// Corrections takes and emits corrections. Their end is the input's last column, and is a column of
-	// the result after the key. Retract is set, and no call is Distinct.
+	// the result after the key. There is no Window.
 	Corrections bool `json:"corrections,omitempty"`
 }
 

@@ -77,7 +77,11 @@ func (e *environment) connect(c *exec.Config) error {
 		case id.Stage == next:
 			e.receivers = append(e.receivers, e.job.ToTask(number))
 		case slices.Contains(stage.Inputs, id.Stage):
-			c.Senders, e.inputs = append(c.Senders, id), append(e.inputs, &input{Input: e.job.Inbox(number)})
+			inbox := e.job.Inbox(number)
+			if exec.ReadsAhead(p, e.id.Stage, id.Stage) {
+				inbox.IgnoreOutboxes()
+			}
+			c.Senders, e.inputs = append(c.Senders, id), append(e.inputs, &input{Input: inbox})
 		}
 	}
 	if c.Receivers = len(e.receivers); next >= 0 {
@@ -173,8 +177,11 @@ func (e *environment) output(to exec.Target, r *record.Record) (_ *job.Output, e
 
 // Full implements exec.Env.
 func (e *environment) Full() bool {
-	return e.blocked || e.job.Full() || e.state != nil && e.state.Full()
+	return e.blocked || !e.HasRoom()
 }
+
+// HasRoom implements exec.Env.
+func (e *environment) HasRoom() bool { return !e.job.Full() && (e.state == nil || !e.state.Full()) }
 
 // RequestEnds implements exec.Env. The end of a partition is its last stable offset, so that a join
 // does not wait for an open transaction.

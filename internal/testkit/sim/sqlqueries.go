@@ -88,7 +88,8 @@ func (q sqlQuery) input(rng *rand.Rand, source, partition, partitions, n int) re
 			r.Value = nil
 		}
 	}
-	if q.windowed && rng.IntN(10) == 0 { // some of these are late
+	// Some of these are late for their window. A backfill's result must not depend on the order.
+	if (q.windowed || q.backfill > 0) && rng.IntN(10) == 0 {
 		r.Timestamp = max(r.Timestamp-rng.Int64N(2*windowSize), 0)
 	}
 	r.Key = fmt.Append(nil, key)

@@ -20,17 +20,19 @@ const EndTime = 1_000_000_000
 
 // Case is a query with its input. To run it:
 //
-//  1. Execute Setup, and Query unless History is set, with auto.offset.reset=earliest.
-//  2. Produce Inputs in order. Queries may run meanwhile, but no source may become idle.
+//  1. Execute Setup, and Query unless History or Push is set, with auto.offset.reset=earliest.
+//  2. Produce Inputs in order. Unless Backfill is set, queries may run meanwhile, but no source may become idle.
 //  3. Let polylog.idle.ms pass and flush. Call Check, or execute Query and call CheckRows.
 type Case struct {
 	// Shape names the kind of query.
 	Shape string
 	// Setup declares the sources and creates their topics. Each element is one statement.
 	Setup []string
-	// Query creates the stream or table Sink, or is a SELECT if History is set.
-	Query   string
-	History bool
+	// Query creates the stream or table Sink, or is a SELECT if History or Push is set.
+	Query         string
+	History, Push bool
+	// Backfill means that the query must find all inputs in their topics.
+	Backfill bool
 	// SinkPartitions is the number of the sink's partitions.
 	SinkPartitions int
 	Inputs         []Input
@@ -63,7 +65,7 @@ func (c *Case) interpret() (q *syntax.Query, rows []row, table bool) {
 	} else {
 		q = statement.(*syntax.Query)
 	}
-	rows = interpreter{inputs: c.Inputs, history: c.History}.query(q).rows
+	rows = interpreter{inputs: c.Inputs, history: c.History, tableFirst: c.History && !c.Backfill}.query(q).rows
 	return q, keep(rows, func(r row) bool { return !r.replaced }), table
 }
 
@@ -130,7 +132,7 @@ func (c *Case) lines(results []result, table bool) []string {
 	return each(results, func(r result) string { return fmt.Sprintf("%s | %s | %d", r.key, r.value, r.time) })
 }
 
-// CheckRows compares the answer to a query over history with the interpreter's. Each row is a JSON array.
+// CheckRows compares the answer to a query over history, or to a push query of a stream, with the interpreter's. Each row is a JSON array.
 func (c *Case) CheckRows(rows [][]byte) error {
 	q, expected, _ := c.interpret()
 	got := each(rows, func(r []byte) string { return text(decodeJSON(r)) })

@@ -15,7 +15,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 0, "the first seed")
-	seeds     = flag.Uint64("seeds", 325, "the number of random queries; with 1, the records are printed too")
+	seeds     = flag.Uint64("seeds", 350, "the number of random queries; with 1, the records are printed too")
 )
 
 // TestEngineMatchesInterpreter runs random queries with random batch sizes, commit points, inbox
@@ -41,30 +41,35 @@ func randomTuning(random *rand.Rand, c *sqlnaive.Case) local.Tuning {
 		BatchRows: oneOf(0, 1, 2, 7), Tasks: oneOf(1, 2, 3), InboxBytes: oneOf(0, 1, 300), StepsPerCommit: oneOf(1, 3, 20),
 		CrashOneIn: oneOf(0, 3, 10), Shuffle: oneOf(0, 1) == 1, Seed: random.Uint64(),
 	}
-	if !c.History { // a client's query cannot evict
+	if !c.History && !c.Push { // a client's query cannot evict
 		tuning.MemoryBytes = int64(oneOf(0, 1))
 	}
 	return tuning
 }
 
-func run(c *sqlnaive.Case, tuning local.Tuning, random *rand.Rand) error {
+func run(c *sqlnaive.Case, tuning local.Tuning, random *rand.Rand) (err error) {
 	s := local.NewSandbox(sqlnaive.EndTime, tuning)
+	defer func() {
+		if err != nil && len(s.Problems) > 0 {
+			err = fmt.Errorf("%w\nthe last entry of the processing log: %s", err, s.Problems[len(s.Problems)-1].Error())
+		}
+	}()
 	s.Properties["auto.offset.reset"] = "earliest"
 	if random.IntN(2) == 0 {
 		s.Properties["cache.max.bytes.buffering"] = "0"
 	}
 	script := strings.Join(c.Setup, "\n")
-	if !c.History {
+	if !c.History && !c.Push {
 		script += c.Query
 	}
 	if _, err := s.Execute(script); err != nil {
 		return err
 	}
-	if err := feed(s, c.Inputs, random); err != nil {
+	if err := feed(s, c, random); err != nil {
 		return err
 	}
-	if c.History {
-		return checkHistory(s, c)
+	if c.History || c.Push {
+		return checkRows(s, c)
 	}
 	var records []record.Record
 	for p := range c.SinkPartitions {
@@ -78,11 +83,11 @@ func run(c *sqlnaive.Case, tuning local.Tuning, random *rand.Rand) error {
 }
 
 // feed produces the records, flushes at random points, and waits until all sources are idle.
-func feed(s *local.Sandbox, inputs []sqlnaive.Input, random *rand.Rand) error {
+func feed(s *local.Sandbox, c *sqlnaive.Case, random *rand.Rand) error {
 	flushOneIn := 1 << random.IntN(9)
-	for _, in := range inputs {
+	for _, in := range c.Inputs {
 		err := s.Produce(in.Topic, in.Partition, in.Record)
-		if err == nil && random.IntN(flushOneIn) == 0 {
+		if err == nil && !c.Backfill && random.IntN(flushOneIn) == 0 {
 			err = s.Flush()
 		}
 		if err != nil {
@@ -98,7 +103,7 @@ func feed(s *local.Sandbox, inputs []sqlnaive.Input, random *rand.Rand) error {
 	return nil
 }
 
-func checkHistory(s *local.Sandbox, c *sqlnaive.Case) error {
+func checkRows(s *local.Sandbox, c *sqlnaive.Case) error {
 	results, err := s.Execute(c.Query)
 	if err != nil {
 		return err

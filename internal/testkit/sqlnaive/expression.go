@@ -19,9 +19,8 @@ type row struct {
 	partition int
 	// noValue is set for a stream's record whose value is null.
 	noValue bool
-	// replaced is set for a version that was replaced or deleted, at the time until.
+	// replaced is set for a version that was replaced or deleted.
 	replaced bool
-	until    int64
 	// group holds the rows that aggregate functions see.
 	group    []row
 	inLambda bool

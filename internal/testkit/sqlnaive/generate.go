@@ -19,6 +19,8 @@ type generator struct {
 	unit int64
 	// sorted asks for timestamps that ascend, and closing for a last record at EndTime in each stream.
 	sorted, closing bool
+	// emptyGroups means that the result has the groups that have lost all their rows.
+	emptyGroups bool
 }
 
 func pick[T any](g *generator, list ...T) T { return list[g.IntN(len(list))] }
@@ -47,10 +49,11 @@ func Generate(seed uint64) *Case {
 		{"history", g.history},
 		{"window over a join", g.windowOverJoin},
 		{"join with an aggregate", g.joinWithAggregate},
+		{"backfill of a join", g.backfillJoin},
 	}
 	shape := shapes[seed%uint64(len(shapes))]
 	query, table := shape.query()
-	if g.c.Shape, g.c.Query = shape.name, query+";"; !g.c.History {
+	if g.c.Shape, g.c.Query = shape.name, query+";"; !g.c.History && !g.c.Push {
 		kind := map[bool]string{false: "STREAM", true: "TABLE"}[table]
 		g.c.Query = fmt.Sprintf("CREATE %s %s WITH (PARTITIONS=%d) AS %s;", kind, Sink, g.c.SinkPartitions, query)
 	}
@@ -163,6 +166,7 @@ func (g *generator) groupBy() (string, bool) {
 		return selectList([]string{"ID"}, ordered) + " FROM " + g.from(false) + g.where() + " GROUP BY ID", true
 	}
 	keys := g.keys()
+	g.emptyGroups = table
 	return selectList(keys, g.aggregates(table)) + " FROM " + g.from(table) + g.where() + g.groupClauses(keys), true
 }
 
@@ -217,9 +221,8 @@ func (g *generator) joined(key, from string, table bool) (string, bool) {
 	if g.closing || !g.oneIn(4) {
 		return selectList([]string{key}, g.values(), each(g.scope, func(alias string) string { return alias + "N" })) + " FROM " + from + g.where(), table
 	}
-	// Which empty groups there are depends on the order in which a join of tables has seen their changes.
 	keys := g.keys()
-	return selectList(keys, g.aggregates(table)) + " FROM " + from + g.where() + " GROUP BY " + strings.Join(keys, ", ") + " HAVING COUNT(*) > 0", true
+	return selectList(keys, g.aggregates(table)) + " FROM " + from + g.where() + " GROUP BY " + strings.Join(keys, ", "), true
 }
 
 func (g *generator) streamTableJoin() (string, bool) {
@@ -231,6 +234,46 @@ func (g *generator) streamTableJoin() (string, bool) {
 		from += pick(g, " JOIN ", " LEFT JOIN ") + g.from(true) + " Z ON " + key + " = Z.ID"
 	}
 	return g.joined(key, from, false)
+}
+
+// backfillJoin joins existing records, whose timestamps are in any order, in each kind of query.
+func (g *generator) backfillJoin() (string, bool) {
+	g.c.Backfill, g.c.Setup = true, append(g.c.Setup, "SET 'polylog.join.table.first'='false';")
+	columns, from := []string{"X.ID", "X.N", "Y.N", "Y.I"}, g.from(false)+" X"
+	from += pick(g, " JOIN ", " LEFT JOIN ") + g.joinedTable() + " Y ON " + pick(g, "X.ID", "X.G") + " = Y.ID"
+	if g.oneIn(3) {
+		columns, from = append(columns, "Z.N", "Z.I"), from+" LEFT JOIN "+g.joinedTable()+" Z ON "+pick(g, "X.ID", "X.G")+" = Z.ID"
+	}
+	query := selectList(columns) + " FROM " + from
+	switch g.IntN(3) {
+	case 0:
+		g.c.History = true
+	case 1:
+		g.c.Push, query = true, query+" EMIT CHANGES"
+	default:
+		query = selectList(columns[1:]) + " FROM " + from + " PARTITION BY X.N"
+	}
+	return query, false
+}
+
+// joinedTable returns a table with the columns ID, N and I.
+func (g *generator) joinedTable() string {
+	grouped := func(from string) string {
+		return "(SELECT G AS ID, " + pick(g, "COUNT(*)", "SUM(N)", "COUNT(DISTINCT I)") + " AS N, " +
+			pick(g, "SUM(N)", "SUM(DISTINCT N % 3)") + " AS I FROM " + from + " GROUP BY G HAVING COUNT(*) > 0)"
+	}
+	joined := func(left, on string) string {
+		return "(SELECT A.ID AS ID, A.N AS N, B.N AS I, B.G AS G FROM " + left + " A" + pick(g, " JOIN ", " LEFT JOIN ") + g.from(true) + " B ON " + on + " = B.ID)"
+	}
+	switch g.IntN(6) {
+	case 0, 1:
+		return grouped(g.from(g.oneIn(2)))
+	case 2:
+		return joined(pick(g, func() string { return g.from(true) }, func() string { return grouped(g.from(g.oneIn(2))) })(), "A.ID")
+	case 3:
+		return grouped(joined(g.from(true), "A.ID"))
+	}
+	return g.from(true)
 }
 
 func (g *generator) streamStreamJoin() (string, bool) {

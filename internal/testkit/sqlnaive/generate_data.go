@@ -13,6 +13,9 @@ const valueColumns = "N INT, G INT, I INT, L BIGINT, D DOUBLE, M DECIMAL(6, 2), 
 // maxDisorder is how far a timestamp may be behind an earlier one, in units. No grace period is shorter.
 const maxDisorder = 8
 
+// backfillDisorder replaces maxDisorder in a backfill. It is less than the hour for which a join keeps past rows.
+const backfillDisorder = 50
+
 func isTable(name string) bool { return name[0] == 'T' }
 
 // source declares a stream (S1, S2, ...) or a table (T1, T2, ...), and returns its name.
@@ -30,8 +33,11 @@ func (g *generator) source(table bool) string {
 // inputs generates the records of all sources.
 func (g *generator) inputs() {
 	var now int64
-	// A key that moves may skip its earlier rows, and a persistent query shows the groups that they emptied.
-	moves := g.c.History || !strings.Contains(g.c.Query, "GROUP BY")
+	// A key that moves may skip its earlier rows, and so the groups that they would have emptied.
+	moves, disorder := !g.emptyGroups, int64(maxDisorder)
+	if g.c.Backfill {
+		disorder = backfillDisorder
+	}
 	afterTable, ids := false, 2+g.IntN(8)
 	for n := range g.IntN(60 * len(g.sources)) {
 		in := Input{Topic: pick(g, g.sources...)}
@@ -40,7 +46,7 @@ func (g *generator) inputs() {
 		}
 		now, afterTable = now+g.Int64N(3), isTable(in.Topic)
 		if in.Timestamp = now * g.unit; !g.sorted && g.oneIn(3) {
-			in.Timestamp = max(0, now-g.Int64N(maxDisorder+1)) * g.unit
+			in.Timestamp = max(0, now-g.Int64N(disorder+1)) * g.unit
 		}
 		id := min(g.IntN(ids), g.IntN(ids+3))
 		if in.id, in.Partition = int32(id), id%g.partitions[in.Topic]; g.oneIn(15) {

@@ -22,8 +22,9 @@ func current(rows []row) []row {
 // interpreter runs queries over a case's inputs.
 type interpreter struct {
 	inputs []Input
-	// history is set for a query over history, which sees only final rows.
-	history bool
+	// history is set for a query over history, which sees only final rows. tableFirst is set if a stream is
+	// joined with a table's final rows too.
+	history, tableFirst bool
 	// partitions, unless it is nil, has the number of each topic's partitions, and means that none of them
 	// becomes idle. everyChange is as in Interpret.
 	partitions  map[string]int
@@ -72,17 +73,40 @@ func (in interpreter) read(name string) relation {
 		r.partition = input.Partition
 		maps.Copy(r.columns, input.columns)
 		if i, found := last[input.id]; found && result.table {
-			result.rows[i].replaced, result.rows[i].until = true, r.time
+			result.rows[i].replaced = true
 			delete(last, input.id)
 		}
 		if !result.table || input.id != nil && !r.noValue {
 			last[input.id], result.rows = len(result.rows), append(result.rows, r)
 		}
 	}
-	if in.history {
+	if in.history && !result.table {
 		result.rows = current(result.rows)
 	}
 	return result
+}
+
+// pastOf returns a function that computes a table's rows from the records up to a time. It may leave out
+// the rows of other keys than the given one.
+func (in interpreter) pastOf(table syntax.Source) func(key any, time int64) []row {
+	byKey := map[any][]Input{}
+	for _, input := range keep(in.inputs, func(input Input) bool { return input.Topic == table.Name }) {
+		byKey[input.id] = append(byKey[input.id], input)
+	}
+	return func(key any, time int64) []row {
+		past := in
+		if table.Query != nil {
+			past.inputs = keep(in.inputs, func(input Input) bool { return input.Timestamp <= time })
+			return current(past.source(table).rows)
+		}
+		past.inputs = nil // only each partition's last record matters
+		for _, input := range slices.Backward(byKey[key]) {
+			if input.Timestamp <= time && !slices.ContainsFunc(past.inputs, func(later Input) bool { return later.Partition == input.Partition }) {
+				past.inputs = append(past.inputs, input)
+			}
+		}
+		return current(past.source(table).rows)
+	}
 }
 
 func (in interpreter) source(s syntax.Source) (result relation) {
@@ -108,6 +132,9 @@ func (in interpreter) query(q *syntax.Query) relation {
 	result.rows = where(result.rows, q.Where)
 	if q.GroupBy != nil {
 		result = relation{rows: where(in.groups(result.rows, q), q.Having), table: true}
+	}
+	if q.Distinct || q.OrderBy != nil {
+		result.rows = current(result.rows)
 	}
 	if q.Qualify != nil {
 		result.rows = where(number(result.rows, calls("ROW_NUMBER", q.Qualify)[0]), q.Qualify)
@@ -275,23 +302,26 @@ func windows(group []row, w *syntax.Window) (result []window) {
 
 // join tries every pair of rows. The condition compares a value of the left row with one of the right.
 func (in interpreter) join(left, right relation, j syntax.Join) relation {
-	lookUp := !left.table && right.table && !in.history
-	if left.rows = current(left.rows); !lookUp {
-		right.rows = current(right.rows)
+	left.rows, right.rows = current(left.rows), current(right.rows)
+	var rowsAt func(key any, time int64) []row
+	if !left.table && right.table && !in.tableFirst {
+		rowsAt = in.pastOf(j.Source)
 	}
 	// Without a grace period, a row is padded at once unless its match came earlier.
 	eager := j.Within != nil && j.Within.Grace == nil && !in.history
 	result := relation{table: left.table}
 	leftMatched, rightMatched := map[int]bool{}, map[int]bool{}
 	on := j.On.(*syntax.Binary)
-	rightKeys := each(right.rows, func(r row) any { return r.value(on.Right) })
+	rightKey := func(r row) any { return r.value(on.Right) }
+	rightKeys := each(right.rows, rightKey)
 	for i, l := range left.rows {
 		leftKey := l.value(on.Left)
+		if rowsAt != nil {
+			right.rows = rowsAt(leftKey, l.time)
+			rightKeys = each(right.rows, rightKey)
+		}
 		for k := range right.rows {
 			r := &right.rows[k]
-			if lookUp && (r.time > l.time || r.replaced && r.until <= l.time) {
-				continue
-			}
 			if w := j.Within; w != nil && (r.time < l.time-w.Before.Milliseconds() || r.time > l.time+w.After.Milliseconds()) {
 				continue
 			}

@@ -1,0 +1,157 @@
+package local
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
+)
+
+func sinkValues(t *testing.T, s *Sandbox) (values []string) {
+	for _, r := range sinkRecords(t, s) {
+		values = append(values, string(r.Value))
+	}
+	return values
+}
+
+func expectCount(t *testing.T, s *Sandbox, id string, counter exec.Counter, want int64) {
+	t.Helper()
+	counters, err := s.Counters(id)
+	if check(t, err); counters[counter] != want {
+		t.Errorf("%s is %d, want %d", counter, counters[counter], want)
+	}
+}
+
+// The change that the stream needs is behind a much later record of another key.
+func TestBackfillSeesChangesBehindLaterRecords(t *testing.T) {
+	for _, table := range []string{"lt", "(SELECT ref AS id, SUM(CAST(v AS INT)) AS v FROM lt GROUP BY ref)"} {
+		for _, tuning := range joinTunings(1) {
+			s := joinSandbox(t, tuning, 1)
+			joinRow{topic: "l", id: "b", value: "10", ref: "b", time: 1 << 40}.produce(t, s, 0)
+			joinRow{topic: "l", id: "a", value: "1", ref: "a", time: 0}.produce(t, s, 0)
+			joinRow{topic: "r", id: "a", value: "first", time: 1000}.produce(t, s, 0)
+			joinRow{topic: "r", id: "b", value: "second", time: 1000}.produce(t, s, 0)
+			from, want := " FROM rs LEFT JOIN "+table+" x ON rs.id = x.id", []string{"first,1", "second,"}
+			execute(t, s, "SET 'polylog.join.table.first'='false'; CREATE STREAM j AS SELECT rs.id, rs.v, x.v"+from+"; FLUSH;")
+			expectLines(t, tuning, sinkValues(t, s), want)
+			expectHistory(t, s, "SELECT rs.v, x.v"+from+";", want)
+			expectHistory(t, s, "SELECT rs.v, x.v"+from+" EMIT CHANGES;", want)
+		}
+	}
+}
+
+// One key has more changes than a task keeps once the stream has caught up, and they span many hours.
+func TestBackfillWithALongHistoryOfOneKey(t *testing.T) {
+	const changes, interval = 110_000, 1000
+	s := joinSandbox(t, Tuning{MemoryBytes: 1 << 30}, 1)
+	id := execute(t, s, "CREATE STREAM j AS SELECT ls.id, ls.v, rt.v FROM ls JOIN rt ON ls.id = rt.id;").QueryID
+	var table []record.Record
+	for i := range int64(changes) {
+		table = append(table, record.Record{Key: []byte("k"), Value: fmt.Append(nil, i), Timestamp: i * interval})
+	}
+	check(t, s.Produce("r", 0, table...))
+	var want []string
+	for i, random := int64(0), rand.New(rand.NewPCG(1, 2)); len(want) < 2000; i = random.Int64N(changes) {
+		joinRow{topic: "l", id: "k", value: fmt.Sprint(i), time: i*interval + 1}.produce(t, s, 0)
+		want = append(want, fmt.Sprint(i, ",", i))
+	}
+	check(t, s.Flush())
+	expectLines(t, "the results", sinkValues(t, s), want)
+	expectCount(t, s, id, exec.PartlyLate, 0)
+	if n := len(storedEntries(t, s.queries[0].stages[3][0])); n > 100_010 {
+		t.Errorf("the join still has %d entries", n)
+	}
+	joinRow{topic: "l", id: "k", value: "too old", time: 1}.produce(t, s, 0)
+	check(t, s.Flush())
+	expectCount(t, s, id, exec.PartlyLate, 1)
+}
+
+// The table's changes all ended before the stream's first record, so few need to be kept.
+func TestPushJoinDoesNotKeepTheTablesDistantPast(t *testing.T) {
+	s := joinSandbox(t, Tuning{MemoryBytes: 1 << 20}, 1)
+	var table []record.Record
+	for i := range int64(30_000) {
+		table = append(table, record.Record{Key: []byte("k"), Value: fmt.Appendf(nil, "%0100d", i), Timestamp: i * 60_000})
+	}
+	check(t, s.Produce("r", 0, table...))
+	joinRow{topic: "l", id: "k", value: "v", time: 1 << 40}.produce(t, s, 0)
+	rows := formatRows(execute(t, s, "SELECT CAST(rt.v AS INT) FROM ls JOIN rt ON ls.id = rt.id EMIT CHANGES;"))
+	expectLines(t, "the results", rows, []string{"29999"})
+}
+
+// The second join stops a task of the first, which must go on taking the table's rows: the other task waits for
+// the table's end, and the second join for that task.
+func TestJoinReadsItsTableWhileItsReceiverIsBehind(t *testing.T) {
+	for seed := range uint64(6) {
+		s := joinSandbox(t, Tuning{Seed: seed, Tasks: 2, BatchRows: 1, InboxBytes: 1, Shuffle: true}, 2)
+		execute(t, s, `CREATE STREAM j AS SELECT ls.ref, ls.v, rt.v, x.v FROM ls JOIN rt ON ls.id = rt.id
+			LEFT JOIN (SELECT id, v FROM rt) x ON ls.ref = x.id;`)
+		var want []string
+		for i := range int64(40) {
+			key := fmt.Sprint("k", i%8)
+			joinRow{topic: "r", id: key, value: "r"}.produce(t, s, 0)
+			joinRow{topic: "l", id: key, value: "l", ref: key, time: i + 1}.produce(t, s, int(i%2))
+			want = append(want, "l,r,r")
+			for _, w := range s.queries[0].stages[:4] {
+				for _, task := range w {
+					_, err := s.turn(task)
+					check(t, err)
+				}
+			}
+		}
+		check(t, s.Flush())
+		expectLines(t, seed, sinkValues(t, s), want)
+	}
+}
+
+// The record at 10 is written after the one at 30 was processed.
+func TestLateRecordOfAJoinedSubquery(t *testing.T) {
+	for _, c := range []struct {
+		table, want string
+		partlyLate  int64
+	}{
+		{"SELECT ref AS id, COUNT(*) AS v FROM ls GROUP BY ref", "1", 0},
+		{"SELECT ref AS id, COUNT(DISTINCT v) AS v FROM ls GROUP BY ref", "1", 0},
+		{"SELECT ref AS id, COUNT(DISTINCT v) AS v FROM lt GROUP BY ref", "1", 0},
+		{"SELECT lt.id AS id, y.v AS v FROM lt JOIN (SELECT id, v FROM lt) y ON lt.ref = y.id", "", 2},
+	} {
+		s := joinSandbox(t, Tuning{}, 1)
+		id := execute(t, s, "CREATE STREAM j AS SELECT rs.id, rs.v, x.v FROM rs LEFT JOIN ("+c.table+") x ON rs.id = x.id;").QueryID
+		for _, row := range []joinRow{{"l", "a", "v", "k", 30}, {"l", "k", "v", "k", 10}, {"r", "k", "asked", "", 20}} {
+			row.produce(t, s, 0)
+			check(t, s.Flush())
+		}
+		if c.partlyLate == 0 {
+			expectLines(t, c.table, sinkValues(t, s), []string{"asked," + c.want})
+		} else if len(s.Problems) == 0 || s.Problems[0].Reason != exec.PartlyLate {
+			t.Errorf("the processing log is %v", s.Problems)
+		}
+		if counters, _ := s.Counters(id); counters[exec.PartlyLate] < c.partlyLate || c.partlyLate == 0 && counters[exec.PartlyLate] > 0 {
+			t.Errorf("%s: the counters are %v", c.table, counters)
+		}
+	}
+}
+
+func TestEmptiedGroupsAreTheSameInAllKindsOfQueries(t *testing.T) {
+	for query, want := range map[string][]string{
+		"SELECT ref, COUNT(*) AS n FROM lt GROUP BY ref":                                                           {"g,0", "h,1"},
+		"SELECT ref, COUNT(*) AS n FROM lt GROUP BY ref HAVING COUNT(*) > 0":                                       {"h,1"},
+		"SELECT ref, SUM(LEN(lt.v)) AS n FROM lt LEFT JOIN rt ON lt.id = rt.id GROUP BY ref":                       {"h,1"},
+		"SELECT n, COUNT(*) AS m FROM (SELECT ref, CAST(COUNT(*) AS STRING) AS n FROM ls GROUP BY ref) GROUP BY n": {"1,1", "2,1"},
+	} {
+		s := joinSandbox(t, Tuning{}, 1)
+		execute(t, s, "CREATE TABLE j AS "+query+";")
+		for _, row := range []joinRow{{"l", "a", "v", "g", 1}, {"l", "b", "v", "h", 2}, {"l", "b", "v", "h", 3}, {topic: "l", id: "a", time: 4}} {
+			row.produce(t, s, 0)
+			check(t, s.Flush())
+		}
+		expectLines(t, query, sinkTable(t, s), want)
+		expectHistory(t, s, query+";", want)
+		// These can run only over history, and so group the current rows.
+		expectHistory(t, s, "SELECT ref, MAX(v) FROM lt GROUP BY ref;", []string{"h,v"})
+		expectHistory(t, s, "SELECT ref, COUNT(*) FROM lt WHERE RANDOM() < 2 GROUP BY ref;", []string{"h,1"})
+		expectHistory(t, s, "SELECT ref FROM lt GROUP BY ref;", []string{"h"})
+	}
+}
