@@ -13,7 +13,7 @@ import (
 // The earliest row at the front of an inbox waits for each empty inbox, until that sender has passed
 // the row's timestamp, or has reached the barrier: the end offsets that the sources had after the row
 // arrived. A sender that is stopped by a full inbox has passed every row in it, so the sender furthest
-// behind always runs.
+// behind always runs. The table of a stream-table join is usually not merged: see readAhead.
 type merge struct {
 	c   *taskContext
 	all []*inbox

@@ -84,25 +84,29 @@ func TestPushJoinDoesNotKeepTheTablesDistantPast(t *testing.T) {
 // The second join stops a task of the first, which must go on taking the table's rows: the other task waits for
 // the table's end, and the second join for that task.
 func TestJoinReadsItsTableWhileItsReceiverIsBehind(t *testing.T) {
-	for seed := range uint64(6) {
-		s := joinSandbox(t, Tuning{Seed: seed, Tasks: 2, BatchRows: 1, InboxBytes: 1, Shuffle: true}, 2)
-		execute(t, s, `CREATE STREAM j AS SELECT ls.ref, ls.v, rt.v, x.v FROM ls JOIN rt ON ls.id = rt.id
+	for slow := range 2 {
+		s := joinSandbox(t, Tuning{Tasks: 2, BatchRows: 1, InboxBytes: 2000}, 1)
+		execute(t, s, `CREATE STREAM j AS SELECT ls.ref, ls.v, rt.v FROM ls LEFT JOIN rt ON ls.id = rt.id
 			LEFT JOIN (SELECT id, v FROM rt) x ON ls.ref = x.id;`)
 		var want []string
-		for i := range int64(40) {
-			key := fmt.Sprint("k", i%8)
-			joinRow{topic: "r", id: key, value: "r"}.produce(t, s, 0)
-			joinRow{topic: "l", id: key, value: "l", ref: key, time: i + 1}.produce(t, s, int(i%2))
-			want = append(want, "l,r,r")
-			for _, w := range s.queries[0].stages[:4] {
-				for _, task := range w {
-					_, err := s.turn(task)
+		for i := range int64(100) { // a few keys, and then a single one
+			joinRow{topic: "l", id: fmt.Sprint("k", min(i, 4)), value: "l", ref: "k", time: i}.produce(t, s, 0)
+			want = append(want, "l,")
+		}
+		q := s.queries[0]
+		for range 200 {
+			for w := range q.workers {
+				if w != q.stages[3][slow] {
+					_, err := s.turn(w)
 					check(t, err)
 				}
 			}
 		}
+		for i := range 200 {
+			joinRow{topic: "r", id: fmt.Sprint("other", i), value: "r", time: 1000}.produce(t, s, 0)
+		}
 		check(t, s.Flush())
-		expectLines(t, seed, sinkValues(t, s), want)
+		expectLines(t, slow, sinkValues(t, s), want)
 	}
 }
 
@@ -132,6 +136,36 @@ func TestLateRecordOfAJoinedSubquery(t *testing.T) {
 			t.Errorf("%s: the counters are %v", c.table, counters)
 		}
 	}
+}
+
+// The late tombstone deletes the subquery's row only until the key's later record, from another partition.
+func TestCorrectedDeleteOfAJoinedGroupEnds(t *testing.T) {
+	s := joinSandbox(t, Tuning{}, 3)
+	execute(t, s, `CREATE STREAM j AS SELECT rs.id, rs.v, x.v FROM rs LEFT JOIN (SELECT g.id AS id, lt.v + CAST(g.n AS STRING) AS v
+		FROM (SELECT ref AS id, COUNT(*) AS n FROM ls GROUP BY ref) g JOIN lt ON g.id = lt.id) x ON rs.id = x.id;`)
+	for i, row := range []joinRow{{"l", "k", "a", "k", 10}, {"l", "k", "b", "k", 30}, {topic: "l", id: "k", time: 20}} {
+		row.produce(t, s, i)
+		check(t, s.Flush())
+	}
+	for _, time := range []int64{15, 25, 35} {
+		joinRow{topic: "r", id: "k", value: fmt.Sprint(time), time: time}.produce(t, s, 0)
+	}
+	check(t, s.Flush())
+	expectLines(t, "the results", sinkValues(t, s), []string{"15,a1", "25,", "35,b2"})
+}
+
+// A record that has lost to another partition's wins in the past once that partition goes back in time.
+func TestPastRecordWinsAgain(t *testing.T) {
+	s := joinSandbox(t, Tuning{}, 2)
+	execute(t, s, `CREATE STREAM j AS SELECT rs.id, rs.v, x.v FROM rs LEFT JOIN
+		(SELECT ref AS id, SUM(CAST(v AS INT)) AS v FROM lt GROUP BY ref) x ON rs.id = x.id;`)
+	for i, time := range []int64{5, 12, 7, 0} {
+		joinRow{"l", "a", fmt.Sprint(time), "k", time}.produce(t, s, i/2)
+		check(t, s.Flush())
+	}
+	joinRow{topic: "r", id: "k", value: "at 8", time: 8}.produce(t, s, 0)
+	check(t, s.Flush())
+	expectLines(t, "the results", sinkValues(t, s), []string{"at 8,5"})
 }
 
 func TestEmptiedGroupsAreTheSameInAllKindsOfQueries(t *testing.T) {

@@ -271,7 +271,7 @@ func (p *planner) passCorrections(table operator) (until []int) {
 		if op.Corrections = true; op.Retract {
 			op.until = p.passCorrections(op.input)
 		} else { // a stream's rows are all ordinary changes
-			op.until = []int{op.input.define(p, "corrected until", expr.Constant(types.Value{}, types.BigIntType), false)}
+			op.until = []int{op.input.define(p, "corrected until", expr.Constant(types.Value{}, types.BigIntType), true)}
 		}
 		until = op.until
 	case *joinOp:

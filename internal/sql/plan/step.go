@@ -156,7 +156,7 @@ const (
 	StreamStream JoinKind = "stream-stream"
 	// StreamTable keeps the right side's current rows and those that were recently replaced, and ignores
 	// its previous rows. Each put of the left side is joined with the key's row at the put's timestamp,
-	// or with the oldest that is kept; with Settings.TableFirst, with the current row. It keeps its
+	// or else with the oldest that is kept, unless that was only read ahead; with Settings.TableFirst, with the current row. It keeps its
 	// timestamp. The left side's deletes are dropped. A row with a NULL key is padded if the join is LeftOuter.
 	StreamTable JoinKind = "stream-table"
 	// TableTable keeps both sides' current rows, and ignores previous rows of its inputs. After each

@@ -46,7 +46,7 @@ func (w *world) startQueries(queries ...sqlQuery) {
 	})
 }
 
-// jobPlan plans the query. Its sources have 3 and 2 partitions, and its sink has 4.
+// jobPlan plans the query. Its sources have 3, 2 and 1 partitions, and its sink has 4.
 func (q sqlQuery) jobPlan(w *world) *jobPlan {
 	j := &jobPlan{name: q.name, sources: len(q.sources), backfill: q.backfill, input: q.input, verify: q.verifier()}
 	sandbox := local.NewSandbox(0, local.Tuning{})

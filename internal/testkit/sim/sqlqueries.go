@@ -55,7 +55,10 @@ func sqlQueries() []sqlQuery {
 		name: "table-join", sources: tables, sink: "TABLE", final: true, text: pairs + "FROM t1 a JOIN t2 b ON a.id = b.id",
 	}, {
 		name: "foreign-key-join", sources: tables, sink: "TABLE", final: true, text: pairs + "FROM t1 a JOIN t2 b ON a.g = b.id",
-	}, skewedJoin()}
+	}, skewedJoin(), {
+		name: "two-joins", sources: []string{"S1", "T2", "T3"}, sink: "STREAM", backfill: 1500,
+		text: "SELECT a.g AS g, a.n AS x, b.n AS y, c.n AS z FROM s1 a LEFT JOIN t2 b ON a.id = b.id LEFT JOIN t3 c ON a.g = c.id",
+	}}
 }
 
 func groupedCount() sqlQuery {
