@@ -53,6 +53,7 @@ func (a *App) topicCreate() *cobra.Command {
 						fmt.Fprintf(a.Out, "topic %s would be created\n", name)
 					default:
 						fmt.Fprintf(a.Out, "topic %s created\n", name)
+						a.warnOfSettings(cmd.Context(), c, name)
 					}
 					return nil
 				})
@@ -141,6 +142,8 @@ type topicDetail struct {
 	Settings   []settingLine   `json:"settings" yaml:"settings"`
 	// SettingsHidden is set if the user may describe the topic, but not its settings.
 	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
+	// Warnings explains the settings that have no effect.
+	Warnings []string `json:"warnings,omitempty" yaml:"warnings,omitempty"`
 }
 
 type settingLine struct {
@@ -198,7 +201,7 @@ func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*to
 	if err != nil {
 		return nil, err
 	}
-	d := &topicDetail{Name: topic.Name, ID: uuid.UUID(topic.ID).String(), SettingsHidden: hidden}
+	d := &topicDetail{Name: topic.Name, ID: uuid.UUID(topic.ID).String(), SettingsHidden: hidden, Warnings: settingWarnings(settings)}
 	for _, s := range settings {
 		d.Settings = append(d.Settings, settingLine(s))
 	}
@@ -246,7 +249,7 @@ func (d *topicDetail) write(w io.Writer, wide bool) error {
 		_, err := fmt.Fprintf(w, "all %d settings have their defaults; --format wide shows them\n", defaults)
 		return err
 	}
-	return t.flush()
+	return flushWithWarnings(t, d.Warnings)
 }
 
 func (a *App) topicDelete() *cobra.Command {

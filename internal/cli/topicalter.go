@@ -3,12 +3,14 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 func (a *App) topicAlter() *cobra.Command {
@@ -38,6 +40,7 @@ func (a *App) topicAlter() *cobra.Command {
 							return err
 						}
 						verb = "changed"
+						a.warnOfSettings(cmd.Context(), c, name)
 					}
 					_, err := fmt.Fprintf(a.Out, "topic %s %s\n", name, verb)
 					return err
@@ -69,6 +72,28 @@ func alterTopic(ctx context.Context, c *kafkaclient.Client, name string, set []k
 		return fmt.Errorf("the settings are changed, the number of partitions is not: %w", err)
 	}
 	return err
+}
+
+// warnOfSettings prints a warning for each of a topic's settings that has no effect.
+func (a *App) warnOfSettings(ctx context.Context, c *kafkaclient.Client, name string) {
+	settings, _ := c.TopicSettings(ctx, name) // changing settings does not need the permission to read them
+	for _, text := range settingWarnings(settings) {
+		fmt.Fprintf(a.Err, "warning: topic %s: %s\n", name, text)
+	}
+}
+
+// settingWarnings is topic.TieringWarnings for the settings that a server has described.
+func settingWarnings(settings []kafkaclient.Setting) []string {
+	var own, defaults []topic.Config
+	for _, s := range slices.SortedFunc(slices.Values(settings), func(a, b kafkaclient.Setting) int { return strings.Compare(a.Name, b.Name) }) {
+		if c := (topic.Config{Name: s.Name, Value: s.Value}); s.Default {
+			defaults = append(defaults, c)
+		} else {
+			own = append(own, c)
+		}
+	}
+	// The server describes remote.storage.enable as false by default if it has no object storage.
+	return topic.TieringWarnings(own, defaults, topic.TieringOf(own, defaults).Evict)
 }
 
 func (a *App) topicTrim() *cobra.Command {

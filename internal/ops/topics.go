@@ -42,7 +42,7 @@ func (o *Operator) Topic(ctx context.Context, name string) (apitypes.Topic, erro
 func (o *Operator) describeTopic(t *shard.Topic) apitypes.Topic {
 	d := apitypes.Topic{Name: t.Name, KafkaName: o.kafkaNameOf(t), SettingsHidden: !o.MaySeeSettings(access.Topic, t.Name)}
 	if !d.SettingsHidden {
-		d.Settings = map[string]string{}
+		d.Settings, d.Warnings = map[string]string{}, o.broker.Metadata.SettingWarnings(t)
 		for _, c := range t.Config {
 			d.Settings[c.Name] = c.Value
 		}

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -98,21 +99,39 @@ func (m *machine) change(r *request, i int, command func(*topic.Catalog) (topic.
 		if err == nil {
 			cmd, err = command(m.catalog)
 		}
-		if err == nil && r.validateOnly {
-			err = m.catalog.Check(cmd)
-		}
-		if err != nil || r.validateOnly {
+		if err != nil {
 			r.answer(i, nil, err)
 			return
 		}
-		m.ProposeAdmitted(r.client, shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
-			if err != nil {
-				r.answer(i, nil, err)
-				return
-			}
-			m.whenSettled(result.(topic.Result).Topic, func(t *topic.Topic, err error) {
-				m.awaitReplicas(func() { m.answer(t, r, i, err) })
-			})
+		m.checkWithShards(func() error { return m.precheck(cmd, r.validateOnly) }, func(err error) { m.proposeChange(r, i, cmd, err) })
+	})
+}
+
+// precheck validates a command before it is proposed. Unless the request only validates, it leaves
+// all errors but a *topic.TieredError to Apply, because the command may rely on one still in flight.
+func (m *machine) precheck(cmd topic.CatalogCommand, validateOnly bool) error {
+	if _, alters := cmd.(*topic.AlterConfigs); !alters && !validateOnly {
+		return nil
+	}
+	if err := m.catalog.Check(cmd); validateOnly || errors.As(err, new(*topic.TieredError)) {
+		return err
+	}
+	return nil
+}
+
+// proposeChange proposes the command for topic i of a request, given the result of its validation.
+func (m *machine) proposeChange(r *request, i int, cmd topic.CatalogCommand, err error) {
+	if err != nil || r.validateOnly {
+		r.answer(i, nil, err)
+		return
+	}
+	m.ProposeAdmitted(r.client, shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+		if err != nil {
+			r.answer(i, nil, err)
+			return
+		}
+		m.whenSettled(result.(topic.Result).Topic, func(t *topic.Topic, err error) {
+			m.awaitReplicas(func() { m.answer(t, r, i, err) })
 		})
 	})
 }

@@ -20,10 +20,7 @@ func (x *Metadata) GroupConfig(id string) dynamic.GroupConfig { return x.setting
 // Errors: ErrInvalidConfig, ErrNotLeader, ErrBusy.
 func (x *Metadata) AlterSettings(client shard.Client, cmd *dynamic.Alter, validateOnly bool, done func(error)) {
 	m := x.machine
-	m.changeBarrier(client, func(err error) {
-		if err == nil {
-			err = m.checkSettings(cmd)
-		}
+	propose := func(err error) {
 		if err != nil || validateOnly {
 			done(err)
 			return
@@ -36,6 +33,13 @@ func (x *Metadata) AlterSettings(client shard.Client, cmd *dynamic.Alter, valida
 			changed, _ := result.([]*topic.Topic)
 			m.whenAllSettled(changed, func(err error) { m.awaitReplicas(func() { done(err) }) })
 		})
+	}
+	m.changeBarrier(client, func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		m.checkWithShards(func() error { return m.checkSettings(cmd) }, propose)
 	})
 }
 

@@ -36,6 +36,7 @@ func (s *Shard) compact(i record.Index, st *topic.Partition) {
 	s.node.Store.SetCompaction(s.id, i, p.id, &store.Compaction{
 		Below: c.Below, Overdue: c.Overdue, At: c.At,
 		DirtyPermille: set.MinCleanableDirtyPermille, DeleteRetention: set.DeleteRetentionMs, NeedsTombstones: needsTombstones,
+		// The catalog refuses to compact a tiered topic, but a recovery can lose its latest entries.
 		Tiered: len(s.tiers.Objects(p.id)) > 0 && !fault.On(fault.TombstoneOverTier),
 		Aborted: func(producer int64, o record.Offset) bool {
 			return slices.ContainsFunc(topic.AbortedIn(nil, aborted, o, o+1), func(a topic.Aborted) bool { return a.Producer == producer })

@@ -3,7 +3,7 @@
 //
 // Once a second, each shard's loop looks at its partitions:
 //
-//   - The leader uploads: export, log Begin, put, log Add (upload.go).
+//   - The leader uploads: export, log Begin, mark the topic, put, log Add (upload.go).
 //   - Every replica evicts its own copy of tiered records (evict.go).
 //   - The leader deletes released objects, if the Guard permits it (delete.go).
 //

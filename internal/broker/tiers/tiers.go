@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/tier"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
@@ -44,6 +45,7 @@ type Metadata interface {
 	TierSetting() *tier.Setting
 	WatchTierSetting(changed func())
 	ChangeTierSetting(cmd tier.LocationCommand, done func(error))
+	ChangeTierMark(cmd topic.CatalogCommand, done func(error))
 	DynamicSettings() *dynamic.Snapshot
 }
 

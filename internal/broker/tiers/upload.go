@@ -172,8 +172,20 @@ func (u *upload) begin(err error) {
 		if fault.On(fault.EvictBeforeAdd) {
 			w.shard.Evict(u.partition, o.Last+1)
 		}
-		w.tiers.background(putTimeout, u.put)
+		u.markTopic(unlessFailed(u.finish, func() { w.tiers.background(putTimeout, u.put) }))
 	}))
+}
+
+// markTopic keeps the topic from becoming compacted, and fails if it has become so. A partition
+// with objects has done that already. markTopic and done run on the loop.
+func (u *upload) markTopic(done func(error)) {
+	w, p := u.worker, u.partition
+	if len(w.shard.TierIndex().Objects(p.ID())) > 0 {
+		done(nil)
+		return
+	}
+	cmd := &topic.MarkTiered{UUID: p.Topic().UUID, Upload: u.object.Name}
+	w.tiers.metadata.ChangeTierMark(cmd, func(err error) { w.shard.Post(func() { done(err) }) })
 }
 
 // expected reports whether an export has failed because records were deleted or settled meanwhile,

@@ -10,6 +10,8 @@ type Topic struct {
 	Settings map[string]string `json:"settings,omitzero" yaml:"settings"`
 	// SettingsHidden is set, and Settings omitted, if the user lacks the right describe-configs.
 	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
+	// Warnings explains the settings that have no effect.
+	Warnings []string `json:"warnings,omitempty" yaml:"warnings,omitempty"`
 }
 
 // Partition is one log of a topic or stream. It holds the offsets [Start, End).

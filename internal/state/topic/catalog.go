@@ -95,8 +95,9 @@ type Catalog struct {
 	defaults      []Config // topic defaults that differ from configDefs
 	tiered        bool     // see AllowTiered
 
-	topics map[ID]*Topic // tombstones included
-	pages  *page.Set[catalogPage]
+	topics    map[ID]*Topic // tombstones included
+	tierMarks map[ID]uint64 // the Upload of each marked topic's latest MarkTiered
+	pages     *page.Set[catalogPage]
 
 	// The following fields are derived from those above.
 	byName     map[name]*Topic // has no tombstones; nor do c.byUUID and c.folded
@@ -124,6 +125,7 @@ type shard struct {
 func NewCatalog() *Catalog {
 	c := &Catalog{
 		topics:    map[ID]*Topic{},
+		tierMarks: map[ID]uint64{},
 		byName:    map[name]*Topic{},
 		byUUID:    map[UUID]*Topic{},
 		folded:    map[name][]*Topic{},

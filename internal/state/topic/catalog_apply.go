@@ -25,6 +25,10 @@ func (c *Catalog) Check(cmd CatalogCommand) error {
 		return c.checkAlterQueue(cmd)
 	case *Annotate:
 		return c.checkAnnotate(cmd)
+	case *MarkTiered:
+		return c.checkMark(cmd)
+	case *UnmarkTiered:
+		return c.checkUnmark(cmd)
 	case *Reshard:
 		_, err := c.resharded(0, cmd)
 		return err
@@ -62,6 +66,10 @@ func (c *Catalog) Apply(now record.LogTime, cmd CatalogCommand) (Result, error) 
 		res.Topic = c.alterQueue(cmd)
 	case *Annotate:
 		res.Topic = c.annotate(cmd)
+	case *MarkTiered:
+		c.mark(c.byUUID[cmd.UUID].ID, cmd.Upload)
+	case *UnmarkTiered:
+		c.unmark(c.byUUID[cmd.UUID].ID)
 	case *Reshard:
 		res.Topic = c.reshard(now, cmd)
 	case *CreatePartitions:
@@ -184,7 +192,7 @@ func (c *Catalog) configured(cmd *CreateTopic) ([]Config, *Settings, error) {
 		}
 	}
 	t := Topic{Lease: cmd.Lease, Attributes: cmd.Attributes}
-	settings, err := t.settingsWith(config, c.defaults)
+	settings, err := c.checkedSettings(&t, config, c.defaults)
 	return config, settings, err
 }
 
@@ -287,6 +295,7 @@ func (c *Catalog) delete(cmd *DeleteTopic) *Topic {
 	old := c.byUUID[cmd.UUID]
 	t := *old
 	t.Deleted, t.Revision = true, c.change()
+	c.unmark(t.ID)
 	c.touchTopic(t.ID, 0, 0)
 	c.put(&t)
 	c.announce(&t)
@@ -308,7 +317,7 @@ func (c *Catalog) altered(cmd *AlterConfigs) ([]Config, *Settings, error) {
 			return nil, nil, err
 		}
 	}
-	settings, err := t.settingsWith(config, c.defaults)
+	settings, err := c.checkedSettings(t, config, c.defaults)
 	return config, settings, err
 }
 

@@ -30,6 +30,7 @@ const (
 	pageProtocolAttributes = 'n' // a topic's protocol attributes, if it has any
 	pageLineage            = 'h' // the lineage of a topic that was resharded
 	pageAlias              = 'k' // the alias of a topic that has one
+	pageTierMark           = 'm' // the mark of a topic that may have tiered records
 )
 
 var (
@@ -82,6 +83,10 @@ func (c *Catalog) encodePage(dst []byte, k catalogPage) ([]byte, bool) {
 	}
 	if k.kind == pageLineage {
 		return t.Lineage.encode(dst)
+	}
+	if k.kind == pageTierMark {
+		upload, marked := c.tierMarks[t.ID]
+		return codec.AppendUvarint(dst, upload), marked
 	}
 	if k.kind == pageAlias {
 		return codec.AppendBytes(dst, t.Alias), t.Alias != ""
@@ -168,6 +173,8 @@ func (c *Catalog) RestorePage(key, value []byte) error {
 		c.restoring.lineages[k.topic] = readLineage(&r)
 	case pageProtocolAttributes:
 		c.restoring.protocolAttributes[k.topic] = readBlob(&r)
+	case pageTierMark:
+		c.tierMarks[k.topic] = r.Uvarint(math.MaxUint64)
 	case pageAlias:
 		c.restoring.aliases[k.topic] = r.String(MaxNameLen)
 	}
@@ -187,7 +194,7 @@ func openPage(value []byte) codec.Reader {
 }
 
 func parseCatalogPage(key []byte) (k catalogPage, err error) {
-	length := map[byte]int{pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageProtocolAttributes: 9, pageLineage: 9, pageAlias: 9}
+	length := map[byte]int{pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageProtocolAttributes: 9, pageLineage: 9, pageAlias: 9, pageTierMark: 9}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of the catalog", codec.ErrMalformed, key)
 	}

@@ -28,6 +28,8 @@ const (
 	kindCreatePlaced                 = 20 // an affinity, then any other CreateTopic
 	kindCreateDistinct               = 21 // CreateTopic with Distinct, then one of the others
 	kindCreateInShards               = 22 // a list of shards, then any other CreateTopic
+	kindMarkTiered                   = 23
+	kindUnmarkTiered                 = 24
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -153,6 +155,10 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 		cmd = &CreatePartitions{UUID: readUUID(&r), Count: int32(r.Varint(math.MinInt32, math.MaxInt32))}
 	case kindAllocateProducerIDs:
 		cmd = &AllocateProducerIDs{Count: r.Varint(math.MinInt64, math.MaxInt64)}
+	case kindMarkTiered:
+		cmd = &MarkTiered{readUUID(&r), r.Uvarint(math.MaxUint64)}
+	case kindUnmarkTiered:
+		cmd = &UnmarkTiered{readUUID(&r), r.Uvarint(math.MaxUint64)}
 	case kindConfirm:
 		cmd = &Confirm{
 			Shard: record.ShardID(r.Uvarint(math.MaxUint32)), Revision: Revision(r.Uvarint(math.MaxUint64)),

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -30,6 +31,15 @@ func (t *Topic) settingsWith(config, defaults []Config) (*Settings, error) {
 	return s.withLease(t.Lease), nil
 }
 
+// checkedSettings is t.settingsWith for a command. It also applies the rules of tiered storage.
+func (c *Catalog) checkedSettings(t *Topic, config, defaults []Config) (*Settings, error) {
+	s, err := t.settingsWith(config, defaults)
+	if err != nil {
+		return nil, err
+	}
+	return s, cmp.Or(c.checkCompactable(t, s), t.checkTiering(config, defaults, s))
+}
+
 // CheckDefaults returns an error that wraps ErrInvalidConfig if defaults, which are
 // canonical, contradict each other or the settings of a topic.
 func (c *Catalog) CheckDefaults(defaults []Config) error {
@@ -40,7 +50,7 @@ func (c *Catalog) CheckDefaults(defaults []Config) error {
 		return err
 	}
 	for t := c.Next(0); t != nil; t = c.Next(t.ID) {
-		if _, err := t.settingsWith(t.Config, defaults); err != nil {
+		if _, err := c.checkedSettings(t, t.Config, defaults); err != nil {
 			return fmt.Errorf("topic %q: %w", t.Name, err)
 		}
 	}

@@ -17,6 +17,9 @@ const (
 	localBytesSetting  = "local.retention.bytes"
 )
 
+// localDefault is the default of local.retention.*, which Kafka reads as the value of retention.*.
+const localDefault = -2
+
 // Tiering says how a topic uses the cluster's object storage, if there is one. It is not part of
 // Settings, because applying a shard's entries never depends on it.
 type Tiering struct {
@@ -41,7 +44,7 @@ func TieringOf(config, defaults []Config) Tiering {
 	limit := func(name string) int64 {
 		v := get(name)
 		if v == "" {
-			return -1
+			return localDefault
 		}
 		n, _ := strconv.ParseInt(v, 10, 64) // canonical, so it parses
 		return n
@@ -82,4 +85,77 @@ func (c *Catalog) checkTiered(name, value string) error {
 		return nil
 	}
 	return fmt.Errorf("%w: invalid value %q for %s: the cluster has no object storage; set tier.url", ErrInvalidConfig, value, name)
+}
+
+// localLimit is one of the settings local.retention.*, with the topic's corresponding retention.
+type localLimit struct {
+	name             string
+	value, retention int64
+}
+
+func (t Tiering) localLimits(s *Settings) [2]localLimit {
+	return [...]localLimit{{localMsSetting, t.LocalMs, s.RetentionMs}, {localBytesSetting, t.LocalBytes, s.RetentionBytes}}
+}
+
+func (l localLimit) retentionName() string { return strings.TrimPrefix(l.name, "local.") }
+
+func (l localLimit) exceedsRetention() bool {
+	return l.retention >= 0 && (l.value == -1 || l.value > l.retention)
+}
+
+// checkTiering refuses the combinations of settings that Kafka refuses. As in Kafka, the rules apply
+// only to a topic that sets remote.storage.enable=true. Feature level 1 refused that value, so no
+// command of an old log fails here. Queues and streams are exempt, because their policies must
+// always be able to change their retention.
+func (t *Topic) checkTiering(config, defaults []Config, s *Settings) error {
+	if v, _ := kafkaconfig.Get(config, tieredSetting); v != "true" || t.Lease != nil || t.Attributes != nil {
+		return nil
+	}
+	if s.Compact {
+		return fmt.Errorf("%w: cleanup.policy cannot include compact while %s is true, because compacted records stay on local disks; change one of them",
+			ErrInvalidConfig, tieredSetting)
+	}
+	how := TieringOf(config, defaults)
+	for _, l := range how.localLimits(s) {
+		switch {
+		case l.exceedsRetention():
+			return fmt.Errorf("%w: invalid value %d for %s: it must not be -1 or more than %s, which is %d",
+				ErrInvalidConfig, l.value, l.name, l.retentionName(), l.retention)
+		case !how.Upload && l.value != localDefault && l.value != l.retention:
+			return fmt.Errorf("%w: invalid value %d for %s: it must be %d or equal to %s while %s is true, because no more records are uploaded",
+				ErrInvalidConfig, l.value, l.name, localDefault, l.retentionName(), copyDisableSetting)
+		}
+	}
+	return nil
+}
+
+// TieringWarnings explains each local.retention.* in a topic's config that is accepted but has no
+// effect. The config and the inherited defaults are canonical.
+func TieringWarnings(config, defaults []Config, hasObjectStorage bool) (warnings []string) {
+	s, err := typed(kafkaconfig.Overlay(config, defaults))
+	if err != nil {
+		return nil // no topic has such settings
+	}
+	how := TieringOf(config, nil)
+	for _, l := range how.localLimits(s) {
+		var why string
+		switch {
+		case l.value < 0:
+			continue
+		case !how.Evict:
+			why = tieredSetting + " is false"
+		case !hasObjectStorage:
+			why = "the cluster has no object storage (tier.url)"
+		case s.Compact:
+			why = "compacted records stay on local disks"
+		case s.Delete && l.exceedsRetention():
+			why = fmt.Sprintf("%s (%d) deletes the records first", l.retentionName(), l.retention)
+		case !how.Upload:
+			why = copyDisableSetting + " is true, so new records stay on local disks"
+		default:
+			continue
+		}
+		warnings = append(warnings, l.name+" has no effect, because "+why)
+	}
+	return warnings
 }

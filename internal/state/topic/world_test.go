@@ -46,6 +46,8 @@ var verbs = map[string]func(w *world, c *script.Command) string{
 	"delete":     (*world).delete,
 	"alter":      (*world).alter,
 	"annotate":   (*world).annotate,
+	"mark":       (*world).mark,
+	"unmark":     (*world).unmark,
 	"grow":       (*world).grow,
 	"producers":  (*world).producers,
 	"topics":     (*world).topics,
@@ -205,6 +207,16 @@ func (w *world) alter(c *script.Command) string {
 	}
 	_, out := w.apply(cmd)
 	return out
+}
+
+func (w *world) mark(c *script.Command) string {
+	_, out := w.apply(&MarkTiered{w.uuidOf(c), uint64(c.Int("upload", 0))})
+	return cmp.Or(out, "ok")
+}
+
+func (w *world) unmark(c *script.Command) string {
+	_, out := w.apply(&UnmarkTiered{w.uuidOf(c), uint64(c.Int("upload", 0))})
+	return cmp.Or(out, "ok")
 }
 
 func (w *world) grow(c *script.Command) string {

@@ -61,6 +61,13 @@ func TestWithoutObjectStorage(t *testing.T) {
 	n.contains(n.fails(5, "tier", "take-over", "--timeline", "xyz"), "is not a timeline")
 	n.cli("topic", "create", "local")
 	n.showsTieredDefault("local", "false")
+
+	const warning = "local.retention.ms has no effect, because the cluster has no object storage"
+	n.contains(n.fails(0, "topic", "create", "idle", "-c", "local.retention.ms=1"), warning)
+	n.contains(n.fails(0, "topic", "alter", "local", "-c", "local.retention.ms=1"), warning)
+	n.contains(n.cli("topic", "describe", "idle"), warning)
+	n.contains(n.api("GET", "/v1/topics/idle", ""), warning)
+	n.contains(n.page("/topic", "name", "idle"), warning)
 }
 
 // TestObjectStorage follows one record into a bucket and back into a restored cluster. Each step
@@ -100,6 +107,7 @@ func tierOneRecord(n *node, folder string) {
 	n.contains(n.page("/topic", "name", "old"), "in object storage, 0 bytes on this node")
 	n.contains(n.api("GET", "/metrics", ""), "\npolylog_tier_enabled 1\n", `polylog_tier_objects{state="live"} 1`)
 	n.contains(n.cli("check", "tier"), folder)
+	n.contains(n.fails(5, "topic", "alter", "old", "-c", "cleanup.policy=compact"), "INVALID_CONFIG", "has records in object storage")
 }
 
 func verifyTieredObjects(n *node, folder string) {

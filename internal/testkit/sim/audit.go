@@ -110,9 +110,12 @@ func (t *tiering) progressBefore(c *writtenCut) progress {
 }
 
 // auditEviction checks that leaders have evicted only tiered records. A follower may be ahead of its
-// index after a snapshot.
+// index after a snapshot. It also checks that no compacted partition has tiered records.
 func (t *tiering) auditEviction() {
 	t.w.eachPartition(func(n *node, p *shard.Partition) {
+		if st := p.State(); st != nil && st.Settings().Compact && p.TieredEnd() > 0 {
+			t.w.fail("partition %d is compacted at node %d, and tiered up to offset %d", p.ID(), n.id, p.TieredEnd())
+		}
 		if end := max(p.TieredEnd(), p.LogStartOffset()); p.LocalStart() > end && n.host.Group(p.Shard()).IsLeader() {
 			t.w.fail("node %d has evicted offsets %d to %d of partition %d, which are not tiered", n.id, end, p.LocalStart(), p.ID())
 		}

@@ -103,8 +103,8 @@ func (w *world) returnDuringUpload() {
 	w.expect("aborted uploads are deleted", func() bool { return w.cover.ObjectsDeleted > 0 })
 }
 
-// compactTiered switches a tiered topic to compaction, and then deletes its keys. The tombstones
-// must stay, because the objects still hold those keys.
+// compactTiered tries to switch a tiered topic to compaction, and then deletes its keys. The
+// switch must fail, because the objects would keep those keys.
 func (w *world) compactTiered() {
 	t := planOf(w.topicPlans(), "latest")
 	policy := slices.IndexFunc(t.config, func(c metadata.Config) bool { return c.Name == "cleanup.policy" })
@@ -114,7 +114,12 @@ func (w *world) compactTiered() {
 		s.deletes = true
 		w.operate("switching to compaction", func(b *broker.Broker, done func(error)) {
 			change := metadata.AlterTopic{Name: t.name, Changes: []metadata.ConfigChange{{Op: metadata.ConfigSet, Name: "cleanup.policy", Value: "compact"}}}
-			b.Metadata.AlterTopics(nil, []metadata.AlterTopic{change}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+			b.Metadata.AlterTopics(nil, []metadata.AlterTopic{change}, false, func(r []metadata.TopicResult) {
+				if is(r[0].Err, broker.ErrInvalidConfig) {
+					r[0].Err = nil // auditEviction notices an accepted switch
+				}
+				done(r[0].Err)
+			})
 		})
 	})
 	w.expect("records are evicted", func() bool { return partitionAt(w.nodes[0].broker, t.name, 0).LocalStart() > 0 })

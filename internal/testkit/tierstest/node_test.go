@@ -86,9 +86,8 @@ func (n *node) crash() {
 func (n *node) create(name string, settings ...string) *shard.Partition {
 	n.t.Helper()
 	var config []metadata.Config
-	for _, s := range settings {
-		name, value, _ := strings.Cut(s, "=")
-		config = append(config, metadata.Config{Name: name, Value: value})
+	for _, c := range changes(settings...) {
+		config = append(config, metadata.Config{Name: c.Name, Value: c.Value})
 	}
 	return n.Create(name, 1, config...).Partitions[0]
 }

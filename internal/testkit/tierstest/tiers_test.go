@@ -296,41 +296,6 @@ func TestUploadRate(t *testing.T) {
 	}
 }
 
-func TestTombstonesStayWhileOlderRecordsAreTiered(t *testing.T) {
-	n := start(t, "a")
-	p := n.create("t", "segment.ms=1000", "delete.retention.ms=0", "min.cleanable.dirty.ratio=0", "local.retention.ms=0")
-	n.write(p, 1) // with the key k
-	n.Advance(15 * time.Second)
-	if _, err := n.Alter("t", metadata.ConfigChange{Name: "cleanup.policy", Value: "compact,delete"}); err != nil || p.LocalStart() != 1 {
-		t.Fatalf("%d records are evicted: %v", p.LocalStart(), err)
-	}
-	put := func(key string, value []byte) {
-		var b record.Builder
-		b.Add(record.Record{Timestamp: n.Clock.Now().UnixMilli(), Key: []byte(key), Value: value})
-		batch, _ := b.AppendTo(nil)
-		n.MustAppend(p, batch)
-	}
-	hasTombstone := func() bool {
-		for range 4 {
-			n.Advance(11 * time.Second)
-			put("other", []byte("v"))
-			n.Advance(11 * time.Second)
-			for more := true; more; n.Settle() {
-				more, _ = n.Store.Rewrite(1 << 20)
-			}
-		}
-		return slices.Contains(n.Values(p, 1), "")
-	}
-	put("k", nil)
-	if !hasTombstone() || p.TieredEnd() != 1 {
-		t.Fatalf("the tombstone is gone, or compacted records are tiered up to %d", p.TieredEnd())
-	}
-	p.DeleteRecords(nil, 1, func(record.Offset, error) {})
-	if hasTombstone() {
-		t.Error("the tombstone has outlived the tiered records")
-	}
-}
-
 func TestAnUnmountedFolderGetsNoRecords(t *testing.T) {
 	for _, duringPut := range []bool{false, true} {
 		n := start(t, "a")

@@ -81,6 +81,7 @@ type topicPage struct {
 	Changed        []configRow // settings that differ from the defaults
 	Others         []configRow
 	Idle           []configRow // stored for Kafka clients, without effect
+	Warnings       []string    // about settings without effect
 	MayAlter       bool
 	MaySeeSettings bool
 	Created        int64
@@ -136,6 +137,7 @@ func topicView(q *request) (*view, error) {
 
 // settings lists all of a topic's settings.
 func (p *topicPage) settings(t *shard.Topic, meta *metadata.Metadata) {
+	p.Warnings = meta.SettingWarnings(t)
 	brokers := meta.DynamicSettings()
 	for d := range topic.EffectiveConfigDefs(meta.HasObjectStorage()) {
 		row := configRow{Name: d.Name, Value: d.Default, Default: d.Default, Doc: d.Doc}
