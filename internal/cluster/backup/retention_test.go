@@ -12,6 +12,15 @@ import (
 
 const testRetention = 3 * time.Hour
 
+// startTiered starts a node that keeps cuts for testRetention, and has the tiered topic t.
+func startTiered(t *testing.T) (*world, *node) {
+	w := newWorld(t)
+	w.options.Retention = testRetention
+	n := w.start(crashfs.New())
+	n.tier("t")
+	return w, n
+}
+
 // release deletes all records of a topic, which releases its objects.
 func (n *node) release(name string) {
 	n.w.await(func(done func(error)) {
@@ -21,10 +30,7 @@ func (n *node) release(name string) {
 }
 
 func TestRetention(t *testing.T) {
-	w := newWorld(t)
-	w.options.Retention = testRetention
-	n := w.start(crashfs.New())
-	n.tier("t")
+	w, n := startTiered(t)
 	old := n.cut()
 	id := n.timeline()
 	tiered, before := w.keys(id, "data/"), slices.Concat(w.keys(id, "base/"), w.keys(id, "log/"), w.keys(id, "cut/"))
@@ -73,10 +79,7 @@ func TestChangedGroupGetsANewBaseDaily(t *testing.T) {
 }
 
 func TestCopyNeverChangesTheOriginal(t *testing.T) {
-	w := newWorld(t)
-	w.options.Retention = testRetention
-	n := w.start(crashfs.New())
-	n.tier("t")
+	w, n := startTiered(t)
 	n.cut()
 	id := n.timeline()
 	n.halt()
@@ -91,10 +94,7 @@ func TestCopyNeverChangesTheOriginal(t *testing.T) {
 }
 
 func TestTakeOverDeletesOnlyAfterResume(t *testing.T) {
-	w := newWorld(t)
-	w.options.Retention = testRetention
-	n := w.start(crashfs.New())
-	n.tier("t")
+	w, n := startTiered(t)
 	n.cut()
 	id := n.timeline()
 	n.halt()
@@ -127,10 +127,7 @@ func TestTakeOverDeletesOnlyAfterResume(t *testing.T) {
 }
 
 func TestCopyOfADataFolderStopsAllDeleting(t *testing.T) {
-	w := newWorld(t)
-	w.options.Retention = testRetention
-	n := w.start(crashfs.New())
-	n.tier("t")
+	w, n := startTiered(t)
 	n.create("u", 1)
 	n.cut()
 	id, folder := n.timeline(), n.fs.Crash(nil)

@@ -35,12 +35,18 @@ func (w *world) failPuts(fails func(key string) bool) {
 	})
 }
 
-func TestOneGroupFillsTheWindow(t *testing.T) {
+// startWithSmallObjects starts a node whose first cut has the empty, untiered topic t.
+func startWithSmallObjects(t *testing.T) (*world, *node) {
 	w := newWorld(t)
 	w.options.ObjectBytes = smallObject
 	n := w.start(crashfs.New())
 	n.create("t", 1, "remote.storage.enable", "false")
 	n.cut()
+	return w, n
+}
+
+func TestOneGroupFillsTheWindow(t *testing.T) {
+	w, n := startWithSmallObjects(t)
 	values := fullValues(windowObjects + 3) // too few for a new base
 	w.putTime = time.Second
 	n.write("t", values...)
@@ -52,11 +58,7 @@ func TestOneGroupFillsTheWindow(t *testing.T) {
 }
 
 func TestCutWaitsForAnObjectThatWasOvertaken(t *testing.T) {
-	w := newWorld(t)
-	w.options.ObjectBytes = smallObject
-	n := w.start(crashfs.New())
-	n.create("t", 1, "remote.storage.enable", "false")
-	n.cut()
+	w, n := startWithSmallObjects(t)
 	first := ""
 	w.failPuts(func(key string) bool {
 		if first == "" && strings.Contains(key, "/log/") {
