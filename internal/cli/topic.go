@@ -53,7 +53,7 @@ func (a *App) topicCreate() *cobra.Command {
 						fmt.Fprintf(a.Out, "topic %s would be created\n", name)
 					default:
 						fmt.Fprintf(a.Out, "topic %s created\n", name)
-						a.warnOfSettings(cmd.Context(), c, name)
+						a.warnOfSettings(cmd.Context(), c, name, len(configs))
 					}
 					return nil
 				})

@@ -40,7 +40,7 @@ func (a *App) topicAlter() *cobra.Command {
 							return err
 						}
 						verb = "changed"
-						a.warnOfSettings(cmd.Context(), c, name)
+						a.warnOfSettings(cmd.Context(), c, name, len(configs)+len(reset))
 					}
 					_, err := fmt.Fprintf(a.Out, "topic %s %s\n", name, verb)
 					return err
@@ -74,8 +74,12 @@ func alterTopic(ctx context.Context, c *kafkaclient.Client, name string, set []k
 	return err
 }
 
-// warnOfSettings prints a warning for each of a topic's settings that has no effect.
-func (a *App) warnOfSettings(ctx context.Context, c *kafkaclient.Client, name string) {
+// warnOfSettings prints a warning for each of a topic's settings that has no effect, after a
+// command that has changed the given number of settings.
+func (a *App) warnOfSettings(ctx context.Context, c *kafkaclient.Client, name string, changed int) {
+	if changed == 0 {
+		return
+	}
 	settings, _ := c.TopicSettings(ctx, name) // changing settings does not need the permission to read them
 	for _, text := range settingWarnings(settings) {
 		fmt.Fprintf(a.Err, "warning: topic %s: %s\n", name, text)

@@ -84,6 +84,7 @@ func TestObjectStorage(t *testing.T) {
 			timeline := n.tier().Timeline
 			restoreAndResume(n, folder)
 			verifyReleasedObjects(n, folder, timeline)
+			compactAfterTrim(n)
 		})
 	}
 }
@@ -107,7 +108,20 @@ func tierOneRecord(n *node, folder string) {
 	n.contains(n.page("/topic", "name", "old"), "in object storage, 0 bytes on this node")
 	n.contains(n.api("GET", "/metrics", ""), "\npolylog_tier_enabled 1\n", `polylog_tier_objects{state="live"} 1`)
 	n.contains(n.cli("check", "tier"), folder)
-	n.contains(n.fails(5, "topic", "alter", "old", "-c", "cleanup.policy=compact"), "INVALID_CONFIG", "has records in object storage")
+}
+
+// compactAfterTrim follows the guide's steps for switching a tiered topic to compaction.
+func compactAfterTrim(n *node) {
+	n.cli("topic", "create", "keyed", "-p", "1", "-c", "local.retention.bytes=0")
+	n.api("POST", "/v1/topics/keyed/records", `[{"key":"k","value":"v"}]`)
+	n.eventually("the record is tiered", func() bool {
+		return decoded[apitypes.Topic](n, n.api("GET", "/v1/topics/keyed", "")).Partitions[0].Tiered != nil
+	})
+	compact := []string{"topic", "alter", "keyed", "-c", "cleanup.policy=compact"}
+	n.contains(n.fails(5, compact...), "INVALID_CONFIG", "has records in object storage")
+	n.contains(n.fails(0, "topic", "alter", "keyed", "-c", "remote.storage.enable=false"), "local.retention.bytes has no effect")
+	n.cli("topic", "trim", "keyed", "--partition", "0", "--before", "1")
+	n.contains(n.fails(0, compact...), "topic keyed changed")
 }
 
 func verifyTieredObjects(n *node, folder string) {
