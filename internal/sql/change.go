@@ -44,8 +44,7 @@ func (x *execution) change(ctx context.Context) (Answer, error) {
 	c := &change{execution: x, client: shard.ClientOf(ctx)}
 	for attempt := 1; ; attempt++ {
 		command, err := c.attempt(ctx)
-		overtaken := errors.Is(err, relation.ErrStale) || errors.Is(err, job.ErrUnknown) || errors.Is(err, broker.ErrTopicExists) ||
-			errors.Is(err, errSinkChanged)
+		overtaken := errors.Is(err, relation.ErrStale) || errors.Is(err, job.ErrUnknown) || errors.Is(err, broker.ErrTopicExists)
 		switch {
 		case err == nil:
 			x.result.Warnings = append(x.result.Warnings, c.warnings()...)
@@ -75,7 +74,7 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 	if err := c.check(); err != nil {
 		return nil, err
 	}
-	if err := c.checkSinkKeys(clientCtx); err != nil {
+	if err := c.checkSink(clientCtx); err != nil {
 		return nil, err
 	}
 	if err := c.check(); err != nil { // a right may have been withdrawn during a long check
@@ -95,7 +94,10 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 	if err != nil {
 		return nil, err
 	}
-	relations, err := c.relationChange()
+	relations, err := c.relationChange(jobCommand)
+	if err == nil {
+		err = c.clearSink(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -263,7 +265,7 @@ func (c *caller) register(ctx context.Context, subjects []plan.Subject) (ids sch
 }
 
 // relationChange returns the statement's change of the streams, tables and types. It may be empty.
-func (c *change) relationChange() (_ *relation.Change, err error) {
+func (c *change) relationChange(jobCommand job.Command) (_ *relation.Change, err error) {
 	p, change := c.planned, &relation.Change{Tenant: c.tenant, Revision: c.known.revision}
 	key, ok := c.changedKey()
 	put := relation.Relation{Name: key.Name, Kind: relation.Stream, Owner: c.creator().Name, OwnerDeleted: c.creator().Deleted}
@@ -277,9 +279,15 @@ func (c *change) relationChange() (_ *relation.Change, err error) {
 	case !ok:
 		return change, nil
 	case p.Relation != nil:
-		put.Topic = p.Relation.Topic
-		if put.Definition, err = json.Marshal(p.Relation); p.Relation.Table {
+		declared := *p.Relation
+		if declared.KeyPartitions, err = keyPartitions(jobCommand); err != nil {
+			return nil, err
+		}
+		if put.Definition, err = json.Marshal(&declared); declared.Table {
 			put.Kind = relation.Table
+		}
+		if declared.Table && c.mayKeepTombstones(declared.Topic) {
+			put.Topic = declared.Topic
 		}
 	case p.CreateType != nil:
 		put.Kind = relation.Type
@@ -290,6 +298,19 @@ func (c *change) relationChange() (_ *relation.Change, err error) {
 	}
 	change.Put = append(change.Put, put)
 	return change, err
+}
+
+// mayKeepTombstones reports whether the statement's table may stop compaction from removing a topic's
+// tombstones. That takes the right to write, with which a user could keep any key in the topic anyway.
+func (c *change) mayKeepTombstones(topic string) bool {
+	who := c.who
+	if owner := c.imported.owner; owner != nil {
+		var err error
+		if who, err = c.engine.broker.Metadata.PrincipalOf(&job.Job{Tenant: c.tenant, Owner: *owner}); err != nil {
+			return false
+		}
+	}
+	return (&caller{c.engine, who, c.tenant}).authorize(access.Produce, topic) == nil
 }
 
 // subjectsOf returns the existing subjects of a relation's formats. An alias is not followed,

@@ -68,6 +68,7 @@ func New(o Options) *Engine {
 	e := &Engine{opts: o, broker: o.Broker, turns: make(chan struct{}, workers), changing: make(chan struct{}, 1), checking: make(chan struct{}, 1)}
 	o.Broker.Metadata.GuardPartitions(e.checkPartitionChange)
 	o.Peers.Handle(serviceClientQueries, e.servePeer)
+	o.Peers.Handle(serviceAlarm, e.serveAlarm)
 	return e
 }
 

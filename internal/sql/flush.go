@@ -1,9 +1,12 @@
 package sql
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
@@ -75,16 +78,18 @@ func (x *execution) flushWave(ctx context.Context, wave []*storedQuery) (failure
 	if err != nil {
 		return nil, err
 	}
+	alarms := sync.OnceValue(func() []byte { return bytes.Join(x.engine.askPeers(ctx, serviceAlarm, nil), []byte("; ")) })
 	for i, q := range wave {
-		if failure := x.flushFailure(q, outcomes[i]); failure != nil {
+		if failure := x.flushFailure(q, outcomes[i], alarms); failure != nil {
 			failures = append(failures, failure)
 		}
 	}
 	return failures, nil
 }
 
-// flushFailure returns the *Error that the outcome of a query's flush causes, or nil.
-func (x *execution) flushFailure(q *storedQuery, outcome error) error {
+// flushFailure returns the *Error that the outcome of a query's flush causes, or nil. alarms describes those
+// of the other nodes, which the job runtime notices only by their effects.
+func (x *execution) flushFailure(q *storedQuery, outcome error, alarms func() []byte) error {
 	if outcome == nil || errors.Is(outcome, jobstate.ErrUnknown) { // terminated meanwhile
 		return nil
 	}
@@ -92,6 +97,8 @@ func (x *execution) flushFailure(q *storedQuery, outcome error) error {
 	if blocked, ok := errors.AsType[*job.BlockedError](outcome); ok {
 		if kind = Unavailable; blocked.Full {
 			kind = Overloaded
+		} else if len(alarms()) > 0 {
+			outcome = fmt.Errorf("%w; %s", outcome, alarms())
 		}
 	}
 	switch {

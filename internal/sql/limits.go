@@ -18,7 +18,8 @@ const (
 	sampledRecords = 200
 	// sampledBytes is the size at which sampling stops earlier.
 	sampledBytes = 1 << 20
-	// sinkStallTimeout is how long CREATE TABLE ... AS waits for the next records of the topic that it checks.
+	// sinkStallTimeout is how long a new query's statement waits for the output of dropped queries, and for the
+	// next records of the topic that it checks.
 	sinkStallTimeout = 30 * time.Second
 	// peerTimeout bounds the wait for the clients' queries of another node, and maxPeerAnswerBytes the
 	// descriptions that it sends.
@@ -31,6 +32,8 @@ const (
 	maxAttempts = 20
 	// statusTimeout bounds the wait for the status of queries.
 	statusTimeout = 5 * time.Second
+	// lingerInterval is the time between two looks at the output of dropped queries. Each look is a log entry.
+	lingerInterval = 50 * time.Millisecond
 	// sinkReportInterval is the time between two log entries about the check of a table's topic.
 	sinkReportInterval = 10 * time.Second
 	// assertTimeout is the default of ASSERT's TIMEOUT, and assertInterval the time between two looks.

@@ -331,14 +331,25 @@ func (l *logs) readRecords(topic string, partition int, from record.Offset, visi
 
 // scan visits the records from an offset on, at least up to end, until visit returns false. It blocks.
 func (l *logs) scan(ctx context.Context, topic string, partition int, from, end record.Offset, visit func(r *record.Record) bool) error {
-	for more := true; more && from < end; {
-		if err := context.Cause(ctx); err != nil {
-			return err
-		}
-		next, err := l.readRecords(topic, partition, from, func(r *record.Record) bool {
+	return l.repeatRead(ctx, topic, partition, from, end, func(from record.Offset) (next record.Offset, more bool, err error) {
+		more = true
+		next, err = l.readRecords(topic, partition, from, func(r *record.Record) bool {
 			more = visit(r)
 			return more
 		})
+		return next, more, err
+	})
+}
+
+// repeatRead calls read until it has reached end or wants no more, and waits after each "not yet".
+func (l *logs) repeatRead(ctx context.Context, topic string, partition int, from, end record.Offset,
+	read func(from record.Offset) (next record.Offset, more bool, err error),
+) error {
+	for from < end {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		next, more, err := read(from)
 		if errors.Is(err, exec.ErrNotYet) || err == nil && more && next <= from {
 			var waited bool
 			if waited, err = l.catchUp(ctx); err == nil && !waited {
@@ -346,7 +357,7 @@ func (l *logs) scan(ctx context.Context, topic string, partition int, from, end 
 			}
 			next = l.topics[topic].Partitions[partition].LogStartOffset()
 		}
-		if err != nil {
+		if err != nil || !more {
 			return err
 		}
 		from = max(from, next)

@@ -19,6 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/diskstore"
 	"github.com/polylog-mq/polylog/internal/sql/format"
@@ -67,7 +68,7 @@ const plentyOfMemory = 256 << 20
 func publish(ctx context.Context, b *broker.Broker, to *shard.Topic, records []record.Record) error {
 	builders := map[*queues.Queue]*record.Builder{}
 	for _, r := range records {
-		q := b.TargetOf(to, &r)
+		q := b.QueueOf(to.Partitions[murmur.Sum(r.Key)%uint32(len(to.Partitions))])
 		if err := q.Partition().CheckRecord(&r, record.LogTime(r.Timestamp), &record.Builder{}); err != nil {
 			return err
 		}

@@ -23,6 +23,9 @@ type Peers interface {
 // serviceClientQueries takes a clientRequest, and answers with a []*Query. Both are JSON.
 const serviceClientQueries = "sql.client-queries"
 
+// serviceAlarm answers with a text if the node takes no writes. It ignores the request.
+const serviceAlarm = "sql.alarm"
+
 // clientQueryPrefix begins the id of a client's query. The number of the client's node follows.
 const clientQueryPrefix = "TRANSIENT_"
 
@@ -78,17 +81,30 @@ func (e *Engine) servePeer(text []byte) []byte {
 	return answer
 }
 
+// serveAlarm answers serviceAlarm.
+func (e *Engine) serveAlarm([]byte) []byte {
+	if alarm := e.broker.Jobs.Alarm(); alarm != nil {
+		return fmt.Appendf(nil, "node %d takes no writes: %v", e.broker.NodeID(), alarm)
+	}
+	return nil
+}
+
+// askPeers returns the answers that the other nodes give within peerTimeout.
+func (e *Engine) askPeers(ctx context.Context, service string, request []byte) [][]byte {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer e.opts.Clock.AfterFunc(peerTimeout, cancel).Stop()
+	return e.opts.Peers.AskAll(ctx, service, request)
+}
+
 // clientQueries describes the queries that the principal may see, of all nodes that answer, and warns of the others.
 func (x *execution) clientQueries(ctx context.Context, withStatus bool) []*Query {
 	e, request := x.engine, x.newClientRequest("")
 	request.WithStatus = withStatus
 	all := e.perform(request)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer e.opts.Clock.AfterFunc(peerTimeout, cancel).Stop()
 	text, _ := json.Marshal(request) // strings always encode
 	silent := len(e.broker.Nodes()) - 1
-	for _, answer := range e.opts.Peers.AskAll(ctx, serviceClientQueries, text) {
+	for _, answer := range e.askPeers(ctx, serviceClientQueries, text) {
 		var theirs []*Query
 		if err := json.Unmarshal(answer, &theirs); err != nil {
 			e.opts.Logger.Warn("cannot read the SQL queries of another node's clients", "error", err)

@@ -88,8 +88,6 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 	for began := e.opts.Clock.Mono(); ; {
 		create, err := broker.AwaitValue(func(done func(*jobstate.Create, error)) { task.Define(e.broker, e.opts.Jobs, c.tenant, q, done) })
 		switch {
-		case err == nil && c.sinkHasChanged():
-			return nil, errSinkChanged
 		case err == nil:
 			create.Owner, create.Name = c.creator(), p.NewQueryID(c.known.revision, func(id string) bool { return c.known.query(id) != nil })
 			if c.imported.paused {
@@ -107,6 +105,24 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 	}
 }
 
+// keyPartitions returns plan.Relation.KeyPartitions for the sink of the query that a command defines, if any.
+func keyPartitions(command jobstate.Command) (int, error) {
+	var encoded []byte
+	switch c := command.(type) {
+	case *jobstate.Create:
+		encoded = c.Spec
+	case *jobstate.Replace:
+		encoded = c.Spec
+	default:
+		return 0, nil
+	}
+	spec, err := task.Decode(encoded)
+	if err != nil {
+		return 0, err
+	}
+	return spec.KeyPartitions(), nil
+}
+
 // creator returns the owner of what the statement creates.
 func (c *change) creator() jobstate.Owner {
 	if c.imported.owner != nil {
@@ -117,9 +133,16 @@ func (c *change) creator() jobstate.Owner {
 
 // checkPartitionChange refuses to move the keys of a query's sink to other partitions. A query with
 // state would leave each key's earlier results behind, and any query would write to a Kinesis shard
-// that has been closed.
+// that has been closed. A query's table still expects each key in its partition once the query has ended.
 func (e *Engine) checkPartitionChange(t *shard.Topic, reshard bool) error {
-	for _, q := range e.definitions(shard.TenantKey(t.Tenant)).queries {
+	d := e.definitions(shard.TenantKey(t.Tenant))
+	for _, r := range d.relations {
+		if r.declared != nil && r.declared.Topic == t.Name && r.declared.KeyPartitions > 0 {
+			return fmt.Errorf("the SQL table %s expects each key of %q in the partition that its query chose, so the partitions cannot change: "+
+				"DROP TABLE %[1]s first", syntax.FormatName(r.Name), t.Name)
+		}
+	}
+	for _, q := range d.queries {
 		switch {
 		case reshard && (q.spec.Sink == t.ID || q.spec.DeadLetters == t.ID):
 			return fmt.Errorf("the SQL query %s writes to %q, so its shards cannot change: TERMINATE the query first", q.Name, t.Name)

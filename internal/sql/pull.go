@@ -83,7 +83,7 @@ func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, e
 	}
 	f.several = len(t.Partitions) > 1
 	// Tables that decode one topic differently find different records bad, so they need different copies.
-	definition := []any{f.source.Layout, f.several}
+	definition := []any{f.source.Layout, f.several, f.source.KeyPartitions}
 	if ts := f.source.Timestamp; ts != nil {
 		definition = append(definition, f.source.Read[ts.Column], ts.Format)
 	}
@@ -147,7 +147,7 @@ func (f *tableFeeder) feed(c *store.Copy, partition int, end int64) error {
 // apply adds a record to a copy, unless the table skips it. After format.ErrNotYet the record must be
 // offered again.
 func (f *tableFeeder) apply(c *store.Copy, partition int, r *record.Record) error {
-	key, tombstone, bad := f.decoder.Decode(r)
+	key, tombstone, bad := f.decoder.Decode(r, partition)
 	if errors.Is(bad.Err, format.ErrNotYet) {
 		return bad.Err
 	}

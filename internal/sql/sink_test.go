@@ -1,19 +1,12 @@
 package sql
 
 import (
-	"context"
 	"fmt"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/lib/clock"
-	"github.com/polylog-mq/polylog/internal/lib/murmur"
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -178,99 +171,6 @@ func TestSinksThatLoseResultsCauseAWarning(t *testing.T) {
 	}
 }
 
-func TestATablesKeysMustStayInTheirPartitions(t *testing.T) {
-	for _, window := range []string{"", "WINDOW TUMBLING (SIZE 1 HOUR)"} {
-		n := startNode(t, plentyOfMemory)
-		n.run(fmt.Sprintf(declareClicks, 2))
-		for i := range 12 {
-			n.put("clicks", n.engine.now(), fmt.Sprint("k", i, "=1"))
-		}
-		create := func(factor int) string {
-			return fmt.Sprintf("CREATE TABLE sums AS SELECT page, SUM(n * %d) AS total FROM clicks %s GROUP BY page", factor, window)
-		}
-		n.run(create(1) + "; FLUSH; DROP TABLE sums")
-		n.warns(n.run(create(10)).Warnings, "The topic 'SUMS' already has records")
-		n.run("FLUSH; DROP TABLE sums")
-		check(t, n.growTopic("SUMS", 3))
-		n.refuses(create(100), Invalid, "choose another KAFKA_TOPIC, or first delete the topic")
-		check(t, n.engine.deleteLog(nil, n.topic("SUMS")))
-		n.run(create(100) + "; FLUSH")
-		n.selects("SELECT COUNT(*), SUM(total) FROM sums", "12 1200")
-	}
-}
-
-func TestEveryRecordOfATablesTopicIsChecked(t *testing.T) {
-	const create = "CREATE TABLE sums AS SELECT page, SUM(n) AS total FROM clicks GROUP BY page"
-	n := startNode(t, plentyOfMemory)
-	n.run(fmt.Sprintf(declareClicks, 2) + ";" + create + "; DROP TABLE sums")
-	home := int(murmur.Sum([]byte("a")) % 2)
-	keyOfOther := "b"
-	for int(murmur.Sum([]byte(keyOfOther))%2) == home {
-		keyOfOther += "b"
-	}
-	usual := slices.Repeat([]record.Record{{Timestamp: 1, Key: []byte("a"), Value: []byte("1")}}, 5000)
-	n.putBatch("SUMS", home, usual)
-	n.run(create + "; DROP TABLE sums")
-	n.putIn("SUMS", home, 1, keyOfOther, []byte("1"))
-	n.putBatch("SUMS", home, usual)
-	n.refuses(create, Invalid, "so old rows could hide new ones")
-}
-
-func TestATableCanReuseALargeTopic(t *testing.T) {
-	const create = "CREATE TABLE sums AS SELECT page, SUM(n) AS total FROM clicks GROUP BY page"
-	n := startNode(t, plentyOfMemory)
-	n.run(fmt.Sprintf(declareClicks, 2))
-	n.createTopic("SUMS") // not compacted, so that it keeps its size
-	check(t, n.growTopic("SUMS", 2))
-	home, value := int(murmur.Sum([]byte("a"))%2), make([]byte, 512<<10)
-	for range 260 {
-		n.putIn("SUMS", home, n.engine.now(), "a", value)
-	}
-	n.run(create + "; DROP TABLE sums")
-	n.putIn("SUMS", 1-home, n.engine.now(), "a", nil)
-	n.refuses(create, Invalid, "so old rows could hide new ones")
-}
-
-// watchedClock calls a function when a timer is first set.
-type watchedClock struct {
-	clock.Clock
-	first func()
-}
-
-func (c watchedClock) AfterFunc(d time.Duration, f func()) clock.Timer {
-	c.first()
-	return c.Clock.AfterFunc(d, f)
-}
-
-// interrupted returns a client of another engine. Its first CREATE TABLE ... AS calls interrupt when it
-// begins to read its topic.
-func (n *node) interrupted(interrupt func(*client)) *client {
-	c, o := &client{t: n.t}, n.engine.opts
-	o.Clock = watchedClock{o.Clock, sync.OnceFunc(func() { interrupt(&client{c.engine.NewSession(n.who, ""), n.t}) })}
-	c.Session = New(o).NewSession(n.who, "")
-	n.t.Cleanup(c.engine.Close)
-	return c
-}
-
-func TestWhatHappensWhileATablesTopicIsChecked(t *testing.T) {
-	const create = "CREATE TABLE sums AS SELECT page, SUM(n) AS total FROM clicks GROUP BY page"
-	n := startNode(t, plentyOfMemory)
-	n.run(fmt.Sprintf(declareClicks, 2) + ";" + create)
-	for i := range 12 {
-		n.put("clicks", n.engine.now(), fmt.Sprint("k", i, "=1"))
-	}
-	n.run("FLUSH; DROP TABLE sums")
-
-	n.interrupted(func(other *client) { other.run("CREATE TYPE meanwhile AS INT") }).run(create + "; DROP TABLE sums; DROP TYPE meanwhile")
-
-	ctx, disconnect := context.WithCancel(t.Context())
-	_, err := n.interrupted(func(*client) { disconnect() }).Run(ctx, create)
-	n.wantError("after a disconnect", err, Unavailable, "checking the keys")
-
-	n.interrupted(func(*client) { check(t, n.growTopic("SUMS", 3)) }).refuses(create, Invalid, "so old rows could hide new ones")
-	equal(t, answer[QueryList](n.client, "SHOW QUERIES").Queries, "[]")
-}
-
 // The changes are let through, as if they had passed the guard just before the queries were created.
 func TestPartitionsThatChangeAsAQueryStartsMoveNoKey(t *testing.T) {
 	const query = " AS SELECT page, SUM(n) AS total FROM clicks GROUP BY page"
@@ -283,6 +183,7 @@ func TestPartitionsThatChangeAsAQueryStartsMoveNoKey(t *testing.T) {
 	}
 	n.run("FLUSH")
 	equal(t, n.topic("SUMS").Partitions[2].HighWatermark(), "0")
+	n.selects("SELECT COUNT(*) FROM sums", "12")
 
 	scale := func(shards int) {
 		stream := n.topic("SHARDED")

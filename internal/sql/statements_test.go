@@ -107,7 +107,7 @@ func TestConcurrentStatements(t *testing.T) {
 func TestSinkKeepsItsPartitions(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	n.run(declareOrders + "CREATE STREAM copy AS SELECT * FROM orders; CREATE TABLE counts AS SELECT id, COUNT(*) FROM orders GROUP BY id")
-	if err := n.growTopic("COUNTS", 4); !errors.Is(err, broker.ErrInvalidPartitions) || !strings.Contains(err.Error(), "CTAS_COUNTS_2") {
+	if err := n.growTopic("COUNTS", 4); !errors.Is(err, broker.ErrInvalidPartitions) || !strings.Contains(err.Error(), "DROP TABLE COUNTS first") {
 		t.Errorf("adding partitions to a table's topic: %v", err)
 	}
 	check(t, n.growTopic("COPY", 4))
@@ -118,6 +118,10 @@ func TestSinkKeepsItsPartitions(t *testing.T) {
 		t.Errorf("resharding a sink: %v", err)
 	}
 	n.run("TERMINATE ALL")
+	if err := n.growTopic("COUNTS", 4); err == nil || !strings.Contains(err.Error(), "DROP TABLE COUNTS first") {
+		t.Errorf("adding partitions to the topic of a table whose query has ended: %v", err)
+	}
+	n.run("DROP TABLE counts")
 	check(t, n.growTopic("COUNTS", 4))
 }
 

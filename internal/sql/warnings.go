@@ -14,10 +14,11 @@ import (
 
 // tombstoneWarnings returns a warning if an old row of a table can have come back, or else nil. Records are
 // deleted within a partition, so a key can lose its tombstone and keep its older row in another partition.
-// A query that writes the table keeps each key in one partition.
+// A query's table has each key in one partition.
 func (c *caller) tombstoneWarnings(d *definitions, table, topic string) (warnings []string) {
 	t := c.engine.broker.Metadata.TopicOf(c.tenant, topic)
-	if t == nil || len(t.Partitions) == 1 ||
+	r := d.relation(table)
+	if t == nil || len(t.Partitions) == 1 || r != nil && r.declared != nil && r.declared.KeyPartitions > 0 ||
 		slices.ContainsFunc(d.queries, func(q *storedQuery) bool { return q.spec.Sink == t.ID && q.spec.Plan.Sink.Table }) {
 		return nil
 	}
@@ -27,6 +28,18 @@ func (c *caller) tombstoneWarnings(d *definitions, table, topic string) (warning
 			"from another partition: write the key again.", syntax.FormatName(table), i))
 	}
 	return warnings
+}
+
+// compactionWarnings returns a warning if compaction can bring a deleted row of a table back, because only
+// readers have declared tables over its topic, or else nil.
+func (c *caller) compactionWarnings(d *definitions, topic string) []string {
+	t := c.engine.broker.Metadata.TopicOf(c.tenant, topic)
+	if t == nil || len(t.Partitions) == 1 || !t.Settings.Compact ||
+		slices.ContainsFunc(d.relations, func(r *storedRelation) bool { return r.Topic == topic }) {
+		return nil
+	}
+	return []string{fmt.Sprintf("Compaction removes the tombstones of the topic %s, so a deleted key that had moved gets its old row from another "+
+		"partition back. To keep them, have a user who may write to the topic declare a table over it.", syntax.QuoteString(topic))}
 }
 
 // alterHint ends a warning with the command that changes a topic's settings.
@@ -88,7 +101,7 @@ func (c *caller) readsBefore(p *plan.Plan, time int64) bool {
 // relationWarnings returns the warnings of DESCRIBE EXTENDED.
 func (c *caller) relationWarnings(d *definitions, r *Relation) (warnings []string) {
 	if r.Table {
-		warnings = c.tombstoneWarnings(d, r.Name, r.Topic)
+		warnings = slices.Concat(c.tombstoneWarnings(d, r.Name, r.Topic), c.compactionWarnings(d, r.Topic))
 	}
 	for _, q := range r.Writers {
 		if q.Plan != nil {
@@ -106,7 +119,7 @@ func (c *change) warnings() []string {
 		return slices.Concat(p.Warnings, c.sourceWarnings(c.known, p.Plan), c.sinkWarnings(p.Plan, hasExpired), c.sink.warnings())
 	}
 	if r := p.Relation; r != nil && r.Table && !slices.ContainsFunc(p.CreateTopics, func(t plan.Topic) bool { return t.Name == r.Topic }) {
-		return slices.Concat(p.Warnings, c.tombstoneWarnings(c.known, r.Name, r.Topic))
+		return slices.Concat(p.Warnings, c.tombstoneWarnings(c.known, r.Name, r.Topic), c.compactionWarnings(c.engine.definitions(c.tenant), r.Topic))
 	}
 	return p.Warnings
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -200,5 +201,53 @@ func TestClientsQueriesAreSeenAndTerminatedAtAnyNode(t *testing.T) {
 	servers[1].Kill()
 	if _, err := servers[3].SQL().Execute("TERMINATE " + id + ";"); err == nil || !strings.Contains(err.Error(), "node 1, which does not answer") {
 		t.Errorf("without the client's node, TERMINATE ends with %v", err)
+	}
+}
+
+func TestFlushNamesTheAlarmOfAnotherNode(t *testing.T) {
+	t.Parallel()
+	servers := three(t, "--data-shards", "3")
+	until(t, servers[1], "led by all nodes", spread)
+	execute(t, servers[1], `CREATE STREAM s (k INT KEY, n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=6);
+		CREATE TABLE counts AS SELECT n, COUNT(*) AS total FROM s GROUP BY n; PAUSE ALL;`)
+	for i := range 30 {
+		execute(t, servers[1], fmt.Sprintf("INSERT INTO s VALUES (%d, %[1]d);", i))
+	}
+	limitMemory := func(limit string) {
+		if _, errs, code := servers[2].CLI("", "config", "set", "memory.refuse-above", limit); code != 0 {
+			t.Fatal(errs)
+		}
+	}
+	limitMemory("1MiB")
+	eventually(t, "node 2 has a memory alarm", func() bool {
+		_, _, code := servers[2].CLI("", "health")
+		return code != 0
+	})
+	if _, err := servers[1].SQL().Execute("RESUME ALL; FLUSH;"); err == nil || !strings.Contains(err.Error(), "node 2 takes no writes") {
+		t.Errorf("FLUSH ends with %v", err)
+	}
+	limitMemory("60%")
+	flushQueries(t, servers[1])
+}
+
+func TestATableIsCreatedAgainAtAnotherNode(t *testing.T) {
+	t.Parallel()
+	servers := three(t, fewShards...)
+	execute(t, servers[1], "CREATE TABLE source (k INT PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='source', VALUE_FORMAT='JSON', PARTITIONS=4);")
+	const keys = 12
+	for i := range keys {
+		execute(t, servers[1], fmt.Sprintf("INSERT INTO source VALUES (%d, %[1]d);", i))
+	}
+	for round := range keys {
+		s := servers[uint64(round%3+1)]
+		execute(t, s, fmt.Sprintf("DROP TABLE IF EXISTS high; CREATE TABLE high AS SELECT * FROM source WHERE n >= %d;", round))
+		if round%2 == 0 { // the next round drops the query while it starts or writes
+			continue
+		}
+		flushQueries(t, s)
+		rows, err := servers[1].SQL().Rows("SELECT * FROM high;")
+		if err != nil || len(rows) != keys-round {
+			t.Fatalf("round %d: the rows are %v, %v; want %d", round, rows, err, keys-round)
+		}
 	}
 }

@@ -84,7 +84,8 @@ func (rt *Runtime) obstacles(s *Status, err error) (all []obstacle) {
 
 // awaitedTasks returns an obstacle for each task at another node than self whose next commit a flush or
 // a sender waits for, and that does not wait for a target itself. A node does not know the alarms of the
-// others, so it notices them only by the missing commits.
+// others, so it notices them only by the missing commits. A task that has never started cannot be asked to
+// flush, so the flush waits for it too.
 func awaitedTasks(s *Status, self record.NodeID) (all []obstacle) {
 	hasRecordsWaiting := map[int]bool{}
 	for i := range s.Tasks {
@@ -96,7 +97,7 @@ func awaitedTasks(s *Status, self record.NodeID) (all []obstacle) {
 	}
 	for i := range s.Tasks {
 		t := &s.Tasks[i]
-		if t.Err == nil && t.Node != self && t.Node != 0 && t.Undelivered() == 0 && (t.Flushed < t.FlushAsked || hasRecordsWaiting[i]) {
+		if t.Err == nil && t.Node != self && t.Node != 0 && t.Undelivered() == 0 && (t.Epoch == 0 || t.Flushed < t.FlushAsked || hasRecordsWaiting[i]) {
 			reason := fmt.Sprintf("its task at node %d commits nothing: run polylog health at that node, which may be short of disk or memory", t.Node)
 			all = append(all, obstacle{BlockedError: BlockedError{Reason: reason}, task: i, epoch: t.Epoch, sequence: t.Sequence})
 		}

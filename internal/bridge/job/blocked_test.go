@@ -11,7 +11,7 @@ import (
 
 func TestTasksAtOtherNodesThatCommitNothing(t *testing.T) {
 	task := func(node record.NodeID, flushAsked uint64) TaskStatus {
-		return TaskStatus{TaskStatus: jobs.TaskStatus{Node: node, Progress: &jobstate.Progress{FlushAsked: flushAsked}}}
+		return TaskStatus{TaskStatus: jobs.TaskStatus{Node: node, Progress: &jobstate.Progress{Epoch: 1, FlushAsked: flushAsked}}}
 	}
 	sender := task(2, 1)
 	sender.Outboxes, sender.OutboxExtents = []jobstate.Outbox{{Target: jobstate.Target{Task: 4}}}, []jobstate.Extent{{End: 1}}
@@ -24,5 +24,9 @@ func TestTasksAtOtherNodesThatCommitNothing(t *testing.T) {
 	s.Tasks[2].Sequence++
 	if after := awaitedTasks(s, 1); slices.Contains(after, before[0]) || !slices.Contains(after, before[1]) {
 		t.Errorf("after a commit of task 2, the obstacles are %+v", after)
+	}
+	s.Tasks[1].Epoch = 0
+	if all := awaitedTasks(s, 1); all[0].task != 1 {
+		t.Errorf("the obstacles are %+v, want task 1 too, which has never started", all)
 	}
 }

@@ -272,6 +272,7 @@ func cutBatch(batch []byte, from record.Offset, limit int64) ([]byte, int64, err
 		return batch, int64(h.Count), nil
 	}
 	var b record.Builder
+	b.Reset(batchTemplate(IsDerived(&h)))
 	err = record.Records(batch, func(r record.Record) error {
 		if r.Offset >= from && int64(b.Count()) < limit {
 			b.Add(r)

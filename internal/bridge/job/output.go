@@ -26,6 +26,28 @@ type Output struct {
 	// direct and batchLimit are set by a commit's first record.
 	direct     bool
 	batchLimit int
+	// derived is set by MarkDerived.
+	derived bool
+}
+
+// derivedEpoch is the producer epoch in the batches of MarkDerived. They have no producer id, so the field
+// has no other meaning.
+const derivedEpoch = 0x5154
+
+// MarkDerived marks the output's batches as results that a later job may replace: see IsDerived. It must be
+// called before Add.
+func (o *Output) MarkDerived() { o.derived = true }
+
+// IsDerived reports whether a stored batch is from an Output with MarkDerived.
+func IsDerived(h *record.Header) bool { return !h.HasProducer() && h.ProducerEpoch == derivedEpoch }
+
+// batchTemplate returns the header with which a batch of output starts.
+func batchTemplate(derived bool) record.Header {
+	h := record.Template(record.None)
+	if derived {
+		h.ProducerEpoch = derivedEpoch
+	}
+	return h
 }
 
 // Check returns why the target would refuse a record, or nil: its size, its timestamp, a missing
@@ -68,7 +90,7 @@ func (o *Output) Add(r *record.Record) error {
 // begin prepares for the first record of a commit.
 func (o *Output) begin() {
 	o.env.touch()
-	o.builder.Reset(record.Template(record.None))
+	o.builder.Reset(batchTemplate(o.derived))
 	o.direct, o.batchLimit = o.target.Shard == o.env.runner.home, batchBytes
 	if p := o.partition; p != nil {
 		s := p.Settings()
@@ -95,7 +117,7 @@ func (o *Output) endBatch() {
 		o.env.broken = fmt.Errorf("building a batch: %w", err)
 	}
 	o.builderBytes = max(o.builderBytes, len(batch))
-	o.builder.Reset(record.Template(record.None))
+	o.builder.Reset(batchTemplate(o.derived))
 }
 
 // withRoom returns a buffer that can take n more bytes. It leaves room for more than append does, which

@@ -9,8 +9,8 @@ import (
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
-// Request is a question for one Raft group: CurrentDefinitions, EndOffsets, TaskStatuses or
-// StartFlush. A task reads only its home shard directly. Requests are plain data, so that they can
+// Request is a question for one Raft group: CurrentDefinitions, EndOffsets, TaskStatuses, StartFlush
+// or LingeringOutput. A task reads only its home shard directly. Requests are plain data, so that they can
 // be sent to another node once a node no longer has a replica of every shard.
 type Request interface {
 	shard() record.ShardID
@@ -38,6 +38,14 @@ type TaskStatuses struct {
 // StartFlush asks the tasks to flush, and is then answered like TaskStatuses.
 type StartFlush TaskStatuses
 
+// LingeringOutput asks for Answer.Lingers: whether a task at home in a shard can still write to a topic,
+// although the asking node knows that its job is deleted. The answer false is final for those jobs.
+type LingeringOutput struct {
+	Shard record.ShardID
+	Topic record.TopicID
+}
+
+func (r LingeringOutput) shard() record.ShardID  { return r.Shard }
 func (CurrentDefinitions) shard() record.ShardID { return record.MetadataShard }
 func (r EndOffsets) shard() record.ShardID       { return r.Shard }
 func (r TaskStatuses) shard() record.ShardID     { return r.Shard }
@@ -45,8 +53,9 @@ func (r StartFlush) shard() record.ShardID       { return r.Shard }
 
 // Answer is the answer to a Request. Its lists are in the order of the request's.
 type Answer struct {
-	Ends  []Ends
-	Tasks []jobs.TaskStatus
+	Ends    []Ends
+	Tasks   []jobs.TaskStatus
+	Lingers bool
 }
 
 // Ends are the bounds of a partition.
@@ -88,11 +97,14 @@ func (l localAsker) Ask(request Request, done func(Answer, error)) {
 			done(Answer{}, nil)
 		}
 	}
-	if r, ok := request.(StartFlush); ok {
+	switch r := request.(type) {
+	case StartFlush:
 		l.b.Jobs.Flush(r.Shard, &jobstate.Flush{Job: r.Job, Tasks: r.Tasks}, answer)
-		return
+	case LingeringOutput:
+		l.b.Jobs.Lingers(r.Shard, l.b.Metadata.Jobs().Jobs, r.Topic, func(lingers bool, err error) { done(Answer{Lingers: lingers}, err) })
+	default:
+		l.b.ReadBarrier(request.shard(), answer)
 	}
-	l.b.ReadBarrier(request.shard(), answer)
 }
 
 func (l localAsker) statuses(r TaskStatuses, done func(Answer, error)) {

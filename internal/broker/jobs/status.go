@@ -1,6 +1,9 @@
 package jobs
 
 import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/job"
@@ -51,6 +54,28 @@ func (x *Jobs) Status(home record.ShardID, id job.ID, tasks []int32, done func([
 			all[i] = c.status(job.Key{Job: id, Task: task})
 		}
 		done(all, nil)
+	})
+}
+
+// Lingers tells done whether a task of a job that is deleted in a snapshot can still write to a topic, from
+// one home shard. It first makes the shard refuse claims from older snapshots, so the answer false is final.
+// Errors: ErrClosed and those of shard.Proposer.
+func (x *Jobs) Lingers(home record.ShardID, jobs *job.Snapshot, topic record.TopicID, done func(bool, error)) {
+	c, fence := x.component(home), &job.Retire{Revision: jobs.Revision()} // no task has the zero key
+	x.node.Proposer(home).Propose(shard.NoClient, shard.KindTask, fence.AppendTo(nil), func(_ any, err error) {
+		if err == nil && c.shard.Closed() {
+			err = replica.ErrStopped
+		}
+		if err != nil {
+			done(false, err)
+			return
+		}
+		c.shard.FinishWith(func() {
+			done(slices.ContainsFunc(c.tasks.Keys(), func(k job.Key) bool {
+				p := c.tasks.Progress(k)
+				return jobs.Deleted(k.Job) && (!p.Retired || slices.ContainsFunc(p.Outboxes, func(o job.Outbox) bool { return o.Target.Topic == topic }))
+			}), nil)
+		})
 	})
 }
 

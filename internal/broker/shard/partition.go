@@ -271,7 +271,16 @@ func (p *Partition) EpochAt(o record.Offset) record.Epoch {
 // answers with the new log start offset. It fails with ErrOffsetOutOfRange if the given offset
 // is above the high watermark.
 func (p *Partition) DeleteRecords(client Client, before record.Offset, done func(logStart record.Offset, err error)) {
-	c := topic.DeleteRecords{Partition: p.id, Before: before}
+	p.deleteRecords(client, &topic.DeleteRecords{Partition: p.id, Before: before}, done)
+}
+
+// DeleteRecordsIgnoringPolicy is DeleteRecords, also for a topic that is only compacted. The caller has
+// required feature level 2.
+func (p *Partition) DeleteRecordsIgnoringPolicy(client Client, before record.Offset, done func(logStart record.Offset, err error)) {
+	p.deleteRecords(client, &topic.DeleteRecords{Partition: p.id, Before: before, IgnorePolicy: true}, done)
+}
+
+func (p *Partition) deleteRecords(client Client, c *topic.DeleteRecords, done func(logStart record.Offset, err error)) {
 	p.shard.Member.Proposer().Propose(client, KindTopic, c.AppendTo(nil), func(_ any, err error) {
 		if err != nil {
 			done(-1, err)

@@ -4,7 +4,7 @@ package exec
 // counter is added at the end.
 type Counter uint8
 
-// The counters. From Undecodable to Late, each is a reason for dropping a row.
+// The counters. Those from Undecodable to Late, and Misplaced, are reasons for dropping a row.
 const (
 	RecordsIn        Counter = iota // records read from a source
 	RecordsOut                      // records written to the sink, or rows sent to the client
@@ -21,6 +21,7 @@ const (
 	PartlyLate                      // a row that was kept had missed some of its windows, or may have missed its session, its matches, a correction or a table's past row
 	JoinUsedNewer                   // a stream's row was joined with a table's row that has a later timestamp
 	Expired                         // a result was older than the sink's retention when it was written; the Env counts it
+	Misplaced                       // a record of a query's table is not in the partition to which the query writes its key
 
 	counterCount
 )
@@ -28,14 +29,14 @@ const (
 var counterNames = [counterCount]string{
 	"records-in", "records-out", "expression-failed", "join-missed", "join-row-newer",
 	"undecodable", "bad-timestamp", "unwritable", "removed", "null-key", "null-value", "late",
-	"partly-late", "join-used-newer", "expired",
+	"partly-late", "join-used-newer", "expired", "misplaced",
 }
 
 // String returns the counter's name in status reports and metrics.
 func (c Counter) String() string { return counterNames[c] }
 
 // Dropped reports whether the counter counts dropped rows.
-func (c Counter) Dropped() bool { return c >= Undecodable && c <= Late }
+func (c Counter) Dropped() bool { return c >= Undecodable && c <= Late || c == Misplaced }
 
 // Counters holds a count for each Counter.
 type Counters [counterCount]int64

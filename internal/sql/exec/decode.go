@@ -27,6 +27,8 @@ type recordDecoder struct {
 	others     []int
 	timeColumn *types.Vector
 	timestamp  *timestampColumn
+	// placement is nil unless each key has one partition.
+	placement *placement
 
 	batch *batch
 	arena types.Arena
@@ -110,6 +112,9 @@ func (d *recordDecoder) decode(r *record.Record, row int) (written bool, bad Pro
 	}
 	if nullKey && d.source.Table {
 		return false, Problem{Reason: NullKey}
+	}
+	if d.placement != nil && d.placement.partitionOf(key, d.keyColumns, row) != d.partition {
+		return false, Problem{Reason: Misplaced, Err: errMisplaced}
 	}
 	if d.value != nil {
 		if nullValue, err = d.value.Decode(r.Value, valueID, d.valueColumns, row, &d.arena); err != nil {

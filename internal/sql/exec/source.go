@@ -37,6 +37,9 @@ func (s *source) openDecoder() error {
 		return nil
 	}
 	decoder, err := newRecordDecoder(s.c.stage, s.c.config.ID.Index, s.c.config.Schemas)
+	if err == nil && s.c.plan.Mode != plan.Pull { // a pull query reads rows that a TableDecoder has accepted
+		decoder.placement, err = newPlacement(s.c.stage.Source)
+	}
 	if err == nil {
 		s.decoder = decoder
 		s.c.bufferBytes += nodeBytes * (1 + len(decoder.keyColumns) + len(decoder.valueColumns))

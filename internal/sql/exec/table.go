@@ -310,6 +310,9 @@ func NewTableDecoder(source *plan.Source, schemas format.Schemas) (*TableDecoder
 		all.Timestamp = &plan.Timestamp{Column: slices.Index(all.Read, source.Read[t.Column]), Format: t.Format}
 	}
 	decoder, err := newRecordDecoder(&plan.Stage{Source: all, Columns: slices.Concat(source.KeyColumns, source.ValueColumns)}, 0, schemas)
+	if err == nil {
+		decoder.placement, err = newPlacement(source)
+	}
 	return &TableDecoder{decoder: decoder}, err
 }
 
@@ -319,8 +322,9 @@ func NewTableDecoder(source *plan.Source, schemas format.Schemas) (*TableDecoder
 //
 // The key is nil if the table skips the record, and bad then has the reason. A bad record with a good
 // key is a tombstone. If bad.Err wraps format.ErrNotYet, the record must be offered again.
-func (t *TableDecoder) Decode(r *record.Record) (key []byte, tombstone bool, bad Problem) {
+func (t *TableDecoder) Decode(r *record.Record, partition int) (key []byte, tombstone bool, bad Problem) {
 	d := t.decoder
+	d.partition = partition
 	b := d.begin(1)
 	written, bad := d.decode(r, 0)
 	if !written {

@@ -2,6 +2,7 @@ package function
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"math/big"
 	"strconv"
@@ -12,6 +13,8 @@ import (
 // wideWholeDigits is the number of digits before the point from which ROUND does not widen a
 // column's type. Statements written for ksqlDB rely on those result types.
 const wideWholeDigits = 17
+
+var errRoundedRange = errors.New("the rounded number is outside the range of the result's type")
 
 // rounding is a direction in which digits are dropped.
 type rounding uint8
@@ -61,7 +64,10 @@ func (m rounding) doubleToInteger(_ *Context, a []types.Value) (types.Value, err
 	} else if m == nearest {
 		x = floor
 	}
-	return integer(saturate(x, math.MaxInt64))
+	if x >= math.MinInt64 && x < -math.MinInt64 { // false for NaN
+		return integer(int64(x))
+	}
+	return fail(errRoundedRange)
 }
 
 // doubleToPlaces rounds the digits that the number prints as, so that 1.005 becomes 1.01.
@@ -88,7 +94,10 @@ func (m rounding) doubleToPlaces(_ *Context, a []types.Value) (types.Value, erro
 	}
 	n = m.divide(n, powersOfTen[min(drop, types.SmallPrecision)]) // n has at most 17 digits
 	text := strconv.AppendInt(append(strconv.AppendInt(buf[:0], n, 10), 'e'), -places, 10)
-	x, _ = strconv.ParseFloat(string(text), 64) // infinite if out of range
+	x, err := strconv.ParseFloat(string(text), 64)
+	if err != nil {
+		return fail(errRoundedRange)
+	}
 	return double(x)
 }
 

@@ -208,7 +208,7 @@ func (s *Sandbox) rowsByPartition(source *plan.Source, partitions int, options *
 		}
 		last := map[string]row{}
 		for _, r := range records {
-			key, deleted, bad := decoder.Decode(&r)
+			key, deleted, bad := decoder.Decode(&r, p)
 			if bad.Err != nil {
 				bad.Topic, bad.Partition, bad.Offset = source.Topic, int32(p), r.Offset
 				options.Report(bad)

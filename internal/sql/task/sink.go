@@ -6,10 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/awskey"
-	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
-	"github.com/polylog-mq/polylog/internal/sql/plan"
 )
 
 // sink is where a task of the last stage writes.
@@ -36,22 +34,6 @@ func OldestKept(t *shard.Topic, now int64) int64 {
 
 func isKinesis(t *shard.Topic) bool {
 	return t.Resharded != nil || len(t.ProtocolAttributes) > 0 && t.Definition == nil
-}
-
-// PartitionOf returns the partition of a sink's topic to which a new query would write a record's key.
-func PartitionOf(t *shard.Topic, s *plan.Sink, key []byte) int {
-	if isKinesis(t) {
-		return int(t.KinesisShardOf(key).Partition)
-	}
-	if proper, _, _, err := s.KeyFormat.CutWindow(key); err == nil {
-		key = proper
-	}
-	return int(murmur.Sum(key) % uint32(len(t.Partitions)))
-}
-
-// SamePartitions reports whether two views are of one topic, and PartitionOf is the same for both.
-func SamePartitions(a, b *shard.Topic) bool {
-	return a.ID == b.ID && len(a.Partitions) == len(b.Partitions) && countKinesisShards(a) == countKinesisShards(b)
 }
 
 // countKinesisShards returns how many Kinesis shards a Kinesis stream has ever had, and 0 for any other topic.
@@ -85,6 +67,9 @@ func (e *environment) connectSink(c *exec.Config) error {
 		out, err := e.job.Sink(t.ID, partition)
 		if err != nil {
 			return err
+		}
+		if e.spec.Plan.Sink.Table {
+			out.MarkDerived()
 		}
 		e.sink.outputs = append(e.sink.outputs, out)
 	}

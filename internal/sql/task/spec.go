@@ -69,6 +69,14 @@ func Decode(data []byte) (*Spec, error) {
 	return s, nil
 }
 
+// KeyPartitions returns plan.Relation.KeyPartitions for the query's sink.
+func (s *Spec) KeyPartitions() int {
+	if !s.Plan.Sink.Table || s.SinkShards != 0 {
+		return 0
+	}
+	return len(s.SinkOwners)
+}
+
 // Rights returns the rights that the owner of a persistent query needs for as long as it runs: to
 // read the sources, and to write the sink and the dead-letter topic. The default tenant is "".
 func Rights(tenant string, p *plan.Plan) (rights []job.Right) {

@@ -63,7 +63,7 @@ type Relation struct {
 	Owner string
 	// OwnerDeleted is set when that user is deleted. A new user of the same name is not the owner.
 	OwnerDeleted bool
-	// Topic names the topic of a stream or table, which need not exist.
+	// Topic names a table's topic, which need not exist, if the table may keep its tombstones from compaction.
 	Topic string
 	// Definition is not interpreted.
 	Definition []byte

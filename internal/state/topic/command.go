@@ -138,6 +138,8 @@ type PartitionDefinition struct {
 type DeleteRecords struct {
 	Partition record.PartitionID
 	Before    record.Offset
+	// IgnorePolicy also deletes from a topic that is only compacted. It needs feature level 2.
+	IgnorePolicy bool
 }
 
 // SetID sets a partition's last entry id, from which later ids continue. SetID.Least is the id

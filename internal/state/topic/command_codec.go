@@ -37,6 +37,7 @@ const (
 	kindSetID           = 5
 	kindExclude         = 6
 	kindDefineResharded = 14 // Define with generations
+	kindDeleteCompacted = 23 // DeleteRecords with IgnorePolicy
 )
 
 // AppendTo implements CatalogCommand.
@@ -256,7 +257,11 @@ func (c *Define) AppendTo(dst []byte) []byte {
 
 // AppendTo implements ShardCommand.
 func (c *DeleteRecords) AppendTo(dst []byte) []byte {
-	dst = codec.AppendUvarint(append(dst, kindDeleteRecords), c.Partition)
+	kind := byte(kindDeleteRecords)
+	if c.IgnorePolicy {
+		kind = kindDeleteCompacted
+	}
+	dst = codec.AppendUvarint(append(dst, kind), c.Partition)
 	return codec.AppendVarint(dst, c.Before)
 }
 
@@ -291,9 +296,10 @@ func DecodeShardCommand(b []byte) (ShardCommand, error) {
 			c.Topics[i] = readDefinition(&r, kind)
 		}
 		cmd = c
-	case kindDeleteRecords:
+	case kindDeleteRecords, kindDeleteCompacted:
 		cmd = &DeleteRecords{
 			Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), Before: record.Offset(r.Varint(math.MinInt64, math.MaxInt64)),
+			IgnorePolicy: kind == kindDeleteCompacted,
 		}
 	case kindSetID:
 		cmd = &SetID{

@@ -207,7 +207,7 @@ func (s *Partitions) deleteRecords(now record.LogTime, cmd *DeleteRecords, fx *E
 	if p == nil {
 		return fmt.Errorf("%w: %d", ErrUnknownPartition, cmd.Partition)
 	}
-	if set := p.Settings(); set.Compact && !set.Delete {
+	if set := p.Settings(); set.Compact && !set.Delete && !cmd.IgnorePolicy {
 		return fmt.Errorf("%w: the topic is only compacted", ErrNotDeletable)
 	}
 	before := cmd.Before

@@ -49,6 +49,7 @@ var counterReasons = map[exec.Counter]string{
 	exec.Late:             "The row was late: its window had closed",
 	exec.PartlyLate:       "The row was late for some of its windows or matches",
 	exec.JoinUsedNewer:    "The row was joined with a table row from a later time",
+	exec.Misplaced:        "The record was not in the partition of its key",
 	exec.Expired:          "The result was older than the retention of its topic",
 }
 
