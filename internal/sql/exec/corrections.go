@@ -15,7 +15,7 @@ import (
 var (
 	errTooLateToCorrect = errors.New("a record is too far out of time order to correct the past of a joined subquery, " +
 		"so a stream's records may be joined with rows that lack it")
-	errNoCorrections = errors.New("a record is out of time order, and a joined subquery with a foreign key, a window or QUALIFY " +
+	errNoCorrections = errors.New("a record is out of time order, and a joined subquery with a window or QUALIFY " +
 		"cannot correct its past, so a stream's records may be joined with rows that lack it")
 	errRowForgotten = errors.New("a stream's record is so far behind the joined table that the table's row of its time may no longer be kept")
 )
@@ -26,16 +26,26 @@ func (c *taskContext) missedPast(err error) {
 	c.env.Report(Problem{Reason: PartlyLate, Err: err})
 }
 
+// hasCorrections reports whether a stage's operator keeps timelines.
+func hasCorrections(s *plan.Stage) bool {
+	if s.Join != nil || len(s.Steps) == 0 {
+		return s.Join != nil && s.Join.Corrections
+	}
+	first := s.Steps[0]
+	return first.Latest != nil && first.Latest.Corrections || first.Aggregate != nil && first.Aggregate.Corrections ||
+		first.Resolve != nil && first.Resolve.Corrections
+}
+
+// sendsCorrections reports whether a stage emits corrections. Such a stage learns of times that its merge has
+// not reached, from the ends of corrections, and emits rows at those times. A receiver that waited for its other
+// senders to pass such a row could wait for ever. So the stage's stream time follows its merge, and a row is
+// merged by the lower of its timestamp and the stream time that it carries.
+func sendsCorrections(s *plan.Stage) bool { return sendsTable(s) && hasCorrections(s) }
+
 // lacksCorrections reports whether a stage computes a table whose past rows are looked up, and cannot correct them.
 func lacksCorrections(p *plan.Plan, stage int) bool {
 	s := p.Stages[stage]
-	if s.Source != nil || !sendsTable(s) || latestOf(s) != nil || p.Settings.TableFirst || !feedsLookups(p, stage) {
-		return false
-	}
-	if s.Join != nil {
-		return !s.Join.Corrections
-	}
-	return s.Steps[0].Aggregate == nil || !s.Steps[0].Aggregate.Corrections
+	return s.Source == nil && sendsTable(s) && latestOf(s) == nil && !hasCorrections(s) && !p.Settings.TableFirst && feedsLookups(p, stage)
 }
 
 // disorder counts the rows that a stage without corrections takes after later ones.
@@ -155,6 +165,35 @@ func (t *timelines) set(p period, row []byte) {
 	t.store(p.number, p.rowVersion)
 }
 
+// update gives a key a row from one time up to another. If until is 0, the row is about to become the current one.
+func (t *timelines) update(key, current, changed []byte, from, until int64) {
+	last := until
+	if until == 0 {
+		last = t.changeTime(key, current, from)
+	}
+	for _, p := range t.periods(key, current, from, last) {
+		t.set(p, changed)
+	}
+	if until == 0 {
+		t.replace(key, current, last)
+	}
+}
+
+// each passes visit a key's periods from one time up to another. If until is 0, the current row comes last,
+// with the end 0.
+func (t *timelines) each(key, current []byte, from, until int64, visit func(row []byte, from, until int64)) {
+	last := until
+	if until == 0 {
+		last = t.changeTime(key, current, from)
+	}
+	for _, p := range t.periods(key, current, from, last) {
+		visit(p.row, p.from, p.until)
+	}
+	if until == 0 {
+		visit(current, last, 0)
+	}
+}
+
 // appendTimelineRow appends a record and its columns as a row of o.past.
 func (r lastRecord) appendTimelineRow(dst, columns []byte) []byte {
 	return append(appendInts(binary.AppendUvarint(dst, uint64(r.time)), r.Time, r.Partition, r.tombstone), columns...)
@@ -240,6 +279,8 @@ func (o *latestRows) correctWith(b *batch, row int, r lastRecord, columns, curre
 			o.c.emit(rowPrevious, p.from, b.headers[row], o.result)
 		}
 		o.setStored(key, r, columns)
+		o.changes++
+		o.result[o.step.Keys].Int = o.changes
 		o.c.emit(kind, p.from, b.headers[row], o.result)
 		o.past.set(p, r.appendTimelineRow(nil, columns))
 	}
@@ -279,16 +320,16 @@ func (o *groupBy) correct(b *batch, retracted, added int, current []byte) (time 
 // its current value. Each change of a count ends a period of its group, so the count has one value in the period.
 func (o *groupBy) seeInPast(key, stored []byte, change int) bool {
 	var before int64
-	for _, p := range o.pastCounts.periods(key, countRow(stored), o.from, o.until) {
+	for _, p := range o.pastCounts.periods(key, untimedRow(stored), o.from, o.until) {
 		_, count := cutTime(p.row)
 		before, _ = binary.Varint(count)
-		o.pastCounts.set(p, countRow(binary.AppendVarint(nil, max(before+int64(change), 0))))
+		o.pastCounts.set(p, untimedRow(binary.AppendVarint(nil, max(before+int64(change), 0))))
 	}
 	return before == 0 && change > 0 || before == 1 && change < 0
 }
 
-// countRow returns a stored count as a row of a timeline, whose timestamp is 0.
-func countRow(stored []byte) []byte { return append([]byte{0}, stored...) }
+// untimedRow returns a stored value as a row of a timeline, whose timestamp is 0.
+func untimedRow(stored []byte) []byte { return append([]byte{0}, stored...) }
 
 // correct handles the past of a key that has a change or a correction on one side. The result is the
 // timestamp of the key's ordinary change, or noTime if it has none.
@@ -317,16 +358,7 @@ func (o *tableJoin) correct(side int, b *batch, row int) (time int64) {
 
 // correct handles the past of a key that has a change or a correction, and reports whether it is a change.
 func (o *lookupJoin) correct(b *batch, row int) (isChange bool) {
-	key, from, until := b.key[row], b.time[row], b.columns[o.Keys].Ints[row]
-	current := bytes.Clone(storedRow(o.table, key))
-	if isChange = until == 0; isChange {
-		until = o.past.changeTime(key, current, from)
-	}
-	for _, p := range o.past.periods(key, current, from, until) {
-		o.past.set(p, o.changedRow(b, row))
-	}
-	if isChange {
-		o.past.replace(key, current, until)
-	}
-	return isChange
+	key, until := b.key[row], b.columns[o.Keys].Ints[row]
+	o.past.update(key, bytes.Clone(storedRow(o.table, key)), o.changedRow(b, row), b.time[row], until)
+	return until == 0
 }

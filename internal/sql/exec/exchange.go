@@ -25,6 +25,8 @@ type exchangeWriter struct {
 	// table is set if the rows are a table's changes. They are never refused, because the receiver would
 	// keep the previous row.
 	table bool
+	// corrects is set if the stage sendsCorrections.
+	corrects bool
 
 	receivers []receiver
 	// lastRowAt is the clock's time when a row was last sent.
@@ -49,6 +51,7 @@ func newExchangeWriter(c *taskContext) (w *exchangeWriter, err error) {
 		w.receivers[i] = receiver{sent: unheard(), sentAt: -markInterval}
 	}
 	w.boundsTime, w.table = c.stage.Source != nil && c.plan.HasWindows(), sendsTable(c.stage)
+	w.corrects = sendsCorrections(c.stage)
 	if c.config.SinkOwners != nil && followsSink(c.plan, c.config.ID.Stage) {
 		w.keyValues = make([]types.Value, w.exchange.Keys)
 		w.sinkKey, err = newKeyEncoder(c)
@@ -140,8 +143,11 @@ func (w *exchangeWriter) encode(b *batch, key []byte, tag byte, previous, row in
 
 // send sends w.record, which carries the given stream time.
 func (w *exchangeWriter) send(streamTime int64) error {
-	c, to := w.c, w.owner(w.record.Key)
-	c.mark.time, c.mark.progress, c.mark.idle = streamTime, max(c.mark.progress, w.record.Timestamp), false
+	c, to, progress := w.c, w.owner(w.record.Key), w.record.Timestamp
+	if w.corrects {
+		progress = min(progress, streamTime)
+	}
+	c.mark.time, c.mark.progress, c.mark.idle = streamTime, max(c.mark.progress, progress), false
 	w.receivers[to].hasRows, w.lastRowAt = true, c.now
 	return c.env.Emit(Target{Kind: ToInbox, Index: to}, &w.record)
 }

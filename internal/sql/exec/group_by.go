@@ -125,7 +125,7 @@ func (o *groupBy) see(call int, args []byte, change int) bool {
 	case found && !o.step.Retract:
 		return false // a stream needs no count, and the changelog no record
 	case o.pastCounts != nil:
-		o.pastCounts.replace(key, countRow(stored), o.from)
+		o.pastCounts.replace(key, untimedRow(stored), o.from)
 	}
 	rows, _ := binary.Varint(stored)
 	if rows += int64(change); rows <= 0 {

@@ -23,6 +23,8 @@ type inbox struct {
 	// timeless is set for the table of a stream-table join, which the watermark ignores, because results
 	// have the stream's timestamps.
 	timeless bool
+	// corrects is set if the sender sendsCorrections.
+	corrects bool
 	// mark is the sender's last mark, brought up to date by the rows that were taken after it.
 	mark mark
 	// unconfirmed means that the mark says idle, but may be out of date: see resumption.
@@ -70,6 +72,7 @@ func newInboxes(c *taskContext) (*inboxes, error) {
 			return nil, fmt.Errorf("stage %d does not send to stage %d", sender.Stage, c.config.ID.Stage)
 		}
 		s.all = append(s.all, &inbox{cursor: cursor{Input: c.env.Input(i)}, number: i, sender: sender, side: side, mark: unheard()})
+		s.all[i].corrects = sendsCorrections(c.plan.Stages[sender.Stage])
 		s.all[i].timeless = side == 1 && c.stage.Join != nil && c.stage.Join.Kind == plan.StreamTable
 	}
 	if lacksCorrections(c.plan, c.config.ID.Stage) {
@@ -232,6 +235,16 @@ func (in *inbox) hasRow() bool {
 	return r != nil && len(r.Value) > 0 && r.Value[0] < tagMark
 }
 
+// headTime returns the time by which the inbox's next row is merged.
+func (in *inbox) headTime() int64 {
+	r := in.head()
+	if !in.corrects {
+		return r.Timestamp
+	}
+	lead, _ := binary.Varint(r.Value[1:])
+	return r.Timestamp + min(lead, 0)
+}
+
 // pick returns the inbox whose row comes next, or nil. last is the inbox of the row before, or nil.
 func (s *inboxes) pick(last *inbox) *inbox {
 	switch {
@@ -261,12 +274,15 @@ func (s *inboxes) deliver() (int, error) {
 	keys := s.c.plan.Stages[in.sender.Stage].Exchange.Keys
 	b.clear()
 	s.taken = s.taken[:0]
-	watermark, others := s.clock.watermark, int64(0)
+	watermark, others, corrects := s.clock.watermark, int64(0), sendsCorrections(s.c.stage)
 	for last := (*inbox)(nil); in != nil && in.side == side && len(s.taken) < s.limit; in = s.pick(last) {
 		if in != last {
 			others, last = s.clock.lowestBesides(s.all, in), in
 		}
 		s.taken = append(s.taken, takenRecord{from: in, firstRow: len(b.rows), time: in.mark.time, progress: in.mark.progress})
+		if corrects {
+			s.c.mark.time = max(s.c.mark.time, in.headTime())
+		}
 		in.take(b, keys)
 		senderTime := in.mark.time
 		if s.clock.frozen || in.timeless {
@@ -318,12 +334,12 @@ func (s *inboxes) giveBack(row int) {
 
 // take appends the row or the pair of the inbox's next record to b.
 func (in *inbox) take(b *batch, keys int) {
-	r := in.head()
+	r, time := in.head(), in.headTime()
 	in.at++
 	tag := r.Value[0]
 	lead, n := binary.Varint(r.Value[1:])
 	rest := r.Value[1+max(n, 0):]
-	in.mark.time, in.mark.progress = max(in.mark.time, r.Timestamp+lead), max(in.mark.progress, r.Timestamp)
+	in.mark.time, in.mark.progress = max(in.mark.time, r.Timestamp+lead), max(in.mark.progress, time)
 	if tag&tagPair != 0 {
 		rest = b.addEncoded(rowPrevious, r, keys, rest)
 	}

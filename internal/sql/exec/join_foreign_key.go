@@ -22,21 +22,27 @@ type foreignKeyJoin struct {
 	unfinished *store.Space
 	// next is the position of the next referrer to update, or 0 if no change is unfinished.
 	next int
+	// past has nils without plan.Join.Corrections.
+	past [2]*timelines
 
 	ownKey []byte
 }
 
 func newForeignKeyJoin(j *joiner, position []byte) *foreignKeyJoin {
 	state := j.c.state
-	next, _ := binary.Uvarint(position)
-	return &foreignKeyJoin{
+	next, n := binary.Uvarint(position)
+	o := &foreignKeyJoin{
 		joiner: j, referrers: state.Sets(leftSide), right: state.Space(rightSide),
 		unfinished: state.Space(unfinishedSpace), next: int(next),
 	}
+	if j.Corrections {
+		o.openPast(position[max(n, 0):])
+	}
+	return o
 }
 
 func (o *foreignKeyJoin) appendPosition(dst []byte) []byte {
-	return binary.AppendUvarint(dst, uint64(o.next))
+	return o.past[rightSide].appendPosition(o.past[leftSide].appendPosition(binary.AppendUvarint(dst, uint64(o.next))))
 }
 
 func (*foreignKeyJoin) advance(int64) {}
@@ -60,13 +66,18 @@ func (o *foreignKeyJoin) changeLeft(b *batch, row int) {
 	o.setRow(leftSide, b, row)
 	key, columns := b.key[row], b.columns[o.Keys:]
 	o.ownKey = appendKey(o.ownKey[:0], columns[:o.LeftKeys], row)
-	if b.kind[row] != rowPut {
-		if o.referrers.Remove(key, o.ownKey); b.kind[row] == rowDelete {
-			partition := &o.sides[leftSide][o.LeftKeys+1]
-			partition.Int = ^partition.Int // tells the resolver that the left row itself is gone
-			o.pad(rightSide)
-			o.c.emit(rowDelete, b.time[row], b.headers[row], o.result)
-		}
+	if o.Corrections {
+		o.correctLeft(b, row)
+	} else if b.kind[row] != rowPut {
+		o.referrers.Remove(key, o.ownKey)
+	}
+	if b.kind[row] == rowDelete {
+		partition := &o.sides[leftSide][o.LeftKeys+1]
+		partition.Int = ^partition.Int // tells the resolver that the left row itself is gone
+		o.pad(rightSide)
+		o.c.emit(rowDelete, b.time[row], b.headers[row], o.result)
+	}
+	if o.Corrections || b.kind[row] != rowPut {
 		return
 	}
 	if !o.hasNullKey() {
@@ -76,28 +87,40 @@ func (o *foreignKeyJoin) changeLeft(b *batch, row int) {
 	o.c.emit(o.resultKind(match), max(b.time[row], decodeRow(o.sides[rightSide], match)), b.headers[row], o.result)
 }
 
-// resultKind returns the kind of a left row's result, given its right row or nil.
+// resultKind returns the kind of a left row's result, given its right row or no bytes.
 func (o *foreignKeyJoin) resultKind(match []byte) rowKind {
-	if match != nil || o.LeftOuter {
+	if len(match) > 0 || o.LeftOuter {
 		return rowPut
 	}
 	return rowDelete
 }
 
 func (o *foreignKeyJoin) changeRight(b *batch, row int) {
-	o.keep(o.right, b, row)
+	var period []byte
+	if o.Corrections {
+		period = o.correctRight(b, row)
+	} else {
+		o.keep(o.right, b, row)
+	}
 	o.setRow(rightSide, b, row)
 	change := savedRow{side: rightSide, time: b.time[row], key: b.key[row], headers: b.headers[row]}
-	if o.updateReferrers(&change); o.next > 0 {
+	if o.updateReferrers(&change, period); o.next > 0 {
 		o.stored = change.append(o.stored[:0])
-		o.unfinished.Put(nil, o.stored)
+		if o.unfinished.Put(nil, o.stored); o.Corrections {
+			o.unfinished.Put([]byte(periodKey), period)
+		}
 	}
 }
 
 // updateReferrers emits the results of the left rows that refer to a changed right row, from the
-// position o.next on. It updates at least one, and sets o.next to 0 once it has updated all.
-func (o *foreignKeyJoin) updateReferrers(change *savedRow) {
-	match, left := storedRow(o.right, change.key), o.sides[leftSide]
+// position o.next on. It updates at least one, and sets o.next to 0 once it has updated all. period is the
+// result of correctRight, or nil without corrections.
+func (o *foreignKeyJoin) updateReferrers(change *savedRow, period []byte) {
+	left := o.sides[leftSide]
+	until, match := cutTime(period)
+	if !o.Corrections {
+		match = storedRow(o.right, change.key)
+	}
 	decodeRow(o.sides[rightSide], match)
 	for first, n := o.next, o.referrers.Len(change.key); o.next < n; o.next++ {
 		if o.next > first && o.exhausted() {
@@ -105,8 +128,11 @@ func (o *foreignKeyJoin) updateReferrers(change *savedRow) {
 		}
 		ownKey, stored, _ := o.referrers.At(change.key, o.next)
 		readValues(left[:o.LeftKeys], ownKey)
-		o.c.emit(o.resultKind(match), max(change.time, decodeRow(left[o.LeftKeys:], stored)), change.headers, o.result)
-		o.work++
+		if o.work++; o.Corrections {
+			o.correctReferrer(change, until, o.resultKind(match), ownKey, stored)
+		} else {
+			o.c.emit(o.resultKind(match), max(change.time, decodeRow(left[o.LeftKeys:], stored)), change.headers, o.result)
+		}
 	}
 	o.next = 0
 }
@@ -116,8 +142,9 @@ func (o *foreignKeyJoin) resume() (more bool, err error) {
 		return false, nil
 	}
 	change := o.restoreRow(storedRow(o.unfinished, nil))
-	if o.updateReferrers(&change); o.next == 0 {
+	if o.updateReferrers(&change, storedRow(o.unfinished, []byte(periodKey))); o.next == 0 {
 		o.unfinished.Delete(nil)
+		o.unfinished.Delete([]byte(periodKey))
 	}
 	return o.next > 0, nil
 }

@@ -1,9 +1,9 @@
 package exec
 
 import (
+	"bytes"
 	"encoding/binary"
 
-	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 	"github.com/polylog-mq/polylog/internal/sql/types"
@@ -13,6 +13,7 @@ import (
 const (
 	lastResultsSpace = iota
 	deletionsSpace
+	pastResultsSpace // and the next
 )
 
 // The states of a left key in a resolver. The numbers are stored.
@@ -35,6 +36,8 @@ type resolver struct {
 	first, end uint64
 	// source is the stage that reads the left table.
 	source int
+	// past is nil without plan.Resolve.Corrections.
+	past *timelines
 
 	result         []types.Value
 	stored, number []byte // buffers
@@ -49,18 +52,22 @@ type leftVersion struct {
 const versionColumns = 3
 
 func newResolver(c *taskContext, step *plan.Step, position []byte) *resolver {
-	first, n := binary.Uvarint(position)
-	end, _ := binary.Uvarint(position[max(n, 0):])
+	var numbers [2]uint64
+	position = readNumbers(numbers[:], position)
 	latest := c.plan.Stages[c.stage.Inputs[0]].Inputs[leftSide]
-	return &resolver{
+	o := &resolver{
 		c: c, step: step.Resolve, last: c.state.Space(lastResultsSpace), deletions: c.state.Space(deletionsSpace),
-		first: first, end: end, source: c.plan.Stages[latest].Inputs[0],
+		first: numbers[0], end: numbers[1], source: c.plan.Stages[latest].Inputs[0],
 		result: make([]types.Value, len(step.Columns)),
 	}
+	if o.step.Corrections {
+		o.past, _ = newTimelines(c, pastResultsSpace, position)
+	}
+	return o
 }
 
 func (o *resolver) appendPosition(dst []byte) []byte {
-	return codec.AppendUvarint(codec.AppendUvarint(dst, o.first), o.end)
+	return o.past.appendPosition(appendNumbers(dst, o.first, o.end))
 }
 
 func (*resolver) advance(int64) {}
@@ -69,10 +76,9 @@ func (o *resolver) process(_ int, b *batch) (taken int, err error) {
 	return o.c.eachChange(b, func(row int) { o.resolve(b, row) }), nil
 }
 
-// load copies what is kept of a key's last result into o.result, and returns its state and version.
-func (o *resolver) load(key []byte) (state byte, version leftVersion, found bool) {
-	stored, found := o.last.Get(key)
-	if !found {
+// load copies what is kept of a stored result into o.result, and returns its state and version.
+func (o *resolver) load(stored []byte) (state byte, version leftVersion, found bool) {
+	if len(stored) == 0 {
 		return leftDeleted, version, false
 	}
 	kept := o.result[o.step.Keys:]
@@ -81,6 +87,27 @@ func (o *resolver) load(key []byte) (state byte, version leftVersion, found bool
 }
 
 func (o *resolver) resolve(b *batch, row int) {
+	key, time := b.key[row], b.time[row]
+	stored := storedRow(o.last, key)
+	if o.past != nil {
+		stored = bytes.Clone(stored)
+		if time = o.correct(b, row, stored); time == noTime {
+			return
+		}
+	}
+	if stored = o.change(b, row, stored, time, 0); stored == nil {
+		return
+	}
+	if o.last.Put(key, stored); stored[0] == leftDeleted {
+		o.number = binary.AppendUvarint(o.number[:0], o.end)
+		o.deletions.Put(o.number, key)
+		o.end++
+	}
+}
+
+// change replaces a stored result, or no bytes, from a time on. until is the end of a correction, or 0. It
+// returns the result to store, or nil if the row is out of date.
+func (o *resolver) change(b *batch, row int, stored []byte, time, until int64) (after []byte) {
 	keys, key, state := o.step.Keys, b.key[row], byte(leftUnmatched)
 	version := leftVersion{b.columns[keys].Ints[row], b.columns[keys+1].Ints[row], b.columns[keys+2].Ints[row]}
 	if b.kind[row] == rowPut {
@@ -88,20 +115,26 @@ func (o *resolver) resolve(b *batch, row int) {
 	} else if version.partition < 0 {
 		state, version.partition = leftDeleted, ^version.partition
 	}
-	lastState, last, found := o.load(key)
+	lastState, last, found := o.load(stored)
 	if found && version.number < last.number {
-		return
+		return nil
+	}
+	emit := func(kind rowKind) {
+		if o.past != nil {
+			o.result[keys+versionColumns] = types.Value{Int: until}
+		}
+		o.c.emit(kind, time, b.headers[row], o.result)
 	}
 	if lastState == leftJoined && o.step.Previous {
 		readValues(o.result[:keys], key)
-		o.c.emit(rowPrevious, b.time[row], b.headers[row], o.result)
+		emit(rowPrevious)
 	}
 	for i, column := range b.columns {
 		o.result[i] = column.At(row)
 	}
 	o.result[keys+1].Int = version.partition
 	if state == leftJoined || lastState == leftJoined || lastState == leftUnmatched && version != last {
-		o.c.emit(b.kind[row], b.time[row], b.headers[row], o.result)
+		emit(b.kind[row])
 	}
 	kept := o.result[keys : keys+versionColumns]
 	if state == leftJoined && o.step.Previous {
@@ -111,11 +144,7 @@ func (o *resolver) resolve(b *batch, row int) {
 	for _, v := range kept {
 		o.stored = types.AppendValue(o.stored, v)
 	}
-	if o.last.Put(key, o.stored); state == leftDeleted {
-		o.number = binary.AppendUvarint(o.number[:0], o.end)
-		o.deletions.Put(o.number, key)
-		o.end++
-	}
+	return o.stored
 }
 
 // resume forgets the deleted keys for which no result can come any more.
@@ -126,7 +155,7 @@ func (o *resolver) resume() (more bool, err error) {
 		}
 		o.number = binary.AppendUvarint(o.number[:0], o.first)
 		key := storedRow(o.deletions, o.number)
-		if state, version, found := o.load(key); found && state == leftDeleted {
+		if state, version, found := o.load(storedRow(o.last, key)); found && state == leftDeleted {
 			if int64(o.c.mark.offset(TaskID{Stage: o.source, Index: int(version.partition)})) <= version.offset {
 				break
 			}

@@ -38,6 +38,8 @@ type rowVersions struct {
 	held     uint64
 	heldTime int64
 	c        *taskContext
+	// onForgotten, if set, is called with each key whose last version is removed.
+	onForgotten func(key []byte)
 
 	number, value []byte // buffers
 }
@@ -245,7 +247,9 @@ func (v *rowVersions) trim(time int64) {
 			return
 		}
 		if v.latestOf(oldest.key) == v.first {
-			v.latest.Delete(oldest.key)
+			if v.latest.Delete(oldest.key); v.onForgotten != nil {
+				v.onForgotten(oldest.key)
+			}
 		}
 		v.queue.Delete(v.keyOf(v.first))
 		// A timestamp in the future must not make all later rows count as too old.

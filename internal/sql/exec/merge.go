@@ -128,7 +128,7 @@ func (m *merge) chooseEarliest() (next *inbox, needsBarrier bool) {
 		if !in.hasRow() {
 			continue
 		}
-		if t := in.head().Timestamp; next == nil || t < time || t == time && in.side == m.tableSide && next.side != m.tableSide {
+		if t := in.headTime(); next == nil || t < time || t == time && in.side == m.tableSide && next.side != m.tableSide {
 			next, time = in, t
 		}
 	}
@@ -204,7 +204,7 @@ func (m *merge) highest() int64 {
 	highest := int64(noTime)
 	for _, in := range m.ordered {
 		if highest = max(highest, in.mark.progress); in.hasRow() {
-			highest = max(highest, in.head().Timestamp)
+			highest = max(highest, in.headTime())
 		}
 	}
 	return highest
@@ -237,7 +237,7 @@ func (m *merge) lowest() int64 {
 	for _, in := range m.ordered {
 		switch {
 		case in.hasRow():
-			lowest = min(lowest, in.head().Timestamp)
+			lowest = min(lowest, in.headTime())
 		case in.mark.done:
 		case m.reached[in.number] && in.empty():
 			lowest = min(lowest, max(in.mark.progress, m.barrier.progress))

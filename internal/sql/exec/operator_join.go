@@ -18,9 +18,10 @@ const (
 
 // The other key spaces of joins: see docs/format/sql-state.md.
 const (
-	unfinishedSpace = 2
-	unmatchedSpace  = 3
-	pastRowsSpace   = 2 // and the next three
+	unfinishedSpace    = 2
+	unmatchedSpace     = 3
+	pastRowsSpace      = 2 // and the next three
+	pastReferrersSpace = 3 // and the next three
 )
 
 // newJoinOperator returns the operator of c.stage.Join.

@@ -112,28 +112,47 @@ func TestJoinReadsItsTableWhileItsReceiverIsBehind(t *testing.T) {
 
 // The record at 10 is written after the one at 30 was processed.
 func TestLateRecordOfAJoinedSubquery(t *testing.T) {
-	for _, c := range []struct {
-		table, want string
-		partlyLate  int64
-	}{
-		{"SELECT ref AS id, COUNT(*) AS v FROM ls GROUP BY ref", "1", 0},
-		{"SELECT ref AS id, COUNT(DISTINCT v) AS v FROM ls GROUP BY ref", "1", 0},
-		{"SELECT ref AS id, COUNT(DISTINCT v) AS v FROM lt GROUP BY ref", "1", 0},
-		{"SELECT lt.id AS id, y.v AS v FROM lt JOIN (SELECT id, v FROM lt) y ON lt.ref = y.id", "", 2},
+	for table, want := range map[string]string{
+		"SELECT ref AS id, COUNT(*) AS v FROM ls GROUP BY ref":                                "1",
+		"SELECT ref AS id, COUNT(DISTINCT v) AS v FROM ls GROUP BY ref":                       "1",
+		"SELECT ref AS id, COUNT(DISTINCT v) AS v FROM lt GROUP BY ref":                       "1",
+		"SELECT lt.id AS id, y.v AS v FROM lt JOIN (SELECT id, v FROM lt) y ON lt.ref = y.id": "early",
 	} {
 		s := joinSandbox(t, Tuning{}, 1)
-		id := execute(t, s, "CREATE STREAM j AS SELECT rs.id, rs.v, x.v FROM rs LEFT JOIN ("+c.table+") x ON rs.id = x.id;").QueryID
-		for _, row := range []joinRow{{"l", "a", "v", "k", 30}, {"l", "k", "v", "k", 10}, {"r", "k", "asked", "", 20}} {
+		id := execute(t, s, "CREATE STREAM j AS SELECT rs.id, rs.v, x.v FROM rs LEFT JOIN ("+table+") x ON rs.id = x.id;").QueryID
+		for _, row := range []joinRow{{"l", "a", "late", "k", 30}, {"l", "k", "early", "a", 10}, {"l", "a", "early", "k", 10}, {"r", "k", "asked", "", 20}} {
 			row.produce(t, s, 0)
 			check(t, s.Flush())
 		}
-		if c.partlyLate == 0 {
-			expectLines(t, c.table, sinkValues(t, s), []string{"asked," + c.want})
-		} else if len(s.Problems) == 0 || s.Problems[0].Reason != exec.PartlyLate {
-			t.Errorf("the processing log is %v", s.Problems)
-		}
-		if counters, _ := s.Counters(id); counters[exec.PartlyLate] < c.partlyLate || c.partlyLate == 0 && counters[exec.PartlyLate] > 0 {
-			t.Errorf("%s: the counters are %v", c.table, counters)
+		expectLines(t, table, sinkValues(t, s), []string{"asked," + want})
+		expectCount(t, s, id, exec.PartlyLate, 0)
+	}
+}
+
+func TestLateRecordThatCorrectsNothingIsReported(t *testing.T) {
+	s := joinSandbox(t, Tuning{}, 1)
+	id := execute(t, s, `CREATE STREAM j AS SELECT rs.id, x.v FROM rs LEFT JOIN (SELECT id, COUNT(*) AS v FROM
+		(SELECT id, ROW_NUMBER() OVER (PARTITION BY id ORDER BY v) AS n FROM ls QUALIFY n <= 2) GROUP BY id) x ON rs.id = x.id;`).QueryID
+	for _, row := range []joinRow{{"l", "k", "a", "", 30}, {"l", "k", "b", "", 10}} {
+		row.produce(t, s, 0)
+		check(t, s.Flush())
+	}
+	if counters, _ := s.Counters(id); counters[exec.PartlyLate] == 0 || len(s.Problems) == 0 || s.Problems[0].Reason != exec.PartlyLate {
+		t.Errorf("the counters are %v, and the processing log is %v", counters, s.Problems)
+	}
+}
+
+// A left row stays among the referrers of its former keys only while their past is kept.
+func TestFormerReferrersAreForgotten(t *testing.T) {
+	s := joinSandbox(t, Tuning{MemoryBytes: 1 << 20}, 1)
+	execute(t, s, "CREATE STREAM j AS SELECT rs.id, x.v FROM rs JOIN (SELECT lt.id AS id, rt.v AS v FROM lt JOIN rt ON lt.ref = rt.id) x ON rs.id = x.id;")
+	for i := range int64(200) {
+		joinRow{"l", "a", "v", fmt.Sprint("k", i), i * 1_800_000}.produce(t, s, 0)
+	}
+	check(t, s.Flush())
+	for w := range s.queries[0].workers {
+		if n := len(storedEntries(t, w)); n > 40 {
+			t.Errorf("stage %d still has %d entries", w.config.ID.Stage, n)
 		}
 	}
 }

@@ -74,9 +74,6 @@ var correctedSubqueries = []joinedSubquery{
 		}
 		return sumByRef(remainders, func(joinRow) bool { return true })
 	}},
-}
-
-var uncorrectedSubqueries = []joinedSubquery{
 	{"SELECT lt.id AS id, lt.v + rt.v AS v FROM lt JOIN rt ON lt.ref = rt.id", func(l, r map[string]joinRow) map[string]string {
 		return pairs(l, r, func(row joinRow) string { return row.ref }, false)
 	}},
@@ -168,7 +165,7 @@ func TestJoinedSubqueriesCorrectTheirPast(t *testing.T) {
 
 // All records are in the topics before the query reads any, as in a backfill.
 func TestJoinedSubqueriesReadTheirTablesInOrder(t *testing.T) {
-	for _, subquery := range slices.Concat(correctedSubqueries, uncorrectedSubqueries) {
+	for _, subquery := range correctedSubqueries {
 		for seed := range uint64(8) {
 			tuning := joinTunings(seed)[seed%4]
 			s := newSubqueryTest(t, subquery, tuning, rand.New(rand.NewPCG(seed, 9)))
@@ -179,7 +176,7 @@ func TestJoinedSubqueriesReadTheirTablesInOrder(t *testing.T) {
 }
 
 func TestHistoryJoinsTheSubquerysRowOfEachTime(t *testing.T) {
-	for _, subquery := range slices.Concat(correctedSubqueries, uncorrectedSubqueries) {
+	for _, subquery := range correctedSubqueries {
 		for seed := range uint64(4) {
 			tuning := joinTunings(seed)[seed%2]
 			s := newSubqueryTest(t, subquery, tuning, rand.New(rand.NewPCG(seed, 11)))

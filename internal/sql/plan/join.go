@@ -83,9 +83,9 @@ func (j *joinOp) lower(p *planner, need []int, previous bool) *pipe {
 	if !foreign {
 		return l
 	}
-	ids := slices.Concat(j.own, without(need, j.own))
+	ids := slices.Concat(j.own, j.leftOrder, without(need, slices.Concat(j.own, j.leftOrder)))
 	l = p.newPipe(&Stage{Inputs: []int{l.send(ids, Exchange{Keys: j.LeftKeys})}}, ids)
-	return l.add(&Step{Resolve: &Resolve{Keys: j.LeftKeys, Previous: previous}}, ids)
+	return l.add(&Step{Resolve: &Resolve{Keys: j.LeftKeys, Previous: previous, Corrections: j.Corrections}}, ids)
 }
 
 // join joins what the query has read so far with one more input.
@@ -242,8 +242,7 @@ func (p *planner) passSuperseded(table operator) (order []int) {
 	return order
 }
 
-// correctable reports whether all of a table's steps can emit corrections. A join on a foreign key, a window
-// and a rank cannot.
+// correctable reports whether all of a table's steps can emit corrections. A window and a rank cannot.
 func correctable(table operator) bool {
 	switch op := table.(type) {
 	case *computeOp:
@@ -253,7 +252,7 @@ func correctable(table operator) bool {
 	case *aggregateOp:
 		return op.Window == nil && (!op.Retract || correctable(op.input))
 	case *joinOp:
-		return op.Kind == TableTable && correctable(op.left) && correctable(op.right)
+		return (op.Kind == TableTable || op.Kind == ForeignKey) && correctable(op.left) && correctable(op.right)
 	case *sourceOp:
 		return op.relation.Table
 	}

@@ -76,7 +76,7 @@ type Call struct {
 // higher partition. Each record that changes the row emits the new row, which may be an earlier record
 // of another partition. Other records are dropped. A delete of a key without a row passes too.
 //
-// In the result, the timestamp's column has a number that grows with each change of the key. A delete
+// In the result, the timestamp's column has a number that grows with each change or correction of the key. A delete
 // has the other columns, such as ROWPARTITION and ROWOFFSET, of the record that caused it.
 type Latest struct {
 	Keys int `json:"keys"`
@@ -198,7 +198,8 @@ type Join struct {
 	// current row, but takes its place among the replaced ones.
 	Superseded bool `json:"superseded,omitempty"`
 	// Corrections means that each table has corrections, whose end is its first column after the key.
-	// TableTable emits corrections too, with their end in the left side's column.
+	// TableTable and ForeignKey emit corrections too, with their end in the left side's column. On the left
+	// side of ForeignKey, that column follows the row's version.
 	Corrections bool `json:"corrections,omitempty"`
 	// LeftKeys is that of ForeignKey.
 	LeftKeys int `json:"leftKeys,omitempty"`
@@ -218,6 +219,9 @@ type Resolve struct {
 	Keys int `json:"keys"`
 	// Previous emits the key's last put, unless it was deleted since, before each change.
 	Previous bool `json:"previous,omitempty"`
+	// Corrections takes and emits corrections, whose end is the column after the version. The rule of
+	// versions then holds for each period.
+	Corrections bool `json:"corrections,omitempty"`
 }
 
 // Order is one column of a sort order.

@@ -15,13 +15,15 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 0, "the first seed")
+	step      = flag.Uint64("step", 1, "the distance between seeds; the number of shapes keeps to one shape")
 	seeds     = flag.Uint64("seeds", 350, "the number of random queries; with 1, the records are printed too")
 )
 
 // TestEngineMatchesInterpreter runs random queries with random batch sizes, commit points, inbox
 // sizes, crashes and eviction.
 func TestEngineMatchesInterpreter(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	for i := range *seeds {
+		seed := *firstSeed + *step*i
 		c, random := sqlnaive.Generate(seed), rand.New(rand.NewPCG(seed, 1))
 		tuning := randomTuning(random, c)
 		if err := run(c, tuning, random); err != nil {
@@ -31,6 +33,16 @@ func TestEngineMatchesInterpreter(t *testing.T) {
 			if *seeds == 1 {
 				t.Logf("%s/%d: %s | %s | %d", in.Topic, in.Partition, in.Key, in.Value, in.Timestamp)
 			}
+		}
+	}
+}
+
+// In these cases, a stage emits rows at times that it knows only from the ends of corrections.
+func TestCorrectionsDoNotStallAMerge(t *testing.T) {
+	for _, seed := range []uint64{6033, 9421, 11087} {
+		c, random := sqlnaive.Generate(seed), rand.New(rand.NewPCG(seed, 1))
+		if err := run(c, randomTuning(random, c), random); err != nil {
+			t.Errorf("-seed %d: %v", seed, err)
 		}
 	}
 }

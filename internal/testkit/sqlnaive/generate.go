@@ -265,7 +265,11 @@ func (g *generator) joinedTable() string {
 	joined := func(left, on string) string {
 		return "(SELECT A.ID AS ID, A.N AS N, B.N AS I, B.G AS G FROM " + left + " A" + pick(g, " JOIN ", " LEFT JOIN ") + g.from(true) + " B ON " + on + " = B.ID)"
 	}
-	switch g.IntN(6) {
+	switch g.IntN(8) {
+	case 4:
+		return joined(g.source(true), pick(g, "A.G", "A.N % 3", "A.ID % 2"))
+	case 5:
+		return grouped(joined(g.source(true), "A.G"))
 	case 0, 1:
 		return grouped(g.from(g.oneIn(2)))
 	case 2:
