@@ -19,7 +19,7 @@ COVERSEEDS ?= 100
 SIMARGS  ?= -seeds 500 -safety 5m
 
 # Packages with goroutines of their own, or called from several.
-RACED := $(addprefix ./internal/,lib/budget store/... replica cluster/membership broker/... protocol/amqp protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/redis protocol/amqp/client protocol/kafka protocol/listen bridge/... server)
+RACED := $(addprefix ./internal/,lib/budget store/... replica cluster/membership cluster/backup broker/... protocol/amqp protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/redis protocol/amqp/client protocol/kafka protocol/listen bridge/... server)
 # The in-memory file system is not instrumented for races, because that would take longer
 # than all other tests. The linker may then use that package's uninstrumented sync.Map
 # everywhere, which hides TLS's synchronization from the detector. So connections between
