@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/tiers"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
@@ -31,6 +33,29 @@ func (b *Broker) Cold() *store.Cold { return b.node.Cold }
 // DescribePartition names a partition for an operator: its topic, number and vhost.
 func (b *Broker) DescribePartition(id record.PartitionID) string { return b.node.Describe(id) }
 
+// HowToDelete tells an operator how to delete a partition's records below an offset. It returns ""
+// if the partition is gone.
+func (b *Broker) HowToDelete(id record.PartitionID, below record.Offset) string {
+	if p := b.node.PartitionByID(id); p != nil {
+		return p.HowToDelete(below)
+	}
+	return ""
+}
+
 // BucketUnreachable reports whether this node has been unable to upload to the cluster's object
 // storage for some time.
 func (b *Broker) BucketUnreachable() bool { return b.Tiers.Unreachable() }
+
+// FailedReads returns the recent failures of reading tiered records, one for each partition.
+func (b *Broker) FailedReads() []*shard.FailedRead { return b.node.FailedReads() }
+
+// HasTieredObject reports whether an object still holds retained records.
+func (b *Broker) HasTieredObject(id record.PartitionID, first record.Offset, name uint64) bool {
+	p := b.node.PartitionByID(id)
+	if p == nil {
+		return false
+	}
+	objects := p.Tiered()
+	i := tier.Find(objects, first)
+	return i < len(objects) && objects[i].Name == name
+}

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
 	"time"
@@ -54,6 +54,9 @@ func showBackup(w io.Writer, b *apitypes.Backup) error {
 	}
 	t.row("not backed up", behind)
 	t.row("encrypted", b.Encrypted)
+	if b.Encrypted {
+		t.row("this node's key", b.Key)
+	}
 	return flushWithWarnings(t, b.Warnings)
 }
 
@@ -62,14 +65,14 @@ func (a *App) backupList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the cuts in the bucket, with the values for --restore-timeline and --restore-at", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var cuts []apitypes.Cut
-			if err := c.ask(cmd.Context(), "GET", "/v1/backup/cuts", nil, &cuts); err != nil {
+			cuts, err := askWithProgress[[]apitypes.Cut](cmd.Context(), a, &c, "GET", "/v1/backup/cuts", nil, "listing")
+			if err != nil {
 				return err
 			}
-			return a.show(cuts, func(w io.Writer, _ bool) error {
-				t := newTable(w, "TIMELINE", "CUT", "TIME")
-				for _, cut := range cuts {
-					t.row(cut.Timeline, cut.Sequence, cutTime(cut.Time))
+			return a.show(*cuts, func(w io.Writer, _ bool) error {
+				t := newTable(w, "TIMELINE", "CUT", "TIME", "KEY")
+				for _, cut := range *cuts {
+					t.row(cut.Timeline, cut.Sequence, cutTime(cut.Time), cmp.Or(cut.Key, "unknown"))
 				}
 				return t.flush()
 			})
@@ -84,7 +87,7 @@ func (a *App) backupNow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "now", Short: "Back up everything that has been acknowledged, and wait until it can be restored", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cut, err := askWithProgress[apitypes.Cut](cmd.Context(), &c, "/v1/backup/cuts", &asked, "uploading")
+			cut, err := askWithProgress[apitypes.Cut](cmd.Context(), a, &c, "POST", "/v1/backup/cuts", &asked, "uploading")
 			if err != nil {
 				return err
 			}
@@ -94,7 +97,7 @@ func (a *App) backupNow() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&asked.Full, "full", false, "upload all untiered data again, which replaces missing or damaged objects")
+	cmd.Flags().BoolVar(&asked.Full, "full", false, "upload all untiered data again, which replaces missing or damaged objects, and confirms a changed backup key")
 	return a.formatFlag(a.adminFlags(cmd, &c))
 }
 
@@ -113,14 +116,18 @@ func (a *App) backupVerify() *cobra.Command {
 					return hinted{fmt.Errorf("--at %q is not a time", at), "write it like 2026-01-02T15:04:05Z; 'polylog backup list' shows the cuts", exitUsage}
 				}
 			}
-			r, err := askWithProgress[apitypes.BackupReport](cmd.Context(), &c, "/v1/backup/verify", &asked, "verifying")
+			r, err := askWithProgress[apitypes.BackupReport](cmd.Context(), a, &c, "POST", "/v1/backup/verify", &asked, "verifying")
 			if err == nil {
 				err = a.show(r, func(w io.Writer, _ bool) error { return showBackupReport(w, r) })
 			}
 			if err != nil || len(r.Problems) == 0 {
 				return err
 			}
-			return hinted{errors.New("the cut cannot be restored: " + r.Problems[0]), "'polylog backup now --full' creates a complete one", exitFailed}
+			hint := "'polylog backup now --full' creates a complete one"
+			if !r.Newest {
+				hint = "this says nothing about the newest cut, which 'polylog backup verify' checks"
+			}
+			return hinted{fmt.Errorf("cut %d cannot be restored: %s", r.Cut.Sequence, r.Problems[0]), hint, exitFailed}
 		},
 	}
 	cmd.Flags().StringVar(&at, "at", "", "check the newest cut at or before this time, like 2026-01-02T15:04:05Z; default: the newest of all")

@@ -5,14 +5,43 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-// askWithProgress posts a long request, and shows its progress on a terminal after the given verb.
+// progressLogInterval is the time between two lines of progress if stderr is not a terminal.
+const progressLogInterval = 10 * time.Second
+
+// progressPrinter shows the progress of one request on stderr.
+type progressPrinter struct {
+	line   *progress
+	stderr io.Writer
+	verb   string
+	// problem is whether the last report had one, and printed how long after the start the last whole
+	// line was printed.
+	problem bool
+	printed time.Duration
+}
+
+// show rewrites the line on a terminal. It prints a whole line when a problem appears, and without a
+// terminal also at intervals.
+func (x *progressPrinter) show(p *apitypes.Progress, elapsed time.Duration) {
+	text := fmt.Sprintf("%s (%s)%s", x.verb, elapsed.Round(time.Second), progressText(p))
+	if p.Problem != "" && !x.problem || x.line.w == nil && elapsed-x.printed >= progressLogInterval {
+		x.line.clear()
+		x.printed = elapsed
+		fmt.Fprintln(x.stderr, strings.TrimSuffix(text+": "+p.Problem, ": "))
+	}
+	x.problem = p.Problem != ""
+	x.line.show("%s", text)
+}
+
+// askWithProgress sends a long request, and shows its progress after the given verb.
 // As with other changes, --timeout limits the whole request only if the flag was given.
-func askWithProgress[R any](ctx context.Context, c *adminClient, path string, body any, verb string) (*R, error) {
+func askWithProgress[R any](ctx context.Context, a *App, c *adminClient, method, path string, body any, verb string) (*R, error) {
 	if c.timeout.Changed {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.limit)
@@ -20,14 +49,14 @@ func askWithProgress[R any](ctx context.Context, c *adminClient, path string, bo
 	}
 	defer c.progress.clear()
 	var last apitypes.ProgressLine[R]
-	began := time.Now()
-	err := c.follow(ctx, "POST", with(path, "progress", "true"), body, func(line json.RawMessage) error {
+	began, printer := time.Now(), progressPrinter{line: &c.progress, stderr: a.Err, verb: verb}
+	err := c.follow(ctx, method, with(path, "progress", "true"), body, func(line json.RawMessage) error {
 		last = apitypes.ProgressLine[R]{}
 		if err := json.Unmarshal(line, &last); err != nil {
 			return fmt.Errorf("%s does not respond like a Polylog server: %w", c.base, err)
 		}
 		if last.Progress != nil {
-			c.progress.show("%s (%s)%s", verb, time.Since(began).Round(time.Second), progressText(last.Progress))
+			printer.show(last.Progress, time.Since(began))
 		}
 		return nil
 	})
@@ -37,7 +66,7 @@ func askWithProgress[R any](ctx context.Context, c *adminClient, path string, bo
 	case last.Error != "":
 		return nil, hinted{err: errors.New(last.Error), code: exitRefused}
 	case errors.Is(err, context.DeadlineExceeded) && last.Progress != nil && last.Progress.Problem != "":
-		return nil, hinted{fmt.Errorf("not finished after %s: %s", c.limit, last.Progress.Problem), "the server keeps trying", exitRefused}
+		return nil, hinted{fmt.Errorf("not finished after %s: %s", c.limit, last.Progress.Problem), "'polylog health' shows whether the problem lasts", exitRefused}
 	case err != nil:
 		return nil, err
 	}
@@ -54,7 +83,7 @@ func progressText(p *apitypes.Progress) (text string) {
 		text = ": " + byteSize(p.Bytes)
 	}
 	if p.Problem != "" {
-		text += ", retrying after a failure"
+		text += ", waiting"
 	}
 	return text
 }

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
@@ -35,12 +36,27 @@ func TestLastLineDecidesTheOutcome(t *testing.T) {
 
 func TestProgressText(t *testing.T) {
 	for want, p := range map[string]apitypes.Progress{
-		"":                                 {},
-		": 1.5 KiB of 3.0 GiB":             {Bytes: 1536, TotalBytes: 3 << 30},
-		": 17 B, retrying after a failure": {Bytes: 17, Problem: "denied"},
+		"":                     {},
+		": 1.5 KiB of 3.0 GiB": {Bytes: 1536, TotalBytes: 3 << 30},
+		": 17 B, waiting":      {Bytes: 17, Problem: "denied"},
 	} {
 		if got := progressText(&p); got != want {
 			t.Errorf("%+v is shown as %q, want %q", p, got, want)
 		}
+	}
+}
+
+func TestProgressWithoutATerminal(t *testing.T) {
+	var out bytes.Buffer
+	x := progressPrinter{line: new(progress), stderr: &out, verb: "listing"}
+	for second := range 24 {
+		var p apitypes.Progress
+		if second >= 12 {
+			p.Problem = "no answer"
+		}
+		x.show(&p, time.Duration(second)*time.Second)
+	}
+	if want := "listing (10s)\nlisting (12s), waiting: no answer\nlisting (22s), waiting: no answer\n"; out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
 	}
 }

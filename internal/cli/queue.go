@@ -216,6 +216,9 @@ func writeQueue(w io.Writer, q *apitypes.Queue) error {
 	} {
 		t.row(row[0], row[1])
 	}
+	if q.Stalled != "" {
+		t.row("stalled", q.Stalled)
+	}
 	for _, s := range q.Settings {
 		t.row(s.Name, cmp.Or(s.Value, s.Default)+map[string]string{"default": " (default)", "policy": " (by a policy)"}[s.Source])
 	}

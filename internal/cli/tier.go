@@ -74,7 +74,7 @@ func (a *App) tierVerify() *cobra.Command {
 		Long: "Compare the names and sizes of the cluster's tiered objects with a listing of the bucket. Nothing is changed.\n\n" +
 			"The exit code is 1 if an object is missing or damaged. Objects that the cluster does not know are only listed.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r, err := askWithProgress[apitypes.TierReport](cmd.Context(), &c, "/v1/tier/verify", &asked, "verifying")
+			r, err := askWithProgress[apitypes.TierReport](cmd.Context(), a, &c, "POST", "/v1/tier/verify", &asked, "verifying")
 			if err == nil {
 				err = a.show(r, func(w io.Writer, _ bool) error { return showTierReport(w, r) })
 			}
@@ -82,10 +82,14 @@ func (a *App) tierVerify() *cobra.Command {
 				return err
 			}
 			err = fmt.Errorf("the records of %s cannot be read from the bucket", plural(r.MissingCount+r.DamagedCount, "object"))
+			hint := "put back earlier versions of the objects"
 			if listed := slices.Concat(r.Missing, r.Damaged); len(listed) > 0 {
 				err = fmt.Errorf("%w, starting with %s", err, listed[0].Key)
+				if listed[0].Remedy != "" {
+					hint += "; or, to give up the first and all records before it, " + listed[0].Remedy
+				}
 			}
-			return hinted{err, "put back earlier versions of the objects, or delete the records up to each object's last offset", exitFailed}
+			return hinted{err, hint, exitFailed}
 		},
 	}
 	cmd.Flags().BoolVar(&asked.Read, "read", false, "also download every object and check its content")

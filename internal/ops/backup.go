@@ -3,7 +3,6 @@ package ops
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -32,9 +31,8 @@ func (o *Operator) Backup() (apitypes.Backup, error) {
 // DescribeBackup is Operator.Backup without the permission check. The node must have a Broker.
 func DescribeBackup(n Node) apitypes.Backup {
 	d := describeBackup(new(n.Backup().Status()))
-	if _, finding := n.Operations().findings.warnings(); finding != "" {
-		d.Warnings = append(d.Warnings, finding)
-	}
+	found := n.Operations().findings.get()
+	d.Warnings = append(d.Warnings, found.backupWarnings(d.Oldest)...)
 	return d
 }
 
@@ -42,15 +40,18 @@ func describeBackup(s *backup.Status) apitypes.Backup {
 	d := apitypes.Backup{
 		Enabled: s.Enabled, Cuts: s.Cuts, Oldest: s.Oldest.UTC(), Newest: s.Newest.UTC(),
 		BaseBytes: int64(s.BaseBytes), LogBytes: int64(s.LogBytes), UploadedBytes: s.UploadedBytes,
-		BehindMs: s.Behind.Milliseconds(), Overdue: s.Overdue, Encrypted: s.Encrypted, Paused: s.Paused,
+		BehindMs: s.Behind.Milliseconds(), Overdue: s.Overdue, Encrypted: s.Key != 0, Paused: s.Paused,
 	}
 	if s.Enabled {
 		d.Timeline = timelineName(s.Timeline)
 	}
+	if d.Encrypted {
+		d.Key = s.Key.String()
+	}
 	if s.Err != nil {
 		d.Error = strings.ReplaceAll(s.Err.Error(), "\n", "; ")
 	}
-	d.Warnings = backupWarnings(&d, errors.Is(s.Err, backup.ErrKey))
+	d.Warnings = backupWarnings(&d, s)
 	return d
 }
 
@@ -59,14 +60,20 @@ func describeCut(c backup.Cut) apitypes.Cut {
 }
 
 // Cuts lists the cuts of all timelines in the bucket, by timeline and then oldest first.
-func (o *Operator) Cuts(ctx context.Context) ([]apitypes.Cut, error) {
+func (o *Operator) Cuts(ctx context.Context, report Reporter) ([]apitypes.Cut, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return nil, err
 	}
-	cuts, err := o.node.Backup().List(ctx)
+	var cuts []backup.CutKey
+	err := o.askBucket(ctx, report, new(transfer), func(ctx context.Context) (err error) {
+		cuts, err = o.node.Backup().List(ctx)
+		return err
+	})
 	list := make([]apitypes.Cut, len(cuts))
 	for i, c := range cuts {
-		list[i] = describeCut(c)
+		if list[i] = describeCut(c.Cut); c.Known {
+			list[i].Key = c.Key.String()
+		}
 	}
 	return list, err
 }
@@ -80,6 +87,9 @@ func (o *Operator) BackUp(ctx context.Context, asked apitypes.NewCut, report Rep
 	wait := cutWait{before: o.node.Backup().Status().UploadedBytes}
 	look := func() (apitypes.Progress, error) {
 		b := DescribeBackup(o.node)
+		if err := o.broker.Tiers.Status().Silence; err != nil { // any other failure is older
+			b.Error = err.Error()
+		}
 		return wait.step(b.UploadedBytes, cmp.Or(b.Error, DescribeTier(o.node).Error))
 	}
 	var cut backup.Cut
@@ -135,7 +145,7 @@ func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup
 	defer verifying.Unlock()
 	var progress transfer
 	var found *backup.Report
-	err = runWatched(ctx, o.node, report, progress.look, func(ctx context.Context) (err error) {
+	err = o.askBucket(ctx, report, &progress, func(ctx context.Context) (err error) {
 		if found, err = o.node.Backup().VerifyWithProgress(ctx, asked.At, progress.set); err != nil {
 			return err
 		}
@@ -146,11 +156,12 @@ func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup
 	}
 	result = apitypes.BackupReport{
 		OK: len(found.Problems) == 0, Cut: describeCut(found.Cut), Objects: found.Objects, Bytes: found.Bytes, Problems: []string{},
+		Newest: o.node.Backup().ConcernsNewest(found),
 	}
 	for _, problem := range firstReported(found.Problems) {
 		result.Problems = append(result.Problems, problem.Error())
 	}
-	o.node.Operations().findings.noteBackup(&result)
+	o.noteFindings(func(s *savedFindings) { s.noteCut(&result, o.node.Backup().Status().Oldest) })
 	if err := o.node.Backup().Repair(ctx, found); err != nil {
 		result.Problems = append(result.Problems, "no complete cut could be requested: "+err.Error())
 	}
@@ -165,7 +176,7 @@ func (o *Operator) findGoneObjects(ctx context.Context, r *backup.Report) error 
 		return err
 	}
 	for _, object := range listing.Gone {
-		if r.Precedes(object.Shard, object.Index) {
+		if r.Needs(&object) {
 			r.Problems = append(r.Problems, fmt.Errorf("the tiered object %s, whose records were deleted after the cut, is missing or has the wrong size", object.Key()))
 		}
 	}

@@ -1,59 +1,151 @@
 package ops
 
 import (
+	"encoding/json"
 	"fmt"
-	"maps"
+	"slices"
 	"sync"
+	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // findings holds the problems that this node's verifications have found, for the health checks.
 // It is safe for concurrent use.
 type findings struct {
-	mu sync.Mutex
-	// tier and backup are warnings, or "".
-	tier, backup string
-	// damaged holds the names of the tiered objects whose content was wrong at the last download.
-	damaged map[uint64]bool
-	// cut is the sequence number of the cut that f.backup is about.
-	cut uint64
+	// saving is held from a change until it is saved, so that readers do not wait for the disk.
+	saving sync.Mutex
+	save   func([]byte) error
+
+	mu      sync.Mutex
+	current savedFindings
 }
 
-func (f *findings) warnings() (tier, backup string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.tier, f.backup
+// savedFindings is the JSON form of findings (docs/format/backup.md). Its slices are never changed.
+type savedFindings struct {
+	Objects []badObject `json:"objects,omitempty"`
+	Cuts    []badCut    `json:"cuts,omitempty"`
 }
 
-// damagedObjects returns a copy of f.damaged.
-func (f *findings) damagedObjects() map[uint64]bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return maps.Clone(f.damaged)
+// badObject is a tiered object that was missing or damaged.
+type badObject struct {
+	Name      uint64             `json:"name"`
+	Partition record.PartitionID `json:"partition"`
+	First     record.Offset      `json:"first"`
+	// Content is set if only a download shows the damage.
+	Content bool `json:"content,omitempty"`
 }
 
-// noteTier records the number of live objects that cannot be read.
-func (f *findings) noteTier(unreadable int, damaged map[uint64]bool) {
+// badCut is a cut that could not be restored.
+type badCut struct {
+	Sequence uint64    `json:"sequence"`
+	Time     time.Time `json:"time"`
+	Problem  string    `json:"problem"`
+	// Newest is set if the newest cut had the problem too, so that later cuts may inherit it.
+	Newest bool `json:"newest,omitempty"`
+}
+
+// KeepFindings lets the findings of verifications outlast a restart. saved holds the bytes that were
+// last passed to save, or nothing. If they cannot be decoded, the findings start empty. It must be
+// called before the node serves.
+func (x *Operations) KeepFindings(saved []byte, save func([]byte) error) error {
+	f := &x.findings
+	f.save = save
+	if len(saved) == 0 {
+		return nil
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.tier, f.damaged = "", damaged
-	if unreadable > 0 {
-		f.tier = fmt.Sprintf("a verification has found missing or damaged objects (%d): 'polylog tier verify --read' lists them, and ends this warning once it passes", unreadable)
+	return json.Unmarshal(saved, &f.current)
+}
+
+func (f *findings) get() savedFindings {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.current
+}
+
+// change replaces the findings, and saves them if they differ.
+func (f *findings) change(edit func(*savedFindings)) error {
+	f.saving.Lock()
+	defer f.saving.Unlock()
+	before := f.get()
+	after := before
+	edit(&after)
+	f.mu.Lock()
+	f.current = after
+	f.mu.Unlock()
+	if f.save == nil || slices.Equal(before.Objects, after.Objects) && slices.Equal(before.Cuts, after.Cuts) {
+		return nil
+	}
+	data, err := json.Marshal(after)
+	if err != nil {
+		return err
+	}
+	return f.save(data)
+}
+
+// noteFindings changes the node's findings. A verification succeeds even if the disk is full.
+func (o *Operator) noteFindings(edit func(*savedFindings)) {
+	if err := o.node.Operations().findings.change(edit); err != nil {
+		o.node.Logger().Warn("the result of a verification cannot be saved, so a restart will forget it", "error", err)
 	}
 }
 
-// noteBackup records a report, unless a later cut is known to be incomplete.
-func (f *findings) noteBackup(r *apitypes.BackupReport) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	switch {
-	case r.Cut.Sequence < f.cut:
-	case r.OK:
-		f.backup, f.cut = "", 0
-	default:
-		f.cut = r.Cut.Sequence
-		f.backup = fmt.Sprintf("a verification has found that cut %d is incomplete (%s): run 'polylog backup now' and then 'polylog backup verify', which ends this warning once it passes",
-			f.cut, r.Problems[0])
+// wrongContent returns the names of the objects whose content was wrong at the last download.
+func (s *savedFindings) wrongContent() map[uint64]bool {
+	names := map[uint64]bool{}
+	for _, o := range s.Objects {
+		if o.Content {
+			names[o.Name] = true
+		}
 	}
+	return names
+}
+
+// tierWarning returns "" once the records of all bad objects have been deleted.
+func (s *savedFindings) tierWarning(b *broker.Broker) string {
+	live := 0
+	for _, o := range s.Objects {
+		if b.HasTieredObject(o.Partition, o.First, o.Name) {
+			live++
+		}
+	}
+	if live == 0 {
+		return ""
+	}
+	return fmt.Sprintf("a verification has found missing or damaged objects (%d): 'polylog tier verify --read' lists them, and ends this warning once it passes", live)
+}
+
+// noteCut records a report. A cut that passes ends its own finding, and those that earlier cuts
+// might have passed on to it. oldest is the time of the oldest kept cut.
+func (s *savedFindings) noteCut(r *apitypes.BackupReport, oldest time.Time) {
+	s.Cuts = slices.DeleteFunc(slices.Clone(s.Cuts), func(c badCut) bool {
+		replaced := c.Newest && c.Sequence < r.Cut.Sequence && (r.OK || r.Newest)
+		return replaced || c.Sequence == r.Cut.Sequence || c.expired(oldest)
+	})
+	if !r.OK {
+		s.Cuts = append(s.Cuts, badCut{r.Cut.Sequence, r.Cut.Time, r.Problems[0], r.Newest})
+	}
+}
+
+func (c *badCut) expired(oldest time.Time) bool { return !c.Newest && c.Time.Before(oldest) }
+
+// backupWarnings returns a warning for each of the latest bad cuts that still matter.
+func (s *savedFindings) backupWarnings(oldest time.Time) (all []string) {
+	older := 0
+	for _, c := range slices.Backward(s.Cuts) {
+		switch {
+		case c.Newest:
+			all = append(all, fmt.Sprintf("a verification has found that cut %d is incomplete (%s), and later cuts may be too: "+
+				"run 'polylog backup now' and then 'polylog backup verify', which ends this warning once it passes", c.Sequence, c.Problem))
+		case !c.expired(oldest) && older < maxFindings:
+			older++
+			all = append(all, fmt.Sprintf("the older cut %d cannot be restored (%s): this warning ends when that cut expires, or when 'polylog backup verify --at %s' passes",
+				c.Sequence, c.Problem, c.Time.Format(apitypes.CutTimeLayout)))
+		}
+	}
+	return all
 }

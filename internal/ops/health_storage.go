@@ -1,11 +1,13 @@
 package ops
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -30,7 +32,9 @@ func (f *tierFacts) warnings() []string {
 	if f.Err != nil {
 		all = append(all, fmt.Sprintf("this node has been unable to use the bucket for %s, and %s: %v", f.FailingFor.Round(time.Second), f.diskForecast(), f.Err))
 	}
-	if age := f.now.Sub(f.reads.LastErrorAt); f.reads.LastError != nil && age < failedReadTime {
+	if status, message := summarize(f.stalled, ""); status != ok {
+		all = append(all, message)
+	} else if age := f.now.Sub(f.reads.LastErrorAt); f.reads.LastError != nil && age < failedReadTime {
 		all = append(all, fmt.Sprintf("a read failed %s ago: %v", age.Round(time.Second), f.reads.LastError))
 	}
 	switch {
@@ -88,9 +92,8 @@ func checkBackup(b *apitypes.Backup) (status, message string) {
 }
 
 // backupWarnings judges by the age of the oldest change that is in no cut. The age of the newest
-// cut says nothing, because an idle cluster creates none. lacksKey means that the backup has
-// stopped rather than write unencrypted.
-func backupWarnings(b *apitypes.Backup, lacksKey bool) []string {
+// cut says nothing, because an idle cluster creates none.
+func backupWarnings(b *apitypes.Backup, s *backup.Status) []string {
 	all := []string{}
 	if !b.Enabled {
 		if b.Error != "" {
@@ -110,7 +113,11 @@ func backupWarnings(b *apitypes.Backup, lacksKey bool) []string {
 	if b.Error != "" {
 		all = append(all, "the backup fails while "+b.Error)
 	}
-	if !b.Encrypted && !lacksKey {
+	switch {
+	case errors.Is(s.Err, backup.ErrKey): // the failure says it
+	case s.KeyErr != nil:
+		all = append(all, "the backup stops whenever this node leads it: "+s.KeyErr.Error())
+	case !b.Encrypted:
 		all = append(all, "password hashes and the cluster's keys are not encrypted in the bucket: set backup.key-file")
 	}
 	return all

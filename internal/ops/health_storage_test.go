@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
 
 func TestTierCheck(t *testing.T) {
@@ -34,6 +35,7 @@ func TestTierCheck(t *testing.T) {
 		{outage(1), warning, "more than a week"},
 		{func(f *tierFacts) { f.Err, f.disk.Free = denied, 1 }, warning, "its disk is full"},
 		{failedRead(time.Minute), warning, "a read failed 1m0s ago: denied"},
+		{func(f *tierFacts) { f.stalled = []finding{{text: "q is stalled"}} }, warning, "q is stalled"},
 		{failedRead(time.Hour), ok, "s3://a"},
 		{func(f *tierFacts) { f.URL, f.NextURL, f.ChangeErr = "", "s3://b", denied }, warning, "s3://b is not in effect yet: denied"},
 		{func(f *tierFacts) { f.NextURL, f.Confirmed = "s3://b", []record.NodeID{1, 3} }, warning, "so far: [1 3]"},
@@ -61,10 +63,11 @@ func TestBackupCheck(t *testing.T) {
 		{func(s *backup.Status) { s.Cuts = 0 }, warning, "the first cut"},
 		{func(s *backup.Status) { s.Behind, s.Overdue = 6*time.Minute, true }, warning, "the last 6m0s are in no cut"},
 		{func(s *backup.Status) { s.Err = errors.Join(errors.New("a"), errors.New("b")) }, warning, "fails while a; b"},
-		{func(s *backup.Status) { s.Encrypted = false }, warning, "backup.key-file"},
+		{func(s *backup.Status) { s.Key = 0 }, warning, "backup.key-file"},
+		{func(s *backup.Status) { s.KeyErr = backup.ErrKey }, warning, "stops whenever this node leads it"},
 		{func(s *backup.Status) { s.Paused = true }, warning, "polylog backup resume"},
 	} {
-		s := backup.Status{Enabled: true, Encrypted: true, Cuts: 1, Newest: time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC)}
+		s := backup.Status{Enabled: true, Key: 1, Cuts: 1, Newest: time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC)}
 		c.change(&s)
 		if status, message := checkBackup(new(describeBackup(&s))); status != c.status || !strings.Contains(message, c.text) {
 			t.Errorf("got %s: %s; want %s: %s", status, message, c.status, c.text)
@@ -110,18 +113,29 @@ func (n nodeInState) State() State { return n.state }
 func TestWatchedWork(t *testing.T) {
 	var progress transfer
 	progress.set(1, 2)
+	look := func() (apitypes.Progress, error) { return progress.look(nil, 0) }
 	endless := func(ctx context.Context) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	if err := runWatched(t.Context(), nodeInState{state: Stopping}, nil, progress.look, endless); !errors.Is(err, broker.ErrClosed) {
+	if err := runWatched(t.Context(), nodeInState{state: Stopping}, nil, look, endless); !errors.Is(err, broker.ErrClosed) {
 		t.Errorf("on a node that stops, the work ends with %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var got apitypes.Progress
-	err := runWatched(ctx, nodeInState{state: Serving}, func(p apitypes.Progress) { got = p; cancel() }, progress.look, endless)
+	err := runWatched(ctx, nodeInState{state: Serving}, func(p apitypes.Progress) { got = p; cancel() }, look, endless)
 	if !errors.Is(err, context.Canceled) || got != (apitypes.Progress{Bytes: 1, TotalBytes: 2}) {
 		t.Errorf("the work has reported %+v, and ends with %v", got, err)
+	}
+}
+
+func TestWaitingForASilentBucket(t *testing.T) {
+	var progress transfer
+	if p, err := progress.look(bucket.ErrSilent, silenceTime-1); err != nil || p.Problem != bucket.ErrSilent.Error() {
+		t.Errorf("at first: %+v, %v", p, err)
+	}
+	if _, err := progress.look(bucket.ErrSilent, silenceTime); !errors.Is(err, bucket.ErrSilent) {
+		t.Errorf("in the end: %v", err)
 	}
 }

@@ -10,8 +10,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-// progressInterval is the time between two reports of progress.
-const progressInterval = time.Second
+const (
+	// progressInterval is the time between two reports of progress.
+	progressInterval = time.Second
+	// silenceTime is how long an operator's request waits for a bucket that does not answer.
+	silenceTime = 30 * time.Second
+)
 
 // Reporter receives the progress of a long method of Operator, once a second. It is called on
 // another goroutine, but never concurrently and never after the method has returned. It may be nil.
@@ -50,6 +54,16 @@ func runWatched(ctx context.Context, n Node, report Reporter, look func() (apity
 	return err
 }
 
+// askBucket is runWatched for work that only reads or writes the bucket. While the bucket does not
+// answer, the progress says so, and after silenceTime the work fails.
+func (o *Operator) askBucket(ctx context.Context, report Reporter, progress *transfer, work func(context.Context) error) error {
+	began := time.Now()
+	return runWatched(ctx, o.node, report, func() (apitypes.Progress, error) {
+		s := o.broker.Tiers.Status()
+		return progress.look(s.Silence, min(s.FailingFor, time.Since(began)))
+	}, work)
+}
+
 // transfer is the progress of a download. It is safe for concurrent use.
 type transfer struct{ done, total atomic.Int64 }
 
@@ -58,6 +72,14 @@ func (t *transfer) set(done, total int64) {
 	t.done.Store(done)
 }
 
-func (t *transfer) look() (apitypes.Progress, error) {
-	return apitypes.Progress{Bytes: t.done.Load(), TotalBytes: t.total.Load()}, nil
+// look returns the progress, given the bucket's silence or nil, and how long the work has waited.
+func (t *transfer) look(silence error, waited time.Duration) (apitypes.Progress, error) {
+	p := apitypes.Progress{Bytes: t.done.Load(), TotalBytes: t.total.Load()}
+	if silence == nil {
+		return p, nil
+	}
+	if p.Problem = silence.Error(); waited >= silenceTime {
+		return p, silence
+	}
+	return p, nil
 }

@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -63,6 +64,9 @@ func (o *Operator) summarizeQueue(q *queues.Queue) apitypes.Queue {
 		Published: s.Published, Delivered: s.Delivered, Redelivered: s.Redelivered, Settled: s.Settled,
 		PublishRate: rates.Published, SettleRate: rates.Settled,
 		FirstOffset: int64(p.LogStartOffset()), NextOffset: int64(p.HighWatermark()),
+	}
+	if f := p.FailedRead(); f != nil {
+		out.Stalled = fmt.Sprintf("at offset %d: %v", f.Offset, f.Err)
 	}
 	d := q.Definition()
 	if out.Topic = d == nil; !out.Topic {

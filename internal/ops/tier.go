@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -40,7 +41,11 @@ func DescribeTier(n Node) apitypes.Tier {
 	if !backup.Paused { // a drill reads the original's objects on purpose
 		facts.disowned = backup.Disowned
 	}
-	facts.finding, _ = n.Operations().findings.warnings()
+	found := n.Operations().findings.get()
+	facts.finding = found.tierWarning(b)
+	for _, f := range b.FailedReads() {
+		facts.stalled = append(facts.stalled, finding{text: fmt.Sprintf("readers of %s, are stalled at offset %d: %v", f.Partition.Describe(), f.Offset, f.Err)})
+	}
 	if cold := b.Cold(); cold != nil {
 		facts.reads = cold.Status()
 	}
@@ -59,6 +64,8 @@ type tierFacts struct {
 	// disowned lists the timelines that another cluster owns. finding is from a verification.
 	disowned []uint64
 	finding  string
+	// stalled has an element for each partition whose readers cannot continue.
+	stalled []finding
 }
 
 func (f *tierFacts) describe() apitypes.Tier {
@@ -108,7 +115,7 @@ func (o *Operator) VerifyTier(ctx context.Context, asked apitypes.VerifyTier, re
 		return result, err
 	}
 	var progress transfer
-	err = runWatched(ctx, o.node, report, progress.look, func(ctx context.Context) (err error) {
+	err = o.askBucket(ctx, report, &progress, func(ctx context.Context) (err error) {
 		var damaged map[uint64]bool
 		if asked.Read {
 			if damaged, err = o.findDamagedObjects(ctx, &progress); err != nil {
@@ -121,12 +128,16 @@ func (o *Operator) VerifyTier(ctx context.Context, asked apitypes.VerifyTier, re
 			return err
 		}
 		result = o.describeListing(listing, damaged)
-		findings := &o.node.Operations().findings
-		if !asked.Read { // a listing cannot tell whether the content has been repaired
-			damaged = findings.damagedObjects()
-		}
-		missing, wrong := unreadableObjects(listing, damaged)
-		findings.noteTier(len(missing)+len(wrong), damaged)
+		o.noteFindings(func(s *savedFindings) {
+			if !asked.Read { // a listing cannot tell whether the content has been repaired
+				damaged = s.wrongContent()
+			}
+			missing, wrong := unreadableObjects(listing, damaged)
+			s.Objects = nil
+			for _, x := range slices.Concat(missing, wrong) {
+				s.Objects = append(s.Objects, badObject{x.Name, x.Partition, x.First, damaged[x.Name]})
+			}
+		})
 		return nil
 	})
 	return result, err
@@ -205,6 +216,7 @@ func (o *Operator) describeObjects(objects []tier.Object) []apitypes.TieredObjec
 		list = append(list, apitypes.TieredObject{
 			StoredObject: apitypes.StoredObject{Key: object.Key(), Bytes: int64(object.Size)},
 			Of:           o.broker.DescribePartition(object.Partition), First: int64(object.First), Last: int64(object.Last),
+			Remedy: o.broker.HowToDelete(object.Partition, object.Last+1),
 		})
 	}
 	return list
@@ -225,6 +237,10 @@ func (o *Operator) TakeOver(ctx context.Context, asked apitypes.TakeOver) (apity
 			return apitypes.TakenOver{}, Errorf(Invalid, "%q is not a timeline, which has 16 hexadecimal digits", asked.Timeline)
 		}
 	}
-	taken, err := o.node.Backup().TakeOver(ctx, only)
+	var taken []uint64
+	err := o.askBucket(ctx, nil, new(transfer), func(ctx context.Context) (err error) {
+		taken, err = o.node.Backup().TakeOver(ctx, only)
+		return err
+	})
 	return apitypes.TakenOver{Timelines: timelineNames(taken)}, err
 }

@@ -46,6 +46,16 @@ func parseEntry(data []byte) (now record.LogTime, hold bool, body []byte, err er
 	return now, data[1]&flagHold != 0, data[entryHeaderSize:], nil
 }
 
+// EntryBody returns the part of a logged entry that the state machine applies, or nil for one of
+// Raft's own entries.
+func EntryBody(e *store.Entry) ([]byte, error) {
+	if raftpb.EntryType(e.Kind) != raftpb.EntryNormal || len(e.Data) == 0 {
+		return nil, nil
+	}
+	_, _, body, err := parseEntry(e.Data)
+	return body, err
+}
+
 // cutMeta is a group's checkpoint metadata, apart from its index and pages. The store keeps it
 // as the group's opaque Conf. It is encoded as an entry header (the log time of the last entry,
 // and whether expiry was suspended), the member id if it differs from the node id, the history

@@ -111,7 +111,12 @@ func (s *Server) keepVaultKey(key []byte) error {
 
 // writeVaultKey durably writes the key into the data folder.
 func writeVaultKey(fs vfs.FS, dir string, key []byte) error {
-	path := fs.PathJoin(dir, vaultFile)
+	return replaceFile(fs, dir, vaultFile, []byte(hex.EncodeToString(key)+"\n"))
+}
+
+// replaceFile durably and atomically writes a file that only its owner may read.
+func replaceFile(fs vfs.FS, dir, name string, data []byte) error {
+	path := fs.PathJoin(dir, name)
 	f, err := fs.Create(path+".new", vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
@@ -120,7 +125,7 @@ func writeVaultKey(fs vfs.FS, dir string, key []byte) error {
 		err = own.Chmod(0o600)
 	}
 	if err == nil {
-		_, err = f.Write([]byte(hex.EncodeToString(key) + "\n"))
+		_, err = f.Write(data)
 	}
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err

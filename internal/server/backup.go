@@ -1,7 +1,10 @@
 package server
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"os"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
@@ -11,6 +14,9 @@ import (
 
 // backupService names the backup's messages among the calls between nodes.
 const backupService = "backup"
+
+// findingsFile holds the problems that verifications have found, in the data folder.
+const findingsFile = "findings.json"
 
 // readBackupKey reads backup.key-file. It returns nil if the setting is empty.
 func (s *Server) readBackupKey() ([]byte, error) {
@@ -39,6 +45,7 @@ func (s *Server) openBackup(b *broker.Broker, open func(url string) (bucket.Buck
 	if err != nil {
 		return err
 	}
+	s.keepFindings()
 	s.calls.Handle(backupService, func(message []byte) []byte {
 		if err := s.backup.Received(message); err != nil {
 			s.log.Warn("a message from another node is ignored", "error", err)
@@ -46,6 +53,24 @@ func (s *Server) openBackup(b *broker.Broker, open func(url string) (bucket.Buck
 		return nil
 	})
 	return nil
+}
+
+// keepFindings loads the findings of earlier verifications. They are only warnings, so a file that
+// cannot be read does not stop the node.
+func (s *Server) keepFindings() {
+	fs, dir := s.opts.FS, s.opts.Config.Data.Dir
+	var saved []byte
+	f, err := fs.Open(fs.PathJoin(dir, findingsFile))
+	if err == nil {
+		saved, err = io.ReadAll(f)
+		err = errors.Join(err, f.Close())
+	} else if errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	save := func(data []byte) error { return replaceFile(fs, dir, findingsFile, data) }
+	if err = errors.Join(err, s.operations.KeepFindings(saved, save)); err != nil {
+		s.log.Warn("the results of earlier verifications cannot be read: run 'polylog tier verify' and 'polylog backup verify'", "file", findingsFile, "error", err)
+	}
 }
 
 // Backup returns the node's backup. Like Broker, it returns nil until the data folder is open.

@@ -106,12 +106,23 @@ func NewCold(o ColdOptions) *Cold {
 func (c *Cold) Close() {
 	c.mu.Lock()
 	c.closed = true
+	c.mu.Unlock()
+	c.Interrupt(ErrClosed)
+	c.running.Wait()
+}
+
+// Interrupt cancels the pending loads, whose readers get ErrBucket with the given cause. It does
+// not wait for them.
+func (c *Cold) Interrupt(cause error) {
+	c.mu.Lock()
 	pending := slices.Concat(c.needed, c.speculative, c.active)
+	for _, l := range pending {
+		l.interrupted = cause
+	}
 	c.mu.Unlock()
 	for _, l := range pending {
 		l.abort()
 	}
-	c.running.Wait()
 }
 
 // LimitCache lets the block cache grow by at most the given number of bytes, and never beyond

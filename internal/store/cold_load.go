@@ -29,6 +29,8 @@ type load struct {
 	cancel            context.CancelFunc
 	callbacks         []func()
 	finished          bool
+	// interrupted is the cause that was given to Cold.Interrupt, or nil.
+	interrupted error
 
 	// The results are valid once done is closed. An element of blocks is nil if it is damaged.
 	done   chan struct{}
@@ -145,7 +147,7 @@ func (l *load) dequeue() bool {
 	return removeLoad(&l.cold.needed, l) || removeLoad(&l.cold.speculative, l)
 }
 
-// abort ends a load that has timed out, or whose Cold is closing.
+// abort ends a load that has timed out or is interrupted.
 func (l *load) abort() {
 	l.cold.mu.Lock()
 	queued, cancel := l.dequeue(), l.cancel
@@ -224,7 +226,7 @@ func (l *load) finish(bytes int, err error) {
 	c.mu.Lock()
 	l.timer.Stop()
 	removeLoad(&c.active, l)
-	l.err, l.finished = c.explain(&l.object, err), true
+	l.err, l.finished = c.explain(l, err), true
 	callbacks, report := l.callbacks, false
 	l.callbacks = nil
 	switch {
@@ -245,7 +247,7 @@ func (l *load) finish(bytes int, err error) {
 	close(l.done)
 	c.mu.Unlock()
 	if report {
-		c.o.Logger.Error("tiered records cannot be read", "partition", l.object.Partition, "error", l.err)
+		c.o.Logger.Error("tiered records cannot be read", "object", l.object.Key, "error", l.err)
 	}
 	for _, fn := range callbacks {
 		fn()
@@ -260,14 +262,16 @@ func (l *load) forget() {
 }
 
 // explain turns the failure of a load into the error for its readers. c.mu is held.
-func (c *Cold) explain(o *Object, err error) error {
+func (c *Cold) explain(l *load, err error) error {
 	switch {
 	case err == nil, errors.Is(err, ErrDamaged):
 		return err
 	case c.closed:
 		return ErrClosed
+	case l.interrupted != nil:
+		err = l.interrupted
 	case errors.Is(err, context.Canceled): // not wrapped, because the reader has canceled nothing
-		return fmt.Errorf("%w: the object %s did not arrive within %v", ErrBucket, o.Key, loadTimeout)
+		return fmt.Errorf("%w: the object %s did not arrive within %v", ErrBucket, l.object.Key, loadTimeout)
 	}
 	return fmt.Errorf("%w: %w", ErrBucket, err)
 }

@@ -40,6 +40,8 @@ type Tiered struct {
 	Partition  record.PartitionID
 	LocalStart record.Offset
 	Objects    Objects
+	// Owner becomes the Owner of the objects.
+	Owner Owner
 	// NoWait is Result.NoWait for the searches: they return ErrCold instead of waiting.
 	NoWait bool
 }
@@ -50,7 +52,7 @@ func (t *Tiered) each(from, limit record.Offset, visit func(i int, o Object) (bo
 	n := t.Objects.Len()
 	for i := sort.Search(n, func(i int) bool { return t.Objects.At(i).Last >= from }); from < min(limit, t.LocalStart); i++ {
 		if i == n || t.Cold == nil || t.Objects.At(i).First > from {
-			return fmt.Errorf("%w: this node does not know the object with offset %d of partition %d yet", ErrBucket, from, t.Partition)
+			return fmt.Errorf("%w: this node does not know the object with offset %d yet", ErrBucket, from)
 		}
 		o := t.Objects.At(i)
 		if more, err := visit(i, o); err != nil || !more {
@@ -71,7 +73,7 @@ type openObject struct {
 
 func (t *Tiered) object(i int) Object {
 	o := t.Objects.At(i)
-	o.Key = t.Objects.Key(i)
+	o.Key, o.Owner = t.Objects.Key(i), t.Owner
 	return o
 }
 

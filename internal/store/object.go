@@ -43,14 +43,26 @@ type Object struct {
 	Size   uint32 // in bytes
 	// HasMarkers is set if the object holds a transaction marker.
 	HasMarkers bool
+	// Owner describes the partition in errors. It may be nil.
+	Owner Owner
+}
+
+// Owner describes a partition in the terms that its users know.
+type Owner interface {
+	// Describe names the topic or queue, and the partition's number.
+	Describe() string
+	// HowToDelete tells the operator how to delete the records below an offset.
+	HowToDelete(below record.Offset) string
 }
 
 // damaged returns the error for an object that is wrong at a position.
 func (o *Object) damaged(pos int64, format string, args ...any) error {
-	return &DamageError{
-		Path: "the object " + o.Key, Offset: pos, Reason: fmt.Sprintf(format, args...),
-		Hint: fmt.Sprintf("restore the object in the bucket, or delete the records of partition %d below offset %d", o.Partition, o.Last+1),
+	e := &DamageError{Path: "the object " + o.Key, Offset: pos, Reason: fmt.Sprintf(format, args...), Hint: "put back an earlier version"}
+	if o.Owner != nil {
+		e.Path += " (" + o.Owner.Describe() + ")"
+		e.Hint += ", or " + o.Owner.HowToDelete(o.Last+1)
 	}
+	return e
 }
 
 // objectTable is the decoded table of an object. It is immutable.
@@ -155,8 +167,7 @@ func (o *Object) readTable(read func(pos int64) ([]byte, error)) (*objectTable, 
 		return nil, err
 	}
 	if f.partition != o.Partition || f.first != o.First || f.last != o.Last {
-		return nil, o.damaged(int64(o.Size)-objectFooterBytes, "it holds offsets %d to %d of partition %d, and should hold offsets %d to %d",
-			f.first, f.last, f.partition, o.First, o.Last)
+		return nil, o.damaged(int64(o.Size)-objectFooterBytes, "it has the content of another object, with offsets %d to %d", f.first, f.last)
 	}
 	if f.tablePos < pos {
 		pos = f.tablePos

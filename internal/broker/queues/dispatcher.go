@@ -33,6 +33,7 @@ type dispatcher struct {
 	readAhead  readAhead       // reads ahead for one of the buffers in d.reads
 	redelivery readBuffer      // for records that were requeued
 	deadRead   readBuffer      // for dead letters
+	failures   readFailures
 	// transferring is set during a dead-letter transfer. deadRouter routes the
 	// dead letters; deadWaiters wait for their arrival.
 	transferring bool
@@ -103,6 +104,9 @@ type request struct {
 	timeout    clock.Timer   // nil if it has none
 	// cancelled is set once the caller no longer wants the answer.
 	cancelled bool
+	// patience is nil until a Receive waits for the bucket. It sets impatient; see loadPatience.
+	patience  clock.Timer
+	impatient bool
 }
 
 // fail answers the request with an error.
@@ -212,6 +216,7 @@ func (d *dispatcher) work() {
 	if d.closed {
 		return
 	}
+	d.failures.blocked = false
 	if d.q.failover != nil {
 		d.q.report(d) // outcomes of timed leases need not wait: those leases are in the log
 		return
@@ -227,6 +232,7 @@ func (d *dispatcher) work() {
 	d.notifyWaiters()
 	d.q.keepBuffers(d)
 	d.publishCounts()
+	d.announceFailedRead()
 	d.q.report(d)
 	d.watchConsumers()
 	if more && !d.posted {

@@ -320,6 +320,8 @@ func (f *forwarder) handleLeaderMessage(typ msgType, number uint64, r *codec.Rea
 		f.revoke(readLeases(r))
 	case respCounts:
 		f.q.readCounts(r)
+	case respRead:
+		f.q.noteLeadersRead(r)
 	case respClock:
 		f.echoed = time.Duration(r.Varint(0, 1<<62))
 	case respTimeout:

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // msgType is the type of a message between the queues of two nodes. Every message
@@ -56,6 +57,7 @@ const (
 	respReattach // a message may have been lost: reattach
 	respRevoked  // leases that the sessions have lost
 	respCounts   // the counts of some queues
+	respRead     // a read of a queue's tiered records has failed, or works again
 )
 
 // newMessage returns a message's header.
@@ -79,6 +81,21 @@ var wireErrors = [...]error{
 	ErrLeaseLost, ErrTooLong, shard.ErrStorage, errStalled,
 }
 
+// These errors keep their identity and their text. An older version takes them for ErrStorage.
+const (
+	wireBucket  = 253
+	wireDamaged = 254
+)
+
+// remoteError is an error of the leader.
+type remoteError struct {
+	kind error
+	text string
+}
+
+func (e *remoteError) Error() string { return e.text }
+func (e *remoteError) Unwrap() error { return e.kind }
+
 func appendError(dst []byte, err error) []byte {
 	if err == nil {
 		return append(dst, 0)
@@ -88,7 +105,13 @@ func appendError(dst []byte, err error) []byte {
 			return codec.AppendBytes(append(dst, byte(i+1)), "")
 		}
 	}
-	return codec.AppendBytes(append(dst, 255), err.Error())
+	n := byte(255)
+	if errors.Is(err, store.ErrBucket) {
+		n = wireBucket
+	} else if errors.Is(err, store.ErrDamaged) {
+		n = wireDamaged
+	}
+	return codec.AppendBytes(append(dst, n), err.Error())
 }
 
 func readError(r *codec.Reader) error {
@@ -97,8 +120,13 @@ func readError(r *codec.Reader) error {
 		return nil
 	}
 	text := r.String(math.MaxUint16)
-	if int(n) <= len(wireErrors) {
+	switch {
+	case int(n) <= len(wireErrors):
 		return wireErrors[n-1]
+	case n == wireBucket:
+		return &remoteError{store.ErrBucket, text}
+	case n == wireDamaged:
+		return &remoteError{store.ErrDamaged, text}
 	}
 	return fmt.Errorf("%w: on another node: %s", shard.ErrStorage, text)
 }

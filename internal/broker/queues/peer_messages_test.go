@@ -2,11 +2,13 @@ package queues
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 func TestDeliveriesRoundTrip(t *testing.T) {
@@ -78,4 +80,14 @@ func FuzzPeerMessage(f *testing.F) {
 			read(&r)
 		}
 	})
+}
+
+func TestReadErrorsKeepTheirCause(t *testing.T) {
+	for _, kind := range []error{store.ErrBucket, store.ErrDamaged} {
+		sent := fmt.Errorf("%w: the cause", kind)
+		r := codec.NewReader(appendError(nil, sent))
+		if got := readError(&r); !errors.Is(got, kind) || got.Error() != sent.Error() {
+			t.Errorf("%v arrives as %v", sent, got)
+		}
+	}
 }

@@ -332,6 +332,9 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 	case reqReserve:
 		p.reserve(q, number, r)
 	case reqStats:
+		if f := q.part.FailedRead(); f != nil {
+			p.send(respRead, 0, encodeRead(q.part, f.Offset, f.Err))
+		}
 		// The other node may have applied entries that this node has not applied yet, so catch
 		// up first.
 		q.owner.shard.CatchUp(func() {

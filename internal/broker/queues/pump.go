@@ -30,6 +30,7 @@ func (d *dispatcher) pump() (more bool) {
 		}
 		f, ok := d.find(w)
 		if !ok {
+			d.blockedAt(w)
 			return false
 		}
 		if f == nil {

@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"sort"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -114,6 +112,10 @@ func (d *dispatcher) find(w lease.Want) (f *bufferedRecord, ok bool) {
 	r := d.bufferFor(w)
 	f, known := r.seek(w.From)
 	if !known {
+		if d.recentFailure(w.From) != nil {
+			d.retryPending(rereadDelay)
+			return nil, false
+		}
 		switch err := d.read(r, w); {
 		case errors.Is(err, errReadPending):
 			return nil, false
@@ -175,20 +177,6 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 	}
 	return err
 }
-
-// readFailed logs a read error that stalls the queue, and schedules another attempt.
-func (d *dispatcher) readFailed(o record.Offset, err error) {
-	if errors.Is(err, replica.ErrStopped) {
-		return
-	}
-	if !store.IsReported(err) {
-		d.q.log.Error("a queue cannot be read", "partition", d.part.ID(), "offset", o, "reason", err)
-	}
-	d.retryPending(rereadDelay)
-}
-
-// rereadDelay is the pause before a failed read is repeated.
-const rereadDelay = time.Second
 
 // parse splits a buffer's batches into records, skipping control records and aborted
 // transactions.

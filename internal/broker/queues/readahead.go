@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -124,8 +125,9 @@ func (d *dispatcher) onBackgroundRead(w lease.Want, r *readBuffer, ahead bool, e
 		r.release()
 		return
 	case err != nil && !ahead:
-		d.readFailed(w.From, err)
-		return
+		if d.readFailed(w.From, err); !shard.IsUnreadable(err) {
+			return // no request is answered, and only the timer may repeat the read
+		}
 	case err != nil: // reported when the dispatcher reaches that offset
 	case ahead:
 		d.readAhead.priority = w.Priority

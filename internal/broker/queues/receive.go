@@ -27,7 +27,8 @@ type ReceiveSpec struct {
 	Wait time.Duration
 	// Done is called once, on the shard's loop, with the records (none if none were available
 	// or the Receive was canceled) or an error: ErrUnknownQueue, ErrNotLeader, ErrClosed,
-	// ErrInvalidArgument. It owns the records' bytes, and must not block.
+	// ErrInvalidArgument, and ErrBucket or ErrDamaged if the next record cannot be read. It owns
+	// the records' bytes, and must not block.
 	Done func([]Delivery, error)
 }
 
@@ -67,14 +68,21 @@ func (d *dispatcher) receive(g *request) {
 	}
 }
 
-// endWait ends a Receive's wait with an empty result.
+// endWait ends a Receive's wait. The result is empty, unless a read holds up the queue.
 func (d *dispatcher) endWait(g *request) {
 	g.waits = false
 	if g.element != nil {
 		d.waiting.Remove(g.element)
 		g.element = nil
 		d.SetWaitingReceives(d.waiting.Len())
-		g.answer(nil, nil)
+		if !d.failures.blocked || g.cancelled {
+			g.answer(nil, nil)
+			return
+		}
+		d.requests = append(d.requests, g)
+	}
+	if d.failures.blocked {
+		d.workNow()
 	}
 }
 
@@ -82,6 +90,9 @@ func (d *dispatcher) endWait(g *request) {
 func (g *request) answer(got []Delivery, err error) {
 	if g.timeout != nil {
 		g.timeout.Stop()
+	}
+	if g.patience != nil {
+		g.patience.Stop()
 	}
 	g.receive.Done(got, err)
 }

@@ -32,7 +32,7 @@ func (r logReader) read(dst *Result, from, limit record.Offset, maxBytes int, mi
 	if err == nil {
 		return nil
 	}
-	return r.retry(err, func(t *store.Tiered, start record.Offset) error {
+	return r.retry(from, err, func(t *store.Tiered, start record.Offset) error {
 		switch {
 		case from < start || fault.On(fault.ColdIsOutOfRange):
 			return store.ErrOffsetOutOfRange
@@ -44,13 +44,14 @@ func (r logReader) read(dst *Result, from, limit record.Offset, maxBytes int, mi
 }
 
 // retry returns err, unless it is store.ErrNotLocal. It then calls attempt, and calls it again if
-// more records are evicted meanwhile. start is the lowest offset that the reader may see.
-func (r logReader) retry(err error, attempt func(t *store.Tiered, start record.Offset) error) error {
+// more records are evicted meanwhile. The read begins at the offset from, and start is the lowest
+// offset that the reader may see.
+func (r logReader) retry(from record.Offset, err error, attempt func(t *store.Tiered, start record.Offset) error) error {
 	p, n := r.part, r.part.shard.node
 	for errors.Is(err, store.ErrNotLocal) {
 		// The order matters: an object is listed before its records are evicted, and until the log
 		// start offset has passed it.
-		t := &store.Tiered{Cold: n.Cold, Local: n.Store, Partition: p.id, LocalStart: n.Store.LocalStart(p.id), NoWait: r.noWait}
+		t := &store.Tiered{Cold: n.Cold, Local: n.Store, Partition: p.id, Owner: p, LocalStart: n.Store.LocalStart(p.id), NoWait: r.noWait}
 		objects := p.Tiered()
 		start := p.LogStartOffset()
 		if v := r.view; v != nil {
@@ -60,6 +61,7 @@ func (r logReader) retry(err error, attempt func(t *store.Tiered, start record.O
 		if err = attempt(t, start); err != nil && p.Deleted() {
 			return store.ErrNoPartition
 		}
+		p.NoteRead(max(from, start), err)
 	}
 	return err
 }
@@ -67,7 +69,7 @@ func (r logReader) retry(err error, attempt func(t *store.Tiered, start record.O
 // findTime is Store.FindTime for local and tiered records alike.
 func (r logReader) findTime(from, limit record.Offset, ts int64) (store.Found, bool, error) {
 	f, ok, err := r.part.shard.node.Store.FindTime(r.part.id, from, limit, ts)
-	err = r.retry(err, func(t *store.Tiered, start record.Offset) (err error) {
+	err = r.retry(from, err, func(t *store.Tiered, start record.Offset) (err error) {
 		f, ok, err = t.FindTime(max(from, start), limit, ts)
 		return err
 	})
@@ -77,7 +79,7 @@ func (r logReader) findTime(from, limit record.Offset, ts int64) (store.Found, b
 // findMaxTime is Store.FindMaxTime for local and tiered records alike.
 func (r logReader) findMaxTime(from, limit record.Offset) (store.Found, bool, error) {
 	f, ok, err := r.part.shard.node.Store.FindMaxTime(r.part.id, from, limit)
-	err = r.retry(err, func(t *store.Tiered, start record.Offset) (err error) {
+	err = r.retry(from, err, func(t *store.Tiered, start record.Offset) (err error) {
 		f, ok, err = t.FindMaxTime(max(from, start), limit)
 		return err
 	})
@@ -91,7 +93,7 @@ func (r logReader) findID(from, limit record.Offset, id record.EntryID) (o recor
 	} else {
 		o, err = r.part.shard.node.Store.FindID(r.part.id, from, limit, id)
 	}
-	err = r.retry(err, func(t *store.Tiered, start record.Offset) (err error) {
+	err = r.retry(from, err, func(t *store.Tiered, start record.Offset) (err error) {
 		o, err = t.FindID(max(from, start), limit, id)
 		return err
 	})
@@ -101,7 +103,7 @@ func (r logReader) findID(from, limit record.Offset, id record.EntryID) (o recor
 // findMarkers is Store.FindMarkers for local and tiered records alike.
 func (r logReader) findMarkers(from, limit record.Offset) ([]record.Offset, error) {
 	offsets, err := r.part.shard.node.Store.FindMarkers(r.part.id, from, limit)
-	err = r.retry(err, func(t *store.Tiered, start record.Offset) (err error) {
+	err = r.retry(from, err, func(t *store.Tiered, start record.Offset) (err error) {
 		offsets, err = t.FindMarkers(max(from, start), limit)
 		return err
 	})

@@ -22,9 +22,7 @@ func (n *Node) Handle(id record.PartitionID, s *Shard) *Partition {
 
 // ShardOf returns the shard of a partition, nil if the partition has no handle.
 func (n *Node) ShardOf(id record.PartitionID) *Shard {
-	n.handles.Lock()
-	defer n.handles.Unlock()
-	if p := n.handles.byID[id]; p != nil {
+	if p := n.PartitionByID(id); p != nil {
 		return p.shard
 	}
 	return nil
@@ -32,13 +30,28 @@ func (n *Node) ShardOf(id record.PartitionID) *Shard {
 
 // Describe names a partition in a message to the operator.
 func (n *Node) Describe(id record.PartitionID) string {
+	if p := n.PartitionByID(id); p != nil {
+		return p.Describe()
+	}
+	return describeID(id)
+}
+
+// PartitionByID returns the handle of a partition, nil if it has none.
+func (n *Node) PartitionByID(id record.PartitionID) *Partition {
 	n.handles.Lock()
 	defer n.handles.Unlock()
-	if p := n.handles.byID[id]; p != nil {
-		if t := p.topic.Load(); t != nil {
-			return fmt.Sprintf("%s, partition %d, in vhost %s", t.Name, p.number, t.Tenant)
-		}
+	return n.handles.byID[id]
+}
+
+// Describe implements store.Owner.
+func (p *Partition) Describe() string {
+	if t := p.Topic(); t != nil {
+		return fmt.Sprintf("%s, partition %d, in vhost %s", t.Name, p.number, t.Tenant)
 	}
+	return describeID(p.id)
+}
+
+func describeID(id record.PartitionID) string {
 	if id.Hidden() {
 		return fmt.Sprintf("the partition with id %d, which holds the state or pending records of a job", id)
 	}
@@ -58,6 +71,7 @@ func (n *Node) Forget(id record.PartitionID) {
 	n.handles.Lock()
 	defer n.handles.Unlock()
 	delete(n.handles.byID, id)
+	n.failedReads.Delete(id)
 }
 
 // PublishSlots makes the catalog's slots readable from any goroutine.

@@ -84,6 +84,8 @@ type Node struct {
 	// Cold reads the records that only the bucket has. It must be set before the first read,
 	// and may stay nil on a node that never has a bucket.
 	Cold *store.Cold
+	// failedReads maps a partition's id to its latest *FailedRead.
+	failedReads sync.Map
 	// NeedsTombstones reports whether compaction must keep a topic's tombstones whatever their age.
 	// It is nil or set before a shard is opened, and is safe for concurrent use.
 	NeedsTombstones func(record.TopicID) bool

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/tier"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // This file connects a shard to its index of tiered objects (ADR 49). Package broker/tiers
@@ -136,4 +137,44 @@ func (s *Shard) publishObjects(p *Partition) {
 	} else {
 		p.tiered.Store(nil)
 	}
+}
+
+// AddedObjects collects the names of the tiered objects that a checkpoint has, or that the log
+// after it adds, without applying either. It is not safe for concurrent use.
+type AddedObjects map[uint64]bool
+
+// NotePage looks at a page of a shard's checkpoint.
+func (a AddedObjects) NotePage(key, value []byte) error {
+	if len(key) == 0 || PageKind(key[0]) != KindTier {
+		return nil
+	}
+	x := tier.NewIndex()
+	err := x.RestorePage(key[1:], value)
+	for _, p := range x.Partitions() {
+		for _, o := range x.Objects(p) {
+			a[o.Name] = true
+		}
+	}
+	return err
+}
+
+// NoteEntry looks at an entry of a shard's log.
+func (a AddedObjects) NoteEntry(e *store.Entry) error {
+	body, err := replica.EntryBody(e)
+	if len(body) == 0 {
+		return err
+	}
+	cmds, err := OpenBody(body)
+	for err == nil && cmds.More() {
+		var kind Kind
+		var payload []byte
+		if kind, payload, err = cmds.Next(); kind == KindTier {
+			var cmd tier.Command
+			cmd, err = tier.DecodeCommand(payload)
+			if add, ok := cmd.(*tier.Add); ok {
+				a[add.Object.Name] = true
+			}
+		}
+	}
+	return err
 }

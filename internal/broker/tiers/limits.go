@@ -32,6 +32,10 @@ const (
 
 	// checkInterval is the time between two reads of the marker while the bucket works.
 	checkInterval = time.Minute
+	// The marker is also read when calls have had no success for probeAfter. The bucket is silent if
+	// that read has no answer within probeTicks rounds.
+	probeAfter = 2 * time.Second
+	probeTicks = 3
 	// The pause after a failure doubles from firstRetryPause to lastRetryPause.
 	firstRetryPause = time.Second
 	lastRetryPause  = 30 * time.Second

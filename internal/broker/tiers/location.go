@@ -28,6 +28,8 @@ type locationState struct {
 	appendedBefore uint64
 	// lost is set from the bucket's answer that it lacks the marker until the marker is read again.
 	lost bool
+	// slowTicks counts the consecutive ticks at which no call had succeeded for probeAfter.
+	slowTicks int
 
 	// changing is set while a step of a change of the URL runs. changeErr is the last step's result.
 	changing  bool

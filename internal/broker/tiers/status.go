@@ -24,6 +24,8 @@ type Status struct {
 	Err               error
 	FailingFor        time.Duration
 	AppendedMeanwhile uint64
+	// Silence is bucket.ErrSilent while calls hang, and otherwise nil. It takes precedence as Err.
+	Silence error
 	// DeleteErr says why released objects could not be deleted in the last round.
 	DeleteErr error
 	Usage
@@ -65,6 +67,9 @@ func (t *Tiers) Status() Status {
 	if s.Err = l.err; s.Err != nil {
 		s.FailingFor = t.node.Clock.Mono() - l.failingSince
 		s.AppendedMeanwhile = t.store.Stats().Appended.Load() - l.appendedBefore
+	}
+	if waited, err := t.silence(); err != nil {
+		s.Err, s.Silence, s.FailingFor = err, err, max(s.FailingFor, waited)
 	}
 	s.ChangeErr, s.DeleteErr, s.DeletedObjects = l.changeErr, t.deletes.err, t.deletes.objects
 	s.Uploading, s.UploadedObjects, s.UploadedBytes, s.FailedUploads = q.active, q.objects, q.bytes, q.failures

@@ -56,6 +56,7 @@ type Tiers struct {
 	node     *shard.Node
 	store    *store.Store
 	metadata Metadata
+	watch    *bucket.Watch
 	// ready and workers are set by Start.
 	ready   <-chan struct{}
 	workers []*worker
@@ -89,7 +90,7 @@ func New(n *shard.Node, s *store.Store, m Metadata, o Options) *Tiers {
 	if o.Open == nil {
 		o.Open = func(url string) (bucket.Bucket, error) { return bucket.Open(url, bucket.Credentials{}) }
 	}
-	t := &Tiers{opts: o, node: n, store: s, metadata: m}
+	t := &Tiers{opts: o, node: n, store: s, metadata: m, watch: bucket.NewWatch(n.Clock.Mono)}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
 }
@@ -144,6 +145,9 @@ func (t *Tiers) open(url string) (bucket.Bucket, error) {
 		o.url = url
 		o.bucket, o.err = t.opts.Open(url)
 		if url == t.setting().URL {
+			if o.err == nil {
+				o.bucket = t.Watch(o.bucket)
+			}
 			t.mu.Lock()
 			t.opened = o
 			t.mu.Unlock()
@@ -168,6 +172,7 @@ func (t *Tiers) tick() {
 	if t.node.Closed() {
 		return
 	}
+	t.watchCalls()
 	t.checkBucket()
 	if t.isReady() {
 		t.changeLocation()

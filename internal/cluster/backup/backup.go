@@ -203,7 +203,7 @@ func (b *Backup) target() (*target, error) {
 		if err != nil {
 			return nil, err
 		}
-		b.place, b.bucket = setting.Place, countingBucket{tiers.RequireMarker(opened, setting.Place), &b.uploadedBytes}
+		b.place, b.bucket = setting.Place, countingBucket{tiers.RequireMarker(b.o.Broker.Tiers.Watch(opened), setting.Place), &b.uploadedBytes}
 	}
 	return &target{timeline{b.bucket, cmp.Or(s.Timeline, setting.Timeline)}, s, setting.URL}, nil
 }

@@ -75,15 +75,15 @@ func (b *Backup) failBase(s *stream, err error) {
 }
 
 func (b *Backup) openBase(t *target, s *stream) error {
-	keyID := b.encryption.ofGroup(s.id).id
-	if keyID == 0 && t.Latest.Position(s.id).Base.KeyID != 0 {
-		return fmt.Errorf("%w; this node does not write the metadata unencrypted unless you run 'polylog backup now --full'", ErrKey)
+	e := b.encryption.ofGroup(s.id)
+	if err := e.checkKey(t.Latest.Position(s.id).Base); err != nil {
+		return err
 	}
 	id, err := newID(b.o.Rand)
 	if err != nil {
 		return err
 	}
-	c := &baseCopy{base: state.Base{ID: id, Created: b.o.Clock.Now().UnixMilli(), KeyID: keyID}}
+	c := &baseCopy{base: state.Base{ID: id, Created: b.o.Clock.Now().UnixMilli(), KeyID: e.id}}
 	s.copy = c
 	s.group.OpenBase(s.least, func(r *replica.BaseReader, err error) {
 		if !b.uploader.later(func() { b.opened(s, c, r, err) }) && r != nil {

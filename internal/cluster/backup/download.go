@@ -107,5 +107,5 @@ func (e encryption) forBase(base *state.Base) (encryption, error) {
 	case e.id:
 		return e, nil
 	}
-	return encryption{}, ErrKey
+	return encryption{}, e.wrongKey(base.KeyID)
 }

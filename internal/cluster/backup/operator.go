@@ -38,8 +38,11 @@ type Status struct {
 	BaseBytes, LogBytes uint64
 	// UploadedBytes counts since the node started.
 	UploadedBytes int64
-	// Encrypted is set if this node has a key.
-	Encrypted bool
+	// Key is this node's key.
+	Key Fingerprint
+	// KeyErr is ErrKey if the newest cut needs another key. The backup then stops while this node
+	// leads the metadata group.
+	KeyErr error
 	// Behind is for how long this node has had a change that is in no cut. Overdue is set if that
 	// is more than five intervals.
 	Behind  time.Duration
@@ -64,7 +67,7 @@ func (b *Backup) Status() Status {
 	}
 	s := b.meta.Backup()
 	status := Status{
-		Enabled: true, Timeline: b.meta.TierSetting().Timeline, Cuts: int(s.Kept.Count), Encrypted: b.encryption.id != 0,
+		Enabled: true, Timeline: b.meta.TierSetting().Timeline, Cuts: int(s.Kept.Count), Key: Fingerprint(b.encryption.id),
 		Paused: s.Paused, Stopped: slices.Clone(s.Kept.Stopped), Disowned: slices.Clone(s.Kept.Disowned), UploadedBytes: b.uploadedBytes.Load(),
 	}
 	if s.Kept.Count > 0 {
@@ -74,6 +77,10 @@ func (b *Backup) Status() Status {
 		status.BaseBytes += s.Latest.Positions[i].Base.Bytes
 		status.LogBytes += s.Latest.Positions[i].LogBytes
 	}
+	if err := b.o.Broker.Tiers.Status().Silence; err != nil {
+		status.Err = fmt.Errorf("waiting: %w", err)
+	}
+	status.KeyErr = b.encryption.checkKey(s.Latest.Position(record.MetadataShard).Base)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.behind && b.behindCut == s.Kept.Sequence {
@@ -111,34 +118,30 @@ type Cut struct {
 
 func (t timeline) describe(c listedCut) Cut { return Cut{t.id, c.Sequence, time.UnixMilli(c.time)} }
 
-// List returns the cuts of all timelines in the cluster's bucket. Error: ErrNoBackup.
-func (b *Backup) List(ctx context.Context) ([]Cut, error) {
-	t, err := b.target()
-	if err != nil {
-		return nil, err
-	}
-	return List(ctx, t.bucket)
-}
-
 // List returns the cuts in a bucket, ordered by timeline and then oldest first.
 func List(ctx context.Context, in bucket.Bucket) (all []Cut, err error) {
-	var timelines []timeline
-	err = timeline{bucket: in}.list(ctx, timelinesFolder, 1, func(_ bucket.Info, n []uint64) {
-		timelines = append(timelines, timeline{in, n[0]})
-	})
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range timelines {
-		cuts, err := t.listCuts(ctx)
-		if err != nil {
-			return nil, err
-		}
+	err = eachTimeline(ctx, in, func(t timeline, cuts []listedCut) error {
 		for _, c := range cuts {
 			all = append(all, t.describe(c))
 		}
+		return nil
+	})
+	return all, err
+}
+
+// eachTimeline calls visit with each timeline of a bucket and its cuts, and stops at an error.
+func eachTimeline(ctx context.Context, in bucket.Bucket, visit func(timeline, []listedCut) error) error {
+	var timelines []timeline
+	err := timeline{bucket: in}.list(ctx, timelinesFolder, 1, func(_ bucket.Info, n []uint64) {
+		timelines = append(timelines, timeline{in, n[0]})
+	})
+	for i := 0; err == nil && i < len(timelines); i++ {
+		var cuts []listedCut
+		if cuts, err = timelines[i].listCuts(ctx); err == nil {
+			err = visit(timelines[i], cuts)
+		}
 	}
-	return all, nil
+	return err
 }
 
 // manifestAt returns the manifest of the cut that cutAt selects.
@@ -277,111 +280,3 @@ func (b *Backup) TakeOver(ctx context.Context, only uint64) (taken []uint64, err
 	}
 	return taken, err
 }
-
-// Report is the result of Verify.
-type Report struct {
-	Cut Cut
-	// Objects and Bytes count what was read.
-	Objects int
-	Bytes   int64
-	// Problems has one error for each object that is missing (bucket.ErrNotFound) or damaged
-	// (ErrDamaged). Of a group's log, only the last missing object is named.
-	Problems []error
-
-	// cut is zero if the manifest is damaged. broken holds its positions that have a problem.
-	cut    state.Cut
-	broken []state.Position
-}
-
-// Precedes reports whether the cut was made before an entry of a group.
-func (r *Report) Precedes(g record.ShardID, index record.Index) bool {
-	return len(r.cut.Positions) > 0 && r.cut.Position(g).Index < index
-}
-
-// Repair asks for a complete cut, if the newest cut shares a problem of the report. It does not
-// wait for the cut.
-func (b *Backup) Repair(ctx context.Context, r *Report) error {
-	s := b.meta.Backup()
-	newBases := slices.ContainsFunc(r.broken, func(p state.Position) bool { return p.Base == s.Latest.Position(p.Group).Base })
-	if !newBases && (len(r.Problems) == 0 || r.Cut.Sequence != s.Latest.Sequence) {
-		return nil
-	}
-	// A leader without the key would write new bases unencrypted, which only the operator may risk.
-	if newBases && s.Latest.Position(record.MetadataShard).Base.KeyID != 0 {
-		return errors.New("the backup is encrypted: check that every node has its key, and run 'polylog backup now --full'")
-	}
-	_, err := b.change(ctx, &state.Request{NewBases: newBases})
-	return err
-}
-
-// Verify reads and checks the bases and log objects of the newest cut at or before a time; the
-// zero time stands for no limit. It does not read tiered objects. Errors: ErrNoBackup, ErrNoCut,
-// ErrKey.
-func (b *Backup) Verify(ctx context.Context, at time.Time) (*Report, error) {
-	return b.VerifyWithProgress(ctx, at, func(_, _ int64) {})
-}
-
-// VerifyWithProgress is like Verify. After each object it calls progress with the bytes read so far
-// and an estimate of the total.
-func (b *Backup) VerifyWithProgress(ctx context.Context, at time.Time, progress func(done, total int64)) (*Report, error) {
-	t, err := b.target()
-	if err != nil {
-		return nil, err
-	}
-	c, err := t.cutAt(ctx, at)
-	if err != nil {
-		return nil, err
-	}
-	r := &Report{Cut: t.describe(c)}
-	m, err := t.readManifest(ctx, c)
-	if err != nil {
-		return r, r.note(err)
-	}
-	r.cut = m.Cut
-	var total int64
-	for i := range m.Positions {
-		total += int64(m.Positions[i].Base.Bytes + m.Positions[i].LogBytes)
-	}
-	for i := range m.Positions {
-		p, known := &m.Positions[i], len(r.Problems)
-		e, err := b.encryption.forBase(&p.Base)
-		if err != nil {
-			return nil, err
-		}
-		log, err := t.logParts(ctx, p)
-		if err := r.note(err); err != nil {
-			return nil, err
-		}
-		err = t.download(ctx, append(t.baseParts(p), log...), 1, func(o *part, object []byte, err error) error {
-			if err == nil {
-				r.Objects, r.Bytes = r.Objects+1, r.Bytes+int64(len(object))
-				_, err = o.decode(object, e, p, discard{})
-			}
-			progress(r.Bytes, max(total, r.Bytes))
-			return r.note(err)
-		})
-		if err != nil {
-			return nil, err
-		}
-		if len(r.Problems) > known {
-			r.broken = append(r.broken, *p)
-		}
-	}
-	return r, nil
-}
-
-// note adds an error about an object to the problems, and returns any other error.
-func (r *Report) note(err error) error {
-	if errors.Is(err, ErrDamaged) || errors.Is(err, bucket.ErrNotFound) {
-		r.Problems = append(r.Problems, err)
-		return nil
-	}
-	return err
-}
-
-// discard is a replica.BaseSink that keeps nothing.
-type discard struct{}
-
-func (discard) Page(_, _ []byte)                             {}
-func (discard) LocalStart(record.PartitionID, record.Offset) {}
-func (discard) Run(*store.Run, []byte)                       {}

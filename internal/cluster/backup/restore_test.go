@@ -167,6 +167,50 @@ func TestEncryption(t *testing.T) {
 	}
 }
 
+func TestChangedKeyNeedsConfirmation(t *testing.T) {
+	w := newWorld(t)
+	oldKey, newKey := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)
+	w.options.Key = oldKey
+	n := w.start(crashfs.New())
+	n.create("t", 1)
+	cuts := func() {
+		for range 4 {
+			n.write("t", "a")
+			n.cut()
+		}
+	}
+	cuts()
+	before, last := n.backup.Status().Key, n.Metadata.Backup().Sequence
+
+	n.halt()
+	w.options.Key = newKey
+	n = w.start(n.fs)
+	made := n.request(false)
+	w.advance(2 * DefaultInterval)
+	s := n.backup.Status()
+	if made() || !errors.Is(s.Err, ErrKey) || !errors.Is(s.KeyErr, ErrKey) || !strings.Contains(s.Err.Error(), "needs key "+before.String()) {
+		t.Fatalf("a node with another key goes on: %+v", s)
+	}
+	_, err := w.plan(RestoreOptions{Key: oldKey})
+	w.must(err)
+
+	w.until("new bases confirm the key", n.request(true))
+	cuts()
+	listed, err := n.backup.List(t.Context())
+	w.must(err)
+	for _, c := range listed {
+		if want := map[bool]Fingerprint{true: before, false: s.Key}[c.Sequence <= last]; !c.Known || c.Key != want {
+			t.Errorf("cut %d is listed with key %s, want %s", c.Sequence, c.Key, want)
+		}
+	}
+	if _, err = w.plan(RestoreOptions{Key: oldKey}); !errors.Is(err, ErrKey) || !strings.Contains(err.Error(), "needs key "+s.Key.String()) {
+		t.Errorf("restoring with the old key: %v", err)
+	}
+	if s = n.backup.Status(); s.Err != nil || s.KeyErr != nil || len(listed) < 8 {
+		t.Errorf("with %d cuts: %+v", len(listed), s)
+	}
+}
+
 func TestDamagedAndMissingObjects(t *testing.T) {
 	w := newWorld(t)
 	n := w.start(crashfs.New())

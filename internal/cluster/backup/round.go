@@ -18,8 +18,8 @@ const runningRound = "making a cut"
 // leader is the state of the node that leads the metadata group, for one term.
 type leader struct {
 	term record.Term
-	// A round starts at due, or on request. After a failure none starts before retryAt. Both are
-	// on the monotonic clock.
+	// A round starts at due, or on request. After a failure none starts before retryAt, unless new
+	// bases were requested since. Both are on the monotonic clock.
 	due, retryAt time.Duration
 	pause        time.Duration
 	// hasCut is set once this leader has made a cut. Until then it cannot tell whether the
@@ -61,7 +61,7 @@ func (b *Backup) lead(ctx context.Context, t *target) bool {
 	case next != nil:
 		l.next = nil
 		b.failRound(next(ctx))
-	case now >= l.retryAt && (now >= l.due || !t.begun() || t.Requested > t.Kept.Covered):
+	case (now >= l.retryAt || t.Generation != l.target.Generation) && (now >= l.due || !t.begun() || t.Requested > t.Kept.Covered):
 		l.due, l.target = now+b.o.Interval, t
 		b.failRound(b.startRound(ctx, t))
 	default:

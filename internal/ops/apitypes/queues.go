@@ -65,6 +65,8 @@ type Queue struct {
 	// FirstOffset and NextOffset bound the queue's log, from which it can be replayed.
 	FirstOffset int64 `json:"firstOffset" yaml:"firstOffset"`
 	NextOffset  int64 `json:"nextOffset" yaml:"nextOffset"`
+	// Stalled says why a reader cannot continue, if a read of tiered records has just failed.
+	Stalled string `json:"stalled,omitempty" yaml:"stalled,omitempty"`
 }
 
 // Count is the number of messages that an operation affected.

@@ -73,6 +73,7 @@ type TieredObject struct {
 	Of           string `json:"of" yaml:"of" doc:"The topic or queue, the partition and the vhost, in words."`
 	First        int64  `json:"first" yaml:"first"`
 	Last         int64  `json:"last" yaml:"last"`
+	Remedy       string `json:"remedy,omitempty" yaml:"remedy,omitempty" doc:"How to delete the records up to the object's end, in words."`
 }
 
 // TakeOver asks to make the cluster the owner of timelines, so that it deletes objects there.
@@ -100,6 +101,7 @@ type Backup struct {
 	BehindMs  int64    `json:"behindMs" yaml:"behindMs" doc:"For how long this node has had a change that is in no cut."`
 	Overdue   bool     `json:"overdue" yaml:"overdue" doc:"Whether that is more than five times backup.interval."`
 	Encrypted bool     `json:"encrypted" yaml:"encrypted" doc:"Whether this node has backup.key-file."`
+	Key       string   `json:"key,omitempty" yaml:"key,omitempty" doc:"The fingerprint of that key."`
 	Paused    bool     `json:"paused" yaml:"paused" doc:"Set from a restore until the cluster is resumed."`
 	Error     string   `json:"error,omitempty" yaml:"error,omitempty" doc:"This node's present failures."`
 	Warnings  []string `json:"warnings" yaml:"warnings" doc:"The findings of the health check backup. Their wording may change."`
@@ -110,6 +112,7 @@ type Cut struct {
 	Timeline string    `json:"timeline" yaml:"timeline"`
 	Sequence uint64    `json:"sequence" yaml:"sequence"`
 	Time     time.Time `json:"time" yaml:"time"`
+	Key      string    `json:"key,omitempty" yaml:"key,omitempty" doc:"Only in the list of cuts: the fingerprint of the backup key that a restore needs, or none. It is absent if the cut's manifest cannot be read."`
 }
 
 // CutTimeLayout formats a Cut.Time in UTC so that the setting restore.at selects that cut.
@@ -132,6 +135,7 @@ type BackupReport struct {
 	Objects  int      `json:"objects" yaml:"objects"`
 	Bytes    int64    `json:"bytes" yaml:"bytes"`
 	Problems []string `json:"problems" yaml:"problems" doc:"The first 1,000 missing or damaged objects."`
+	Newest   bool     `json:"newest" yaml:"newest" doc:"Whether the cut is the newest, or the newest shares one of its problems."`
 }
 
 // Progress says how far a long request is.
@@ -139,7 +143,7 @@ type Progress struct {
 	// Bytes is how much has been transferred. TotalBytes is 0 if the total is unknown.
 	Bytes      int64 `json:"bytes"`
 	TotalBytes int64 `json:"totalBytes,omitempty"`
-	// Problem is a failure after which the server keeps trying.
+	// Problem is a failure after which the server keeps trying, or the reason why it waits.
 	Problem string `json:"problem,omitempty"`
 }
 

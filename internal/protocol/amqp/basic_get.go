@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -43,6 +44,9 @@ func basicGet(ch *channel, m *wire.BasicGet) error {
 	}
 	if errors.Is(err, broker.ErrUnknownQueue) {
 		return noQueue(name, ch.tenant)
+	}
+	if shard.IsUnreadable(err) { // only the channel is closed, because the other queues work
+		return &exception{code: codeInternalError, text: err.Error()}
 	}
 	return err
 }

@@ -52,6 +52,7 @@ var brokerErrors = [...]struct {
 	{broker.ErrUnknownFate, aws.ErrUnavailable},
 	{broker.ErrClosed, aws.ErrUnavailable},
 	{broker.ErrBucket, aws.ErrUnavailable},
+	{broker.ErrDamaged, aws.ErrInternal},
 }
 
 // ofBroker maps an error of the broker. Others are left as they are.

@@ -30,7 +30,6 @@ var errorCodes = []struct {
 	{broker.ErrNotLeader, "READONLY another node leads this stream"},
 	{broker.ErrClosed, "LOADING the server is stopping"},
 	{broker.ErrBusy, "TRYAGAIN the server is busy"},
-	{broker.ErrBucket, "TRYAGAIN these entries are in object storage, which cannot be read at the moment"},
 	{broker.ErrDiskFull, "MISCONF the disk is full: nothing is written until it has room"},
 	{broker.ErrNoRoom, "MISCONF the disk might have no room for this"},
 	{broker.ErrMemoryLow, "OOM command not allowed when used memory > 'maxmemory'."},
@@ -53,7 +52,11 @@ func errorText(err error) string {
 			return c.text
 		}
 	}
-	return "ERR " + strings.ReplaceAll(err.Error(), "\n", " ")
+	code := "ERR "
+	if errors.Is(err, broker.ErrBucket) {
+		code = "TRYAGAIN "
+	}
+	return code + strings.ReplaceAll(err.Error(), "\n", " ")
 }
 
 // refusal returns the error reply for a command that the principal may not run.

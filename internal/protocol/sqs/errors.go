@@ -77,6 +77,8 @@ func ofBroker(err error) error {
 		{broker.ErrNotLeader, aws.ErrUnavailable},
 		{broker.ErrUnknownFate, aws.ErrUnavailable},
 		{broker.ErrClosed, aws.ErrUnavailable},
+		{broker.ErrBucket, aws.ErrUnavailable},
+		{broker.ErrDamaged, aws.ErrInternal},
 		{access.ErrDenied, aws.ErrAccessDenied},
 	} {
 		if errors.Is(err, x.is) {

@@ -24,6 +24,8 @@ type coldNode struct {
 	t      *testing.T
 	bucket *buckettest.Memory
 	loads  []func()
+	// frozen leaves the calls of package tiers waiting among the loads.
+	frozen bool
 }
 
 func startCold(t *testing.T) *coldNode {
@@ -31,6 +33,13 @@ func startCold(t *testing.T) *coldNode {
 	n.Node = Start(t, Options{Broker: func(o *broker.Options) {
 		o.Tiers.URL, o.Tiers.ObjectBytes = "memory", 1<<10
 		o.Tiers.Open = func(string) (bucket.Bucket, error) { return n.bucket, nil }
+		o.Tiers.Background = func(fn func()) {
+			if n.frozen {
+				n.loads = append(n.loads, fn)
+				return
+			}
+			fn()
+		}
 		o.Cold.Background = func(fn func()) { n.loads = append(n.loads, fn) }
 	}})
 	n.Advance(5 * time.Second)

@@ -107,7 +107,7 @@ func (k *receiver) receiveAt(n *node) {
 				}
 				// A node may list a queue before its declaration is confirmed and before its
 				// shard has it, so ErrUnknownQueue is allowed until then.
-				if err != nil && !isTransient(err) && (declared || !is(err, broker.ErrUnknownQueue)) {
+				if err != nil && !isTransient(err) && !shard.IsUnreadable(err) && (declared || !is(err, broker.ErrUnknownQueue)) {
 					k.w.fail("%s cannot receive: %v", k.name, err)
 				}
 				reply(func() { k.asking = false })

@@ -16,24 +16,29 @@ var progressParam = flagParam("progress", `Answer with JSON lines: {"progress": 
 // withProgress is withBodyAndResult for a long operation. On request its response is a stream of
 // apitypes.ProgressLine, which also keeps proxies from closing the connection as idle.
 func withProgress[B, R any](pattern, summary string, run func(*ops.Operator, context.Context, B, ops.Reporter) (R, error)) endpoint {
-	return withBodyAndResult(pattern, summary, func(c *call, body B) (result R, err error) {
-		wanted, err := c.flag(progressParam.name)
-		switch {
-		case err != nil:
-			return result, err
-		case !wanted:
-			return run(c.ops, c.Context(), body, nil)
-		}
-		result, err = run(c.ops, c.Context(), body, func(p apitypes.Progress) { c.sendLine(apitypes.ProgressLine[R]{Progress: &p}) })
-		switch {
-		case err == nil:
-			c.sendLine(apitypes.ProgressLine[R]{Result: &result})
-		case c.streamed:
-			audit.RequestOf(c.Context()).Error = err.Error() // the status is 200 already
-			c.sendLine(apitypes.ProgressLine[R]{Error: err.Error()})
-		}
-		return result, err
+	return withBodyAndResult(pattern, summary, func(c *call, body B) (R, error) {
+		return streamProgress(c, func(report ops.Reporter) (R, error) { return run(c.ops, c.Context(), body, report) })
 	}, progressParam)
+}
+
+// streamProgress runs the work of a route that has progressParam.
+func streamProgress[R any](c *call, run func(ops.Reporter) (R, error)) (result R, err error) {
+	wanted, err := c.flag(progressParam.name)
+	switch {
+	case err != nil:
+		return result, err
+	case !wanted:
+		return run(nil)
+	}
+	result, err = run(func(p apitypes.Progress) { c.sendLine(apitypes.ProgressLine[R]{Progress: &p}) })
+	switch {
+	case err == nil:
+		c.sendLine(apitypes.ProgressLine[R]{Result: &result})
+	case c.streamed:
+		audit.RequestOf(c.Context()).Error = err.Error() // the status is 200 already
+		c.sendLine(apitypes.ProgressLine[R]{Error: err.Error()})
+	}
+	return result, err
 }
 
 // sendLine sends one line of a streamed response. Writing fails only if the client has

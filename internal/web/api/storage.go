@@ -11,7 +11,7 @@ func storageRoutes() []endpoint {
 		withProgress("POST /v1/tier/verify", "Compare the tiered objects with the bucket", (*ops.Operator).VerifyTier),
 		withBodyAndResult("POST /v1/tier/take-over", "Make this cluster the one that deletes objects in its timelines", takeOver),
 		withResult("GET /v1/backup", "Describe the continuous backup", getBackup),
-		withResult("GET /v1/backup/cuts", "List the moments that can be restored", listCuts),
+		withResult("GET /v1/backup/cuts", "List the moments that can be restored", listCuts, progressParam),
 		withProgress("POST /v1/backup/cuts", "Back up everything that has been acknowledged", (*ops.Operator).BackUp),
 		withProgress("POST /v1/backup/verify", "Download and check the objects of a cut", (*ops.Operator).VerifyBackup),
 		plain("POST /v1/backup/resume", "Let the jobs and the retention of a restored cluster continue", resumeRestored),
@@ -28,6 +28,8 @@ func takeOver(c *call, asked apitypes.TakeOver) (apitypes.TakenOver, error) {
 
 func getBackup(c *call) (apitypes.Backup, error) { return c.ops.Backup() }
 
-func listCuts(c *call) ([]apitypes.Cut, error) { return c.ops.Cuts(c.Context()) }
+func listCuts(c *call) ([]apitypes.Cut, error) {
+	return streamProgress(c, func(report ops.Reporter) ([]apitypes.Cut, error) { return c.ops.Cuts(c.Context(), report) })
+}
 
 func resumeRestored(c *call) error { return c.ops.Resume(c.Context()) }

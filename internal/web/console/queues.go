@@ -98,7 +98,9 @@ func (q *request) judge(x *queues.Queue) *queueRow {
 func (r *queueRow) status() (v status, explain string) {
 	grown, seconds := r.past.growth()
 	seen := r.past.seen > 0
-	switch {
+	switch failed := r.queue.Partition().FailedRead(); {
+	case failed != nil:
+		return status{"bad", "Stalled", "its messages in object storage cannot be read", 0}, capital(failed.Err.Error()) + "."
 	case r.Dies != nil:
 		return status{"bad", "Dead-lettering", count(r.Dies.Count, "dead letter"), 0}, r.Dies.Why
 	case r.Dead:
