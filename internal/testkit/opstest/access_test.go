@@ -18,6 +18,7 @@ import (
 )
 
 func TestAccess(t *testing.T) {
+	t.Parallel()
 	everywhere(t, map[string]func(*node){
 		"users": userParity, "ACLs": aclParity, "tokens": tokenParity, "access keys": accessKeyParity, "quotas": quotaParity,
 		"vhosts": vhostParity, "connections": connectionParity, "cluster": clusterParity, "rights": administrationRights,
@@ -255,6 +256,7 @@ func closeEverywhere(n, at *node) {
 }
 
 func TestASecondNodeJoinsAndItsConnectionsAreManaged(t *testing.T) {
+	t.Parallel()
 	first := single(t)
 	command := strings.Fields(secretOf(first.submit("/invite-node", "listen", anyPort)))
 	second := startNode(t, command[len(command)-1])
@@ -306,6 +308,7 @@ func administrationRights(n *node) {
 }
 
 func TestCommandsAfterGuestIsDeleted(t *testing.T) {
+	t.Parallel()
 	n := single(t)
 	n.submit("/delete-user", "user", "guest")
 	n.cli("connection", "list")
@@ -339,6 +342,7 @@ func TestCommandsAfterGuestIsDeleted(t *testing.T) {
 }
 
 func TestRecordsStayRawInAPipe(t *testing.T) {
+	t.Parallel()
 	n := single(t)
 	const value = "\x1b[31mred\xff\r.\n"
 	if _, errs, code := n.tryCLI(value, "produce", "colors"); code != 0 {
@@ -377,6 +381,7 @@ func listenWithTLS(t *testing.T) (net.Listener, *tls.Config) {
 }
 
 func TestRedisConnectionsAreMarkedAsTLS(t *testing.T) {
+	t.Parallel()
 	n := single(t)
 	l, config := listenWithTLS(t)
 	n.serveOn("redis", l)
@@ -405,6 +410,7 @@ func (c disguisedConn) RemoteAddr() net.Addr {
 }
 
 func TestAMissingLoginIsToldFromMissingTLS(t *testing.T) {
+	t.Parallel()
 	n := single(t)
 	remote := disguised{listenLocally(t)}
 	n.serveOn("kafka", remote)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestTopicsGroupsAndStreams(t *testing.T) {
+	t.Parallel()
 	everywhere(t, map[string]func(*node){
 		"topics": manageTopics, "consumer groups": manageConsumerGroups, "lag in seconds": agreeOnLag, "share groups": showShareDeadLetters,
 		"Redis streams": manageRedisStreams, "Kinesis streams": manageKinesisStreams, "an administrator": administerTopics,

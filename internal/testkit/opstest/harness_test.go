@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -32,17 +33,23 @@ type node struct {
 	login string
 }
 
-// everywhere runs the tests as subtests on a single node, and then at a follower of a cluster of
+// everywhere runs the tests as subtests on a single node, and at a follower of a cluster of
 // three. The tests share the servers, so each must use names of its own.
 func everywhere(t *testing.T, tests map[string]func(*node)) {
-	for name, start := range map[string]func(*testing.T) *node{"single": single, "follower": follower} {
-		t.Run(name, func(t *testing.T) {
-			n := start(t)
-			for name, test := range tests {
-				t.Run(name, func(t *testing.T) { test(&node{t: t, Server: n.Server}) })
-			}
-		})
-	}
+	onBoth(t, func(*config.Config) {}, func(n *node) {
+		for name, test := range tests {
+			n.t.Run(name, func(t *testing.T) { test(&node{t: t, Server: n.Server}) })
+		}
+	})
+}
+
+// onBoth runs a test on a single node and at a follower. change sets up the first node. Both run at
+// once, also beyond the limit of -parallel, because they mostly wait for the servers' timers.
+func onBoth(t *testing.T, change func(*config.Config), test func(*node)) {
+	var both sync.WaitGroup
+	both.Go(func() { t.Run("single", func(t *testing.T) { test(startNode(t, "", change)) }) })
+	both.Go(func() { t.Run("follower", func(t *testing.T) { test(followerOf(startNode(t, "", change))) }) })
+	both.Wait()
 }
 
 // single starts a node that listens for all protocols.
@@ -72,13 +79,22 @@ func followerOf(first *node) *node {
 	t := first.t
 	t.Helper()
 	var last *node
+	all := []*node{first}
 	for range 2 {
 		token, err := first.Members().Invite(t.Context(), membership.Addresses{Listen: anyPort})
 		if err != nil {
 			t.Fatal(err)
 		}
 		last = startNode(t, token.String())
+		all = append(all, last)
 	}
+	t.Cleanup(func() { // stopped one by one, the last two would each wait for the majority to return
+		var stopped sync.WaitGroup
+		for _, n := range all {
+			stopped.Go(n.Stop)
+		}
+		stopped.Wait()
+	})
 	last.eventually("the cluster is healthy", func() bool {
 		status := last.Members().Status()
 		health, _ := status.Health()
@@ -237,6 +253,7 @@ func (n *node) aws(target, body string) string {
 }
 
 func TestFrontEndsAnswer(t *testing.T) {
+	t.Parallel()
 	everywhere(t, map[string]func(*node){"a queue of SQS is listed": func(n *node) {
 		n.aws("AmazonSQS.CreateQueue", `{"QueueName":"first"}`)
 		n.submit("/new-queue", "name", "second")

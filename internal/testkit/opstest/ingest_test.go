@@ -36,6 +36,7 @@ func (n *node) consumed(topic, format, want string) {
 }
 
 func TestIngest(t *testing.T) {
+	t.Parallel()
 	everywhere(t, map[string]func(*node){
 		"formats": ingestFormats, "partitions": ingestPartitions, "idempotency": ingestIdempotency, "refusals": ingestRefusals, "permissions": ingestPermissions,
 		"encodings": ingestEncodings, "content": ingestContentDeduplication, "origin": ingestFromAnotherOrigin,

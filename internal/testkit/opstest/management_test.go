@@ -7,6 +7,7 @@ import (
 
 // TestManagementAnswers pins the statuses and reasons of RabbitMQ's API, which its clients compare.
 func TestManagementAnswers(t *testing.T) {
+	t.Parallel()
 	n := single(t)
 	n.api("PUT", "/v1/users/boss", `{"password":"secret","tags":["administrator"]}`)
 	n.api("PUT", "/v1/users/boss/permission", `{"configure":"^own","write":"^own","read":"^own"}`)

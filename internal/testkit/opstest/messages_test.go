@@ -15,6 +15,7 @@ import (
 )
 
 func TestMessages(t *testing.T) {
+	t.Parallel()
 	everywhere(t, map[string]func(*node){
 		"Kinesis routing": kinesisRouting, "FIFO rules": fifoRules, "messages in flight": messagesInFlight, "reservation": reservationHoldsConsumers,
 	})
@@ -137,6 +138,7 @@ func reservationHoldsConsumers(n *node) {
 }
 
 func TestOperationOfAnotherNode(t *testing.T) {
+	t.Parallel()
 	first := single(t)
 	token, err := first.Members().Invite(t.Context(), membership.Addresses{Listen: anyPort})
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 )
 
 func TestPartsOfObjects(t *testing.T) {
+	t.Parallel()
 	everywhere(t, map[string]func(*node){
 		"trim": trimTopics, "offsets": deleteOffsets, "shards": splitAndMerge, "reserved names": refuseReservedNames,
 		"shared dead-letter target": countSharedDeadLetters,

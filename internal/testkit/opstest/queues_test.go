@@ -16,6 +16,7 @@ import (
 )
 
 func TestQueues(t *testing.T) {
+	t.Parallel()
 	everywhere(t, map[string]func(*node){
 		"declare, change, purge and delete": queueLifecycle,
 		"peek changes nothing":              peekChangesNothing,

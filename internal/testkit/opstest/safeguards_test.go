@@ -9,6 +9,7 @@ import (
 
 // TestSafeguards covers requests that must not do more, or less, than their sender expects.
 func TestSafeguards(t *testing.T) {
+	t.Parallel()
 	everywhere(t, map[string]func(*node){
 		"unknown parameters": unknownParameters, "trim needs keep": trimNeedsKeep, "a topic is not a stream": topicIsNotStream,
 		"dead-letter permissions": deadLetterPermissions, "purge all": purgeAll, "missing binding": missingBinding,

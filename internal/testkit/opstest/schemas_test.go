@@ -39,6 +39,7 @@ func (n *node) exits(want int, stdin, commandLine string, parts ...string) {
 }
 
 func TestSchemaCommands(t *testing.T) {
+	t.Parallel()
 	everywhere(t, map[string]func(*node){
 		"versions": schemaVersions, "records": recordsByID, "files": schemaFilesAsSaved, "references": protobufWithReference,
 	})
@@ -114,6 +115,7 @@ func protobufWithReference(n *node) {
 }
 
 func TestSchemaImport(t *testing.T) {
+	t.Parallel()
 	source, target, restored, other := single(t), follower(t), single(t), single(t)
 	for _, step := range []struct{ stdin, commandLine string }{
 		{`"long"`, "register gone - --type avro"},
@@ -155,6 +157,7 @@ func TestSchemaImport(t *testing.T) {
 }
 
 func TestSchemaImportAgain(t *testing.T) {
+	t.Parallel()
 	source, target := single(t), single(t)
 	address := "http://" + source.Address("http", false)
 	target.exits(4, "", "schema import "+address, "a web page", "/v1/registry")
@@ -175,6 +178,7 @@ func TestSchemaImportAgain(t *testing.T) {
 }
 
 func TestSchemaImportConverges(t *testing.T) {
+	t.Parallel()
 	source, target := single(t), single(t)
 	url := "http://" + source.Address("http", false) + "/v1/registry"
 	send := func(method, path, body string) {
@@ -213,6 +217,7 @@ func TestSchemaImportConverges(t *testing.T) {
 
 // Another registry names its aliases only in its list of schemas.
 func TestSchemaImportFindsForeignAliases(t *testing.T) {
+	t.Parallel()
 	responses := map[string]string{
 		"/subjects": `["a"]`, "/subjects/a/versions": `[1]`, "/subjects/a/versions/1": `{"subject":"a","version":1,"id":1,"schema":"\"int\""}`,
 		"/schemas": `[{"subject":"a","aliases":["b"]}]`, "/config/b": `{"alias":"a"}`,
@@ -230,6 +235,7 @@ func TestSchemaImportFindsForeignAliases(t *testing.T) {
 }
 
 func TestValidationInAContext(t *testing.T) {
+	t.Parallel()
 	n := single(t)
 	n.exits(0, `"string"`, "schema register t-value - --type avro", "with id 1")
 	n.exits(0, `"string"`, "schema register :.k:other - --type avro", "with id 1")
@@ -246,6 +252,7 @@ func TestValidationInAContext(t *testing.T) {
 }
 
 func TestSchemaIDInTwoContexts(t *testing.T) {
+	t.Parallel()
 	n := single(t)
 	n.exits(0, orderV1, "schema register orders-value - --type avro")
 	n.exits(0, `{"id":1,"total":2}`, "produce mix --value-schema orders-value")
@@ -259,6 +266,7 @@ func TestSchemaIDInTwoContexts(t *testing.T) {
 }
 
 func TestSchemaMistakesAreExplained(t *testing.T) {
+	t.Parallel()
 	n := single(t)
 	n.exits(0, `"int"`, "schema register c0-value - --type avro")
 	n.exits(0, `"int"`, "schema check typo - --type avro", "the subject typo does not exist")

@@ -17,6 +17,7 @@ import (
 
 // These tests cover what the engine's own tests cannot: the other protocols, and a cluster.
 func TestSQLEngine(t *testing.T) {
+	t.Parallel()
 	everywhere(t, map[string]func(*node){"Redis to Kinesis": sqlFromRedisToKinesis, "SQS": sqlOnSQS, "state": sqlWithState})
 	sqlReadsCommitted(single(t))
 }

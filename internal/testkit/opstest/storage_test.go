@@ -42,6 +42,7 @@ func (n *node) showsTieredDefault(topic, want string) {
 }
 
 func TestWithoutObjectStorage(t *testing.T) {
+	t.Parallel()
 	n := single(t)
 	for _, noun := range []string{"tier", "backup"} {
 		n.contains(n.cli(noun, "status"), "no object storage")
@@ -73,28 +74,48 @@ func TestWithoutObjectStorage(t *testing.T) {
 // TestObjectStorage follows one record into a bucket and back into a restored cluster. Each step
 // builds on the one before.
 func TestObjectStorage(t *testing.T) {
-	for name, at := range map[string]func(*node) *node{"single": func(n *node) *node { return n }, "follower": followerOf} {
-		t.Run(name, func(t *testing.T) {
-			folder := t.TempDir()
-			n := at(startNode(t, "", func(c *config.Config) { c.Tier.URL = "file://" + folder }))
-			n.eventually("the cluster has a bucket", func() bool { return n.tier().Enabled })
-			tierOneRecord(n, folder)
-			verifyTieredObjects(n, folder)
-			backUpAndVerify(n, folder)
-			timeline := n.tier().Timeline
-			restoreAndResume(n, folder)
-			verifyReleasedObjects(n, folder, timeline)
-			compactAfterTrim(n)
-		})
-	}
+	t.Parallel()
+	withBucket(t, func(n *node, folder string) {
+		tierOneRecord(n, folder)
+		verifyTieredObjects(n, folder)
+		backUpAndVerify(n, folder)
+		timeline := n.tier().Timeline
+		restoreAndResume(n, folder)
+		verifyReleasedObjects(n, folder, timeline)
+		compactAfterTrim(n)
+	})
+}
+
+// withBucket runs a test on a single node and at a follower, each with a folder as its bucket.
+func withBucket(t *testing.T, test func(n *node, folder string)) {
+	onBoth(t, func(c *config.Config) { c.Tier.URL = "file://" + t.TempDir() }, func(n *node) {
+		n.eventually("the cluster has a bucket", func() bool { return n.tier().Enabled })
+		test(n, strings.TrimPrefix(n.tier().URL, "file://"))
+	})
+}
+
+// loseLaterObject deletes the topic "brief" and its object, the first of two. A cut from before the
+// upload does not need that object.
+func loseLaterObject(n *node, folder string, earlier apitypes.Cut) {
+	n.eventually("both topics are tiered", func() bool { return n.tier().Objects == 2 })
+	n.api("DELETE", "/v1/topics/brief", "")
+	n.eventually("the object is released", func() bool { return n.tier().Objects == 1 })
+	partitions, err := filepath.Glob(filepath.Join(folder, earlier.Timeline, "data", "*"))
+	n.must(err)
+	n.must(os.RemoveAll(partitions[0]))
+	n.cli("backup", "verify", "--at", earlier.Time.Format(apitypes.CutTimeLayout))
 }
 
 func tierOneRecord(n *node, folder string) {
+	earlier := decoded[apitypes.Cut](n, n.cli("backup", "now", "-o", "json"))
+	n.api("PUT", "/v1/topics/brief", `{"partitions":1,"settings":{"local.retention.bytes":"0"}}`)
+	n.api("POST", "/v1/topics/brief/records", `[{"value":"a brief record"}]`)
 	n.api("PUT", "/v1/topics/old", `{"partitions":1,"settings":{"local.retention.bytes":"0"}}`)
 	n.api("PUT", "/v1/topics/off", `{"partitions":1,"settings":{"remote.storage.enable":"false"}}`)
 	n.showsTieredDefault("old", "true")
 	n.showsTieredDefault("off", "false")
 	n.api("POST", "/v1/topics/old/records", `[{"value":"an old record"}]`)
+	loseLaterObject(n, folder, earlier)
 	var tiered *apitypes.TieredPartition
 	n.eventually("only the bucket has the record", func() bool {
 		tiered = decoded[apitypes.Topic](n, n.api("GET", "/v1/topics/old", "")).Partitions[0].Tiered
@@ -142,7 +163,7 @@ func verifyTieredObjects(n *node, folder string) {
 		n.must(os.WriteFile(file, changed, 0o600))
 	}
 	n.cli("tier", "verify") // the size is right
-	n.contains(n.fails(1, "tier", "verify", "--read"), "0 missing, 1 damaged", "0-0", "old, partition 0")
+	n.contains(n.fails(1, "tier", "verify", "--read"), "0 missing, 1 damaged", "0-0", "old, partition 0", "polylog topic trim old -p 0 --before 1")
 	n.cli("tier", "verify")
 	n.contains(n.fails(1, "check", "tier"), "a verification has found")
 
@@ -184,7 +205,10 @@ func verifyReleasedObjects(n *node, folder, timeline string) {
 	n.must(os.RemoveAll(filepath.Join(folder, timeline, "data")))
 	n.contains(n.fails(1, "backup", "verify", "--at", cut.Time.Format(apitypes.CutTimeLayout)), "deleted after the cut")
 	n.cli("backup", "now")
+	n.contains(n.fails(1, "backup", "verify", "--at", cut.Time.Format(apitypes.CutTimeLayout)), "says nothing about the newest cut")
 	n.cli("backup", "verify")
+	n.wantNoFinding("backup")
+	n.contains(n.cli("backup", "status"), "the older cut")
 }
 
 func backUpAndVerify(n *node, folder string) {
