@@ -166,6 +166,14 @@ func (c *Call) HoldMessages(bytes int) {
 	r.Resize(max(r.Size(), readCopies*bytes))
 }
 
+// makeRoomForMessages gives an empty response the capacity for the messages that it has reserved, so
+// that it is not copied while it grows.
+func (x *exchange) makeRoomForMessages() {
+	if size := x.out.reserved.Size() / readCopies; size > keptBuffer && len(x.out.b) == 0 && !x.streaming {
+		x.s.buffers.grow(x.out, size+size/4)
+	}
+}
+
 // ReleaseMessages undoes ReserveMessages, before a long poll.
 func (c *Call) ReleaseMessages() { c.exchange.s.buffers.empty(c.exchange.out) }
 

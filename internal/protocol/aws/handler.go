@@ -173,6 +173,7 @@ func (s *Service) operation(name string) *Operation {
 
 // answer writes what an operation has returned.
 func (x *exchange) answer(v reflect.Value) {
+	x.makeRoomForMessages()
 	op, b := x.operation, x.out.b
 	if !x.call.Query || x.queryJSON {
 		switch {

@@ -111,7 +111,7 @@ func attributeNamed(name string) bool {
 
 // isText reports whether b has only characters that are valid in XML.
 func isText(b []byte) bool {
-	for i := 0; i < len(b); {
+	for i := aws.PlainPrefix(b); i < len(b); i += aws.PlainPrefix(b[i:]) {
 		if c := b[i]; c < utf8.RuneSelf {
 			if c < ' ' && c != '\t' && c != '\n' && c != '\r' {
 				return false
