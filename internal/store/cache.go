@@ -27,10 +27,27 @@ func (s *Store) missed(f *file) {
 	if f.cached.WAL == 0 {
 		return // a level 1 file of unknown age
 	}
-	files := int64(uint64(s.wal.Active())-f.cached.WAL) + 1
+	files := s.filesFrom(f.cached.WAL)
 	if f.level > 0 {
 		files += int64(s.o.Rewriting.MaxFiles) // f.cached.WAL is only the newest WAL file rewritten into f
 	}
+	s.cacheFiles(files)
+}
+
+// missedByUpload is missed for a WAL file that was read for the bucket. Each record is uploaded
+// twice, and reading it back twice would take most of the disk's bandwidth from producers. An old
+// file says nothing about the next upload, and is ignored.
+func (s *Store) missedByUpload(num uint64) {
+	if files := s.filesFrom(num); files <= maxUploadLagFiles {
+		s.cacheFiles(files)
+	}
+}
+
+// filesFrom counts the WAL files from the given one to the active one.
+func (s *Store) filesFrom(num uint64) int64 { return int64(uint64(s.wal.Active())-num) + 1 }
+
+// cacheFiles raises the cache budget enough to cover the given number of WAL files.
+func (s *Store) cacheFiles(files int64) {
 	bytes := files * s.o.WALFileSize
 	s.cache.Want(bytes + bytes/missedSlack)
 }

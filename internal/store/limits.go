@@ -73,6 +73,8 @@ const (
 	// To cover n bytes of the WAL, the cache needs an extra n/missedSlack, because frames do
 	// not fill chunks completely.
 	missedSlack = 3
+	// maxUploadLagFiles is how many WAL files the cache grows to cover for the sake of uploads.
+	maxUploadLagFiles = 12
 
 	// Limits of rewrites. A step reads at most one window (windowBytes, windowRuns).
 	// rewriteBytes bounds both the input of a rewrite and an output file shared by several
@@ -101,6 +103,14 @@ const (
 	startDelay    = 3 * time.Second
 	diskInterval  = 2 * time.Second
 	retryInterval = 30 * time.Second
+
+	// The free-space figure is also refreshed once 1/staleShare of that space has been appended, but
+	// at least minStaleBytes.
+	staleShare    = 16
+	minStaleBytes = 1 << 20
+	// marginFiles is how many WAL files Health.Room leaves out. The WAL allocates whole files ahead
+	// of their use, and checkpoints and rewrites need space too.
+	marginFiles = 3
 
 	rewriteStep = 2 << 20 // bytes that Run rewrites between checks for produce traffic
 

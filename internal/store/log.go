@@ -128,6 +128,23 @@ func (l *Log) entry(i record.Index) *entry {
 // that are no longer in memory are read from the WAL. Errors: ErrCompacted, ErrUnavailable,
 // ErrDamaged.
 func (l *Log) Entries(lo, hi record.Index, maxBytes int) ([]Entry, error) {
+	return l.read(lo, hi, maxBytes, nil)
+}
+
+// Scan calls visit for the entries that Entries would return, in order to upload them. Their data is
+// valid only during that call, which saves allocating it.
+func (l *Log) Scan(lo, hi record.Index, maxBytes int, visit func(*Entry)) error {
+	var scratch Result
+	defer scratch.Release()
+	entries, err := l.read(lo, hi, maxBytes, &scratch)
+	for i := range entries {
+		visit(&entries[i])
+	}
+	return err
+}
+
+// read is Entries. If scratch is not nil, it provides the memory for the data.
+func (l *Log) read(lo, hi record.Index, maxBytes int, scratch *Result) ([]Entry, error) {
 	found, err := l.slice(lo, hi, maxBytes)
 	if err != nil {
 		return nil, err
@@ -142,14 +159,18 @@ func (l *Log) Entries(lo, hi record.Index, maxBytes int) ([]Entry, error) {
 				out[i].Data = wal.Join(make([]byte, 0, e.size), d.data, d.splices)
 			}
 		} else if c := e.hold(); c != nil {
-			out[i].Data = bytes.Clone(c.Bytes(e.at.Offset, int(e.size)))
+			if data := c.Bytes(e.at.Offset, int(e.size)); scratch != nil {
+				out[i].Data = append(scratch.grow(len(data))[:0], data...)
+			} else {
+				out[i].Data = bytes.Clone(data)
+			}
 			c.Release()
 		} else if cold < 0 {
 			cold = i
 		}
 	}
 	if cold >= 0 {
-		if err := l.s.readEntries(found, out, cold); err != nil {
+		if err := l.s.readEntries(found, out, cold, scratch); err != nil {
 			if errors.Is(err, errGone) { // compacted and freed in the meantime
 				return nil, ErrCompacted
 			}
@@ -181,7 +202,7 @@ func (l *Log) slice(lo, hi record.Index, maxBytes int) ([]*entry, error) {
 // readEntries reads from the WAL the data of the entries in found[cold:] whose Data is still
 // missing in out, coalescing adjacent reads. It verifies the checksums; otherwise a damaged
 // command could be replicated to every member.
-func (s *Store) readEntries(found []*entry, out []Entry, cold int) error {
+func (s *Store) readEntries(found []*entry, out []Entry, cold int, scratch *Result) error {
 	for i := cold; i < len(found); {
 		if out[i].Data != nil || found[i].size == 0 {
 			i++
@@ -198,7 +219,13 @@ func (s *Store) readEntries(found []*entry, out []Entry, cold int) error {
 			}
 			end = e.at.Offset + int64(e.size)
 		}
-		buf := make([]byte, end-start)
+		var buf []byte
+		if scratch != nil {
+			s.missedByUpload(uint64(first.File))
+			buf = scratch.grow(int(end - start))
+		} else {
+			buf = make([]byte, end-start)
+		}
 		if _, err := s.wal.ReadAt(first.File, buf, start); err != nil {
 			return s.readError(&file{num: uint64(first.File)}, start, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/store/bucket"
 	"github.com/polylog-mq/polylog/internal/store/segment"
 )
 
@@ -14,13 +15,14 @@ var ErrNothingToExport = errors.New("no records to export")
 
 // Export encodes the batches in [from, limit) of a partition as an object, up to about maxBytes
 // but at least one. The object covers every offset from o.First to o.Last: o.First is from, or
-// less if the first batch starts below from. The caller sets o.Key. Export reads the disk.
+// less if the first batch starts below from. The caller sets o.Key, and may pass the data to
+// bucket.Recycle. Export reads the disk.
 // Errors: ErrNothingToExport and those of Read.
 func (s *Store) Export(p record.PartitionID, from, limit record.Offset, maxBytes int) (data []byte, o Object, err error) {
 	maxBytes = min(maxBytes, maxObjectBytes)
 	expected := min(s.bytesBetween(p, from, limit), maxBytes)
 	w := newObjectWriter(p, from, objectBlockBytes, expected+expected/16)
-	res := Result{own: true}
+	res := Result{own: true, upload: true}
 	defer res.Release()
 	for first := true; first || len(w.data) < maxBytes; first = false {
 		res.Release()
@@ -62,7 +64,7 @@ type objectWriter struct {
 
 func newObjectWriter(p record.PartitionID, first record.Offset, blockBytes, capacity int) *objectWriter {
 	return &objectWriter{
-		object: Object{Partition: p, First: first, MaxTime: math.MinInt64}, blockBytes: blockBytes, data: make([]byte, 0, capacity),
+		object: Object{Partition: p, First: first, MaxTime: math.MinInt64}, blockBytes: blockBytes, data: bucket.Buffer(capacity),
 	}
 }
 

@@ -310,6 +310,9 @@ func (w *walker) file(r *located, it *runIter) error {
 		w.missed = true
 		w.s.missed(r.f)
 	}
+	if w.dst.upload && r.f.level == 0 {
+		w.s.missedByUpload(r.f.num)
+	}
 	for pos < end {
 		head, err := w.view(it, pos, min(record.HeaderSize, end-pos))
 		if err != nil {

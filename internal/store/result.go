@@ -57,6 +57,7 @@ type Result struct {
 	Runs []Run
 
 	own    bool   // an internal read, counted separately in Stats
+	upload bool   // an internal read for the bucket
 	arena  []byte // holds copies and patched headers; replaced when full, never moved
 	small  []byte // the first arena, which outlives Release
 	open   bool   // the last buffer is arena[start:] and can grow

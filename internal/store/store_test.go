@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"strings"
 	"sync"
 	"syscall"
@@ -500,5 +501,24 @@ func TestRunBesideAppends(t *testing.T) {
 	wg.Wait()
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestScanVisitsWhatEntriesReturns(t *testing.T) {
+	for _, tail := range []int64{1, 1 << 20} { // from the disk, and from memory
+		x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 32 << 10, TailBytes: tail})
+		for i := range 20 {
+			x.put(3, 100*i+1, 0, 1)
+		}
+		l := x.s.Log(0)
+		want, errEntries := l.Entries(2, 21, 1<<20)
+		var got []Entry
+		errScan := l.Scan(2, 21, 1<<20, func(e *Entry) {
+			got = append(got, *e)
+			got[len(got)-1].Data = bytes.Clone(e.Data)
+		})
+		if err := errors.Join(errEntries, errScan, x.s.Close()); err != nil || len(got) != 19 || !reflect.DeepEqual(got, want) {
+			t.Errorf("with a cache of %d bytes, Scan visits %d other entries: %v", tail, len(got), err)
+		}
 	}
 }

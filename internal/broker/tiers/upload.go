@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
 
 // waitingRecords is the leader's state for a partition with records that are not tiered yet.
@@ -202,6 +203,9 @@ func (u *upload) put(ctx context.Context) {
 	b, err := t.open(u.setting.URL)
 	if err == nil {
 		err = RequireMarker(b, u.setting.Place).Put(ctx, u.object.Key(), u.data)
+	}
+	if err == nil {
+		bucket.Recycle(u.data)
 	}
 	u.data = nil
 	t.countPut(int64(u.object.Size), err)

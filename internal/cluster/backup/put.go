@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
 
 // put is an object on its way to the bucket. After a failure the same bytes are written again, so
@@ -57,6 +59,7 @@ func (b *Backup) startPut(ctx context.Context, p *put) {
 		b.uploader.later(func() {
 			p.running, p.stored, p.err, p.retryAt = false, err == nil, err, b.o.Clock.Mono()+retryDelay
 			if p.stored {
+				bucket.Recycle(p.object)
 				p.object = nil
 			}
 		})

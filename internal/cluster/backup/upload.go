@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 	state "github.com/polylog-mq/polylog/internal/state/backup"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
 
 // The uploader reads objects from the disk, one after the other, and never waits for the bucket:
@@ -199,7 +199,9 @@ func (b *Backup) copyLog(ctx context.Context, t *target, s *stream, o logObject)
 	log := b.o.Store.Log(s.id)
 	object := b.buffer(log.Exceeds(o.last, b.o.ObjectBytes))
 	for applied := s.group.Applied(); o.last < applied && len(object) < b.o.ObjectBytes; {
-		entries, err := log.Entries(o.last+1, applied+1, min(readBytes, b.o.ObjectBytes))
+		err := log.Scan(o.last+1, applied+1, min(readBytes, b.o.ObjectBytes), func(e *store.Entry) {
+			object, o.last = appendEntry(object, e), e.Index
+		})
 		if errors.Is(err, store.ErrCompacted) || errors.Is(err, store.ErrDamaged) {
 			b.o.Logger.Info("the backup starts again with a base, because it lacks a part of the log", "group", uint32(s.id), "reason", err)
 			s.restart(state.Position{})
@@ -208,10 +210,6 @@ func (b *Backup) copyLog(ctx context.Context, t *target, s *stream, o logObject)
 		if err != nil {
 			return fmt.Errorf("reading the log of group %d: %w", s.id, err)
 		}
-		for i := range entries {
-			object = appendEntry(object, &entries[i])
-		}
-		o.last += record.Index(len(entries))
 	}
 	key := t.logKey(s.id, o)
 	object = b.encryption.ofGroup(s.id).seal(key, object)
@@ -223,7 +221,7 @@ func (b *Backup) copyLog(ctx context.Context, t *target, s *stream, o logObject)
 // that capacity, and some more for the read that fills it.
 func (b *Backup) buffer(full bool) []byte {
 	if full {
-		return slices.Grow(newObject(), b.o.ObjectBytes+b.o.ObjectBytes/16)
+		return append(bucket.Buffer(b.o.ObjectBytes+b.o.ObjectBytes/16), newObject()...)
 	}
 	return newObject()
 }

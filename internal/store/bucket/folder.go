@@ -89,10 +89,14 @@ func (f *folder) Put(ctx context.Context, key string, data []byte) error {
 	if err := CheckKey(key); err != nil {
 		return err
 	}
-	if ctx.Done() != nil { // the write may outlive this call
-		data = slices.Clone(data)
+	copied := ctx.Done() != nil // the write may outlive this call
+	if copied {
+		data = append(Buffer(len(data)), data...)
 	}
 	return f.call(ctx, "writing", key, func() error {
+		if copied {
+			defer Recycle(data)
+		}
 		if _, err := f.fs.Stat(f.root); err != nil {
 			return err
 		}

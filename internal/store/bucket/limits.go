@@ -12,6 +12,8 @@ const (
 	maxS3Attempts = 3
 	// maxReservedBytes bounds the memory that a response's stated length alone can allocate.
 	maxReservedBytes = 256 << 20
+	// minRecycledBytes is the size from which the memory of an object is reused.
+	minRecycledBytes = 16 << 20
 	// roleTimeout bounds a request for the keys of a role.
 	roleTimeout = 10 * time.Second
 )
