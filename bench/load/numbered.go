@@ -30,10 +30,11 @@ func (n Numbered) Result(began time.Time) Result {
 	return Result{Records: n.Records, Bytes: n.Records * int64(n.Size), Seconds: time.Since(began).Seconds()}
 }
 
-// Write writes the backlog with franz-go, which retries while the server's disk is full.
+// Write writes the backlog with franz-go, as fast as the server takes it. It retries no batch, so any
+// refusal is an error.
 func (n Numbered) Write(ctx context.Context) error {
 	c, err := kgo.NewClient(kgo.SeedBrokers(n.Addr), kgo.DefaultProduceTopic(n.Topic), kgo.MaxBufferedBytes(32<<20),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordRetries(0))
 	if err != nil {
 		return fmt.Errorf("create a client: %w", err)
 	}

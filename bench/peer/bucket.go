@@ -27,8 +27,8 @@ const checksumHeader = "X-Amz-Checksum-Crc32c"
 type Bucket struct {
 	// URL is the value for --tier-url.
 	URL string
-	// Uploaded and Downloaded count the bytes of objects, and Cuts the manifests of the backup.
-	Uploaded, Downloaded, Cuts atomic.Int64
+	// Uploaded and Downloaded count the bytes of objects.
+	Uploaded, Downloaded atomic.Int64
 
 	dir     string
 	discard []string
@@ -71,10 +71,15 @@ func (b *Bucket) Fail() (end func()) {
 	}
 }
 
-// AwaitIdle returns when no upload has been in progress for two seconds.
+// idleTime exceeds the second after which Polylog looks for new work.
+const idleTime = 1200 * time.Millisecond
+
+// AwaitIdle returns when no upload has been in progress for idleTime.
 func (b *Bucket) AwaitIdle() {
-	for before := int64(-1); b.active.Load() > 0 || b.Uploaded.Load() != before; time.Sleep(2 * time.Second) {
-		before = b.Uploaded.Load()
+	for before, since := b.Uploaded.Load(), time.Now(); time.Since(since) < idleTime; time.Sleep(50 * time.Millisecond) {
+		if now := b.Uploaded.Load(); now != before || b.active.Load() > 0 {
+			before, since = now, time.Now()
+		}
 	}
 }
 
@@ -137,9 +142,7 @@ func (b *Bucket) put(key string, body io.Reader) error {
 	if err := os.Rename(f.Name(), path); err != nil {
 		return err
 	}
-	if b.Uploaded.Add(size); strings.Contains(key, "/cut/") {
-		b.Cuts.Add(1)
-	}
+	b.Uploaded.Add(size)
 	return nil
 }
 

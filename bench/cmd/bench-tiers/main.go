@@ -28,7 +28,7 @@ const (
 type loads struct {
 	*runner.Options
 	backlogMB, diskMB, restoreMB int64
-	sustain, outage              time.Duration
+	sustain, outage, cutInterval time.Duration
 
 	buckets map[*peer.Server]*peer.Bucket
 	// streams holds the backlog that has been written to each server so far.
@@ -39,23 +39,27 @@ type loads struct {
 func main() {
 	l := &loads{Options: runner.Flags(), buckets: map[*peer.Server]*peer.Bucket{}, streams: map[*peer.Server][]load.Numbered{}}
 	flag.Int64Var(&l.backlogMB, "backlog-mb", 20_000, "size of the backlog that passes through the small disk")
-	flag.Int64Var(&l.diskMB, "disk-mb", 2_000, "size of the small disk, and of the queue that SQS reads in each round")
+	flag.Int64Var(&l.diskMB, "disk-mb", 2_000, "size of the small disk, and of the queue that SQS reads from the bucket in each round")
 	flag.Int64Var(&l.restoreMB, "restore-mb", 1_000, "size of the untiered records in the cluster that is restored")
 	flag.DurationVar(&l.sustain, "sustain", 10*time.Second, "measured time of a round of producing, in place of -duration")
 	flag.DurationVar(&l.outage, "outage", 10*time.Minute, "duration of the bucket's outage")
-	group := l.NeutralString("group", "", "run only one group of lines: writing, reading or failures; each has its own page")
+	flag.DurationVar(&l.cutInterval, "cut-interval", time.Minute, "backup.interval of the cluster that is restored")
+	group := l.NeutralString("group", "", "run only one group of lines: writing, reading, outage or restore; each has its own page")
+	l.SetFirstWarmup(10 * time.Second) // no server is a JVM
 	l.Parse()
 	switch *group {
 	case "":
-		l.Main(l.writing(), l.reading(), l.failures())
+		l.Main(l.writing(), l.reading(), l.bucketOutage(), l.restore())
 	case "writing":
 		l.Main(l.writing())
 	case "reading":
 		l.Main(l.reading())
-	case "failures":
-		l.Main(l.failures())
+	case "outage":
+		l.Main(l.bucketOutage())
+	case "restore":
+		l.Main(l.restore())
 	default:
-		runner.ExitOn(fmt.Errorf("-group is %q; write writing, reading or failures", *group))
+		runner.ExitOn(fmt.Errorf("-group is %q; write writing, reading, outage or restore", *group))
 	}
 }
 

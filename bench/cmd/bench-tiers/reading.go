@@ -17,6 +17,8 @@ import (
 const (
 	valueBytes = 10_000
 	quietTail  = "open loop, end to end, 1k records/s"
+	// keepNothing makes a node upload and evict all records of a stream or queue.
+	keepNothing = "local.retention.bytes=0"
 	// readTime bounds the writing or reading of one stream.
 	readTime = 20 * time.Minute
 )
@@ -27,9 +29,10 @@ func (l *loads) reading() *runner.Comparison {
 		Name: "tiers-reading", Title: "Object storage: a backlog that is larger than the disk",
 		About: aboutBucket + fmt.Sprintf("It keeps only the sizes of the backup's objects. The data folder is on an ext4 file system of %d MB, "+
 			"which lies in a file. The backlog of %d MB consists of one stream per round, with one partition and values of %d bytes. "+
-			"So the rounds of a line together write or read all of it, with one client. Every record is read from the bucket, and a "+
-			"skipped or repeated one fails the line. SQS reads only queues: in each round, eight clients receive, count and delete a new "+
-			"queue of %[1]d MB. In the line about joining, a new node replaces one of three, and latency is the time until any node can be lost.",
+			"So the rounds of a line together write or read all of it, with one client. The producer has no rate limit, and a refused batch "+
+			"fails its line. Every record is read from the bucket, and a skipped or repeated one fails the line. SQS reads only queues: in "+
+			"each round, eight clients receive, count and delete a new queue of %[1]d MB, or an untiered one of a fifth of that. "+
+			"In the line about joining, a new node replaces one of three, and latency is the time until any node can be lost.",
 			l.diskMB, l.backlogMB, valueBytes),
 		Start: l.startOnSmallDisk,
 		Lines: []runner.Line{
@@ -39,7 +42,8 @@ func (l *loads) reading() *runner.Comparison {
 			{Name: "read with AMQP", NoWarmup: true, Setup: l.eachStream(whole(readAMQP)), Goals: fast},
 			{Name: "read with Redis", NoWarmup: true, Setup: l.eachStream(whole(readRedis)), Goals: fast},
 			{Name: "read with Kinesis", NoWarmup: true, Setup: l.eachStream(whole(readKinesis)), Goals: fast},
-			{Name: "read with SQS", NoWarmup: true, Load: l.readQueue, Goals: fast},
+			{Name: "read with SQS", NoWarmup: true, Load: l.readQueue(true), Goals: fast},
+			{Name: "read with SQS, from the local disk", NoWarmup: true, Load: l.readQueue(false)},
 			{Name: quietTail, Load: l.tail},
 			{
 				Name: quietTail + ", while Kafka reads the backlog", Setup: l.eachStream(l.tailWhileReading),
@@ -80,15 +84,10 @@ func (l *loads) addStream(ctx context.Context, t runner.Target, count, end func(
 	r = stream.Result(began)
 	end()
 	l.streams[t.Server] = append(l.streams[t.Server], stream)
-	return r, evict(ctx, t.Server, stream.Topic)
-}
-
-// evict waits until the disk has none of the records of a stream or queue.
-func evict(ctx context.Context, s *peer.Server, name string) error {
-	if _, err := s.Await("topic", "alter", name, "--config", "local.retention.bytes=0"); err != nil {
-		return err
+	if _, err := t.Server.Await("topic", "alter", stream.Topic, "--config", keepNothing); err != nil {
+		return r, err
 	}
-	return load.AwaitEviction(ctx, s.Addr, name)
+	return r, load.AwaitEviction(ctx, t.Server.Addr, stream.Topic)
 }
 
 // completeBacklog writes the streams that are missing because -only has skipped the first line.
@@ -148,30 +147,40 @@ func firstRecords(_ context.Context, _ runner.Target, stream load.Numbered, _, _
 	return load.Result{Requests: starts, Records: starts, Seconds: time.Since(began).Seconds(), Latency: load.Summarize(latency)}, nil
 }
 
-func (l *loads) readQueue(ctx context.Context, t runner.Target, count, end func()) (r load.Result, err error) {
-	ctx, cancel := context.WithTimeout(ctx, readTime)
-	defer cancel()
-	q, err := aws.CreateQueue(t.Server.AWS, 8, 0)
-	if err != nil {
+// readQueue returns a load that fills a queue, and then drains it from the bucket or the local disk.
+func (l *loads) readQueue(tiered bool) runner.Load {
+	return func(ctx context.Context, t runner.Target, count, end func()) (r load.Result, err error) {
+		ctx, cancel := context.WithTimeout(ctx, readTime)
+		defer cancel()
+		q, err := aws.CreateQueue(t.Server.AWS, 8, 0)
+		if err != nil {
+			return r, err
+		}
+		defer func() { err = errors.Join(err, q.Delete()) }()
+		q.Disconnect() // the server may close an idle connection
+		backlog := load.Numbered{Addr: t.Server.Addr, Topic: q.Name(), Records: l.diskMB * 1e6 / valueBytes, Size: valueBytes}
+		setting := keepNothing
+		if !tiered {
+			setting, backlog.Records = "remote.storage.enable=false", backlog.Records/5
+		}
+		if _, err = t.Server.Await("topic", "alter", q.Name(), "--config", setting); err == nil {
+			err = backlog.Write(ctx)
+		}
+		if err == nil && tiered {
+			err = load.AwaitEviction(ctx, t.Server.Addr, q.Name())
+		}
+		if err != nil {
+			return r, err
+		}
+		l.buckets[t.Server].AwaitIdle()
+		count()
+		defer end()
+		began := time.Now()
+		last, err := drain(ctx, q, backlog.Records)
+		r = backlog.Result(began)
+		r.Seconds = last.Sub(began).Seconds()
 		return r, err
 	}
-	defer func() { err = errors.Join(err, q.Delete()) }()
-	q.Disconnect() // the server may close an idle connection
-	backlog := load.Numbered{Addr: t.Server.Addr, Topic: q.Name(), Records: l.diskMB * 1e6 / valueBytes, Size: valueBytes}
-	if err = backlog.Write(ctx); err == nil {
-		err = evict(ctx, t.Server, q.Name())
-	}
-	if err != nil {
-		return r, err
-	}
-	l.buckets[t.Server].AwaitIdle()
-	count()
-	defer end()
-	began := time.Now()
-	last, err := drain(ctx, q, backlog.Records)
-	r = backlog.Result(began)
-	r.Seconds = last.Sub(began).Seconds()
-	return r, err
 }
 
 func (l *loads) tail(ctx context.Context, t runner.Target, count, end func()) (r load.Result, err error) {

@@ -24,7 +24,7 @@ func (l *loads) writing() *runner.Comparison {
 	return &runner.Comparison{
 		Name: "tiers-writing", Title: "Object storage: its cost for producers",
 		About: aboutBucket + fmt.Sprintf("It keeps only the sizes of objects. A round lasts %v, and uploads may fall behind in that time; "+
-			"the page about reading has the speed at which they keep up.", l.sustain),
+			"the page about reading has the speed at which they keep up. CPU time is Polylog's own; the generator's includes the S3 server.", l.sustain),
 		Start: l.startDiscarding,
 		Peers: []runner.Peer{{Columns: []string{noBucket}, Start: func(dir string) (*peer.Server, error) { return peer.StartPolylog(l.Program(), dir) }}},
 		Lines: []runner.Line{
