@@ -250,6 +250,10 @@ func (b *Broker) Authorize(who access.Principal, a access.Action, r access.Resou
 // regardless gets ErrBusy.
 func (b *Broker) Accepting(resume func()) bool { return b.node.Accepting(resume) }
 
+// AwaitAccepting waits until a request may write, or ctx is done. It is for protocols that have no
+// connection to pause.
+func (b *Broker) AwaitAccepting(ctx context.Context) { b.node.AwaitAccepting(ctx) }
+
 // Help runs the shards' loops on the calling goroutine, to process appends that were submitted
 // without waking those loops. It may write the log and call Done of any append before it
 // returns, so the caller must hold no lock that those callbacks take. It reports whether the

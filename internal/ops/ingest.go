@@ -59,6 +59,7 @@ func WriteRecords(ctx context.Context, b *broker.Broker, to *shard.Topic, record
 }
 
 func (o *Operator) ingest(ctx context.Context, t *shard.Topic, records []IngestRecord, idempotencyKey string) (apitypes.Produced, error) {
+	o.broker.AwaitAccepting(ctx)
 	w := &ingestion{Operator: o, rule: writeRuleOf(o.broker.QueueOf(t.Partitions[0])), records: records, idempotencyKey: idempotencyKey, spread: rand.Uint32()}
 	for i := range records {
 		if err := w.rule.checkKey(records[i].Key); err != nil {

@@ -129,6 +129,7 @@ func (op *Operation) reserve(ctx context.Context, batch []record.Record) ([]reco
 // returns those that were confirmed, and the first error.
 func (op *Operation) sendBatch(ctx context.Context, batch []record.Record) (confirmed []record.Record, failed error) {
 	b, rule := op.node.Broker(), writeRuleOf(op.to)
+	b.AwaitAccepting(ctx)
 	rule.contentKey = nil // a message that the destination skipped as a duplicate would be lost
 	var edited []record.Record
 	for _, rec := range batch {

@@ -71,7 +71,7 @@ type tierFacts struct {
 func (f *tierFacts) describe() apitypes.Tier {
 	d := apitypes.Tier{
 		Enabled: f.URL != "", URL: f.URL, NextURL: f.NextURL,
-		Objects: f.Objects, Bytes: f.Bytes, ReleasedObjects: f.Released, WaitingBytes: f.WaitingBytes,
+		Objects: f.Objects, Bytes: f.Bytes, ReleasedObjects: f.Released, WaitingBytes: f.WaitingBytes, SlowedMs: f.Slowed.Milliseconds(),
 		CacheBytes: f.reads.CachedBytes, CacheLimitBytes: f.reads.CacheLimit,
 		TierTraffic: apitypes.TierTraffic{
 			Uploads: f.UploadedObjects, UploadedBytes: f.UploadedBytes, FailedUploads: f.FailedUploads, DeletedObjects: f.DeletedObjects,

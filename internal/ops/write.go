@@ -104,6 +104,7 @@ func SendRecord(ctx context.Context, b *broker.Broker, to *queues.Queue, rec *re
 	if err := w.checkKey(rec.Key); err != nil {
 		return false, err
 	}
+	b.AwaitAccepting(ctx)
 	err = untilResharded(ctx, b, to.Topic(), func(t *shard.Topic) (err error) {
 		duplicate, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) { w.publish(b, t, rec, done) })
 		return err

@@ -123,6 +123,9 @@ type Health struct {
 	Free, Used, Total uint64
 	// FullBelow is the free space in bytes below which the disk counts as full.
 	FullBelow uint64
+	// Room is how many bytes can safely be appended before the disk is full, or 0 if that is unknown.
+	// It includes the WAL's spare files, which the file system counts as used.
+	Room int64
 	// Debt is the size of the files awaiting a rewrite, divided by the maximum allowed for that
 	// size. At 1 or more, record appends must wait.
 	Debt float64

@@ -16,6 +16,8 @@ type disk struct {
 	state             HealthState
 
 	looked atomic.Int64 // monotonic time of Health's last check
+	// staleAt is the value of Stats.Appended at which Health checks again, however recent the check is.
+	staleAt atomic.Uint64
 }
 
 // LookAtDisk checks the free disk space. Health and Run call it periodically; a simulator calls
@@ -37,6 +39,7 @@ func (s *Store) LookAtDisk() {
 			d.free, d.total, d.state, u = next.AvailBytes, next.TotalBytes, state, next
 		}
 	}
+	d.staleAt.Store(s.stats.Appended.Load() + max(cmp.Or(d.free, roomUnknown)/staleShare, minStaleBytes))
 	if d.used = u.UsedBytes; d.state != before {
 		s.report(d.state, u)
 		s.wakeRewriter() // the rewriter reclaims space
@@ -107,13 +110,15 @@ func (s *Store) TakesEntries() bool {
 }
 
 // Health returns the store's health. It is cheap. Its disk figures are refreshed every
-// diskInterval even without writes, since other programs may fill the disk.
+// diskInterval even without writes, since other programs may fill the disk, and sooner if writes
+// have used a part of the free space.
 func (s *Store) Health() Health {
 	if err := s.Err(); err != nil {
 		return Health{State: Dead, Err: err}
 	}
 	now, looked := int64(s.o.Clock.Mono()), s.disk.looked.Load()
-	if now-looked >= int64(diskInterval) && s.disk.looked.CompareAndSwap(looked, now) {
+	stale := now-looked >= int64(diskInterval) || s.stats.Appended.Load() > s.disk.staleAt.Load()
+	if stale && s.disk.looked.CompareAndSwap(looked, now) {
 		s.LookAtDisk()
 	}
 	h := Health{State: s.room(), Debt: math.Float64frombits(s.debt.Load())}
@@ -121,6 +126,7 @@ func (s *Store) Health() Health {
 	h.Free, h.Used, h.Total = s.disk.free, s.disk.used, s.disk.total
 	s.disk.mu.Unlock()
 	h.FullBelow = s.o.fullBelow(h.Total)
+	h.Room = max(int64(h.Free)+s.wal.Space().Pool-int64(h.FullBelow)-marginFiles*s.o.WALFileSize, 0)
 	for _, d := range s.Damage() {
 		unreadable := d.Checkpoint || len(d.Ranges) > 0
 		if h.Damaged++; h.Damaged == 1 || unreadable && !h.Unreadable {

@@ -12,8 +12,8 @@ import (
 // A connection that does not check is refused at the hard limit.
 type budget struct {
 	clock clock.Clock
-	// debt returns the store's Health.Debt: how far the store is behind with rewriting its
-	// files, where 1 is the limit.
+	// debt returns how far the node is behind with rewriting its files or uploading them, where 1
+	// is the limit.
 	debt func() float64
 	// When the bytes in flight reach b.pause, connections stop reading. When they reach
 	// b.limit, appends are refused.
@@ -51,7 +51,7 @@ func (b *budget) acquire(n int) bool {
 // release returns n bytes.
 func (b *budget) release(n int) {
 	used := b.used.Add(-int64(n))
-	if b.waiting.Load() > 0 && used <= b.threshold()/2 {
+	if b.waiting.Load() > 0 && 2*used <= b.threshold() {
 		b.wake()
 	}
 	if used == 0 && b.draining.Load() {
@@ -60,8 +60,8 @@ func (b *budget) release(n int) {
 }
 
 // threshold returns how many bytes may be in flight before connections pause. It falls as the
-// store's debt nears its limit and is negative from that limit on, so that producers cannot
-// write faster than the store can rewrite its files.
+// node's debt nears its limit and is negative from that limit on, so that producers cannot
+// write faster than the node can rewrite or upload its files.
 func (b *budget) threshold() int64 {
 	switch debt := b.debt(); {
 	case debt >= 1:
@@ -72,16 +72,19 @@ func (b *budget) threshold() int64 {
 	return b.pause
 }
 
+// pauses reports whether connections must stop reading.
+func (b *budget) pauses() bool { return b.used.Load() > b.threshold() }
+
 // accepting reports whether a connection may keep reading. If it may not, resume() will be
 // called once, when it may continue.
 func (b *budget) accepting(resume func()) bool {
-	if b.used.Load() <= b.threshold() {
+	if !b.pauses() {
 		return true
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.waiting.Add(1)
-	if b.used.Load() <= b.threshold() { // recheck: a concurrent release saw no waiter
+	if !b.pauses() { // recheck: a concurrent release saw no waiter
 		b.waiting.Add(-1)
 		return true
 	}
@@ -107,7 +110,7 @@ func (b *budget) arm() {
 func (b *budget) check() {
 	b.mu.Lock()
 	b.mu.armed = false
-	if b.used.Load() > b.threshold() {
+	if b.pauses() {
 		b.arm()
 		b.mu.Unlock()
 		return

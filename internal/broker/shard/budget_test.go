@@ -87,3 +87,12 @@ func TestBudgetDrains(t *testing.T) {
 	<-done
 	<-b.drained()
 }
+
+func TestAnEmptyBudgetDoesNotEndThePauseForDebt(t *testing.T) {
+	b := newBudget(2000, clock.NewVirtual(time.Unix(0, 0)), func() float64 { return 1 })
+	b.acquire(10)
+	if b.accepting(func() { t.Error("resumed while the debt stood") }) {
+		t.Fatal("did not pause")
+	}
+	b.release(10)
+}

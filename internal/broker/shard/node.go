@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -86,6 +87,9 @@ type Node struct {
 	Cold *store.Cold
 	// failedReads maps a partition's id to its latest *FailedRead.
 	failedReads sync.Map
+	// ProducersMustWait reports whether producers outrun the uploads to the bucket. It is nil or set
+	// before the first write, and is safe for concurrent use.
+	ProducersMustWait func(*store.Health) bool
 	// NeedsTombstones reports whether compaction must keep a topic's tombstones whatever their age.
 	// It is nil or set before a shard is opened, and is safe for concurrent use.
 	NeedsTombstones func(record.TopicID) bool
@@ -101,8 +105,17 @@ func NewNode(o NodeOptions) *Node {
 	n.handles.byID = map[record.PartitionID]*Partition{}
 	n.background.external = o.Background
 	n.health = newHealthCache(o.Clock, n.Health)
-	n.budget = newBudget(o.InFlight, o.Clock, func() float64 { return n.health.get().Debt })
+	n.budget = newBudget(o.InFlight, o.Clock, n.debt)
 	return n
+}
+
+// debt returns how far the node is behind its producers, where 1 makes them wait.
+func (n *Node) debt() float64 {
+	h := &n.health.get().Health
+	if n.ProducersMustWait != nil && n.ProducersMustWait(h) {
+		return 1
+	}
+	return h.Debt
 }
 
 // AddShards creates the state machines of shards that are not known yet.
@@ -138,6 +151,21 @@ func (n *Node) Closed() bool { return n.closed.Load() }
 // asks for a pause. resume is then called once, from any goroutine, when reading may
 // continue; it must not block. A connection that keeps reading regardless gets ErrBusy.
 func (n *Node) Accepting(resume func()) bool { return n.budget.accepting(resume) }
+
+// AwaitAccepting is Accepting for a request that is about to write and has a goroutine of its own.
+// It returns when the write may go ahead, when it would be refused, or when ctx is done.
+func (n *Node) AwaitAccepting(ctx context.Context) {
+	if !n.budget.pauses() || n.Alarm() != nil {
+		return
+	}
+	resumed := make(chan struct{})
+	if !n.Accepting(func() { close(resumed) }) {
+		select {
+		case <-resumed:
+		case <-ctx.Done():
+		}
+	}
+}
 
 // Admit charges an operation's bytes to the budget, or refuses it.
 func (n *Node) Admit(bytes int) error {

@@ -7,6 +7,8 @@
 //   - Every replica evicts its own copy of tiered records (evict.go).
 //   - The leader deletes released objects, if the Guard permits it (delete.go).
 //
+// Producers that outrun the uploads are slowed before the disk is full (slow.go).
+//
 // The nodes agree on the bucket through the metadata group (location.go).
 //
 // No loop and no lock waits for the bucket. All work is driven by the node's clock and by

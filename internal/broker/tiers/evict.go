@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // Each node evicts on its own, and always whole objects, oldest first.
@@ -72,11 +73,16 @@ func (w *worker) tooLarge(p *shard.Partition, objects []tier.Object, bytes int64
 
 // usedAbove returns by how many bytes the disk's usage exceeds a percentage; it is not positive if
 // the usage is lower or unknown. Like df, it leaves out the blocks that the file system reserves.
-func (t *Tiers) usedAbove(percent int64) int64 {
-	h := t.store.Health()
+func usedAbove(h *store.Health, percent int64) int64 {
 	// A large disk.refuse-free makes the disk full earlier.
 	usable := max(int64(h.Used+h.Free)-int64(h.FullBelow), 0)
 	return int64(h.Used) - usable/100*percent
+}
+
+// usedAbove is the function of that name for the disk's present usage.
+func (t *Tiers) usedAbove(percent int64) int64 {
+	h := t.store.Health()
+	return usedAbove(&h, percent)
 }
 
 // diskShort reports whether evicting tiered records has not freed enough space.

@@ -23,6 +23,15 @@ const (
 	// Evicting again before that would remove the same excess twice.
 	freeingTime = 5 * time.Second
 
+	// Above shortPercent, writes are limited so that the disk's room lasts roomTime, but never to less
+	// than minWriteRate bytes per second. They may save up burstTime at that rate, and one burst delays
+	// the next by at most maxProducerWait. The limit ends when nothing was tiered for progressTimeout.
+	roomTime        = 2 * time.Second
+	minWriteRate    = 1 << 20
+	burstTime       = 100 * time.Millisecond
+	maxProducerWait = 10 * time.Second
+	progressTimeout = 30 * time.Second
+
 	// roundInterval is the time between two looks at a shard's partitions.
 	roundInterval = time.Second
 	// smallObjectWait is how long records wait for a full object before a small one is uploaded.

@@ -33,6 +33,8 @@ type Status struct {
 	// started.
 	Uploading                                                     int
 	UploadedObjects, UploadedBytes, FailedUploads, DeletedObjects int64
+	// Slowed is for how long producers had to wait because they outran the uploads.
+	Slowed time.Duration
 }
 
 // Usage says how much data is tiered. It is at most about a second old.
@@ -48,7 +50,7 @@ type Usage struct {
 // Status returns this node's view. It does no I/O.
 func (t *Tiers) Status() Status {
 	setting := t.setting()
-	s := Status{URL: setting.URL, Timeline: setting.Timeline}
+	s := Status{URL: setting.URL, Timeline: setting.Timeline, Slowed: t.slowdown.waited()}
 	if t.wantsOther(setting) {
 		s.NextURL = t.opts.URL
 	}

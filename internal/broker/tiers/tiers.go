@@ -63,6 +63,8 @@ type Tiers struct {
 	// freedAt is when the disk's usage will reflect the last eviction for space, on the monotonic
 	// clock. Only tick uses it.
 	freedAt time.Duration
+	// slowdown has a lock of its own.
+	slowdown slowdown
 
 	ctx     context.Context //nolint:containedctx // it ends with Close, and interrupts the background requests
 	cancel  context.CancelFunc
@@ -92,6 +94,7 @@ func New(n *shard.Node, s *store.Store, m Metadata, o Options) *Tiers {
 	}
 	t := &Tiers{opts: o, node: n, store: s, metadata: m, watch: bucket.NewWatch(n.Clock.Mono)}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	n.ProducersMustWait = t.producersMustWait
 	return t
 }
 
@@ -178,6 +181,10 @@ func (t *Tiers) tick() {
 		t.changeLocation()
 		t.startDeleting()
 	}
+	if t.diskShort() {
+		t.store.LookAtDisk() // slowed producers wait for the space that was freed
+	}
+	t.watchFreeing()
 	t.evictForSpace()
 	t.limitCache()
 	conditions := t.conditions()

@@ -14,6 +14,7 @@ type Tier struct {
 	Bytes           int64 `json:"bytes" yaml:"bytes"`
 	ReleasedObjects int64 `json:"releasedObjects" yaml:"releasedObjects" doc:"The objects that wait to be deleted."`
 	WaitingBytes    int64 `json:"waitingBytes" yaml:"waitingBytes" doc:"The records that are not uploaded yet, in the tiered partitions that this node leads."`
+	SlowedMs        int64 `json:"slowedMs" yaml:"slowedMs" doc:"For how long this node has made producers wait for its uploads, since it started."`
 	CacheBytes      int64 `json:"cacheBytes" yaml:"cacheBytes" doc:"The size of this node's cache on disk."`
 	CacheLimitBytes int64 `json:"cacheLimitBytes" yaml:"cacheLimitBytes"`
 	TierTraffic     `yaml:",inline"`

@@ -209,6 +209,7 @@ func (ch *channel) send(b *batch) bool {
 		b.Schemas = shard.LocalSchemas
 	}
 	for {
+		ch.submitted = true
 		b.stage.Store(stageSubmitting)
 		if ch.quiet {
 			ch.server.opts.Broker.Queues.PublishQuietly(&b.Publish)

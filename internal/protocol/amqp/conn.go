@@ -373,9 +373,17 @@ func (c *conn) delayRefusal(err error) error {
 	return err
 }
 
+// accepting reports whether the broker lets this connection continue; if not, it calls c.resume later.
+// Back-pressure holds only a connection that has just published, so consumers keep their speed.
+func (c *conn) accepting() bool {
+	s := c.session
+	s.submitted = s.submitted && !c.server.opts.Broker.Accepting(c.resume)
+	return !s.submitted
+}
+
 // pause waits while the broker or this connection has too many publishes in flight.
 func (c *conn) pause() error {
-	for c.session.overLimit() || !c.server.opts.Broker.Accepting(c.resume) {
+	for c.session.overLimit() || !c.accepting() {
 		if c.session.overLimit() {
 			c.session.notifyBelowLimit(c.resume)
 		}

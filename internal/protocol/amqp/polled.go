@@ -27,7 +27,7 @@ func (c *conn) handlePolled(b []byte, alone bool) (n int, more bool) {
 	if len(b) <= maxPolledRead && !(alone && s.idle()) && s.unblocked() && !s.server.Traced(s.tenant) {
 		n = s.handleNonBlocking(b)
 	}
-	more = n == len(b) && !s.deferred && s.behind == nil && !s.overLimit() && s.server.opts.Broker.Accepting(c.resume)
+	more = n == len(b) && !s.deferred && s.behind == nil && !s.overLimit() && c.accepting()
 	c.silent = c.silent && more // the work left to the connection's goroutine may be slow; do not time out
 	return n, more
 }

@@ -71,6 +71,8 @@ type transport struct {
 	// waitForAlarm waits briefly for a resource alarm to clear; awaitAccepting waits until
 	// the broker accepts publishes. Both return false if the connection must end.
 	waitForAlarm, awaitAccepting func() bool
+	// submitted is set from a publish until the broker is found to accept more.
+	submitted bool
 	// flush writes as much of the outbox as possible without blocking.
 	flush func()
 	// startHeartbeats starts heartbeats with the given interval; 0 disables them.

@@ -45,6 +45,7 @@ func (s *stream) batchLimit() int {
 // put appends records, and returns when each is durable or has failed. Records interrupted by a
 // reshard go to the new shards, in order. The result must be released.
 func (r *request) put(entries []entry) *put {
+	r.Broker.AwaitAccepting(r.Context)
 	p := r.puts.Get().(*put)
 	p.outcomes = append(p.outcomes[:0], make([]outcome, len(entries))...)
 	for {

@@ -120,6 +120,7 @@ func (s *session) send(a *adding) {
 // proposeBatch proposes a finished batch to its partition.
 func (s *session) proposeBatch(a *adding) {
 	s.began()
+	s.wrote = true
 	limit := &a.Conditions.Trim.Limit // LIMIT applies to each XADD, so multiply it by the batch's entries
 	*limit = min(*limit, math.MaxInt64/maxBatchCount) * int64(a.builder.Count())
 	if b := s.bundle(a.part); b != nil {

@@ -247,9 +247,10 @@ func (c *conn) kept(usual int) int {
 	return usual
 }
 
-// pause waits while the broker applies back-pressure.
+// pause waits while the broker applies back-pressure, if the connection has just added entries.
 func (c *conn) pause() error {
-	if c.session.server.opts.Broker.Accepting(c.resume) {
+	wrote := c.session.wrote
+	if c.session.wrote = false; !wrote || c.session.server.opts.Broker.Accepting(c.resume) {
 		return nil
 	}
 	c.session.leavePoller()

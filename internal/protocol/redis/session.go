@@ -32,6 +32,7 @@ type session struct {
 	packer  packer
 	open    []*adding // batches being filled, at most one per stream
 	flying  []*adding // submitted to the broker
+	wrote   bool      // a batch was submitted since the last check for back-pressure
 	result  shard.Result
 	fields  [][]byte // of the entry being written
 	// entrySize is about how many bytes an entry of the latest read took.

@@ -198,7 +198,8 @@ func (q *queue) MessageSize() int {
 	return int(s.Bytes / (s.Ready + max(s.Unacked+s.Scheduled, 0)))
 }
 
-func (q *queue) Send(all []Outgoing) []Sent {
+func (q *queue) Send(ctx context.Context, all []Outgoing) []Sent {
+	q.e.b.AwaitAccepting(ctx)
 	sent := make([]Sent, len(all))
 	var left sync.WaitGroup
 	for i := range all {

@@ -48,7 +48,7 @@ type Queue interface {
 	MessageSize() int
 
 	// Send sends messages, each on its own, and answers when all are durable.
-	Send(all []Outgoing) []Sent
+	Send(ctx context.Context, all []Outgoing) []Sent
 	// Receive returns the available messages. If there are none, it waits until spec.Wait has
 	// passed or ctx is done, and may then return none.
 	Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, error)

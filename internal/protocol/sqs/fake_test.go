@@ -147,7 +147,7 @@ func (q *memoryQueue) Counts() (c Counts) {
 	return c
 }
 
-func (q *memoryQueue) Send(all []Outgoing) []Sent {
+func (q *memoryQueue) Send(_ context.Context, all []Outgoing) []Sent {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	sent := make([]Sent, len(all))

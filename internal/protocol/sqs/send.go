@@ -22,7 +22,7 @@ func (r *request) sendMessage(in *sendMessageInput) (*sendMessageOutput, error) 
 		return nil, err
 	}
 	m.Client = r.Call
-	sent := r.queue.Send([]Outgoing{m})[0]
+	sent := r.queue.Send(r.Context, []Outgoing{m})[0]
 	if sent.Err != nil {
 		return nil, sent.Err
 	}
@@ -70,7 +70,7 @@ func (r *request) sendMessageBatch(in *sendBatchInput) (*sendBatchOutput, error)
 	if len(list) == 0 {
 		return out, nil
 	}
-	for i, sent := range r.queue.Send(list) {
+	for i, sent := range r.queue.Send(r.Context, list) {
 		if sent.Err != nil {
 			out.Failed = append(out.Failed, failed(entries[i].ID, sent.Err))
 			continue

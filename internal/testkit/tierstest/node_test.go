@@ -43,9 +43,14 @@ type node struct {
 type disk struct {
 	vfs.FS
 	used uint64
+	// usage, if not nil, replaces used.
+	usage func() vfs.DiskUsage
 }
 
 func (d *disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	if d.usage != nil {
+		return d.usage(), nil
+	}
 	used := diskBytes / 100 * d.used
 	return vfs.DiskUsage{AvailBytes: diskBytes - used, TotalBytes: 4 * diskBytes, UsedBytes: used}, nil
 }

@@ -10,6 +10,7 @@ func writeTier(s *scrape) {
 		map[string]float64{"live": float64(t.Objects), "released": float64(t.ReleasedObjects)})
 	s.one(gauge, "polylog_tier_bytes", "Size of the live tiered objects of the whole cluster.", float64(t.Bytes))
 	s.one(gauge, "polylog_tier_waiting_bytes", "Records that are not uploaded yet, in the tiered partitions that this node leads.", float64(t.WaitingBytes))
+	s.one(counter, "polylog_tier_slowed_seconds_total", "Time for which producers had to wait, because they outran the uploads on a disk over 80 % full.", float64(t.SlowedMs)/1000)
 	s.by(counter, "polylog_tier_uploads_total", "Uploads of tiered objects: ok or failed.", "result",
 		map[string]float64{"ok": float64(t.Uploads), "failed": float64(t.FailedUploads)})
 	s.one(counter, "polylog_tier_uploaded_bytes_total", "Bytes of tiered objects uploaded.", float64(t.UploadedBytes))
