@@ -31,7 +31,7 @@ func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 		return 0, refuseData(dir, err)
 	}
 	meta, known := st.Meta()
-	folder, err := membership.OpenFolder(s.opts.FS, dir)
+	folder, err := membership.OpenFolder(membership.System(), s.opts.FS, dir)
 	if err == nil && (!known || !folder.Member()) {
 		err = &Refusal{Setting: "data.dir", Err: fmt.Errorf("%s belongs to no member of a cluster", dir), Way: "name the folder of the node that is left with --data-dir; a node on its own needs no recovery"}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -20,7 +19,7 @@ type Calls struct {
 	manager  atomic.Pointer[Manager]
 	handlers sync.Map // by service: func([]byte) []byte
 	last     atomic.Uint64
-	waiting  sync.Map // by number: chan []byte
+	waiting  sync.Map // by number: *future[[]byte]
 }
 
 // callStream is the transport stream for calls. It is separate from the shards' streams, so
@@ -31,7 +30,7 @@ const callStream = math.MaxUint32
 // attached yet.
 func (c *Calls) Manager() *Manager { return c.manager.Load() }
 
-// Handle registers a service's handler. For Ask it runs on its own goroutine; for Tell
+// Handle registers a service's handler. For Ask it runs as a task of its own; for Tell
 // it runs in the order of arrival and must not block.
 func (c *Calls) Handle(service string, handler func(body []byte) (answer []byte)) {
 	c.handlers.Store(service, handler)
@@ -45,20 +44,10 @@ func (c *Calls) Tell(node record.NodeID, service string, body []byte) bool {
 // Ask returns a node's answer, which is empty if the node cannot be reached, does not have
 // the service, or does not answer within callTime.
 func (c *Calls) Ask(ctx context.Context, node record.NodeID, service string, body []byte) []byte {
-	ctx, cancel := context.WithTimeout(ctx, callTime)
-	defer cancel()
-	number, answered := c.last.Add(1), make(chan []byte, 1)
-	c.waiting.Store(number, answered)
-	defer c.waiting.Delete(number)
-	if !c.send(node, sayCall, number, service, body) {
-		return nil
+	if answers := c.askEach(ctx, []record.NodeID{node}, service, body); len(answers) > 0 {
+		return answers[0]
 	}
-	select {
-	case answer := <-answered:
-		return answer
-	case <-ctx.Done():
-		return nil
-	}
+	return nil
 }
 
 // AskAll asks all other nodes at once, and returns the answers that are not empty.
@@ -67,14 +56,39 @@ func (c *Calls) AskAll(ctx context.Context, service string, body []byte) [][]byt
 	if m == nil {
 		return nil
 	}
-	nodes := m.members().Nodes()
-	answers := make([][]byte, len(nodes))
-	var all sync.WaitGroup
-	for i, n := range nodes { // asking this node itself returns nothing
-		all.Go(func() { answers[i] = c.Ask(ctx, n.ID, service, body) })
+	var nodes []record.NodeID
+	for _, n := range m.members().Nodes() { // asking this node itself returns nothing
+		nodes = append(nodes, n.ID)
 	}
-	all.Wait()
-	return slices.DeleteFunc(answers, func(a []byte) bool { return len(a) == 0 })
+	return c.askEach(ctx, nodes, service, body)
+}
+
+// askEach asks the given nodes at once, and returns the answers that are not empty.
+func (c *Calls) askEach(ctx context.Context, nodes []record.NodeID, service string, body []byte) (answers [][]byte) {
+	m := c.manager.Load()
+	if m == nil {
+		return nil
+	}
+	ctx, cancel := m.env.WithTimeout(ctx, callTime)
+	defer cancel()
+	asked := make([]*future[[]byte], 0, len(nodes))
+	first := c.last.Add(uint64(len(nodes))) - uint64(len(nodes)) + 1
+	for i, node := range nodes {
+		answer := newFuture[[]byte]()
+		c.waiting.Store(first+uint64(i), answer)
+		if c.send(node, sayCall, first+uint64(i), service, body) {
+			asked = append(asked, answer)
+		}
+	}
+	for _, answer := range asked {
+		if m.env.Wait(ctx, answer.done); answer.arrived() && len(answer.value) > 0 {
+			answers = append(answers, answer.value)
+		}
+	}
+	for i := range nodes {
+		c.waiting.Delete(first + uint64(i))
+	}
+	return answers
 }
 
 func (c *Calls) send(node record.NodeID, kind byte, number uint64, service string, body []byte) bool {
@@ -92,7 +106,7 @@ func (c *Calls) received(from record.NodeID, kind byte, message []byte) error {
 	body := message[len(message)-r.Len():]
 	if kind == sayReturn {
 		if answered, ok := c.waiting.LoadAndDelete(number); ok {
-			answered.(chan []byte) <- body
+			answered.(*future[[]byte]).set(body)
 		}
 		return nil
 	}
@@ -103,7 +117,7 @@ func (c *Calls) received(from record.NodeID, kind byte, message []byte) error {
 	if number == 0 {
 		serve(body)
 	} else {
-		go func() { c.send(from, sayReturn, number, "", serve(body)) }()
+		c.Manager().env.Go(func() { c.send(from, sayReturn, number, "", serve(body)) })
 	}
 	return nil
 }

@@ -87,20 +87,20 @@ func (a *answer) err() error {
 type asks struct {
 	mu      sync.Mutex
 	last    uint64
-	waiting map[uint64]chan answer
+	waiting map[uint64]*future[answer]
 }
 
 // command proposes a command through the metadata group's leader, and retries after
 // temporary errors such as a missing leader. Membership commands are safe to log twice.
 func (m *Manager) command(ctx context.Context, cmd member.Command) (member.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	ctx, cancel := m.env.WithTimeout(ctx, commandTime)
 	defer cancel()
 	for {
 		r, err := m.try(ctx, cmd)
 		if err == nil || isPermanent(err) {
 			return r, err
 		}
-		if wait(ctx, retryDelay); ctx.Err() != nil {
+		if m.env.sleep(ctx, retryDelay); ctx.Err() != nil {
 			return r, fmt.Errorf("proposing a membership change: %w", err)
 		}
 	}
@@ -108,15 +108,15 @@ func (m *Manager) command(ctx context.Context, cmd member.Command) (member.Resul
 
 // try makes a single attempt to propose a command.
 func (m *Manager) try(ctx context.Context, cmd member.Command) (member.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := m.env.WithTimeout(ctx, answerTime)
 	defer cancel()
-	done := make(chan answer, 1)
+	done := newFuture[answer]()
 	leader := m.metadata.Controller()
 	switch leader {
 	case 0:
 		return member.Result{}, replica.NotLeaderError{}
 	case m.broker.NodeID():
-		m.metadata.ChangeMembers(cmd, func(r member.Result, err error) { done <- answerOf(r, err) })
+		m.metadata.ChangeMembers(cmd, func(r member.Result, err error) { done.set(answerOf(r, err)) })
 	default:
 		id := m.asks.begin(done)
 		defer m.asks.end(id)
@@ -124,15 +124,13 @@ func (m *Manager) try(ctx context.Context, cmd member.Command) (member.Result, e
 			return member.Result{}, fmt.Errorf("the leader, node %d, cannot be reached", leader)
 		}
 	}
-	select {
-	case a := <-done:
-		return a.Result, a.err()
-	case <-ctx.Done():
+	if !m.env.Wait(ctx, done.done) {
 		return member.Result{}, fmt.Errorf("%w: node %d has not answered", replica.ErrUnknown, leader)
 	}
+	return done.value.Result, done.value.err()
 }
 
-func (a *asks) begin(done chan answer) uint64 {
+func (a *asks) begin(done *future[answer]) uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.last++
@@ -157,7 +155,7 @@ func (a *asks) answered(id uint64, text []byte) error {
 	delete(a.waiting, id)
 	a.mu.Unlock()
 	if done != nil {
-		done <- got // buffered, so it never blocks
+		done.set(got)
 	}
 	return nil
 }

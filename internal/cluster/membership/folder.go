@@ -69,14 +69,16 @@ type identity struct {
 // Folder is the cluster-related part of a data folder. A standalone node has no such data. It
 // is not safe for concurrent use.
 type Folder struct {
+	env *Environment
 	fs  vfs.FS
 	dir string
 	identity
 }
 
 // OpenFolder reads a data folder's cluster identity. The store has already locked the folder.
-func OpenFolder(fs vfs.FS, dir string) (*Folder, error) {
-	f := &Folder{fs: fs, dir: dir}
+// The folder and its Manager run in the given environment.
+func OpenFolder(env *Environment, fs vfs.FS, dir string) (*Folder, error) {
+	f := &Folder{env: env, fs: fs, dir: dir}
 	path := fs.PathJoin(dir, folderFile)
 	file, err := fs.Open(path)
 	if oserror.IsNotExist(err) {
@@ -212,7 +214,7 @@ func (f *Folder) founded() error {
 // info returns the node's description of itself.
 func (f *Folder) info(of func(peers string) member.Info) member.Info {
 	i := of(f.Advertise)
-	i.Peers, i.Level = f.Advertise, member.HighestLevel
+	i.Peers, i.Level = f.Advertise, f.env.Level
 	return i
 }
 

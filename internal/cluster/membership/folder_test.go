@@ -16,7 +16,7 @@ import (
 
 func open(t *testing.T, fs vfs.FS) *Folder {
 	t.Helper()
-	f, err := OpenFolder(fs, "data")
+	f, err := OpenFolder(System(), fs, "data")
 	if err != nil {
 		t.Fatal(err)
 	}

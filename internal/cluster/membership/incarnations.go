@@ -20,17 +20,17 @@ type absence struct {
 // endIncarnations deletes the exclusive queues of dead nodes: nodes that have been silent for a
 // long time or have no running process.
 func (m *Manager) endIncarnations() {
-	for id := range m.peerAddresses {
+	for _, id := range m.peerIDs() {
 		if m.reports.get(id) != nil || m.reports.reached(id) || m.metadata.CutOff() {
 			delete(m.absent, id)
 			continue
 		}
 		a := m.absent[id]
 		if a == nil {
-			a = &absence{since: time.Now()}
+			a = &absence{since: m.env.Now()}
 			m.absent[id] = a
 		}
-		silent := time.Since(a.since)
+		silent := m.env.since(a.since)
 		if (silent > broker.IncarnationTimeout || silent > reportEvery && m.Refuses(id)) && !a.ended.Swap(true) {
 			m.o.Logger.Info("a node is considered dead: its exclusive queues are deleted", "node", uint64(id))
 			m.metadata.EndIncarnation(id, func(err error) { a.ended.Store(err == nil) })

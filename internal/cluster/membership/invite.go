@@ -18,30 +18,61 @@ import (
 // Found turns a standalone node into the first member of a new cluster, and listens for peers.
 // It does nothing if the node is already a member.
 func (m *Manager) Found(ctx context.Context, at Addresses) error {
+	if !m.env.Wait(ctx, m.mayFound) {
+		return fmt.Errorf("founding a cluster: %w", ctx.Err())
+	}
+	defer func() { m.mayFound <- struct{}{} }()
+	cmd, err := m.beginFounding(ctx, at)
+	if cmd == nil {
+		return err
+	}
+	if err := m.o.Data.RaiseFormat(m.env.Level); err != nil { // a cluster starts at its founder's level
+		return fmt.Errorf("founding a cluster: %w", err)
+	}
+	if _, err = m.command(ctx, cmd); err != nil && !errors.Is(err, member.ErrFounded) {
+		return fmt.Errorf("founding a cluster: %w", err)
+	}
+	m.again()
+	m.folder.Lock()
+	defer m.folder.Unlock()
+	return m.o.Folder.founded()
+}
+
+// beginFounding gives the node its identity, and returns the command that founds the cluster. After
+// a crash it resumes with the same keys. It returns nil if the founding is complete.
+func (m *Manager) beginFounding(ctx context.Context, at Addresses) (*member.Found, error) {
 	m.folder.Lock()
 	defer m.folder.Unlock()
 	f := m.o.Folder
 	if f.Member() && f.Founding == nil {
-		return nil
+		return nil, nil
 	}
 	if !f.Member() {
 		var l net.Listener
 		if !m.listening {
 			var err error
 			if l, err = f.Listen(ctx, at); err != nil {
-				return err
+				return nil, err
 			}
 		}
 		if err := m.become(f); err != nil {
 			if l != nil {
 				err = errors.Join(err, l.Close())
 			}
-			return err
+			return nil, err
 		}
 		m.broker.Connect(m, f.Starts+1)
 		m.serve(l)
 	}
-	return m.finishFounding(ctx, f)
+	a, err := f.found(f.Cluster, f.Node)
+	if err != nil {
+		return nil, err
+	}
+	public, err := transport.PublicKey(f.Key)
+	if err != nil {
+		return nil, err
+	}
+	return &member.Found{Node: f.Node, Key: public, Authority: a, Info: f.info(m.o.Info)}, nil
 }
 
 // foundAgain resumes the founding of a cluster after a crash interrupted it.
@@ -50,12 +81,12 @@ func (m *Manager) foundAgain(ctx context.Context) {
 	interrupted := m.o.Folder.Founding != nil
 	m.folder.Unlock()
 	if interrupted && !m.starting.Swap(true) {
-		go func() {
+		m.env.Go(func() {
 			defer m.starting.Store(false)
 			if err := m.Found(ctx, Addresses{}); err != nil {
 				m.o.Logger.Warn("a cluster cannot be founded", "error", err)
 			}
-		}()
+		})
 	}
 }
 
@@ -70,28 +101,6 @@ func (m *Manager) become(f *Folder) error {
 		return err
 	}
 	return m.Become(f.self(nonce))
-}
-
-// finishFounding writes the founding of the cluster to the metadata log. After a crash it
-// resumes with the same keys.
-func (m *Manager) finishFounding(ctx context.Context, f *Folder) error {
-	a, err := f.found(f.Cluster, f.Node)
-	if err != nil {
-		return err
-	}
-	public, err := transport.PublicKey(f.Key)
-	if err != nil {
-		return err
-	}
-	if err := m.o.Data.RaiseFormat(member.HighestLevel); err != nil { // a cluster starts at its founder's level
-		return fmt.Errorf("founding a cluster: %w", err)
-	}
-	_, err = m.command(ctx, &member.Found{Node: f.Node, Key: public, Authority: a, Info: f.info(m.o.Info)})
-	if err != nil && !errors.Is(err, member.ErrFounded) {
-		return fmt.Errorf("founding a cluster: %w", err)
-	}
-	m.again()
-	return f.founded()
 }
 
 // Invite creates an invitation for one node. The first invitation makes this node listen for

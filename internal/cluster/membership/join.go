@@ -58,7 +58,7 @@ func (f *Folder) Join(ctx context.Context, j *Joining) error {
 	if err := f.needKey(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	ctx, cancel := f.env.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	var last error
 	for ctx.Err() == nil {
@@ -74,14 +74,14 @@ func (f *Folder) Join(ctx context.Context, j *Joining) error {
 			j.Waiting(last.Error())
 			j.Logger.Debug("cannot join yet", "by", address, "reason", err)
 		}
-		wait(ctx, seedDelay)
+		f.env.sleep(ctx, seedDelay)
 	}
 	return errors.Join(ErrNobody, last)
 }
 
 func (f *Folder) apply(ctx context.Context, j *Joining, address string) (*transport.Admission, error) {
 	x := transport.Applicant{Key: f.Key, Token: j.Token, Secret: j.Secret, Request: transport.Request{Info: f.info(j.Info), Replaces: j.Replaces}}
-	a, err := x.Join(ctx, address)
+	a, err := f.env.Apply(ctx, &x, address)
 	if err == nil && a.SecretsKey != nil {
 		err = j.KeepSecretsKey(a.SecretsKey)
 	}
@@ -89,15 +89,6 @@ func (f *Folder) apply(ctx context.Context, j *Joining, address string) (*transp
 		err = j.Data.RaiseFormat(a.Level)
 	}
 	return a, err
-}
-
-func wait(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
 
 // Gather joins the cluster that a seed belongs to. If all seeds have answered and none is in a
@@ -117,7 +108,7 @@ func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error)
 	for ctx.Err() == nil {
 		first, missing := []byte(nil), []string(nil)
 		for i, address := range seeds {
-			one, cancel := context.WithTimeout(ctx, seedTime)
+			one, cancel := f.env.WithTimeout(ctx, seedTime)
 			a, err := f.apply(one, j, address)
 			cancel()
 			switch {
@@ -132,12 +123,12 @@ func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error)
 					return false, fmt.Errorf("joining by %s: %w", address, err)
 				}
 				missing = append(missing, address)
-				if ctx.Err() == nil && time.Since(logged[address]) >= remindEvery {
+				if ctx.Err() == nil && f.env.since(logged[address]) >= remindEvery {
 					level := slog.LevelWarn
 					if logged[address].IsZero() {
 						level = slog.LevelInfo
 					}
-					logged[address] = time.Now()
+					logged[address] = f.env.Now()
 					j.Logger.Log(ctx, level, "waiting for a seed: a new cluster begins only when all seeds answer", "seed", address, "reason", err)
 				}
 			}
@@ -150,7 +141,7 @@ func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error)
 		default:
 			j.Waiting("all seeds answer; waiting for " + seeds[0] + " to begin the cluster")
 		}
-		wait(ctx, seedDelay)
+		f.env.sleep(ctx, seedDelay)
 	}
 	return false, ctx.Err()
 }

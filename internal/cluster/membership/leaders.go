@@ -105,7 +105,7 @@ func (m *Manager) lead(s *member.Snapshot) {
 func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
 	// A leadership transfer pauses the group's clients, so a failed transfer is not retried at
 	// once.
-	if at, ok := m.refused.Load(id); ok && time.Since(at.(time.Time)) < handOverRest && !m.draining.Load() {
+	if at, ok := m.refused.Load(id); ok && m.env.since(at.(time.Time)) < handOverRest && !m.draining.Load() {
 		return
 	}
 	if _, busy := m.placing.LoadOrStore(id, true); busy {
@@ -113,7 +113,7 @@ func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
 	}
 	m.broker.HandOver(id, to, func(err error) {
 		if errors.Is(err, replica.ErrRefused) {
-			m.refused.Store(id, time.Now())
+			m.refused.Store(id, m.env.Now())
 			m.o.Logger.Info("cannot transfer a shard's leadership", "shard", uint32(id), "to", uint64(to), "reason", err)
 		}
 		m.placing.Delete(id)
@@ -135,13 +135,13 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 	if whole {
 		m.missingSince = time.Time{}
 	} else if m.missingSince.IsZero() {
-		m.missingSince = time.Now()
+		m.missingSince = m.env.Now()
 	}
-	c.Partial = !whole && time.Since(m.missingSince) >= partialAfter
+	c.Partial = !whole && m.env.since(m.missingSince) >= partialAfter
 	if c.Full || c.Partial || c.Unreadable || m.host.Stalled() >= slowDisk || m.metadata.CutOff() {
-		m.troubledAt = time.Now()
+		m.troubledAt = m.env.Now()
 	}
-	c.Steady = time.Since(m.troubledAt) > steadyAfter
+	c.Steady = m.env.since(m.troubledAt) > steadyAfter
 	return c
 }
 

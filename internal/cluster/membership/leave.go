@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -44,7 +43,7 @@ func (m *Manager) Drain(ctx context.Context) error {
 		if led == 0 {
 			return nil
 		}
-		if wait(ctx, drainLook); ctx.Err() != nil {
+		if m.env.sleep(ctx, drainLook); ctx.Err() != nil {
 			return fmt.Errorf("%d shards are still led here: %w", led, ctx.Err())
 		}
 	}
@@ -62,7 +61,7 @@ func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 	}
 	// Confirm first that a majority is reachable. Without one the node loses its leaderships
 	// anyway, which would look like a successful drain.
-	confirm, cancel := context.WithTimeout(ctx, answerTime)
+	confirm, cancel := m.env.WithTimeout(ctx, answerTime)
 	defer cancel()
 	if err := m.CatchUp(confirm); err != nil {
 		status := m.Status()
@@ -89,7 +88,7 @@ func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 		if i < 0 || s.Nodes[i].Leads == 0 {
 			return nil
 		}
-		if wait(ctx, drainLook); ctx.Err() != nil {
+		if m.env.sleep(ctx, drainLook); ctx.Err() != nil {
 			return fmt.Errorf("node %d still leads %d shards: %w", id, s.Nodes[i].Leads, ctx.Err())
 		}
 	}
@@ -101,12 +100,12 @@ func (m *Manager) Leave() {
 	if !m.open.Load() || !m.members().Founded() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), neededTime)
+	ctx, cancel := m.env.WithTimeout(context.Background(), neededTime)
 	defer cancel()
 	for ctx.Err() == nil && m.needed() {
-		wait(ctx, retryDelay)
+		m.env.sleep(ctx, retryDelay)
 	}
-	ctx, cancel = context.WithTimeout(context.Background(), leaveTime)
+	ctx, cancel = m.env.WithTimeout(context.Background(), leaveTime)
 	defer cancel()
 	if err := m.Drain(ctx); err != nil {
 		m.o.Logger.Info("the node is stopping while it still leads shards", "reason", err)
@@ -132,11 +131,11 @@ func (m *Manager) needed() bool {
 func (m *Manager) CatchUp(ctx context.Context) error {
 	for _, id := range m.groups() {
 		for {
-			err := broker.Await(m.host.Group(id).ReadIndex) // an unanswered ReadIndex times out soon
+			err := m.env.await(m.host.Group(id).ReadIndex) // an unanswered ReadIndex times out soon
 			if err == nil {
 				break
 			}
-			if wait(ctx, retryDelay); ctx.Err() != nil {
+			if m.env.sleep(ctx, retryDelay); ctx.Err() != nil {
 				return fmt.Errorf("shard %d has not caught up: %w", id, err)
 			}
 		}

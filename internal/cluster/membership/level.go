@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -40,15 +39,15 @@ var ErrNotUpgraded = errors.New("the upgrade cannot be finished")
 func (m *Manager) FinishUpgrade(ctx context.Context) error {
 	s := m.members()
 	if !s.Founded() {
-		return broker.Await(func(done func(error)) { m.broker.RequireLevel(member.HighestLevel, done) })
+		return m.env.await(func(done func(error)) { m.broker.RequireLevel(m.env.Level, done) })
 	}
-	if s.FeatureLevel() >= member.HighestLevel {
+	if s.FeatureLevel() >= m.env.Level {
 		return nil
 	}
 	if err := m.allUpgraded(s); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	ctx, cancel := m.env.WithTimeout(ctx, commandTime)
 	defer cancel()
 	m.finishing.Add(1)
 	defer m.finishing.Add(-1)
@@ -56,10 +55,10 @@ func (m *Manager) FinishUpgrade(ctx context.Context) error {
 	if err := m.awaitAll(ctx, "raised its data format", func(u upgrade) uint32 { return u.Format }); err != nil {
 		return err
 	}
-	if _, err := m.command(ctx, &member.SetLevel{Level: member.HighestLevel}); err != nil {
+	if _, err := m.command(ctx, &member.SetLevel{Level: m.env.Level}); err != nil {
 		return err
 	}
-	m.o.Logger.Info("the upgrade is final: older versions are refused from now on", "feature_level", member.HighestLevel)
+	m.o.Logger.Info("the upgrade is final: older versions are refused from now on", "feature_level", m.env.Level)
 	return m.awaitAll(ctx, "applied the new feature level", func(u upgrade) uint32 { return u.Logged })
 }
 
@@ -69,7 +68,7 @@ func (m *Manager) allUpgraded(s *member.Snapshot) error {
 		switch r := m.reports.get(n.ID); {
 		case r == nil:
 			return fmt.Errorf("%w: node %d cannot be reached; start it with the new version, or replace it", ErrNotUpgraded, n.ID)
-		case r.Level < member.HighestLevel:
+		case r.Level < m.env.Level:
 			return fmt.Errorf("%w: node %d runs version %s; upgrade it first", ErrNotUpgraded, n.ID, r.Version)
 		}
 	}
@@ -80,8 +79,8 @@ func (m *Manager) allUpgraded(s *member.Snapshot) error {
 // program's feature level.
 func (m *Manager) awaitAll(ctx context.Context, what string, field func(upgrade) uint32) error {
 	for _, n := range m.members().Nodes() {
-		for r := m.reports.get(n.ID); r == nil || field(r.upgrade) < member.HighestLevel; r = m.reports.get(n.ID) {
-			if wait(ctx, drainLook); ctx.Err() != nil {
+		for r := m.reports.get(n.ID); r == nil || field(r.upgrade) < m.env.Level; r = m.reports.get(n.ID) {
+			if m.env.sleep(ctx, drainLook); ctx.Err() != nil {
 				return fmt.Errorf("node %d has not %s; its log may say why: %w", n.ID, what, ctx.Err())
 			}
 		}
@@ -92,15 +91,15 @@ func (m *Manager) awaitAll(ctx context.Context, what string, field func(upgrade)
 // finishUpgradeWhenDue finishes the upgrade once all nodes have run a newer program for
 // Options.UpgradeAfter. Until then each node can be downgraded.
 func (m *Manager) finishUpgradeWhenDue(ctx context.Context, s *member.Snapshot) {
-	if s.FeatureLevel() >= member.HighestLevel || m.finishing.Load() > 0 {
+	if s.FeatureLevel() >= m.env.Level || m.finishing.Load() > 0 {
 		return
 	}
 	for _, n := range s.Nodes() {
-		if r := m.reports.get(n.ID); r == nil || r.Level < member.HighestLevel || r.Uptime < m.o.UpgradeAfter.Milliseconds() {
+		if r := m.reports.get(n.ID); r == nil || r.Level < m.env.Level || r.Uptime < m.o.UpgradeAfter.Milliseconds() {
 			return
 		}
 	}
-	m.serving.Go(func() {
+	m.goServing(func() {
 		if err := m.FinishUpgrade(ctx); err != nil && ctx.Err() == nil {
 			m.o.Logger.Warn("the upgrade is not final yet", "error", err)
 		}
@@ -112,7 +111,7 @@ func (m *Manager) finishUpgradeWhenDue(ctx context.Context, s *member.Snapshot) 
 func (m *Manager) followUpgrade(s *member.Snapshot) {
 	level := max(s.FeatureLevel(), m.upgrade(s).Finishing)
 	for _, n := range s.Nodes() {
-		if r := m.reports.get(n.ID); r != nil && r.Finishing <= member.HighestLevel {
+		if r := m.reports.get(n.ID); r != nil && r.Finishing <= m.env.Level {
 			level = max(level, r.Finishing)
 		}
 	}
@@ -127,7 +126,7 @@ func (m *Manager) followUpgrade(s *member.Snapshot) {
 func (m *Manager) upgrade(s *member.Snapshot) upgrade {
 	u := upgrade{Format: m.o.Data.Format(), Logged: s.FeatureLevel()}
 	if m.finishing.Load() > 0 {
-		u.Finishing = member.HighestLevel
+		u.Finishing = m.env.Level
 	}
 	return u
 }

@@ -67,13 +67,12 @@ func (f *Folder) Listen(ctx context.Context, a Addresses) (net.Listener, error) 
 }
 
 func (f *Folder) bind(ctx context.Context, a Addresses) (net.Listener, error) {
-	var lc net.ListenConfig
 	address := a.Listen
 	if address == "" {
 		address = f.Bound
 	}
 	if address != "" {
-		l, err := lc.Listen(ctx, "tcp", address)
+		l, err := f.env.Listen(ctx, "tcp", address)
 		moved := a.Listen == "" && len(a.Seeds) > 0 && errors.Is(err, syscall.EADDRNOTAVAIL)
 		if !moved { // moved is true if the machine no longer has the saved address
 			return l, err
@@ -84,9 +83,9 @@ func (f *Folder) bind(ctx context.Context, a Addresses) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := lc.Listen(ctx, "tcp", net.JoinHostPort(host, DefaultPort))
+	l, err := f.env.Listen(ctx, "tcp", net.JoinHostPort(host, DefaultPort))
 	if errors.Is(err, syscall.EADDRINUSE) { // several nodes on one machine
-		l, err = lc.Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
+		l, err = f.env.Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
 	}
 	return l, err
 }

@@ -83,8 +83,9 @@ type Options struct {
 // Manager runs a node as a member of its cluster. Its methods may be called from any
 // goroutine once Attach has returned. It implements replica.Transport.
 type Manager struct {
-	*transport.Peers
-	o Options
+	Peers
+	o   Options
+	env *Environment // the folder's
 
 	nonce uint64 // identifies this start; 0 if it is not to be logged
 	// Set by Attach.
@@ -95,6 +96,7 @@ type Manager struct {
 
 	folder    sync.Mutex // guards m.o.Folder and m.listening
 	listening bool
+	mayFound  chan struct{} // holds a token unless a call of Found is under way
 	serving   sync.WaitGroup
 	wake      chan struct{}
 	asks      asks
@@ -132,12 +134,13 @@ type Manager struct {
 
 // New returns a manager. The caller must call Attach before using it.
 func New(o Options) *Manager {
-	m := &Manager{o: o, wake: make(chan struct{}, 1), peerAddresses: map[record.NodeID]string{}}
-	m.absent, m.began = map[record.NodeID]*absence{}, time.Now()
-	m.asks.waiting = map[uint64]chan answer{}
-	m.reports.of, m.reports.inSync = map[record.NodeID]*report{}, inSync{}
-	m.Peers = transport.New(transport.Options{
-		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: member.HighestLevel, Secret: o.Secret,
+	m := &Manager{o: o, env: o.Folder.env, wake: make(chan struct{}, 1), mayFound: make(chan struct{}, 1), peerAddresses: map[record.NodeID]string{}}
+	m.mayFound <- struct{}{}
+	m.absent, m.began = map[record.NodeID]*absence{}, m.env.Now()
+	m.asks.waiting = map[uint64]*future[answer]{}
+	m.reports.env, m.reports.of, m.reports.inSync = m.env, map[record.NodeID]*report{}, inSync{}
+	m.Peers = m.env.NewPeers(transport.Options{
+		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: m.env.Level, Secret: o.Secret,
 		Refused: m.turnAway, Seeds: o.Addresses.Seeds,
 	})
 	m.diverged.Store(new(o.Folder.DivergedNodes))
@@ -186,7 +189,7 @@ func (m *Manager) Begin() (err error) {
 		return &TurnedAway{replica.ErrRolledBack}
 	}
 	if m.o.Folder.Starts > 0 || len(m.o.Folder.Shards) == 0 { // a restart, not a newcomer
-		m.troubledAt = time.Now()
+		m.troubledAt = m.env.Now()
 	}
 	m.nonce, err = m.o.Folder.start()
 	return err
@@ -229,32 +232,36 @@ func (m *Manager) serve(l net.Listener) {
 		return // already listening
 	}
 	m.listening = true
-	m.serving.Go(func() {
+	m.goServing(func() {
 		if err := m.Serve(l); err != nil {
 			m.o.Fatal(err)
 		}
 	})
 }
 
+// goServing starts a task that Run waits for before it returns.
+func (m *Manager) goServing(task func()) {
+	m.serving.Add(1)
+	m.env.Go(func() {
+		defer m.serving.Done()
+		task()
+	})
+}
+
 // Run performs a member's periodic tasks until ctx is done. A standalone node waits for
 // an invitation.
 func (m *Manager) Run(ctx context.Context) {
-	defer m.serving.Wait()
-	defer m.Close()
 	for ctx.Err() == nil {
 		members, changed := m.metadata.WatchMembers()
-		var next <-chan time.Time
 		if m.isMember() {
 			m.step(ctx, members)
-			next = time.After(stepEvery)
-		}
-		select {
-		case <-changed:
-		case <-next:
-		case <-m.wake:
-		case <-ctx.Done():
+			m.env.sleep(ctx, stepEvery, changed, m.wake)
+		} else {
+			m.env.Wait(ctx, changed, m.wake)
 		}
 	}
+	m.Close()
+	m.serving.Wait()
 }
 
 func (m *Manager) isMember() bool {
@@ -334,7 +341,7 @@ func (m *Manager) start(ctx context.Context) {
 		return
 	}
 	m.started = true
-	go func() {
+	m.env.Go(func() {
 		defer m.starting.Store(false)
 		m.folder.Lock()
 		cmd := &member.Start{Node: m.o.Folder.Node, Count: m.o.Folder.Starts, Nonce: m.nonce}
@@ -350,7 +357,7 @@ func (m *Manager) start(ctx context.Context) {
 				return
 			}
 			m.o.Logger.Debug("the log has not heard of this start yet", "reason", err)
-			wait(ctx, retryDelay)
+			m.env.sleep(ctx, retryDelay)
 		}
-	}()
+	})
 }

@@ -18,7 +18,7 @@ func (m *Manager) plan(ctx context.Context, s *member.Snapshot) {
 	if len(places) > 0 {
 		m.o.Logger.Info("shards are placed anew", "shards", len(places), "voters", places[0].Voters, "learners", places[0].Learners)
 	}
-	go func() {
+	m.env.Go(func() {
 		defer m.planning.Store(false)
 		var commands []member.Command
 		for i := range places {
@@ -35,7 +35,7 @@ func (m *Manager) plan(ctx context.Context, s *member.Snapshot) {
 				return
 			}
 		}
-	}()
+	})
 }
 
 // place carries out the placement of the shards that this node leads, a step at a time.

@@ -65,7 +65,7 @@ func (f *Folder) Rebuild(ctx context.Context, data DamagedData, info func(peers 
 	x := &rebuild{f: f, info: f.info(info), waiting: waiting, log: log}
 	waiting("this node's data is damaged, and it asks the other nodes to rebuild it")
 	if f.Successor == nil {
-		limited, cancel := context.WithTimeout(ctx, rebuildTime)
+		limited, cancel := f.env.WithTimeout(ctx, rebuildTime)
 		defer cancel()
 		if x.ask(limited, nil, data.CanSetAside) == nil {
 			f.Damage = ""
@@ -94,7 +94,7 @@ func (f *Folder) Rebuild(ctx context.Context, data DamagedData, info func(peers 
 	}
 	// Save the old identity with the moved data, so that 'cluster recover' can still use that
 	// data.
-	old := Folder{f.fs, f.fs.PathJoin(f.dir, name), f.identity}
+	old := Folder{f.env, f.fs, f.fs.PathJoin(f.dir, name), f.identity}
 	old.Damage, old.Successor, old.Outdated = "", nil, true
 	if err := old.save(); err != nil {
 		return err
@@ -124,11 +124,11 @@ func (x *rebuild) ask(ctx context.Context, successor []byte, ready func() error)
 		Key: x.f.Key, Token: &transport.Token{Authority: sha256.Sum256(x.f.Authority)},
 		Request: transport.Request{Info: x.info, Replaces: x.f.Node, Rebuild: true, Successor: successor},
 	}
-	for ; ctx.Err() == nil; wait(ctx, reportEvery) {
+	for ; ctx.Err() == nil; x.f.env.sleep(ctx, reportEvery) {
 		reason := ready()
 		if reason == nil {
 			for _, id := range slices.Sorted(maps.Keys(x.f.Nodes)) {
-				a, err := applicant.Join(ctx, x.f.Nodes[id])
+				a, err := x.f.env.Apply(ctx, &applicant, x.f.Nodes[id])
 				if err == nil {
 					return a
 				}
@@ -139,8 +139,8 @@ func (x *rebuild) ask(ctx context.Context, successor []byte, ready func() error)
 			break
 		}
 		x.waiting(fmt.Sprintf("%s (%s)", cannotRebuild, strings.ReplaceAll(reason.Error(), "\n", "; ")))
-		if time.Since(x.logged) >= remindEvery {
-			x.logged = time.Now()
+		if x.f.env.since(x.logged) >= remindEvery {
+			x.logged = x.f.env.Now()
 			x.log.Warn(cannotRebuild, "reason", reason)
 		}
 	}
@@ -170,7 +170,7 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 	}
 	// Status reports can be seconds old. A successful ReadIndex proves that each shard has a
 	// majority right now, and that its leader has every committed entry.
-	confirm, cancel := context.WithTimeout(ctx, answerTime)
+	confirm, cancel := m.env.WithTimeout(ctx, answerTime)
 	defer cancel()
 	err := m.CatchUp(confirm)
 	status := m.Status()
@@ -205,7 +205,7 @@ func (s *Status) needsDataOf(id record.NodeID) string {
 // stopIfUnusable ends the process of a node that needs a rebuild, once it has handed over its shards
 // and the cluster can do without it. Until then the node keeps voting.
 func (m *Manager) stopIfUnusable(members *member.Snapshot) {
-	if m.o.Store == nil || members.FeatureLevel() < member.Level2 || time.Since(m.triedRebuild) < remindEvery {
+	if m.o.Store == nil || members.FeatureLevel() < member.Level2 || m.env.since(m.triedRebuild) < remindEvery {
 		return
 	}
 	damage := m.o.Store.CheckpointDamage()
@@ -216,7 +216,7 @@ func (m *Manager) stopIfUnusable(members *member.Snapshot) {
 	if n := s.node(id); n == nil || n.Leads > 0 || s.needsDataOf(id) != "" {
 		return
 	}
-	m.triedRebuild = time.Now()
+	m.triedRebuild = m.env.Now()
 	if err := m.o.Store.CanSetAside(); err != nil {
 		m.o.Logger.Warn(cannotRebuild, "reason", err)
 		return

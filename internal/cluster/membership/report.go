@@ -66,8 +66,9 @@ type led struct {
 
 // reports holds the latest report of each node.
 type reports struct {
-	mu sync.Mutex
-	of map[record.NodeID]*report
+	env *Environment
+	mu  sync.Mutex
+	of  map[record.NodeID]*report
 	// inSync is derived from all reports so far.
 	inSync inSync
 }
@@ -82,7 +83,7 @@ func (r *reports) take(from record.NodeID, text []byte) error {
 }
 
 func (r *reports) put(from record.NodeID, got *report) {
-	got.at = time.Now()
+	got.at = r.env.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.of[from] = got
@@ -101,7 +102,7 @@ func (r *reports) forget(id record.NodeID) {
 func (r *reports) get(id record.NodeID) *report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if got := r.of[id]; got != nil && time.Since(got.at) < aliveFor {
+	if got := r.of[id]; got != nil && r.env.since(got.at) < aliveFor {
 		return got
 	}
 	return nil
@@ -112,7 +113,7 @@ func (r *reports) reached(id record.NodeID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, got := range r.of {
-		if time.Since(got.at) < aliveFor && slices.Contains(got.Reaches, id) {
+		if r.env.since(got.at) < aliveFor && slices.Contains(got.Reaches, id) {
 			return true
 		}
 	}
@@ -124,7 +125,7 @@ func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, got := range r.of {
-		if l, ok := got.Leads[g]; ok && time.Since(got.at) < aliveFor && slices.Contains(l.Holds, id) {
+		if l, ok := got.Leads[g]; ok && r.env.since(got.at) < aliveFor && slices.Contains(l.Holds, id) {
 			return true
 		}
 	}
@@ -134,14 +135,14 @@ func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
 // report sends this node's status to all other nodes, if it is due.
 func (m *Manager) report(members *member.Snapshot) {
 	now, leads, last := m.condition(members), m.leads(), m.reports.get(m.broker.NodeID())
-	reaches := slices.DeleteFunc(slices.Sorted(maps.Keys(m.peerAddresses)), func(id record.NodeID) bool { return !m.hears(id) })
+	reaches := slices.DeleteFunc(m.peerIDs(), func(id record.NodeID) bool { return !m.hears(id) })
 	sameHolds := func(a, b led) bool { return slices.Equal(a.Holds, b.Holds) }
 	if !m.greet.Swap(false) && last != nil && last.condition == now && last.upgrade == m.upgrade(members) &&
-		maps.EqualFunc(last.Leads, leads, sameHolds) && slices.Equal(last.Reaches, reaches) && time.Since(last.at) < reportEvery {
+		maps.EqualFunc(last.Leads, leads, sameHolds) && slices.Equal(last.Reaches, reaches) && m.env.since(last.at) < reportEvery {
 		return
 	}
 	r := &report{Version: m.o.Version, Leads: leads, condition: now, Reaches: reaches, Stalled: m.host.Stalled().Milliseconds()}
-	r.Level, r.Uptime = member.HighestLevel, time.Since(m.began).Milliseconds()
+	r.Level, r.Uptime = m.env.Level, m.env.since(m.began).Milliseconds()
 	r.upgrade, r.UnreadableGroups = m.upgrade(members), m.host.Unreadable()
 	if members.FeatureLevel() >= member.Level2 {
 		r.divergence = m.ownDivergence()
@@ -150,11 +151,14 @@ func (m *Manager) report(members *member.Snapshot) {
 	if err != nil {
 		return // encoding numbers and text cannot fail
 	}
-	for id := range m.peerAddresses {
+	for _, id := range m.peerIDs() {
 		m.Work(id, 0, 0, append([]byte{sayReport}, text...))
 	}
 	m.reports.put(m.broker.NodeID(), r)
 }
+
+// peerIDs returns the other members, in order.
+func (m *Manager) peerIDs() []record.NodeID { return slices.Sorted(maps.Keys(m.peerAddresses)) }
 
 // hears reports whether a node is alive and data is arriving on its connection. It detects a
 // network partition well before the node's latest report expires.

@@ -66,11 +66,11 @@ type finding struct {
 }
 
 // due records the current text ("" for none) and reports whether it should be logged now.
-func (f *finding) due(text string) bool {
+func (f *finding) due(text string, now time.Time) bool {
 	if text != f.text {
-		*f = finding{text: text, since: time.Now()}
+		*f = finding{text: text, since: now}
 	}
-	if text == "" || f.logged || time.Since(f.since) < adviceAfter {
+	if text == "" || f.logged || now.Sub(f.since) < adviceAfter {
 		return false
 	}
 	f.logged = true
@@ -79,13 +79,14 @@ func (f *finding) due(text string) bool {
 
 // logFindings logs the problems that only an operator can correct, whenever they change.
 func (m *Manager) logFindings(s *Status) {
-	if m.warning.due(s.Warning()) {
+	now := m.env.Now()
+	if m.warning.due(s.Warning(), now) {
 		m.o.Logger.Warn(m.warning.text)
 	}
-	if m.advice.due(s.divergenceAdvice()) {
+	if m.advice.due(s.divergenceAdvice(), now) {
 		m.o.Logger.Error("replicas have diverged", "advice", m.advice.text)
 	}
-	if m.split.due(s.splitAdvice()) {
+	if m.split.due(s.splitAdvice(), now) {
 		m.o.Logger.Error(m.split.text)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // The ALPN protocol names.
@@ -183,18 +184,40 @@ func (p *Peers) judge(v *inboundConn) helloResult {
 	if h.to != self.Node {
 		return otherNode
 	}
-	n := members.Node(other.node) // nil: certified by the authority, but not yet known here
+	n := members.Node(other.node)
 	sameKey := n != nil && slices.Equal(n.Key, other.key)
+	split := other.recovery != self.recovery && other.recovery != "" && (self.recovery != "" || n != nil && !sameKey)
+	if split && (!sameKey || !n.Retired) {
+		return otherCluster
+	}
+	c := Caller{Node: other.node, Key: other.key, Level: h.level, Count: h.count, Nonce: h.nonce}
+	return c.judge(members, func() bool { return p.remembers(v) })
+}
+
+// Caller is a process that dials with a certificate of the cluster.
+type Caller struct {
+	Node record.NodeID
+	// Key is its public key, and Level the highest feature level that it supports.
+	Key   []byte
+	Level uint32
+	// Count and Nonce identify the process; see member.Start.
+	Count, Nonce uint64
+}
+
+// Check returns ErrRetired, ErrLevel or ErrOutdated if a node that knows these members must refuse
+// the caller. remembers reports whether the caller has recovered all that it acknowledged earlier.
+func (c *Caller) Check(members *member.Snapshot, remembers func() bool) error {
+	return reasons[c.judge(members, remembers)]
+}
+
+func (c *Caller) judge(members *member.Snapshot, remembers func() bool) helloResult {
+	n := members.Node(c.Node) // nil: certified by the authority, but not yet known here
 	switch {
-	case sameKey && n.Retired:
+	case n != nil && (n.Retired || !slices.Equal(n.Key, c.Key)):
 		return retired
-	case other.recovery != self.recovery && other.recovery != "" && (self.recovery != "" || n != nil && !sameKey):
-		return otherCluster // the other side of a split
-	case n != nil && !sameKey:
-		return retired
-	case members.Founded() && h.level < members.FeatureLevel():
+	case members.Founded() && c.Level < members.FeatureLevel():
 		return tooOld
-	case n != nil && n.Outdates(h.count, h.nonce), !p.remembers(v):
+	case n != nil && n.Outdates(c.Count, c.Nonce), !remembers():
 		return outdated
 	}
 	return welcome

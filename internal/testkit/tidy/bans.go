@@ -56,7 +56,7 @@ var (
 	// goroutine.
 	simulated = []string{
 		"internal/record", "internal/lib/page", "internal/lib/amqpdata", "internal/store", "internal/replica", "internal/state",
-		"internal/broker", "internal/protocol", "internal/bridge/job", "internal/cluster/backup",
+		"internal/broker", "internal/protocol", "internal/bridge/job", "internal/cluster/backup", "internal/cluster/membership",
 	}
 	// belowProtocols are the layers below the protocols, which must not use the network
 	// themselves.
@@ -76,6 +76,10 @@ var bans = []ban{
 	{
 		path: "time", names: clockCalls, in: simulated, exceptFiles: []string{"conn.go"},
 		because: "use log time or internal/lib/clock, so that the simulator controls time",
+	},
+	{
+		path: "context", names: []string{"WithTimeout", "WithDeadline"}, in: []string{"internal/cluster/membership"}, exceptFiles: []string{"listen.go"},
+		because: "use the Environment, so that the simulator controls time",
 	},
 	{
 		path: "time", names: []string{"Sleep"}, tests: testsOnly,
