@@ -111,6 +111,7 @@ type Manager struct {
 	started       bool                     // the Start command has been issued
 	starting      atomic.Bool
 	planning      atomic.Bool
+	confirming    atomic.Bool // the ReadIndex of place is under way
 	draining      atomic.Bool
 	placing       sync.Map // record.ShardID: a placement step or hand-over is under way
 	settled       sync.Map // record.ShardID: the placement that was carried out

@@ -38,32 +38,53 @@ func (m *Manager) plan(ctx context.Context, s *member.Snapshot) {
 	})
 }
 
-// place carries out the placement of the shards that this node leads, a step at a time.
+// place carries out the placement of the shards that this node leads, a step at a time. Each step
+// begins with a ReadIndex of the metadata group: a node that has restarted or fallen behind knows
+// only old placements, and would undo newer ones.
 func (m *Manager) place(s *member.Snapshot) {
-	for _, id := range m.groups() {
-		g, want := m.host.Group(id), s.Placement(id)
-		if g == nil || !g.IsLeader() {
-			m.settled.Delete(id)
-			continue
-		}
-		if done, ok := m.settled.Load(id); ok && done == want.Revision {
-			continue
-		}
-		if _, busy := m.placing.LoadOrStore(id, true); busy {
-			continue
-		}
-		g.Place(placeOf(want), func(settled bool, err error) {
-			if settled {
-				m.settled.Store(id, want.Revision)
-			} else if err != nil && !errors.Is(err, replica.ErrRefused) {
-				m.o.Logger.Info("cannot change a shard's members", "shard", uint32(id), "reason", err)
-			}
-			m.placing.Delete(id)
-			if err == nil {
-				m.again() // there may be another step
-			}
-		})
+	if len(m.unsettled(s)) == 0 || m.confirming.Swap(true) {
+		return
 	}
+	m.host.Group(record.MetadataShard).ReadIndex(func(err error) {
+		defer m.confirming.Store(false)
+		if err != nil {
+			return // the next step asks again
+		}
+		current := m.members()
+		for _, id := range m.unsettled(current) {
+			m.placeShard(id, current.Placement(id))
+		}
+	})
+}
+
+// unsettled returns the groups that this node leads and has not seen reach their placement.
+func (m *Manager) unsettled(s *member.Snapshot) (ids []record.ShardID) {
+	for _, id := range m.groups() {
+		if g := m.host.Group(id); g == nil || !g.IsLeader() {
+			m.settled.Delete(id)
+		} else if done, ok := m.settled.Load(id); !ok || done != s.Placement(id).Revision {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// placeShard takes one step towards a placement, unless a step or a hand-over is under way.
+func (m *Manager) placeShard(id record.ShardID, want *member.Placement) {
+	if _, busy := m.placing.LoadOrStore(id, true); busy {
+		return
+	}
+	m.host.Group(id).Place(placeOf(want), func(settled bool, err error) {
+		if settled {
+			m.settled.Store(id, want.Revision)
+		} else if err != nil && !errors.Is(err, replica.ErrRefused) {
+			m.o.Logger.Info("cannot change a shard's members", "shard", uint32(id), "reason", err)
+		}
+		m.placing.Delete(id)
+		if err == nil {
+			m.again() // there may be another step
+		}
+	})
 }
 
 // again wakes Run for an immediate step.
