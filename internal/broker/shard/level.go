@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -54,7 +55,7 @@ func (n *Node) RequireLevel(level uint32, done func(error)) {
 	l := &n.level
 	s := l.members.Load()
 	switch {
-	case s != nil && s.FeatureLevel() >= level && !l.raising.Load():
+	case s != nil && s.FeatureLevel() >= level && !l.raising.Load(), fault.On(fault.IgnoreLevel) && s != nil && s.Founded():
 		done(nil)
 		return
 	case s == nil || s.FeatureLevel() < level && s.Founded():

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -149,7 +150,9 @@ func (f *Folder) start() (nonce uint64, err error) {
 	if !f.Member() || f.Founding != nil {
 		return 0, nil
 	}
-	f.Starts++
+	if f.Starts++; fault.On(fault.ForgetStart) {
+		return newNonce()
+	}
 	if err := f.save(); err != nil {
 		return 0, err
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -150,6 +151,9 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 		return m.admitSuccessor(ctx, s, r)
 	}
 	cmd := &member.Join{Vouched: r.Vouched, Key: r.Key, Replaces: r.Replaces, Info: r.Info}
+	if fault.On(fault.ForgetReplaces) {
+		cmd.Replaces = 0
+	}
 	if !r.Vouched {
 		cmd.Secret = sha256.Sum256(r.Secret)
 	}
@@ -212,7 +216,7 @@ func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transpo
 	switch {
 	case r.Replaces != 0:
 		return &transport.Refusal{Reason: fmt.Sprintf("the cluster has no node %d", r.Replaces), Way: way}
-	case s.Full():
+	case s.Full() && !fault.On(fault.AdmitFourth):
 		return &transport.Refusal{Reason: "the cluster has three nodes, which is the limit", Way: way}
 	}
 	return nil

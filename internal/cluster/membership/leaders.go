@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -92,6 +93,9 @@ func (m *Manager) lead(s *member.Snapshot) {
 			}
 		}
 		preferred := voters[int(id)%len(voters)]
+		if fault.On(fault.FlappingLeader) {
+			preferred = voters[(int(id)+int(self))%len(voters)]
+		}
 		if id == record.MetadataShard {
 			preferred = self // moving this leadership would restart the shovels
 		}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -52,8 +54,10 @@ func (m *Manager) FinishUpgrade(ctx context.Context) error {
 	m.finishing.Add(1)
 	defer m.finishing.Add(-1)
 	m.again()
-	if err := m.awaitAll(ctx, "raised its data format", func(u upgrade) uint32 { return u.Format }); err != nil {
-		return err
+	if !fault.On(fault.LevelBeforeFormat) {
+		if err := m.awaitAll(ctx, "raised its data format", func(u upgrade) uint32 { return u.Format }); err != nil {
+			return err
+		}
 	}
 	if _, err := m.command(ctx, &member.SetLevel{Level: m.env.Level}); err != nil {
 		return err
@@ -62,9 +66,14 @@ func (m *Manager) FinishUpgrade(ctx context.Context) error {
 	return m.awaitAll(ctx, "applied the new feature level", func(u upgrade) uint32 { return u.Logged })
 }
 
+// upgrading returns the nodes that an upgrade must wait for.
+func (m *Manager) upgrading(s *member.Snapshot) []*member.Node {
+	return slices.DeleteFunc(s.Nodes(), func(n *member.Node) bool { return fault.On(fault.LevelWithoutAbsent) && m.reports.get(n.ID) == nil })
+}
+
 // allUpgraded returns nil if all nodes are reachable and support this program's level.
 func (m *Manager) allUpgraded(s *member.Snapshot) error {
-	for _, n := range s.Nodes() {
+	for _, n := range m.upgrading(s) {
 		switch r := m.reports.get(n.ID); {
 		case r == nil:
 			return fmt.Errorf("%w: node %d cannot be reached; start it with the new version, or replace it", ErrNotUpgraded, n.ID)
@@ -78,7 +87,7 @@ func (m *Manager) allUpgraded(s *member.Snapshot) error {
 // awaitAll waits until, in every node's report, the value that field() selects has reached this
 // program's feature level.
 func (m *Manager) awaitAll(ctx context.Context, what string, field func(upgrade) uint32) error {
-	for _, n := range m.members().Nodes() {
+	for _, n := range m.upgrading(m.members()) {
 		for r := m.reports.get(n.ID); r == nil || field(r.upgrade) < m.env.Level; r = m.reports.get(n.ID) {
 			if m.env.sleep(ctx, drainLook); ctx.Err() != nil {
 				return fmt.Errorf("node %d has not %s; its log may say why: %w", n.ID, what, ctx.Err())
@@ -94,7 +103,7 @@ func (m *Manager) finishUpgradeWhenDue(ctx context.Context, s *member.Snapshot) 
 	if s.FeatureLevel() >= m.env.Level || m.finishing.Load() > 0 {
 		return
 	}
-	for _, n := range s.Nodes() {
+	for _, n := range m.upgrading(s) {
 		if r := m.reports.get(n.ID); r == nil || r.Level < m.env.Level || r.Uptime < m.o.UpgradeAfter.Milliseconds() {
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -47,7 +48,7 @@ func (m *Manager) place(s *member.Snapshot) {
 	}
 	m.host.Group(record.MetadataShard).ReadIndex(func(err error) {
 		defer m.confirming.Store(false)
-		if err != nil {
+		if err != nil && !fault.On(fault.StalePlacement) {
 			return // the next step asks again
 		}
 		current := m.members()

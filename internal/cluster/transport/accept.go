@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -213,7 +214,7 @@ func (c *Caller) Check(members *member.Snapshot, remembers func() bool) error {
 func (c *Caller) judge(members *member.Snapshot, remembers func() bool) helloResult {
 	n := members.Node(c.Node) // nil: certified by the authority, but not yet known here
 	switch {
-	case n != nil && (n.Retired || !slices.Equal(n.Key, c.Key)):
+	case n != nil && (n.Retired && !fault.On(fault.WelcomeRetired) || !slices.Equal(n.Key, c.Key)):
 		return retired
 	case members.Founded() && c.Level < members.FeatureLevel():
 		return tooOld

@@ -216,6 +216,31 @@ const (
 	CopyDeletes
 	// TwoOwners ignores the manifests of another cluster in the same timeline (cluster/backup).
 	TwoOwners
+	// FlappingPlan gives a shard back to a replaced node once its successor votes (state/member).
+	FlappingPlan
+	// VoteBeforeCopy plans a vote for a replacement that has none of the data (state/member).
+	VoteBeforeCopy
+	// JoinTwice gives a node that repeats its request to join a second id (state/member).
+	JoinTwice
+	// AdmitFourth admits a node for which the cluster has no position (cluster/membership).
+	AdmitFourth
+	// ForgetReplaces admits a replacement as a further node (cluster/membership).
+	ForgetReplaces
+	// StalePlacement carries out placements without a ReadIndex (cluster/membership).
+	StalePlacement
+	// FlappingLeader makes the nodes disagree on a shard's preferred leader (cluster/membership).
+	FlappingLeader
+	// ForgetStart does not store a node's start counter (cluster/membership).
+	ForgetStart
+	// LevelWithoutAbsent raises the feature level without the nodes that are down (cluster/membership).
+	LevelWithoutAbsent
+	// LevelBeforeFormat logs the feature level before all nodes have raised their data format
+	// (cluster/membership).
+	LevelBeforeFormat
+	// IgnoreLevel allows new commands in a cluster whose upgrade is not final (broker).
+	IgnoreLevel
+	// WelcomeRetired accepts the connections of a retired node (cluster/transport).
+	WelcomeRetired
 	end
 )
 
@@ -243,6 +268,8 @@ var names = [...]string{
 	"resend-abandoned", "forward-commit", "reuse-schema-id",
 	"ignore-epoch", "accept-repeat", "half-commit", "flush-uncommitted", "mark-overtakes-rows",
 	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners",
+	"flapping-plan", "vote-before-copy", "join-twice", "admit-fourth", "forget-replaces", "stale-placement", "flapping-leader",
+	"forget-start", "level-without-absent", "level-before-format", "ignore-level", "welcome-retired",
 }
 
 // String returns the bug's name.

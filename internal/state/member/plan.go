@@ -3,6 +3,7 @@ package member
 import (
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -134,7 +135,9 @@ func (s *Snapshot) fill(f Facts, id record.ShardID, voters, learners []record.No
 	now := s.Placement(id)
 	take := func(position record.NodeID) record.NodeID {
 		successor := s.successor(position)
-		if successor == position || slices.Contains(now.Voters, successor) || slices.Contains(now.Learners, successor) && f.Holds(id, successor) {
+		votes := slices.Contains(now.Voters, successor) && !fault.On(fault.FlappingPlan)
+		holds := slices.Contains(now.Learners, successor) && f.Holds(id, successor) || fault.On(fault.VoteBeforeCopy)
+		if successor == position || votes || holds {
 			return successor
 		}
 		next.Learners = append(next.Learners, successor)

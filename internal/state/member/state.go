@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -154,7 +155,7 @@ func (s *State) outdated(now record.LogTime) (hashes [][32]byte) {
 }
 
 func (s *State) join(now record.LogTime, cmd *Join) (Result, error) {
-	if n := s.snapshot.ByKey(cmd.Key); n != nil { // a retry after a lost response
+	if n := s.snapshot.ByKey(cmd.Key); n != nil && !fault.On(fault.JoinTwice) { // a retry after a lost response
 		if n.Retired {
 			return Result{}, ErrRetired
 		}

@@ -1,8 +1,10 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,7 +19,7 @@ type Campaign struct {
 	// Seeds is the number of seeds; 0 runs as many as fit into For (real time).
 	Seeds uint64
 	For   time.Duration
-	// Nodes is 1 or 3; 0 runs each seed with both sizes.
+	// Nodes is the size of the clusters; see Sizes.
 	Nodes  int
 	Safety time.Duration // 0: the default from Derive
 	// Twice runs every seed twice and compares the traces.
@@ -44,8 +46,8 @@ type Summary struct {
 	Failures []*Failure
 
 	runs map[int]int // by size of cluster
-	// The virtual time, split by the kind of run: one node, growing cluster, three nodes.
-	single, growing, three time.Duration
+	// The virtual time, split by the kind of run: one node, growing cluster, several nodes.
+	single, growing, several time.Duration
 	// tiered is the part of the virtual time that had object storage.
 	tiered time.Duration
 }
@@ -53,19 +55,24 @@ type Summary struct {
 // Speed returns the ratio of virtual time to CPU time.
 func (s *Summary) Speed() float64 { return float64(s.Virtual) / float64(max(s.CPU, 1)) }
 
+// Sizes returns the numbers of nodes to run each seed with: the given one or, for 0, a single node
+// and the largest cluster.
+func Sizes(nodes int) []int {
+	if nodes != 0 {
+		return []int{nodes}
+	}
+	return []int{1, maxNodes}
+}
+
 // Run carries the campaign out.
 func (c Campaign) Run() Summary {
 	s := Summary{Coverage: map[int]*Coverage{}, runs: map[int]int{}}
-	sizes := []int{1, 3}
-	if c.Nodes != 0 {
-		sizes = []int{c.Nodes}
-	}
 	began, cpu := time.Now(), cpuTime()
 	for seed := c.First; ; seed++ {
 		if c.Seeds > 0 && seed >= c.First+c.Seeds || c.Seeds == 0 && time.Since(began) > c.For {
 			break
 		}
-		for _, nodes := range sizes {
+		for _, nodes := range Sizes(c.Nodes) {
 			o := Derive(seed, nodes)
 			if c.SQL {
 				o = o.OnlySQL()
@@ -110,7 +117,7 @@ func (s *Summary) add(o Options, r Result, out io.Writer) (failed bool) {
 	s.Virtual += r.Virtual
 	switch {
 	case o.Nodes > 1:
-		s.three += r.Virtual
+		s.several += r.Virtual
 	case o.Grows:
 		s.growing += r.Virtual
 	default:
@@ -149,20 +156,20 @@ func (s *Summary) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%d runs, %d of them counted; %.1f simulated hours in %v of one core: %.0f times real time\n",
 		s.Runs, s.Counted, s.Virtual.Hours(), s.CPU.Round(time.Millisecond), s.Speed())
-	fmt.Fprintf(&text, "hours: %.2f with 1 node, %.2f with 1 that grows to 3, %.2f with 3; %.2f of all with object storage\n",
-		s.single.Hours(), s.growing.Hours(), s.three.Hours(), s.tiered.Hours())
-	one, three := s.Coverage[1], s.Coverage[3]
-	if one == nil {
-		one = &Coverage{}
+	fmt.Fprintf(&text, "hours: %.2f with 1 node, %.2f with 1 that grows, %.2f with several; %.2f of all with object storage\n",
+		s.single.Hours(), s.growing.Hours(), s.several.Hours(), s.tiered.Hours())
+	sizes := slices.Sorted(maps.Keys(s.Coverage))
+	fmt.Fprintf(&text, "%-24s", "coverage, by nodes")
+	for _, nodes := range sizes {
+		fmt.Fprintf(&text, "%12d", nodes)
 	}
-	if three == nil {
-		three = &Coverage{}
+	for i, c := range new(Coverage).counters() {
+		fmt.Fprintf(&text, "\n%-24s", c.name)
+		for _, nodes := range sizes {
+			fmt.Fprintf(&text, "%12d", *s.Coverage[nodes].counters()[i].n)
+		}
 	}
-	fmt.Fprintf(&text, "%-24s%12s%12s\n", "coverage", "1 node", "3 nodes")
-	theirs := three.counters()
-	for i, c := range one.counters() {
-		fmt.Fprintf(&text, "%-24s%12d%12d\n", c.name, *c.n, *theirs[i].n)
-	}
+	text.WriteString("\n")
 	return text.String()
 }
 
@@ -172,12 +179,11 @@ const minRuns = 40
 // Undercovered names an event that was too rare in the campaign; "" if there is none or
 // the campaign is too short to tell.
 func (s *Summary) Undercovered() string {
-	for _, nodes := range []int{1, 3} {
-		c := s.Coverage[nodes]
-		if c == nil || s.Runs < minRuns {
-			continue
-		}
-		if lacking := c.Undercovered(nodes, s.runs[nodes]); lacking != "" {
+	if s.Runs < minRuns {
+		return ""
+	}
+	for _, nodes := range slices.Sorted(maps.Keys(s.Coverage)) {
+		if lacking := s.Coverage[nodes].Undercovered(nodes, s.runs[nodes]); lacking != "" {
 			return fmt.Sprintf("%s with %d nodes", lacking, nodes)
 		}
 	}
@@ -220,9 +226,9 @@ type Caught struct {
 	Failure *Failure
 }
 
-// Plant enables one planted bug and tries to detect it: first in its own scenario, if tierBugs names
-// one, then with the first seed, in all scenarios, and with the other seeds. Each seed runs with 1
-// and 3 nodes. A failing run is a detection only if the same run passes without the bug.
+// Plant enables one planted bug and tries to detect it: first in its own scenario, if tierBugs or
+// memberBugs names one, then with the first seed, in all scenarios, and with the other seeds.
+// Each seed runs with both sizes. A failing run is a detection only if the same run passes without the bug.
 func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	catches := func(by string, run func() Result) bool {
 		fault.Plant(b)
@@ -233,11 +239,11 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 		return c.Failure != nil
 	}
 	inScenario := func(s scenario) bool { return catches("scenario "+s.name, func() Result { return s.run(nil) }) }
-	if slices.ContainsFunc(scenarios, func(s scenario) bool { return s.name == tierBugs[b] && inScenario(s) }) {
+	if slices.ContainsFunc(scenarios, func(s scenario) bool { return s.name == cmp.Or(tierBugs[b], memberBugs[b]) && inScenario(s) }) {
 		return c
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {
-		for _, nodes := range []int{1, 3} {
+		for _, nodes := range Sizes(0) {
 			if catches(fmt.Sprintf("seed %d, %d nodes", seed, nodes), func() Result { return Run(Derive(seed, nodes)) }) {
 				return c
 			}

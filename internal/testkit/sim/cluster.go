@@ -3,42 +3,35 @@ package sim
 import (
 	"cmp"
 	"fmt"
-	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // begin creates the cluster, its clients and the fault schedule.
 func (w *world) begin() error {
 	w.note("%v", w.o)
-	for i := range w.o.Nodes {
-		w.nodes = append(w.nodes, &node{w: w, id: record.NodeID(i + 1), disk: newDisk()})
-	}
-	w.newest = record.NodeID(w.o.Nodes)
-	if err := w.makeGenesis(); err != nil {
-		return fmt.Errorf("beginning a cluster: %w", err)
-	}
 	if w.o.Tiers {
 		w.beginTiers()
 	}
-	for _, n := range w.nodes {
-		if err := n.start(); err != nil {
-			return err
-		}
-	}
-	w.every(10*time.Second, w.moveLeaders)
 	w.every(time.Second, w.housekeeping)
+	if err := w.form(); err != nil {
+		return err
+	}
+	w.healAt = w.clock.Mono() + w.o.Safety
+	w.every(10*time.Second, w.moveLeaders)
 	if w.variant.cast == nil {
 		w.variant.cast = w.makeActors
 	}
 	w.variant.cast()
 	w.schedule()
-	if w.o.Grows {
+	if w.o.Grows && w.o.Nodes == 1 {
 		w.after(around(w.faults, 30*time.Second), w.grow)
+	}
+	if w.o.Upgrades {
+		w.upgradeNext()
 	}
 	return nil
 }
@@ -50,79 +43,6 @@ func (w *world) every(d time.Duration, f func()) {
 		w.every(d, f)
 	})
 }
-
-// makeGenesis captures a cluster's initial state from a freshly bootstrapped single node.
-func (w *world) makeGenesis() error {
-	s, err := store.Open(store.Options{FS: newDisk(), Dir: "data", WALFileSize: w.o.WALFile, Salt: w.seeded(), Clock: w.clock})
-	if err != nil {
-		return err
-	}
-	defer s.Close() //nolint:errcheck // nothing of it is used any more
-	h := replica.New(replica.Options{Node: 1, Store: s, Clock: w.clock, Loops: 1})
-	b, err := broker.Open(broker.Options{Node: 1, Store: s, Host: h, Clock: w.clock, Rand: w.seeded(), Logger: slog.New(slog.DiscardHandler), Shards: w.o.Shards})
-	if err != nil {
-		return err
-	}
-	defer h.Close()
-	w.meta.Cluster = b.ClusterID()
-	for g := range record.ShardID(w.o.Shards + 1) {
-		cut := store.GroupCut{Group: g}
-		err := s.LoadPages(g, func(k, v []byte) error {
-			cut.Pages = append(cut.Pages, store.Page{Key: append([]byte(nil), k...), Value: append([]byte(nil), v...)})
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		w.genesis = append(w.genesis, cut)
-	}
-	return nil
-}
-
-// bootstrap prepares an empty store. A founding member gets the cluster's initial state; a
-// joining node gets only its identity.
-func (n *node) bootstrap() error {
-	if _, ok := n.store.Meta(); ok {
-		return nil
-	}
-	if n.joins != nil {
-		return n.join()
-	}
-	var voters []record.NodeID
-	for i := range n.w.o.Nodes {
-		voters = append(voters, record.NodeID(i+1))
-	}
-	var cuts []store.GroupCut
-	for _, g := range n.w.genesis {
-		cut, err := replica.Bootstrap(g.Group, voters...)
-		if err != nil {
-			return err
-		}
-		cut.Pages = g.Pages
-		cuts = append(cuts, cut)
-	}
-	return n.store.Bootstrap(store.Meta{Cluster: n.w.meta.Cluster, Node: n.id}, cuts)
-}
-
-// join gives a newcomer its identity and, if it has been a member before, its new Raft ids.
-func (n *node) join() error {
-	err := n.store.Bootstrap(store.Meta{Cluster: n.w.meta.Cluster, Node: n.id}, nil)
-	if err != nil || n.revision == 0 {
-		return err
-	}
-	// The broker opens each group under the id that it finds in the store.
-	h := replica.New(replica.Options{Node: n.id, Store: n.store, Clock: n.w.clock, Loops: 1})
-	defer h.Close()
-	for g := range record.ShardID(n.w.o.Shards + 1) {
-		if _, err := h.Join(g, nil, n.revision); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// member returns the node's Raft id in every group.
-func (n *node) member() replica.MemberID { return replica.MemberOf(n.id, n.revision) }
 
 // alive calls f for every node that is up.
 func (w *world) alive(f func(n *node)) {
@@ -165,6 +85,7 @@ func (w *world) moveLeaders() {
 
 // housekeeping is the background work of the stores.
 func (w *world) housekeeping() {
+	w.roster.audit()
 	w.alive(func(n *node) {
 		if n.paused {
 			return
@@ -197,13 +118,19 @@ func (w *world) housekeeping() {
 func (w *world) heal() {
 	w.healed, w.loss = true, 0
 	clear(w.cut)
-	for _, n := range w.nodes {
+	for _, n := range w.applicants {
+		n.cutOpening, n.disk.before = 0, nil
+	}
+	for _, n := range slices.Clone(w.nodes) {
 		n.slow, n.stalled, n.cutOpening, n.badOpening = 0, 0, 0, 0
 		n.disk.capacity, n.deafTo = 0, nil
 		n.disk.before = nil
 		n.resume()
 		n.restart()
 		n.touch()
+	}
+	if w.o.Upgrades {
+		w.upgradeRest()
 	}
 	for _, a := range w.actors {
 		a.finish()
@@ -237,8 +164,8 @@ func (w *world) unfinished() string {
 			return what
 		}
 	}
-	if w.planned != nil {
-		return fmt.Sprintf("the voters are not yet %x everywhere", w.planned.voters)
+	if what := w.changeUnfinished(); what != "" {
+		return what
 	}
 	if w.growing {
 		return "the cluster has not shrunk"
@@ -260,7 +187,10 @@ func (w *world) unfinished() string {
 	if what := w.undecided(); what != "" {
 		return what
 	}
-	return w.unrepaired()
+	if what := w.unrepaired(); what != "" {
+		return what
+	}
+	return w.roster.unfinished()
 }
 
 // noteGroups writes every node's view of every group to the trace.
@@ -307,7 +237,7 @@ func (w *world) ask(n *node, timeout time.Duration, do func(b *broker.Broker, re
 	// Every request has the same latency, so one client's requests arrive in order, as on a
 	// connection.
 	w.after(clientLatency, func() {
-		if n == nil || n.down || !n.listens() || c.over {
+		if n == nil || n.down || !n.listened || c.over {
 			w.after(upTo(w.clients, 20*time.Millisecond), c.lose)
 			return
 		}

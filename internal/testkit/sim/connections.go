@@ -7,11 +7,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// connection carries requests from one node's broker to another's. Like TCP, it delivers
+// connection carries messages from one node's broker and manager to another's. Like TCP, it delivers
 // messages in order, and once a message is lost no later message of that session arrives.
 type connection struct {
 	w        *world
 	from, to record.NodeID
+	dialer   *node // the machine that has the id from
 	// x.ends are the two connected processes. The field x.session is 0 while they are
 	// disconnected.
 	ends    [2]*process
@@ -41,17 +42,6 @@ func (n *node) silent(since time.Duration) bool {
 // connections are keyed by sender and receiver.
 type connections map[[2]record.NodeID]*connection
 
-// connectAll dials from a node that has started to all others, and back. Like real nodes,
-// they connect before they have anything to send.
-func (n *node) connectAll() {
-	for _, o := range n.w.nodes {
-		if o != n && o.process != nil {
-			n.connect(o.id)
-			o.connect(n.id)
-		}
-	}
-}
-
 // connect returns the connection to a node, and dials that node unless this process has already
 // done so.
 func (p *process) connect(to record.NodeID) *connection {
@@ -62,7 +52,7 @@ func (p *process) connect(to record.NodeID) *connection {
 		w.connections[key] = x
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)
 	}
-	if x.session != 0 && x.ends[0] != p { // the session of a previous process
+	if x.dialer = p.n; x.session != 0 && x.ends[0] != p { // the session of a previous process
 		x.session = 0
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)
 	}
@@ -70,9 +60,12 @@ func (p *process) connect(to record.NodeID) *connection {
 }
 
 // Work implements broker.Links.
-func (p *process) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
-	w, x := p.n.w, p.connect(to)
-	if x.session == 0 || p.over() {
+func (t *peers) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
+	if !t.known[to] || t.p.over() {
+		return false
+	}
+	w, x := t.p.n.w, t.p.connect(to)
+	if x.session == 0 {
 		return false
 	}
 	w.cover.Forwarded++
@@ -86,13 +79,18 @@ func (p *process) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
 }
 
 // Silent implements broker.Links.
-func (p *process) Silent(node record.NodeID) bool {
+func (t *peers) Silent(node record.NodeID) bool {
+	p := t.p
 	x := p.n.w.connections[[2]record.NodeID{node, p.n.id}]
 	return x == nil || x.session == 0 || x.broken()
 }
 
+// SilentFor implements membership.Peers. Connections have no heartbeats, so only a broken one is silent.
+func (t *peers) SilentFor(node record.NodeID, _ time.Duration) bool { return t.Silent(node) }
+
 // Interrupted implements broker.Links.
-func (p *process) Interrupted() bool {
+func (t *peers) Interrupted() bool {
+	p := t.p
 	return p.n.resumed != 0 && p.n.w.clock.Mono()-p.n.resumed <= shard.MaxDelay
 }
 
@@ -105,12 +103,11 @@ func (x *connection) arrive(session uint64, sent time.Duration, body []byte) {
 		x.reset(time.Second)
 	default:
 		x.ends[1].run(func() {
+			worker := x.ends[1].peers.o.Worker
 			if x.w.clock.Mono()-sent > shard.AbandonDelay {
-				x.ends[1].broker.Stalled(x.from)
+				worker.Stalled(x.from)
 			}
-			if err := x.ends[1].broker.Received(x.from, body); err != nil {
-				x.w.fail("%v", err)
-			}
+			worker.Received(x.from, session, body)
 		})
 	}
 }
@@ -127,24 +124,24 @@ func (x *connection) broken() bool {
 	return x.w.cut[[2]record.NodeID{x.from, x.to}] || x.ends[0].over() || x.ends[1].over()
 }
 
-// tell notifies the sending broker of a new session. A session of 0 means that the previous
+// tell notifies the sending node of a new session. A session of 0 means that the previous
 // session has ended.
 func (x *connection) tell(session uint64) {
 	x.w.disturb(0)
 	if p := x.ends[0]; p != nil {
-		p.run(func() { p.broker.Linked(x.to, session) })
+		p.run(func() { p.peers.o.Worker.Linked(x.to, session) })
 	}
 }
 
 // dial retries until it is connected.
 func (x *connection) dial() {
-	a, b := x.w.node(x.from), x.w.node(x.to)
-	if a == nil || b == nil {
+	a, b := x.dialer, x.w.node(x.to)
+	if a.down && a.lost != "" || b == nil {
 		delete(x.w.connections, [2]record.NodeID{x.from, x.to})
 		return
 	}
 	x.ends = [2]*process{a.process, b.process}
-	if a.down || b.down || x.broken() {
+	if a.down || b.down || x.broken() || !a.peers.greet(x.to) {
 		x.w.after(around(x.w.net, 200*time.Millisecond), x.dial)
 		return
 	}

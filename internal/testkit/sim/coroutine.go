@@ -1,18 +1,21 @@
 package sim
 
 import (
+	"context"
 	"iter"
 	"runtime/debug"
 	"slices"
 	"time"
 )
 
-// coroutine is background work of a process that may block on the bucket. It runs only while the
+// coroutine is background work of a process that may block. It runs only while the
 // simulator waits for it, so the order of events still follows from the seed.
 type coroutine struct {
 	next  func() (time.Duration, bool)
 	stop  func()
 	yield func(time.Duration) bool
+	// wakes is set while the coroutine waits for an event, and reports whether that has happened.
+	wakes func() bool
 }
 
 // spawn starts work as a coroutine, in an event of its own.
@@ -21,7 +24,7 @@ func (p *process) spawn(work func()) {
 		c := &coroutine{}
 		c.next, c.stop = iter.Pull(func(yield func(time.Duration) bool) {
 			defer func() { // iter.Pull would pass the panic on without its stack
-				if v := recover(); v != nil {
+				if v := recover(); v != nil && v != (processEnded{}) {
 					p.n.w.fail("panic: %v\n%s", v, debug.Stack())
 				}
 			}()
@@ -39,10 +42,24 @@ func (p *process) advance(c *coroutine) {
 	d, sleeps := c.next()
 	p.running = nil
 	if sleeps {
-		p.later(d, func() { p.advance(c) })
+		if c.wakes == nil {
+			p.later(d, func() { p.advance(c) })
+		}
 		return
 	}
 	p.coroutines = slices.DeleteFunc(p.coroutines, func(o *coroutine) bool { return o == c })
+}
+
+// wake advances one coroutine whose event has happened, and reports whether there was one.
+func (p *process) wake() bool {
+	for _, c := range p.coroutines {
+		if c.wakes != nil && c.wakes() {
+			c.wakes = nil
+			p.advance(c)
+			return true
+		}
+	}
+	return false
 }
 
 // sleep suspends the running coroutine, and returns false if the process has ended instead.
@@ -56,4 +73,47 @@ func (p *process) stopCoroutines() {
 		c.stop()
 	}
 	p.running, p.coroutines = nil, nil
+}
+
+// tasks implements clock.Scheduler with the coroutines of a process.
+type tasks struct{ p *process }
+
+// processEnded is the panic that unwinds a waiting task when its process ends.
+type processEnded struct{}
+
+// Now implements clock.Scheduler.
+func (s tasks) Now() time.Time { return s.p.n.w.clock.Now() }
+
+// Go implements clock.Scheduler.
+func (s tasks) Go(task func()) { s.p.spawn(task) }
+
+// WithTimeout implements clock.Scheduler.
+func (s tasks) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	timer := s.p.clock().AfterFunc(d, cancel)
+	return ctx, func() {
+		timer.Stop()
+		cancel()
+	}
+}
+
+// Wait implements clock.Scheduler.
+func (s tasks) Wait(ctx context.Context, signals ...<-chan struct{}) (received bool) {
+	ends := func() bool {
+		for _, signal := range signals {
+			select {
+			case <-signal:
+				received = true
+				return true
+			default:
+			}
+		}
+		return ctx.Err() != nil
+	}
+	if c := s.p.running; !ends() {
+		if c.wakes = ends; !c.yield(0) {
+			panic(processEnded{})
+		}
+	}
+	return received
 }

@@ -30,13 +30,16 @@ type Coverage struct {
 	Compacted                     int // offsets that readers found compacted away
 	Settled                       int // bytes of settled messages dropped by rewrites
 	Replacements                  int // members replaced
+	TurnedAway                    int // replaced members that returned and were refused
+	Balanced                      int // hand-overs that package membership began
+	Upgrades                      int // rises of a cluster's feature level
 	RolledBack                    int // disks restored from an old copy
 	Growths                       int // from one node to three and back
 	Rejoins                       int // nodes that left and returned without their data
 	Delivered, Lent, Cancelled    int // queue messages
 	Shared                        int // deliveries to the share group
 	Messages, Lost                int
-	Forwarded                     int // messages between brokers
+	Forwarded                     int // messages between brokers and between managers
 	Uploads, ObjectsDeleted       int // tiered objects
 	ColdLoads                     int // tables and blocks read from the bucket
 	LateWrites                    int // puts and deletes that took effect after they had failed
@@ -68,12 +71,12 @@ func (c *Coverage) collect(p *process) {
 	}
 }
 
-// counter is one coverage counter. The fields one and three hold the minimum average per run
-// that a campaign must reach with one node and with three nodes.
+// counter is one coverage counter. The fields one and many hold the minimum average per run
+// that a campaign must reach with one node and with several.
 type counter struct {
-	name       string
-	n          *int
-	one, three float64
+	name      string
+	n         *int
+	one, many float64
 }
 
 // counters lists the counters with their names and minimums.
@@ -112,6 +115,9 @@ func (c *Coverage) counters() []counter {
 		{"compacted away", &c.Compacted, 500, 500},
 		{"settled bytes", &c.Settled, 100, 100},
 		{"replacements", &c.Replacements, 0, 0.2},
+		{"turned away", &c.TurnedAway, 0, 0.1},
+		{"leaders balanced", &c.Balanced, 0, 4},
+		{"upgrades", &c.Upgrades, 0, 0},
 		{"rolled back", &c.RolledBack, 0, 0},
 		{"growths", &c.Growths, 0.1, 0},
 		{"rejoins", &c.Rejoins, 0.05, 0},
@@ -178,7 +184,7 @@ func (c Coverage) Undercovered(nodes, runs int) string {
 	for _, f := range c.counters() {
 		least := f.one
 		if nodes > 1 {
-			least = f.three
+			least = f.many
 		}
 		if float64(*f.n) < least*float64(runs) {
 			return fmt.Sprintf("%d %s in %d runs", *f.n, f.name, runs)

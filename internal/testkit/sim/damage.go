@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	membership "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -25,9 +24,6 @@ func (w *world) scrub(n *node) {
 	// is due.
 	for range 8 {
 		_, _ = n.store.Rewrite(1 << 20)
-	}
-	if len(w.nodes) > 1 { // repair from peers needs feature level 2
-		n.broker.RequireLevel(membership.Level2, func(error) {})
 	}
 }
 
@@ -47,7 +43,7 @@ func (w *world) unrepaired() (what string) {
 		// Late in the run, ignore damaged files whose records are all readable. A WAL file that
 		// holds overwritten Raft entries is freed only after the group has written the same
 		// number of new entries.
-		if w.clock.Mono() > w.o.Safety+w.o.Liveness/2 {
+		if w.clock.Mono() > w.healAt+w.o.Liveness/2 {
 			damage = slices.DeleteFunc(damage, func(d store.Damage) bool { return len(d.Ranges) == 0 })
 		}
 		if n.damaged = len(damage) > 0; n.damaged {

@@ -95,9 +95,7 @@ func (w *world) restore(timeline uint64, takeOver bool) *node {
 	if !takeOver {
 		w.tiering.original = timeline
 	}
-	// The simulated cluster has no list of members, so the new node may get the id of an old one.
-	// Its incarnations must then be the higher ones.
-	n := &node{w: w, incarnations: 1 << 20}
+	n := &node{w: w}
 	err := n.restoreDisk(backup.RestoreOptions{
 		URL: bucketURL, Bucket: bucketClient{t: w.tiering}, Clock: w.clock, Logger: slog.New(slog.DiscardHandler),
 		Timeline: timeline, TakeOver: takeOver, Rand: w.seeded(), Downloads: 1,
@@ -129,7 +127,8 @@ func (n *node) restoreDisk(o backup.RestoreOptions) error {
 
 // startOnly starts the only node of a guest. It returns nil after a failure.
 func (w *world) startOnly(n *node) *node {
-	w.nodes = []*node{n}
+	w.nodes, w.machines = []*node{n}, []*node{n}
+	n.installed, n.listened = w.o.Level, true
 	if err := n.start(); err != nil {
 		w.fail("%v", err)
 		return nil

@@ -53,7 +53,7 @@ func (e *elections) sent(n *node, g record.ShardID, m *raftpb.Message) {
 }
 
 func (e *elections) vote(n *node, t term, who uint64) {
-	b := ballot{t, n.member()}
+	b := ballot{t, n.member(t.group)}
 	if other := e.votes[b]; other != 0 && other != who {
 		e.w.fail("node %d votes for %d and for %d in term %d of group %d", n.id, other, who, t.term, t.group)
 	}

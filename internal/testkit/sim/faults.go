@@ -95,8 +95,9 @@ func (w *world) schedule() {
 		}
 		w.after(f.at, func() {
 			if w.o.Grows {
-				f.node = f.b % len(w.nodes)
+				f.node = f.b
 			}
+			f.node %= len(w.nodes)
 			if !w.healed && w.inject(f, w.nodes[f.node]) {
 				w.note("%v", f)
 				w.cover.Faults++
@@ -205,7 +206,7 @@ func (w *world) injectInCluster(f *plannedFault, n *node, until func(func())) bo
 	case bitFlip:
 		return n.flipBit()
 	case memberLost:
-		return w.newest < maxReplacements && !w.o.Grows && w.replace(n, "it is lost")
+		return !w.o.Grows && w.replace(n, "it is lost") != nil
 	case cutAfterVote:
 		for _, o := range w.nodes {
 			o.votes = true
@@ -297,11 +298,11 @@ func (n *node) failOpening(k int) {
 
 // flipBit flips a bit on the node's disk. At most one node is ever damaged.
 func (n *node) flipBit() bool {
-	if n.w.planned != nil || n.w.o.Grows {
+	if n.rolledBack || n.w.changing != "" || n.w.o.Grows {
 		return false
 	}
 	for _, o := range n.w.nodes {
-		if o != n && (o.damaged || o.lost != "") {
+		if o != n && o.hurt() {
 			return false
 		}
 	}
@@ -324,24 +325,18 @@ func (w *world) transfer(to record.NodeID) {
 	}
 }
 
-// drain has a node hand over all groups that it leads, and then restarts it.
+// drain has a node leave as a stopping server does, and then restarts it.
 func (w *world) drain(n *node, down time.Duration) {
-	p, left := n.process, w.o.Shards+1
-	restart := func() {
-		if !w.healed && !p.over() {
-			n.stop()
-			w.after(down, n.restart)
-		}
-	}
-	for g := range record.ShardID(left) {
-		p.run(func() {
-			p.broker.HandOver(g, 0, func(error) {
-				if left--; left == 0 {
-					w.after(clientLatency, restart)
-				}
-			})
+	p := n.process
+	p.spawn(func() {
+		p.members.Leave()
+		w.after(clientLatency, func() {
+			if !w.healed && !p.over() {
+				n.stop()
+				w.after(down, n.restart)
+			}
 		})
-	}
+	})
 }
 
 // stall delays other brokers' messages to a node by up to 3 s, without loss. Usually the node

@@ -9,17 +9,16 @@ import (
 	"syscall"
 	"time"
 
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	sqlstore "github.com/polylog-mq/polylog/internal/sql/store"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
@@ -28,10 +27,14 @@ import (
 type node struct {
 	resumed time.Duration // when its latest pause ended
 
-	w    *world
-	id   record.NodeID
-	disk *disk
-	skew time.Duration // wall clock offset
+	w  *world
+	id record.NodeID // 0 until the node has joined
+	// address is where other nodes reach the machine. installed is the feature level of the program
+	// that its next start runs.
+	address   string
+	installed uint32
+	disk      *disk
+	skew      time.Duration // wall clock offset
 	// sqlStore is the local store of SQL state, nil before its first use.
 	sqlStore *sqlstore.MemoryDatabase
 	*process
@@ -51,19 +54,25 @@ type node struct {
 	mayFail, damaged bool
 	lazy             bool // the node neither rewrites nor compacts until it finds damage
 	touched          bool
-	incarnations     int
 	// n.acknowledged is the latest term in which the node acknowledged entries of the metadata
 	// group. The field n.rolledBack is set if the node's disk is an old copy.
 	acknowledged record.Term
 	rolledBack   bool
 	// n.diverged is set if the node has committed entries that the majority has lost.
 	diverged bool
-	// node.joins lists the data shards if the node joined with an empty disk. It is nil for a
-	// founding member.
-	joins    []record.ShardID
-	listened bool // see the method listens
-	// revision counts how often a node of this id has left and returned without its data.
-	revision uint32
+	// joins is nil for a node that starts on its own. listened is set once the node has served clients.
+	joins    *joining
+	listened bool
+	// promoted, if set, is called when the node first votes in a group.
+	promoted func()
+	// retired is set if the node was started after it had been replaced.
+	retired bool
+	// revisions holds, for a node that has left and returned without its data, the revision of the
+	// placement that added it to each group.
+	revisions map[record.ShardID]uint32
+	// held and format are the highest log indexes and data format that the disk was seen to have.
+	held   map[record.ShardID]record.Index
+	format uint32
 	// n.stalled is the time until which connections to the node deliver nothing.
 	stalled time.Duration
 	// deafTo lists the groups whose Raft messages do not reach the node.
@@ -72,11 +81,18 @@ type node struct {
 
 // process is one run of the server on a node, from a start to a crash.
 type process struct {
-	n           *node
-	store       *store.Store
-	host        *replica.Host
-	broker      *broker.Broker
-	incarnation int
+	n       *node
+	store   *store.Store
+	logger  *slog.Logger
+	level   uint32 // the highest feature level that the program supports
+	folder  *membership.Folder
+	members *membership.Manager
+	peers   *peers
+	// host and broker are nil while the node is joining.
+	host   *replica.Host
+	broker *broker.Broker
+	// seen is the node's members as the roster last saw them.
+	seen *memberstate.Snapshot
 	// jobs is nil unless the run has jobs. Its worker starts no work before workerStalled.
 	jobs          *job.Runtime
 	workerStalled time.Duration
@@ -90,7 +106,7 @@ type process struct {
 	left *disk
 	// p.ended is set once the process has closed its store.
 	ended bool
-	// p.failed is the fatal error that the host reported.
+	// p.failed is the fatal error that the host or the manager reported.
 	failed   error
 	flushing bool
 	working  bool
@@ -98,64 +114,6 @@ type process struct {
 	// queues messages from other nodes.
 	deferred, arrived []func()
 	calls             []*call
-}
-
-// start starts a process on the node's disk.
-func (n *node) start() error {
-	n.incarnations++
-	p := &process{n: n, incarnation: n.incarnations}
-	n.process, n.down, n.paused, n.slow, n.mayFail = p, false, false, 0, false
-	switch {
-	case n.w.variant.cutEvery > 0 && !n.w.healed:
-		n.cutAt(n.w.variant.cutEvery, opSync)
-	case n.cutOpening > 0:
-		n.cutAt(n.cutOpening, opWrite)
-		n.cutOpening = 0
-	case n.badOpening > 0:
-		n.failOpening(n.badOpening)
-		n.badOpening = 0
-	}
-	logger := slog.New(slog.DiscardHandler)
-	if n.w.o.Trace != nil {
-		logger = slog.New(slog.NewTextHandler(logs{n}, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	}
-	o := &n.w.o
-	ck := nodeClock{n.w.clock, n, p}
-	var err error
-	p.store, err = store.Open(n.storeOptions(ck, logger))
-	if err != nil {
-		n.down = true
-		return fmt.Errorf("node %d does not open: %w", n.id, err)
-	}
-	if err := n.bootstrap(); err != nil {
-		n.down = true
-		return fmt.Errorf("node %d does not open: %w", n.id, errors.Join(err, p.store.Close()))
-	}
-	p.store.SetCache(n.w.o.Cache)
-	p.host = replica.New(replica.Options{
-		Node: n.id, Store: p.store, Transport: transport{p}, Clock: ck, Loops: 1, Logger: logger,
-		KeepLog: o.KeepLog, KeepLogForSlow: 4 * o.KeepLog, EntryBytes: 8 << 10, GroupBytes: o.GroupBytes,
-		Fatal: func(err error) { p.failed = err },
-	})
-	p.host.AllowHistories(func() bool { return o.Histories })
-	bo := broker.Options{
-		Node: n.id, Nodes: n.w.members(), Store: p.store, Host: p.host, Clock: ck, Rand: n.w.seeded(), Logger: logger,
-		Shards: o.Shards, Joins: n.joins, Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
-	}
-	p.useBucket(&bo)
-	if p.broker, err = broker.Open(bo); err != nil {
-		n.down = true
-		return fmt.Errorf("node %d does not open: %w", n.id, errors.Join(err, p.store.Close()))
-	}
-	p.broker.Connect(p, uint64(n.incarnations))
-	p.startBackup(ck, logger)
-	if o.Jobs {
-		p.startJobs(ck, logger)
-	}
-	n.connectAll()
-	n.w.note("node %d starts, incarnation %d", n.id, n.incarnations)
-	n.touch()
-	return nil
 }
 
 func (n *node) storeOptions(ck clock.Clock, logger *slog.Logger) store.Options {
@@ -206,13 +164,14 @@ func (n *node) work() {
 		return
 	}
 	p := n.process
-	for steps := 0; !p.dead && p.host.Step(0); steps++ {
+	for steps := 0; !p.dead && (p.host != nil && p.host.Step(0) || p.wake()); steps++ {
 		if steps > maxSteps {
 			n.w.fail("node %d does not come to rest", n.id)
 			return
 		}
 	}
-	if !p.dead {
+	if !p.dead && p.broker != nil {
+		n.w.roster.observe(n)
 		select {
 		case <-p.store.Ready():
 			p.flushLater()
@@ -236,15 +195,25 @@ func (n *node) handleFailure() {
 	case n.down:
 	case p.dead:
 		n.crash(p.left)
-	case n.stoppedAsDiverged():
-		n.w.replace(n, p.failed.Error())
-	case p.failed != nil && !n.mayFail:
+	case p.failed == nil:
+	case p.broker == nil:
+		n.w.note("the machine at %s cannot join: %v", n.address, p.failed)
+		n.crash(n.disk.killed())
+		n.joins.refused(p.failed)
+	case isTurnedAway(p.failed):
+		n.w.turnedAway(n, p.failed)
+	case !n.mayFail:
 		n.w.fail("node %d failed without a reason: %v", n.id, p.failed)
-	case p.failed != nil:
+	default:
 		n.w.note("node %d has failed: %v", n.id, p.failed)
 		n.crash(n.disk.crash(n.w.disks.Uint64(), n.w.o.Survival))
 		n.w.after(upTo(n.w.disks, 3*time.Second), n.restart)
 	}
+}
+
+func isTurnedAway(err error) bool {
+	_, ok := errors.AsType[*membership.TurnedAway](err)
+	return ok
 }
 
 // flushLater runs a group commit after the disk's latency.
@@ -296,12 +265,15 @@ func (n *node) crash(left *disk) {
 
 // close ends the process; anything that it does while closing has no effect.
 func (n *node) close() {
-	if n.down || n.process == nil || n.host == nil {
+	if n.down || n.process == nil {
 		return
 	}
+	n.noteDisk()
 	n.down, n.dead = true, true
 	n.disk.before = nil
-	n.w.cover.collect(n.process)
+	if n.broker != nil {
+		n.w.cover.collect(n.process)
+	}
 	_ = n.end() // the next start checks the crashed disk
 	n.disk.wipe()
 }
@@ -315,13 +287,16 @@ func (p *process) end() error {
 	if p.stopCoroutines(); p.backup != nil {
 		p.backup.Close()
 	}
-	p.host.Close()
+	if p.host != nil {
+		p.host.Close()
+	}
 	return p.store.Close()
 }
 
 // stop shuts the process down cleanly.
 func (n *node) stop() {
 	n.w.note("node %d is told to stop", n.id)
+	n.noteDisk()
 	if err := n.end(); err != nil && !n.mayFail {
 		n.w.fail("node %d does not stop: %v", n.id, err)
 	}
@@ -342,7 +317,8 @@ func (n *node) restart() {
 	err := n.start()
 	switch {
 	case err == nil:
-		n.admit()
+	case isTurnedAway(err):
+		n.w.turnedAway(n, err)
 	case n.disk.capacity > 0 && errors.Is(err, syscall.ENOSPC):
 		n.w.note("node %d needs room to start: %v", n.id, err)
 		n.w.after(time.Second, n.restart)
@@ -392,83 +368,6 @@ func (k nodeClock) AfterFunc(d time.Duration, f func()) clock.Timer {
 	return k.Virtual.AfterFunc(d, func() { k.p.run(f) })
 }
 
-// transport is the network as a node sees it.
-type transport struct{ p *process }
-
-func (t transport) Send(to record.NodeID, m replica.Message) {
-	n := t.p.n
-	w := n.w
-	if t.p.over() {
-		return
-	}
-	if m.Raft != nil {
-		w.elections.sent(n, m.Group, m.Raft)
-		n.promised(&m)
-	}
-	if m.Snapshot != nil && m.Snapshot.Kind == replica.SendPages && m.Snapshot.Last {
-		w.cover.Snapshots++
-	}
-	if m.Snapshot != nil && m.Snapshot.Kind == replica.SendData {
-		id := m.Snapshot.Range.Partition
-		logStart, _, _ := t.p.store.Bounds(id) // 0 for a partition that is gone
-		if t.p.store.LocalStart(id) > 0 {      // the store's bounds also leave out evicted records
-			if p := t.p.partition(id); p != nil {
-				logStart = p.LogStartOffset()
-			}
-		}
-		w.servedLogStarts[id] = max(w.servedLogStarts[id], logStart)
-	}
-	copies := 1
-	if !w.healed && w.net.Float64() < w.o.Duplicate {
-		copies = 2
-	}
-	for range copies {
-		if w.cut[[2]record.NodeID{n.id, to}] || w.net.Float64() < w.loss {
-			w.cover.Lost++
-			continue
-		}
-		arriving := received(m)
-		w.cover.Messages++
-		delay := upTo(w.net, w.o.NetDelay)
-		if !w.healed && w.net.Float64() < lateFraction {
-			delay = upTo(w.net, maxLateness)
-		}
-		w.after(delay, func() {
-			if dst := w.node(to); dst != nil && !dst.down && !slices.Contains(dst.deafTo, arriving.Group) {
-				dst.receive(n.id, arriving)
-			}
-		})
-	}
-}
-
-// received returns the message to hand to the receiver. Raft modifies the messages that it
-// forwards, so rare message types are copied. The frequent types are immutable and are shared.
-func received(m replica.Message) replica.Message {
-	switch m.Raft.GetType() {
-	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp:
-	default:
-		m.Raft = proto.CloneOf(m.Raft)
-	}
-	return m
-}
-
-// A fraction lateFraction of messages between nodes arrives up to maxLateness late, when the
-// receiver no longer expects them and the sender may have restarted.
-const (
-	lateFraction = 0.002
-	maxLateness  = 15 * time.Second
-)
-
-// receive takes a message off the network.
-func (n *node) receive(from record.NodeID, m replica.Message) {
-	if n.paused {
-		n.arrived = append(n.arrived, func() { n.receive(from, m) })
-		return
-	}
-	n.host.Receive(from, m)
-	n.touch()
-}
-
 func (w *world) node(id record.NodeID) *node {
 	for _, n := range w.nodes {
 		if n.id == id {
@@ -476,17 +375,4 @@ func (w *world) node(id record.NodeID) *node {
 		}
 	}
 	return nil
-}
-
-// maxReplacements is how many nodes may ever join a cluster.
-const maxReplacements = 16
-
-// members lists all current and future nodes, because the simulated brokers cannot learn of new
-// ones.
-func (w *world) members() []broker.Node {
-	all := make([]broker.Node, len(w.nodes)+maxReplacements)
-	for i := range all {
-		all[i].ID = record.NodeID(i + 1)
-	}
-	return all
 }

@@ -7,13 +7,15 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Options fully determine a run. Derive computes most fields from the seed, and the caller may
 // override any of them.
 type Options struct {
 	Seed uint64
-	// Nodes is 1 or 3.
+	// Nodes is the number of nodes at the start. The product refuses more than three.
 	Nodes int
 	// Safety is the virtual duration of the phase with faults. Liveness is how long the healed
 	// cluster may take to answer all requests and converge.
@@ -59,7 +61,13 @@ type Options struct {
 	Survival        float64       // probability that an unsynced sector survives a crash
 	FaultEvery      time.Duration
 	Grows           bool // from one node to three, and back to one
-	Histories       bool // replicas compare their histories, as from feature level 2
+	// Level is the feature level of the programs that the nodes start with. If Upgrades is set, they
+	// get the newest program one by one.
+	Level    uint32
+	Upgrades bool
+	// Pinned makes the hand-overs of package membership fail until the faults are healed, so that
+	// leaders stay where the faults put them.
+	Pinned bool
 
 	// Tiers gives the cluster object storage. WithTiers sets it, together with the fields below.
 	Tiers           bool
@@ -70,7 +78,7 @@ type Options struct {
 	BackupRetention time.Duration
 }
 
-// Derive returns the options that a seed determines for a cluster of 1 or 3 nodes.
+// Derive returns the options that a seed determines for the given number of nodes.
 func Derive(seed uint64, nodes int) Options {
 	rng := rand.New(rand.NewPCG(seed, 0x0b5e55ed))
 	one := func(ds ...time.Duration) time.Duration { return ds[rng.IntN(len(ds))] }
@@ -90,7 +98,7 @@ func Derive(seed uint64, nodes int) Options {
 		SyncTime: one(ms, 5*ms, 30*ms),
 		Survival: []float64{0, 0.5, 0.9}[rng.IntN(3)],
 		Cache:    map[uint64]int64{0: 1 << 20, 7: 64 << 20}[seed%9],
-		Streams:  seed%4 == 1, Histories: seed%5 != 0, Schemas: seed%7 == 6, Jobs: seed%11 == 10,
+		Streams:  seed%4 == 1, Schemas: seed%7 == 6, Jobs: seed%11 == 10,
 		// Elections take seconds, so more frequent faults would prevent all progress.
 		FaultEvery:   one(4*time.Second, 8*time.Second, 16*time.Second),
 		TxnProducers: rng.IntN(3), Keyed: rng.IntN(3), Queues: rng.IntN(3),
@@ -99,6 +107,10 @@ func Derive(seed uint64, nodes int) Options {
 		ShareConsumers: []int{0, 0, 3}[seed%3],
 		MixedMembers:   []int{0, 2, 3}[rng.IntN(3)],
 		GroupBytes:     []int64{0, 0, 8 << 10}[rng.IntN(3)],
+		Level:          memberstate.HighestLevel, Pinned: rng.IntN(4) == 0,
+	}
+	if nodes > 1 && seed%5 == 0 {
+		o.Level, o.Upgrades = 1, true
 	}
 	if seed%13 >= 10 {
 		return o.WithTiers()
@@ -109,10 +121,10 @@ func Derive(seed uint64, nodes int) Options {
 // String lists the options that determine the run.
 func (o Options) String() string {
 	text := fmt.Sprintf("seed=%d nodes=%d safety=%v shards=%d wal=%d tail=%d cache=%d checkpoint=%d keep=%d busy=%d "+
-		"producers=%d plain=%d readers=%d members=%d migrants=%d sharers=%d putters=%d admins=%d careless=%d txns=%d keyed=%d queues=%d pace=%v net=%v loss=%v dup=%v sync=%v survival=%v faults=%v grows=%v",
+		"producers=%d plain=%d readers=%d members=%d migrants=%d sharers=%d putters=%d admins=%d careless=%d txns=%d keyed=%d queues=%d pace=%v net=%v loss=%v dup=%v sync=%v survival=%v faults=%v grows=%v level=%d pinned=%v",
 		o.Seed, o.Nodes, o.Safety, o.Shards, o.WALFile, o.Tail, o.Cache, o.Checkpoint, o.KeepLog, o.GroupBytes,
 		o.Producers, o.Plain, o.Readers, o.Members, o.MixedMembers, o.ShareConsumers, o.Putters, o.Admins, o.Fuzzers, o.TxnProducers, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
-		o.SyncTime, o.Survival, o.FaultEvery, o.Grows)
+		o.SyncTime, o.Survival, o.FaultEvery, o.Grows, o.Level, o.Pinned)
 	if o.Tiers {
 		text += fmt.Sprintf(" objects=%d local=%d crowded=%v bucket=%v", o.ObjectBytes, o.LocalBytes, o.Crowded, o.BucketDelay)
 	}

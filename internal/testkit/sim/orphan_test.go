@@ -20,11 +20,7 @@ func TestCrashAfterASnapshotLeavesNoPartition(t *testing.T) {
 	if err := w.begin(); err != nil {
 		t.Fatal(err)
 	}
-	defer func() {
-		for _, n := range w.nodes {
-			n.close()
-		}
-	}()
+	defer w.close()
 	await := func(what string, holds func() bool) {
 		t.Helper()
 		for end := w.clock.Mono() + time.Minute; !holds(); w.until(w.clock.Mono() + 100*time.Microsecond) {

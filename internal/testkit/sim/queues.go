@@ -140,9 +140,9 @@ func (o *ownership) lasts(w *world, t record.Term) bool {
 	case o.receive > 0:
 		return w.logged() < o.until
 	}
-	// Leaders of later terms adopt the lease, unless a fault, message loss or a reconfiguration
+	// Leaders of later terms adopt the lease, unless a fault, message loss or a change of the members
 	// keeps them from learning of it.
-	return o.lease.Term == t || o.since > w.disturbed && w.o.Loss == 0 && w.planned == nil && !w.o.Grows
+	return o.lease.Term == t || o.since > w.disturbed && w.o.Loss == 0 && w.changing == "" && !w.o.Grows
 }
 
 // queueHistory checks the queue clients' observations against the guarantees: no message is

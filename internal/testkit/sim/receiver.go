@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	levels "github.com/polylog-mq/polylog/internal/state/member"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // receiver polls for messages with timed leases, and settles them by lease id alone: possibly
@@ -64,7 +64,7 @@ func (k *receiver) changeDelayAt(n *node) {
 		answer := func(err error) {
 			reply(func() { k.w.note("%s sets the delay to %d ms: %v", k.name, settings.Delay, err) })
 		}
-		b.RequireLevel(levels.Level2, func(err error) {
+		b.RequireLevel(memberstate.Level2, func(err error) {
 			q := b.Queue("", k.queue.name)
 			if err != nil || q == nil {
 				answer(err)

@@ -16,8 +16,9 @@ import (
 // would be lost.
 
 // restoring returns a function that adjusts the options for the scenarios in this file.
-func restoring(histories bool) func(*Options) {
-	return func(o *Options) { o.Queues, o.Histories, o.KeepLog, o.Safety = 0, histories, 256<<10, 50*time.Second }
+// Replicas compare their histories from level 2 on.
+func restoring(level uint32) func(*Options) {
+	return func(o *Options) { o.Queues, o.Level, o.KeepLog, o.Safety = 0, level, 256<<10, 50*time.Second }
 }
 
 // restoreMajority returns a script that restores nodes 1 and 2 from disk copies that are older
@@ -87,6 +88,8 @@ func (w *world) writeToBeLost() {
 func (w *world) forgetAcknowledgements() {
 	w.note("disks are restored from snapshots")
 	w.elections.init(w)
+	w.roster.at = 0
+	clear(w.roster.groups)
 	clear(w.promises)
 }
 

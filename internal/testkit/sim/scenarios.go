@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
@@ -40,9 +39,9 @@ var scenarios = []scenario{
 	{"skewed-backfill", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 40*time.Second }, (*world).backfillJoin},
 	{"cut-queries", func(o *Options) { o.Queues, o.Nodes, o.Jobs, o.Survival = 0, 1, true, 0 }, (*world).cutQueries},
 	{"lost-majority", withoutQueues, (*world).loseMajority},
-	{"restored-majority", restoring(false), restoreMajority(0)},
-	{"restored-terms", restoring(true), restoreMajority(4)},
-	{"restored-behind-frozen", restoring(true), (*world).restoreBehindFrozen},
+	{"restored-majority", restoring(1), restoreMajority(0)},
+	{"restored-terms", restoring(2), restoreMajority(4)},
+	{"restored-behind-frozen", restoring(2), (*world).restoreBehindFrozen},
 	{"bit-rot", smallFiles(30 * time.Second), (*world).rot},
 	{"bit-rot-uncompacted", smallFiles(150 * time.Second), (*world).rotUncompacted},
 	{"busy-leader", busy, func(w *world) { w.after(11*time.Second, w.floodLeader) }},
@@ -51,6 +50,12 @@ var scenarios = []scenario{
 		w.after(11*time.Second, w.floodLeader)
 		w.after(12*time.Second, w.shrinkToLeader)
 	}},
+	{"replaced-node", changingMembers, (*world).replaceUnderLoad},
+	{"old-folder", changingMembers, (*world).restoreOldFolder},
+	{"lagging-newcomer", changingMembers, (*world).lagNewcomer},
+	{"stale-placement", changingMembers, (*world).leadWithStalePlacement},
+	{"interrupted-founding", func(o *Options) { changingMembers(o); o.Nodes = 1 }, (*world).interruptFounding},
+	{"slow-upgrade", oldPrograms, (*world).upgradeSlowly},
 	{"failing-bucket", tiered(70 * time.Second), (*world).failBucket},
 	{"tiered-snapshot", tiered(time.Minute, withoutEviction), (*world).returnAfterUploads},
 	{"aborted-upload", tiered(85 * time.Second), (*world).returnDuringUpload},
@@ -82,7 +87,7 @@ func RunScenario(name string, trace io.Writer) (Result, bool) {
 func (s *scenario) run(trace io.Writer) Result {
 	o := Derive(1, 3) // with seed 1, the second queue has message groups
 	o.scenario, o.Mute, o.Safety, o.Trace = s.name, true, time.Minute, trace
-	o.Queues, o.Shards, o.Loss, o.GroupBytes = 1, 1, 0, 0
+	o.Queues, o.Shards, o.Loss, o.GroupBytes, o.Pinned = 1, 1, 0, 0, true
 	s.adjust(&o)
 	w := newWorld(o)
 	w.variant.cast = func() {
@@ -168,6 +173,7 @@ func (w *world) fillLeader() {
 func (w *world) declareBehindLeader() {
 	old := w.leader(1)
 	old.paused, old.deafTo = true, []record.ShardID{1}
+	w.disturb(6 * time.Second)
 	late := &queuePlan{name: "late", settings: queues.DefaultQueueSettings(), leaseTime: 4000}
 	creator := &queueCreator{w: w, left: []metadata.NewTopic{{Name: late.name, Partitions: 1, Replication: -1, Queue: &late.settings}}}
 	w.after(3*time.Second, func() { creator.createAt(w.leader(1)) })
@@ -197,15 +203,14 @@ func (w *world) leadWithoutMetadata() {
 		}, func() { s.add(nil, true, func() {}) })
 	})
 	w.after(15*time.Second, func() {
-		w.replace(w.nodes[2], "it is lost")
-		newcomer := w.nodes[2]
+		newcomer := w.replace(w.nodes[2], "it is lost")
 		newcomer.deafTo = []record.ShardID{record.MetadataShard}
 		led := time.Duration(0)
 		w.every(100*time.Millisecond, func() {
 			switch l := w.leader(1); {
 			case l == newcomer:
 				led += 100 * time.Millisecond
-			case l != nil && newcomer.deafTo != nil:
+			case l != nil && newcomer.id != 0 && newcomer.deafTo != nil:
 				l.broker.HandOver(1, newcomer.id, func(error) {})
 				l.touch()
 			}
@@ -266,14 +271,7 @@ func (w *world) flood(n *node, lasts time.Duration) {
 // shrinkToLeader makes the queues' leader the only member. A single member appends without its
 // proposal queue, and publishes must stay in order across that switch.
 func (w *world) shrinkToLeader() {
-	last := w.leaderOf(w.queues.plans[0])
-	w.reconfigure(&reconfiguration{voters: []replica.MemberID{last.member()}, then: func() {
-		for _, n := range slices.Clone(w.nodes) {
-			if n != last {
-				w.forget(n, "it has left")
-			}
-		}
-	}})
+	w.shrinkTo(w.leaderOf(w.queues.plans[0]), w.retire)
 }
 
 // createPromptly creates topics that span all shards. The shards confirm each topic at different

@@ -13,7 +13,7 @@ var (
 )
 
 func TestSeeds(t *testing.T) {
-	for _, nodes := range []int{1, 3} {
+	for _, nodes := range Sizes(0) {
 		for seed := *from; seed < *from+*seeds; seed++ {
 			t.Run(fmt.Sprintf("nodes=%d/seed=%d", nodes, seed), func(t *testing.T) {
 				o := Derive(seed, nodes)
@@ -45,7 +45,7 @@ func TestSQLSeeds(t *testing.T) {
 
 // TestTierSeeds runs the usual clients with object storage, and restores some of the cuts.
 func TestTierSeeds(t *testing.T) {
-	for _, nodes := range []int{1, 3} {
+	for _, nodes := range Sizes(0) {
 		for seed := *from; seed < *from+*seeds; seed++ {
 			t.Run(fmt.Sprintf("nodes=%d/seed=%d", nodes, seed), func(t *testing.T) {
 				o := Derive(seed, nodes).WithTiers()
@@ -75,7 +75,7 @@ func TestScenarios(t *testing.T) {
 // TestASeedAlwaysTellsTheSame runs seeds twice: the product must have no randomness except from
 // the seed.
 func TestASeedAlwaysTellsTheSame(t *testing.T) {
-	for _, o := range []Options{Derive(7, 1), Derive(7, 3), Derive(7, 3).WithTiers()} {
+	for _, o := range []Options{Derive(7, 1), Derive(7, 3), Derive(7, 3).WithTiers(), Derive(20, 3)} {
 		o.Safety = time.Minute
 		one, two := Run(o), Run(o)
 		if one.Trace != two.Trace && !one.Unrepeatable {

@@ -233,7 +233,7 @@ func runFolderCopy(after time.Duration) func(*world) {
 			w.after(after, func() {
 				g := w.addGuest()
 				w.tiering.rivaled = true
-				g.startOnly(&node{w: g, id: n.id, disk: folder, incarnations: n.incarnations})
+				g.startOnly(&node{w: g, id: n.id, disk: folder})
 				w.after(3*time.Second, g.deleteLog)
 			})
 		})

@@ -7,7 +7,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // topicPlan is a topic that the clients work on.
@@ -137,20 +136,14 @@ func isTransient(err error) bool {
 	return is(err, broker.ErrNotLeader, broker.ErrUnknownFate, broker.ErrBusy, broker.ErrClosed, broker.ErrDiskFull, broker.ErrStorage)
 }
 
-// randomNode returns a node at random, which may be down.
+// randomNode returns a node at random, which may be down. A joining node takes no clients until it
+// has caught up.
 func (w *world) randomNode() *node {
 	for {
-		if n := w.nodes[w.clients.IntN(len(w.nodes))]; n.listens() {
+		if n := w.nodes[w.clients.IntN(len(w.nodes))]; n.listened {
 			return n
 		}
 	}
-}
-
-// listens reports whether the node has ever accepted clients. A joining node accepts none until
-// it has the metadata.
-func (n *node) listens() bool {
-	n.listened = n.listened || n.joins == nil || !n.down && n.host.Group(record.MetadataShard).Applied() > 0
-	return n.listened
 }
 
 // findLeader asks a random node for a partition's leader; nil if that node does not know.

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -25,15 +26,16 @@ type world struct {
 	// Separate random sources, so that dropping a fault changes little else.
 	net, disks, clients, faults, secrets *rand.Rand
 
-	nodes   []*node
-	touched []*node // nodes with work to do now
-	cut     map[[2]record.NodeID]bool
-	genesis []store.GroupCut
-	meta    store.Meta
+	// nodes are the cluster's nodes by id, and applicants the machines that are to join it. machines
+	// has these and all former ones.
+	nodes, applicants, machines []*node
+	touched                     []*node // nodes with work to do now
+	cut                         map[[2]record.NodeID]bool
 
 	trace
 	history
 	elections elections
+	roster    roster
 	promises  map[replica.MemberID]*replica.Promises
 	queues    queueHistory
 	shares    *shareHistory // nil in a run without a share group
@@ -48,17 +50,20 @@ type world struct {
 	actors          []actor
 	connections     connections
 	sessions        uint64 // counts connection sessions
-	planned         *reconfiguration
-	growing         bool
-	fastest         time.Duration // the most that any clock has been ahead
-	slowest         time.Duration // the most that any clock has been behind (negative)
-	newest          record.NodeID // the latest node's id
-	variant         variant
-	plan            []plannedFault
-	healed          bool // the faults have ended
-	loss            float64
-	disturbed       time.Duration // end of the current disturbance; see disturb
-	failure         error
+	// changing names the operator's change of the members that is under way, "" if there is none.
+	changing string
+	// intercept, if set, gets the planner's commands, and may propose them later or never.
+	intercept func(cmd *memberstate.Place, propose func())
+	growing   bool
+	fastest   time.Duration // the most that any clock has been ahead
+	slowest   time.Duration // the most that any clock has been behind (negative)
+	variant   variant
+	plan      []plannedFault
+	healAt    time.Duration
+	healed    bool // the faults have ended
+	loss      float64
+	disturbed time.Duration // end of the current disturbance; see disturb
+	failure   error
 	// w.unrepeatable is set if errors were injected into Pebble's files; see
 	// Result.Unrepeatable.
 	unrepeatable bool
@@ -127,7 +132,7 @@ func (w *world) run() Result {
 
 // close ends all processes.
 func (w *world) close() {
-	for _, n := range w.nodes {
+	for _, n := range w.machines {
 		n.close()
 	}
 	for _, g := range w.guests {
@@ -147,6 +152,7 @@ func newWorld(o Options) *world {
 	w.trace = trace{w: w, hasher: fnv.New64a()}
 	w.history.init(w)
 	w.elections.init(w)
+	w.roster.init(w)
 	return w
 }
 
@@ -175,13 +181,13 @@ func (w *world) guarded() (err error) {
 
 // phases runs the fault phase, the healing phase and the final checks.
 func (w *world) phases() error {
-	w.until(w.o.Safety)
+	w.until(w.healAt)
 	if w.failure != nil {
 		return w.failure
 	}
 	w.note("--- healing")
 	w.heal()
-	end := w.o.Safety + w.o.Liveness
+	end := w.healAt + w.o.Liveness
 	for w.failure == nil && !w.quiescent() { // called only once per step, because it runs the scrubber
 		if w.clock.Mono() >= end {
 			w.noteGroups()
@@ -194,7 +200,9 @@ func (w *world) phases() error {
 		return w.failure
 	}
 	w.note("--- final checks")
-	w.verify()
+	if w.verify(); w.failure == nil {
+		w.verifyLimit()
+	}
 	return w.failure
 }
 

@@ -53,7 +53,7 @@ func main() {
 	flag.Uint64Var(&f.seeds, "seeds", 0, "run this many seeds")
 	flag.Uint64Var(&f.from, "from", 1, "the first seed of many")
 	flag.DurationVar(&f.limit, "for", time.Minute, "run seeds for so long, unless -seeds says how many")
-	flag.IntVar(&f.nodes, "nodes", 0, "size of the cluster, 1 or 3; 0: both")
+	flag.IntVar(&f.nodes, "nodes", 0, "size of the cluster; 0: both 1 and 3")
 	flag.DurationVar(&f.safety, "safety", 0, "virtual time of the phase with faults; 0: the usual")
 	flag.StringVar(&f.drop, "drop", "", "with -seed: numbers of faults to leave out, with commas")
 	flag.BoolVar(&f.mute, "mute", false, "with -seed: leave out all faults")
@@ -143,10 +143,7 @@ func (f *flags) oneScenario() error {
 // one runs one seed.
 func (f *flags) one() error {
 	f.plantChosen()
-	for _, nodes := range []int{1, 3} {
-		if f.nodes != 0 && f.nodes != nodes {
-			continue
-		}
+	for _, nodes := range sim.Sizes(f.nodes) {
 		o := sim.Derive(f.seed, nodes)
 		if f.sql {
 			o = o.OnlySQL()

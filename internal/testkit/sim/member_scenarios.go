@@ -1,0 +1,145 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/record"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// memberBugs names the scenario that is written to catch each planted bug of membership.
+var memberBugs = map[fault.Bug]string{
+	fault.FlappingPlan: "replaced-node", fault.VoteBeforeCopy: "replaced-node", fault.ForgetReplaces: "replaced-node",
+	fault.WelcomeRetired: "replaced-node", fault.AdmitFourth: "replaced-node", fault.FlappingLeader: "replaced-node",
+	fault.EarlyVote: "lagging-newcomer", fault.StalePlacement: "stale-placement", fault.TrustOldFolder: "old-folder",
+	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade", fault.IgnoreLevel: "slow-upgrade",
+}
+
+// changingMembers adjusts the options for the scenarios in this file.
+func changingMembers(o *Options) {
+	o.Queues, o.Safety, o.Pace = 0, 35*time.Second, 100*time.Millisecond
+}
+
+// replaceUnderLoad replaces a node, which then returns and must be turned away.
+func (w *world) replaceUnderLoad() {
+	w.writeTo("log")
+	w.after(10*time.Second, func() { w.replace(w.nodes[2], "it is lost") })
+}
+
+// restoreOldFolder restarts a node from an old copy of its disk.
+func (w *world) restoreOldFolder() {
+	w.writeTo("log")
+	w.after(10*time.Second, func() { w.rollBack(w.leader(record.MetadataShard), 5*time.Second) })
+	w.expect("the node is replaced", func() bool { return w.cover.Replacements > 0 })
+}
+
+// replaceAndIntercept replaces the third node. It passes the first plan that gives the newcomer a
+// vote in shard 1 to held, which must propose it. Later plans for that shard wait for this one.
+func (w *world) replaceAndIntercept(held func(newcomer *node, propose func())) {
+	w.writeTo("log")
+	w.after(5*time.Second, func() {
+		newcomer, holding := w.replace(w.nodes[2], "it is lost"), false
+		w.intercept = func(p *memberstate.Place, propose func()) {
+			switch {
+			case p.Shard != 1 || !slices.Contains(p.Voters, newcomer.id):
+				propose()
+			case !holding:
+				holding = true
+				held(newcomer, func() {
+					w.intercept = nil
+					propose()
+				})
+			}
+		}
+	})
+}
+
+// lagNewcomer lets a newcomer fall behind between the plan that gives it a vote and the step that
+// would carry it out.
+func (w *world) lagNewcomer() {
+	w.replaceAndIntercept(func(n *node, propose func()) {
+		n.deafTo = []record.ShardID{1}
+		w.after(15*time.Second, propose)
+		w.after(20*time.Second, func() { n.deafTo = nil })
+	})
+}
+
+// leadWithStalePlacement lets a node lead a shard while it has not heard that a member of the shard
+// was replaced. It must not add that member again.
+func (w *world) leadWithStalePlacement() {
+	stale, gone := w.nodes[1], w.nodes[2].id
+	votes := func(g record.ShardID, id record.NodeID) bool {
+		s := stale.host.Group(g).Status()
+		return !s.Joint && slices.Contains(s.Voters, id)
+	}
+	led := false
+	w.replaceAndIntercept(func(newcomer *node, propose func()) {
+		w.when(func() bool { return votes(record.MetadataShard, newcomer.id) }, func() {
+			stale.deafTo = []record.ShardID{record.MetadataShard}
+			propose()
+		})
+		w.when(func() bool { return votes(1, newcomer.id) }, func() {
+			w.every(100*time.Millisecond, func() {
+				if l := w.leader(1); l != nil && l != stale && !w.healed {
+					l.broker.HandOver(1, stale.id, func(error) {})
+					l.touch()
+				}
+				led = led || w.leader(1) == stale && stale.seen.Placement(1).Has(gone)
+				if slices.Contains(stale.host.Group(1).Status().Learners, gone) {
+					w.fail("node %d has added the replaced node %d again", stale.id, gone)
+				}
+			})
+		})
+	})
+	w.expect("a node has led with an old placement", func() bool { return led })
+}
+
+// interruptFounding lets a node log the founding of its cluster but fail to note that in its folder.
+// The node restarts after a checkpoint, so it never sees a log without the founding.
+func (w *world) interruptFounding() {
+	w.writeTo("log")
+	n, refused := w.nodes[0], false
+	n.disk.before = func(_ diskOp, name string) error {
+		if strings.Contains(name, "cluster.json") && n.broker.Metadata.Members().Founded() {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+	w.after(time.Second, func() {
+		w.command(n, func(ctx context.Context, m *membership.Manager) error { return m.Found(ctx, n.addresses()) }, func(err error) {
+			refused = errors.Is(err, syscall.ENOSPC)
+		})
+	})
+	w.after(25*time.Second, func() {
+		n.stop()
+		n.restart()
+	})
+	w.expect("the founding was interrupted", func() bool { return refused })
+}
+
+func oldPrograms(o *Options) { o.Queues, o.Safety, o.Level = 0, 50*time.Second, 1 }
+
+// upgradeSlowly upgrades two nodes while the third is down with the old program, and a client asks
+// for a feature of the new level. The third node follows much later.
+func (w *world) upgradeSlowly() {
+	r := newRegistrar(w)
+	w.actors = append(w.actors, r)
+	r.begin()
+	first, second, last := w.nodes[0], w.nodes[1], w.nodes[2]
+	w.after(2*time.Second, func() { w.upgrade(first) })
+	w.after(10*time.Second, func() { w.upgrade(second) })
+	w.after(20*time.Second, last.stop)
+	w.after(26*time.Second, func() { w.finishUpgrade(first) })
+	w.after(30*time.Second, func() {
+		w.upgrade(last)
+		last.restart()
+	})
+	w.expect("the level has risen and is used", func() bool { return w.cover.Upgrades == 1 && len(r.kept) > 0 })
+}

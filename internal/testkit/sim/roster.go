@@ -1,0 +1,254 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// roster follows the members that the nodes apply, and checks the work of package membership.
+type roster struct {
+	w *world
+	// latest is the newest state that any node has applied, at the index at of the metadata group.
+	latest *memberstate.Snapshot
+	at     record.Index
+	groups map[record.ShardID]*groupRoster
+	// terms is the sum of all groups' terms, which last changed at the time elected.
+	terms   record.Term
+	elected time.Duration
+}
+
+// groupRoster is what the leaders of a group were seen to apply.
+type groupRoster struct {
+	voters []record.NodeID
+	at     record.Index
+	// samples holds the applied index at the last two calls of audit, the older one first.
+	samples [2]record.Index
+}
+
+func (r *roster) init(w *world) {
+	r.w, r.latest, r.at, r.groups = w, memberstate.New().Snapshot(), 0, map[record.ShardID]*groupRoster{}
+}
+
+func (r *roster) group(g record.ShardID) *groupRoster {
+	if r.groups[g] == nil {
+		r.groups[g] = &groupRoster{}
+	}
+	return r.groups[g]
+}
+
+// machine returns the machine that last had an id, nil if none has.
+func (w *world) machine(id record.NodeID) *node {
+	for _, n := range slices.Backward(w.machines) {
+		if n.id == id {
+			return n
+		}
+	}
+	return nil
+}
+
+// holds returns the highest index that the log of a node's replica has ever had.
+func (w *world) holds(id record.NodeID, g record.ShardID) record.Index {
+	n := w.machine(id)
+	if n == nil {
+		return 0
+	}
+	n.noteDisk()
+	return n.held[g]
+}
+
+// noteDisk records what a running node has stored, for checks at a time when it may be down.
+func (n *node) noteDisk() {
+	if n.down || n.ended || n.broker == nil {
+		return
+	}
+	if n.held == nil {
+		n.held = map[record.ShardID]record.Index{}
+	}
+	for g := range record.ShardID(n.w.o.Shards + 1) {
+		n.held[g] = max(n.held[g], n.store.Log(g).LastIndex())
+	}
+	n.format = max(n.format, n.store.Format())
+}
+
+// observe looks at a node that has just worked.
+func (r *roster) observe(n *node) {
+	if s := n.broker.Metadata.Members(); s != n.seen {
+		n.seen = s
+		if at := n.host.Group(record.MetadataShard).Applied(); at > r.at && !n.diverged {
+			old := r.latest
+			if r.latest, r.at = s, at; old.Founded() {
+				r.checkMembers(old)
+				r.checkLevel(old)
+			}
+		}
+	}
+	if r.w.changing != "" {
+		r.checkVoters(n)
+	}
+}
+
+// checkMembers checks what has been logged since the state old.
+func (r *roster) checkMembers(old *memberstate.Snapshot) {
+	w, nodes := r.w, r.latest.Nodes()
+	for i, n := range nodes {
+		if slices.ContainsFunc(nodes[:i], func(o *memberstate.Node) bool { return slices.Equal(o.Key, n.Key) }) {
+			w.fail("the machine at %s has joined twice", n.Peers)
+		}
+	}
+	for g := range record.ShardID(w.o.Shards + 1) {
+		before, now := old.Placement(g), r.latest.Placement(g)
+		if now.Revision == before.Revision {
+			continue
+		}
+		if w.note("group %d is placed on %v and %v", g, now.Voters, now.Learners); w.changing == "" {
+			w.fail("group %d is placed anew without a reason", g)
+		}
+		for _, v := range now.Voters {
+			if !slices.Contains(before.Voters, v) && w.holds(v, g) == 0 {
+				w.fail("node %d is to vote in group %d, of which it has nothing", v, g)
+			}
+		}
+	}
+}
+
+// maxVoterLag is how many entries a new node may lack when it becomes a voter.
+const maxVoterLag = 64
+
+// checkVoters checks that each new voter of the groups that a node leads has nearly caught up.
+func (r *roster) checkVoters(leader *node) {
+	w := r.w
+	for g := range record.ShardID(w.o.Shards + 1) {
+		s, seen := leader.host.Group(g).Status(), r.group(g)
+		if !s.Ready || s.Applied <= seen.at {
+			continue
+		}
+		before := seen.voters
+		seen.voters, seen.at = s.Voters, s.Applied
+		for _, v := range s.Voters {
+			if slices.Contains(before, v) {
+				continue
+			}
+			if last := w.holds(v, g); last+maxVoterLag < seen.samples[0] {
+				w.fail("node %d has a vote in group %d, and %d of %d entries", v, g, last, seen.samples[0])
+			}
+			if n := w.node(v); n != nil && n.promoted != nil {
+				n.promoted()
+				n.promoted = nil
+			}
+		}
+	}
+}
+
+// audit checks that a majority of each group's voters has stored what its leader has applied.
+func (r *roster) audit() {
+	w := r.w
+	for g := range record.ShardID(w.o.Shards + 1) {
+		leader := w.leader(g)
+		if leader == nil {
+			continue
+		}
+		s, seen := leader.host.Group(g).Status(), r.group(g)
+		seen.samples = [2]record.Index{seen.samples[1], s.Applied}
+		if s.Joint || len(s.Voters) == 1 { // the old voters alone commit the entry that begins a joint change
+			continue
+		}
+		holders := slices.DeleteFunc(slices.Clone(s.Voters), func(v record.NodeID) bool { return w.holds(v, g) < s.Applied })
+		if len(holders) <= len(s.Voters)/2 {
+			w.fail("of the voters %v of group %d only %v have entry %d", s.Voters, g, holders, s.Applied)
+		}
+	}
+}
+
+// misplaced says how the cluster differs from one in which exactly the operator's machines are
+// members, and all of them vote in every group. It returns "" if it does not.
+func (r *roster) misplaced() string {
+	w := r.w
+	if len(w.applicants) > 0 {
+		return fmt.Sprintf("the machine at %s has not joined", w.applicants[0].address)
+	}
+	var ids, members []record.NodeID
+	for _, n := range w.nodes {
+		if n.down || !n.listened || n.lost != "" {
+			return fmt.Sprintf("node %d does not serve", n.id)
+		}
+		ids = append(ids, n.id)
+	}
+	for _, n := range r.latest.Nodes() {
+		members = append(members, n.ID)
+	}
+	if !slices.Equal(members, ids) {
+		return fmt.Sprintf("the members are %v, not %v", members, ids)
+	}
+	for g := range record.ShardID(w.o.Shards + 1) {
+		p := r.latest.Placement(g)
+		if !slices.Equal(p.Voters, ids) {
+			return fmt.Sprintf("group %d is placed on %v and %v", g, p.Voters, p.Learners)
+		}
+		for _, n := range w.nodes {
+			if s := n.host.Group(g).Status(); s.Joint || len(s.Learners) > 0 || !slices.Equal(slices.Sorted(slices.Values(s.Voters)), p.Voters) {
+				return fmt.Sprintf("node %d has group %d on %v and %v", n.id, g, s.Voters, s.Learners)
+			}
+		}
+	}
+	return ""
+}
+
+// unfinished says what the membership of a healed cluster still owes, "" if nothing.
+func (r *roster) unfinished() string {
+	w := r.w
+	if !r.latest.Founded() {
+		return ""
+	}
+	if what := r.misplaced(); what != "" {
+		return what
+	}
+	if w.o.Upgrades && r.latest.FeatureLevel() < memberstate.HighestLevel {
+		return "the upgrade is not final"
+	}
+	for _, n := range w.nodes {
+		logged, self := r.latest.Node(n.id), &n.peers.self
+		switch {
+		case n.folder.Founding != nil:
+			return fmt.Sprintf("node %d has not finished founding the cluster", n.id)
+		case self.Count > 0 && !logged.Outdates(self.Count, self.Nonce+1):
+			return fmt.Sprintf("start %d of node %d is not logged", self.Count, n.id)
+		}
+	}
+	for _, n := range w.machines {
+		if n.retired && !n.down && slices.ContainsFunc(w.nodes, func(o *node) bool { return n.peers.known[o.id] }) {
+			return fmt.Sprintf("the retired node %d still runs", n.id)
+		}
+	}
+	return r.unsettled()
+}
+
+// settleTime is how long no leader must change for the leaders to count as settled.
+const settleTime = 2 * time.Second
+
+// unsettled returns "" once the data shards' leaders are spread evenly and stay where they are.
+// Every group has a leader.
+func (r *roster) unsettled() string {
+	w := r.w
+	terms, leads := record.Term(0), map[*node]int{}
+	for g := range record.ShardID(w.o.Shards + 1) {
+		n := w.leader(g)
+		_, term := n.host.Group(g).Leader()
+		if terms += term; g == record.MetadataShard {
+			continue
+		}
+		if leads[n]++; leads[n] > (w.o.Shards+len(w.nodes)-1)/len(w.nodes) {
+			return fmt.Sprintf("node %d leads more than its share of the shards", n.id)
+		}
+	}
+	if terms != r.terms {
+		r.terms, r.elected = terms, w.clock.Mono()
+	}
+	if w.clock.Mono() < r.elected+settleTime {
+		return "the leaders do not settle"
+	}
+	return ""
+}
