@@ -150,6 +150,11 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 	if r.Rebuild {
 		return m.admitSuccessor(ctx, s, r)
 	}
+	// A node that lags, or replays its log, would refuse a new invitation or admit a fourth node.
+	// Without a majority nobody can be admitted, and a refusal from the old state is still useful.
+	if m.env.await(m.host.Group(record.MetadataShard).ReadIndex) == nil {
+		s = m.members()
+	}
 	cmd := &member.Join{Vouched: r.Vouched, Key: r.Key, Replaces: r.Replaces, Info: r.Info}
 	if fault.On(fault.ForgetReplaces) {
 		cmd.Replaces = 0
