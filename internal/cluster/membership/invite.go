@@ -76,7 +76,8 @@ func (m *Manager) beginFounding(ctx context.Context, at Addresses) (*member.Foun
 	return &member.Found{Node: f.Node, Key: public, Authority: a, Info: f.info(m.o.Info)}, nil
 }
 
-// foundAgain resumes the founding of a cluster after a crash interrupted it.
+// foundAgain resumes the founding of a cluster after a crash interrupted it, whether or not the log
+// has it. Until the founding is complete, the node does not count its starts.
 func (m *Manager) foundAgain(ctx context.Context) {
 	m.folder.Lock()
 	interrupted := m.o.Folder.Founding != nil

@@ -275,8 +275,8 @@ func (m *Manager) isMember() bool {
 func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.follow(s)
 	m.start(ctx)
+	m.foundAgain(ctx)
 	if !s.Founded() {
-		m.foundAgain(ctx)
 		return
 	}
 	m.followUpgrade(s)
