@@ -62,7 +62,7 @@ func (w *world) grown() {
 // shrinkTo places all groups on one node, switches the others off, and passes those to then.
 func (w *world) shrinkTo(last *node, then func(left []*node)) {
 	w.note("all but node %d are to leave", last.id)
-	w.changing, w.intercept = "shrinking", func(*memberstate.Place, func()) {}
+	w.changing, w.withholds = "shrinking", func(*memberstate.Place) bool { return true }
 	settled := map[record.ShardID]bool{}
 	w.when(func() bool {
 		for g := range record.ShardID(w.o.Shards + 1) {
@@ -120,7 +120,7 @@ func (w *world) retire(left []*node) {
 		}
 		return i < 0
 	}, func() {
-		w.intercept = nil
+		w.withholds = nil
 		w.change("shrinking", func() { w.growing = false })
 	})
 }
@@ -128,7 +128,7 @@ func (w *world) retire(left []*node) {
 // rejoin releases the planner, which adds the nodes that have left again, and starts them with
 // nothing but their identity.
 func (w *world) rejoin(left []*node) {
-	w.changing, w.intercept = "returning", nil
+	w.changing, w.withholds = "returning", nil
 	w.when(func() bool {
 		for g := range record.ShardID(w.o.Shards + 1) {
 			if len(w.roster.latest.Placement(g).Learners) < len(left) {

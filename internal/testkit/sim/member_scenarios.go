@@ -17,7 +17,7 @@ import (
 // memberBugs names the scenario that is written to catch each planted bug of membership.
 var memberBugs = map[fault.Bug]string{
 	fault.FlappingPlan: "replaced-node", fault.VoteBeforeCopy: "replaced-node", fault.ForgetReplaces: "replaced-node",
-	fault.WelcomeRetired: "replaced-node", fault.AdmitFourth: "replaced-node", fault.FlappingLeader: "replaced-node",
+	fault.WelcomeRetired: "replaced-node", fault.AdmitFourth: "replaced-node", fault.FlappingLeader: "reattach",
 	fault.EarlyVote: "lagging-newcomer", fault.StalePlacement: "stale-placement", fault.TrustOldFolder: "old-folder",
 	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade", fault.IgnoreLevel: "slow-upgrade",
 }
@@ -33,30 +33,36 @@ func (w *world) replaceUnderLoad() {
 	w.after(10*time.Second, func() { w.replace(w.nodes[2], "it is lost") })
 }
 
-// restoreOldFolder restarts a node from an old copy of its disk.
+// restoreOldFolder restarts a node from an old copy of its disk. The node gets no message of Raft,
+// which might show it its loss, so its peers must refuse it.
 func (w *world) restoreOldFolder() {
 	w.writeTo("log")
-	w.after(10*time.Second, func() { w.rollBack(w.leader(record.MetadataShard), 5*time.Second) })
+	w.after(10*time.Second, func() {
+		n := w.leader(record.MetadataShard)
+		w.after(5*time.Second, func() { n.deafTo = []record.ShardID{record.MetadataShard, 1} })
+		w.rollBack(n, 5*time.Second)
+	})
 	w.expect("the node is replaced", func() bool { return w.cover.Replacements > 0 })
 }
 
-// replaceAndIntercept replaces the third node. It passes the first plan that gives the newcomer a
-// vote in shard 1 to held, which must propose it. Later plans for that shard wait for this one.
-func (w *world) replaceAndIntercept(held func(newcomer *node, propose func())) {
+// replaceAndWithhold replaces the third node. It passes the first plan that gives the newcomer a
+// vote in shard 1 to held, which must propose it. The planner cannot log such a plan itself.
+func (w *world) replaceAndWithhold(held func(newcomer *node, propose func())) {
 	w.writeTo("log")
 	w.after(5*time.Second, func() {
 		newcomer, holding := w.replace(w.nodes[2], "it is lost"), false
-		w.intercept = func(p *memberstate.Place, propose func()) {
-			switch {
-			case p.Shard != 1 || !slices.Contains(p.Voters, newcomer.id):
-				propose()
-			case !holding:
+		w.withholds = func(p *memberstate.Place) bool {
+			promotes := p.Shard == 1 && slices.Contains(p.Voters, newcomer.id)
+			if promotes && !holding {
 				holding = true
 				held(newcomer, func() {
-					w.intercept = nil
-					propose()
+					w.when(func() bool {
+						w.propose(p)
+						return w.roster.latest.Placement(1).Revision > p.After
+					}, func() { w.withholds = nil })
 				})
 			}
+			return promotes
 		}
 	})
 }
@@ -64,7 +70,7 @@ func (w *world) replaceAndIntercept(held func(newcomer *node, propose func())) {
 // lagNewcomer lets a newcomer fall behind between the plan that gives it a vote and the step that
 // would carry it out.
 func (w *world) lagNewcomer() {
-	w.replaceAndIntercept(func(n *node, propose func()) {
+	w.replaceAndWithhold(func(n *node, propose func()) {
 		n.deafTo = []record.ShardID{1}
 		w.after(15*time.Second, propose)
 		w.after(20*time.Second, func() { n.deafTo = nil })
@@ -80,7 +86,7 @@ func (w *world) leadWithStalePlacement() {
 		return !s.Joint && slices.Contains(s.Voters, id)
 	}
 	led := false
-	w.replaceAndIntercept(func(newcomer *node, propose func()) {
+	w.replaceAndWithhold(func(newcomer *node, propose func()) {
 		w.when(func() bool { return votes(record.MetadataShard, newcomer.id) }, func() {
 			stale.deafTo = []record.ShardID{record.MetadataShard}
 			propose()

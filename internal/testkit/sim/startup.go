@@ -150,7 +150,7 @@ func (p *process) open() error {
 	if o.Jobs {
 		p.startJobs(p.clock(), p.logger)
 	}
-	if err := p.members.Attach(p.host, managedBroker{p.broker, n.w}, managedMetadata{p.broker.Metadata, p}, l); err != nil {
+	if err := p.members.Attach(p.host, managedBroker{p.broker, n.w}, managedMetadata{p.broker.Metadata, n.w}, l); err != nil {
 		return err
 	}
 	p.spawn(func() { p.members.Run(context.Background()) })
@@ -248,14 +248,12 @@ func (b managedBroker) Received(from record.NodeID, body []byte) error {
 // managedMetadata is the metadata as the manager sees it.
 type managedMetadata struct {
 	membership.Metadata
-	p *process
+	w *world
 }
 
-// ChangeMembers implements membership.Metadata; see world.intercept.
+// ChangeMembers implements membership.Metadata; see world.withholds.
 func (m managedMetadata) ChangeMembers(cmd memberstate.Command, done func(memberstate.Result, error)) {
-	place, ok := cmd.(*memberstate.Place)
-	if intercept := m.p.n.w.intercept; ok && intercept != nil {
-		intercept(place, func() { m.p.run(func() { m.Metadata.ChangeMembers(cmd, done) }) })
+	if place, ok := cmd.(*memberstate.Place); ok && m.w.withholds != nil && m.w.withholds(place) {
 		return
 	}
 	m.Metadata.ChangeMembers(cmd, done)

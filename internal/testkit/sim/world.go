@@ -52,8 +52,8 @@ type world struct {
 	sessions        uint64 // counts connection sessions
 	// changing names the operator's change of the members that is under way, "" if there is none.
 	changing string
-	// intercept, if set, gets the planner's commands, and may propose them later or never.
-	intercept func(cmd *memberstate.Place, propose func())
+	// withholds, if set, says which of the planner's commands are lost.
+	withholds func(*memberstate.Place) bool
 	growing   bool
 	fastest   time.Duration // the most that any clock has been ahead
 	slowest   time.Duration // the most that any clock has been behind (negative)
