@@ -7,7 +7,12 @@
 // is soft state: the nodes exchange status reports each second, and the metadata
 // group's leader plans from them. Each shard's leader carries out its part one step at
 // a time, starting from the current members, so a lost planner or a half-finished plan
-// does no harm.
+// does no harm. Each step begins with a ReadIndex of the metadata group, so that no
+// leader acts on an old placement.
+//
+// The simulator runs this package (ADR 51). It must therefore read the time, start
+// goroutines, wait and reach other nodes only through its Environment, hold no mutex
+// while it waits, and do nothing in the order of a map.
 //
 // On a standalone node this package only waits for an invitation.
 package membership

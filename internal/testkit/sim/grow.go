@@ -76,6 +76,7 @@ func (w *world) shrinkTo(last *node, then func(left []*node)) {
 		left := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n == last })
 		for _, n := range left {
 			w.forget(n, "it has left")
+			n.held = nil
 		}
 		then(left)
 	})
@@ -180,6 +181,18 @@ func (p *process) createReplicas() error {
 		}
 	}
 	return p.store.RaiseFormat(n.w.roster.latest.FeatureLevel())
+}
+
+// joinedShards returns the data shards of a node that has started without data. The folder of a
+// founder does not list them.
+func (p *process) joinedShards() (ids []record.ShardID) {
+	if p.n.revisions == nil {
+		return p.folder.Shards
+	}
+	for g := range record.ShardID(p.n.w.o.Shards) {
+		ids = append(ids, g+1)
+	}
+	return ids
 }
 
 // member returns the node's Raft id in a group.

@@ -140,7 +140,7 @@ func (p *process) open() error {
 	})
 	bo := broker.Options{
 		Node: n.id, Store: p.store, Host: p.host, Clock: p.clock(), Rand: n.w.seeded(), Logger: p.logger,
-		Shards: o.Shards, Joins: p.folder.Shards, Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
+		Shards: o.Shards, Joins: p.joinedShards(), Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
 	}
 	p.useBucket(&bo)
 	if p.broker, err = broker.Open(bo); err != nil {
