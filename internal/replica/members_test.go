@@ -457,6 +457,18 @@ func TestStatusTellsOfTheMembers(t *testing.T) {
 }
 
 // TestAFewEntriesCanBeTooMany: a member answers heartbeats, but one entry does not reach it.
+// A leader that is left alone gets no more ticks, and must still stop listing its former peers.
+func TestStatusForgetsRemovedMembers(t *testing.T) {
+	c := newCluster(t, 24, 3)
+	l := c.leader()
+	c.run(2 * time.Second)
+	c.place(c.of([]record.NodeID{l.id}))
+	c.run(2 * time.Second)
+	if s := l.group().Status(); !s.Ready || len(s.Peers) > 0 {
+		t.Errorf("%+v", s)
+	}
+}
+
 func TestAFewEntriesCanBeTooMany(t *testing.T) {
 	for name, x := range map[string]struct {
 		size  int

@@ -90,6 +90,18 @@ func (g *Group) publish() {
 		Differs: differs, Diverged: diverged,
 	})
 	g.peerTicks = 0
+	g.dropFormerPeers()
+}
+
+// dropFormerPeers takes removed members out of Status.Peers. tickPeers would not, once a leader
+// that is left alone has suspended Raft.
+func (g *Group) dropFormerPeers() {
+	if old := g.peers.Load(); old != nil {
+		s := g.status.Load()
+		g.peers.Store(new(slices.DeleteFunc(slices.Clone(*old), func(p Peer) bool {
+			return !slices.Contains(s.Voters, p.Node) && !slices.Contains(s.Learners, p.Node)
+		})))
+	}
 }
 
 // tickPeers refreshes the members' progress for Status.
