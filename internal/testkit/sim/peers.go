@@ -56,6 +56,9 @@ func (x *peers) Know(addresses map[record.NodeID]string) {
 			x.p.connect(id)
 		default:
 			delete(x.known, id)
+			if c := x.p.n.w.connections[[2]record.NodeID{x.self.Node, id}]; c != nil && c.session != 0 {
+				c.reset(time.Second)
+			}
 			if left := x.p.n.w.machine(id); left != nil && left.peers != nil {
 				delete(left.peers.welcomed, x.self.Node)
 			}
