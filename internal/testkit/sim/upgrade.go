@@ -100,7 +100,7 @@ func (p *process) checkOldLevel(m *replica.Message) {
 // oldKinds has the kinds of commands that level 1 knows. The values are the first bytes of the
 // commands that level 2 has added to a kind.
 var oldKinds = map[shard.Kind][]byte{
-	shard.KindAppend: nil, shard.KindTopic: {6}, shard.KindGroup: nil, shard.KindCatalog: {21, 22}, shard.KindTxn: nil, shard.KindMark: nil,
+	shard.KindAppend: nil, shard.KindTopic: {6, 23}, shard.KindGroup: nil, shard.KindCatalog: {21, 22, 23, 24}, shard.KindTxn: nil, shard.KindMark: nil,
 	shard.KindLease: nil, shard.KindMove: nil, shard.KindSchedule: nil, shard.KindSequenced: nil, shard.KindRedisStream: nil,
 	shard.KindItem: nil, shard.KindShare: nil, shard.KindBundle: nil, shard.KindRoute: nil, shard.KindAccess: {19, 20},
 	shard.KindParameter: nil, shard.KindMember: {9, 10}, shard.KindSetting: nil,
