@@ -256,10 +256,10 @@ func (m *machine) afterCatalogCommand(cmd topic.CatalogCommand, result *topic.Re
 			m.meta.publishTopic(t)
 		}
 	}
+	for _, t := range result.Heard {
+		m.publishLive(t)
+	}
 	for _, t := range result.Settled {
-		if !m.Leads() { // the leader has already published the topic
-			m.publishLive(t)
-		}
 		m.notifySettled(t)
 	}
 }

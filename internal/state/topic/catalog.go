@@ -79,9 +79,12 @@ type Result struct {
 	Revision Revision
 	// FirstProducerID is the first id of the block that AllocateProducerIDs reserved.
 	FirstProducerID int64
-	// Settled lists, for Confirm, the topics whose last change all their shards have now
-	// applied, so that waiting requests can be answered.
+	// Settled lists, for Confirm, the topics whose last change the log now confirms for all their
+	// shards, so that waiting requests can be answered.
 	Settled []*Topic
+	// Heard lists, for Confirm, the topics for which Catalog.Settled has become true. It differs
+	// between replicas: a present or former leader also counts reports that are not logged yet.
+	Heard []*Topic
 }
 
 // Catalog is the state of the metadata group.

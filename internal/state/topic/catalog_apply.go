@@ -79,6 +79,7 @@ func (c *Catalog) Apply(now record.LogTime, cmd CatalogCommand) (Result, error) 
 		res.FirstProducerID = c.nextProducer
 		c.nextProducer += cmd.Count
 	case *Confirm:
+		res.Heard = c.Heard(cmd.Shard, cmd.Revision)
 		res.Settled = c.confirm(cmd)
 	}
 	res.Revision = c.revision

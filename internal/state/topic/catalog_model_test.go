@@ -51,6 +51,31 @@ func (w *courier) apply(t *rapid.T, cmd CatalogCommand) {
 	for _, topic := range a.Settled {
 		w.checkSettled(t, topic)
 	}
+	if a.Topic != nil && w.catalog.Settled(a.Topic.ID) {
+		w.revisions[a.Topic.ID] = a.Topic.Revision
+	}
+	w.heard(t, a.Heard)
+}
+
+// heard checks and records the topics that the catalog reports as newly settled.
+func (w *courier) heard(t *rapid.T, topics []*Topic) {
+	for _, topic := range topics {
+		if !w.catalog.Settled(topic.ID) || w.revisions[topic.ID] == topic.Revision {
+			t.Fatalf("%s is reported as settled too early, or twice", topicLine(topic))
+		}
+		w.checkSettled(t, topic)
+		w.revisions[topic.ID] = topic.Revision
+	}
+}
+
+// checkReported verifies that no topic has become settled silently: a broker publishes a change
+// only when the catalog reports it.
+func (w *courier) checkReported(t *rapid.T) {
+	for _, topic := range w.catalog.Topics() {
+		if w.catalog.Settled(topic.ID) && w.revisions[topic.ID] != topic.Revision {
+			t.Fatalf("%s is settled, and was not reported", topicLine(topic))
+		}
+	}
 }
 
 // checkSettled verifies that the shards have applied a topic that the catalog reports as
@@ -102,12 +127,7 @@ func (w *courier) confirm(t *rapid.T) {
 // hear reports a shard's revision to the catalog, but not to its restarted replica.
 func (w *courier) hear(t *rapid.T) {
 	s := rapid.SampledFrom([]record.ShardID{1, 2, 5}).Draw(t, "shard")
-	for _, topic := range w.catalog.Heard(s, w.shards[s].Revision()) {
-		if !w.catalog.Settled(topic.ID) {
-			t.Fatalf("%s is settled, and is not", topic.Name)
-		}
-		w.checkSettled(t, topic)
-	}
+	w.heard(t, w.catalog.Heard(s, w.shards[s].Revision()))
 }
 
 func (w *courier) actions() map[string]func(*rapid.T) {
@@ -156,6 +176,7 @@ func TestCatalogAgainstCarelessMessenger(t *testing.T) {
 				rt.Fatal("a replica that restarted has other pages")
 			}
 			checkCatalogPages(rt, w.catalog)
+			w.checkReported(rt)
 		}
 		rt.Repeat(actions)
 		w.finish(rt)

@@ -172,14 +172,15 @@ func (c *Catalog) Unconfirmed(dst []Confirm) []Confirm {
 	return dst
 }
 
-// confirm applies a Confirm, so that all replicas know the shard's revision.
+// confirm applies a Confirm, so that all replicas know the shard's revision. The caller has
+// passed that revision to Heard.
 func (c *Catalog) confirm(cmd *Confirm) (settled []*Topic) {
 	sh := c.shard(cmd.Shard)
 	if cmd.Revision <= sh.confirmed {
 		return nil
 	}
 	c.pages.Touch(rootPage)
-	sh.confirmed, sh.heard = cmd.Revision, max(sh.heard, cmd.Revision)
+	sh.confirmed = cmd.Revision
 	done := 0
 	for _, e := range sh.queue.entries {
 		if e.revision > cmd.Revision {

@@ -32,6 +32,7 @@ var scenarios = []scenario{
 	{"abandoned-in-stall", withoutQueues, (*world).abandonInStall},
 	{"abandoned-changes", withoutQueues, (*world).abandonChanges},
 	{"prompt-creation", func(o *Options) { o.Queues, o.Shards, o.NetDelay = 0, 4, 10*time.Millisecond }, (*world).createPromptly},
+	{"split-confirmation", func(o *Options) { o.Queues, o.Shards, o.Safety = 0, 2, 30*time.Second }, (*world).splitConfirmation},
 	{"abandoned-commit", withoutQueues, (*world).abandonCommit},
 	{"schema-ids", withoutQueues, (*world).registerSchemas},
 	{"moving-jobs", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.NetDelay = 0, 3, true, 30*time.Millisecond }, (*world).moveBusyJobs},
@@ -289,4 +290,40 @@ func (w *world) createPromptly() {
 			}, func() { w.fail("%s is not created promptly", topic.Name) })
 		})
 	}
+}
+
+// splitConfirmation creates a topic on two shards. The metadata leader gets the first shard's
+// answer, and is deposed before it can log that. Its successor logs only the second shard's answer.
+// The first node then leads again and logs the answer that it has kept; it must publish the topic.
+func (w *world) splitConfirmation() {
+	const name = "split"
+	first := w.nodes[0]
+	deafen := func(own, others []record.ShardID) {
+		for _, n := range w.nodes {
+			n.deafTo = others
+		}
+		first.deafTo = own
+	}
+	w.after(11*time.Second, func() { w.transfer(first.id) })
+	w.after(13*time.Second, func() {
+		deafen(nil, []record.ShardID{1, 2})
+		w.ask(first, 0, func(b *broker.Broker, _ func(func())) {
+			topics := []metadata.NewTopic{{Name: name, Partitions: 2, Replication: -1}}
+			b.Metadata.CreateTopics(nil, topics, false, func([]metadata.TopicResult) {})
+		}, func() {})
+	})
+	w.after(13200*time.Millisecond, func() { deafen(nil, []record.ShardID{record.MetadataShard, 2}) })
+	w.after(13700*time.Millisecond, func() { first.paused = true })
+	w.after(14*time.Second, func() { deafen([]record.ShardID{1}, []record.ShardID{1}) })
+	w.after(20*time.Second, first.resume)
+	w.after(22*time.Second, func() { w.transfer(first.id) })
+	w.after(24*time.Second, func() {
+		// Shard 1 is still cut off, so only the kept answer can have confirmed the topic.
+		w.alive(func(n *node) {
+			if n.broker.Metadata.Topic(name) == nil {
+				w.fail("node %d has not published a topic that both its shards have confirmed", n.id)
+			}
+		})
+		deafen(nil, nil)
+	})
 }
