@@ -128,7 +128,8 @@ type ownership struct {
 	until   time.Duration
 	at      *process // the consumer's process; the ownership ends when it stops
 	since   time.Duration
-	over    bool // the worker has sent an outcome, or is gone
+	logged  time.Duration // world.logged at the delivery
+	over    bool          // the worker has sent an outcome, or is gone
 }
 
 // lasts reports whether a leader of term t must still treat the message as in flight with this
@@ -223,7 +224,7 @@ func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, 
 	case m.owner.lasts(h.w, d.Lease.Term):
 		h.w.fail("%s is given message %d, which somebody has: lease %v", who, id, m.owner.lease)
 	}
-	o := &ownership{id: id, lease: d.Lease, receive: receive, until: until}
+	o := &ownership{id: id, lease: d.Lease, receive: receive, until: until, logged: h.w.logged()}
 	h.verifyOwners(who, m, o, d.Redelivered)
 	h.verifyOrder(who, m, d, receive)
 	if m.delivered == 0 && m.unanswered != nil {
@@ -237,6 +238,21 @@ func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, 
 	}
 	m.first, m.latest, m.owner, m.notBefore = m.first || !d.Redelivered, max(m.latest, d.Lease.Term), o, 0
 	return o
+}
+
+// superseded reports whether the response to a receive arrives after one of its messages has
+// rightly been leased again: the newer lease was delivered when some clock had reached until, the
+// earliest end of the response's leases. Log time jumps to a new leader's clock, so that can happen
+// before the receiver's own clock reaches until.
+func (h *queueHistory) superseded(ds []queues.Delivery, until time.Duration) bool {
+	return slices.ContainsFunc(ds, func(d queues.Delivery) bool {
+		id := binary.LittleEndian.Uint64(d.Record.Value)
+		if id >= uint64(len(h.messages)) {
+			return false
+		}
+		o := h.messages[id].owner
+		return o != nil && o.lease.Compare(d.Lease) > 0 && o.logged >= until
+	})
 }
 
 // verifyAnswered checks that a node that has applied its own publish has also responded to the

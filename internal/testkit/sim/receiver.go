@@ -97,10 +97,10 @@ func (k *receiver) receiveAt(n *node) {
 		q.Receive(&queues.ReceiveSpec{
 			Owner: k.name, Max: most, For: k.queue.leaseTime, Wait: wait,
 			Done: func(ds []queues.Delivery, err error) {
+				if p.over() || k.w.clock.Mono() >= until || h.superseded(ds, until) {
+					ds = nil // the leases may have expired and moved to another receiver
+				}
 				for i := range ds {
-					if p.over() || k.w.clock.Mono() >= until { // the lease may have expired and moved to another receiver
-						break
-					}
 					if o := h.deliveredTo(k.name, &ds[i], number, until); o != nil {
 						k.held = append(k.held, o)
 					}
