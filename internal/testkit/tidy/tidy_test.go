@@ -160,6 +160,7 @@ var planted = []struct {
 	{"time.Now in a codec", "internal/record/t.go", doc + `package p; import clk "time"; var _ = clk.Now()`, "time.Now"},
 	{"time.Now in a session", "internal/protocol/kafka/session.go", doc + `package p; import "time"; var _ = time.Since`, "time.Since"},
 	{"time.Now in the connection", "internal/protocol/kafka/conn.go", doc + `package p; import "time"; var _ = time.Now()`, ""},
+	{"a deadline in membership", "internal/cluster/membership/t.go", doc + `package p; import "context"; var _ = context.WithTimeout`, "use the Environment"},
 	{"sleep in a test", "internal/server/s_test.go", doc + `package p; import "time"; func f() { time.Sleep(1) }`, "a test that sleeps"},
 	{"sleep in the test module", "test/crash/s_test.go", doc + `package p; import "time"; func f() { time.Sleep(1) }`, "a test that sleeps"},
 	{"files past the seam", "internal/store/s.go", doc + `package p; import "os"; var _ = os.Open`, "through pebble's vfs"},
