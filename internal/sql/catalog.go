@@ -73,13 +73,15 @@ func (c *catalog) Relation(name string) *plan.Relation {
 	if r == nil {
 		return nil
 	}
-	if c.refusal = cmp.Or(c.refusal, r.err); r.declared != nil {
-		c.refusal = cmp.Or(c.refusal, c.authorizeDescribe(r.declared.Topic))
-		if count, ok := c.imported.valueColumns[name]; ok {
-			return withValueColumns(r.declared, count)
-		}
+	if c.refusal = cmp.Or(c.refusal, r.err); r.declared == nil {
+		return nil
 	}
-	return r.declared
+	c.refusal = cmp.Or(c.refusal, c.authorizeDescribe(r.declared.Topic))
+	declared := c.withPlacement(r.declared)
+	if count, ok := c.imported.valueColumns[name]; ok {
+		return withValueColumns(declared, count)
+	}
+	return declared
 }
 
 func (c *catalog) RelationNames() (names []string) {

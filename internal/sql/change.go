@@ -47,7 +47,7 @@ func (x *execution) change(ctx context.Context) (Answer, error) {
 		overtaken := errors.Is(err, relation.ErrStale) || errors.Is(err, job.ErrUnknown) || errors.Is(err, broker.ErrTopicExists)
 		switch {
 		case err == nil:
-			x.result.Warnings = append(x.result.Warnings, c.warnings()...)
+			x.result.Warnings = slices.Concat(x.result.Warnings, c.warnings(), c.placementWarnings())
 			return command, nil
 		case overtaken && attempt < maxAttempts && x.engine.broker.Metadata.AwaitDefinitions() == nil:
 			continue
@@ -280,7 +280,7 @@ func (c *change) relationChange(jobCommand job.Command) (_ *relation.Change, err
 		return change, nil
 	case p.Relation != nil:
 		declared := *p.Relation
-		if declared.KeyPartitions, err = keyPartitions(jobCommand); err != nil {
+		if declared.Placement, err = c.newPlacement(jobCommand); err != nil {
 			return nil, err
 		}
 		if put.Definition, err = json.Marshal(&declared); declared.Table {

@@ -105,24 +105,6 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 	}
 }
 
-// keyPartitions returns plan.Relation.KeyPartitions for the sink of the query that a command defines, if any.
-func keyPartitions(command jobstate.Command) (int, error) {
-	var encoded []byte
-	switch c := command.(type) {
-	case *jobstate.Create:
-		encoded = c.Spec
-	case *jobstate.Replace:
-		encoded = c.Spec
-	default:
-		return 0, nil
-	}
-	spec, err := task.Decode(encoded)
-	if err != nil {
-		return 0, err
-	}
-	return spec.KeyPartitions(), nil
-}
-
 // creator returns the owner of what the statement creates.
 func (c *change) creator() jobstate.Owner {
 	if c.imported.owner != nil {
@@ -136,11 +118,12 @@ func (c *change) creator() jobstate.Owner {
 // that has been closed. A query's table still expects each key in its partition once the query has ended.
 func (e *Engine) checkPartitionChange(t *shard.Topic, reshard bool) error {
 	d := e.definitions(shard.TenantKey(t.Tenant))
-	for _, r := range d.relations {
-		if r.declared != nil && r.declared.Topic == t.Name && r.declared.KeyPartitions > 0 {
-			return fmt.Errorf("the SQL table %s expects each key of %q in the partition that its query chose, so the partitions cannot change: "+
-				"DROP TABLE %[1]s first", syntax.FormatName(r.Name), t.Name)
-		}
+	if r := d.placingTable(t); r != nil {
+		return fmt.Errorf("the SQL table %s expects each key of %q in the partition that its query chose, so the partitions cannot change: "+
+			"DROP TABLE %[1]s first", syntax.FormatName(r.Name), t.Name)
+	}
+	if q := d.placedReader(t); q != nil {
+		return fmt.Errorf("the SQL query %s expects each key of %q in its present partition, so the partitions cannot change: TERMINATE the query first", q.Name, t.Name)
 	}
 	for _, q := range d.queries {
 		switch {

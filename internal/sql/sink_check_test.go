@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
-	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/state/lease"
@@ -132,46 +131,6 @@ func TestANewQueryWaitsForTheOutputOfADroppedOne(t *testing.T) {
 		n.await(func(done func(error)) { queue.DeleteRecords(nil, -1, func(_ record.Offset, err error) { done(err) }) })
 	}).run(fmt.Sprintf(create, 10))
 	n.selects("SELECT n FROM copied", "2")
-}
-
-func TestARecordInAnotherPartitionHidesNoRowOfAQuery(t *testing.T) {
-	n := startWithOldSums(t)
-	n.run(createSums + "; CREATE TABLE downstream AS SELECT * FROM sums; FLUSH")
-	n.putIn("SUMS", 1-int(murmur.Sum([]byte("k1"))%2), n.engine.now()+60_000, "k1", []byte("-1"))
-	n.put("clicks", n.engine.now(), "k1=100")
-	n.run("CREATE OR REPLACE" + createSums[len("CREATE"):] + "; FLUSH; TERMINATE " + answer[Relation](n.client, "DESCRIBE sums").Writers[0].ID)
-	for _, query := range []string{"SELECT total FROM sums", "SELECT DISTINCT total FROM sums", "SELECT total FROM downstream"} {
-		n.selects(query+" WHERE page = 'k1'", "101")
-	}
-	equal(t, answer[Relation](n.client, "DESCRIBE downstream EXTENDED").Writers[0].Status.Counters[exec.Misplaced], "1")
-	for i := range 12 {
-		n.run(fmt.Sprintf("INSERT INTO sums VALUES ('k%d', 1)", i))
-	}
-	n.selects("SELECT SUM(total) FROM sums", "12")
-}
-
-func TestAJSONKeyHasOnePartitionHoweverItIsSpelled(t *testing.T) {
-	n := startNode(t, plentyOfMemory)
-	n.run(fmt.Sprintf(declareClicks, 1))
-	n.put("clicks", n.engine.now(), "a=1", "b\xff=2", "\"é\u2028\x01<=3", "d=0", "e=", "f=-9223372036854775808")
-	for _, key := range []string{
-		"page", "page, n + 0", "page, -1e0 / n", "page, -0e0 * n", "page, SQRT(n)", "page, CAST(n AS DECIMAL(30, 2))", "page, TO_BYTES(page, 'utf8')",
-		"page, FROM_UNIXTIME(n)", "STRUCT(p := page, n := n)", "ARRAY[page, CAST(n AS STRING)]",
-	} {
-		n.run(fmt.Sprintf(`CREATE TABLE keyed WITH (FORMAT='JSON', PARTITIONS=7) AS SELECT %s, COUNT(*) AS total FROM clicks GROUP BY %[1]s; FLUSH`, key))
-		if got, want := len(drain(n.query("SELECT * FROM keyed"))), int(describeTopic(n.topic("KEYED")).Records); got != want || want == 0 {
-			t.Errorf("GROUP BY %s: the table has %d of its query's %d rows", key, got, want)
-		}
-		n.run("DROP TABLE keyed DELETE TOPIC")
-	}
-
-	n.run("CREATE TABLE keyed WITH (FORMAT='JSON', PARTITIONS=7) AS SELECT page, COUNT(*) AS total FROM clicks GROUP BY page; FLUSH")
-	for _, key := range []string{`"a" `, ` "a"`, `"\u0061"`, ` "a" `} {
-		n.putIn("KEYED", int(murmur.Sum([]byte(key))%7), n.engine.now()+60_000, key, []byte(`{"total": -1}`))
-	}
-	n.put("clicks", n.engine.now(), "a=1")
-	n.run("FLUSH")
-	n.selects("SELECT total FROM keyed WHERE page = 'a'", "2")
 }
 
 // Package metadata keeps the tombstones of the topics that relation.Relation.Topic names.

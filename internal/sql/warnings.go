@@ -17,9 +17,7 @@ import (
 // A query's table has each key in one partition.
 func (c *caller) tombstoneWarnings(d *definitions, table, topic string) (warnings []string) {
 	t := c.engine.broker.Metadata.TopicOf(c.tenant, topic)
-	r := d.relation(table)
-	if t == nil || len(t.Partitions) == 1 || r != nil && r.declared != nil && r.declared.KeyPartitions > 0 ||
-		slices.ContainsFunc(d.queries, func(q *storedQuery) bool { return q.spec.Sink == t.ID && q.spec.Plan.Sink.Table }) {
+	if t == nil || len(t.Partitions) == 1 || d.placingTable(t) != nil {
 		return nil
 	}
 	if i := slices.IndexFunc(t.Partitions, func(p *shard.Partition) bool { return p.LogStartOffset() > 0 }); i >= 0 {

@@ -113,8 +113,10 @@ func (d *recordDecoder) decode(r *record.Record, row int) (written bool, bad Pro
 	if nullKey && d.source.Table {
 		return false, Problem{Reason: NullKey}
 	}
-	if d.placement != nil && d.placement.partitionOf(key, d.keyColumns, row) != d.partition {
-		return false, Problem{Reason: Misplaced, Err: errMisplaced}
+	if d.placement != nil {
+		if err := d.placement.check(r.Key, keyID, d.partition); err != nil {
+			return false, Problem{Reason: Misplaced, Err: err}
+		}
 	}
 	if d.value != nil {
 		if nullValue, err = d.value.Decode(r.Value, valueID, d.valueColumns, row, &d.arena); err != nil {

@@ -1,7 +1,10 @@
 package exec
 
 import (
+	"bytes"
+	"crypto/md5"
 	"errors"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/sql/format"
@@ -11,33 +14,70 @@ import (
 
 var errMisplaced = errors.New("the table's query writes this key to another partition")
 
-// placement finds the partition to which a table's query writes a key: see plan.Relation.KeyPartitions.
-// Another producer's record of the key in any other partition could hide the query's later rows.
+// placement finds the partition to which a table's query writes a key.
 type placement struct {
-	partitions uint32
-	// spelling writes a JSON key as the query does, because producers differ in spaces and in the order of
-	// members. It is nil for other formats.
-	spelling *format.Encoder
-	buffer   []byte
+	*plan.Placement
+	// decoder and encoder write a key again as the query does, because producers differ in spaces, quotes,
+	// the order of fields and schema ids. They are nil where that cannot change the partition.
+	decoder *format.Decoder
+	encoder *format.Encoder
+	arena   types.Arena
+	buffer  []byte
 }
 
-// newPlacement returns nil if the source's keys may be in any partition.
-func newPlacement(s *plan.Source) (p *placement, err error) {
-	if s.KeyPartitions > 0 {
-		p = &placement{partitions: uint32(s.KeyPartitions)}
+// newPlacement returns nil if the source's keys may be in any partition. The error may wrap format.ErrNotYet.
+func newPlacement(s *plan.Source, schemas format.Schemas) (p *placement, err error) {
+	if s.Placement == nil {
+		return nil, nil
 	}
-	if s.KeyPartitions > 1 && s.KeyFormat.Name == format.JSON {
-		p.spelling, err = format.NewEncoder(s.KeyFormat, s.KeyColumns, 0, nil)
+	if p = (&placement{Placement: s.Placement}); p.Partitions == 1 || p.KeyFormat.Name == format.Kafka {
+		return p, nil
 	}
+	if p.decoder, err = format.NewDecoder(p.KeyFormat, p.KeyColumns, nil, schemas); err != nil {
+		return nil, err
+	}
+	p.encoder, err = format.NewEncoder(p.KeyFormat, p.KeyColumns, p.KeySchemaID, schemas)
 	return p, err
 }
 
-// partitionOf returns the partition of a key without its window. The key is decoded in a row of columns.
-func (p *placement) partitionOf(key []byte, columns []*types.Vector, row int) int {
-	if p.spelling != nil {
-		if spelled, _, err := p.spelling.Append(p.buffer[:0], columns, row); err == nil {
-			p.buffer, key = spelled, spelled
+// check returns errMisplaced unless a record's key belongs to a partition, or an error that wraps
+// format.ErrNotYet. schemaID is the record's header that names the key's schema, or nil.
+func (p *placement) check(whole, schemaID []byte, partition int) error {
+	key, start, end, err := p.KeyFormat.CutWindow(whole)
+	if err != nil { // the query writes no such key
+		return errMisplaced
+	}
+	if key, err = p.encodeAgain(key, schemaID); err != nil {
+		return err
+	}
+	home := int(murmur.Sum(key) % uint32(p.Partitions))
+	if p.Ranges != nil {
+		p.buffer = p.KeyFormat.AppendWindow(append(p.buffer[:0], key...), start, end)
+		sum := md5.Sum(p.buffer)
+		i, _ := slices.BinarySearchFunc(p.Ranges, sum[:], func(r plan.HashRange, sum []byte) int { return bytes.Compare(r.Last, sum) })
+		home = p.Ranges[i].Partition
+	}
+	if home != partition {
+		return errMisplaced
+	}
+	return nil
+}
+
+// encodeAgain returns a key as the query writes it, or unchanged if the query cannot write it. The result is
+// valid until the next call.
+func (p *placement) encodeAgain(key, schemaID []byte) ([]byte, error) {
+	if p.decoder == nil {
+		return key, nil
+	}
+	p.arena.Reset()
+	values, null, err := p.decoder.DecodeValues(key, schemaID, &p.arena)
+	if errors.Is(err, format.ErrNotYet) {
+		return nil, err
+	}
+	if err == nil && !null {
+		if encoded, null, err := p.encoder.AppendValues(p.buffer[:0], values); err == nil && !null {
+			p.buffer, key = encoded, encoded
 		}
 	}
-	return int(murmur.Sum(key) % p.partitions)
+	return key, nil
 }

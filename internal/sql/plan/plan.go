@@ -130,8 +130,8 @@ type Source struct {
 	Topic    string `json:"topic"`
 	Table    bool   `json:"table,omitempty"`
 	Layout
-	// KeyPartitions is that of the Relation.
-	KeyPartitions int `json:"keyPartitions,omitempty"`
+	// Placement is that of the Relation.
+	Placement *Placement `json:"placement,omitempty"`
 	// Read says where each of the stage's Columns comes from.
 	Read []Read `json:"read"`
 	// Timestamp, if set, takes the row's timestamp (and ROWTIME) from a column of the stage. A

@@ -19,9 +19,8 @@ type Relation struct {
 	// Derived is set by CREATE ... AS SELECT.
 	Derived bool   `json:"derived,omitempty"`
 	Topic   string `json:"topic"`
-	// KeyPartitions is the number of partitions among which a table's query spreads its keys by Kafka's hash.
-	// The table takes a key only from that partition. It is 0 for any other relation, and in a Kinesis stream.
-	KeyPartitions int `json:"keyPartitions,omitempty"`
+	// Placement is stored only in a table that a query has created. A Catalog sets it in every table over that topic.
+	Placement *Placement `json:"placement,omitempty"`
 	// Columns has the key columns first.
 	Columns     []Column    `json:"columns"`
 	KeyFormat   format.Spec `json:"keyFormat"`

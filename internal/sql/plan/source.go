@@ -145,7 +145,7 @@ func (s *sourceOp) lower(p *planner, need []int, previous bool) *pipe {
 func (s *sourceOp) read(p *planner, need []int) *pipe {
 	r := s.relation
 	source := &Source{
-		Relation: r.Name, Topic: r.Topic, Table: r.Table, Layout: r.Layout(), KeyPartitions: r.KeyPartitions,
+		Relation: r.Name, Topic: r.Topic, Table: r.Table, Layout: r.Layout(), Placement: r.Placement,
 		Earliest: r.Table || p.props.offsetReset == "earliest" || p.mode == History,
 	}
 	if need = union(need); r.Timestamp != nil {

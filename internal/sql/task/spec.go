@@ -1,11 +1,13 @@
 package task
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -69,12 +71,17 @@ func Decode(data []byte) (*Spec, error) {
 	return s, nil
 }
 
-// KeyPartitions returns plan.Relation.KeyPartitions for the query's sink.
-func (s *Spec) KeyPartitions() int {
-	if !s.Plan.Sink.Table || s.SinkShards != 0 {
-		return 0
+// Placement returns where the query of a table writes each key. t is its sink.
+func (s *Spec) Placement(t *shard.Topic) *plan.Placement {
+	sink := s.Plan.Sink
+	p := &plan.Placement{Topic: s.Sink, Partitions: len(s.SinkOwners), KeyFormat: sink.KeyFormat, KeyColumns: sink.KeyColumns, KeySchemaID: s.KeySchemaID}
+	if s.SinkShards != 0 {
+		for _, open := range t.Lineage().Open {
+			last := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, open.Last.High), open.Last.Low)
+			p.Ranges = append(p.Ranges, plan.HashRange{Last: last, Partition: int(open.Partition)})
+		}
 	}
-	return len(s.SinkOwners)
+	return p
 }
 
 // Rights returns the rights that the owner of a persistent query needs for as long as it runs: to
