@@ -64,7 +64,7 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 		return err
 	}
 	p, info := planned.Plan, describePlan(planned.Plan)
-	info.Text, r.Mode, r.Client, r.Warnings = statement.Text, p.Mode, p.Client, slices.Concat(planned.Warnings, s.sourceWarnings(d, p))
+	info.Text, r.Mode, r.Client = statement.Text, p.Mode, p.Client
 	var topics, relations []string
 	for _, source := range p.Sources() {
 		topics = append(topics, source.Topic)
@@ -80,6 +80,7 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 		return err
 	}
 	l := r.running.logs
+	r.Warnings = slices.Concat(planned.Warnings, s.sourceWarnings(d, p), s.pastRowWarnings(p))
 	for _, name := range topics {
 		if p.Mode == plan.Push && s.engine.forgetsSettled(l.topics[name]) {
 			r.Warnings = append(r.Warnings, fmt.Sprintf(

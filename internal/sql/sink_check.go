@@ -3,7 +3,6 @@ package sql
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
@@ -96,7 +95,7 @@ func (c *change) checkOldRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.topic = l.topics[name]; !slices.ContainsFunc(s.topic.Partitions, func(p *shard.Partition) bool { return p.HighWatermark() > p.LogStartOffset() }) {
+	if s.topic = l.topics[name]; !hasRecords(s.topic) {
 		return nil
 	}
 	what := describeTopic(s.topic).Kind + " " + syntax.QuoteString(name)

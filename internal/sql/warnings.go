@@ -58,6 +58,35 @@ func (c *caller) sourceWarnings(d *definitions, p *plan.Plan) (warnings []string
 	return warnings
 }
 
+// pastRowWarnings returns a warning for each compacted table whose past rows a new query looks up for a stream's
+// existing records. Compaction leaves no trace of a key's earlier rows, so the join cannot count what it misses.
+func (c *caller) pastRowWarnings(p *plan.Plan) (warnings []string) {
+	readsExisting := func(s *plan.Source) bool {
+		t := c.engine.broker.Metadata.TopicOf(c.tenant, s.Topic)
+		return t != nil && s.Earliest && hasRecords(t)
+	}
+	for _, stage := range p.Stages {
+		if stage.Join == nil || stage.Join.Kind != plan.StreamTable || p.Settings.TableFirst ||
+			!slices.ContainsFunc(p.SourcesOf(stage.Inputs[0]), func(s *plan.Source) bool { return !s.Table && readsExisting(s) }) {
+			continue
+		}
+		for _, s := range p.SourcesOf(stage.Inputs[1]) {
+			if t := c.engine.broker.Metadata.TopicOf(c.tenant, s.Topic); t != nil && t.Settings.Compact && readsExisting(s) {
+				warnings = append(warnings, fmt.Sprintf("The topic of %s is compacted, so the rows that it had at the times of the stream's existing "+
+					"records may be gone, and those records may find no row. To join them with the current rows, SET 'polylog.join.table.first'='true'; "+
+					"to keep past rows from now on, raise the topic's min.compaction.lag.ms.", syntax.FormatName(s.Relation)))
+			}
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
+}
+
+// hasRecords reports whether any partition of a topic is not empty.
+func hasRecords(t *shard.Topic) bool {
+	return slices.ContainsFunc(t.Partitions, func(p *shard.Partition) bool { return p.HighWatermark() > p.LogStartOffset() })
+}
+
 // sinkWarnings returns a warning if the settings of a persistent query's topic do not fit its results, or
 // else nil. hasExpired reports whether the query has results from before a time, in ms since 1970.
 func (c *caller) sinkWarnings(p *plan.Plan, hasExpired func(oldestKept int64) bool) []string {
@@ -114,7 +143,11 @@ func (c *change) warnings() []string {
 	p := c.planned
 	if p.Plan != nil {
 		hasExpired := func(oldestKept int64) bool { return p.Replaces == "" && c.readsBefore(p.Plan, oldestKept) }
-		return slices.Concat(p.Warnings, c.sourceWarnings(c.known, p.Plan), c.sinkWarnings(p.Plan, hasExpired), c.sink.warnings())
+		warnings := slices.Concat(p.Warnings, c.sourceWarnings(c.known, p.Plan), c.sinkWarnings(p.Plan, hasExpired), c.sink.warnings())
+		if p.Replaces == "" {
+			warnings = append(warnings, c.pastRowWarnings(p.Plan)...)
+		}
+		return warnings
 	}
 	if r := p.Relation; r != nil && r.Table && !slices.ContainsFunc(p.CreateTopics, func(t plan.Topic) bool { return t.Name == r.Topic }) {
 		return slices.Concat(p.Warnings, c.tombstoneWarnings(c.known, r.Name, r.Topic), c.compactionWarnings(c.engine.definitions(c.tenant), r.Topic))

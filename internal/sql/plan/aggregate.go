@@ -111,6 +111,7 @@ func (b *builder) groupBy() error {
 	if a.Window, err = windowOf(q.Window, q.Emit == syntax.EmitFinal); err != nil {
 		return err
 	}
+	p.warnOfGrace(q.Window.Grace != nil)
 	a.Final = q.Emit == syntax.EmitFinal || p.mode == History
 	a.bounds = []int{p.newColumn(windowStart, types.BigIntType, true), p.newColumn(windowEnd, types.BigIntType, true)}
 	b.scope.own = slices.Concat(b.scope.own, []named{{name: windowStart, id: a.bounds[0]}, {name: windowEnd, id: a.bounds[1]}})

@@ -76,6 +76,18 @@ func (p *Plan) Sources() (sources []*Source) {
 	return sources
 }
 
+// SourcesOf returns the sources whose rows reach a stage.
+func (p *Plan) SourcesOf(stage int) (sources []*Source) {
+	s := p.Stages[stage]
+	if s.Source != nil {
+		return []*Source{s.Source}
+	}
+	for _, input := range s.Inputs {
+		sources = append(sources, p.SourcesOf(input)...)
+	}
+	return sources
+}
+
 // Targets returns the topics that the plan writes: its sink, and its dead-letter topic if it has one.
 func (p *Plan) Targets() []string {
 	switch {

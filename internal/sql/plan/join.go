@@ -292,6 +292,7 @@ func (b *builder) within(j *syntax.Join, op *joinOp) error {
 		if op.Grace = max(0, defaultGrace-op.Before-op.After); w.Grace != nil {
 			op.Grace = w.Grace.Milliseconds()
 		}
+		b.p.warnOfGrace(w.Grace != nil)
 		op.Deferred = w.Grace != nil || history
 	case history:
 		op.Before, op.After, op.Deferred = unbounded, unbounded, true

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -179,7 +180,19 @@ func Statement(s syntax.Statement, text string, catalog Catalog, properties map[
 	return &p.result, nil
 }
 
-func (p *planner) warn(text string) { p.result.Warnings = append(p.result.Warnings, text) }
+func (p *planner) warn(text string) {
+	if !slices.Contains(p.result.Warnings, text) {
+		p.result.Warnings = append(p.result.Warnings, text)
+	}
+}
+
+// warnOfGrace warns that a query over history ignores a GRACE PERIOD, if one is written.
+func (p *planner) warnOfGrace(written bool) {
+	if written && p.mode == History {
+		p.warn("A query over history drops no record as late, so GRACE PERIOD has no effect, and the result can have records that a " +
+			"persistent or push query drops. To apply it, add EMIT CHANGES.")
+	}
+}
 
 // relation returns a stream or table that must exist.
 func (p *planner) relation(at syntax.Node, name string) (*Relation, error) {
