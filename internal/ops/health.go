@@ -126,6 +126,8 @@ func checkDisk(h shard.Health) (status, message string) {
 	switch {
 	case h.State == store.Dead:
 		return critical, fmt.Sprintf("the storage has failed: %v", h.Err)
+	case h.State == store.DiskFull && h.ResumeAt > h.Free:
+		return critical, free + ": messages are refused until " + size(h.ResumeAt) + " are free"
 	case h.State == store.DiskFull:
 		return critical, free + ": messages are refused"
 	case h.Unreadable:

@@ -123,6 +123,13 @@ type Health struct {
 	Free, Used, Total uint64
 	// FullBelow is the free space in bytes below which the disk counts as full.
 	FullBelow uint64
+	// ResumeAt is the free space in bytes at which a full disk takes records again, or 0 if it is not
+	// full. It includes the room for missing reserve files. It may be less than Free under a quota
+	// that the file system does not report.
+	ResumeAt uint64
+	// Reusable is the part of Used that consists of empty WAL files ready for new records. It is
+	// reported only for a small disk that is not full: a large disk has room beside these files.
+	Reusable uint64
 	// Room is how many bytes can safely be appended before the disk is full, or 0 if that is unknown.
 	// It includes the WAL's spare files, which the file system counts as used.
 	Room int64

@@ -38,21 +38,24 @@ func (s *Store) findBallast() error {
 		}
 	}
 	st, err := s.o.FS.Stat(s.ballastPath())
-	s.ballast.whole.Store(err == nil && st.Size() >= ballastBytes)
+	s.ballast.whole.Store(err == nil && st.Size() >= s.sizing.ballast)
 	return nil
 }
 
-// fillBallast creates a missing ballast file if twice its size is free. It creates no ballast
+// roomForBallast returns the free bytes that creating the ballast file requires.
+func (s *Store) roomForBallast() uint64 { return 2 * uint64(s.sizing.ballast) }
+
+// fillBallast creates a missing ballast file if there is room for it. It creates no ballast
 // on a file system that does not report free space, such as an in-memory one. Lack of space is
 // not an error.
 func (s *Store) fillBallast() error {
 	b := &s.ballast
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if left := s.roomLeft(s.stateDir()); b.whole.Load() || left < 2*ballastBytes || left == roomUnknown {
+	if left := s.roomLeft(s.stateDir()); b.whole.Load() || left < s.roomForBallast() || left == roomUnknown {
 		return nil
 	}
-	err := wal.TakeRoom(s.o.FS, s.ballastPath(), ballastBytes)
+	err := wal.TakeRoom(s.o.FS, s.ballastPath(), s.sizing.ballast)
 	if err == nil {
 		err = syncDir(s.o.FS, s.stateDir())
 	}

@@ -24,7 +24,7 @@ func (s *Store) NeedsCheckpoint() bool {
 		return true
 	}
 	dead := s.since.dead.Load()
-	return dead >= deadBytes || dead > 0 && s.room() == DiskFull
+	return dead >= s.sizing.dead || dead > 0 && s.room() == DiskFull
 }
 
 // Checkpoint atomically makes the groups' states (cuts) durable, compacts their Raft logs and

@@ -219,8 +219,10 @@ func (s *Store) RetireDamaged() (checkpointDue bool) {
 //
 // Recovery reads every WAL file from the oldest retained entry of any group onward, and none of
 // those files can be freed. So no group may keep entries in or before a damaged file, or more
-// than maxLogBytes before the end of the WAL.
-func (s *Store) CompactAtLeast(g record.ShardID) record.Index { return s.CompactBeyond(g, maxLogBytes) }
+// than maxLogBytes (less on a small disk) before the end of the WAL.
+func (s *Store) CompactAtLeast(g record.ShardID) record.Index {
+	return s.CompactBeyond(g, s.sizing.log)
+}
 
 // CompactBeyond is CompactAtLeast with the given number of bytes in place of maxLogBytes.
 func (s *Store) CompactBeyond(g record.ShardID, bytes int64) (to record.Index) {

@@ -12,8 +12,9 @@ import (
 // disk is the result of the last free-space check.
 type disk struct {
 	mu                sync.Mutex
-	free, used, total uint64 // 0: unknown
-	state             HealthState
+	free, used, total uint64      // 0: unknown
+	state             HealthState // according to the free space alone
+	logged            HealthState // the last state that was logged, reserves included
 
 	looked atomic.Int64 // monotonic time of Health's last check
 	// staleAt is the value of Stats.Appended at which Health checks again, however recent the check is.
@@ -24,7 +25,7 @@ type disk struct {
 // it directly. If the WAL, the segments and the checkpoint are on different disks, the fullest
 // disk determines the state.
 func (s *Store) LookAtDisk() {
-	d := &s.disk
+	d, needs := &s.disk, s.reservesNeed()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before := d.state
@@ -41,17 +42,20 @@ func (s *Store) LookAtDisk() {
 	}
 	d.staleAt.Store(s.stats.Appended.Load() + max(cmp.Or(d.free, roomUnknown)/staleShare, minStaleBytes))
 	if d.used = u.UsedBytes; d.state != before {
-		s.report(d.state, u)
 		s.wakeRewriter() // the rewriter reclaims space
+	}
+	if now := d.stateWith(needs); now != d.logged {
+		d.logged = now
+		s.report(now, u, s.resumeAt(needs))
 	}
 }
 
 // report logs a change of the disk's state.
-func (s *Store) report(now HealthState, u vfs.DiskUsage) {
+func (s *Store) report(now HealthState, u vfs.DiskUsage, resumeAt uint64) {
 	log := s.o.Logger.With("free-bytes", u.AvailBytes, "total-bytes", u.TotalBytes)
 	switch now {
 	case DiskFull:
-		log.Error("the disk is full: records are refused until there is room again; reads, commits and deletes go on")
+		log.Error("the disk is full: records are refused until there is room again; reads, commits and deletes go on", "resume-at-free-bytes", resumeAt)
 	case DiskWarn:
 		log.Warn("the disk is filling up")
 	default:
@@ -65,7 +69,7 @@ func (o *Options) judge(u vfs.DiskUsage, before HealthState) HealthState {
 	full := o.fullBelow(u.TotalBytes)
 	warn := max(full, cmp.Or(o.WarnBelow, min(u.TotalBytes/warnShare, warnBytes)))
 	if before == DiskFull {
-		full += full / 4
+		full = fullUntil(full)
 	}
 	if before >= DiskWarn {
 		warn += warn / 8
@@ -78,6 +82,9 @@ func (o *Options) judge(u vfs.DiskUsage, before HealthState) HealthState {
 	}
 	return Healthy
 }
+
+// fullUntil returns the free space that ends the state DiskFull, given the threshold that starts it.
+func fullUntil(fullBelow uint64) uint64 { return fullBelow + fullBelow/4 }
 
 // fullBelow returns the free space below which a disk of the given size counts as full.
 func (o *Options) fullBelow(total uint64) uint64 {
@@ -121,12 +128,17 @@ func (s *Store) Health() Health {
 	if stale && s.disk.looked.CompareAndSwap(looked, now) {
 		s.LookAtDisk()
 	}
-	h := Health{State: s.room(), Debt: math.Float64frombits(s.debt.Load())}
+	h := Health{Debt: math.Float64frombits(s.debt.Load())}
+	needs, pool := s.reservesNeed(), s.wal.Space().Pool
 	s.disk.mu.Lock()
+	h.State, h.ResumeAt = s.disk.stateWith(needs), s.resumeAt(needs)
 	h.Free, h.Used, h.Total = s.disk.free, s.disk.used, s.disk.total
 	s.disk.mu.Unlock()
 	h.FullBelow = s.o.fullBelow(h.Total)
-	h.Room = max(int64(h.Free)+s.wal.Space().Pool-int64(h.FullBelow)-marginFiles*s.o.WALFileSize, 0)
+	if s.sizing.small && h.Total < smallDiskBytes && h.State != DiskFull {
+		h.Reusable = min(uint64(pool), h.Used)
+	}
+	h.Room = max(int64(h.Free)+pool-int64(h.FullBelow)-marginFiles*s.o.WALFileSize, 0)
 	for _, d := range s.Damage() {
 		unreadable := d.Checkpoint || len(d.Ranges) > 0
 		if h.Damaged++; h.Damaged == 1 || unreadable && !h.Unreadable {
@@ -138,12 +150,38 @@ func (s *Store) Health() Health {
 
 // room returns the disk state, based on the last check and on failed writes.
 func (s *Store) room() HealthState {
-	if sp := s.wal.Space(); sp.Full && sp.Pool == 0 || s.ballast.spent.Load() {
-		return DiskFull // the remaining space is for entries already accepted
-	}
+	needs := s.reservesNeed()
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
-	return s.disk.state
+	return s.disk.stateWith(needs)
+}
+
+// reservesNeed returns the free bytes that it takes to replace the WAL's next file and the ballast,
+// if they are missing for lack of space, and otherwise 0.
+func (s *Store) reservesNeed() (bytes uint64) {
+	if sp := s.wal.Space(); sp.Full {
+		bytes = uint64(sp.Needs)
+	}
+	if s.ballast.spent.Load() {
+		bytes += s.roomForBallast()
+	}
+	return bytes
+}
+
+// stateWith returns the disk's state, given the result of reservesNeed. The caller holds d.mu.
+func (d *disk) stateWith(needs uint64) HealthState {
+	if needs > 0 {
+		return DiskFull // the remaining space is for entries already accepted
+	}
+	return d.state
+}
+
+// resumeAt returns Health.ResumeAt, given the result of reservesNeed. The caller holds s.disk.mu.
+func (s *Store) resumeAt(needs uint64) uint64 {
+	if s.disk.state != DiskFull {
+		return needs
+	}
+	return max(needs, fullUntil(s.o.fullBelow(s.disk.total)))
 }
 
 // weigh recomputes the rewrite debt after the set of files has changed.

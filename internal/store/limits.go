@@ -135,6 +135,19 @@ const (
 	// deadBytes is the amount of reclaimable data that triggers a checkpoint.
 	deadBytes = 64 << 20
 
+	// A disk below smallDiskBytes gets WAL files of at most 1/smallFileShare of its size, but at
+	// least minFileBytes. Counted in such files, the pool holds at most smallSpares, a checkpoint is
+	// due after smallCheckpointFiles, and groups keep smallLogFiles for other members. The ballast
+	// takes at most 1/ballastShare. Below minDiskBytes, Open warns.
+	smallDiskBytes       = 1700 << 20
+	minDiskBytes         = 128 << 20
+	minFileBytes         = 4 << 20
+	smallFileShare       = 32
+	smallSpares          = 4
+	smallCheckpointFiles = 4
+	smallLogFiles        = 8
+	ballastShare         = 12
+
 	// Default free-space thresholds for DiskFull and DiskWarn. Each is a fraction of the disk
 	// (1/fullShare, 1/warnShare), capped at fullBytes or warnBytes.
 	fullShare, fullBytes = 25, 1 << 30

@@ -32,6 +32,7 @@ func (s *Store) recover() error {
 	if err != nil {
 		return err
 	}
+	s.measureWALFiles(have)
 	if err := s.openCheckpoint(len(have) > 0); err != nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func (s *Store) recover() error {
 			skipped = append(skipped, damage)
 			return s.dispensable(g, i)
 		},
-		Cache: s.cache, MakeRoom: s.makeRoom, Salt: s.o.Salt, Logger: s.o.Logger,
+		PoolMax: s.sizing.spares, Cache: s.cache, MakeRoom: s.makeRoom, Salt: s.o.Salt, Logger: s.o.Logger,
 	}, s.visit); err != nil {
 		return err
 	}

@@ -146,7 +146,7 @@ func (s *Store) candidates() ([]*file, []candidate) {
 			continue
 		}
 		if f.level == 0 {
-			size = s.o.WALFileSize
+			size = s.walFileSize(wal.FileNum(f.num))
 		}
 		fs = append(fs, f)
 		cs = append(cs, candidate{

@@ -25,8 +25,9 @@ type Options struct {
 	FS  vfs.FS
 	Dir string
 
-	// WALFileSize is the size of new WAL files; default wal.DefaultFileSize. An
-	// entry that needs more, up to wal.MaxBody, gets a larger one.
+	// WALFileSize is the size of new WAL files. An entry that needs more, up to wal.MaxBody, gets a
+	// larger one. The default is wal.DefaultFileSize, or less on a small disk; only the default
+	// fits the store's other overheads to the disk too (see sizing).
 	WALFileSize int64
 	// TailBytes is how many bytes of recent entries are always kept in memory, along with their
 	// metadata; default DefaultTailBytes. SetCache allows more.
@@ -95,6 +96,7 @@ func (o *Options) defaults() error {
 // held during file I/O.
 type Store struct {
 	o      Options
+	sizing sizing
 	lock   io.Closer
 	format format
 	db     *checkpoint.DB
@@ -161,6 +163,7 @@ type Store struct {
 // then the WAL above it. Errors: ErrLocked, ErrReadOnly, ErrNewerFormat,
 // ErrDamaged or *wal.CorruptionError, all wrapped with the path.
 func Open(o Options) (*Store, error) {
+	fit := o.WALFileSize == 0
 	if err := o.defaults(); err != nil {
 		return nil, err
 	}
@@ -168,8 +171,13 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	sizes := defaultSizing()
+	if fit {
+		sizes = o.fitDisks()
+	}
 	s := &Store{
 		o:          o,
+		sizing:     sizes,
 		lock:       lock,
 		cache:      cache.New(cache.Options{Least: o.TailBytes, FileSize: o.WALFileSize, OffHeap: o.OffHeap}),
 		reader:     segment.NewReader(o.FS, maxHandles, cacheBytes),

@@ -73,10 +73,11 @@ func (w *worker) tooLarge(p *shard.Partition, objects []tier.Object, bytes int64
 
 // usedAbove returns by how many bytes the disk's usage exceeds a percentage; it is not positive if
 // the usage is lower or unknown. Like df, it leaves out the blocks that the file system reserves.
+// Space that the store can reuse counts as free.
 func usedAbove(h *store.Health, percent int64) int64 {
 	// A large disk.refuse-free makes the disk full earlier.
 	usable := max(int64(h.Used+h.Free)-int64(h.FullBelow), 0)
-	return int64(h.Used) - usable/100*percent
+	return int64(h.Used-h.Reusable) - usable/100*percent
 }
 
 // usedAbove is the function of that name for the disk's present usage.

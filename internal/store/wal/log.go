@@ -365,6 +365,7 @@ type Space struct {
 	Reserve int64 // bytes of ready files kept for batches with Reserve
 	Files   int   // all WAL files: active, sealed and pooled
 	Full    bool  // the last attempt to create a file found the disk full
+	Needs   int64 // free bytes with which Fill can make Pool positive; 0 if it is
 }
 
 // Space reports the room left.

@@ -403,7 +403,12 @@ func (p *pool) space() Space {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	held := min(len(p.ready), p.reserve)
+	var needs int64
+	if missing := p.reserve + 1 - len(p.ready); missing > 0 {
+		needs = int64(missing)*p.size + p.size/fillHeadroom
+	}
 	return Space{
+		Needs:   needs,
 		Pool:    int64(len(p.ready)-held) * p.size,
 		Reserve: int64(held) * p.size,
 		Files:   len(p.ready) + len(p.short),
