@@ -227,7 +227,7 @@ func (c *change) createTopics(client shard.Client) error {
 			meta.CreateTopics(client, []metadata.NewTopic{wanted}, false, func(r []metadata.TopicResult) { done(r[0].Topic, r[0].Err) })
 		})
 		if errors.Is(err, broker.ErrInvalidTopic) {
-			return fmt.Errorf("creating the topic %s: %w; choose another name with WITH (KAFKA_TOPIC='name')", syntax.QuoteString(t.Name), err)
+			return fmt.Errorf("creating the topic %s: %w; choose another name with WITH (%s='name')", syntax.QuoteString(t.Name), err, t.NamedBy)
 		} else if err != nil {
 			return fmt.Errorf("creating the topic %s: %w", syntax.QuoteString(t.Name), err)
 		}

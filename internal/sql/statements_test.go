@@ -50,6 +50,14 @@ func TestChainOfQueries(t *testing.T) {
 	equal(t, []any{n.topic("TOTALS") == nil, n.topic("LARGE") == nil, len(answer[QueryList](n.client, "SHOW QUERIES").Queries)}, "[true false 0]")
 }
 
+func TestABadTopicNameIsBlamedOnItsSetting(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run(declareOrders)
+	for _, setting := range []string{"KAFKA_TOPIC", "DEAD_LETTER_TOPIC"} {
+		n.refuses("CREATE STREAM copy WITH ("+setting+"='bad name!') AS SELECT * FROM orders", Invalid, "WITH ("+setting+"='name')")
+	}
+}
+
 func TestStartOffsetsAreFixedByCreate(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	n.run(declareOrders + insertOrder("old", 1) + "UNSET 'ksql.streams.auto.offset.reset'; CREATE STREAM copy AS SELECT * FROM orders;" + insertOrder("new", 2))

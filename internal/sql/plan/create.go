@@ -209,7 +209,7 @@ func (p *planner) ensureTopic(r *Relation, w *with, like Topic) error {
 	}
 	t := Topic{
 		Name: r.Topic, Partitions: cmp.Or(w.partitions, like.Partitions, 1), Replicas: cmp.Or(w.replicas, like.Replicas),
-		Config: map[string]string{"cleanup.policy": "delete"}, Beside: like.Name,
+		Config: map[string]string{"cleanup.policy": "delete"}, Beside: like.Name, NamedBy: "KAFKA_TOPIC",
 	}
 	switch {
 	case r.Table && r.KeyFormat.Window != "":

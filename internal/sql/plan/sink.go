@@ -158,7 +158,7 @@ func (p *planner) write(s *selection, columns []output, r *Relation, w *with, re
 		return syntax.Errorf(w.at("DEAD_LETTER_TOPIC"), "the query writes its results to that topic: choose another DEAD_LETTER_TOPIC")
 	}
 	if _, exists := p.catalog.Topic(w.deadLetterTopic); w.deadLetterTopic != "" && !exists {
-		p.result.CreateTopics = append(p.result.CreateTopics, Topic{Name: w.deadLetterTopic, Partitions: 1})
+		p.result.CreateTopics = append(p.result.CreateTopics, Topic{Name: w.deadLetterTopic, Partitions: 1, NamedBy: "DEAD_LETTER_TOPIC"})
 	}
 	return p.checkCycle(plan, w)
 }

@@ -58,6 +58,8 @@ type Topic struct {
 	Config map[string]string
 	// Beside names the topic whose partitions this one's should share shards with, or is empty.
 	Beside string
+	// NamedBy is the setting of WITH that chooses the name of a topic that a statement creates.
+	NamedBy string
 }
 
 // Subject is a schema to register. A format.Encoder for that side of the record needs its id.
