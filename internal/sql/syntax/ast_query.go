@@ -107,7 +107,6 @@ type Window struct {
 type Order struct {
 	Expr       Expr
 	Descending bool
-	// NullsFirst is what NULLS FIRST or NULLS LAST says. Without either it equals Descending:
-	// NULL sorts as the highest value.
+	// NullsFirst is set by NULLS FIRST. Without it NULL comes last in both directions, as in ARRAY_SORT.
 	NullsFirst bool
 }

@@ -198,7 +198,7 @@ func (w *printer) call(e *Call) {
 func (w *printer) orderBy(prefix string, all []Order) {
 	writeList(w, when(len(all) > 0, prefix+"ORDER BY "), all, "", func(_ int, o Order) {
 		w.expr(o.Expr, orLevel)
-		w.write(when(o.Descending, " DESC"), when(o.NullsFirst && !o.Descending, " NULLS FIRST"), when(!o.NullsFirst && o.Descending, " NULLS LAST"))
+		w.write(when(o.Descending, " DESC"), when(o.NullsFirst, " NULLS FIRST"))
 	})
 }
 

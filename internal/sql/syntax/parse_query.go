@@ -228,7 +228,7 @@ func (p *parser) keys() []Expr {
 func (p *parser) order() Order {
 	o := Order{Expr: p.expr()}
 	o.Descending = !p.accept("ASC") && p.accept("DESC")
-	if o.NullsFirst = o.Descending; p.accept("NULLS") {
+	if p.accept("NULLS") {
 		o.NullsFirst = p.oneOf("FIRST", "LAST") == "FIRST"
 	}
 	return o

@@ -11,7 +11,7 @@ import (
 // statements lists text, and how Format writes it if that differs.
 var statements = [][2]string{
 	{"select a, b c, s.*, t->*, * from s;", "SELECT A, B AS C, S.*, T->*, * FROM S"},
-	{"SELECT DISTINCT A FROM 'orders.eu' AS O WHERE A > 1 ORDER BY A DESC, B NULLS FIRST, C DESC NULLS LAST LIMIT 5"},
+	{"SELECT DISTINCT A FROM 'orders.eu' AS O WHERE A > 1 ORDER BY A DESC, B NULLS FIRST, C DESC NULLS FIRST LIMIT 5"},
 	{"SELECT order, qualify, union, flush, emit FROM s order", "SELECT ORDER, QUALIFY, UNION, FLUSH, EMIT FROM S AS ORDER"},
 	{"SELECT a order, b qualify, 1st FROM s qualify EMIT CHANGES", "SELECT A AS ORDER, B AS QUALIFY, `1ST` FROM S AS QUALIFY EMIT CHANGES"},
 	{"SELECT `from`, \"x y\", s.end, `a``b`, größe FROM s", "SELECT `from`, \"x y\", S.`END`, `a``b`, `GRÖßE` FROM S"},

@@ -18,13 +18,13 @@ func choices(letter byte) []string {
 		'n': {"$i", "$l", "$d", "$m"},
 		'w': {"$i", "$l"},
 		'e': {"$i", "$l", "$d", "$m", "$s", "$b", "$a", "$p", "$r"},
-		'k': {"@G", "@G", "@ID", "@S", "@B", "@M", "@R->X", "(@I % 3)", "COALESCE(@G, $i)", "(@B OR $b)", "(@S || $s)"},
+		'k': {"@G", "@G", "@ID", "@S", "@B", "@M", "@D", "@R->X", "(@I % 3)", "COALESCE(@G, $i)", "(@B OR $b)", "(@S || $s)"},
 		'o': {"+", "-", "*", "/", "%"},
 		'x': {"+", "-", "*", "%"},
 		'c': {"=", "<>", "<", "<=", ">", ">="},
 		'z': {"", "NOT "},
 		't': {"DECIMAL(4, 1)", "DECIMAL(12, 3)", "DECIMAL(18, 0)", "DECIMAL(25, 4)"},
-		'u': {"", " DESC", " NULLS FIRST", " DESC NULLS LAST"},
+		'u': {"", " DESC", " NULLS FIRST", " DESC NULLS FIRST"},
 	}[letter]
 }
 
