@@ -11,7 +11,7 @@ import (
 )
 
 // Compare orders two values of type t, and returns -1, 0 or 1. NULL comes first, and NaN after
-// all other numbers. Nested values are ordered part by part, maps in the order of their keys.
+// all other numbers. -0.0 equals 0.0. Nested values are ordered part by part, maps in the order of their keys.
 func Compare(t *types.Type, a, b types.Value) int {
 	switch {
 	case a.Null || b.Null:
@@ -49,10 +49,14 @@ func Compare(t *types.Type, a, b types.Value) int {
 func Equal(t *types.Type, a, b types.Value) bool { return Compare(t, a, b) == 0 }
 
 // Canonical appends the encoding of v (see types.AppendValue) in a form that is the same for all
-// values that are Equal: maps are sorted by key, and there is one NaN.
+// values that are Equal: maps are sorted by key, and there is one NaN and one zero.
 func Canonical(dst []byte, t *types.Type, v types.Value) []byte {
-	if t.Kind == types.Double && math.IsNaN(v.Double()) {
+	switch {
+	case t.Kind != types.Double:
+	case math.IsNaN(v.Double()):
 		v = types.DoubleValue(math.NaN())
+	case v.Double() == 0:
+		v.Int = 0
 	}
 	if v.Null || !t.Nested() {
 		return types.AppendValue(dst, v)
@@ -98,6 +102,8 @@ func orderedBits(v types.Value) int64 {
 	switch {
 	case math.IsNaN(v.Double()):
 		return math.MaxInt64
+	case v.Double() == 0:
+		return 0
 	case v.Int < 0:
 		return v.Int ^ math.MaxInt64
 	default:

@@ -103,7 +103,7 @@ func (g *generator) columns(n int) object {
 	return object{
 		"N": int32(n), "G": maybe(g.Int32N(4)), "I": integer(), "S": word(), "B": maybe(g.oneIn(2)),
 		"L": maybe(pick[int64](g, 0, 1, -2, 5, 1<<31, 1<<53+1, math.MaxInt64, math.MinInt64)),
-		"D": maybe(pick(g, 0, 1, -1.5, 0.1, 2.5, 0.005, 1e10, -1e19, 1e308)),
+		"D": maybe(pick(g, math.Copysign(0, -1), 1, -1.5, 0.1, 2.5, 0.005, 1e10, -1e19, 1e308)),
 		"M": maybe(decimal{parseExact(pick(g, "0", "1", "-0.5", "2.5", "0.01", "12.35", "9999.99", "-9999.99")), 6, 2}),
 		"A": maybe([]any{integer(), integer(), integer(), integer()}[:g.IntN(5)]),
 		"P": maybe(pick(g, object{}, object{"a": integer()}, object{"a": integer(), "b": integer()})),
