@@ -41,11 +41,11 @@ type group struct {
 func newAggregation(c *taskContext, step *plan.Step, position []byte) (operator, error) {
 	g := &group{c: c, step: step.Aggregate, result: make([]types.Value, len(step.Columns))}
 	for _, call := range g.step.Calls {
-		bound, err := bindAggregate(call, &c.plan.Settings)
+		bound, err := bindAggregate(call, g.step.OfTable, &c.plan.Settings)
 		if err != nil {
 			return nil, fmt.Errorf("preparing %s: %w", call.Function, err)
 		}
-		if g.step.Retract && !bound.CanRetract() {
+		if g.step.Retract && !(g.step.OfTable && bound.CanRetract()) {
 			return nil, errUnknownStep
 		}
 		g.calls = append(g.calls, bound)
@@ -62,7 +62,7 @@ func newAggregation(c *taskContext, step *plan.Step, position []byte) (operator,
 	}
 }
 
-func bindAggregate(call plan.Call, settings *plan.Settings) (aggregateCall, error) {
+func bindAggregate(call plan.Call, ofTable bool, settings *plan.Settings) (aggregateCall, error) {
 	args := make([]function.Arg, len(call.Args))
 	for i, n := range call.Args {
 		if args[i].Type = n.Type; n.Op == expr.OpConstant {
@@ -71,7 +71,11 @@ func bindAggregate(call plan.Call, settings *plan.Settings) (aggregateCall, erro
 			return aggregateCall{}, errUnknownStep
 		}
 	}
-	bound, err := function.ResolveAggregate(call.Function, args)
+	resolve := function.ResolveAggregate
+	if ofTable {
+		resolve = function.ResolveOverTable
+	}
+	bound, err := resolve(call.Function, args)
 	if err != nil {
 		return aggregateCall{}, err
 	}

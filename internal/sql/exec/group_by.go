@@ -18,6 +18,8 @@ const (
 	pastGroupsSpace // and the next
 	_
 	pastCountsSpace // and the next
+	_
+	overflowSpace
 )
 
 // groupBy is an aggregation without windows, of a stream or a table.
@@ -40,6 +42,8 @@ func newGroupBy(g *group, position []byte) *groupBy {
 	if g.step.Corrections {
 		o.past, position = newTimelines(g.c, pastGroupsSpace, position)
 		o.pastCounts, _ = newTimelines(g.c, pastCountsSpace, position)
+	} else { // an overflow has no past, so with corrections each version of a group holds all its values
+		o.attachOverflows()
 	}
 	return o
 }

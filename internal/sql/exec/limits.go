@@ -1,6 +1,10 @@
 package exec
 
-import "time"
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
 
 // Limits that users can reach.
 const (
@@ -69,3 +73,6 @@ const (
 	sendersClockSleep = 1000
 	longestClockSleep = 10_000
 )
+
+// maxCollectedBytes is the part of a group of a table that its collecting calls share. The rest is for the other calls.
+const maxCollectedBytes = types.MaxValueBytes / 8 * 7

@@ -14,6 +14,9 @@ type Aggregate struct {
 	// Limit is the most elements that COLLECT_LIST and COLLECT_SET keep. The caller may change the
 	// default, DefaultCollectLimit, before the first use.
 	Limit int
+	// Table is nil unless the function is bound by ResolveOverTable and collects values. The caller
+	// may set its fields before the first use.
+	Table *TableValues
 
 	convert []conversion
 	accumulator
@@ -33,6 +36,26 @@ func ResolveAggregate(name string, args []Arg) (*Aggregate, error) {
 	if err != nil {
 		return nil, err
 	}
+	return b.aggregateOf(o)
+}
+
+// ResolveOverTable is ResolveAggregate for the rows of a table. If the function can retract, its result
+// depends only on the rows that the group has now, and neither on their order nor on earlier rows. Its
+// states cannot be merged. The arguments of COLLECT_LIST after the first are those by which it sorts.
+func ResolveOverTable(name string, args []Arg) (*Aggregate, error) {
+	var sortBy []Arg
+	if name == "COLLECT_LIST" && len(args) > 1 {
+		args, sortBy = args[:1], args[1:]
+	}
+	b, o, err := bind(name, AggregateKind, args)
+	if err != nil {
+		return nil, err
+	}
+	b.overTable, b.sortBy = true, sortBy
+	return b.aggregateOf(o)
+}
+
+func (b *binding) aggregateOf(o *Signature) (_ *Aggregate, err error) {
 	g := &Aggregate{Limit: DefaultCollectLimit}
 	b.limit = &g.Limit
 	if g.accumulator, err = o.aggregate(b); err != nil {
@@ -41,7 +64,7 @@ func ResolveAggregate(name string, args []Arg) (*Aggregate, error) {
 	if g.convert, err = b.conversions(); err != nil {
 		return nil, err
 	}
-	g.Result = b.result
+	g.Result, g.Table = b.result, b.values
 	return g, nil
 }
 
@@ -54,7 +77,8 @@ func (g *Aggregate) Add(c *Context, state []byte, args []types.Value) ([]byte, e
 	return g.add(c, state, args)
 }
 
-// CanRetract reports whether Retract may be called, and so whether the function works on tables.
+// CanRetract reports whether Retract may be called on a result of ResolveOverTable, and so whether
+// the function works on a table that changes.
 func (g *Aggregate) CanRetract() bool { return g.retract != nil }
 
 // Retract removes a row that was added before. args is as for Add.

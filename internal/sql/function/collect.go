@@ -81,12 +81,20 @@ func commit(state, built []byte, err error) ([]byte, error) {
 
 func bindCollect(distinct bool) func(*binding) (accumulator, error) {
 	return func(b *binding) (accumulator, error) {
+		if b.overTable && !distinct {
+			return tableList(b), nil
+		}
 		t := b.params[0]
 		var entry, merged []byte
 		var seen valueSet
 		g := accumulator{value: listValue}
 		g.add = func(_ *Context, state []byte, a []types.Value) ([]byte, error) {
-			if entry = Canonical(entry[:0], t, a[0]); listCount(state) >= int64(*b.limit) || distinct && findLast(state, entry, 0) >= 0 {
+			if listCount(state) >= int64(*b.limit) {
+				return state, nil
+			}
+			if !distinct {
+				entry = types.AppendValue(entry[:0], a[0])
+			} else if entry = Canonical(entry[:0], t, a[0]); findLast(state, entry, 0) >= 0 {
 				return state, nil
 			}
 			return listAppend(state, entry)
@@ -105,15 +113,6 @@ func bindCollect(distinct bool) func(*binding) (accumulator, error) {
 			}
 			return commit(state, merged, err)
 		}
-		if !distinct {
-			g.retract = func(_ *Context, state []byte, a []types.Value) ([]byte, error) {
-				entry = Canonical(entry[:0], t, a[0])
-				if at := findLast(state, entry, 0); at >= 0 {
-					state = listDelete(state, at, len(entry))
-				}
-				return state, nil
-			}
-		}
 		return g, nil
 	}
 }
@@ -129,23 +128,17 @@ type tally struct {
 	counts        []int // the offset in merged of each value's count
 }
 
-func (y *tally) update(sign int64) func(*Context, []byte, []types.Value) ([]byte, error) {
-	return func(_ *Context, state []byte, a []types.Value) ([]byte, error) {
-		y.entry = Canonical(y.entry[:0], y.t, a[0])
-		size := len(y.entry)
-		if at := findLast(state, y.entry, 8); at >= 0 {
-			count := words(listEntries(state)[at+size:])
-			if count.addInt(0, sign); count.int(0) == 0 {
-				state = listDelete(state, at, size+8)
-			}
-			return state, nil
-		}
-		if sign < 0 || listCount(state) >= y.limit || y.skipsNull && a[0].Null {
-			return state, nil
-		}
-		y.entry = append(y.entry, 1, 0, 0, 0, 0, 0, 0, 0)
-		return listAppend(state, y.entry)
+func (y *tally) add(_ *Context, state []byte, a []types.Value) ([]byte, error) {
+	y.entry = Canonical(y.entry[:0], y.t, a[0])
+	if at := findLast(state, y.entry, 8); at >= 0 {
+		words(listEntries(state)[at+len(y.entry):]).addInt(0, 1)
+		return state, nil
 	}
+	if listCount(state) >= y.limit || y.skipsNull && a[0].Null {
+		return state, nil
+	}
+	y.entry = append(y.entry, 1, 0, 0, 0, 0, 0, 0, 0)
+	return listAppend(state, y.entry)
 }
 
 func (y *tally) merge(_ *Context, state, later []byte) (_ []byte, err error) {
@@ -168,21 +161,32 @@ func (y *tally) merge(_ *Context, state, later []byte) (_ []byte, err error) {
 
 func lastWord(entry []byte) int64 { return words(entry[len(entry)-8:]).int(0) }
 
-func bindHistogram(*binding) (accumulator, error) {
+func bindHistogram(b *binding) (accumulator, error) {
+	if b.overTable {
+		return tableHistogram(b), nil
+	}
 	y := &tally{t: types.StringType, limit: maxHistogramKeys, skipsNull: true}
-	return accumulator{add: y.update(1), retract: y.update(-1), merge: y.merge, value: func(c *Context, state []byte) (types.Value, error) {
-		out := c.Arena.Begin()
-		for rest := listEntries(state); len(rest) > 0; {
-			v, entry, after := cutEntry(rest, 8)
-			out, rest = types.AppendValue(types.AppendValue(out, v), types.Value{Int: lastWord(entry)}), after
-		}
-		return c.keep(out)
+	return accumulator{add: y.add, merge: y.merge, value: func(c *Context, state []byte) (types.Value, error) {
+		return countsAsMap(c, listEntries(state))
 	}}, nil
 }
 
+// countsAsMap returns a MAP of entries, each of which is a value and a word.
+func countsAsMap(c *Context, entries []byte) (types.Value, error) {
+	out := c.Arena.Begin()
+	for len(entries) > 0 {
+		v, entry, after := cutEntry(entries, 8)
+		out, entries = types.AppendValue(types.AppendValue(out, v), types.Value{Int: lastWord(entry)}), after
+	}
+	return c.keep(out)
+}
+
 func bindAttr(b *binding) (accumulator, error) {
+	if b.overTable {
+		return tableAttr(b), nil
+	}
 	y := &tally{t: b.result, limit: types.MaxValueBytes} // the bound on bytes comes first
-	return accumulator{add: y.update(1), retract: y.update(-1), merge: y.merge, value: func(c *Context, state []byte) (types.Value, error) {
+	return accumulator{add: y.add, merge: y.merge, value: func(c *Context, state []byte) (types.Value, error) {
 		if listCount(state) != 1 {
 			return null()
 		}

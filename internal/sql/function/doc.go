@@ -5,7 +5,8 @@
 //
 //	name + []Arg ── Resolve ───────────▶ Scalar     Run over vectors, Call for one row
 //	             ── ResolveTable ──────▶ Scalar     returns an ARRAY: one element per output row
-//	             ── ResolveAggregate ──▶ Aggregate  Add, Retract, Merge, Value over a state of bytes
+//	             ── ResolveAggregate ──▶ Aggregate  Add, Merge, Value over a state of bytes
+//	             ── ResolveOverTable ──▶ Aggregate  Add, Retract, Value; a function of the present rows
 //	from, to ────── Cast, Coerce ──────▶ Scalar
 //
 // Operators are resolved like functions, by their symbol. A resolved function converts its own

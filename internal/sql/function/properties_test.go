@@ -122,7 +122,8 @@ func TestEverySignatureSurvivesRandomValues(t *testing.T) {
 				args := randomArgs(r, &f.Signatures[i%len(f.Signatures)])
 				if f.Kind == AggregateKind {
 					if g, err := ResolveAggregate(name, args); err == nil {
-						checkAggregate(t, r, g, args)
+						checkMerging(t, r, g, args)
+						checkRetracting(t, r, name, args)
 						resolved++
 					}
 				} else if s, err := resolveScalar(name, f.Kind, args); err == nil {
@@ -147,8 +148,36 @@ func TestCastsSurviveRandomValues(t *testing.T) {
 	}
 }
 
-// checkAggregate checks that merging equals adding, and that retracting undoes adding.
-func checkAggregate(t *testing.T, r *rand.Rand, g *Aggregate, args []Arg) {
+// checkRetracting checks that an aggregate over a table depends only on the rows that it still has.
+func checkRetracting(t *testing.T, r *rand.Rand, name string, args []Arg) {
+	t.Helper()
+	g, err := ResolveOverTable(name, args)
+	if err != nil {
+		t.Fatal(err)
+	} else if !g.CanRetract() {
+		return
+	}
+	g.Limit = 3
+	c, rows, kept := newContext(), make([][]types.Value, 12), r.IntN(8)
+	for i := range rows {
+		rows[i] = randomRow(r, args)
+	}
+	apply := func(f func(*Context, []byte, []types.Value) ([]byte, error), state []byte, rows [][]types.Value) []byte {
+		for _, i := range r.Perm(len(rows)) {
+			if state, err = f(c, state, slices.Clone(rows[i])); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return state
+	}
+	got, _ := g.Value(c, apply(g.Retract, apply(g.Add, nil, rows), rows[kept:]))
+	if want, _ := g.Value(c, apply(g.Add, nil, rows[:kept])); !Equal(g.Result, got, want) {
+		t.Fatalf("retracting gives %s, not %s", appendText(nil, g.Result, got), appendText(nil, g.Result, want))
+	}
+}
+
+// checkMerging checks that merging equals adding.
+func checkMerging(t *testing.T, r *rand.Rand, g *Aggregate, args []Arg) {
 	t.Helper()
 	c, rows := newContext(), make([][]types.Value, 8)
 	for i := range rows {
@@ -161,31 +190,25 @@ func checkAggregate(t *testing.T, r *rand.Rand, g *Aggregate, args []Arg) {
 			}
 		}
 	}
-	apply := func(f func(*Context, []byte, []types.Value) ([]byte, error), state []byte, from, to int) []byte {
-		for i := from; i != to; i += min(max(to-from, -1), 1) {
+	add := func(from, to int) (state []byte) {
+		for i := from; i < to; i++ {
 			var err error
 			c.Sequence = int64(i)
-			if state, err = f(c, state, slices.Clone(rows[i])); err != nil {
+			if state, err = g.Add(c, state, slices.Clone(rows[i])); err != nil {
 				t.Fatal(err)
 			}
 		}
 		return state
 	}
-	same := func(what string, a, b []byte) {
-		x, _ := g.Value(c, a)
-		y, _ := g.Value(c, b)
-		if !Equal(g.Result, x, y) && (g.Result.Kind != types.Double || !(math.Abs(x.Double()-y.Double()) < 1e-4)) {
-			t.Fatalf("%s gives %s, not %s", what, appendText(nil, g.Result, x), appendText(nil, g.Result, y))
-		}
-	}
 	split := r.IntN(len(rows) + 1)
-	merged, err := g.Merge(c, apply(g.Add, nil, 0, split), apply(g.Add, nil, split, len(rows)))
+	merged, err := g.Merge(c, add(0, split), add(split, len(rows)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	same("merging", merged, apply(g.Add, nil, 0, len(rows)))
-	if g.CanRetract() {
-		same("retracting", apply(g.Retract, merged, len(rows)-1, split-1), apply(g.Add, nil, 0, split))
+	x, _ := g.Value(c, merged)
+	y, _ := g.Value(c, add(0, len(rows)))
+	if !Equal(g.Result, x, y) && (g.Result.Kind != types.Double || !(math.Abs(x.Double()-y.Double()) < 1e-4)) {
+		t.Fatalf("merging gives %s, not %s", appendText(nil, g.Result, x), appendText(nil, g.Result, y))
 	}
 }
 
@@ -217,8 +240,13 @@ func TestStoredStates(t *testing.T) {
 				args, row = append(args, constant(types.IntType, types.Value{Int: 2})), append(row, types.Value{Int: 2})
 			}
 			if g, err := ResolveAggregate(f.Name, args); err == nil {
+				again := slices.Clone(row)
 				state, _ := g.Add(&Context{Arena: &types.Arena{}, Sequence: 7}, nil, row)
 				got.WriteString(f.Name + " " + typ.String() + " " + hex.EncodeToString(state) + "\n")
+				g, _ = ResolveOverTable(f.Name, args)
+				if ofTable, _ := g.Add(&Context{Arena: &types.Arena{}, Sequence: 7}, nil, again); !slices.Equal(ofTable, state) {
+					got.WriteString(f.Name + " " + typ.String() + " of a table " + hex.EncodeToString(ofTable) + "\n")
+				}
 			}
 		}
 	}

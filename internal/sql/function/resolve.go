@@ -19,6 +19,10 @@ type binding struct {
 	vector   func(args []*types.Vector, rows []int, out *types.Vector)
 	limit    *int // Aggregate.Limit
 
+	overTable bool // see ResolveOverTable
+	sortBy    []Arg
+	values    *TableValues // Aggregate.Table
+
 	generics map[string]*types.Type
 	cost     int // how far the arguments are from the signature; the lowest wins
 }

@@ -20,12 +20,12 @@ func defineSums(r *registry) {
 	for _, t := range numberTypes {
 		sum.aggregate("value "+t+" -> "+t, func(b *binding) (accumulator, error) {
 			b.result = b.params[0]
-			return summing(b.result, false).accumulator(), nil
+			return bindSum(b, false), nil
 		})
 	}
 	lists := r.define("SUM_LIST", "The sum of the elements of all arrays.")
 	for _, t := range []string{"INT", "BIGINT", "DOUBLE"} {
-		lists.aggregate("values ARRAY<"+t+"> -> "+t, func(b *binding) (accumulator, error) { return summing(b.result, true).accumulator(), nil })
+		lists.aggregate("values ARRAY<"+t+"> -> "+t, func(b *binding) (accumulator, error) { return bindSum(b, true), nil })
 	}
 	r.define("AVG", "The mean, or 0 without values.").
 		aggregate("value BIGINT -> DOUBLE", bindAverage).aggregate("value DOUBLE -> DOUBLE", bindAverage)
@@ -64,10 +64,20 @@ func zeroFilled(state []byte, size int) []byte {
 	return filled
 }
 
+func hasNull(a []types.Value) bool {
+	for i := range a {
+		if a[i].Null {
+			return true
+		}
+	}
+	return false
+}
+
 // fixedState is an aggregate whose state starts as zeros, and which skips rows that have a NULL.
 type fixedState struct {
 	size int
-	// update adds a row if sign is 1, and retracts it if sign is -1.
+	// update adds a row if sign is 1, and retracts it if sign is -1. A sum of doubles is never retracted,
+	// because rounding cannot be undone: tables have the states of exact.go.
 	update func(w words, a []types.Value, sign int64)
 	merge  func(w, later words)
 	value  func(c *Context, w words) (types.Value, error)
@@ -76,10 +86,8 @@ type fixedState struct {
 func (f fixedState) accumulator() accumulator {
 	update := func(sign int64) func(*Context, []byte, []types.Value) ([]byte, error) {
 		return func(_ *Context, state []byte, a []types.Value) ([]byte, error) {
-			for i := range a {
-				if a[i].Null {
-					return state, nil
-				}
+			if hasNull(a) {
+				return state, nil
 			}
 			state = zeroFilled(state, f.size)
 			f.update(state, a, sign)
@@ -105,6 +113,13 @@ func bindCount(*binding) (accumulator, error) {
 	f := summing(types.BigIntType, false)
 	f.update = func(w words, _ []types.Value, sign int64) { w.addInt(0, sign) }
 	return f.accumulator(), nil
+}
+
+func bindSum(b *binding, arrays bool) accumulator {
+	if b.overTable && b.result.Kind == types.Double {
+		return exactSum(arrays)
+	}
+	return summing(b.result, arrays).accumulator()
 }
 
 // summing sums values of type t, or the elements of arrays of them.
@@ -173,13 +188,14 @@ func addBigEndian(sum, n []byte, sign int64) {
 func bindAverage(b *binding) (accumulator, error) {
 	const count, sum = 0, 1
 	t := b.params[0]
+	if b.overTable && t.Kind == types.Double {
+		return exactAverage(), nil
+	}
 	return fixedState{
 		size: 16,
 		update: func(w words, a []types.Value, sign int64) {
 			w.addInt(count, sign)
-			if w.addNumber(sum, t, a[0], sign); w.int(count) == 0 {
-				clear(w) // forgets rounding errors
-			}
+			w.addNumber(sum, t, a[0], sign)
 		},
 		merge: func(w, later words) {
 			w.addInt(count, later.int(count))
@@ -200,16 +216,14 @@ func bindVariance(finish func(variance float64) float64) func(*binding) (accumul
 	const count, sum, squares = 0, 1, 2 // squares sums the squared distances from the mean
 	f := fixedState{
 		size: 24,
-		update: func(w words, a []types.Value, sign int64) {
+		update: func(w words, a []types.Value, _ int64) {
 			x, n := a[0].Double(), float64(w.int(count))
-			if after := n + float64(sign); n > 0 && after > 0 {
-				distance := x*after - (w.float(sum) + float64(sign)*x)
-				w.addFloat(squares, float64(sign)*distance*distance/(n*after))
+			if n > 0 {
+				distance := x*(n+1) - (w.float(sum) + x)
+				w.addFloat(squares, distance*distance/(n*(n+1)))
 			}
-			w.addInt(count, sign)
-			if w.addFloat(sum, float64(sign)*x); w.int(count) == 0 {
-				clear(w)
-			}
+			w.addInt(count, 1)
+			w.addFloat(sum, x)
 		},
 		merge: func(w, later words) {
 			if m, n := float64(w.int(count)), float64(later.int(count)); m > 0 && n > 0 {
@@ -227,20 +241,25 @@ func bindVariance(finish func(variance float64) float64) func(*binding) (accumul
 			return double(finish(max(w.float(squares), 0) / float64(w.int(count)-1)))
 		},
 	}
-	return func(*binding) (accumulator, error) { return f.accumulator(), nil }
+	return func(b *binding) (accumulator, error) {
+		if b.overTable {
+			return exactVariance(finish), nil
+		}
+		return f.accumulator(), nil
+	}
 }
 
-func bindCorrelation(*binding) (accumulator, error) {
+func bindCorrelation(b *binding) (accumulator, error) {
+	if b.overTable {
+		return exactCorrelation(), nil
+	}
 	const count, sumX, sumY, sumXX, sumYY, sumXY = 0, 1, 2, 3, 4, 5
 	return fixedState{
 		size: 48,
-		update: func(w words, a []types.Value, sign int64) {
+		update: func(w words, a []types.Value, _ int64) {
 			x, y := a[0].Double(), a[1].Double()
 			for i, term := range [...]float64{count: 1, sumX: x, sumY: y, sumXX: x * x, sumYY: y * y, sumXY: x * y} {
-				w.addFloat(i, float64(sign)*term)
-			}
-			if w.float(count) == 0 {
-				clear(w)
+				w.addFloat(i, term)
 			}
 		},
 		merge: func(w, later words) {

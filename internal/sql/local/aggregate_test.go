@@ -47,6 +47,9 @@ func summary(rows []event) string {
 // passes is the condition of the queries that have HAVING.
 func passes(rows []event) bool { return len(rows)%3 != 0 }
 
+// listLimit is the limit of COLLECT_LIST in runQuery.
+const listLimit = 4
+
 const having = " HAVING COUNT(*) % 3 <> 0"
 
 func randomEvents(rng *rand.Rand, n int, disorder int64) (events []event) {
@@ -77,10 +80,10 @@ func tunings(seed uint64) []local.Tuning {
 func runQuery(t *testing.T, tuning local.Tuning, partitions int, query string, windowBytes int, events []event) ([]change, exec.Counters) {
 	t.Helper()
 	s := local.NewSandbox(1<<40, tuning)
-	results, err := s.Execute(fmt.Sprintf(`SET 'cache.max.bytes.buffering' = '0';
+	results, err := s.Execute(fmt.Sprintf(`SET 'cache.max.bytes.buffering' = '0'; SET 'ksql.functions.collect_list.limit' = '%d';
 		CREATE STREAM events (id STRING KEY, g STRING, v BIGINT) WITH (KAFKA_TOPIC = 'in', PARTITIONS = %d, VALUE_FORMAT = 'DELIMITED');
 		CREATE TABLE latest (id STRING PRIMARY KEY, g STRING, v BIGINT) WITH (KAFKA_TOPIC = 'in', VALUE_FORMAT = 'DELIMITED');
-		CREATE TABLE result WITH (KEY_FORMAT = 'DELIMITED') AS %s;`, partitions, query))
+		CREATE TABLE result WITH (KEY_FORMAT = 'DELIMITED') AS %s;`, listLimit, partitions, query))
 	check := func(err error) {
 		if t.Helper(); err != nil {
 			t.Fatalf("%+v: %v", tuning, err)
@@ -335,6 +338,68 @@ func TestGroupsMatchAModel(t *testing.T) {
 			}
 			got, _ = runQuery(t, tuning, 1, query, 0, events)
 			expectChanges(t, tuning, got, want)
+		}
+	}
+}
+
+// Groups grow far beyond the limit of a list and shrink again, so values move through the heaps of their overflows.
+func TestListsOfATableMatchAModel(t *testing.T) {
+	const query = "SELECT g, ARRAY_JOIN(COLLECT_LIST(id), ' ') AS ids, ARRAY_JOIN(COLLECT_LIST(v), ' ') AS vs, ATTR(v) AS same FROM latest GROUP BY g"
+	rng := rand.New(rand.NewPCG(3, 0))
+	for _, tuning := range tunings(3) {
+		var events []event
+		var want []change
+		latest := map[string]event{}
+		for i := range 600 {
+			e := event{id: fmt.Sprint("id", rng.IntN(60)), value: rng.Int64N(50), time: int64(i)}
+			if _, found := latest[e.id]; i%300 < 100 || rng.IntN(20) == 0 {
+				e.group, latest[e.id] = "a", e
+			} else if delete(latest, e.id); !found {
+				continue
+			}
+			ids, values, same := slices.Sorted(maps.Keys(latest)), []string{}, ""
+			for _, id := range ids {
+				values = append(values, fmt.Sprint(latest[id].value))
+			}
+			if len(slices.Compact(slices.Clone(values))) == 1 {
+				same = values[0]
+			}
+			n := min(len(ids), listLimit)
+			value := strings.Join(ids[:n], " ") + "," + strings.Join(values[:n], " ") + "," + same
+			events, want = append(events, e), append(want, change{"a", value, e.time})
+		}
+		tuning.Tasks = 1
+		got, _ := runQuery(t, tuning, 1, query, 0, events)
+		for i := range got {
+			got[i].value = strings.ReplaceAll(got[i].value, `""`, "")
+		}
+		expectChanges(t, tuning, got, want)
+	}
+}
+
+// A group that has had more values or bytes than a result holds is complete again when it has shrunk.
+func TestCollectedValuesOfATableRecover(t *testing.T) {
+	for _, c := range []struct{ rows, padding, left int }{{1100, 0, 100}, {10, 500_000, 2}} {
+		s := local.NewSandbox(1<<40, local.Tuning{})
+		_, err := s.Execute("CREATE TABLE t (id STRING PRIMARY KEY, g STRING, v STRING) WITH (KAFKA_TOPIC = 'in', PARTITIONS = 1, VALUE_FORMAT = 'DELIMITED');")
+		for i := 0; i < 2*c.rows-c.left && err == nil; i++ {
+			r := record.Record{Key: fmt.Appendf(nil, "%04d", i%c.rows)}
+			if i < c.rows {
+				r.Value = fmt.Appendf(nil, "a,%04d%s", i, strings.Repeat("x", c.padding))
+			}
+			err = s.Produce("in", 0, r)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		results, err := s.Execute("SELECT COUNT(*), ARRAY_LENGTH(COLLECT_LIST(v)), ARRAY_LENGTH(MAP_KEYS(HISTOGRAM(v))) FROM t GROUP BY g;")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, v := range results[0].Rows[0].Values {
+			if v.Int != int64(c.left) {
+				t.Errorf("%+v: column %d is %d", c, i, v.Int)
+			}
 		}
 	}
 }

@@ -18,6 +18,8 @@ type aggregateOp struct {
 	groups                []form
 	inputKeys             []int
 	keys, bounds, results []int
+	// rowKey is the key of the input's rows, by which COLLECT_LIST sorts those of a table.
+	rowKey []int
 	// until is empty, or the id of the column that Aggregate.Corrections describes. It is above the input's other ids.
 	until []int
 	// dropsEmpty means that a group is deleted when it loses its last row: see isDeclaredTable.
@@ -91,6 +93,7 @@ func (b *builder) groupBy() error {
 	}
 	a := &aggregateOp{input: newCompute(b.op)}
 	a.Keys, a.Retract, a.NullKeys = len(q.GroupBy), b.changing(), p.mode == History
+	a.OfTable, a.rowKey = b.table && q.Window == nil, b.wholeKey()
 	a.dropsEmpty = a.Retract && a.Keys > 0 && !keepsEmpty
 	var err error
 	if a.groups, err = b.keyForms("GROUP BY", q.GroupBy); err != nil {
@@ -168,6 +171,9 @@ func (b *builder) aggregateCall(call *syntax.Call) (*expr.Node, error) {
 		return p.ref(a.results[i]), nil
 	}
 	f, err := function.ResolveAggregate(call.Name, expr.Arguments(args))
+	if err == nil && a.OfTable {
+		f, err = function.ResolveOverTable(call.Name, expr.Arguments(args))
+	}
 	switch {
 	case err != nil:
 		return nil, errorAt(call, err)
@@ -182,6 +188,11 @@ func (b *builder) aggregateCall(call *syntax.Call) (*expr.Node, error) {
 	for i, arg := range args {
 		if arg.Op != expr.OpConstant {
 			stored.Args[i] = p.ref(a.input.define(p, syntax.Format(call.Args[i]), arg, false))
+		}
+	}
+	if a.OfTable && call.Name == "COLLECT_LIST" && !call.Distinct {
+		for _, id := range a.rowKey {
+			stored.Args = append(stored.Args, p.ref(id))
 		}
 	}
 	id := p.newColumn(syntax.Format(call), f.Result, false)

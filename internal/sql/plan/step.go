@@ -123,9 +123,12 @@ type Window struct {
 // If the input is a table (Retract), a previous row is removed from its group, and the group is
 // emitted, also when it is now empty. A pair within one group is emitted once. There is no Window.
 type Aggregate struct {
-	Keys     int     `json:"keys"`
-	Calls    []Call  `json:"calls"`
-	Retract  bool    `json:"retract,omitempty"`
+	Keys    int    `json:"keys"`
+	Calls   []Call `json:"calls"`
+	Retract bool   `json:"retract,omitempty"`
+	// OfTable means that the rows are a table's, even if they no longer change. The calls are then those of
+	// function.ResolveOverTable. There is no Window.
+	OfTable  bool    `json:"ofTable,omitempty"`
 	NullKeys bool    `json:"nullKeys,omitempty"`
 	Window   *Window `json:"window,omitempty"`
 	// OnSource means that the one input is a source stage. A row of a tumbling or hopping window is

@@ -1,6 +1,9 @@
 package store
 
-import "encoding/binary"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // Sets is a key space that maps each owner to a set of members, each with a value: for a
 // foreign-key join, a right key to the left keys that refer to it. No stored value grows with the
@@ -94,10 +97,33 @@ func (s *Sets) Remove(owner, member []byte) {
 	s.space.Delete(s.keyOf(setMember, owner, member))
 	last := s.Len(owner) - 1
 	if position != last {
-		moved, value, _ := s.At(owner, last)
-		s.setMember(owner, moved, position, value)
-		s.space.Put(s.positionKey(owner, position), moved)
+		s.move(owner, last, position)
 	}
 	s.space.Delete(s.positionKey(owner, last))
 	s.setLen(owner, last)
+}
+
+// Position returns a member's position.
+func (s *Sets) Position(owner, member []byte) (position int, found bool) {
+	position, _, found = s.member(owner, member)
+	return position, found
+}
+
+// Swap exchanges the positions of two members.
+func (s *Sets) Swap(owner []byte, i, j int) {
+	member, value, _ := s.At(owner, i)
+	member, value = bytes.Clone(member), bytes.Clone(value)
+	s.move(owner, j, i)
+	s.place(owner, member, j, value)
+}
+
+// move gives the member at one position another position.
+func (s *Sets) move(owner []byte, from, to int) {
+	member, value, _ := s.At(owner, from)
+	s.place(owner, member, to, value)
+}
+
+func (s *Sets) place(owner, member []byte, position int, value []byte) {
+	s.setMember(owner, member, position, value)
+	s.space.Put(s.positionKey(owner, position), member)
 }

@@ -41,6 +41,8 @@ type Case struct {
 	keys, windowBytes int
 	// inOrder means that the order of each key's records is promised.
 	inOrder bool
+	// listLimit, unless it is 0, is the limit that Setup gives COLLECT_LIST.
+	listLimit int
 }
 
 // Input is a record for a partition of a source.
@@ -65,7 +67,7 @@ func (c *Case) interpret() (q *syntax.Query, rows []row, table bool) {
 	} else {
 		q = statement.(*syntax.Query)
 	}
-	rows = interpreter{inputs: c.Inputs, history: c.History, tableFirst: c.History && !c.Backfill}.query(q).rows
+	rows = interpreter{inputs: c.Inputs, history: c.History, tableFirst: c.History && !c.Backfill, listLimit: c.listLimit}.query(q).rows
 	return q, keep(rows, func(r row) bool { return !r.replaced }), table
 }
 

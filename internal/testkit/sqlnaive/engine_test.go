@@ -37,6 +37,17 @@ func TestEngineMatchesInterpreter(t *testing.T) {
 	}
 }
 
+// Few of the cases above have a group in which a large, infinite or surplus value comes and goes.
+func TestMoreGroups(t *testing.T) {
+	for seed := uint64(1000); seed < 3500; seed++ {
+		if c, random := sqlnaive.Generate(seed), rand.New(rand.NewPCG(seed, 1)); c.Shape == "group by" {
+			if err := run(c, randomTuning(random, c), random); err != nil {
+				t.Errorf("-seed %d: %v", seed, err)
+			}
+		}
+	}
+}
+
 // In these cases, a stage emits rows at times that it knows only from the ends of corrections.
 func TestCorrectionsDoNotStallAMerge(t *testing.T) {
 	for _, seed := range []uint64{6033, 9421, 11087} {

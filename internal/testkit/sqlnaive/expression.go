@@ -22,8 +22,10 @@ type row struct {
 	// replaced is set for a version that was replaced or deleted.
 	replaced bool
 	// group holds the rows that aggregate functions see.
-	group    []row
-	inLambda bool
+	group []row
+	// listLimit, unless it is 0, is the most values of COLLECT_LIST.
+	listLimit int
+	inLambda  bool
 }
 
 // with returns the row with one more column.

@@ -14,8 +14,9 @@ func (r row) call(c *syntax.Call) any {
 	switch c.Name {
 	case "EXPLODE", "ROW_NUMBER": // the query has computed these
 		return r.columns[syntax.Format(c)]
-	case "COUNT", "SUM", "AVG", "MIN", "MAX", "COLLECT_LIST", "COLLECT_SET", "EARLIEST_BY_OFFSET", "LATEST_BY_OFFSET":
-		return aggregate(c, r.group)
+	case "COUNT", "SUM", "AVG", "MIN", "MAX", "COLLECT_LIST", "COLLECT_SET", "EARLIEST_BY_OFFSET", "LATEST_BY_OFFSET",
+		"STDDEV_SAMP", "STDDEV_SAMPLE", "CORRELATION", "HISTOGRAM", "ATTR":
+		return aggregate(c, r)
 	case "COALESCE", "IFNULL":
 		return element(withoutNulls(r.values(c.Args)), int32(1))
 	case "TRANSFORM", "FILTER":
@@ -168,39 +169,4 @@ func numberFunction(name string, x any) any {
 		return whole
 	}
 	panic("the interpreter does not know " + name)
-}
-
-func aggregate(c *syntax.Call, group []row) any {
-	if c.Star {
-		return int64(len(group))
-	}
-	all := each(group, func(r row) any { return r.value(c.Args[0]) })
-	if c.Distinct {
-		all = distinct(all, text)
-	}
-	values := withoutNulls(all)
-	switch c.Name {
-	case "COUNT":
-		return int64(len(values))
-	case "MIN":
-		return lowest(values)
-	case "MAX":
-		return highest(values)
-	case "COLLECT_LIST":
-		return all
-	case "COLLECT_SET":
-		return distinct(all, text)
-	case "EARLIEST_BY_OFFSET":
-		return element(values, int32(1))
-	case "LATEST_BY_OFFSET":
-		return element(values, int32(-1))
-	}
-	var sum any = int32(0)
-	for _, v := range values {
-		sum = arithmetic("+", sum, v)
-	}
-	if c.Name == "AVG" {
-		return double(sum) / float64(max(1, len(values)))
-	}
-	return sum
 }

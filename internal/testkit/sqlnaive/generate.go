@@ -151,8 +151,26 @@ func (g *generator) aggregates(table bool) []string {
 	}
 	if !table {
 		templates = append(templates, "MIN($w)", "MAX($m)", "MAX($s)", "ARRAY_SORT(COLLECT_SET($s))")
+	} else { // over a stream, rounding depends on the order
+		templates = append(templates, doubleAggregates()...)
 	}
 	return g.some(templates...)
+}
+
+func doubleAggregates() []string {
+	return []string{"SUM(@D)", "SUM($d)", "SUM(DISTINCT $d)", "AVG($d)", "STDDEV_SAMP($d)", "STDDEV_SAMPLE(@D)", "CORRELATION($d, @N)"}
+}
+
+// tableAggregates has groups that rows keep entering and leaving, and whose lists pass their limit in both directions.
+func (g *generator) tableAggregates() (string, bool) {
+	g.c.listLimit, g.c.History, g.emptyGroups = 1+g.IntN(3), g.c.History || g.oneIn(3), true
+	g.c.Setup = append(g.c.Setup, fmt.Sprintf("SET 'ksql.functions.collect_list.limit'='%d';", g.c.listLimit))
+	key, from := pick(g, "B", "G", "(N % 2)", "(D * 0)"), g.from(true)
+	calls := slices.Concat(g.some(doubleAggregates()...), g.some("COLLECT_LIST($e)", "COLLECT_LIST(N)", "HISTOGRAM($s)", "ATTR($k)"))
+	if g.c.History && g.oneIn(2) { // MAX makes the query group only the current rows
+		return selectList([]string{key, "MAX(N)"}, calls) + " FROM " + from + " GROUP BY " + key + " HAVING COUNT(*) > 0", true
+	}
+	return selectList([]string{key}, calls) + " FROM " + from + " GROUP BY " + key, true
 }
 
 func (g *generator) groupClauses(keys []string) string {
@@ -160,6 +178,9 @@ func (g *generator) groupClauses(keys []string) string {
 }
 
 func (g *generator) groupBy() (string, bool) {
+	if g.oneIn(2) {
+		return g.tableAggregates()
+	}
 	table := g.oneIn(2)
 	if !table && g.oneIn(4) {
 		ordered := g.some("EARLIEST_BY_OFFSET($e)", "LATEST_BY_OFFSET($e)", "COLLECT_LIST($s)")

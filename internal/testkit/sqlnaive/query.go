@@ -29,6 +29,7 @@ type interpreter struct {
 	// becomes idle. everyChange is as in Interpret.
 	partitions  map[string]int
 	everyChange bool
+	listLimit   int // as in a row
 }
 
 // inOrderOfChanges sorts the records of each of a table's keys by the lowest timestamp that the key
@@ -131,6 +132,9 @@ func (in interpreter) query(q *syntax.Query) relation {
 	}
 	result.rows = where(result.rows, q.Where)
 	if q.GroupBy != nil {
+		if result.table && in.listLimit != 0 { // COLLECT_LIST takes a table's rows in the order of their keys
+			sortRows(result.rows, []syntax.Order{{Expr: &syntax.Column{Name: "ID"}}})
+		}
 		result = relation{rows: where(in.groups(result.rows, q), q.Having), table: true}
 	}
 	if q.Distinct || q.OrderBy != nil {
@@ -233,7 +237,7 @@ func (in interpreter) groups(rows []row, q *syntax.Query) (result []row) {
 			for n := 1; in.everyChange && n < len(group); n++ {
 				result = append(result, row{columns: group[0].columns, group: group[:n]})
 			}
-			result = append(result, row{columns: group[0].columns, group: current(group)})
+			result = append(result, row{columns: group[0].columns, group: current(group), listLimit: in.listLimit})
 			continue
 		}
 		for _, w := range windows(group, q.Window) {
