@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // The checks tier and backup are never critical: a node serves recent records without its bucket,
@@ -69,7 +70,7 @@ func (f *tierFacts) diskForecast() string {
 	const week = 7 * 24 * time.Hour
 	room := f.disk.Free - min(f.disk.Free, f.disk.FullBelow)
 	switch {
-	case f.disk.Total > 0 && room == 0:
+	case f.disk.State == store.DiskFull, f.disk.Total > 0 && room == 0: // a failed write can precede the threshold
 		return "its disk is full"
 	case f.disk.Total == 0 || f.AppendedMeanwhile == 0:
 		return "new records stay on its disk"

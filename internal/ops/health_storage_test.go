@@ -34,6 +34,7 @@ func TestTierCheck(t *testing.T) {
 		{outage(1 << 30), warning, "its disk lasts about 9m0s: denied"},
 		{outage(1), warning, "more than a week"},
 		{func(f *tierFacts) { f.Err, f.disk.Free = denied, 1 }, warning, "its disk is full"},
+		{func(f *tierFacts) { outage(1 << 30)(f); f.disk.State = store.DiskFull }, warning, "its disk is full"},
 		{failedRead(time.Minute), warning, "a read failed 1m0s ago: denied"},
 		{func(f *tierFacts) { f.stalled = []finding{{text: "q is stalled"}} }, warning, "q is stalled"},
 		{failedRead(time.Hour), ok, "s3://a"},
