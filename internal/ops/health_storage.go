@@ -42,6 +42,8 @@ func (f *tierFacts) warnings() []string {
 	case f.NextURL == "":
 	case f.ChangeErr != nil:
 		all = append(all, fmt.Sprintf("tier.url %s is not in effect yet: %v", f.NextURL, f.ChangeErr))
+	case len(f.Confirmed) == 0:
+		all = append(all, fmt.Sprintf("tier.url %s is not in effect yet: the nodes are checking the bucket", f.NextURL))
 	default:
 		all = append(all, fmt.Sprintf("tier.url %s is not in effect yet: every node must run and accept it (so far: %v)", f.NextURL, f.Confirmed))
 	}

@@ -40,6 +40,7 @@ func TestTierCheck(t *testing.T) {
 		{failedRead(time.Hour), ok, "s3://a"},
 		{func(f *tierFacts) { f.URL, f.NextURL, f.ChangeErr = "", "s3://b", denied }, warning, "s3://b is not in effect yet: denied"},
 		{func(f *tierFacts) { f.NextURL, f.Confirmed = "s3://b", []record.NodeID{1, 3} }, warning, "so far: [1 3]"},
+		{func(f *tierFacts) { f.URL, f.NextURL = "", "s3://b" }, warning, "the nodes are checking the bucket"},
 		{func(f *tierFacts) { f.stopped = []uint64{255} }, warning, "timeline 00000000000000ff, so nothing is deleted"},
 		{func(f *tierFacts) { f.disowned, f.Former = []uint64{255}, []uint64{255} }, warning, "another cluster owns timeline 00000000000000ff"},
 		{func(f *tierFacts) { f.disowned = []uint64{255} }, ok, "s3://a"},

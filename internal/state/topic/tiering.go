@@ -20,6 +20,10 @@ const (
 // localDefault is the default of local.retention.*, which Kafka reads as the value of retention.*.
 const localDefault = -2
 
+// noBucket says why a cluster has no object storage. It names both causes, because the catalog and
+// Kafka's clients do not learn of a tier.url before it takes effect.
+const noBucket = "tier.url is not set, or not in effect yet ('polylog tier status' says which)"
+
 // Tiering says how a topic uses the cluster's object storage, if there is one. It is not part of
 // Settings, because applying a shard's entries never depends on it.
 type Tiering struct {
@@ -84,7 +88,7 @@ func (c *Catalog) checkTiered(name, value string) error {
 	if c.tiered || name != tieredSetting || !strings.EqualFold(strings.TrimSpace(value), "true") {
 		return nil
 	}
-	return fmt.Errorf("%w: invalid value %q for %s: the cluster has no object storage; set tier.url", ErrInvalidConfig, value, name)
+	return fmt.Errorf("%w: invalid value %q for %s: it needs object storage, and %s", ErrInvalidConfig, value, name, noBucket)
 }
 
 // localLimit is one of the settings local.retention.*, with the topic's corresponding retention.
@@ -145,7 +149,8 @@ func TieringWarnings(config, defaults []Config, hasObjectStorage bool) (warnings
 		case !how.Evict:
 			why = tieredSetting + " is false"
 		case !hasObjectStorage:
-			why = "the cluster has no object storage (tier.url)"
+			warnings = append(warnings, l.name+" applies once there is object storage: "+noBucket)
+			continue
 		case s.Compact:
 			why = "compacted records stay on local disks"
 		case s.Delete && l.exceedsRetention():

@@ -63,12 +63,20 @@ func TestWithoutObjectStorage(t *testing.T) {
 	n.cli("topic", "create", "local")
 	n.showsTieredDefault("local", "false")
 
-	const warning = "local.retention.ms has no effect, because the cluster has no object storage"
+	const warning = "local.retention.ms applies once there is object storage"
 	n.contains(n.fails(0, "topic", "create", "idle", "-c", "local.retention.ms=1"), warning)
 	n.contains(n.fails(0, "topic", "alter", "local", "-c", "local.retention.ms=1"), warning)
 	n.contains(n.cli("topic", "describe", "idle"), warning)
 	n.contains(n.api("GET", "/v1/topics/idle", ""), warning)
 	n.contains(n.page("/topic", "name", "idle"), warning)
+}
+
+// TestBucketNotInEffect: messages do not deny a tier.url that has yet to take effect.
+func TestBucketNotInEffect(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "", func(c *config.Config) { c.Tier.URL = "file://" + filepath.Join(t.TempDir(), "missing") })
+	n.contains(n.fails(0, "topic", "create", "early", "-c", "local.retention.ms=1"), "applies once", "not in effect yet")
+	n.contains(n.fails(5, "topic", "alter", "early", "-c", "remote.storage.enable=true"), "not in effect yet")
 }
 
 // TestObjectStorage follows one record into a bucket and back into a restored cluster. Each step
