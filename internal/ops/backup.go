@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -19,6 +20,9 @@ const (
 	cutFailureTime = 30 * time.Second
 	cutSilenceTime = time.Hour
 )
+
+// obstacleTime bounds the calls of the bucket that confirm a failure.
+const obstacleTime = 3 * time.Second
 
 // Backup describes the continuous backup. It does not contact the bucket.
 func (o *Operator) Backup() (apitypes.Backup, error) {
@@ -79,17 +83,25 @@ func (o *Operator) Cuts(ctx context.Context, report Reporter) ([]apitypes.Cut, e
 }
 
 // BackUp creates a cut that holds everything acknowledged before the call, and returns when the
-// cut can be restored. If it stops waiting, the cluster still creates the cut as soon as it can.
+// cut can be restored. It does not wait through a failure that only an operator can end. If it stops
+// waiting, the cluster still creates the cut as soon as it can.
 func (o *Operator) BackUp(ctx context.Context, asked apitypes.NewCut, report Reporter) (apitypes.Cut, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return apitypes.Cut{}, err
 	}
 	wait := cutWait{before: o.node.Backup().Status().UploadedBytes}
 	look := func() (apitypes.Progress, error) {
-		b := DescribeBackup(o.node)
-		if err := o.broker.Tiers.Status().Silence; err != nil { // any other failure is older
-			b.Error = err.Error()
+		if err := o.findObstacle(ctx, asked.Full); err != nil {
+			return apitypes.Progress{}, err
 		}
+		s := o.node.Backup().Status()
+		if err := o.broker.Tiers.Status().Silence; err != nil { // any other failure is older
+			s.Err = err
+		}
+		if s.Err == nil && !asked.Full { // the node that leads the backup may lack the key too
+			s.Err = s.KeyErr
+		}
+		b := describeBackup(&s)
 		return wait.step(b.UploadedBytes, cmp.Or(b.Error, DescribeTier(o.node).Error))
 	}
 	var cut backup.Cut
@@ -101,6 +113,17 @@ func (o *Operator) BackUp(ctx context.Context, asked apitypes.NewCut, report Rep
 		return apitypes.Cut{}, err
 	}
 	return describeCut(cut), nil
+}
+
+// findObstacle returns the error with which BackUp ends early, or nil.
+func (o *Operator) findObstacle(ctx context.Context, full bool) error {
+	ctx, cancel := context.WithTimeout(ctx, obstacleTime)
+	defer cancel()
+	err := o.node.Backup().Obstacle(ctx, full)
+	if err == nil || errors.Is(err, backup.ErrNoBackup) {
+		return err
+	}
+	return Errorf(Conflict, "this node cannot back up until the cause is removed: %w", err)
 }
 
 // cutWait decides how long Operator.BackUp waits.

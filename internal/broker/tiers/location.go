@@ -88,7 +88,7 @@ func (t *Tiers) checkBucket() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		l.checking, l.checked = false, place
-		l.lost = errors.Is(err, errNoMarker) || errors.Is(err, bucket.ErrNoBucket) || l.lost && err != nil
+		l.lost = errors.Is(err, ErrNoMarker) || errors.Is(err, bucket.ErrNoBucket) || l.lost && err != nil
 		switch {
 		case err != nil:
 			t.bucketFailed(err)
@@ -109,7 +109,7 @@ func (t *Tiers) bucketFailed(err error) {
 		l.failingSince, l.appendedBefore = now, t.store.Stats().Appended.Load()
 		t.node.Log.Warn("object storage fails: records stay on the local disk until it works again", "url", l.checked.URL, "err", err)
 	}
-	l.err, l.lost = err, l.lost || errors.Is(err, errNoMarker)
+	l.err, l.lost = err, l.lost || errors.Is(err, ErrNoMarker)
 	l.check.failed(now)
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
 
-// errNoMarker reports a place that is not the cluster's bucket, or that has been emptied.
-var errNoMarker = errors.New("the cluster's marker is missing: check that all nodes see the same bucket or folder, that it is mounted, and that nothing else deletes objects in it")
+// ErrNoMarker reports a place that is not the cluster's bucket, or that has been emptied.
+var ErrNoMarker = errors.New("the cluster's marker is missing: check that all nodes see the same bucket or folder, that it is mounted, and that nothing else deletes objects in it")
 
 // RequireMarker returns a bucket whose Put and List fail unless it has the marker of a place. An
 // unmounted folder looks like an empty bucket, and would accept objects that are then lost.
@@ -46,7 +46,7 @@ func (b markedBucket) List(ctx context.Context, prefix string, each func(bucket.
 func (b markedBucket) check(ctx context.Context) error {
 	data, err := b.Get(ctx, b.marker, 0, int64(len(b.marker))+1)
 	if errors.Is(err, bucket.ErrNotFound) || err == nil && string(data) != b.marker {
-		err = errNoMarker
+		err = ErrNoMarker
 	}
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", b.marker, err)

@@ -159,7 +159,7 @@ func (b *Backup) startRound(ctx context.Context, t *target) (err error) {
 	case l.hasCut && !b.changed(t.Snapshot):
 		return b.survey(ctx)
 	case len(l.cuts) == 0:
-		if err := t.put(ctx, keyOf(timelinesFolder, t.id), nil); err != nil {
+		if err := t.announce(ctx); err != nil {
 			return err
 		}
 	}

@@ -77,6 +77,32 @@ func TestBucketNotInEffect(t *testing.T) {
 	n := startNode(t, "", func(c *config.Config) { c.Tier.URL = "file://" + filepath.Join(t.TempDir(), "missing") })
 	n.contains(n.fails(0, "topic", "create", "early", "-c", "local.retention.ms=1"), "applies once", "not in effect yet")
 	n.contains(n.fails(5, "topic", "alter", "early", "-c", "remote.storage.enable=true"), "not in effect yet")
+	n.eventually("the cause is known", func() bool { return strings.Contains(n.cli("tier", "status"), "does not exist") })
+	n.wantNoWait("the bucket does not exist")
+}
+
+// wantNoWait checks that 'backup now' fails with a cause, without waiting through it first.
+func (n *node) wantNoWait(cause string) {
+	n.t.Helper()
+	if out := n.fails(5, "backup", "now"); !strings.Contains(out, cause) || strings.Contains(out, "keeps trying") || strings.Count(out, "waiting") > 1 {
+		n.t.Errorf("backup now prints:\n%s", out)
+	}
+}
+
+func TestBackUpToALostBucket(t *testing.T) {
+	t.Parallel()
+	folder := filepath.Join(t.TempDir(), "bucket")
+	n := startNode(t, "", func(c *config.Config) {
+		c.Tier.URL = "file://" + folder
+		if err := os.Mkdir(folder, 0o700); err != nil {
+			t.Fatal(err)
+		}
+	})
+	n.cli("backup", "now")
+	n.must(os.Rename(folder, folder+"-moved"))
+	n.wantNoWait("the bucket does not exist")
+	n.must(os.Rename(folder+"-moved", folder))
+	n.cli("backup", "now") // the recorded failure does not end it
 }
 
 // TestObjectStorage follows one record into a bucket and back into a restored cluster. Each step
