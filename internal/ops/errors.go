@@ -72,7 +72,8 @@ var sentinels = []struct {
 		broker.ErrRejected, broker.ErrInvalidRecord, broker.ErrInvalidTimestamp, broker.ErrTooLarge,
 		broker.ErrListTooLarge, broker.ErrTopicExists, broker.ErrChanged, topic.ErrNotDeletable,
 		group.ErrNotEmpty, group.ErrUnknownMember, group.ErrWrongType, group.ErrSubscribed,
-		tiers.ErrNoStorage, backup.ErrNoBackup, backup.ErrNotPaused, backup.ErrKey, backup.ErrDamaged, backup.ErrNewerFormat,
+		tiers.ErrNoStorage, backup.ErrNoBackup, backup.ErrNotPaused, backup.ErrKey, backup.ErrKeysDiffer,
+		backup.ErrDamaged, backup.ErrNewerFormat,
 	}},
 	{Denied, []error{
 		broker.ErrReserved, broker.ErrDefaultTenant, access.ErrDenied,

@@ -31,7 +31,21 @@ func (e encryption) checkKey(base state.Base) error {
 	if base.KeyID == 0 || base.KeyID == e.id {
 		return nil
 	}
-	return fmt.Errorf("%w: put that key back, or confirm the change with 'polylog backup now --full'", e.wrongKey(base.KeyID))
+	return fmt.Errorf("%w: put that key back; or restart every node with the new key, and only then confirm the change with 'polylog backup now --full'", e.wrongKey(base.KeyID))
+}
+
+// ErrKeysDiffer reports that new bases were written with another key than this node's.
+var ErrKeysDiffer = errors.New("the nodes have different backup keys")
+
+// checkConfirmed returns ErrKeysDiffer unless the new base of a cut has this node's key. The base is
+// empty if a later request has discarded it.
+func (e encryption) checkConfirmed(cut Cut, base state.Base) error {
+	if base.ID == 0 || base.KeyID == e.id {
+		return nil
+	}
+	return fmt.Errorf("%w: cut %d is in the bucket with the key of the node that leads the metadata (%s), and not with this node's (%s): "+
+		"restart the nodes with the same backup.key-file; 'polylog backup status' shows each node's key",
+		ErrKeysDiffer, cut.Sequence, Fingerprint(base.KeyID), Fingerprint(e.id))
 }
 
 // CutKey is a cut with the key that a restore of it needs.

@@ -2,7 +2,9 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -57,4 +59,32 @@ func TestKeyAsObstacle(t *testing.T) {
 	leader.useKey(2)
 	leader.wantObstacle(false, ErrKey)
 	leader.wantObstacle(true, nil)
+}
+
+func TestNewKeyOnOneNodeIsNotConfirmed(t *testing.T) {
+	w := newWorld(t)
+	w.options.Key = bytes.Repeat([]byte{1}, 32)
+	nodes := w.startThree()
+	nodes[0].cut()
+	leader := nodes[0].leaderOf(record.MetadataShard)
+	follower := nodes[leader.NodeID()%3]
+	now := func(newBases bool) error {
+		return w.call(w.tick, func(ctx context.Context) error {
+			_, err := follower.backup.Now(ctx, newBases)
+			return err
+		})
+	}
+	follower.useKey(2)
+	w.must(now(false))
+	if err := now(true); !errors.Is(err, ErrKeysDiffer) || !strings.Contains(err.Error(), leader.backup.Status().Key.String()) {
+		t.Errorf("with one new key: %v", err)
+	}
+	if err := follower.backup.Status().KeyErr; err == nil || !strings.Contains(err.Error(), "every node") {
+		t.Errorf("the advice is %v", err)
+	}
+	for _, n := range nodes {
+		n.useKey(2)
+	}
+	w.must(now(true))
+	w.must(follower.backup.Status().KeyErr)
 }

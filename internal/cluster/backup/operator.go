@@ -225,7 +225,8 @@ func (b *Backup) await(ctx context.Context, met func(*state.Snapshot) bool) erro
 
 // Now makes a cut that holds everything acknowledged before the call, and returns when its
 // manifest is in the bucket. With newBases the cut uses no existing object, which replaces lost or
-// damaged ones. If ctx ends first, the cut is still made, and the error includes Status.Err.
+// damaged ones, and the error is ErrKeysDiffer if it does not have this node's key. If ctx ends
+// first, the cut is still made, and the error includes Status.Err.
 func (b *Backup) Now(ctx context.Context, newBases bool) (Cut, error) {
 	b.awaitBucket(ctx)
 	index, err := b.change(ctx, &state.Request{NewBases: newBases})
@@ -233,14 +234,19 @@ func (b *Backup) Now(ctx context.Context, newBases bool) (Cut, error) {
 		return Cut{}, err
 	}
 	var cut Cut
+	var base state.Base
 	err = b.await(ctx, func(s *state.Snapshot) bool {
 		cut = Cut{s.Timeline, s.Kept.Sequence, time.UnixMilli(s.Kept.Newest)}
+		base = s.Latest.Position(record.MetadataShard).Base
 		return s.Kept.Covered >= index
 	})
 	if err != nil {
 		return Cut{}, errors.Join(fmt.Errorf("waiting for the cut: %w", err), b.Status().Err)
 	}
-	return cut, nil
+	if newBases {
+		err = b.encryption.checkConfirmed(cut, base)
+	}
+	return cut, err
 }
 
 // Resume ends the pause after a restore. Errors: ErrNoBackup, ErrNotPaused.
