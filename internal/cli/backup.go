@@ -127,7 +127,7 @@ func (a *App) backupVerify() *cobra.Command {
 			if !r.Newest {
 				hint = "this says nothing about the newest cut, which 'polylog backup verify' checks"
 			}
-			return hinted{fmt.Errorf("cut %d cannot be restored: %s", r.Cut.Sequence, r.Problems[0]), hint, exitFailed}
+			return hinted{fmt.Errorf("cut %d %s: %s", r.Cut.Sequence, apitypes.CutDamage(r.Restorable), r.Problems[0]), hint, exitFailed}
 		},
 	}
 	cmd.Flags().StringVar(&at, "at", "", "check the newest cut at or before this time, like 2026-01-02T15:04:05Z; default: the newest of all")

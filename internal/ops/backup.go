@@ -168,10 +168,12 @@ func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup
 	defer verifying.Unlock()
 	var progress transfer
 	var found *backup.Report
+	var restorable bool
 	err = o.askBucket(ctx, report, &progress, func(ctx context.Context) (err error) {
 		if found, err = o.node.Backup().VerifyWithProgress(ctx, asked.At, progress.set); err != nil {
 			return err
 		}
+		restorable = len(found.Problems) == 0 // a restore reads no tiered object
 		return o.findGoneObjects(ctx, found)
 	})
 	if err != nil {
@@ -179,7 +181,7 @@ func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup
 	}
 	result = apitypes.BackupReport{
 		OK: len(found.Problems) == 0, Cut: describeCut(found.Cut), Objects: found.Objects, Bytes: found.Bytes, Problems: []string{},
-		Newest: o.node.Backup().ConcernsNewest(found),
+		Newest: o.node.Backup().ConcernsNewest(found), Restorable: restorable,
 	}
 	for _, problem := range firstReported(found.Problems) {
 		result.Problems = append(result.Problems, problem.Error())

@@ -38,13 +38,15 @@ type badObject struct {
 	Content bool `json:"content,omitempty"`
 }
 
-// badCut is a cut that could not be restored.
+// badCut is a cut that needs a missing or damaged object.
 type badCut struct {
 	Sequence uint64    `json:"sequence"`
 	Time     time.Time `json:"time"`
 	Problem  string    `json:"problem"`
 	// Newest is set if the newest cut had the problem too, so that later cuts may inherit it.
 	Newest bool `json:"newest,omitempty"`
+	// Restorable is set if only tiered objects were affected.
+	Restorable bool `json:"restorable,omitempty"`
 }
 
 // KeepFindings lets the findings of verifications outlast a restart. saved holds the bytes that were
@@ -127,7 +129,7 @@ func (s *savedFindings) noteCut(r *apitypes.BackupReport, oldest time.Time) {
 		return replaced || c.Sequence == r.Cut.Sequence || c.expired(oldest)
 	})
 	if !r.OK {
-		s.Cuts = append(s.Cuts, badCut{r.Cut.Sequence, r.Cut.Time, r.Problems[0], r.Newest})
+		s.Cuts = append(s.Cuts, badCut{r.Cut.Sequence, r.Cut.Time, r.Problems[0], r.Newest, r.Restorable})
 	}
 }
 
@@ -143,8 +145,8 @@ func (s *savedFindings) backupWarnings(oldest time.Time) (all []string) {
 				"run 'polylog backup now' and then 'polylog backup verify', which ends this warning once it passes", c.Sequence, c.Problem))
 		case !c.expired(oldest) && older < maxFindings:
 			older++
-			all = append(all, fmt.Sprintf("the older cut %d cannot be restored (%s): this warning ends when that cut expires, or when 'polylog backup verify --at %s' passes",
-				c.Sequence, c.Problem, c.Time.Format(apitypes.CutTimeLayout)))
+			all = append(all, fmt.Sprintf("the older cut %d %s (%s): this warning ends when that cut expires, or when 'polylog backup verify --at %s' passes",
+				c.Sequence, apitypes.CutDamage(c.Restorable), c.Problem, c.Time.Format(apitypes.CutTimeLayout)))
 		}
 	}
 	return all

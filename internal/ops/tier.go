@@ -123,24 +123,37 @@ func (o *Operator) VerifyTier(ctx context.Context, asked apitypes.VerifyTier, re
 			}
 		}
 		// The listing comes last, because objects may be released and deleted during a long download.
-		listing, err := broker.AwaitValueContext(ctx, o.broker.Tiers.Verify)
-		if err != nil {
-			return err
-		}
-		result = o.describeListing(listing, damaged)
-		o.noteFindings(func(s *savedFindings) {
-			if !asked.Read { // a listing cannot tell whether the content has been repaired
-				damaged = s.wrongContent()
-			}
-			missing, wrong := unreadableObjects(listing, damaged)
-			s.Objects = nil
-			for _, x := range slices.Concat(missing, wrong) {
-				s.Objects = append(s.Objects, badObject{x.Name, x.Partition, x.First, damaged[x.Name]})
-			}
-		})
-		return nil
+		result, err = o.listTier(ctx, damaged)
+		return err
 	})
 	return result, err
+}
+
+// ListTier is Operator.VerifyTier without the permission check and the download. The node must have
+// a Broker.
+func ListTier(ctx context.Context, n Node) (apitypes.TierReport, error) {
+	return (&Operator{node: n, broker: n.Broker()}).listTier(ctx, nil)
+}
+
+// listTier compares the tiered objects with a listing, and notes the findings. damaged is the result
+// of findDamagedObjects, or nil if nothing was downloaded.
+func (o *Operator) listTier(ctx context.Context, damaged map[uint64]bool) (apitypes.TierReport, error) {
+	listing, err := broker.AwaitValueContext(ctx, o.broker.Tiers.Verify)
+	if err != nil {
+		return apitypes.TierReport{}, err
+	}
+	result := o.describeListing(listing, damaged)
+	o.noteFindings(func(s *savedFindings) {
+		if damaged == nil { // a listing cannot tell whether the content has been repaired
+			damaged = s.wrongContent()
+		}
+		missing, wrong := unreadableObjects(listing, damaged)
+		s.Objects = nil
+		for _, x := range slices.Concat(missing, wrong) {
+			s.Objects = append(s.Objects, badObject{x.Name, x.Partition, x.First, damaged[x.Name]})
+		}
+	})
+	return result, nil
 }
 
 // findDamagedObjects downloads the live objects, and returns the names of those with wrong content.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
@@ -18,6 +20,9 @@ const restoringFile = "RESTORING"
 
 // startOver is the advice after a restore that has written a part of the data.
 const startOver = "empty the data folder and start the restore again"
+
+// tierCheckWait is how long a restore waits for the listing of the tiered objects before it serves.
+const tierCheckWait = 30 * time.Second
 
 // refuseUnfinishedRestore refuses a folder that holds a part of a backup.
 func (s *Server) refuseUnfinishedRestore() error {
@@ -178,5 +183,33 @@ func (s *Server) checkRestored() error {
 	return &Refusal{
 		Setting: "restore.from", Err: errors.New("nothing was restored, because the data folder belongs to a cluster that has other data"),
 		Way: "restore into empty folders, with the same restore settings on all nodes; or remove the setting to keep this data",
+	}
+}
+
+// checkRestoredTier looks for the tiered objects of a paused cluster, because a restore reads none
+// of them. The log and the health check tier report missing ones. Only the start that has restored
+// the folder waits for the result.
+func (s *Server) checkRestoredTier(ctx context.Context) {
+	if !s.Broker().Metadata.Backup().Paused {
+		return
+	}
+	checked := make(chan struct{})
+	s.running.Go(func() {
+		defer close(checked)
+		switch r, err := ops.ListTier(s.halted, s); {
+		case s.halted.Err() != nil:
+		case err != nil:
+			s.log.Warn("the restored cluster's tiered objects could not be checked: run 'polylog tier verify'", "error", err)
+		case !r.OK:
+			s.log.Warn("the restored cluster cannot read some of its tiered records: 'polylog tier verify' lists them",
+				"missing_objects", r.MissingCount, "damaged_objects", r.DamagedCount, "first", slices.Concat(r.Missing, r.Damaged)[0].Key)
+		}
+	})
+	if s.restored {
+		select {
+		case <-checked:
+		case <-ctx.Done():
+		case <-time.After(tierCheckWait):
+		}
 	}
 }

@@ -209,6 +209,7 @@ func (s *Server) start(ctx context.Context) error {
 	if err := s.checkRestored(); err != nil {
 		return err
 	}
+	s.checkRestoredTier(ctx)
 	if e.founds {
 		if err := s.members.Found(ctx, s.peerAddresses()); err != nil {
 			return fmt.Errorf("creating the cluster of the seeds: %w", err)

@@ -137,6 +137,16 @@ type BackupReport struct {
 	Bytes    int64    `json:"bytes" yaml:"bytes"`
 	Problems []string `json:"problems" yaml:"problems" doc:"The first 1,000 missing or damaged objects."`
 	Newest   bool     `json:"newest" yaml:"newest" doc:"Whether the cut is the newest, or the newest shares one of its problems."`
+	// Restorable is also set if OK is.
+	Restorable bool `json:"restorable" yaml:"restorable" doc:"Whether a restore succeeds. If there are problems nevertheless, it lacks the records of those tiered objects."`
+}
+
+// CutDamage says what the problems of a cut mean for a restore. It follows the name of the cut.
+func CutDamage(restorable bool) string {
+	if restorable {
+		return "can be restored, but some of its tiered records are lost"
+	}
+	return "cannot be restored"
 }
 
 // Progress says how far a long request is.

@@ -237,12 +237,16 @@ func verifyReleasedObjects(n *node, folder, timeline string) {
 	n.api("DELETE", "/v1/topics/old", "")
 	n.eventually("the object is released", func() bool { return n.tier().Objects == 0 })
 	n.must(os.RemoveAll(filepath.Join(folder, timeline, "data")))
-	n.contains(n.fails(1, "backup", "verify", "--at", cut.Time.Format(apitypes.CutTimeLayout)), "deleted after the cut")
+	n.contains(n.fails(1, "backup", "verify", "--at", cut.Time.Format(apitypes.CutTimeLayout)), "deleted after the cut", "can be restored, but")
+	restored := startNode(n.t, "", func(c *config.Config) {
+		c.Restore = config.Restore{From: "file://" + folder, Mode: config.RestoreCopy, Timeline: cut.Timeline, At: cut.Time.Format(apitypes.CutTimeLayout)}
+	})
+	restored.contains(restored.fails(1, "check", "tier"), "missing or damaged objects (1)")
 	n.cli("backup", "now")
 	n.contains(n.fails(1, "backup", "verify", "--at", cut.Time.Format(apitypes.CutTimeLayout)), "says nothing about the newest cut")
 	n.cli("backup", "verify")
 	n.wantNoFinding("backup")
-	n.contains(n.cli("backup", "status"), "the older cut")
+	n.contains(n.cli("backup", "status"), "the older cut", "can be restored, but")
 }
 
 func backUpAndVerify(n *node, folder string) {
@@ -275,6 +279,7 @@ func backUpAndVerify(n *node, folder string) {
 func restoreAndResume(original *node, folder string) {
 	n := startNode(original.t, "", func(c *config.Config) { c.Restore = config.Restore{From: "file://" + folder, Mode: config.RestoreCopy} })
 	n.contains(n.cli("consume", "old", "--exit"), "an old record")
+	n.wantNoFinding("tier")
 	paused := listing{"/v1/backup", "/storage", []string{"backup", "status"}}
 	paused.shows(n, true, "polylog backup resume")
 	n.contains(n.api("GET", "/metrics", ""), "\npolylog_backup_paused 1\n")

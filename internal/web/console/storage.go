@@ -76,7 +76,8 @@ func verifyBackup(q *request) (*view, error) {
 	}
 	at := moment(r.Cut.Time.UnixMilli())
 	if !r.OK {
-		return q.verified(false, fmt.Sprintf("The cut of %s cannot be restored: %s. 'polylog backup now --full' creates a complete one.", at, r.Problems[0]))
+		return q.verified(false, fmt.Sprintf("The cut of %s %s: %s. 'polylog backup now --full' creates a complete one.",
+			at, apitypes.CutDamage(r.Restorable), r.Problems[0]))
 	}
 	return q.verified(true, fmt.Sprintf("The cut of %s is intact: %s, %s.", at, count(r.Objects, "object"), size(r.Bytes)))
 }
