@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -47,6 +48,18 @@ func (n *node) wantStorageError(name string) {
 	check(n.t, equal("the log start offset", n.offset(name, startOffset), 0))
 }
 
+// wantSQSError receives with a short and a long poll. Neither may report an empty queue.
+func (n *node) wantSQSError(name, status, code string) {
+	n.t.Helper()
+	c, ctx := n.sqs(), bounded(n.t)
+	queue, err := c.GetQueueUrl(ctx, &sqs.GetQueueUrlInput{QueueName: &name})
+	check(n.t, err)
+	for _, wait := range []int32{0, 1} {
+		_, err := c.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{QueueUrl: queue.QueueUrl, WaitTimeSeconds: wait})
+		check(n.t, errors.Join(contains(fmt.Sprint(err), "StatusCode: "+status), contains(fmt.Sprint(err), code)))
+	}
+}
+
 func TestOutage(t *testing.T) {
 	t.Parallel()
 	bucket := newFolder(t)
@@ -62,6 +75,7 @@ func TestOutage(t *testing.T) {
 	n.wantStorageError("kafka")
 	check(t, contains(fmt.Sprint(readRedis(n, "redis", 0, end)), "TRYAGAIN"))
 	check(t, contains(fmt.Sprint(readKinesis(n, "kinesis", 0, end)), "StatusCode: 503"))
+	n.wantSQSError("sqs-queue", "503", "ServiceUnavailable")
 
 	// The tail is served, also while its uploads fail.
 	check(t, readKafka(n, "kafka", end-tailRecords, end))
@@ -145,6 +159,18 @@ func TestDamagedObject(t *testing.T) {
 	if r := show[apitypes.TierReport](n, "tier verify --read"); !r.OK {
 		t.Errorf("tier verify: %+v", r)
 	}
+}
+
+func TestSQSWithALostObject(t *testing.T) {
+	t.Parallel()
+	bucket := newFolder(t)
+	n := start(t, "--tier-url", bucket.url())
+	n.declare("sqs-queue")
+	n.fill(1, "sqs-queue")
+	for _, path := range bucket.find("*/data/*/*") {
+		check(t, os.Remove(path))
+	}
+	n.wantSQSError("sqs-queue", "500", "InternalFailure")
 }
 
 // TestDamagedBackup: a restore refuses a damaged object, and a full cut replaces that object.
