@@ -72,7 +72,7 @@ var sentinels = []struct {
 		broker.ErrRejected, broker.ErrInvalidRecord, broker.ErrInvalidTimestamp, broker.ErrTooLarge,
 		broker.ErrListTooLarge, broker.ErrTopicExists, broker.ErrChanged, topic.ErrNotDeletable,
 		group.ErrNotEmpty, group.ErrUnknownMember, group.ErrWrongType, group.ErrSubscribed,
-		tiers.ErrNoStorage, backup.ErrNoBackup, backup.ErrNotPaused, backup.ErrKey, backup.ErrKeysDiffer,
+		tiers.ErrNoStorage, tiers.ErrNoMarker, backup.ErrNoBackup, backup.ErrNotPaused, backup.ErrKey, backup.ErrKeysDiffer,
 		backup.ErrDamaged, backup.ErrNewerFormat,
 	}},
 	{Denied, []error{
