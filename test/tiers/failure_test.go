@@ -48,15 +48,20 @@ func (n *node) wantStorageError(name string) {
 	check(n.t, equal("the log start offset", n.offset(name, startOffset), 0))
 }
 
-// wantSQSError receives with a short and a long poll. Neither may report an empty queue.
+// wantSQSError waits until a short and a long poll fail as given. No poll may succeed.
 func (n *node) wantSQSError(name, status, code string) {
 	n.t.Helper()
 	c, ctx := n.sqs(), bounded(n.t)
 	queue, err := c.GetQueueUrl(ctx, &sqs.GetQueueUrlInput{QueueName: &name})
 	check(n.t, err)
 	for _, wait := range []int32{0, 1} {
-		_, err := c.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{QueueUrl: queue.QueueUrl, WaitTimeSeconds: wait})
-		check(n.t, errors.Join(contains(fmt.Sprint(err), "StatusCode: "+status), contains(fmt.Sprint(err), code)))
+		eventually(n.t, func() error { // an earlier failure is remembered for a moment
+			out, err := c.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{QueueUrl: queue.QueueUrl, WaitTimeSeconds: wait})
+			if err == nil {
+				n.t.Fatalf("a poll of %d s succeeds with %d messages", wait, len(out.Messages))
+			}
+			return errors.Join(contains(err.Error(), "StatusCode: "+status), contains(err.Error(), code))
+		})
 	}
 }
 
@@ -75,7 +80,6 @@ func TestOutage(t *testing.T) {
 	n.wantStorageError("kafka")
 	check(t, contains(fmt.Sprint(readRedis(n, "redis", 0, end)), "TRYAGAIN"))
 	check(t, contains(fmt.Sprint(readKinesis(n, "kinesis", 0, end)), "StatusCode: 503"))
-	n.wantSQSError("sqs-queue", "503", "ServiceUnavailable")
 
 	// The tail is served, also while its uploads fail.
 	check(t, readKafka(n, "kafka", end-tailRecords, end))
@@ -161,16 +165,25 @@ func TestDamagedObject(t *testing.T) {
 	}
 }
 
-func TestSQSWithALostObject(t *testing.T) {
+// TestUnreadableSQSMessages: a poll fails, instead of skipping messages or reporting an empty queue.
+func TestUnreadableSQSMessages(t *testing.T) {
 	t.Parallel()
 	bucket := newFolder(t)
 	n := start(t, "--tier-url", bucket.url())
 	n.declare("sqs-queue")
-	n.fill(1, "sqs-queue")
-	for _, path := range bucket.find("*/data/*/*") {
-		check(t, os.Remove(path))
-	}
+	end := n.fill(1, "sqs-queue")
+	bucket.fail()
+	n.Stop() // the queue has its first messages in memory, and would deliver them
+	n.Restart()
+	n.wantSQSError("sqs-queue", "503", "ServiceUnavailable")
+
+	data := bucket.find("*/data")[0]
+	check(t, os.Rename(data, data+"-moved"))
+	bucket.repair()
 	n.wantSQSError("sqs-queue", "500", "InternalFailure")
+
+	check(t, os.Rename(data+"-moved", data))
+	eventually(t, func() error { return readSQS(n, "sqs-queue", 0, end) })
 }
 
 // TestDamagedBackup: a restore refuses a damaged object, and a full cut replaces that object.
