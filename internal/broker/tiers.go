@@ -55,7 +55,7 @@ func (b *Broker) HasTieredObject(id record.PartitionID, first record.Offset, nam
 	if p == nil {
 		return false
 	}
-	objects := p.Tiered()
+	objects := p.Replica().Tiered()
 	i := tier.Find(objects, first)
 	return i < len(objects) && objects[i].Name == name
 }

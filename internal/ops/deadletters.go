@@ -98,7 +98,7 @@ func countDeadLetters(q *queues.Queue) (int64, error) {
 	if ready <= 0 {
 		return 0, nil
 	}
-	r := q.Browse(max(q.Partition().LastStable()-maxCountedRecords, 0))
+	r := q.Browse(max(q.Partition().Replica().LastStable()-maxCountedRecords, 0))
 	r.NoWait = true
 	defer r.Close()
 	var letters, records int64

@@ -240,8 +240,8 @@ func (o *Operator) unreadGroup(id GroupID, ref GroupRef, topic string) (*Group, 
 		g.Kind, topic, logs = Redis, t.Name, []*shard.Partition{log}
 	}
 	for _, log := range logs {
-		start := int64(log.LogStartOffset())
-		g.Positions = append(g.Positions, Position{Topic: topic, Number: log.Number(), Log: log, Start: start, At: start, End: int64(log.HighWatermark())})
+		start := int64(log.Replica().LogStartOffset())
+		g.Positions = append(g.Positions, Position{Topic: topic, Number: log.Number(), Log: log, Start: start, At: start, End: int64(log.Replica().HighWatermark())})
 	}
 	return g, nil
 }

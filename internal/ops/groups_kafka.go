@@ -58,7 +58,7 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 			continue
 		}
 		log := t.Partitions[o.Partition]
-		p := Position{Topic: o.Name, Number: o.Partition, Log: log, Start: int64(log.LogStartOffset()), At: int64(o.Offset), End: int64(log.HighWatermark())}
+		p := Position{Topic: o.Name, Number: o.Partition, Log: log, Start: int64(log.Replica().LogStartOffset()), At: int64(o.Offset), End: int64(log.Replica().HighWatermark())}
 		if p.Lag = max(p.End-max(p.At, p.Start), 0); len(owners) > 0 {
 			p.Member = owners[p.Name()]
 		}
@@ -86,7 +86,7 @@ func (g *Group) addShares(shares []sharegroups.Offset) {
 		log := s.Partition
 		g.Archived += s.Archived
 		g.Positions = append(g.Positions, Position{
-			Topic: s.Topic.Name, Number: log.Number(), Log: log, Start: int64(log.LogStartOffset()), At: int64(s.Start), End: int64(log.HighWatermark()),
+			Topic: s.Topic.Name, Number: log.Number(), Log: log, Start: int64(log.Replica().LogStartOffset()), At: int64(s.Start), End: int64(log.Replica().HighWatermark()),
 			Lag: s.Lag, Pending: s.Locked,
 		})
 	}

@@ -30,7 +30,7 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 	if err != nil {
 		return nil, err
 	}
-	entries, err := log.CountEntries()
+	entries, err := log.Replica().CountEntries()
 	if errors.Is(err, broker.ErrUnknownPartition) {
 		return nil, nil
 	}

@@ -99,10 +99,10 @@ func (p *Position) offsetOf(at apitypes.Position) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		found, err := p.Log.FindID(id, record.Offset(p.End))
+		found, err := p.Log.Replica().FindID(id, record.Offset(p.End))
 		return int64(found), err
 	case "time":
-		found, err := p.Log.OffsetForTime(max(at.Time.UnixMilli(), 0), record.Offset(p.End))
+		found, err := p.Log.Replica().OffsetForTime(max(at.Time.UnixMilli(), 0), record.Offset(p.End))
 		if err != nil {
 			return 0, fmt.Errorf("looking for the time in %s: %w", p.Name(), err)
 		}

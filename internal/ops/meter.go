@@ -75,7 +75,7 @@ func (m *Meter) since(at place, find func() int64) time.Duration {
 // connected consumer. It returns 0 if there is no such message, or if the queue does not
 // respond.
 func (m *Meter) OldestMessage(ctx context.Context, q *queues.Queue) time.Duration {
-	floor, end := q.Partition().LogStartOffset(), q.Partition().LastStable()
+	floor, end := q.Partition().Replica().LogStartOffset(), q.Partition().Replica().LastStable()
 	s := q.Stats()
 	if floor >= end || s.Ready+s.Unacked == 0 {
 		return 0

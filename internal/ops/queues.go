@@ -63,7 +63,7 @@ func (o *Operator) summarizeQueue(q *queues.Queue) apitypes.Queue {
 		Ready: s.Ready, Unacked: s.Unacked, Scheduled: s.Scheduled, Dying: s.DeadLettering, Bytes: s.Bytes, Consumers: s.Consumers,
 		Published: s.Published, Delivered: s.Delivered, Redelivered: s.Redelivered, Settled: s.Settled,
 		PublishRate: rates.Published, SettleRate: rates.Settled,
-		FirstOffset: int64(p.LogStartOffset()), NextOffset: int64(p.HighWatermark()),
+		FirstOffset: int64(p.Replica().LogStartOffset()), NextOffset: int64(p.Replica().HighWatermark()),
 	}
 	if f := p.FailedRead(); f != nil {
 		out.Stalled = fmt.Sprintf("at offset %d: %v", f.Offset, f.Err)

@@ -33,7 +33,7 @@ func (o *Operator) StreamEntries(ctx context.Context, key, from string, limit in
 		return nil, err
 	}
 	o.refreshShards(ctx)
-	start, err := log.FindID(first, log.LastStable())
+	start, err := log.Replica().FindID(first, log.Replica().LastStable())
 	if err != nil {
 		return nil, err
 	}
@@ -81,12 +81,12 @@ func (o *Operator) streamLog(a access.Action, key string) (*shard.Topic, *shard.
 // scanEntries calls visit for the entries from an offset on, until it returns false. The record is
 // valid only during the call.
 func scanEntries(ctx context.Context, log *shard.Partition, from record.Offset, visit func(record.EntryID, *record.Record) bool) error {
-	for more, end := true, log.LastStable(); more; {
-		if from = max(from, log.LogStartOffset()); from >= end {
+	for more, end := true, log.Replica().LastStable(); more; {
+		if from = max(from, log.Replica().LogStartOffset()); from >= end {
 			return nil
 		}
 		var res shard.Result
-		next, err := log.Entries(&res, from, end, entryPageBytes, func(id record.EntryID, r *record.Record) error {
+		next, err := log.Replica().Entries(&res, from, end, entryPageBytes, func(id record.EntryID, r *record.Record) error {
 			if more = visit(id, r); !more {
 				return record.SkipRest
 			}
@@ -104,7 +104,7 @@ func scanEntries(ctx context.Context, log *shard.Partition, from record.Offset, 
 // entryIDRange returns the id of a partition's oldest entry and that of the last entry added. Each
 // is "" if there is no such entry.
 func entryIDRange(ctx context.Context, log *shard.Partition) (first, last string, err error) {
-	ends, err := broker.AwaitValueContext(ctx, log.Ends)
+	ends, err := broker.AwaitValueContext(ctx, log.Replica().Ends)
 	if err != nil || ends.LastID == (record.EntryID{}) {
 		return "", "", err
 	}

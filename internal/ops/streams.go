@@ -45,11 +45,11 @@ func isStream(t *shard.Topic) bool {
 func (o *Operator) summarizeStream(t *shard.Topic) apitypes.Stream {
 	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t)}
 	for _, log := range t.Partitions {
-		entries, err := log.CountEntries()
+		entries, err := log.Replica().CountEntries()
 		if err == nil { // otherwise the partition is being created or deleted, or is unreadable
 			s.Entries += entries.Len()
 		}
-		s.Bytes += log.Size()
+		s.Bytes += log.Replica().Size()
 	}
 	if d, _ := kinesis.DefinitionOf(t); d != nil {
 		s.Type, s.Mode, s.OpenShards = apitypes.KinesisStream, d.Mode, len(t.Lineage().Open)
@@ -109,7 +109,7 @@ func (o *Operator) kinesisShards(ctx context.Context, t *shard.Topic) (all []api
 		d := apitypes.StreamShard{ID: s.ID, Open: s.Closed == 0, Parents: s.ParentIDs, Partition: s.Partition, FirstKey: s.FirstKey, LastKey: s.LastKey}
 		if s.Partition != topic.NoPartition {
 			extent := t.Extent(s.KinesisShard)
-			d.Records = int64(max(extent.To-max(extent.From, t.Partitions[s.Partition].LogStartOffset()), 0))
+			d.Records = int64(max(extent.To-max(extent.From, t.Partitions[s.Partition].Replica().LogStartOffset()), 0))
 		}
 		all = append(all, d)
 	}
@@ -237,7 +237,7 @@ func (o *Operator) TrimStream(ctx context.Context, name string, trim apitypes.St
 		return 0, err
 	}
 	for _, log := range t.Partitions {
-		entries, err := log.CountEntries()
+		entries, err := log.Replica().CountEntries()
 		if err != nil {
 			return deleted, err
 		}

@@ -101,11 +101,11 @@ func timelineNames(ids []uint64) []string {
 
 // DescribeTiered says where a partition's records are. It returns nil if none is in object storage.
 func DescribeTiered(p *shard.Partition) *apitypes.TieredPartition {
-	end := p.TieredEnd()
+	end := p.Replica().TieredEnd()
 	if end == 0 {
 		return nil
 	}
-	return &apitypes.TieredPartition{End: int64(end), Bytes: p.TieredBytes(), LocalStart: int64(p.LocalStart()), LocalBytes: p.LocalBytes()}
+	return &apitypes.TieredPartition{End: int64(end), Bytes: p.Replica().TieredBytes(), LocalStart: int64(p.Replica().LocalStart()), LocalBytes: p.Replica().LocalBytes()}
 }
 
 // VerifyTier compares the cluster's tiered objects with the bucket, and changes neither. A missing

@@ -49,7 +49,7 @@ func (o *Operator) describeTopic(t *shard.Topic) apitypes.Topic {
 	}
 	for _, p := range t.Partitions {
 		d.Partitions = append(d.Partitions, apitypes.Partition{
-			Partition: p.Number(), Leader: uint64(p.Leader()), Start: int64(p.LogStartOffset()), End: int64(p.HighWatermark()), Bytes: p.Size(),
+			Partition: p.Number(), Leader: uint64(p.Leader()), Start: int64(p.Replica().LogStartOffset()), End: int64(p.Replica().HighWatermark()), Bytes: p.Replica().Size(),
 			Tiered: DescribeTiered(p),
 		})
 	}
@@ -172,11 +172,11 @@ func (o *Operator) TrimTopic(ctx context.Context, name string, trim apitypes.Top
 	if err := o.syncShards(ctx); err != nil {
 		return 0, err
 	}
-	if before < 0 || !slices.ContainsFunc(selected, func(p *shard.Partition) bool { return before <= p.HighWatermark() }) {
+	if before < 0 || !slices.ContainsFunc(selected, func(p *shard.Partition) bool { return before <= p.Replica().HighWatermark() }) {
 		return 0, Errorf(Invalid, "offset %d is negative, or beyond the end of every selected partition of '%s'", before, name)
 	}
 	for _, p := range selected {
-		start, keep := p.LogStartOffset(), min(before, p.HighWatermark())
+		start, keep := p.Replica().LogStartOffset(), min(before, p.Replica().HighWatermark())
 		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(shard.ClientOf(ctx), keep, done) }); err != nil {
 			return deleted, fmt.Errorf("trimming partition %d: %w", p.Number(), err)
 		}

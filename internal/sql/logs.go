@@ -114,8 +114,8 @@ func (l *logs) Bounds(topic string, partition int) (start, end record.Offset, er
 	if err != nil {
 		return 0, 0, err
 	}
-	start = p.LogStartOffset()
-	return start, max(start, p.LastStable()), nil
+	start = p.Replica().LogStartOffset()
+	return start, max(start, p.Replica().LastStable()), nil
 }
 
 // OffsetAt implements local.Topics.
@@ -128,8 +128,8 @@ func (l *logs) OffsetAt(topic string, partition int, time int64) (record.Offset,
 	if o, known := l.offsetsAt[search]; known {
 		return o, nil
 	}
-	end := p.LastStable()
-	found, err := p.TryOffsetForTime(time, end)
+	end := p.Replica().LastStable()
+	found, err := p.Replica().TryOffsetForTime(time, end)
 	if err != nil || found.Offset < 0 {
 		return end, readError(topic, err)
 	}
@@ -164,7 +164,7 @@ func (l *logs) Read(topic string, partition int, from record.Offset, maxBytes in
 	if err != nil {
 		return 0, err
 	}
-	end := p.LastStable()
+	end := p.Replica().LastStable()
 	if l.unsettled == nil || !isQueue(l.topics[topic]) {
 		next, err = l.readCommitted(p, from, end, maxBytes, visit)
 		return next, readError(topic, err)
@@ -193,7 +193,7 @@ func (l *logs) readCommitted(p *shard.Partition, from, end record.Offset, maxByt
 	defer l.result.Release()
 	maxBytes = min(maxBytes, cmp.Or(l.readLimit, maxBytes), max(readAheadBytes/l.partitions, leastReadBytes))
 	l.result.MaxBatch, l.result.NoWait = l.readLimit, true
-	if err := p.Read(&l.result, from, end, maxBytes, true); err != nil {
+	if err := p.Replica().Read(&l.result, from, end, maxBytes, true); err != nil {
 		return 0, err
 	}
 	if size := l.result.Oversize; size > 0 {
@@ -207,7 +207,7 @@ func (l *logs) readCommitted(p *shard.Partition, from, end record.Offset, maxByt
 	if next > l.checkedTo[p.ID()] {
 		l.schemasCurrent = false
 	}
-	aborted := p.Aborted(nil, from, next)
+	aborted := p.Replica().Aborted(nil, from, next)
 	l.result.Batches(func(_ *store.Run, batch []byte) bool {
 		h, err := record.ParseHeader(batch)
 		if err != nil || h.Control() || h.Transactional() && shard.IsAborted(aborted, &h) {
@@ -303,7 +303,7 @@ func (w *window) ask(ctx context.Context) error {
 func (l *logs) interests(dst []shard.Interest) []shard.Interest {
 	for _, t := range l.topics {
 		for _, p := range t.Partitions {
-			dst = append(dst, shard.Interest{Partition: p, Seen: p.LastStable(), Stable: true})
+			dst = append(dst, shard.Interest{Partition: p, Seen: p.Replica().LastStable(), Stable: true})
 		}
 	}
 	return dst
@@ -355,7 +355,7 @@ func (l *logs) repeatRead(ctx context.Context, topic string, partition int, from
 			if waited, err = l.catchUp(ctx); err == nil && !waited {
 				err = l.engine.sleep(ctx, retryInterval)
 			}
-			next = l.topics[topic].Partitions[partition].LogStartOffset()
+			next = l.topics[topic].Partitions[partition].Replica().LogStartOffset()
 		}
 		if err != nil || !more {
 			return err

@@ -83,8 +83,8 @@ func describeTopic(t *shard.Topic) Topic {
 		d.Kind = "stream"
 	}
 	for _, p := range t.Partitions {
-		start := p.LogStartOffset() // read first, because it never passes the end
-		d.Records += int64(p.HighWatermark() - start)
+		start := p.Replica().LogStartOffset() // read first, because it never passes the end
+		d.Records += int64(p.Replica().HighWatermark() - start)
 	}
 	return d
 }

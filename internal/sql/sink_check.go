@@ -132,9 +132,9 @@ func (s *sinkCheck) findForeign(ctx context.Context, l *logs) (found bool, _ err
 	reported := began
 	s.next = append(s.next, make([]record.Offset, len(t.Partitions)-len(s.next))...)
 	for number, p := range t.Partitions {
-		end := p.HighWatermark()
-		found = p.LastStable() < end // only another producer can have an open transaction
-		err := l.repeatRead(ctx, t.Name, number, max(s.next[number], p.LogStartOffset()), end, func(from record.Offset) (record.Offset, bool, error) {
+		end := p.Replica().HighWatermark()
+		found = p.Replica().LastStable() < end // only another producer can have an open transaction
+		err := l.repeatRead(ctx, t.Name, number, max(s.next[number], p.Replica().LogStartOffset()), end, func(from record.Offset) (record.Offset, bool, error) {
 			next, err := l.Read(t.Name, number, from, batchBytes, func(batch []byte) bool {
 				h, err := record.ParseHeader(batch)
 				found = found || err != nil || h.Count > 0 && !job.IsDerived(&h)
@@ -163,7 +163,7 @@ func (c *change) clearSink(ctx context.Context) error {
 	s := &c.sink
 	var partitions []*shard.Partition
 	for number, next := range s.next {
-		if p := s.topic.Partitions[number]; next > p.LogStartOffset() {
+		if p := s.topic.Partitions[number]; next > p.Replica().LogStartOffset() {
 			partitions = append(partitions, p)
 		}
 	}

@@ -141,7 +141,7 @@ func (e *Engine) partitionStatus(q *storedQuery, definition *job.TaskDefinition,
 	}
 	if topic := e.broker.Jobs.Topic(at.Topic); topic != nil && int(at.Partition) < len(topic.Partitions) && t.Lag >= 0 {
 		partition := topic.Partitions[at.Partition]
-		p.Start, p.End = partition.LogStartOffset(), partition.LastStable()
+		p.Start, p.End = partition.Replica().LogStartOffset(), partition.Replica().LastStable()
 		p.Lag = int64(max(p.End-max(p.Next, p.Start), 0))
 	}
 	return p

@@ -20,7 +20,7 @@ func (c *caller) tombstoneWarnings(d *definitions, table, topic string) (warning
 	if t == nil || len(t.Partitions) == 1 || d.placingTable(t) != nil {
 		return nil
 	}
-	if i := slices.IndexFunc(t.Partitions, func(p *shard.Partition) bool { return p.LogStartOffset() > 0 }); i >= 0 {
+	if i := slices.IndexFunc(t.Partitions, func(p *shard.Partition) bool { return p.Replica().LogStartOffset() > 0 }); i >= 0 {
 		warnings = append(warnings, fmt.Sprintf("The first records of %s in partition %d were deleted, and only queries that were running "+
 			"then still know them. If one was the row or the tombstone of a key that had moved, other queries see the key's old row "+
 			"from another partition: write the key again.", syntax.FormatName(table), i))
@@ -119,7 +119,7 @@ func (c *caller) readsBefore(p *plan.Plan, time int64) bool {
 	return slices.ContainsFunc(p.Sources(), func(source *plan.Source) bool {
 		t := c.engine.broker.Metadata.TopicOf(c.tenant, source.Topic)
 		return t != nil && source.Earliest && !source.Table && slices.ContainsFunc(t.Partitions, func(p *shard.Partition) bool {
-			first, err := p.OffsetForTime(0, p.LastStable())
+			first, err := p.Replica().OffsetForTime(0, p.Replica().LastStable())
 			return err == nil && first.Offset >= 0 && first.Timestamp < time
 		})
 	})

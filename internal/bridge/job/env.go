@@ -72,7 +72,7 @@ func newEnv(r *runner) (*Env, error) {
 		if p == nil {
 			return nil, ErrReopen
 		}
-		e.changelog = &Changelog{Input: Input{runner: r, partition: p, next: p.LogStartOffset()}, out: Output{env: e}, end: p.HighWatermark()}
+		e.changelog = &Changelog{Input: Input{runner: r, partition: p, next: p.Replica().LogStartOffset()}, out: Output{env: e}, end: p.Replica().HighWatermark()}
 	}
 	e.follow(claimed)
 	return e, nil
@@ -98,7 +98,7 @@ func (e *Env) follow(p *jobstate.Progress) {
 	for _, box := range p.Inboxes {
 		if in := e.Inbox(int(box.Sender)); in.partition == nil {
 			if in.partition = e.runner.rt.broker.Jobs.Partition(box.Partition); in.partition != nil {
-				in.next = in.partition.LogStartOffset()
+				in.next = in.partition.Replica().LogStartOffset()
 				in.committed = in.next
 			}
 		}

@@ -102,19 +102,19 @@ func (in *Input) Advance(n int) {
 func (in *Input) Next() record.Offset { return in.next }
 
 // Start returns the partition's log start offset.
-func (in *Input) Start() record.Offset { return in.bound((*shard.Partition).LogStartOffset) }
+func (in *Input) Start() record.Offset { return in.bound((*shard.Replica).LogStartOffset) }
 
 // End returns the offset up to which records can be read now: the last stable offset.
-func (in *Input) End() record.Offset { return in.bound((*shard.Partition).LastStable) }
+func (in *Input) End() record.Offset { return in.bound((*shard.Replica).LastStable) }
 
 // HighWatermark returns the end of the partition. It is above End while a transaction is open.
-func (in *Input) HighWatermark() record.Offset { return in.bound((*shard.Partition).HighWatermark) }
+func (in *Input) HighWatermark() record.Offset { return in.bound((*shard.Replica).HighWatermark) }
 
-func (in *Input) bound(of func(*shard.Partition) record.Offset) record.Offset {
+func (in *Input) bound(of func(*shard.Replica) record.Offset) record.Offset {
 	if in.partition == nil {
 		return 0
 	}
-	return of(in.partition)
+	return of(in.partition.Replica())
 }
 
 // Lost returns how many offsets Peek has skipped since the task was opened, because retention or
@@ -146,7 +146,7 @@ func (in *Input) read() error {
 	if err := in.skipRemoved(); err != nil {
 		return err
 	}
-	end := p.LastStable()
+	end := p.Replica().LastStable()
 	if in.next >= end {
 		return nil
 	}
@@ -174,7 +174,7 @@ func (in *Input) read() error {
 
 // skipRemoved moves the input to the log start offset if it is below it.
 func (in *Input) skipRemoved() error {
-	start := in.partition.LogStartOffset()
+	start := in.partition.Replica().LogStartOffset()
 	if in.next >= start {
 		return nil
 	}
@@ -196,12 +196,12 @@ func (in *Input) skipRemoved() error {
 func (in *Input) load(end record.Offset) error {
 	defer in.result.Release()
 	in.result.NoWait = true // the worker also runs other tasks
-	if err := in.partition.Read(&in.result, in.next, end, readBytes, true); err != nil {
+	if err := in.partition.Replica().Read(&in.result, in.next, end, readBytes, true); err != nil {
 		return err
 	}
 	in.data, in.batches, in.loadedTo = withRoom(in.data[:0], in.result.Size), in.batches[:0], min(in.result.Next, end)
 	in.runner.memory.lastUse = in.runner.now
-	aborted := in.partition.Aborted(nil, in.next, in.loadedTo)
+	aborted := in.partition.Replica().Aborted(nil, in.next, in.loadedTo)
 	return in.result.Walk(func(_ *store.Run, h *record.Header, records []byte) (err error) {
 		if len(in.data) >= inflatedBytes {
 			in.loadedTo = h.BaseOffset

@@ -122,7 +122,7 @@ func (l localAsker) ends(r EndOffsets) (Answer, error) {
 		if p.Shard() != r.Shard {
 			return Answer{}, fmt.Errorf("partition %d of %q is not in shard %d", at.Partition, t.Name, r.Shard)
 		}
-		ends[i] = Ends{p.LogStartOffset(), p.LastStable(), p.HighWatermark()}
+		ends[i] = Ends{p.Replica().LogStartOffset(), p.Replica().LastStable(), p.Replica().HighWatermark()}
 	}
 	return Answer{Ends: ends}, nil
 }

@@ -119,7 +119,7 @@ func (r *runner) retrySoon() { r.reached(r.now + retryDelay) }
 // watch requests a turn for when a partition has more records than now. It must be called before
 // the partition is read.
 func (r *runner) watch(p *shard.Partition) {
-	r.interests = append(r.interests, shard.Interest{Partition: p, Seen: p.LastStable(), Stable: true})
+	r.interests = append(r.interests, shard.Interest{Partition: p, Seen: p.Replica().LastStable(), Stable: true})
 }
 
 // accepting reports whether producers may write now. If not, it requests a turn for later.

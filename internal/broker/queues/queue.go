@@ -167,9 +167,9 @@ func (q *Queue) Stats() QueueStats {
 	s := &q.stats
 	if q.settings.Load() == nil {
 		p := q.part
-		start, high := p.LogStartOffset(), p.HighWatermark() // in this order, so that they are consistent
+		start, high := p.Replica().LogStartOffset(), p.Replica().HighWatermark() // in this order, so that they are consistent
 		return QueueStats{
-			Ready: int64(high - start), Bytes: p.Size(), Consumers: q.readers.Load(),
+			Ready: int64(high - start), Bytes: p.Replica().Size(), Consumers: q.readers.Load(),
 			Published: int64(high), Delivered: s.delivered.Load(),
 		}
 	}

@@ -162,7 +162,7 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 	}
 	l := readRequest{from: w.From, limit: w.Limit, size: size, onePriority: d.Priorities() > 1, priority: w.Priority, inMemory: true}
 	if w.Exact { // the batch that holds the record may end beyond it
-		l.limit, l.size = d.part.HighWatermark(), 1
+		l.limit, l.size = d.part.Replica().HighWatermark(), 1
 	}
 	r.release()
 	r.size = size
@@ -181,7 +181,7 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 // parse splits a buffer's batches into records, skipping control records and aborted
 // transactions.
 func (r *readBuffer) parse(p *shard.Partition) error {
-	aborted := p.Aborted(nil, r.from, min(r.next, p.LastStable()))
+	aborted := p.Replica().Aborted(nil, r.from, min(r.next, p.Replica().LastStable()))
 	err := r.res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
 		if h.Control() || h.Transactional() && shard.IsAborted(aborted, h) {
 			return nil

@@ -96,7 +96,7 @@ func (d *dispatcher) load(w lease.Want, l *readRequest, ahead bool) (more bool) 
 	}
 	err := l.readInto(r, d.queue)
 	if ahead && errors.Is(err, topic.ErrOffsetOutOfRange) { // the range starts with trimmed records of other priorities
-		l.from = d.part.LogStartOffset()
+		l.from = d.part.Replica().LogStartOffset()
 		err = l.readInto(r, d.queue)
 	}
 	if r.res.MaxBatch = 0; r.res.Oversize > 0 {

@@ -65,8 +65,8 @@ func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
 		if r.q.Deleted() {
 			return false, 0, route.ErrUnknownQueue
 		}
-		r.next = max(r.next, p.LogStartOffset())
-		if r.seen = p.LastStable(); r.next >= r.seen {
+		r.next = max(r.next, p.Replica().LogStartOffset())
+		if r.seen = p.Replica().LastStable(); r.next >= r.seen {
 			r.buffer.size = 0
 			return false, 0, nil
 		}
@@ -141,7 +141,7 @@ func (r *Reader) Interest() shard.Interest {
 // Skip is like Interest, but ignores the records that are already in the log. It is for a
 // reader that cannot take records now and waits only for other events.
 func (r *Reader) Skip() shard.Interest {
-	r.seen = r.q.part.LastStable()
+	r.seen = r.q.part.Replica().LastStable()
 	return r.Interest()
 }
 
@@ -173,7 +173,7 @@ func (r *Reader) Close() {
 // Last may read the disk, and returns ErrCold instead of waiting for the bucket.
 func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 	p := q.part
-	l := readRequest{from: max(p.LogStartOffset(), end-lastRecordScan), limit: end, size: streamReadBytes, noWait: true}
+	l := readRequest{from: max(p.Replica().LogStartOffset(), end-lastRecordScan), limit: end, size: streamReadBytes, noWait: true}
 	if l.from >= end {
 		return end, nil
 	}
@@ -185,7 +185,7 @@ func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 	if n := len(r.records); n > 0 && r.next >= end {
 		return r.records[n-1].record.Offset, nil
 	}
-	return max(p.LogStartOffset(), end-1), nil
+	return max(p.Replica().LogStartOffset(), end-1), nil
 }
 
 // AppendTime returns when the first record at or after offset o was appended, in ms since the
@@ -193,7 +193,7 @@ func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 // measured from this time, because producers can set any timestamp on a record. For a record that
 // only the bucket has, the time is an estimate.
 func (q *Queue) AppendTime(o record.Offset) int64 {
-	if ms, tiered := q.part.EstimateAppendTime(o); tiered {
+	if ms, tiered := q.part.Replica().EstimateAppendTime(o); tiered {
 		return ms
 	}
 	r := q.Browse(o)

@@ -174,11 +174,11 @@ func (q *shardQueues) updateSet(e *replica.Entry, set *lease.Set) {
 
 // declared reports whether the partition was declared as a queue, as opposed to a topic's
 // partition that is consumed as one.
-func (q *Queue) declared() bool { return q.part.State().Settings().Lease != "" }
+func (q *Queue) declared() bool { return q.part.Replica().State().Settings().Lease != "" }
 
 // updateRetention tells the partition which records retention may remove.
 func (q *Queue) updateRetention() {
-	q.part.State().Keep(q.set.FirstUnsettled(), q.set.Settings().Retention)
+	q.part.Replica().State().Keep(q.set.FirstUnsettled(), q.set.Settings().Retention)
 }
 
 // Appended implements shard.Listener.
@@ -229,8 +229,8 @@ func (q *shardQueues) open(o *lease.Open) {
 		q.opened(x)
 		return
 	}
-	set := q.state.Define(o.Partition, p.State().LogStart(), o.Settings)
-	if next := p.State().HighWatermark(); next > set.Next() {
+	set := q.state.Define(o.Partition, p.Replica().State().LogStart(), o.Settings)
+	if next := p.Replica().State().HighWatermark(); next > set.Next() {
 		q.state.Append(set, lease.Batch{Range: lease.Range{First: set.Next(), Last: next - 1}, TTL: -1})
 	}
 	q.opened(q.addQueue(p, set))
@@ -249,7 +249,7 @@ func (q *shardQueues) addQueue(p *shard.Partition, set *lease.Set) *Queue {
 // Defined implements shard.PartitionComponent.
 func (q *shardQueues) Defined(p *shard.Partition) {
 	set := q.state.Lookup(p.ID())
-	if encoded := p.State().Settings().Lease; encoded != "" {
+	if encoded := p.Replica().State().Settings().Lease; encoded != "" {
 		s, err := lease.DecodeSettings([]byte(encoded))
 		if err != nil {
 			// The catalog accepted these settings, so every replica gets the same error.
@@ -258,7 +258,7 @@ func (q *shardQueues) Defined(p *shard.Partition) {
 		}
 		if set == nil || *set.Settings() != *s {
 			q.shiftDelayed(set, s)
-			set = q.state.Define(p.ID(), p.State().LogStart(), s)
+			set = q.state.Define(p.ID(), p.Replica().State().LogStart(), s)
 		}
 	}
 	if set != nil {

@@ -165,7 +165,7 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 	}
 	k.allowSlow(many)
 	defer k.allowSlow(false)
-	limit, from := g.part.LastStable(), max(k.next.Next, g.part.LogStartOffset())
+	limit, from := g.part.Replica().LastStable(), max(k.next.Next, g.part.Replica().LogStartOffset())
 	n, want := 0, min(cmd.Most+int(k.spare.Load()), redisstream.MaxIDs)
 	each := func(id record.EntryID, r *record.Record) error {
 		if id.Compare(cmd.After) <= 0 { // the group's id was set beyond the end of the stream
@@ -184,7 +184,7 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 	}
 	k.result.NoWait = true
 	for from < limit && n < want {
-		next, err := g.part.Entries(&k.result, from, limit, min((want-n)*k.entrySize+minReadBytes, maxReadBytes), each)
+		next, err := g.part.Replica().Entries(&k.result, from, limit, min((want-n)*k.entrySize+minReadBytes, maxReadBytes), each)
 		slow := errors.Is(err, store.ErrOnDisk) || k.result.Oversize > 0
 		if !slow {
 			k.entrySize = k.result.Size / max(int(next-from), 1)
@@ -196,8 +196,8 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 		case slow:
 			k.allowSlow(true)
 			next = from
-		case errors.Is(err, topic.ErrOffsetOutOfRange) && g.part.LogStartOffset() > from:
-			next = g.part.LogStartOffset()
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && g.part.Replica().LogStartOffset() > from:
+			next = g.part.Replica().LogStartOffset()
 		case errors.Is(err, store.ErrCold) && n > 0: // the consumer gets the entries so far
 			want = n
 		case err != nil:

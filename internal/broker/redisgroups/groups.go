@@ -64,7 +64,7 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	p := c.shard.Partition(in.Partition)
 	var result any
 	switch _, trims := cmd.(*redisstream.Shorten); {
-	case p == nil || p.State().Dropped():
+	case p == nil || p.Replica().State().Dropped():
 		err = redisstream.ErrUnknown
 	case trims && !trimmable(p):
 		err = fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)

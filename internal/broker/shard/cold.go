@@ -52,8 +52,8 @@ func (r logReader) retry(from record.Offset, err error, attempt func(t *store.Ti
 		// The order matters: an object is listed before its records are evicted, and until the log
 		// start offset has passed it.
 		t := &store.Tiered{Cold: n.Cold, Local: n.Store, Partition: p.id, Owner: p, LocalStart: n.Store.LocalStart(p.id), NoWait: r.noWait}
-		objects := p.Tiered()
-		start := p.LogStartOffset()
+		objects := p.replica().Tiered()
+		start := p.replica().LogStartOffset()
 		if v := r.view; v != nil {
 			objects, start, t.Local = joinObjects(v.objects, objects), v.Start, heldStorage{n.Store, v.hold}
 		}
@@ -149,7 +149,7 @@ func (l objectList) At(i int) store.Object {
 // bucket: if the partition has tiered records, it gets a goroutine of its own in place of one of
 // the node's few background workers. Callers bound the functions that they have running.
 func (s *Shard) RunRead(p *Partition, fn func()) {
-	if len(p.Tiered()) > 0 && s.node.Background == nil {
+	if len(p.replica().Tiered()) > 0 && s.node.Background == nil {
 		go fn()
 		return
 	}
@@ -159,7 +159,7 @@ func (s *Shard) RunRead(p *Partition, fn func()) {
 // EstimateAppendTime estimates when the record at an offset was appended, in ms since the Unix
 // epoch, if only the bucket has the record. It interpolates between the ends of the objects, so
 // that monitoring neither waits nor pays for the bucket.
-func (p *Partition) EstimateAppendTime(o record.Offset) (ms int64, ok bool) {
+func (p *Replica) EstimateAppendTime(o record.Offset) (ms int64, ok bool) {
 	objects := p.Tiered()
 	o = max(o, p.LogStartOffset())
 	i := tier.Find(objects, o)

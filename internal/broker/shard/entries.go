@@ -16,21 +16,21 @@ import (
 
 // Len returns the number of records, including transaction markers and aborted records;
 // CountEntries leaves those out.
-func (p *Partition) Len() int64 {
+func (p *Replica) Len() int64 {
 	return max(int64(p.HighWatermark()-p.LogStartOffset())-p.holes.Load().Len(), 0)
 }
 
 // FindID returns the first offset below limit whose entry id is at least id, or limit
 // if there is none. It may read the disk and wait for the bucket. Errors are those of Read,
 // except ErrOffsetOutOfRange.
-func (p *Partition) FindID(id record.EntryID, limit record.Offset) (record.Offset, error) {
-	return logReader{part: p}.offsetOfID(id, limit)
+func (p *Replica) FindID(id record.EntryID, limit record.Offset) (record.Offset, error) {
+	return logReader{part: p.Partition()}.offsetOfID(id, limit)
 }
 
 // FindIDOrEarlier is FindID for a caller that must not depend on the bucket. If the search needs
 // records that are not cached, it returns the first offset of their object.
-func (p *Partition) FindIDOrEarlier(id record.EntryID, limit record.Offset) (record.Offset, error) {
-	o, err := logReader{part: p, noWait: true}.offsetOfID(id, limit)
+func (p *Replica) FindIDOrEarlier(id record.EntryID, limit record.Offset) (record.Offset, error) {
+	o, err := logReader{part: p.Partition(), noWait: true}.offsetOfID(id, limit)
 	if !errors.Is(err, store.ErrCold) && !errors.Is(err, store.ErrBucket) {
 		return o, err
 	}
@@ -44,7 +44,7 @@ func (r logReader) offsetOfID(id record.EntryID, limit record.Offset) (record.Of
 	if p.settings.Load() == nil {
 		return 0, topic.ErrUnknownPartition
 	}
-	logStart := p.LogStartOffset()
+	logStart := p.replica().LogStartOffset()
 	if logStart >= limit { // the store may not know the partition yet
 		return limit, nil
 	}
@@ -56,7 +56,7 @@ func (r logReader) offsetOfID(id record.EntryID, limit record.Offset) (record.Of
 // returns, and returns the next offset. It skips markers and aborted records. limit
 // must not exceed LastStable. The record is valid only until fn returns. Errors are
 // those of Read and fn, except record.SkipRest, which stops the iteration.
-func (p *Partition) Entries(res *Result, from, limit record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
+func (p *Replica) Entries(res *Result, from, limit record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
 	from = min(p.holes.Load().Skip(from, 0), limit) // skip deleted records
 	if err := p.Read(res, from, limit, maxBytes, true); err != nil {
 		return from, err
@@ -111,7 +111,7 @@ func (e *Ends) Len() int64 { return int64(e.High-e.LogStartOffset) - e.Holes.Len
 
 // Ends calls done with the bounds of the partition's log, reflecting all earlier
 // commits. Errors: ErrUnknownPartition, ErrClosed.
-func (p *Partition) Ends(done func(Ends, error)) {
+func (p *Replica) Ends(done func(Ends, error)) {
 	s := p.shard
 	if s.Closed() {
 		done(Ends{}, replica.ErrStopped)

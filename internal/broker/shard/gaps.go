@@ -29,7 +29,7 @@ type gapIndex struct {
 }
 
 // LastMarker returns an upper bound of the offset of the newest transaction marker.
-func (p *Partition) LastMarker() record.Offset { return record.Offset(p.gaps.lastMarker.Load()) }
+func (p *Replica) LastMarker() record.Offset { return record.Offset(p.gaps.lastMarker.Load()) }
 
 // known returns x.logged or x.found, whichever covers more of the log.
 func (x *gapIndex) known() *topic.Gaps {
@@ -44,11 +44,11 @@ func (x *gapIndex) known() *topic.Gaps {
 // transaction may have ended since the last call, it searches the store, which may read the
 // disk and wait for the bucket: it reads the indexes of the log, and the batches around aborted
 // transactions. Errors are those of Read, except ErrOffsetOutOfRange.
-func (p *Partition) CountEntries() (topic.Entries, error) { return p.CountEntriesAfter(func() {}) }
+func (p *Replica) CountEntries() (topic.Entries, error) { return p.CountEntriesAfter(func() {}) }
 
 // CountEntriesAfter is CountEntries that calls prepare before it searches, and so before it can
 // block.
-func (p *Partition) CountEntriesAfter(prepare func()) (topic.Entries, error) {
+func (p *Replica) CountEntriesAfter(prepare func()) (topic.Entries, error) {
 	x := &p.gaps
 	end := p.LastStable() // read first: lastMarker is published before LastStable advances
 	gaps := x.known()
@@ -68,7 +68,7 @@ func (p *Partition) CountEntriesAfter(prepare func()) (topic.Entries, error) {
 }
 
 // findGaps extends the known gaps up to end.
-func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
+func (p *Replica) findGaps(end record.Offset) (*topic.Gaps, error) {
 	x := &p.gaps
 	x.search.Lock()
 	defer x.search.Unlock()
@@ -79,7 +79,7 @@ func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
 			return gaps, nil
 		}
 		to := min(end, from+gapSearchOffsets)
-		offsets, err := logReader{part: p}.findMarkers(from, to)
+		offsets, err := logReader{part: p.Partition()}.findMarkers(from, to)
 		if err = p.shard.readError(err); err == nil {
 			err = p.eachAborted(from, to, func(h *record.Header, _ []byte) error {
 				for o := max(h.BaseOffset, from); o <= h.LastOffset() && o < to; o++ {
@@ -101,15 +101,15 @@ func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
 // FindGaps returns the transaction markers, aborted records and trimmed offsets in [from, to),
 // ascending. To bound its work it chooses the end of that range itself, with from < to <=
 // limit, and returns that end even if it fails. limit must not exceed LastStable. It may read
-// the disk, and any goroutine may call it. Errors are those of Partition.Read, except
+// the disk, and any goroutine may call it. Errors are those of Replica.Read, except
 // ErrOffsetOutOfRange.
 func (s *Shard) FindGaps(p *Partition, from, limit record.Offset) (gaps []lease.Gap, to record.Offset, err error) {
 	for {
-		start := min(max(from, p.LogStartOffset()), limit)
+		start := min(max(from, p.replica().LogStartOffset()), limit)
 		to = min(limit, start+gapSearchOffsets)
-		gaps, err = p.gapsIn(start, to)
+		gaps, err = p.replica().gapsIn(start, to)
 		switch {
-		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.LogStartOffset() > start: // the log was trimmed during the search
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.replica().LogStartOffset() > start: // the log was trimmed during the search
 			continue
 		case err != nil:
 			return nil, to, err
@@ -122,11 +122,11 @@ func (s *Shard) FindGaps(p *Partition, from, limit record.Offset) (gaps []lease.
 }
 
 // gapsIn returns the markers and the aborted records in [from, to), in no particular order.
-func (p *Partition) gapsIn(from, to record.Offset) (gaps []lease.Gap, err error) {
+func (p *Replica) gapsIn(from, to record.Offset) (gaps []lease.Gap, err error) {
 	if from == to {
 		return nil, nil
 	}
-	markers, err := logReader{part: p}.findMarkers(from, to)
+	markers, err := logReader{part: p.Partition()}.findMarkers(from, to)
 	if err != nil {
 		return nil, p.shard.readError(err)
 	}
@@ -149,7 +149,7 @@ func (p *Partition) gapsIn(from, to record.Offset) (gaps []lease.Gap, err error)
 
 // eachAborted calls fn with the aborted batches that overlap [from, to), in order. Other
 // producers' records may lie between those of a transaction, so it reads the batches' headers.
-func (p *Partition) eachAborted(from, to record.Offset, fn func(h *record.Header, records []byte) error) error {
+func (p *Replica) eachAborted(from, to record.Offset, fn func(h *record.Header, records []byte) error) error {
 	var res Result
 	defer res.Release()
 	var overlapping []topic.Aborted
@@ -181,7 +181,7 @@ func (p *Partition) eachAborted(from, to record.Offset, fn func(h *record.Header
 
 // LoggedGaps returns the replicated gaps, which trims take into account; nil before the first
 // Exclude.
-func (p *Partition) LoggedGaps() *topic.Gaps { return p.gaps.logged.Load() }
+func (p *Replica) LoggedGaps() *topic.Gaps { return p.gaps.logged.Load() }
 
 // Exclude writes gaps of the partition to the Raft log; see topic.Exclude. The caller must
 // first obtain feature level 2 with RequireLevel. done is called as by Proposer.Propose.

@@ -99,18 +99,18 @@ func (t *Topic) Extent(s *topic.KinesisShard) Extent {
 		return Extent{Final: true}
 	}
 	p := t.Partitions[s.Partition]
-	stable := p.LastStable() // read first: a boundary is published before the records after it
+	stable := p.replica().LastStable() // read first: a boundary is published before the records after it
 	from, end := p.boundaries.Load().Span(s.Generation())
 	if from == topic.Unbounded {
 		return Extent{Stable: stable}
 	}
-	from = min(max(from, p.LogStartOffset()), end)
+	from = min(max(from, p.replica().LogStartOffset()), end)
 	return Extent{From: from, To: max(from, min(stable, end)), Final: s.Closed != 0 && end <= stable, Stable: stable}
 }
 
 // LastUnfenced calls done with topic.Partition.LastUnfenced, on the shard's loop. Errors:
 // ErrUnknownPartition, ErrClosed.
-func (p *Partition) LastUnfenced(done func(record.LogTime, error)) {
+func (p *Replica) LastUnfenced(done func(record.LogTime, error)) {
 	p.Ends(func(_ Ends, err error) {
 		if err != nil {
 			done(0, err)

@@ -23,8 +23,8 @@ type LogView struct {
 
 // View returns the partition's stable entries. The caller must call Release soon: until then,
 // this node frees no disk space of the partition.
-func (p *Partition) View() LogView {
-	v := LogView{part: p, hold: p.shard.node.Store.Hold(p.id, p.LogStartOffset())}
+func (p *Replica) View() LogView {
+	v := LogView{part: p.Partition(), hold: p.shard.node.Store.Hold(p.id, p.LogStartOffset())}
 	for {
 		v.Start, v.End = p.LogStartOffset(), p.LastStable()
 		v.holes, v.aborted, v.objects = p.holes.Load(), p.aborted.Load(), p.Tiered()
@@ -51,7 +51,7 @@ func (v *LogView) FindID(id record.EntryID) (record.Offset, error) {
 	return o, v.part.shard.readError(err)
 }
 
-// Entries is like Partition.Entries. The offset from must be in [Start, End).
+// Entries is like Replica.Entries. The offset from must be in [Start, End).
 func (v *LogView) Entries(res *Result, from record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
 	if from = v.holes.Skip(from, 0); from >= v.End {
 		return v.End, nil

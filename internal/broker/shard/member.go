@@ -17,6 +17,8 @@ type Member struct {
 	id   record.ShardID
 	// group is set once, right after the group's state machine was restored.
 	group *replica.Group
+	// remote is set while this node holds no replica of the group.
+	remote atomic.Bool
 
 	leadership atomic.Pointer[leadership]
 	// leads is set if this node leads and has applied all entries of earlier terms.
@@ -74,6 +76,9 @@ func (m *Member) ID() record.ShardID { return m.id }
 
 // Group returns the Raft group, nil before Join.
 func (m *Member) Group() *replica.Group { return m.group }
+
+// Remote reports whether this node holds no replica of the group.
+func (m *Member) Remote() bool { return m.remote.Load() }
 
 // Leads reports whether this node leads the group and has applied all entries of earlier terms.
 func (m *Member) Leads() bool { return m.leads.Load() }

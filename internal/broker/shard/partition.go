@@ -15,7 +15,7 @@ import (
 
 // Partition is the handle of one partition. It always stays valid; once the partition is
 // deleted its operations fail with ErrUnknownPartition. All methods may be called from any
-// goroutine and, except for reads of the log, take no lock.
+// goroutine, and take no lock. Replica has the partition's bounds and records.
 type Partition struct {
 	id     record.PartitionID
 	number int32
@@ -88,20 +88,20 @@ func (p *Partition) Number() int32 { return p.number }
 func (p *Partition) Shard() record.ShardID { return p.shard.id }
 
 // HighWatermark returns the offset after the last committed record.
-func (p *Partition) HighWatermark() record.Offset { return record.Offset(p.highWatermark.Load()) }
+func (p *Replica) HighWatermark() record.Offset { return record.Offset(p.highWatermark.Load()) }
 
 // LastStable returns the last stable offset: the first offset of the oldest open transaction,
 // or the high watermark if none is open. All readers except read_uncommitted consumers stop
 // there.
-func (p *Partition) LastStable() record.Offset { return record.Offset(p.lastStable.Load()) }
+func (p *Replica) LastStable() record.Offset { return record.Offset(p.lastStable.Load()) }
 
 // InOpenTransaction reports whether an open transaction has written to the partition.
-func (p *Partition) InOpenTransaction() bool { return p.txnOpen.Load() }
+func (p *Replica) InOpenTransaction() bool { return p.txnOpen.Load() }
 
 // Aborted appends to dst the aborted transactions that have records in [from, limit),
 // where limit is at most LastStable. A read_committed consumer skips each one's
 // records, from First to its producer's next marker.
-func (p *Partition) Aborted(dst []topic.Aborted, from, limit record.Offset) []topic.Aborted {
+func (p *Replica) Aborted(dst []topic.Aborted, from, limit record.Offset) []topic.Aborted {
 	all := p.aborted.Load()
 	if all == nil {
 		return dst
@@ -111,16 +111,16 @@ func (p *Partition) Aborted(dst []topic.Aborted, from, limit record.Offset) []to
 
 func (p *Partition) watermark(stable bool) record.Offset {
 	if stable {
-		return p.LastStable()
+		return p.replica().LastStable()
 	}
-	return p.HighWatermark()
+	return p.replica().HighWatermark()
 }
 
 // LogStartOffset returns the first offset that is still kept.
-func (p *Partition) LogStartOffset() record.Offset { return record.Offset(p.logStart.Load()) }
+func (p *Replica) LogStartOffset() record.Offset { return record.Offset(p.logStart.Load()) }
 
 // Size returns the bytes of the batches that are kept.
-func (p *Partition) Size() int64 { return p.size.Load() }
+func (p *Replica) Size() int64 { return p.size.Load() }
 
 // Epoch returns the current leader epoch, or -1 until this node has learned the partition's
 // definition and a term.
@@ -165,7 +165,7 @@ type Result = store.Result
 // waits for the bucket, or returns ErrCold if dst.NoWait is set. dst.Release must be called once
 // the buffers have been written out. Errors: ErrOffsetOutOfRange if the requested offset lies
 // outside [LogStartOffset, HighWatermark], ErrUnknownPartition, ErrDamaged, ErrBucket, ErrStorage.
-func (p *Partition) Read(dst *Result, from, limit record.Offset, maxBytes int, minOne bool) error {
+func (p *Replica) Read(dst *Result, from, limit record.Offset, maxBytes int, minOne bool) error {
 	if p.settings.Load() == nil {
 		return topic.ErrUnknownPartition
 	}
@@ -179,7 +179,7 @@ func (p *Partition) Read(dst *Result, from, limit record.Offset, maxBytes int, m
 		return nil
 	}
 	mark := dst.Mark()
-	err := logReader{part: p}.read(dst, from, min(limit, high), maxBytes, minOne)
+	err := logReader{part: p.Partition()}.read(dst, from, min(limit, high), maxBytes, minOne)
 	if err == nil {
 		err = filterDeleted(dst, p.holes.Load(), mark, from)
 	}
@@ -208,26 +208,26 @@ type TimeOffset struct {
 
 // OffsetForTime returns the first record below limit whose timestamp is at
 // least ts (ms). It may read the disk, wait for the bucket, and look into a batch.
-func (p *Partition) OffsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
-	return logReader{part: p}.offsetForTime(ts, limit)
+func (p *Replica) OffsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
+	return logReader{part: p.Partition()}.offsetForTime(ts, limit)
 }
 
 // TryOffsetForTime is OffsetForTime that returns ErrCold instead of waiting for the bucket.
-func (p *Partition) TryOffsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
-	return logReader{part: p, noWait: true}.offsetForTime(ts, limit)
+func (p *Replica) TryOffsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
+	return logReader{part: p.Partition(), noWait: true}.offsetForTime(ts, limit)
 }
 
 func (r logReader) offsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
-	return r.part.find(limit, func(from, limit record.Offset) (store.Found, bool, error) { return r.findTime(from, limit, ts) })
+	return r.part.replica().find(limit, func(from, limit record.Offset) (store.Found, bool, error) { return r.findTime(from, limit, ts) })
 }
 
 // MaxTimestamp returns the record with the largest timestamp below limit
 // (Kafka's ListOffsets -3). It may read the disk and wait for the bucket.
-func (p *Partition) MaxTimestamp(limit record.Offset) (TimeOffset, error) {
-	return p.find(limit, logReader{part: p}.findMaxTime)
+func (p *Replica) MaxTimestamp(limit record.Offset) (TimeOffset, error) {
+	return p.find(limit, logReader{part: p.Partition()}.findMaxTime)
 }
 
-func (p *Partition) find(limit record.Offset, in func(from, limit record.Offset) (store.Found, bool, error)) (TimeOffset, error) {
+func (p *Replica) find(limit record.Offset, in func(from, limit record.Offset) (store.Found, bool, error)) (TimeOffset, error) {
 	none := TimeOffset{Offset: -1, Timestamp: -1, Epoch: -1}
 	if p.settings.Load() == nil {
 		return none, topic.ErrUnknownPartition
@@ -249,8 +249,8 @@ func (p *Partition) find(limit record.Offset, in func(from, limit record.Offset)
 // offset is the high watermark. It returns (-1, -1) if e is negative or newer than the current
 // epoch. If e is older than all remembered epochs, it returns e and the first known offset of a
 // later epoch.
-func (p *Partition) EpochEnd(e record.Epoch) (record.Epoch, record.Offset) {
-	current, high := p.Epoch(), p.HighWatermark()
+func (p *Replica) EpochEnd(e record.Epoch) (record.Epoch, record.Offset) {
+	current, high := p.Partition().Epoch(), p.HighWatermark()
 	if l := p.epochs.Load(); l != nil {
 		return l.End(current, high, e)
 	}
@@ -259,7 +259,7 @@ func (p *Partition) EpochEnd(e record.Epoch) (record.Epoch, record.Offset) {
 
 // EpochAt returns the leader epoch under which offset o was written, -1 if it
 // is not kept or not remembered.
-func (p *Partition) EpochAt(o record.Offset) record.Epoch {
+func (p *Replica) EpochAt(o record.Offset) record.Epoch {
 	l := p.epochs.Load()
 	if l == nil || o < p.LogStartOffset() || o >= p.HighWatermark() {
 		return -1
@@ -286,7 +286,7 @@ func (p *Partition) deleteRecords(client Client, c *topic.DeleteRecords, done fu
 			done(-1, err)
 			return
 		}
-		done(p.LogStartOffset(), nil)
+		done(p.replica().LogStartOffset(), nil)
 	})
 }
 
@@ -312,7 +312,7 @@ func (p *Partition) Queue(create func() Listener) Listener {
 
 // State returns the partition's state, or nil if this node has not applied the partition's
 // creation or has dropped it. Only the shard's loop may call State, SetListener and SetGate.
-func (p *Partition) State() *topic.Partition { return p.state }
+func (p *Replica) State() *topic.Partition { return p.state }
 
 // SetListener sets the Listener that is notified of appends and trims; nil removes it.
 func (p *Partition) SetListener(f Listener) { p.listener = f }

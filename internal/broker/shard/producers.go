@@ -16,7 +16,7 @@ type PartitionProducer struct {
 
 // Producers answers with the idempotent producers that a partition remembers, ordered by id. It
 // works on any replica, from its local state.
-func (p *Partition) Producers(done func([]PartitionProducer, error)) {
+func (p *Replica) Producers(done func([]PartitionProducer, error)) {
 	s := p.shard
 	if s.Closed() {
 		done(nil, replica.ErrStopped)

@@ -207,7 +207,7 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 		if p.state.Dropped() {
 			continue
 		}
-		stable := p.LastStable()
+		stable := p.replica().LastStable()
 		p.publish()
 		p.waiters.notifyAppended(p.addedBytes, p.addedStableBytes(stable))
 		if s.Leads() {
@@ -234,7 +234,7 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 // consumers. The argument is the previous last stable offset. The end of a transaction exposes
 // earlier records too, so in that case the result is large enough to wake every waiter.
 func (p *Partition) addedStableBytes(was record.Offset) int {
-	switch now := p.LastStable(); {
+	switch now := p.replica().LastStable(); {
 	case now == was:
 		return 0
 	case p.txnEnded:

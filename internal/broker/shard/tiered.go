@@ -18,7 +18,7 @@ import (
 // Tiered returns the partition's objects in offset order. They are contiguous, and the first one
 // holds the log start offset. The slice is immutable. An object leaves the list only after
 // LogStartOffset has passed it, or when the partition is deleted.
-func (p *Partition) Tiered() []tier.Object {
+func (p *Replica) Tiered() []tier.Object {
 	if objects := p.tiered.Load(); objects != nil {
 		return *objects
 	}
@@ -26,10 +26,10 @@ func (p *Partition) Tiered() []tier.Object {
 }
 
 // TieredEnd returns the offset after the last tiered record, or 0 if no record is tiered.
-func (p *Partition) TieredEnd() record.Offset { return tier.End(p.Tiered()) }
+func (p *Replica) TieredEnd() record.Offset { return tier.End(p.Tiered()) }
 
 // TieredBytes returns the size of the partition's objects.
-func (p *Partition) TieredBytes() (bytes int64) {
+func (p *Replica) TieredBytes() (bytes int64) {
 	objects := p.Tiered()
 	for i := range objects {
 		bytes += int64(objects[i].Size)
@@ -38,7 +38,7 @@ func (p *Partition) TieredBytes() (bytes int64) {
 }
 
 // LocalBytes estimates the size of the records on this node's own disk. It reads no file.
-func (p *Partition) LocalBytes() int64 {
+func (p *Replica) LocalBytes() int64 {
 	start := p.LocalStart()
 	if start <= p.LogStartOffset() {
 		return p.Size()
@@ -49,7 +49,7 @@ func (p *Partition) LocalBytes() int64 {
 // LocalStart returns the first offset that this node has on its own disk; it is at least
 // LogStartOffset. After a snapshot it can exceed TieredEnd until this node has applied more of
 // the log. The offsets between the two exist, and a reader must try again.
-func (p *Partition) LocalStart() record.Offset {
+func (p *Replica) LocalStart() record.Offset {
 	return max(p.LogStartOffset(), p.shard.node.Store.LocalStart(p.id))
 }
 
@@ -118,9 +118,9 @@ func (s *Shard) publishTiers(e *replica.Entry) {
 		if p == nil {
 			continue
 		}
-		end := p.TieredEnd()
+		end := p.replica().TieredEnd()
 		s.publishObjects(p)
-		if (end == 0) != (p.TieredEnd() == 0) {
+		if (end == 0) != (p.replica().TieredEnd() == 0) {
 			s.compact(e.Index, p.state) // tombstones are kept while the partition has objects
 		}
 		if end < s.node.Store.LocalStart(id) {

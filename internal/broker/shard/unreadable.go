@@ -49,13 +49,13 @@ func (p *Partition) NoteRead(from record.Offset, err error) {
 // FailedRead returns the partition's latest failed read, or nil if there was none recently, or if
 // its records have been read or deleted since. Any goroutine may call it.
 func (p *Partition) FailedRead() *FailedRead {
-	if len(p.Tiered()) == 0 {
+	if len(p.replica().Tiered()) == 0 {
 		return nil
 	}
 	n := p.shard.node
 	v, _ := n.failedReads.Load(p.id)
 	f, ok := v.(*FailedRead)
-	if !ok || f.Offset < p.LogStartOffset() || n.Clock.Mono()-f.at >= failedReadTime {
+	if !ok || f.Offset < p.replica().LogStartOffset() || n.Clock.Mono()-f.at >= failedReadTime {
 		return nil
 	}
 	return f
@@ -85,7 +85,7 @@ func (p *Partition) HowToDelete(below record.Offset) string {
 	if d := t.Definition; d != nil && !d.IsStream() {
 		return fmt.Sprintf("delete all ready messages with 'polylog queue purge %s'", name)
 	}
-	return fmt.Sprintf("delete all but the newest records with 'polylog stream trim %s --keep %d'", name, max(p.HighWatermark()-below, 0))
+	return fmt.Sprintf("delete all but the newest records with 'polylog stream trim %s --keep %d'", name, max(p.replica().HighWatermark()-below, 0))
 }
 
 // shellWord puts a name in double quotes, unless a shell would take it as it is.

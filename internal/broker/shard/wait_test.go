@@ -144,7 +144,7 @@ func TestWaitersRace(t *testing.T) {
 			w := b.NewWaiter(func() { woken <- struct{}{} })
 			for range rounds {
 				w.Wait([]Interest{
-					{Partition: parts[0], Seen: parts[0].HighWatermark()},
+					{Partition: parts[0], Seen: parts[0].replica().HighWatermark()},
 					{Partition: parts[1], Seen: record.Offset(parts[1].highWatermark.Load())},
 				}, 3, time.Hour)
 				<-woken
@@ -173,7 +173,7 @@ func BenchmarkWait(b *testing.B) {
 	parts := []Interest{{Partition: p}}
 	b.ReportAllocs()
 	for b.Loop() {
-		parts[0].Seen = p.HighWatermark()
+		parts[0].Seen = p.replica().HighWatermark()
 		w.Wait(parts, 1, time.Second)
 		grow(p, 1, 100)
 	}

@@ -155,7 +155,7 @@ func (c *component) bounds(id record.PartitionID) (start, end record.Offset, ok 
 	if p == nil {
 		return 0, 0, false
 	}
-	return p.State().LogStart(), p.State().HighWatermark(), true
+	return p.Replica().State().LogStart(), p.Replica().State().HighWatermark(), true
 }
 
 // Sections implements shard.Component.

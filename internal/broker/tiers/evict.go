@@ -16,11 +16,11 @@ import (
 
 // localObjects returns the objects of which this node still has records.
 func localObjects(p *shard.Partition) []tier.Object {
-	objects := p.Tiered()
+	objects := p.Replica().Tiered()
 	if len(objects) == 0 {
 		return nil
 	}
-	return objects[tier.Find(objects, p.LocalStart()):]
+	return objects[tier.Find(objects, p.Replica().LocalStart()):]
 }
 
 // evict applies a partition's local retention, and reports whether tiered records remain that may
@@ -67,7 +67,7 @@ func (w *worker) tooLarge(p *shard.Partition, objects []tier.Object, bytes int64
 		return 0
 	}
 	return sort.Search(len(objects), func(i int) bool {
-		return w.tiers.store.LocalBytes(p.ID(), objects[i].Last+1, p.HighWatermark()) < bytes
+		return w.tiers.store.LocalBytes(p.ID(), objects[i].Last+1, p.Replica().HighWatermark()) < bytes
 	})
 }
 

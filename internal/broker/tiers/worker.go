@@ -104,7 +104,7 @@ func (w *worker) round() {
 	setting := w.tiers.setting()
 	leads := w.shard.Leads() && setting.URL != ""
 	for _, p := range w.shard.Partitions() {
-		objects := p.Tiered()
+		objects := p.Replica().Tiered()
 		if len(objects) == 0 && !leads {
 			continue
 		}
@@ -113,7 +113,7 @@ func (w *worker) round() {
 			sum.usage.WaitingBytes += w.considerUpload(p, how)
 		}
 		sum.usage.Objects += int64(len(objects))
-		sum.usage.Bytes += p.TieredBytes()
+		sum.usage.Bytes += p.Replica().TieredBytes()
 		sum.addFormer(objects, setting.Timeline)
 		if w.evict(p, how) {
 			sum.evictable = append(sum.evictable, p)

@@ -367,7 +367,7 @@ func (n *node) write(name string, values ...string) {
 func (n *node) wantValues(name string, want ...string) {
 	n.w.t.Helper()
 	p := n.Metadata.Topic(name).Partitions[0]
-	got, err := brokertest.ReadValues(p, max(p.LogStartOffset(), p.LocalStart()))
+	got, err := brokertest.ReadValues(p, max(p.Replica().LogStartOffset(), p.Replica().LocalStart()))
 	if err != nil || !slices.Equal(got, want) {
 		n.w.t.Fatalf("%s has %.20q (%v), want %.20q", name, got, err, want)
 	}

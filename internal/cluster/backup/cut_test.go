@@ -81,7 +81,7 @@ func TestCutsHoldNoEffectWithoutItsCause(t *testing.T) {
 		r := w.restore(RestoreOptions{Timeline: timeline, At: c.Time})
 		var ends []record.Offset
 		for _, p := range r.Metadata.Topic("t").Partitions {
-			ends = append(ends, p.HighWatermark())
+			ends = append(ends, p.Replica().HighWatermark())
 		}
 		if ends[0] < ends[1] || ends[1] < ends[2] || ends[0] > ends[2]+1 {
 			t.Errorf("cut %d has %v records", c.Sequence, ends)
@@ -140,7 +140,7 @@ func TestBaseIsNotUsedForAnEarlierCut(t *testing.T) {
 	w.frozen = false
 	w.until("there is a cut", func() bool { return n.backup.Status().Cuts > 0 })
 	r := w.restore(RestoreOptions{At: n.backup.Status().Oldest})
-	if start := r.Metadata.Topic("t").Partitions[0].LogStartOffset(); start != 1 {
+	if start := r.Metadata.Topic("t").Partitions[0].Replica().LogStartOffset(); start != 1 {
 		t.Fatalf("the log starts at %d, but the base lacks that record", start)
 	}
 	r.wantValues("t", "b")

@@ -107,7 +107,7 @@ func (n *node) tier(name string) {
 	for range 8 {
 		n.write(name, strings.Repeat("x", 2000))
 	}
-	n.w.until("the records are evicted", func() bool { return p.LocalStart() == 8 })
+	n.w.until("the records are evicted", func() bool { return p.Replica().LocalStart() == 8 })
 }
 
 func TestTieredRecordsStayWhereTheyAre(t *testing.T) {
@@ -120,8 +120,8 @@ func TestTieredRecordsStayWhereTheyAre(t *testing.T) {
 		t.Errorf("the bases have %d bytes", s.BaseBytes)
 	}
 	p := w.restore(RestoreOptions{}).Metadata.Topic("t").Partitions[0]
-	if p.LogStartOffset() != 0 || p.LocalStart() < 8 || p.TieredEnd() < p.LocalStart() || p.HighWatermark() != 9 || p.Tiered()[0].Timeline != n.timeline() {
-		t.Errorf("local from %d, tiered up to %d, of %d to %d", p.LocalStart(), p.TieredEnd(), p.LogStartOffset(), p.HighWatermark())
+	if p.Replica().LogStartOffset() != 0 || p.Replica().LocalStart() < 8 || p.Replica().TieredEnd() < p.Replica().LocalStart() || p.Replica().HighWatermark() != 9 || p.Replica().Tiered()[0].Timeline != n.timeline() {
+		t.Errorf("local from %d, tiered up to %d, of %d to %d", p.Replica().LocalStart(), p.Replica().TieredEnd(), p.Replica().LogStartOffset(), p.Replica().HighWatermark())
 	}
 }
 

@@ -297,7 +297,7 @@ func (r *rig) snapshot() (out string) {
 	for t := range r.broker.Metadata.Topics() {
 		out += fmt.Sprintf("%s %x %v", t.Name, t.UUID, t.Config)
 		for _, p := range t.Partitions {
-			out += fmt.Sprintf(" %d-%d", p.LogStartOffset(), p.HighWatermark())
+			out += fmt.Sprintf(" %d-%d", p.Replica().LogStartOffset(), p.Replica().HighWatermark())
 		}
 	}
 	return out

@@ -32,10 +32,10 @@ func newColdRig(t *testing.T) (*shareRig, *buckettest.Memory) {
 	plain := record.Template(record.None)
 	r.produce(9, "t", r.id, batchOf(t, plain, now(), "a", "b", strings.Repeat("x", 1000)), batchOf(t, plain, now(), "hot"))
 	p := r.broker.Metadata.Topic("t").Partitions[0]
-	for tick := time.Tick(10 * time.Millisecond); p.TieredEnd() == 0; {
+	for tick := time.Tick(10 * time.Millisecond); p.Replica().TieredEnd() == 0; {
 		<-tick
 	}
-	r.store.SetLocalStart(p.Shard(), 1, p.ID(), p.TieredEnd())
+	r.store.SetLocalStart(p.Shard(), 1, p.ID(), p.Replica().TieredEnd())
 	r.batches("c")
 	return r, objects
 }

@@ -51,7 +51,7 @@ func sizesOf(t *shard.Topic, numbers []int32) kmsg.DescribeLogDirsResponseDirTop
 	answer.Topic = t.Name
 	add := func(p *shard.Partition) {
 		size := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		size.Partition, size.Size = p.Number(), p.Size()
+		size.Partition, size.Size = p.Number(), p.Replica().Size()
 		answer.Partitions = append(answer.Partitions, size)
 	}
 	if numbers == nil {

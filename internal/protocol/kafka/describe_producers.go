@@ -37,7 +37,7 @@ func describeProducers(c *call, req *kmsg.DescribeProducersRequest) {
 				left.down()
 				continue
 			}
-			p.Producers(func(found []shard.PartitionProducer, err error) {
+			p.Replica().Producers(func(found []shard.PartitionProducer, err error) {
 				answer.ErrorCode, answer.ErrorMessage = codeOf(err), messageOf(err)
 				for _, f := range found {
 					answer.ActiveProducers = append(answer.ActiveProducers, activeProducer(f))

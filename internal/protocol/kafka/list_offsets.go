@@ -103,9 +103,9 @@ func (c *call) listOffset(p *shard.Partition, req *kmsg.ListOffsetsRequest,
 	if answer.ErrorCode = c.checkEpoch(p, asked.CurrentLeaderEpoch); answer.ErrorCode != errNone {
 		return
 	}
-	limit := p.HighWatermark()
+	limit := p.Replica().HighWatermark()
 	if req.IsolationLevel == 1 {
-		limit = p.LastStable()
+		limit = p.Replica().LastStable()
 	}
 	found, err := lookUp(p, asked.Timestamp, limit)
 	if err != nil {
@@ -121,22 +121,22 @@ func (c *call) listOffset(p *shard.Partition, req *kmsg.ListOffsetsRequest,
 // lookUp finds the offset that a timestamp stands for, below limit.
 func lookUp(p *shard.Partition, timestamp int64, limit record.Offset) (shard.TimeOffset, error) {
 	at := func(o record.Offset) (shard.TimeOffset, error) {
-		return shard.TimeOffset{Offset: o, Timestamp: -1, Epoch: p.EpochAt(o)}, nil
+		return shard.TimeOffset{Offset: o, Timestamp: -1, Epoch: p.Replica().EpochAt(o)}, nil
 	}
 	switch timestamp {
 	case latestTimestamp:
 		return shard.TimeOffset{Offset: limit, Timestamp: -1, Epoch: p.Epoch()}, nil
 	case earliestTimestamp:
-		return at(p.LogStartOffset())
+		return at(p.Replica().LogStartOffset())
 	case earliestLocalTimestamp:
-		return at(p.LocalStart())
+		return at(p.Replica().LocalStart())
 	case maxTimestamp:
-		return p.MaxTimestamp(limit)
+		return p.Replica().MaxTimestamp(limit)
 	case latestTieredTimestamp:
-		return at(p.TieredEnd() - 1)
+		return at(p.Replica().TieredEnd() - 1)
 	case earliestPendingUpload:
-		return at(cmp.Or(p.TieredEnd(), -1))
+		return at(cmp.Or(p.Replica().TieredEnd(), -1))
 	default:
-		return p.OffsetForTime(timestamp, limit)
+		return p.Replica().OffsetForTime(timestamp, limit)
 	}
 }

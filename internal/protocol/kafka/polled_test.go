@@ -123,7 +123,7 @@ func TestLastWordsWithoutAnAnswer(t *testing.T) {
 		c.write(frameOf(req, 1))
 		_ = c.Close()
 	}
-	served := r.broker.Metadata.Topic("t").Partitions[0].HighWatermark
+	served := r.broker.Metadata.Topic("t").Partitions[0].Replica().HighWatermark
 	// Wait until only the rig's own connection is open. Also wait for all 20 requests, because
 	// the server may not have accepted the last connection yet.
 	for end := time.Now().Add(20 * time.Second); len(r.server.gate.Open()) > 1 || served() < 20; runtime.Gosched() {

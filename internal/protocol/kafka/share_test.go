@@ -273,7 +273,7 @@ func TestShareDeadLettersAndRedrive(t *testing.T) {
 	r.is(a.ack(2, 2, accept), errNone)
 	r.is(r.awaitRecord("dlq.t", 0), "a topic=t partition=0 offset=0 group=g delivery.count=1 message=Offset rejected by client.")
 	r.is(r.awaitRecord("dlq.t", 1), "b topic=t partition=0 offset=1 group=g delivery.count=3 message=Offset delivery count exceeded the threshold.")
-	r.is(r.broker.Metadata.Topic("closed").Partitions[0].HighWatermark(), 0)
+	r.is(r.broker.Metadata.Topic("closed").Partitions[0].Replica().HighWatermark(), 0)
 	for p := ""; p != "3 0"; {
 		p = r.progress()
 	}

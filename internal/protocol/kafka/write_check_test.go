@@ -27,5 +27,5 @@ func TestShareDeadLetterIsChecked(t *testing.T) {
 	r.configure("errors.deadletterqueue.topic.name=plain")
 	r.is(a.ack(1, 1, accept), errNone)
 	r.is(strings.Contains(r.awaitRecord("plain", 0), "offset=0"), true)
-	r.is(r.broker.Metadata.Topic("compacted").Partitions[0].HighWatermark(), 0)
+	r.is(r.broker.Metadata.Topic("compacted").Partitions[0].Replica().HighWatermark(), 0)
 }

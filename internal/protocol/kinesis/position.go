@@ -114,7 +114,7 @@ func (r *request) offsetOfTime(s *topic.KinesisShard, t *aws.Timestamp) (record.
 	case x.From == x.To:
 		return x.To, nil
 	}
-	found, err := r.stream.Partitions[s.Partition].OffsetForTime(int64(*t), x.To)
+	found, err := r.stream.Partitions[s.Partition].Replica().OffsetForTime(int64(*t), x.To)
 	if found.Offset < 0 {
 		return x.To, err
 	}

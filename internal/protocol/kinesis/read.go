@@ -100,7 +100,7 @@ func (p *page) readStep(res *shard.Result, part *shard.Partition, to record.Offs
 	}
 	defer res.Release()
 	res.MaxBatch = room
-	next, err := part.Entries(res, p.next, to, min(size, room), p.add)
+	next, err := part.Replica().Entries(res, p.next, to, min(size, room), p.add)
 	if p.lacks = max(p.lacks, res.Oversize); p.lacks == 0 {
 		p.waited = 0
 	}
@@ -120,8 +120,8 @@ func (r *request) read(p *page) (progress, error) {
 		part := r.stream.Partitions[p.shard.Partition]
 		next, err := p.readStep(res, part, x.To)
 		switch {
-		case errors.Is(err, broker.ErrOffsetOutOfRange) && part.LogStartOffset() > p.next: // deleted by retention meanwhile
-			p.next = part.LogStartOffset()
+		case errors.Is(err, broker.ErrOffsetOutOfRange) && part.Replica().LogStartOffset() > p.next: // deleted by retention meanwhile
+			p.next = part.Replica().LogStartOffset()
 		case err != nil:
 			return progress{}, err
 		case !p.full && p.lacks == 0:

@@ -113,12 +113,12 @@ func (s *session) lookAtGroup(st *stream, name []byte, fn func(*redisstream.Grou
 // seek returns the first offset whose entry has at least this id. If no entry does, it first
 // waits for entries still in flight from this pipeline or from the leader, and searches again.
 func (s *session) seek(st *stream, i id) (record.Offset, error) {
-	return s.seekWith(st.part.FindID, st, i)
+	return s.seekWith(st.part.Replica().FindID, st, i)
 }
 
 // seekWith is seek with the given search in place of the partition's FindID.
 func (s *session) seekWith(find func(id, record.Offset) (record.Offset, error), st *stream, i id) (record.Offset, error) {
-	end := st.part.HighWatermark()
+	end := st.part.Replica().HighWatermark()
 	if o, err := find(i, end); err != nil || o < end {
 		return o, err
 	}
@@ -128,7 +128,7 @@ func (s *session) seekWith(find func(id, record.Offset) (record.Offset, error), 
 	if err := s.barrier(st.part.Shard()); err != nil {
 		return 0, err
 	}
-	return find(i, st.part.HighWatermark())
+	return find(i, st.part.Replica().HighWatermark())
 }
 
 // entriesOf converts each id to a redisstream.Run of one entry, for a shard command. The Run's

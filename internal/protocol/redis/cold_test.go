@@ -34,7 +34,7 @@ func newColdRig(t *testing.T) (*polledRig, *buckettest.Memory) {
 			c.do("XADD", "s", fmt.Sprint(i+1, "-1"), "a", "b")
 		}
 		c.do("XGROUP", "CREATE", "s", "g", "0")
-		for tick := time.Tick(10 * time.Millisecond); b.Metadata.Topic("s").Partitions[0].TieredEnd() < entries; {
+		for tick := time.Tick(10 * time.Millisecond); b.Metadata.Topic("s").Partitions[0].Replica().TieredEnd() < entries; {
 			<-tick
 		}
 	})

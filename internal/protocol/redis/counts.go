@@ -18,7 +18,7 @@ func xlen(s *session, args [][]byte) {
 	if st, ok := s.read(args[1]); ok && st == nil {
 		s.Int(0)
 	} else if ok {
-		if e, err := st.part.CountEntries(); !s.failed(err) {
+		if e, err := st.part.Replica().CountEntries(); !s.failed(err) {
 			s.Int(e.Len())
 		}
 	}
@@ -27,7 +27,7 @@ func xlen(s *session, args [][]byte) {
 // transactional reports whether a stream has, or is known to have had, offsets that hold no
 // entry because of a transaction.
 func transactional(st *stream, e *topic.Entries) bool {
-	return e.Gaps > 0 || st.part.InOpenTransaction()
+	return e.Gaps > 0 || st.part.Replica().InOpenTransaction()
 }
 
 // logGaps records in the shard's log which offsets of a stream hold no entry, so that a
@@ -36,8 +36,8 @@ func transactional(st *stream, e *topic.Entries) bool {
 func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 	b := s.server.opts.Broker
 	for {
-		logged := st.part.LoggedGaps()
-		e, err := st.part.CountEntriesAfter(s.leavePoller)
+		logged := st.part.Replica().LoggedGaps()
+		e, err := st.part.Replica().CountEntriesAfter(s.leavePoller)
 		if err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func trimByOffset(t *redisstream.Trim, e *topic.Entries, adding int64) {
 // recount corrects XINFO's numbers for a stream that has transactions. The shard counts
 // offsets, so a group's lag is counted in the log instead.
 func recount(st *stream, x *streamInfo) error {
-	e, err := st.part.CountEntries()
+	e, err := st.part.Replica().CountEntries()
 	if err != nil || !transactional(st, &e) {
 		return err
 	}
@@ -88,7 +88,7 @@ func recount(st *stream, x *streamInfo) error {
 		g := &x.groups[i]
 		next := e.End
 		if g.position.ID != mostID {
-			if next, err = st.part.FindID(g.position.ID.Next(), e.End); err != nil {
+			if next, err = st.part.Replica().FindID(g.position.ID.Next(), e.End); err != nil {
 				return err
 			}
 		}

@@ -233,6 +233,6 @@ func memoryUsage(s *session, args [][]byte) {
 	case st == nil:
 		s.Null()
 	default:
-		s.Int(st.part.Size())
+		s.Int(st.part.Replica().Size())
 	}
 }

@@ -54,7 +54,7 @@ func (s *session) stateOf(key []byte) state {
 	if st == nil || st.part == nil {
 		return state{}
 	}
-	return state{part: st.part, logStart: st.part.LogStartOffset(), high: st.part.HighWatermark(), length: st.part.Len()}
+	return state{part: st.part, logStart: st.part.Replica().LogStartOffset(), high: st.part.Replica().HighWatermark(), length: st.part.Replica().Len()}
 }
 
 func multi(s *session, _ [][]byte) {

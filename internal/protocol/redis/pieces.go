@@ -186,7 +186,7 @@ func (s *session) readInPieces(x *reads, positions []readPosition, w *waiting) (
 		p, err := s.resolve(&positions[i], x.keys[i], w)
 		var plan plannedRange
 		if p != nil {
-			v := p.View()
+			v := p.Replica().View()
 			views = append(views, &v)
 			plan, err = s.planForward(&v, positions[i].next, v.End, min(x.count, count), bytes)
 		}

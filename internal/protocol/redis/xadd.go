@@ -43,9 +43,9 @@ func (s *session) prepare(st *stream, t *trim, adding int64) (err error) {
 	}
 	if t.By == redisstream.TrimByID {
 		s.leavePoller() // finding an id may read the disk
-		find := st.part.FindID
+		find := st.part.Replica().FindID
 		if t.roughly { // it may keep more entries, so it need not wait for the bucket
-			find = st.part.FindIDOrEarlier
+			find = st.part.Replica().FindIDOrEarlier
 		}
 		if t.Before, err = s.seekWith(find, st, t.Least); err != nil {
 			return err

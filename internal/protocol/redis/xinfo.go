@@ -70,7 +70,7 @@ func (s *session) describeStream(st *stream, x *streamInfo, full bool, count int
 	s.number("iids-duplicates", x.state.Duplicates)
 	if full {
 		s.String("entries")
-		v := st.part.View()
+		v := st.part.Replica().View()
 		defer v.Release()
 		if err := s.writeRange(&v, x.Start, v.End, atMost(count), s.maxReply()); err != nil {
 			return err
@@ -101,7 +101,7 @@ func (s *session) number(name string, n int64) {
 // writeEdge writes the first entry from an offset on, null if there is none.
 func (s *session) writeEdge(st *stream, at record.Offset) error {
 	found := false
-	err := s.walk(st.part, at, st.part.LastStable(), 1, func(i id, r *record.Record) bool {
+	err := s.walk(st.part, at, st.part.Replica().LastStable(), 1, func(i id, r *record.Record) bool {
 		found = true
 		s.writeEntry(i, r)
 		return false

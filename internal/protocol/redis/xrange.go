@@ -18,7 +18,7 @@ var errMuch = errors.New("the answer would be too large: ask for fewer entries a
 // The record is valid only during the call. The parameter want estimates how many entries will
 // be needed. walk waits while the memory budget has no room for the next entry.
 func (s *session) walk(p *shard.Partition, from, to record.Offset, want int64, fn func(id, *record.Record) bool) error {
-	v := p.View()
+	v := p.Replica().View()
 	defer v.Release()
 	return s.walkView(&v, from, to, want, fn)
 }
@@ -73,7 +73,7 @@ func (s *session) maxReply() int { return int(min(maxReply, s.server.opts.Budget
 // if there is none.
 func (s *session) firstEntry(st *stream, from record.Offset) (first id, at record.Offset, err error) {
 	at = -1
-	err = s.walk(st.part, from, st.part.LastStable(), 1, func(i id, r *record.Record) bool {
+	err = s.walk(st.part, from, st.part.Replica().LastStable(), 1, func(i id, r *record.Record) bool {
 		first, at = i, r.Offset
 		return false
 	})
@@ -200,7 +200,7 @@ func (s *session) answerRange(args [][]byte, reverse bool) {
 	case x.count < 0:
 		x.count = atMost(0)
 	}
-	v := st.part.View()
+	v := st.part.Replica().View()
 	defer v.Release()
 	from, to, err := x.offsets(&v)
 	if s.failed(err) {

@@ -179,7 +179,7 @@ func xread(s *session, args [][]byte) {
 			if p == nil {
 				return -1, err
 			}
-			v := p.View()
+			v := p.Replica().View()
 			defer v.Release()
 			n, err := s.writeEntries(&v, positions[i].next, v.End, count, min(full, most))
 			if len(s.B) >= most && s.mayWriteInPieces() {
@@ -208,7 +208,7 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Par
 		c.end, c.last, c.at = false, false, nil // all entries of a future stream are new
 		return nil, nil
 	}
-	seen := st.part.LastStable()
+	seen := st.part.Replica().LastStable()
 	w.add(st.part, seen)
 	if c.at == nil || c.at.part != st.part {
 		switch {
@@ -217,7 +217,7 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Par
 		case c.last && c.at == nil:
 			c.next, err = s.lastEntry(st)
 		default:
-			c.next, err = st.part.FindID(c.after.Next(), seen)
+			c.next, err = st.part.Replica().FindID(c.after.Next(), seen)
 		}
 		if err != nil {
 			return nil, err
@@ -235,9 +235,9 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Par
 // lastEntry returns the offset of the last entry of a stream, its end if there is none.
 func (s *session) lastEntry(st *stream) (record.Offset, error) {
 	p := st.part
-	last, step := p.LastStable(), record.Offset(1)
-	for to := last; to > p.LogStartOffset(); step *= 2 {
-		from := max(p.LogStartOffset(), to-step)
+	last, step := p.Replica().LastStable(), record.Offset(1)
+	for to := last; to > p.Replica().LogStartOffset(); step *= 2 {
+		from := max(p.Replica().LogStartOffset(), to-step)
 		found := false
 		err := s.walk(p, from, to, int64(step), func(_ id, r *record.Record) bool {
 			last, found = r.Offset, true

@@ -73,7 +73,7 @@ func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error
 	if c.ID.Compare(e.Deleted) < 0 {
 		return "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id", nil
 	}
-	entries, err := st.part.CountEntries()
+	entries, err := st.part.Replica().CountEntries()
 	if err != nil {
 		return "", err
 	}
@@ -102,7 +102,7 @@ func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error
 // ends returns a stream's start and end, reflecting all acknowledged writes.
 func (s *session) ends(st *stream) (e shard.Ends, err error) {
 	err = s.await(func(done func(error)) {
-		st.part.Ends(func(x shard.Ends, err error) {
+		st.part.Replica().Ends(func(x shard.Ends, err error) {
 			e = x
 			done(err)
 		})

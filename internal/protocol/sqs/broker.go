@@ -244,7 +244,7 @@ func (q *queue) delay(m *Outgoing) int64 {
 func (q *queue) Progress() Progress {
 	how := q.q.Draining()
 	return Progress{
-		Next: q.q.Partition().HighWatermark(), Left: q.q.Stats().Letters,
+		Next: q.q.Partition().Replica().HighWatermark(), Left: q.q.Stats().Letters,
 		Running: how == queues.DrainRuns, Lost: how == queues.DrainStuck,
 	}
 }

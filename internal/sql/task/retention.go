@@ -57,7 +57,7 @@ func (w *windowTrimmer) step(e *environment, now int64) {
 		return
 	}
 	if p := t.Partitions[w.unsearched[0]]; !w.search(p, &sink.KeyFormat) {
-		if w.expired > p.LogStartOffset() { // the next round makes up for a failure
+		if w.expired > p.Replica().LogStartOffset() { // the next round makes up for a failure
 			p.DeleteRecords(shard.NoClient, w.expired, func(record.Offset, error) {})
 		}
 		w.unsearched, w.expired = w.unsearched[1:], 0
@@ -89,8 +89,8 @@ func (w *windowTrimmer) search(p *shard.Partition, keys *format.Spec) (more bool
 	result := shard.Result{NoWait: true} // the worker also runs other tasks
 	defer result.Release()
 	kept := record.Offset(math.MaxInt64)
-	from, end := max(w.expired, p.LogStartOffset()), p.LastStable()
-	next, err := p.Entries(&result, from, end, trimReadBytes, func(id record.EntryID, r *record.Record) error {
+	from, end := max(w.expired, p.Replica().LogStartOffset()), p.Replica().LastStable()
+	next, err := p.Replica().Entries(&result, from, end, trimReadBytes, func(id record.EntryID, r *record.Record) error {
 		_, start, windowEnd, err := keys.CutWindow(r.Key)
 		// The end of the last possible window overflows, and is then before its start.
 		if id.Time >= w.oldestWrite || err == nil && (windowEnd >= w.oldestEnd || windowEnd < start) {

@@ -163,8 +163,8 @@ func (n *Node) Values(p *shard.Partition, from record.Offset) []string {
 func ReadValues(p *shard.Partition, from record.Offset) ([]string, error) {
 	var values []string
 	var r shard.Result
-	for next, end := from, p.HighWatermark(); next < end; {
-		if err := p.Read(&r, next, end, 1<<20, true); err != nil {
+	for next, end := from, p.Replica().HighWatermark(); next < end; {
+		if err := p.Replica().Read(&r, next, end, 1<<20, true); err != nil {
 			return values, err
 		}
 		if r.Next == next {

@@ -58,10 +58,10 @@ func (n *coldNode) load() {
 // evict lets the node upload, and then evicts all that is tiered.
 func (n *coldNode) evict(p *shard.Partition) {
 	n.t.Helper()
-	if n.Advance(time.Minute); len(p.Tiered()) < 2 {
-		n.t.Fatalf("the partition has %d objects", len(p.Tiered()))
+	if n.Advance(time.Minute); len(p.Replica().Tiered()) < 2 {
+		n.t.Fatalf("the partition has %d objects", len(p.Replica().Tiered()))
 	}
-	n.Store.SetLocalStart(p.Shard(), 1, p.ID(), p.TieredEnd())
+	n.Store.SetLocalStart(p.Shard(), 1, p.ID(), p.Replica().TieredEnd())
 }
 
 // coldTopic returns a partition whose first records are evicted, and its values. The timestamp of
@@ -83,19 +83,19 @@ func TestTieredOffsetsSurviveAnOutage(t *testing.T) {
 	p, values, firstTime := n.coldTopic()
 	n.bucket.Fail(bucket.ErrUnavailable)
 	_, errRead := ReadValues(p, 0)
-	_, errTime := p.OffsetForTime(firstTime, p.HighWatermark())
-	_, errID := p.FindID(record.EntryID{}, p.HighWatermark())
+	_, errTime := p.Replica().OffsetForTime(firstTime, p.Replica().HighWatermark())
+	_, errID := p.Replica().FindID(record.EntryID{}, p.Replica().HighWatermark())
 	for _, err := range []error{errRead, errTime, errID} {
 		wantErr(t, "during the outage", err, broker.ErrBucket)
 	}
-	wantValues(t, n.Node, p, p.LocalStart(), values[p.LocalStart():]...)
+	wantValues(t, n.Node, p, p.Replica().LocalStart(), values[p.Replica().LocalStart():]...)
 	if at := n.QueueOf(p).AppendTime(3); at < firstTime || at > firstTime+30 {
 		t.Errorf("the append time of a tiered record is %d, and the first one's %d", at, firstTime)
 	}
 	n.bucket.Fail(nil)
 	n.Advance(2 * time.Second)
 	wantValues(t, n.Node, p, 0, values...)
-	if found, err := p.OffsetForTime(firstTime+12, p.HighWatermark()); err != nil || found.Offset != 12 {
+	if found, err := p.Replica().OffsetForTime(firstTime+12, p.Replica().HighWatermark()); err != nil || found.Offset != 12 {
 		t.Errorf("by time: %+v, %v", found, err)
 	}
 }
@@ -105,9 +105,9 @@ func TestLoadWakesWaiter(t *testing.T) {
 	p, _, _ := n.coldTopic()
 	res, woken, waits := shard.Result{NoWait: true}, 0, 0
 	w := n.NewWaiter(func() { woken++ })
-	err := p.Read(&res, 0, p.HighWatermark(), 1, true)
-	for ; errors.Is(err, broker.ErrCold); err = p.Read(&res, 0, p.HighWatermark(), 1, true) {
-		w.Wait([]shard.Interest{{Partition: p, Seen: p.HighWatermark(), Cold: err}}, 1, time.Hour)
+	err := p.Replica().Read(&res, 0, p.Replica().HighWatermark(), 1, true)
+	for ; errors.Is(err, broker.ErrCold); err = p.Replica().Read(&res, 0, p.Replica().HighWatermark(), 1, true) {
+		w.Wait([]shard.Interest{{Partition: p, Seen: p.Replica().HighWatermark(), Cold: err}}, 1, time.Hour)
 		before := woken
 		n.load()
 		if waits++; before != waits-1 || woken != waits {
@@ -122,7 +122,7 @@ func TestLoadWakesWaiter(t *testing.T) {
 func TestViewKeepsTrimmedTieredEntries(t *testing.T) {
 	n := startCold(t)
 	p, values, _ := n.coldTopic()
-	v := p.View()
+	v := p.Replica().View()
 	defer v.Release()
 	p.DeleteRecords(shard.NoClient, 20, func(record.Offset, error) {})
 	n.Settle()
@@ -155,7 +155,7 @@ func TestTieredGapsAreFound(t *testing.T) {
 		x.producer, x.epoch = ended.reply.Producer, ended.reply.Epoch
 	}
 	n.evict(p)
-	if entries, err := p.CountEntries(); err != nil || entries.Len() != 10 {
+	if entries, err := p.Replica().CountEntries(); err != nil || entries.Len() != 10 {
 		t.Errorf("%d entries, want the 10 committed ones: %v", entries.Len(), err)
 	}
 }

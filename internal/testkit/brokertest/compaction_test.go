@@ -72,9 +72,9 @@ func (n *Node) log(p *shard.Partition) string {
 	n.tb.Helper()
 	var out []string
 	var r shard.Result
-	for next, end := p.LogStartOffset(), p.HighWatermark(); next < end; next = r.Next {
+	for next, end := p.Replica().LogStartOffset(), p.Replica().HighWatermark(); next < end; next = r.Next {
 		r.Release()
-		if err := p.Read(&r, next, end, 1<<20, true); err != nil {
+		if err := p.Replica().Read(&r, next, end, 1<<20, true); err != nil {
 			n.tb.Fatal(err)
 		}
 		if r.Next == next {
@@ -143,14 +143,14 @@ func TestCompactionKeepsTheLastOfEachKey(t *testing.T) {
 	n.compact()
 	n.want(p, "with another value", "3:c=1 4:a=3 5:d=1 7:b=2")
 	for _, c := range []struct{ ts, offset int64 }{{0, 3}, {n.Clock.Now().UnixMilli() + 1, -1}} {
-		if f, err := p.OffsetForTime(c.ts, p.HighWatermark()); err != nil || int64(f.Offset) != c.offset {
+		if f, err := p.Replica().OffsetForTime(c.ts, p.Replica().HighWatermark()); err != nil || int64(f.Offset) != c.offset {
 			t.Errorf("the first record at %d is %+v, %v; want offset %d", c.ts, f, err, c.offset)
 		}
 	}
-	if f, err := p.MaxTimestamp(p.HighWatermark()); err != nil || f.Offset != 8 {
+	if f, err := p.Replica().MaxTimestamp(p.Replica().HighWatermark()); err != nil || f.Offset != 8 {
 		t.Errorf("the newest record is %+v, %v", f, err)
 	}
-	if e, o := p.EpochEnd(p.Epoch()); e != p.Epoch() || o != 9 {
+	if e, o := p.Replica().EpochEnd(p.Epoch()); e != p.Epoch() || o != 9 {
 		t.Errorf("epoch %d ends at %d", e, o)
 	}
 	for range 2 { // a crash undoes uncheckpointed compaction but keeps the last record
@@ -302,8 +302,8 @@ func TestCompactionComesAndGoesWithThePolicy(t *testing.T) {
 	n.want(p, "again", "3:a=3")
 	n.Advance(2 * time.Minute)
 	n.want(p, "with retention", "")
-	if p.LogStartOffset() != p.HighWatermark() {
-		t.Errorf("log start %d of %d", p.LogStartOffset(), p.HighWatermark())
+	if p.Replica().LogStartOffset() != p.Replica().HighWatermark() {
+		t.Errorf("log start %d of %d", p.Replica().LogStartOffset(), p.Replica().HighWatermark())
 	}
 }
 

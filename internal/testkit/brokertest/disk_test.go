@@ -47,8 +47,8 @@ func TestFullDiskRefusesProducesOnly(t *testing.T) {
 		Name: "t", Topic: n.Metadata.Topic("t").ID, Partitions: []group.CommitPartition{{Offset: 1, Epoch: -1}},
 	}}}, func(err error) { committed = err })
 	n.Settle()
-	if deleted != nil || committed != nil || p.LogStartOffset() != 1 {
-		t.Errorf("on a full disk: deleting %v, committing %v, log start %d", deleted, committed, p.LogStartOffset())
+	if deleted != nil || committed != nil || p.Replica().LogStartOffset() != 1 {
+		t.Errorf("on a full disk: deleting %v, committing %v, log start %d", deleted, committed, p.Replica().LogStartOffset())
 	}
 	n.Create("u", 1)
 	if err := n.Delete("u"); err != nil {

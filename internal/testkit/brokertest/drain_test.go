@@ -22,7 +22,7 @@ func drained(t *testing.T, n *Node, records int, change func(*queues.QueueSettin
 		t.Fatal(err)
 	}
 	mustPublish(t, n, q, values(0, records-2)...)
-	settings.Drain.Below = q.Partition().HighWatermark()
+	settings.Drain.Below = q.Partition().Replica().HighWatermark()
 	mustPublish(t, n, q, values(records-2, records)...)
 	change(&settings)
 	if err := changed(n, q, metadata.QueueChange{Settings: &settings}); err != nil {

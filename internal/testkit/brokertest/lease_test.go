@@ -125,7 +125,7 @@ func TestReceiveForATime(t *testing.T) {
 	n.Advance(1100 * time.Millisecond)
 	want(t, "late, and nobody else has it", l.settle(q, queues.Accept, "m3"), "")
 	want(t, "done", counts(q), "ready 0 unacked 0")
-	if f := q.Partition().LogStartOffset(); f != 4 {
+	if f := q.Partition().Replica().LogStartOffset(); f != 4 {
 		t.Errorf("the log begins at %d", f)
 	}
 }

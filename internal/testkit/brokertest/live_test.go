@@ -40,7 +40,7 @@ func TestManyGoroutines(t *testing.T) {
 				t.Errorf("appending to a topic that is being deleted: %v", err)
 			}
 			for range br.Metadata.Topics() {
-				_ = br.Metadata.Topic("stay").Partitions[0].Size()
+				_ = br.Metadata.Topic("stay").Partitions[0].Replica().Size()
 			}
 		}
 	})
@@ -97,7 +97,7 @@ func pollLive(t *testing.T, br *broker.Broker, p *shard.Partition, id, records i
 	w := br.NewWaiter(func() { woken <- struct{}{} })
 	defer w.Cancel()
 	for next := record.Offset(0); next < record.Offset(records); {
-		seen := p.HighWatermark()
+		seen := p.Replica().HighWatermark()
 		if seen == next {
 			w.Wait([]shard.Interest{{Partition: p, Seen: seen}}, 1, time.Minute)
 			<-woken

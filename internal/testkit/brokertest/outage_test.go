@@ -96,7 +96,7 @@ func TestMissingObjectNamesItsQueue(t *testing.T) {
 	n := startCold(t)
 	q := n.coldQueue()
 	p := q.Partition()
-	lost := p.Tiered()[0]
+	lost := p.Replica().Tiered()[0]
 	wantErr(t, "deleting the object", n.bucket.Delete(t.Context(), lost.Key()), nil)
 	r, _ := n.receive(q, 0)
 	wantErr(t, "Receive", r.err, broker.ErrDamaged)
@@ -121,7 +121,7 @@ func TestFrozenBucket(t *testing.T) {
 		return buckettest.Fault{Wait: thaw}
 	})
 	n.frozen = true
-	cold := p.Read(&shard.Result{NoWait: true}, 0, p.HighWatermark(), 1, true)
+	cold := p.Replica().Read(&shard.Result{NoWait: true}, 0, p.Replica().HighWatermark(), 1, true)
 	wantErr(t, "the read", cold, broker.ErrCold)
 	ended := make(chan error)
 	go func() { ended <- store.AwaitLoad(cold) }()

@@ -44,12 +44,12 @@ func TestProduceAndRead(t *testing.T) {
 	wantValues(t, n, a, 4, "a4")
 	wantValues(t, n, b, 0, "b0", "b1", "b2")
 	wantValues(t, n, topic.Partitions[2], 0)
-	if a.HighWatermark() != 5 || a.LastStable() != 5 || a.LogStartOffset() != 0 {
-		t.Errorf("high %d stable %d log start %d", a.HighWatermark(), a.LastStable(), a.LogStartOffset())
+	if a.Replica().HighWatermark() != 5 || a.Replica().LastStable() != 5 || a.Replica().LogStartOffset() != 0 {
+		t.Errorf("high %d stable %d log start %d", a.Replica().HighWatermark(), a.Replica().LastStable(), a.Replica().LogStartOffset())
 	}
 	var r shard.Result
 	for _, from := range []record.Offset{-1, 6} {
-		if err := a.Read(&r, from, 100, 1000, true); !errors.Is(err, broker.ErrOffsetOutOfRange) {
+		if err := a.Replica().Read(&r, from, 100, 1000, true); !errors.Is(err, broker.ErrOffsetOutOfRange) {
 			t.Errorf("reading from %d: %v", from, err)
 		}
 	}
@@ -78,7 +78,7 @@ func TestReadKeepsToItsLimits(t *testing.T) {
 		{10, 100, 1 << 20, true, 0, 10},
 	} {
 		var r shard.Result
-		if err := p.Read(&r, c.from, c.limit, c.max, c.minOne); err != nil || r.Size != c.size || r.Next != c.next {
+		if err := p.Replica().Read(&r, c.from, c.limit, c.max, c.minOne); err != nil || r.Size != c.size || r.Next != c.next {
 			t.Errorf("read %+v: size %d next %d %v", c, r.Size, r.Next, err)
 		}
 		r.Release()
@@ -125,7 +125,7 @@ func TestWaiterSeesAppends(t *testing.T) {
 	woken := 0
 	w := n.NewWaiter(func() { woken++ })
 	interest := func() []shard.Interest {
-		return []shard.Interest{{Partition: a, Seen: a.HighWatermark()}, {Partition: b, Seen: b.HighWatermark(), Stable: true}}
+		return []shard.Interest{{Partition: a, Seen: a.Replica().HighWatermark()}, {Partition: b, Seen: b.Replica().HighWatermark(), Stable: true}}
 	}
 	w.Wait(interest(), 1, time.Second)
 	n.MustAppend(b, Batch("x"))
@@ -203,7 +203,7 @@ func TestCompressionAndTimestampTypeOfTheTopic(t *testing.T) {
 func lastHeader(t *testing.T, p *shard.Partition) (last record.Header) {
 	t.Helper()
 	var got shard.Result
-	if err := p.Read(&got, p.HighWatermark()-1, p.HighWatermark(), 1<<20, true); err != nil {
+	if err := p.Replica().Read(&got, p.Replica().HighWatermark()-1, p.Replica().HighWatermark(), 1<<20, true); err != nil {
 		t.Fatal(err)
 	}
 	if err := got.Walk(func(_ *store.Run, h *record.Header, _ []byte) error {
@@ -291,11 +291,11 @@ func TestOffsetsByTimeAndEpoch(t *testing.T) {
 		ts   int64
 		want record.Offset
 	}{{0, 0}, {1000, 0}, {1001, 2}, {1400, 8}, {1401, -1}} {
-		if got, err := p.OffsetForTime(c.ts, p.HighWatermark()); err != nil || got.Offset != c.want {
+		if got, err := p.Replica().OffsetForTime(c.ts, p.Replica().HighWatermark()); err != nil || got.Offset != c.want {
 			t.Errorf("time %d: %+v %v, want %d", c.ts, got, err, c.want)
 		}
 	}
-	if got, err := p.MaxTimestamp(p.HighWatermark()); err != nil || got.Offset != 8 || got.Timestamp != 1400 {
+	if got, err := p.Replica().MaxTimestamp(p.Replica().HighWatermark()); err != nil || got.Offset != 8 || got.Timestamp != 1400 {
 		t.Errorf("largest: %+v %v", got, err)
 	}
 	first := p.Epoch()
@@ -310,20 +310,20 @@ func TestOffsetsByTimeAndEpoch(t *testing.T) {
 		ask, epoch record.Epoch
 		end        record.Offset
 	}{{first, first, 10}, {second, second, 11}, {second + 1, -1, -1}} {
-		if e, o := p.EpochEnd(c.ask); e != c.epoch || o != c.end {
+		if e, o := p.Replica().EpochEnd(c.ask); e != c.epoch || o != c.end {
 			t.Errorf("end of epoch %d: (%d, %d), want (%d, %d)", c.ask, e, o, c.epoch, c.end)
 		}
 	}
-	if p.EpochAt(9) != first || p.EpochAt(10) != second || p.EpochAt(11) != -1 {
-		t.Errorf("epochs at 9, 10, 11: %d %d %d", p.EpochAt(9), p.EpochAt(10), p.EpochAt(11))
+	if p.Replica().EpochAt(9) != first || p.Replica().EpochAt(10) != second || p.Replica().EpochAt(11) != -1 {
+		t.Errorf("epochs at 9, 10, 11: %d %d %d", p.Replica().EpochAt(9), p.Replica().EpochAt(10), p.Replica().EpochAt(11))
 	}
 	deleted := errNoAnswer
 	p.DeleteRecords(nil, 10, func(_ record.Offset, err error) { deleted = err })
 	n.Settle()
-	if e, o := p.EpochEnd(first); deleted != nil || e != first || o != 10 {
+	if e, o := p.Replica().EpochEnd(first); deleted != nil || e != first || o != 10 {
 		t.Errorf("end of an epoch whose records are gone: (%d, %d), %v", e, o, deleted)
 	}
-	if e := p.EpochAt(9); e != -1 {
+	if e := p.Replica().EpochAt(9); e != -1 {
 		t.Errorf("a record that is gone has epoch %d", e)
 	}
 }

@@ -296,13 +296,13 @@ func TestQueueRetention(t *testing.T) {
 	w.settle(queues.Accept, 0, len(w.leases))
 	want(t, "settled", counts(q), "ready 0 unacked 0")
 	n.Advance(time.Minute)
-	if f := q.Partition().LogStartOffset(); f < 7 || f > 8 {
+	if f := q.Partition().Replica().LogStartOffset(); f < 7 || f > 8 {
 		t.Errorf("an hour is kept from offset %d", f)
 	}
 	wantValues(t, n, forever.Partition(), 0, values(0, 10)...)
 	n = n.Restart()
 	n.Advance(3 * time.Hour)
-	if f := n.Queue("", "q").Partition().LogStartOffset(); f != 10 {
+	if f := n.Queue("", "q").Partition().Replica().LogStartOffset(); f != 10 {
 		t.Errorf("after a restart and three hours the log begins at %d", f)
 	}
 }

@@ -168,7 +168,7 @@ func TestQueueDeliversAndSettles(t *testing.T) {
 	want(t, "at once", w.take(), "m3")
 	w.settle(queues.Accept, 1, 4)
 	want(t, "all settled", counts(q), "ready 0 unacked 0")
-	if f := q.Partition().LogStartOffset(); f != 4 {
+	if f := q.Partition().Replica().LogStartOffset(); f != 4 {
 		t.Errorf("the log begins at %d, want 4", f)
 	}
 }
@@ -221,7 +221,7 @@ func TestQueueSurvives(t *testing.T) {
 			}
 			w.settle(queues.Accept, 0, len(w.leases))
 			want(t, "done", counts(q), "ready 0 unacked 0")
-			if f := q.Partition().LogStartOffset(); f != 2000 {
+			if f := q.Partition().Replica().LogStartOffset(); f != 2000 {
 				t.Errorf("the log begins at %d", f)
 			}
 		})

@@ -21,23 +21,23 @@ func TestRetentionByTime(t *testing.T) {
 	n.Advance(2 * time.Minute)
 	n.MustAppend(p, At(n.Clock.Now().UnixMilli(), "new"))
 	n.Advance(9 * time.Minute)
-	if p.LogStartOffset() != 1 || p.HighWatermark() != 2 {
-		t.Fatalf("log start %d, high %d, want the old record gone", p.LogStartOffset(), p.HighWatermark())
+	if p.Replica().LogStartOffset() != 1 || p.Replica().HighWatermark() != 2 {
+		t.Fatalf("log start %d, high %d, want the old record gone", p.Replica().LogStartOffset(), p.Replica().HighWatermark())
 	}
 	wantValues(t, n, p, 1, "new")
 	var r shard.Result
-	if err := p.Read(&r, 0, 2, 100, true); !errors.Is(err, broker.ErrOffsetOutOfRange) {
+	if err := p.Replica().Read(&r, 0, 2, 100, true); !errors.Is(err, broker.ErrOffsetOutOfRange) {
 		t.Errorf("reading what has expired: %v", err)
 	}
 	n = n.Crash(false)
 	n.Settle()
 	p = n.Metadata.Topic("t").Partitions[0]
-	if p.LogStartOffset() != 1 {
-		t.Errorf("the log start is %d after a crash", p.LogStartOffset())
+	if p.Replica().LogStartOffset() != 1 {
+		t.Errorf("the log start is %d after a crash", p.Replica().LogStartOffset())
 	}
 	n.Advance(time.Hour)
-	if p.LogStartOffset() != 2 || p.HighWatermark() != 2 {
-		t.Errorf("log start %d, high %d, want everything gone", p.LogStartOffset(), p.HighWatermark())
+	if p.Replica().LogStartOffset() != 2 || p.Replica().HighWatermark() != 2 {
+		t.Errorf("log start %d, high %d, want everything gone", p.Replica().LogStartOffset(), p.Replica().HighWatermark())
 	}
 	if base := n.MustAppend(p, At(n.Clock.Now().UnixMilli(), "after")); base != 2 {
 		t.Errorf("base %d after everything has expired", base)
@@ -55,17 +55,17 @@ func TestRetentionBySizeFreesFiles(t *testing.T) {
 		n.MustAppend(p, Batch(payload))
 	}
 	n.Advance(time.Minute)
-	if size := p.Size(); size < 3_000_000 || size > 3_000_000+1<<20 {
+	if size := p.Replica().Size(); size < 3_000_000 || size > 3_000_000+1<<20 {
 		t.Errorf("%d bytes are kept", size)
 	}
-	if kept := p.HighWatermark() - p.LogStartOffset(); kept < 30 || kept > 41 {
+	if kept := p.Replica().HighWatermark() - p.Replica().LogStartOffset(); kept < 30 || kept > 41 {
 		t.Errorf("%d records are kept", kept)
 	}
-	n.Values(p, p.LogStartOffset())
+	n.Values(p, p.Replica().LogStartOffset())
 	n = n.Crash(false)
 	n.Settle()
 	p = n.Metadata.Topic("t").Partitions[0]
-	n.Values(p, p.LogStartOffset())
+	n.Values(p, p.Replica().LogStartOffset())
 }
 
 func TestDeleteRecords(t *testing.T) {
@@ -95,8 +95,8 @@ func TestDeleteRecords(t *testing.T) {
 	}
 	n = n.Crash(false)
 	n.Settle()
-	if p := n.Metadata.Topic("t").Partitions[0]; p.LogStartOffset() != 5 || p.HighWatermark() != 5 {
-		t.Errorf("after a crash: log start %d, high %d", p.LogStartOffset(), p.HighWatermark())
+	if p := n.Metadata.Topic("t").Partitions[0]; p.Replica().LogStartOffset() != 5 || p.Replica().HighWatermark() != 5 {
+		t.Errorf("after a crash: log start %d, high %d", p.Replica().LogStartOffset(), p.Replica().HighWatermark())
 	}
 }
 
@@ -113,11 +113,11 @@ func TestLeapOfTheClockExpiresNothing(t *testing.T) {
 	p = n.Metadata.Topic("t").Partitions[0]
 	n.MustAppend(p, Batch("y"))
 	n.Advance(9 * time.Minute)
-	if p.LogStartOffset() != 0 {
-		t.Fatalf("the log start is %d right after the clock has leapt", p.LogStartOffset())
+	if p.Replica().LogStartOffset() != 0 {
+		t.Fatalf("the log start is %d right after the clock has leapt", p.Replica().LogStartOffset())
 	}
 	n.Advance(30 * time.Minute)
-	if p.LogStartOffset() == 0 {
+	if p.Replica().LogStartOffset() == 0 {
 		t.Fatal("retention never comes back")
 	}
 }

@@ -101,8 +101,8 @@ func TestScheduleCanBeChanged(t *testing.T) {
 	n.Advance(5 * time.Minute)
 	want(t, "the other one", w.take(), "s0")
 	w.settle(queues.Accept, 0, 2)
-	if q.Partition().LogStartOffset() != 3 {
-		t.Errorf("log start %d", q.Partition().LogStartOffset())
+	if q.Partition().Replica().LogStartOffset() != 3 {
+		t.Errorf("log start %d", q.Partition().Replica().LogStartOffset())
 	}
 	p := &queues.Publish{
 		Batch: Batch("x"), Targets: n.QueuesOf("", n.Create("topic", 1).Name), Info: queues.BatchInfo{Delay: 5}, Done: func(*queues.Publish) {},

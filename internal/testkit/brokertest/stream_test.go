@@ -41,8 +41,8 @@ func TestStreamKeepsWhatItsAgeAllows(t *testing.T) {
 	}
 	n.Advance(45 * time.Minute)
 	p = n.Metadata.Topic("s").Partitions[0]
-	if p.LogStartOffset() != 1 || p.HighWatermark() != 2 {
-		t.Fatalf("log start %d, high %d, want the old record gone", p.LogStartOffset(), p.HighWatermark())
+	if p.Replica().LogStartOffset() != 1 || p.Replica().HighWatermark() != 2 {
+		t.Fatalf("log start %d, high %d, want the old record gone", p.Replica().LogStartOffset(), p.Replica().HighWatermark())
 	}
 	r := q.Read(0)
 	defer r.Close()
@@ -96,7 +96,7 @@ func TestStreamObeysPolicies(t *testing.T) {
 		mustPublish(t, n, q, body)
 	}
 	n.Advance(2 * time.Minute)
-	if size := q.Partition().Size(); size < 3_000_000 || size > 3_000_000+1<<20+200_000 {
+	if size := q.Partition().Replica().Size(); size < 3_000_000 || size > 3_000_000+1<<20+200_000 {
 		t.Errorf("%d bytes are kept", size)
 	}
 	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy(nil, "", "p", false, done) }); err != nil {

@@ -95,16 +95,16 @@ func (n *Node) offset(id string, topicID record.TopicID) group.Offset {
 // stable returns the values that a read_committed consumer sees in a partition.
 func (n *Node) stable(p *shard.Partition) (values []string) {
 	n.tb.Helper()
-	limit := p.LastStable()
+	limit := p.Replica().LastStable()
 	if limit == 0 {
 		return nil
 	}
 	var r shard.Result
 	defer r.Release()
-	if err := p.Read(&r, 0, limit, 1<<20, true); err != nil {
+	if err := p.Replica().Read(&r, 0, limit, 1<<20, true); err != nil {
 		n.tb.Fatal(err)
 	}
-	pending := slices.Clone(p.Aborted(nil, 0, r.Next))
+	pending := slices.Clone(p.Replica().Aborted(nil, 0, r.Next))
 	slices.SortFunc(pending, func(a, b topic.Aborted) int { return int(a.First - b.First) })
 	out := map[int64]bool{} // producers whose records are left out
 	for _, buf := range r.Buffers {
@@ -152,18 +152,18 @@ func TestTransactions(t *testing.T) {
 	// their order.
 	n.must(x.write(p, 0, "x0"), x.write(p, 1, "x1"), y.write(p, 0, "y0"))
 	n.MustAppend(p, Batch("after"))
-	if p.LastStable() != 1 || p.HighWatermark() != 5 {
-		t.Fatalf("last stable offset %d of %d, want 1 of 5", p.LastStable(), p.HighWatermark())
+	if p.Replica().LastStable() != 1 || p.Replica().HighWatermark() != 5 {
+		t.Fatalf("last stable offset %d of %d, want 1 of 5", p.Replica().LastStable(), p.Replica().HighWatermark())
 	}
 	e := n.end(y, false)
 	n.Settle()
-	if !e.answered || e.err != nil || e.reply.Epoch != 1 || p.LastStable() != 1 {
-		t.Fatalf("aborting y: %+v, last stable offset %d", e, p.LastStable())
+	if !e.answered || e.err != nil || e.reply.Epoch != 1 || p.Replica().LastStable() != 1 {
+		t.Fatalf("aborting y: %+v, last stable offset %d", e, p.Replica().LastStable())
 	}
 	e = n.end(x, true)
 	n.Settle()
-	if !e.answered || e.err != nil || p.LastStable() != 7 || p.HighWatermark() != 7 {
-		t.Fatalf("committing x: %+v, last stable offset %d", e, p.LastStable())
+	if !e.answered || e.err != nil || p.Replica().LastStable() != 7 || p.Replica().HighWatermark() != 7 {
+		t.Fatalf("committing x: %+v, last stable offset %d", e, p.Replica().LastStable())
 	}
 	if again := n.end(x, true); true {
 		n.Settle()
@@ -222,8 +222,8 @@ func TestWritesOutsideOfTransactions(t *testing.T) {
 	if err := direct(true, 1, 0); !errors.Is(err, broker.ErrNotEnlisted) {
 		t.Errorf("with the next epoch, unannounced: %v", err)
 	}
-	if p.LastStable() != p.HighWatermark() {
-		t.Errorf("last stable offset %d of %d", p.LastStable(), p.HighWatermark())
+	if p.Replica().LastStable() != p.Replica().HighWatermark() {
+		t.Errorf("last stable offset %d of %d", p.Replica().LastStable(), p.Replica().HighWatermark())
 	}
 }
 
@@ -233,8 +233,8 @@ func TestATransactionTimesOut(t *testing.T) {
 	x := n.transactor("x")
 	n.must(x.write(p, 0, "a"))
 	n.Advance(61 * time.Second)
-	if p.LastStable() != 2 || len(n.stable(p)) != 0 {
-		t.Errorf("last stable offset %d, committed %q", p.LastStable(), n.stable(p))
+	if p.Replica().LastStable() != 2 || len(n.stable(p)) != 0 {
+		t.Errorf("last stable offset %d, committed %q", p.Replica().LastStable(), n.stable(p))
 	}
 	e := n.end(x, true)
 	n.Settle()
@@ -342,9 +342,9 @@ func cutInTransaction(t *testing.T, commit bool, steps int) (more bool) {
 	}
 	for i, p := range n.Metadata.Topic("t").Partitions {
 		got := n.stable(p)
-		if (len(got) == 1) != outcome || p.LastStable() != p.HighWatermark() || p.HighWatermark() != 2 {
+		if (len(got) == 1) != outcome || p.Replica().LastStable() != p.Replica().HighWatermark() || p.Replica().HighWatermark() != 2 {
 			t.Errorf("after %d steps: partition %d has %q, last stable offset %d of %d, outcome %v",
-				steps, i, got, p.LastStable(), p.HighWatermark(), outcome)
+				steps, i, got, p.Replica().LastStable(), p.Replica().HighWatermark(), outcome)
 		}
 	}
 	want := record.Offset(-1)

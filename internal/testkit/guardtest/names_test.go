@@ -216,5 +216,5 @@ func (w *nameWalk) contents() string {
 		return "deleted"
 	}
 	p := t.Partitions[0]
-	return fmt.Sprint(t.UUID, t.Config, string(t.ProtocolAttributes), len(t.Partitions), p.LogStartOffset(), p.HighWatermark())
+	return fmt.Sprint(t.UUID, t.Config, string(t.ProtocolAttributes), len(t.Partitions), p.Replica().LogStartOffset(), p.Replica().HighWatermark())
 }

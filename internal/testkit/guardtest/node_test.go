@@ -95,7 +95,7 @@ func (n *node) restore() {
 			n.createTopic(name, partitions)
 		}
 	}
-	if q := n.Broker().Queue("", queue); q != nil && q.Partition().Len() > 0 {
+	if q := n.Broker().Queue("", queue); q != nil && q.Partition().Replica().Len() > 0 {
 		n.await(func(done func(error)) { n.Broker().EmptyQueue(nil, q, done) })
 	}
 }
@@ -122,7 +122,7 @@ func (n *node) state() string {
 	shown := map[string]string{"users": fmt.Sprintf("%p", n.Broker().Metadata.UserSnapshot())}
 	for _, name := range []string{topic, wide, queue} {
 		if t := n.Broker().Metadata.Topic(name); t != nil {
-			shown[name] = fmt.Sprint(t.UUID, t.Config, len(t.Partitions), t.Partitions[0].HighWatermark())
+			shown[name] = fmt.Sprint(t.UUID, t.Config, len(t.Partitions), t.Partitions[0].Replica().HighWatermark())
 		}
 	}
 	return fmt.Sprint(shown)

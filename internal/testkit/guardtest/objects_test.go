@@ -126,7 +126,7 @@ func (n *node) recordsIn(name string) (count int) {
 	}
 	for _, p := range t.Partitions {
 		var res shard.Result
-		if p.Read(&res, p.LogStartOffset(), p.HighWatermark(), 8<<20, true) == nil { // the read fails while the partition is trimmed or deleted
+		if p.Replica().Read(&res, p.Replica().LogStartOffset(), p.Replica().HighWatermark(), 8<<20, true) == nil { // the read fails while the partition is trimmed or deleted
 			_ = res.Walk(func(_ *store.Run, h *record.Header, _ []byte) error { count += int(h.Count); return nil })
 		}
 		res.Release()

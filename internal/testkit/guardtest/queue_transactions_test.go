@@ -74,7 +74,7 @@ func (s *queueScript) run(step string) {
 		}
 	case "commit", "abort":
 		s.coordinate(&kmsg.EndTxnRequest{TransactionalID: s.name, ProducerID: s.producer, Commit: verb == "commit"})
-		s.until("the transaction ends", func() bool { return !q.Partition().InOpenTransaction() })
+		s.until("the transaction ends", func() bool { return !q.Partition().Replica().InOpenTransaction() })
 	case "publish":
 		answer, want = s.publishConfirmed(amqpMessages(s.name, []byte(rest)), 1), "confirmed"
 	case "refused":

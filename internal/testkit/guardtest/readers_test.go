@@ -104,9 +104,9 @@ var readers = []*reader{
 func (n *node) waitInKafka(c net.Conn, user string, req kmsg.Request) func() string {
 	n.define("POST /v1/rules", `[{"principal":%q,"operation":"write","resource":"topic","name":%q}]`, user, topic)
 	marker := n.Broker().Metadata.Topic(topic).Partitions[0]
-	was := marker.HighWatermark()
+	was := marker.Replica().HighWatermark()
 	_, _ = c.Write(append(kafkaFrame(req), n.produceRequest(topic)...))
-	n.eventually("the second request has run", func() bool { return marker.HighWatermark() > was })
+	n.eventually("the second request has run", func() bool { return marker.Replica().HighWatermark() > was })
 	answered := false
 	return func() string {
 		if answered {

@@ -22,8 +22,8 @@ func Records(t *shard.Topic) ([][]record.Record, error) {
 	records := make([][]record.Record, len(t.Partitions))
 	var result shard.Result
 	for i, p := range t.Partitions {
-		for at := p.LogStartOffset(); at < p.LastStable(); {
-			next, err := p.Entries(&result, at, p.LastStable(), 1<<20, func(_ record.EntryID, r *record.Record) error {
+		for at := p.Replica().LogStartOffset(); at < p.Replica().LastStable(); {
+			next, err := p.Replica().Entries(&result, at, p.Replica().LastStable(), 1<<20, func(_ record.EntryID, r *record.Record) error {
 				records[i] = append(records[i], r.Clone())
 				return nil
 			})

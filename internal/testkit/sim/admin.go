@@ -138,7 +138,7 @@ func (a *admin) write(name string) {
 			base, err := ap.Base, ap.Err
 			var f fetched
 			if err == nil && !n.process.over() {
-				f = w.fetch(n, p, l, p.LogStartOffset())
+				f = w.fetch(n, p, l, p.Replica().LogStartOffset())
 			}
 			reply(func() {
 				switch {
@@ -163,10 +163,10 @@ func (a *admin) deleteRecords() {
 	n := w.findLeader(a.short.name, 0)
 	w.ask(n, 0, func(b *broker.Broker, reply func(func())) {
 		p := partitionAt(b, a.short.name, 0)
-		if p == nil || p.HighWatermark() == 0 {
+		if p == nil || p.Replica().HighWatermark() == 0 {
 			return
 		}
-		before := p.LogStartOffset() + record.Offset(w.clients.Int64N(int64(p.HighWatermark()-p.LogStartOffset())/4+1))
+		before := p.Replica().LogStartOffset() + record.Offset(w.clients.Int64N(int64(p.Replica().HighWatermark()-p.Replica().LogStartOffset())/4+1))
 		l := w.log(p.ID(), a.short, 0)
 		l.deleted = max(l.deleted, before)
 		p.DeleteRecords(nil, before, func(logStart record.Offset, err error) {

@@ -75,7 +75,9 @@ func (t *tiering) noteProgress() {
 			now.lastCut = max(now.lastCut, m.Backup().Sequence)
 		}
 	})
-	w.eachPartition(func(_ *node, p *shard.Partition) { now.high[p.ID()] = max(now.high[p.ID()], p.HighWatermark()) })
+	w.eachPartition(func(_ *node, p *shard.Partition) {
+		now.high[p.ID()] = max(now.high[p.ID()], p.Replica().HighWatermark())
+	})
 	for i := range w.queues.messages {
 		if m := &w.queues.messages[i]; m.accepted {
 			now.accepted[m.queue]++
@@ -113,11 +115,11 @@ func (t *tiering) progressBefore(c *writtenCut) progress {
 // index after a snapshot. It also checks that no compacted partition has tiered records.
 func (t *tiering) auditEviction() {
 	t.w.eachPartition(func(n *node, p *shard.Partition) {
-		if st := p.State(); st != nil && st.Settings().Compact && p.TieredEnd() > 0 {
-			t.w.fail("partition %d is compacted at node %d, and tiered up to offset %d", p.ID(), n.id, p.TieredEnd())
+		if st := p.Replica().State(); st != nil && st.Settings().Compact && p.Replica().TieredEnd() > 0 {
+			t.w.fail("partition %d is compacted at node %d, and tiered up to offset %d", p.ID(), n.id, p.Replica().TieredEnd())
 		}
-		if end := max(p.TieredEnd(), p.LogStartOffset()); p.LocalStart() > end && n.host.Group(p.Shard()).IsLeader() {
-			t.w.fail("node %d has evicted offsets %d to %d of partition %d, which are not tiered", n.id, end, p.LocalStart(), p.ID())
+		if end := max(p.Replica().TieredEnd(), p.Replica().LogStartOffset()); p.Replica().LocalStart() > end && n.host.Group(p.Shard()).IsLeader() {
+			t.w.fail("node %d has evicted offsets %d to %d of partition %d, which are not tiered", n.id, end, p.Replica().LocalStart(), p.ID())
 		}
 	})
 }
@@ -125,7 +127,7 @@ func (t *tiering) auditEviction() {
 // auditObjects checks that the bucket has the objects in each node's index.
 func (t *tiering) auditObjects() {
 	t.w.eachPartition(func(n *node, p *shard.Partition) {
-		for _, o := range p.Tiered() {
+		for _, o := range p.Replica().Tiered() {
 			key := t.keys[o]
 			if key == "" {
 				key = o.Key()
@@ -148,7 +150,7 @@ func (t *tiering) lags(n *node, p *shard.Partition, key string) bool {
 // excusesRead reports whether object storage explains the error of a read: the bucket has failed,
 // or the node's index is out of date.
 func (t *tiering) excusesRead(n *node, p *shard.Partition, from record.Offset, err error) bool {
-	objects := p.Tiered()
+	objects := p.Replica().Tiered()
 	switch i := tier.Find(objects, from); {
 	case is(err, errBucketFault):
 		return is(err, broker.ErrBucket)

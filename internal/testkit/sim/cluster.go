@@ -209,7 +209,7 @@ func (w *world) undecided() (where string) {
 	w.alive(func(n *node) {
 		for t := range n.broker.Metadata.Topics() {
 			for _, p := range t.Partitions {
-				if s := p.LastStable(); s != p.HighWatermark() {
+				if s := p.Replica().LastStable(); s != p.Replica().HighWatermark() {
 					where = fmt.Sprintf("a transaction is open in %s/%d from %d on", t.Name, p.Number(), s)
 				}
 			}

@@ -262,8 +262,8 @@ func (s *scripted) readBack() string {
 		for t := range n.broker.Metadata.Topics() {
 			for i, p := range t.Partitions {
 				l := w.log(p.ID(), &topicPlan{name: t.Name}, int32(i))
-				l.deleted = p.LogStartOffset()
-				fmt.Fprintf(&text, "%s/%d from %d to %d: %x\n", t.Name, i, p.LogStartOffset(), p.HighWatermark(), hashOf(s.values(n, p, l)))
+				l.deleted = p.Replica().LogStartOffset()
+				fmt.Fprintf(&text, "%s/%d from %d to %d: %x\n", t.Name, i, p.Replica().LogStartOffset(), p.Replica().HighWatermark(), hashOf(s.values(n, p, l)))
 			}
 		}
 		if first == "" {
@@ -278,7 +278,7 @@ func (s *scripted) readBack() string {
 // values joins the values of all records of a partition.
 func (s *scripted) values(n *node, p *shard.Partition, l *partitionLog) string {
 	var all strings.Builder
-	for at := p.LogStartOffset(); at < p.HighWatermark(); {
+	for at := p.Replica().LogStartOffset(); at < p.Replica().HighWatermark(); {
 		f := s.w.fetch(n, p, l, at)
 		if f.err != nil || f.next <= at {
 			return fmt.Sprintf("stuck at %d: %v", at, f.err)

@@ -180,7 +180,7 @@ func (x *peers) Send(to record.NodeID, m replica.Message) {
 		logStart, _, _ := x.p.store.Bounds(id) // 0 for a partition that is gone
 		if x.p.store.LocalStart(id) > 0 {      // the store's bounds also leave out evicted records
 			if p := x.p.partition(id); p != nil {
-				logStart = p.LogStartOffset()
+				logStart = p.Replica().LogStartOffset()
 			}
 		}
 		w.servedLogStarts[id] = max(w.servedLogStarts[id], logStart)

@@ -264,7 +264,7 @@ func (h *queueHistory) verifyAnswered(id int, at record.Offset) {
 	if p == nil || p.over() || p.n.touched {
 		return
 	}
-	if q := p.broker.Queue("", m.queue.name); q != nil && q.Partition().HighWatermark() > at {
+	if q := p.broker.Queue("", m.queue.name); q != nil && q.Partition().Replica().HighWatermark() > at {
 		h.w.fail("node %d has applied message %d and not answered its publisher", p.n.id, id)
 	}
 }
@@ -402,8 +402,8 @@ func (w *world) verifyQueues() {
 
 func (h *queueHistory) countDead(p *shard.Partition) error {
 	var r shard.Result
-	for next, end := p.LogStartOffset(), p.HighWatermark(); next < end; {
-		if err := p.Read(&r, next, end, 1<<20, true); err != nil {
+	for next, end := p.Replica().LogStartOffset(), p.Replica().HighWatermark(); next < end; {
+		if err := p.Replica().Read(&r, next, end, 1<<20, true); err != nil {
 			return fmt.Errorf("at offset %d: %w", next, err)
 		}
 		if r.Next <= next {

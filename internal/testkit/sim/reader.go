@@ -64,11 +64,11 @@ func (r *reader) tick() {
 // fetch reads from a node directly, without network delay, and checks the offsets that the node
 // reports.
 func (w *world) fetch(n *node, p *shard.Partition, l *partitionLog, from record.Offset) fetched {
-	return w.fetchUpTo(n, p, l, from, p.HighWatermark())
+	return w.fetchUpTo(n, p, l, from, p.Replica().HighWatermark())
 }
 
 func (w *world) fetchUpTo(n *node, p *shard.Partition, l *partitionLog, from, limit record.Offset) fetched {
-	f := fetched{from: from, logStart: p.LogStartOffset(), high: p.HighWatermark()}
+	f := fetched{from: from, logStart: p.Replica().LogStartOffset(), high: p.Replica().HighWatermark()}
 	if limit < f.logStart || limit > f.high {
 		w.fail("node %d: readers of %s stop at %d, log start %d, high watermark %d", n.id, l.name, limit, f.logStart, f.high)
 	}
@@ -77,7 +77,7 @@ func (w *world) fetchUpTo(n *node, p *shard.Partition, l *partitionLog, from, li
 	}
 	w.logStart(l, n, f.logStart, f.high)
 	var res shard.Result
-	f.err = p.Read(&res, from, limit, readBytes, true)
+	f.err = p.Replica().Read(&res, from, limit, readBytes, true)
 	f.next = res.Next
 	for _, b := range res.Batches {
 		f.batches = append(f.batches, slices.Clone(b))

@@ -97,8 +97,8 @@ func (c *restored) settling() string {
 // verifyWatermarks checks that the cut has all records that were committed before it.
 func (c *restored) verifyWatermarks() {
 	for _, p := range c.n.partitions() {
-		if high := c.cut.before.high[p.ID()]; p.HighWatermark() < high {
-			c.w.fail("partition %d ends at %d, and had reached %d before the cut", p.ID(), p.HighWatermark(), high)
+		if high := c.cut.before.high[p.ID()]; p.Replica().HighWatermark() < high {
+			c.w.fail("partition %d ends at %d, and had reached %d before the cut", p.ID(), p.Replica().HighWatermark(), high)
 		}
 	}
 	for _, id := range c.w.order {
@@ -136,8 +136,8 @@ func (c *restored) verifyRecords() {
 // verifyPartition checks a partition against a copy of its history, which it shortens to the cut.
 // The restored cluster has appended markers of its own from there on.
 func (c *restored) verifyPartition(p *shard.Partition, l partitionLog) {
-	end := p.HighWatermark()
-	for end > p.LogStartOffset() && isMarker(p, end-1) {
+	end := p.Replica().HighWatermark()
+	for end > p.Replica().LogStartOffset() && isMarker(p, end-1) {
 		end--
 	}
 	c.ends[l.id] = end
@@ -148,14 +148,14 @@ func (c *restored) verifyPartition(p *shard.Partition, l partitionLog) {
 	}
 	c.w.readCommitted(c.n, p, &l)
 	if l.topic.compacted {
-		c.w.verifyCompacted(c.n, &l, p.LogStartOffset(), p.HighWatermark(), all)
+		c.w.verifyCompacted(c.n, &l, p.Replica().LogStartOffset(), p.Replica().HighWatermark(), all)
 	}
 }
 
 func isMarker(p *shard.Partition, o record.Offset) bool {
 	var res shard.Result
 	defer res.Release()
-	if err := p.Read(&res, o, o+1, 1, true); err != nil {
+	if err := p.Replica().Read(&res, o, o+1, 1, true); err != nil {
 		return false // readAll reports the error
 	}
 	for _, b := range res.Batches {
@@ -214,7 +214,7 @@ func (c *restored) verifyQueues() {
 	for id := range h.messages {
 		m := &h.messages[id]
 		q := b.Queue("", m.queue.name)
-		stored := q != nil && m.stored <= q.Partition().HighWatermark()
+		stored := q != nil && m.stored <= q.Partition().Replica().HighWatermark()
 		switch {
 		case m.copied || m.stored == 0:
 		case m.dead > 1, m.dead == 1 && !m.rejecting && !m.mayBeDeadLettered():
@@ -230,7 +230,7 @@ func (c *restored) verifyQueues() {
 		if q == nil {
 			continue // verifyWatermarks reports a missing queue
 		}
-		s, stored, accepted := q.Stats(), int64(q.Partition().HighWatermark()), c.cut.before.accepted[plan]
+		s, stored, accepted := q.Stats(), int64(q.Partition().Replica().HighWatermark()), c.cut.before.accepted[plan]
 		switch held := s.Ready + s.Unacked + s.Scheduled; {
 		case held+s.DeadLettering < unsettled[plan]:
 			w.fail("%d messages of %s are neither settled nor dead letters, and the queue has %+v", unsettled[plan], plan.name, s)
@@ -267,8 +267,8 @@ func (c *restored) verifyOffsets() {
 		for i := range 2 {
 			waiting++
 			c.r.committed(groupName(i), input, p.Number(), c.n, func(o record.Offset) {
-				if waiting--; o > p.HighWatermark() {
-					c.w.fail("%s has committed %d for %s/%d, which ends at %d", groupName(i), o, t.Name, p.Number(), p.HighWatermark())
+				if waiting--; o > p.Replica().HighWatermark() {
+					c.w.fail("%s has committed %d for %s/%d, which ends at %d", groupName(i), o, t.Name, p.Number(), p.Replica().HighWatermark())
 				}
 			})
 		}
@@ -304,7 +304,7 @@ func (c *restored) verifyShares() {
 		c.w.fail("reading %s: %v", shareLetters, err)
 	}
 	for part := range h.topic.partitions {
-		end := partitionAt(c.n.broker, h.topic.name, part).HighWatermark()
+		end := partitionAt(c.n.broker, h.topic.name, part).Replica().HighWatermark()
 		for o := range max(h.starts[part], starts[part]) {
 			switch r, passed := h.record(sharePlace{part, o}), o < starts[part]; {
 			case r.letters > 1, o >= end && (passed || r.letters > 0):

@@ -108,8 +108,8 @@ func (h *shareHistory) damaged() bool {
 func (h *shareHistory) busy() (what string) {
 	h.w.alive(func(n *node) {
 		for i := range h.topic.partitions {
-			if p := partitionAt(n.broker, h.topic.name, i); p != nil && h.starts[i] < p.HighWatermark() && !h.damaged() {
-				what = fmt.Sprintf("the share group is at %d of %d in partition %d", h.starts[i], p.HighWatermark(), i)
+			if p := partitionAt(n.broker, h.topic.name, i); p != nil && h.starts[i] < p.Replica().HighWatermark() && !h.damaged() {
+				what = fmt.Sprintf("the share group is at %d of %d in partition %d", h.starts[i], p.Replica().HighWatermark(), i)
 			}
 		}
 	})
@@ -175,8 +175,8 @@ func (h *shareHistory) verify() {
 func (h *shareHistory) readLetters(p *shard.Partition) error {
 	var res shard.Result
 	defer res.Release()
-	for at := record.Offset(0); at < p.HighWatermark(); at = res.Next {
-		if err := p.Read(&res, at, p.HighWatermark(), 1<<20, true); err != nil {
+	for at := record.Offset(0); at < p.Replica().HighWatermark(); at = res.Next {
+		if err := p.Replica().Read(&res, at, p.Replica().HighWatermark(), 1<<20, true); err != nil {
 			return err
 		}
 	}

@@ -121,7 +121,7 @@ func (h *streamHistory) verify(at *streamCall, v redisgroups.View, asked int, la
 			h.w.fail("job %d was delivered, never acknowledged, and is not pending", j.number)
 		}
 	}
-	acked, moved := int64(g.Position().Next)-int64(g.Pending()), int64(at.done.HighWatermark())
+	acked, moved := int64(g.Position().Next)-int64(g.Pending()), int64(at.done.Replica().HighWatermark())
 	if acked != moved {
 		h.w.fail("%d jobs are acknowledged and %d are in the second stream", acked, moved)
 	}

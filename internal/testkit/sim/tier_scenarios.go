@@ -73,7 +73,7 @@ func (w *world) failBucket() {
 			}
 		})
 	})
-	w.expect("records are evicted", func() bool { return partitionAt(w.nodes[0].broker, "log", 0).LocalStart() > 0 })
+	w.expect("records are evicted", func() bool { return partitionAt(w.nodes[0].broker, "log", 0).Replica().LocalStart() > 0 })
 }
 
 // withoutEviction makes nodes keep their tiered records and little of their logs. Eviction would
@@ -122,7 +122,7 @@ func (w *world) compactTiered() {
 			})
 		})
 	})
-	w.expect("records are evicted", func() bool { return partitionAt(w.nodes[0].broker, t.name, 0).LocalStart() > 0 })
+	w.expect("records are evicted", func() bool { return partitionAt(w.nodes[0].broker, t.name, 0).Replica().LocalStart() > 0 })
 }
 
 func withQueries(o *Options) { o.Jobs, o.Shards, o.ObjectBytes = true, 2, 4<<10 }

@@ -283,7 +283,7 @@ func (s *incarnation) read(part int32, then func()) {
 			return
 		}
 		l := w.log(p.ID(), s.x.topic, part)
-		f := w.fetchCommitted(n, p, l, max(p.LogStartOffset(), p.LastStable()-record.Offset(w.clients.IntN(30))))
+		f := w.fetchCommitted(n, p, l, max(p.Replica().LogStartOffset(), p.Replica().LastStable()-record.Offset(w.clients.IntN(30))))
 		reply(func() {
 			for _, t := range w.takeCommitted(l, n, f) {
 				s.txn.reads[t] = true

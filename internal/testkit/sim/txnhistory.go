@@ -63,9 +63,9 @@ func (w *world) decided(t *transaction, f txnOutcome, why string) {
 
 // fetchCommitted is fetch for a reader of committed data.
 func (w *world) fetchCommitted(n *node, p *shard.Partition, l *partitionLog, from record.Offset) fetched {
-	f := w.fetchUpTo(n, p, l, from, p.LastStable())
+	f := w.fetchUpTo(n, p, l, from, p.Replica().LastStable())
 	if f.err == nil && len(f.batches) > 0 {
-		f.aborted = p.Aborted(nil, from, f.next)
+		f.aborted = p.Replica().Aborted(nil, from, f.next)
 	}
 	return f
 }
@@ -150,9 +150,9 @@ func (r *committedReader) tick() {
 			return
 		}
 		l := w.log(p.ID(), r.topic, part)
-		from := max(p.LastStable()-record.Offset(w.clients.IntN(60)), p.LogStartOffset())
+		from := max(p.Replica().LastStable()-record.Offset(w.clients.IntN(60)), p.Replica().LogStartOffset())
 		if w.clients.IntN(4) == 0 {
-			from = p.LogStartOffset() + record.Offset(w.clients.Int64N(int64(p.LastStable()-p.LogStartOffset())+1))
+			from = p.Replica().LogStartOffset() + record.Offset(w.clients.Int64N(int64(p.Replica().LastStable()-p.Replica().LogStartOffset())+1))
 		}
 		f := w.fetchCommitted(n, p, l, from)
 		reply(func() { w.takeCommitted(l, n, f) })

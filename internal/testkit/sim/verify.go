@@ -69,14 +69,14 @@ func (w *world) verifyPartition(l *partitionLog) {
 		}
 		w.readCommitted(n, p, l)
 		if l.topic.compacted && !n.damaged {
-			w.verifyCompacted(n, l, p.LogStartOffset(), p.HighWatermark(), have)
+			w.verifyCompacted(n, l, p.Replica().LogStartOffset(), p.Replica().HighWatermark(), have)
 		}
 		if first == nil {
-			first, want, logStart, high = n, have, p.LogStartOffset(), p.HighWatermark()
+			first, want, logStart, high = n, have, p.Replica().LogStartOffset(), p.Replica().HighWatermark()
 			return
 		}
-		if p.LogStartOffset() != logStart || p.HighWatermark() != high {
-			w.fail("%s is %d to %d on node %d and %d to %d on node %d", l.name, logStart, high, first.id, p.LogStartOffset(), p.HighWatermark(), n.id)
+		if p.Replica().LogStartOffset() != logStart || p.Replica().HighWatermark() != high {
+			w.fail("%s is %d to %d on node %d and %d to %d on node %d", l.name, logStart, high, first.id, p.Replica().LogStartOffset(), p.Replica().HighWatermark(), n.id)
 		} else if !bytes.Equal(want, have) && !l.topic.compacted && !n.damaged && !first.damaged {
 			w.fail("the records of %s differ on nodes %d and %d", l.name, first.id, n.id)
 		}
@@ -97,7 +97,7 @@ func (w *world) verifyPartition(l *partitionLog) {
 
 // readAll reads all of a partition from a node.
 func (w *world) readAll(n *node, p *shard.Partition, l *partitionLog) (all []byte, ok bool) {
-	for at := p.LogStartOffset(); at < p.HighWatermark() && w.failure == nil; {
+	for at := p.Replica().LogStartOffset(); at < p.Replica().HighWatermark() && w.failure == nil; {
 		f := w.fetch(n, p, l, at)
 		if f.err != nil {
 			if !n.damaged {
@@ -122,10 +122,10 @@ func (w *world) readAll(n *node, p *shard.Partition, l *partitionLog) (all []byt
 // readCommitted reads a partition's committed records from a node. No transaction may still be
 // open.
 func (w *world) readCommitted(n *node, p *shard.Partition, l *partitionLog) {
-	if s := p.LastStable(); s != p.HighWatermark() {
+	if s := p.Replica().LastStable(); s != p.Replica().HighWatermark() {
 		w.fail("node %d: a transaction is open in %s from %d on, and nobody is there to end it", n.id, l.name, s)
 	}
-	for at := p.LogStartOffset(); at < p.HighWatermark() && w.failure == nil; {
+	for at := p.Replica().LogStartOffset(); at < p.Replica().HighWatermark() && w.failure == nil; {
 		f := w.fetchCommitted(n, p, l, at)
 		if f.err != nil {
 			return // readAll has already checked read errors

@@ -57,13 +57,13 @@ func TestATieredTopicCannotBecomeCompacted(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := n.Metadata.Topic("t").Partitions[2]
-	p.DeleteRecords(nil, p.TieredEnd(), func(record.Offset, error) {})
+	p.DeleteRecords(nil, p.Replica().TieredEnd(), func(record.Offset, error) {})
 	n.Settle()
 	if err := n.set("t", compact); err != nil {
 		t.Fatal(err)
 	}
 	n.crash()
-	if after := n.Metadata.Topic("t"); !after.Settings.Compact || after.Partitions[2].LogStartOffset() == 100 {
+	if after := n.Metadata.Topic("t"); !after.Settings.Compact || after.Partitions[2].Replica().LogStartOffset() == 100 {
 		t.Errorf("after a replay the topic has %+v", after.Settings)
 	}
 	n.wantWhole(n.Metadata.Topic("t").Partitions[2])
@@ -100,11 +100,11 @@ func TestCompactionRacesWithTheFirstUpload(t *testing.T) {
 		for range steps {
 			n.Step()
 		}
-		more = p.TieredEnd() == 0
+		more = p.Replica().TieredEnd() == 0
 		err := n.set("t", compact)
 		n.Advance(5 * time.Second)
-		if tiered := p.TieredEnd() > 0; tiered != errors.Is(err, topic.ErrInvalidConfig) || steps > 100 {
-			t.Fatalf("after %d steps, the records are tiered up to %d: %v", steps, p.TieredEnd(), err)
+		if tiered := p.Replica().TieredEnd() > 0; tiered != errors.Is(err, topic.ErrInvalidConfig) || steps > 100 {
+			t.Fatalf("after %d steps, the records are tiered up to %d: %v", steps, p.Replica().TieredEnd(), err)
 		}
 		outcomes[err == nil]++
 		n.wantWhole(p)
@@ -120,12 +120,12 @@ func TestTombstonesStayWhileOlderRecordsAreTiered(t *testing.T) {
 	p := n.create("t", "segment.ms=1000", "delete.retention.ms=0", "min.cleanable.dirty.ratio=0", "local.retention.ms=0")
 	n.write(p, 1) // with the key k
 	n.Advance(15 * time.Second)
-	unmark := &topic.UnmarkTiered{UUID: p.Topic().UUID, Upload: p.Tiered()[0].Name}
+	unmark := &topic.UnmarkTiered{UUID: p.Topic().UUID, Upload: p.Replica().Tiered()[0].Name}
 	if err := n.Ask(func(done func(error)) { n.Metadata.ChangeTierMark(unmark, done) }); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.set("t", "cleanup.policy=compact,delete"); err != nil || p.LocalStart() != 1 {
-		t.Fatalf("%d records are evicted: %v", p.LocalStart(), err)
+	if err := n.set("t", "cleanup.policy=compact,delete"); err != nil || p.Replica().LocalStart() != 1 {
+		t.Fatalf("%d records are evicted: %v", p.Replica().LocalStart(), err)
 	}
 	put := func(key string, value []byte) {
 		var b record.Builder
@@ -145,8 +145,8 @@ func TestTombstonesStayWhileOlderRecordsAreTiered(t *testing.T) {
 		return slices.Contains(n.Values(p, 1), "")
 	}
 	put("k", nil)
-	if !hasTombstone() || p.TieredEnd() != 1 {
-		t.Fatalf("the tombstone is gone, or compacted records are tiered up to %d", p.TieredEnd())
+	if !hasTombstone() || p.Replica().TieredEnd() != 1 {
+		t.Fatalf("the tombstone is gone, or compacted records are tiered up to %d", p.Replica().TieredEnd())
 	}
 	p.DeleteRecords(nil, 1, func(record.Offset, error) {})
 	if hasTombstone() {

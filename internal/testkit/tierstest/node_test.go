@@ -130,8 +130,8 @@ func (n *node) stored() (count int) {
 func (n *node) wantWhole(p *shard.Partition) {
 	n.t.Helper()
 	b, _, _ := n.Tiers.Bucket()
-	next := p.LogStartOffset()
-	for _, o := range p.Tiered() {
+	next := p.Replica().LogStartOffset()
+	for _, o := range p.Replica().Tiered() {
 		err := store.VerifyObject(context.Background(), b, store.Object{
 			Key: o.Key(), Partition: o.Partition, First: o.First, Last: o.Last, MaxTime: o.MaxTime, LastID: o.LastID, Size: o.Size,
 		})
@@ -140,18 +140,18 @@ func (n *node) wantWhole(p *shard.Partition) {
 		}
 		next = o.Last + 1
 	}
-	local := p.LocalStart()
+	local := p.Replica().LocalStart()
 	if local > next {
 		n.t.Fatalf("the records from %d to %d are nowhere", next, local)
 	}
-	if got := len(n.Values(p, local)); got != int(p.HighWatermark()-local) {
-		n.t.Fatalf("there are %d records from %d to %d", got, local, p.HighWatermark())
+	if got := len(n.Values(p, local)); got != int(p.Replica().HighWatermark()-local) {
+		n.t.Fatalf("there are %d records from %d to %d", got, local, p.Replica().HighWatermark())
 	}
-	all, err := brokertest.ReadValues(p, p.LogStartOffset())
-	if err != nil || len(all) != int(p.HighWatermark()-p.LogStartOffset()) {
-		n.t.Fatalf("a consumer reads %d records from %d to %d: %v", len(all), p.LogStartOffset(), p.HighWatermark(), err)
+	all, err := brokertest.ReadValues(p, p.Replica().LogStartOffset())
+	if err != nil || len(all) != int(p.Replica().HighWatermark()-p.Replica().LogStartOffset()) {
+		n.t.Fatalf("a consumer reads %d records from %d to %d: %v", len(all), p.Replica().LogStartOffset(), p.Replica().HighWatermark(), err)
 	}
-	if err := n.Store.Read(new(store.Result), p.ID(), local-1, local, 1, true); local > p.LogStartOffset() && !errors.Is(err, store.ErrNotLocal) {
+	if err := n.Store.Read(new(store.Result), p.ID(), local-1, local, 1, true); local > p.Replica().LogStartOffset() && !errors.Is(err, store.ErrNotLocal) {
 		n.t.Fatalf("reading an evicted record from the store: %v", err)
 	}
 }

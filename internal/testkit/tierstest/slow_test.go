@@ -42,7 +42,7 @@ func startProducer(t *testing.T, settings ...string) *producer {
 	n.restart("a")
 	x.p = n.create("t", settings...)
 	n.disk.usage = func() vfs.DiskUsage {
-		used := uint64(n.Store.LocalBytes(x.p.ID(), 0, x.p.HighWatermark()))
+		used := uint64(n.Store.LocalBytes(x.p.ID(), 0, x.p.Replica().HighWatermark()))
 		return vfs.DiskUsage{AvailBytes: smallDisk - used, TotalBytes: smallDisk, UsedBytes: used}
 	}
 	n.Advance(5 * time.Second)

@@ -22,8 +22,8 @@ func TestUploadEvictAndCrash(t *testing.T) {
 	p := n.create("t", "local.retention.bytes=50000")
 	n.write(p, 200)
 	n.Advance(3 * time.Second)
-	objects := p.Tiered()
-	if kept := p.HighWatermark() - p.LocalStart(); len(objects) < 5 || kept < 45 || kept > 85 {
+	objects := p.Replica().Tiered()
+	if kept := p.Replica().HighWatermark() - p.Replica().LocalStart(); len(objects) < 5 || kept < 45 || kept > 85 {
 		t.Fatalf("%d objects, and %d local records", len(objects), kept)
 	}
 	n.wantWhole(p)
@@ -31,8 +31,8 @@ func TestUploadEvictAndCrash(t *testing.T) {
 		t.Errorf("status %+v", s)
 	}
 	n.crash()
-	if p = n.partition("t"); !slices.Equal(p.Tiered(), objects) {
-		t.Fatalf("after the crash the objects are %v", p.Tiered())
+	if p = n.partition("t"); !slices.Equal(p.Replica().Tiered(), objects) {
+		t.Fatalf("after the crash the objects are %v", p.Replica().Tiered())
 	}
 	n.write(p, 100)
 	n.Advance(3 * time.Second)
@@ -57,18 +57,18 @@ func TestWhatIsUploaded(t *testing.T) {
 		t.Fatalf("the bucket has %v", n.bucket().Keys())
 	}
 	n.Advance(10 * time.Second)
-	if n.stored() != 1 || brief.LocalStart() != 1 {
-		t.Fatalf("after local.retention.ms the bucket has %v, and the local log starts at %d", n.bucket().Keys(), brief.LocalStart())
+	if n.stored() != 1 || brief.Replica().LocalStart() != 1 {
+		t.Fatalf("after local.retention.ms the bucket has %v, and the local log starts at %d", n.bucket().Keys(), brief.Replica().LocalStart())
 	}
 	n.skip(24 * time.Hour)
-	if n.stored() != 2 || small.TieredEnd() != 3 || small.LocalStart() != 0 {
-		t.Fatalf("after a day the bucket has %v, and the local log starts at %d", n.bucket().Keys(), small.LocalStart())
+	if n.stored() != 2 || small.Replica().TieredEnd() != 3 || small.Replica().LocalStart() != 0 {
+		t.Fatalf("after a day the bucket has %v, and the local log starts at %d", n.bucket().Keys(), small.Replica().LocalStart())
 	}
 	queue := n.partition("queue")
 	n.write(queue, 1000)
 	n.Advance(3 * time.Second)
-	if queue.TieredEnd() < 1000 {
-		t.Errorf("a long queue is tiered up to %d", queue.TieredEnd())
+	if queue.Replica().TieredEnd() < 1000 {
+		t.Errorf("a long queue is tiered up to %d", queue.Replica().TieredEnd())
 	}
 	n.wantWhole(queue)
 }
@@ -79,19 +79,19 @@ func TestAFullDiskEvictsOnlyTieredRecords(t *testing.T) {
 	n.write(p, 70)
 	n.write(off, 70)
 	n.Advance(3 * time.Second)
-	end := p.TieredEnd()
-	if end == 0 || end == 70 || p.LocalStart() != 0 {
-		t.Fatalf("with room on the disk, %d records are tiered and %d evicted", end, p.LocalStart())
+	end := p.Replica().TieredEnd()
+	if end == 0 || end == 70 || p.Replica().LocalStart() != 0 {
+		t.Fatalf("with room on the disk, %d records are tiered and %d evicted", end, p.Replica().LocalStart())
 	}
 	n.disk.used = 75
 	n.Advance(5 * time.Second)
-	if p.TieredEnd() != end || p.LocalStart() != end {
-		t.Fatalf("at 75%%, %d records are tiered and %d evicted", p.TieredEnd(), p.LocalStart())
+	if p.Replica().TieredEnd() != end || p.Replica().LocalStart() != end {
+		t.Fatalf("at 75%%, %d records are tiered and %d evicted", p.Replica().TieredEnd(), p.Replica().LocalStart())
 	}
 	n.disk.used = 85
 	n.Advance(6 * time.Second)
-	if p.LocalStart() != 70 || off.LocalStart() != 0 {
-		t.Fatalf("at 85%%, %d and %d records are evicted", p.LocalStart(), off.LocalStart())
+	if p.Replica().LocalStart() != 70 || off.Replica().LocalStart() != 0 {
+		t.Fatalf("at 85%%, %d and %d records are evicted", p.Replica().LocalStart(), off.Replica().LocalStart())
 	}
 	n.wantWhole(p)
 }
@@ -126,17 +126,17 @@ func TestAnOutageLosesAndLeaksNothing(t *testing.T) {
 	if !errors.Is(s.Err, bucket.ErrDenied) || !n.Tiers.Unreachable() || s.FailedUploads != 1 || s.Released != 1 || s.WaitingBytes < 100*recordBytes {
 		t.Fatalf("status %+v", s)
 	}
-	if p.TieredEnd() != 0 || p.LocalStart() != 0 {
-		t.Fatalf("%d records are tiered and %d evicted", p.TieredEnd(), p.LocalStart())
+	if p.Replica().TieredEnd() != 0 || p.Replica().LocalStart() != 0 {
+		t.Fatalf("%d records are tiered and %d evicted", p.Replica().TieredEnd(), p.Replica().LocalStart())
 	}
 	n.bucket().SetFaults(func(buckettest.Call) buckettest.Fault { return buckettest.Fault{} })
 	n.Advance(time.Minute)
 	n.bucket().Land()
-	if p.LocalStart() != 100 || n.Tiers.Unreachable() || n.stored() != len(p.Tiered())+1 {
-		t.Fatalf("%d records are evicted, and the bucket has %v", p.LocalStart(), n.bucket().Keys())
+	if p.Replica().LocalStart() != 100 || n.Tiers.Unreachable() || n.stored() != len(p.Replica().Tiered())+1 {
+		t.Fatalf("%d records are evicted, and the bucket has %v", p.Replica().LocalStart(), n.bucket().Keys())
 	}
 	n.skip(time.Hour)
-	if n.stored() != len(p.Tiered()) {
+	if n.stored() != len(p.Replica().Tiered()) {
 		t.Errorf("the late object is still there: %v", n.bucket().Keys())
 	}
 	n.wantWhole(p)
@@ -148,7 +148,7 @@ func TestAnUploadThatACrashInterruptsIsAborted(t *testing.T) {
 	n.Clock.Advance(time.Second)
 	for n.stored() == 0 && n.Step() {
 	}
-	if n.stored() != 1 || n.partition("t").TieredEnd() != 0 {
+	if n.stored() != 1 || n.partition("t").Replica().TieredEnd() != 0 {
 		t.Fatalf("the node has not stopped between the put and Add: %v", n.bucket().Keys())
 	}
 	n.Tiers.Close()
@@ -165,8 +165,8 @@ func TestDeleting(t *testing.T) {
 	p := n.create("t")
 	n.write(p, 100)
 	n.Advance(3 * time.Second)
-	all := len(p.Tiered())
-	p.DeleteRecords(nil, p.Tiered()[1].Last, func(record.Offset, error) {})
+	all := len(p.Replica().Tiered())
+	p.DeleteRecords(nil, p.Replica().Tiered()[1].Last, func(record.Offset, error) {})
 	n.Settle()
 	want := func(when string, stored int, released int64) {
 		t.Helper()
@@ -216,15 +216,15 @@ func TestAnEmptiedBucketStopsEviction(t *testing.T) {
 	n.Advance(2 * time.Minute)
 	n.disk.used = 85
 	n.Advance(time.Minute)
-	if err := n.Tiers.Status().Err; p.LocalStart() != 0 || len(n.bucket().Keys()) != 0 || err == nil || !strings.Contains(err.Error(), "marker") {
-		t.Errorf("%d records are evicted, the bucket has %v, and the error is %v", p.LocalStart(), n.bucket().Keys(), err)
+	if err := n.Tiers.Status().Err; p.Replica().LocalStart() != 0 || len(n.bucket().Keys()) != 0 || err == nil || !strings.Contains(err.Error(), "marker") {
+		t.Errorf("%d records are evicted, the bucket has %v, and the error is %v", p.Replica().LocalStart(), n.bucket().Keys(), err)
 	}
-	if r := n.verify(); len(r.Missing) == 0 || !slices.Equal(r.Missing, p.Tiered()) {
+	if r := n.verify(); len(r.Missing) == 0 || !slices.Equal(r.Missing, p.Replica().Tiered()) {
 		t.Errorf("report %+v", r)
 	}
 	n.restart("a")
 	n.Advance(time.Minute)
-	if local := n.partition("t").LocalStart(); local != 0 {
+	if local := n.partition("t").Replica().LocalStart(); local != 0 {
 		t.Errorf("after a restart %d records are evicted", local)
 	}
 }
@@ -237,7 +237,7 @@ func TestTheURLChangesOnlyToAPlaceWithAllObjects(t *testing.T) {
 	n.restart("")
 	n.write(n.partition("t"), 100)
 	n.Advance(5 * time.Second)
-	end := n.partition("t").TieredEnd()
+	end := n.partition("t").Replica().TieredEnd()
 	if end < 150 {
 		t.Fatalf("without the setting, the records are tiered up to %d", end)
 	}
@@ -245,13 +245,13 @@ func TestTheURLChangesOnlyToAPlaceWithAllObjects(t *testing.T) {
 	p := n.partition("t")
 	n.write(p, 100)
 	n.Advance(time.Minute)
-	if s := n.Tiers.Status(); s.URL != "a" || s.NextURL != "b" || s.ChangeErr == nil || p.TieredEnd() != end {
-		t.Fatalf("status %+v, and the records are tiered up to %d", s, p.TieredEnd())
+	if s := n.Tiers.Status(); s.URL != "a" || s.NextURL != "b" || s.ChangeErr == nil || p.Replica().TieredEnd() != end {
+		t.Fatalf("status %+v, and the records are tiered up to %d", s, p.Replica().TieredEnd())
 	}
 	n.buckets["b"] = n.bucket().Clone()
 	n.Advance(time.Minute)
-	if s := n.Tiers.Status(); s.URL != "b" || s.NextURL != "" || s.ChangeErr != nil || s.Timeline != timeline || p.TieredEnd() == end {
-		t.Fatalf("status %+v, and the records are tiered up to %d", s, p.TieredEnd())
+	if s := n.Tiers.Status(); s.URL != "b" || s.NextURL != "" || s.ChangeErr != nil || s.Timeline != timeline || p.Replica().TieredEnd() == end {
+		t.Fatalf("status %+v, and the records are tiered up to %d", s, p.Replica().TieredEnd())
 	}
 	n.wantWhole(p)
 }
@@ -291,7 +291,7 @@ func TestUploadRate(t *testing.T) {
 	p := n.create("t")
 	n.write(p, 400)
 	n.Advance(35 * time.Second)
-	if got := len(p.Tiered()); got < 3 || got > 5 {
+	if got := len(p.Replica().Tiered()); got < 3 || got > 5 {
 		t.Errorf("%d objects in 35 s", got)
 	}
 }
@@ -309,15 +309,15 @@ func TestAnUnmountedFolderGetsNoRecords(t *testing.T) {
 		})
 		n.write(p, 100)
 		n.Advance(15 * time.Second)
-		if err := n.Tiers.Status().Err; p.TieredEnd() != 0 || p.LocalStart() != 0 || err == nil || !strings.Contains(err.Error(), "marker") {
-			t.Fatalf("%d records are tiered and %d evicted, and the error is %v", p.TieredEnd(), p.LocalStart(), err)
+		if err := n.Tiers.Status().Err; p.Replica().TieredEnd() != 0 || p.Replica().LocalStart() != 0 || err == nil || !strings.Contains(err.Error(), "marker") {
+			t.Fatalf("%d records are tiered and %d evicted, and the error is %v", p.Replica().TieredEnd(), p.Replica().LocalStart(), err)
 		}
 		if !duringPut && n.stored() != 0 {
 			t.Errorf("the folder has %v", n.bucket().Keys())
 		}
 		n.bucket().Fail(nil)
-		if n.Advance(time.Minute); p.LocalStart() != 100 {
-			t.Errorf("with the folder back, %d records are evicted", p.LocalStart())
+		if n.Advance(time.Minute); p.Replica().LocalStart() != 100 {
+			t.Errorf("with the folder back, %d records are evicted", p.Replica().LocalStart())
 		}
 		n.wantWhole(p)
 	}

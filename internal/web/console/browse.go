@@ -106,7 +106,7 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 	}
 	for _, q := range b.parts {
 		p := q.Partition()
-		if at := b.next[p.Number()]; b.back && at > p.LogStartOffset() || !b.back && at < p.LastStable() {
+		if at := b.next[p.Number()]; b.back && at > p.Replica().LogStartOffset() || !b.back && at < p.Replica().LastStable() {
 			b.more = true
 		}
 	}
@@ -125,12 +125,12 @@ func (b *browsing) read(ctx context.Context, q *queues.Queue, most int) (some []
 	}
 	if b.back {
 		if !ok {
-			from = p.LastStable()
+			from = p.Replica().LastStable()
 		}
-		next, err = newestFirst(ctx, q, min(from, p.LastStable()), most, take)
+		next, err = newestFirst(ctx, q, min(from, p.Replica().LastStable()), most, take)
 		return some, next, err
 	}
-	next = p.LastStable()
+	next = p.Replica().LastStable()
 	err = inspect.Forward(ctx, q, from, next, func(rec *record.Record, at int64) bool {
 		if most--; take(rec, at) && most > 0 {
 			return true

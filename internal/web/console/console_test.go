@@ -304,7 +304,7 @@ func TestRedrive(t *testing.T) {
 // first returns the value of a queue's first message, without consuming the message.
 func (w *world) first(q *queues.Queue) (value string) {
 	w.t.Helper()
-	err := inspect.Forward(w.t.Context(), q, 0, q.Partition().HighWatermark(), func(r *record.Record, _ int64) bool {
+	err := inspect.Forward(w.t.Context(), q, 0, q.Partition().Replica().HighWatermark(), func(r *record.Record, _ int64) bool {
 		value = string(r.Value)
 		return false
 	})

@@ -105,7 +105,7 @@ func (h *history) followDeadLetters() {
 	}
 	h.mu.Unlock()
 	for _, t := range targets {
-		end := t.queue.Partition().LastStable()
+		end := t.queue.Partition().Replica().LastStable()
 		if t.next < 0 {
 			t.next = max(end-deadLettersAtOnce, 0) // the server has just started
 		}

@@ -171,7 +171,7 @@ func (h *history) sampleQueue(q *queues.Queue, x *ops.QueueSample, now time.Time
 func (h *history) sampleTopic(x *shard.Topic, seconds float32) float32 {
 	var end int64
 	for _, p := range x.Partitions {
-		end += int64(p.HighWatermark())
+		end += int64(p.Replica().HighWatermark())
 	}
 	t := h.topics[x.ID]
 	if t == nil {

@@ -106,8 +106,8 @@ func (q *request) logRow(parts []*queues.Queue) *logRow {
 	r := &logRow{Name: x.Name(), Kind: "topic", Parts: len(parts), queue: x, history: q.c.history}
 	for _, part := range parts {
 		p := part.Partition()
-		r.Size += p.Size()
-		r.Records += int64(p.HighWatermark() - p.LogStartOffset())
+		r.Size += p.Replica().Size()
+		r.Records += int64(p.Replica().HighWatermark() - p.Replica().LogStartOffset())
 	}
 	if x.Definition() == nil {
 		q.c.history.drawTopic(x.Topic().ID, func(now float32, _ *trace) { r.In = float64(now) })
@@ -197,7 +197,7 @@ func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 // newestOf returns when the newest record was written, in ms; 0 if there is none.
 func newestOf(parts []*queues.Queue) (newest int64) {
 	for _, x := range parts {
-		if o, err := x.Last(x.Partition().LastStable()); err == nil && o < x.Partition().HighWatermark() {
+		if o, err := x.Last(x.Partition().Replica().LastStable()); err == nil && o < x.Partition().Replica().HighWatermark() {
 			newest = max(newest, x.AppendTime(o))
 		}
 	}
@@ -238,12 +238,12 @@ func (q *request) browsing(parts []*queues.Queue) (*browsing, error) {
 		}
 		for _, x := range b.parts {
 			p := x.Partition()
-			found, err := p.OffsetForTime(at.UnixMilli(), p.HighWatermark())
+			found, err := p.Replica().OffsetForTime(at.UnixMilli(), p.Replica().HighWatermark())
 			if err != nil {
 				return nil, fmt.Errorf("looking for the time: %w", err)
 			}
 			if b.from[p.Number()] = found.Offset; found.Offset < 0 {
-				b.from[p.Number()] = p.HighWatermark()
+				b.from[p.Number()] = p.Replica().HighWatermark()
 			}
 		}
 	default:

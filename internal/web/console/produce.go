@@ -98,7 +98,7 @@ func download(q *request) (*view, error) {
 	for _, x := range b.parts {
 		p := x.Partition()
 		var failed error
-		err := inspect.Forward(q.Context(), x, b.from[p.Number()], p.LastStable(), func(rec *record.Record, at int64) bool {
+		err := inspect.Forward(q.Context(), x, b.from[p.Number()], p.Replica().LastStable(), func(rec *record.Record, at int64) bool {
 			if !b.match(rec) || why != "" && newDeadLetter(x, rec, at, false).Cause != why {
 				return true
 			}

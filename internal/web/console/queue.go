@@ -71,7 +71,7 @@ func queueView(q *request) (*view, error) {
 		return nil, err
 	}
 	p := &queuePage{
-		queueRow: q.judge(x), Size: x.Partition().Size(), Kind: queueKinds[ops.QueueType(x)],
+		queueRow: q.judge(x), Size: x.Partition().Replica().Size(), Kind: queueKinds[ops.QueueType(x)],
 		MayRead: q.mayRead(name) == nil, MayWrite: q.mayWrite(name) == nil, MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
 	}
 	if alias := x.Topic().Spelled; alias != nil {

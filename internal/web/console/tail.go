@@ -28,7 +28,7 @@ func follow(q *request) {
 	e := newEvents(q)
 	next := cursor{}
 	for _, x := range b.parts {
-		next[x.Partition().Number()] = x.Partition().LastStable()
+		next[x.Partition().Number()] = x.Partition().Replica().LastStable()
 	}
 	newest := &browsing{parts: b.parts, match: b.match, decoder: b.decoder, back: true, from: next}
 	if rows, err := newest.rows(q.Context()); err != nil || !q.sendRows(e, "newest", rows) {
@@ -81,7 +81,7 @@ func (q *request) stillReads(name string) bool {
 func newer(q *request, b *browsing, next cursor) (rows []*message, err error) {
 	for _, x := range b.parts {
 		p := x.Partition()
-		end := p.LastStable()
+		end := p.Replica().LastStable()
 		from := max(next[p.Number()], end-maxScan/record.Offset(len(b.parts)))
 		err := inspect.Forward(q.Context(), x, from, end, func(rec *record.Record, _ int64) bool {
 			if b.match(rec) {

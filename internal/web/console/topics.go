@@ -123,8 +123,8 @@ func topicView(q *request) (*view, error) {
 	p.describe(q, parts)
 	for _, part := range t.Partitions {
 		row := partitionRow{
-			Number: part.Number(), Start: int64(part.LogStartOffset()), End: int64(part.HighWatermark()), Size: part.Size(), Leader: part.Leader(),
-			Open: int64(part.HighWatermark() - part.LastStable()), TieredBytes: part.TieredBytes(), LocalBytes: part.LocalBytes(),
+			Number: part.Number(), Start: int64(part.Replica().LogStartOffset()), End: int64(part.Replica().HighWatermark()), Size: part.Replica().Size(), Leader: part.Leader(),
+			Open: int64(part.Replica().HighWatermark() - part.Replica().LastStable()), TieredBytes: part.Replica().TieredBytes(), LocalBytes: part.Replica().LocalBytes(),
 		}
 		p.Partitions = append(p.Partitions, row)
 		p.TieredBytes, p.LocalBytes = p.TieredBytes+row.TieredBytes, p.LocalBytes+row.LocalBytes

@@ -27,7 +27,7 @@ func newestFirst(
 		rec      record.Record
 		appended int64
 	}
-	floor, bytes := q.Partition().LogStartOffset(), 0
+	floor, bytes := q.Partition().Replica().LogStartOffset(), 0
 	memory, held := listen.AnswerMemoryOf(ctx), 0
 	defer func() { memory.Give(held) }()
 	for end > floor && most > 0 && bytes < maxScanBytes {

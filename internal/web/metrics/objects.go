@@ -48,8 +48,8 @@ func writeEachPartition(s *scrape) {
 	})
 	t.ints(gauge, "polylog_partition_start_offset", "Offset of the oldest record of a topic's or stream's partition.", partition.start)
 	t.ints(gauge, "polylog_partition_end_offset", "Log end offset: the offset of the next record.", partition.end)
-	t.ints(gauge, "polylog_partition_size_bytes", "Size of the retained records.", partition.Size)
-	t.ints(gauge, "polylog_partition_tiered_bytes", "Size of the partition's objects in object storage.", partition.TieredBytes)
+	t.ints(gauge, "polylog_partition_size_bytes", "Size of the retained records.", partition.size)
+	t.ints(gauge, "polylog_partition_tiered_bytes", "Size of the partition's objects in object storage.", partition.tieredBytes)
 }
 
 func writeEachGroup(s *scrape) {

@@ -61,8 +61,10 @@ type partition struct {
 	topic *shard.Topic
 }
 
-func (p partition) start() int64 { return int64(p.LogStartOffset()) }
-func (p partition) end() int64   { return int64(p.HighWatermark()) }
+func (p partition) start() int64       { return int64(p.Replica().LogStartOffset()) }
+func (p partition) end() int64         { return int64(p.Replica().HighWatermark()) }
+func (p partition) size() int64        { return p.Replica().Size() }
+func (p partition) tieredBytes() int64 { return p.Replica().TieredBytes() }
 
 func number(n int32) string { return strconv.Itoa(int(n)) }
 

@@ -219,8 +219,8 @@ func (b *backend) Flush() error {
 func (b *backend) Read(topic string) (all []sqlcases.Record, err error) {
 	var result shard.Result
 	for _, p := range b.partitions(topic) {
-		for end := p.LastStable(); b.read[p.ID()] < end && err == nil; {
-			b.read[p.ID()], err = p.Entries(&result, b.read[p.ID()], end, 1<<20, func(_ record.EntryID, r *record.Record) error {
+		for end := p.Replica().LastStable(); b.read[p.ID()] < end && err == nil; {
+			b.read[p.ID()], err = p.Replica().Entries(&result, b.read[p.ID()], end, 1<<20, func(_ record.EntryID, r *record.Record) error {
 				all = append(all, sqlcases.RecordOf(r.Clone()))
 				return nil
 			})
