@@ -69,10 +69,10 @@ func Open(opts Options) (*Broker, error) {
 	b.node = shard.NewNode(shard.NodeOptions{
 		ID: opts.Node, Clock: opts.Clock, Log: opts.Logger, Store: opts.Store, Host: opts.Host, Rand: opts.Rand,
 		InFlight: opts.InFlight, Memory: opts.Memory, Background: opts.Background, LeaderChanged: b.leaderChanged,
-		Observer: opts.Observer,
+		Observer: opts.Observer, Gateway: opts.Gateway,
 	})
 	b.Metadata, b.metadataHooks = metadata.New(metadata.Options{
-		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.Nodes()) }, DefaultPartitions: opts.DefaultPartitions,
+		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.DataNodes()) }, DefaultPartitions: opts.DefaultPartitions,
 		Started: func() { b.ready.update(incarnationStep, 0, true) },
 	})
 	b.Registry = registry.New(b.Metadata, b.Authorize, opts.Budget)
@@ -87,7 +87,7 @@ func Open(opts Options) (*Broker, error) {
 	if err := b.metadataHooks.Open(b.queueHooks, groups); err != nil {
 		return nil, err
 	}
-	for _, id := range b.node.Shards() {
+	for _, id := range b.node.LocalShards() {
 		s := b.node.Shard(id)
 		if err := s.Join(s); err != nil {
 			return nil, fmt.Errorf("opening shard %d: %w", id, err)
@@ -173,7 +173,7 @@ func (b *Broker) Nodes() []Node {
 	}
 	seen := &nodeCache{members: members}
 	for _, m := range members.Nodes() {
-		n := Node{ID: m.ID, Rack: m.Rack, Addresses: map[string]string{}}
+		n := Node{ID: m.ID, Rack: m.Rack, Gateway: m.Gateway, Addresses: map[string]string{}}
 		for _, a := range m.Addresses {
 			n.Addresses[a.Protocol] = a.Address
 		}
@@ -186,6 +186,11 @@ func (b *Broker) Nodes() []Node {
 	return seen.nodes
 }
 
+// DataNodes is Nodes without the gateways.
+func (b *Broker) DataNodes() []Node {
+	return slices.DeleteFunc(slices.Clone(b.Nodes()), func(n Node) bool { return n.Gateway })
+}
+
 // nodeCache caches the result of Nodes for one snapshot of the members.
 type nodeCache struct {
 	members *member.Snapshot
@@ -194,6 +199,17 @@ type nodeCache struct {
 
 // Shards returns the ids of the data shards, in order.
 func (b *Broker) Shards() []record.ShardID { return b.node.Shards() }
+
+// LocalShards returns the data shards of which this node has a replica, in order.
+func (b *Broker) LocalShards() []record.ShardID { return b.node.LocalShards() }
+
+// Remote reports whether this node has no replica of a group.
+func (b *Broker) Remote(id record.ShardID) bool {
+	return id != record.MetadataShard && b.node.Shard(id).Remote()
+}
+
+// Gateway reports whether this node is a member that holds no data.
+func (b *Broker) Gateway() bool { return b.opts.Gateway }
 
 // CoordinatorNode returns the leader of the shard that holds a key, such as a group id or
 // transactional id. It returns ErrNotLeader while there is no leader.

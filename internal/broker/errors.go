@@ -49,6 +49,8 @@ var (
 	// ErrItemsFull: Redis values and DynamoDB items together have reached their limit; writes
 	// that delete or shrink one still work.
 	ErrItemsFull = items.ErrFull
+	// ErrRemote: this node is a gateway, and the operation needs a node with data.
+	ErrRemote = shard.ErrRemote
 	// ErrStorage: the store failed (an I/O error); the node must be restarted.
 	// Kafka: KAFKA_STORAGE_ERROR.
 	ErrStorage = shard.ErrStorage
@@ -195,7 +197,7 @@ var (
 	// ErrNotQueue: a topic that was not declared as a queue. AMQP: 406.
 	ErrNotQueue = shard.ErrNotQueue
 	// ErrNotScheduled: the record is not, or no longer, scheduled for that time.
-	ErrNotScheduled = queues.ErrNotScheduled
+	ErrNotScheduled = shard.ErrNotScheduled
 
 	// ErrRebalancing answers a JoinGroup or SyncGroup whose member has sent
 	// another one since, and every member that must rejoin because of a

@@ -15,7 +15,7 @@ func (b *Broker) LiveNodes() []Node {
 		return all
 	}
 	live := slices.DeleteFunc(slices.Clone(all), func(n Node) bool { return n.ID != b.opts.Node && !b.node.Connected(n.ID) })
-	if len(live) == len(all) || len(live) <= len(all)/2 {
+	if len(live) == len(all) || countDataNodes(live) <= countDataNodes(all)/2 {
 		return all
 	}
 	listed := map[record.NodeID]bool{b.Metadata.Controller(): true}
@@ -26,4 +26,13 @@ func (b *Broker) LiveNodes() []Node {
 		listed[n.ID] = true
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(n Node) bool { return !listed[n.ID] })
+}
+
+func countDataNodes(nodes []Node) (n int) {
+	for i := range nodes {
+		if !nodes[i].Gateway {
+			n++
+		}
+	}
+	return n
 }

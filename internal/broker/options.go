@@ -31,6 +31,8 @@ type Options struct {
 	// Joins lists the cluster's data shards for a joining node, whose store has an identity but
 	// no data yet: the other nodes will send the data.
 	Joins []record.ShardID
+	// Gateway is set for a member that has no replica of any data shard.
+	Gateway bool
 	// Store must be open, and must stay open until after Close.
 	Store *store.Store
 	// Host must have no Raft groups yet. The caller starts it after Open.
@@ -88,6 +90,8 @@ type Node struct {
 	// Addresses maps a protocol's name (kafka, kafka+tls, ...) to host:port. A missing entry or
 	// "" stands for the address that the client connected to.
 	Addresses map[string]string
+	// Gateway is set if the node holds no data.
+	Gateway bool
 }
 
 // Defaults.

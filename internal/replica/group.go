@@ -86,7 +86,7 @@ type hard struct {
 }
 
 func newGroup(h *Host, id record.ShardID, sm StateMachine) (*Group, error) {
-	g := &Group{id: id, host: h, loop: h.loops[int(id)%len(h.loops)], sm: sm}
+	g := &Group{id: id, host: h, loop: h.Loop(id).loop, sm: sm}
 	g.splicer, _ = sm.(Splicer)
 	g.leading.init(g)
 	g.reads.asked = uint64(h.clock.Now().UnixNano())

@@ -56,10 +56,12 @@ func (g *Group) Shared() bool {
 }
 
 // Closed reports whether the host has closed: nothing that is posted runs any more.
-func (g *Group) Closed() bool {
-	g.loop.inbox.Lock()
-	defer g.loop.inbox.Unlock()
-	return g.loop.inbox.closed
+func (g *Group) Closed() bool { return Loop{g.loop}.Closed() }
+
+// HasMember reports whether a node is a voter or a learner as of the last entry applied.
+func (g *Group) HasMember(n record.NodeID) bool {
+	s := g.status.Load()
+	return slices.Contains(s.Voters, n) || slices.Contains(s.Learners, n)
 }
 
 // Leader returns the leader, 0 if unknown, and the term.

@@ -268,7 +268,7 @@ func (m *machine) afterCatalogCommand(cmd topic.CatalogCommand, result *topic.Re
 // to log which definitions the shards have confirmed.
 func (m *machine) NextDeadline() (record.LogTime, bool) {
 	m.confirms = m.catalog.Unconfirmed(m.confirms[:0])
-	if m.Group() != nil && m.Group().Shared() {
+	if m.Group() != nil && m.logsBeforeAnswering() {
 		// Other nodes are waiting for the confirmations. The deadline must lie after the latest
 		// entry: a deadline that was already due at a tick is put off for a second.
 		return m.now + 1, len(m.confirms) > 0

@@ -4,6 +4,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // members is a published snapshot of the cluster's nodes.
@@ -51,7 +52,18 @@ func (m *machine) applyMember(now record.LogTime, payload []byte) error {
 		return err
 	}
 	local := m.locals.Command()
+	before := m.members.Snapshot()
 	result, err := m.members.Apply(now, cmd)
+	for _, id := range before.Gateways() {
+		if m.members.Snapshot().IsGateway(id) {
+			continue
+		}
+		// A retired gateway never starts again, so its exclusive queues are deleted now.
+		end := &route.StartNode{Node: id}
+		if _, err := m.routes.Apply(end, m); err == nil {
+			m.cascadeRoute(now, end)
+		}
+	}
 	if local != nil {
 		local.Result, local.Err = result, err
 	}

@@ -32,17 +32,17 @@ func (m *machine) send(id record.ShardID) {
 	}
 	m.sending[id] = true
 	leadership := m.leadership
-	m.meta.node.Proposer(id).ProposeOwn(shard.KindTopic, def.AppendTo(nil), func(revision any, err error) {
+	m.meta.node.Proposer(id).ProposeOwn(shard.KindTopic, def.AppendTo(nil), func(result any, err error) {
 		m.Post(func() {
 			if m.leadership != leadership {
 				return
 			}
-			r, ok := revision.(topic.Revision)
+			r, ok := result.(shard.TopicResult)
 			if !ok { // not applied, or outcome unknown
 				m.resendLater(id, err)
 				return
 			}
-			m.shardApplied(id, r)
+			m.shardApplied(id, r.Revision)
 		})
 	})
 }
@@ -54,12 +54,18 @@ func (m *machine) send(id record.ShardID) {
 func (m *machine) shardApplied(id record.ShardID, r topic.Revision) {
 	for _, t := range m.catalog.Heard(id, r) {
 		m.publishLive(t)
-		if !m.Group().Shared() { // in a cluster, every node answers once the revision is logged
+		if !m.logsBeforeAnswering() {
 			m.notifySettled(t)
 		}
 	}
 	delete(m.sending, id)
 	m.send(id)
+}
+
+// logsBeforeAnswering reports whether a change is answered only once the shards' revisions are
+// logged. Other voters and gateways show a topic only from then on.
+func (m *machine) logsBeforeAnswering() bool {
+	return m.Group().Shared() || len(m.members.Snapshot().Gateways()) > 0
 }
 
 // notifySettled answers the callers waiting for a topic's last change to reach its shards.

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -58,6 +59,10 @@ func (m *machine) findTiered(shards []record.ShardID, partitions map[record.Part
 		return
 	}
 	node := m.meta.node
+	if node.Shard(shards[0]).Remote() {
+		done(false, fmt.Errorf("the topic may have records in object storage: %w", shard.ErrRemote))
+		return
+	}
 	node.ReadBarrier(shards[0], func(err error) {
 		if err != nil {
 			done(false, err)

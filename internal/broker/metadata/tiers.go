@@ -53,7 +53,7 @@ func (m *machine) applyTierLocation(now record.LogTime, payload []byte) error {
 		return err
 	}
 	var nodes []record.NodeID
-	for _, n := range m.members.Snapshot().Nodes() {
+	for _, n := range m.members.Snapshot().DataNodes() { // a gateway has no index to confirm a place with
 		nodes = append(nodes, n.ID)
 	}
 	err = m.tierLocation.Apply(now, cmd, nodes)

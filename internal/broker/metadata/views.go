@@ -25,7 +25,7 @@ func (x *Metadata) view(t *topic.Topic, name string) *shard.Topic {
 		Tenant: route.TenantName(t.Tenant), Name: name, ID: t.ID, UUID: t.UUID,
 		Created: int64(t.Created), ProtocolAttributes: t.ProtocolAttributes, Resharded: t.Lineage,
 		Config: t.Config, Settings: t.Settings, Partitions: make([]*shard.Partition, len(t.Partitions)), Attributes: t.Attributes,
-		Hidden: t.Tenant != "", Validation: topic.ValidationOf(t.Config),
+		Hidden: t.Tenant != "", Validation: topic.ValidationOf(t.Config), Settled: x.machine.catalog.Settled(t.ID),
 	}
 	for i, at := range t.Partitions {
 		view.Partitions[i] = x.node.Handle(at.ID, x.node.Shard(at.Shard))
@@ -44,6 +44,7 @@ func (x *Metadata) unpublishTopic(t *topic.Topic) {
 	x.node.Routes.Change()
 	x.groups.TopicDeleted(t.ID)
 	for _, at := range t.Partitions {
+		x.node.DropRemote(at.ID)
 		x.node.Forget(at.ID)
 	}
 }
@@ -57,6 +58,9 @@ func (x *Metadata) publishOnly(topics []*topic.Topic) {
 	for t := range x.node.Topics.All() {
 		if !keep[t.UUID] {
 			x.node.Topics.Hide(t.UUID)
+			for _, p := range t.Partitions {
+				x.node.DropRemote(p.ID())
+			}
 		}
 	}
 	for _, t := range topics {

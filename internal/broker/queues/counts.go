@@ -87,9 +87,10 @@ func (q *shardQueues) sendCounts() {
 // readCounts stores the counts that sendCounts sent.
 func (q *shardQueues) readCounts(r *codec.Reader) {
 	for r.Len() > 0 && r.Err() == nil {
-		x := q.queues[record.PartitionID(r.Uvarint(math.MaxUint64))]
+		x := q.lookup(record.PartitionID(r.Uvarint(math.MaxUint64)))
 		if x == nil {
 			x = &Queue{} // not known here: its counts are skipped
+			q.refreshLater()
 		}
 		x.readCounts(r)
 	}

@@ -49,7 +49,11 @@ type Log interface {
 	// them. Incarnation counts the starts of this node.
 	Shared() bool
 	Incarnation() uint64
-	// Others returns the shard's other replicas.
+	// Remote reports whether this node lacks a replica of the shard, and HasReplica whether another
+	// node has one.
+	Remote() bool
+	HasReplica(node record.NodeID) bool
+	// Others returns the shard's other replicas and the gateways.
 	Others() []record.NodeID
 	// SendToPeer sends a message to the queues of the same shard on another node, in order.
 	// It reports false, and sends nothing, if there is no connection.

@@ -320,6 +320,8 @@ func (f *forwarder) handleLeaderMessage(typ msgType, number uint64, r *codec.Rea
 		f.revoke(readLeases(r))
 	case respCounts:
 		f.q.readCounts(r)
+	case respSettings:
+		f.q.readSettings(r)
 	case respRead:
 		f.q.noteLeadersRead(r)
 	case respClock:
@@ -374,7 +376,7 @@ func (f *forwarder) timedOut(session uint64, id record.PartitionID) {
 			f.attached(c, ErrConsumerTimeout)
 		}
 	}
-	if q := f.q.queues[id]; owner != nil && q != nil {
+	if q := f.q.lookup(id); owner != nil && q != nil {
 		if fn := owner.timedOut.Load(); fn != nil {
 			(*fn)(q)
 		}

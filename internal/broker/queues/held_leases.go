@@ -121,7 +121,7 @@ func (f *forwarder) revoke(ids []LeaseID) {
 func (f *forwarder) revokeStrict() {
 	var ids []LeaseID
 	for _, o := range f.heldLeases() {
-		if x := f.q.queues[o.Partition]; x != nil && x.strict() && !f.held[o.session][o.ID].hasOutcome {
+		if x := f.q.lookup(o.Partition); x != nil && x.strict() && !f.held[o.session][o.ID].hasOutcome {
 			ids = append(ids, o.ID)
 		}
 	}

@@ -42,7 +42,11 @@ func (q *Queue) lastConsumerGone() {
 // watchExpiry sets a timer for a queue that expires when it is not used.
 func (x *Queues) watchExpiry(q *Queue, encoded []byte) {
 	settings, err := lease.DecodeSettings(encoded)
-	if err == nil && q.settings.Load() == nil {
+	switch {
+	case err != nil:
+	case q.owner.shard.Remote():
+		q.publishSettings(settings)
+	case q.settings.Load() == nil:
 		q.announcedSettings.Store(settings)
 	}
 	if err != nil || settings.Expires <= 0 {

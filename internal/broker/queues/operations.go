@@ -225,9 +225,13 @@ func (q *Queue) Waiting(from, to record.Offset, done func([]Span, error)) {
 }
 
 // Attempts answers, for each offset, how often the record was returned to the queue in a way
-// that counts as a failed delivery, according to this node's replica. The slice must not change
-// until done is called. The error is always nil.
+// that counts as a failed delivery, according to this node's replica or, if it has none, the
+// leader's. The slice must not change until done is called. Only asking the leader can fail.
 func (q *Queue) Attempts(offsets []record.Offset, done func([]int32, error)) {
+	if q.owner.shard.Remote() {
+		forwardList(q, reqAttempts, shard.AppendList(nil, offsets, codec.AppendVarint[record.Offset]), readAttempts, done)
+		return
+	}
 	q.owner.shard.Post(func() {
 		counts := make([]int32, len(offsets))
 		for i := 0; i < len(offsets) && q.set != nil; i++ {

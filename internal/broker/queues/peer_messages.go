@@ -45,6 +45,11 @@ const (
 	reqAttached // all consumers of the round have been sent
 	reqInFlight // since feature level 2
 	reqReserve  // since feature level 2
+
+	// Only a node without a replica sends the remaining requests.
+	reqRefresh // asks again for the counts and settings of all queues
+	reqScheduled
+	reqAttempts
 )
 
 // Responses from the leader to the client's node.
@@ -58,6 +63,7 @@ const (
 	respRevoked  // leases that the sessions have lost
 	respCounts   // the counts of some queues
 	respRead     // a read of a queue's tiered records has failed, or works again
+	respSettings // the settings of a topic that is consumed as a queue, for a node without a replica
 )
 
 // newMessage returns a message's header.

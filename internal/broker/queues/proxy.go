@@ -98,7 +98,7 @@ func (q *shardQueues) attach(from record.NodeID, incarnation, round uint64, r *c
 	if leases := readSessionLeases(r, p.session); r.Err() == nil {
 		p.retain(round, consumers, leases)
 	}
-	q.eachDispatcher(q.scheduleCounts)
+	p.refresh()
 }
 
 // retain cancels the proxy's Receives, ends all its consumers and leases except the given ones,
@@ -256,6 +256,9 @@ func (p *proxy) serve(typ msgType, number uint64, r *codec.Reader) {
 			}
 		})
 		return
+	case reqRefresh:
+		p.refresh()
+		return
 	case reqClock:
 		p.recordClock(time.Duration(r.Varint(0, math.MaxInt64)))
 		return
@@ -270,6 +273,9 @@ func (p *proxy) serve(typ msgType, number uint64, r *codec.Reader) {
 	if q == nil {
 		p.q.refuseUnknown(func(err error) { p.reply(number, err, nil) })
 		return
+	}
+	if typ == reqConsume || typ == reqGet || typ == reqReceive { // a delivery must not arrive before the settings
+		p.sendSettings(q)
 	}
 	p.serveQueue(q, typ, number, r)
 }
@@ -340,6 +346,10 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 		q.owner.shard.CatchUp(func() {
 			q.awaitLocalCounts(func(err error) { p.reply(number, err, q.appendCounts(nil)) })
 		})
+	case reqScheduled:
+		q.Scheduled(shard.ReadInt64(r), int(shard.ReadInt64(r)), listReply(p, number, appendScheduled))
+	case reqAttempts:
+		q.Attempts(shard.ReadList(r, readOffset), listReply(p, number, codec.AppendVarint[int32]))
 	case reqUse:
 		q.Use()
 	default:

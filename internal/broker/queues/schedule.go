@@ -23,14 +23,15 @@ type Scheduled struct {
 	Priority uint8
 }
 
-// ErrNotScheduled means that the record is not, or no longer, scheduled for that time.
-var ErrNotScheduled = fmt.Errorf("the record is not scheduled for this time")
-
 // Scheduled lists scheduled records that are due at or after the given time (ms), roughly in
-// time order, up to the given limit. Every node has the schedule. It fails with
+// time order, up to the given limit. A node without a replica asks the leader. It fails with
 // ErrUnknownQueue.
 func (q *Queue) Scheduled(from int64, limit int, done func([]Scheduled, error)) {
 	s := q.owner
+	if s.shard.Remote() && !fault.On(fault.RemoteIsEmpty) {
+		forwardList(q, reqScheduled, codec.AppendVarint(codec.AppendVarint(nil, from), limit), readScheduled, done)
+		return
+	}
 	s.shard.Post(func() {
 		if q.part.Deleted() {
 			done(nil, route.ErrUnknownQueue)
@@ -97,7 +98,7 @@ func (q *shardQueues) applyScheduleChange(e *replica.Entry, payload []byte, loca
 	set := q.state.Lookup(l.entry.Partition)
 	switch {
 	case set == nil || !q.schedule.Remove(l.entry):
-		err = ErrNotScheduled
+		err = shard.ErrNotScheduled
 	case l.now || fault.On(fault.KeepCancelled):
 		q.releaseScheduled(l.entry)
 	default:

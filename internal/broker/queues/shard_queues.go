@@ -52,6 +52,8 @@ type shardQueues struct {
 	paused     bool
 	// countsChanged are the dispatchers whose counts have yet to be sent to other nodes.
 	countsChanged []*dispatcher
+	// refreshDue is set while the timer of refreshLater runs.
+	refreshDue bool
 
 	// ledSince is when this node began to lead, by the monotonic clock.
 	ledSince time.Duration
@@ -279,9 +281,10 @@ func (q *shardQueues) Named(p *shard.Partition) {
 // opened publishes a lease set's settings and, on the leader, opens or reconfigures its
 // dispatcher.
 func (q *shardQueues) opened(x *Queue) {
-	x.settings.Store(x.set.Settings())
-	x.announcedSettings.Store(nil)
-	x.part.SetLimited(x.set.Settings().MaxLength >= 0 || x.set.Settings().MaxBytes >= 0)
+	x.publishSettings(x.set.Settings())
+	for _, n := range shard.SortedKeys(q.proxies) {
+		q.proxies[n].sendSettings(x)
+	}
 	q.registerSettled(x)
 	switch {
 	case x.dispatcher != nil:

@@ -139,7 +139,7 @@ func encodeRead(p *shard.Partition, from record.Offset, err error) []byte {
 // noteLeadersRead handles a respRead.
 func (q *shardQueues) noteLeadersRead(r *codec.Reader) {
 	id, from, err := record.PartitionID(r.Uvarint(math.MaxUint64)), record.Offset(r.Varint(0, math.MaxInt64)), readError(r)
-	if p := q.shard.Partition(id); p != nil && r.Err() == nil {
+	if p := q.all.node.PartitionByID(id); p != nil && r.Err() == nil {
 		p.NoteRead(from, err)
 	}
 }

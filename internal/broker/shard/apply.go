@@ -97,6 +97,9 @@ func (a *appender) appendAll(batches []byte) error {
 // failMissing answers for a target that the shard does not have. A publish to a deleted queue
 // succeeds, but a publish to a queue that is still being created must fail.
 func (a *appender) failMissing() {
+	if r := a.s.locals.result; r != nil {
+		r.missing = append(r.missing, a.target.Partition)
+	}
 	switch {
 	case a.local == nil:
 	case a.local.owner == nil && a.s.node.undefined(a.target.Partition):

@@ -58,7 +58,7 @@ func (m *Member) awaitNodes(nodes []record.NodeID, i record.Index, done func()) 
 	}
 	id := r.lastID
 	r.outgoing[id] = a
-	m.node.Clock.AfterFunc(awaitTimeout, func() { m.group.Post(func() { r.finish(id) }) })
+	m.node.Clock.AfterFunc(awaitTimeout, func() { m.Post(func() { r.finish(id) }) })
 }
 
 func (r *awaits) finish(id uint64) {
@@ -73,7 +73,7 @@ func (m *Member) handleAwaitMessage(from record.NodeID, x *peerMessage) {
 	r := &m.awaits
 	if x.typ == msgAwaitApplied {
 		r.incoming = append(r.incoming, incomingAwait{from, record.Index(x.number), x.attachment})
-		m.replyApplied(m.group.Applied())
+		m.replyApplied(m.Seen())
 		return
 	}
 	r.acknowledge(x.attachment, from)

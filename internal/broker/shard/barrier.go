@@ -11,13 +11,18 @@ import (
 
 // Replicated reports whether other nodes can lead a group, in which case this node's copy may
 // be behind.
-func (n *Node) Replicated(id record.ShardID) bool { return n.member(id).group.Shared() }
+func (n *Node) Replicated(id record.ShardID) bool {
+	m := n.member(id)
+	return m.Remote() || m.group.Shared()
+}
 
 // ReadBarrier calls done once this node has applied everything that a group had committed
 // when it was called, whichever node leads: a read that follows misses no acknowledged
 // write. It waits out elections. done runs on any goroutine, possibly before ReadBarrier
 // returns, and must not block. ErrUnavailable if no majority answers in time or the caller is
 // Overdue, ErrStopped.
+//
+// For a remote shard, ReadBarrier raises Member.Seen that far.
 func (n *Node) ReadBarrier(id record.ShardID, done func(error)) {
 	n.member(id).readBarrier(n.Clock.Mono(), done)
 }
@@ -41,9 +46,12 @@ func (m *Member) readBarrier(since time.Duration, done func(error)) {
 			n.Clock.AfterFunc(ResendDelay, func() { m.readBarrier(since, done) })
 		}
 	}
-	if fault.On(fault.SkipBarrier) || !g.Shared() && m.Leads() {
+	switch {
+	case fault.On(fault.SkipBarrier), m.Leads() && !g.Shared():
 		done(nil)
-		return
+	case m.Remote():
+		m.askIndex(answered)
+	default:
+		g.ReadIndex(answered)
 	}
-	g.ReadIndex(answered)
 }

@@ -25,7 +25,7 @@ func (m *Member) ProposeBulk(kind Kind, body []byte, done func(result any, err e
 	if len(body) >= minSpliceBytes && !m.Shared() { // Raft needs the whole entry in one buffer
 		c.spliced, c.sum = true, record.Checksum(body)
 	}
-	m.group.Propose(c)
+	m.propose(c)
 }
 
 // ProposeGated is Proposer.Propose for a command of a GatedComponent whose bytes Apply does not retain.

@@ -18,8 +18,9 @@ type Bundle struct {
 	refused error
 }
 
-// partResult is the result of applying one part of a bundle.
+// partResult is the result of applying a command, or one part of a bundle.
 type partResult struct {
+	kind   Kind
 	result any
 	err    error
 }
@@ -127,10 +128,10 @@ func (s *Shard) applyPart(e *replica.Entry, kind Kind, payload []byte, end int) 
 		a := new(Append)
 		a.proposal.owner, s.locals.local = a, &a.proposal
 		err := s.applyAppend(e, payload, end)
-		return partResult{a, a.Err}, err
+		return partResult{kind, a, a.Err}, err
 	}
 	c := new(Command)
 	s.locals.local = c
 	err := s.applyComponent(e, kind, payload, end)
-	return partResult{c.Result, c.Err}, err
+	return partResult{kind, c.Result, c.Err}, err
 }

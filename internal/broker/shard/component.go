@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
@@ -12,9 +13,14 @@ type Component interface {
 	Kinds() []Kind
 	// Apply applies a command. The argument end is the position in the entry's data at which
 	// the payload ends. Results go into the Command passed as local, which is nil unless this
-	// node proposed the command. A returned error means that the command could not be decoded,
+	// node or one without a replica proposed the command. The result must stay unchanged until the
+	// end of the entry. A returned error means that the command could not be decoded,
 	// which stops the process; refusals go into local.Err.
 	Apply(e *replica.Entry, kind Kind, payload []byte, end int, local *Command) error
+	// AppendResult encodes a Command.Result of Apply, which is not nil, for a node that has
+	// proposed the command and has no replica. ReadResult decodes it there.
+	AppendResult(dst []byte, result any) []byte
+	ReadResult(r *codec.Reader) any
 	// Tick is called after the commands of every entry; e.Hold forbids expiry.
 	Tick(e *replica.Entry)
 	NextDeadline() (record.LogTime, bool)

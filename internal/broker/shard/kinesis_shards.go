@@ -74,7 +74,7 @@ func (t *Topic) Writable() bool {
 		return true
 	}
 	for i, g := range t.Resharded.Generations {
-		if t.Partitions[i].boundaries.Load().Generation() < g {
+		if p := t.Partitions[i]; p.shard.Remote() && !t.Settled || !p.shard.Remote() && p.boundaries.Load().Generation() < g {
 			return false
 		}
 	}

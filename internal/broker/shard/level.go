@@ -30,9 +30,12 @@ type levelWaiter struct {
 	done  func(error)
 }
 
-// PublishLevel makes the feature level of s readable from any goroutine. The metadata
-// group's loop calls it.
-func (n *Node) PublishLevel(s *member.Snapshot) { n.level.members.Store(s) }
+// PublishLevel makes the feature level and the nodes of s readable from any goroutine. The
+// metadata group's loop calls it.
+func (n *Node) PublishLevel(s *member.Snapshot) {
+	n.level.members.Store(s)
+	n.startAnnouncing()
+}
 
 // FeatureLevel returns the logged feature level, which may be lower than the program's. It takes
 // no lock. A data shard's apply must not read it, because replicas learn it at different

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
@@ -19,15 +20,20 @@ type Member struct {
 	group *replica.Group
 	// remote is set while this node holds no replica of the group.
 	remote atomic.Bool
+	// loop, seen and indexRequests are used only by a remote shard; see Seen and askIndex.
+	loop          replica.Loop
+	seen          atomic.Uint64
+	indexRequests indexRequests
 
 	leadership atomic.Pointer[leadership]
 	// leads is set if this node leads and has applied all entries of earlier terms.
 	leads atomic.Bool
 
 	proposalQueue proposalQueue
-	// senders, remoteSenders and awaits belong to the group's loop.
+	// senders, remoteSenders, keptResults and awaits belong to the group's loop.
 	senders       *dedup.Senders
 	remoteSenders map[record.NodeID]*remoteProposalQueue
+	keptResults   map[record.NodeID]*keptResults
 	awaits        awaits
 }
 
@@ -42,7 +48,7 @@ func (m *Member) init(n *Node, id record.ShardID) {
 	m.leadership.Store(&leadership{since: n.Clock.Mono()})
 	m.node, m.id, m.remoteSenders = n, id, map[record.NodeID]*remoteProposalQueue{}
 	m.proposalQueue.m, m.proposalQueue.next = m, 1
-	m.senders = dedup.NewSenders()
+	m.senders, m.keptResults = dedup.NewSenders(), map[record.NodeID]*keptResults{}
 }
 
 // ResetSenders clears the record of the last command applied from each node's proposal queue,
@@ -74,7 +80,7 @@ func (m *Member) Opened(g *replica.Group) { m.group = g }
 // ID returns the id of the group.
 func (m *Member) ID() record.ShardID { return m.id }
 
-// Group returns the Raft group, nil before Join.
+// Group returns the Raft group, nil before Join and for a remote shard.
 func (m *Member) Group() *replica.Group { return m.group }
 
 // Remote reports whether this node holds no replica of the group.
@@ -90,7 +96,13 @@ func (m *Member) Leader() record.NodeID { return m.leadership.Load().leader }
 func (m *Member) Term() record.Term { return m.leadership.Load().term }
 
 // Post runs fn on the group's loop.
-func (m *Member) Post(fn func()) { m.group.Post(fn) }
+func (m *Member) Post(fn func()) {
+	if m.Remote() {
+		m.loop.Post(fn)
+		return
+	}
+	m.group.Post(fn)
+}
 
 // SetLeader publishes a leader change. It is called on the group's loop.
 func (m *Member) SetLeader(self bool, leader record.NodeID, term record.Term) {
@@ -124,7 +136,7 @@ func (m *Member) ProposeWith(kind Kind, body []byte, result any, done func(resul
 		done(nil, err)
 		return
 	}
-	m.group.Propose(c)
+	m.propose(c)
 }
 
 // ProposeQuietly is Propose without waking the loop. The caller must call replica.Host.Help
@@ -133,6 +145,10 @@ func (m *Member) ProposeQuietly(kind Kind, body []byte, done func(result any, er
 	c := &Command{node: m.node, kind: kind, body: body, done: done}
 	if err := m.node.Admit(c.Size()); err != nil {
 		done(nil, err)
+		return
+	}
+	if m.Remote() {
+		m.refuse(c.Done)
 		return
 	}
 	m.group.ProposeQuietly(c)
@@ -147,11 +163,21 @@ func (m *Member) ProposeOwn(kind Kind, body []byte, done func(result any, err er
 // proposal's Done calls Node.Release with its size.
 func (m *Member) Submit(p replica.Proposal) {
 	m.node.budget.used.Add(int64(p.Size()))
-	m.group.Propose(p)
+	m.propose(p)
 }
 
-// Others returns the group's other voters and learners.
+// HasReplica reports whether another node is a voter or a learner, according to this node's replica.
+func (m *Member) HasReplica(node record.NodeID) bool {
+	return m.group == nil || m.group.HasMember(node)
+}
+
+// Others returns the other nodes whose clients use the group: its voters and learners, and the
+// gateways. This node must have a replica.
 func (m *Member) Others() []record.NodeID {
 	s := m.group.Status()
-	return slices.DeleteFunc(slices.Concat(s.Voters, s.Learners), func(n record.NodeID) bool { return n == m.node.ID })
+	nodes := slices.Concat(s.Voters, s.Learners)
+	if m.id != record.MetadataShard && !fault.On(fault.AwaitMembersOnly) {
+		nodes = append(nodes, slices.DeleteFunc(m.node.gateways(), m.HasReplica)...)
+	}
+	return slices.DeleteFunc(nodes, func(n record.NodeID) bool { return n == m.node.ID })
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -19,8 +20,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// NodeOptions holds the dependencies of a node's shards. All but Memory, Background and
-// Observer are required.
+// NodeOptions holds the dependencies of a node's shards. All but Gateway, Memory, Background
+// and Observer are required.
 type NodeOptions struct {
 	ID    record.NodeID
 	Clock clock.Clock
@@ -28,6 +29,8 @@ type NodeOptions struct {
 	Store Storage
 	Host  *replica.Host
 	Rand  io.Reader
+	// Gateway makes all data shards remote.
+	Gateway bool
 	// InFlight bounds the bytes of operations in flight.
 	InFlight int64
 	// Memory returns the process's memory usage; nil if it is unknown.
@@ -69,6 +72,7 @@ type Node struct {
 	incarnation atomic.Uint64
 	dedupKeys   atomic.Int64 // deduplication keys in all shards
 	elections   atomic.Int64 // elections won by this node
+	announcing  atomic.Bool  // set while the timer of startAnnouncing runs
 	randMu      sync.Mutex
 	level       featureLevel
 
@@ -121,17 +125,25 @@ func (n *Node) debt() float64 {
 // AddShards creates the state machines of shards that are not known yet.
 func (n *Node) AddShards(ids []record.ShardID) {
 	for _, id := range ids {
-		if n.shards[id] == nil {
-			n.shards[id] = newShard(n, id)
+		if n.shards[id] != nil {
+			continue
+		}
+		if n.shards[id] = newShard(n, id); n.Gateway {
+			n.shards[id].openRemote()
 		}
 	}
 }
 
-// Shard returns a data shard of this node, nil if there is none of this id.
+// Shard returns a data shard, local or remote, nil if there is none of this id.
 func (n *Node) Shard(id record.ShardID) *Shard { return n.shards[id] }
 
-// Shards returns the ids of the node's data shards, in order.
+// Shards returns the ids of all data shards, in order.
 func (n *Node) Shards() []record.ShardID { return SortedKeys(n.shards) }
+
+// LocalShards is Shards without the remote ones.
+func (n *Node) LocalShards() []record.ShardID {
+	return slices.DeleteFunc(n.Shards(), func(id record.ShardID) bool { return n.shards[id].Remote() })
+}
 
 // Close refuses new operations with ErrStopped and returns a channel that is closed once the
 // pending ones are answered.

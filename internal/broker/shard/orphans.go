@@ -34,11 +34,11 @@ type orphanSweep struct {
 func (n *Node) DropOrphans(stored []record.PartitionID, logEnd func(record.ShardID) record.Index) {
 	o := &orphanSweep{node: n, unclaimed: stored, logEnds: map[record.ShardID]record.Index{}}
 	slices.Sort(stored)
-	for _, id := range n.Shards() {
+	for _, id := range n.LocalShards() {
 		o.logEnds[id] = logEnd(id)
 	}
 	if len(o.logEnds) > 0 {
-		o.visit(n.Shards(), true)
+		o.visit(n.LocalShards(), true)
 	}
 }
 
@@ -55,7 +55,7 @@ func (o *orphanSweep) visit(shards []record.ShardID, replayed bool) {
 			o.visit(shards[1:], replayed && g.Applied() >= o.logEnds[s.id])
 		})
 	case !replayed:
-		n.Clock.AfterFunc(orphanDelay, func() { o.visit(n.Shards(), true) })
+		n.Clock.AfterFunc(orphanDelay, func() { o.visit(n.LocalShards(), true) })
 	default:
 		for _, p := range o.unclaimed {
 			// The snapshot that deleted the partition is durable, so the store need not wait

@@ -2,7 +2,6 @@ package shard
 
 import (
 	"errors"
-	"slices"
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
@@ -27,6 +26,7 @@ type Partition struct {
 	logStart      atomic.Int64
 	size          atomic.Int64
 	epochBase     atomic.Int32
+	hasEpochBase  atomic.Bool // for a remote partition: the leader has named epochBase
 	epochs        atomic.Pointer[topic.Epochs]
 	// settings is nil until this node has applied the partition's creation, and again after the
 	// partition is dropped.
@@ -133,18 +133,14 @@ func (p *Partition) Epoch() record.Epoch {
 // the new epoch would ignore later metadata about the new leader as outdated.
 func (p *Partition) Leadership() (record.NodeID, record.Epoch) {
 	l := p.shard.leadership.Load()
-	if p.settings.Load() == nil {
+	if p.settings.Load() == nil || p.shard.Remote() && !p.hasEpochBase.Load() {
 		return l.leader, -1
 	}
 	return l.leader, max(record.Epoch(p.epochBase.Load())+record.Epoch(l.term), -1)
 }
 
 // Replicas returns the nodes that vote in the partition's shard, ascending.
-func (p *Partition) Replicas() []record.NodeID {
-	voters, _ := p.shard.group.Members()
-	slices.Sort(voters)
-	return voters
-}
+func (p *Partition) Replicas() []record.NodeID { return p.shard.Voters() }
 
 // Leader returns the node that leads, 0 if none is known.
 func (p *Partition) Leader() record.NodeID { return p.shard.Leader() }
@@ -281,12 +277,12 @@ func (p *Partition) DeleteRecordsIgnoringPolicy(client Client, before record.Off
 }
 
 func (p *Partition) deleteRecords(client Client, c *topic.DeleteRecords, done func(logStart record.Offset, err error)) {
-	p.shard.Member.Proposer().Propose(client, KindTopic, c.AppendTo(nil), func(_ any, err error) {
+	p.shard.Member.Proposer().Propose(client, KindTopic, c.AppendTo(nil), func(result any, err error) {
 		if err != nil {
 			done(-1, err)
 			return
 		}
-		done(p.replica().LogStartOffset(), nil)
+		done(result.(TopicResult).LogStart, nil)
 	})
 }
 
@@ -297,7 +293,8 @@ func (p *Partition) Topic() *Topic { return p.topic.Load() }
 func (p *Partition) Deleted() bool { return p.dropped.Load() }
 
 // Undefined reports whether this node has yet to apply the partition's creation. A topic can
-// be visible before that: after a restart, or where the shard lags behind the metadata.
+// be visible before that: after a restart, or where the shard lags behind the metadata. A remote
+// partition is undefined until the catalog has logged that its shard has it.
 func (p *Partition) Undefined() bool { return p.settings.Load() == nil && !p.Deleted() }
 
 // Queue returns the partition as a queue, calling create on first use.

@@ -63,17 +63,18 @@ func (n *Node) Linked(node record.NodeID, session uint64) {
 	}
 	for _, m := range n.members() {
 		m.proposalQueue.connectionChanged(node, session != 0)
-		if session == 0 && m.group != nil {
+		if session == 0 && m.opened() {
 			m.Post(func() { m.awaits.disconnected(node) })
-		} else if m.group != nil {
+		} else if m.opened() {
 			m.Post(func() { m.repeatNext(node) })
 		}
 	}
 	for _, id := range n.Shards() {
-		if s := n.Shard(id); s.peerHandler != nil && s.group != nil {
+		if s := n.Shard(id); s.peerHandler != nil && s.opened() {
 			s.Post(func() { s.peerHandler.PeerConnected(node, session != 0) })
 		}
 	}
+	n.startAnnouncing()
 }
 
 // Stalled reports that a node's connection was silent for AbandonDelay, so the clients of the
@@ -105,13 +106,17 @@ func (n *Node) Received(from record.NodeID, body []byte) error {
 	}
 	m := n.member(id)
 	switch {
-	case m == nil || m.group == nil: // the sender retries
+	case m == nil || !m.opened(): // the sender retries
+	case x.typ >= msgLeader:
+		if s := n.Shard(id); s != nil {
+			s.Post(func() { s.handleRemoteMessage(from, x) })
+		}
 	case x.typ == msgProposalQueueNext:
-		m.group.Post(func() { m.proposalQueue.handleNext(from, x) })
+		m.Post(func() { m.proposalQueue.handleNext(from, x) })
 	case x.typ == msgAwaitApplied || x.typ == msgApplied:
-		m.group.Post(func() { m.handleAwaitMessage(from, x) })
+		m.Post(func() { m.handleAwaitMessage(from, x) })
 	default:
-		m.group.Post(func() { m.handleProposalQueueMessage(from, x) })
+		m.Post(func() { m.handleProposalQueueMessage(from, x) })
 	}
 	return nil
 }
@@ -123,7 +128,7 @@ func (n *Node) forwardToPeerHandler(from record.NodeID, body []byte) error {
 	if r.Err() != nil {
 		return fmt.Errorf("message from node %d: %w", from, r.Err())
 	}
-	if s := n.Shard(id); s != nil && s.group != nil && s.peerHandler != nil {
+	if s := n.Shard(id); s != nil && s.opened() && s.peerHandler != nil {
 		s.Post(func() { s.peerHandler.HandlePeerMessage(from, body[len(body)-r.Len():]) })
 	}
 	return nil
@@ -164,7 +169,7 @@ type peerMessage struct {
 	// incarnation is the start count of the proposal queue's node, attachment identifies a
 	// request to open the proposal queue, and the field number is a sequence number. In the
 	// messages of AwaitMembers, attachment is the request's id and number is the index of the
-	// entry.
+	// entry. docs/format/remote.md has their use in the messages from msgLeader on.
 	incarnation, attachment uint64
 	number                  uint64
 	// The remaining fields describe a command.
@@ -185,15 +190,25 @@ const (
 	msgComponent byte = 32
 )
 
+// The kinds of messages between a shard's replicas and the nodes without one, since feature level 2.
+const (
+	msgLeader    byte = 40 + iota // announces whether the sender leads, and its term
+	msgResults                    // the results of commands, from a sequence number on
+	msgAskEpochs                  // asks for the epoch bases of partitions
+	msgEpochs                     // the reply to msgAskEpochs
+	msgAskIndex                   // asks for a read barrier
+	msgIndex                      // the reply to msgAskIndex: the index that the barrier has reached
+)
+
 func (x *peerMessage) appendTo(dst []byte, id record.ShardID) []byte {
 	dst = codec.AppendUvarint(append(dst, x.typ), id)
 	dst = codec.AppendUvarint(dst, x.incarnation)
 	dst = codec.AppendUvarint(dst, x.attachment)
 	dst = codec.AppendUvarint(dst, x.number)
-	if x.typ != msgProposalQueueCommand {
-		return dst
+	if x.typ == msgProposalQueueCommand {
+		dst = append(dst, byte(x.refusal), byte(x.kind))
 	}
-	return append(append(dst, byte(x.refusal), byte(x.kind)), x.body...)
+	return append(dst, x.body...)
 }
 
 func parsePeerMessage(b []byte) (id record.ShardID, x *peerMessage, err error) {
@@ -209,6 +224,9 @@ func parsePeerMessage(b []byte) (id record.ShardID, x *peerMessage, err error) {
 		if x.refusal >= numRefusals || x.kind == KindSequenced {
 			r.Fail("a command of kind %d, refused as %d", x.kind, x.refusal)
 		}
+		err = r.Err()
+		x.body = b[len(b)-r.Len():]
+	case msgLeader, msgResults, msgAskEpochs, msgEpochs, msgAskIndex, msgIndex:
 		err = r.Err()
 		x.body = b[len(b)-r.Len():]
 	default:

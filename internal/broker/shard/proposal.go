@@ -84,6 +84,10 @@ type Locals struct {
 	viaProposalQueue bool
 	local            replica.Proposal
 	applied          []*sequencedCommand
+	// results holds the results of the entry's commands from nodes without a replica. l.result is
+	// the current command's, or nil.
+	results []*remoteResult
+	result  *remoteResult
 }
 
 // Begin starts an entry with its proposals, which are nil if another node proposed it.
@@ -128,6 +132,9 @@ func (l *Locals) setLocal(p *sequencedCommand, r refusal) {
 // checkTargets marks a forwarded publish as refused if fewer targets were logged than
 // requested. Only the leader knows the reason.
 func (l *Locals) checkTargets(targets int) {
+	if l.result != nil {
+		l.result.targets = targets
+	}
 	if p, ok := l.local.(*appendProposal); ok && targets < len(p.targets) {
 		p.refused = true
 	}

@@ -12,8 +12,9 @@ import (
 
 // proposalQueue forwards this node's commands to the leader of a replicated group, which may be
 // this node. Each command has a sequence number that is logged with it (dedup.Senders). The
-// queue keeps a command until this node has applied it, which also yields its result. After any
-// failure, commands are resent in order and applied once, so callers see a leader change only
+// queue keeps a command until this node has applied it, which also yields its result; for a
+// remote shard, until the leader has sent the result. After any failure,
+// commands are resent in order and applied once, so callers see a leader change only
 // as a pause. A client's command that waits too long is withdrawn (proposal_expiry.go).
 type proposalQueue struct {
 	m *Member
@@ -135,13 +136,18 @@ func (l *proposalQueue) leaderChanged(leader record.NodeID, leads bool) {
 	}
 }
 
-// requestOpen asks the leader which number is next; mu is held.
+// requestOpen asks the leader which number is next; mu is held. For a remote shard it also asks for
+// the results of all pending commands.
 func (l *proposalQueue) requestOpen() {
 	if l.leader == 0 || l.leader == l.m.node.ID {
 		return
 	}
 	l.attachment++
-	l.requested = l.m.node.send(l.leader, l.m.id, &peerMessage{typ: msgProposalQueueOpen, incarnation: l.m.node.incarnation.Load(), attachment: l.attachment})
+	x := &peerMessage{typ: msgProposalQueueOpen, incarnation: l.m.node.incarnation.Load(), attachment: l.attachment}
+	if l.m.Remote() {
+		x.number = l.next - uint64(len(l.pending))
+	}
+	l.requested = l.m.node.send(l.leader, l.m.id, x)
 }
 
 // handleNext handles the leader's reply to requestOpen. It is called on the group's loop.
@@ -270,11 +276,11 @@ func (l *proposalQueue) arm() {
 	if !l.armed && len(l.pending) > 0 {
 		l.armed = true
 		l.m.node.Clock.AfterFunc(proposalQueueCheckInterval, func() {
-			if l.m.group.Closed() {
+			if l.m.hostClosed() {
 				l.close(replica.ErrStopped)
 				return
 			}
-			l.m.group.Post(l.check)
+			l.m.Post(l.check)
 		})
 	}
 }

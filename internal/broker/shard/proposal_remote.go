@@ -26,6 +26,10 @@ type remoteProposalQueue struct {
 	// command has arrived after a stall since then; commands are ignored until the next one.
 	openedAt time.Duration
 	stalled  bool
+	// resultsFrom is the first command whose result the node has not been sent, 0 if the node has a
+	// replica. resultsDue is set while a timer waits to repeat a failed send.
+	resultsFrom uint64
+	resultsDue  bool
 }
 
 // nextAfterStall takes the place of the sequence number in a msgProposalQueueNext. It asks the
@@ -48,7 +52,7 @@ func (m *Member) handleProposalQueueMessage(from record.NodeID, x *peerMessage) 
 	}
 	switch {
 	case x.typ == msgProposalQueueOpen:
-		v.attachment, v.replyDue = x.attachment, true
+		v.attachment, v.replyDue, v.resultsFrom = x.attachment, true, x.number
 		v.openedAt, v.stalled = m.node.Clock.Mono(), false
 		m.sendNext(v)
 	case !m.Leads() || x.attachment != v.attachment || x.number != v.next || v.failed || v.replyDue || v.stalled:
@@ -61,8 +65,10 @@ func (m *Member) handleProposalQueueMessage(from record.NodeID, x *peerMessage) 
 	}
 }
 
-// sendNext sends a due msgProposalQueueNext, once the next sequence number is certain.
+// sendNext sends the results that are due, and a due msgProposalQueueNext once the next sequence
+// number is certain.
 func (m *Member) sendNext(v *remoteProposalQueue) {
+	m.sendResults(v)
 	if !v.replyDue || !m.Leads() || v.failed && v.inFlight > 0 {
 		return
 	}
@@ -99,6 +105,8 @@ func (m *Member) proposeRemote(v *remoteProposalQueue, x *peerMessage) {
 		}
 		if err := m.node.health.get().refusal(); err != nil {
 			p.refusal = refusalOf(err)
+		} else if v.resultsFrom != 0 && m.node.lacksDedupKeys(&p.pub.conds) { // the sender cannot count them
+			p.refusal = refusedLate
 		}
 	}
 	if err := replica.Fits(p.Size()); p.refusal == accepted && err != nil {

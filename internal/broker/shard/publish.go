@@ -23,17 +23,19 @@ type Publication struct {
 	// Client may be nil.
 	Client Client
 
-	write    write
-	first    *Partition // nil until a target is added
-	targets  []Target
-	proposal appendProposal
+	write   write
+	first   *Partition // nil until a target is added
+	targets []Target
+	// hadUndefined is set if a target was Undefined when it was added.
+	hadUndefined bool
+	proposal     appendProposal
 }
 
 // Reset starts a publication of batch, without targets. The batch must not change before
 // the publisher is answered; a large one is spliced into the log, not copied.
 func (a *Publication) Reset(batch []byte, schemas SchemaCheck) {
 	a.write, a.first, a.targets = write{batch: batch, schemas: schemas}, nil, a.targets[:0]
-	a.proposal.result = Answer{}
+	a.proposal.result, a.hadUndefined = Answer{}, false
 }
 
 // Add adds a target with the priority that the records have there. All targets must be in
@@ -49,7 +51,7 @@ func (a *Publication) Add(p *Partition, priority uint8) error {
 	if err := a.write.checkPublish(p); err != nil {
 		return err
 	}
-	a.targets = append(a.targets, Target{Partition: p.id, Priority: priority})
+	a.targets, a.hadUndefined = append(a.targets, Target{Partition: p.id, Priority: priority}), a.hadUndefined || p.Undefined()
 	return nil
 }
 
@@ -90,8 +92,10 @@ type publishState struct {
 	records   int64
 	// refused means that a target did not accept the batch. refusedBy holds the gates of such
 	// targets.
-	refused   bool
 	refusedBy []Gate
+	refused   bool
+	// hadUndefined is copied from the Publication.
+	hadUndefined bool
 }
 
 // Publish appends the batch to its targets, of which there must be at least one, and logs it
@@ -104,7 +108,7 @@ func (a *Publication) Publish(by Publisher, f BatchInfo, quiet bool) error {
 	shared := s.usesProposalQueue()
 	*x = appendProposal{
 		partition: a.first, batch: batch, spliced: len(batch) >= minSpliceBytes && !shared,
-		publishState: publishState{publisher: by, info: f, conds: a.Conditions, targets: a.targets},
+		publishState: publishState{publisher: by, info: f, conds: a.Conditions, targets: a.targets, hadUndefined: a.hadUndefined},
 	}
 	if err := s.admitPublish(x); err != nil {
 		return err
@@ -129,10 +133,15 @@ func (s *Shard) admitPublish(a *appendProposal) error {
 	if err := s.node.health.get().refusal(); err != nil {
 		return err
 	}
-	if a.conds.DedupKey != (dedup.Key{}) && s.node.dedupKeys.Load() >= maxDedupKeys {
+	if s.node.lacksDedupKeys(&a.conds) {
 		return fmt.Errorf("%w: too many deduplication keys are in use", replica.ErrBusy)
 	}
 	return s.node.Admit(a.Size())
+}
+
+// lacksDedupKeys reports whether a batch needs a deduplication key and this node has its limit of them.
+func (n *Node) lacksDedupKeys(c *Conditions) bool {
+	return c.DedupKey != (dedup.Key{}) && n.dedupKeys.Load() >= maxDedupKeys
 }
 
 // finishPublish tells the publisher that the batch is committed or has failed.

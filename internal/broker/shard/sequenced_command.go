@@ -168,9 +168,12 @@ func readOrigin(payload []byte) (m origin, err error) {
 // NextCommand returns an entry's next command to apply, or false at the end. It consumes
 // origin headers and skips duplicates.
 func (m *Member) NextCommand(b *Body, l *Locals) (k Kind, payload []byte, more bool, err error) {
-	l.viaProposalQueue, l.local = false, nil
+	l.viaProposalQueue, l.local, l.result = false, nil, nil
 	for b.More() {
 		if k, payload, err = b.Next(); err != nil || k != KindSequenced {
+			if l.result != nil {
+				l.local = l.result.begin(k)
+			}
 			return k, payload, err == nil, err
 		}
 		from, err := readOrigin(payload)
@@ -182,8 +185,12 @@ func (m *Member) NextCommand(b *Body, l *Locals) (k Kind, payload []byte, more b
 		if fresh && from.node == m.node.ID && from.incarnation == m.node.incarnation.Load() {
 			l.setLocal(m.proposalQueue.popApplied(from.seq), from.refusal)
 		}
+		if fresh && m.keepsResultsOf(from.node) {
+			l.result = &remoteResult{from: from}
+			l.results = append(l.results, l.result)
+		}
 		if from.refusal != accepted || !fresh {
-			l.viaProposalQueue, l.local = false, nil // this command is skipped, so its proposal must not be used
+			l.viaProposalQueue, l.local, l.result = false, nil, nil // this command is skipped, so its proposal must not be used
 		}
 		if from.refusal == accepted && !fresh {
 			if _, _, err := b.Next(); err != nil {

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -12,19 +13,39 @@ import (
 
 // Expect says, on the loop, that n more functions will be posted soon; see
 // replica.Group.Expect.
-func (s *Shard) Expect(n int) { s.group.Expect(n) }
+func (s *Shard) Expect(n int) {
+	if !s.Remote() {
+		s.group.Expect(n)
+	}
+}
 
 // Closed reports whether the node is closing.
 func (s *Shard) Closed() bool { return s.node.closed.Load() }
 
 // LeadsAlone reports whether no other node can lead the shard.
 func (s *Shard) LeadsAlone() bool {
+	return len(s.Voters()) == 1 && !s.Remote()
+}
+
+// Voters returns the nodes that vote in the shard, ascending. For a remote shard they are those of
+// its placement.
+func (s *Shard) Voters() []record.NodeID {
+	if s.Remote() {
+		return slices.Clone(s.node.level.members.Load().Placement(s.id).Voters)
+	}
 	voters, _ := s.group.Members()
-	return len(voters) == 1
+	slices.Sort(voters)
+	return voters
 }
 
 // ConfirmLead asks the majority whether this node leads.
-func (s *Shard) ConfirmLead(done func(error)) { s.group.ReadIndex(done) }
+func (s *Shard) ConfirmLead(done func(error)) {
+	if s.Remote() {
+		s.refuse(done)
+		return
+	}
+	s.group.ReadIndex(done)
+}
 
 // ProposalDone releases the budget that Submit charged, and translates err for clients.
 func (s *Shard) ProposalDone(p replica.Proposal, err error) error {
@@ -38,7 +59,7 @@ func (s *Shard) ProposalDone(p replica.Proposal, err error) error {
 // FinishWith runs fn on the loop; closing the node waits for it.
 func (s *Shard) FinishWith(fn func()) {
 	s.node.budget.used.Add(ProposalOverhead)
-	s.group.Post(func() {
+	s.Post(func() {
 		fn()
 		s.node.Release(ProposalOverhead)
 	})
@@ -46,11 +67,16 @@ func (s *Shard) FinishWith(fn func()) {
 
 // CatchUp calls done once all earlier local proposals are applied or have failed.
 func (s *Shard) CatchUp(done func()) {
-	s.group.CatchUp(func() {
+	awaitQueue := func() {
 		if !s.proposalQueue.catchUp(done) {
 			done()
 		}
-	})
+	}
+	if !s.Remote() {
+		s.group.CatchUp(awaitQueue)
+	} else if !s.loop.Post(awaitQueue) {
+		done()
+	}
 }
 
 // Proposer returns the proposer for another shard.

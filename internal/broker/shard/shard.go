@@ -41,6 +41,8 @@ type Shard struct {
 	// parts holds the handles of the partitions that this replica of the shard has.
 	parts map[record.PartitionID]*Partition
 
+	away remoteState
+
 	// Reused from entry to entry.
 	entry    replica.Entry
 	locals   Locals
@@ -125,7 +127,16 @@ func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 		return err
 	}
 	s.EndEntry(e.Index, &s.locals)
+	s.keepResults(e.Index)
 	return nil
+}
+
+// TopicResult is the result of a command of KindTopic.
+type TopicResult struct {
+	// Revision is the catalog's revision that the shard has applied.
+	Revision topic.Revision
+	// LogStart is the partition's log start offset after a topic.DeleteRecords.
+	LogStart record.Offset
 }
 
 func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
@@ -135,11 +146,17 @@ func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
 		return err
 	}
 	err = s.topics.Apply(e.Now, e.Term, cmd, &s.fx)
-	if c, ok := cmd.(*topic.DeleteRecords); ok && c.Before < 0 { // so that purged messages can be published again
-		s.dedupKeys.Forget(e.Now, c.Partition)
+	result := TopicResult{Revision: s.topics.Revision()}
+	if c, ok := cmd.(*topic.DeleteRecords); ok {
+		if c.Before < 0 { // so that purged messages can be published again
+			s.dedupKeys.Forget(e.Now, c.Partition)
+		}
+		if err == nil {
+			result.LogStart = s.topics.Lookup(c.Partition).LogStart()
+		}
 	}
 	if local != nil {
-		local.Result, local.Err = s.topics.Revision(), err
+		local.Result, local.Err = result, err
 	}
 	return nil
 }
@@ -308,7 +325,10 @@ func (s *Shard) NextDeadline() (record.LogTime, bool) {
 
 // LeaderChanged implements replica.StateMachine.
 func (s *Shard) LeaderChanged(self bool, leader record.NodeID, term record.Term) {
-	s.SetLeader(self, leader, term)
+	led := s.Leads()
+	if s.SetLeader(self, leader, term); self || led {
+		s.announce()
+	}
 	for _, c := range s.components {
 		c.LeaderChanged(self, leader, term)
 	}

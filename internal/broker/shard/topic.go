@@ -44,6 +44,10 @@ type Topic struct {
 	// Resharded is the lineage, nil if the topic was never resharded; see Lineage.
 	Resharded *topic.Lineage
 
+	// Settled means that the catalog knew all shards to have applied this definition when the view
+	// was created.
+	Settled bool
+
 	evenLineage        atomic.Pointer[topic.Lineage]           // Lineage's cached result if never resharded
 	applied            atomic.Bool                             // see Writable
 	protocolAttributes [protocolAttributesReaders]atomic.Value // ReadProtocolAttributes' cache
@@ -83,6 +87,9 @@ func (n *Node) Show(t *Topic) {
 		if p.number < 0 { // no protocol has seen it yet
 			p.number = int32(i)
 		}
+	}
+	if t.Settled {
+		t.defineRemote()
 	}
 	for _, p := range t.Partitions {
 		if p.topic.Swap(t) == nil && p.shard.leads.Load() && p.shard.partitionComponent != nil {

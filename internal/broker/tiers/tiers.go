@@ -102,7 +102,7 @@ func New(n *shard.Node, s *store.Store, m Metadata, o Options) *Tiers {
 // closed, which must mean that this node has caught up with the metadata log.
 func (t *Tiers) Start(ready <-chan struct{}) {
 	t.ready = ready
-	for _, id := range t.node.Shards() {
+	for _, id := range t.node.LocalShards() {
 		t.workers = append(t.workers, newWorker(t, t.node.Shard(id)))
 	}
 	t.metadata.WatchTierSetting(t.settingChanged)
@@ -160,13 +160,13 @@ func (t *Tiers) open(url string) (bucket.Bucket, error) {
 }
 
 // settingChanged starts the timer once there is a URL, and lets the node react to a change at the
-// next tick.
+// next tick. A gateway never uses the bucket.
 func (t *Tiers) settingChanged() {
 	s := t.setting()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.location.changeAt = 0
-	if t.timer == nil && t.ctx.Err() == nil && (t.opts.URL != "" || s.URL != "" || s.Pending != nil) {
+	if !t.node.Gateway && t.timer == nil && t.ctx.Err() == nil && (t.opts.URL != "" || s.URL != "" || s.Pending != nil) {
 		t.timer = t.node.Clock.AfterFunc(0, t.tick)
 	}
 }

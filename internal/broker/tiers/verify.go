@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
@@ -38,7 +39,7 @@ type Released struct {
 }
 
 // Verify compares the indexes with the bucket, without changing either. It reads no object.
-// Errors: ErrNoStorage, the bucket's, and those of shard.Node.ReadBarrier.
+// Errors: ErrNoStorage, shard.ErrRemote, the bucket's, and those of shard.Node.ReadBarrier.
 func (t *Tiers) Verify(done func(*Report, error)) {
 	s := t.Status()
 	if s.URL == "" {
@@ -61,6 +62,10 @@ type inventory struct {
 
 // takeInventory reads the indexes, with all commands that were committed before the call.
 func (t *Tiers) takeInventory(done func(*inventory, error)) {
+	if len(t.workers) < len(t.node.Shards()) {
+		done(nil, shard.ErrRemote)
+		return
+	}
 	inv := &inventory{}
 	t.eachWorker(func(w *worker, next func(error)) {
 		t.node.ReadBarrier(w.shard.ID(), unlessFailed(next, func() {

@@ -241,6 +241,15 @@ const (
 	IgnoreLevel
 	// WelcomeRetired accepts the connections of a retired node (cluster/transport).
 	WelcomeRetired
+	// RemoteIsEmpty takes a shard without a replica on this node for one that holds nothing (broker,
+	// cluster/membership).
+	RemoteIsEmpty
+	// ResultOnLeaderOnly computes the results of a gateway's commands only on the leader (broker/shard).
+	ResultOnLeaderOnly
+	// MissingIsDeleted confirms a gateway's publish to a queue that is still being created (broker/shard).
+	MissingIsDeleted
+	// AwaitMembersOnly lets a new leader deliver without waiting for the gateways (broker/shard).
+	AwaitMembersOnly
 	end
 )
 
@@ -270,6 +279,7 @@ var names = [...]string{
 	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners",
 	"flapping-plan", "vote-before-copy", "join-twice", "admit-fourth", "forget-replaces", "stale-placement", "flapping-leader",
 	"forget-start", "level-without-absent", "level-before-format", "ignore-level", "welcome-retired",
+	"remote-is-empty", "result-on-leader-only", "missing-is-deleted", "await-members-only",
 }
 
 // String returns the bug's name.

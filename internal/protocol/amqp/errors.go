@@ -108,6 +108,7 @@ var codes = []struct {
 	{broker.ErrInvalidConfig, codePreconditionFailed},
 	{broker.ErrPolicy, codePreconditionFailed},
 	{broker.ErrUpgradeUnfinished, codePreconditionFailed},
+	{broker.ErrRemote, codePreconditionFailed},
 	{broker.ErrResting, codePreconditionFailed},
 	{broker.ErrTooLarge, codePreconditionFailed},
 	{broker.ErrListTooLarge, codePreconditionFailed},

@@ -142,6 +142,7 @@ var codes = []struct {
 	{broker.ErrInvalidUser, errUnacceptableCredential},
 	{broker.ErrInvalidRule, errInvalidRequest},
 	{broker.ErrUpgradeUnfinished, errUnsupportedVersion},
+	{broker.ErrRemote, errInvalidRequest},
 	{broker.ErrInvalidQuota, errInvalidRequest},
 	{broker.ErrInvalidPattern, errInvalidRequest},
 

@@ -33,12 +33,15 @@ type (
 	// Join adds a member and returns its id in Result. The node needs an invitation, unless the
 	// member that it contacted has verified it (Vouched). A node with an existing member's key
 	// gets that member's id again. Errors: ErrNotFounded, ErrInvitation, ErrRetired,
-	// ErrUnknownNode (the node to replace does not exist), ErrTooMany.
+	// ErrUnknownNode (the node to replace does not exist), ErrTooMany, ErrInvalid.
+	//
+	// Gateway needs feature level 2. A gateway replaces only a gateway, which is retired at once.
 	Join struct {
 		Secret   [32]byte
 		Vouched  bool
 		Key      []byte
 		Replaces record.NodeID
+		Gateway  bool
 		Info
 	}
 
@@ -60,7 +63,7 @@ type (
 	}
 
 	// Retire removes a node permanently. Errors: ErrUnknownNode, or ErrInvalid while the node
-	// holds a replica.
+	// holds a replica. A gateway also leaves the placement of the metadata group.
 	Retire struct{ Node record.NodeID }
 
 	// Abandon retires all nodes except Keeper, which becomes the only replica of every shard.
@@ -105,6 +108,7 @@ const (
 	// Since feature level 2.
 	kindSetLevelAlone = 9
 	kindDissolve      = 10
+	kindJoinGateway   = 11
 )
 
 func (i *Info) appendTo(dst []byte) []byte {
@@ -166,7 +170,11 @@ func (c *Invite) AppendTo(dst []byte) []byte {
 
 // AppendTo implements Command.
 func (c *Join) AppendTo(dst []byte) []byte {
-	dst = codec.AppendBytes(append(dst, kindJoin), c.Secret[:])
+	kind := byte(kindJoin)
+	if c.Gateway {
+		kind = kindJoinGateway
+	}
+	dst = codec.AppendBytes(append(dst, kind), c.Secret[:])
 	dst = codec.AppendBytes(codec.AppendBool(dst, c.Vouched), c.Key)
 	return c.Info.appendTo(codec.AppendUvarint(dst, c.Replaces))
 }
@@ -217,8 +225,11 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &Found{Node: readNode(&r), Key: readKey(&r), Authority: Authority{readKey(&r), readKey(&r)}, Info: readInfo(&r)}
 	case kindInvite:
 		cmd = &Invite{readSecret(&r)}
-	case kindJoin:
-		cmd = &Join{Secret: readSecret(&r), Vouched: r.Bool(), Key: readKey(&r), Replaces: readNode(&r), Info: readInfo(&r)}
+	case kindJoin, kindJoinGateway:
+		cmd = &Join{
+			Secret: readSecret(&r), Vouched: r.Bool(), Key: readKey(&r), Replaces: readNode(&r), Info: readInfo(&r),
+			Gateway: kind == kindJoinGateway,
+		}
 	case kindStart:
 		cmd = &Start{Node: readNode(&r), Count: r.Uvarint(math.MaxUint64), Nonce: readNonce(&r), Info: readInfo(&r)}
 	case kindPlace:

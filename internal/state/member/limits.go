@@ -26,7 +26,7 @@ const (
 	MaxKeyLen    = 4096
 	// MaxVoters bounds the voters of a shard.
 	MaxVoters = 5
-	// maxReplicas bounds the nodes that a shard is placed on.
+	// maxReplicas bounds the nodes that a shard is placed on, not counting gateways.
 	maxReplicas = 2 * MaxVoters
 
 	// pageVersion begins the value of every checkpoint page.

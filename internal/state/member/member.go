@@ -81,6 +81,8 @@ type Node struct {
 	Started     record.LogTime
 	// Replaces is the node that this node replaces, or 0.
 	Replaces record.NodeID
+	// Gateway means that the node keeps the metadata as a learner, and no data shard.
+	Gateway bool
 	// Retired means that the node has been removed permanently.
 	Retired bool
 
@@ -172,6 +174,31 @@ func (s *Snapshot) Nodes() []*Node {
 	}
 	return list
 }
+
+// DataNodes is Nodes without the gateways.
+func (s *Snapshot) DataNodes() []*Node {
+	return slices.DeleteFunc(s.Nodes(), func(n *Node) bool { return n.Gateway })
+}
+
+// Gateways returns the ids of the gateways that are not retired, ascending.
+func (s *Snapshot) Gateways() (ids []record.NodeID) {
+	for id := range s.nodes {
+		if s.IsGateway(id) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// IsGateway reports whether a node is a gateway that is not retired.
+func (s *Snapshot) IsGateway(id record.NodeID) bool {
+	n := s.nodes[id]
+	return n != nil && n.Gateway && !n.Retired
+}
+
+// AllowsGateways reports whether a gateway may join.
+func (s *Snapshot) AllowsGateways() bool { return s.Founded() && s.FeatureLevel() >= Level2 }
 
 // ByKey returns the node that has a public key, nil if there is none.
 func (s *Snapshot) ByKey(key []byte) *Node {

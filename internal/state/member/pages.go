@@ -96,14 +96,18 @@ func (n *Node) appendTo(dst []byte) []byte {
 	dst = n.Info.appendTo(codec.AppendBytes(dst, n.Key))
 	dst = codec.AppendVarint(codec.AppendUvarint(dst, n.Incarnation), n.Started)
 	dst = codec.AppendBool(codec.AppendUvarint(dst, n.Replaces), n.Retired)
-	return codec.AppendUvarint(codec.AppendUvarint(dst, n.count), n.nonce)
+	dst = codec.AppendUvarint(codec.AppendUvarint(dst, n.count), n.nonce)
+	if n.Gateway { // the page of any other node stays readable at feature level 1
+		dst = codec.AppendBool(dst, true)
+	}
+	return dst
 }
 
 func readMember(id record.NodeID, r *codec.Reader) *Node {
 	return &Node{
 		ID: id, Key: readKey(r), Info: readInfo(r), Incarnation: r.Uvarint(math.MaxUint64),
 		Started: record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)), Replaces: readNode(r), Retired: r.Bool(),
-		count: r.Uvarint(math.MaxUint64), nonce: r.Uvarint(math.MaxUint64),
+		count: r.Uvarint(math.MaxUint64), nonce: r.Uvarint(math.MaxUint64), Gateway: r.Len() > 0 && r.Bool(),
 	}
 }
 

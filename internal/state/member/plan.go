@@ -25,7 +25,8 @@ type Facts struct {
 //
 // A position is one node together with any nodes that are replacing it. The newest replacement
 // takes over shard by shard, as soon as it has caught up on each. There are three positions; a
-// further node that replaces no node is retired.
+// further node that replaces no node is retired. Gateways have no position: they are learners of
+// the metadata group.
 func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 	if !s.Founded() {
 		return nil, nil
@@ -45,7 +46,7 @@ func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 	if len(places) > 0 {
 		return places, nil
 	}
-	for _, n := range s.Nodes() {
+	for _, n := range s.DataNodes() {
 		if (s.successor(n.ID) != n.ID || !slices.Contains(placed, s.position(n.ID))) && s.free(n.ID) {
 			retire = append(retire, n.ID)
 		}
@@ -107,11 +108,11 @@ func (s *Snapshot) positions(shards []record.ShardID) (voters, learners []record
 		}
 	}
 	for _, id := range shards {
-		for _, n := range s.Placement(id).Learners {
+		for _, n := range s.withoutGateways(s.Placement(id).Learners) {
 			add(n)
 		}
 	}
-	for _, n := range s.Nodes() {
+	for _, n := range s.DataNodes() {
 		add(n.ID)
 	}
 	return voters, learners
@@ -156,9 +157,17 @@ func (s *Snapshot) fill(f Facts, id record.ShardID, voters, learners []record.No
 			next.Learners = append(next.Learners, n)
 		}
 	}
+	if id == record.MetadataShard {
+		next.Learners = append(next.Learners, s.Gateways()...)
+	}
 	slices.Sort(next.Voters)
 	slices.Sort(next.Learners)
 	return next
+}
+
+// withoutGateways returns a copy of a list of nodes that lacks the gateways.
+func (s *Snapshot) withoutGateways(nodes []record.NodeID) []record.NodeID {
+	return slices.DeleteFunc(slices.Clone(nodes), s.IsGateway)
 }
 
 // free reports whether a node holds no replica.

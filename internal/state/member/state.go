@@ -173,12 +173,20 @@ func (s *State) join(now record.LogTime, cmd *Join) (Result, error) {
 	if old := s.snapshot.Node(cmd.Replaces); cmd.Replaces != 0 && (old == nil || old.Retired) {
 		return Result{}, fmt.Errorf("%w: %d, which was to be replaced", ErrUnknownNode, cmd.Replaces)
 	}
+	if cmd.Gateway && !s.snapshot.AllowsGateways() || cmd.Replaces != 0 && s.snapshot.IsGateway(cmd.Replaces) != cmd.Gateway {
+		return Result{}, fmt.Errorf("%w: a gateway needs feature level %d, and replaces or is replaced by only a gateway", ErrInvalid, Level2)
+	}
 	if err := cmd.Info.check(); err != nil {
 		return Result{}, err
 	}
+	if cmd.Gateway && cmd.Replaces != 0 {
+		if err := s.retire(&Retire{cmd.Replaces}); err != nil {
+			return Result{}, err
+		}
+	}
 	id := s.snapshot.last + 1
 	s.root(func(next *Snapshot) { next.last = id })
-	s.put(&Node{ID: id, Key: cmd.Key, Info: cmd.Info, Replaces: cmd.Replaces})
+	s.put(&Node{ID: id, Key: cmd.Key, Info: cmd.Info, Replaces: cmd.Replaces, Gateway: cmd.Gateway})
 	if !cmd.Vouched {
 		s.setInvitation(cmd.Secret, invitation{open.until, id})
 	}
@@ -221,7 +229,10 @@ func (s *State) place(cmd *Place) (Result, error) {
 		return Result{}, fmt.Errorf("%w: shard %d has revision %d", ErrStale, cmd.Shard, old.Revision)
 	}
 	nodes := slices.Concat(cmd.Voters, cmd.Learners)
-	if n := len(cmd.Voters); n%2 == 0 || n > MaxVoters || len(nodes) > maxReplicas {
+	if slices.ContainsFunc(cmd.Voters, s.snapshot.IsGateway) || cmd.Shard != record.MetadataShard && slices.ContainsFunc(nodes, s.snapshot.IsGateway) {
+		return Result{}, fmt.Errorf("%w: a gateway is only a learner of the metadata group", ErrInvalid)
+	}
+	if n := len(cmd.Voters); n%2 == 0 || n > MaxVoters || len(s.snapshot.withoutGateways(nodes)) > maxReplicas {
 		return Result{}, fmt.Errorf("%w: a shard has 1, 3 or 5 voters, not %d", ErrInvalid, n)
 	}
 	if !ascends(cmd.Voters) || !ascends(cmd.Learners) {
@@ -316,6 +327,12 @@ func (s *State) retire(cmd *Retire) error {
 	old, err := s.living(cmd.Node)
 	if err != nil {
 		return err
+	}
+	if p := s.snapshot.Placement(record.MetadataShard); old.Gateway && p.Has(old.ID) {
+		learners := slices.DeleteFunc(slices.Clone(p.Learners), func(n record.NodeID) bool { return n == old.ID })
+		if _, err := s.place(&Place{record.MetadataShard, p.Revision, p.Voters, learners}); err != nil {
+			return err // unreachable: the rest of a valid placement is valid
+		}
 	}
 	if !s.snapshot.free(cmd.Node) {
 		return fmt.Errorf("%w: node %d keeps shards", ErrInvalid, cmd.Node)

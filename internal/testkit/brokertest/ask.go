@@ -107,7 +107,7 @@ func (n *Node) one(ask func(done func([]metadata.TopicResult))) (*shard.Topic, e
 	n.tb.Helper()
 	t, err := (*shard.Topic)(nil), errNoAnswer
 	ask(func(r []metadata.TopicResult) { t, err = r[0].Topic, r[0].Err })
-	n.Settle()
+	n.awaitAnswer()
 	return t, err
 }
 
@@ -130,7 +130,7 @@ type Pending struct {
 func (n *Node) Append(p *shard.Partition, batch []byte) (record.Offset, error) {
 	n.tb.Helper()
 	r := Begin(p, batch)
-	n.Settle()
+	n.awaitAnswer()
 	if !r.Answered {
 		return -1, errNoAnswer
 	}

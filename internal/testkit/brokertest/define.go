@@ -14,7 +14,7 @@ func (n *Node) Declare(s broker.QueueSpec) (q *queues.Queue, created bool, err e
 		s.Settings = queues.DefaultQueueSettings()
 	}
 	n.DeclareQueue(nil, &s, func(got *queues.Queue, c bool, e error) { q, created, err = got, c, e })
-	n.Settle()
+	n.awaitAnswer()
 	return q, created, err
 }
 
@@ -33,7 +33,7 @@ func (n *Node) Ask(ask func(done func(error))) error {
 	n.tb.Helper()
 	err := errNoAnswer
 	ask(func(e error) { err = e })
-	n.Settle()
+	n.awaitAnswer()
 	return err
 }
 

@@ -4,6 +4,7 @@
 package brokertest
 
 import (
+	"cmp"
 	"log/slog"
 	"math/rand/v2"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
@@ -32,6 +34,10 @@ type Options struct {
 	Broker func(*broker.Options)
 	// Logger receives the node's log; the default discards it.
 	Logger *slog.Logger
+
+	// founder and id are set for a gateway; see AddGateway.
+	founder *Node
+	id      record.NodeID
 }
 
 // Node is a node under test. It belongs to one goroutine.
@@ -44,9 +50,10 @@ type Node struct {
 	// Failed is the fatal error that the host reported, or nil.
 	Failed error
 
-	tb   testing.TB
-	opts Options
-	rng  *rand.Rand
+	tb      testing.TB
+	opts    Options
+	rng     *rand.Rand
+	network *network
 	// halted is set once the node has stopped.
 	halted bool
 }
@@ -97,8 +104,12 @@ func Open(tb testing.TB, o Options) (*Node, error) {
 	if n.Store, err = store.Open(so); err != nil {
 		return nil, err
 	}
+	if n.network = new(network); o.founder != nil {
+		n.network = o.founder.network
+	}
+	n.network.nodes = append(n.network.nodes, n)
 	n.Host = replica.New(replica.Options{
-		Node: 1, Store: n.Store, Clock: o.Clock, Loops: 1, Logger: o.Logger,
+		Node: cmp.Or(o.id, 1), Transport: port{n}, Store: n.Store, Clock: o.Clock, Loops: 1, Logger: o.Logger,
 		Fatal: func(err error) { n.Failed = err },
 	})
 	bo := broker.Options{Store: n.Store, Host: n.Host, Clock: o.Clock, Rand: n.random(), Logger: o.Logger, Shards: 4, Background: func(f func()) { f() }}
@@ -106,6 +117,12 @@ func Open(tb testing.TB, o Options) (*Node, error) {
 	bo.Cold = store.ColdOptions{FS: o.FS, Dir: "cold", CacheBytes: 64 << 20, Background: bo.Background}
 	if o.Broker != nil {
 		o.Broker(&bo)
+	}
+	if o.founder != nil {
+		bo.Node, bo.Gateway, bo.Joins = o.id, true, o.founder.Shards()
+		if err := n.Store.Bootstrap(store.Meta{Cluster: o.founder.ClusterID(), Node: o.id}, nil); err != nil {
+			return nil, err
+		}
 	}
 	n.Broker, err = broker.Open(bo)
 	return n, err
@@ -120,8 +137,15 @@ func (n *Node) random() *rand.ChaCha8 {
 	return rand.NewChaCha8(seed)
 }
 
-// Step runs one step of each component and reports whether any had work.
-func (n *Node) Step() bool {
+// Step runs one step of each component of the node and its gateways, and reports whether any had work.
+func (n *Node) Step() (did bool) {
+	for _, o := range n.network.nodes {
+		did = (o == n || !o.halted) && o.step() || did
+	}
+	return did
+}
+
+func (n *Node) step() bool {
 	did := false
 	for i := range n.Host.Loops() {
 		did = n.Host.Step(i) || did

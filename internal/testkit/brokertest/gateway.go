@@ -1,0 +1,136 @@
+package brokertest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// network joins the nodes of a test. It loses nothing, and hands each message over at once.
+type network struct{ nodes []*Node }
+
+// port is a node's end of the network.
+type port struct{ n *Node }
+
+func (p port) peer(id record.NodeID) *Node {
+	for _, o := range p.n.network.nodes {
+		if o.Broker != nil && o.NodeID() == id && !o.halted && !p.n.halted {
+			return o
+		}
+	}
+	return nil
+}
+
+// Send implements replica.Transport.
+func (p port) Send(to record.NodeID, m replica.Message) {
+	if o := p.peer(to); o != nil {
+		o.Host.Receive(p.n.NodeID(), m)
+	}
+}
+
+// Work implements broker.Links.
+func (p port) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
+	o := p.peer(to)
+	if o == nil {
+		return false
+	}
+	if err := o.Received(p.n.NodeID(), body); err != nil {
+		o.tb.Error(err)
+	}
+	return true
+}
+
+// Silent implements broker.Links.
+func (port) Silent(record.NodeID) bool { return false }
+
+// Interrupted implements broker.Links.
+func (port) Interrupted() bool { return false }
+
+// AddGateway makes n a cluster, if it is none yet, and returns a new gateway of it that is ready.
+// From then on, running one node of the cluster runs all of them. None of them can be restarted.
+func (n *Node) AddGateway() *Node {
+	n.tb.Helper()
+	info := member.Info{Peers: "founder", Level: member.HighestLevel}
+	if !n.Metadata.Members().Founded() {
+		key := []byte(info.Peers)
+		n.changeMembers(&member.Found{Node: n.NodeID(), Key: key, Authority: member.Authority{Certificate: key, Key: key}, Info: info})
+		n.Connect(port{n}, 1)
+	}
+	info.Peers = fmt.Sprintf("gateway-%d", len(n.network.nodes))
+	o := n.opts
+	o.FS, o.Mem, o.Seed, o.founder = nil, nil, o.Seed+uint64(len(n.network.nodes))<<32, n
+	o.id = n.changeMembers(&member.Join{Vouched: true, Key: []byte(info.Peers), Gateway: true, Info: info}).Node
+	g, err := Open(n.tb, o)
+	if err != nil {
+		n.tb.Fatal(err)
+	}
+	g.Connect(port{g}, 1)
+	for _, other := range n.network.nodes {
+		if other != g {
+			other.Linked(o.id, 1)
+			g.Linked(other.NodeID(), 1)
+		}
+	}
+	n.placeGateways()
+	n.advanceUntil("the gateway does not become ready", func() bool {
+		select {
+		case <-g.Ready():
+			return true
+		default:
+			return false
+		}
+	})
+	return g
+}
+
+func (n *Node) changeMembers(cmd member.Command) (r member.Result) {
+	n.tb.Helper()
+	answered := false
+	n.Metadata.ChangeMembers(cmd, func(got member.Result, err error) {
+		if r, answered = got, true; err != nil {
+			n.tb.Errorf("%T: %v", cmd, err)
+		}
+	})
+	n.advanceUntil("the members do not change", func() bool { return answered })
+	return r
+}
+
+// placeGateways makes all gateways learners of the metadata group, as package membership does.
+func (n *Node) placeGateways() {
+	n.tb.Helper()
+	s, g := n.Metadata.Members(), n.Host.Group(record.MetadataShard)
+	n.changeMembers(&member.Place{After: s.Placement(record.MetadataShard).Revision, Voters: []record.NodeID{n.NodeID()}, Learners: s.Gateways()})
+	place := replica.Place{Voters: []replica.MemberID{replica.MemberOf(n.NodeID(), 0)}}
+	for _, id := range s.Gateways() {
+		place.Learners = append(place.Learners, replica.MemberOf(id, 0))
+	}
+	n.advanceUntil("the gateway does not become a learner", func() bool {
+		g.Place(place, func(bool, error) {})
+		n.Settle()
+		return !slices.ContainsFunc(s.Gateways(), func(id record.NodeID) bool { return !g.HasMember(id) })
+	})
+}
+
+// advanceUntil runs the cluster until a condition holds, for at most a minute of its time.
+func (n *Node) advanceUntil(failure string, holds func() bool) {
+	n.tb.Helper()
+	end := n.Clock.Mono() + time.Minute
+	for n.Settle(); !holds(); n.Advance(10 * time.Millisecond) {
+		if n.Clock.Mono() > end {
+			n.tb.Fatal(failure)
+		}
+	}
+}
+
+// awaitAnswer is Settle for a request. In a cluster a little time must pass too, because a change
+// of definitions is answered only after a tick of the metadata group.
+func (n *Node) awaitAnswer() {
+	n.tb.Helper()
+	if n.Settle(); len(n.network.nodes) > 1 {
+		n.Advance(10 * time.Millisecond)
+	}
+}
