@@ -55,6 +55,9 @@ func (b *Broker) HasTieredObject(id record.PartitionID, first record.Offset, nam
 	if p == nil {
 		return false
 	}
+	if p.Replica() == nil { // unknown, so it must not count as gone
+		return true
+	}
 	objects := p.Replica().Tiered()
 	i := tier.Find(objects, first)
 	return i < len(objects) && objects[i].Name == name

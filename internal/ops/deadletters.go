@@ -98,7 +98,11 @@ func countDeadLetters(q *queues.Queue) (int64, error) {
 	if ready <= 0 {
 		return 0, nil
 	}
-	r := q.Browse(max(q.Partition().Replica().LastStable()-maxCountedRecords, 0))
+	log, err := q.Partition().Log()
+	if err != nil {
+		return 0, err
+	}
+	r := q.Browse(max(log.LastStable()-maxCountedRecords, 0))
 	r.NoWait = true
 	defer r.Close()
 	var letters, records int64

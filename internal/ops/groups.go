@@ -110,7 +110,11 @@ func (m *Meter) Groups(ctx context.Context, b *broker.Broker) ([]Group, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading consumer groups: %w", err)
 	}
-	for _, p := range b.RedisGroups.Partitions() {
+	streams, err := broker.AwaitValueContext(ctx, b.RedisGroups.Partitions)
+	if err != nil {
+		return nil, fmt.Errorf("reading the groups of streams: %w", err)
+	}
+	for _, p := range streams {
 		some, err := m.redisGroups(ctx, b, p)
 		if err != nil {
 			return nil, fmt.Errorf("reading the groups of streams: %w", err)

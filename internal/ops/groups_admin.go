@@ -203,7 +203,7 @@ func (o *Operator) CreateGroup(ctx context.Context, ref GroupRef, spec apitypes.
 	if _, found, err := o.node.Meter().Group(ctx, o.broker, id); found || err != nil {
 		return cmp.Or(err, exists)
 	}
-	g, err := o.unreadGroup(id, ref, spec.Topic)
+	g, err := o.unreadGroup(ctx, id, ref, spec.Topic)
 	if err != nil {
 		return err
 	}
@@ -223,7 +223,7 @@ func (o *Operator) CreateGroup(ctx context.Context, ref GroupRef, spec apitypes.
 
 // unreadGroup returns a group that does not exist yet, with its positions at the log start
 // offsets of its stream or topic.
-func (o *Operator) unreadGroup(id GroupID, ref GroupRef, topic string) (*Group, error) {
+func (o *Operator) unreadGroup(ctx context.Context, id GroupID, ref GroupRef, topic string) (*Group, error) {
 	g := &Group{GroupID: id, Kind: Kafka}
 	var logs []*shard.Partition
 	if ref.Stream == "" {
@@ -239,9 +239,13 @@ func (o *Operator) unreadGroup(id GroupID, ref GroupRef, topic string) (*Group, 
 		}
 		g.Kind, topic, logs = Redis, t.Name, []*shard.Partition{log}
 	}
-	for _, log := range logs {
-		start := int64(log.Replica().LogStartOffset())
-		g.Positions = append(g.Positions, Position{Topic: topic, Number: log.Number(), Log: log, Start: start, At: start, End: int64(log.Replica().HighWatermark())})
+	views, err := o.broker.AwaitViews(ctx, logs, shard.Recent)
+	if err != nil {
+		return nil, err
+	}
+	for i, log := range logs {
+		start := int64(views[i].Start)
+		g.Positions = append(g.Positions, Position{Topic: topic, Number: log.Number(), Log: log, Start: start, At: start, End: int64(views[i].High)})
 	}
 	return g, nil
 }

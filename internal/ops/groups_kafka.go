@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
@@ -17,8 +18,8 @@ import (
 // kafkaGroups measures the named group, or all groups if name is "".
 func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) (all []Group, err error) {
 	shares := sync.OnceValues(func() (map[string][]sharegroups.Offset, error) { return sharesByGroup(ctx, b, name) })
-	for _, shard := range b.Shards() {
-		some, err := broker.AwaitValueContext(ctx, func(done func([]broker.GroupSurvey, error)) { b.Groups.SurveyGroups(shard, name, done) })
+	for _, id := range b.Shards() {
+		some, err := broker.AwaitValueContext(ctx, func(done func([]broker.GroupSurvey, error)) { b.Groups.SurveyGroups(id, name, done) })
 		if err != nil {
 			return nil, err
 		}
@@ -31,11 +32,39 @@ func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) 
 				}
 				g.addShares(byGroup[g.Name])
 			}
-			m.complete(b, &g)
 			all = append(all, g)
 		}
 	}
+	if err := setBounds(ctx, b, all); err != nil {
+		return nil, err
+	}
+	for i := range all {
+		m.complete(b, &all[i])
+	}
 	return all, nil
+}
+
+// setBounds sets Start and End in the groups' positions, and the Lag of those that are committed offsets.
+func setBounds(ctx context.Context, b *broker.Broker, groups []Group) error {
+	var parts []*shard.Partition
+	for i := range groups {
+		for _, p := range groups[i].Positions {
+			parts = append(parts, p.Log)
+		}
+	}
+	if err := b.RenewBounds(ctx, parts, shard.Recent); err != nil {
+		return err
+	}
+	for i := range groups {
+		for j := range groups[i].Positions {
+			p := &groups[i].Positions[j]
+			bounds, _ := p.Log.LastBounds()
+			if p.Start, p.End = int64(bounds.Start), int64(bounds.High); groups[i].Kind == Kafka {
+				p.Lag = max(p.End-max(p.At, p.Start), 0)
+			}
+		}
+	}
+	return nil
 }
 
 func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
@@ -58,8 +87,8 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 			continue
 		}
 		log := t.Partitions[o.Partition]
-		p := Position{Topic: o.Name, Number: o.Partition, Log: log, Start: int64(log.Replica().LogStartOffset()), At: int64(o.Offset), End: int64(log.Replica().HighWatermark())}
-		if p.Lag = max(p.End-max(p.At, p.Start), 0); len(owners) > 0 {
+		p := Position{Topic: o.Name, Number: o.Partition, Log: log, At: int64(o.Offset)}
+		if len(owners) > 0 {
 			p.Member = owners[p.Name()]
 		}
 		g.Positions = append(g.Positions, p)
@@ -86,8 +115,7 @@ func (g *Group) addShares(shares []sharegroups.Offset) {
 		log := s.Partition
 		g.Archived += s.Archived
 		g.Positions = append(g.Positions, Position{
-			Topic: s.Topic.Name, Number: log.Number(), Log: log, Start: int64(log.Replica().LogStartOffset()), At: int64(s.Start), End: int64(log.Replica().HighWatermark()),
-			Lag: s.Lag, Pending: s.Locked,
+			Topic: s.Topic.Name, Number: log.Number(), Log: log, At: int64(s.Start), Lag: s.Lag, Pending: s.Locked,
 		})
 	}
 }

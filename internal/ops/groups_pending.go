@@ -36,22 +36,21 @@ func (o *Operator) PendingEntries(ctx context.Context, ref GroupRef, from string
 		return nil, err
 	}
 	log := g.Positions[0].Log
-	return broker.AwaitValueContext(ctx, func(done func([]apitypes.PendingEntry, error)) {
-		all := []apitypes.PendingEntry{}
-		o.broker.RedisGroups.View(log, func(v redisgroups.View) {
-			state := v.State.Group(log.ID(), g.Name)
-			if state == nil {
-				return // the group was just deleted
+	info, err := inspectStream(ctx, o.broker, log, redisgroups.Selection{Group: &g.Name, From: first, MaxEntries: limit, MaxTotal: limit})
+	if err != nil {
+		return nil, err
+	}
+	all := []apitypes.PendingEntry{}
+	for i := range info.Groups { // none if the group was just deleted
+		for _, e := range info.Groups[i].Entries {
+			shown := apitypes.PendingEntry{ID: formatEntryID(e.ID), Offset: int64(e.Offset), Consumer: e.Owner, Deliveries: e.Count}
+			if e.Delivered != 0 {
+				shown.Delivered = time.UnixMilli(int64(e.Delivered)).UTC()
 			}
-			for _, e := range state.List(redisstream.Filter{From: first}, limit) {
-				shown := apitypes.PendingEntry{ID: formatEntryID(e.ID), Offset: int64(e.Offset), Consumer: state.Owner(&e), Deliveries: e.Count}
-				if e.Delivered != 0 {
-					shown.Delivered = time.UnixMilli(int64(e.Delivered)).UTC()
-				}
-				all = append(all, shown)
-			}
-		}, func(err error) { done(all, err) })
-	})
+			all = append(all, shown)
+		}
+	}
+	return all, nil
 }
 
 // AckEntries acknowledges entries of a Redis group, and returns how many of them were pending.

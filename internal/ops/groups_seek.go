@@ -99,10 +99,18 @@ func (p *Position) offsetOf(at apitypes.Position) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		found, err := p.Log.Replica().FindID(id, record.Offset(p.End))
+		log, err := p.Log.Log()
+		if err != nil {
+			return 0, err
+		}
+		found, err := log.FindID(id, record.Offset(p.End))
 		return int64(found), err
 	case "time":
-		found, err := p.Log.Replica().OffsetForTime(max(at.Time.UnixMilli(), 0), record.Offset(p.End))
+		log, err := p.Log.Log()
+		if err != nil {
+			return 0, err
+		}
+		found, err := log.OffsetForTime(max(at.Time.UnixMilli(), 0), record.Offset(p.End))
 		if err != nil {
 			return 0, fmt.Errorf("looking for the time in %s: %w", p.Name(), err)
 		}
@@ -151,7 +159,11 @@ func (o *Operator) setShareOffsets(ctx context.Context, name string, moves []pla
 // entry at or after the offset, or to the end of the stream if there is no such entry.
 func (o *Operator) positionRedisGroup(ctx context.Context, name string, m *plannedMove, exists bool) error {
 	c := &redisstream.Create{In: redisstream.In{Partition: m.log.ID(), Group: name}, Exists: exists, End: true, At: redisstream.Position{Read: -1}}
-	err := scanEntries(ctx, m.log, record.Offset(m.To), func(id record.EntryID, r *record.Record) bool {
+	log, err := m.log.Log()
+	if err != nil {
+		return err
+	}
+	err = scanEntries(ctx, log, record.Offset(m.To), func(id record.EntryID, r *record.Record) bool {
 		if id.Seq--; id.Seq == math.MaxUint64 {
 			id.Time--
 		}

@@ -101,7 +101,10 @@ func recordLayout(ctx context.Context, b *broker.Broker, t *shard.Topic, current
 		var recent []layout
 		now := time.Now()
 		put := &item.Put{Key: key, Ends: record.LogTime(now.Add(2 * layoutRetention).UnixMilli())}
-		stored := b.Items.Item(key, true)
+		stored, err := b.Items.Item(key, true)
+		if err != nil {
+			return nil, err
+		}
 		if stored != nil {
 			if err := json.Unmarshal(stored.Value, &recent); err != nil {
 				return nil, fmt.Errorf("reading the earlier partitions of '%s': %w", t.Name, err)

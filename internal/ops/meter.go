@@ -75,9 +75,16 @@ func (m *Meter) since(at place, find func() int64) time.Duration {
 // connected consumer. It returns 0 if there is no such message, or if the queue does not
 // respond.
 func (m *Meter) OldestMessage(ctx context.Context, q *queues.Queue) time.Duration {
-	floor, end := q.Partition().Replica().LogStartOffset(), q.Partition().Replica().LastStable()
 	s := q.Stats()
-	if floor >= end || s.Ready+s.Unacked == 0 {
+	if s.Ready+s.Unacked == 0 {
+		return 0
+	}
+	log, err := q.Partition().Log()
+	if err != nil {
+		return 0
+	}
+	floor, end := log.LogStartOffset(), log.LastStable()
+	if floor >= end {
 		return 0
 	}
 	return m.since(place{q.ID(), floor, s.Ready + s.Unacked, s.Settled, s.Published}, func() int64 {

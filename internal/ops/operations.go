@@ -139,7 +139,11 @@ func (o *Operator) StartOperation(ctx context.Context, name string, spec *Operat
 	if from.Draining() == queues.DrainRuns || slices.ContainsFunc(o.Operations(ctx), runsOnQueue) {
 		return nil, errOperationRuns(from)
 	}
-	op.end = from.Partition().Replica().LastStable()
+	log, err := from.Partition().Log()
+	if err != nil {
+		return nil, err
+	}
+	op.end = log.LastStable()
 	op.seen = op.end
 	switch s := &op.spec; {
 	case s.Offsets != nil:
@@ -338,8 +342,12 @@ func (op *Operation) countAgain(ctx context.Context) {
 	if op.to == nil {
 		return
 	}
-	end := op.from.Partition().Replica().LastStable()
-	err := inspect.Forward(ctx, op.from, op.seen, end, func(rec *record.Record, _ int64) bool {
+	log, err := op.from.Partition().Log()
+	if err != nil { // the next call continues
+		return
+	}
+	end := log.LastStable()
+	err = inspect.Forward(ctx, op.from, op.seen, end, func(rec *record.Record, _ int64) bool {
 		history, err := deadletter.Deaths(rec)
 		if err == nil && len(history) > 0 && history[0].Queue == op.to.Name() && (len(history) > 1 || history[0].Count > 1) {
 			op.again++

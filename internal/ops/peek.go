@@ -40,7 +40,11 @@ func (o *Operator) PeekQueue(ctx context.Context, name string, limit int) ([]api
 	}
 	list, bytes := []apitypes.Message{}, 0
 	var offsets []record.Offset
-	err = scan(ctx, q, 0, q.Partition().Replica().LastStable(), func(rec *record.Record, _ int64) (more bool) {
+	log, err := q.Partition().Log()
+	if err != nil {
+		return nil, err
+	}
+	err = scan(ctx, q, 0, log.LastStable(), func(rec *record.Record, _ int64) (more bool) {
 		m := describeMessage(rec, maxPriority, memory)
 		more = memory.Add(rec.MaxSize(), encodedSize(&m))
 		list, offsets, bytes = append(list, m), append(offsets, rec.Offset), bytes+len(rec.Value)

@@ -55,15 +55,17 @@ func QueueType(q *queues.Queue) string {
 	return apitypes.TypeSQS
 }
 
-// summarizeQueue returns the short description of a queue that is used in lists of queues.
+// summarizeQueue returns the short description of a queue that is used in lists of queues. The
+// caller has renewed its bounds.
 func (o *Operator) summarizeQueue(q *queues.Queue) apitypes.Queue {
 	s, p, rates := q.Stats(), q.Partition(), o.node.Sampler().Rates(q)
+	bounds, _ := p.LastBounds()
 	out := apitypes.Queue{
 		Tenant: q.Tenant(), Name: q.Name(), Type: QueueType(q), Durable: true,
 		Ready: s.Ready, Unacked: s.Unacked, Scheduled: s.Scheduled, Dying: s.DeadLettering, Bytes: s.Bytes, Consumers: s.Consumers,
 		Published: s.Published, Delivered: s.Delivered, Redelivered: s.Redelivered, Settled: s.Settled,
 		PublishRate: rates.Published, SettleRate: rates.Settled,
-		FirstOffset: int64(p.Replica().LogStartOffset()), NextOffset: int64(p.Replica().HighWatermark()),
+		FirstOffset: int64(bounds.Start), NextOffset: int64(bounds.High),
 	}
 	if f := p.FailedRead(); f != nil {
 		out.Stalled = fmt.Sprintf("at offset %d: %v", f.Offset, f.Err)
@@ -76,14 +78,22 @@ func (o *Operator) summarizeQueue(q *queues.Queue) apitypes.Queue {
 }
 
 // Queues lists the queues and streams that the principal may describe, sorted by name.
-func (o *Operator) Queues() []apitypes.Queue {
-	list := []apitypes.Queue{}
+func (o *Operator) Queues(ctx context.Context) ([]apitypes.Queue, error) {
+	var visible []*queues.Queue
+	var parts []*shard.Partition
 	for q := range o.broker.ListQueues(o.Tenant) {
 		if o.Authorize(access.Describe, access.Topic, q.Name()) == nil {
-			list = append(list, o.summarizeQueue(q))
+			visible, parts = append(visible, q), append(parts, q.Partition())
 		}
 	}
-	return list
+	if err := o.broker.RenewBounds(ctx, parts, shard.Cached); err != nil {
+		return nil, err
+	}
+	list := []apitypes.Queue{}
+	for _, q := range visible {
+		list = append(list, o.summarizeQueue(q))
+	}
+	return list, nil
 }
 
 // Queue describes a queue, with its settings.
@@ -105,6 +115,9 @@ func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes
 	// The effective settings come from this node's replica, which may not have the last change yet.
 	_ = broker.AwaitContext(brief, func(done func(error)) { o.broker.ReadBarrier(q.Partition().Shard(), done) })
 	_ = Recount(brief, []*queues.Queue{q})
+	if err := o.broker.RenewBounds(ctx, []*shard.Partition{q.Partition()}, shard.Recent); err != nil {
+		return apitypes.Queue{}, err
+	}
 	out := o.summarizeQueue(q)
 	out.Settings = describeSettings(q)
 	if d, _ := sqs.DefinitionOf(q); d != nil {

@@ -14,34 +14,41 @@ import (
 // refuses its dead letters. A non-empty name limits the check to the queue or group with that
 // name. These findings rank first, because the messages appear in no dead-letter queue.
 func refusedLetters(ctx context.Context, b *broker.Broker, name string) ([]finding, error) {
-	queues := deadLetterSources(b, name)
-	answers := make(chan []finding, len(queues)+1)
+	sources := deadLetterSources(b, name)
+	type answer struct {
+		found []finding
+		err   error
+	}
+	answers := make(chan answer, len(sources)+1)
 	refused := func(source string, waiting int64, reason error) finding {
 		return finding{math.MaxInt64, fmt.Sprintf("dead letters stay in %s: %d waiting (%v)", source, waiting, reason)}
 	}
-	for _, q := range queues {
-		q.DeadLetterRefusal(func(waiting int64, reason error) {
-			if reason == nil {
-				answers <- nil
+	for _, q := range sources {
+		q.DeadLetterRefusal(func(r queues.Refusal, err error) {
+			if err != nil || r.Reason == nil {
+				answers <- answer{err: err}
 				return
 			}
-			answers <- []finding{refused(fmt.Sprintf("queue %q", q.Name()), waiting, reason)}
+			answers <- answer{found: []finding{refused(fmt.Sprintf("queue %q", q.Name()), r.Waiting, r.Reason)}}
 		})
 	}
-	b.ShareGroups.ShareRefusals(func(all []sharegroups.Refusal) {
+	b.ShareGroups.ShareRefusals(func(all []sharegroups.Refusal, err error) {
 		var found []finding
 		for _, r := range all {
 			if name == "" || name == r.Group {
 				found = append(found, refused(fmt.Sprintf("share group %q on %q", r.Group, r.Topic), r.Waiting, r.Reason))
 			}
 		}
-		answers <- found
+		answers <- answer{found, err}
 	})
 	var found []finding
 	for range cap(answers) {
 		select {
-		case some := <-answers:
-			found = append(found, some...)
+		case a := <-answers:
+			if a.err != nil {
+				return nil, a.err
+			}
+			found = append(found, a.found...)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

@@ -4,17 +4,20 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/redis"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // entryPageBytes is the total size of entry fields, in bytes, after which StreamEntries stops.
@@ -24,7 +27,7 @@ const entryPageBytes = 1 << 20
 // StreamEntries returns up to limit entries of a stream, starting at the id from, which may be "".
 // It stops early after about 1 MiB, and changes nothing.
 func (o *Operator) StreamEntries(ctx context.Context, key, from string, limit int) ([]apitypes.StreamEntry, error) {
-	_, log, err := o.streamLog(access.Consume, key)
+	_, p, err := o.streamLog(access.Consume, key)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +36,11 @@ func (o *Operator) StreamEntries(ctx context.Context, key, from string, limit in
 		return nil, err
 	}
 	o.refreshShards(ctx)
-	start, err := log.Replica().FindID(first, log.Replica().LastStable())
+	log, err := p.Log()
+	if err != nil {
+		return nil, err
+	}
+	start, err := log.FindID(first, log.LastStable())
 	if err != nil {
 		return nil, err
 	}
@@ -80,13 +87,13 @@ func (o *Operator) streamLog(a access.Action, key string) (*shard.Topic, *shard.
 
 // scanEntries calls visit for the entries from an offset on, until it returns false. The record is
 // valid only during the call.
-func scanEntries(ctx context.Context, log *shard.Partition, from record.Offset, visit func(record.EntryID, *record.Record) bool) error {
-	for more, end := true, log.Replica().LastStable(); more; {
-		if from = max(from, log.Replica().LogStartOffset()); from >= end {
+func scanEntries(ctx context.Context, log *shard.Log, from record.Offset, visit func(record.EntryID, *record.Record) bool) error {
+	for more, end := true, log.LastStable(); more; {
+		if from = max(from, log.LogStartOffset()); from >= end {
 			return nil
 		}
 		var res shard.Result
-		next, err := log.Replica().Entries(&res, from, end, entryPageBytes, func(id record.EntryID, r *record.Record) error {
+		next, err := log.Entries(&res, from, end, entryPageBytes, func(id record.EntryID, r *record.Record) error {
 			if more = visit(id, r); !more {
 				return record.SkipRest
 			}
@@ -103,9 +110,16 @@ func scanEntries(ctx context.Context, log *shard.Partition, from record.Offset, 
 
 // entryIDRange returns the id of a partition's oldest entry and that of the last entry added. Each
 // is "" if there is no such entry.
-func entryIDRange(ctx context.Context, log *shard.Partition) (first, last string, err error) {
-	ends, err := broker.AwaitValueContext(ctx, log.Replica().Ends)
+func entryIDRange(ctx context.Context, b *broker.Broker, p *shard.Partition) (first, last string, err error) {
+	ends, err := inspectStream(ctx, b, p, redisgroups.Selection{})
+	if errors.Is(err, redisstream.ErrUnknown) {
+		err = broker.ErrUnknownPartition
+	}
 	if err != nil || ends.LastID == (record.EntryID{}) {
+		return "", "", err
+	}
+	log, err := p.Log()
+	if err != nil {
 		return "", "", err
 	}
 	err = scanEntries(ctx, log, 0, func(id record.EntryID, _ *record.Record) bool {

@@ -19,10 +19,14 @@ import (
 // Streams returns the Kinesis streams and Redis streams that the principal may describe, sorted
 // by name. It includes a topic only if Kinesis or Redis clients have stored settings or groups
 // with it.
-func (o *Operator) Streams(ctx context.Context) []apitypes.Stream {
+func (o *Operator) Streams(ctx context.Context) ([]apitypes.Stream, error) {
 	o.refreshShards(ctx)
 	hasGroups := map[record.TopicID]bool{}
-	for _, log := range o.broker.RedisGroups.Partitions() {
+	withGroups, err := broker.AwaitValueContext(ctx, o.broker.RedisGroups.Partitions)
+	if err != nil {
+		return nil, err
+	}
+	for _, log := range withGroups {
 		if t := log.Topic(); t != nil {
 			hasGroups[t.ID] = true
 		}
@@ -30,10 +34,14 @@ func (o *Operator) Streams(ctx context.Context) []apitypes.Stream {
 	all := []apitypes.Stream{}
 	for t := range o.broker.Metadata.TopicsOf(o.Tenant) {
 		if (isStream(t) || hasGroups[t.ID]) && o.Authorize(access.Describe, access.Topic, t.Name) == nil {
-			all = append(all, o.summarizeStream(t))
+			s, err := o.summarizeStream(ctx, t)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, s)
 		}
 	}
-	return all
+	return all, nil
 }
 
 // isStream reports whether t is a Kinesis stream, or was created as a Redis or AMQP stream.
@@ -42,14 +50,19 @@ func isStream(t *shard.Topic) bool {
 	return d != nil || t.Definition != nil && t.Definition.IsStream()
 }
 
-func (o *Operator) summarizeStream(t *shard.Topic) apitypes.Stream {
+func (o *Operator) summarizeStream(ctx context.Context, t *shard.Topic) (apitypes.Stream, error) {
 	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t)}
+	if err := o.broker.RenewBounds(ctx, t.Partitions, shard.Recent); err != nil {
+		return s, err
+	}
 	for _, log := range t.Partitions {
-		entries, err := log.Replica().CountEntries()
-		if err == nil { // otherwise the partition is being created or deleted, or is unreadable
-			s.Entries += entries.Len()
+		// After another error the partition is being created or deleted, or is unreadable.
+		entries, err := log.CountEntries(shard.CountRequest{}, nil)
+		if errors.Is(err, broker.ErrUnavailable) {
+			return s, err
 		}
-		s.Bytes += log.Replica().Size()
+		bounds, _ := log.LastBounds()
+		s.Entries, s.Bytes = s.Entries+entries.Len, s.Bytes+bounds.Bytes
 	}
 	if d, _ := kinesis.DefinitionOf(t); d != nil {
 		s.Type, s.Mode, s.OpenShards = apitypes.KinesisStream, d.Mode, len(t.Lineage().Open)
@@ -66,7 +79,7 @@ func (o *Operator) summarizeStream(t *shard.Topic) apitypes.Stream {
 	default:
 		s.RetentionMs = new(int64(-1))
 	}
-	return s
+	return s, nil
 }
 
 // Stream describes a stream with its shards, consumers and Redis groups. A topic that Streams does
@@ -77,8 +90,13 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 		return s, err
 	}
 	o.refreshShards(ctx)
-	s = o.summarizeStream(t)
-	withGroups := o.broker.RedisGroups.Partitions()
+	if s, err = o.summarizeStream(ctx, t); err != nil {
+		return s, err
+	}
+	withGroups, err := broker.AwaitValueContext(ctx, o.broker.RedisGroups.Partitions)
+	if err != nil {
+		return s, err
+	}
 	if !isStream(t) && !slices.ContainsFunc(t.Partitions, func(log *shard.Partition) bool { return slices.Contains(withGroups, log) }) {
 		s.Type = apitypes.TypeTopic
 	}
@@ -97,23 +115,26 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 		}
 	}
 	if s.Type == apitypes.KinesisStream {
-		s.Shards = o.kinesisShards(ctx, t)
+		s.Shards, err = o.kinesisShards(ctx, t)
 	} else if len(t.Partitions) == 1 && o.Authorize(access.Consume, access.Topic, name) == nil { // as for XINFO STREAM
-		s.FirstID, s.LastID, err = entryIDRange(ctx, t.Partitions[0])
+		s.FirstID, s.LastID, err = entryIDRange(ctx, o.broker, t.Partitions[0])
 	}
 	return s, err
 }
 
-func (o *Operator) kinesisShards(ctx context.Context, t *shard.Topic) (all []apitypes.StreamShard) {
+func (o *Operator) kinesisShards(ctx context.Context, t *shard.Topic) (all []apitypes.StreamShard, _ error) {
 	for _, s := range kinesis.NewAdmin(ctx, o.broker, t).Shards() {
 		d := apitypes.StreamShard{ID: s.ID, Open: s.Closed == 0, Parents: s.ParentIDs, Partition: s.Partition, FirstKey: s.FirstKey, LastKey: s.LastKey}
 		if s.Partition != topic.NoPartition {
-			extent := t.Extent(s.KinesisShard)
-			d.Records = int64(max(extent.To-max(extent.From, t.Partitions[s.Partition].Replica().LogStartOffset()), 0))
+			extent, log, err := t.Extent(s.KinesisShard)
+			if err != nil {
+				return nil, err
+			}
+			d.Records = int64(max(extent.To-max(extent.From, log.LogStartOffset()), 0))
 		}
 		all = append(all, d)
 	}
-	return all
+	return all, nil
 }
 
 // streamTopic checks a permission, and returns a stream or topic.
@@ -237,13 +258,12 @@ func (o *Operator) TrimStream(ctx context.Context, name string, trim apitypes.St
 		return 0, err
 	}
 	for _, log := range t.Partitions {
-		entries, err := log.Replica().CountEntries()
+		entries, err := log.CountEntries(shard.CountRequest{Keep: &trim.Keep}, nil)
 		if err != nil {
 			return deleted, err
 		}
-		if surplus := entries.Len() - trim.Keep; surplus > 0 {
-			before := entries.Skip(entries.Start, surplus)
-			if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { log.DeleteRecords(shard.ClientOf(ctx), before, done) }); err != nil {
+		if surplus := entries.Len - trim.Keep; surplus > 0 {
+			if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { log.DeleteRecords(shard.ClientOf(ctx), entries.Kept, done) }); err != nil {
 				return deleted, err
 			}
 			deleted += surplus

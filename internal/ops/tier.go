@@ -99,13 +99,12 @@ func timelineNames(ids []uint64) []string {
 	return names
 }
 
-// DescribeTiered says where a partition's records are. It returns nil if none is in object storage.
-func DescribeTiered(p *shard.Partition) *apitypes.TieredPartition {
-	end := p.Replica().TieredEnd()
-	if end == 0 {
+// describeTiered says where a partition's records are. It returns nil if none is in object storage.
+func describeTiered(v *shard.View) *apitypes.TieredPartition {
+	if v.TieredEnd == 0 {
 		return nil
 	}
-	return &apitypes.TieredPartition{End: int64(end), Bytes: p.Replica().TieredBytes(), LocalStart: int64(p.Replica().LocalStart()), LocalBytes: p.Replica().LocalBytes()}
+	return &apitypes.TieredPartition{End: int64(v.TieredEnd), Bytes: v.TieredBytes, LocalStart: int64(v.LocalStart), LocalBytes: v.LocalBytes}
 }
 
 // VerifyTier compares the cluster's tiered objects with the bucket, and changes neither. A missing

@@ -18,15 +18,23 @@ import (
 
 // Topics returns the topics that the principal may describe, sorted by name. It omits queues and
 // declared streams, although Kafka clients see those as topics too.
-func (o *Operator) Topics(ctx context.Context) []apitypes.Topic {
+func (o *Operator) Topics(ctx context.Context) ([]apitypes.Topic, error) {
 	o.refreshShards(ctx)
-	all := []apitypes.Topic{}
+	var visible []*shard.Topic
 	for t := range o.broker.Metadata.TopicsOf(o.Tenant) {
 		if t.Definition == nil && o.Tenant == metadata.DefaultTenant && o.Authorize(access.Describe, access.Topic, t.Name) == nil {
-			all = append(all, o.describeTopic(t))
+			visible = append(visible, t)
 		}
 	}
-	return all
+	views, err := o.broker.AwaitViews(ctx, broker.PartitionsOf(slices.Values(visible)), shard.Recent)
+	if err != nil {
+		return nil, err
+	}
+	all := []apitypes.Topic{}
+	for _, t := range visible {
+		all, views = append(all, o.describeTopic(t, views)), views[len(t.Partitions):]
+	}
+	return all, nil
 }
 
 // Topic describes a topic, which may be named by its own name or by its Kafka name.
@@ -36,10 +44,15 @@ func (o *Operator) Topic(ctx context.Context, name string) (apitypes.Topic, erro
 		return apitypes.Topic{}, err
 	}
 	o.refreshShards(ctx)
-	return o.describeTopic(t), nil
+	views, err := o.broker.AwaitViews(ctx, t.Partitions, shard.Recent)
+	if err != nil {
+		return apitypes.Topic{}, err
+	}
+	return o.describeTopic(t, views), nil
 }
 
-func (o *Operator) describeTopic(t *shard.Topic) apitypes.Topic {
+// describeTopic describes a topic. The views begin with those of its partitions.
+func (o *Operator) describeTopic(t *shard.Topic, views []shard.View) apitypes.Topic {
 	d := apitypes.Topic{Name: t.Name, KafkaName: o.kafkaNameOf(t), SettingsHidden: !o.MaySeeSettings(access.Topic, t.Name)}
 	if !d.SettingsHidden {
 		d.Settings, d.Warnings = map[string]string{}, o.broker.Metadata.SettingWarnings(t)
@@ -47,10 +60,10 @@ func (o *Operator) describeTopic(t *shard.Topic) apitypes.Topic {
 			d.Settings[c.Name] = c.Value
 		}
 	}
-	for _, p := range t.Partitions {
+	for i, p := range t.Partitions {
+		v := &views[i]
 		d.Partitions = append(d.Partitions, apitypes.Partition{
-			Partition: p.Number(), Leader: uint64(p.Leader()), Start: int64(p.Replica().LogStartOffset()), End: int64(p.Replica().HighWatermark()), Bytes: p.Replica().Size(),
-			Tiered: DescribeTiered(p),
+			Partition: p.Number(), Leader: uint64(p.Leader()), Start: int64(v.Start), End: int64(v.High), Bytes: v.Bytes, Tiered: describeTiered(v),
 		})
 	}
 	return d
@@ -169,14 +182,15 @@ func (o *Operator) TrimTopic(ctx context.Context, name string, trim apitypes.Top
 		}
 		selected = append(selected, t.Partitions[number])
 	}
-	if err := o.syncShards(ctx); err != nil {
+	views, err := o.broker.AwaitViews(ctx, selected, shard.Fresh)
+	if err != nil {
 		return 0, err
 	}
-	if before < 0 || !slices.ContainsFunc(selected, func(p *shard.Partition) bool { return before <= p.Replica().HighWatermark() }) {
+	if before < 0 || !slices.ContainsFunc(views, func(v shard.View) bool { return before <= v.High }) {
 		return 0, Errorf(Invalid, "offset %d is negative, or beyond the end of every selected partition of '%s'", before, name)
 	}
-	for _, p := range selected {
-		start, keep := p.Replica().LogStartOffset(), min(before, p.Replica().HighWatermark())
+	for i, p := range selected {
+		start, keep := views[i].Start, min(before, views[i].High)
 		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(shard.ClientOf(ctx), keep, done) }); err != nil {
 			return deleted, fmt.Errorf("trimming partition %d: %w", p.Number(), err)
 		}

@@ -171,7 +171,8 @@ func (c *caller) sample(ctx context.Context, topic string) (samples []plan.Sampl
 	}
 	t, size := l.topics[topic], 0
 	for p := 0; p < len(t.Partitions) && len(samples) < sampledRecords && size < sampledBytes; p++ {
-		from, end := t.Partitions[p].Replica().LogStartOffset(), t.Partitions[p].Replica().LastStable()
+		bounds, _ := t.Partitions[p].LastBounds() // openLogs has renewed them
+		from, end := bounds.Start, bounds.Stable
 		share := max(sampledRecords/len(t.Partitions), 1)
 		if !isQueue(t) {
 			// Twice the share, because every other offset may be a transaction's marker.

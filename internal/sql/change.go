@@ -377,6 +377,9 @@ func (c *change) undo(ctx context.Context) {
 		}
 	}
 	for _, t := range c.createdTopics {
+		if err == nil {
+			err = c.engine.broker.RenewBounds(ctx, t.Partitions, shard.Fresh)
+		}
 		if err == nil && !now.usesTopic(t.Name) && describeTopic(t).Records == 0 {
 			err = c.engine.deleteLog(shard.NoClient, t)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -19,9 +20,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// logs reads committed records from this node's replicas, for one query. It implements local.Topics
-// and format.Schemas. Those methods never wait for the cluster: they answer "not yet", and leave
-// the waiting to catchUp, which runs outside the query's turn.
+// logs reads committed records for one query. It implements local.Topics and format.Schemas. Those
+// methods wait for the cluster only to read a remote partition. Otherwise they answer "not yet", and
+// leave the waiting to catchUp, which runs outside the query's turn.
 type logs struct {
 	engine   *Engine
 	registry registry.Tenant
@@ -79,7 +80,10 @@ func (c *caller) openLogs(ctx context.Context, names []string, onlyUnsettled boo
 			}
 		}
 	}
-	return l, awaitAll(ctx, shards, c.engine.broker.ReadBarrier)
+	if err := awaitAll(ctx, shards, c.engine.broker.ReadBarrier); err != nil {
+		return nil, err
+	}
+	return l, c.engine.broker.RenewBounds(ctx, broker.PartitionsOf(maps.Values(l.topics)), shard.Recent)
 }
 
 func deletedTopic(name string) error {
@@ -97,39 +101,40 @@ func (l *logs) Partitions(topic string) (int, error) {
 	return len(t.Partitions), nil
 }
 
-func (l *logs) partition(topic string, number int) (*shard.Partition, error) {
+// partition returns a partition's log. The query's reads and its waiter renew the bounds of a remote one.
+func (l *logs) partition(topic string, number int) (*shard.Log, error) {
 	switch p := l.topics[topic].Partitions[number]; {
 	case p.Deleted():
 		return nil, deletedTopic(topic)
 	case p.Undefined():
 		return nil, exec.ErrNotYet
 	default:
-		return p, nil
+		return p.LastLog()
 	}
 }
 
 // Bounds implements local.Topics.
 func (l *logs) Bounds(topic string, partition int) (start, end record.Offset, err error) {
-	p, err := l.partition(topic, partition)
+	log, err := l.partition(topic, partition)
 	if err != nil {
 		return 0, 0, err
 	}
-	start = p.Replica().LogStartOffset()
-	return start, max(start, p.Replica().LastStable()), nil
+	start = log.LogStartOffset()
+	return start, max(start, log.LastStable()), nil
 }
 
 // OffsetAt implements local.Topics.
 func (l *logs) OffsetAt(topic string, partition int, time int64) (record.Offset, error) {
-	p, err := l.partition(topic, partition)
+	log, err := l.partition(topic, partition)
 	if err != nil {
 		return 0, err
 	}
-	search := timeSearch{p.ID(), time}
+	search := timeSearch{log.Partition().ID(), time}
 	if o, known := l.offsetsAt[search]; known {
 		return o, nil
 	}
-	end := p.Replica().LastStable()
-	found, err := p.Replica().TryOffsetForTime(time, end)
+	end := log.LastStable()
+	found, err := log.TryOffsetForTime(time, end)
 	if err != nil || found.Offset < 0 {
 		return end, readError(topic, err)
 	}
@@ -160,19 +165,19 @@ func readError(topic string, err error) error {
 
 // Read implements local.Topics.
 func (l *logs) Read(topic string, partition int, from record.Offset, maxBytes int, visit func([]byte) bool) (next record.Offset, err error) {
-	p, err := l.partition(topic, partition)
+	log, err := l.partition(topic, partition)
 	if err != nil {
 		return 0, err
 	}
-	end := p.Replica().LastStable()
+	end := log.LastStable()
 	if l.unsettled == nil || !isQueue(l.topics[topic]) {
-		next, err = l.readCommitted(p, from, end, maxBytes, visit)
+		next, err = l.readCommitted(log, from, end, maxBytes, visit)
 		return next, readError(topic, err)
 	}
-	w := l.unsettled[p.ID()]
+	w := l.unsettled[log.Partition().ID()]
 	if w == nil || from < w.from || from >= w.to {
-		w = &window{queue: l.engine.broker.QueueOf(p), from: from, to: min(end, from+queueWindow)}
-		l.unsettled[p.ID()] = w
+		w = &window{queue: l.engine.broker.QueueOf(log.Partition()), from: from, to: min(end, from+queueWindow)}
+		l.unsettled[log.Partition().ID()] = w
 	}
 	if !w.known {
 		return 0, exec.ErrNotYet
@@ -181,7 +186,7 @@ func (l *logs) Read(topic string, partition int, from record.Offset, maxBytes in
 	if i < 0 {
 		return w.to, nil
 	}
-	next, err = l.readCommitted(p, max(from, w.spans[i].First), w.to, maxBytes, func(batch []byte) bool {
+	next, err = l.readCommitted(log, max(from, w.spans[i].First), w.to, maxBytes, func(batch []byte) bool {
 		batch = keepUnsettled(batch, w.spans)
 		return batch == nil || visit(batch)
 	})
@@ -189,25 +194,25 @@ func (l *logs) Read(topic string, partition int, from record.Offset, maxBytes in
 }
 
 // readCommitted visits the batches of one read, without markers and aborted transactions.
-func (l *logs) readCommitted(p *shard.Partition, from, end record.Offset, maxBytes int, visit func([]byte) bool) (record.Offset, error) {
+func (l *logs) readCommitted(log *shard.Log, from, end record.Offset, maxBytes int, visit func([]byte) bool) (record.Offset, error) {
 	defer l.result.Release()
 	maxBytes = min(maxBytes, cmp.Or(l.readLimit, maxBytes), max(readAheadBytes/l.partitions, leastReadBytes))
 	l.result.MaxBatch, l.result.NoWait = l.readLimit, true
-	if err := p.Replica().Read(&l.result, from, end, maxBytes, true); err != nil {
+	aborted, err := log.Read(&l.result, from, end, maxBytes)
+	if err != nil {
 		return 0, err
 	}
 	if size := l.result.Oversize; size > 0 {
-		l.readLimit, l.memoryWanted, l.largeBatchIn = size, true, p.ID()
+		l.readLimit, l.memoryWanted, l.largeBatchIn = size, true, log.Partition().ID()
 		return 0, exec.ErrNotYet
 	}
-	if l.largeBatchIn == p.ID() {
+	if l.largeBatchIn == log.Partition().ID() {
 		l.readLimit = min(l.readLimit, usualReadBytes)
 	}
 	next := min(l.result.Next, end)
-	if next > l.checkedTo[p.ID()] {
+	if next > l.checkedTo[log.Partition().ID()] {
 		l.schemasCurrent = false
 	}
-	aborted := p.Replica().Aborted(nil, from, next)
 	l.result.Batches(func(_ *store.Run, batch []byte) bool {
 		h, err := record.ParseHeader(batch)
 		if err != nil || h.Control() || h.Transactional() && shard.IsAborted(aborted, &h) {
@@ -303,7 +308,8 @@ func (w *window) ask(ctx context.Context) error {
 func (l *logs) interests(dst []shard.Interest) []shard.Interest {
 	for _, t := range l.topics {
 		for _, p := range t.Partitions {
-			dst = append(dst, shard.Interest{Partition: p, Seen: p.Replica().LastStable(), Stable: true})
+			bounds, _ := p.LastBounds() // if they are unknown, the wait ends when they arrive
+			dst = append(dst, shard.Interest{Partition: p, Seen: bounds.Stable, Stable: true})
 		}
 	}
 	return dst
@@ -355,7 +361,8 @@ func (l *logs) repeatRead(ctx context.Context, topic string, partition int, from
 			if waited, err = l.catchUp(ctx); err == nil && !waited {
 				err = l.engine.sleep(ctx, retryInterval)
 			}
-			next = l.topics[topic].Partitions[partition].Replica().LogStartOffset()
+			bounds, _ := l.topics[topic].Partitions[partition].LastBounds()
+			next = bounds.Start
 		}
 		if err != nil || !more {
 			return err

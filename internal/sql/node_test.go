@@ -42,8 +42,18 @@ type client struct {
 	t *testing.T
 }
 
+// startNode starts an engine. At a gateway, the node with the data gets one too, and runs the tasks.
 func startNode(t *testing.T, memoryBytes int64) *node {
-	b, log, memory := brokertest.Running(t), slog.New(slog.DiscardHandler), store.NewMemory(memoryBytes)
+	if !brokertest.AtGateway() {
+		return startNodeOn(t, brokertest.Running(t), memoryBytes)
+	}
+	c := brokertest.RunningCluster(t, nil)
+	startNodeOn(t, c.Data, memoryBytes)
+	return startNodeOn(t, c.Gateway, memoryBytes)
+}
+
+func startNodeOn(t *testing.T, b *broker.Broker, memoryBytes int64) *node {
+	log, memory := slog.New(slog.DiscardHandler), store.NewMemory(memoryBytes)
 	disk := diskstore.New(vfs.NewMem(), "sql", 1<<20, log)
 	tasks := task.NewKind(task.Options{Broker: b, Clock: clock.System(), Logger: log, Memory: memory, Store: disk})
 	jobs := job.Start(job.Options{Broker: b, Kinds: map[string]job.Kind{task.KindName: tasks}, Clock: clock.System(), Logger: log})
@@ -60,6 +70,12 @@ func startNode(t *testing.T, memoryBytes int64) *node {
 	n := &node{engine: e, broker: b, client: &client{e.NewSession(access.Principal{}, ""), t}}
 	n.run("SET 'auto.offset.reset' = 'earliest'")
 	return n
+}
+
+func (n *node) bounds(p *shard.Partition) shard.Bounds {
+	log, err := p.Log()
+	check(n.t, err)
+	return log.Bounds()
 }
 
 const plentyOfMemory = 256 << 20

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/sql/function"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -28,6 +29,12 @@ func (x *execution) show(ctx context.Context, tree *syntax.Show) (Answer, error)
 		slices.SortFunc(queries, func(a, b *Query) int { return cmp.Compare(a.ID, b.ID) })
 		return &QueryList{Extended: tree.Extended, Queries: queries}, nil
 	case "TOPICS":
+		if tree.Extended {
+			b := x.engine.broker
+			if err := b.RenewBounds(ctx, broker.PartitionsOf(b.Metadata.TopicsOf(x.tenant)), shard.Recent); err != nil {
+				return nil, err
+			}
+		}
 		return &TopicList{Extended: tree.Extended, Topics: x.visibleTopics()}, nil
 	case "FUNCTIONS":
 		return &FunctionList{function.All()}, nil
@@ -75,6 +82,7 @@ func (c *caller) visibleTopics() (topics []Topic) {
 	return topics
 }
 
+// describeTopic describes a topic. Records is valid only if the caller has renewed the partitions' bounds.
 func describeTopic(t *shard.Topic) Topic {
 	d := Topic{Name: t.Name, Kind: "topic", Partitions: len(t.Partitions), Replicas: len(t.Partitions[0].Replicas())}
 	if isQueue(t) {
@@ -83,8 +91,8 @@ func describeTopic(t *shard.Topic) Topic {
 		d.Kind = "stream"
 	}
 	for _, p := range t.Partitions {
-		start := p.Replica().LogStartOffset() // read first, because it never passes the end
-		d.Records += int64(p.Replica().HighWatermark() - start)
+		bounds, _ := p.LastBounds()
+		d.Records += int64(bounds.High - bounds.Start)
 	}
 	return d
 }

@@ -132,9 +132,13 @@ func (s *sinkCheck) findForeign(ctx context.Context, l *logs) (found bool, _ err
 	reported := began
 	s.next = append(s.next, make([]record.Offset, len(t.Partitions)-len(s.next))...)
 	for number, p := range t.Partitions {
-		end := p.Replica().HighWatermark()
-		found = p.Replica().LastStable() < end // only another producer can have an open transaction
-		err := l.repeatRead(ctx, t.Name, number, max(s.next[number], p.Replica().LogStartOffset()), end, func(from record.Offset) (record.Offset, bool, error) {
+		log, err := p.Log()
+		if err != nil {
+			return false, err
+		}
+		end := log.HighWatermark()
+		found = log.LastStable() < end // only another producer can have an open transaction
+		err = l.repeatRead(ctx, t.Name, number, max(s.next[number], log.LogStartOffset()), end, func(from record.Offset) (record.Offset, bool, error) {
 			next, err := l.Read(t.Name, number, from, batchBytes, func(batch []byte) bool {
 				h, err := record.ParseHeader(batch)
 				found = found || err != nil || h.Count > 0 && !job.IsDerived(&h)
@@ -163,7 +167,8 @@ func (c *change) clearSink(ctx context.Context) error {
 	s := &c.sink
 	var partitions []*shard.Partition
 	for number, next := range s.next {
-		if p := s.topic.Partitions[number]; next > p.Replica().LogStartOffset() {
+		p := s.topic.Partitions[number]
+		if bounds, _ := p.LastBounds(); next > bounds.Start {
 			partitions = append(partitions, p)
 		}
 	}

@@ -115,7 +115,7 @@ func TestANewQueryWaitsForTheOutputOfADroppedOne(t *testing.T) {
 	n.run(fmt.Sprintf(create, 1))
 	queue := n.topic("small").Partitions[0]
 	awaitRecords := func(end record.Offset) {
-		for queue.Replica().HighWatermark() < end {
+		for n.bounds(queue).High < end {
 			check(t, n.engine.sleep(t.Context(), retryInterval))
 		}
 	}

@@ -57,7 +57,7 @@ func TestOnlyExpiredWindowsAreDeleted(t *testing.T) {
 				n.run("FLUSH")
 			}
 			partition := n.topic("COUNTS").Partitions[0]
-			for partition.Replica().LogStartOffset() == 0 {
+			for n.bounds(partition).Start == 0 {
 				check(t, n.engine.sleep(t.Context(), retryInterval))
 			}
 			n.selects("SELECT page FROM counts", `"a"`, `"b"`)
@@ -81,7 +81,7 @@ func TestRestartsDoNotPostponeTheDeletionOfWindows(t *testing.T) {
 	beforeWrite := n.engine.now()
 	n.put("clicks", 1000, "old=1")
 	n.put("clicks", 5000, "a=1")
-	for n.topic("COUNTS").Partitions[0].Replica().LogStartOffset() == 0 {
+	for n.bounds(n.topic("COUNTS").Partitions[0]).Start == 0 {
 		n.run("FLUSH; PAUSE ALL")
 		check(t, n.engine.sleep(t.Context(), retryInterval))
 		n.run("RESUME ALL; FLUSH")
@@ -182,7 +182,7 @@ func TestPartitionsThatChangeAsAQueryStartsMoveNoKey(t *testing.T) {
 		n.put("clicks", n.engine.now(), fmt.Sprint("k", i, "=1"))
 	}
 	n.run("FLUSH")
-	equal(t, n.topic("SUMS").Partitions[2].Replica().HighWatermark(), "0")
+	equal(t, n.bounds(n.topic("SUMS").Partitions[2]).High, "0")
 	n.selects("SELECT COUNT(*) FROM sums", "12")
 
 	scale := func(shards int) {

@@ -140,8 +140,8 @@ func (e *Engine) partitionStatus(q *storedQuery, definition *job.TaskDefinition,
 		p.Relation, p.Topic = source.Relation, source.Topic
 	}
 	if topic := e.broker.Jobs.Topic(at.Topic); topic != nil && int(at.Partition) < len(topic.Partitions) && t.Lag >= 0 {
-		partition := topic.Partitions[at.Partition]
-		p.Start, p.End = partition.Replica().LogStartOffset(), partition.Replica().LastStable()
+		bounds, _ := topic.Partitions[at.Partition].LastBounds() // finding the lag has renewed them
+		p.Start, p.End = bounds.Start, bounds.Stable
 		p.Lag = int64(max(p.End-max(p.Next, p.Start), 0))
 	}
 	return p

@@ -20,7 +20,11 @@ func (c *caller) tombstoneWarnings(d *definitions, table, topic string) (warning
 	if t == nil || len(t.Partitions) == 1 || d.placingTable(t) != nil {
 		return nil
 	}
-	if i := slices.IndexFunc(t.Partitions, func(p *shard.Partition) bool { return p.Replica().LogStartOffset() > 0 }); i >= 0 {
+	trimmed := func(p *shard.Partition) bool {
+		log, err := p.Log()
+		return err == nil && log.LogStartOffset() > 0
+	}
+	if i := slices.IndexFunc(t.Partitions, trimmed); i >= 0 {
 		warnings = append(warnings, fmt.Sprintf("The first records of %s in partition %d were deleted, and only queries that were running "+
 			"then still know them. If one was the row or the tombstone of a key that had moved, other queries see the key's old row "+
 			"from another partition: write the key again.", syntax.FormatName(table), i))
@@ -82,9 +86,12 @@ func (c *caller) pastRowWarnings(p *plan.Plan) (warnings []string) {
 	return slices.Compact(warnings)
 }
 
-// hasRecords reports whether any partition of a topic is not empty.
+// hasRecords reports whether any partition of a topic is not known to be empty.
 func hasRecords(t *shard.Topic) bool {
-	return slices.ContainsFunc(t.Partitions, func(p *shard.Partition) bool { return p.HighWatermark() > p.LogStartOffset() })
+	return slices.ContainsFunc(t.Partitions, func(p *shard.Partition) bool {
+		log, err := p.Log()
+		return err != nil || log.HighWatermark() > log.LogStartOffset()
+	})
 }
 
 // sinkWarnings returns a warning if the settings of a persistent query's topic do not fit its results, or
@@ -119,7 +126,11 @@ func (c *caller) readsBefore(p *plan.Plan, time int64) bool {
 	return slices.ContainsFunc(p.Sources(), func(source *plan.Source) bool {
 		t := c.engine.broker.Metadata.TopicOf(c.tenant, source.Topic)
 		return t != nil && source.Earliest && !source.Table && slices.ContainsFunc(t.Partitions, func(p *shard.Partition) bool {
-			first, err := p.Replica().OffsetForTime(0, p.Replica().LastStable())
+			log, err := p.Log()
+			if err != nil {
+				return false
+			}
+			first, err := log.OffsetForTime(0, log.LastStable())
 			return err == nil && first.Offset >= 0 && first.Timestamp < time
 		})
 	})

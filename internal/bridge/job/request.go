@@ -5,13 +5,13 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/jobs"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
 // Request is a question for one Raft group: CurrentDefinitions, EndOffsets, TaskStatuses, StartFlush
-// or LingeringOutput. A task reads only its home shard directly. Requests are plain data, so that they can
-// be sent to another node once a node no longer has a replica of every shard.
+// or LingeringOutput. A task reads only its home shard directly.
 type Request interface {
 	shard() record.ShardID
 }
@@ -74,7 +74,7 @@ type Asker interface {
 // Ask implements Asker with Options.Asker.
 func (rt *Runtime) Ask(request Request, done func(Answer, error)) { rt.opts.Asker.Ask(request, done) }
 
-// LocalAsker returns an Asker that answers from this node's replicas, after their read barrier.
+// LocalAsker returns an Asker that answers through this node's broker, after the shard's read barrier.
 func LocalAsker(b *broker.Broker) Asker { return localAsker{b} }
 
 type localAsker struct{ b *broker.Broker }
@@ -88,7 +88,7 @@ func (l localAsker) Ask(request Request, done func(Answer, error)) {
 		}
 		switch r := request.(type) {
 		case EndOffsets:
-			done(l.ends(r))
+			l.ends(r, done)
 		case TaskStatuses:
 			l.statuses(r, done)
 		case StartFlush:
@@ -111,18 +111,24 @@ func (l localAsker) statuses(r TaskStatuses, done func(Answer, error)) {
 	l.b.Jobs.Status(r.Shard, r.Job, r.Tasks, func(tasks []jobs.TaskStatus, err error) { done(Answer{Tasks: tasks}, err) })
 }
 
-func (l localAsker) ends(r EndOffsets) (Answer, error) {
-	ends := make([]Ends, len(r.Partitions))
+func (l localAsker) ends(r EndOffsets, done func(Answer, error)) {
+	parts := make([]*shard.Partition, len(r.Partitions))
 	for i, at := range r.Partitions {
 		t := l.b.Jobs.Topic(at.Topic)
 		if t == nil || at.Partition < 0 || int(at.Partition) >= len(t.Partitions) || t.Partitions[at.Partition].Settings() == nil {
-			return Answer{}, fmt.Errorf("%w: partition %d of the topic with id %d", ErrNotYet, at.Partition, at.Topic)
+			done(Answer{}, fmt.Errorf("%w: partition %d of the topic with id %d", ErrNotYet, at.Partition, at.Topic))
+			return
 		}
-		p := t.Partitions[at.Partition]
-		if p.Shard() != r.Shard {
-			return Answer{}, fmt.Errorf("partition %d of %q is not in shard %d", at.Partition, t.Name, r.Shard)
+		if parts[i] = t.Partitions[at.Partition]; parts[i].Shard() != r.Shard {
+			done(Answer{}, fmt.Errorf("partition %d of %q is not in shard %d", at.Partition, t.Name, r.Shard))
+			return
 		}
-		ends[i] = Ends{p.Replica().LogStartOffset(), p.Replica().LastStable(), p.Replica().HighWatermark()}
 	}
-	return Answer{Ends: ends}, nil
+	l.b.Views(parts, shard.Recent, func(views []shard.View, err error) {
+		ends := make([]Ends, len(views))
+		for i := range views {
+			ends[i] = Ends{views[i].Start, views[i].Stable, views[i].High}
+		}
+		done(Answer{Ends: ends}, err)
+	})
 }

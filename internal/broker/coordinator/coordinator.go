@@ -66,6 +66,8 @@ func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coor
 		node: n, catalog: catalog, definitions: d, settings: s,
 		groups: map[record.ShardID]*groups{}, txns: map[record.ShardID]*txns{},
 	}
+	n.RegisterQuery(func() shard.Query { return &surveyQuery{co: c} })
+	n.RegisterQuery(func() shard.Query { return &summaryQuery{co: c} })
 	return c, Hooks{c}
 }
 

@@ -1,33 +1,52 @@
 package coordinator
 
-import "github.com/polylog-mq/polylog/internal/state/group"
+import (
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
 
 // ShareGroupActive reports to done whether a share group has members, according to this node's
-// replica of the group's shard. It also works on a follower.
-func (h Hooks) ShareGroupActive(id string, done func(bool)) {
-	home := h.c.node.Home(id)
-	h.c.node.Shard(home).Post(func() {
-		s, _ := h.c.groups[home].state.Summary(id)
-		done(s.Type == group.Share && s.Phase != group.Empty)
+// replica of the group's shard or else to its leader. Errors are those of shard.Node.Query.
+func (h Hooks) ShareGroupActive(id string, done func(bool, error)) {
+	q := &summaryQuery{co: h.c, name: id}
+	h.c.node.Query(h.c.node.Home(id), q, shard.Recent, func(err error) {
+		done(q.summary.Type == group.Share && q.summary.Phase != group.Empty, err)
 	})
 }
 
 // CheckShareGroupEmpty answers with nil if a share group has no members. It works on any node.
 // Errors: group.ErrUnknownGroup (also for a group of another type), group.ErrNotEmpty,
-// ErrNotLeader, ErrClosed.
+// ErrUnavailable, ErrClosed.
 func (co *Coordinator) CheckShareGroupEmpty(id string, done func(error)) {
-	home := co.node.Home(id)
-	co.node.Shard(home).ConfirmLead(func(err error) {
-		if err != nil {
-			done(co.node.Explain(err))
-			return
-		}
-		switch s, _ := co.groups[home].state.Summary(id); {
-		case s.Type != group.Share:
+	q := &summaryQuery{co: co, name: id}
+	co.node.Query(co.node.Home(id), q, shard.Fresh, func(err error) {
+		switch {
+		case err != nil:
+			err = co.node.Explain(err)
+		case q.summary.Type != group.Share:
 			err = group.ErrUnknownGroup
-		case s.Phase != group.Empty:
+		case q.summary.Phase != group.Empty:
 			err = group.ErrNotEmpty
 		}
 		done(err)
+	})
+}
+
+// summaryQuery asks for the summary of a group, which is zero if the group does not exist.
+type summaryQuery struct {
+	co      *Coordinator
+	name    string
+	summary group.Summary
+}
+
+func (*summaryQuery) Kind() shard.QueryKind     { return shard.QueryGroupSummary }
+func (q *summaryQuery) Request(f *codec.Fields) { f.String(&q.name) }
+func (q *summaryQuery) Reply(f *codec.Fields)   { summaryFields(f, &q.summary) }
+
+func (q *summaryQuery) Answer(s *shard.Shard, done func(error)) {
+	s.AnswerOnLoop(done, func() error {
+		q.summary, _ = q.co.groups[s.ID()].state.Summary(q.name)
+		return nil
 	})
 }

@@ -40,18 +40,29 @@ type index struct {
 
 // TableSize returns how many items a table has and the size of their values in bytes, in
 // constant time. The table's items must share one shard. Expired items may still count.
-func (x *Items) TableSize(tenant, table string) (count, bytes int) {
-	c := x.component(x.home(item.Key{Tenant: tenant, Table: table}, false))
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return c.state.Size(tenant, table)
+func (x *Items) TableSize(tenant, table string) (count, bytes int, err error) {
+	q, err := x.askTable(tableID{tenant, table}, false)
+	return q.count, q.bytes, err
 }
 
 // FindItems returns the items that have a key in an index, in no order, as they are at one
 // moment. The table's items must share one shard. The first call reads the whole table;
-// later ones read only the items that were written in between.
-func (x *Items) FindItems(by Index, key string) (found []*item.Item) {
-	c := x.component(x.home(item.Key{Tenant: by.Tenant, Table: by.Table}, false))
+// later ones read only the items that were written in between. Without a replica, every call
+// reads the whole table.
+func (x *Items) FindItems(by Index, key string) (found []*item.Item, err error) {
+	if home := x.home(item.Key{Tenant: by.Tenant, Table: by.Table}, false); x.isLocal(home) {
+		return x.findInIndex(x.component(home), by, key), nil
+	}
+	all, err := x.Table(by.Tenant, by.Table)
+	for _, n := range all {
+		if key != "" && by.KeyOf(n.Item) == key {
+			found = append(found, n.Item)
+		}
+	}
+	return found, err
+}
+
+func (x *Items) findInIndex(c *component, by Index, key string) (found []*item.Item) {
 	ix := c.index(tableID{by.Tenant, by.Table}, by.Name)
 	if ix == nil {
 		return nil

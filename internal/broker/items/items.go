@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -14,7 +15,7 @@ import (
 )
 
 // Items stores values by name: Redis strings and DynamoDB items. All methods may be called from
-// any goroutine.
+// any goroutine. A read blocks, and can fail as shard.Node.Query does, only if a shard is remote.
 type Items struct {
 	node *shard.Node
 	// growing is the number of bytes that the writes in flight will add to the items.
@@ -24,7 +25,9 @@ type Items struct {
 // New returns the items of a node, and the constructor of each shard's
 // component.
 func New(n *shard.Node) (*Items, func(*shard.Shard) shard.Component) {
-	return &Items{node: n}, func(*shard.Shard) shard.Component { return &component{state: item.New()} }
+	x := &Items{node: n}
+	x.registerQueries()
+	return x, func(*shard.Shard) shard.Component { return &component{state: item.New()} }
 }
 
 // home returns the shard of an item. A table's items share one shard, unless spread is true:
@@ -42,14 +45,29 @@ func (x *Items) ItemShard(k item.Key, spread bool) record.ShardID { return x.hom
 
 // Item returns an item, nil if there is none or it has expired. spread must be the value passed
 // to PutItem.
-func (x *Items) Item(k item.Key, spread bool) *item.Item {
-	c := x.component(x.home(k, spread))
+func (x *Items) Item(k item.Key, spread bool) (*item.Item, error) {
+	home := x.home(k, spread)
+	if x.isLocal(home) {
+		return x.component(home).get(k, x.now()), nil
+	}
+	q := &itemQuery{items: x, key: k}
+	err := x.node.AwaitQuery(home, q, shard.Recent)
+	return q.found, err
+}
+
+func (c *component) get(k item.Key, now record.LogTime) *item.Item {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if i := c.state.Get(k); i.Live(x.now()) {
+	if i := c.state.Get(k); i.Live(now) {
 		return i
 	}
 	return nil
+}
+
+// isLocal reports whether this node has a replica of an item's shard.
+func (x *Items) isLocal(home record.ShardID) bool {
+	s := x.node.Shard(home)
+	return s != nil && !s.Remote()
 }
 
 func (x *Items) now() record.LogTime { return record.LogTime(x.node.Clock.Now().UnixMilli()) }
@@ -68,17 +86,41 @@ func (x *Items) component(id record.ShardID) *component {
 // also replaces item.ErrChanged, so that the caller does not repeat the write on top of a later one.
 func (x *Items) PutItem(client shard.Client, c *item.Put, spread bool, done func(*item.Item, error)) {
 	home, began := x.home(c.Key, spread), x.node.Clock.Mono()
-	growth, err := x.reserve(home, c)
-	if err != nil {
-		done(nil, err)
+	put := admittedPut{client: client, home: home, command: c, began: began, done: done}
+	switch {
+	case c.Delete:
+		x.put(put, nil)
+	case x.isLocal(home):
+		var err error
+		put.growth, err = x.reserve(home, c.Key, item.SizeOf(c.Key, c.Value))
+		x.put(put, err)
+	default:
+		x.putIfLeaderHasRoom(put)
+	}
+}
+
+// admittedPut is the state of PutItem. growth is what it has reserved.
+type admittedPut struct {
+	client  shard.Client
+	home    record.ShardID
+	command *item.Put
+	began   time.Duration
+	growth  int64
+	done    func(*item.Item, error)
+}
+
+// put proposes a write, unless it is refused.
+func (x *Items) put(p admittedPut, refusal error) {
+	if refusal != nil {
+		p.done(nil, refusal)
 		return
 	}
-	x.propose(client, home, c, func(i *item.Item, err error) {
-		x.growing.Add(-growth)
-		if errors.Is(err, item.ErrChanged) && x.node.Abandoned(client, began) {
+	x.propose(p.client, p.home, p.command, func(i *item.Item, err error) {
+		x.growing.Add(-p.growth)
+		if errors.Is(err, item.ErrChanged) && x.node.Abandoned(p.client, p.began) {
 			err = shard.UnavailableError(false)
 		}
-		done(i, err)
+		p.done(i, err)
 	})
 }
 
@@ -93,43 +135,25 @@ func (x *Items) propose(client shard.Client, home record.ShardID, c *item.Put, d
 	})
 }
 
-// Items calls yield for each name and item of a table, in no order, until it returns false.
-// Each shard's items are a snapshot taken when the iteration reaches that shard.
-func (x *Items) Items(tenant, table string, yield func(name string, i *item.Item) bool) {
-	type named struct {
-		name string
-		item *item.Item
-	}
-	now := x.now()
-	for _, id := range x.node.Shards() {
-		var list []named
-		c := x.component(id)
-		c.mu.RLock()
-		c.state.Each(tenant, table, func(name string, i *item.Item) {
-			if i.Live(now) {
-				list = append(list, named{name, i})
-			}
-		})
-		c.mu.RUnlock()
-		for _, n := range list {
-			if !yield(n.name, n.item) {
-				return
-			}
-		}
-	}
+// Table returns a snapshot of a table's items, in no order. They must share one shard.
+func (x *Items) Table(tenant, table string) ([]Named, error) {
+	q, err := x.askTable(tableID{tenant, table}, true)
+	return q.found, err
+}
+
+func (x *Items) askTable(t tableID, list bool) (*tableQuery, error) {
+	q := &tableQuery{items: x, table: t, list: list}
+	return q, x.node.AwaitQuery(x.home(item.Key{Tenant: t.tenant, Table: t.name}, false), q, shard.Recent)
 }
 
 // CountItems returns how many items a table has in all shards, at a cost that does not depend
 // on their number. An expired item may still be counted for expiryGrace.
-func (x *Items) CountItems(tenant, table string) (n int) {
-	for _, id := range x.node.Shards() {
-		c := x.component(id)
-		c.mu.RLock()
-		count, _ := c.state.Size(tenant, table)
-		c.mu.RUnlock()
-		n += count
+func (x *Items) CountItems(tenant, table string) (n int, err error) {
+	replies, err := awaitAll(x.node, func() *tableQuery { return &tableQuery{items: x, table: tableID{tenant, table}} })
+	for _, q := range replies {
+		n += q.count
 	}
-	return n
+	return n, err
 }
 
 // component holds the items of one shard. Only the shard's loop changes the state, under mu.

@@ -5,4 +5,8 @@ const (
 	// number. Items live in memory, and a checkpoint or a snapshot needs several times their
 	// size.
 	memoryDivisor = 8
+
+	// An iteration reads firstPage items of each shard at first, and doubles that up to maxPage.
+	firstPage = 8
+	maxPage   = 1024
 )

@@ -18,7 +18,7 @@ import (
 // ErrFull refuses a write that would take the items of a node over their limit.
 var ErrFull = errors.New("the memory for Redis values and DynamoDB items is used up")
 
-// ItemMemory returns the bytes that all items take, with item.Overhead for each, and their
+// ItemMemory returns the bytes that the items of this node's replicas take, with item.Overhead for each, and their
 // limit, 0 if there is none.
 func (x *Items) ItemMemory() (used, limit int64) {
 	for _, id := range x.node.Shards() {
@@ -30,16 +30,38 @@ func (x *Items) ItemMemory() (used, limit int64) {
 	return used, int64(x.node.MemoryLimit() / memoryDivisor)
 }
 
-// reserve adds a write's growth in bytes to x.growing and returns it, or an error if the write
-// is refused. The caller subtracts the growth when the write is answered.
-func (x *Items) reserve(home record.ShardID, put *item.Put) (int64, error) {
-	if put.Delete {
-		return 0, nil
-	}
-	growth, c := item.SizeOf(put.Key, put.Value), x.component(home)
+// fullError is ErrFull with its numbers, in bytes.
+type fullError struct{ used, limit int64 }
+
+func (e *fullError) Unwrap() error { return ErrFull }
+
+func (e *fullError) Error() string {
+	return fmt.Sprintf("%v: they take %d of %d bytes; delete some, or raise memory.refuse-above", ErrFull, e.used, e.limit)
+}
+
+// putIfLeaderHasRoom is PutItem for a remote shard. The item takes no memory here, so the shard's
+// leader judges it, and nothing is reserved.
+func (x *Items) putIfLeaderHasRoom(p admittedPut) {
+	q := &roomQuery{items: x, key: p.command.Key, size: item.SizeOf(p.command.Key, p.command.Value)}
+	x.node.Query(p.home, q, shard.Recent, func(err error) {
+		switch {
+		case err != nil:
+		case q.full != nil:
+			err = q.full
+		case x.node.Abandoned(p.client, p.began):
+			err = shard.UnavailableError(false)
+		}
+		x.put(p, err)
+	})
+}
+
+// reserve adds the growth in bytes of an item that gets the given size to x.growing and returns it, or
+// an error if the write is refused. The caller subtracts the growth when the write is answered.
+func (x *Items) reserve(home record.ShardID, k item.Key, size int64) (int64, error) {
+	growth, c := size, x.component(home)
 	c.mu.RLock()
-	if was := c.state.Get(put.Key); was != nil {
-		growth -= item.SizeOf(put.Key, was.Value)
+	if was := c.state.Get(k); was != nil {
+		growth -= item.SizeOf(k, was.Value)
 	}
 	c.mu.RUnlock()
 	if growth <= 0 {
@@ -51,7 +73,7 @@ func (x *Items) reserve(home record.ShardID, put *item.Put) (int64, error) {
 	growing := x.growing.Add(growth) // before ItemMemory, so that no concurrent write is missed
 	if used, limit := x.ItemMemory(); limit > 0 && used+growing > limit {
 		x.growing.Add(-growth)
-		return 0, fmt.Errorf("%w: they take %d of %d bytes; delete some, or raise memory.refuse-above", ErrFull, used, limit)
+		return 0, &fullError{used, limit}
 	}
 	return growth, nil
 }

@@ -4,53 +4,66 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/lib/immutable"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// shardCursor is the next item of a table in one shard.
+// shardCursor is the rest of a table's current page in one shard.
 type shardCursor struct {
-	shard *component
-	order immutable.Set[item.Position]
-	rank  int
-	next  item.Position // order.At(rank)
+	shard record.ShardID
+	*orderQuery
 }
 
 // ItemsFrom iterates in order over the positions of a table's items in all shards, starting at
-// the given hash. Each step takes logarithmic time. An item that exists during the whole
-// iteration is yielded exactly once.
-func (x *Items) ItemsFrom(tenant, table string, from uint64) iter.Seq[item.Position] {
-	return func(yield func(item.Position) bool) {
+// the given hash. Each step takes amortized logarithmic time. An item that exists during the whole
+// iteration is yielded exactly once. An error ends the iteration.
+func (x *Items) ItemsFrom(tenant, table string, from uint64) iter.Seq2[item.Position, error] {
+	return func(yield func(item.Position, error) bool) {
+		pages, err := awaitAll(x.node, func() *orderQuery {
+			return &orderQuery{items: x, table: tableID{tenant, table}, from: item.Position{Hash: from}, size: firstPage}
+		})
 		var cursors []*shardCursor
-		for _, id := range x.node.Shards() {
-			c := &shardCursor{shard: x.component(id)}
-			c.shard.mu.RLock()
-			c.order = c.shard.state.Order(tenant, table)
-			c.shard.mu.RUnlock()
-			if c.seek(c.order.Rank(item.Position{Hash: from})) {
-				cursors = append(cursors, c)
-			}
+		for i, id := range x.node.Shards()[:len(pages)] {
+			cursors = append(cursors, &shardCursor{id, pages[i]})
 		}
-		for now := x.now(); len(cursors) > 0; {
-			c := slices.MinFunc(cursors, func(a, b *shardCursor) int { return a.next.Compare(b.next) })
-			c.shard.mu.RLock()
-			live := c.shard.state.Get(item.Key{Tenant: tenant, Table: table, Name: c.next.Name}).Live(now)
-			c.shard.mu.RUnlock()
-			if live && !yield(c.next) {
+		for err == nil {
+			for i := 0; i < len(cursors) && err == nil; i++ {
+				err = cursors[i].fill()
+			}
+			if cursors = slices.DeleteFunc(cursors, func(c *shardCursor) bool { return len(c.found) == 0 }); err != nil {
+				break
+			} else if len(cursors) == 0 {
 				return
 			}
-			if !c.seek(c.rank + 1) {
-				cursors = slices.DeleteFunc(cursors, func(other *shardCursor) bool { return other == c })
+			c := slices.MinFunc(cursors, func(a, b *shardCursor) int { return a.found[0].Compare(b.found[0]) })
+			if !yield(c.found[0], nil) {
+				return
 			}
+			c.found = c.found[1:]
 		}
+		yield(item.Position{}, err)
 	}
 }
 
-// seek moves to a rank, and reports whether there is an item.
-func (c *shardCursor) seek(rank int) bool {
-	if rank >= c.order.Len() {
-		return false
+// fill reads further pages until the cursor has an item, or the shard has no more.
+func (c *shardCursor) fill() error {
+	for len(c.found) == 0 && c.next != nil {
+		c.orderQuery = &orderQuery{items: c.items, table: c.table, from: *c.next, size: min(2*c.size, maxPage)}
+		if err := c.items.node.AwaitQuery(c.shard, c.orderQuery, shard.Recent); err != nil {
+			return err
+		}
 	}
-	c.rank, c.next = rank, c.order.At(rank)
-	return true
+	return nil
+}
+
+// awaitAll is shard.QueryAll for a caller that may block.
+func awaitAll[Q shard.Query](n *shard.Node, create func() Q) (all []Q, err error) {
+	answered := make(chan struct{})
+	shard.QueryAll(n, shard.Recent, create, func(replies []Q, failure error) {
+		all, err = replies, failure
+		close(answered)
+	})
+	<-answered
+	return all, err
 }

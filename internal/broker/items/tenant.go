@@ -13,21 +13,18 @@ const deleteBatch = 128
 
 // DeleteItemsOf deletes a tenant's items in all shards, except items that are written during
 // the call. After an error some items may be left. done may run on any goroutine. Errors are
-// those of shard.Node.ReadBarrier and shard.Proposer.
+// those of shard.Node.Query and shard.Proposer.
 func (x *Items) DeleteItemsOf(tenant string, done func(error)) {
 	shards := x.node.Shards()
 	finish := shard.Gather(len(shards), done)
 	for _, id := range shards {
-		x.node.ReadBarrier(id, func(err error) {
+		q := &tenantQuery{items: x, tenant: tenant}
+		x.node.Query(id, q, shard.Fresh, func(err error) {
 			if err != nil {
 				finish(err)
 				return
 			}
-			c := x.component(id)
-			c.mu.RLock()
-			deletions := c.state.Deletions(tenant)
-			c.mu.RUnlock()
-			x.deleteAll(id, deletions, finish)
+			x.deleteAll(id, q.deletions, finish)
 		})
 	}
 }

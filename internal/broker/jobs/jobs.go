@@ -37,6 +37,8 @@ type Jobs struct {
 // New returns a node's Jobs, and the constructor of each shard's component.
 func New(n *shard.Node, c Catalog) (*Jobs, func(*shard.Shard) shard.Component) {
 	x := &Jobs{node: n, catalog: c}
+	n.RegisterQuery(func() shard.Query { return new(statusQuery) })
+	n.RegisterQuery(func() shard.Query { return new(writersQuery) })
 	return x, func(s *shard.Shard) shard.Component { return &component{jobs: x, shard: s} }
 }
 

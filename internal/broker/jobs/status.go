@@ -5,7 +5,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/job"
 )
 
@@ -39,43 +38,25 @@ func total(extents []job.Extent) (sum struct{ records, bytes int64 }) {
 	return sum
 }
 
-// Status passes done the status of some tasks of a job, from this node's replica of their home
-// shard. The caller passes the shard's read barrier first if the answer must be current. Error:
-// ErrClosed.
+// Status passes done the status of some tasks of a job, from their home shard. The caller passes
+// the shard's read barrier first if the answer must be current. Errors are those of shard.Node.Query.
 func (x *Jobs) Status(home record.ShardID, id job.ID, tasks []int32, done func([]TaskStatus, error)) {
-	c := x.component(home)
-	if c.shard.Closed() {
-		done(nil, replica.ErrStopped)
-		return
-	}
-	c.shard.FinishWith(func() {
-		all := make([]TaskStatus, len(tasks))
-		for i, task := range tasks {
-			all[i] = c.status(job.Key{Job: id, Task: task})
-		}
-		done(all, nil)
-	})
+	q := &statusQuery{job: id, tasks: tasks}
+	x.node.Query(home, q, shard.Recent, func(err error) { done(q.found, err) })
 }
 
 // Lingers tells done whether a task of a job that is deleted in a snapshot can still write to a topic, from
 // one home shard. It first makes the shard refuse claims from older snapshots, so the answer false is final.
-// Errors: ErrClosed and those of shard.Proposer.
+// Errors are those of shard.Proposer and shard.Node.Query.
 func (x *Jobs) Lingers(home record.ShardID, jobs *job.Snapshot, topic record.TopicID, done func(bool, error)) {
-	c, fence := x.component(home), &job.Retire{Revision: jobs.Revision()} // no task has the zero key
+	fence := &job.Retire{Revision: jobs.Revision()} // no task has the zero key
 	x.node.Proposer(home).Propose(shard.NoClient, shard.KindTask, fence.AppendTo(nil), func(_ any, err error) {
-		if err == nil && c.shard.Closed() {
-			err = replica.ErrStopped
-		}
 		if err != nil {
 			done(false, err)
 			return
 		}
-		c.shard.FinishWith(func() {
-			done(slices.ContainsFunc(c.tasks.Keys(), func(k job.Key) bool {
-				p := c.tasks.Progress(k)
-				return jobs.Deleted(k.Job) && (!p.Retired || slices.ContainsFunc(p.Outboxes, func(o job.Outbox) bool { return o.Target.Topic == topic }))
-			}), nil)
-		})
+		q := &writersQuery{topic: topic}
+		x.node.Query(home, q, shard.Recent, func(err error) { done(slices.ContainsFunc(q.jobs, jobs.Deleted), err) })
 	})
 }
 

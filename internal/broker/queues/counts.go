@@ -25,6 +25,9 @@ func (q *Queue) Recount(done func(error)) {
 		done(nil)
 		return
 	}
+	if q.owner.shard.Remote() && q.settings.Load() == nil {
+		done = q.thenRecountLog(done)
+	}
 	local := func() {
 		q.awaitLocalCounts(func(err error) {
 			if err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -48,11 +49,16 @@ func (d *dispatcher) holdRefused(offset record.Offset, refusal error) {
 	d.retryTransfer(refusedDelay)
 }
 
-// DeadLetterRefusal calls done with the number of dead letters waiting in the queue, and the
-// reason why the oldest is stuck: a target refuses it, or it cannot be read. The reason is nil
-// if none is stuck. It works on any node, since every replica has the records and the routes.
-// done is called on the shard's loop or on a background goroutine.
-func (q *Queue) DeadLetterRefusal(done func(waiting int64, reason error)) {
+// DeadLetterRefusal tells done whether the queue's oldest dead letter is stuck. It works on any node.
+// done and the errors are as for shard.Node.Query.
+func (q *Queue) DeadLetterRefusal(done func(Refusal, error)) {
+	x := &refusalQuery{queues: q.owner.all, id: q.ID()}
+	x.queues.node.Query(q.part.Shard(), x, shard.Recent, func(err error) { done(x.Refusal, err) })
+}
+
+// findRefusal passes done the fields of a Refusal. Every replica can find them, since it has the
+// records and the routes. done is called on the shard's loop or on a background goroutine.
+func (q *Queue) findRefusal(done func(waiting int64, reason error)) {
 	q.owner.shard.Post(func() {
 		if q.set == nil || q.Deleted() || q.set.DeadLettering() == 0 || q.Topic() == nil {
 			done(0, nil)

@@ -162,16 +162,13 @@ func (q *Queue) UnusedCredit() (is bool, changed <-chan struct{}) {
 }
 
 // Stats returns the queue's counts. It takes no lock. Where another node leads,
-// the numbers are up to countsInterval old; see Count.
+// the numbers are up to countsInterval old; see Count. A node without a replica must call Count or
+// Recount first: it may know no counts at all.
 func (q *Queue) Stats() QueueStats {
 	s := &q.stats
 	if q.settings.Load() == nil {
-		p := q.part
-		start, high := p.Replica().LogStartOffset(), p.Replica().HighWatermark() // in this order, so that they are consistent
-		return QueueStats{
-			Ready: int64(high - start), Bytes: p.Replica().Size(), Consumers: q.readers.Load(),
-			Published: int64(high), Delivered: s.delivered.Load(),
-		}
+		b, _ := q.part.LastBounds()
+		return QueueStats{Ready: int64(b.High - b.Start), Bytes: b.Bytes, Consumers: q.readers.Load(), Published: int64(b.High), Delivered: s.delivered.Load()}
 	}
 	return QueueStats{
 		Ready: s.ready.Load(), Unacked: s.unacked.Load(), Scheduled: s.scheduled.Load(), DeadLettering: s.deadLettering.Load(),

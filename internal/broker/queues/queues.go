@@ -27,6 +27,8 @@ type Queues struct {
 // means no limit. Deliveries reserve memory from b, which may be nil.
 func New(n *shard.Node, d Definitions, consumerTimeout time.Duration, b *budget.Budget) (*Queues, Hooks) {
 	x := &Queues{node: n, definitions: d, shards: map[record.ShardID]*shardQueues{}, consumerTimeout: consumerTimeout, budget: b}
+	n.RegisterQuery(func() shard.Query { return &appendTimeQuery{queues: x} })
+	n.RegisterQuery(func() shard.Query { return &refusalQuery{queues: x} })
 	return x, Hooks{x}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -180,8 +181,7 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 
 // parse splits a buffer's batches into records, skipping control records and aborted
 // transactions.
-func (r *readBuffer) parse(p *shard.Partition) error {
-	aborted := p.Replica().Aborted(nil, r.from, min(r.next, p.Replica().LastStable()))
+func (r *readBuffer) parse(aborted []topic.Aborted) error {
 	err := r.res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
 		if h.Control() || h.Transactional() && shard.IsAborted(aborted, h) {
 			return nil

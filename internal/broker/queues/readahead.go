@@ -148,6 +148,8 @@ type readRequest struct {
 	priority    uint8
 	inMemory    bool
 	noWait      bool // see store.Result.NoWait
+	// log is set by the readers that also work on a remote queue.
+	log *shard.Log
 }
 
 // readInto performs the read on a queue's partition.
@@ -157,7 +159,8 @@ func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
 		r.res.Ahead = drainAhead
 	}
 	r.res.Lasting, r.res.OnePriority, r.res.Priority, r.res.InMemory = true, l.onePriority, l.priority, l.inMemory
-	if err := q.owner.shard.Read(&r.res, q.part, l.from, l.limit, l.size); err != nil || r.res.Oversize > 0 {
+	aborted, err := l.readBatches(&r.res, q)
+	if err != nil || r.res.Oversize > 0 {
 		return err
 	}
 	r.from, r.next = l.from, max(r.res.Next, l.from)
@@ -165,5 +168,17 @@ func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
 		r.next = max(l.limit, l.from+1) // no records in the range
 		return nil
 	}
-	return r.parse(q.part)
+	return r.parse(aborted)
+}
+
+// readBatches adds the batches to res, and returns the aborted transactions among them.
+func (l *readRequest) readBatches(res *shard.Result, q *Queue) ([]topic.Aborted, error) {
+	p := q.part.Replica()
+	if p == nil {
+		return l.log.Read(res, l.from, l.limit, l.size)
+	}
+	if err := q.owner.shard.Read(res, q.part, l.from, l.limit, l.size); err != nil {
+		return nil, err
+	}
+	return p.Aborted(nil, l.from, min(max(res.Next, l.from), p.LastStable())), nil
 }

@@ -20,6 +20,7 @@ type Reader struct {
 	NoWait bool
 
 	q    *Queue
+	log  *shard.Log // nil before the first Fill
 	next record.Offset
 	// seen is the watermark that the last read was limited by.
 	seen   record.Offset
@@ -49,7 +50,8 @@ func (r *Reader) StartAt(from record.Offset) { r.next = from }
 
 // Fill reads more records if Take has none left, and reports whether there are any now.
 // If not, the reader has reached the end. It may read the disk and wait for the bucket. Errors:
-// ErrUnknownQueue (it was deleted), ErrDamaged, ErrBucket, ErrStorage, ErrClosed.
+// ErrUnknownQueue (it was deleted), ErrDamaged, ErrBucket, ErrStorage, ErrClosed, and for a remote
+// queue ErrUnavailable. At a remote queue, the end moves only while a Waiter waits for Interest or Skip.
 func (r *Reader) Fill() (bool, error) {
 	ok, _, err := r.FillWithin(math.MaxInt)
 	return ok, err
@@ -58,21 +60,25 @@ func (r *Reader) Fill() (bool, error) {
 // FillWithin is Fill that reads at most limit bytes, which must be positive. If the next
 // batch is larger, it reads nothing and returns that batch's size.
 func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
-	p := r.q.part
+	if r.log == nil {
+		if r.log, err = r.q.part.Log(); err != nil {
+			return false, 0, err
+		}
+	}
 	for r.at == len(r.buffer.records) {
 		list := r.buffer.records
 		r.release()
 		if r.q.Deleted() {
 			return false, 0, route.ErrUnknownQueue
 		}
-		r.next = max(r.next, p.Replica().LogStartOffset())
-		if r.seen = p.Replica().LastStable(); r.next >= r.seen {
+		r.next = max(r.next, r.log.LogStartOffset())
+		if r.seen = r.log.LastStable(); r.next >= r.seen {
 			r.buffer.size = 0
 			return false, 0, nil
 		}
 		r.buffer.records, r.buffer.res.MaxBatch = list[:0], limit // reuse its memory
 		size := min(max(2*r.buffer.size, minReadBytes), streamReadBytes, limit)
-		l := readRequest{from: r.next, limit: r.seen, size: size, noWait: r.NoWait}
+		l := readRequest{from: r.next, limit: r.seen, size: size, noWait: r.NoWait, log: r.log}
 		err := l.readInto(&r.buffer, r.q)
 		switch {
 		case errors.Is(err, topic.ErrOffsetOutOfRange): // retention moved the log start offset
@@ -141,7 +147,8 @@ func (r *Reader) Interest() shard.Interest {
 // Skip is like Interest, but ignores the records that are already in the log. It is for a
 // reader that cannot take records now and waits only for other events.
 func (r *Reader) Skip() shard.Interest {
-	r.seen = r.q.part.Replica().LastStable()
+	b, _ := r.q.part.LastBounds() // if they are unknown, the wait ends when they arrive
+	r.seen = b.Stable
 	return r.Interest()
 }
 
@@ -172,8 +179,11 @@ func (r *Reader) Close() {
 // offset itself if the log is empty. The given offset must not exceed the last stable offset.
 // Last may read the disk, and returns ErrCold instead of waiting for the bucket.
 func (q *Queue) Last(end record.Offset) (record.Offset, error) {
-	p := q.part
-	l := readRequest{from: max(p.Replica().LogStartOffset(), end-lastRecordScan), limit: end, size: streamReadBytes, noWait: true}
+	log, err := q.part.Log()
+	if err != nil {
+		return 0, err
+	}
+	l := readRequest{from: max(log.LogStartOffset(), end-lastRecordScan), limit: end, size: streamReadBytes, noWait: true, log: log}
 	if l.from >= end {
 		return end, nil
 	}
@@ -185,7 +195,7 @@ func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 	if n := len(r.records); n > 0 && r.next >= end {
 		return r.records[n-1].record.Offset, nil
 	}
-	return max(p.Replica().LogStartOffset(), end-1), nil
+	return max(log.LogStartOffset(), end-1), nil
 }
 
 // AppendTime returns when the first record at or after offset o was appended, in ms since the
@@ -193,7 +203,15 @@ func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 // measured from this time, because producers can set any timestamp on a record. For a record that
 // only the bucket has, the time is an estimate.
 func (q *Queue) AppendTime(o record.Offset) int64 {
-	if ms, tiered := q.part.Replica().EstimateAppendTime(o); tiered {
+	p := q.part.Replica()
+	if p == nil {
+		x := &appendTimeQuery{queues: q.owner.all, id: q.ID(), offset: o}
+		if x.queues.node.AwaitQuery(q.part.Shard(), x, shard.Recent) != nil {
+			return 0
+		}
+		return x.ms
+	}
+	if ms, tiered := p.EstimateAppendTime(o); tiered {
 		return ms
 	}
 	r := q.Browse(o)

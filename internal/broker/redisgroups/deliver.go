@@ -1,6 +1,7 @@
 package redisgroups
 
 import (
+	"cmp"
 	"errors"
 	"runtime"
 	"sync"
@@ -86,10 +87,13 @@ func (g *Group) tryDeliver(client shard.Client, d *Delivery) (cold error) {
 }
 
 // TryDeliver is Deliver for a caller that must not block. It returns false if it would have to
-// read the disk, a large batch or many entries, or wait for another consumer that does. Nothing
+// ask another node, read the disk, a large batch or many entries, or wait for another consumer that does. Nothing
 // is delivered then: d.Done is not called, and the caller must discard the entries that d.Each
 // has received.
 func (g *Group) TryDeliver(client shard.Client, d *Delivery) bool {
+	if g.Remote() {
+		return false
+	}
 	k := &g.distributor
 	for !k.mu.TryLock() { // Lock could still be waiting when the holder begins a slow read
 		if k.slow.Load() {
@@ -106,9 +110,9 @@ func (g *Group) TryDeliver(client shard.Client, d *Delivery) bool {
 func (g *Group) deliverLocked(client shard.Client, d *Delivery, quickOnly bool) error {
 	k := &g.distributor
 	idle := k.inFlight.Load() == 0 // read first, so that the position includes all deliveries
-	at := g.position.Load()
+	at, err := g.currentPosition(d.Consumer)
 	if at == nil {
-		d.Done(redisstream.Taken{}, redisstream.ErrUnknown)
+		d.Done(redisstream.Taken{}, cmp.Or(err, redisstream.ErrUnknown))
 		return nil
 	}
 	if k.failed.Swap(false) || idle || k.next.ID.Compare(at.ID) < 0 {
@@ -159,13 +163,17 @@ func (g *Group) finishDelivery(cmd *redisstream.Read, t redisstream.Taken, err e
 // the requested entries. With quickOnly it returns errSlow instead of making a slow read.
 func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 	k := &g.distributor
-	many := d.Most > maxQuickEntries
-	if many && quickOnly {
+	slowly := d.Most > maxQuickEntries || g.Remote()
+	if slowly && quickOnly {
 		return errSlow
 	}
-	k.allowSlow(many)
+	k.allowSlow(slowly)
 	defer k.allowSlow(false)
-	limit, from := g.part.Replica().LastStable(), max(k.next.Next, g.part.Replica().LogStartOffset())
+	log, err := g.part.Log()
+	if err != nil {
+		return err
+	}
+	limit, from := log.LastStable(), max(k.next.Next, log.LogStartOffset())
 	n, want := 0, min(cmd.Most+int(k.spare.Load()), redisstream.MaxIDs)
 	each := func(id record.EntryID, r *record.Record) error {
 		if id.Compare(cmd.After) <= 0 { // the group's id was set beyond the end of the stream
@@ -182,9 +190,9 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 		}
 		return nil
 	}
-	k.result.NoWait = true
+	k.result.NoWait = !g.Remote() // only a local load can be awaited without the lock
 	for from < limit && n < want {
-		next, err := g.part.Replica().Entries(&k.result, from, limit, min((want-n)*k.entrySize+minReadBytes, maxReadBytes), each)
+		next, err := log.Entries(&k.result, from, limit, min((want-n)*k.entrySize+minReadBytes, maxReadBytes), each)
 		slow := errors.Is(err, store.ErrOnDisk) || k.result.Oversize > 0
 		if !slow {
 			k.entrySize = k.result.Size / max(int(next-from), 1)
@@ -196,8 +204,8 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery, quickOnly bool) error {
 		case slow:
 			k.allowSlow(true)
 			next = from
-		case errors.Is(err, topic.ErrOffsetOutOfRange) && g.part.Replica().LogStartOffset() > from:
-			next = g.part.Replica().LogStartOffset()
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && log.LogStartOffset() > from:
+			next = log.LogStartOffset()
 		case errors.Is(err, store.ErrCold) && n > 0: // the consumer gets the entries so far
 			want = n
 		case err != nil:

@@ -6,7 +6,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
@@ -96,29 +95,4 @@ func (x *Groups) Propose(client shard.Client, p *shard.Partition, with *shard.Bu
 	default:
 		x.node.Proposer(p.Shard()).Propose(client, shard.KindRedisStream, body, done)
 	}
-}
-
-// View is a read-only view of a shard's groups and of one partition's log.
-type View struct {
-	State *redisstream.State
-	Log   redisstream.Log
-}
-
-// View calls fn and then done, on the loop of the partition's shard. fn must not retain
-// any part of the view. Errors: redisstream.ErrUnknown if the partition is deleted, ErrStopped.
-func (x *Groups) View(p *shard.Partition, fn func(View), done func(error)) {
-	s := x.node.Shard(p.Shard())
-	if s.Closed() {
-		done(replica.ErrStopped)
-		return
-	}
-	s.FinishWith(func() {
-		if s.Partition(p.ID()) == nil {
-			done(redisstream.ErrUnknown)
-			return
-		}
-		c := s.Component(shard.KindRedisStream).(*component)
-		fn(View{c.state, c.logOf(0, p)})
-		done(nil)
-	})
 }

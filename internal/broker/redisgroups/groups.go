@@ -20,6 +20,8 @@ type Groups struct {
 
 	mu     sync.RWMutex
 	groups map[key]*Group
+	// sweepAt is the size of groups from which sweep has work to do.
+	sweepAt int
 }
 
 type key struct {
@@ -31,10 +33,13 @@ type key struct {
 // remove() deletes a topic, and must not block.
 func New(n *shard.Node, remove func(*shard.Topic, func(error))) (*Groups, func(*shard.Shard) shard.Component) {
 	x := &Groups{node: n, remove: remove, groups: map[key]*Group{}}
+	n.RegisterQuery(func() shard.Query { return new(inspectQuery) })
+	n.RegisterQuery(func() shard.Query { return new(streamsQuery) })
 	return x, func(s *shard.Shard) shard.Component { return &component{x: x, shard: s, state: redisstream.New()} }
 }
 
-// Group returns a group of a partition, nil if there is none of this name.
+// Group returns a group of a partition, nil if there is none of this name. For a remote partition it
+// knows only the groups that Find has returned, and they may have been deleted.
 func (x *Groups) Group(p *shard.Partition, name []byte) *Group {
 	x.mu.RLock()
 	defer x.mu.RUnlock()

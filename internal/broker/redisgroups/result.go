@@ -29,7 +29,7 @@ func (*component) AppendResult(dst []byte, result any) []byte {
 		return codec.AppendVarint(codec.AppendVarint(append(dst, resultTaken), r.Skipped), r.N)
 	case []redisstream.PendingEntry:
 		return shard.AppendList(append(dst, resultEntries), r, appendResultEntry)
-	case redisstream.Swept:
+	case *redisstream.Swept:
 		dst = shard.AppendList(append(dst, resultSwept), r.Claimed, appendResultEntry)
 		return shard.AppendEntryID(shard.AppendList(dst, r.Missing, shard.AppendEntryID), r.Next)
 	case redisstream.Reclaimed:
@@ -50,7 +50,7 @@ func (*component) ReadResult(r *codec.Reader) any {
 	case resultEntries:
 		return shard.ReadList(r, readResultEntry)
 	case resultSwept:
-		return redisstream.Swept{Claimed: shard.ReadList(r, readResultEntry), Missing: shard.ReadList(r, shard.ReadEntryID), Next: shard.ReadEntryID(r)}
+		return &redisstream.Swept{Claimed: shard.ReadList(r, readResultEntry), Missing: shard.ReadList(r, shard.ReadEntryID), Next: shard.ReadEntryID(r)}
 	case resultReclaimed:
 		return redisstream.Reclaimed{At: record.LogTime(shard.ReadInt64(r)), PendingEntries: shard.ReadList(r, readResultEntry)}
 	case resultOutcomes:

@@ -1,63 +1,77 @@
 package redisgroups
 
 import (
-	"sync"
-
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// Partitions returns the partitions that have at least one group, in no order.
-func (x *Groups) Partitions() (all []*shard.Partition) {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
-	seen := map[*shard.Partition]bool{}
-	for _, g := range x.groups {
-		if p := g.Partition(); !seen[p] {
-			seen[p] = true
-			all = append(all, p)
-		}
-	}
-	return all
-}
-
-// Inspect is like View, but passes fn the partition's groups, sorted by name, and
-// the bounds of its log.
-func (x *Groups) Inspect(p *shard.Partition, fn func(groups []*redisstream.Group, ends shard.Ends), done func(error)) {
-	x.View(p, func(v View) { fn(v.State.Groups(p.ID()), shard.EndsOf(p)) }, done)
-}
-
-// Stream holds a partition's groups and settings, for exporting definitions.
+// Stream holds a partition's groups and settings, for lists and for exporting definitions.
 type Stream struct {
 	Groups []string // sorted
 	Window redisstream.Window
 }
 
 // SurveyStreams calls done with the partitions that have a group or a non-default deduplication
-// window, according to this node's replicas. It visits each shard once. Error: ErrStopped.
+// window, except those that this node's catalog does not have yet. It asks each shard once. Errors
+// are those of shard.Node.Query.
 func (x *Groups) SurveyStreams(done func(map[*shard.Partition]Stream, error)) {
-	var mu sync.Mutex
-	found, ids := map[*shard.Partition]Stream{}, x.node.Shards()
-	answered := shard.Gather(len(ids), func(err error) { done(found, err) })
-	for _, id := range ids {
-		s := x.node.Shard(id)
-		if s.Closed() {
-			answered(replica.ErrStopped)
-			continue
-		}
-		s.FinishWith(func() {
-			state := s.Component(shard.KindRedisStream).(*component).state
-			mu.Lock()
-			for _, p := range state.Configured() {
-				stream := Stream{Window: state.Stream(p).Window}
-				for _, g := range state.Groups(p) {
-					stream.Groups = append(stream.Groups, g.Name())
+	shard.QueryAll(x.node, shard.Recent, func() *streamsQuery { return new(streamsQuery) }, func(replies []*streamsQuery, err error) {
+		found := map[*shard.Partition]Stream{}
+		for _, q := range replies {
+			for _, s := range q.streams {
+				if p := x.node.PartitionByID(s.id); p != nil {
+					found[p] = s.Stream
 				}
-				found[s.Partition(p)] = stream
 			}
-			mu.Unlock()
-			answered(nil)
-		})
-	}
+		}
+		done(found, err)
+	})
+}
+
+// Partitions calls done with the partitions that have at least one group, in no order. It is
+// otherwise like SurveyStreams.
+func (x *Groups) Partitions(done func([]*shard.Partition, error)) {
+	x.SurveyStreams(func(streams map[*shard.Partition]Stream, err error) {
+		var all []*shard.Partition
+		for p, s := range streams {
+			if len(s.Groups) > 0 {
+				all = append(all, p)
+			}
+		}
+		done(all, err)
+	})
+}
+
+// streamsQuery is one shard's part of SurveyStreams.
+type streamsQuery struct{ streams []surveyedStream }
+
+type surveyedStream struct {
+	id record.PartitionID
+	Stream
+}
+
+func (*streamsQuery) Kind() shard.QueryKind { return shard.QueryRedisStreams }
+func (*streamsQuery) Request(*codec.Fields) {}
+
+func (q *streamsQuery) Reply(f *codec.Fields) {
+	codec.List(f, &q.streams, shard.AnyLength, func(f *codec.Fields, s *surveyedStream) {
+		codec.Uint(f, &s.id)
+		codec.List(f, &s.Groups, redisstream.MaxGroups, (*codec.Fields).String)
+		windowFields(f, &s.Window)
+	})
+}
+
+func (q *streamsQuery) Answer(s *shard.Shard, done func(error)) {
+	onLoop(s, done, func(c *component) error {
+		for _, p := range c.state.Configured() {
+			stream := Stream{Window: c.state.Stream(p).Window}
+			for _, g := range c.state.Groups(p) {
+				stream.Groups = append(stream.Groups, g.Name())
+			}
+			q.streams = append(q.streams, surveyedStream{p, stream})
+		}
+		return nil
+	})
 }

@@ -93,19 +93,32 @@ type Extent struct {
 	Stable record.Offset
 }
 
-// Extent returns the part of a Kinesis shard that can be read on this node.
-func (t *Topic) Extent(s *topic.KinesisShard) Extent {
+// Extent returns the part of a Kinesis shard that can be read on this node, and the log that has it,
+// which is nil if the Kinesis shard has no partition. It blocks and fails like Partition.Log.
+func (t *Topic) Extent(s *topic.KinesisShard) (Extent, *Log, error) {
 	if s.Partition == topic.NoPartition {
-		return Extent{Final: true}
+		return Extent{Final: true}, nil, nil
 	}
 	p := t.Partitions[s.Partition]
-	stable := p.replica().LastStable() // read first: a boundary is published before the records after it
-	from, end := p.boundaries.Load().Span(s.Generation())
+	if r := p.Replica(); r != nil {
+		return r.extent(s.Generation(), s.Closed != 0), (*Log)(p), nil
+	}
+	q := &extentQuery{id: p.id, generation: s.Generation(), closed: s.Closed != 0}
+	if err := p.shard.node.AwaitQuery(p.shard.id, q, Recent); err != nil {
+		return Extent{}, nil, err
+	}
+	p.noteBounds(q.bounds)
+	return q.extent, (*Log)(p), nil
+}
+
+func (p *Replica) extent(g topic.Generation, closed bool) Extent {
+	stable := p.LastStable() // read first: a boundary is published before the records after it
+	from, end := p.boundaries.Load().Span(g)
 	if from == topic.Unbounded {
 		return Extent{Stable: stable}
 	}
-	from = min(max(from, p.replica().LogStartOffset()), end)
-	return Extent{From: from, To: max(from, min(stable, end)), Final: s.Closed != 0 && end <= stable, Stable: stable}
+	from = min(max(from, p.LogStartOffset()), end)
+	return Extent{From: from, To: max(from, min(stable, end)), Final: closed && end <= stable, Stable: stable}
 }
 
 // LastUnfenced calls done with topic.Partition.LastUnfenced, on the shard's loop. Errors:

@@ -62,6 +62,22 @@ const (
 	// backgroundWorkers bounds the goroutines that run tasks which may block on disk.
 	backgroundWorkers = 4
 
+	// queryRepeatInterval is how long a node waits for a leader before it repeats a query.
+	queryRepeatInterval = 3 * time.Second
+	// watchTime is how long a leader holds a query that waits for records. It is less than
+	// queryRepeatInterval, so that such a query is not repeated.
+	watchTime = 2500 * time.Millisecond
+	// viewCacheTime is how long lists reuse the view of a remote partition.
+	viewCacheTime = time.Second
+	// maxServedQueries bounds the queries of one other node that a node works on at a time.
+	maxServedQueries = 1 << 17
+	// maxViewsPerQuery bounds the partitions that one query names.
+	maxViewsPerQuery = 1 << 12
+	// maxRemoteReadBytes bounds one read of a remote partition, except for its first batch.
+	maxRemoteReadBytes = 4 << 20
+	// maxReplyBytes bounds the reply to a query. The transport's largest message is larger.
+	maxReplyBytes = 132 << 20
+
 	// MaxTargets bounds the partitions that one append command names.
 	MaxTargets = 1 << 12
 )

@@ -15,7 +15,7 @@ type LogView struct {
 	Start, End record.Offset
 
 	part    *Partition
-	hold    *store.Hold
+	hold    *store.Hold // nil if the partition is remote
 	holes   *topic.Holes
 	aborted *[]topic.Aborted
 	objects []tier.Object
@@ -36,12 +36,18 @@ func (p *Replica) View() LogView {
 
 // Release lets the store remove the entries that were trimmed meanwhile. Reading them may then
 // fail with ErrOffsetOutOfRange. It may be called more than once.
-func (v *LogView) Release() { v.hold.Release() }
+func (v *LogView) Release() {
+	if v.hold != nil {
+		v.hold.Release()
+	}
+}
 
 // FindID returns the first offset whose entry id is at least id, or End if there is none. It may
 // read the disk and wait for the bucket.
 func (v *LogView) FindID(id record.EntryID) (record.Offset, error) {
 	switch {
+	case v.hold == nil:
+		return (*Log)(v.part).FindID(id, v.End)
 	case v.part.settings.Load() == nil:
 		return 0, topic.ErrUnknownPartition
 	case v.Start >= v.End: // the store may not know the partition yet
@@ -53,6 +59,9 @@ func (v *LogView) FindID(id record.EntryID) (record.Offset, error) {
 
 // Entries is like Replica.Entries. The offset from must be in [Start, End).
 func (v *LogView) Entries(res *Result, from record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
+	if v.hold == nil {
+		return v.remoteEntries(res, from, maxBytes, fn)
+	}
 	if from = v.holes.Skip(from, 0); from >= v.End {
 		return v.End, nil
 	}

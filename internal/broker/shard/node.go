@@ -75,6 +75,7 @@ type Node struct {
 	announcing  atomic.Bool  // set while the timer of startAnnouncing runs
 	randMu      sync.Mutex
 	level       featureLevel
+	queries     queries
 
 	metadata *Member
 	shards   map[record.ShardID]*Shard // fixed once the node is open
@@ -108,6 +109,7 @@ func NewNode(o NodeOptions) *Node {
 	n := &Node{NodeOptions: o, Topics: newTopics(), shards: map[record.ShardID]*Shard{}}
 	n.handles.byID = map[record.PartitionID]*Partition{}
 	n.background.external = o.Background
+	n.registerLogQueries()
 	n.health = newHealthCache(o.Clock, n.Health)
 	n.budget = newBudget(o.InFlight, o.Clock, n.debt)
 	return n

@@ -52,6 +52,7 @@ type Partition struct {
 	// written and fetched count bytes; see Traffic.
 	written, fetched atomic.Int64
 
+	remote       remotePartition
 	waiters      waitList
 	txnProducers txnProducers
 

@@ -100,6 +100,9 @@ func (n *Node) Received(from record.NodeID, body []byte) error {
 	if len(body) > 0 && body[0] == msgComponent {
 		return n.forwardToPeerHandler(from, body)
 	}
+	if isQueryMessage(body) {
+		return n.receivedQueryMessage(from, body)
+	}
 	id, x, err := parsePeerMessage(body)
 	if err != nil {
 		return fmt.Errorf("message from node %d: %w", from, err)

@@ -49,13 +49,13 @@ func (p *Partition) NoteRead(from record.Offset, err error) {
 // FailedRead returns the partition's latest failed read, or nil if there was none recently, or if
 // its records have been read or deleted since. Any goroutine may call it.
 func (p *Partition) FailedRead() *FailedRead {
-	if len(p.replica().Tiered()) == 0 {
+	if r := p.Replica(); r != nil && len(r.Tiered()) == 0 {
 		return nil
 	}
 	n := p.shard.node
 	v, _ := n.failedReads.Load(p.id)
 	f, ok := v.(*FailedRead)
-	if !ok || f.Offset < p.replica().LogStartOffset() || n.Clock.Mono()-f.at >= failedReadTime {
+	if b, _ := p.LastBounds(); !ok || f.Offset < b.Start || n.Clock.Mono()-f.at >= failedReadTime {
 		return nil
 	}
 	return f

@@ -14,6 +14,9 @@ import (
 // one of them changes its leader or log start offset or is deleted, or on timeout. Create one
 // per connection or session and reuse it for successive waits, from one goroutine at a time.
 // Call Cancel when done, even after it has woken: until then its partitions reference it.
+//
+// For a remote partition the watermarks are those of its Log, the bytes are an estimate, and a change
+// of leader does not wake.
 type Waiter struct {
 	wake  func()
 	clock clock.Clock
@@ -87,12 +90,15 @@ func (w *Waiter) Wait(parts []Interest, need int, timeout time.Duration) {
 		w.nodes[i] = waitNode{w: w, list: &p.waiters, stable: parts[i].Stable}
 		p.waiters.add(&w.nodes[i])
 		// Check after linking, so that no append or deletion is missed.
-		if p.watermark(parts[i].Stable) != parts[i].Seen || p.dropped.Load() {
+		if p.watermarkSeen(parts[i].Stable) != parts[i].Seen || p.dropped.Load() {
 			w.nodes = w.nodes[:i+1]
 			w.fire(generation)
 			return
 		}
-		if err := parts[i].Cold; err != nil {
+		if err := parts[i].Cold; err != nil && p.shard.Remote() { // the leader does not report the end of its load
+			timeout = min(timeout, ResendDelay)
+			w.deadline.Store(int64(w.clock.Mono() + timeout))
+		} else if err != nil {
 			w.fireWhenLoaded(err, generation)
 		}
 	}

@@ -24,6 +24,8 @@ func newWaiting() *waiting {
 	return w
 }
 
+func newPartition() *Partition { return &Partition{shard: new(Shard)} }
+
 // grow appends to a partition as its shard would.
 func grow(p *Partition, records, bytes int) {
 	p.highWatermark.Add(int64(records))
@@ -33,7 +35,7 @@ func grow(p *Partition, records, bytes int) {
 
 func TestWaiterWakesOnceAtEnoughBytes(t *testing.T) {
 	w := newWaiting()
-	a, b := &Partition{}, &Partition{}
+	a, b := newPartition(), newPartition()
 	w.Wait([]Interest{{Partition: a}, {Partition: b}}, 100, time.Second)
 	grow(a, 1, 60)
 	if w.woken != 0 {
@@ -58,7 +60,7 @@ func TestWaiterWakesOnceAtEnoughBytes(t *testing.T) {
 
 func TestWaiterWakesAtItsDeadline(t *testing.T) {
 	w := newWaiting()
-	p := &Partition{}
+	p := newPartition()
 	for generation := 1; generation <= 3; generation++ {
 		w.Wait([]Interest{{Partition: p}}, 1, time.Second)
 		w.clock.Advance(time.Second - 1)
@@ -74,7 +76,7 @@ func TestWaiterWakesAtItsDeadline(t *testing.T) {
 
 func TestWaiterWakesAtOnceWhenTheWatermarkHasMoved(t *testing.T) {
 	w := newWaiting()
-	p := &Partition{}
+	p := newPartition()
 	grow(p, 5, 50)
 	w.Wait([]Interest{{Partition: p, Seen: 4}}, 1000, time.Second)
 	if w.woken != 1 {
@@ -88,7 +90,7 @@ func TestWaiterWakesAtOnceWhenTheWatermarkHasMoved(t *testing.T) {
 
 func TestWaiterOfStableRecordsIgnoresUndecidedOnes(t *testing.T) {
 	w := newWaiting()
-	p := &Partition{}
+	p := newPartition()
 	p.highWatermark.Store(10)
 	p.lastStable.Store(4)
 	w.Wait([]Interest{{Partition: p, Seen: 4, Stable: true}}, 1, time.Second)
@@ -106,7 +108,7 @@ func TestWaiterOfStableRecordsIgnoresUndecidedOnes(t *testing.T) {
 
 func TestWaiterWakesWhenItsPartitionChanges(t *testing.T) {
 	w := newWaiting()
-	p := &Partition{}
+	p := newPartition()
 	w.Wait([]Interest{{Partition: p}}, 1000, time.Second)
 	p.waiters.wakeAll()
 	if w.woken != 1 {
@@ -116,7 +118,7 @@ func TestWaiterWakesWhenItsPartitionChanges(t *testing.T) {
 
 func TestCancelledWaiterStaysSilent(t *testing.T) {
 	w := newWaiting()
-	p := &Partition{}
+	p := newPartition()
 	w.Wait([]Interest{{Partition: p, Seen: 0}}, 1, time.Second)
 	if !w.Cancel() {
 		t.Fatal("there was a wait to cancel")
@@ -133,7 +135,7 @@ func TestCancelledWaiterStaysSilent(t *testing.T) {
 func TestWaitersRace(t *testing.T) {
 	const waiters, rounds = 4, 500
 	b := &Node{NodeOptions: NodeOptions{Clock: clock.System()}}
-	parts := []*Partition{{}, {}}
+	parts := []*Partition{newPartition(), newPartition()}
 	var live atomic.Int32
 	live.Store(waiters)
 	var wg sync.WaitGroup
@@ -168,7 +170,7 @@ func TestWaitersRace(t *testing.T) {
 
 func BenchmarkWait(b *testing.B) {
 	br := &Node{NodeOptions: NodeOptions{Clock: clock.System()}}
-	p := &Partition{}
+	p := newPartition()
 	w := br.NewWaiter(func() {})
 	parts := []Interest{{Partition: p}}
 	b.ReportAllocs()
@@ -180,7 +182,7 @@ func BenchmarkWait(b *testing.B) {
 }
 
 func TestWaiterOfADroppedPartitionWakesAtOnce(t *testing.T) {
-	p := &Partition{}
+	p := newPartition()
 	p.drop()
 	woken := 0
 	b := &Node{NodeOptions: NodeOptions{Clock: clock.System()}}

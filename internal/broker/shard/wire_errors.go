@@ -51,6 +51,8 @@ var wireErrors = [...]error{
 	txn.ErrConcurrent, txn.ErrFenced, txn.ErrInvalid, txn.ErrInvalidState, txn.ErrInvalidTimeout, txn.ErrTooMany, txn.ErrUnknownProducer,
 
 	store.ErrBucket, store.ErrCold, store.ErrDamaged,
+
+	ErrReplyTooLarge,
 }
 
 // peerError is an error that occurred on another node.

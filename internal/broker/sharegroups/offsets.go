@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
@@ -32,55 +33,77 @@ func kafkaTopic(p *shard.Partition) *shard.Topic {
 // by topic and partition. It works on any node, and includes everything committed before the
 // call.
 func (x *Shares) ShareOffsets(group string, done func([]Offset, error)) {
-	x.gatherOffsets(ofGroup(group), (*shard.Shard).ConfirmLead, done)
+	x.gatherOffsets(&group, shard.Fresh, done)
 }
 
-// SurveyShares is ShareOffsets from this node's replicas. It needs no majority, and may miss
-// the latest commits. For the group "" it answers for all groups, in one visit to each shard.
+// SurveyShares is ShareOffsets for monitoring. It needs no majority, and may miss the latest
+// commits. For the group "" it answers for all groups, in one visit to each shard.
 func (x *Shares) SurveyShares(group string, done func([]Offset, error)) {
-	choose := ofGroup(group)
 	if group == "" {
-		choose = (*lease.Shares).All
+		x.gatherOffsets(nil, shard.Recent, done)
+		return
 	}
-	x.gatherOffsets(choose, func(s *shard.Shard, read func(error)) { s.Post(func() { read(nil) }) }, done)
+	x.gatherOffsets(&group, shard.Recent, done)
 }
 
-func ofGroup(group string) func(*lease.Shares) []*lease.Share {
-	return func(s *lease.Shares) []*lease.Share { return s.OfGroup(group) }
-}
-
-// gatherOffsets collects the offsets of the chosen shares from all shards. It calls enter() for
-// each shard, and reads that shard, on its loop, when enter() calls back without an error.
-func (x *Shares) gatherOffsets(choose func(*lease.Shares) []*lease.Share, enter func(*shard.Shard, func(error)), done func([]Offset, error)) {
-	ids := x.opts.Node.Shards()
-	found := make([][]Offset, len(ids))
-	answered := shard.Gather(len(ids), func(err error) {
-		all := slices.Concat(found...)
+// gatherOffsets collects the offsets of a group, or of all groups if it is nil, from all shards.
+func (x *Shares) gatherOffsets(group *string, f shard.Freshness, done func([]Offset, error)) {
+	n := x.opts.Node
+	shard.QueryAll(n, f, func() *offsetsQuery { return &offsetsQuery{shares: x, group: group} }, func(replies []*offsetsQuery, err error) {
+		var all []Offset
+		for _, q := range replies {
+			for _, s := range q.found {
+				if p := n.PartitionByID(s.key.Partition); p != nil && kafkaTopic(p) != nil {
+					all = append(all, Offset{s.key.Group, kafkaTopic(p), p, s.Progress})
+				}
+			}
+		}
 		slices.SortFunc(all, func(a, b Offset) int {
 			return cmp.Or(cmp.Compare(a.Topic.Name, b.Topic.Name), cmp.Compare(a.Partition.Number(), b.Partition.Number()))
 		})
-		done(all, x.opts.Node.Explain(err))
+		done(all, n.Explain(err))
 	})
-	for i, id := range ids {
-		c := x.shards[id]
-		enter(c.shard, func(err error) {
-			if err == nil {
-				found[i] = c.offsets(choose(c.state))
-			}
-			answered(err)
-		})
-	}
 }
 
-// offsets returns the progress of the given shares. It is called on the shard's loop.
-func (c *component) offsets(shares []*lease.Share) (found []Offset) {
-	for _, x := range shares {
-		p := c.shard.Partition(x.Key().Partition)
-		if t := kafkaTopic(p); t != nil {
-			found = append(found, Offset{x.Key().Group, t, p, c.state.Progress(x)})
+// offsetsQuery is one shard's part of gatherOffsets.
+type offsetsQuery struct {
+	shares *Shares
+	group  *string
+	found  []shareProgress
+}
+
+type shareProgress struct {
+	key lease.ShareKey
+	lease.Progress
+}
+
+func (*offsetsQuery) Kind() shard.QueryKind { return shard.QueryShares }
+
+func (q *offsetsQuery) Request(f *codec.Fields) { codec.Optional(f, &q.group, (*codec.Fields).String) }
+
+func (q *offsetsQuery) Reply(f *codec.Fields) {
+	codec.List(f, &q.found, shard.AnyLength, func(f *codec.Fields, s *shareProgress) {
+		f.String(&s.key.Group)
+		codec.Uint(f, &s.key.Partition)
+		codec.Int(f, &s.Start)
+		for _, count := range []*int64{&s.Lag, &s.Locked, &s.Retrying, &s.DeadLettering, &s.Archived} {
+			codec.Int(f, count)
 		}
-	}
-	return found
+	})
+}
+
+func (q *offsetsQuery) Answer(s *shard.Shard, done func(error)) {
+	s.AnswerOnLoop(done, func() error {
+		state := q.shares.shards[s.ID()].state
+		choose := state.All
+		if q.group != nil {
+			choose = func() []*lease.Share { return state.OfGroup(*q.group) }
+		}
+		for _, x := range choose() {
+			q.found = append(q.found, shareProgress{x.Key(), state.Progress(x)})
+		}
+		return nil
+	})
 }
 
 // SetShareOffset restarts a share group in a partition at the given offset, or the nearest

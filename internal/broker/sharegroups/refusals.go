@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -18,31 +19,53 @@ type Refusal struct {
 }
 
 // ShareRefusals calls done with the shares whose oldest dead letter cannot be sent. It works on
-// any node, from its local replicas. done is called on a shard's loop or on a background
-// goroutine.
-func (x *Shares) ShareRefusals(done func([]Refusal)) {
-	ids := x.opts.Node.Shards()
-	found := make([][]Refusal, len(ids))
-	answered := shard.Gather(len(ids), func(error) { done(slices.Concat(found...)) })
-	for i, id := range ids {
-		c := x.shards[id]
-		c.shard.Post(func() {
-			waiting, transfers := c.oldestLetters()
-			if len(waiting) == 0 {
-				answered(nil)
-				return
-			}
-			c.Node.RunInBackground(func() {
-				for j, t := range transfers {
-					if _, err := t.checkedLetter(t.deaths[0]); err != nil && !errors.Is(err, store.ErrCold) {
-						waiting[j].Reason = err
-						found[i] = append(found[i], waiting[j])
-					}
+// any node. done and the errors are as for shard.Node.Query.
+func (x *Shares) ShareRefusals(done func([]Refusal, error)) {
+	shard.QueryAll(x.opts.Node, shard.Recent, func() *refusalsQuery { return &refusalsQuery{shares: x} }, func(replies []*refusalsQuery, err error) {
+		var all []Refusal
+		for _, q := range replies {
+			all = append(all, q.found...)
+		}
+		done(all, err)
+	})
+}
+
+// refusalsQuery is one shard's part of ShareRefusals.
+type refusalsQuery struct {
+	shares *Shares
+	found  []Refusal
+}
+
+func (*refusalsQuery) Kind() shard.QueryKind { return shard.QueryShareRefusals }
+func (*refusalsQuery) Request(*codec.Fields) {}
+
+func (q *refusalsQuery) Reply(f *codec.Fields) {
+	codec.List(f, &q.found, shard.AnyLength, func(f *codec.Fields, r *Refusal) {
+		f.String(&r.Group)
+		f.String(&r.Topic)
+		codec.Int(f, &r.Waiting)
+		shard.ErrorField(f, &r.Reason)
+	})
+}
+
+func (q *refusalsQuery) Answer(s *shard.Shard, done func(error)) {
+	c := q.shares.shards[s.ID()]
+	s.Post(func() {
+		waiting, transfers := c.oldestLetters()
+		if len(waiting) == 0 {
+			done(nil)
+			return
+		}
+		c.Node.RunInBackground(func() {
+			for j, t := range transfers {
+				if _, err := t.checkedLetter(t.deaths[0]); err != nil && !errors.Is(err, store.ErrCold) {
+					waiting[j].Reason = err
+					q.found = append(q.found, waiting[j])
 				}
-				answered(nil)
-			})
+			}
+			done(nil)
 		})
-	}
+	})
 }
 
 // oldestLetters returns the shares that have waiting dead letters. For each share it also

@@ -95,9 +95,9 @@ func (c *component) open(id string, p *shard.Partition, done func(error)) {
 		done(err)
 		return
 	}
-	c.Groups.ShareGroupActive(id, func(active bool) {
-		if !active {
-			done(lease.ErrUnknownShare)
+	c.Groups.ShareGroupActive(id, func(active bool, err error) {
+		if err != nil || !active {
+			done(cmp.Or(err, lease.ErrUnknownShare))
 			return
 		}
 		cmd := lease.OpenShare{ShareKey: lease.ShareKey{Group: id, Partition: p.ID()}, From: from}

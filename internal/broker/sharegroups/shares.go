@@ -25,7 +25,7 @@ type Policies interface {
 // Groups is the part of the coordinator that share groups use.
 type Groups interface {
 	// ShareGroupActive reports to done whether this node knows of a member of a share group.
-	ShareGroupActive(id string, done func(bool))
+	ShareGroupActive(id string, done func(bool, error))
 }
 
 // Letters routes and moves dead letters; see queues.Hooks.
@@ -54,6 +54,8 @@ type Shares struct {
 // New returns the share groups of a node, and the constructor of each shard's component.
 func New(o Options) (*Shares, func(*shard.Shard) shard.Component) {
 	x := &Shares{opts: o, shards: map[record.ShardID]*component{}}
+	o.Node.RegisterQuery(func() shard.Query { return &offsetsQuery{shares: x} })
+	o.Node.RegisterQuery(func() shard.Query { return &refusalsQuery{shares: x} })
 	return x, func(s *shard.Shard) shard.Component {
 		x.shards[s.ID()] = &component{Options: &x.opts, shard: s, handles: map[lease.ShareKey]*handle{}}
 		return x.shards[s.ID()]

@@ -187,6 +187,8 @@ const (
 	// SkipBarrier reads a node's local state without first confirming with a majority that the
 	// state is current (broker).
 	SkipBarrier
+	// StaleQuery lets a leader answer another node's query without confirming that it still leads (broker).
+	StaleQuery
 	// ResendAbandoned forwards clients' commands after a network partition, however old the
 	// commands are (broker).
 	ResendAbandoned
@@ -273,7 +275,7 @@ var names = [...]string{
 	"ignore-divergence",
 	"skip-fence",
 	"skip-once", "forget-once",
-	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",
+	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier", "stale-query",
 	"resend-abandoned", "forward-commit", "reuse-schema-id",
 	"ignore-epoch", "accept-repeat", "half-commit", "flush-uncommitted", "mark-overtakes-rows",
 	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners",

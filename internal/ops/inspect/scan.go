@@ -32,17 +32,25 @@ func Forward(ctx context.Context, q *queues.Queue, from, to record.Offset, fn Vi
 	if !q.IsStream() && q.Definition() != nil {
 		return Waiting(ctx, q, from, to, fn)
 	}
-	if from = max(from, q.Partition().Replica().LogStartOffset()); from >= to {
+	log, err := q.Partition().Log()
+	if err != nil {
+		return err
+	}
+	if from = max(from, log.LogStartOffset()); from >= to {
 		return nil
 	}
-	_, err := among(ctx, q, []queues.Span{{First: from, Last: to - 1}}, fn)
+	_, err = among(ctx, q, []queues.Span{{First: from, Last: to - 1}}, fn)
 	return err
 }
 
 // Waiting visits, in log order, a queue's records in [from, to) that are in flight or can still
 // be delivered.
 func Waiting(ctx context.Context, q *queues.Queue, from, to record.Offset, fn Visitor) error {
-	for from = max(from, q.Partition().Replica().LogStartOffset()); from < to; {
+	log, err := q.Partition().Log()
+	if err != nil {
+		return err
+	}
+	for from = max(from, log.LogStartOffset()); from < to; {
 		end := min(to, from+waitingStep)
 		spans, err := broker.AwaitValueContext(ctx, func(done func([]queues.Span, error)) { q.Waiting(from, end, done) })
 		if err != nil {

@@ -100,10 +100,13 @@ type startLookup func() (record.Offset, error)
 
 // streamStart parses where a consumer starts to read. now is in ms.
 func streamStart(q *queues.Queue, args wire.Table, where string, now int64) (startLookup, error) {
-	p := q.Partition()
-	end := p.Replica().LastStable()
+	log, err := q.Partition().Log()
+	if err != nil {
+		return nil, err
+	}
+	end := log.LastStable()
 	at := func(o record.Offset) startLookup { return func() (record.Offset, error) { return o, nil } }
-	since := func(ms int64) startLookup { return func() (record.Offset, error) { return offsetAt(p, ms, end) } }
+	since := func(ms int64) startLookup { return func() (record.Offset, error) { return offsetAt(log, ms, end) } }
 	v, ok := args.Get(argOffset)
 	if !ok {
 		return at(end), nil
@@ -117,7 +120,7 @@ func streamStart(q *queues.Queue, args wire.Table, where string, now int64) (sta
 	s, ok := v.Str()
 	switch string(s) {
 	case "first":
-		return at(p.Replica().LogStartOffset()), nil
+		return at(log.LogStartOffset()), nil
 	case "last":
 		return func() (record.Offset, error) { return q.Last(end) }, nil
 	case "next":
@@ -131,8 +134,8 @@ func streamStart(q *queues.Queue, args wire.Table, where string, now int64) (sta
 
 // offsetAt returns the offset of the first record whose timestamp is at least ms. If no such
 // record lies below the given end offset, it returns the end offset.
-func offsetAt(p *shard.Partition, ms int64, end record.Offset) (record.Offset, error) {
-	found, err := p.Replica().TryOffsetForTime(ms, end)
+func offsetAt(log *shard.Log, ms int64, end record.Offset) (record.Offset, error) {
+	found, err := log.TryOffsetForTime(ms, end)
 	if err != nil || found.Offset < 0 {
 		return end, err
 	}

@@ -141,7 +141,7 @@ func (c *consumer) serve() (more bool) {
 		loaded.Cold = err
 		s.waiter.Wait([]shard.Interest{loaded}, math.MaxInt, streamWaitTimeout)
 		return false
-	case broker.IsReported(err): // damage that the node may repair, or an outage of the bucket
+	case broker.IsReported(err), errors.Is(err, broker.ErrUnavailable): // damage that may be repaired, or an outage
 		s.waiter.Wait(nil, 1, streamRereadDelay)
 		return false
 	case err != nil:

@@ -237,11 +237,7 @@ func (ch *channel) getFrom(targets []*queues.Queue, noAck bool) (got bool, err e
 // queue, all records are ready.
 func readyIn(queues ...*queues.Queue) (n int64) {
 	for _, q := range queues {
-		if p := q.Partition(); q.Settings() == nil {
-			n += int64(p.Replica().HighWatermark() - p.Replica().LogStartOffset())
-		} else {
-			n += q.Stats().Ready
-		}
+		n += q.Stats().Ready
 	}
 	return n
 }

@@ -95,10 +95,11 @@ func (r *request) partition(t *table, attribute string, v *value) ([]*item.Item,
 		return nil, err
 	}
 	if slices.Equal(t.KeySchema.names(), []string{attribute}) { // the attribute is the whole primary key: look the row up directly
-		if i := r.Broker.Items.Item(r.key(t.rows(), string(key)), false); i != nil {
-			return []*item.Item{i}, nil
+		i, err := r.Broker.Items.Item(r.key(t.rows(), string(key)), false)
+		if i == nil {
+			return nil, err
 		}
-		return nil, nil
+		return []*item.Item{i}, err
 	}
 	by := broker.ItemIndex{Tenant: r.Caller.Tenant, Table: t.rows(), Name: attribute, KeyOf: func(i *item.Item) string {
 		found, err := decode[row](i)
@@ -108,7 +109,7 @@ func (r *request) partition(t *table, attribute string, v *value) ([]*item.Item,
 		key, _ := encode(row{attribute: found[attribute]}, maxKey) // a key above maxKey fails to encode, but no query can ask for it either
 		return string(key)
 	}}
-	return r.Broker.Items.FindItems(by, string(key)), nil
+	return r.Broker.Items.FindItems(by, string(key))
 }
 
 func compareBy(keys []string, a, b row) int {

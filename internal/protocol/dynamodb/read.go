@@ -102,7 +102,7 @@ func (r *request) scan(in *scanInput) (*page, error) {
 	}
 	keys := t.KeySchema.names()
 	for _, s := range all {
-		if s.name <= after || crc32.ChecksumIEEE([]byte(s.name))%segments != in.Segment {
+		if s.Name <= after || crc32.ChecksumIEEE([]byte(s.Name))%segments != in.Segment {
 			continue
 		}
 		if found, err := decode[row](s.Item); err != nil || !p.add(found, len(s.Value), keys) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
@@ -42,7 +43,11 @@ func load[T *table | row](r *request, table, name string) (T, error) {
 	if err := r.fresh(table); err != nil {
 		return nil, err
 	}
-	return decode[T](r.Broker.Items.Item(r.key(table, name), false))
+	i, err := r.Broker.Items.Item(r.key(table, name), false)
+	if err != nil {
+		return nil, err
+	}
+	return decode[T](i)
 }
 
 // modify replaces an item's value with the result of the given function; a nil value means that
@@ -54,7 +59,10 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 	}
 	for range maxAttempts {
 		put := &item.Put{Key: r.key(table, name)}
-		was := r.Broker.Items.Item(put.Key, false)
+		was, err := r.Broker.Items.Item(put.Key, false)
+		if err != nil {
+			return nil, err
+		}
 		if was != nil {
 			put.Was = was.Version
 		}
@@ -100,22 +108,16 @@ func encode(v any, most int) ([]byte, error) {
 	return b, nil
 }
 
-// stored is an item with its name.
-type stored struct {
-	name string
-	*item.Item
-}
-
 // list returns a consistent snapshot of an item table, sorted by item name.
-func (r *request) list(table string) (all []stored, err error) {
+func (r *request) list(table string) ([]items.Named, error) {
 	if err := r.fresh(table); err != nil {
 		return nil, err
 	}
-	r.Broker.Items.Items(r.Caller.Tenant, table, func(name string, i *item.Item) bool {
-		all = append(all, stored{name, i})
-		return true
-	})
-	slices.SortFunc(all, func(a, b stored) int { return cmp.Compare(a.name, b.name) })
+	all, err := r.Broker.Items.Table(r.Caller.Tenant, table)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(all, func(a, b items.Named) int { return cmp.Compare(a.Name, b.Name) })
 	return all, nil
 }
 
@@ -125,7 +127,7 @@ func (r *request) empty(table string) error {
 	answers := make(chan error, deletesAtOnce)
 	for some := range slices.Chunk(all, deletesAtOnce) {
 		for _, s := range some {
-			r.Broker.Items.PutItem(r.Call, &item.Put{Key: r.key(table, s.name), Was: s.Version, Delete: true}, false, func(_ *item.Item, err error) { answers <- err })
+			r.Broker.Items.PutItem(r.Call, &item.Put{Key: r.key(table, s.Name), Was: s.Version, Delete: true}, false, func(_ *item.Item, err error) { answers <- err })
 		}
 		for range some {
 			err = cmp.Or(err, <-answers)

@@ -35,7 +35,9 @@ func (r *request) describe(t *table) (description, error) {
 		x.WarmThroughput = new(x.WarmThroughput.described())
 	}
 	err := r.fresh(t.rows())
-	d.ItemCount, d.TableSizeBytes = r.Broker.Items.TableSize(r.Caller.Tenant, t.rows())
+	if err == nil {
+		d.ItemCount, d.TableSizeBytes, err = r.Broker.Items.TableSize(r.Caller.Tenant, t.rows())
+	}
 	return d, err
 }
 
@@ -168,14 +170,14 @@ func (o *Options) listTables(c *aws.Call, in *listTablesInput) (*listTablesOutpu
 	all, err := r.list(definitions)
 	out := &listTablesOutput{TableNames: []string{}}
 	for _, s := range all {
-		if s.name <= in.ExclusiveStartTableName || o.Access.Authorize(c.Caller, access.Describe, r.resource(s.name)) != nil {
+		if s.Name <= in.ExclusiveStartTableName || o.Access.Authorize(c.Caller, access.Describe, r.resource(s.Name)) != nil {
 			continue
 		}
 		if n := uint(len(out.TableNames)); n == tablesPerPage || n > 0 && n == in.Limit {
 			out.LastEvaluatedTableName = out.TableNames[n-1]
 			break
 		}
-		out.TableNames = append(out.TableNames, s.name)
+		out.TableNames = append(out.TableNames, s.Name)
 	}
 	return out, ofBroker(err)
 }

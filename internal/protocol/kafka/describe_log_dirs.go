@@ -45,11 +45,14 @@ func describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) {
 }
 
 // sizesOf returns the sizes of a topic's partitions, of all if numbers is nil. As in Kafka,
-// unknown partitions are omitted.
+// unknown partitions are omitted, and so are those without a replica at this node.
 func sizesOf(t *shard.Topic, numbers []int32) kmsg.DescribeLogDirsResponseDirTopic {
 	answer := kmsg.NewDescribeLogDirsResponseDirTopic()
 	answer.Topic = t.Name
 	add := func(p *shard.Partition) {
+		if p.Replica() == nil {
+			return
+		}
 		size := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 		size.Partition, size.Size = p.Number(), p.Replica().Size()
 		answer.Partitions = append(answer.Partitions, size)

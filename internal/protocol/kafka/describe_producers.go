@@ -32,6 +32,9 @@ func describeProducers(c *call, req *kmsg.DescribeProducersRequest) {
 			*answer = kmsg.NewDescribeProducersResponseTopicPartition()
 			answer.Partition = number
 			p, refused := c.find(access.Consume, asked.Topic, number)
+			if refused == errNone && p.Replica() == nil {
+				refused = errNotLeaderOrFollower
+			}
 			if refused != errNone {
 				answer.ErrorCode = refused
 				left.down()

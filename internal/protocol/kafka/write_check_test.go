@@ -20,7 +20,7 @@ func TestShareDeadLetterIsChecked(t *testing.T) {
 	r.is(a.take(9), "a1 b1")
 	r.is(a.ack(0, 0, reject), errNone)
 	refusals := make(chan []sharegroups.Refusal, 1)
-	r.broker.ShareGroups.ShareRefusals(func(all []sharegroups.Refusal) { refusals <- all })
+	r.broker.ShareGroups.ShareRefusals(func(all []sharegroups.Refusal, _ error) { refusals <- all })
 	if all := <-refusals; len(all) != 1 || all[0].Group != "g" || all[0].Waiting != 1 || !errors.Is(all[0].Reason, broker.ErrInvalidRecord) {
 		t.Fatalf("a letter without a key for a compacted topic: %+v", all)
 	}

@@ -62,7 +62,11 @@ func (r *request) account() (*accountSettings, *item.Put, error) {
 		return nil, nil, err
 	}
 	s := &accountSettings{commitment{Status: disabled}}
-	if i := r.Broker.Items.Item(put.Key, false); i != nil {
+	i, err := r.Broker.Items.Item(put.Key, false)
+	if err != nil {
+		return nil, nil, err
+	}
+	if i != nil {
 		put.Was = i.Version
 		if err := json.Unmarshal(i.Value, &s.Commitment); err != nil {
 			return nil, nil, fmt.Errorf("decoding the settings of an account: %w", err)

@@ -2,6 +2,7 @@ package kinesis
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -79,7 +80,9 @@ func (r *request) seek(id aws.Text, p *position) (*cursor, error) {
 	case p.Sequence != nil:
 		err = errArgument.Say(either, kind, "also a")
 	case kind == latest:
-		c.next = r.stream.Extent(s).To
+		var x shard.Extent
+		x, _, err = r.stream.Extent(s)
+		c.next = x.To
 	case kind == atTimestamp:
 		c.next, err = r.offsetOfTime(s, p.Timestamp)
 	}
@@ -88,13 +91,17 @@ func (r *request) seek(id aws.Text, p *position) (*cursor, error) {
 
 func (r *request) offsetOfSequence(s *topic.KinesisShard, digits aws.Text, after bool) (record.Offset, error) {
 	const invalid = "StartingSequenceNumber %s used in GetShardIterator on shard %s in stream %s is invalid%s."
+	x, _, err := r.stream.Extent(s)
+	if err != nil {
+		return 0, err
+	}
 	switch q, ok := parseSequence(digits); {
 	case !ok:
 		return 0, errArgument.Say(invalid, digits, shardID(s.Number), r.under(r.stream.Name), "")
 	case q.shard != s.Number:
 		return 0, errArgument.Say("Invalid StartingSequenceNumber. It encodes %s, while it was used in a call to a shard with %s",
 			shardID(q.shard), shardID(s.Number))
-	case q.opened != s.Second || q.index > r.stream.Extent(s).To && q.index != endIndex && s.Closed == 0:
+	case q.opened != s.Second || q.index > x.To && q.index != endIndex && s.Closed == 0:
 		return 0, errArgument.Say(invalid, digits, shardID(s.Number), r.under(r.stream.Name), " because it did not come from this stream")
 	case after || q.behind:
 		return q.index, nil
@@ -104,8 +111,10 @@ func (r *request) offsetOfSequence(s *topic.KinesisShard, digits aws.Text, after
 }
 
 func (r *request) offsetOfTime(s *topic.KinesisShard, t *aws.Timestamp) (record.Offset, error) {
-	x := r.stream.Extent(s)
+	x, log, err := r.stream.Extent(s)
 	switch now := r.now(); {
+	case err != nil:
+		return 0, err
 	case t == nil:
 		return 0, errArgument.Say("Must specify timestampInMillis parameter for iterator of type AT_TIMESTAMP. Current request has no timestamp parameter.")
 	case int64(*t) > now+clockSkew.Milliseconds():
@@ -114,7 +123,7 @@ func (r *request) offsetOfTime(s *topic.KinesisShard, t *aws.Timestamp) (record.
 	case x.From == x.To:
 		return x.To, nil
 	}
-	found, err := r.stream.Partitions[s.Partition].Replica().OffsetForTime(int64(*t), x.To)
+	found, err := log.OffsetForTime(int64(*t), x.To)
 	if found.Offset < 0 {
 		return x.To, err
 	}

@@ -91,7 +91,7 @@ func (p *page) add(id record.EntryID, r *record.Record) error {
 // readStep reads from the log once, within the memory budget, and returns the offset where the
 // read ended. If no memory is available, it waits when the page is still empty, and otherwise
 // marks the page full.
-func (p *page) readStep(res *shard.Result, part *shard.Partition, to record.Offset) (record.Offset, error) {
+func (p *page) readStep(res *shard.Result, log *shard.Log, to record.Offset) (record.Offset, error) {
 	p.waited, p.lacks = max(p.waited, p.lacks), 0
 	size := min(readStep, (p.maxCount-p.count+1)<<10)
 	room, err := p.w.ReserveRead(max(p.waited, recordRoom), size, p.count == 0)
@@ -100,7 +100,7 @@ func (p *page) readStep(res *shard.Result, part *shard.Partition, to record.Offs
 	}
 	defer res.Release()
 	res.MaxBatch = room
-	next, err := part.Replica().Entries(res, p.next, to, min(size, room), p.add)
+	next, err := log.Entries(res, p.next, to, min(size, room), p.add)
 	if p.lacks = max(p.lacks, res.Oversize); p.lacks == 0 {
 		p.waited = 0
 	}
@@ -115,13 +115,15 @@ func (r *request) read(p *page) (progress, error) {
 	p.encryption = r.stream.attributes.reportedEncryption()
 	p.w.Begin()
 	p.w.BeginList("Records")
-	x := r.stream.Extent(p.shard)
+	x, log, err := r.stream.Extent(p.shard)
+	if err != nil {
+		return progress{}, err
+	}
 	for p.next = max(p.next, x.From); p.next < x.To && !p.full; {
-		part := r.stream.Partitions[p.shard.Partition]
-		next, err := p.readStep(res, part, x.To)
+		next, err := p.readStep(res, log, x.To)
 		switch {
-		case errors.Is(err, broker.ErrOffsetOutOfRange) && part.Replica().LogStartOffset() > p.next: // deleted by retention meanwhile
-			p.next = part.Replica().LogStartOffset()
+		case errors.Is(err, broker.ErrOffsetOutOfRange) && log.LogStartOffset() > p.next: // deleted by retention meanwhile
+			p.next = log.LogStartOffset()
 		case err != nil:
 			return progress{}, err
 		case !p.full && p.lacks == 0:

@@ -61,7 +61,7 @@ func (r *request) mayRest(shards ...*topic.KinesisShard) error {
 		if err := r.fresh(s); err != nil {
 			return err
 		}
-		last, err := broker.AwaitValue(r.stream.Partitions[s.Partition].Replica().LastUnfenced)
+		last, err := r.stream.Partitions[s.Partition].LastUnfenced()
 		if err != nil {
 			return err
 		}

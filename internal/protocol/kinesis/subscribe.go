@@ -128,8 +128,11 @@ func (r *request) serve(s *subscription, w *aws.Writer) (more bool, err error) {
 	if s.shard, err = r.shard(s.shard.Number); err != nil {
 		return false, err
 	}
-	x, timeout := r.stream.Extent(s.shard), s.due-r.Clock.Mono()
+	x, _, err := r.stream.Extent(s.shard)
+	timeout := s.due - r.Clock.Mono()
 	switch {
+	case err != nil:
+		return false, err
 	case x.Final || max(s.next, x.From) < x.To:
 		return r.sendEvent(s, w)
 	case timeout <= 0:

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -92,34 +93,42 @@ func (s *session) onlyAcks() bool {
 	return !s.multi.running
 }
 
-// look calls fn with the state of a stream, on the loop of its shard.
-func (s *session) look(st *stream, fn func(redisgroups.View)) error {
-	return s.await(func(done func(error)) { s.server.opts.Broker.RedisGroups.View(st.part, fn, done) })
+// inspect returns a copy of a stream's state.
+func (s *session) inspect(st *stream, what redisgroups.Selection) (info *redisgroups.StreamInfo, err error) {
+	err = s.await(func(done func(error)) {
+		s.server.opts.Broker.RedisGroups.Inspect(st.part, what, func(x *redisgroups.StreamInfo, err error) {
+			info = x
+			done(err)
+		})
+	})
+	return info, err
 }
 
-// lookAtGroup is like session.look, for one group. It returns redisstream.ErrUnknown if the
+// inspectGroup is like session.inspect, for one group. It returns redisstream.ErrUnknown if the
 // group does not exist.
-func (s *session) lookAtGroup(st *stream, name []byte, fn func(*redisstream.Group, redisstream.Log)) error {
-	missing := redisstream.ErrUnknown
-	err := s.look(st, func(v redisgroups.View) {
-		if g := v.State.Group(st.part.ID(), string(name)); g != nil {
-			missing = nil
-			fn(g, v.Log)
-		}
-	})
-	return cmp.Or(err, missing)
+func (s *session) inspectGroup(st *stream, name []byte, what redisgroups.Selection) (*redisgroups.GroupInfo, error) {
+	what.Group = new(string(name))
+	info, err := s.inspect(st, what)
+	if err != nil || len(info.Groups) == 0 {
+		return nil, cmp.Or(err, redisstream.ErrUnknown)
+	}
+	return &info.Groups[0], nil
 }
 
 // seek returns the first offset whose entry has at least this id. If no entry does, it first
 // waits for entries still in flight from this pipeline or from the leader, and searches again.
 func (s *session) seek(st *stream, i id) (record.Offset, error) {
-	return s.seekWith(st.part.Replica().FindID, st, i)
+	return s.seekWith((*shard.Log).FindID, st, i)
 }
 
-// seekWith is seek with the given search in place of the partition's FindID.
-func (s *session) seekWith(find func(id, record.Offset) (record.Offset, error), st *stream, i id) (record.Offset, error) {
-	end := st.part.Replica().HighWatermark()
-	if o, err := find(i, end); err != nil || o < end {
+// seekWith is seek with the given search in place of the log's FindID.
+func (s *session) seekWith(find func(*shard.Log, id, record.Offset) (record.Offset, error), st *stream, i id) (record.Offset, error) {
+	log, err := st.part.Log()
+	if err != nil {
+		return 0, err
+	}
+	end := log.HighWatermark()
+	if o, err := find(log, i, end); err != nil || o < end {
 		return o, err
 	}
 	if s.openBatch(st) != nil || slices.ContainsFunc(s.flying, func(a *adding) bool { return a.part == st.part }) {
@@ -128,7 +137,10 @@ func (s *session) seekWith(find func(id, record.Offset) (record.Offset, error), 
 	if err := s.barrier(st.part.Shard()); err != nil {
 		return 0, err
 	}
-	return find(i, st.part.Replica().HighWatermark())
+	if log, err = st.part.Log(); err != nil {
+		return 0, err
+	}
+	return find(log, i, log.HighWatermark())
 }
 
 // entriesOf converts each id to a redisstream.Run of one entry, for a shard command. The Run's

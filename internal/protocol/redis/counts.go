@@ -2,11 +2,13 @@ package redis
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
-	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // This file corrects a stream's entry counts for Kafka transactions. Transaction markers,
@@ -18,16 +20,10 @@ func xlen(s *session, args [][]byte) {
 	if st, ok := s.read(args[1]); ok && st == nil {
 		s.Int(0)
 	} else if ok {
-		if e, err := st.part.Replica().CountEntries(); !s.failed(err) {
-			s.Int(e.Len())
+		if e, err := st.part.CountEntries(shard.CountRequest{}, nil); !s.failed(err) {
+			s.Int(e.Len)
 		}
 	}
-}
-
-// transactional reports whether a stream has, or is known to have had, offsets that hold no
-// entry because of a transaction.
-func transactional(st *stream, e *topic.Entries) bool {
-	return e.Gaps > 0 || st.part.Replica().InOpenTransaction()
 }
 
 // logGaps records in the shard's log which offsets of a stream hold no entry, so that a
@@ -36,31 +32,29 @@ func transactional(st *stream, e *topic.Entries) bool {
 func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 	b := s.server.opts.Broker
 	for {
-		logged := st.part.Replica().LoggedGaps()
-		e, err := st.part.Replica().CountEntriesAfter(s.leavePoller)
+		e, err := st.part.CountEntries(shard.CountRequest{Exclude: true}, s.leavePoller)
 		if err != nil {
 			return err
 		}
 		// Below feature level 2, record nothing for a stream without transactions, so that
 		// older versions can still read the log.
-		if logged == nil && b.FeatureLevel() < member.Level2 && !transactional(st, &e) {
+		if !e.Logged && b.FeatureLevel() < member.Level2 && !e.Transactional {
 			return nil
 		}
-		c := e.Exclusion(logged)
+		c := e.Exclude
 		if c == nil {
 			return nil
 		}
 		err = s.await(func(done func(error)) { b.RequireLevel(member.Level2, done) })
 		if errors.Is(err, broker.ErrUpgradeUnfinished) {
-			trimByOffset(t, &e, adding)
-			return nil
+			return trimByOffset(st, t, adding)
 		}
 		if err == nil {
 			err = s.await(func(done func(error)) { st.part.Exclude(s.client(), c, done) })
 		}
 		// The first gap command for a stream does not cover the records appended while it was
 		// in flight, so a second command always follows it.
-		if err != nil || logged != nil && c.Through == e.End {
+		if err != nil || e.Logged && c.Through == e.End {
 			return err
 		}
 	}
@@ -69,32 +63,42 @@ func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 // trimByOffset converts a trim by count to a trim by offset, for a shard that would count
 // offsets without an entry as entries and so remove too many. Entries in flight are not
 // counted, so the stream may stay too long until the next trim.
-func trimByOffset(t *redisstream.Trim, e *topic.Entries, adding int64) {
-	if t.By == redisstream.TrimByCount {
-		t.By, t.Before = redisstream.TrimByID, e.Skip(e.Start, max(e.Len()+adding-t.Keep, 0))
+func trimByOffset(st *stream, t *redisstream.Trim, adding int64) error {
+	if t.By != redisstream.TrimByCount {
+		return nil
 	}
+	e, err := st.part.CountEntries(shard.CountRequest{Keep: new(t.Keep - adding)}, nil)
+	t.By, t.Before = redisstream.TrimByID, e.Kept
+	return err
 }
 
 // recount corrects XINFO's numbers for a stream that has transactions. The shard counts
 // offsets, so a group's lag is counted in the log instead.
 func recount(st *stream, x *streamInfo) error {
-	e, err := st.part.Replica().CountEntries()
-	if err != nil || !transactional(st, &e) {
+	e, err := st.part.CountEntries(shard.CountRequest{}, nil)
+	if err != nil || !e.Transactional {
 		return err
 	}
-	x.Len = e.Len()
+	log, err := st.part.Log()
+	next := slices.Repeat([]record.Offset{e.End}, len(x.groups))
+	for i := 0; i < len(next) && err == nil; i++ {
+		if at := x.groups[i].Position.ID; at != mostID {
+			next[i], err = log.FindID(at.Next(), e.End)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if e, err = st.part.CountEntries(shard.CountRequest{From: next}, nil); err != nil {
+		return err
+	}
+	x.Len = e.Len
 	x.Added = max(x.Added+int64(e.End-x.End)-e.Gaps, x.Len)
 	for i := range x.groups {
 		g := &x.groups[i]
-		next := e.End
-		if g.position.ID != mostID {
-			if next, err = st.part.Replica().FindID(g.position.ID.Next(), e.End); err != nil {
-				return err
-			}
-		}
-		g.lag, g.lagKnown = e.From(next), true
-		if g.position.Next > e.Start || g.position.Next == e.Start && g.position.ID != (id{}) {
-			g.position.Read = x.Added - g.lag
+		g.lag, g.lagKnown = e.From[i], true
+		if g.Position.Next > e.Start || g.Position.Next == e.Start && g.Position.ID != (id{}) {
+			g.Position.Read = x.Added - g.lag
 		}
 	}
 	return nil

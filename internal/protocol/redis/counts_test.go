@@ -69,7 +69,11 @@ func (x *transactor) end(commit bool) {
 	x.t.Helper()
 	p := x.b.Metadata.TopicOf("", "s").Partitions[0]
 	appended := make(chan struct{}, 1)
-	x.b.NewWaiter(func() { appended <- struct{}{} }).Wait([]shard.Interest{{Partition: p, Seen: p.Replica().HighWatermark()}}, 1, forever)
+	log, err := p.Log()
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	x.b.NewWaiter(func() { appended <- struct{}{} }).Wait([]shard.Interest{{Partition: p, Seen: log.HighWatermark()}}, 1, forever)
 	x.call(func(done func(txn.Reply, error)) {
 		x.b.Groups.EndTransaction(&txn.End{ID: x.id, Producer: x.reply.Producer, Epoch: x.reply.Epoch, Commit: commit, Bumps: true}, done)
 	})

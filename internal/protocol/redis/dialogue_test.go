@@ -157,7 +157,11 @@ func awaitBlocked(address string, want int, t *testing.T) {
 }
 
 // TestDialogues compares Polylog's replies with those recorded from Redis.
-func TestDialogues(t *testing.T) {
+func TestDialogues(t *testing.T) { playDialogues(t, serve) }
+
+func TestDialoguesAtAGateway(t *testing.T) { playDialogues(t, serveAtGateway) }
+
+func playDialogues(t *testing.T, serve func(testing.TB) (string, *Server)) {
 	files, err := filepath.Glob("testdata/dialogues/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no dialogues", err)

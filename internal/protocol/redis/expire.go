@@ -62,7 +62,8 @@ func parseCondition(args [][]byte) (when redisstream.Condition, refused string) 
 // setExpiry sets a key's expiry time, 0 for never, and replies whether it was set.
 func (s *session) setExpiry(key []byte, at record.LogTime, when redisstream.Condition) {
 	past := at != 0 && int64(at) <= s.now()
-	switch st, is := s.find(key); {
+	switch st, is, err := s.find(key); {
+	case s.failed(err):
 	case is == isString, is == nothing:
 		n := int64(0)
 		if !s.failed(s.change(key, func(was *item.Item) (*item.Put, bool) {
@@ -107,19 +108,22 @@ func (s *session) ttl(key []byte, unit int64) {
 
 // expiry returns when a key is deleted, 0 for never.
 func (s *session) expiry(key []byte) (at record.LogTime, found bool, err error) {
-	st, is := s.find(key)
+	st, is, err := s.find(key)
+	if err != nil {
+		return 0, false, err
+	}
 	if is != isStream {
-		if i := s.value(key); i != nil {
+		i, err := s.value(key)
+		if i != nil {
 			return i.Ends, true, nil
 		}
-		return 0, is == isQueue, nil
+		return 0, is == isQueue, err
 	}
-	err = s.look(st, func(v redisgroups.View) {
-		x := v.State.Stream(st.part.ID())
-		at, found = x.Expires, !x.Expired
-	})
+	info, err := s.inspect(st, redisgroups.Selection{})
 	if errors.Is(err, redisstream.ErrUnknown) {
-		err = nil
+		return 0, false, nil
+	} else if err != nil {
+		return 0, false, err
 	}
-	return at, found, err
+	return info.State.Expires, !info.State.Expired, nil
 }

@@ -124,7 +124,11 @@ func (s *session) refresh(c *command, args [][]byte) error {
 		return s.refreshAll()
 	}
 	for _, key := range c.keysOf(args) {
-		if st, is := s.find(key); is == isStream && c.has(prompt) && !c.has(overriding) && st.part.Settings() != nil {
+		st, is, err := s.find(key)
+		if err != nil {
+			return err
+		}
+		if is == isStream && c.has(prompt) && !c.has(overriding) && st.part.Settings() != nil {
 			continue
 		}
 		if err := s.refreshKey(key); err != nil {
@@ -135,7 +139,11 @@ func (s *session) refresh(c *command, args [][]byte) error {
 }
 
 func (s *session) refreshKey(key []byte) error {
-	if st, is := s.find(key); is == isStream { // the stream's shard also knows whether the stream was deleted
+	st, is, err := s.find(key)
+	if err != nil {
+		return err
+	}
+	if is == isStream && st.part.Replica() != nil { // the stream's replica also knows whether the stream was deleted
 		if err := s.barrier(st.part.Shard()); err != nil || !st.part.Deleted() {
 			return err
 		}
@@ -143,7 +151,10 @@ func (s *session) refreshKey(key []byte) error {
 	if err := s.barrier(record.MetadataShard); err != nil {
 		return err
 	}
-	if st, is := s.find(key); is == isStream {
+	if st, is, err = s.find(key); err != nil {
+		return err
+	}
+	if is == isStream {
 		return s.barrier(st.part.Shard())
 	}
 	return s.barrier(s.server.opts.Broker.Items.ItemShard(s.itemKey(key), true))
@@ -168,12 +179,25 @@ func (s *session) group(st *stream, name []byte) (*redisgroups.Group, error) {
 	if st == nil {
 		return nil, redisstream.ErrUnknown
 	}
-	if g := s.server.opts.Broker.RedisGroups.Group(st.part, name); g != nil {
+	groups := s.server.opts.Broker.RedisGroups
+	if g, err := groups.Find(st.part, name); g != nil || err != nil {
+		return g, err
+	}
+	behind := s.barrier(st.part.Shard())
+	g, err := groups.Find(st.part, name)
+	if g != nil {
 		return g, nil
 	}
-	err := s.barrier(st.part.Shard())
-	if g := s.server.opts.Broker.RedisGroups.Group(st.part, name); g != nil {
-		return g, nil
+	return nil, cmp.Or(behind, err, redisstream.ErrUnknown)
+}
+
+// knownGroup is session.group for a command that the shard validates, and that should not wait. It
+// may return a remote group that has been deleted.
+func (s *session) knownGroup(st *stream, name []byte) (*redisgroups.Group, error) {
+	if st != nil {
+		if g := s.server.opts.Broker.RedisGroups.Group(st.part, name); g != nil {
+			return g, nil
+		}
 	}
-	return nil, cmp.Or(err, redisstream.ErrUnknown)
+	return s.group(st, name)
 }

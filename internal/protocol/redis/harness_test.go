@@ -20,6 +20,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
 // openBroker runs a broker on a store in fs, until the returned function is called.
@@ -65,8 +66,17 @@ func openBroker(tb testing.TB, fs vfs.FS, adjust ...func(*broker.Options)) (b *b
 // serve runs a server over a broker of its own until the test ends.
 func serve(tb testing.TB) (address string, s *Server) {
 	tb.Helper()
+	if brokertest.AtGateway() {
+		return serveAtGateway(tb)
+	}
 	b, end := openBroker(tb, vfs.NewMem())
 	tb.Cleanup(end)
+	return serveOver(tb, b, b)
+}
+
+func serveAtGateway(tb testing.TB) (address string, s *Server) {
+	tb.Helper()
+	b := brokertest.RunningCluster(tb, func(o *broker.Options) { o.AutoCreate = true }).Gateway
 	return serveOver(tb, b, b)
 }
 

@@ -33,7 +33,10 @@ var sections = []struct {
 	{"Errorstats", infoErrors},
 	{"Cluster", func(*session) string { return "cluster_enabled:0\r\n" }},
 	{"Keyspace", func(s *session) string {
-		n := s.countKeys()
+		n, err := s.countKeys()
+		if err != nil { // clients send INFO when they connect, so it must not fail
+			return "keyspace_unavailable:1\r\n"
+		}
 		if n == 0 {
 			return ""
 		}

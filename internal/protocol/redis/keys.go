@@ -11,8 +11,10 @@ import (
 func del(s *session, args [][]byte) {
 	n := int64(0)
 	for _, key := range args[1:] {
-		st, is := s.find(key)
+		st, is, err := s.find(key)
 		switch {
+		case s.failed(err):
+			return
 		case is == nothing:
 			continue
 		case is == isString:
@@ -28,7 +30,7 @@ func del(s *session, args [][]byte) {
 		case !s.deletable(key, st, is):
 			return
 		}
-		err := s.await(func(done func(error)) { s.server.opts.Broker.DeleteStream(s.client(), st.topic, done) })
+		err = s.await(func(done func(error)) { s.server.opts.Broker.DeleteStream(s.client(), st.topic, done) })
 		delete(s.streams, string(key))
 		if wasDeleted(err) { // by another client
 			continue
@@ -67,9 +69,9 @@ func flush(s *session, args [][]byte) {
 		return
 	}
 	s.changed(access.Cluster, "")
-	var failed error
+	keys, failed := s.keys()
 	var under []chan error
-	for _, k := range s.keys() {
+	for _, k := range keys {
 		if k.holds == isString {
 			if _, err := s.delValue([]byte(k.name)); err != nil {
 				failed = err
@@ -97,7 +99,11 @@ func flush(s *session, args [][]byte) {
 func exists(s *session, args [][]byte) {
 	n := int64(0)
 	for _, key := range args[1:] {
-		if _, is := s.find(key); is != nothing {
+		_, is, err := s.find(key)
+		if s.failed(err) {
+			return
+		}
+		if is != nothing {
 			n++
 		}
 	}
@@ -109,21 +115,26 @@ var typeNames = [...]string{nothing: "none", isStream: "stream", isQueue: "queue
 
 // typeOf returns what a key holds, as SCAN lists it: a topic with several partitions is a stream,
 // although stream commands must name one partition.
-func (s *session) typeOf(key []byte) kind {
-	st, is := s.find(key)
+func (s *session) typeOf(key []byte) (kind, error) {
+	st, is, err := s.find(key)
 	if st != nil {
-		return isStream
+		return isStream, nil
 	}
-	return is
+	return is, err
 }
 
-func typeCommand(s *session, args [][]byte) { s.Simple(typeNames[s.typeOf(args[1])]) }
+func typeCommand(s *session, args [][]byte) {
+	if is, err := s.typeOf(args[1]); !s.failed(err) {
+		s.Simple(typeNames[is])
+	}
+}
 
 func objectEncoding(s *session, args [][]byte) {
-	switch is := s.typeOf(args[2]); is {
-	case nothing:
+	switch is, err := s.typeOf(args[2]); {
+	case s.failed(err):
+	case is == nothing:
 		s.Null()
-	case isString:
+	case is == isString:
 		s.String("raw")
 	default:
 		s.String(typeNames[is])
@@ -131,8 +142,12 @@ func objectEncoding(s *session, args [][]byte) {
 }
 
 func keysCommand(s *session, args [][]byte) {
+	keys, err := s.keys()
+	if s.failed(err) {
+		return
+	}
 	mark, n := len(s.B), 0
-	for _, k := range s.keys() {
+	for _, k := range keys {
 		if matches(args[1], []byte(k.name)) {
 			s.String(k.name)
 			n++
@@ -141,14 +156,20 @@ func keysCommand(s *session, args [][]byte) {
 	insertArray(&s.Writer, mark, n)
 }
 
-func dbsize(s *session, _ [][]byte) { s.Int(int64(s.countKeys())) }
+func dbsize(s *session, _ [][]byte) {
+	if n, err := s.countKeys(); !s.failed(err) {
+		s.Int(int64(n))
+	}
+}
 
 func randomkey(s *session, _ [][]byte) {
-	if name, ok := s.randomKey(); ok {
+	switch name, ok, err := s.randomKey(); {
+	case s.failed(err):
+	case ok:
 		s.String(name)
-		return
+	default:
+		s.Null()
 	}
-	s.Null()
 }
 
 // scanning is the options of SCAN.
@@ -199,7 +220,10 @@ func scan(s *session, args [][]byte) {
 	}
 	next, names := uint64(0), []string(nil)
 	last, hidden := uint64(0), 0
-	for k := range s.keysFrom(from) {
+	for k, err := range s.keysFrom(from) {
+		if s.failed(err) {
+			return
+		}
 		if (x.count <= 0 || hidden >= maxScanHidden) && k.place != last {
 			next = k.place
 			break
@@ -224,7 +248,11 @@ func scan(s *session, args [][]byte) {
 // memoryUsage replies with a string's size, or a stream's size on disk, since streams are not
 // kept in memory.
 func memoryUsage(s *session, args [][]byte) {
-	if i := s.value(args[2]); i != nil {
+	i, err := s.value(args[2])
+	if s.failed(err) {
+		return
+	}
+	if i != nil {
 		s.Int(int64(len(args[2]) + len(i.Value)))
 		return
 	}
@@ -233,6 +261,8 @@ func memoryUsage(s *session, args [][]byte) {
 	case st == nil:
 		s.Null()
 	default:
-		s.Int(st.part.Replica().Size())
+		if log, err := st.part.Log(); !s.failed(err) {
+			s.Int(log.Bounds().Bytes)
+		}
 	}
 }

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"iter"
-	"slices"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/lib/immutable"
@@ -26,16 +25,16 @@ type keyOf struct {
 const values = 1 << item.HashBits
 
 // keysFrom iterates over the keys in SCAN order, starting at the given position. Finding each
-// key takes at most logarithmic time.
-func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
-	return func(yield func(keyOf) bool) {
+// key takes amortized logarithmic time. The caller must stop at an error.
+func (s *session) keysFrom(from uint64) iter.Seq2[keyOf, error] {
+	return func(yield func(keyOf, error) bool) {
 		for t := range s.server.opts.Broker.Metadata.LogsFrom(s.tenant, record.TopicID(min(from, values))) {
-			if s.value([]byte(t.Name)) == nil && !yield(keyOf{t.Name, isStream, uint64(t.ID)}) {
+			if hiding, err := s.value([]byte(t.Name)); hiding == nil && !yield(keyOf{t.Name, isStream, uint64(t.ID)}, err) {
 				return
 			}
 		}
-		for p := range s.server.opts.Broker.Items.ItemsFrom(s.tenant, itemTable, max(from, values)-values) {
-			if !yield(keyOf{p.Name, isString, values | p.Hash}) {
+		for p, err := range s.server.opts.Broker.Items.ItemsFrom(s.tenant, itemTable, max(from, values)-values) {
+			if !yield(keyOf{p.Name, isString, values | p.Hash}, err) {
 				return
 			}
 		}
@@ -44,25 +43,32 @@ func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
 
 // randomKey starts at a random position and returns the first key that the client may describe.
 // It returns false if there is no such key.
-func (s *session) randomKey() (string, bool) {
+func (s *session) randomKey() (string, bool, error) {
 	b := s.server.opts.Broker
+	strings, err := b.Items.CountItems(s.tenant, itemTable)
+	if err != nil {
+		return "", false, err
+	}
 	streams := b.Metadata.CountLogs(s.tenant)
 	random := immutable.HashNumber(uint64(s.server.opts.Clock.Now().UnixNano()))
 	start := values | random%values
-	if n := int(random % uint64(max(streams+b.Items.CountItems(s.tenant, itemTable), 1))); n < streams {
+	if n := int(random % uint64(max(streams+strings, 1))); n < streams {
 		start = uint64(b.Metadata.NthLog(s.tenant, n))
 	}
 	for _, from := range [...]uint64{start, 0} {
-		for k := range s.keysFrom(from) {
+		for k, err := range s.keysFrom(from) {
+			if err != nil {
+				return "", false, err
+			}
 			if from < start && k.place >= start {
 				break
 			}
 			if s.mayDescribe(k.name) {
-				return k.name, true
+				return k.name, true, nil
 			}
 		}
 	}
-	return "", false
+	return "", false, nil
 }
 
 func (s *session) mayDescribe(name string) bool {
@@ -70,15 +76,24 @@ func (s *session) mayDescribe(name string) bool {
 }
 
 // keys returns the keys that the client may describe, in SCAN order.
-func (s *session) keys() []keyOf {
-	return slices.DeleteFunc(slices.Collect(s.keysFrom(0)), func(k keyOf) bool { return !s.mayDescribe(k.name) })
+func (s *session) keys() (all []keyOf, _ error) {
+	for k, err := range s.keysFrom(0) {
+		if err != nil {
+			return nil, err
+		}
+		if s.mayDescribe(k.name) {
+			all = append(all, k)
+		}
+	}
+	return all, nil
 }
 
 // countKeys returns how many keys the client may describe.
-func (s *session) countKeys() int {
+func (s *session) countKeys() (int, error) {
 	b := s.server.opts.Broker
 	if s.server.opts.Access.DescribesAll(s.principal, s.tenant) {
-		return b.Metadata.CountLogs(s.tenant) + b.Items.CountItems(s.tenant, itemTable)
+		n, err := b.Items.CountItems(s.tenant, itemTable)
+		return n + b.Metadata.CountLogs(s.tenant), err
 	}
 	n := s.server.streamCounts.get(countKey{s.principal, s.tenant, b.Metadata.AccessVersion()}, func() (n int) {
 		for t := range b.Metadata.LogsFrom(s.tenant, 0) {
@@ -88,13 +103,15 @@ func (s *session) countKeys() int {
 		}
 		return n
 	})
-	b.Items.Items(s.tenant, itemTable, func(name string, _ *item.Item) bool {
-		if s.mayDescribe(name) {
+	for p, err := range b.Items.ItemsFrom(s.tenant, itemTable, 0) {
+		if err != nil {
+			return 0, err
+		}
+		if s.mayDescribe(p.Name) {
 			n++
 		}
-		return true
-	})
-	return n
+	}
+	return n, nil
 }
 
 // streamCounts caches how many streams the clients with restricted rights may describe, until

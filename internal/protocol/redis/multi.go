@@ -46,15 +46,23 @@ type state struct {
 	version        uint64 // of a string
 }
 
-func (s *session) stateOf(key []byte) state {
-	st, is := s.find(key)
-	if i := s.value(key); is == isString && i != nil {
-		return state{version: i.Version}
+func (s *session) stateOf(key []byte) (state, error) {
+	st, is, err := s.find(key)
+	if is == isString && err == nil {
+		var i *item.Item
+		if i, err = s.value(key); i != nil {
+			return state{version: i.Version}, nil
+		}
 	}
 	if st == nil || st.part == nil {
-		return state{}
+		return state{}, err
 	}
-	return state{part: st.part, logStart: st.part.Replica().LogStartOffset(), high: st.part.Replica().HighWatermark(), length: st.part.Replica().Len()}
+	log, err := st.part.Log()
+	if err != nil {
+		return state{}, err
+	}
+	b := log.Bounds()
+	return state{part: st.part, logStart: b.Start, high: b.High, length: b.Len}, nil
 }
 
 func multi(s *session, _ [][]byte) {
@@ -112,7 +120,11 @@ func execCommand(s *session, _ [][]byte) {
 		if s.failed(s.refreshKey(w.key)) {
 			return
 		}
-		if s.stateOf(w.key) != w.was {
+		now, err := s.stateOf(w.key)
+		if s.failed(err) {
+			return
+		}
+		if now != w.was {
 			s.NullArray()
 			return
 		}
@@ -236,7 +248,11 @@ func watch(s *session, args [][]byte) {
 			s.Error("ERR too many keys are watched")
 			return
 		}
-		s.multi.watched = append(s.multi.watched, watched{bytes.Clone(key), s.stateOf(key)})
+		was, err := s.stateOf(key)
+		if s.failed(err) {
+			return
+		}
+		s.multi.watched = append(s.multi.watched, watched{bytes.Clone(key), was})
 	}
 	s.ok()
 }

@@ -183,10 +183,10 @@ func (s *session) readInPieces(x *reads, positions []readPosition, w *waiting) (
 	defer func() { releaseAll(views) }()
 	count, bytes := x.maxCount, x.maxSize
 	for i := 0; i < len(x.keys) && count > 0 && bytes > 0; i++ {
-		p, err := s.resolve(&positions[i], x.keys[i], w)
+		log, err := s.resolve(&positions[i], x.keys[i], w)
 		var plan plannedRange
-		if p != nil {
-			v := p.Replica().View()
+		if log != nil {
+			v := log.View()
 			views = append(views, &v)
 			plan, err = s.planForward(&v, positions[i].next, v.End, min(x.count, count), bytes)
 		}

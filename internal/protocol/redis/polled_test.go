@@ -92,10 +92,10 @@ func (r *polledRig) holdShard() (release func()) {
 	server := r.conn.session.server
 	st, _ := server.find("", []byte("s"))
 	held, released := make(chan struct{}), make(chan struct{})
-	server.opts.Broker.RedisGroups.View(st.part, func(redisgroups.View) {
+	server.opts.Broker.RedisGroups.Inspect(st.part, redisgroups.Selection{}, func(*redisgroups.StreamInfo, error) {
 		close(held)
 		<-released
-	}, func(error) {})
+	})
 	<-held
 	release = sync.OnceFunc(func() { close(released) })
 	r.t.Cleanup(release)

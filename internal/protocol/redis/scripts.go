@@ -63,7 +63,11 @@ func extendLock(s *session, keys, args [][]byte) {
 		s.Error(errInteger)
 		return
 	}
-	if i := s.value(keys[0]); i != nil && i.Ends == 0 { // a lock without a TTL is not extended
+	i, err := s.value(keys[0])
+	if s.failed(err) {
+		return
+	}
+	if i != nil && i.Ends == 0 { // a lock without a TTL is not extended
 		s.Int(0)
 		return
 	}

@@ -45,17 +45,17 @@ const (
 // find returns the type of a key, and the stream if the key is one. A string key hides a queue
 // or topic that another protocol has created with the same name. SET refuses a name that is
 // taken, so the string must be the older of the two, and a DEL meant for the string must not
-// delete the queue or topic.
-func (s *session) find(key []byte) (*stream, kind) {
+// delete the queue or topic. It blocks, and can fail, only if the string's shard is remote.
+func (s *session) find(key []byte) (*stream, kind, error) {
 	if st := s.streams[string(key)]; st != nil {
 		if t := st.part.Topic(); !st.part.Deleted() && t != nil && (!st.alone || len(t.Partitions) == 1) && !s.shadowed(st, key) {
-			return st, isStream
+			return st, isStream, nil
 		}
 		delete(s.streams, string(key))
 		s.settleAdds()
 	}
-	if s.value(key) != nil {
-		return nil, isString
+	if i, err := s.value(key); i != nil || err != nil {
+		return nil, isString, err
 	}
 	st, is := s.server.find(s.tenant, key)
 	if is == isStream {
@@ -65,7 +65,7 @@ func (s *session) find(key []byte) (*stream, kind) {
 		}
 		s.streams[string(key)] = st
 	}
-	return st, is
+	return st, is, nil
 }
 
 func (s *Server) find(tenant string, key []byte) (*stream, kind) {
@@ -100,10 +100,13 @@ func (s *session) wrongType(st *stream) {
 	s.Error(errWrongType)
 }
 
-// read returns the stream at key, nil if there is none. If the key holds another type, read
-// writes the error reply and ok is false.
+// read returns the stream at key, nil if there is none. If the key holds another type or cannot
+// be looked up, read writes the error reply and ok is false.
 func (s *session) read(key []byte) (st *stream, ok bool) {
-	st, is := s.find(key)
+	st, is, err := s.find(key)
+	if s.failed(err) {
+		return nil, false
+	}
 	if is == isString {
 		if _, hidden := s.server.find(s.tenant, key); hidden == isStream {
 			s.Error("WRONGTYPE '" + cut(key) + "' holds a string, which hides the topic or stream of that name: DEL deletes only the string")

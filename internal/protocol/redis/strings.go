@@ -23,21 +23,23 @@ func (s *session) itemKey(key []byte) item.Key {
 }
 
 // value returns the value that a key holds, nil if there is none.
-func (s *session) value(key []byte) *item.Item {
+func (s *session) value(key []byte) (*item.Item, error) {
 	return s.server.opts.Broker.Items.Item(s.itemKey(key), true)
 }
 
 // readValue returns the string at key. If the key holds a stream or queue, it writes the error
 // reply and ok is false.
 func (s *session) readValue(key []byte) (i *item.Item, ok bool) {
-	if i = s.value(key); i != nil {
-		return i, true
+	i, err := s.value(key)
+	if i != nil || err != nil {
+		return i, !s.failed(err)
 	}
-	if _, is := s.find(key); is == isStream || is == isQueue {
+	_, is, err := s.find(key)
+	if is == isStream || is == isQueue {
 		s.Error(errWrongType)
 		return nil, false
 	}
-	return nil, true
+	return nil, !s.failed(err)
 }
 
 func (s *session) now() int64 { return s.server.opts.Clock.Now().UnixMilli() }
@@ -46,7 +48,10 @@ func (s *session) now() int64 { return s.server.opts.Clock.Now().UnixMilli() }
 // the current value, or returns false to leave it unchanged. Errors come from the broker.
 func (s *session) change(key []byte, fn func(was *item.Item) (*item.Put, bool)) error {
 	for {
-		was := s.value(key)
+		was, err := s.value(key)
+		if err != nil {
+			return err
+		}
 		c, ok := fn(was)
 		if !ok {
 			return nil
@@ -57,7 +62,7 @@ func (s *session) change(key []byte, fn func(was *item.Item) (*item.Put, bool)) 
 		if c.Key = s.itemKey(key); was != nil {
 			c.Was = was.Version
 		}
-		err := s.await(func(done func(error)) {
+		err = s.await(func(done func(error)) {
 			s.server.opts.Broker.Items.PutItem(s.client(), c, true, func(_ *item.Item, err error) { done(err) })
 		})
 		if !errors.Is(err, item.ErrChanged) {

@@ -14,7 +14,7 @@ func xack(s *session, args [][]byte) {
 		return
 	}
 	ids, refused := parseIDs(args[3:])
-	switch _, err := s.group(st, args[2]); {
+	switch _, err := s.knownGroup(st, args[2]); {
 	case errors.Is(err, redisstream.ErrUnknown):
 		s.Int(0)
 	case s.failed(err), s.refused(refused):

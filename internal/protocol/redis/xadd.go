@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"math"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -43,9 +44,9 @@ func (s *session) prepare(st *stream, t *trim, adding int64) (err error) {
 	}
 	if t.By == redisstream.TrimByID {
 		s.leavePoller() // finding an id may read the disk
-		find := st.part.Replica().FindID
+		find := (*shard.Log).FindID
 		if t.roughly { // it may keep more entries, so it need not wait for the bucket
-			find = st.part.Replica().FindIDOrEarlier
+			find = (*shard.Log).FindIDOrEarlier
 		}
 		if t.Before, err = s.seekWith(find, st, t.Least); err != nil {
 			return err

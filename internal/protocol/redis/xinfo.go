@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"math"
+
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -70,7 +72,11 @@ func (s *session) describeStream(st *stream, x *streamInfo, full bool, count int
 	s.number("iids-duplicates", x.state.Duplicates)
 	if full {
 		s.String("entries")
-		v := st.part.Replica().View()
+		log, err := st.part.Log()
+		if err != nil {
+			return err
+		}
+		v := log.View()
 		defer v.Release()
 		if err := s.writeRange(&v, x.Start, v.End, atMost(count), s.maxReply()); err != nil {
 			return err
@@ -101,7 +107,7 @@ func (s *session) number(name string, n int64) {
 // writeEdge writes the first entry from an offset on, null if there is none.
 func (s *session) writeEdge(st *stream, at record.Offset) error {
 	found := false
-	err := s.walk(st.part, at, st.part.Replica().LastStable(), 1, func(i id, r *record.Record) bool {
+	err := s.walk(st.part, at, math.MaxInt64, 1, func(i id, r *record.Record) bool {
 		found = true
 		s.writeEntry(i, r)
 		return false

@@ -1,50 +1,27 @@
 package redis
 
 import (
-	"slices"
-
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // groupInfo is XINFO's description of a group.
 type groupInfo struct {
-	name      string
-	position  redisstream.Position
-	pending   int
-	consumers []consumerInfo
-	entries   []pending // the first pending entries, if requested
-	released  int
-	lag       int64
-	lagKnown  bool
+	redisgroups.GroupInfo
+	lag      int64
+	lagKnown bool
 }
 
-// consumerInfo is XINFO's description of a consumer.
-type consumerInfo struct {
-	name         string
-	pending      int
-	seen, active record.LogTime
-	entries      []pending
-}
-
-// describe copies a group's state for XINFO, with at most the given number of pending entries
-// for the group and for each consumer. The last parameter points to the total number of entries
-// that may still be listed, and is decremented.
-func (s *session) describe(st *stream, g *redisstream.Group, maxPending int, left *int) groupInfo {
-	list := func(of *redisstream.Consumer) []pending {
-		some := listPending(g, redisstream.Filter{Of: of}, min(maxPending, *left))
-		*left -= len(some)
-		return some
+// addPolls raises the times at which a group's consumers were seen to their latest polls at this node.
+func (s *session) addPolls(st *stream, g *redisgroups.GroupInfo) {
+	if here := s.server.opts.Broker.RedisGroups.Group(st.part, []byte(g.Name)); here != nil {
+		for i := range g.Consumers {
+			c := &g.Consumers[i]
+			c.Seen = max(c.Seen, here.LastPoll(c.Name))
+		}
 	}
-	x := groupInfo{name: g.Name(), position: g.Position(), pending: g.Pending(), released: g.Released(), entries: list(nil)}
-	here := s.server.opts.Broker.RedisGroups.Group(st.part, []byte(x.name))
-	for _, c := range g.Consumers() {
-		x.consumers = append(x.consumers, consumerInfo{c.Name(), c.Pending(), max(c.Seen(), here.LastPoll(c.Name())), c.Active(), list(c)})
-	}
-	return x
 }
 
 // streamInfo is XINFO's description of a stream.
@@ -56,22 +33,23 @@ type streamInfo struct {
 }
 
 // survey collects a stream's state for XINFO, without the groups that the client may not describe.
-// See session.describe for the limit on pending entries.
+// It lists at most the given number of pending entries for each group and each consumer.
 func (s *session) survey(st *stream, maxPending int) (*streamInfo, error) {
-	x, left := &streamInfo{}, maxListed
-	err := s.look(st, func(v redisgroups.View) {
-		x.Ends, x.state = v.Log.Ends(), v.State.Stream(st.part.ID())
-		for _, g := range v.State.Groups(st.part.ID()) {
-			x.groups = append(x.groups, s.describe(st, g, maxPending, &left))
-		}
-	})
-	x.groups = slices.DeleteFunc(x.groups, func(g groupInfo) bool { return s.ruleDenies(access.Describe, access.Group, g.name) })
-	if err == nil {
-		x.first, _, err = s.firstEntry(st, x.Start)
+	info, err := s.inspect(st, redisgroups.Selection{AllGroups: true, Consumers: true, MaxEntries: maxPending, MaxTotal: maxListed})
+	if err != nil {
+		return nil, err
 	}
+	x := &streamInfo{Ends: info.Ends, state: info.State}
+	for i := range info.Groups {
+		if g := &info.Groups[i]; !s.ruleDenies(access.Describe, access.Group, g.Name) {
+			s.addPolls(st, g)
+			x.groups = append(x.groups, groupInfo{GroupInfo: *g})
+		}
+	}
+	x.first, _, err = s.firstEntry(st, x.Start)
 	for i := range x.groups {
 		g := &x.groups[i]
-		g.lag, g.lagKnown = x.Lag(g.position, x.first)
+		g.lag, g.lagKnown = x.Lag(g.Position, x.first)
 	}
 	if err == nil {
 		err = recount(st, x)
@@ -105,9 +83,9 @@ func xinfoGroups(s *session, args [][]byte) {
 		g := &list[i]
 		s.Map(6)
 		s.String("name")
-		s.String(g.name)
-		s.number("consumers", int64(len(g.consumers)))
-		s.number("pending", int64(g.pending))
+		s.String(g.Name)
+		s.number("consumers", int64(len(g.Consumers)))
+		s.number("pending", int64(g.Pending))
 		g.writePosition(&s.Writer)
 	}
 }
@@ -115,12 +93,12 @@ func xinfoGroups(s *session, args [][]byte) {
 // writePosition writes how far a group has read.
 func (g *groupInfo) writePosition(w *resp.Writer) {
 	w.String("last-delivered-id")
-	writeID(w, g.position.ID)
+	writeID(w, g.Position.ID)
 	w.String("entries-read")
-	if g.position.Read < 0 {
+	if g.Position.Read < 0 {
 		w.Null()
 	} else {
-		w.Int(g.position.Read)
+		w.Int(g.Position.Read)
 	}
 	w.String("lag")
 	if g.lagKnown {
@@ -136,22 +114,23 @@ func xinfoConsumers(s *session, args [][]byte) {
 	if !ok {
 		return
 	}
-	var x groupInfo
-	if err := s.lookAtGroup(st, args[3], func(g *redisstream.Group, _ redisstream.Log) { x = s.describe(st, g, 0, new(int)) }); err != nil {
+	x, err := s.inspectGroup(st, args[3], redisgroups.Selection{Consumers: true})
+	if err != nil {
 		s.groupError(err, args[2], args[3])
 		return
 	}
+	s.addPolls(st, x)
 	now := s.server.opts.Clock.Now().UnixMilli()
-	s.Array(len(x.consumers))
-	for _, c := range x.consumers {
+	s.Array(len(x.Consumers))
+	for _, c := range x.Consumers {
 		s.Map(4)
 		s.String("name")
-		s.String(c.name)
-		s.number("pending", int64(c.pending))
-		s.number("idle", max(now-int64(c.seen), 0))
+		s.String(c.Name)
+		s.number("pending", int64(c.Pending))
+		s.number("idle", max(now-int64(c.Seen), 0))
 		inactive := int64(-1)
-		if c.active > 0 {
-			inactive = max(now-int64(c.active), 0)
+		if c.Active > 0 {
+			inactive = max(now-int64(c.Active), 0)
 		}
 		s.number("inactive", inactive)
 	}
@@ -164,41 +143,41 @@ func (s *session) writeGroupsFull(list []groupInfo) {
 		g := &list[i]
 		s.Map(8)
 		s.String("name")
-		s.String(g.name)
+		s.String(g.Name)
 		g.writePosition(&s.Writer)
-		s.number("pel-count", int64(g.pending))
-		s.number("nacked-count", int64(g.released))
+		s.number("pel-count", int64(g.Pending))
+		s.number("nacked-count", int64(g.Released))
 		s.String("pending")
-		s.Array(len(g.entries))
-		for _, p := range g.entries {
+		s.Array(len(g.Entries))
+		for _, p := range g.Entries {
 			s.Array(4)
 			writeID(&s.Writer, p.ID)
-			s.String(p.consumer)
+			s.String(p.Owner)
 			s.Int(int64(p.Delivered))
 			s.Int(p.Count)
 		}
 		s.String("consumers")
-		s.Array(len(g.consumers))
-		for _, c := range g.consumers {
+		s.Array(len(g.Consumers))
+		for _, c := range g.Consumers {
 			s.writeConsumerFull(&c)
 		}
 	}
 }
 
-func (s *session) writeConsumerFull(c *consumerInfo) {
+func (s *session) writeConsumerFull(c *redisgroups.ConsumerInfo) {
 	s.Map(5)
 	s.String("name")
-	s.String(c.name)
-	s.number("seen-time", int64(c.seen))
-	active := int64(c.active)
+	s.String(c.Name)
+	s.number("seen-time", int64(c.Seen))
+	active := int64(c.Active)
 	if active == 0 {
 		active = -1
 	}
 	s.number("active-time", active)
-	s.number("pel-count", int64(c.pending))
+	s.number("pel-count", int64(c.Pending))
 	s.String("pending")
-	s.Array(len(c.entries))
-	for _, p := range c.entries {
+	s.Array(len(c.Entries))
+	for _, p := range c.Entries {
 		s.Array(3)
 		writeID(&s.Writer, p.ID)
 		s.Int(int64(p.Delivered))

@@ -1,26 +1,12 @@
 package redis
 
 import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
-
-// pending is a pending entry with its consumer's name.
-type pending struct {
-	redisstream.PendingEntry
-	consumer string
-}
-
-// listPending returns the first n pending entries that a filter selects, with their consumers.
-func listPending(g *redisstream.Group, f redisstream.Filter, n int) []pending {
-	entries := g.List(f, n)
-	list := make([]pending, len(entries))
-	for i := range entries {
-		list[i] = pending{entries[i], g.Owner(&entries[i])}
-	}
-	return list
-}
 
 // xpending reports a group's pending entries.
 func xpending(s *session, args [][]byte) {
@@ -70,29 +56,24 @@ func xpending(s *session, args [][]byte) {
 // lists only that consumer's entries.
 func (s *session) pendingList(st *stream, args [][]byte, x *rangeOf, of []byte, idle, count int64) {
 	now := s.server.opts.Clock.Now().UnixMilli()
-	var list []pending
-	f := redisstream.Filter{From: x.first, To: &x.last}
+	what := redisgroups.Selection{MaxEntries: int(count), MaxTotal: int(count), From: x.first, To: &x.last}
 	if idle > 0 {
-		f.Before = record.LogTime(max(now-idle, 0) + 1)
+		what.Before = record.LogTime(max(now-idle, 0) + 1)
 	}
-	err := s.lookAtGroup(st, args[2], func(g *redisstream.Group, _ redisstream.Log) {
-		if of != nil {
-			if f.Of = g.Consumer(string(of)); f.Of == nil {
-				return
-			}
-		}
-		list = listPending(g, f, int(count))
-	})
-	if err != nil {
-		s.Error(errorText(err))
+	if of != nil {
+		what.Of = new(string(of))
+	}
+	g, err := s.inspectGroup(st, args[2], what)
+	if s.failed(err) {
 		return
 	}
+	list := g.Entries
 	s.Array(len(list))
 	for i := range list {
 		p := &list[i]
 		s.Array(4)
 		writeID(&s.Writer, p.ID)
-		s.String(p.consumer)
+		s.String(p.Owner)
 		if p.Consumer == 0 {
 			s.Int(-1)
 		} else {
@@ -109,39 +90,25 @@ func (s *session) pendingSummary(args [][]byte) {
 	if !ok {
 		return
 	}
-	type has struct {
-		name string
-		n    int
-	}
-	var total int
-	var first, last id
-	var holders []has
-	err := s.lookAtGroup(st, args[2], func(g *redisstream.Group, _ redisstream.Log) {
-		total, first, last = g.Pending(), g.First(), g.Last()
-		for _, c := range g.Consumers() {
-			if c.Pending() > 0 {
-				holders = append(holders, has{c.Name(), c.Pending()})
-			}
-		}
-	})
-	if err != nil {
-		s.Error(errorText(err))
+	g, err := s.inspectGroup(st, args[2], redisgroups.Selection{Consumers: true})
+	if s.failed(err) {
 		return
 	}
 	s.Array(4)
-	s.Int(int64(total))
-	if total == 0 {
+	s.Int(int64(g.Pending))
+	if g.Pending == 0 {
 		s.Null()
 		s.Null()
 		s.NullArray()
 		return
 	}
-	writeID(&s.Writer, first)
-	writeID(&s.Writer, last)
+	writeID(&s.Writer, g.First)
+	writeID(&s.Writer, g.Last)
+	holders := slices.DeleteFunc(g.Consumers, func(c redisgroups.ConsumerInfo) bool { return c.Pending == 0 })
 	s.Array(len(holders))
 	for _, h := range holders {
 		s.Array(2)
-		s.String(h.name)
-		s.String(formatUint(uint64(h.n)))
+		s.String(h.Name)
+		s.String(formatUint(uint64(h.Pending)))
 	}
 }

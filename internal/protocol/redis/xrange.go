@@ -18,7 +18,11 @@ var errMuch = errors.New("the answer would be too large: ask for fewer entries a
 // The record is valid only during the call. The parameter want estimates how many entries will
 // be needed. walk waits while the memory budget has no room for the next entry.
 func (s *session) walk(p *shard.Partition, from, to record.Offset, want int64, fn func(id, *record.Record) bool) error {
-	v := p.Replica().View()
+	log, err := p.Log()
+	if err != nil {
+		return err
+	}
+	v := log.View()
 	defer v.Release()
 	return s.walkView(&v, from, to, want, fn)
 }
@@ -73,7 +77,7 @@ func (s *session) maxReply() int { return int(min(maxReply, s.server.opts.Budget
 // if there is none.
 func (s *session) firstEntry(st *stream, from record.Offset) (first id, at record.Offset, err error) {
 	at = -1
-	err = s.walk(st.part, from, st.part.Replica().LastStable(), 1, func(i id, r *record.Record) bool {
+	err = s.walk(st.part, from, math.MaxInt64, 1, func(i id, r *record.Record) bool {
 		first, at = i, r.Offset
 		return false
 	})
@@ -200,7 +204,11 @@ func (s *session) answerRange(args [][]byte, reverse bool) {
 	case x.count < 0:
 		x.count = atMost(0)
 	}
-	v := st.part.Replica().View()
+	log, err := st.part.Log()
+	if s.failed(err) {
+		return
+	}
+	v := log.View()
 	defer v.Release()
 	from, to, err := x.offsets(&v)
 	if s.failed(err) {

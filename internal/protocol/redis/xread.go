@@ -175,11 +175,11 @@ func xread(s *session, args [][]byte) {
 	s.block(&x, func(w *waiting) bool {
 		mark, most := len(s.B), s.maxBuffered()
 		answered, err := s.readStreams(&x, func(i int, count int64, full int) (int, error) {
-			p, err := s.resolve(&positions[i], x.keys[i], w)
-			if p == nil {
+			log, err := s.resolve(&positions[i], x.keys[i], w)
+			if log == nil {
 				return -1, err
 			}
-			v := p.Replica().View()
+			v := log.View()
 			defer v.Release()
 			n, err := s.writeEntries(&v, positions[i].next, v.End, count, min(full, most))
 			if len(s.B) >= most && s.mayWriteInPieces() {
@@ -195,12 +195,15 @@ func xread(s *session, args [][]byte) {
 	})
 }
 
-// resolve sets c.next, and records in w what to wait for. It returns the stream's partition, or nil
+// resolve sets c.next, and records in w what to wait for. It returns the stream's log, or nil
 // if there are no entries to read. As in Redis, a blocked reader keeps waiting if its stream is
 // deleted.
-func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Partition, err error) {
-	st, is := s.find(key)
-	if is != isStream || st.part.Settings() == nil {
+func (s *session) resolve(c *readPosition, key []byte, w *waiting) (*shard.Log, error) {
+	st, is, err := s.find(key)
+	if err != nil {
+		return nil, err
+	}
+	if is != isStream || st.part.Settings() == nil && st.part.Replica() != nil {
 		if is == isStream { // the shard and the metadata disagree for now: retry soon
 			w.pause = leastPause
 		}
@@ -208,7 +211,11 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Par
 		c.end, c.last, c.at = false, false, nil // all entries of a future stream are new
 		return nil, nil
 	}
-	seen := st.part.Replica().LastStable()
+	log, err := st.part.Log()
+	if err != nil {
+		return nil, err
+	}
+	seen := log.LastStable()
 	w.add(st.part, seen)
 	if c.at == nil || c.at.part != st.part {
 		switch {
@@ -217,7 +224,11 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Par
 		case c.last && c.at == nil:
 			c.next, err = s.lastEntry(st)
 		default:
-			c.next, err = st.part.Replica().FindID(c.after.Next(), seen)
+			c.next, err = log.FindID(c.after.Next(), seen)
+		}
+		if wasDeleted(err) { // the catalog will soon say so too
+			w.pause = leastPause
+			return nil, nil
 		}
 		if err != nil {
 			return nil, err
@@ -229,17 +240,20 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (p *shard.Par
 	if c.next >= seen || c.after == mostID {
 		return nil, nil
 	}
-	return st.part, nil
+	return log, nil
 }
 
 // lastEntry returns the offset of the last entry of a stream, its end if there is none.
 func (s *session) lastEntry(st *stream) (record.Offset, error) {
-	p := st.part
-	last, step := p.Replica().LastStable(), record.Offset(1)
-	for to := last; to > p.Replica().LogStartOffset(); step *= 2 {
-		from := max(p.Replica().LogStartOffset(), to-step)
+	log, err := st.part.Log()
+	if err != nil {
+		return 0, err
+	}
+	last, step := log.LastStable(), record.Offset(1)
+	for to := last; to > log.LogStartOffset(); step *= 2 {
+		from := max(log.LogStartOffset(), to-step)
 		found := false
-		err := s.walk(p, from, to, int64(step), func(_ id, r *record.Record) bool {
+		err := s.walk(st.part, from, to, int64(step), func(_ id, r *record.Record) bool {
 			last, found = r.Offset, true
 			return true
 		})

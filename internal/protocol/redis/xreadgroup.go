@@ -114,6 +114,9 @@ func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 		if failed(err) {
 			return true
 		}
+		if g.Remote() {
+			w.pause = min(w.pause, redisgroups.RemoteRecheck)
+		}
 		streams, w.groups = append(streams, st), append(w.groups, g)
 	}
 	if s.refused(x.badID) {
@@ -220,17 +223,16 @@ func (s *session) writeRedelivered(i id, r *record.Record, idle, deliveries int6
 // reclaim claims the pending entries that have been idle long enough, writes them, and returns
 // their number. It records in w when the next entry becomes claimable.
 func (s *session) reclaim(st *stream, x *groupRead, most int, w *waiting) (int, error) {
-	var since record.LogTime
-	var some bool
-	if err := s.lookAtGroup(st, x.group, func(g *redisstream.Group, log redisstream.Log) { since, some = g.IdleSince(log) }); err != nil {
+	g, err := s.inspectGroup(st, x.group, redisgroups.Selection{Idle: true})
+	if err != nil {
 		return 0, err
 	}
 	left := x.minIdle
-	if some {
-		left -= max(s.now()-int64(since), 0)
+	if g.Reclaimable {
+		left -= max(s.now()-int64(g.IdleSince), 0)
 	}
 	w.pause = min(w.pause, max(time.Duration(min(left, forever.Milliseconds()))*time.Millisecond, leastPause))
-	if !some || left > 0 {
+	if !g.Reclaimable || left > 0 {
 		return 0, nil
 	}
 	got, err := propose[redisstream.Reclaimed](s, st, &redisstream.Reclaim{In: in(st, x.group), Consumer: string(x.consumer), MinIdle: x.minIdle, Most: most})

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"math"
 
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -66,19 +68,22 @@ func xsetid(s *session, args [][]byte) {
 
 // trySetID makes one attempt to set the id, based on the stream's current state.
 func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error) {
-	e, err := s.ends(st)
+	e, err := s.inspect(st, redisgroups.Selection{})
+	if errors.Is(err, redisstream.ErrUnknown) {
+		err = topic.ErrUnknownPartition
+	}
 	if err != nil {
 		return "", err
 	}
 	if c.ID.Compare(e.Deleted) < 0 {
 		return "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id", nil
 	}
-	entries, err := st.part.Replica().CountEntries()
+	entries, err := st.part.CountEntries(shard.CountRequest{}, nil)
 	if err != nil {
 		return "", err
 	}
-	c.At = e.High
-	if entries.Len() > 0 {
+	c.At = e.End
+	if entries.Len > 0 {
 		last, err := s.lastEntry(st)
 		if err != nil {
 			return "", err
@@ -89,23 +94,12 @@ func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error
 		if c.ID.Compare(c.Least) < 0 {
 			return "ERR The ID specified in XSETID is smaller than the target stream top item", nil
 		}
-		if c.Added >= 0 && entries.Len() > c.Added {
+		if c.Added >= 0 && entries.Len > c.Added {
 			return "ERR The entries_added specified in XSETID is smaller than the target stream length", nil
 		}
 	}
 	if c.Added >= 0 { // the shard's counter includes offsets without an entry, so add those
-		c.Added += min(entries.Gaps+max(int64(e.High-entries.End), 0), math.MaxInt64-c.Added)
+		c.Added += min(entries.Gaps+max(int64(e.End-entries.End), 0), math.MaxInt64-c.Added)
 	}
 	return "", s.await(func(done func(error)) { st.part.SetID(s.client(), &c, done) })
-}
-
-// ends returns a stream's start and end, reflecting all acknowledged writes.
-func (s *session) ends(st *stream) (e shard.Ends, err error) {
-	err = s.await(func(done func(error)) {
-		st.part.Replica().Ends(func(x shard.Ends, err error) {
-			e = x
-			done(err)
-		})
-	})
-	return e, err
 }

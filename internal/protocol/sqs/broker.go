@@ -242,11 +242,18 @@ func (q *queue) delay(m *Outgoing) int64 {
 }
 
 func (q *queue) Progress() Progress {
+	// Without a replica the node knows only what the leader says, and silence does not end a move.
+	unknown := q.q.Partition().Replica() == nil && broker.Await(q.q.Recount) != nil
 	how := q.q.Draining()
-	return Progress{
-		Next: q.q.Partition().Replica().HighWatermark(), Left: q.q.Stats().Letters,
-		Running: how == queues.DrainRuns, Lost: how == queues.DrainStuck,
+	return Progress{Left: q.q.Stats().Letters, Running: how == queues.DrainRuns || unknown, Lost: how == queues.DrainStuck}
+}
+
+func (q *queue) End() (record.Offset, error) {
+	log, err := q.q.Partition().Log()
+	if err != nil {
+		return 0, err
 	}
+	return log.HighWatermark(), nil
 }
 
 func (q *queue) Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, error) {

@@ -61,12 +61,12 @@ type Queue interface {
 	Extend(client shard.Client, all []Extension) []error
 	// Progress returns the progress of the move task in the queue's Config.
 	Progress() Progress
+	// End returns the offset after the last message.
+	End() (record.Offset, error)
 }
 
 // Progress is the state of a message move task.
 type Progress struct {
-	// Next is the offset after the last message.
-	Next record.Offset
 	// Left is the total number of messages that have ever moved to other queues.
 	Left int64
 	// Running is set while messages remain to be moved. Lost is set if they cannot be, because

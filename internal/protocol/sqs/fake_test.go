@@ -249,4 +249,6 @@ func (q *memoryQueue) Extend(_ shard.Client, all []Extension) (errs []error) {
 
 func (q *memoryQueue) IsTopic() bool { return false }
 
+func (*memoryQueue) End() (record.Offset, error) { return 0, nil }
+
 func (q *memoryQueue) Progress() Progress { return Progress{Running: true} }

@@ -77,8 +77,11 @@ func (r *request) startMove(in *startMoveInput) (*startMoveOutput, error) {
 		if c.moving() != nil {
 			return errValue.Say("There is already a task running. Only one active task is allowed for a source queue arn at a given time.")
 		}
-		p := r.queue.Progress()
-		m.Below, m.Before = p.Next, p.Left
+		end, err := r.queue.End()
+		if err != nil {
+			return err
+		}
+		m.Below, m.Before = end, r.queue.Progress().Left
 		c.Moves = append([]Move{m}, c.Moves[:min(len(c.Moves), maxMoves-1)]...)
 		return nil
 	})

@@ -56,8 +56,9 @@ func (w *windowTrimmer) step(e *environment, now int64) {
 		e.job.WakeAfter(time.Duration(w.dueAt-now) * time.Millisecond)
 		return
 	}
-	if p := t.Partitions[w.unsearched[0]]; !w.search(p, &sink.KeyFormat) {
-		if w.expired > p.Replica().LogStartOffset() { // the next round makes up for a failure
+	p := t.Partitions[w.unsearched[0]]
+	if log, err := p.Log(); err != nil || !w.search(log, &sink.KeyFormat) {
+		if err == nil && w.expired > log.LogStartOffset() { // the next round makes up for a failure
 			p.DeleteRecords(shard.NoClient, w.expired, func(record.Offset, error) {})
 		}
 		w.unsearched, w.expired = w.unsearched[1:], 0
@@ -85,12 +86,12 @@ func (w *windowTrimmer) startRound(e *environment, now, interval int64) {
 }
 
 // search moves w.expired on by one read, and reports whether another is needed.
-func (w *windowTrimmer) search(p *shard.Partition, keys *format.Spec) (more bool) {
+func (w *windowTrimmer) search(log *shard.Log, keys *format.Spec) (more bool) {
 	result := shard.Result{NoWait: true} // the worker also runs other tasks
 	defer result.Release()
 	kept := record.Offset(math.MaxInt64)
-	from, end := max(w.expired, p.Replica().LogStartOffset()), p.Replica().LastStable()
-	next, err := p.Replica().Entries(&result, from, end, trimReadBytes, func(id record.EntryID, r *record.Record) error {
+	from, end := max(w.expired, log.LogStartOffset()), log.LastStable()
+	next, err := log.Entries(&result, from, end, trimReadBytes, func(id record.EntryID, r *record.Record) error {
 		_, start, windowEnd, err := keys.CutWindow(r.Key)
 		// The end of the last possible window overflows, and is then before its start.
 		if id.Time >= w.oldestWrite || err == nil && (windowEnd >= w.oldestEnd || windowEnd < start) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -54,16 +55,13 @@ func (port) Interrupted() bool { return false }
 // From then on, running one node of the cluster runs all of them. None of them can be restarted.
 func (n *Node) AddGateway() *Node {
 	n.tb.Helper()
-	info := member.Info{Peers: "founder", Level: member.HighestLevel}
 	if !n.Metadata.Members().Founded() {
-		key := []byte(info.Peers)
-		n.changeMembers(&member.Found{Node: n.NodeID(), Key: key, Authority: member.Authority{Certificate: key, Key: key}, Info: info})
+		n.changeMembers(foundCommand(n.NodeID()))
 		n.Connect(port{n}, 1)
 	}
-	info.Peers = fmt.Sprintf("gateway-%d", len(n.network.nodes))
 	o := n.opts
 	o.FS, o.Mem, o.Seed, o.founder = nil, nil, o.Seed+uint64(len(n.network.nodes))<<32, n
-	o.id = n.changeMembers(&member.Join{Vouched: true, Key: []byte(info.Peers), Gateway: true, Info: info}).Node
+	o.id = n.changeMembers(joinCommand(fmt.Sprintf("gateway-%d", len(n.network.nodes)))).Node
 	g, err := Open(n.tb, o)
 	if err != nil {
 		n.tb.Fatal(err)
@@ -103,11 +101,8 @@ func (n *Node) changeMembers(cmd member.Command) (r member.Result) {
 func (n *Node) placeGateways() {
 	n.tb.Helper()
 	s, g := n.Metadata.Members(), n.Host.Group(record.MetadataShard)
-	n.changeMembers(&member.Place{After: s.Placement(record.MetadataShard).Revision, Voters: []record.NodeID{n.NodeID()}, Learners: s.Gateways()})
-	place := replica.Place{Voters: []replica.MemberID{replica.MemberOf(n.NodeID(), 0)}}
-	for _, id := range s.Gateways() {
-		place.Learners = append(place.Learners, replica.MemberOf(id, 0))
-	}
+	cmd, place := gatewayPlacement(n.Broker)
+	n.changeMembers(cmd)
 	n.advanceUntil("the gateway does not become a learner", func() bool {
 		g.Place(place, func(bool, error) {})
 		n.Settle()
@@ -133,4 +128,24 @@ func (n *Node) awaitAnswer() {
 	if n.Settle(); len(n.network.nodes) > 1 {
 		n.Advance(10 * time.Millisecond)
 	}
+}
+
+func foundCommand(founder record.NodeID) *member.Found {
+	key := []byte("founder")
+	return &member.Found{Node: founder, Key: key, Authority: member.Authority{Certificate: key, Key: key}, Info: member.Info{Peers: "founder", Level: member.HighestLevel}}
+}
+
+func joinCommand(gateway string) *member.Join {
+	return &member.Join{Vouched: true, Key: []byte(gateway), Gateway: true, Info: member.Info{Peers: gateway, Level: member.HighestLevel}}
+}
+
+// gatewayPlacement returns the placement of the metadata group with the founder's gateways as
+// learners, as a command and for Raft.
+func gatewayPlacement(founder *broker.Broker) (*member.Place, replica.Place) {
+	s := founder.Metadata.Members()
+	place := replica.Place{Voters: []replica.MemberID{replica.MemberOf(founder.NodeID(), 0)}}
+	for _, id := range s.Gateways() {
+		place.Learners = append(place.Learners, replica.MemberOf(id, 0))
+	}
+	return &member.Place{After: s.Placement(record.MetadataShard).Revision, Voters: []record.NodeID{founder.NodeID()}, Learners: s.Gateways()}, place
 }

@@ -14,7 +14,7 @@ import (
 // sizedPut returns a write that replaces an item, whatever version it has.
 func sizedPut(n *Node, name string, size int) *item.Put {
 	put := &item.Put{Key: item.Key{Table: "t", Name: name}, Value: make([]byte, size)}
-	if was := n.Items.Item(put.Key, true); was != nil {
+	if was, _ := n.Items.Item(put.Key, true); was != nil {
 		put.Was = was.Version
 	}
 	return put

@@ -24,8 +24,11 @@ func putItems(t *testing.T, n *Node, tenant string, count int) {
 	n.Settle()
 }
 
-func countItems(n *Node, tenant string) (count int) {
-	n.Items.Items(tenant, "t", func(string, *item.Item) bool { count++; return true })
+func countItems(n *Node, tenant string) int {
+	count, err := n.Items.CountItems(tenant, "t")
+	if err != nil {
+		n.tb.Fatal(err)
+	}
 	return count
 }
 

@@ -82,7 +82,10 @@ func (c *impatientClient) delete(key item.Key) {
 func (c *impatientClient) check() {
 	for _, n := range c.w.nodes {
 		for _, key := range c.deleted {
-			if !n.down && n.broker.Items.ItemShard(key, true) != record.MetadataShard && n.broker.Items.Item(key, true) != nil {
+			if n.down || n.broker.Items.ItemShard(key, true) == record.MetadataShard || n.broker.Gateway() {
+				continue
+			}
+			if i, _ := n.broker.Items.Item(key, true); i != nil {
 				c.w.fail("node %d has key %s: its abandoned write took effect after the key was deleted", n.id, key.Name)
 			}
 		}

@@ -121,7 +121,7 @@ func (r *resharding) reshard(b *broker.Broker, reply func(func())) {
 // times.
 func (r *resharding) sawEnds(t *shard.Topic) {
 	for _, s := range t.Lineage().KinesisShards {
-		x := t.Extent(&s)
+		x, _, _ := t.Extent(&s) // only a remote shard fails
 		if !x.Final {
 			continue
 		}
@@ -191,7 +191,7 @@ func (r *resharding) verify() {
 func (r *resharding) verifyRecords(n *node, t *shard.Topic) []bool {
 	found, last := make([]bool, len(r.puts)), map[topic.HashKey]int{}
 	for _, s := range t.Lineage().KinesisShards {
-		x := t.Extent(&s)
+		x, _, _ := t.Extent(&s) // only a remote shard fails
 		if x.Final != (s.Closed != 0) {
 			r.w.fail("node %d: Kinesis shard %d is closed and does not end", n.id, s.Number)
 		}

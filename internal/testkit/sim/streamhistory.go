@@ -98,21 +98,26 @@ func (h *streamHistory) audit() streamStep {
 				at.end(err, nil)
 				return
 			}
-			at.b.RedisGroups.View(at.jobs, func(v redisgroups.View) { h.verify(at, v, asked, last) }, func(err error) { at.end(err, func() {}) })
+			all := redisgroups.Selection{Group: new(jobGroup), MaxEntries: redisstream.MaxPendingEntries, MaxTotal: redisstream.MaxPendingEntries}
+			at.b.RedisGroups.Inspect(at.jobs, all, func(info *redisgroups.StreamInfo, err error) { // on the shard's loop
+				if err == nil {
+					h.verify(at, info, asked, last)
+				}
+				at.end(err, func() {})
+			})
 		})
 	}
 }
 
-func (h *streamHistory) verify(at *streamCall, v redisgroups.View, asked int, last record.EntryID) {
-	g, ends := v.State.Group(at.in.Partition, jobGroup), v.Log.Ends()
-	if g == nil || ends.LastID.Compare(last) < 0 {
-		h.w.fail("the stream ends at %v after %v was acknowledged, or has lost its group", ends.LastID, last)
+func (h *streamHistory) verify(at *streamCall, info *redisgroups.StreamInfo, asked int, last record.EntryID) {
+	if len(info.Groups) == 0 || info.LastID.Compare(last) < 0 {
+		h.w.fail("the stream ends at %v after %v was acknowledged, or has lost its group", info.LastID, last)
 		return
 	}
-	pending := map[*streamJob]bool{}
-	for _, l := range g.List(redisstream.Filter{}, redisstream.MaxPendingEntries) {
+	g, holes, pending := &info.Groups[0], at.jobs.Replica().State().Holes(), map[*streamJob]bool{}
+	for _, l := range g.Entries {
 		j := h.byID[l.ID]
-		if pending[j] = true; j.acked > 0 && j.acked < asked || !v.Log.Has(l.Offset) {
+		if pending[j] = true; j.acked > 0 && j.acked < asked || l.Offset < info.Start || l.Offset >= info.End || holes.Has(l.Offset) {
 			h.w.fail("job %d is pending, and was acknowledged or is gone from the stream", j.number)
 		}
 	}
@@ -121,7 +126,7 @@ func (h *streamHistory) verify(at *streamCall, v redisgroups.View, asked int, la
 			h.w.fail("job %d was delivered, never acknowledged, and is not pending", j.number)
 		}
 	}
-	acked, moved := int64(g.Position().Next)-int64(g.Pending()), int64(at.done.Replica().HighWatermark())
+	acked, moved := int64(g.Position.Next)-int64(g.Pending), int64(at.done.Replica().HighWatermark())
 	if acked != moved {
 		h.w.fail("%d jobs are acknowledged and %d are in the second stream", acked, moved)
 	}

@@ -25,7 +25,7 @@ func queueRoutes() []endpoint {
 	}
 }
 
-func listQueues(c *call) ([]apitypes.Queue, error) { return c.ops.Queues(), nil }
+func listQueues(c *call) ([]apitypes.Queue, error) { return c.ops.Queues(c.Context()) }
 
 func getQueue(c *call) (apitypes.Queue, error) { return c.ops.Queue(c.Context(), c.name()) }
 

@@ -4,7 +4,7 @@ import "github.com/polylog-mq/polylog/internal/ops/apitypes"
 
 func topicRoutes() []endpoint {
 	return []endpoint{
-		withResult("GET /v1/topics", "List topics", func(c *call) ([]apitypes.Topic, error) { return c.ops.Topics(c.Context()), nil }),
+		withResult("GET /v1/topics", "List topics", func(c *call) ([]apitypes.Topic, error) { return c.ops.Topics(c.Context()) }),
 		withResult("GET /v1/topics/{name}", "Describe a topic", func(c *call) (apitypes.Topic, error) { return c.ops.Topic(c.Context(), c.name()) }),
 		withBody("PUT /v1/topics/{name}", "Create a topic", func(c *call, t apitypes.NewTopic) error {
 			return c.ops.CreateTopic(c.Context(), c.name(), t)

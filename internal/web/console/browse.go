@@ -106,7 +106,8 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 	}
 	for _, q := range b.parts {
 		p := q.Partition()
-		if at := b.next[p.Number()]; b.back && at > p.Replica().LogStartOffset() || !b.back && at < p.Replica().LastStable() {
+		bounds, _ := p.LastBounds() // the reads have renewed them
+		if at := b.next[p.Number()]; b.back && at > bounds.Start || !b.back && at < bounds.Stable {
 			b.more = true
 		}
 	}
@@ -116,6 +117,10 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 // read returns up to pageRows records of a partition, and the offset at which to continue.
 func (b *browsing) read(ctx context.Context, q *queues.Queue, most int) (some []*message, next record.Offset, err error) {
 	p := q.Partition()
+	log, err := p.Log()
+	if err != nil {
+		return nil, 0, err
+	}
 	from, ok := b.from[p.Number()]
 	take := func(rec *record.Record, _ int64) bool {
 		if b.looked++; b.match(rec) {
@@ -125,12 +130,12 @@ func (b *browsing) read(ctx context.Context, q *queues.Queue, most int) (some []
 	}
 	if b.back {
 		if !ok {
-			from = p.Replica().LastStable()
+			from = log.LastStable()
 		}
-		next, err = newestFirst(ctx, q, min(from, p.Replica().LastStable()), most, take)
+		next, err = newestFirst(ctx, q, min(from, log.LastStable()), most, take)
 		return some, next, err
 	}
-	next = p.Replica().LastStable()
+	next = log.LastStable()
 	err = inspect.Forward(ctx, q, from, next, func(rec *record.Record, at int64) bool {
 		if most--; take(rec, at) && most > 0 {
 			return true

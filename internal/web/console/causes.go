@@ -145,8 +145,12 @@ type scan struct {
 
 // scan reads a dead-letter queue, or returns the cached result.
 func (c *console) scan(ctx context.Context, q *queues.Queue) (*scan, error) {
+	log, err := q.Partition().Log()
+	if err != nil {
+		return nil, err
+	}
 	s := q.Stats()
-	version := [3]int64{int64(q.Partition().Replica().LastStable()), s.Ready, s.Settled}
+	version := [3]int64{int64(log.LastStable()), s.Ready, s.Settled}
 	c.scans.mu.Lock()
 	old := c.scans.found[q.ID()]
 	c.scans.mu.Unlock()
@@ -156,7 +160,7 @@ func (c *console) scan(ctx context.Context, q *queues.Queue) (*scan, error) {
 	}
 	x := &scan{version: version, schemas: schemas, causes: map[string]*cause{}}
 	shown := map[string]int{}
-	_, err := newestFirst(ctx, q, q.Partition().Replica().LastStable(), maxScan, func(rec *record.Record, appended int64) bool {
+	_, err = newestFirst(ctx, q, log.LastStable(), maxScan, func(rec *record.Record, appended int64) bool {
 		x.looked++
 		d := newDeadLetter(q, rec, appended, false)
 		why := x.causes[d.Cause]

@@ -2,6 +2,7 @@ package console
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -125,7 +126,7 @@ func (p *deadPage) search(q *request, target *queues.Queue) error {
 	if err != nil {
 		return wrong("%w", err)
 	}
-	_, err = newestFirst(q.Context(), target, target.Partition().Replica().LastStable(), maxScan, func(rec *record.Record, appended int64) bool {
+	_, err = newestFirst(q.Context(), target, math.MaxInt64, maxScan, func(rec *record.Record, appended int64) bool {
 		if d := newDeadLetter(target, rec, appended, false); d.Cause == p.Chosen.ID && match(rec) {
 			q.c.decoder(target).apply(&d.message, rec)
 			p.Rows = append(p.Rows, d)

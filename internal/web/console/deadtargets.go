@@ -105,7 +105,11 @@ func (h *history) followDeadLetters() {
 	}
 	h.mu.Unlock()
 	for _, t := range targets {
-		end := t.queue.Partition().Replica().LastStable()
+		log, err := t.queue.Partition().Log()
+		if err != nil {
+			continue
+		}
+		end := log.LastStable()
 		if t.next < 0 {
 			t.next = max(end-deadLettersAtOnce, 0) // the server has just started
 		}

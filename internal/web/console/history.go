@@ -100,6 +100,7 @@ func (h *history) look(sample *ops.Sample) {
 	defer cancel()
 	h.findTargets(ctx, b)
 	h.followDeadLetters()
+	_ = b.RenewBounds(ctx, broker.PartitionsOf(b.Metadata.Topics()), shard.Recent) // a silent shard shows no writes
 	if h.count%groupTicks == 0 {
 		h.sampleGroups(ctx, b)
 	}
@@ -171,7 +172,11 @@ func (h *history) sampleQueue(q *queues.Queue, x *ops.QueueSample, now time.Time
 func (h *history) sampleTopic(x *shard.Topic, seconds float32) float32 {
 	var end int64
 	for _, p := range x.Partitions {
-		end += int64(p.Replica().HighWatermark())
+		bounds, known := p.LastBounds()
+		if !known {
+			return 0
+		}
+		end += int64(bounds.High)
 	}
 	t := h.topics[x.ID]
 	if t == nil {

@@ -9,8 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
@@ -72,6 +74,9 @@ func messages(q *request) (*view, error) {
 	if err := q.mayRead(name); err != nil {
 		return nil, err
 	}
+	if err := q.b.RenewBounds(q.Context(), partitionsOf(parts), shard.Recent); err != nil {
+		return nil, err
+	}
 	p := &messagesPage{
 		logRow: *q.logRow(parts), From: q.FormValue("from"), At: q.FormValue("at"), Part: q.FormValue("partition"), Find: strings.TrimSpace(q.FormValue("find")),
 		Follow: q.FormValue("follow") != "", MayWrite: q.mayWrite(name) == nil,
@@ -100,14 +105,25 @@ func messages(q *request) (*view, error) {
 	return &view{page: "messages", Title: name, Scripts: []string{"messages.js"}, Data: p}, nil
 }
 
-// logRow describes a topic, given its partitions, or a queue.
+func partitionsOf(parts []*queues.Queue) (all []*shard.Partition) {
+	for _, x := range parts {
+		all = append(all, x.Partition())
+	}
+	return all
+}
+
+// renewBounds prepares logRow for all topics and queues of the vhost. One that is created later shows no records.
+func (q *request) renewBounds() error {
+	return q.b.RenewBounds(q.Context(), broker.PartitionsOf(q.b.Metadata.TopicsOf(q.vhost)), shard.Cached)
+}
+
+// logRow describes a topic, given its partitions, or a queue. The caller has renewed their bounds.
 func (q *request) logRow(parts []*queues.Queue) *logRow {
 	x := parts[0]
 	r := &logRow{Name: x.Name(), Kind: "topic", Parts: len(parts), queue: x, history: q.c.history}
 	for _, part := range parts {
-		p := part.Partition()
-		r.Size += p.Replica().Size()
-		r.Records += int64(p.Replica().HighWatermark() - p.Replica().LogStartOffset())
+		bounds, _ := part.Partition().LastBounds()
+		r.Size, r.Records = r.Size+bounds.Bytes, r.Records+int64(bounds.High-bounds.Start)
 	}
 	if x.Definition() == nil {
 		q.c.history.drawTopic(x.Topic().ID, func(now float32, _ *trace) { r.In = float64(now) })
@@ -125,6 +141,9 @@ func (q *request) logRow(parts []*queues.Queue) *logRow {
 
 // places lists the topics, queues and streams of the vhost.
 func places(q *request) (*view, error) {
+	if err := q.renewBounds(); err != nil {
+		return nil, err
+	}
 	var all []*logRow
 	for x := range q.b.ListQueues(q.vhost) {
 		if q.mayLook(x.Name()) == nil {
@@ -197,7 +216,8 @@ func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 // newestOf returns when the newest record was written, in ms; 0 if there is none.
 func newestOf(parts []*queues.Queue) (newest int64) {
 	for _, x := range parts {
-		if o, err := x.Last(x.Partition().Replica().LastStable()); err == nil && o < x.Partition().Replica().HighWatermark() {
+		bounds, _ := x.Partition().LastBounds()
+		if o, err := x.Last(bounds.Stable); err == nil && o < bounds.High {
 			newest = max(newest, x.AppendTime(o))
 		}
 	}
@@ -238,12 +258,16 @@ func (q *request) browsing(parts []*queues.Queue) (*browsing, error) {
 		}
 		for _, x := range b.parts {
 			p := x.Partition()
-			found, err := p.Replica().OffsetForTime(at.UnixMilli(), p.Replica().HighWatermark())
+			log, err := p.Log()
+			if err != nil {
+				return nil, err
+			}
+			found, err := log.OffsetForTime(at.UnixMilli(), log.HighWatermark())
 			if err != nil {
 				return nil, fmt.Errorf("looking for the time: %w", err)
 			}
 			if b.from[p.Number()] = found.Offset; found.Offset < 0 {
-				b.from[p.Number()] = p.Replica().HighWatermark()
+				b.from[p.Number()] = log.HighWatermark()
 			}
 		}
 	default:

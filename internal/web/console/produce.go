@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
@@ -91,6 +92,9 @@ func download(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := q.b.RenewBounds(q.Context(), partitionsOf(b.parts), shard.Recent); err != nil {
+		return nil, err
+	}
 	why := q.FormValue("cause")
 	q.w.Header().Set("Content-Type", "application/x-ndjson")
 	q.w.Header().Set("Content-Disposition", `attachment; filename="messages.jsonl"`)
@@ -98,7 +102,8 @@ func download(q *request) (*view, error) {
 	for _, x := range b.parts {
 		p := x.Partition()
 		var failed error
-		err := inspect.Forward(q.Context(), x, b.from[p.Number()], p.Replica().LastStable(), func(rec *record.Record, at int64) bool {
+		bounds, _ := p.LastBounds()
+		err := inspect.Forward(q.Context(), x, b.from[p.Number()], bounds.Stable, func(rec *record.Record, at int64) bool {
 			if !b.match(rec) || why != "" && newDeadLetter(x, rec, at, false).Cause != why {
 				return true
 			}

@@ -70,8 +70,12 @@ func queueView(q *request) (*view, error) {
 	if err := q.mayLook(name); err != nil {
 		return nil, err
 	}
+	log, err := x.Partition().Log()
+	if err != nil {
+		return nil, err
+	}
 	p := &queuePage{
-		queueRow: q.judge(x), Size: x.Partition().Replica().Size(), Kind: queueKinds[ops.QueueType(x)],
+		queueRow: q.judge(x), Size: log.Bounds().Bytes, Kind: queueKinds[ops.QueueType(x)],
 		MayRead: q.mayRead(name) == nil, MayWrite: q.mayWrite(name) == nil, MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
 	}
 	if alias := x.Topic().Spelled; alias != nil {

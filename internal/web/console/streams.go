@@ -43,8 +43,12 @@ func (s *streamRow) Retention() string {
 func (s *streamRow) RetentionHours() int64 { return *s.RetentionMs / time.Hour.Milliseconds() }
 
 func streamsView(q *request) (*view, error) {
+	streams, err := q.ops.Streams(q.Context())
+	if err != nil {
+		return nil, err
+	}
 	var all []*streamRow
-	for _, s := range q.ops.Streams(q.Context()) {
+	for _, s := range streams {
 		all = append(all, q.streamRow(&s))
 	}
 	p := arrange(q, all, columns[*streamRow]{

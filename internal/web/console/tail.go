@@ -21,6 +21,9 @@ func follow(q *request) {
 		return
 	}
 	b, err := q.browsing(parts)
+	if err == nil {
+		err = q.b.RenewBounds(q.Context(), partitionsOf(b.parts), shard.Recent)
+	}
 	if err != nil {
 		q.fail(err)
 		return
@@ -28,7 +31,8 @@ func follow(q *request) {
 	e := newEvents(q)
 	next := cursor{}
 	for _, x := range b.parts {
-		next[x.Partition().Number()] = x.Partition().Replica().LastStable()
+		bounds, _ := x.Partition().LastBounds()
+		next[x.Partition().Number()] = bounds.Stable
 	}
 	newest := &browsing{parts: b.parts, match: b.match, decoder: b.decoder, back: true, from: next}
 	if rows, err := newest.rows(q.Context()); err != nil || !q.sendRows(e, "newest", rows) {
@@ -81,7 +85,8 @@ func (q *request) stillReads(name string) bool {
 func newer(q *request, b *browsing, next cursor) (rows []*message, err error) {
 	for _, x := range b.parts {
 		p := x.Partition()
-		end := p.Replica().LastStable()
+		bounds, _ := p.LastBounds() // the waiter renews them
+		end := bounds.Stable
 		from := max(next[p.Number()], end-maxScan/record.Offset(len(b.parts)))
 		err := inspect.Forward(q.Context(), x, from, end, func(rec *record.Record, _ int64) bool {
 			if b.match(rec) {

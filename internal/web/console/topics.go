@@ -29,6 +29,9 @@ type topicsPage struct {
 
 func topics(q *request) (*view, error) {
 	p := &topicsPage{Partitions: q.b.DefaultPartitions()}
+	if err := q.renewBounds(); err != nil {
+		return nil, err
+	}
 	var all []*topicRow
 	if q.vhost == metadata.DefaultTenant {
 		for t := range q.b.Metadata.TopicsOf(q.vhost) {
@@ -116,15 +119,20 @@ func topicView(q *request) (*view, error) {
 		return nil, err
 	}
 	parts := q.b.QueuesOf(q.vhost, name)
+	views, err := q.b.AwaitViews(q.Context(), t.Partitions, shard.Recent)
+	if err != nil {
+		return nil, err
+	}
 	p := &topicPage{
 		messagesPage: messagesPage{logRow: *q.logRow(parts)}, Keeps: q.retention(t), Created: t.Created, KafkaName: cmp.Or(t.Spelled, t).Name,
 		MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
 	}
 	p.describe(q, parts)
-	for _, part := range t.Partitions {
+	for i, part := range t.Partitions {
+		v := &views[i]
 		row := partitionRow{
-			Number: part.Number(), Start: int64(part.Replica().LogStartOffset()), End: int64(part.Replica().HighWatermark()), Size: part.Replica().Size(), Leader: part.Leader(),
-			Open: int64(part.Replica().HighWatermark() - part.Replica().LastStable()), TieredBytes: part.Replica().TieredBytes(), LocalBytes: part.Replica().LocalBytes(),
+			Number: part.Number(), Start: int64(v.Start), End: int64(v.High), Size: v.Bytes, Leader: part.Leader(),
+			Open: int64(v.High - v.Stable), TieredBytes: v.TieredBytes, LocalBytes: v.LocalBytes,
 		}
 		p.Partitions = append(p.Partitions, row)
 		p.TieredBytes, p.LocalBytes = p.TieredBytes+row.TieredBytes, p.LocalBytes+row.LocalBytes

@@ -27,7 +27,12 @@ func newestFirst(
 		rec      record.Record
 		appended int64
 	}
-	floor, bytes := q.Partition().Replica().LogStartOffset(), 0
+	log, err := q.Partition().Log()
+	if err != nil {
+		return end, err
+	}
+	end = min(end, log.LastStable())
+	floor, bytes := log.LogStartOffset(), 0
 	memory, held := listen.AnswerMemoryOf(ctx), 0
 	defer func() { memory.Give(held) }()
 	for end > floor && most > 0 && bytes < maxScanBytes {

@@ -117,7 +117,10 @@ func (x *redisInfo) configure(client shard.Client, b *broker.Broker, p *shard.Pa
 	}
 	var has redisstream.Window
 	err := broker.Await(func(done func(error)) {
-		b.RedisGroups.View(p, func(v redisgroups.View) { has = v.State.Stream(p.ID()).Window }, done)
+		b.RedisGroups.Inspect(p, redisgroups.Selection{}, func(info *redisgroups.StreamInfo, err error) {
+			has = info.State.Window
+			done(err)
+		})
 	})
 	if errors.Is(err, redisstream.ErrUnknown) { // this node's replica has yet to create the stream
 		has, err = redisstream.DefaultWindow(), nil
