@@ -17,7 +17,7 @@ import (
 
 func (a *App) clusterCommand() *cobra.Command {
 	return noun("cluster", "Add nodes, show their status, and maintain the cluster",
-		a.clusterInvite(), a.clusterStatus(), a.clusterDrain(), a.clusterSafe(), a.clusterFinishUpgrade(), a.clusterRecover())
+		a.clusterInvite(), a.clusterStatus(), a.clusterDrain(), a.clusterRetire(), a.clusterSafe(), a.clusterFinishUpgrade(), a.clusterRecover())
 }
 
 func (a *App) clusterInvite() *cobra.Command {
@@ -72,6 +72,21 @@ func (a *App) clusterDrain() *cobra.Command {
 				return err
 			}
 			_, err := fmt.Fprintf(a.Out, "node %s leads nothing until it is restarted\n", args[0])
+			return err
+		},
+	}
+	return a.adminFlags(cmd, &c)
+}
+
+func (a *App) clusterRetire() *cobra.Command {
+	var c adminClient
+	cmd := &cobra.Command{
+		Use: "retire NODE", Short: "Remove a stopped gateway permanently", Args: arguments(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := c.ask(cmd.Context(), "POST", "/v1/cluster/nodes/"+url.PathEscape(args[0])+"/retire", nil, nil); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintf(a.Out, "gateway %s is retired\n", args[0])
 			return err
 		},
 	}
@@ -140,7 +155,11 @@ func showCluster(w io.Writer, s *apitypes.Cluster, wide bool) error {
 		fmt.Fprintln(w)
 		t := newTable(w, "NODE", "ADDRESS", "STATE", "LEADS", "KEEPS", "VERSION")
 		for _, n := range s.Nodes {
-			t.row(n.ID, n.Address, n.State, n.Leads, n.Keeps, n.Version)
+			var keeps any = n.Keeps
+			if n.Gateway {
+				keeps = "gateway"
+			}
+			t.row(n.ID, n.Address, n.State, n.Leads, keeps, n.Version)
 		}
 		if err := t.flush(); err != nil {
 			return err

@@ -38,7 +38,7 @@ func DescribeCluster(node Node) apitypes.Cluster {
 	for i := range status.Nodes {
 		n := &status.Nodes[i]
 		answer.Nodes = append(answer.Nodes, apitypes.ClusterNode{
-			ID: uint64(n.ID), Address: n.Peers, Rack: n.Rack, Alive: n.Reachable(), State: string(n.State), Version: n.Version,
+			ID: uint64(n.ID), Address: n.Peers, Rack: n.Rack, Gateway: n.Gateway, Alive: n.Reachable(), State: string(n.State), Version: n.Version,
 			Leads: n.Leads, Keeps: n.Keeps, Replaces: uint64(n.Replaces), DiskStalled: n.Stalled,
 		})
 	}
@@ -107,6 +107,14 @@ func (o *Operator) DrainNode(ctx context.Context, id record.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTime)
 	defer cancel()
 	return o.node.Members().DrainNode(ctx, id)
+}
+
+// RetireNode permanently removes a stopped gateway from the cluster.
+func (o *Operator) RetireNode(ctx context.Context, id record.NodeID) error {
+	if err := o.RequireAdministrator(); err != nil {
+		return err
+	}
+	return o.node.Members().RetireGateway(ctx, id)
 }
 
 // SafeToStop reports whether a node can stop without an outage.

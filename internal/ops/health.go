@@ -165,14 +165,14 @@ func checkCluster(s membership.Status) (status, message string) {
 	if s.Unavailable() {
 		return critical, "the cluster is unavailable: " + why
 	}
-	if mistake := s.Warning(); mistake != "" && health != membership.HealthDegraded {
+	if mistake := cmp.Or(s.Warning(), s.MissingGateway()); mistake != "" && health != membership.HealthDegraded {
 		return warning, mistake
 	}
 	switch health {
 	case membership.HealthAlone:
 		return ok, "a single node"
 	case membership.HealthOK:
-		return ok, fmt.Sprintf("%d nodes; tolerates the loss of one", len(s.Nodes))
+		return ok, fmt.Sprintf("%d nodes; tolerates the loss of one", s.DataNodes())
 	case membership.HealthCopying:
 		return warning, why
 	default:

@@ -31,6 +31,9 @@ func (o *Operator) Tier() (apitypes.Tier, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return apitypes.Tier{}, err
 	}
+	if o.broker.Gateway() { // the figures come from the shards' indexes
+		return apitypes.Tier{}, broker.ErrRemote
+	}
 	return DescribeTier(o.node), nil
 }
 

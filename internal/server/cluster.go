@@ -49,6 +49,11 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	})
 	switch {
 	case f.Member():
+	case c.Gateway && (known || c.Join == "" && c.Seeds == ""):
+		err = &Refusal{
+			Setting: "cluster.gateway", Err: errors.New("a gateway must join an existing cluster"),
+			Way: "start it with an empty data folder, and with --cluster-join or --cluster-seeds",
+		}
 	case !known && c.Join != "":
 		err = s.join(ctx, e)
 	case !known && c.Seeds != "":
@@ -57,6 +62,12 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 		err = refuseJoin(c.Join, meta.Cluster)
 	case c.Seeds != "":
 		e.founds = true // its data becomes the cluster's
+	}
+	if err == nil && c.Gateway && !f.Gateway {
+		err = &Refusal{
+			Setting: "cluster.gateway", Err: fmt.Errorf("node %d has joined its cluster as a node with data", f.Node),
+			Way: "start it without this setting; a gateway joins with an empty folder, once the cluster's upgrade is final",
+		}
 	}
 	if err != nil || !f.Member() {
 		return e, err
@@ -106,7 +117,7 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 		return err
 	}
 	err = e.folder.Join(ctx, &membership.Joining{
-		Token: token, Info: s.describe, Replaces: record.NodeID(s.opts.Config.Cluster.Replace), Logger: s.log,
+		Token: token, Gateway: s.opts.Config.Cluster.Gateway, Info: s.describe, Replaces: record.NodeID(s.opts.Config.Cluster.Replace), Logger: s.log,
 		KeepSecretsKey: s.keepVaultKey, Data: s.store, Waiting: s.members.NoteWaiting,
 	})
 	if err == nil {
@@ -134,7 +145,7 @@ func (s *Server) joinSeeds(ctx context.Context, e *entry, secret []byte) error {
 	}
 	s.log.Info("looking for a cluster", "seeds", c.Seeds)
 	e.founds, err = e.folder.Gather(ctx, &membership.Joining{
-		Seeds: seeds, Secret: secret, Info: s.describe, Replaces: record.NodeID(c.Replace), Logger: s.log,
+		Seeds: seeds, Secret: secret, Gateway: c.Gateway, Info: s.describe, Replaces: record.NodeID(c.Replace), Logger: s.log,
 		KeepSecretsKey: s.keepVaultKey, Data: s.store, Waiting: s.members.NoteWaiting,
 	})
 	if refusal, ok := errors.AsType[*transport.Refusal](err); ok {

@@ -35,6 +35,9 @@ func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 	if err == nil && (!known || !folder.Member()) {
 		err = &Refusal{Setting: "data.dir", Err: fmt.Errorf("%s belongs to no member of a cluster", dir), Way: "name the folder of the node that is left with --data-dir; a node on its own needs no recovery"}
 	}
+	if err == nil && folder.Gateway {
+		err = &Refusal{Setting: "data.dir", Err: fmt.Errorf("%s belongs to a gateway, which holds no messages", dir), Way: "name the folder of a node with data"}
+	}
 	if err == nil {
 		err = refuseRunningPeers(ctx, folder)
 	}

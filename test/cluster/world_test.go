@@ -25,6 +25,7 @@ type status struct {
 		ID           uint64
 		Address      string
 		Alive        bool
+		Gateway      bool
 		Leads, Keeps int
 	}
 }

@@ -88,7 +88,7 @@ func (rt *Runtime) Begin() {
 	w := watcher{rt}
 	rt.broker.Jobs.Watch(w)
 	w.DefinitionsChanged()
-	for _, home := range rt.broker.Shards() {
+	for _, home := range rt.broker.LocalShards() {
 		for _, k := range rt.broker.Jobs.PublishedKeys(home) {
 			w.TaskChanged(home, k)
 		}
@@ -160,7 +160,9 @@ func (w watcher) DefinitionsChanged() {
 		w.jobs = jobs
 		for _, j := range jobs.All() {
 			for i := range j.Tasks {
-				w.runnerOf(j.Tasks[i].Home, jobstate.Key{Job: j.ID, Task: int32(i)})
+				if home := j.Tasks[i].Home; !w.broker.Remote(home) {
+					w.runnerOf(home, jobstate.Key{Job: j.ID, Task: int32(i)})
+				}
 			}
 		}
 		w.scheduleAll()

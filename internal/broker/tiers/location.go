@@ -40,7 +40,9 @@ type locationState struct {
 }
 
 // wantsOther reports whether this node is configured with another URL than the cluster's.
-func (t *Tiers) wantsOther(s *tier.Setting) bool { return t.opts.URL != "" && t.opts.URL != s.URL }
+func (t *Tiers) wantsOther(s *tier.Setting) bool {
+	return t.opts.URL != "" && t.opts.URL != s.URL && !t.node.Gateway
+}
 
 // mayUpload reports whether an upload may start. A node that may confirm another URL does not
 // upload, because the other place would lack the new object. The caller holds t.mu.

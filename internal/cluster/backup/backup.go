@@ -61,7 +61,8 @@ type Backup struct {
 	o          Options
 	meta       *metadata.Metadata
 	encryption encryption
-	// streams has one element per group, in order, so the metadata group is the first.
+	// streams has one element per group with a replica here, in order, so the metadata group is the
+	// first. A node that can lead the metadata group has them all.
 	streams []*stream
 	// uploadedBytes counts since the node started.
 	uploadedBytes atomic.Int64
@@ -101,7 +102,7 @@ func New(o Options) (*Backup, error) {
 	if o.Background == nil {
 		b.o.Background = b.putting.Go
 	}
-	for _, id := range append([]record.ShardID{record.MetadataShard}, o.Broker.Shards()...) {
+	for _, id := range append([]record.ShardID{record.MetadataShard}, o.Broker.LocalShards()...) {
 		b.streams = append(b.streams, &stream{id: id, group: o.Host.Group(id)})
 	}
 	o.Host.SetBackup(b)
@@ -122,7 +123,7 @@ func (b *Backup) stream(g record.ShardID) *stream {
 // member needs what the latest cut lacks, because it would continue from there as leader.
 func (b *Backup) NeedsLogAfter(g record.ShardID) (record.Index, bool) {
 	s := b.stream(g)
-	if s == nil || !b.enabled() {
+	if s == nil || !b.enabled() || b.o.Broker.Gateway() {
 		return 0, false
 	}
 	return cmp.Or(record.Index(s.uploaded.Load()), b.meta.Backup().Latest.Position(g).LogEnd), true
@@ -159,7 +160,7 @@ func (b *Backup) stepRounds(ctx context.Context) bool {
 
 func (b *Backup) stepUploads(ctx context.Context) bool {
 	worked := b.uploader.runInbox()
-	if !b.enabled() {
+	if !b.enabled() || b.o.Broker.Gateway() {
 		return worked
 	}
 	b.watchDelay()
@@ -195,6 +196,9 @@ func (b *Backup) target() (*target, error) {
 	setting := b.meta.TierSetting()
 	if setting == nil || setting.URL == "" {
 		return nil, b.noBackup()
+	}
+	if b.o.Broker.Gateway() { // it need not have the bucket's credentials
+		return nil, broker.ErrRemote
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -80,7 +80,9 @@ func (b *Backup) Status() Status {
 	if err := b.o.Broker.Tiers.Status().Silence; err != nil {
 		status.Err = fmt.Errorf("waiting: %w", err)
 	}
-	status.KeyErr = b.encryption.checkKey(s.Latest.Position(record.MetadataShard).Base)
+	if !b.o.Broker.Gateway() {
+		status.KeyErr = b.encryption.checkKey(s.Latest.Position(record.MetadataShard).Base)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.behind && b.behindCut == s.Kept.Sequence {

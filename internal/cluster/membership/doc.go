@@ -1,6 +1,7 @@
 // Package membership runs a node as a member of its cluster. It founds the cluster on
 // the first invitation, joins one from an empty folder, admits other nodes, logs each
-// start, and places the shards' replicas.
+// start, and places the shards' replicas. A gateway (ADR 52) gets a replica of the
+// metadata group only.
 //
 // The authoritative cluster state is in the metadata group's log (state/member); the
 // Folder holds the data that a node needs before it can read that log. Everything else

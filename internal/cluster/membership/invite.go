@@ -156,7 +156,7 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 	if m.env.await(m.host.Group(record.MetadataShard).ReadIndex) == nil {
 		s = m.members()
 	}
-	cmd := &member.Join{Vouched: r.Vouched, Key: r.Key, Replaces: r.Replaces, Info: r.Info}
+	cmd := &member.Join{Vouched: r.Vouched, Key: r.Key, Replaces: r.Replaces, Gateway: r.Gateway, Info: r.Info}
 	if fault.On(fault.ForgetReplaces) {
 		cmd.Replaces = 0
 	}
@@ -185,7 +185,10 @@ func (m *Manager) admit(ctx context.Context, s *member.Snapshot, cmd *member.Joi
 	m.o.Logger.Info("a node joins", "node", uint64(joined.Node), "address", cmd.Info.Peers)
 	a := &transport.Admission{
 		Cluster: m.broker.ClusterID(), Node: joined.Node, Certificate: certificate, Authority: s.Authority().Certificate,
-		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{}, Level: s.FeatureLevel(),
+		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{}, Level: s.FeatureLevel(), Gateway: cmd.Gateway,
+	}
+	if n := s.ByKey(cmd.Key); n != nil { // a repeated request does not change the node's role
+		a.Gateway = n.Gateway
 	}
 	if m.o.SecretsKey != nil {
 		a.SecretsKey = m.o.SecretsKey()
@@ -203,6 +206,9 @@ func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transpo
 	}
 	if r.Info.Level < s.FeatureLevel() {
 		return &transport.Refusal{Reason: transport.ErrLevel.Error(), Way: "start this node with the version that the others run"}
+	}
+	if refusal := refuseRole(s, r); refusal != nil {
+		return refusal
 	}
 	if old := s.Node(r.Replaces); old != nil && !old.Retired {
 		if m.reports.get(old.ID) == nil {
@@ -222,8 +228,8 @@ func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transpo
 	switch {
 	case r.Replaces != 0:
 		return &transport.Refusal{Reason: fmt.Sprintf("the cluster has no node %d", r.Replaces), Way: way}
-	case s.Full() && !fault.On(fault.AdmitFourth):
-		return &transport.Refusal{Reason: "the cluster has three nodes, which is the limit", Way: way}
+	case s.Full() && !r.Gateway && !fault.On(fault.AdmitFourth):
+		return &transport.Refusal{Reason: "the cluster has three nodes, which is the limit", Way: "add a node without data with --cluster-gateway, or " + way}
 	}
 	return nil
 }

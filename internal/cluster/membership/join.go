@@ -24,8 +24,10 @@ type Joining struct {
 	Secret []byte
 	// Replaces is the node that the joining node replaces, 0 if none.
 	Replaces record.NodeID
-	Info     func(peers string) member.Info
-	Logger   *slog.Logger
+	// Gateway asks to join without data shards.
+	Gateway bool
+	Info    func(peers string) member.Info
+	Logger  *slog.Logger
 	// Waiting is called with the reason why the node is waiting, whenever that may have
 	// changed.
 	Waiting func(reason string)
@@ -80,7 +82,7 @@ func (f *Folder) Join(ctx context.Context, j *Joining) error {
 }
 
 func (f *Folder) apply(ctx context.Context, j *Joining, address string) (*transport.Admission, error) {
-	x := transport.Applicant{Key: f.Key, Token: j.Token, Secret: j.Secret, Request: transport.Request{Info: f.info(j.Info), Replaces: j.Replaces}}
+	x := transport.Applicant{Key: f.Key, Token: j.Token, Secret: j.Secret, Request: transport.Request{Info: f.info(j.Info), Replaces: j.Replaces, Gateway: j.Gateway}}
 	a, err := f.env.Apply(ctx, &x, address)
 	if err == nil && a.SecretsKey != nil {
 		err = j.KeepSecretsKey(a.SecretsKey)
@@ -136,6 +138,8 @@ func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error)
 		switch {
 		case missing != nil:
 			j.Waiting("waiting for seeds that do not answer: " + strings.Join(missing, ", "))
+		case bytes.Equal(first, own) && j.Gateway:
+			return false, &transport.Refusal{Reason: "a gateway cannot begin a cluster", Way: "list only the nodes with data in --cluster-seeds"}
 		case bytes.Equal(first, own):
 			return true, nil
 		default:

@@ -127,11 +127,17 @@ func (m *Manager) needed() bool {
 }
 
 // CatchUp returns once this node has applied what was committed in every group when it
-// was called, or ctx is done.
+// was called, or ctx is done. In a group without a replica here, the leader must have confirmed it.
 func (m *Manager) CatchUp(ctx context.Context) error {
 	for _, id := range m.groups() {
 		for {
-			err := m.env.await(m.host.Group(id).ReadIndex) // an unanswered ReadIndex times out soon
+			err := m.env.await(func(done func(error)) { // an unanswered request times out soon
+				if g := m.host.Group(id); g != nil {
+					g.ReadIndex(done)
+				} else {
+					m.broker.ReadBarrier(id, done)
+				}
+			})
 			if err == nil {
 				break
 			}

@@ -26,6 +26,8 @@ type Broker interface {
 	RequireLevel(level uint32, done func(error))
 	// Shards returns the data shards.
 	Shards() []record.ShardID
+	// ReadBarrier waits for a group's commits, also without a replica.
+	ReadBarrier(id record.ShardID, done func(error))
 	// Connect sets the transport to other nodes' brokers. Linked reports connection
 	// changes, Stalled reports gaps, and Received delivers their messages.
 	Connect(l broker.Links, incarnation uint64)

@@ -153,7 +153,7 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 	if old == nil || !bytes.Equal(old.Key, r.Key) {
 		return nil, &transport.Refusal{Reason: "it is not the member that it claims to be"}
 	}
-	cmd := &member.Join{Vouched: true, Key: r.Successor, Replaces: old.ID, Info: r.Info}
+	cmd := &member.Join{Vouched: true, Key: r.Successor, Replaces: old.ID, Gateway: old.Gateway, Info: r.Info}
 	if n := s.ByKey(r.Successor); n != nil && n.Replaces == old.ID { // already admitted, but the reply was lost
 		return m.admit(ctx, s, cmd)
 	}
@@ -165,7 +165,7 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 	case slices.ContainsFunc(s.Nodes(), func(n *member.Node) bool { return n.Replaces == old.ID }):
 		return nil, &transport.Refusal{Reason: fmt.Sprintf("another node is replacing node %d", old.ID)}
 	}
-	if refusal := m.refusePlace(s, &transport.Request{Key: r.Successor, Replaces: old.ID, Info: r.Info}); refusal != nil {
+	if refusal := m.refusePlace(s, &transport.Request{Key: r.Successor, Replaces: old.ID, Gateway: old.Gateway, Info: r.Info}); refusal != nil {
 		return nil, refusal
 	}
 	// Status reports can be seconds old. A successful ReadIndex proves that each shard has a
@@ -190,7 +190,7 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 // every shard, the other voters that are in sync and undamaged form a majority.
 func (s *Status) needsDataOf(id record.NodeID) string {
 	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.ID != id && n.State == Damaged {
+		if n := &s.Nodes[i]; n.ID != id && n.State == Damaged && !n.Gateway {
 			return fmt.Sprintf("node %d is damaged too", n.ID)
 		}
 	}

@@ -62,6 +62,8 @@ type led struct {
 	Holds []record.NodeID `json:"holds,omitempty"`
 	// Behind is the slowest member's lag, in entries.
 	Behind uint64 `json:"behind,omitempty"`
+	// replicas is empty in a cluster without gateways.
+	replicas
 }
 
 // reports holds the latest report of each node.
@@ -134,9 +136,9 @@ func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
 
 // report sends this node's status to all other nodes, if it is due.
 func (m *Manager) report(members *member.Snapshot) {
-	now, leads, last := m.condition(members), m.leads(), m.reports.get(m.broker.NodeID())
+	now, leads, last := m.condition(members), m.leads(len(members.Gateways()) > 0), m.reports.get(m.broker.NodeID())
 	reaches := slices.DeleteFunc(m.peerIDs(), func(id record.NodeID) bool { return !m.hears(id) })
-	sameHolds := func(a, b led) bool { return slices.Equal(a.Holds, b.Holds) }
+	sameHolds := func(a, b led) bool { return slices.Equal(a.Holds, b.Holds) && a.equal(&b.replicas) }
 	if !m.greet.Swap(false) && last != nil && last.condition == now && last.upgrade == m.upgrade(members) &&
 		maps.EqualFunc(last.Leads, leads, sameHolds) && slices.Equal(last.Reaches, reaches) && m.env.since(last.at) < reportEvery {
 		return
@@ -166,8 +168,8 @@ func (m *Manager) hears(id record.NodeID) bool {
 	return m.reports.get(id) != nil && !m.SilentFor(id, unheardAfter)
 }
 
-// leads describes the groups that this node leads.
-func (m *Manager) leads() map[record.ShardID]led {
+// leads describes the groups that this node leads, if asked with their members.
+func (m *Manager) leads(withMembers bool) map[record.ShardID]led {
 	leads := map[record.ShardID]led{}
 	for _, id := range m.groups() {
 		g := m.host.Group(id)
@@ -179,6 +181,9 @@ func (m *Manager) leads() map[record.ShardID]led {
 			continue
 		}
 		l := led{}
+		if withMembers {
+			l.replicas = replicas{s.Term, s.Voters, s.Learners, s.Joint}
+		}
 		for _, p := range s.Peers {
 			if p.CaughtUp {
 				l.Holds = append(l.Holds, p.Node)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -99,26 +100,34 @@ type ShardStatus struct {
 	Joint bool
 }
 
+func newShardStatus(id record.ShardID, leader record.NodeID, r *replicas) ShardStatus {
+	return ShardStatus{ID: id, Leader: leader, Voters: slices.Sorted(slices.Values(r.Voters)), Learners: slices.Sorted(slices.Values(r.Learners)), Joint: r.Joint}
+}
+
 // Status returns the cluster as this node knows it.
 func (m *Manager) Status() Status {
 	members := m.members()
 	s := Status{Alone: !members.Founded()}
 	leads, keeps := map[record.NodeID]int{}, map[record.NodeID]int{}
 	for _, id := range m.groups() {
-		g := m.host.Group(id)
-		if g == nil {
+		var shard ShardStatus
+		switch g := m.host.Group(id); {
+		case g != nil:
+			now := g.Status()
+			shard = newShardStatus(id, now.Leader, &replicas{now.Term, now.Voters, now.Learners, now.Joint})
+		case fault.On(fault.RemoteIsEmpty):
 			continue
+		default:
+			shard = m.remoteShard(members, id)
 		}
-		now := g.Status()
-		shard := ShardStatus{ID: id, Leader: now.Leader, Voters: slices.Sorted(slices.Values(now.Voters)), Learners: slices.Sorted(slices.Values(now.Learners))}
-		if shard.Joint = now.Joint; !s.Alone {
+		if !s.Alone {
 			shard.Lagging = m.reports.lagging(&shard)
 		}
-		if r := m.reports.get(now.Leader); r != nil {
+		if r := m.reports.get(shard.Leader); r != nil {
 			shard.Behind = r.Leads[id].Behind
 		}
-		leads[now.Leader]++
-		for _, n := range slices.Concat(now.Voters, now.Learners) {
+		leads[shard.Leader]++
+		for _, n := range slices.Concat(shard.Voters, shard.Learners) {
 			keeps[n]++
 		}
 		s.Shards = append(s.Shards, shard)
@@ -155,7 +164,7 @@ func (s *Status) addUnreadable(id record.NodeID, groups []record.ShardID) {
 
 // The values of the cluster's health.
 const (
-	HealthAlone    = "alone"    // one node: losing it stops everything
+	HealthAlone    = "alone"    // one node with data: losing it stops everything
 	HealthCopying  = "copying"  // one voter; the other nodes are learners
 	HealthOK       = "ok"       // one node can be lost
 	HealthDegraded = "degraded" // a split, or some shard has no leader or too few good replicas to lose another node
@@ -172,6 +181,9 @@ func (s *Status) Health() (health, why string) {
 	}
 	if n := s.leaderless(); n > 0 {
 		return HealthDegraded, fmt.Sprintf("no leader for %d of %d shards%s", n, len(s.Shards), s.causes())
+	}
+	if s.DataNodes() == 1 {
+		return HealthAlone, ""
 	}
 	copying := false
 	for i := range s.Shards {
@@ -190,7 +202,7 @@ func (s *Status) Health() (health, why string) {
 	switch {
 	case copying && slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.State == Diverged }):
 		return HealthDegraded, "a copy is lost" + s.causes()
-	case copying && len(s.Nodes) == 2:
+	case copying && s.DataNodes() == 2:
 		return HealthCopying, "the second node is a copy; with a third one either can be lost"
 	case copying:
 		return HealthCopying, "the new nodes vote once they hold all shards"
@@ -210,6 +222,9 @@ func (s *Status) Unavailable() bool {
 // SafeToStop returns why a member should not be stopped now, or "" if it is safe: every
 // shard must keep a majority of voters that work.
 func (s *Status) SafeToStop(id record.NodeID) string {
+	if n := s.node(id); n != nil && n.Gateway {
+		return ""
+	}
 	for i := range s.Shards {
 		shard := &s.Shards[i]
 		left := s.leftWithout(shard, id)
@@ -286,6 +301,9 @@ func (s *Status) causes() string {
 	var troubled []string
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
+		if n.Gateway { // no majority depends on it
+			continue
+		}
 		if !n.State.counts() {
 			troubled = append(troubled, fmt.Sprintf("node %d %s", n.ID, troubles[n.State]))
 		} else if lag := s.Lag(n.ID); lag != "" {

@@ -24,6 +24,8 @@ type Request struct {
 	Info   member.Info `json:"info"`
 	// Replaces is the node that the joining node replaces, 0 if none.
 	Replaces record.NodeID `json:"replaces,omitempty"`
+	// Gateway asks to join without data shards. An older version ignores it.
+	Gateway bool `json:"gateway,omitempty"`
 	// Rebuild is set by a member that cannot use its data. The member puts its own id in
 	// Replaces, and authenticates with its existing key. Successor is the public key of the new
 	// node that is to replace the member; if Successor is empty, the member only asks whether
@@ -49,6 +51,8 @@ type Admission struct {
 	Shards []record.ShardID         `json:"shards"`
 	// Level is the cluster's feature level; 0 from a node that supports only level 1.
 	Level uint32 `json:"level,omitempty"`
+	// Gateway is set if the node was admitted as a gateway.
+	Gateway bool `json:"gateway,omitempty"`
 	// SecretsKey encrypts the secrets of access keys; nil if the operator distributes it.
 	SecretsKey []byte `json:"secretsKey,omitempty"`
 	// Proof is the replying node's own proof, if the request had one.

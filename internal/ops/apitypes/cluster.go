@@ -45,6 +45,8 @@ type ClusterNode struct {
 	ID      uint64 `json:"id" yaml:"id"`
 	Address string `json:"address" yaml:"address"`
 	Rack    string `json:"rack,omitempty" yaml:"rack,omitempty"`
+	// Gateway is set for a node that holds only the metadata.
+	Gateway bool `json:"gateway,omitempty" yaml:"gateway,omitempty"`
 	// Alive is set if the answering node has heard from this node in the last few seconds.
 	// Version is known only if Alive is set.
 	Alive   bool   `json:"alive" yaml:"alive"`

@@ -114,7 +114,7 @@ func (c *call) assignment(assigned []kmsg.CreateTopicsRequestTopicReplicaAssignm
 
 // checkReplicas checks that the replicas are different nodes of the cluster.
 func (c *call) checkReplicas(replicas []int32) error {
-	nodes := c.server.opts.Broker.Nodes()
+	nodes := c.server.opts.Broker.DataNodes()
 	for i, r := range replicas {
 		if slices.Contains(replicas[:i], r) {
 			return fmt.Errorf("node %d is named twice", r)

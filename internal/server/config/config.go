@@ -34,6 +34,7 @@ type Config struct {
 		Seeds        string
 		SecretFile   string
 		Replace      int
+		Gateway      bool
 	}
 	Disk struct {
 		WarnFree      Size

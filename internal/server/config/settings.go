@@ -64,6 +64,10 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Cluster.Replace }, between(0, math.MaxInt32),
 	},
 	{
+		"cluster.gateway", "join as a gateway: a node that serves clients and holds no messages",
+		func(c *Config) any { return &c.Cluster.Gateway }, nil,
+	},
+	{
 		"cluster.upgrade-after", "how long all nodes must have run a newer version before the upgrade is final; until then each can go back",
 		func(c *Config) any { return &c.Cluster.UpgradeAfter }, atMost(365 * 24 * time.Hour),
 	},

@@ -11,6 +11,7 @@ func clusterRoutes() []endpoint {
 		withBodyAndResult("POST /v1/cluster/invitations", "Create an invitation with which a node joins", invite),
 		withResult("POST /v1/cluster/finish-upgrade", "Make an upgrade final", finishUpgrade),
 		plain("POST /v1/cluster/nodes/{id}/drain", "Move all leaderships away from a node", drain),
+		plain("POST /v1/cluster/nodes/{id}/retire", "Remove a stopped gateway permanently", retire),
 		withResult("GET /v1/cluster/nodes/{id}/safe-to-stop", "Check whether a node can stop without an outage", safeToStop),
 	}
 }
@@ -29,6 +30,14 @@ func drain(c *call) error {
 		return err
 	}
 	return c.ops.DrainNode(c.Context(), id)
+}
+
+func retire(c *call) error {
+	id, err := ops.ParseNodeID(c.PathValue("id"))
+	if err != nil {
+		return err
+	}
+	return c.ops.RetireNode(c.Context(), id)
 }
 
 func safeToStop(c *call) (apitypes.SafeToStop, error) {

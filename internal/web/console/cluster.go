@@ -52,6 +52,17 @@ func drainNode(q *request) (*view, error) {
 	return q.done("cluster", nil, "Node %d leads nothing until it is restarted.", id)
 }
 
+func retireNode(q *request) (*view, error) {
+	id, err := ops.ParseNodeID(q.PostFormValue("name"))
+	if err == nil {
+		err = q.ops.RetireNode(q.Context(), id)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return q.done("cluster", nil, "Gateway %d is retired.", id)
+}
+
 func finishUpgrade(q *request) (*view, error) {
 	c, err := q.ops.FinishUpgrade(q.Context())
 	if err != nil {

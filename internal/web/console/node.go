@@ -50,7 +50,10 @@ func nodeView(q *request) (*view, error) {
 	p.Cluster, p.Name, p.Node = uuid.UUID(q.b.ClusterID()).String(), q.b.Metadata.ClusterName(), uint64(q.b.NodeID())
 	for _, n := range q.c.node.Members().Status().Nodes {
 		r := nodeRow{ID: uint64(n.ID), Here: n.ID == q.b.NodeID(), Rack: n.Rack, Address: n.Peers, Version: n.Version}
-		if r.Role = fmt.Sprintf("leads %d of its %s", n.Leads, count(n.Keeps, "shard")); n.State == membership.Diverged {
+		if r.Role = fmt.Sprintf("leads %d of its %s", n.Leads, count(n.Keeps, "shard")); n.Gateway {
+			r.Role = "is a gateway"
+		}
+		if n.State == membership.Diverged {
 			r.Role, r.Mark = "has diverged and must be replaced", "bad"
 		} else if !n.Reachable() {
 			r.Role, r.Mark = "cannot be reached", "bad"

@@ -155,6 +155,7 @@ var routes = []pageRoute{
 	{pattern: "GET /cluster", need: administrator, handle: clusterView, live: true},
 	{pattern: "POST /invite-node", need: administrator, handle: inviteNode},
 	{pattern: "POST /drain-node", need: administrator, handle: drainNode},
+	{pattern: "POST /retire-node", need: administrator, handle: retireNode},
 	{pattern: "POST /finish-upgrade", need: administrator, handle: finishUpgrade},
 
 	{pattern: "GET /storage", need: administrator, handle: storageView, live: true},
