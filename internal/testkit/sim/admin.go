@@ -70,7 +70,7 @@ func (a *admin) remove(name string) {
 // change sends a topic change to a random node, and records its outcome in op.
 func (a *admin) change(op *operation, do func(*broker.Broker, func([]metadata.TopicResult))) {
 	w := a.w
-	w.ask(w.randomNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
+	w.ask(w.servingNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
 		do(b, func(r []metadata.TopicResult) {
 			err := r[0].Err
 			reply(func() {
@@ -102,7 +102,7 @@ func (a *admin) change(op *operation, do func(*broker.Broker, func([]metadata.To
 // alter changes settings, or the number of partitions.
 func (a *admin) alter(name string) {
 	w := a.w
-	w.ask(w.randomNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
+	w.ask(w.servingNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
 		done := func(r []metadata.TopicResult) { reply(func() {}) }
 		if w.clients.IntN(2) == 0 {
 			b.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: name, Partitions: 2 + w.clients.Int32N(4)}}, false, done)

@@ -30,6 +30,8 @@ type Campaign struct {
 	SQL bool
 	// Tiers runs every seed with object storage; see Options.WithTiers.
 	Tiers bool
+	// Gateways, if not 0, is Options.Gateways for every seed.
+	Gateways int
 	// KeepGoing prints each failure and continues; otherwise the first ends the campaign.
 	KeepGoing bool
 	Out       io.Writer
@@ -80,6 +82,7 @@ func (c Campaign) Run() Summary {
 			if c.Tiers {
 				o = o.WithTiers()
 			}
+			o.Gateways = cmp.Or(c.Gateways, o.Gateways)
 			if c.Safety > 0 {
 				o.Safety = c.Safety
 			}
@@ -226,8 +229,8 @@ type Caught struct {
 	Failure *Failure
 }
 
-// Plant enables one planted bug and tries to detect it: first in its own scenario, if tierBugs or
-// memberBugs names one, then with the first seed, in all scenarios, and with the other seeds.
+// Plant enables one planted bug and tries to detect it: first in its own scenario, if tierBugs,
+// memberBugs or gatewayBugs names one, then with the first seed, in all scenarios, and with the other seeds.
 // Each seed runs with both sizes. A failing run is a detection only if the same run passes without the bug.
 func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	catches := func(by string, run func() Result) bool {
@@ -239,7 +242,9 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 		return c.Failure != nil
 	}
 	inScenario := func(s scenario) bool { return catches("scenario "+s.name, func() Result { return s.run(nil) }) }
-	if slices.ContainsFunc(scenarios, func(s scenario) bool { return s.name == cmp.Or(tierBugs[b], memberBugs[b]) && inScenario(s) }) {
+	if slices.ContainsFunc(scenarios, func(s scenario) bool {
+		return s.name == cmp.Or(tierBugs[b], memberBugs[b], gatewayBugs[b]) && inScenario(s)
+	}) {
 		return c
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {

@@ -3,7 +3,6 @@ package sim
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -44,7 +43,7 @@ func (w *world) every(d time.Duration, f func()) {
 	})
 }
 
-// alive calls f for every node that is up.
+// alive calls f for every node with data that is up.
 func (w *world) alive(f func(n *node)) {
 	for _, n := range w.nodes {
 		if !n.down {
@@ -86,9 +85,9 @@ func (w *world) moveLeaders() {
 // housekeeping is the background work of the stores.
 func (w *world) housekeeping() {
 	w.roster.audit()
-	w.alive(func(n *node) {
-		if n.paused {
-			return
+	for _, n := range w.members() {
+		if n.down || n.paused {
+			continue
 		}
 		n.store.LookAtDisk()
 		for n.store.ReadAhead() {
@@ -110,7 +109,7 @@ func (w *world) housekeeping() {
 				w.cover.sawTerm(g, t)
 			}
 		}
-	})
+	}
 }
 
 // heal ends all faults: every node that can still run is resumed or restarted, disks become
@@ -121,7 +120,7 @@ func (w *world) heal() {
 	for _, n := range w.applicants {
 		n.cutOpening, n.disk.before = 0, nil
 	}
-	for _, n := range slices.Clone(w.nodes) {
+	for _, n := range w.members() {
 		n.slow, n.stalled, n.cutOpening, n.badOpening = 0, 0, 0, 0
 		n.disk.capacity, n.deafTo = 0, nil
 		n.disk.before = nil
@@ -190,7 +189,7 @@ func (w *world) unfinished() string {
 	if what := w.unrepaired(); what != "" {
 		return what
 	}
-	return w.roster.unfinished()
+	return cmp.Or(w.gatewaysBehind(), w.roster.unfinished())
 }
 
 // noteGroups writes every node's view of every group to the trace.

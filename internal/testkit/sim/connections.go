@@ -156,7 +156,7 @@ func (x *connection) dial() {
 // linked returns a node's outgoing connections, with their sessions.
 func (w *world) linked(n *node) map[*connection]uint64 {
 	all := map[*connection]uint64{}
-	for _, o := range w.nodes {
+	for _, o := range w.members() {
 		if x := w.connections[[2]record.NodeID{n.id, o.id}]; x != nil && x.session != 0 {
 			all[x] = x.session
 		}
@@ -170,7 +170,7 @@ const awaitTimeout = 5500 * time.Millisecond
 // known checks that a topic whose creation a node has just confirmed exists on every node that
 // stayed connected to the confirming node.
 func (w *world) known(linked map[*connection]uint64, topic string) {
-	for _, o := range w.nodes {
+	for _, o := range w.members() {
 		for x, session := range linked {
 			if x.to == o.id && x.session == session && !o.paused && !x.broken() && o.broker.Metadata.Topic(topic) == nil {
 				w.fail("node %d does not know %s, of which node %d has said that it is there", o.id, topic, x.from)

@@ -30,6 +30,7 @@ type Coverage struct {
 	Compacted                     int // offsets that readers found compacted away
 	Settled                       int // bytes of settled messages dropped by rewrites
 	Replacements                  int // members replaced
+	Gateways                      int // gateways that joined
 	TurnedAway                    int // replaced members that returned and were refused
 	Balanced                      int // hand-overs that package membership began
 	Upgrades                      int // rises of a cluster's feature level
@@ -115,6 +116,7 @@ func (c *Coverage) counters() []counter {
 		{"compacted away", &c.Compacted, 500, 500},
 		{"settled bytes", &c.Settled, 100, 100},
 		{"replacements", &c.Replacements, 0, 0.2},
+		{"gateways", &c.Gateways, 0, 0},
 		{"turned away", &c.TurnedAway, 0, 0.1},
 		{"leaders balanced", &c.Balanced, 0, 4},
 		{"upgrades", &c.Upgrades, 0, 0},

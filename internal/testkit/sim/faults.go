@@ -80,7 +80,7 @@ func (w *world) schedule() {
 			break
 		}
 		f := plannedFault{
-			number: len(w.plan), at: at, kind: faultKind(w.faults.IntN(int(faultKinds))), node: w.faults.IntN(w.o.Nodes),
+			number: len(w.plan), at: at, kind: faultKind(w.faults.IntN(int(faultKinds))), node: w.faults.IntN(w.o.Nodes + w.o.Gateways),
 			lasts: upTo(w.faults, 6*time.Second), a: w.faults.IntN(60), b: w.faults.IntN(1 << 20),
 		}
 		w.plan = append(w.plan, f)
@@ -97,8 +97,9 @@ func (w *world) schedule() {
 			if w.o.Grows {
 				f.node = f.b
 			}
-			f.node %= len(w.nodes)
-			if !w.healed && w.inject(f, w.nodes[f.node]) {
+			members := w.members()
+			f.node %= len(members)
+			if !w.healed && w.inject(f, members[f.node]) {
 				w.note("%v", f)
 				w.cover.Faults++
 				w.disturb(f.lasts)
@@ -127,7 +128,7 @@ func (w *world) inject(f *plannedFault, n *node) bool {
 			n.restart()
 		})
 	case everybodyDown:
-		for _, o := range w.nodes {
+		for _, o := range w.members() {
 			o.powerOff()
 			w.after(upTo(w.faults, f.lasts), o.restart)
 		}
@@ -173,7 +174,8 @@ func (w *world) injectInCluster(f *plannedFault, n *node, until func(func())) bo
 	if len(w.nodes) == 1 {
 		return false
 	}
-	other := w.nodes[(f.node+1+f.a%(len(w.nodes)-1))%len(w.nodes)]
+	members := w.members()
+	other := members[(f.node+1+f.a%(len(members)-1))%len(members)]
 	switch f.kind {
 	case oneWay:
 		link := [2]record.NodeID{n.id, other.id}
@@ -181,7 +183,7 @@ func (w *world) injectInCluster(f *plannedFault, n *node, until func(func())) bo
 		until(func() { delete(w.cut, link) })
 	case isolate:
 		var links [][2]record.NodeID
-		for _, o := range w.nodes {
+		for _, o := range members {
 			links = append(links, [2]record.NodeID{n.id, o.id}, [2]record.NodeID{o.id, n.id})
 		}
 		for _, l := range links {
@@ -196,7 +198,7 @@ func (w *world) injectInCluster(f *plannedFault, n *node, until func(func())) bo
 		w.loss = 0.3
 		until(func() { w.loss = w.o.Loss })
 	case rolledBack:
-		return w.rollBack(n, f.lasts)
+		return !n.gateway && w.rollBack(n, f.lasts)
 	case drained:
 		w.drain(n, f.lasts)
 	case stalledLinks:
@@ -204,8 +206,11 @@ func (w *world) injectInCluster(f *plannedFault, n *node, until func(func())) bo
 	case laggingGroup:
 		w.lag(f, n)
 	case bitFlip:
-		return n.flipBit()
+		return !n.gateway && n.flipBit()
 	case memberLost:
+		if n.gateway {
+			return w.loseGateway(n, f.b%2 == 0)
+		}
 		return !w.o.Grows && w.replace(n, "it is lost") != nil
 	case cutAfterVote:
 		for _, o := range w.nodes {

@@ -41,7 +41,7 @@ func (c *impatientClient) busy() string {
 // put sends a write to a random node, which admits it as the protocols do.
 func (c *impatientClient) put(put *item.Put, then func(error)) {
 	w, conn := c.w, &clientConnection{}
-	w.ask(w.randomNode(), 300*time.Millisecond+upTo(w.clients, time.Second), func(b *broker.Broker, reply func(func())) {
+	w.ask(w.servingNode(), 300*time.Millisecond+upTo(w.clients, time.Second), func(b *broker.Broker, reply func(func())) {
 		if b.Items.ItemShard(put.Key, true) == record.MetadataShard || b.Metadata.Delayed() && conn.Gone() {
 			return
 		}

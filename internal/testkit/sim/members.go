@@ -40,7 +40,7 @@ func (m *member) busy() string { return "" }
 
 // coordinator returns the node that the member believes to be its coordinator.
 func (m *member) coordinator() *node {
-	if n := m.w.randomNode(); m.at == nil && !n.down && !n.paused {
+	if n := m.w.servingNode(); m.at == nil && !n.down && !n.paused {
 		if c, err := n.broker.CoordinatorNode(m.group); err == nil {
 			m.at = m.w.node(c.ID)
 		}

@@ -139,7 +139,7 @@ func (m *mixedMember) step() {
 // function to run next.
 func (m *mixedMember) ask(do func(b *broker.Broker, t *shard.Topic, answer func(err error, then func()))) {
 	var at *node
-	if n := m.w.randomNode(); !n.down && !n.paused {
+	if n := m.w.servingNode(); !n.down && !n.paused {
 		at = m.w.node(n.broker.Groups.CoordinatorOf(mixedGroup))
 	}
 	m.w.ask(at, 7*time.Second, func(b *broker.Broker, reply func(func())) {

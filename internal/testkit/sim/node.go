@@ -63,6 +63,8 @@ type node struct {
 	// joins is nil for a node that starts on its own. listened is set once the node has served clients.
 	joins    *joining
 	listened bool
+	// gateway is set for a node that joins as one.
+	gateway bool
 	// promoted, if set, is called when the node first votes in a group.
 	promoted func()
 	// retired is set if the node was started after it had been replaced.
@@ -369,9 +371,11 @@ func (k nodeClock) AfterFunc(d time.Duration, f func()) clock.Timer {
 }
 
 func (w *world) node(id record.NodeID) *node {
-	for _, n := range w.nodes {
-		if n.id == id {
-			return n
+	for _, list := range [...][]*node{w.nodes, w.gateways} {
+		for _, n := range list {
+			if n.id == id {
+				return n
+			}
 		}
 	}
 	return nil

@@ -51,6 +51,10 @@ const joinOperations = 80
 func (w *world) enlist(n *node) {
 	if i := slices.Index(w.applicants, n); i >= 0 {
 		w.applicants = slices.Delete(w.applicants, i, i+1)
+		if n.gateway {
+			w.gateways = append(w.gateways, n)
+			return
+		}
 		w.nodes = append(w.nodes, n)
 		slices.SortFunc(w.nodes, func(a, b *node) int { return int(a.id) - int(b.id) })
 	}
@@ -80,7 +84,9 @@ func (w *world) form() error {
 		}
 	}
 	w.change("forming", func() {})
-	w.await(w.changeUnfinished)
+	if w.await(w.changeUnfinished) {
+		w.addGateways()
+	}
 	return w.failure
 }
 
@@ -154,6 +160,7 @@ func (w *world) forget(n *node, why string) {
 	n.powerOff()
 	n.lost = why
 	w.nodes = slices.DeleteFunc(w.nodes, func(o *node) bool { return o == n })
+	w.gateways = slices.DeleteFunc(w.gateways, func(o *node) bool { return o == n })
 	w.note("node %d is gone: %s", n.id, why)
 }
 
@@ -184,7 +191,7 @@ func (n *node) hurt() bool { return n.lost != "" || n.damaged || n.rolledBack }
 
 // startRetired starts a node that has been replaced once more. The cluster must turn it away.
 func (w *world) startRetired(old *node) {
-	n := &node{w: w, id: old.id, disk: old.disk, down: true, installed: old.installed, address: old.address, retired: true, held: old.held}
+	n := &node{w: w, id: old.id, disk: old.disk, down: true, installed: old.installed, address: old.address, retired: true, held: old.held, gateway: old.gateway}
 	w.machines = append(w.machines, n)
 	n.disk.capacity = 0
 	n.restart()
@@ -205,7 +212,7 @@ func (w *world) turnedAway(n *node, why error) {
 	}
 }
 
-// maxNodes is the size of the largest cluster that the product allows.
+// maxNodes is the most nodes with data that the product allows.
 const maxNodes = 3
 
 // verifyLimit checks that a cluster of the largest size refuses a further node.

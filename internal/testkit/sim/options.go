@@ -17,6 +17,8 @@ type Options struct {
 	Seed uint64
 	// Nodes is the number of nodes at the start. The product refuses more than three.
 	Nodes int
+	// Gateways is the number of gateways that join a cluster of several nodes.
+	Gateways int
 	// Safety is the virtual duration of the phase with faults. Liveness is how long the healed
 	// cluster may take to answer all requests and converge.
 	Safety, Liveness time.Duration
@@ -112,6 +114,9 @@ func Derive(seed uint64, nodes int) Options {
 	if nodes > 1 && seed%5 == 0 {
 		o.Level, o.Upgrades = 1, true
 	}
+	if nodes > 1 && seed%6 == 4 {
+		o.Gateways = 1 + int(seed/6%2)
+	}
 	if seed%13 >= 10 {
 		return o.WithTiers()
 	}
@@ -125,6 +130,9 @@ func (o Options) String() string {
 		o.Seed, o.Nodes, o.Safety, o.Shards, o.WALFile, o.Tail, o.Cache, o.Checkpoint, o.KeepLog, o.GroupBytes,
 		o.Producers, o.Plain, o.Readers, o.Members, o.MixedMembers, o.ShareConsumers, o.Putters, o.Admins, o.Fuzzers, o.TxnProducers, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows, o.Level, o.Pinned)
+	if o.Gateways > 0 {
+		text += fmt.Sprintf(" gateways=%d", o.Gateways)
+	}
 	if o.Tiers {
 		text += fmt.Sprintf(" objects=%d local=%d crowded=%v bucket=%v", o.ObjectBytes, o.LocalBytes, o.Crowded, o.BucketDelay)
 	}
@@ -140,6 +148,9 @@ func (o Options) Command() string {
 	args := fmt.Sprintf("-seed %d -nodes %d -safety %v", o.Seed, o.Nodes, o.Safety)
 	if len(o.Drop) > 0 {
 		args += " -drop " + strings.Trim(strings.ReplaceAll(fmt.Sprint(o.Drop), " ", ","), "[]")
+	}
+	if o.Gateways > 0 {
+		args += fmt.Sprintf(" -gateways %d", o.Gateways)
 	}
 	if o.SQL {
 		args += " -sql"

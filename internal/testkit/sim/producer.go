@@ -93,7 +93,7 @@ func (s *producer) tick() {
 }
 
 func (s *producer) askID() {
-	s.w.ask(s.w.randomNode(), 0, func(b *broker.Broker, reply func(func())) {
+	s.w.ask(s.w.servingNode(), 0, func(b *broker.Broker, reply func(func())) {
 		b.Groups.AllocateProducerID(func(id int64, err error) {
 			reply(func() {
 				if err == nil && s.id < 0 {

@@ -261,7 +261,7 @@ func (h *queueHistory) superseded(ds []queues.Delivery, until time.Duration) boo
 func (h *queueHistory) verifyAnswered(id int, at record.Offset) {
 	m := &h.messages[id]
 	p := m.unanswered
-	if p == nil || p.over() || p.n.touched {
+	if p == nil || p.over() || p.n.touched || p.n.gateway { // a gateway's result may be on its way
 		return
 	}
 	if q := p.broker.Queue("", m.queue.name); q != nil && q.Partition().Replica().HighWatermark() > at {
@@ -459,7 +459,7 @@ func (f *queueCreator) next() {
 		f.w.queues.ready = true
 		return
 	}
-	f.createAt(f.w.randomNode())
+	f.createAt(f.w.servingNode())
 }
 
 func (f *queueCreator) createAt(n *node) {

@@ -38,7 +38,7 @@ func (p *publisher) tick() {
 	}
 	p.w.after(around(p.w.clients, p.w.o.Pace), p.tick)
 	if p.at == nil || p.at.over() || p.w.clients.IntN(100) == 0 {
-		p.at = p.w.randomNode().process
+		p.at = p.w.servingNode().process
 	}
 	if p.w.queues.ready && p.under < 3 && !p.at.over() {
 		for range 1 + p.w.clients.IntN(3) {
@@ -93,7 +93,7 @@ func (p *publisher) send(n *node, id int, batch []byte, facts queues.BatchInfo, 
 		p.w.note("message %d at %d: %v", id, x.Base, err)
 		p.answered(id, x.Base, err, times)
 		if p.queue.dedup && p.w.queues.messages[id].acked && times < 4 && !p.ending && p.w.clients.IntN(2) == 0 {
-			p.w.after(around(p.w.clients, p.w.o.Pace), func() { p.send(p.w.randomNode(), id, batch, facts, times+1) })
+			p.w.after(around(p.w.clients, p.w.o.Pace), func() { p.send(p.w.servingNode(), id, batch, facts, times+1) })
 			return
 		}
 		p.under--
@@ -223,7 +223,7 @@ func (k *worker) leave() {
 }
 
 func (k *worker) consume() {
-	n := k.w.randomNode()
+	n := k.w.servingNode()
 	if n.down || n.paused {
 		return
 	}

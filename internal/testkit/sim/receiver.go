@@ -41,13 +41,13 @@ func (k *receiver) tick() {
 	}
 	k.w.after(around(k.w.clients, pace), k.tick)
 	if !k.asking && len(k.held) < 6 {
-		k.receiveAt(k.w.randomNode())
+		k.receiveAt(k.w.servingNode())
 	}
 	if len(k.held) > 0 && k.under < 3 {
 		k.settle()
 	}
 	if k.queue.settings.Delay > 0 && !k.ending && k.w.clients.IntN(32) == 0 {
-		k.changeDelayAt(k.w.randomNode())
+		k.changeDelayAt(k.w.servingNode())
 	}
 }
 
@@ -118,7 +118,7 @@ func (k *receiver) receiveAt(n *node) {
 
 // settle settles some of the held messages, or silently abandons them.
 func (k *receiver) settle() {
-	n := k.w.randomNode()
+	n := k.w.servingNode()
 	if n.down {
 		return
 	}

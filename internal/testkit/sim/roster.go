@@ -69,7 +69,9 @@ func (n *node) noteDisk() {
 		n.held = map[record.ShardID]record.Index{}
 	}
 	for g := range record.ShardID(n.w.o.Shards + 1) {
-		n.held[g] = max(n.held[g], n.store.Log(g).LastIndex())
+		if !n.gateway || g == record.MetadataShard {
+			n.held[g] = max(n.held[g], n.store.Log(g).LastIndex())
+		}
 	}
 	n.format = max(n.format, n.store.Format())
 }
@@ -86,7 +88,7 @@ func (r *roster) observe(n *node) {
 			}
 		}
 	}
-	if r.w.changing != "" {
+	if r.w.changing != "" && !n.gateway {
 		r.checkVoters(n)
 	}
 }
@@ -164,37 +166,47 @@ func (r *roster) audit() {
 }
 
 // misplaced says how the cluster differs from one in which exactly the operator's machines are
-// members, and all of them vote in every group. It returns "" if it does not.
+// members, and all but the gateways vote in every group. It returns "" if it does not.
 func (r *roster) misplaced() string {
 	w := r.w
 	if len(w.applicants) > 0 {
 		return fmt.Sprintf("the machine at %s has not joined", w.applicants[0].address)
 	}
-	var ids, members []record.NodeID
-	for _, n := range w.nodes {
+	var ids, gateways, members []record.NodeID
+	for _, n := range w.members() {
 		if n.down || !n.listened || n.lost != "" {
 			return fmt.Sprintf("node %d does not serve", n.id)
 		}
-		ids = append(ids, n.id)
+		if n.gateway {
+			gateways = append(gateways, n.id)
+		} else {
+			ids = append(ids, n.id)
+		}
 	}
+	slices.Sort(gateways)
 	for _, n := range r.latest.Nodes() {
 		members = append(members, n.ID)
 	}
-	if !slices.Equal(members, ids) {
-		return fmt.Sprintf("the members are %v, not %v", members, ids)
+	if want := slices.Sorted(slices.Values(slices.Concat(ids, gateways))); !slices.Equal(members, want) {
+		return fmt.Sprintf("the members are %v, not %v", members, want)
 	}
 	for g := range record.ShardID(w.o.Shards + 1) {
 		p := r.latest.Placement(g)
-		if !slices.Equal(p.Voters, ids) {
+		if !slices.Equal(p.Voters, ids) || !slices.Equal(p.Learners, gateways) {
 			return fmt.Sprintf("group %d is placed on %v and %v", g, p.Voters, p.Learners)
 		}
 		for _, n := range w.nodes {
-			if s := n.host.Group(g).Status(); s.Joint || len(s.Learners) > 0 || !slices.Equal(slices.Sorted(slices.Values(s.Voters)), p.Voters) {
+			if s := n.host.Group(g).Status(); s.Joint || !sameNodes(s.Learners, gateways) || !sameNodes(s.Voters, ids) {
 				return fmt.Sprintf("node %d has group %d on %v and %v", n.id, g, s.Voters, s.Learners)
 			}
 		}
+		gateways = nil // only the metadata group, which is the first, has them
 	}
 	return ""
+}
+
+func sameNodes(nodes, sorted []record.NodeID) bool {
+	return slices.Equal(slices.Sorted(slices.Values(nodes)), sorted)
 }
 
 // unfinished says what the membership of a healed cluster still owes, "" if nothing.
@@ -209,7 +221,7 @@ func (r *roster) unfinished() string {
 	if w.o.Upgrades && r.latest.FeatureLevel() < memberstate.HighestLevel {
 		return "the upgrade is not final"
 	}
-	for _, n := range w.nodes {
+	for _, n := range w.members() {
 		logged, self := r.latest.Node(n.id), &n.peers.self
 		switch {
 		case n.folder.Founding != nil:

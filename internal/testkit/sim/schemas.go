@@ -55,7 +55,7 @@ func (r *registrar) tick() {
 // calls done if it succeeds.
 func (r *registrar) change(name subject.Name, change subject.Change, done func(subject.Result)) {
 	w := r.w
-	w.ask(w.randomNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
+	w.ask(w.servingNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
 		read := subject.Read{Name: name, Revision: b.Registry.Tenant("").Local().Subject(name).Revision}
 		b.Metadata.ChangeSchemas(nil, &subject.Command{Name: name, Reads: []subject.Read{read}, Change: change}, func(result subject.Result, err error) {
 			reply(func() {
@@ -92,7 +92,7 @@ func (r *registrar) delete(permanent bool) {
 
 // find asks a random node for an id that must exist.
 func (r *registrar) find(id int32) {
-	w, n := r.w, r.w.randomNode()
+	w, n := r.w, r.w.servingNode()
 	w.ask(n, 8*time.Second, func(b *broker.Broker, reply func(func())) {
 		b.ReadBarrier(record.MetadataShard, func(err error) {
 			view := b.Registry.Tenant("").Local()

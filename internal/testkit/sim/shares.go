@@ -77,7 +77,7 @@ func (h *shareHistory) begin() {
 		{Name: "share.record.lock.duration.ms", Value: fmt.Sprint(shareLock.Milliseconds())},
 	}}
 	again := func() { h.w.after(time.Second, h.begin) }
-	h.w.ask(h.w.randomNode(), 10*time.Second, func(b *broker.Broker, reply func(func())) {
+	h.w.ask(h.w.servingNode(), 10*time.Second, func(b *broker.Broker, reply func(func())) {
 		b.Metadata.AlterSettings(nil, cmd, false, func(err error) {
 			if h.ready = h.ready || err == nil; err != nil {
 				reply(again)

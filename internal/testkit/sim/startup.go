@@ -110,7 +110,8 @@ func (p *process) join() error {
 		return err
 	}
 	j := &membership.Joining{
-		Token: how.token, Seeds: how.seeds, Replaces: how.replaces, Info: noInfo, Logger: p.logger, Data: p.store, Waiting: p.members.NoteWaiting,
+		Token: how.token, Seeds: how.seeds, Replaces: how.replaces, Gateway: p.n.gateway,
+		Info: noInfo, Logger: p.logger, Data: p.store, Waiting: p.members.NoteWaiting,
 	}
 	if how.seeds == nil {
 		return p.folder.Join(ctx, j)
@@ -140,7 +141,8 @@ func (p *process) open() error {
 	})
 	bo := broker.Options{
 		Node: n.id, Store: p.store, Host: p.host, Clock: p.clock(), Rand: n.w.seeded(), Logger: p.logger,
-		Shards: o.Shards, Joins: p.joinedShards(), Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
+		Shards: o.Shards, Joins: p.joinedShards(), Gateway: p.folder.Gateway,
+		Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
 	}
 	p.useBucket(&bo)
 	if p.broker, err = broker.Open(bo); err != nil {

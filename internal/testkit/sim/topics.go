@@ -107,7 +107,7 @@ func (f *topicCreator) next() {
 	}
 	t := f.todo[0]
 	again := func() { f.w.after(around(f.w.clients, 500*time.Millisecond), f.next) }
-	n := f.w.randomNode()
+	n := f.w.servingNode()
 	linked, asked := f.w.linked(n), f.w.clock.Mono()
 	f.w.ask(n, 10*time.Second, func(b *broker.Broker, reply func(func())) {
 		b.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: t.name, Partitions: t.partitions, Replication: -1, Config: t.config}}, false,
@@ -148,7 +148,7 @@ func (w *world) randomNode() *node {
 
 // findLeader asks a random node for a partition's leader; nil if that node does not know.
 func (w *world) findLeader(topic string, part int32) *node {
-	n := w.randomNode()
+	n := w.servingNode()
 	if n.down || n.paused {
 		return nil
 	}

@@ -207,7 +207,7 @@ func (s *incarnation) run(steps []func(func())) {
 
 // coordinator returns the coordinator of a transactional id according to a random node, or nil.
 func (w *world) coordinator(id string) *node {
-	if n := w.randomNode(); !n.down && !n.paused {
+	if n := w.servingNode(); !n.down && !n.paused {
 		if c, err := n.broker.CoordinatorNode(id); err == nil {
 			return w.node(c.ID)
 		}

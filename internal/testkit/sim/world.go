@@ -26,9 +26,10 @@ type world struct {
 	// Separate random sources, so that dropping a fault changes little else.
 	net, disks, clients, faults, secrets *rand.Rand
 
-	// nodes are the cluster's nodes by id, and applicants the machines that are to join it. machines
-	// has these and all former ones.
+	// nodes are the cluster's nodes with data by id, and applicants the machines that are to join it.
+	// machines has these, the gateways and all former ones.
 	nodes, applicants, machines []*node
+	gateways                    []*node // the members that are not in nodes
 	touched                     []*node // nodes with work to do now
 	cut                         map[[2]record.NodeID]bool
 

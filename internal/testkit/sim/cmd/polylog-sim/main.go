@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -22,6 +23,7 @@ type flags struct {
 	seed, seeds  uint64
 	from         uint64
 	nodes        int
+	gateways     int
 	limit        time.Duration
 	safety       time.Duration
 	drop         string
@@ -54,6 +56,7 @@ func main() {
 	flag.Uint64Var(&f.from, "from", 1, "the first seed of many")
 	flag.DurationVar(&f.limit, "for", time.Minute, "run seeds for so long, unless -seeds says how many")
 	flag.IntVar(&f.nodes, "nodes", 0, "size of the cluster; 0: both 1 and 3")
+	flag.IntVar(&f.gateways, "gateways", 0, "add this many gateways to every cluster of 3; 0: to 1 of 6")
 	flag.DurationVar(&f.safety, "safety", 0, "virtual time of the phase with faults; 0: the usual")
 	flag.StringVar(&f.drop, "drop", "", "with -seed: numbers of faults to leave out, with commas")
 	flag.BoolVar(&f.mute, "mute", false, "with -seed: leave out all faults")
@@ -154,6 +157,7 @@ func (f *flags) one() error {
 		if f.safety > 0 {
 			o.Safety = f.safety
 		}
+		o.Gateways = cmp.Or(f.gateways, o.Gateways)
 		o.Mute, o.Trace = f.mute, f.traceWriter()
 		for _, n := range strings.FieldsFunc(f.drop, func(r rune) bool { return r == ',' }) {
 			number, err := strconv.Atoi(n)
@@ -177,7 +181,7 @@ func (f *flags) one() error {
 
 func (f *flags) campaign() error {
 	c := sim.Campaign{
-		First: f.from, Seeds: f.seeds, For: f.limit, Nodes: f.nodes, Safety: f.safety,
+		First: f.from, Seeds: f.seeds, For: f.limit, Nodes: f.nodes, Gateways: f.gateways, Safety: f.safety,
 		Twice: f.twice, SQL: f.sql, Tiers: f.tiers, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
 	}
 	s := c.Run()
