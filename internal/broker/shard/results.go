@@ -115,6 +115,9 @@ func (m *Member) sendResults(v *remoteProposalQueue) {
 	if v.resultsFrom >= next {
 		return
 	}
+	// v.resultsFrom may date from an earlier term of this node. The sender never has more than a
+	// window of commands in the log without their results.
+	v.resultsFrom = max(v.resultsFrom, next-min(next, proposalQueueMaxCommands))
 	x := &peerMessage{typ: msgResults, incarnation: v.incarnation, number: v.resultsFrom}
 	for seq := v.resultsFrom; seq < next; seq++ {
 		r, ok := m.keptResults[v.from].find(v.incarnation, seq)
