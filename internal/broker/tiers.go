@@ -52,7 +52,7 @@ func (b *Broker) FailedReads() []*shard.FailedRead { return b.node.FailedReads()
 // HasTieredObject reports whether an object still holds retained records.
 func (b *Broker) HasTieredObject(id record.PartitionID, first record.Offset, name uint64) bool {
 	p := b.node.PartitionByID(id)
-	if p == nil || p.Replica() == nil { // only a node with a replica can have verified the object
+	if p == nil {
 		return false
 	}
 	if p.Replica() == nil { // unknown, so it must not count as gone

@@ -40,7 +40,7 @@ func (w *world) run(c *script.Command) string {
 	case "join":
 		return w.apply(&Join{
 			Secret: hash(c.Str("by", "")), Vouched: c.Str("vouched", "") != "", Key: []byte(c.Str("key", "k")),
-			Replaces: record.NodeID(c.Int("replaces", 0)), Info: info,
+			Replaces: record.NodeID(c.Int("replaces", 0)), Gateway: c.Str("gateway", "") != "", Info: info,
 		})
 	case "start":
 		return w.apply(&Start{Node: node, Count: uint64(c.Int("count", 1)), Nonce: uint64(c.Int("nonce", 1)), Info: info})
@@ -164,6 +164,9 @@ func (w *world) String() string {
 	for id := range s.last + 1 {
 		if n := s.Node(id); n != nil {
 			out = append(out, fmt.Sprintf("node %d key %s at %s rack %q kafka %s level %d, life %d since %d", n.ID, n.Key, n.Peers, n.Rack, n.Address("kafka"), n.Info.Level, n.Incarnation, n.Started))
+			if n.Gateway {
+				out = append(out, "  gateway")
+			}
 			if n.Replaces != 0 || n.Retired {
 				out = append(out, fmt.Sprintf("  replaces %d, retired %v", n.Replaces, n.Retired))
 			}

@@ -283,6 +283,11 @@ func clusterParity(n *node) {
 	if _, _, code := n.tryCLI("", "cluster", "drain", "99"); console != 404 || api != 404 || code != 4 {
 		n.t.Errorf("draining an unknown node gives %d in the console, %d in the API and exit %d", console, api, code)
 	}
+	console, _ = n.trySubmit("/retire-node", "name", "99")
+	api, _ = n.tryAPI("POST", "/v1/cluster/nodes/99/retire", "")
+	if _, _, code := n.tryCLI("", "cluster", "retire", "99"); console != 404 || api != 404 || code != 4 {
+		n.t.Errorf("retiring an unknown node gives %d in the console, %d in the API and exit %d", console, api, code)
+	}
 }
 
 func administrationRights(n *node) {
