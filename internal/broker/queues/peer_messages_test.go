@@ -74,7 +74,8 @@ func FuzzPeerMessage(f *testing.F) {
 		for _, read := range []func(*codec.Reader){
 			func(r *codec.Reader) { readDeliveries(r) }, func(r *codec.Reader) { readLeases(r) },
 			func(r *codec.Reader) { readErrors(r) },
-			func(r *codec.Reader) { readSessionLeases(r, func(uint64) *Session { return nil }) }, new(shardQueues).readCounts,
+			func(r *codec.Reader) { readSessionLeases(r, func(uint64) *Session { return nil }) },
+			(&shardQueues{shard: new(shard.Shard)}).readCounts,
 		} {
 			_, _, _, _, r := readHeader(b)
 			read(&r)
