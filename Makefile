@@ -42,6 +42,11 @@ build: ## the one static binary, in bin/
 test: ## every test of the main module; `lint` vets them
 	$(GO) test -vet=off ./...
 
+.PHONY: test-gateway
+test-gateway: ## the tests of Redis, SQS, Kinesis, DynamoDB and SQL at a gateway, but for two that need local indexes or no peers
+	POLYLOG_TEST_GATEWAY=1 $(GO) test -vet=off -skip 'TestCostDoesNotGrowWithTheTable|TestShowQueriesWarnsOfNodesThatDoNotAnswer' \
+		./internal/sql $(addprefix ./internal/protocol/,redis sqs kinesis dynamodb)
+
 race: ## the packages with goroutines, under the race detector
 	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off $(UNRACED) $(RACED)
 	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off ./internal/cluster/transport

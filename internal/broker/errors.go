@@ -51,6 +51,8 @@ var (
 	ErrItemsFull = items.ErrFull
 	// ErrRemote: this node is a gateway, and the operation needs a node with data.
 	ErrRemote = shard.ErrRemote
+	// ErrReplyTooLarge: a gateway cannot fetch so much of a shard's state at once.
+	ErrReplyTooLarge = shard.ErrReplyTooLarge
 	// ErrStorage: the store failed (an I/O error); the node must be restarted.
 	// Kafka: KAFKA_STORAGE_ERROR.
 	ErrStorage = shard.ErrStorage

@@ -22,7 +22,10 @@ func (x *execution) show(ctx context.Context, tree *syntax.Show) (Answer, error)
 		chosen := slices.DeleteFunc(slices.Clone(d.relations), func(r *storedRelation) bool {
 			return !x.seesRelation(r) || r.declared.Table != list.Tables
 		})
-		list.Relations = x.describeRelations(ctx, d, chosen, tree.Extended)
+		var err error
+		if list.Relations, err = x.describeRelations(ctx, d, chosen, tree.Extended); err != nil {
+			return nil, err
+		}
 		return list, nil
 	case "QUERIES":
 		queries := append(x.engine.describeQueries(ctx, x.visibleQueries(d), tree.Extended), x.clientQueries(ctx, tree.Extended)...)
@@ -106,18 +109,25 @@ func (x *execution) describe(ctx context.Context, tree *syntax.Describe) (Answer
 		hint := cmp.Or(syntax.DidYouMean(tree.Name.Text, c.RelationNames()), "; SHOW STREAMS and SHOW TABLES list them")
 		return nil, errorf(NotFound, tree.Name, "there is no stream or table %s%s", syntax.FormatName(tree.Name.Text), hint)
 	}
-	r := x.describeRelations(ctx, c.definitions, []*storedRelation{c.relation(tree.Name.Text)}, tree.Extended)[0]
+	described, err := x.describeRelations(ctx, c.definitions, []*storedRelation{c.relation(tree.Name.Text)}, tree.Extended)
+	if err != nil {
+		return nil, err
+	}
+	r := described[0]
 	if tree.Extended {
 		x.result.Warnings = append(x.result.Warnings, x.relationWarnings(c.definitions, r)...)
 	}
 	return r, nil
 }
 
-func (c *caller) describeRelations(ctx context.Context, d *definitions, stored []*storedRelation, extended bool) (all []*Relation) {
+func (c *caller) describeRelations(ctx context.Context, d *definitions, stored []*storedRelation, extended bool) (all []*Relation, _ error) {
 	byName := map[string]*Relation{}
 	for _, r := range stored {
 		described := &Relation{Relation: r.declared, Owner: r.Owner, Log: Topic{Name: r.declared.Topic}, Extended: extended}
 		if t := c.engine.broker.Metadata.TopicOf(c.tenant, r.declared.Topic); t != nil {
+			if err := c.engine.broker.RenewBounds(ctx, t.Partitions, shard.Recent); err != nil {
+				return nil, err
+			}
 			described.Log = describeTopic(t)
 		}
 		all, byName[r.Name] = append(all, described), described
@@ -135,7 +145,7 @@ func (c *caller) describeRelations(ctx context.Context, d *definitions, stored [
 			r.Writers = append(r.Writers, q)
 		}
 	}
-	return all
+	return all, nil
 }
 
 func describeFunction(tree *syntax.DescribeFunction) (Answer, error) {

@@ -91,7 +91,7 @@ type writersQuery struct {
 	jobs  []job.ID
 }
 
-func (*writersQuery) Kind() shard.QueryKind     { return shard.QueryLingering }
+func (*writersQuery) Kind() shard.QueryKind     { return shard.QueryWriters }
 func (q *writersQuery) Request(f *codec.Fields) { codec.Uint(f, &q.topic) }
 func (q *writersQuery) Reply(f *codec.Fields)   { codec.List(f, &q.jobs, shard.AnyLength, codec.Uint) }
 

@@ -78,6 +78,7 @@ type Metadata struct {
 
 // New returns a node's Metadata and its internal API.
 func New(o Options) (*Metadata, Hooks) {
+	o.Node.RegisterQuery(func() shard.Query { return new(tieredQuery) })
 	b := &Metadata{node: o.Node, opts: o}
 	b.machine, o.Node.NeedsTombstones = newMachine(b), b.needsTombstones
 	return b, Hooks{b}

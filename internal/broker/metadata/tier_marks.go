@@ -2,12 +2,11 @@ package metadata
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -58,25 +57,31 @@ func (m *machine) findTiered(shards []record.ShardID, partitions map[record.Part
 		done(false, nil)
 		return
 	}
-	node := m.meta.node
-	if node.Shard(shards[0]).Remote() {
-		done(false, fmt.Errorf("the topic may have records in object storage: %w", shard.ErrRemote))
-		return
-	}
-	node.ReadBarrier(shards[0], func(err error) {
-		if err != nil {
-			done(false, err)
+	q := new(tieredQuery)
+	m.meta.node.Query(shards[0], q, shard.Fresh, func(err error) {
+		if err != nil || slices.ContainsFunc(q.partitions, func(p record.PartitionID) bool { return partitions[p] }) {
+			done(err == nil, err)
 			return
 		}
-		s := node.Shard(shards[0])
-		s.Post(func() {
-			index := s.TierIndex()
-			if slices.ContainsFunc(index.Partitions(), func(p record.PartitionID) bool { return partitions[p] }) ||
-				slices.ContainsFunc(index.Begun(), func(o tier.Object) bool { return partitions[o.Partition] }) {
-				done(true, nil)
-				return
-			}
-			m.findTiered(shards[1:], partitions, done)
-		})
+		m.findTiered(shards[1:], partitions, done)
+	})
+}
+
+// tieredQuery asks for a shard's partitions that have an object or an upload.
+type tieredQuery struct{ partitions []record.PartitionID }
+
+func (*tieredQuery) Kind() shard.QueryKind { return shard.QueryTiered }
+func (*tieredQuery) Request(*codec.Fields) {}
+func (q *tieredQuery) Reply(f *codec.Fields) {
+	codec.List(f, &q.partitions, shard.AnyLength, codec.Uint)
+}
+
+func (q *tieredQuery) Answer(s *shard.Shard, done func(error)) {
+	s.AnswerOnLoop(done, func() error {
+		q.partitions = s.TierIndex().Partitions()
+		for _, o := range s.TierIndex().Begun() {
+			q.partitions = append(q.partitions, o.Partition)
+		}
+		return nil
 	})
 }

@@ -13,7 +13,7 @@
 // and retries until they are applied; the receiver applies each once.
 //
 // On a node without a replica, a shard is remote: its state stays empty, and the leader sends the
-// results of commands (remote.go, results.go).
+// results of commands (remote.go, results.go) and answers queries (query.go, log.go).
 //
 // Comments use package broker's names for errors.
 //

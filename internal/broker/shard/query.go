@@ -49,7 +49,8 @@ const (
 	QueryAppendTime
 	QueryDeadLetterRefusal
 	QueryTasks
-	QueryLingering
+	QueryWriters
+	QueryTiered
 	numQueryKinds
 )
 

@@ -109,6 +109,7 @@ var codes = []struct {
 	{broker.ErrPolicy, codePreconditionFailed},
 	{broker.ErrUpgradeUnfinished, codePreconditionFailed},
 	{broker.ErrRemote, codePreconditionFailed},
+	{broker.ErrReplyTooLarge, codePreconditionFailed},
 	{broker.ErrResting, codePreconditionFailed},
 	{broker.ErrTooLarge, codePreconditionFailed},
 	{broker.ErrListTooLarge, codePreconditionFailed},

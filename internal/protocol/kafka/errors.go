@@ -143,6 +143,7 @@ var codes = []struct {
 	{broker.ErrInvalidRule, errInvalidRequest},
 	{broker.ErrUpgradeUnfinished, errUnsupportedVersion},
 	{broker.ErrRemote, errInvalidRequest},
+	{broker.ErrReplyTooLarge, errInvalidRequest},
 	{broker.ErrInvalidQuota, errInvalidRequest},
 	{broker.ErrInvalidPattern, errInvalidRequest},
 

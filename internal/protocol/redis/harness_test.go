@@ -69,6 +69,12 @@ func serve(tb testing.TB) (address string, s *Server) {
 	if brokertest.AtGateway() {
 		return serveAtGateway(tb)
 	}
+	return serveAlone(tb)
+}
+
+// serveAlone is serve for a test that needs a node outside any cluster.
+func serveAlone(tb testing.TB) (address string, s *Server) {
+	tb.Helper()
 	b, end := openBroker(tb, vfs.NewMem())
 	tb.Cleanup(end)
 	return serveOver(tb, b, b)

@@ -25,7 +25,7 @@ type polledRig struct {
 
 func newPolledRig(t *testing.T) *polledRig {
 	t.Helper()
-	address, server := serve(t)
+	address, server := serveAlone(t)
 	r := pollServer(t, address, server)
 	r.other.do("XADD", "s", "1-1", "a", "b")
 	r.other.do("XGROUP", "CREATE", "s", "g", "0")
@@ -236,7 +236,7 @@ func TestThePollerLeavesAFullSocket(t *testing.T) {
 // With the real poller and flushers, many clients get each entry exactly once.
 func TestManyClientsWithSmallCommands(t *testing.T) {
 	const clients, rounds = 16, 150
-	address, _ := serve(t)
+	address, _ := serveAlone(t)
 	c := dial(t, address)
 	c.do("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM")
 	var wg sync.WaitGroup
