@@ -15,7 +15,7 @@ import (
 // gatewayBugs names the scenario that is written to catch each planted bug of remote shards.
 var gatewayBugs = map[fault.Bug]string{
 	fault.RemoteIsEmpty: "gateway-status", fault.ResultOnLeaderOnly: "gateway-results", fault.MissingIsDeleted: "gateway-undefined",
-	fault.AwaitMembersOnly: "gateway-leases",
+	fault.AwaitMembersOnly: "gateway-leases", fault.StaleQuery: "gateway-reads",
 }
 
 // withGateway adjusts a scenario of the given length to have a gateway.

@@ -60,6 +60,7 @@ var scenarios = []scenario{
 	{"gateway-leases", withGateway(time.Minute), (*world).moveUnderGateway},
 	{"gateway-results", withGateway(20 * time.Second), (*world).loseResults},
 	{"gateway-undefined", withGateway(20 * time.Second), (*world).publishToUndefined},
+	{"gateway-reads", func(o *Options) { withGateway(30 * time.Second)(o); o.Queues = 0 }, (*world).readBehindLeader},
 	{"gateway-status", withGateway(18 * time.Second), (*world).askGatewayToStop},
 	{"gateway-churn", withGateway(50 * time.Second), (*world).churnGateways},
 	{"gateway-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).joinOldCluster},
