@@ -53,7 +53,7 @@ var hints = map[kafkaclient.Code]string{
 	kafkaclient.TopicAlreadyExists: "--if-not-exists ignores this",
 	kafkaclient.InvalidConfig:      "'polylog topic describe NAME --format wide' shows all settings and their values",
 	kafkaclient.OffsetOutOfRange:   "'polylog topic describe' shows which offsets are kept; --offset start begins at the first",
-	kafkaclient.StorageError:       "'polylog health' names the cause: a full or failing disk, or a bucket that is down or lacks an object",
+	kafkaclient.StorageError:       "'polylog health' names the cause: a full or failing disk, or a bucket that is down or lacks an object; if it names none, the message is too large for the free space",
 	kafkaclient.GroupIDNotFound:    "'polylog group list' shows the existing ones; a Redis group needs --stream",
 	kafkaclient.NonEmptyGroup:      "stop its consumers first; 'polylog group describe' shows them",
 	kafkaclient.UnknownMemberID:    "stop its consumers first; 'polylog group describe' shows them",

@@ -15,6 +15,7 @@ type disk struct {
 	free, used, total uint64      // 0: unknown
 	state             HealthState // according to the free space alone
 	logged            HealthState // the last state that was logged, reserves included
+	loggedResumeAt    uint64      // the Health.ResumeAt that was logged with it
 
 	looked atomic.Int64 // monotonic time of Health's last check
 	// staleAt is the value of Stats.Appended at which Health checks again, however recent the check is.
@@ -44,13 +45,13 @@ func (s *Store) LookAtDisk() {
 	if d.used = u.UsedBytes; d.state != before {
 		s.wakeRewriter() // the rewriter reclaims space
 	}
-	if now := d.stateWith(needs); now != d.logged {
-		d.logged = now
-		s.report(now, u, s.resumeAt(needs))
+	if now, resumeAt := d.stateWith(needs), s.resumeAt(needs); now != d.logged || resumeAt > d.loggedResumeAt {
+		d.logged, d.loggedResumeAt = now, resumeAt
+		s.report(now, u, resumeAt)
 	}
 }
 
-// report logs a change of the disk's state.
+// report logs a change of the disk's state, or a rise of the free space that a full disk needs.
 func (s *Store) report(now HealthState, u vfs.DiskUsage, resumeAt uint64) {
 	log := s.o.Logger.With("free-bytes", u.AvailBytes, "total-bytes", u.TotalBytes)
 	switch now {
