@@ -87,7 +87,8 @@ func xadd(s *session, args [][]byte) {
 			return
 		}
 	}
-	if !s.failed(s.prepare(st, &a.trim, 1)) {
+	// If the stream was just deleted, the append fails too, and retryDeleted repeats both in order.
+	if err := s.prepare(st, &a.trim, 1); wasDeleted(err) || !s.failed(err) {
 		s.add(st, &a)
 	}
 }
