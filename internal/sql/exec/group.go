@@ -46,7 +46,7 @@ func newAggregation(c *taskContext, step *plan.Step, position []byte) (operator,
 			return nil, fmt.Errorf("preparing %s: %w", call.Function, err)
 		}
 		if g.step.Retract && !(g.step.OfTable && bound.CanRetract()) {
-			return nil, errUnknownStep
+			return nil, plan.ErrUnknownStep
 		}
 		g.calls = append(g.calls, bound)
 	}
@@ -68,7 +68,7 @@ func bindAggregate(call plan.Call, ofTable bool, settings *plan.Settings) (aggre
 		if args[i].Type = n.Type; n.Op == expr.OpConstant {
 			args[i].Const = new(n.Value())
 		} else if n.Op != expr.OpColumn {
-			return aggregateCall{}, errUnknownStep
+			return aggregateCall{}, plan.ErrUnknownStep
 		}
 	}
 	resolve := function.ResolveAggregate

@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"errors"
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -61,9 +60,6 @@ type waiter interface {
 	// dueAt returns a watermark below which the operator has nothing to emit, or Never.
 	dueAt() int64
 }
-
-// errUnknownStep is the error of a plan that a newer program wrote.
-var errUnknownStep = errors.New("the plan has a step that this version cannot run: upgrade the node")
 
 // newOperator returns the operator of a stage that has inputs, and the steps that follow it.
 // position is the operator's part of the last commit, or empty. It is valid only during the call.

@@ -37,7 +37,7 @@ func newJoinOperator(c *taskContext, position []byte) (operator, error) {
 	case plan.ForeignKey:
 		return newForeignKeyJoin(j, position), nil
 	}
-	return nil, errUnknownStep
+	return nil, plan.ErrUnknownStep
 }
 
 // joiner is what all joins share: the result that is being put together.

@@ -30,7 +30,7 @@ func newSteps(c *taskContext, steps []*plan.Step, last consumer) (next consumer,
 		case step.Limit != nil: // see clientWriter
 			continue
 		default:
-			err = errUnknownStep
+			err = plan.ErrUnknownStep
 		}
 		if err != nil {
 			return nil, err

@@ -104,7 +104,7 @@ type Task struct {
 // position. The error wraps format.ErrNotYet if the caller should try again shortly.
 func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	if config.Plan.Version > plan.Version {
-		return nil, errUnknownStep
+		return nil, plan.ErrUnknownStep
 	}
 	lambdas, batchRows := newLambdaBudget(config.Plan.Stages[config.ID.Stage])
 	config.BatchRows = min(cmp.Or(config.BatchRows, batchRows), batchRows, fittingRows(config.Plan.Stages[config.ID.Stage]))

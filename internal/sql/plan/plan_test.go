@@ -205,6 +205,29 @@ func TestLaterVersionIsRefused(t *testing.T) {
 	}
 }
 
+func TestReplaceKeepsNoStateOfAnotherVersion(t *testing.T) {
+	const (
+		create  = "CREATE OR REPLACE TABLE sums AS SELECT region, SUM(credit * 1e0) AS total FROM customers GROUP BY region"
+		unknown = "upgrade the node if a later version created the query, or else drop the query and create it again"
+	)
+	for field, storedAs := range map[string]string{`,"ofTable":true`: "", `"aggregate":`: `"laterStep":`, `"project":`: `"laterStep":`} {
+		m := shop(t)
+		r, err := m.execute(create)
+		if err == nil {
+			m.queries[0].Plan, err = Decode([]byte(strings.ReplaceAll(marshal(t, r.Plan), field, storedAs)))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := m.execute(create); err == nil || !strings.Contains(err.Error(), unknown) {
+			t.Errorf("without %s: got %v", field, err)
+		}
+	}
+	if sameState([]*Step{{Aggregate: &Aggregate{}}}, []*Step{{Aggregate: &Aggregate{OfTable: true}}}) {
+		t.Error("the state of a stream's aggregate is kept for a table's")
+	}
+}
+
 func TestRepeatedExpressionsAreBounded(t *testing.T) {
 	fields := make([]string, 1000)
 	for i := range fields {

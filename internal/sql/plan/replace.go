@@ -18,6 +18,8 @@ func (p *planner) replace(s *syntax.Create, old, r *Relation) error {
 		case changed != "" || q.Insert || q.Plan.Sink.Relation != r.Name:
 		case !r.Derived:
 			return syntax.Errorf(s.Name, "the query %s fills %s: write AS SELECT, or TERMINATE it first", q.ID, syntax.FormatName(r.Name))
+		case slices.ContainsFunc(q.Plan.Stages, func(stage *Stage) bool { return slices.ContainsFunc(stage.Steps, (*Step).unknown) }):
+			return syntax.Errorf(s.Name, "CREATE OR REPLACE cannot keep the state of the query %s, because %v", q.ID, ErrUnknownStep)
 		default:
 			p.result.Replaces, changed = q.ID, stateChange(q.Plan, p.result.Plan)
 			for i, stage := range p.result.Plan.Stages {
@@ -123,8 +125,8 @@ func sameState(a, b []*Step) bool {
 		y = b[0]
 	}
 	if g, h := x.Aggregate, y.Aggregate; g != nil && h != nil {
-		return g.Keys == h.Keys && g.Retract == h.Retract && g.Final == h.Final && reflect.DeepEqual(g.Window, h.Window) &&
-			slices.EqualFunc(g.Calls, h.Calls, sameCall)
+		return g.Keys == h.Keys && g.Retract == h.Retract && g.OfTable == h.OfTable && g.Final == h.Final &&
+			reflect.DeepEqual(g.Window, h.Window) && slices.EqualFunc(g.Calls, h.Calls, sameCall)
 	}
 	return x.Aggregate == y.Aggregate && reflect.DeepEqual(x.Resolve, y.Resolve) && reflect.DeepEqual(x.Rank, y.Rank)
 }

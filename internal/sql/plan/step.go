@@ -1,6 +1,9 @@
 package plan
 
 import (
+	"errors"
+	"reflect"
+
 	"github.com/polylog-mq/polylog/internal/sql/expr"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/types"
@@ -24,6 +27,18 @@ type Step struct {
 	Limit     *Limit     `json:"limit,omitempty"`
 	// Columns are those of the rows that the step emits.
 	Columns []types.Field `json:"columns"`
+}
+
+// ErrUnknownStep is the error of a stored plan that another version wrote, and that this one cannot run.
+var ErrUnknownStep = errors.New("the plan has a step that this version cannot run: " +
+	"upgrade the node if a later version created the query, or else drop the query and create it again")
+
+// unknown reports whether the step is of a kind that this version does not have, so that its state cannot be read.
+func (s *Step) unknown() bool {
+	if a := s.Aggregate; a != nil {
+		return a.Retract && !a.OfTable
+	}
+	return reflect.DeepEqual(s, &Step{Columns: s.Columns})
 }
 
 // Filter passes the rows for which Condition is true; NULL and an error count as false. A delete
