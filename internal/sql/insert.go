@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/function"
 	"github.com/polylog-mq/polylog/internal/sql/local"
@@ -155,12 +156,18 @@ func (in *Inserter) write(ctx context.Context, records []record.Record) error {
 	if err := c.authorize(access.Produce, r.Topic); err != nil {
 		return err
 	}
-	if now := c.engine.definitions(c.tenant).relation(r.Name); now == nil || now.declared == nil || now.declared.Topic != r.Topic {
+	known := c.engine.definitions(c.tenant)
+	if now := known.relation(r.Name); now == nil || now.declared == nil || now.declared.Topic != r.Topic {
 		return fmt.Errorf("the %s %s was dropped", r.Kind(), syntax.FormatName(r.Name))
 	}
 	t, err := c.topic(r.Topic)
 	if err != nil {
 		return err
+	}
+	if owner := known.placingTable(t); owner != nil && r.Table {
+		if err := exec.PlaceKeys(owner.Placement, new(r.Layout()), blockingSchemas{c.registry()}, records); err != nil {
+			return fmt.Errorf("writing to the topic of the table %s, which a query fills: %w", syntax.FormatName(owner.Name), err)
+		}
 	}
 	return c.engine.opts.Write(ctx, c.engine.broker, t, records)
 }

@@ -73,6 +73,36 @@ func TestATableWithOtherKeyColumnsHasAllRowsOfTheQuery(t *testing.T) {
 	n.selects("SELECT SUM(total) FROM raw", "5")
 }
 
+func TestInsertIntoATableWithOtherKeyColumns(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run(fmt.Sprintf(declareClicks, 1) + `;
+		CREATE TABLE pairs WITH (FORMAT='JSON', PARTITIONS=7) AS SELECT page, n, COUNT(*) AS total FROM clicks GROUP BY page, n;
+		CREATE TABLE swapped (n BIGINT PRIMARY KEY, page STRING PRIMARY KEY, total BIGINT) WITH (KAFKA_TOPIC='PAIRS', FORMAT='JSON');
+		CREATE TABLE wider (n BIGINT PRIMARY KEY, page STRING PRIMARY KEY, x INT PRIMARY KEY, total BIGINT) WITH (KAFKA_TOPIC='PAIRS', FORMAT='JSON');
+		CREATE TABLE numbers WITH (FORMAT='JSON', PARTITIONS=7) AS SELECT n, COUNT(*) AS total FROM clicks GROUP BY n;
+		CREATE TABLE doubles (n DOUBLE PRIMARY KEY, total BIGINT) WITH (KAFKA_TOPIC='NUMBERS', FORMAT='JSON');
+		CREATE TABLE schemas WITH (FORMAT='JSON_SR', PARTITIONS=7) AS SELECT page, n, COUNT(*) AS total FROM clicks GROUP BY page, n;
+		CREATE TABLE registered (n BIGINT PRIMARY KEY, page STRING PRIMARY KEY, total BIGINT) WITH (KAFKA_TOPIC='SCHEMAS', FORMAT='JSON_SR');
+		CREATE TABLE windows WITH (PARTITIONS=7) AS SELECT page, COUNT(*) AS total FROM clicks WINDOW TUMBLING (SIZE 1 DAY) GROUP BY page;
+		CREATE TABLE raw (k STRING PRIMARY KEY, total BIGINT) WITH (KAFKA_TOPIC='WINDOWS', VALUE_FORMAT='DELIMITED')`)
+	for i := range 8 {
+		n.run(fmt.Sprintf("INSERT INTO swapped VALUES (%d, 'a', 1); INSERT INTO registered VALUES (%[1]d, 'a', 1); INSERT INTO doubles VALUES (%[1]d, 1)", i))
+	}
+	for _, table := range []string{"pairs", "swapped", "numbers", "doubles", "schemas", "registered"} {
+		n.selects("SELECT SUM(total) FROM "+table, "8")
+	}
+	n.selects("SELECT total FROM swapped WHERE n = 3 AND page = 'a'", "1")
+	n.refuses("INSERT INTO wider VALUES (1, 'a', 2, 1)", Invalid, "the key changes")
+	n.refuses("INSERT INTO doubles VALUES (1.5, 1)", Invalid, "the key changes")
+	n.refuses("INSERT INTO raw VALUES ('a', 1)", Invalid, "have a window")
+
+	in, err := n.NewInserter(t.Context(), "wider")
+	check(t, err)
+	written, err := in.Insert(t.Context(), [][]byte{[]byte(`{"n":1,"page":"a","x":2}`)})
+	n.wantError("Insert", err, Invalid, "the key changes")
+	equal(t, written, "0")
+}
+
 func TestNoRowOfAQueryIsMisplaced(t *testing.T) {
 	scalars := []string{
 		"page", "page, n + 0", "page, -1e0 / n", "page, -0e0 * n", "page, SQRT(n)", "page, CAST(n AS DECIMAL(30, 2))", "page, TO_BYTES(page, 'utf8')",

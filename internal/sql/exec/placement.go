@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/murmur"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/types"
@@ -25,12 +26,12 @@ type placement struct {
 	buffer  []byte
 }
 
-// newPlacement returns nil if the source's keys may be in any partition. The error may wrap format.ErrNotYet.
-func newPlacement(s *plan.Source, schemas format.Schemas) (p *placement, err error) {
-	if s.Placement == nil {
+// newPlacement returns nil for nil, which means that keys may be in any partition. The error may wrap format.ErrNotYet.
+func newPlacement(stored *plan.Placement, schemas format.Schemas) (p *placement, err error) {
+	if stored == nil {
 		return nil, nil
 	}
-	if p = (&placement{Placement: s.Placement}); p.Partitions == 1 || p.KeyFormat.Name == format.Kafka {
+	if p = (&placement{Placement: stored}); p.Partitions == 1 || p.KeyFormat.Name == format.Kafka {
 		return p, nil
 	}
 	if p.decoder, err = format.NewDecoder(p.KeyFormat, p.KeyColumns, nil, schemas); err != nil {
@@ -80,4 +81,45 @@ func (p *placement) encodeAgain(key, schemaID []byte) ([]byte, error) {
 		}
 	}
 	return key, nil
+}
+
+// PlaceKeys rewrites the keys of records as the query of a placement encodes them, so that the hash of a key's bytes
+// selects the partition in which readers expect it. table is the layout with which the records were encoded.
+// PlaceKeys fails if that table would read another key back.
+func PlaceKeys(stored *plan.Placement, table *plan.Layout, schemas format.Schemas, records []record.Record) error {
+	if stored.KeyFormat.Window != "" {
+		return errors.New("the query's keys have a window, which INSERT cannot set: insert into the stream that the query reads")
+	}
+	p, err := newPlacement(stored, schemas)
+	if err != nil {
+		return err
+	}
+	decoder, err := format.NewDecoder(table.KeyFormat, table.KeyColumns, nil, schemas)
+	if err != nil {
+		return err
+	}
+	read := func(key []byte) (row []byte, _ error) {
+		values, _, err := decoder.DecodeValues(key, nil, &p.arena)
+		for _, v := range values {
+			row = types.AppendValue(row, v)
+		}
+		return row, err
+	}
+	for i := range records {
+		key, err := p.encodeAgain(records[i].Key, nil)
+		if err != nil {
+			return err
+		} else if bytes.Equal(key, records[i].Key) {
+			continue
+		}
+		want, err := read(records[i].Key)
+		if err != nil {
+			return err
+		}
+		if got, err := read(key); err != nil || !bytes.Equal(got, want) {
+			return errors.New("the key changes when it is encoded as the query does: declare the same key columns as the query's table")
+		}
+		records[i].Key = bytes.Clone(key)
+	}
+	return nil
 }

@@ -38,7 +38,7 @@ func (s *source) openDecoder() error {
 	}
 	decoder, err := newRecordDecoder(s.c.stage, s.c.config.ID.Index, s.c.config.Schemas)
 	if err == nil && s.c.plan.Mode != plan.Pull { // a pull query reads rows that a TableDecoder has accepted
-		decoder.placement, err = newPlacement(s.c.stage.Source, s.c.config.Schemas)
+		decoder.placement, err = newPlacement(s.c.stage.Source.Placement, s.c.config.Schemas)
 	}
 	if err == nil {
 		s.decoder = decoder

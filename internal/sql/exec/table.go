@@ -311,7 +311,7 @@ func NewTableDecoder(source *plan.Source, schemas format.Schemas) (*TableDecoder
 	}
 	decoder, err := newRecordDecoder(&plan.Stage{Source: all, Columns: slices.Concat(source.KeyColumns, source.ValueColumns)}, 0, schemas)
 	if err == nil {
-		decoder.placement, err = newPlacement(source, schemas)
+		decoder.placement, err = newPlacement(source.Placement, schemas)
 	}
 	return &TableDecoder{decoder: decoder}, err
 }
