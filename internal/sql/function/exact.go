@@ -14,6 +14,9 @@ import (
 // doubleBits is the precision of a DOUBLE.
 const doubleBits = 53
 
+// unroundedBits is the least precision of a result before it is rounded to a DOUBLE.
+const unroundedBits = 64
+
 // exactNumber is mantissa * 2^exponent.
 type exactNumber struct {
 	mantissa big.Int
@@ -67,6 +70,7 @@ type moments struct {
 
 	x, y, term exactNumber // scratch
 	remainder  big.Int
+	root       big.Int
 	rounded    big.Float
 }
 
@@ -148,11 +152,37 @@ func (m *moments) rows() (n int64) {
 
 // quotient returns the double nearest to x / y. y is positive. Neither may be m.term.
 func (m *moments) quotient(x, y *exactNumber) float64 {
-	// The quotient gets more bits than a double has, and then one that is set if any further bit would be.
-	q, shift := &m.term.mantissa, max(0, 64+y.mantissa.BitLen()-x.mantissa.BitLen())
+	m.divide(x, y, unroundedBits)
+	return m.round(m.remainder.Sign())
+}
+
+// rootOfQuotient is like quotient for the square root of x / y. x is not negative.
+func (m *moments) rootOfQuotient(x, y *exactNumber) float64 {
+	m.divide(x, y, 2*unroundedBits)
+	root, rest := m.root.Sqrt(&m.term.mantissa), m.remainder.Sign()
+	if rest == 0 {
+		rest = m.term.mantissa.Cmp(m.remainder.Mul(root, root))
+	}
+	m.term.mantissa.Set(root)
+	m.term.exponent /= 2
+	return m.round(rest)
+}
+
+// divide sets m.term to x / y, truncated to at least the given number of bits and with an even exponent,
+// and sets m.remainder.
+func (m *moments) divide(x, y *exactNumber, bits int) {
+	q, shift := &m.term.mantissa, max(0, bits+y.mantissa.BitLen()-x.mantissa.BitLen())
+	shift += (x.exponent - y.exponent - shift) & 1
 	q.QuoRem(q.Lsh(&x.mantissa, uint(shift)), &y.mantissa, &m.remainder)
-	q.Add(q.Lsh(q, 1), m.remainder.SetInt64(int64(m.remainder.Sign())))
-	f, _ := m.rounded.SetMantExp(m.rounded.SetPrec(0).SetInt(q), x.exponent-y.exponent-shift-1).Float64()
+	m.term.exponent = x.exponent - y.exponent - shift
+}
+
+// round returns the double nearest to a number that was truncated to m.term. rest is the sign of what was cut off.
+func (m *moments) round(rest int) float64 {
+	// The number gets one more bit, which is set if any further bit would be.
+	q := &m.term.mantissa
+	q.Add(q.Lsh(q, 1), m.remainder.SetInt64(int64(rest)))
+	f, _ := m.rounded.SetMantExp(m.rounded.SetPrec(0).SetInt(q), m.term.exponent-1).Float64()
 	return f
 }
 
@@ -216,7 +246,8 @@ func exactAverage() accumulator {
 	return exactState{sums: sumOfX + 1, value: func(m *moments) float64 { return m.sumOver(max(m.rows(), 1)) }}.accumulator()
 }
 
-func exactVariance(finish func(variance float64) float64) accumulator {
+// exactVariance computes the sample variance, or its square root.
+func exactVariance(root bool) accumulator {
 	return exactState{sums: sumOfXX + 1, value: func(m *moments) float64 {
 		n := m.rows()
 		if n < 2 {
@@ -225,7 +256,11 @@ func exactVariance(finish func(variance float64) float64) accumulator {
 			return math.NaN()
 		}
 		spread := m.spread(sumOfX, sumOfX, sumOfXX)
-		return finish(m.quotient(spread, m.y.setProduct(m.x.setInt(n), m.term.setInt(n-1))))
+		pairs := m.y.setProduct(m.x.setInt(n), m.term.setInt(n-1))
+		if root {
+			return m.rootOfQuotient(spread, pairs)
+		}
+		return m.quotient(spread, pairs)
 	}}.accumulator()
 }
 
@@ -235,6 +270,6 @@ func exactCorrelation() accumulator {
 		if m.rows() != m.counts[finiteRows] || m.y.setProduct(xx, yy).mantissa.Sign() == 0 {
 			return math.NaN()
 		}
-		return float64(xy.mantissa.Sign()) * math.Sqrt(m.quotient(m.x.setProduct(xy, xy), &m.y))
+		return float64(xy.mantissa.Sign()) * m.rootOfQuotient(m.x.setProduct(xy, xy), &m.y)
 	}}.accumulator()
 }

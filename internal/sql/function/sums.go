@@ -29,9 +29,9 @@ func defineSums(r *registry) {
 	}
 	r.define("AVG", "The mean, or 0 without values.").
 		aggregate("value BIGINT -> DOUBLE", bindAverage).aggregate("value DOUBLE -> DOUBLE", bindAverage)
-	r.define("STDDEV_SAMPLE", "The sample standard deviation.").aggregate("value DOUBLE -> DOUBLE", bindVariance(math.Sqrt))
+	r.define("STDDEV_SAMPLE", "The sample standard deviation.").aggregate("value DOUBLE -> DOUBLE", bindVariance(true))
 	r.define("STDDEV_SAMP", "The sample variance, despite the name, as in ksqlDB. STDDEV_SAMPLE is its square root.").
-		aggregate("value DOUBLE -> DOUBLE", bindVariance(func(variance float64) float64 { return variance }))
+		aggregate("value DOUBLE -> DOUBLE", bindVariance(false))
 	r.define("CORRELATION", "Pearson's correlation coefficient of the rows in which neither value is NULL.").
 		aggregate("x DOUBLE; y DOUBLE -> DOUBLE", bindCorrelation)
 }
@@ -212,7 +212,8 @@ func bindAverage(b *binding) (accumulator, error) {
 }
 
 // bindVariance uses the updates of Youngs and Cramer, which do not subtract large sums of squares.
-func bindVariance(finish func(variance float64) float64) func(*binding) (accumulator, error) {
+// root selects the standard deviation.
+func bindVariance(root bool) func(*binding) (accumulator, error) {
 	const count, sum, squares = 0, 1, 2 // squares sums the squared distances from the mean
 	f := fixedState{
 		size: 24,
@@ -238,12 +239,16 @@ func bindVariance(finish func(variance float64) float64) func(*binding) (accumul
 			if w.int(count) < 2 {
 				return double(0)
 			}
-			return double(finish(max(w.float(squares), 0) / float64(w.int(count)-1)))
+			variance := max(w.float(squares), 0) / float64(w.int(count)-1)
+			if root {
+				return double(math.Sqrt(variance))
+			}
+			return double(variance)
 		},
 	}
 	return func(b *binding) (accumulator, error) {
 		if b.overTable {
-			return exactVariance(finish), nil
+			return exactVariance(root), nil
 		}
 		return f.accumulator(), nil
 	}

@@ -45,9 +45,9 @@ func aggregate(c *syntax.Call, result row) any {
 		}
 		return all[0]
 	case "STDDEV_SAMP":
-		return variance(values)
+		return variance(values, nearest)
 	case "STDDEV_SAMPLE":
-		return math.Sqrt(variance(values))
+		return variance(values, nearestRoot)
 	case "CORRELATION":
 		group = keep(group, func(r row) bool { return !slices.Contains(r.values(c.Args), nil) })
 		return correlation(argument(group, c.Args[0]), argument(group, c.Args[1]))
@@ -93,6 +93,13 @@ func divide(r *big.Rat, n int) *big.Rat { return new(big.Rat).Quo(r, big.NewRat(
 
 func nearest(r *big.Rat) float64 { return double(decimal{Rat: r}) }
 
+func nearestRoot(r *big.Rat) float64 {
+	const ampleBits = 10_000
+	square := new(big.Float).SetPrec(ampleBits).SetRat(r)
+	root, _ := square.Sqrt(square).Float64()
+	return root
+}
+
 func doubleSum(values []any, divisor int) (sum float64) {
 	for _, v := range keep(values, notFinite) {
 		sum += double(v)
@@ -113,14 +120,14 @@ func covariance(xs, ys []any) *big.Rat {
 	return divide(total(products), len(xs)-1)
 }
 
-func variance(values []any) float64 {
+func variance(values []any, round func(*big.Rat) float64) float64 {
 	switch {
 	case len(values) < 2:
 		return 0
 	case slices.ContainsFunc(values, notFinite):
 		return math.NaN()
 	}
-	return nearest(covariance(values, values))
+	return round(covariance(values, values))
 }
 
 func correlation(xs, ys []any) float64 {
@@ -131,5 +138,5 @@ func correlation(xs, ys []any) float64 {
 	if both.Sign() == 0 {
 		return math.NaN()
 	}
-	return float64(xy.Sign()) * math.Sqrt(nearest(both.Quo(new(big.Rat).Mul(xy, xy), both)))
+	return float64(xy.Sign()) * nearestRoot(both.Quo(new(big.Rat).Mul(xy, xy), both))
 }
