@@ -69,6 +69,9 @@ func deadLetters(q *request) (*view, error) {
 		}
 		newest = append(newest, x.newest...)
 	}
+	if err := q.confirmEmpty(p.Total == 0); err != nil {
+		return nil, err
+	}
 	sortCauses(p.Causes)
 	if len(p.Causes) > 0 {
 		if err := p.choose(q, newest); err != nil {

@@ -36,6 +36,9 @@ func groups(q *request) (*view, error) {
 	for _, g := range q.currentGroups() {
 		all = append(all, q.c.history.row(g))
 	}
+	if err := q.confirmEmpty(len(all) == 0); err != nil {
+		return nil, err
+	}
 	p.say(all)
 	p.table = arrange(q, all, columns[*groupRow]{
 		"group": func(a, b *groupRow) int { return compareNames(a.Name, b.Name) },

@@ -177,6 +177,8 @@ func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 		word = "message"
 	}
 	switch {
+	case newest == 0 && p.Records > 0:
+		p.Headline = fmt.Sprintf("The time of the newest %s is unknown.", word)
 	case newest == 0:
 		p.Headline = "No messages have been written."
 	case p.In >= 1:
