@@ -138,9 +138,11 @@ func TestSQLStateLargerThanMemory(t *testing.T) {
 	l := loadLargeState(t, s)
 	began := time.Now()
 	t.Logf("updating every key took %v", l.touch(0, l.keys).Sub(began).Round(time.Millisecond))
-	held := queryStatus(t, s).MemoryBytes
-	if t.Logf("the query holds %d KiB in memory, of %d KiB allowed", held>>10, size/10>>10); held > size/2 {
-		t.Error("most of the state is still in memory")
-	}
+	var held int64 // the keys of the last commit are evicted only after its results can be read
+	eventually(t, "most of the state has left memory", func() bool {
+		held = queryStatus(t, s).MemoryBytes
+		return held <= size/2
+	})
+	t.Logf("the query holds %d KiB in memory, of %d KiB allowed", held>>10, size/10>>10)
 	l.check(s)
 }
