@@ -52,8 +52,8 @@ type badCut struct {
 // KeepFindings lets the findings of verifications outlast a restart. saved holds the bytes that were
 // last passed to save, or nothing. If they cannot be decoded, the findings start empty. It must be
 // called before the node serves.
-func (x *Operations) KeepFindings(saved []byte, save func([]byte) error) error {
-	f := &x.findings
+func (all *Operations) KeepFindings(saved []byte, save func([]byte) error) error {
+	f := &all.findings
 	f.save = save
 	if len(saved) == 0 {
 		return nil

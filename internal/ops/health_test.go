@@ -38,8 +38,10 @@ func TestVerdicts(t *testing.T) {
 		{disk(store.Healthy), "ok: 5 MiB free of 3.0 GiB"},
 		{disk(store.DiskWarn), "warning: 5 MiB free of 3.0 GiB: messages will be refused below 1 MiB"},
 		{disk(store.DiskFull), "critical: 5 MiB free"},
-		{line(checkDisk(shard.Health{Health: store.Health{State: store.DiskFull, Free: 38 << 20, Total: 200 << 20, ResumeAt: 72 << 20}})),
-			"critical: 38 MiB free of 200 MiB: messages are refused until 72 MiB are free"},
+		{
+			line(checkDisk(shard.Health{Health: store.Health{State: store.DiskFull, Free: 38 << 20, Total: 200 << 20, ResumeAt: 72 << 20}})),
+			"critical: 38 MiB free of 200 MiB: messages are refused until 72 MiB are free",
+		},
 		{disk(store.Dead), "critical: the storage has failed: EIO"},
 		{line(checkMemory(shard.Health{Memory: shard.Memory{Used: 2 << 30, Limit: 1 << 30, Low: true}})), "critical: 2.0 GiB used of 1.0 GiB"},
 		{certificates(31), "ok: all are valid until 2030-02-01"},

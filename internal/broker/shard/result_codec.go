@@ -106,7 +106,7 @@ func (s *Shard) appendResult(dst []byte, r partResult) []byte {
 	if r.result == nil {
 		return dst
 	}
-	switch r.kind {
+	switch r.kind { //nolint:exhaustive // the other kinds belong to components
 	case KindAppend:
 		a := r.result.(*Append)
 		answer := &a.proposal.result

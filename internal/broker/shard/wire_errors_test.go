@@ -19,7 +19,7 @@ import (
 func TestWireErrorsAreComplete(t *testing.T) {
 	declaration := regexp.MustCompile(`\b(Err[A-Z]\w*) += errors\.New\("(.*)"\)`)
 	folders := []string{"."}
-	for _, name := range strings.Fields("dedup group item job lease redisstream schedule tier topic txn") {
+	for name := range strings.FieldsSeq("dedup group item job lease redisstream schedule tier topic txn") {
 		folders = append(folders, filepath.Join("..", "..", "state", name))
 	}
 	found := 0

@@ -38,68 +38,68 @@ func (p *process) newPeers(o transport.Options) *peers {
 }
 
 // Become implements membership.Peers.
-func (x *peers) Become(s transport.Self) error {
+func (t *peers) Become(s transport.Self) error {
 	key, err := transport.PublicKey(s.Key)
-	x.self, x.caller = s, transport.Caller{Node: s.Node, Key: key, Level: x.o.Level, Count: s.Count, Nonce: s.Nonce}
-	x.kept = x.p.n.keeps(s.Recovered)
+	t.self, t.caller = s, transport.Caller{Node: s.Node, Key: key, Level: t.o.Level, Count: s.Count, Nonce: s.Nonce}
+	t.kept = t.p.n.keeps(s.Recovered)
 	return err
 }
 
 // Know implements membership.Peers. Like real nodes, processes connect before they have anything to
 // send.
-func (x *peers) Know(addresses map[record.NodeID]string) {
+func (t *peers) Know(addresses map[record.NodeID]string) {
 	for _, id := range slices.Sorted(maps.Keys(addresses)) {
 		switch {
-		case id == x.self.Node:
+		case id == t.self.Node:
 		case addresses[id] != "":
-			x.known[id] = true
-			x.p.connect(id)
+			t.known[id] = true
+			t.p.connect(id)
 		default:
-			delete(x.known, id)
-			if c := x.p.n.w.connections[[2]record.NodeID{x.self.Node, id}]; c != nil && c.session != 0 {
+			delete(t.known, id)
+			if c := t.p.n.w.connections[[2]record.NodeID{t.self.Node, id}]; c != nil && c.session != 0 {
 				c.reset(time.Second)
 			}
-			if left := x.p.n.w.machine(id); left != nil && left.peers != nil {
-				delete(left.peers.welcomed, x.self.Node)
+			if left := t.p.n.w.machine(id); left != nil && left.peers != nil {
+				delete(left.peers.welcomed, t.self.Node)
 			}
 		}
 	}
 }
 
 // greet reports whether a node accepts this process, and says hello if it has not done so yet.
-func (x *peers) greet(to record.NodeID) bool {
-	n, w := x.p.n, x.p.n.w
+func (t *peers) greet(to record.NodeID) bool {
+	n, w := t.p.n, t.p.n.w
 	dst := w.node(to)
 	switch {
-	case dst == nil || dst.down || !x.known[to]:
+	case dst == nil || dst.down || !t.known[to]:
 		return false
-	case x.welcomed[to] == dst.process:
+	case t.welcomed[to] == dst.process:
 		return true
 	case !dst.peers.serving || w.cut[[2]record.NodeID{n.id, to}]:
 		return false
 	}
-	if err := x.caller.Check(dst.peers.o.Members(), func() bool { return x.kept }); err != nil {
-		x.p.later(upTo(w.net, w.o.NetDelay), func() { x.o.Refused(err) })
+	if err := t.caller.Check(dst.peers.o.Members(), func() bool { return t.kept }); err != nil {
+		t.p.later(upTo(w.net, w.o.NetDelay), func() { t.o.Refused(err) })
 		return false
 	}
 	if n.rolledBack {
 		w.fail("node %d accepts the old folder of node %d", to, n.id)
 	}
-	x.welcomed[to] = dst.process
-	dst.peers.Know(map[record.NodeID]string{n.id: x.self.Address})
+	t.welcomed[to] = dst.process
+	dst.peers.Know(map[record.NodeID]string{n.id: t.self.Address})
 	return true
 }
 
 // Serve implements membership.Peers.
-func (x *peers) Serve(net.Listener) error {
-	x.serving = true
+func (t *peers) Serve(net.Listener) error {
+	t.serving = true
 	return nil
 }
 
 // Refuses implements membership.Peers.
-func (x *peers) Refuses(id record.NodeID) bool {
-	n := x.p.n.w.node(id)
-	return n != nil && n.down && !n.w.cut[[2]record.NodeID{x.self.Node, id}]
+func (t *peers) Refuses(id record.NodeID) bool {
+	n := t.p.n.w.node(id)
+	return n != nil && n.down && !n.w.cut[[2]record.NodeID{t.self.Node, id}]
 }
 
 // Recovery implements membership.Peers. 'cluster recover' is not simulated.
@@ -161,31 +161,31 @@ func (p *process) apply(ctx context.Context, a *transport.Applicant, address str
 }
 
 // Send implements replica.Transport.
-func (x *peers) Send(to record.NodeID, m replica.Message) {
-	n := x.p.n
+func (t *peers) Send(to record.NodeID, m replica.Message) {
+	n := t.p.n
 	w := n.w
-	if x.p.over() {
+	if t.p.over() {
 		return
 	}
 	if m.Raft != nil {
 		w.elections.sent(n, m.Group, m.Raft)
 		n.promised(&m)
-		x.p.checkOldLevel(&m)
+		t.p.checkOldLevel(&m)
 	}
 	if m.Snapshot != nil && m.Snapshot.Kind == replica.SendPages && m.Snapshot.Last {
 		w.cover.Snapshots++
 	}
 	if m.Snapshot != nil && m.Snapshot.Kind == replica.SendData {
 		id := m.Snapshot.Range.Partition
-		logStart, _, _ := x.p.store.Bounds(id) // 0 for a partition that is gone
-		if x.p.store.LocalStart(id) > 0 {      // the store's bounds also leave out evicted records
-			if p := x.p.partition(id); p != nil {
+		logStart, _, _ := t.p.store.Bounds(id) // 0 for a partition that is gone
+		if t.p.store.LocalStart(id) > 0 {      // the store's bounds also leave out evicted records
+			if p := t.p.partition(id); p != nil {
 				logStart = p.Replica().LogStartOffset()
 			}
 		}
 		w.servedLogStarts[id] = max(w.servedLogStarts[id], logStart)
 	}
-	if !x.greet(to) {
+	if !t.greet(to) {
 		w.cover.Lost++
 		return
 	}
