@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -45,7 +46,9 @@ type world struct {
 	// options holds the settings of the nodes that start from now on.
 	options Options
 	// delay, if not nil, returns how long a message of the backup travels.
-	delay    func() time.Duration
+	delay func() time.Duration
+	// mu guards inFlight, because a method under call sends from its own goroutine.
+	mu       sync.Mutex
 	inFlight []func()
 	// frozen stops the calls of Backup.Step.
 	frozen bool
@@ -197,6 +200,8 @@ func (n *node) leaderOf(g record.ShardID) *node {
 }
 
 func (n *node) deliver(to record.NodeID, f func(*node)) {
+	n.w.mu.Lock()
+	defer n.w.mu.Unlock()
 	n.w.inFlight = append(n.w.inFlight, func() {
 		if peer := n.peers[to]; !n.halted && !peer.halted {
 			f(peer)
@@ -243,8 +248,10 @@ func (n *node) halt() {
 // settle runs everything until nothing is left to do at the present time.
 func (w *world) settle() {
 	for worked := true; worked; {
+		w.mu.Lock()
 		messages := w.inFlight
 		w.inFlight, worked = nil, len(messages) > 0
+		w.mu.Unlock()
 		for _, deliver := range messages {
 			deliver()
 		}
