@@ -155,7 +155,7 @@ func (w *world) changeUnfinished() string {
 	return w.changing + " does not end: " + w.roster.misplaced()
 }
 
-// forget switches a node off for good.
+// forget switches a node off permanently.
 func (w *world) forget(n *node, why string) {
 	n.powerOff()
 	n.lost = why
