@@ -114,7 +114,7 @@ func (o *Operator) RetireNode(ctx context.Context, id record.NodeID) error {
 	if err := o.RequireAdministrator(); err != nil {
 		return err
 	}
-	return o.node.Members().RetireGateway(ctx, id)
+	return o.node.Members().Retire(ctx, id)
 }
 
 // SafeToStop reports whether a node can stop without an outage.

@@ -60,6 +60,8 @@ type identity struct {
 	Shards []record.ShardID `json:"shards,omitempty"`
 	// Gateway is set if the node has no replica of any of them.
 	Gateway bool `json:"gateway,omitempty"`
+	// Sparse is set if the node began without replicas, as a fourth or later node.
+	Sparse bool `json:"sparse,omitempty"`
 	// Nodes holds the other nodes' last known addresses.
 	Nodes map[record.NodeID]string `json:"nodes,omitempty"`
 	// DivergedNodes are the other nodes that are known to have stopped as diverged.
@@ -185,7 +187,7 @@ func (f *Folder) needKey() (err error) {
 // admitted durably stores the cluster's admission.
 func (f *Folder) admitted(a *transport.Admission) error {
 	f.Cluster, f.Node, f.Certificate, f.Authority, f.Shards, f.Nodes = a.Cluster, a.Node, a.Certificate, a.Authority, a.Shards, a.Nodes
-	f.Gateway = a.Gateway
+	f.Gateway, f.Sparse = a.Gateway, a.Sparse
 	return f.save()
 }
 

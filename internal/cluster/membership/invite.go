@@ -122,7 +122,7 @@ func (m *Manager) Invite(ctx context.Context, at Addresses) (*transport.Token, e
 	}
 	t.Addresses = []string{m.Address()} // the other nodes follow as fallbacks
 	for _, n := range s.Nodes() {
-		if n.ID != m.broker.NodeID() {
+		if n.ID != m.broker.NodeID() && len(t.Addresses) < tokenAddresses {
 			t.Addresses = append(t.Addresses, n.Peers)
 		}
 	}
@@ -156,6 +156,12 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 	if m.env.await(m.host.Group(record.MetadataShard).ReadIndex) == nil {
 		s = m.members()
 	}
+	if old := formerSelf(s, r); old != nil {
+		if m.reports.get(old.ID) != nil {
+			return nil, &transport.Refusal{Reason: fmt.Sprintf("node %d still answers at the address %s", old.ID, old.Peers), Later: true}
+		}
+		r.Replaces = old.ID
+	}
 	cmd := &member.Join{Vouched: r.Vouched, Key: r.Key, Replaces: r.Replaces, Gateway: r.Gateway, Info: r.Info}
 	if fault.On(fault.ForgetReplaces) {
 		cmd.Replaces = 0
@@ -170,6 +176,21 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 		return nil, refusal
 	}
 	return m.admit(ctx, s, cmd)
+}
+
+// formerSelf returns the member that a node of a fleet was before it lost its data folder, or nil.
+// The planner would replace that member's replicas anyway. With three nodes it would not, and the
+// operator decides.
+func formerSelf(s *member.Snapshot, r *transport.Request) *member.Node {
+	if !r.Vouched || r.Replaces != 0 || s.Size() <= member.Replicas || s.FeatureLevel() < member.Level2 || s.ByKey(r.Key) != nil {
+		return nil
+	}
+	for _, n := range slices.Backward(s.Nodes()) {
+		if n.Peers == r.Info.Peers {
+			return n
+		}
+	}
+	return nil
 }
 
 // admit logs that a node joins, and returns its admission.
@@ -190,6 +211,11 @@ func (m *Manager) admit(ctx context.Context, s *member.Snapshot, cmd *member.Joi
 	if n := s.ByKey(cmd.Key); n != nil { // a repeated request does not change the node's role
 		a.Gateway = n.Gateway
 	}
+	size := s.Size()
+	if joined.Node > s.LastNode() && cmd.Replaces == 0 { // other nodes may have joined at the same time
+		size += int(joined.Node - s.LastNode())
+	}
+	a.Sparse = size > member.Replicas && s.FeatureLevel() >= member.Level2
 	if m.o.SecretsKey != nil {
 		a.SecretsKey = m.o.SecretsKey()
 	}
@@ -229,7 +255,10 @@ func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transpo
 	case r.Replaces != 0:
 		return &transport.Refusal{Reason: fmt.Sprintf("the cluster has no node %d", r.Replaces), Way: way}
 	case s.Full() && !r.Gateway && !fault.On(fault.AdmitFourth):
-		return &transport.Refusal{Reason: "the cluster has three nodes, which is the limit", Way: "add a node without data with --cluster-gateway, or " + way}
+		return &transport.Refusal{
+			Reason: "the cluster has three nodes, which is the limit until its upgrade is final",
+			Way:    "upgrade all nodes and finish the upgrade with 'polylog cluster finish-upgrade', or " + way,
+		}
 	}
 	return nil
 }

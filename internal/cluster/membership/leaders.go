@@ -13,8 +13,7 @@ import (
 )
 
 // Each node decides from the status reports whether to transfer the leadership of the groups
-// that it leads. A data shard's id determines which voter is its preferred leader, so
-// leadership is balanced without an agreed plan.
+// that it leads. A data shard's placement names its preferred leader.
 
 // candidate is a live voter of a group.
 type candidate struct {
@@ -92,14 +91,18 @@ func (m *Manager) lead(s *member.Snapshot) {
 				others = append(others, candidate{v, r.in(id), caughtUp})
 			}
 		}
-		preferred := voters[int(id)%len(voters)]
+		preferred := s.Placement(id).Preferred(id)
 		if fault.On(fault.FlappingLeader) {
 			preferred = voters[(int(id)+int(self))%len(voters)]
 		}
 		if id == record.MetadataShard {
 			preferred = self // moving this leadership would restart the shovels
 		}
-		if to := successor(own.in(id), others, preferred); to != 0 {
+		fitness := own.in(id)
+		if m.yields(s, id) {
+			fitness = &report{condition: condition{Draining: true}}
+		}
+		if to := successor(fitness, others, preferred); to != 0 {
 			m.handOver(id, to)
 		}
 	}
@@ -153,7 +156,7 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 // given node.
 func (m *Manager) reachedByOthers(id record.NodeID) bool {
 	for other := range m.peerAddresses {
-		if r := m.reports.get(other); r != nil && m.hears(other) && slices.Contains(r.Reaches, id) {
+		if r := m.reports.get(other); r != nil && r.reaches(id) && m.hears(other) {
 			return true
 		}
 	}

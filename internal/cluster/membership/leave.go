@@ -19,11 +19,27 @@ func (m *Manager) SafeToStop(id record.NodeID) string {
 		}
 		return "there is no such node"
 	}
-	s := m.Status()
+	s := m.status(m.members())
 	if n.Retired {
 		return s.retired(n)
 	}
 	return s.SafeToStop(id)
+}
+
+// SafeToStopRack returns why the nodes of a rack should not be stopped together, or "" if it is safe.
+func (m *Manager) SafeToStopRack(rack string) string {
+	var ids []record.NodeID
+	members := m.members()
+	for _, n := range members.Nodes() {
+		if n.Rack == rack && rack != "" {
+			ids = append(ids, n.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return "no node is in that rack"
+	}
+	s := m.status(members)
+	return s.SafeToStop(ids...)
 }
 
 // Drain makes this node give up leadership until its process ends. It returns when the
@@ -63,15 +79,15 @@ func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 	// anyway, which would look like a successful drain.
 	confirm, cancel := m.env.WithTimeout(ctx, answerTime)
 	defer cancel()
-	if err := m.CatchUp(confirm); err != nil {
-		status := m.Status()
+	if err := m.catchUp(confirm, m.groupsOf(id)); err != nil {
+		status := m.status(m.members())
 		return fmt.Errorf("%w from node %d: a shard has no majority%s", ErrNoSuccessor, id, status.causes())
 	}
 	mayLead := func(v record.NodeID) bool {
 		r := m.reports.get(v)
 		return v != id && r != nil && r.rank() > 0
 	}
-	for _, shard := range m.Status().Shards {
+	for _, shard := range m.status(m.members()).Shards {
 		if shard.Leader == id && !slices.ContainsFunc(shard.Voters, mayLead) {
 			return fmt.Errorf("%w from node %d: that needs a healthy voter that is not drained", ErrNoSuccessor, id)
 		}
@@ -83,7 +99,7 @@ func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 		return fmt.Errorf("node %d cannot be reached", id)
 	}
 	for {
-		s := m.Status()
+		s := m.status(m.members())
 		i := slices.IndexFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == id })
 		if i < 0 || s.Nodes[i].Leads == 0 {
 			return nil
@@ -118,7 +134,7 @@ func (m *Manager) needed() bool {
 	for _, id := range m.groups() {
 		if g := m.host.Group(id); g != nil {
 			if voters, _ := g.Members(); len(voters) > 1 {
-				s := m.Status()
+				s := m.status(m.members())
 				return s.SafeToStop(m.broker.NodeID()) != ""
 			}
 		}
@@ -128,11 +144,22 @@ func (m *Manager) needed() bool {
 
 // CatchUp returns once this node has applied what was committed in every group when it
 // was called, or ctx is done. In a group without a replica here, the leader must have confirmed it.
-func (m *Manager) CatchUp(ctx context.Context) error {
-	for _, id := range m.groups() {
+func (m *Manager) CatchUp(ctx context.Context) error { return m.catchUp(ctx, m.groups()) }
+
+// groupsOf returns the groups of which a node has a replica.
+func (m *Manager) groupsOf(node record.NodeID) []record.ShardID {
+	s := m.members()
+	if s.Size() <= member.Replicas {
+		return m.groups()
+	}
+	return slices.DeleteFunc(m.groups(), func(id record.ShardID) bool { return !s.Placement(id).Keeps(node) })
+}
+
+func (m *Manager) catchUp(ctx context.Context, groups []record.ShardID) error {
+	for _, id := range groups {
 		for {
 			err := m.env.await(func(done func(error)) { // an unanswered request times out soon
-				if g := m.host.Group(id); g != nil {
+				if g := m.host.Group(id); g != nil && !m.broker.Remote(id) {
 					g.ReadIndex(done)
 				} else {
 					m.broker.ReadBarrier(id, done)

@@ -11,6 +11,10 @@ const (
 	stepEvery   = 250 * time.Millisecond
 	reportEvery = time.Second
 	aliveFor    = 4 * time.Second
+	// measureEvery is how often a node adds up the sizes of its replicas while none is arriving.
+	measureEvery = 5 * time.Second
+	// freeingTime is how long a node's disk may still hold a replica that has moved away.
+	freeingTime = 5 * time.Minute
 	// unheardAfter is how long a node's connection may be silent; it corresponds to two missed
 	// heartbeats.
 	unheardAfter = 1100 * time.Millisecond
@@ -54,6 +58,10 @@ const (
 	neededTime = 5 * time.Second
 	leaveTime  = 2 * time.Second
 	drainLook  = 20 * time.Millisecond
+	// maxCauses bounds the findings that one message lists.
+	maxCauses = 12
+	// tokenAddresses bounds the addresses in an invitation, which people copy.
+	tokenAddresses = 5
 	// LeastSecret is the shared secret's minimum length in bytes. An attacker who obtained the
 	// HMAC from a join request could guess a shorter secret offline.
 	LeastSecret = 16

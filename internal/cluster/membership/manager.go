@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -26,6 +27,8 @@ type Broker interface {
 	RequireLevel(level uint32, done func(error))
 	// Shards returns the data shards.
 	Shards() []record.ShardID
+	// Remote reports whether this node serves a shard's clients without a replica of its own.
+	Remote(id record.ShardID) bool
 	// ReadBarrier waits for a group's commits, also without a replica.
 	ReadBarrier(id record.ShardID, done func(error))
 	// Connect sets the transport to other nodes' brokers. Linked reports connection
@@ -73,6 +76,10 @@ type Options struct {
 	// UpgradeAfter is how long all nodes must have run a newer version before the cluster's
 	// feature level is raised to that version's.
 	UpgradeAfter time.Duration
+	// RepairAfter is how long a node may be silent before its replicas are replaced.
+	// Manual turns balancing off, and allows Move. The metadata leader's values apply.
+	RepairAfter time.Duration
+	Manual      bool
 	// SecretsKey returns the key that encrypts access keys, to be sent to a joining node, or
 	// nil if there is none. It is called only after Attach. The field may be nil.
 	SecretsKey func() []byte
@@ -103,6 +110,7 @@ type Manager struct {
 	wake      chan struct{}
 	asks      asks
 	reports   reports
+	watch     watch
 	waitsFor  atomic.Pointer[string] // see NoteWaiting
 	finishing atomic.Int32           // calls of FinishUpgrade under way
 	// diverged is Folder.DivergedNodes, for readers that must not wait for the folder.
@@ -114,6 +122,9 @@ type Manager struct {
 	starting      atomic.Bool
 	planning      atomic.Bool
 	confirming    atomic.Bool // the ReadIndex of place is under way
+	loggingPlaced atomic.Bool
+	changing      sync.Map // record.ShardID: its replica is being created or dropped
+	unchanged     sync.Map // record.ShardID: the last attempt at that has failed
 	draining      atomic.Bool
 	placing       sync.Map // record.ShardID: a placement step or hand-over is under way
 	settled       sync.Map // record.ShardID: the placement that was carried out
@@ -281,9 +292,14 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	if !s.Founded() {
 		return
 	}
+	if n := s.Node(m.broker.NodeID()); n != nil && n.Retired && s.FeatureLevel() >= member.Level2 && !fault.On(fault.WelcomeRetired) {
+		m.turnAway(transport.ErrRetired)
+		return
+	}
 	m.followUpgrade(s)
 	m.report(s)
-	status := m.Status()
+	m.watchNodes(s)
+	status := m.status(s)
 	m.logFindings(&status)
 	m.rememberDiverged(&status, s)
 	if m.metadata.Controller() == m.broker.NodeID() {
@@ -293,7 +309,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	} else {
 		clear(m.absent)
 	}
-	m.place(s)
+	m.place(ctx, s)
 	m.lead(s)
 	m.stopIfUnusable(s)
 }

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -10,26 +11,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// plan proposes shard placements. It runs on the metadata group's leader.
+// plan proposes the planner's commands. It runs on the metadata group's leader.
 func (m *Manager) plan(ctx context.Context, s *member.Snapshot) {
-	places, retire := s.Plan(member.Facts{Shards: m.groups(), Holds: m.reports.holds})
-	if len(places)+len(retire) == 0 || m.planning.Swap(true) {
+	if m.planning.Load() {
 		return
 	}
-	if len(places) > 0 {
-		m.o.Logger.Info("shards are placed anew", "shards", len(places), "voters", places[0].Voters, "learners", places[0].Learners)
+	commands := s.Plan(m.facts(s)).Commands
+	if len(commands) == 0 {
+		return
 	}
+	m.logPlan(commands)
+	m.planning.Store(true)
 	m.env.Go(func() {
 		defer m.planning.Store(false)
-		var commands []member.Command
-		for i := range places {
-			m.o.Logger.Debug("a shard is placed", "shard", uint32(places[i].Shard), "voters", places[i].Voters, "learners", places[i].Learners)
-			commands = append(commands, &places[i])
-		}
-		for _, id := range retire {
-			m.o.Logger.Info("a node is retired: the cluster has no place for it any more", "node", uint64(id))
-			commands = append(commands, &member.Retire{Node: id})
-		}
 		for _, cmd := range commands {
 			if _, err := m.try(ctx, cmd); err != nil {
 				m.o.Logger.Info("the plan is made anew", "reason", err)
@@ -39,10 +33,67 @@ func (m *Manager) plan(ctx context.Context, s *member.Snapshot) {
 	})
 }
 
-// place carries out the placement of the shards that this node leads, a step at a time. Each step
-// begins with a ReadIndex of the metadata group: a node that has restarted or fallen behind knows
-// only old placements, and would undo newer ones.
-func (m *Manager) place(s *member.Snapshot) {
+func (m *Manager) logPlan(commands []member.Command) {
+	placed := 0
+	for _, cmd := range commands {
+		switch cmd := cmd.(type) {
+		case *member.Place:
+			m.o.Logger.Debug("a shard is placed", "shard", uint32(cmd.Shard), "voters", cmd.Voters, "learners", cmd.Learners, "leader", uint64(cmd.Leader))
+			if move := cmd.Move; move.To == 0 {
+				placed++
+			} else if !slices.Contains(cmd.Voters, move.To) {
+				m.o.Logger.Info("a replica moves", "shard", uint32(cmd.Shard), "from", uint64(move.From), "to", uint64(move.To), "reason", move.Reason.String())
+			}
+		case *member.AddShards:
+			m.o.Logger.Info("shards are added for the larger cluster", "shards", len(cmd.Places))
+		case *member.Retire:
+			m.o.Logger.Info("a node is retired: the cluster has no place for it any more", "node", uint64(cmd.Node))
+		}
+	}
+	if placed > 0 {
+		m.o.Logger.Info("shards are placed anew", "shards", placed)
+	}
+}
+
+// facts returns what the planner must know beside the log. Every node can tell them, so that each
+// can explain what the planner does.
+func (m *Manager) facts(s *member.Snapshot) member.Facts {
+	leaders := m.reports.leaders()
+	f := member.Facts{
+		Shards: m.groups(), Nodes: map[record.NodeID]member.NodeFacts{}, Groups: map[record.ShardID]member.GroupFacts{},
+		RepairAfter: m.o.RepairAfter, Balance: !m.o.Manual,
+		Holds: func(id record.ShardID, n record.NodeID) bool {
+			l, ok := leaders[id]
+			if s.FeatureLevel() < member.Level2 {
+				return ok && slices.Contains(l.Holds, n)
+			}
+			// An older report may be about a replica that the node has dropped since.
+			return ok && l.Revision == s.Placement(id).Revision && (l.node == n || slices.Contains(l.Holds, n))
+		},
+	}
+	if r := m.reports.get(m.metadata.Controller()); r != nil {
+		f.Balance = !r.Manual
+	}
+	for _, id := range f.Shards {
+		l, ok := leaders[id]
+		f.Groups[id] = member.GroupFacts{Leaderless: !ok, Bytes: l.Bytes}
+	}
+	for _, n := range s.Nodes() {
+		facts := member.NodeFacts{Unfit: true}
+		if r := m.reports.get(n.ID); r != nil {
+			facts = member.NodeFacts{Unfit: r.rank() == 0 || r.Damaged, Used: r.DiskUsed, Total: r.DiskTotal}
+		}
+		facts.Silent, facts.Freeing = m.watch.of(n.ID, m.env.Now())
+		f.Nodes[n.ID] = facts
+	}
+	return f
+}
+
+// place changes the members of the groups that this node leads, a step at a time, and creates and
+// drops this node's replicas. Each step begins with a ReadIndex of the metadata group: a node that
+// has restarted or fallen behind knows only old placements, and would undo newer ones.
+func (m *Manager) place(ctx context.Context, s *member.Snapshot) {
+	m.logPlaced(ctx, s)
 	if len(m.unsettled(s)) == 0 || m.confirming.Swap(true) {
 		return
 	}
@@ -53,7 +104,7 @@ func (m *Manager) place(s *member.Snapshot) {
 		}
 		current := m.members()
 		for _, id := range m.unsettled(current) {
-			m.placeShard(id, current.Placement(id))
+			m.placeShard(current, id)
 		}
 	})
 }
@@ -71,11 +122,15 @@ func (m *Manager) unsettled(s *member.Snapshot) (ids []record.ShardID) {
 }
 
 // placeShard takes one step towards a placement, unless a step or a hand-over is under way.
-func (m *Manager) placeShard(id record.ShardID, want *member.Placement) {
+func (m *Manager) placeShard(s *member.Snapshot, id record.ShardID) {
+	g, want := m.host.Group(id), s.Placement(id)
+	if g == nil || m.yields(s, id) {
+		return
+	}
 	if _, busy := m.placing.LoadOrStore(id, true); busy {
 		return
 	}
-	m.host.Group(id).Place(placeOf(want), func(settled bool, err error) {
+	g.Place(placeOf(want), func(settled bool, err error) {
 		if settled {
 			m.settled.Store(id, want.Revision)
 		} else if err != nil && !errors.Is(err, replica.ErrRefused) {
@@ -84,6 +139,40 @@ func (m *Manager) placeShard(id record.ShardID, want *member.Placement) {
 		m.placing.Delete(id)
 		if err == nil {
 			m.again() // there may be another step
+		}
+	})
+}
+
+// yields reports whether this node is to leave a group's voters. It then hands the group over
+// first, through the broker, so that the consumers keep their leases.
+func (m *Manager) yields(s *member.Snapshot, id record.ShardID) bool {
+	voters := s.Placement(id).Voters
+	return s.FeatureLevel() >= member.Level2 && len(voters) > 1 && !slices.Contains(voters, m.broker.NodeID())
+}
+
+// logPlaced logs Placed for the groups that this node has seen reach their placement.
+func (m *Manager) logPlaced(ctx context.Context, s *member.Snapshot) {
+	if s.FeatureLevel() < member.Level2 || m.loggingPlaced.Load() {
+		return
+	}
+	var due []*member.Placed
+	for _, id := range m.groups() {
+		if p := s.Placement(id); !p.Done() && p.Revision > 0 {
+			if done, ok := m.settled.Load(id); ok && done == p.Revision {
+				due = append(due, &member.Placed{Shard: id, Revision: p.Revision})
+			}
+		}
+	}
+	if len(due) == 0 {
+		return
+	}
+	m.loggingPlaced.Store(true)
+	m.env.Go(func() {
+		defer m.loggingPlaced.Store(false)
+		for _, cmd := range due {
+			if _, err := m.try(ctx, cmd); err != nil && !errors.Is(err, member.ErrStale) {
+				return // the next step tries again
+			}
 		}
 	})
 }

@@ -172,8 +172,8 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 	// majority right now, and that its leader has every committed entry.
 	confirm, cancel := m.env.WithTimeout(ctx, answerTime)
 	defer cancel()
-	err := m.CatchUp(confirm)
-	status := m.Status()
+	err := m.catchUp(confirm, m.groupsOf(old.ID))
+	status := m.status(m.members())
 	if why := status.needsDataOf(old.ID); why != "" {
 		err = errors.New(why)
 	}
@@ -187,15 +187,18 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 }
 
 // needsDataOf returns why the cluster cannot do without a node's data. It returns "" if, in
-// every shard, the other voters that are in sync and undamaged form a majority.
+// each of its shards, the other voters that are in sync and undamaged form a majority.
 func (s *Status) needsDataOf(id record.NodeID) string {
+	shards := slices.DeleteFunc(slices.Clone(s.Shards), func(shard ShardStatus) bool { return s.spread && !slices.Contains(shard.Voters, id) })
 	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.ID != id && n.State == Damaged && !n.Gateway {
+		n := &s.Nodes[i]
+		shares := !s.spread || slices.ContainsFunc(shards, func(shard ShardStatus) bool { return slices.Contains(shard.Voters, n.ID) })
+		if n.ID != id && n.State == Damaged && !n.Gateway && shares {
 			return fmt.Sprintf("node %d is damaged too", n.ID)
 		}
 	}
-	for i := range s.Shards {
-		if shard := &s.Shards[i]; s.leftWithout(shard, id) <= len(shard.Voters)/2 {
+	for i := range shards {
+		if shard := &shards[i]; s.leftWithout(shard, id) <= len(shard.Voters)/2 {
 			return fmt.Sprintf("shard %d has no healthy majority without it%s", shard.ID, s.causes())
 		}
 	}
@@ -212,7 +215,7 @@ func (m *Manager) stopIfUnusable(members *member.Snapshot) {
 	if damage == nil {
 		return
 	}
-	s, id := m.Status(), m.broker.NodeID()
+	s, id := m.status(m.members()), m.broker.NodeID()
 	if n := s.node(id); n == nil || n.Leads > 0 || s.needsDataOf(id) != "" {
 		return
 	}

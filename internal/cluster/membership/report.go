@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -22,7 +23,7 @@ type report struct {
 	divergence
 	// UnreadableGroups are the groups in which the node cannot read some records.
 	UnreadableGroups []record.ShardID `json:"unreadableGroups,omitempty"`
-	// Reaches are the peers that the node is in contact with; see Manager.hears.
+	// Reaches are the peers that the node is in contact with, ascending; see Manager.hears.
 	Reaches []record.NodeID `json:"reaches,omitempty"`
 	// Level is the highest feature level that the node supports. Uptime is its process's uptime
 	// in milliseconds.
@@ -30,8 +31,20 @@ type report struct {
 	Uptime int64  `json:"uptime"`
 	// Stalled is how long the node's disk has been stuck on a write, in milliseconds.
 	Stalled int64 `json:"stalled,omitempty"`
+	// DiskUsed and DiskTotal are the bytes of the node's disk. Copied has the bytes that the node
+	// has received of each shard that moves to it. Manual is Options.Manual. All are reported from
+	// feature level 2 on.
+	DiskUsed  uint64                    `json:"diskUsed,omitempty"`
+	DiskTotal uint64                    `json:"diskTotal,omitempty"`
+	Copied    map[record.ShardID]uint64 `json:"copied,omitempty"`
+	Manual    bool                      `json:"manual,omitempty"`
 
 	at time.Time
+}
+
+func (r *report) reaches(id record.NodeID) bool {
+	_, ok := slices.BinarySearch(r.Reaches, id)
+	return ok
 }
 
 // condition holds the facts that decide whether a node should lead.
@@ -62,8 +75,31 @@ type led struct {
 	Holds []record.NodeID `json:"holds,omitempty"`
 	// Behind is the slowest member's lag, in entries.
 	Behind uint64 `json:"behind,omitempty"`
-	// replicas is empty in a cluster without gateways.
+	// The rest is reported from feature level 2 on. Revision is that of the placement that the
+	// leader knows, and Bytes the size of its replica.
+	Revision uint32 `json:"revision,omitempty"`
+	Bytes    uint64 `json:"bytes,omitempty"`
 	replicas
+}
+
+// replicas is a leader's report on its group's members, for the nodes that have no replica.
+type replicas struct {
+	Term     record.Term     `json:"term,omitempty"`
+	Voters   []record.NodeID `json:"voters,omitempty"`
+	Learners []record.NodeID `json:"learners,omitempty"`
+	Joint    bool            `json:"joint,omitempty"`
+}
+
+// sameMembers reports whether two reports differ only in figures that can wait for the next one.
+func sameMembers(a, b led) bool {
+	return a.Term == b.Term && a.Joint == b.Joint && a.Revision == b.Revision &&
+		slices.Equal(a.Holds, b.Holds) && slices.Equal(a.Voters, b.Voters) && slices.Equal(a.Learners, b.Learners)
+}
+
+// leader is the node that leads a group, and its report on the group.
+type leader struct {
+	node record.NodeID
+	led
 }
 
 // reports holds the latest report of each node.
@@ -115,32 +151,38 @@ func (r *reports) reached(id record.NodeID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, got := range r.of {
-		if r.env.since(got.at) < aliveFor && slices.Contains(got.Reaches, id) {
+		if r.env.since(got.at) < aliveFor && got.reaches(id) {
 			return true
 		}
 	}
 	return false
 }
 
-// holds reports whether a node has caught up in a group, as the group's leader says.
-func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
+// leaders returns the leader of each group that a live node claims to lead. The highest term wins,
+// and then the latest report.
+func (r *reports) leaders() map[record.ShardID]leader {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, got := range r.of {
-		if l, ok := got.Leads[g]; ok && r.env.since(got.at) < aliveFor && slices.Contains(l.Holds, id) {
-			return true
+	all, now := map[record.ShardID]leader{}, r.env.Now()
+	for node, got := range r.of {
+		if now.Sub(got.at) >= aliveFor {
+			continue
+		}
+		for id, l := range got.Leads {
+			if old, ok := all[id]; !ok || cmp.Or(cmp.Compare(l.Term, old.Term), got.at.Compare(r.of[old.node].at), cmp.Compare(node, old.node)) > 0 {
+				all[id] = leader{node, l}
+			}
 		}
 	}
-	return false
+	return all
 }
 
 // report sends this node's status to all other nodes, if it is due.
 func (m *Manager) report(members *member.Snapshot) {
-	now, leads, last := m.condition(members), m.leads(len(members.Gateways()) > 0), m.reports.get(m.broker.NodeID())
+	now, leads, last := m.condition(members), m.leads(members), m.reports.get(m.broker.NodeID())
 	reaches := slices.DeleteFunc(m.peerIDs(), func(id record.NodeID) bool { return !m.hears(id) })
-	sameHolds := func(a, b led) bool { return slices.Equal(a.Holds, b.Holds) && a.equal(&b.replicas) }
 	if !m.greet.Swap(false) && last != nil && last.condition == now && last.upgrade == m.upgrade(members) &&
-		maps.EqualFunc(last.Leads, leads, sameHolds) && slices.Equal(last.Reaches, reaches) && m.env.since(last.at) < reportEvery {
+		maps.EqualFunc(last.Leads, leads, sameMembers) && slices.Equal(last.Reaches, reaches) && m.env.since(last.at) < reportEvery {
 		return
 	}
 	r := &report{Version: m.o.Version, Leads: leads, condition: now, Reaches: reaches, Stalled: m.host.Stalled().Milliseconds()}
@@ -148,6 +190,8 @@ func (m *Manager) report(members *member.Snapshot) {
 	r.upgrade, r.UnreadableGroups = m.upgrade(members), m.host.Unreadable()
 	if members.FeatureLevel() >= member.Level2 {
 		r.divergence = m.ownDivergence()
+		r.Manual = m.o.Manual
+		m.addSizes(r, members)
 	}
 	text, err := json.Marshal(r)
 	if err != nil {
@@ -159,6 +203,12 @@ func (m *Manager) report(members *member.Snapshot) {
 	m.reports.put(m.broker.NodeID(), r)
 }
 
+// addSizes adds the sizes of the disk and of the replicas to a report.
+func (m *Manager) addSizes(r *report, members *member.Snapshot) {
+	disk := m.broker.Health()
+	r.DiskUsed, r.DiskTotal = disk.Used-min(disk.Reusable, disk.Used), disk.Used+disk.Free
+}
+
 // peerIDs returns the other members, in order.
 func (m *Manager) peerIDs() []record.NodeID { return slices.Sorted(maps.Keys(m.peerAddresses)) }
 
@@ -168,8 +218,8 @@ func (m *Manager) hears(id record.NodeID) bool {
 	return m.reports.get(id) != nil && !m.SilentFor(id, unheardAfter)
 }
 
-// leads describes the groups that this node leads, if asked with their members.
-func (m *Manager) leads(withMembers bool) map[record.ShardID]led {
+// leads describes the groups that this node leads.
+func (m *Manager) leads(members *member.Snapshot) map[record.ShardID]led {
 	leads := map[record.ShardID]led{}
 	for _, id := range m.groups() {
 		g := m.host.Group(id)
@@ -181,8 +231,8 @@ func (m *Manager) leads(withMembers bool) map[record.ShardID]led {
 			continue
 		}
 		l := led{}
-		if withMembers {
-			l.replicas = replicas{s.Term, s.Voters, s.Learners, s.Joint}
+		if members.FeatureLevel() >= member.Level2 {
+			l.Revision, l.replicas = members.Placement(id).Revision, replicas{s.Term, s.Voters, s.Learners, s.Joint}
 		}
 		for _, p := range s.Peers {
 			if p.CaughtUp {

@@ -1,9 +1,9 @@
 package membership
 
 import (
-	"fmt"
 	"slices"
-	"strings"
+	"sort"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
@@ -13,6 +13,7 @@ import (
 
 // Status is the cluster as this node knows it.
 type Status struct {
+	// Nodes and Shards are ordered by id.
 	Nodes  []NodeStatus
 	Shards []ShardStatus
 	// Alone is true for a standalone node: no cluster has been founded.
@@ -20,6 +21,12 @@ type Status struct {
 	// Outsiders are the running nodes of another cluster with the same id, which 'cluster
 	// recover' has split off.
 	Outsiders []transport.Outsider
+	// Moves are the moves under way and those that are due, by shard. Settled means that the
+	// planner has nothing to do that it can do: all Moves, if there are any, are blocked.
+	Moves   []Move
+	Settled bool
+	// spread means that there are more than three nodes with data.
+	spread bool
 }
 
 // NodeStatus is the status of one node.
@@ -31,6 +38,10 @@ type NodeStatus struct {
 	// Leads is the number of groups that the node leads. Keeps is the number of groups of which
 	// it has a replica.
 	Leads, Keeps int
+	// DiskUsed and DiskTotal are the bytes of its disk, 0 if unknown.
+	DiskUsed, DiskTotal uint64
+	// Silent is how long no node has heard from it, as far as this process has seen.
+	Silent time.Duration
 	// differs lists the peers whose committed entries the node has found to differ from its
 	// own.
 	differs []record.NodeID
@@ -98,6 +109,15 @@ type ShardStatus struct {
 	Unreadable []record.NodeID
 	// Joint is set while the voters change: a majority of the old ones is needed too.
 	Joint bool
+	// Preferred is the voter that should lead; 0 for the metadata group, which has none.
+	Preferred record.NodeID
+	// Bytes is the size of the leader's replica, 0 if unknown.
+	Bytes uint64
+	// Unavailable means that this node reaches no majority of the voters.
+	Unavailable bool
+	// move is the move under way. creating is set until a new shard's first placement is reached.
+	move     member.Move
+	creating bool
 }
 
 func newShardStatus(id record.ShardID, leader record.NodeID, r *replicas) ShardStatus {
@@ -107,50 +127,111 @@ func newShardStatus(id record.ShardID, leader record.NodeID, r *replicas) ShardS
 // Status returns the cluster as this node knows it.
 func (m *Manager) Status() Status {
 	members := m.members()
-	s := Status{Alone: !members.Founded()}
-	leads, keeps := map[record.NodeID]int{}, map[record.NodeID]int{}
-	for _, id := range m.groups() {
-		var shard ShardStatus
-		switch g := m.host.Group(id); {
-		case g != nil:
-			now := g.Status()
-			shard = newShardStatus(id, now.Leader, &replicas{now.Term, now.Voters, now.Learners, now.Joint})
-		case fault.On(fault.RemoteIsEmpty):
-			continue
-		default:
-			shard = m.remoteShard(members, id)
-		}
-		if !s.Alone {
-			shard.Lagging = m.reports.lagging(&shard)
-		}
-		if r := m.reports.get(shard.Leader); r != nil {
-			shard.Behind = r.Leads[id].Behind
-		}
-		leads[shard.Leader]++
-		for _, n := range slices.Concat(shard.Voters, shard.Learners) {
-			keeps[n]++
-		}
-		s.Shards = append(s.Shards, shard)
+	s := m.status(members)
+	m.addMoves(&s, members)
+	return s
+}
+
+// status is Status without the planner's part. Its time is linear in the nodes and the shards.
+func (m *Manager) status(members *member.Snapshot) Status {
+	s := Status{Alone: !members.Founded(), spread: members.Size() > member.Replicas && members.FeatureLevel() >= member.Level2}
+	nodes, leaders := members.Nodes(), m.reports.leaders()
+	s.Nodes = make([]NodeStatus, len(nodes))
+	for i, n := range nodes {
+		s.Nodes[i].Node = n
 	}
-	for _, n := range members.Nodes() {
-		r := m.reports.get(n.ID)
-		node := NodeStatus{Node: n, State: r.state(), Leads: leads[n.ID], Keeps: keeps[n.ID]}
-		if r != nil {
-			node.Version, node.Stalled = r.Version, r.Stalled
-			s.addUnreadable(n.ID, r.UnreadableGroups)
-			for _, other := range members.Nodes() {
-				if r.Partial && other.ID != n.ID && !slices.Contains(r.Reaches, other.ID) && m.reports.get(other.ID) != nil {
-					node.misses = append(node.misses, other.ID)
-				}
-			}
+	for _, id := range m.groups() {
+		if !fault.On(fault.RemoteIsEmpty) || m.host.Group(id) != nil {
+			s.Shards = append(s.Shards, m.shardStatus(members, id, leaders[id], s.spread))
 		}
-		if node.State.counts() && s.Lag(n.ID) != "" {
-			node.State = Behind
-		}
-		s.Nodes = append(s.Nodes, node)
+	}
+	for i := range s.Nodes {
+		m.describeNode(&s, &s.Nodes[i])
+	}
+	for i := range s.Shards {
+		s.countShard(&s.Shards[i])
 	}
 	m.addDivergence(&s)
 	return s
+}
+
+// shardStatus describes a shard. Only a voter's replica notices that its leader is gone, so other
+// nodes go by the leader's report. Without one the shard has its placement and no leader.
+func (m *Manager) shardStatus(members *member.Snapshot, id record.ShardID, l leader, spread bool) (shard ShardStatus) {
+	p, self := members.Placement(id), m.broker.NodeID()
+	switch g := m.host.Group(id); {
+	case g != nil && (!spread && !members.IsGateway(self) || slices.Contains(p.Voters, self) && !m.broker.Remote(id)):
+		now := g.Status()
+		shard = newShardStatus(id, now.Leader, &replicas{now.Term, now.Voters, now.Learners, now.Joint})
+	case l.Term > 0:
+		shard = newShardStatus(id, l.node, &l.replicas)
+	default:
+		shard = newShardStatus(id, 0, &replicas{Voters: p.Voters, Learners: p.Learners})
+	}
+	if !members.Founded() {
+		return shard
+	}
+	shard.Bytes, shard.move, shard.creating = l.Bytes, p.Move, p.Initial && !p.Done()
+	if id != record.MetadataShard {
+		shard.Preferred = p.Preferred(id)
+	}
+	if l.node == shard.Leader {
+		shard.Behind = l.Behind
+	}
+	// A node that copies a shard serves that shard's clients through the leader meanwhile.
+	shard.Lagging = slices.DeleteFunc(m.reports.lagging(&shard), func(n record.NodeID) bool {
+		return spread && id != record.MetadataShard && !slices.Contains(shard.Voters, n)
+	})
+	return shard
+}
+
+// describeNode fills in what a node has reported.
+func (m *Manager) describeNode(s *Status, n *NodeStatus) {
+	r := m.reports.get(n.ID)
+	n.State = r.state()
+	n.Silent, _ = m.watch.of(n.ID, m.env.Now())
+	if r == nil {
+		return
+	}
+	n.Version, n.Stalled, n.DiskUsed, n.DiskTotal = r.Version, r.Stalled, r.DiskUsed, r.DiskTotal
+	if len(r.UnreadableGroups) > 0 {
+		s.addUnreadable(n.ID, r.UnreadableGroups)
+	}
+	if !r.Partial {
+		return
+	}
+	for i := range s.Nodes {
+		if other := s.Nodes[i].ID; other != n.ID && !r.reaches(other) && m.reports.get(other) != nil {
+			n.misses = append(n.misses, other)
+		}
+	}
+}
+
+// countShard adds a shard to the figures of its nodes, and notes whether it has a majority.
+func (s *Status) countShard(shard *ShardStatus) {
+	for _, id := range slices.Concat(shard.Voters, shard.Learners) {
+		n := s.node(id)
+		if n == nil {
+			continue
+		}
+		if n.Keeps++; id == shard.Leader {
+			n.Leads++
+		}
+		if n.State.counts() && !shard.creating && slices.Contains(shard.Lagging, id) {
+			n.State = Behind
+		}
+	}
+	shard.Unavailable = !s.Alone && s.living(shard) <= len(shard.Voters)/2
+}
+
+// living counts the voters of a shard that can be reached.
+func (s *Status) living(shard *ShardStatus) (count int) {
+	for _, v := range shard.Voters {
+		if n := s.node(v); n != nil && n.Reachable() {
+			count++
+		}
+	}
+	return count
 }
 
 // addUnreadable records the shards in which a node cannot read some records.
@@ -162,183 +243,9 @@ func (s *Status) addUnreadable(id record.NodeID, groups []record.ShardID) {
 	}
 }
 
-// The values of the cluster's health.
-const (
-	HealthAlone    = "alone"    // one node with data: losing it stops everything
-	HealthCopying  = "copying"  // one voter; the other nodes are learners
-	HealthOK       = "ok"       // one node can be lost
-	HealthDegraded = "degraded" // a split, or some shard has no leader or too few good replicas to lose another node
-)
-
-// Health returns the cluster's health and, if it is degraded or copying, the reason. Without
-// a split, it is HealthOK exactly if SafeToStop holds for every node.
-func (s *Status) Health() (health, why string) {
-	if advice := s.splitAdvice(); advice != "" {
-		return HealthDegraded, advice
-	}
-	if s.Alone || len(s.Nodes) == 1 {
-		return HealthAlone, ""
-	}
-	if n := s.leaderless(); n > 0 {
-		return HealthDegraded, fmt.Sprintf("no leader for %d of %d shards%s", n, len(s.Shards), s.causes())
-	}
-	if s.DataNodes() == 1 {
-		return HealthAlone, ""
-	}
-	copying := false
-	for i := range s.Shards {
-		shard := &s.Shards[i]
-		switch n, up := len(shard.Voters), len(s.working(shard)); {
-		case n > 1 && slices.ContainsFunc(shard.Voters, func(v record.NodeID) bool { return s.leftWithout(shard, v) <= n/2 }):
-			return HealthDegraded, "no further node can be lost" + s.causes()
-		case up == 0:
-			return HealthDegraded, "the only node that votes does not work" + s.causes()
-		case n == 1 && len(shard.Unreadable) > 0:
-			return HealthDegraded, "a copy is incomplete" + s.causes()
-		case n == 1, shard.Joint:
-			copying = true
-		}
-	}
-	switch {
-	case copying && slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.State == Diverged }):
-		return HealthDegraded, "a copy is lost" + s.causes()
-	case copying && s.DataNodes() == 2:
-		return HealthCopying, "the second node is a copy; with a third one either can be lost"
-	case copying:
-		return HealthCopying, "the new nodes vote once they hold all shards"
-	}
-	return HealthOK, ""
-}
-
-// Unavailable reports whether no shard of a cluster has a leader that this node reaches. Health
-// is then HealthDegraded.
-func (s *Status) Unavailable() bool {
-	return len(s.Nodes) > 1 && !slices.ContainsFunc(s.Shards, func(shard ShardStatus) bool {
-		leader := s.node(shard.Leader)
-		return leader != nil && leader.Reachable()
-	})
-}
-
-// SafeToStop returns why a member should not be stopped now, or "" if it is safe: every
-// shard must keep a majority of voters that work.
-func (s *Status) SafeToStop(id record.NodeID) string {
-	if n := s.node(id); n != nil && n.Gateway {
-		return ""
-	}
-	for i := range s.Shards {
-		shard := &s.Shards[i]
-		left := s.leftWithout(shard, id)
-		switch n := len(shard.Voters); {
-		case shard.Joint:
-			return fmt.Sprintf("the voters of shard %d are changing", shard.ID)
-		case slices.Contains(shard.Learners, id) && len(shard.Unreadable) > 0 && len(s.working(shard)) == 0:
-			return fmt.Sprintf("it may have the only good copy of shard %d%s", shard.ID, s.causes())
-		case !slices.Contains(shard.Voters, id):
-		case n == 1:
-			return "it alone has a vote"
-		case shard.Leader == 0:
-			return fmt.Sprintf("shard %d has no leader", shard.ID)
-		case left <= n/2:
-			return fmt.Sprintf("of shard %d only %d of %d voters would be left that are in sync and reach each other%s", shard.ID, left, n, s.causes())
-		}
-	}
-	return ""
-}
-
-// retired returns a message that a node is no longer a member, naming the node that now has its
-// address.
-func (s *Status) retired(old *member.Node) string {
-	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.Peers == old.Peers {
-			return fmt.Sprintf("node %d was retired; node %d has its address, so ask about that one", old.ID, n.ID)
-		}
-	}
-	return fmt.Sprintf("node %d was retired; ask about the id that its machine has now", old.ID)
-}
-
-// Lag returns a message with the number of shards in which a node is not in sync, or "" if
-// there are none.
-func (s *Status) Lag(id record.NodeID) string {
-	lagging := 0
-	for i := range s.Shards {
-		if slices.Contains(s.Shards[i].Lagging, id) {
-			lagging++
-		}
-	}
-	if lagging == 0 {
-		return ""
-	}
-	return fmt.Sprintf("node %d is behind in %d of %d shards", id, lagging, len(s.Shards))
-}
-
-// working returns the voters of a shard that count toward its majority and have a good copy.
-func (s *Status) working(shard *ShardStatus) []record.NodeID {
-	return slices.DeleteFunc(slices.Clone(shard.Voters), func(v record.NodeID) bool {
-		n := s.node(v)
-		return n == nil || !n.State.counts() || slices.Contains(shard.Lagging, v) || slices.Contains(shard.Unreadable, v)
-	})
-}
-
-// leftWithout returns the largest number of a shard's working voters that a leader could reach,
-// counting the leader itself, if the given node were stopped.
-func (s *Status) leftWithout(shard *ShardStatus, stopped record.NodeID) (most int) {
-	left := slices.DeleteFunc(s.working(shard), func(v record.NodeID) bool { return v == stopped })
-	for _, leader := range left {
-		reached := 0
-		for _, v := range left {
-			if !slices.Contains(s.node(leader).misses, v) && !slices.Contains(s.node(v).misses, leader) {
-				reached++
-			}
-		}
-		most = max(most, reached)
-	}
-	return most
-}
-
-// causes returns a message suffix that starts with a colon, lists the unhealthy nodes, and
-// gives advice for diverged nodes.
-func (s *Status) causes() string {
-	var troubled []string
-	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		if n.Gateway { // no majority depends on it
-			continue
-		}
-		if !n.State.counts() {
-			troubled = append(troubled, fmt.Sprintf("node %d %s", n.ID, troubles[n.State]))
-		} else if lag := s.Lag(n.ID); lag != "" {
-			troubled = append(troubled, lag)
-		}
-		if slices.ContainsFunc(s.Shards, func(shard ShardStatus) bool { return slices.Contains(shard.Unreadable, n.ID) }) {
-			troubled = append(troubled, fmt.Sprintf("node %d cannot read some of its records", n.ID))
-		}
-		for _, other := range n.misses {
-			troubled = append(troubled, fmt.Sprintf("node %d does not reach node %d", n.ID, other))
-		}
-	}
-	text := ""
-	if troubled != nil {
-		text = ": " + strings.Join(troubled, ", ")
-	}
-	if advice := s.divergenceAdvice(); advice != "" {
-		text += "; " + advice
-	}
-	return text
-}
-
-// leaderless counts the shards without a leader.
-func (s *Status) leaderless() (n int) {
-	for i := range s.Shards {
-		if s.Shards[i].Leader == 0 {
-			n++
-		}
-	}
-	return n
-}
-
 // node returns a member's status, nil if there is no such member.
 func (s *Status) node(id record.NodeID) *NodeStatus {
-	if i := slices.IndexFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == id }); i >= 0 {
+	if i := sort.Search(len(s.Nodes), func(i int) bool { return s.Nodes[i].ID >= id }); i < len(s.Nodes) && s.Nodes[i].ID == id {
 		return &s.Nodes[i]
 	}
 	return nil

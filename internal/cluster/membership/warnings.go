@@ -7,20 +7,31 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Warning describes a mistake in the nodes' settings that Health does not cover, "" if there is
 // none.
 func (s *Status) Warning() string {
+	// An unreachable node's replacement may use the same address, and a starting node's addresses
+	// may be left from its previous start.
+	advertising := map[member.Address][]record.NodeID{}
+	key := func(a member.Address) member.Address {
+		return member.Address{Protocol: a.Protocol, Address: strings.ToLower(a.Address)}
+	}
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.Reachable() && n.State != Starting {
+			for _, a := range n.Addresses {
+				advertising[key(a)] = append(advertising[key(a)], n.ID)
+			}
+		}
+	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		for _, a := range n.Addresses {
 			// Nodes on different machines may all advertise the same default loopback address,
 			// which is not a conflict.
-			if isLoopback(a.Address) && !isLoopback(n.Peers) {
-				continue
-			}
-			if ids := s.advertising(a.Protocol, a.Address); len(ids) > 1 {
+			if ids := advertising[key(a)]; len(ids) > 1 && (!isLoopback(a.Address) || isLoopback(n.Peers)) {
 				return fmt.Sprintf("nodes %s advertise the same Kafka address %s, so clients cannot reach the leaders of most partitions: "+
 					"give each node its own --%s-advertise; a load balancer can only be the bootstrap address",
 					listed(ids), a.Address, strings.ReplaceAll(a.Protocol, "+", "-"))
@@ -28,18 +39,6 @@ func (s *Status) Warning() string {
 		}
 	}
 	return ""
-}
-
-// advertising returns the reachable nodes that advertise the given address for a protocol. It
-// skips unreachable nodes, whose replacement may use the same address, and starting nodes,
-// whose addresses may be left from their previous start.
-func (s *Status) advertising(protocol, address string) (ids []record.NodeID) {
-	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.Reachable() && n.State != Starting && strings.EqualFold(n.Address(protocol), address) {
-			ids = append(ids, n.ID)
-		}
-	}
-	return ids
 }
 
 // isLoopback reports whether an address is a literal loopback address with a port.

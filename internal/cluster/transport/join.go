@@ -53,6 +53,8 @@ type Admission struct {
 	Level uint32 `json:"level,omitempty"`
 	// Gateway is set if the node was admitted as a gateway.
 	Gateway bool `json:"gateway,omitempty"`
+	// Sparse is set if the node begins without replicas, because the cluster has three nodes already.
+	Sparse bool `json:"sparse,omitempty"`
 	// SecretsKey encrypts the secrets of access keys; nil if the operator distributes it.
 	SecretsKey []byte `json:"secretsKey,omitempty"`
 	// Proof is the replying node's own proof, if the request had one.

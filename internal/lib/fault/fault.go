@@ -218,7 +218,13 @@ const (
 	CopyDeletes
 	// TwoOwners ignores the manifests of another cluster in the same timeline (cluster/backup).
 	TwoOwners
-	// FlappingPlan gives a shard back to a replaced node once its successor votes (state/member).
+	// DropBeforePlaced drops a replica as soon as a plan removes it (cluster/membership).
+	DropBeforePlaced
+	// DropOnReplay drops a replica without a ReadIndex of the metadata (cluster/membership).
+	DropOnReplay
+	// SameRack ignores racks when it chooses the target of a move (state/member).
+	SameRack
+	// FlappingPlan plans moves that undo earlier ones (state/member).
 	FlappingPlan
 	// VoteBeforeCopy plans a vote for a replacement that has none of the data (state/member).
 	VoteBeforeCopy
@@ -279,6 +285,7 @@ var names = [...]string{
 	"resend-abandoned", "forward-commit", "reuse-schema-id",
 	"ignore-epoch", "accept-repeat", "half-commit", "flush-uncommitted", "mark-overtakes-rows",
 	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners",
+	"drop-before-placed", "drop-on-replay", "same-rack",
 	"flapping-plan", "vote-before-copy", "join-twice", "admit-fourth", "forget-replaces", "stale-placement", "flapping-leader",
 	"forget-start", "level-without-absent", "level-before-format", "ignore-level", "welcome-retired",
 	"remote-is-empty", "result-on-leader-only", "missing-is-deleted", "await-members-only",

@@ -35,6 +35,8 @@ type Config struct {
 		SecretFile   string
 		Replace      int
 		Gateway      bool
+		RepairAfter  time.Duration
+		Balance      string
 	}
 	Disk struct {
 		WarnFree      Size
@@ -71,7 +73,7 @@ func Default() Config {
 	for _, p := range c.protocols() {
 		p.setDefaults()
 	}
-	c.Cluster.UpgradeAfter = time.Hour
+	c.Cluster.UpgradeAfter, c.Cluster.RepairAfter, c.Cluster.Balance = time.Hour, 10*time.Minute, "on"
 	c.Disk.ScrubRate = 8 << 20
 	c.Disk.ScrubInterval = 24 * time.Hour
 	c.Memory.RefuseAbove = "60%"

@@ -68,6 +68,14 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Cluster.Gateway }, nil,
 	},
 	{
+		"cluster.repair-after", "how long a node may be silent before other nodes take over its replicas; 0: as soon as it is silent",
+		func(c *Config) any { return &c.Cluster.RepairAfter }, atMost(365 * 24 * time.Hour),
+	},
+	{
+		"cluster.balance", "on: move replicas and leaders until nodes have equal shares, relieve full disks, and add shards as the cluster grows; off: only repair, spread over racks and retire, and allow 'polylog cluster move'",
+		func(c *Config) any { return &c.Cluster.Balance }, oneOf("on", "off"),
+	},
+	{
 		"cluster.upgrade-after", "how long all nodes must have run a newer version before the upgrade is final; until then each can go back",
 		func(c *Config) any { return &c.Cluster.UpgradeAfter }, atMost(365 * 24 * time.Hour),
 	},

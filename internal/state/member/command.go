@@ -55,16 +55,42 @@ type (
 	}
 
 	// Place sets the nodes that hold a shard's replicas. After is the revision of the placement
-	// that it was planned from. Errors: ErrStale, ErrInvalid.
+	// that it was planned from. Leader and Move are as in Placement, and need feature level 2.
+	// Errors: ErrStale, ErrInvalid.
 	Place struct {
 		Shard            record.ShardID
 		After            uint32
 		Voters, Learners []record.NodeID
+		Leader           record.NodeID
+		Move             Move
+	}
+
+	// Placed records that a shard's Raft group has reached the placement with this revision, so
+	// that the removed replicas may be dropped. It needs feature level 2. Errors: ErrStale,
+	// ErrInvalid.
+	Placed struct {
+		Shard    record.ShardID
+		Revision uint32
+	}
+
+	// AddShards creates data shards with their first placements. Their ids follow the last placed
+	// shard's without a gap. It needs feature level 2. Errors: ErrStale, ErrTooMany, ErrInvalid.
+	AddShards struct{ Places []Place }
+
+	// SetRetiring asks the planner to empty and retire a node, or cancels that. It needs feature
+	// level 2. Errors: ErrUnknownNode, ErrRetired, ErrInvalid.
+	SetRetiring struct {
+		Node     record.NodeID
+		Retiring bool
 	}
 
 	// Retire removes a node permanently. Errors: ErrUnknownNode, or ErrInvalid while the node
-	// holds a replica. A gateway also leaves the placement of the metadata group.
-	Retire struct{ Node record.NodeID }
+	// holds a replica. From feature level 2 on, a learner of the metadata group also leaves that
+	// group's placement, and IfRetiring makes the command fail with ErrStale after a cancellation.
+	Retire struct {
+		Node       record.NodeID
+		IfRetiring bool
+	}
 
 	// Abandon retires all nodes except Keeper, which becomes the only replica of every shard.
 	// The other nodes must be permanently lost. Errors: ErrUnknownNode, ErrRetired.
@@ -87,6 +113,9 @@ func (*Invite) command()        {}
 func (*Join) command()          {}
 func (*Start) command()         {}
 func (*Place) command()         {}
+func (*Placed) command()        {}
+func (*AddShards) command()     {}
+func (*SetRetiring) command()   {}
 func (*Retire) command()        {}
 func (*SetLevel) command()      {}
 func (*Abandon) command()       {}
@@ -106,9 +135,14 @@ const (
 	kindAbandon  = 8
 
 	// Since feature level 2.
-	kindSetLevelAlone = 9
-	kindDissolve      = 10
-	kindJoinGateway   = 11
+	kindSetLevelAlone    = 9
+	kindDissolve         = 10
+	kindJoinGateway      = 11
+	kindPlaceMove        = 12
+	kindPlaced           = 13
+	kindAddShards        = 14
+	kindSetRetiring      = 15
+	kindRetireIfRetiring = 16
 )
 
 func (i *Info) appendTo(dst []byte) []byte {
@@ -187,13 +221,76 @@ func (c *Start) AppendTo(dst []byte) []byte {
 
 // AppendTo implements Command.
 func (c *Place) AppendTo(dst []byte) []byte {
-	dst = codec.AppendUvarint(codec.AppendUvarint(append(dst, kindPlace), c.Shard), c.After)
+	if !c.needsLevel2() {
+		return c.appendMembers(append(dst, kindPlace))
+	}
+	return c.appendAll(append(dst, kindPlaceMove))
+}
+
+func (c *Place) needsLevel2() bool { return c.Leader != 0 || c.Move != Move{} }
+
+func (c *Place) appendMembers(dst []byte) []byte {
+	dst = codec.AppendUvarint(codec.AppendUvarint(dst, c.Shard), c.After)
 	return appendNodes(appendNodes(dst, c.Voters), c.Learners)
+}
+
+func (c *Place) appendAll(dst []byte) []byte {
+	return c.Move.appendTo(codec.AppendUvarint(c.appendMembers(dst), c.Leader))
+}
+
+// readPlace reads what appendAll has written, or else what appendMembers has.
+func readPlace(r *codec.Reader, all bool) Place {
+	c := Place{Shard: readShard(r), After: readRevision(r), Voters: readNodes(r), Learners: readNodes(r)}
+	if all {
+		c.Leader, c.Move = readNode(r), readMove(r)
+	}
+	return c
+}
+
+func readShard(r *codec.Reader) record.ShardID { return record.ShardID(r.Uvarint(math.MaxUint32)) }
+
+func readRevision(r *codec.Reader) uint32 { return uint32(r.Uvarint(math.MaxUint32)) }
+
+func (m Move) appendTo(dst []byte) []byte {
+	return append(codec.AppendUvarint(codec.AppendUvarint(dst, m.From), m.To), byte(m.Reason))
+}
+
+func readMove(r *codec.Reader) Move { return Move{readNode(r), readNode(r), Reason(r.Byte())} }
+
+// AppendTo implements Command.
+func (c *Placed) AppendTo(dst []byte) []byte {
+	return codec.AppendUvarint(codec.AppendUvarint(append(dst, kindPlaced), c.Shard), c.Revision)
+}
+
+// AppendTo implements Command.
+func (c *AddShards) AppendTo(dst []byte) []byte {
+	dst = codec.AppendUvarint(append(dst, kindAddShards), uint(len(c.Places)))
+	for i := range c.Places {
+		dst = c.Places[i].appendAll(dst)
+	}
+	return dst
+}
+
+func readAddShards(r *codec.Reader) *AddShards {
+	c := &AddShards{}
+	for range r.Count(math.MaxInt32, 8) {
+		c.Places = append(c.Places, readPlace(r, true))
+	}
+	return c
+}
+
+// AppendTo implements Command.
+func (c *SetRetiring) AppendTo(dst []byte) []byte {
+	return codec.AppendBool(codec.AppendUvarint(append(dst, kindSetRetiring), c.Node), c.Retiring)
 }
 
 // AppendTo implements Command.
 func (c *Retire) AppendTo(dst []byte) []byte {
-	return codec.AppendUvarint(append(dst, kindRetire), c.Node)
+	kind := byte(kindRetire)
+	if c.IfRetiring {
+		kind = kindRetireIfRetiring
+	}
+	return codec.AppendUvarint(append(dst, kind), c.Node)
 }
 
 // AppendTo implements Command.
@@ -232,10 +329,16 @@ func DecodeCommand(b []byte) (Command, error) {
 		}
 	case kindStart:
 		cmd = &Start{Node: readNode(&r), Count: r.Uvarint(math.MaxUint64), Nonce: readNonce(&r), Info: readInfo(&r)}
-	case kindPlace:
-		cmd = &Place{record.ShardID(r.Uvarint(math.MaxUint32)), uint32(r.Uvarint(math.MaxUint32)), readNodes(&r), readNodes(&r)}
-	case kindRetire:
-		cmd = &Retire{readNode(&r)}
+	case kindPlace, kindPlaceMove:
+		cmd = new(readPlace(&r, kind == kindPlaceMove))
+	case kindPlaced:
+		cmd = &Placed{readShard(&r), readRevision(&r)}
+	case kindAddShards:
+		cmd = readAddShards(&r)
+	case kindSetRetiring:
+		cmd = &SetRetiring{readNode(&r), r.Bool()}
+	case kindRetire, kindRetireIfRetiring:
+		cmd = &Retire{readNode(&r), kind == kindRetireIfRetiring}
 	case kindSetLevel:
 		cmd = &SetLevel{uint32(r.Uvarint(math.MaxUint32))}
 	case kindSetLevelAlone:

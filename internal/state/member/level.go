@@ -28,3 +28,11 @@ func (s *State) setLevelAlone(level uint32) error {
 	}
 	return s.setLevel(level)
 }
+
+// requireLevel2 refuses a command of feature level 2 in a cluster that has not reached it.
+func (s *Snapshot) requireLevel2() error {
+	if s.FeatureLevel() < Level2 {
+		return fmt.Errorf("%w: it needs feature level %d", ErrInvalid, Level2)
+	}
+	return nil
+}

@@ -2,15 +2,18 @@ package member
 
 import (
 	"math"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // Limits of what the state holds and of what its decoders accept.
 const (
-	// maxPositions is how many nodes hold the shards' replicas, not counting replacements in
-	// progress.
-	maxPositions = 3
+	// Replicas is the number of voters of a data shard in a cluster of at least that many nodes.
+	// At feature level 1 it also bounds the nodes, not counting replacements in progress.
+	Replicas = 3
+	// maxShards bounds the data shards, as topic.MaxShards does.
+	maxShards = 4096
 	// MaxNodes bounds the nodes of a cluster.
 	MaxNodes = 1024
 	// MaxNodeID is the largest id of a node: Kafka's clients keep it in 31 bits.
@@ -26,8 +29,22 @@ const (
 	MaxKeyLen    = 4096
 	// MaxVoters bounds the voters of a shard.
 	MaxVoters = 5
-	// maxReplicas bounds the nodes that a shard is placed on, not counting gateways.
+	// maxReplicas bounds the nodes that a shard is placed on. From feature level 2 on it does not
+	// apply to the metadata group, of which every node has a replica.
 	maxReplicas = 2 * MaxVoters
+
+	// shardsPerNode is the number of data shards per node below which the planner doubles them.
+	shardsPerNode = 2
+	// A disk that is fuller than relieveAbove percent gives up replicas. A move for disk space or
+	// balance must leave its target below balanceBelow, so that the two rules cannot undo each
+	// other. Any other move must leave it below urgentBelow.
+	relieveAbove = 80
+	balanceBelow = 70
+	urgentBelow  = 90
+	// newcomerTime is how long the target of a move may be silent before the move is given up.
+	newcomerTime = 30 * time.Second
+	// retireAfter is how long a node without replicas may be silent before it is retired.
+	retireAfter = 24 * time.Hour
 
 	// pageVersion begins the value of every checkpoint page.
 	pageVersion = 1

@@ -24,7 +24,7 @@ var (
 	// ErrOldFolder means that a node's data folder is older than its latest logged start, for
 	// example a copy or a restored backup. Such a node could vote twice.
 	ErrOldFolder = errors.New("the folder is older than the node's latest start")
-	// ErrStale means that a Place was planned from an outdated placement.
+	// ErrStale means that a command was planned from an outdated state.
 	ErrStale = errors.New("the plan has changed meanwhile")
 	// ErrInvalid is wrapped by errors about invalid commands.
 	ErrInvalid = errors.New("invalid command about members")
@@ -83,6 +83,8 @@ type Node struct {
 	Replaces record.NodeID
 	// Gateway means that the node keeps the metadata as a learner, and no data shard.
 	Gateway bool
+	// Retiring means that the planner moves the node's replicas away, and then retires it.
+	Retiring bool
 	// Retired means that the node has been removed permanently.
 	Retired bool
 
@@ -93,34 +95,6 @@ type Node struct {
 // copy of the node's data folder, judged by the node's latest logged start; see Start.
 func (n *Node) Outdates(count, nonce uint64) bool {
 	return count < n.count || count == n.count && nonce != n.nonce && count > 0 // the founder's first start is not logged
-}
-
-// Placement lists the nodes that hold a shard's replicas. It is immutable.
-type Placement struct {
-	// Revision increases across all shards. 0 is the initial placement, on the founder alone.
-	Revision uint32
-	// Voters are 1, 3 or 5 nodes; Learners have a replica but no vote. Both are sorted.
-	Voters, Learners []record.NodeID
-	// former lists the nodes that once held a replica and could get one again.
-	former []record.NodeID
-	// p.again maps each node that lost its replica and later got a new one to the placement
-	// revision that added the new replica.
-	again map[record.NodeID]uint32
-}
-
-// Added distinguishes a node's current replica of the shard from replicas that the node held
-// earlier, whose Raft state is gone. It returns 0 for the node's first replica, and otherwise
-// the placement revision that added the node again.
-func (p *Placement) Added(n record.NodeID) uint32 { return p.again[n] }
-
-// Has reports whether a node holds a replica of the shard.
-func (p *Placement) Has(n record.NodeID) bool {
-	return slices.Contains(p.Voters, n) || slices.Contains(p.Learners, n)
-}
-
-// Equal reports whether two placements have the same voters and learners.
-func (p *Placement) Equal(o *Placement) bool {
-	return slices.Equal(p.Voters, o.Voters) && slices.Equal(p.Learners, o.Learners)
 }
 
 // Authority is the certificate authority that signs the nodes' keys. Every node has its private
@@ -180,6 +154,17 @@ func (s *Snapshot) DataNodes() []*Node {
 	return slices.DeleteFunc(s.Nodes(), func(n *Node) bool { return n.Gateway })
 }
 
+// Size returns the number of nodes with data. A node and its replacements count as one.
+func (s *Snapshot) Size() int {
+	origins := map[record.NodeID]bool{}
+	for id, n := range s.nodes {
+		if !n.Retired && !n.Gateway {
+			origins[s.origin(id)] = true
+		}
+	}
+	return len(origins)
+}
+
 // Gateways returns the ids of the gateways that are not retired, ascending.
 func (s *Snapshot) Gateways() (ids []record.NodeID) {
 	for id := range s.nodes {
@@ -208,12 +193,4 @@ func (s *Snapshot) ByKey(key []byte) *Node {
 		}
 	}
 	return nil
-}
-
-// Placement returns where a shard is kept.
-func (s *Snapshot) Placement(id record.ShardID) *Placement {
-	if p := s.places[id]; p != nil {
-		return p
-	}
-	return &Placement{Voters: []record.NodeID{s.founder}}
 }

@@ -97,8 +97,8 @@ func (n *Node) appendTo(dst []byte) []byte {
 	dst = codec.AppendVarint(codec.AppendUvarint(dst, n.Incarnation), n.Started)
 	dst = codec.AppendBool(codec.AppendUvarint(dst, n.Replaces), n.Retired)
 	dst = codec.AppendUvarint(codec.AppendUvarint(dst, n.count), n.nonce)
-	if n.Gateway { // the page of any other node stays readable at feature level 1
-		dst = codec.AppendBool(dst, true)
+	if n.Gateway || n.Retiring { // the page of any other node stays readable at feature level 1
+		dst = codec.AppendBool(codec.AppendBool(dst, n.Gateway), n.Retiring)
 	}
 	return dst
 }
@@ -108,6 +108,7 @@ func readMember(id record.NodeID, r *codec.Reader) *Node {
 		ID: id, Key: readKey(r), Info: readInfo(r), Incarnation: r.Uvarint(math.MaxUint64),
 		Started: record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)), Replaces: readNode(r), Retired: r.Bool(),
 		count: r.Uvarint(math.MaxUint64), nonce: r.Uvarint(math.MaxUint64), Gateway: r.Len() > 0 && r.Bool(),
+		Retiring: r.Len() > 0 && r.Bool(),
 	}
 }
 
@@ -117,7 +118,12 @@ func (p *Placement) appendTo(dst []byte) []byte {
 	for _, n := range slices.Sorted(maps.Keys(p.again)) {
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, n), p.again[n])
 	}
-	return dst
+	if p.Leader == 0 && p.Move == (Move{}) && p.Settled == 0 && p.Set == 0 && len(p.leaving) == 0 {
+		return dst // readable at feature level 1
+	}
+	dst = codec.AppendUvarint(p.Move.appendTo(codec.AppendUvarint(dst, p.Leader)), p.Settled)
+	dst = codec.AppendBool(codec.AppendUvarint(dst, p.Set), p.Initial)
+	return appendNodes(appendNodes(dst, p.settledVoters), p.leaving)
 }
 
 func readPlacement(r *codec.Reader) *Placement {
@@ -126,7 +132,11 @@ func readPlacement(r *codec.Reader) *Placement {
 	}
 	for range r.Count(math.MaxInt32, 2) {
 		n := readNode(r)
-		p.again[n] = uint32(r.Uvarint(math.MaxUint32))
+		p.again[n] = readRevision(r)
+	}
+	if r.Len() > 0 {
+		p.Leader, p.Move, p.Settled, p.Set, p.Initial = readNode(r), readMove(r), readRevision(r), readShard(r), r.Bool()
+		p.settledVoters, p.leaving = readNodes(r), readNodes(r)
 	}
 	return p
 }

@@ -2,183 +2,284 @@ package member
 
 import (
 	"slices"
+	"time"
 
-	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // Facts are the inputs of Plan that are not in the log.
 type Facts struct {
-	// Shards are all groups, the metadata group among them.
+	// Shards are all groups, ascending, so the metadata group is the first.
 	Shards []record.ShardID
 	// Holds reports whether a node that keeps a copy of a shard has caught up, as
 	// the shard's leader sees it.
 	Holds func(record.ShardID, record.NodeID) bool
+	// Nodes and Groups describe nodes and groups. A missing entry means healthy and empty.
+	Nodes  map[record.NodeID]NodeFacts
+	Groups map[record.ShardID]GroupFacts
+	// RepairAfter is how long a node may be silent before its replicas are replaced.
+	RepairAfter time.Duration
+	// Balance allows moves for disk space and balance, changes of preferred leaders, and new shards.
+	Balance bool
 }
 
-// Plan returns the next placement changes towards the desired placement (none once it is
-// reached), and the replaced nodes that can be retired.
+// NodeFacts is what the planner knows about a node.
+type NodeFacts struct {
+	// Silent is how long no node has heard from this one, 0 if it is alive.
+	Silent time.Duration
+	// Unfit means that the node is alive but should get no replica now, for example while it stops.
+	Unfit bool
+	// Used and Total are the bytes of its disk, 0 if unknown. Freeing means that the node has given
+	// up a replica lately, which Used may still include.
+	Used, Total uint64
+	Freeing     bool
+}
+
+// GroupFacts is what the planner knows about a group.
+type GroupFacts struct {
+	Leaderless bool
+	// Bytes is the size of the leader's replica.
+	Bytes uint64
+}
+
+// Plan is the next steps towards the desired placement.
+type Plan struct {
+	// Commands are to be logged in order. The planner may stop after any of them.
+	Commands []Command
+	// Waiting lists the moves that are due but cannot begin, at most one for each shard.
+	Waiting []Waiting
+}
+
+// Waiting is a move that cannot begin.
+type Waiting struct {
+	Shard   record.ShardID
+	From    record.NodeID
+	Reason  Reason
+	Blocked Obstacle
+}
+
+// Obstacle says why a move cannot begin.
+type Obstacle string
+
+// The obstacles to a move.
+const (
+	NoNode     Obstacle = "no other node can take the replica; add a node"
+	NoRack     Obstacle = "the shard would span fewer racks; add a node in another rack than those of its other replicas"
+	NoRoom     Obstacle = "no suitable node has enough free disk space; add a node or enlarge the disks"
+	NoneFit    Obstacle = "the nodes that could take the replica are down or unhealthy"
+	NotItsTurn Obstacle = "it waits for an earlier move"
+	NoLeader   Obstacle = "the shard has no leader"
+	ManySilent Obstacle = "more than a third of the nodes with replicas are silent; start them, or retire those that are lost"
+)
+
+// Plan returns the next steps towards the desired placement, and none once that is reached. From
+// feature level 2 on, its priorities are:
 //
-// With one or two nodes only the first is a voter, because two voters would lose their quorum
-// if either failed. With a third node both new nodes become voters, once they have caught up on
-// all shards; until then losing them does no harm.
+//  1. Replace the replicas of nodes that have a successor, or were silent for Facts.RepairAfter.
+//  2. Spread each shard over as many racks as possible.
+//  3. Empty the retiring nodes.
+//  4. Relieve full disks, add shards, and even out the numbers of replicas and of leaders.
 //
-// A position is one node together with any nodes that are replacing it. The newest replacement
-// takes over shard by shard, as soon as it has caught up on each. There are three positions; a
-// further node that replaces no node is retired. Gateways have no position: they are learners of
-// the metadata group.
-func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
-	if !s.Founded() {
-		return nil, nil
+// A shard has one move at a time, and a node is the target of one, except that a successor copies
+// all shards of its predecessor at once. No move lowers the number of racks that a shard spans,
+// unless the operator's choice of a successor leaves no other way.
+func (s *Snapshot) Plan(f Facts) Plan {
+	switch {
+	case !s.Founded():
+		return Plan{}
+	case s.FeatureLevel() < Level2:
+		return s.planPositions(&f)
 	}
-	voters, learners := s.positions(f.Shards)
-	placed := slices.Concat(voters, learners)
-	if (len(voters)+len(learners))%2 == 1 && s.caughtUp(f, learners) {
-		voters, learners = append(voters, learners...), nil
+	p := newPlanner(s, &f)
+	p.grow()
+	p.admitLearners()
+	for _, g := range p.groups {
+		p.advance(g)
 	}
-	for _, id := range f.Shards {
-		old := s.Placement(id)
-		next := s.fill(f, id, voters, learners)
-		if !next.Equal(old) {
-			places = append(places, Place{id, old.Revision, next.Voters, next.Learners})
+	p.evacuate(ForReplace)
+	p.evacuate(ForRepair)
+	p.spreadOverRacks()
+	p.evacuate(ForRetire)
+	p.enlargeMetadata()
+	if f.Balance {
+		p.balance()
+	}
+	if len(p.out.Commands) == 0 {
+		p.retireFree()
+	}
+	return p.out
+}
+
+// planner holds one call of Plan.
+type planner struct {
+	s *Snapshot
+	f *Facts
+	// nodes are the nodes with data, by id. groups begins with the metadata group.
+	nodes  []*host
+	byID   map[record.NodeID]*host
+	groups []*group
+	// sets is the number of sets of data shards: the first shards, and those of each AddShards.
+	sets int
+	// manySilent means that more than a third of the nodes with replicas are silent. The cause is
+	// then more likely the network than the nodes, and the others may lack the room.
+	manySilent bool
+	out        Plan
+}
+
+// host is a node with data, as the planner sees it.
+type host struct {
+	*Node
+	NodeFacts
+	// rack numbers the racks. A node without a rack has a number of its own.
+	rack int
+	// leaves is why the node must give up its replicas, 0 if it stays. successor is the newest
+	// node that replaces it, or nil.
+	leaves    Reason
+	successor *host
+	// replicas counts the node's data shards as they will be after the moves under way.
+	replicas tally
+	// entering and exiting are set while the node is the target or the source of a move.
+	entering, exiting bool
+}
+
+// group is a shard, as the planner sees it.
+type group struct {
+	id record.ShardID
+	*Placement
+	GroupFacts
+	set int // its index among the sets
+	// planned is set once the plan has a command for the group, and waits once it has a Waiting.
+	planned, waits bool
+}
+
+func (g *group) isData() bool { return g.id != record.MetadataShard }
+
+func newPlanner(s *Snapshot, f *Facts) *planner {
+	p := &planner{s: s, f: f, byID: map[record.NodeID]*host{}}
+	racks, newest := map[string]int{}, map[record.NodeID]*host{}
+	for i, n := range s.DataNodes() {
+		h := &host{Node: n, NodeFacts: f.Nodes[n.ID], rack: i}
+		if rack, ok := racks[n.Rack]; ok && n.Rack != "" {
+			h.rack = rack
+		}
+		racks[n.Rack], newest[s.origin(n.ID)], p.byID[n.ID], p.nodes = h.rack, h, h, append(p.nodes, h)
+	}
+	for id, n := range s.nodes {
+		if n.Retired { // the recovery of a shard retires nodes that other placements still have
+			p.byID[id] = &host{Node: n, NodeFacts: NodeFacts{Silent: retireAfter}, rack: -int(id), leaves: ForRepair}
 		}
 	}
-	if len(places) > 0 {
-		return places, nil
-	}
-	for _, n := range s.DataNodes() {
-		if (s.successor(n.ID) != n.ID || !slices.Contains(placed, s.position(n.ID))) && s.free(n.ID) {
-			retire = append(retire, n.ID)
+	sets := map[record.ShardID]int{}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(append(s.Shards(), f.Shards...)))) {
+		g := &group{id: id, Placement: s.Placement(id), GroupFacts: f.Groups[id]}
+		if _, ok := sets[g.Set]; !ok {
+			sets[g.Set] = len(sets)
 		}
+		g.set, p.groups = sets[g.Set], append(p.groups, g)
+		p.count(g)
 	}
-	return nil, retire
-}
-
-// Full reports whether all positions are taken, so that a further node must replace one.
-func (s *Snapshot) Full() bool {
-	voters, learners := s.positions(nil)
-	return len(voters)+len(learners) == maxPositions
-}
-
-// line returns the nodes that share a position (see Plan) and are not retired, sorted by id.
-// The first is the node being replaced, and the last is its successor. A chain of replacements
-// is also followed through retired nodes.
-func (s *Snapshot) line(id record.NodeID) (line []record.NodeID) {
-	origin := func(id record.NodeID) record.NodeID {
-		for n := s.Node(id); n != nil && n.Replaces != 0; n = s.Node(id) {
-			id = n.Replaces
-		}
-		return id
-	}
-	first := origin(id)
-	for _, n := range s.Nodes() {
-		if origin(n.ID) == first {
-			line = append(line, n.ID)
-		}
-	}
-	return line
-}
-
-// position returns the oldest unretired node that the given node replaces, or the given node if
-// it replaces none.
-func (s *Snapshot) position(id record.NodeID) record.NodeID {
-	return slices.Min(append(s.line(id), id))
-}
-
-// successor returns the node that will finally take a node's position: its newest replacement,
-// or the node itself.
-func (s *Snapshot) successor(id record.NodeID) record.NodeID {
-	return slices.Max(append(s.line(id), id))
-}
-
-// positions returns the positions that are voters, and those that are still learners.
-func (s *Snapshot) positions(shards []record.ShardID) (voters, learners []record.NodeID) {
-	for _, id := range shards {
-		p := s.Placement(id)
-		if len(p.Voters) > len(voters) { // a voter in one shard must become a voter in all
-			voters = voters[:0]
-			for _, n := range p.Voters {
-				voters = append(voters, s.position(n))
+	p.sets = len(sets)
+	holders, silent := 0, 0
+	for _, h := range p.nodes {
+		if h.replicas.total > 0 || h.exiting {
+			if holders++; h.Silent > 0 {
+				silent++
 			}
 		}
 	}
-	add := func(n record.NodeID) {
-		if n = s.position(n); len(voters)+len(learners) < maxPositions && !slices.Contains(voters, n) && !slices.Contains(learners, n) {
-			learners = append(learners, n)
+	p.manySilent = 3*silent > holders
+	for _, h := range p.nodes {
+		switch last := newest[s.origin(h.ID)]; {
+		case last != h:
+			h.leaves, h.successor = ForReplace, last
+		case p.lost(h) && !(h.Retiring && p.manySilent):
+			h.leaves = ForRepair
+		case h.Retiring:
+			h.leaves = ForRetire
 		}
 	}
-	for _, id := range shards {
-		for _, n := range s.withoutGateways(s.Placement(id).Learners) {
-			add(n)
-		}
-	}
-	for _, n := range s.DataNodes() {
-		add(n.ID)
-	}
-	return voters, learners
+	return p
 }
 
-// caughtUp reports whether the successors of these positions have caught up on all shards.
-func (s *Snapshot) caughtUp(f Facts, positions []record.NodeID) bool {
-	for _, id := range f.Shards {
-		p := s.Placement(id)
-		for _, position := range positions {
-			if successor := s.successor(position); !slices.Contains(p.Voters, successor) && !(slices.Contains(p.Learners, successor) && f.Holds(id, successor)) {
-				return false
-			}
+// count adds a data shard's replicas to its nodes' counts.
+func (p *planner) count(g *group) {
+	if !g.isData() {
+		return
+	}
+	for _, n := range slices.Concat(g.Voters, g.Learners) {
+		if n != g.Move.From {
+			p.byID[n].replicas.add(g.set, 1)
 		}
 	}
-	return true
+	if from := p.byID[g.Move.From]; from != nil {
+		from.exiting = true
+	}
+	if g.Copying() && !g.Leaderless { // a copy without a source must not hold up others
+		p.byID[g.Move.To].entering = true
+	}
 }
 
-// fill assigns nodes to the positions of one shard. A successor starts as a learner.
-func (s *Snapshot) fill(f Facts, id record.ShardID, voters, learners []record.NodeID) (next Placement) {
-	now := s.Placement(id)
-	take := func(position record.NodeID) record.NodeID {
-		successor := s.successor(position)
-		votes := slices.Contains(now.Voters, successor) && !fault.On(fault.FlappingPlan)
-		holds := slices.Contains(now.Learners, successor) && f.Holds(id, successor) || fault.On(fault.VoteBeforeCopy)
-		if successor == position || votes || holds {
-			return successor
-		}
-		next.Learners = append(next.Learners, successor)
-		for _, n := range slices.Concat(now.Voters, now.Learners) {
-			if n != successor && s.position(n) == position {
-				return n
-			}
-		}
-		return position
-	}
-	for _, position := range voters {
-		next.Voters = append(next.Voters, take(position))
-	}
-	for _, position := range learners {
-		if n := take(position); !slices.Contains(next.Learners, n) {
-			next.Learners = append(next.Learners, n)
-		}
-	}
-	if id == record.MetadataShard {
-		next.Learners = append(next.Learners, s.Gateways()...)
-	}
-	slices.Sort(next.Voters)
-	slices.Sort(next.Learners)
-	return next
+// lost reports whether a node has been silent for so long that its replicas are to be replaced.
+func (p *planner) lost(h *host) bool { return h.Silent > 0 && h.Silent >= p.f.RepairAfter }
+
+// gone reports whether a node has been silent for too long to wait for it as the target of a move.
+func (p *planner) gone(id record.NodeID) bool {
+	h := p.byID[id]
+	return h.Silent >= newcomerTime || p.lost(h) || h.Silent > 0 && h.leaves != 0
 }
 
-// withoutGateways returns a copy of a list of nodes that lacks the gateways.
-func (s *Snapshot) withoutGateways(nodes []record.NodeID) []record.NodeID {
-	return slices.DeleteFunc(slices.Clone(nodes), s.IsGateway)
+func (p *planner) silent(id record.NodeID) bool { return p.byID[id].Silent > 0 }
+
+// put plans a group's next placement. In the metadata group, all other nodes are learners.
+func (p *planner) put(g *group, voters, learners []record.NodeID, leader record.NodeID, m Move) {
+	if !g.isData() {
+		learners = p.nonVoters(voters)
+	}
+	if !slices.Contains(voters, m.To) && !slices.Contains(learners, m.To) {
+		m = Move{}
+	}
+	if !slices.Contains(voters, leader) {
+		leader = 0
+	}
+	g.planned = true
+	p.out.Commands = append(p.out.Commands, &Place{Shard: g.id, After: g.Revision, Voters: voters, Learners: learners, Leader: leader, Move: m})
 }
 
-// free reports whether a node holds no replica.
-func (s *Snapshot) free(id record.NodeID) bool {
-	if len(s.places) == 0 {
-		return id != s.founder
-	}
-	for _, p := range s.places {
-		if p.Has(id) {
-			return false
+// nonVoters returns all nodes, gateways too, except the given ones.
+func (p *planner) nonVoters(voters []record.NodeID) (ids []record.NodeID) {
+	for _, n := range p.s.Nodes() {
+		if !slices.Contains(voters, n.ID) {
+			ids = append(ids, n.ID)
 		}
 	}
-	return true
+	return ids
+}
+
+// wait records why a move that is due cannot begin.
+func (p *planner) wait(g *group, from record.NodeID, why Reason, o Obstacle) {
+	if !g.waits {
+		g.waits, p.out.Waiting = true, append(p.out.Waiting, Waiting{g.id, from, why, o})
+	}
+}
+
+// admitLearners gives new nodes their replica of the metadata group, without which they can do
+// nothing. So it does not wait for Placed, and comes first.
+func (p *planner) admitLearners() {
+	if g := p.groups[0]; !g.planned && !slices.Equal(g.Learners, p.nonVoters(g.Voters)) {
+		p.put(g, g.Voters, nil, g.Leader, g.Move)
+		last := len(p.out.Commands) - 1
+		p.out.Commands = slices.Concat(p.out.Commands[last:], p.out.Commands[:last])
+	}
+}
+
+// retireFree retires the nodes that are emptied and not wanted any more.
+func (p *planner) retireFree() {
+	for _, n := range p.s.Nodes() {
+		h := p.byID[n.ID]
+		unwanted := h != nil && h.successor != nil || p.f.Nodes[n.ID].Silent >= max(retireAfter, p.f.RepairAfter) && !p.manySilent
+		if (unwanted || n.Retiring) && p.s.free(n.ID) {
+			p.out.Commands = append(p.out.Commands, &Retire{Node: n.ID, IfRetiring: !unwanted})
+			return // it changes the metadata group, so the next one waits for Placed
+		}
+	}
 }

@@ -6,129 +6,331 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// operator loses nodes and replaces them at random, also while a replacement is under way.
-type operator struct {
-	t   *testing.T
-	rng *rand.Rand
-	s   *State
-	// lines has one list for each of the three original nodes: that node, followed by its
-	// replacements. Only the last node of each list is running.
-	lines [][]record.NodeID
-	holds map[[2]uint64]bool // by shard and node
-	log   []string
-}
-
-var planShards = []record.ShardID{0, 1, 2}
-
-// TestReplacementsEnd checks that each node's latest replacement becomes a voter and all its
-// predecessors are retired, whichever predecessor the replacement gave in Join.Replaces.
-func TestReplacementsEnd(t *testing.T) {
-	for seed := range uint64(500) {
-		o := &operator{t: t, rng: rand.New(rand.NewPCG(seed, 1)), s: New(), holds: map[[2]uint64]bool{}}
-		o.apply(&Found{Node: 1, Key: []byte("1"), Authority: Authority{[]byte("c"), []byte("k")}, Info: Info{Peers: "a:1", Level: 1}})
-		o.lines = [][]record.NodeID{{1}, {o.join(0)}, {o.join(0)}}
-		for range 30 {
-			if o.rng.IntN(5) == 0 {
-				o.replace()
-			}
-			o.catchUp(0.3)
-			o.plan()
-		}
-		for range 10 {
-			o.catchUp(1)
-			o.plan()
-		}
-		var want, living []record.NodeID
-		for _, line := range o.lines {
-			want = append(want, line[len(line)-1])
-		}
-		slices.Sort(want)
-		for _, n := range o.s.Snapshot().Nodes() {
-			living = append(living, n.ID)
-		}
-		for _, id := range planShards {
-			if p := o.s.Snapshot().Placement(id); !slices.Equal(p.Voters, want) || len(p.Learners) > 0 || !slices.Equal(living, want) {
-				o.fail("seed %d: shard %d has %v %v and the nodes are %v, want %v", seed, id, p.Voters, p.Learners, living, want)
-			}
+func silence(d time.Duration, nodes ...record.NodeID) func(*cluster) {
+	return func(c *cluster) {
+		for _, n := range nodes {
+			c.silent[n] = d
 		}
 	}
 }
 
-func (o *operator) fail(format string, args ...any) {
-	o.t.Fatalf("%s, after\n%s", fmt.Sprintf(format, args...), strings.Join(o.log, "\n"))
-}
-
-func (o *operator) apply(cmd Command) Result {
-	r, err := o.s.Apply(1, cmd)
-	if err != nil {
-		o.fail("%+v: %v", cmd, err)
+func retiring(nodes ...record.NodeID) func(*cluster) {
+	return func(c *cluster) {
+		for _, n := range nodes {
+			c.apply(&SetRetiring{n, true})
+		}
 	}
-	return r
 }
 
-func (o *operator) join(replaces record.NodeID) record.NodeID {
-	key := fmt.Append(nil, o.s.Snapshot().last+1)
-	id := o.apply(&Join{Vouched: true, Key: key, Replaces: replaces, Info: Info{Peers: "a:1", Level: 1}}).Node
-	o.log = append(o.log, fmt.Sprintf("%d joins in the place of %d", id, replaces))
-	return id
+func joining(racks string) func(*cluster) {
+	return func(c *cluster) {
+		for _, rack := range racks {
+			c.join(rack, 0)
+		}
+	}
 }
 
-// replace simulates the loss of the running node in one of o.lines, and adds a replacement. The
-// replacement declares that it replaces a random unretired node of that list. A sole voter is
-// never replaced.
-func (o *operator) replace() {
-	i := o.rng.IntN(len(o.lines))
-	s := o.s.Snapshot()
-	if i == 0 && slices.ContainsFunc(planShards, func(id record.ShardID) bool { return len(s.Placement(id).Voters) == 1 }) {
+// planOnce logs one plan and lets no node work.
+func planOnce(c *cluster) { c.plan(maxShards) }
+
+// copyOnce lets the nodes catch up, and logs the next plan.
+func copyOnce(c *cluster) {
+	c.work(func() bool { return true })
+	planOnce(c)
+}
+
+func manual(c *cluster) { c.manual = true }
+
+func filled(node record.NodeID, percent uint64) func(*cluster) {
+	return func(c *cluster) {
+		for _, id := range c.groups()[1:] {
+			c.bytes[id] = testDisk / 100
+		}
+		c.other[node] = testDisk / 100 * percent
+	}
+}
+
+func replacing(node record.NodeID, rack rune) func(*cluster) {
+	return func(c *cluster) {
+		c.silent[node] = time.Second
+		c.join(rack, node)
+	}
+}
+
+type steps = []func(*cluster)
+
+// plans lists clusters of twelve shards, what happens to them, and where the planner leaves them.
+var plans = []struct {
+	name, racks string
+	steps       steps
+	want        string
+}{
+	{"two nodes", "--", nil, "nodes [1 2], replicas [0 12], 1 metadata voters, 1 racks, moves []"},
+	{"three nodes", "---", nil, "nodes [1 2 3], replicas [12 12 12], 3 metadata voters, 3 racks, moves []"},
+	{"a fourth node", "---", steps{joining("-")}, "nodes [1 2 3 4], replicas [9 9 9 9], 3 metadata voters, 3 racks, moves [balance]"},
+	{"six nodes at once", "-", steps{joining("-----")}, "nodes [1 2 3 4 5 6], replicas [6 6 6 6 6 6], 5 metadata voters, 3 racks, moves [balance]"},
+	{
+		"nine nodes double the shards", "abc", steps{joining("abcabc")},
+		"nodes [1 2 3 4 5 6 7 8 9], replicas [8 8 8 8 8 8 8 8 8], 5 metadata voters, 3 racks, moves [balance]",
+	},
+	{"balancing is off", "---", steps{manual, joining("-")}, "nodes [1 2 3 4], replicas [0 12 12 12], 3 metadata voters, 3 racks, moves []"},
+	{
+		"new racks come before balance", "aaa", steps{manual, joining("bc")},
+		"nodes [1 2 3 4 5], replicas [4 4 4 12 12], 3 metadata voters, 3 racks, moves [racks]",
+	},
+	{"a lone node in its rack has all shards", "aabbc", nil, "nodes [1 2 3 4 5], replicas [6 6 6 6 12], 5 metadata voters, 3 racks, moves []"},
+	{"five voters would not survive a rack", "abcaa", nil, "nodes [1 2 3 4 5], replicas [4 4 4 12 12], 3 metadata voters, 3 racks, moves []"},
+	{
+		"a short silence", "-----", steps{silence(time.Minute, 2), joining("-")},
+		"nodes [1 2 3 4 5 6], replicas [0 7 7 7 7 8], 5 metadata voters, 3 racks, moves []",
+	},
+	{"repair", "------", steps{silence(time.Hour, 2)}, "nodes [1 2 3 4 5 6], replicas [0 7 7 7 7 8], 5 metadata voters, 3 racks, moves [repair]"},
+	{
+		"repair leaves three metadata voters", "-----", steps{silence(time.Hour, 2)},
+		"nodes [1 2 3 4 5], replicas [0 9 9 9 9], 3 metadata voters, 3 racks, moves [repair balance]",
+	},
+	{
+		"a day of silence", "------", steps{silence(25*time.Hour, 2)},
+		"nodes [1 3 4 5 6], replicas [7 7 7 7 8], 5 metadata voters, 3 racks, moves [repair]",
+	},
+	{
+		"three nodes cannot repair", "---", steps{silence(25*time.Hour, 2)},
+		"nodes [1 2 3], replicas [12 12 12], 3 metadata voters, 3 racks, moves []" +
+			"; repair of 2: no other node can take t",
+	},
+	{
+		"one of three racks is lost", "abcabc", steps{silence(time.Hour, 3, 6)},
+		"nodes [1 2 3 4 5 6], replicas [6 6 6 6 6 6], 5 metadata voters, 3 racks, moves []" +
+			"; repair of 3: no other node can take t" +
+			"; repair of 3: the shard would span few" +
+			"; repair of 6: the shard would span few",
+	},
+	{
+		"one of four racks is lost", "abcdabcd", steps{silence(time.Hour, 4, 8)},
+		"nodes [1 2 3 4 5 6 7 8], replicas [0 0 12 12 12 12 12 12], 5 metadata voters, 3 racks, moves [repair]",
+	},
+	{
+		"too many are silent", "abcab", steps{silence(time.Hour, 1, 4)},
+		"nodes [1 2 3 4 5], replicas [6 6 6 6 12], 5 metadata voters, 3 racks, moves []" +
+			"; repair of 1: more than a third of the" +
+			"; repair of 4: more than a third of the",
+	},
+	{
+		"the lost node returns in time", "----", steps{silence(time.Hour, 2), planOnce, silence(0, 2)},
+		"nodes [1 2 3 4], replicas [9 9 9 9], 3 metadata voters, 3 racks, moves [repair]",
+	},
+	{"a successor", "abc", steps{replacing(2, 'b')}, "nodes [1 3 4], replicas [12 12 12], 3 metadata voters, 3 racks, moves [replace]"},
+	{
+		"a successor in the wrong rack", "abc", steps{replacing(2, 'a')},
+		"nodes [1 3 4], replicas [12 12 12], 3 metadata voters, 2 racks, moves [replace]",
+	},
+	{"retire", "----", steps{retiring(1)}, "nodes [2 3 4], replicas [12 12 12], 3 metadata voters, 3 racks, moves [retire]"},
+	{
+		"from nine to three", "abcabcabc", steps{retiring(1, 2, 3, 4, 5, 6)},
+		"nodes [7 8 9], replicas [24 24 24], 3 metadata voters, 3 racks, moves [retire]",
+	},
+	{
+		"a retirement is cancelled", "----", steps{manual, retiring(1), planOnce, func(c *cluster) { c.apply(&SetRetiring{Node: 1}) }},
+		"nodes [1 2 3 4], replicas [9 9 9 9], 3 metadata voters, 3 racks, moves [retire]",
+	},
+	{
+		"the target dies while it copies", "---", steps{joining("-"), planOnce, silence(time.Minute, 4)},
+		"nodes [1 2 3 4], replicas [0 12 12 12], 3 metadata voters, 3 racks, moves [balance]",
+	},
+	{
+		"the target dies before it votes", "---", steps{joining("-"), planOnce, copyOnce, silence(time.Minute, 4)},
+		"nodes [1 2 3 4], replicas [0 12 12 12], 3 metadata voters, 3 racks, moves [balance]",
+	},
+	{
+		"a full disk", "----", steps{filled(1, 74)},
+		"nodes [1 2 3 4], replicas [5 10 10 11], 3 metadata voters, 3 racks, moves [disk balance]" +
+			"; balance of 4: no suitable node has eno",
+	},
+	{
+		"a new node's disk is full", "---", steps{filled(4, 75), joining("-")},
+		"nodes [1 2 3 4], replicas [0 12 12 12], 3 metadata voters, 3 racks, moves []" +
+			"; balance of 3: no suitable node has eno",
+	},
+}
+
+func TestPlans(t *testing.T) {
+	for _, p := range plans {
+		t.Run(p.name, func(t *testing.T) {
+			c := newCluster(t, 12, p.racks)
+			for _, step := range p.steps {
+				step(c)
+			}
+			if c.settle(); c.String() != p.want {
+				t.Errorf("got  %s\nwant %s", c, p.want)
+			}
+		})
+	}
+}
+
+func TestRequests(t *testing.T) {
+	retire := func(n record.NodeID) func(*cluster) error {
+		return func(c *cluster) error { return c.now().CheckRetire(c.facts(), n) }
+	}
+	move := func(shard record.ShardID, from, to record.NodeID) func(*cluster) error {
+		return func(c *cluster) error {
+			cmd, err := c.now().PlanMove(c.facts(), shard, from, to)
+			if err == nil {
+				c.apply(cmd)
+				if c.settle(); c.now().Placement(shard).Keeps(from) || !slices.Contains(c.now().Placement(shard).Voters, to) {
+					c.failf("shard %d has not moved", shard)
+				}
+			}
+			return err
+		}
+	}
+	for i, r := range []struct {
+		steps   steps
+		request func(*cluster) error
+		want    string
+	}{
+		{nil, retire(1), "only 2 nodes"},
+		{steps{joining("a")}, retire(1), "<nil>"},
+		{steps{joining("a"), retiring(4)}, retire(1), "only 2 nodes"},
+		{steps{joining("a"), silence(time.Hour, 4)}, retire(1), "only 2 nodes"},
+		{steps{joining("a")}, retire(2), "span 3 racks"},
+		{steps{joining("a"), filled(2, 90), filled(3, 90), filled(4, 85)}, retire(1), "have room for"},
+		{steps{joining("a")}, move(1, 1, 4), "<nil>"},
+		{steps{joining("a")}, move(1, 2, 4), "fewer racks"},
+		{steps{joining("a")}, move(1, 4, 1), "does not vote"},
+		{steps{joining("a")}, move(1, 1, 2), "already"},
+		{steps{joining("a")}, move(1, 1, 5), "no node 5"},
+		{steps{joining("a")}, move(13, 1, 4), "no shard 13"},
+		{steps{joining("a"), silence(time.Second, 4)}, move(1, 1, 4), "down"},
+		{steps{joining("a"), filled(4, 95)}, move(1, 1, 4), "disk space"},
+		{steps{joining("a"), retiring(4)}, move(1, 1, 4), "retiring"},
+	} {
+		c := newCluster(t, 12, "abc")
+		for _, step := range append(r.steps, manual) {
+			step(c)
+		}
+		if got := fmt.Sprint(r.request(c)); !strings.Contains(got, r.want) {
+			t.Errorf("request %d: got %s, want %s", i, got, r.want)
+		}
+	}
+}
+
+// Whatever happens to a cluster while plans are half done, every plan keeps the rules of
+// checkPlace, the plans end, and a healthy cluster is then as even as it can be.
+func TestPlansEnd(t *testing.T) {
+	for seed := range uint64(300) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(seed, 2))
+			racks := []string{"-", "ab", "abc", "abcd-"}[seed%4]
+			c := newCluster(t, 1+rng.IntN(8), strings.Repeat(racks, 3)[:1+rng.IntN(3)])
+			for range 80 {
+				c.disturb(rng, rune(racks[rng.IntN(len(racks))]), seed%3 == 0)
+				c.plan(1 + rng.IntN(8))
+				c.work(func() bool { return rng.IntN(2) == 0 })
+			}
+			c.settle()
+			clear(c.silent)
+			c.settle()
+			c.checkSettled(seed%3 != 0, racks == "-")
+		})
+	}
+}
+
+// disturb lets something happen to the cluster, now and then.
+func (c *cluster) disturb(rng *rand.Rand, rack rune, disks bool) {
+	nodes := c.now().Nodes()
+	n := nodes[rng.IntN(len(nodes))].ID
+	switch event := rng.IntN(24); {
+	case event < 3 && len(nodes) < 12:
+		c.join(rack, 0)
+	case event == 3 && len(c.now().Placement(0).Voters) > 1:
+		replacing(n, rack)(c)
+	case event == 4 && c.now().CheckRetire(c.facts(), n) == nil:
+		c.apply(&SetRetiring{n, true})
+	case event == 5:
+		c.apply(&SetRetiring{n, false})
+	case event == 6 || event == 7:
+		c.silent[n] = []time.Duration{time.Second, time.Minute, time.Hour, 25 * time.Hour}[rng.IntN(4)]
+	case event < 14:
+		delete(c.silent, n)
+	case event < 20 && disks:
+		c.bytes[record.ShardID(1+rng.IntN(c.shards))], c.other[n] = rng.Uint64N(testDisk/10), rng.Uint64N(testDisk*3/4)
+	}
+}
+
+// checkSettled checks a cluster whose nodes all run. With roomy disks its shards must span all the
+// racks that they can, and without racks the nodes must have even shares too.
+func (c *cluster) checkSettled(roomy, even bool) {
+	var staying []record.NodeID
+	for _, n := range c.now().Nodes() {
+		if !n.Retiring && c.now().successor(n.ID) == n.ID {
+			staying = append(staying, n.ID)
+		}
+	}
+	for _, id := range c.now().Shards() {
+		p := c.now().Placement(id)
+		if !p.Done() || p.Move.To != 0 {
+			c.failf("shard %d is left at %+v", id, p)
+		}
+		if roomy && len(staying) >= Replicas && c.racks(p.Voters) < min(Replicas, c.racks(staying)) {
+			c.failf("shard %d is on %v, and could span more racks", id, p.Voters)
+		}
+	}
+	if !roomy || !even || len(staying) < Replicas {
 		return
 	}
-	named := slices.DeleteFunc(slices.Clone(o.lines[i]), func(n record.NodeID) bool { return s.Node(n).Retired })
-	if len(named) == 0 {
-		o.fail("all of %v are retired", o.lines[i])
+	if len(staying) != len(c.now().Nodes()) || (len(staying) >= MaxVoters) != (len(c.now().Placement(0).Voters) == MaxVoters) {
+		c.failf("%s", c)
 	}
-	for _, id := range planShards {
-		delete(o.holds, [2]uint64{uint64(id), uint64(o.lines[i][len(o.lines[i])-1])})
-	}
-	o.lines[i] = append(o.lines[i], o.join(named[o.rng.IntN(len(named))]))
+	c.checkEven(1)
 }
 
-// catchUp lets each running node catch up on each of its shards, with the given probability.
-func (o *operator) catchUp(chance float64) {
-	for _, line := range o.lines {
-		for _, id := range planShards {
-			if n := line[len(line)-1]; o.s.Snapshot().Placement(id).Has(n) && o.rng.Float64() < chance {
-				o.holds[[2]uint64{uint64(id), uint64(n)}] = true
+// checkEven checks that the nodes' counts differ by at most one in each set of shards, and those of
+// their replicas also in all. Leaders may differ by slack, since a node can lead only its shards.
+func (c *cluster) checkEven(slack int) {
+	span := func(counts []int) int { return counts[len(counts)-1] - counts[0] }
+	for _, id := range c.groups() {
+		if set := c.now().Placement(id).Set; set == id {
+			if replicas, leads := c.counts(func(p *Placement) bool { return p.Set == set }); span(replicas) > 1 || span(leads) > slack {
+				c.failf("the set from shard %d on has replicas %v and leaders %v", set, replicas, leads)
 			}
 		}
 	}
+	if replicas, _ := c.counts(func(*Placement) bool { return true }); span(replicas) > 1 {
+		c.failf("the replicas are %v", replicas)
+	}
 }
 
-// plan applies a plan, or a prefix of it, since the planner may fail after any command.
-func (o *operator) plan() {
-	holds := func(id record.ShardID, n record.NodeID) bool { return o.holds[[2]uint64{uint64(id), uint64(n)}] }
-	places, retire := o.s.Snapshot().Plan(Facts{Shards: planShards, Holds: holds})
-	if len(places) > 1 && o.rng.IntN(4) == 0 {
-		places = places[:1]
+func hundredNodes(t testing.TB) *cluster {
+	c := newCluster(t, 16, "abc")
+	joining("de" + strings.Repeat("abcde", 19))(c)
+	c.settle()
+	return c
+}
+
+func TestHundredNodesLoseARack(t *testing.T) {
+	c := hundredNodes(t)
+	if c.checkEven(1); len(c.groups()) != 257 {
+		t.Fatalf("%d groups", len(c.groups()))
 	}
-	for _, p := range places {
-		old := o.s.Snapshot().Placement(p.Shard)
-		o.log = append(o.log, fmt.Sprintf("shard %d: %v %v", p.Shard, p.Voters, p.Learners))
-		o.apply(&p)
-		for _, n := range slices.Concat(p.Voters, p.Learners) {
-			if o.s.Snapshot().Placement(p.Shard).Added(n) > 0 {
-				o.fail("node %d returns to shard %d, which it has left", n, p.Shard)
-			}
-			if slices.Contains(p.Voters, n) && !old.Has(n) {
-				o.fail("node %d votes in shard %d without having had a copy", n, p.Shard)
-			}
-		}
+	for n := record.NodeID(5); n <= 100; n += 5 {
+		c.silent[n] = 25 * time.Hour
 	}
-	for _, n := range retire {
-		o.log = append(o.log, fmt.Sprint("retire ", n))
-		o.apply(&Retire{n})
+	joining("abcdabcdab")(c)
+	if c.settle(); len(c.now().Nodes()) != 90 {
+		t.Fatal(c)
+	}
+	c.checkEven(1)
+}
+
+func BenchmarkPlanOfHundredNodes(b *testing.B) {
+	c := hundredNodes(b)
+	f := c.facts()
+	for b.Loop() {
+		c.now().Plan(f)
 	}
 }

@@ -31,7 +31,7 @@ func TestScripts(t *testing.T) {
 // run carries out a command and shows what it did.
 func (w *world) run(c *script.Command) string {
 	info := Info{Peers: c.Str("at", "host:1"), Rack: c.Str("rack", ""), Level: uint32(c.Int("level", 1)), Addresses: []Address{{"kafka", c.Str("kafka", "host:2")}}}
-	node := record.NodeID(c.Int("node", 0))
+	node, shard := record.NodeID(c.Int("node", 0)), record.ShardID(c.Int("shard", 0))
 	switch c.Name {
 	case "found":
 		return w.apply(&Found{Node: node, Key: []byte(c.Str("key", "k")), Authority: Authority{[]byte("ca"), []byte("secret")}, Info: info})
@@ -45,9 +45,19 @@ func (w *world) run(c *script.Command) string {
 	case "start":
 		return w.apply(&Start{Node: node, Count: uint64(c.Int("count", 1)), Nonce: uint64(c.Int("nonce", 1)), Info: info})
 	case "place":
-		return w.apply(&Place{record.ShardID(c.Int("shard", 0)), uint32(c.Int("after", 0)), nodes(c.Str("voters", "")), nodes(c.Str("learners", ""))})
+		return w.apply(&Place{
+			Shard: shard, After: uint32(c.Int("after", 0)), Voters: nodes(c.Str("voters", "")), Learners: nodes(c.Str("learners", "")),
+			Leader: record.NodeID(c.Int("leader", 0)),
+			Move:   Move{record.NodeID(c.Int("from", 0)), record.NodeID(c.Int("to", 0)), Reason(c.Int("reason", 0))},
+		})
+	case "placed":
+		return w.apply(&Placed{shard, uint32(c.Int("revision", 0))})
+	case "add-shard":
+		return w.apply(&AddShards{[]Place{{Shard: shard, Voters: nodes(c.Str("voters", ""))}}})
+	case "retiring":
+		return w.apply(&SetRetiring{node, c.Str("cancel", "") == ""})
 	case "retire":
-		return w.apply(&Retire{node})
+		return w.apply(&Retire{node, c.Str("if-retiring", "") != ""})
 	case "abandon":
 		return w.apply(&Abandon{node})
 	case "dissolve":
@@ -140,16 +150,17 @@ func (w *world) restart() {
 
 // plan carries out what is planned for three groups, and shows it.
 func (w *world) plan() string {
-	places, retire := w.s.Snapshot().Plan(Facts{Shards: []record.ShardID{0, 1, 2}, Holds: func(id record.ShardID, n record.NodeID) bool {
+	plan := w.s.Snapshot().Plan(Facts{Shards: []record.ShardID{0, 1, 2}, Holds: func(id record.ShardID, n record.NodeID) bool {
 		return w.holds[fmt.Sprintf("%d %d", id, n)]
 	}})
 	var out []string
-	for i := range places {
-		p := &places[i]
-		out = append(out, fmt.Sprintf("shard %d: %v %v: %s", p.Shard, p.Voters, p.Learners, w.apply(p)))
-	}
-	for _, n := range retire {
-		out = append(out, fmt.Sprintf("retire %d: %s", n, w.apply(&Retire{n})))
+	for _, cmd := range plan.Commands {
+		switch cmd := cmd.(type) {
+		case *Place:
+			out = append(out, fmt.Sprintf("shard %d: %v %v: %s", cmd.Shard, cmd.Voters, cmd.Learners, w.apply(cmd)))
+		case *Retire:
+			out = append(out, fmt.Sprintf("retire %d: %s", cmd.Node, w.apply(cmd)))
+		}
 	}
 	if len(out) == 0 {
 		return "nothing"
@@ -167,14 +178,20 @@ func (w *world) String() string {
 			if n.Gateway {
 				out = append(out, "  gateway")
 			}
+			if n.Retiring {
+				out = append(out, "  retiring")
+			}
 			if n.Replaces != 0 || n.Retired {
 				out = append(out, fmt.Sprintf("  replaces %d, retired %v", n.Replaces, n.Retired))
 			}
 		}
 	}
-	for id := range record.ShardID(3) {
-		if p := s.places[id]; p != nil {
-			out = append(out, fmt.Sprintf("shard %d: revision %d, %v %v, former %v, again %v", id, p.Revision, p.Voters, p.Learners, p.former, p.again))
+	for _, id := range s.Shards() {
+		p := s.places[id]
+		out = append(out, fmt.Sprintf("shard %d: revision %d, %v %v, former %v, again %v", id, p.Revision, p.Voters, p.Learners, p.former, p.again))
+		if p.Settled > 0 || p.Set > 0 || len(p.leaving) > 0 {
+			out = append(out, fmt.Sprintf("  settled %d on %v, leaving %v, leader %d, move %v, set %d, initial %v",
+				p.Settled, p.settledVoters, p.leaving, p.Leader, p.Move, p.Set, p.Initial))
 		}
 	}
 	var open []string
@@ -191,7 +208,9 @@ func FuzzDecode(f *testing.F) {
 	for _, cmd := range []Command{
 		&Found{Node: 1, Key: []byte("k"), Authority: Authority{[]byte("c"), []byte("s")}, Info: info}, &Invite{hash("x")},
 		&Join{Secret: hash("x"), Key: []byte("k"), Info: info}, &Start{Node: 1, Count: 2, Nonce: 3, Info: info},
-		&Place{1, 0, nodes("1,2,3"), nodes("4")}, &Retire{2}, &SetLevel{2}, &Abandon{1},
+		&Place{1, 0, nodes("1,2,3"), nodes("4"), 0, Move{}}, &Retire{Node: 2}, &SetLevel{2}, &Abandon{1},
+		&Place{1, 0, nodes("1,2,3"), nodes("4"), 2, Move{1, 4, ForRacks}}, &Placed{1, 1}, &SetRetiring{1, true}, &Retire{1, true},
+		&AddShards{[]Place{{Shard: 2, Voters: nodes("1")}}},
 	} {
 		f.Add(cmd.AppendTo(nil), []byte("n\x00\x00\x00\x00\x00\x00\x00\x01"), (&Node{ID: 1, Key: []byte("k"), Info: info}).appendTo([]byte{pageVersion}))
 	}
@@ -202,6 +221,7 @@ func FuzzDecode(f *testing.F) {
 			}
 			s := New()
 			_, _ = s.Apply(1, &Found{Node: 1, Key: []byte("k"), Authority: Authority{[]byte("c"), []byte("s")}, Info: info})
+			_, _ = s.Apply(1, &SetLevel{uint32(1 + len(key)%2)})
 			_, _ = s.Apply(1, cmd)
 			s.Snapshot().Plan(Facts{Shards: []record.ShardID{0, 1}, Holds: func(record.ShardID, record.NodeID) bool { return true }})
 		}

@@ -68,6 +68,12 @@ func (s *State) Apply(now record.LogTime, cmd Command) (Result, error) {
 		return s.start(now, cmd)
 	case *Place:
 		return s.place(cmd)
+	case *Placed:
+		return Result{}, s.placed(cmd)
+	case *AddShards:
+		return Result{}, s.addShards(cmd)
+	case *SetRetiring:
+		return Result{}, s.setRetiring(cmd)
 	case *Retire:
 		return Result{}, s.retire(cmd)
 	case *Abandon:
@@ -180,7 +186,7 @@ func (s *State) join(now record.LogTime, cmd *Join) (Result, error) {
 		return Result{}, err
 	}
 	if cmd.Gateway && cmd.Replaces != 0 {
-		if err := s.retire(&Retire{cmd.Replaces}); err != nil {
+		if err := s.retire(&Retire{Node: cmd.Replaces}); err != nil {
 			return Result{}, err
 		}
 	}
@@ -224,71 +230,6 @@ func (s *State) start(now record.LogTime, cmd *Start) (Result, error) {
 	return Result{Incarnation: n.Incarnation}, nil
 }
 
-func (s *State) place(cmd *Place) (Result, error) {
-	if old := s.snapshot.Placement(cmd.Shard); old.Revision != cmd.After {
-		return Result{}, fmt.Errorf("%w: shard %d has revision %d", ErrStale, cmd.Shard, old.Revision)
-	}
-	nodes := slices.Concat(cmd.Voters, cmd.Learners)
-	if slices.ContainsFunc(cmd.Voters, s.snapshot.IsGateway) || cmd.Shard != record.MetadataShard && slices.ContainsFunc(nodes, s.snapshot.IsGateway) {
-		return Result{}, fmt.Errorf("%w: a gateway is only a learner of the metadata group", ErrInvalid)
-	}
-	if n := len(cmd.Voters); n%2 == 0 || n > MaxVoters || len(s.snapshot.withoutGateways(nodes)) > maxReplicas {
-		return Result{}, fmt.Errorf("%w: a shard has 1, 3 or 5 voters, not %d", ErrInvalid, n)
-	}
-	if !ascends(cmd.Voters) || !ascends(cmd.Learners) {
-		return Result{}, fmt.Errorf("%w: nodes must be sorted and distinct", ErrInvalid)
-	}
-	for i, id := range nodes {
-		if _, err := s.living(id); err != nil {
-			return Result{}, err
-		}
-		if slices.Contains(nodes[:i], id) {
-			return Result{}, fmt.Errorf("%w: node %d twice", ErrInvalid, id)
-		}
-	}
-	p := s.snapshot.Placement(cmd.Shard).next(s.snapshot.revision+1, cmd)
-	s.root(func(next *Snapshot) { next.revision = p.Revision })
-	s.putPlace(cmd.Shard, p)
-	return Result{Revision: p.Revision}, nil
-}
-
-// next returns the placement that results from applying cmd to p.
-func (p *Placement) next(revision uint32, cmd *Place) *Placement {
-	next := &Placement{Revision: revision, Voters: cmd.Voters, Learners: cmd.Learners, again: map[record.NodeID]uint32{}}
-	for _, n := range slices.Concat(p.former, p.Voters, p.Learners) {
-		switch {
-		case !next.Has(n):
-			next.former = append(next.former, n)
-		case slices.Contains(p.former, n):
-			next.again[n] = revision
-		case p.again[n] > 0:
-			next.again[n] = p.again[n]
-		}
-	}
-	slices.Sort(next.former)
-	return next
-}
-
-func ascends(nodes []record.NodeID) bool {
-	for i := 1; i < len(nodes); i++ {
-		if nodes[i-1] >= nodes[i] {
-			return false
-		}
-	}
-	return true
-}
-
-func (s *State) putPlace(id record.ShardID, p *Placement) {
-	s.pages.Touch(pageKey{kind: pagePlace, id: uint64(id)})
-	next := *s.snapshot
-	next.places = maps.Clone(next.places)
-	if next.places == nil {
-		next.places = map[record.ShardID]*Placement{}
-	}
-	next.places[id] = p
-	s.snapshot = &next
-}
-
 func (s *State) abandon(cmd *Abandon) error {
 	if _, err := s.living(cmd.Keeper); err != nil {
 		return err
@@ -298,10 +239,13 @@ func (s *State) abandon(cmd *Abandon) error {
 		if _, err := s.place(&Place{Shard: id, After: old.Revision, Voters: []record.NodeID{cmd.Keeper}}); err != nil {
 			return err // unreachable: this placement is always valid
 		}
+		if s.snapshot.FeatureLevel() >= Level2 { // the lost nodes cannot wait for a Placed
+			s.putPlace(id, s.snapshot.places[id].reached())
+		}
 	}
 	for _, n := range s.snapshot.Nodes() {
 		if n.ID != cmd.Keeper {
-			if err := s.retire(&Retire{n.ID}); err != nil {
+			if err := s.retire(&Retire{Node: n.ID}); err != nil {
 				return err // unreachable: the node holds no replica
 			}
 		}
@@ -321,31 +265,4 @@ func (s *State) dissolve() {
 		s.pages.Touch(pageKey{kind: pageInvitation, hash: hash})
 	}
 	s.root(func(next *Snapshot) { *next = Snapshot{level: old.level, invitations: map[[32]byte]invitation{}} })
-}
-
-func (s *State) retire(cmd *Retire) error {
-	old, err := s.living(cmd.Node)
-	if err != nil {
-		return err
-	}
-	if p := s.snapshot.Placement(record.MetadataShard); old.Gateway && p.Has(old.ID) {
-		learners := slices.DeleteFunc(slices.Clone(p.Learners), func(n record.NodeID) bool { return n == old.ID })
-		if _, err := s.place(&Place{record.MetadataShard, p.Revision, p.Voters, learners}); err != nil {
-			return err // unreachable: the rest of a valid placement is valid
-		}
-	}
-	if !s.snapshot.free(cmd.Node) {
-		return fmt.Errorf("%w: node %d keeps shards", ErrInvalid, cmd.Node)
-	}
-	n := *old
-	n.Retired = true
-	s.put(&n)
-	for _, id := range slices.Sorted(maps.Keys(s.snapshot.places)) {
-		if p := s.snapshot.places[id]; slices.Contains(p.former, cmd.Node) {
-			next := *p
-			next.former = slices.DeleteFunc(slices.Clone(p.former), func(n record.NodeID) bool { return n == cmd.Node })
-			s.putPlace(id, &next)
-		}
-	}
-	return nil
 }

@@ -71,7 +71,7 @@ func (w *world) loseGateway(old *node, replace bool) bool {
 
 // retireGateway repeats the operator's command until it succeeds.
 func (w *world) retireGateway(id record.NodeID) {
-	w.command(w.servingNode(), func(ctx context.Context, m *membership.Manager) error { return m.RetireGateway(ctx, id) }, func(err error) {
+	w.command(w.servingNode(), func(ctx context.Context, m *membership.Manager) error { return m.Retire(ctx, id) }, func(err error) {
 		if w.note("retiring gateway %d: %v", id, err); err != nil {
 			w.after(time.Second, func() { w.retireGateway(id) })
 		}

@@ -69,7 +69,7 @@ func (p *process) enter(o *store.Options) (err error) {
 	}
 	p.members = membership.New(membership.Options{
 		Folder: p.folder, Data: p.store, Addresses: n.addresses(), Info: noInfo, Logger: p.logger, Calls: &membership.Calls{},
-		UpgradeAfter: upgradeAfter, Fatal: p.fail,
+		UpgradeAfter: upgradeAfter, RepairAfter: time.Hour, Fatal: p.fail,
 	})
 	if _, known := p.store.Meta(); known || n.joins == nil || p.folder.Member() {
 		return p.open()

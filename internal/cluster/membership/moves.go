@@ -1,0 +1,169 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// This file shows the planner's work to the operator, and takes the operator's requests.
+
+var (
+	// ErrNotRetired refuses to retire a node; nothing has changed.
+	ErrNotRetired = errors.New("the node cannot be retired")
+	// ErrNotMoved refuses to move a replica; nothing has changed.
+	ErrNotMoved = errors.New("the replica cannot be moved")
+)
+
+// Move is a replica's move to another node.
+type Move struct {
+	Shard record.ShardID
+	// To is 0 until the move begins.
+	From, To record.NodeID
+	Reason   member.Reason
+	// Copied is how many of the replica's Bytes have arrived.
+	Copied, Bytes uint64
+	// Blocked says why the move does not advance, "" if it does.
+	Blocked string
+}
+
+// addMoves adds the planner's part to a status.
+func (m *Manager) addMoves(s *Status, members *member.Snapshot) {
+	if s.Alone {
+		s.Settled = true
+		return
+	}
+	facts := m.facts(members)
+	plan := members.Plan(facts)
+	s.Settled = len(plan.Commands) == 0
+	for i := range s.Shards {
+		shard := &s.Shards[i]
+		p := members.Placement(shard.ID)
+		growing := len(p.Voters) == 1 && len(p.Learners) > 1 && shard.ID != record.MetadataShard
+		if growing || p.Move.To != 0 || !p.Done() && p.Revision > 0 && members.FeatureLevel() >= member.Level2 {
+			s.Settled = false
+		}
+		if p.Move.To != 0 {
+			s.Moves = append(s.Moves, m.describeMove(shard, p))
+		}
+	}
+	for _, w := range plan.Waiting {
+		s.Moves = append(s.Moves, Move{Shard: w.Shard, From: w.From, Reason: w.Reason, Bytes: facts.Groups[w.Shard].Bytes, Blocked: string(w.Blocked)})
+	}
+	slices.SortStableFunc(s.Moves, func(a, b Move) int { return cmp.Compare(a.Shard, b.Shard) })
+}
+
+// describeMove describes the move that a shard has under way.
+func (m *Manager) describeMove(shard *ShardStatus, p *member.Placement) Move {
+	move := Move{Shard: shard.ID, From: p.Move.From, To: p.Move.To, Reason: p.Move.Reason, Copied: shard.Bytes, Bytes: shard.Bytes}
+	target := m.reports.get(move.To)
+	switch {
+	case shard.Leader == 0:
+		move.Blocked = string(member.NoLeader)
+	case !target.state().counts() && target.state() != Starting:
+		move.Blocked = fmt.Sprintf("node %d %s", move.To, troubles[target.state()])
+	}
+	if p.Copying() {
+		if move.Copied = 0; target != nil {
+			move.Copied = min(target.Copied[shard.ID], move.Bytes)
+		}
+	}
+	return move
+}
+
+// current returns the members as of a ReadIndex, for a request that needs feature level 2.
+func (m *Manager) current() (*member.Snapshot, error) {
+	if err := m.env.await(func(done func(error)) { m.broker.ReadBarrier(record.MetadataShard, done) }); err != nil {
+		return nil, err
+	}
+	s := m.members()
+	if s.Founded() && s.FeatureLevel() < member.Level2 {
+		return nil, broker.ErrUpgradeUnfinished
+	}
+	return s, nil
+}
+
+// Retire removes a node permanently. For a node with data it returns once the request is logged:
+// the planner then moves the node's replicas away and retires it, which ends its process. A gateway
+// must have stopped, and is retired at once. The exclusive queues of a retired node are deleted.
+// Retire does nothing if the node is retiring or retired already. Errors: member.ErrUnknownNode,
+// ErrNotRetired, broker.ErrUpgradeUnfinished.
+func (m *Manager) Retire(ctx context.Context, id record.NodeID) error {
+	s, err := m.current()
+	if err != nil {
+		return err
+	}
+	var cmd member.Command = &member.Retire{Node: id}
+	switch n := s.Node(id); {
+	case n == nil && id == m.broker.NodeID():
+		return fmt.Errorf("%w: it is the only node", ErrNotRetired)
+	case n == nil:
+		return fmt.Errorf("%w: %d", member.ErrUnknownNode, id)
+	case n.Retired || n.Retiring:
+		return nil
+	case !n.Gateway:
+		if err := s.CheckRetire(m.facts(s), id); err != nil {
+			return fmt.Errorf("%w: %w", ErrNotRetired, err)
+		}
+		cmd = &member.SetRetiring{Node: id, Retiring: true}
+	case m.reports.get(id) != nil:
+		return fmt.Errorf("%w: gateway %d still answers; stop it first", ErrNotRetired, id)
+	}
+	if _, err = m.command(ctx, cmd); errors.Is(err, member.ErrRetired) {
+		return nil
+	}
+	return err
+}
+
+// CancelRetire lets a retiring node stay. Balancing gives it replicas again. Errors:
+// member.ErrUnknownNode, member.ErrRetired, broker.ErrUpgradeUnfinished.
+func (m *Manager) CancelRetire(ctx context.Context, id record.NodeID) error {
+	s, err := m.current()
+	if err != nil {
+		return err
+	}
+	if s.Node(id) == nil {
+		return fmt.Errorf("%w: %d", member.ErrUnknownNode, id)
+	}
+	_, err = m.command(ctx, &member.SetRetiring{Node: id})
+	return err
+}
+
+// Move begins to move a shard's replica from one node to another. The planner completes the move,
+// or gives it up if its target fails. Errors: ErrNotMoved, broker.ErrUpgradeUnfinished.
+func (m *Manager) Move(ctx context.Context, shard record.ShardID, from, to record.NodeID) error {
+	s, err := m.current()
+	if err != nil {
+		return err
+	}
+	facts, move := m.facts(s), member.Move{From: from, To: to, Reason: member.ForManual}
+	switch {
+	case !s.Founded():
+		return fmt.Errorf("%w: there is only one node", ErrNotMoved)
+	case s.Placement(shard).Move == move && from != 0:
+		return nil
+	case facts.Balance:
+		return fmt.Errorf("%w: balancing would undo it; start all nodes with --cluster-balance off first", ErrNotMoved)
+	}
+	cmd, err := s.PlanMove(facts, shard, from, to)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrNotMoved, err)
+	}
+	if _, err = m.command(ctx, cmd); !errors.Is(err, member.ErrStale) {
+		return err
+	}
+	// An attempt whose answer was lost may have made the command stale.
+	if s, err = m.current(); err != nil {
+		return err
+	}
+	if p := s.Placement(shard); p.Move == move || slices.Contains(p.Voters, to) && !slices.Contains(p.Voters, from) {
+		return nil
+	}
+	return fmt.Errorf("%w: the replicas of shard %d have just changed; try again", ErrNotMoved, shard)
+}

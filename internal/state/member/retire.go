@@ -1,0 +1,69 @@
+package member
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+func (s *State) setRetiring(cmd *SetRetiring) error {
+	if err := s.snapshot.requireLevel2(); err != nil {
+		return err
+	}
+	old, err := s.living(cmd.Node)
+	if err != nil {
+		return err
+	}
+	n := *old
+	n.Retiring = cmd.Retiring
+	s.put(&n)
+	return nil
+}
+
+func (s *State) retire(cmd *Retire) error {
+	old, err := s.living(cmd.Node)
+	switch {
+	case err != nil:
+		return err
+	case cmd.IfRetiring && !old.Retiring:
+		return fmt.Errorf("%w: node %d is not retiring", ErrStale, cmd.Node)
+	case !s.snapshot.free(cmd.Node):
+		return fmt.Errorf("%w: node %d keeps shards", ErrInvalid, cmd.Node)
+	}
+	if p := s.snapshot.Placement(record.MetadataShard); p.Has(old.ID) {
+		next := &Place{After: p.Revision, Voters: p.Voters, Learners: without(p.Learners, old.ID), Leader: p.Leader, Move: p.Move}
+		if p.Move.To == old.ID {
+			next.Move = Move{}
+		}
+		if _, err := s.place(next); err != nil {
+			return err // unreachable: the rest of a valid placement is valid
+		}
+	}
+	n := *old
+	n.Retired, n.Retiring = true, false
+	s.put(&n)
+	for _, id := range s.snapshot.Shards() {
+		if p := s.snapshot.places[id]; slices.Contains(p.former, n.ID) || slices.Contains(p.leaving, n.ID) {
+			next := *p
+			next.former, next.leaving = without(p.former, n.ID), without(p.leaving, n.ID)
+			s.putPlace(id, &next)
+		}
+	}
+	return nil
+}
+
+// free reports whether no group needs a node. From feature level 2 on, the metadata group does not
+// need a learner, unless that learner may still vote in the Raft group.
+func (s *Snapshot) free(id record.NodeID) bool {
+	if len(s.places) == 0 || s.FeatureLevel() >= Level2 && len(s.places) == 1 { // the data shards are not placed yet
+		return id != s.founder
+	}
+	for shard, p := range s.places {
+		mereLearner := shard == record.MetadataShard && slices.Contains(p.Learners, id) && (p.Done() || s.IsGateway(id))
+		if p.Keeps(id) && !mereLearner {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,153 @@
+package member
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// This file chooses the node that gets a replica.
+
+// tally counts a node's replicas or leaderships, in each set of shards and in all.
+type tally struct {
+	inSet []int
+	total int
+}
+
+func (t *tally) in(set int) int {
+	if set < len(t.inSet) {
+		return t.inSet[set]
+	}
+	return 0
+}
+
+func (t *tally) add(set, n int) {
+	for len(t.inSet) <= set {
+		t.inSet = append(t.inSet, 0)
+	}
+	t.inSet[set] += n
+	t.total += n
+}
+
+// compare orders tallies by their count in a set, and then by their total.
+func (t *tally) compare(o *tally, set int) int {
+	return cmp.Or(t.in(set)-o.in(set), t.total-o.total)
+}
+
+// exceeds reports whether passing one shard of a set from t to o makes the counts more even. Each
+// such step lowers the sum of the squared counts within the sets, or leaves that sum and lowers
+// the sum of the squared totals, so balancing ends.
+func (t *tally) exceeds(o *tally, set int) bool {
+	more := t.in(set) - o.in(set)
+	return more >= 2 || more == 1 && (t.total-o.total >= 2 || fault.On(fault.FlappingPlan))
+}
+
+// spread is how well a group's voters are spread over racks.
+type spread struct {
+	racks   int // the number of different racks
+	largest int // the most voters in one rack
+}
+
+// compare is positive if s is the better spread.
+func (s spread) compare(o spread) int { return cmp.Or(s.racks-o.racks, o.largest-s.largest) }
+
+// spreadOf returns the spread of the given voters and, unless it is nil, of a further one.
+func (p *planner) spreadOf(voters []record.NodeID, further *host) (s spread) {
+	racks := make([]int, 0, MaxVoters+1)
+	for _, v := range voters {
+		racks = append(racks, p.byID[v].rack)
+	}
+	if further != nil {
+		racks = append(racks, further.rack)
+	}
+	for i, rack := range racks {
+		n := 1
+		for _, earlier := range racks[:i] {
+			if earlier == rack {
+				n++
+			}
+		}
+		if s.largest = max(s.largest, n); n == 1 {
+			s.racks++
+		}
+	}
+	return s
+}
+
+// room returns the bytes that a node can take before its disk is the given percentage full.
+func (h *host) room(percent uint64) uint64 {
+	limit := h.Total / 100 * percent
+	return limit - min(h.Used, limit)
+}
+
+// fits reports whether a node's disk stays below a percentage with further bytes.
+func (h *host) fits(bytes, percent uint64) bool { return h.Total == 0 || bytes < h.room(percent) }
+
+func (h *host) fit() bool { return h.Silent == 0 && !h.Unfit }
+
+// search describes the node that a group needs.
+type search struct {
+	g *group
+	// beside are the voters that the node will join. from is the voter that it replaces, or 0.
+	beside []record.NodeID
+	from   record.NodeID
+	// least is the worst acceptable spread, and percent the fullest acceptable disk.
+	least   spread
+	percent uint64
+	// atOnce accepts a node that is the target of another move.
+	atOnce bool
+}
+
+// replacing returns the search for a node that takes a voter's place and keeps the group's spread.
+func (p *planner) replacing(g *group, from record.NodeID, percent uint64) search {
+	q := search{g: g, beside: without(g.Voters, from), from: from, least: p.spreadOf(g.Voters, nil), percent: percent, atOnce: !g.isData()}
+	if p.byID[from].Retired || fault.On(fault.SameRack) { // a retired node's rack is lost already
+		q.least = spread{}
+	}
+	return q
+}
+
+// obstacles are those of a single node, in the order in which judge checks for them.
+var obstacles = []Obstacle{NoNode, NoRack, NoRoom, NoneFit, NotItsTurn}
+
+// judge returns why a node does not meet a search, "" if it does.
+func (p *planner) judge(q *search, h *host) Obstacle {
+	switch {
+	case h.leaves != 0 || h.ID == q.from || slices.Contains(q.beside, h.ID):
+		return NoNode
+	case p.spreadOf(q.beside, h).compare(q.least) < 0:
+		return NoRack
+	case q.g.isData() && !h.fits(q.g.Bytes, q.percent): // every node has the metadata already
+		return NoRoom
+	case !h.fit():
+		return NoneFit
+	case h.entering && !q.atOnce:
+		return NotItsTurn
+	}
+	return ""
+}
+
+// find returns the node that meets a search with the best spread, and then with the fewest
+// replicas. If there is none, it returns the obstacle of the node that came closest.
+func (p *planner) find(q *search) (best *host, closest Obstacle) {
+	closest = NoNode
+	for _, h := range p.nodes {
+		switch o := p.judge(q, h); {
+		case o == "" && (best == nil || p.better(q, h, best)):
+			best = h
+		case slices.Index(obstacles, o) > slices.Index(obstacles, closest):
+			closest = o
+		}
+	}
+	return best, closest
+}
+
+func (p *planner) better(q *search, h, than *host) bool {
+	byRack := p.spreadOf(q.beside, h).compare(p.spreadOf(q.beside, than))
+	if fault.On(fault.SameRack) {
+		byRack = 0
+	}
+	return cmp.Or(byRack, than.replicas.compare(&h.replicas, q.g.set)) > 0
+}
