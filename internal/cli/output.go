@@ -96,3 +96,11 @@ func byteSize(bytes int64) string {
 func bytesIn(bytes, n int64, noun string) string {
 	return byteSize(bytes) + " in " + plural(int(n), noun)
 }
+
+// figure returns a table's cell for a value that the server may not know.
+func figure(value any, unknown bool) any {
+	if unknown {
+		return "unknown"
+	}
+	return value
+}

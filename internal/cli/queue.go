@@ -169,10 +169,10 @@ func writeQueues(w io.Writer, queues []apitypes.Queue, wide bool) error {
 	t := newTable(w, columns...)
 	for i := range queues {
 		q := &queues[i]
-		cells := []any{q.Name, q.Ready, q.Unacked, q.Consumers}
+		cells := []any{q.Name, figure(q.Ready, q.Unknown), figure(q.Unacked, q.Unknown), figure(q.Consumers, q.Unknown)}
 		if wide {
 			features := listed(yes("durable", q.Durable), yes("auto-delete", q.AutoDelete), yes("exclusive", q.Exclusive))
-			cells = append(cells, q.Scheduled, q.Dying, q.Bytes, features, words(q.Arguments), q.Type)
+			cells = append(cells, figure(q.Scheduled, q.Unknown), figure(q.Dying, q.Unknown), figure(q.Bytes, q.Unknown), features, words(q.Arguments), q.Type)
 		}
 		t.row(cells...)
 	}
@@ -202,6 +202,10 @@ func writeQueue(w io.Writer, q *apitypes.Queue) error {
 		{"policies", listed(q.Policies...)},
 		{"features", listed(yes("durable", q.Durable), yes("auto-delete", q.AutoDelete), yes("exclusive", q.Exclusive))},
 		{"arguments", words(q.Arguments)},
+	} {
+		t.row(row[0], row[1])
+	}
+	for _, row := range [][2]any{
 		{"ready", q.Ready},
 		{"unacked", q.Unacked},
 		{"scheduled", q.Scheduled},
@@ -214,7 +218,7 @@ func writeQueue(w io.Writer, q *apitypes.Queue) error {
 		{"settled", q.Settled},
 		{"offsets", fmt.Sprintf("%d to %d", q.FirstOffset, q.NextOffset)},
 	} {
-		t.row(row[0], row[1])
+		t.row(row[0], figure(row[1], q.Unknown))
 	}
 	if q.Stalled != "" {
 		t.row("stalled", q.Stalled)

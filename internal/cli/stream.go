@@ -58,7 +58,7 @@ func (a *App) streamList() *cobra.Command {
 				t := newTable(w, "NAME", "TYPE", "ENTRIES", "BYTES", "SHARDS", "RETENTION")
 				for i := range all {
 					s := &all[i]
-					t.row(s.Name, s.Type, s.Entries, s.Bytes, yes(strconv.Itoa(s.OpenShards), s.OpenShards > 0), streamRetention(s))
+					t.row(s.Name, s.Type, figure(s.Entries, s.Unknown), figure(s.Bytes, s.Unknown), yes(strconv.Itoa(s.OpenShards), s.OpenShards > 0), streamRetention(s))
 				}
 				return t.flush()
 			})

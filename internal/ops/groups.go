@@ -69,6 +69,8 @@ type Group struct {
 	// Archived is the number of records that a share group has archived and that can be
 	// redriven.
 	Archived int64
+	// Unknown is set if a silent shard hides some of the group's progress. It then has no Positions.
+	Unknown bool
 }
 
 // Member is a consumer of a group.
@@ -104,13 +106,14 @@ func (p *Position) Name() string { return partName(p.Topic, p.Number) }
 
 func partName(topic string, number int32) string { return topic + "/" + strconv.Itoa(int(number)) }
 
-// Groups measures all groups of all kinds, sorted by tenant and name.
-func (m *Meter) Groups(ctx context.Context, b *broker.Broker) ([]Group, error) {
-	all, err := m.kafkaGroups(ctx, b, "")
+// Groups measures all groups of all kinds, sorted by tenant and name. The result lacks the groups
+// that are stored in silent shards.
+func (m *Meter) Groups(ctx context.Context, b *broker.Broker, silent Silent) ([]Group, error) {
+	all, err := m.kafkaGroups(ctx, b, "", silent)
 	if err != nil {
 		return nil, fmt.Errorf("reading consumer groups: %w", err)
 	}
-	streams, err := broker.AwaitValueContext(ctx, b.RedisGroups.Partitions)
+	streams, err := silent.partitionsWithGroups(ctx, b)
 	if err != nil {
 		return nil, fmt.Errorf("reading the groups of streams: %w", err)
 	}
@@ -127,12 +130,19 @@ func (m *Meter) Groups(ctx context.Context, b *broker.Broker) ([]Group, error) {
 	return all, nil
 }
 
-// Group measures one group; found is false if it does not exist.
-func (m *Meter) Group(ctx context.Context, b *broker.Broker, id GroupID) (g Group, found bool, err error) {
+// Group measures one group; found is false if it does not exist. It fails if a silent shard may hide
+// the group or some of its progress.
+func (m *Meter) Group(ctx context.Context, b *broker.Broker, id GroupID, silent Silent) (g Group, found bool, err error) {
 	var some []Group
 	if id.Stream == "" {
-		some, err = m.kafkaGroups(ctx, b, id.Name)
+		some, err = m.kafkaGroups(ctx, b, id.Name, silent)
+		if err == nil && (len(some) == 0 || some[0].Unknown) {
+			return g, false, silent.Err()
+		}
 	} else if t := b.Metadata.TopicOf(id.Tenant, id.Stream); t != nil && int(id.Partition) < len(t.Partitions) {
+		if silent.Hides(t.Partitions[id.Partition]) {
+			return g, false, silent.Err()
+		}
 		some, err = m.redisGroups(ctx, b, t.Partitions[id.Partition])
 	}
 	if i := slices.IndexFunc(some, func(g Group) bool { return g.GroupID == id }); i >= 0 {

@@ -25,9 +25,13 @@ type GroupRef struct {
 	Stream string
 }
 
-// Groups returns the groups of all kinds that the principal may describe, sorted by name.
+// Groups returns the groups of all kinds that the principal may describe, sorted by name. It fails
+// while a shard is silent, because a caller would take a missing group for a deleted one.
 func (o *Operator) Groups(ctx context.Context) ([]apitypes.Group, error) {
-	measured, err := o.MeasureGroups(ctx)
+	measured, silent, err := o.MeasureGroups(ctx)
+	if len(silent) > 0 {
+		return nil, silent.Err()
+	}
 	all := []apitypes.Group{}
 	for i := range measured {
 		all = append(all, o.DescribeGroup(&measured[i]))
@@ -35,16 +39,17 @@ func (o *Operator) Groups(ctx context.Context) ([]apitypes.Group, error) {
 	return all, err
 }
 
-// MeasureGroups is like Groups, but returns the full measurements.
-func (o *Operator) MeasureGroups(ctx context.Context) (all []Group, err error) {
-	o.refreshShards(ctx)
-	measured, err := o.node.Meter().Groups(ctx, o.broker)
+// MeasureGroups is like Groups, but returns the full measurements, and the silent shards whose
+// groups are missing.
+func (o *Operator) MeasureGroups(ctx context.Context) (all []Group, silent Silent, err error) {
+	silent = o.refreshShards(ctx)
+	measured, err := o.node.Meter().Groups(ctx, o.broker, silent)
 	for i := range measured {
 		if g := &measured[i]; o.MayDescribeGroup(g) {
 			all = append(all, o.VisiblePart(g))
 		}
 	}
-	return all, err
+	return all, silent, err
 }
 
 // MayDescribeGroup reports whether lists and descriptions may show a group to the principal.
@@ -95,8 +100,7 @@ func (o *Operator) wholeGroup(ctx context.Context, ref GroupRef) (*Group, error)
 	if err != nil {
 		return nil, err
 	}
-	o.refreshShards(ctx)
-	return o.measureGroup(ctx, id)
+	return o.measureGroup(ctx, id, o.refreshShards(ctx))
 }
 
 // currentGroup is wholeGroup for an operation that changes the group, and so must not act on old
@@ -109,7 +113,7 @@ func (o *Operator) currentGroup(ctx context.Context, ref GroupRef) (*Group, erro
 	if err != nil {
 		return nil, err
 	}
-	return o.measureGroup(ctx, id)
+	return o.measureGroup(ctx, id, nil)
 }
 
 // groupID checks that the principal may read as a member of a group, which need not exist. For a
@@ -148,8 +152,8 @@ func (o *Operator) authorizeGroup(a access.Action, ref GroupRef) error {
 	return nil
 }
 
-func (o *Operator) measureGroup(ctx context.Context, id GroupID) (*Group, error) {
-	g, found, err := o.node.Meter().Group(ctx, o.broker, id)
+func (o *Operator) measureGroup(ctx context.Context, id GroupID, silent Silent) (*Group, error) {
+	g, found, err := o.node.Meter().Group(ctx, o.broker, id, silent)
 	if !found {
 		return nil, cmp.Or(err, Errorf(NotFound, "no group '%s' in vhost '%s'", id, o.Tenant))
 	}
@@ -200,7 +204,7 @@ func (o *Operator) CreateGroup(ctx context.Context, ref GroupRef, spec apitypes.
 		return err
 	}
 	exists := Errorf(Conflict, "the group '%s' exists already", id)
-	if _, found, err := o.node.Meter().Group(ctx, o.broker, id); found || err != nil {
+	if _, found, err := o.node.Meter().Group(ctx, o.broker, id, nil); found || err != nil {
 		return cmp.Or(err, exists)
 	}
 	g, err := o.unreadGroup(ctx, id, ref, spec.Topic)

@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"sync"
 
@@ -16,16 +17,21 @@ import (
 )
 
 // kafkaGroups measures the named group, or all groups if name is "".
-func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) (all []Group, err error) {
+func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string, silent Silent) (all []Group, err error) {
 	shares := sync.OnceValues(func() (map[string][]sharegroups.Offset, error) { return sharesByGroup(ctx, b, name) })
-	for _, id := range b.Shards() {
+	for _, id := range silent.answering(b) {
 		some, err := broker.AwaitValueContext(ctx, func(done func([]broker.GroupSurvey, error)) { b.Groups.SurveyGroups(id, name, done) })
 		if err != nil {
 			return nil, err
 		}
 		for i := range some {
 			g := kafkaGroup(b, &some[i])
-			if some[i].Type == group.Share {
+			switch share := some[i].Type == group.Share; {
+			case share && len(silent) > 0: // any shard may hold some of its progress
+				g.Kind, g.Unknown = Share, true
+			case slices.ContainsFunc(g.Positions, func(p Position) bool { return silent.Hides(p.Log) }):
+				g.Positions, g.Unknown = nil, true
+			case share:
 				byGroup, err := shares()
 				if err != nil {
 					return nil, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -47,6 +48,8 @@ type checkup struct {
 	Checkup
 	meter *Meter
 	node  Node
+	// silent finds the silent shards, once for all checks.
+	silent func() Silent
 }
 
 // checks lists all health checks, in the order in which they are reported.
@@ -107,6 +110,7 @@ func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Hea
 		}
 	}
 	report, state := apitypes.Health{Healthy: true}, s.State()
+	silent := sync.OnceValue(func() Silent { return FindSilent(ctx, s.Broker()) })
 	for _, c := range checks {
 		named := slices.Contains(asked.Checks, c.name)
 		if !named && len(asked.Checks) > 0 {
@@ -114,7 +118,7 @@ func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Hea
 		}
 		result := apitypes.Check{Name: c.name, Status: critical, Message: "the server is " + state.String()}
 		if state == Serving {
-			result.Status, result.Message = c.run(ctx, &checkup{asked, m, s})
+			result.Status, result.Message = c.run(ctx, &checkup{asked, m, s, silent})
 		} else if state == Starting && s.Broker() == nil && len(report.Checks) == 0 {
 			result.Message += ": " + s.WaitsFor()
 		}
@@ -202,7 +206,10 @@ func checkCertificates(listeners []Listener, now time.Time, days int) (status, m
 }
 
 func checkLag(ctx context.Context, c *checkup) (status, message string) {
-	groups, err := c.meter.Groups(ctx, c.node.Broker())
+	if err := c.silent().Err(); err != nil {
+		return warning, "the lag is unknown: " + err.Error()
+	}
+	groups, err := c.meter.Groups(ctx, c.node.Broker(), nil)
 	if err != nil {
 		return warning, err.Error()
 	}
@@ -221,6 +228,9 @@ func checkLag(ctx context.Context, c *checkup) (status, message string) {
 }
 
 func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) {
+	if err := c.silent().Err(); err != nil {
+		return warning, "the number of dead letters is unknown: " + err.Error()
+	}
 	found, err := refusedLetters(ctx, c.node.Broker(), c.Name)
 	if err != nil {
 		return warning, "checking dead letters: " + err.Error()

@@ -57,22 +57,23 @@ func QueueType(q *queues.Queue) string {
 
 // summarizeQueue returns the short description of a queue that is used in lists of queues. The
 // caller has renewed its bounds.
-func (o *Operator) summarizeQueue(q *queues.Queue) apitypes.Queue {
-	s, p, rates := q.Stats(), q.Partition(), o.node.Sampler().Rates(q)
-	bounds, _ := p.LastBounds()
-	out := apitypes.Queue{
-		Tenant: q.Tenant(), Name: q.Name(), Type: QueueType(q), Durable: true,
-		Ready: s.Ready, Unacked: s.Unacked, Scheduled: s.Scheduled, Dying: s.DeadLettering, Bytes: s.Bytes, Consumers: s.Consumers,
-		Published: s.Published, Delivered: s.Delivered, Redelivered: s.Redelivered, Settled: s.Settled,
-		PublishRate: rates.Published, SettleRate: rates.Settled,
-		FirstOffset: int64(bounds.Start), NextOffset: int64(bounds.High),
-	}
-	if f := p.FailedRead(); f != nil {
-		out.Stalled = fmt.Sprintf("at offset %d: %v", f.Offset, f.Err)
-	}
+func (o *Operator) summarizeQueue(q *queues.Queue, silent Silent) apitypes.Queue {
+	p := q.Partition()
+	out := apitypes.Queue{Tenant: q.Tenant(), Name: q.Name(), Type: QueueType(q), Durable: true, Unknown: silent.Hides(p)}
 	d := q.Definition()
 	if out.Topic = d == nil; !out.Topic {
 		out.Durable, out.AutoDelete, out.Exclusive, out.Arguments = d.Durable, d.AutoDelete, d.Exclusive, decodeArguments(d.Arguments)
+	}
+	if out.Unknown {
+		return out
+	}
+	s, rates := q.Stats(), o.node.Sampler().Rates(q)
+	bounds, _ := p.LastBounds()
+	out.Ready, out.Unacked, out.Scheduled, out.Dying, out.Bytes, out.Consumers = s.Ready, s.Unacked, s.Scheduled, s.DeadLettering, s.Bytes, s.Consumers
+	out.Published, out.Delivered, out.Redelivered, out.Settled = s.Published, s.Delivered, s.Redelivered, s.Settled
+	out.PublishRate, out.SettleRate, out.FirstOffset, out.NextOffset = rates.Published, rates.Settled, int64(bounds.Start), int64(bounds.High)
+	if f := p.FailedRead(); f != nil {
+		out.Stalled = fmt.Sprintf("at offset %d: %v", f.Offset, f.Err)
 	}
 	return out
 }
@@ -86,12 +87,13 @@ func (o *Operator) Queues(ctx context.Context) ([]apitypes.Queue, error) {
 			visible, parts = append(visible, q), append(parts, q.Partition())
 		}
 	}
-	if err := o.broker.RenewBounds(ctx, parts, shard.Cached); err != nil {
+	silent := FindSilent(ctx, o.broker)
+	if err := silent.RenewBounds(ctx, o.broker, parts, shard.Cached); err != nil {
 		return nil, err
 	}
 	list := []apitypes.Queue{}
 	for _, q := range visible {
-		list = append(list, o.summarizeQueue(q))
+		list = append(list, o.summarizeQueue(q, silent))
 	}
 	return list, nil
 }
@@ -106,19 +108,20 @@ func (o *Operator) Queue(ctx context.Context, name string) (apitypes.Queue, erro
 }
 
 // recountTime is how long a description waits for a queue's current settings and counts. During
-// an outage it shows the last known ones.
+// an outage it shows those of this node's replica, if there is one.
 const recountTime = time.Second
 
 func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes.Queue, error) {
+	silent := FindSilentOf(ctx, o.broker, q.Partition())
 	brief, cancel := context.WithTimeout(ctx, recountTime)
 	defer cancel()
 	// The effective settings come from this node's replica, which may not have the last change yet.
 	_ = broker.AwaitContext(brief, func(done func(error)) { o.broker.ReadBarrier(q.Partition().Shard(), done) })
 	_ = Recount(brief, []*queues.Queue{q})
-	if err := o.broker.RenewBounds(ctx, []*shard.Partition{q.Partition()}, shard.Recent); err != nil {
+	if err := silent.RenewBounds(ctx, o.broker, []*shard.Partition{q.Partition()}, shard.Recent); err != nil {
 		return apitypes.Queue{}, err
 	}
-	out := o.summarizeQueue(q)
+	out := o.summarizeQueue(q, silent)
 	out.Settings = describeSettings(q)
 	if d, _ := sqs.DefinitionOf(q); d != nil {
 		out.Attributes, out.Tags = d.Effective(), d.Tags

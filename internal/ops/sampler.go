@@ -27,6 +27,8 @@ type Sampler struct {
 type Sample struct {
 	At     time.Time
 	Queues map[*queues.Queue]QueueSample
+	// Silent has the shards whose queues appear with their last known counts.
+	Silent Silent
 }
 
 // QueueSample is one queue in a Sample.
@@ -71,11 +73,13 @@ func (s *Sampler) Take() *Sample {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), SampleInterval)
 	defer cancel()
-	_ = Recount(ctx, all) // if a leader does not respond, this replica's counts are used
+	silent := FindSilent(ctx, b)
+	answering := slices.DeleteFunc(slices.Clone(all), func(q *queues.Queue) bool { return silent.Hides(q.Partition()) })
+	_ = Recount(ctx, answering) // if a leader does not respond, this replica's counts are used
 	s.mu.Lock()
 	previous := s.latest
 	s.mu.Unlock()
-	sample := &Sample{At: time.Now(), Queues: make(map[*queues.Queue]QueueSample, len(all))}
+	sample := &Sample{At: time.Now(), Silent: silent, Queues: make(map[*queues.Queue]QueueSample, len(all))}
 	seconds := max(sample.At.Sub(previous.At), time.Millisecond).Seconds()
 	rate := func(now, before int64) float64 { return float64(max(now-before, 0)) / seconds }
 	for _, q := range all {

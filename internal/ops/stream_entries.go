@@ -35,7 +35,9 @@ func (o *Operator) StreamEntries(ctx context.Context, key, from string, limit in
 	if err != nil {
 		return nil, err
 	}
-	o.refreshShards(ctx)
+	if silent := o.refreshShards(ctx); silent.Hides(p) {
+		return nil, silent.Err()
+	}
 	log, err := p.Log()
 	if err != nil {
 		return nil, err

@@ -20,9 +20,9 @@ import (
 // by name. It includes a topic only if Kinesis or Redis clients have stored settings or groups
 // with it.
 func (o *Operator) Streams(ctx context.Context) ([]apitypes.Stream, error) {
-	o.refreshShards(ctx)
+	silent := o.refreshShards(ctx)
 	hasGroups := map[record.TopicID]bool{}
-	withGroups, err := broker.AwaitValueContext(ctx, o.broker.RedisGroups.Partitions)
+	withGroups, err := silent.partitionsWithGroups(ctx, o.broker)
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +34,7 @@ func (o *Operator) Streams(ctx context.Context) ([]apitypes.Stream, error) {
 	all := []apitypes.Stream{}
 	for t := range o.broker.Metadata.TopicsOf(o.Tenant) {
 		if (isStream(t) || hasGroups[t.ID]) && o.Authorize(access.Describe, access.Topic, t.Name) == nil {
-			s, err := o.summarizeStream(ctx, t)
+			s, err := o.summarizeStream(ctx, t, silent)
 			if err != nil {
 				return nil, err
 			}
@@ -50,19 +50,29 @@ func isStream(t *shard.Topic) bool {
 	return d != nil || t.Definition != nil && t.Definition.IsStream()
 }
 
-func (o *Operator) summarizeStream(ctx context.Context, t *shard.Topic) (apitypes.Stream, error) {
-	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t)}
+// countEntries sets the entries and bytes of a stream.
+func (o *Operator) countEntries(ctx context.Context, t *shard.Topic, s *apitypes.Stream) error {
 	if err := o.broker.RenewBounds(ctx, t.Partitions, shard.Recent); err != nil {
-		return s, err
+		return err
 	}
 	for _, log := range t.Partitions {
 		// After another error the partition is being created or deleted, or is unreadable.
 		entries, err := log.CountEntries(shard.CountRequest{}, nil)
 		if errors.Is(err, broker.ErrUnavailable) {
-			return s, err
+			return err
 		}
 		bounds, _ := log.LastBounds()
 		s.Entries, s.Bytes = s.Entries+entries.Len, s.Bytes+bounds.Bytes
+	}
+	return nil
+}
+
+func (o *Operator) summarizeStream(ctx context.Context, t *shard.Topic, silent Silent) (apitypes.Stream, error) {
+	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t), Unknown: silent.Hides(t.Partitions...)}
+	if !s.Unknown {
+		if err := o.countEntries(ctx, t, &s); err != nil {
+			return s, err
+		}
 	}
 	if d, _ := kinesis.DefinitionOf(t); d != nil {
 		s.Type, s.Mode, s.OpenShards = apitypes.KinesisStream, d.Mode, len(t.Lineage().Open)
@@ -89,11 +99,14 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 	if err != nil {
 		return s, err
 	}
-	o.refreshShards(ctx)
-	if s, err = o.summarizeStream(ctx, t); err != nil {
+	silent := o.refreshShards(ctx)
+	if silent.Hides(t.Partitions...) {
+		return s, silent.Err()
+	}
+	if s, err = o.summarizeStream(ctx, t, silent); err != nil {
 		return s, err
 	}
-	withGroups, err := broker.AwaitValueContext(ctx, o.broker.RedisGroups.Partitions)
+	withGroups, err := silent.partitionsWithGroups(ctx, o.broker)
 	if err != nil {
 		return s, err
 	}

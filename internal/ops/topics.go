@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -19,20 +18,19 @@ import (
 // Topics returns the topics that the principal may describe, sorted by name. It omits queues and
 // declared streams, although Kafka clients see those as topics too.
 func (o *Operator) Topics(ctx context.Context) ([]apitypes.Topic, error) {
-	o.refreshShards(ctx)
 	var visible []*shard.Topic
 	for t := range o.broker.Metadata.TopicsOf(o.Tenant) {
 		if t.Definition == nil && o.Tenant == metadata.DefaultTenant && o.Authorize(access.Describe, access.Topic, t.Name) == nil {
 			visible = append(visible, t)
 		}
 	}
-	views, err := o.broker.AwaitViews(ctx, broker.PartitionsOf(slices.Values(visible)), shard.Recent)
+	views, err := o.refreshShards(ctx).Views(ctx, o.broker, broker.PartitionsOf(slices.Values(visible)))
 	if err != nil {
 		return nil, err
 	}
 	all := []apitypes.Topic{}
 	for _, t := range visible {
-		all, views = append(all, o.describeTopic(t, views)), views[len(t.Partitions):]
+		all = append(all, o.describeTopic(t, views))
 	}
 	return all, nil
 }
@@ -43,16 +41,15 @@ func (o *Operator) Topic(ctx context.Context, name string) (apitypes.Topic, erro
 	if err != nil {
 		return apitypes.Topic{}, err
 	}
-	o.refreshShards(ctx)
-	views, err := o.broker.AwaitViews(ctx, t.Partitions, shard.Recent)
+	views, err := o.refreshShards(ctx).Views(ctx, o.broker, t.Partitions)
 	if err != nil {
 		return apitypes.Topic{}, err
 	}
 	return o.describeTopic(t, views), nil
 }
 
-// describeTopic describes a topic. The views begin with those of its partitions.
-func (o *Operator) describeTopic(t *shard.Topic, views []shard.View) apitypes.Topic {
+// describeTopic describes a topic. A partition without a view is unknown.
+func (o *Operator) describeTopic(t *shard.Topic, views map[*shard.Partition]*shard.View) apitypes.Topic {
 	d := apitypes.Topic{Name: t.Name, KafkaName: o.kafkaNameOf(t), SettingsHidden: !o.MaySeeSettings(access.Topic, t.Name)}
 	if !d.SettingsHidden {
 		d.Settings, d.Warnings = map[string]string{}, o.broker.Metadata.SettingWarnings(t)
@@ -60,11 +57,12 @@ func (o *Operator) describeTopic(t *shard.Topic, views []shard.View) apitypes.To
 			d.Settings[c.Name] = c.Value
 		}
 	}
-	for i, p := range t.Partitions {
-		v := &views[i]
-		d.Partitions = append(d.Partitions, apitypes.Partition{
-			Partition: p.Number(), Leader: uint64(p.Leader()), Start: int64(v.Start), End: int64(v.High), Bytes: v.Bytes, Tiered: describeTiered(v),
-		})
+	for _, p := range t.Partitions {
+		part := apitypes.Partition{Partition: p.Number(), Shard: uint32(p.Shard()), Leader: uint64(p.Leader()), Unknown: views[p] == nil}
+		if v := views[p]; v != nil {
+			part.Start, part.End, part.Bytes, part.Tiered = int64(v.Start), int64(v.High), v.Bytes, describeTiered(v)
+		}
+		d.Partitions = append(d.Partitions, part)
 	}
 	return d
 }
@@ -215,35 +213,4 @@ func awaitTopicResult(ctx context.Context, start func(done func([]metadata.Topic
 	return broker.AwaitContext(ctx, func(done func(error)) {
 		start(func(results []metadata.TopicResult) { done(results[0].Err) })
 	})
-}
-
-// refreshTimeout bounds how long a read waits for the leaders of the shards.
-const refreshTimeout = 2 * time.Second
-
-// refreshShards is like syncShards, but ignores failure, for operations that only read. If a
-// shard has no leader, such an operation shows this node's possibly stale replica.
-func (o *Operator) refreshShards(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
-	defer cancel()
-	_ = o.syncShards(ctx)
-}
-
-// syncShards waits until this node has applied everything that the data shards had committed
-// before the call.
-func (o *Operator) syncShards(ctx context.Context) error {
-	shards := o.broker.Shards()
-	results := make(chan error, len(shards))
-	for _, id := range shards {
-		o.broker.ReadBarrier(id, func(err error) { results <- err })
-	}
-	var first error
-	for range shards {
-		select {
-		case err := <-results:
-			first = cmp.Or(first, err)
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return first
 }

@@ -17,7 +17,11 @@ type Stream struct {
 // window, except those that this node's catalog does not have yet. It asks each shard once. Errors
 // are those of shard.Node.Query.
 func (x *Groups) SurveyStreams(done func(map[*shard.Partition]Stream, error)) {
-	shard.QueryAll(x.node, shard.Recent, func() *streamsQuery { return new(streamsQuery) }, func(replies []*streamsQuery, err error) {
+	x.surveyStreams(x.node.Shards(), done)
+}
+
+func (x *Groups) surveyStreams(shards []record.ShardID, done func(map[*shard.Partition]Stream, error)) {
+	shard.QueryEach(x.node, shards, shard.Recent, func() *streamsQuery { return new(streamsQuery) }, func(replies []*streamsQuery, err error) {
 		found := map[*shard.Partition]Stream{}
 		for _, q := range replies {
 			for _, s := range q.streams {
@@ -30,10 +34,10 @@ func (x *Groups) SurveyStreams(done func(map[*shard.Partition]Stream, error)) {
 	})
 }
 
-// Partitions calls done with the partitions that have at least one group, in no order. It is
-// otherwise like SurveyStreams.
-func (x *Groups) Partitions(done func([]*shard.Partition, error)) {
-	x.SurveyStreams(func(streams map[*shard.Partition]Stream, err error) {
+// Partitions calls done with the partitions of some shards that have at least one group, in no order.
+// It is otherwise like SurveyStreams.
+func (x *Groups) Partitions(shards []record.ShardID, done func([]*shard.Partition, error)) {
+	x.surveyStreams(shards, func(streams map[*shard.Partition]Stream, err error) {
 		var all []*shard.Partition
 		for p, s := range streams {
 			if len(s.Groups) > 0 {

@@ -101,7 +101,11 @@ func (n *Node) AwaitQuery(id record.ShardID, q Query, f Freshness) error {
 // QueryAll asks every data shard a query from create, and passes done the queries in the order of
 // the shards, or the first error.
 func QueryAll[Q Query](n *Node, f Freshness, create func() Q, done func([]Q, error)) {
-	ids := n.Shards()
+	QueryEach(n, n.Shards(), f, create, done)
+}
+
+// QueryEach is QueryAll for some shards.
+func QueryEach[Q Query](n *Node, ids []record.ShardID, f Freshness, create func() Q, done func([]Q, error)) {
 	all := make([]Q, len(ids))
 	answered := Gather(len(ids), func(err error) {
 		if err != nil {

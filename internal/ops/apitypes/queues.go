@@ -47,6 +47,8 @@ type Queue struct {
 	Attributes map[string]string `json:"attributes,omitempty" yaml:"attributes,omitempty"`
 	Tags       map[string]string `json:"tags,omitempty" yaml:"tags,omitempty"`
 
+	Unknown bool `json:"unknown,omitempty" yaml:"unknown,omitempty" doc:"The shard does not answer, and this node has no replica of it. Counts, rates and offsets then mean nothing."`
+
 	Ready     int64 `json:"ready" yaml:"ready"`
 	Unacked   int64 `json:"unacked" yaml:"unacked"`
 	Scheduled int64 `json:"scheduled" yaml:"scheduled"`

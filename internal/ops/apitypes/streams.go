@@ -19,6 +19,7 @@ type Stream struct {
 	KafkaName string `json:"kafkaName" yaml:"kafkaName"`
 	Entries   int64  `json:"entries" yaml:"entries"`
 	Bytes     int64  `json:"bytes" yaml:"bytes"`
+	Unknown   bool   `json:"unknown,omitempty" yaml:"unknown,omitempty" doc:"A shard of the stream does not answer, and this node has no replica of it. Entries and bytes then mean nothing."`
 	// RetentionMs is -1 if entries never expire.
 	RetentionMs *int64 `json:"retentionMs,omitempty" yaml:"retentionMs,omitempty"`
 	// SettingsHidden is set, and RetentionMs omitted, for a Kafka topic on which the user lacks the

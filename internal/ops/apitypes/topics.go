@@ -17,10 +17,12 @@ type Topic struct {
 // Partition is one log of a topic or stream. It holds the offsets [Start, End).
 type Partition struct {
 	Partition int32  `json:"partition" yaml:"partition"`
+	Shard     uint32 `json:"shard" yaml:"shard"`
 	Leader    uint64 `json:"leader" yaml:"leader"`
 	Start     int64  `json:"start" yaml:"start"`
 	End       int64  `json:"end" yaml:"end"`
 	Bytes     int64  `json:"bytes" yaml:"bytes"`
+	Unknown   bool   `json:"unknown,omitempty" yaml:"unknown,omitempty" doc:"The shard does not answer, and this node has no replica of it. Offsets and bytes then mean nothing."`
 	// Tiered is nil unless some of the records are in object storage.
 	Tiered *TieredPartition `json:"tiered,omitempty" yaml:"tiered,omitempty"`
 }

@@ -57,14 +57,16 @@ func (c *call) reassign(topic string, asked *kmsg.AlterPartitionAssignmentsReque
 	if err := c.checkReplicas(asked.Replicas); err != nil {
 		return errInvalidReplicaAssignment, err.Error()
 	}
-	present := placementOf(t.Partitions[asked.Partition]).replicas
+	p := t.Partitions[asked.Partition]
+	present := placementOf(p).replicas
 	switch {
 	case slices.Equal(present, asked.Replicas):
 		return errNone, ""
 	case len(present) != len(asked.Replicas) && !mayGrow:
 		return errInvalidReplicationFactor, fmt.Sprintf("the partition has %d replicas", len(present))
 	}
-	return errInvalidReplicaAssignment, "the cluster places partitions itself"
+	return errInvalidReplicaAssignment, fmt.Sprintf("the cluster places partitions itself; this one is in shard %d, "+
+		"which 'polylog cluster move %[1]d --from NODE --to NODE' moves with all its partitions", p.Shard())
 }
 
 func listPartitionReassignments(c *call, _ *kmsg.ListPartitionReassignmentsRequest) {

@@ -50,11 +50,12 @@ func sizesOf(t *shard.Topic, numbers []int32) kmsg.DescribeLogDirsResponseDirTop
 	answer := kmsg.NewDescribeLogDirsResponseDirTopic()
 	answer.Topic = t.Name
 	add := func(p *shard.Partition) {
-		if p.Replica() == nil {
+		r := p.Replica()
+		if r == nil {
 			return
 		}
 		size := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		size.Partition, size.Size = p.Number(), p.Replica().Size()
+		size.Partition, size.Size = p.Number(), r.Size()
 		answer.Partitions = append(answer.Partitions, size)
 	}
 	if numbers == nil {

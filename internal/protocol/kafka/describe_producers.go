@@ -32,15 +32,18 @@ func describeProducers(c *call, req *kmsg.DescribeProducersRequest) {
 			*answer = kmsg.NewDescribeProducersResponseTopicPartition()
 			answer.Partition = number
 			p, refused := c.find(access.Consume, asked.Topic, number)
-			if refused == errNone && p.Replica() == nil {
-				refused = errNotLeaderOrFollower
+			var r *shard.Replica
+			if refused == errNone {
+				if r = p.Replica(); r == nil {
+					refused = errNotLeaderOrFollower
+				}
 			}
 			if refused != errNone {
 				answer.ErrorCode = refused
 				left.down()
 				continue
 			}
-			p.Replica().Producers(func(found []shard.PartitionProducer, err error) {
+			r.Producers(func(found []shard.PartitionProducer, err error) {
 				answer.ErrorCode, answer.ErrorMessage = codeOf(err), messageOf(err)
 				for _, f := range found {
 					answer.ActiveProducers = append(answer.ActiveProducers, activeProducer(f))

@@ -229,7 +229,7 @@ func TestGatewaySurveysGroups(t *testing.T) {
 			found = append(found, fmt.Sprint(info.Ends, info.State, x.Name, x.Position, x.Last, x.IdleSince, x.Entries[0].Owner, x.Consumers[0].Seen, err))
 		})
 		at.Settle()
-		at.RedisGroups.Partitions(func(all []*shard.Partition, err error) { found = append(found, fmt.Sprint(slices.Index(all, p), err)) })
+		at.RedisGroups.Partitions(at.Shards(), func(all []*shard.Partition, err error) { found = append(found, fmt.Sprint(slices.Index(all, p), err)) })
 		at.Settle()
 		return found
 	}

@@ -42,11 +42,12 @@ func (q *request) mayRead(name string) error { return q.may(access.Consume, acce
 
 func deadLetters(q *request) (*view, error) {
 	p := &deadPage{Find: strings.TrimSpace(q.FormValue("find")), Operations: q.operationViews(), Shares: q.c.history.shareDeadLetters(q)}
+	q.findSilent()
 	var newest []*dead
 	for _, t := range q.c.history.targets(q) {
 		p.Of++
 		ready := t.queue.Stats().Ready
-		if ready == 0 {
+		if ready == 0 || q.silent.Hides(t.queue.Partition()) {
 			continue
 		}
 		if q.mayRead(t.queue.Name()) != nil {

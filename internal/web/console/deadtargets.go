@@ -97,11 +97,13 @@ func (h *history) findTargets(ctx context.Context, b *broker.Broker) {
 }
 
 // followDeadLetters reads the dead letters that have arrived since its previous call.
-func (h *history) followDeadLetters() {
+func (h *history) followDeadLetters(silent ops.Silent) {
 	h.mu.Lock()
 	targets := make([]*deadTarget, 0, len(h.dead))
 	for _, t := range h.dead {
-		targets = append(targets, t)
+		if !silent.Hides(t.queue.Partition()) {
+			targets = append(targets, t)
+		}
 	}
 	h.mu.Unlock()
 	for _, t := range targets {

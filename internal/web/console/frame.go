@@ -340,6 +340,9 @@ func (q *request) alarms() (all []string) {
 	} else if health == membership.HealthDegraded {
 		all = append(all, "The cluster is degraded: "+why+".")
 	}
+	if err := q.silent.Err(); err != nil {
+		all = append(all, "Some figures are unknown, and groups or dead letters may be missing: "+err.Error()+".")
+	}
 	if q.c.node.State() == ops.Stopping {
 		all = append(all, "The server is stopping.")
 	}

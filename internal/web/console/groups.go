@@ -19,6 +19,7 @@ type groupRow struct {
 	Verdict    status
 	Behind     time.Duration
 	Lag        int64
+	Unknown    bool
 	Members    int
 	Reads      string
 	Spark      string
@@ -62,20 +63,22 @@ func (h *history) row(g *groupTrack) *groupRow {
 		reads = count(len(topics), "topic")
 	}
 	return &groupRow{
-		Name: g.Name, FullName: g.String(), Href: g.Href(), Kind: g.Kind,
+		Name: g.Name, FullName: g.String(), Href: g.Href(), Kind: g.Kind, Unknown: g.Unknown,
 		Verdict: g.status(), Behind: g.Behind, Lag: g.Lag, Members: len(g.Members), Reads: reads, Spark: g.trace.spark(0),
 	}
 }
 
 // say writes the headline: the groups that need attention, or that all is well.
 func (p *groupsPage) say(all []*groupRow) {
-	var stalled, behind, idle []string
+	var unknown, stalled, behind, idle []string
 	reading := 0
 	for _, r := range all {
 		if r.Members > 0 {
 			reading++
 		}
 		switch {
+		case r.Unknown:
+			unknown = append(unknown, r.FullName)
 		case r.Verdict.Mark == "bad":
 			stalled = append(stalled, r.FullName)
 		case r.Verdict.Mark == "warn":
@@ -92,6 +95,9 @@ func (p *groupsPage) say(all []*groupRow) {
 		return list(names) + " " + many
 	}
 	var said []string
+	if unknown != nil {
+		said = append(said, verb(unknown, "has an unknown lag", "have an unknown lag"))
+	}
 	if stalled != nil {
 		said = append(said, verb(stalled, "has stalled", "have stalled"))
 	}

@@ -99,10 +99,10 @@ func (h *history) look(sample *ops.Sample) {
 	ctx, cancel := context.WithTimeout(context.Background(), actionTime)
 	defer cancel()
 	h.findTargets(ctx, b)
-	h.followDeadLetters()
-	_ = b.RenewBounds(ctx, broker.PartitionsOf(b.Metadata.Topics()), shard.Recent) // a silent shard shows no writes
+	h.followDeadLetters(sample.Silent)
+	_ = sample.Silent.RenewBounds(ctx, b, broker.PartitionsOf(b.Metadata.Topics()), shard.Recent) // a silent shard shows no writes
 	if h.count%groupTicks == 0 {
-		h.sampleGroups(ctx, b)
+		h.sampleGroups(ctx, b, sample.Silent)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -38,8 +38,8 @@ func (g *groupTrack) Href() string {
 }
 
 // sampleGroups measures all groups and adds a point to their graphs.
-func (h *history) sampleGroups(ctx context.Context, b *broker.Broker) {
-	groups, err := h.meter.Groups(ctx, b)
+func (h *history) sampleGroups(ctx context.Context, b *broker.Broker, silent ops.Silent) {
+	groups, err := h.meter.Groups(ctx, b, silent)
 	if err != nil {
 		return // retried at the next sample
 	}
@@ -53,6 +53,9 @@ func (h *history) sampleGroups(ctx context.Context, b *broker.Broker) {
 	for i := range groups {
 		old := h.groups[groups[i].GroupID]
 		g := newGroupTrack(&groups[i], old)
+		if tracks[g.GroupID] = g; g.Unknown {
+			continue
+		}
 		g.speeds(old)
 		h.noteMembers(old, g)
 		g.trace.add(float32(g.Behind.Seconds()), float32(g.Lag), g.written, g.handled)
@@ -62,7 +65,6 @@ func (h *history) sampleGroups(ctx context.Context, b *broker.Broker) {
 			}
 			p.trace.add(float32(p.Behind.Seconds()))
 		}
-		tracks[g.GroupID] = g
 	}
 	h.groups = tracks
 }
@@ -87,8 +89,8 @@ func (q *request) currentGroups() (all []*groupTrack) {
 	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
 	defer cancel()
 	h := q.c.history
-	measured, err := q.ops.MeasureGroups(ctx)
-	if err != nil {
+	measured, silent, err := q.ops.MeasureGroups(ctx)
+	if q.silent = silent; err != nil {
 		return h.groupsOf(q)
 	}
 	h.mu.Lock()
@@ -201,6 +203,9 @@ func (g *groupTrack) stalled() (worst *partTrack) {
 
 // status returns a group's status. It reads the trace, which history.mu guards.
 func (g *groupTrack) status() status {
+	if g.Unknown {
+		return unknownStatus
+	}
 	if len(g.Members) == 0 && !g.Rebalancing {
 		why := "inactive"
 		if !g.Left.IsZero() {

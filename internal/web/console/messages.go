@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
@@ -25,6 +26,7 @@ type logRow struct {
 	Records    int64
 	Size       int64
 	In         float64 // records per second
+	Unknown    bool    // a partition lies in a silent shard
 	queue      *queues.Queue
 	history    *history
 }
@@ -74,6 +76,9 @@ func messages(q *request) (*view, error) {
 	if err := q.mayRead(name); err != nil {
 		return nil, err
 	}
+	if err := ops.FindSilentOf(q.Context(), q.b, partitionsOf(parts)...).Err(); err != nil {
+		return nil, err
+	}
 	if err := q.b.RenewBounds(q.Context(), partitionsOf(parts), shard.Recent); err != nil {
 		return nil, err
 	}
@@ -114,13 +119,15 @@ func partitionsOf(parts []*queues.Queue) (all []*shard.Partition) {
 
 // renewBounds prepares logRow for all topics and queues of the vhost. One that is created later shows no records.
 func (q *request) renewBounds() error {
-	return q.b.RenewBounds(q.Context(), broker.PartitionsOf(q.b.Metadata.TopicsOf(q.vhost)), shard.Cached)
+	q.findSilent()
+	return q.silent.RenewBounds(q.Context(), q.b, broker.PartitionsOf(q.b.Metadata.TopicsOf(q.vhost)), shard.Cached)
 }
 
 // logRow describes a topic, given its partitions, or a queue. The caller has renewed their bounds.
 func (q *request) logRow(parts []*queues.Queue) *logRow {
 	x := parts[0]
 	r := &logRow{Name: x.Name(), Kind: "topic", Parts: len(parts), queue: x, history: q.c.history}
+	r.Unknown = q.silent.Hides(partitionsOf(parts)...)
 	for _, part := range parts {
 		bounds, _ := part.Partition().LastBounds()
 		r.Size, r.Records = r.Size+bounds.Bytes, r.Records+int64(bounds.High-bounds.Start)

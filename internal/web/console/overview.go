@@ -43,6 +43,7 @@ type port struct {
 
 func overview(q *request) (*view, error) {
 	p := &overviewPage{Version: q.c.node.Version(), Up: span(time.Since(q.c.node.Started()))}
+	q.findSilent()
 	queuesView, groups := 0, q.c.history.groupsOf(q)
 	for x := range q.b.ListQueues(q.vhost) {
 		if q.mayLook(x.Name()) != nil {
@@ -85,6 +86,9 @@ func overview(q *request) (*view, error) {
 	}
 	if len(p.Needs) == 0 && len(q.alarms()) > 0 {
 		p.Headline, p.Rest = "The server needs attention.", "Queues and groups are keeping up."
+		if len(q.silent) > 0 {
+			p.Rest = ""
+		}
 	}
 	h := q.c.history
 	if q.sees { // the charts add up all objects of all vhosts
@@ -163,6 +167,9 @@ func (q *request) needOfQueue(x *queueRow) *want {
 
 // needOfGroup returns a group's problem, or nil.
 func (q *request) needOfGroup(g *groupTrack) *want {
+	if v := unknownStatus; g.Unknown {
+		return &want{Mark: v.Mark, Word: v.Word, Title: g.String() + ": the lag is unknown", Href: q.link("groups"), Do: "View groups", check: "lag"}
+	}
 	q.c.history.mu.Lock()
 	v := g.status()
 	headline, text := g.explain(v)

@@ -70,6 +70,9 @@ func queueView(q *request) (*view, error) {
 	if err := q.mayLook(name); err != nil {
 		return nil, err
 	}
+	if err := ops.FindSilentOf(q.Context(), q.b, x.Partition()).Err(); err != nil {
+		return nil, err
+	}
 	log, err := x.Partition().Log()
 	if err != nil {
 		return nil, err

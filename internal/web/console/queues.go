@@ -19,6 +19,7 @@ type queueRow struct {
 	Spark   string
 	Dies    *deadLetterTrack
 	Dead    bool // the queue is a dead-letter target
+	Unknown bool // the queue's shard is silent
 	Href    string
 	queue   *queues.Queue
 	past    queueTrack
@@ -40,6 +41,7 @@ type queuesPage struct {
 
 func queuesView(q *request) (*view, error) {
 	p := &queuesPage{}
+	q.findSilent()
 	var all []*queueRow
 	for x := range q.b.ListQueues(q.vhost) {
 		if q.mayLook(x.Name()) == nil {
@@ -84,8 +86,13 @@ const (
 
 // judge returns a queue's row with its status.
 func (q *request) judge(x *queues.Queue) *queueRow {
+	r := &queueRow{Name: x.Name(), queue: x, Href: q.link("queue", "name", x.Name())}
+	if r.Unknown = q.silent.Hides(x.Partition()); r.Unknown {
+		r.Verdict = unknownStatus
+		return r
+	}
 	h := q.c.history
-	r := &queueRow{Name: x.Name(), QueueStats: x.Stats(), queue: x, past: h.queue(x.ID()), Href: q.link("queue", "name", x.Name())}
+	r.QueueStats, r.past = x.Stats(), h.queue(x.ID())
 	r.In, r.Out = float64(r.past.now[queueIn]), float64(r.past.now[queueAcked])
 	r.Dies = h.recentDeadLetters(q, queueName{x.Tenant(), x.Name()})
 	h.mu.Lock()

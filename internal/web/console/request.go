@@ -33,6 +33,8 @@ type request struct {
 	// request.sees is set if the user may see all vhosts.
 	all, sees bool
 	vhost     string
+	// silent is set by the pages that list objects. They show the figures of its shards as unknown.
+	silent ops.Silent
 	// request.ops acts for the user in the vhost. It is nil on pages that need no login, and
 	// if the user may not enter the vhost.
 	ops *ops.Operator

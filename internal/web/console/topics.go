@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -97,9 +98,10 @@ type partitionRow struct {
 	Number     int32
 	Start, End int64
 	Size       int64
+	Shard      record.ShardID
 	Leader     record.NodeID
 	Open       int64 // records from the first open transaction on
-	// TieredBytes are in object storage, and LocalBytes on this node's disk.
+	// TieredBytes are in object storage, and LocalBytes on the disk of one replica.
 	TieredBytes, LocalBytes int64
 }
 
@@ -119,6 +121,9 @@ func topicView(q *request) (*view, error) {
 		return nil, err
 	}
 	parts := q.b.QueuesOf(q.vhost, name)
+	if err := ops.FindSilentOf(q.Context(), q.b, t.Partitions...).Err(); err != nil {
+		return nil, err
+	}
 	views, err := q.b.AwaitViews(q.Context(), t.Partitions, shard.Recent)
 	if err != nil {
 		return nil, err
@@ -131,7 +136,7 @@ func topicView(q *request) (*view, error) {
 	for i, part := range t.Partitions {
 		v := &views[i]
 		row := partitionRow{
-			Number: part.Number(), Start: int64(v.Start), End: int64(v.High), Size: v.Bytes, Leader: part.Leader(),
+			Number: part.Number(), Start: int64(v.Start), End: int64(v.High), Size: v.Bytes, Shard: part.Shard(), Leader: part.Leader(),
 			Open: int64(v.High - v.Stable), TieredBytes: v.TieredBytes, LocalBytes: v.LocalBytes,
 		}
 		p.Partitions = append(p.Partitions, row)

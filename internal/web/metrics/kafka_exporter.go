@@ -14,9 +14,11 @@ func writeKafkaExporter(s *scrape) {
 	newTable(s, topics, func(t *shard.Topic) labels { return label("topic", t.Name) }).
 		ints(gauge, "kafka_topic_partitions", "Partitions of a topic.", func(t *shard.Topic) int64 { return int64(len(t.Partitions)) })
 
-	parts := newTable(s, partitionsOf(topics), func(p partition) labels { return label("partition", number(p.Number()), "topic", p.topic.Name) })
-	parts.ints(gauge, "kafka_topic_partition_current_offset", "Log end offset: the offset of the next record.", partition.end)
-	parts.ints(gauge, "kafka_topic_partition_oldest_offset", "Offset of the oldest record.", partition.start)
+	partitionLabels := func(p partition) labels { return label("partition", number(p.Number()), "topic", p.topic.Name) }
+	known := newTable(s, s.withViews(partitionsOf(topics)), partitionLabels)
+	known.ints(gauge, "kafka_topic_partition_current_offset", "Log end offset: the offset of the next record.", partition.end)
+	known.ints(gauge, "kafka_topic_partition_oldest_offset", "Offset of the oldest record.", partition.start)
+	parts := newTable(s, partitionsOf(topics), partitionLabels)
 	parts.ints(gauge, "kafka_topic_partition_leader", "Id of the leader node; -1 if there is none.", func(p partition) int64 {
 		if id := p.Leader(); id != 0 {
 			return int64(id)

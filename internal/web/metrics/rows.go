@@ -59,19 +59,20 @@ func (s *scrape) kafkaTopics() []*shard.Topic {
 type partition struct {
 	*shard.Partition
 	topic *shard.Topic
+	view  *shard.View // set by withViews
 }
 
-func (p partition) start() int64       { return int64(p.Replica().LogStartOffset()) }
-func (p partition) end() int64         { return int64(p.Replica().HighWatermark()) }
-func (p partition) size() int64        { return p.Replica().Size() }
-func (p partition) tieredBytes() int64 { return p.Replica().TieredBytes() }
+func (p partition) start() int64       { return int64(p.view.Start) }
+func (p partition) end() int64         { return int64(p.view.High) }
+func (p partition) size() int64        { return p.view.Bytes }
+func (p partition) tieredBytes() int64 { return p.view.TieredBytes }
 
 func number(n int32) string { return strconv.Itoa(int(n)) }
 
 func partitionsOf(topics []*shard.Topic) (all []partition) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			all = append(all, partition{p, t})
+			all = append(all, partition{Partition: p, topic: t})
 		}
 	}
 	return all
@@ -79,25 +80,49 @@ func partitionsOf(topics []*shard.Topic) (all []partition) {
 
 // ledPartitions returns those partitions of the given topics that this node leads.
 func (s *scrape) ledPartitions(topics []*shard.Topic) []partition {
-	return slices.DeleteFunc(partitionsOf(topics), func(p partition) bool { return !s.leads(p.Partition) })
+	return s.withViews(slices.DeleteFunc(partitionsOf(topics), func(p partition) bool { return !s.leads(p.Partition) }))
 }
 
-// groups returns the groups that satisfy the predicate. The result ok is false if the groups
-// could not be read.
+// withViews returns the partitions with their views. It omits those whose offsets are unknown.
+func (s *scrape) withViews(all []partition) (known []partition) {
+	parts := make([]*shard.Partition, len(all))
+	for i, p := range all {
+		parts[i] = p.Partition
+	}
+	ctx := s.request.Context()
+	views, err := ops.FindSilentOf(ctx, s.broker, parts...).Views(ctx, s.broker, parts)
+	if err != nil {
+		s.node.Logger().Warn("the offsets of partitions are missing from a metrics scrape", "error", err)
+	}
+	for _, p := range all {
+		if p.view = views[p.Partition]; p.view != nil {
+			known = append(known, p)
+		}
+	}
+	return known
+}
+
+// groups returns the groups that satisfy the predicate. The result ok is false if any of them
+// could not be measured, and is therefore missing.
 func (s *scrape) groups(keep func(*ops.Group) bool) (kept []*ops.Group, ok bool) {
 	if s.node.State() != ops.Serving {
 		return nil, false
 	}
-	all, err := s.meter.Groups(s.request.Context(), s.broker)
+	all, err := s.meter.Groups(s.request.Context(), s.broker, ops.FindSilent(s.request.Context(), s.broker))
 	if err != nil {
 		s.node.Logger().Warn("consumer groups are missing from a metrics scrape", "error", err)
 	}
+	ok = err == nil
 	for i := range all {
-		if keep(&all[i]) {
-			kept = append(kept, &all[i])
+		switch g := &all[i]; {
+		case !keep(g):
+		case g.Unknown:
+			ok = false
+		default:
+			kept = append(kept, g)
 		}
 	}
-	return kept, err == nil
+	return kept, ok
 }
 
 func (s *scrape) coordinates(g *ops.Group) bool { return g.Leader == s.broker.NodeID() }

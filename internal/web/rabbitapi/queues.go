@@ -54,6 +54,19 @@ type queueState struct {
 	*replicas
 }
 
+// downQueue is a queue in a silent shard. As in RabbitMQ, it has no counts.
+type downQueue struct {
+	queueInfo
+	Exclusive bool   `json:"exclusive"`
+	Type      string `json:"type"`
+	Node      string `json:"node"`
+	State     string `json:"state"`
+}
+
+func (s *queueState) down() downQueue {
+	return downQueue{s.queueInfo, s.Exclusive, s.Type, s.Node, "down"}
+}
+
 // placed reports where messages are stored. All are reported as on disk, since the cache is not
 // attributed to queues.
 type placed struct {
@@ -81,6 +94,17 @@ type replicas struct {
 	Members []string `json:"members"`
 	Online  []string `json:"online"`
 	Dying   int64    `json:"messages_dlx"`
+}
+
+// addFollowers adds the replicas other than the leader.
+func (r *replicas) addFollowers(p *shard.Partition) {
+	for _, id := range p.Replicas() {
+		if name := amqp.NameOfNode(id); name != r.Leader {
+			if r.Members = append(r.Members, name); !p.Offline(id) {
+				r.Online = append(r.Online, name)
+			}
+		}
+	}
 }
 
 func describeQueue(queue *queues.Queue) (info queueInfo, exclusive, declared bool) {
@@ -123,6 +147,7 @@ func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *queues.Queue) 
 	}
 	if state.Type != "classic" {
 		state.replicas = &replicas{state.Node, []string{state.Node}, []string{state.Node}, s.DeadLettering}
+		state.addFollowers(queue.Partition())
 	}
 	state.add(s)
 	state.placed = placed{Persistent: s.Ready + s.Unacked, PersistentBytes: s.Bytes, PagedOut: s.Ready + s.Unacked, PagedOutBytes: s.Bytes}
@@ -173,10 +198,11 @@ func (a *api) queues(q *request) {
 	if !ok {
 		return
 	}
-	l := listing[*queues.Queue, queueState]{
+	silent := ops.FindSilent(q.r.Context(), q.broker)
+	l := listing[*queues.Queue, any]{
 		name:   (*queues.Queue).Name,
 		column: func(path string, all []*queues.Queue) ([]any, bool) { return a.queueColumn(q.broker, path, all) },
-		make:   func(some []*queues.Queue) []queueState { return a.showQueues(q, some) },
+		make:   func(some []*queues.Queue) []any { return a.showQueues(q, some, silent) },
 	}
 	for _, vhost := range vhosts {
 		l.all = slices.AppendSeq(l.all, q.broker.ListQueues(vhost))
@@ -186,18 +212,25 @@ func (a *api) queues(q *request) {
 
 // showQueues describes queues, omitting deleted ones. Policies are looked up in small batches,
 // because a lookup blocks other operations.
-func (a *api) showQueues(q *request, matching []*queues.Queue) []queueState {
-	states := make([]queueState, 0, len(matching))
+func (a *api) showQueues(q *request, matching []*queues.Queue, silent ops.Silent) []any {
+	all := make([]any, 0, len(matching))
 	for some := range slices.Chunk(matching, governedAtOnce) {
-		first, shown := len(states), make([]*queues.Queue, 0, len(some))
+		states, shown := make([]queueState, 0, len(some)), make([]*queues.Queue, 0, len(some))
 		for _, queue := range some {
 			if s, ok := a.showQueue(q.r, q.broker, queue); ok {
 				states, shown = append(states, s), append(shown, queue)
 			}
 		}
-		addPolicies(q.broker, shown, states[first:])
+		addPolicies(q.broker, shown, states)
+		for i := range states {
+			if silent.Hides(shown[i].Partition()) {
+				all = append(all, states[i].down())
+			} else {
+				all = append(all, &states[i])
+			}
+		}
 	}
-	return states
+	return all
 }
 
 // queueColumn returns one field of each queue, for sorting. ok is false unless the field is one
@@ -307,6 +340,10 @@ func (a *api) queue(q *request) {
 	s, ok := a.showQueue(q.r, q.broker, queue)
 	if !ok {
 		q.notFound()
+		return
+	}
+	if len(ops.FindSilentOf(q.r.Context(), q.broker, queue.Partition())) > 0 {
+		q.answer(s.down())
 		return
 	}
 	one := []queueState{s}
