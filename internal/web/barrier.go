@@ -1,11 +1,14 @@
 package web
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -23,16 +26,17 @@ func withBarrier(n ops.Node, h http.Handler) http.Handler {
 			h.ServeHTTP(w, r)
 			return
 		}
-		b := n.Broker()
-		gone := func() bool { return listen.AwaitAbandoned(r) }
-		err := b.AdmitRequest(gone)
-		if err == nil {
-			err = b.AdmitChange(record.MetadataShard, gone)
+		var err error
+		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+		if reads {
+			err = admitRead(r.Context(), n.Broker())
+		} else {
+			err = admit(n.Broker(), func() bool { return listen.AwaitAbandoned(r) })
 		}
 		switch {
 		case err == nil:
 			h.ServeHTTP(w, r)
-		case errors.Is(err, broker.ErrUnavailable) && (r.Method == http.MethodGet || r.Method == http.MethodHead):
+		case errors.Is(err, broker.ErrUnavailable) && reads:
 			h.ServeHTTP(&unconfirmed{ResponseWriter: w, request: r, why: err}, r)
 		case errors.Is(err, broker.ErrAbandoned):
 			w.WriteHeader(http.StatusServiceUnavailable) // the client has disconnected
@@ -40,6 +44,33 @@ func withBarrier(n ops.Node, h http.Handler) http.Handler {
 			unavailable(w, r, err)
 		}
 	})
+}
+
+func admit(b *broker.Broker, gone func() bool) error {
+	if err := b.AdmitRequest(gone); err != nil {
+		return err
+	}
+	return b.AdmitChange(record.MetadataShard, gone)
+}
+
+// readBarrierTime is how long a read waits for the metadata barrier. It outlasts an election, and
+// leaves a list time to find the silent shards before the command line gives up after 10 s.
+const readBarrierTime = 5 * time.Second
+
+// admitRead is admit for a request that changes nothing, and so cannot take effect too late.
+func admitRead(ctx context.Context, b *broker.Broker) error {
+	if !b.Replicated(record.MetadataShard) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, readBarrierTime)
+	defer cancel()
+	err := broker.AwaitContext(ctx, func(done func(error)) {
+		go func() { done(admit(b, func() bool { return false })) }()
+	})
+	if err != nil && ctx.Err() != nil {
+		return shard.UnavailableError(false)
+	}
+	return err
 }
 
 // usesDefinitions reports whether a request must wait for the metadata barrier. Cluster status

@@ -86,9 +86,12 @@ type Server struct {
 }
 
 // Start starts a server, with the given flags added to the harness's own. The server is killed
-// when the test ends, and its log is printed if the test failed.
+// when the test ends, and its log is printed if the test failed. See also AtGateway.
 func Start(t testing.TB, flags ...string) *Server {
 	t.Helper()
+	if AtGateway() && !formsCluster(flags) {
+		return startGateway(t, flags)
+	}
 	return StartIn(t, t.TempDir(), flags...)
 }
 

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/polylog-mq/polylog/test/harness"
 )
 
 var follower = flag.Bool("follower", false, "test a node that leads nothing, in a cluster of three")
@@ -31,7 +33,7 @@ func (e *env) startFollower(flags ...string) (_ *server, err error) {
 		}
 		beside := *e
 		beside.dir, beside.recorder = filepath.Join(e.dir, fmt.Sprint("node-", node)), nil
-		own := append(withoutAddresses(flags), "--cluster-join", token, "--cluster-listen", "127.0.0.1:0")
+		own := append(harness.WithoutAddresses(flags), "--cluster-join", token, "--cluster-listen", "127.0.0.1:0")
 		if e.flagsOf != nil {
 			own = append(own, e.flagsOf(node)...)
 		}
@@ -62,19 +64,6 @@ func (s *server) killOthers() {
 		<-o.ended
 	}
 	s.others = nil
-}
-
-// withoutAddresses returns flags without those for listeners, which two nodes cannot share.
-func withoutAddresses(flags []string) (rest []string) {
-	for i := 0; i < len(flags); i++ {
-		name, _, joined := strings.Cut(flags[i], "=")
-		if !strings.HasSuffix(name, "-listen") && !strings.HasSuffix(name, "-advertise") {
-			rest = append(rest, flags[i])
-		} else if !joined {
-			i++
-		}
-	}
-	return rest
 }
 
 // cluster runs "polylog cluster" against a node and returns what it prints.

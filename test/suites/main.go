@@ -6,9 +6,9 @@
 //	suites -binary bin/polylog              every suite
 //	suites -binary bin/polylog kgo sarama   these two
 //
-// A list names the tests that do not pass, each with its reason; see parseList. With -follower,
-// the list of the same name in follower/ is added. A suite that needs a missing tool is
-// skipped, with a message that says what to install. The exit code is 1 if any outcome is
+// A list names the tests that do not pass, each with its reason; see parseList. With -follower
+// or -gateway, the list of the same name in follower/ is added. A suite that needs a missing tool
+// is skipped, with a message that says what to install. The exit code is 1 if any outcome is
 // unexpected.
 package main
 
@@ -166,7 +166,7 @@ func runOne(s suite, e env, output string) error {
 		fmt.Printf("%-12s not run: %s\n", s.name, missing)
 		return nil
 	}
-	want, err := listOf(s.name, *follower)
+	want, err := listOf(s.name, *follower || *gateway)
 	if err != nil {
 		return err
 	}

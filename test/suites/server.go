@@ -119,9 +119,13 @@ func (s *server) stop() error {
 	}
 }
 
-// fresh starts the server that a suite tests: one node, or with -follower one of three.
+// fresh starts the server that a suite tests: one node, with -follower one of three, or with
+// -gateway a gateway.
 func (e *env) fresh(flags ...string) (*server, error) {
-	if *follower {
+	switch {
+	case *gateway:
+		return e.startGateway(flags...)
+	case *follower:
 		return e.startFollower(flags...)
 	}
 	return e.start(flags...)
@@ -137,7 +141,7 @@ func (e *env) restart(old *server, flags ...string) (*server, error) {
 		old.killOthers()
 		return nil, fmt.Errorf("after the server was killed: %w", err)
 	}
-	if s.others = old.others; s.others != nil {
+	if s.others = old.others; s.others != nil && !*gateway {
 		if err := e.drain(s); err != nil {
 			return nil, errors.Join(err, s.stop())
 		}

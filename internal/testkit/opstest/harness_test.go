@@ -19,6 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
@@ -44,8 +45,13 @@ func everywhere(t *testing.T, tests map[string]func(*node)) {
 }
 
 // onBoth runs a test on a single node and at a follower. change sets up the first node. Both run at
-// once, also beyond the limit of -parallel, because they mostly wait for the servers' timers.
+// once, also beyond the limit of -parallel, because they mostly wait for the servers' timers. With
+// POLYLOG_TEST_GATEWAY the test runs at a gateway instead.
 func onBoth(t *testing.T, change func(*config.Config), test func(*node)) {
+	if brokertest.AtGateway() {
+		t.Run("gateway", func(t *testing.T) { test(gatewayOf(startNode(t, "", change))) })
+		return
+	}
 	var both sync.WaitGroup
 	both.Go(func() { t.Run("single", func(t *testing.T) { test(startNode(t, "", change)) }) })
 	both.Go(func() { t.Run("follower", func(t *testing.T) { test(followerOf(startNode(t, "", change))) }) })
@@ -71,6 +77,21 @@ func startNode(t *testing.T, invitation string, changes ...func(*config.Config))
 	return &node{t: t, Server: s}
 }
 
+// invitation returns a token with which a node can join.
+func (n *node) invitation() string {
+	n.t.Helper()
+	token, err := n.Members().Invite(n.t.Context(), membership.Addresses{Listen: anyPort})
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return token.String()
+}
+
+// gatewayOf adds a gateway to a node's cluster.
+func gatewayOf(n *node) *node {
+	return startNode(n.t, n.invitation(), func(c *config.Config) { c.Cluster.Gateway = true })
+}
+
 // follower starts a cluster of three nodes, and returns a node that leads no shard.
 func follower(t *testing.T) *node { return followerOf(single(t)) }
 
@@ -81,11 +102,7 @@ func followerOf(first *node) *node {
 	var last *node
 	all := []*node{first}
 	for range 2 {
-		token, err := first.Members().Invite(t.Context(), membership.Addresses{Listen: anyPort})
-		if err != nil {
-			t.Fatal(err)
-		}
-		last = startNode(t, token.String())
+		last = startNode(t, first.invitation())
 		all = append(all, last)
 	}
 	t.Cleanup(func() { // stopped one by one, the last two would each wait for the majority to return

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
@@ -55,6 +56,8 @@ type scrape struct {
 	node    ops.Node
 	broker  *broker.Broker
 	meter   *ops.Meter
+	// silent finds the silent shards, once for the whole page.
+	silent func() ops.Silent
 }
 
 // ServeHTTP answers in Prometheus' text format, or in OpenMetrics if that is preferred.
@@ -62,6 +65,7 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), scrapeTime)
 	defer cancel()
 	s := &scrape{request: r.WithContext(ctx), node: p.node, broker: p.node.Broker(), meter: p.meter}
+	s.silent = sync.OnceValue(func() ops.Silent { return ops.FindSilent(ctx, s.broker) })
 	format := expfmt.NewFormat(expfmt.TypeTextPlain)
 	if s.openMetrics = prefersOpenMetrics(r.Header); s.openMetrics {
 		format = expfmt.NewFormat(expfmt.TypeOpenMetrics)

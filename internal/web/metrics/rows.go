@@ -89,8 +89,7 @@ func (s *scrape) withViews(all []partition) (known []partition) {
 	for i, p := range all {
 		parts[i] = p.Partition
 	}
-	ctx := s.request.Context()
-	views, err := ops.FindSilentOf(ctx, s.broker, parts...).Views(ctx, s.broker, parts)
+	views, err := s.silent().Views(s.request.Context(), s.broker, parts)
 	if err != nil {
 		s.node.Logger().Warn("the offsets of partitions are missing from a metrics scrape", "error", err)
 	}
@@ -108,7 +107,7 @@ func (s *scrape) groups(keep func(*ops.Group) bool) (kept []*ops.Group, ok bool)
 	if s.node.State() != ops.Serving {
 		return nil, false
 	}
-	all, err := s.meter.Groups(s.request.Context(), s.broker, ops.FindSilent(s.request.Context(), s.broker))
+	all, err := s.meter.Groups(s.request.Context(), s.broker, s.silent())
 	if err != nil {
 		s.node.Logger().Warn("consumer groups are missing from a metrics scrape", "error", err)
 	}

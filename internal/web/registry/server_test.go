@@ -11,8 +11,10 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
@@ -22,12 +24,15 @@ type testServer struct {
 	*server.Server
 }
 
-func start(t testing.TB, fs vfs.FS, log *slog.Logger) testServer {
+func start(t testing.TB, fs vfs.FS, log *slog.Logger, changes ...func(*config.Config)) testServer {
 	t.Helper()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards = "data", 1
 	c.ListenOn("")
 	c.HTTP.Listen, c.Registry.Listen = "127.0.0.1:0", "127.0.0.1:0"
+	for _, change := range changes {
+		change(&c)
+	}
 	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: log, Version: "test", FS: fs, Embedded: true})
 	if err != nil {
 		t.Fatal(err)
@@ -36,7 +41,20 @@ func start(t testing.TB, fs vfs.FS, log *slog.Logger) testServer {
 	return testServer{t, s}
 }
 
-func startEmpty(t testing.TB) testServer { return start(t, vfs.NewMem(), testlog.New(t)) }
+// startEmpty starts a server without data. With brokertest.AtGateway it returns a gateway of that server.
+func startEmpty(t testing.TB) testServer {
+	s := start(t, vfs.NewMem(), testlog.New(t))
+	if !brokertest.AtGateway() {
+		return s
+	}
+	token, err := s.Members().Invite(t.Context(), membership.Addresses{Listen: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return start(t, vfs.NewMem(), testlog.New(t), func(c *config.Config) {
+		c.Cluster.Listen, c.Cluster.Join, c.Cluster.Gateway = "127.0.0.1:0", token.String(), true
+	})
+}
 
 // send sends a request to a listener. The password of every user is "secret".
 func (s testServer) send(listener, user, method, path, body string, headers ...string) (status int, response string) {
