@@ -178,7 +178,7 @@ func TestDeletedTenantLosesItsSchemas(t *testing.T) {
 // TestOnlyAChangeRaisesTheFormat checks that requests that change nothing do not raise the data
 // format, so the server can still be downgraded.
 func TestOnlyAChangeRaisesTheFormat(t *testing.T) {
-	s := startEmpty(t)
+	s := start(t, vfs.NewMem(), testlog.New(t)) // a single node, also with brokertest.AtGateway
 	for _, request := range []string{"GET /subjects", "POST /subjects/a", "POST /compatibility/subjects/a/versions", "DELETE /subjects/a", "DELETE /config"} {
 		method, path, _ := strings.Cut(request, " ")
 		s.send("registry", "", method, path, record(1))
