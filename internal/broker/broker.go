@@ -69,11 +69,12 @@ func Open(opts Options) (*Broker, error) {
 	b.node = shard.NewNode(shard.NodeOptions{
 		ID: opts.Node, Clock: opts.Clock, Log: opts.Logger, Store: opts.Store, Host: opts.Host, Rand: opts.Rand,
 		InFlight: opts.InFlight, Memory: opts.Memory, Background: opts.Background, LeaderChanged: b.leaderChanged,
-		Observer: opts.Observer, Gateway: opts.Gateway,
+		Observer: opts.Observer, Gateway: opts.Gateway, Sparse: opts.Sparse, Opens: opts.opens,
+		BecameRemote: func(id record.ShardID) { b.metadataHooks.ShardBecameRemote(id) },
 	})
 	b.Metadata, b.metadataHooks = metadata.New(metadata.Options{
 		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.DataNodes()) }, DefaultPartitions: opts.DefaultPartitions,
-		Started: func() { b.ready.update(incarnationStep, 0, true) },
+		Started: func() { b.ready.led(incarnationStep) },
 	})
 	b.Registry = registry.New(b.Metadata, b.Authorize, opts.Budget)
 	b.node.Schemas = b.Registry
@@ -83,19 +84,16 @@ func Open(opts Options) (*Broker, error) {
 	b.Groups, groups = coordinator.New(b.node, b.metadataHooks, b.Metadata, opts.Groups)
 	b.node.Transactions = groups
 	b.node.Components = b.openComponents(groups)
-	b.node.AddShards(opts.Joins)
+	b.node.AddShards(slices.Concat(opts.Joins, opts.storedShards()))
 	if err := b.metadataHooks.Open(b.queueHooks, groups); err != nil {
 		return nil, err
 	}
-	for _, id := range b.node.LocalShards() {
-		s := b.node.Shard(id)
-		if err := s.Join(s); err != nil {
-			return nil, fmt.Errorf("opening shard %d: %w", id, err)
-		}
+	if err := b.node.OpenShards(); err != nil {
+		return nil, err
 	}
 	b.node.DropOrphans(opts.Store.Partitions(), func(id record.ShardID) record.Index { return opts.Store.Log(id).LastIndex() })
 	opts.Host.Repair(b.repairOptions())
-	b.ready.expect(len(b.node.Shards()) + 2)
+	b.ready.expect(append(b.node.Shards(), record.MetadataShard, incarnationStep))
 	b.Tiers.Start(b.ready.done)
 	return b, nil
 }
@@ -123,7 +121,7 @@ func (b *Broker) Ready() <-chan struct{} { return b.ready.done }
 // leaderChanged is called on the loop of a group whose leader has changed.
 func (b *Broker) leaderChanged(id record.ShardID, self bool, leader record.NodeID) {
 	if self || leader != 0 && leader != b.opts.Node {
-		b.ready.update(id, 0, true)
+		b.ready.led(id)
 	}
 	if id == record.MetadataShard {
 		b.controller.Notify()
@@ -200,10 +198,11 @@ type nodeCache struct {
 // Shards returns the ids of the data shards, in order.
 func (b *Broker) Shards() []record.ShardID { return b.node.Shards() }
 
-// LocalShards returns the data shards of which this node has a replica, in order.
+// LocalShards returns the data shards that are not Remote, in order.
 func (b *Broker) LocalShards() []record.ShardID { return b.node.LocalShards() }
 
-// Remote reports whether this node has no replica of a group.
+// Remote reports whether this node's clients use another node's replica of a group. That changes as
+// shards move.
 func (b *Broker) Remote(id record.ShardID) bool {
 	return id != record.MetadataShard && b.node.Shard(id).Remote()
 }

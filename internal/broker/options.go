@@ -31,7 +31,10 @@ type Options struct {
 	// Joins lists the cluster's data shards for a joining node, whose store has an identity but
 	// no data yet: the other nodes will send the data.
 	Joins []record.ShardID
-	// Gateway is set for a member that has no replica of any data shard.
+	// Sparse is set for a node that gets its replicas one by one, through AddReplica. Any other node
+	// opens a replica of each shard in Joins that it has not dropped.
+	Sparse bool
+	// Gateway is set for a member that never has a replica of a data shard.
 	Gateway bool
 	// Store must be open, and must stay open until after Close.
 	Store *store.Store

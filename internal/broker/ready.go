@@ -11,32 +11,31 @@ import (
 // the node has registered its incarnation.
 const incarnationStep = record.ShardID(math.MaxUint32)
 
-// readiness counts the groups that have no leader yet.
+// readiness tracks the groups that the node knew at its start and that have had no leader yet.
 type readiness struct {
-	mu    sync.Mutex
-	led   map[record.ShardID]bool
-	want  int
-	ready bool
-	done  chan struct{}
+	mu      sync.Mutex
+	waiting map[record.ShardID]bool
+	done    chan struct{}
 }
 
-func (r *readiness) expect(groups int) { r.update(0, groups, false) }
-
-// update records that a group has a leader.
-func (r *readiness) update(id record.ShardID, want int, led bool) {
+// expect is called once, before the host runs.
+func (r *readiness) expect(groups []record.ShardID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.led == nil {
-		r.led = map[record.ShardID]bool{}
+	r.waiting = map[record.ShardID]bool{}
+	for _, id := range groups {
+		r.waiting[id] = true
 	}
-	if want > 0 {
-		r.want = want
+}
+
+// led records that a group has a leader.
+func (r *readiness) led(id record.ShardID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.waiting[id] {
+		return
 	}
-	if led {
-		r.led[id] = true
-	}
-	if !r.ready && r.want > 0 && len(r.led) == r.want {
-		r.ready = true
+	if delete(r.waiting, id); len(r.waiting) == 0 {
 		close(r.done)
 	}
 }

@@ -55,10 +55,11 @@ func (b *Broker) HasTieredObject(id record.PartitionID, first record.Offset, nam
 	if p == nil {
 		return false
 	}
-	if p.Replica() == nil { // unknown, so it must not count as gone
+	r := p.Replica()
+	if r == nil { // unknown, so it must not count as gone
 		return true
 	}
-	objects := p.Replica().Tiered()
+	objects := r.Tiered()
 	i := tier.Find(objects, first)
 	return i < len(objects) && objects[i].Name == name
 }

@@ -2,8 +2,8 @@ package replica
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// Loop is the loop that would drive a group of which this node has no replica. The node's work for
-// such a group runs there. Its methods may be called from any goroutine.
+// Loop is the loop of a group, whether or not this node has a replica of it. All the node's work for
+// the group runs there. Its methods may be called from any goroutine.
 type Loop struct{ loop *loop }
 
 // Loop returns the loop of a group, which need not be open.
@@ -19,3 +19,8 @@ func (l Loop) Closed() bool {
 	defer l.loop.inbox.Unlock()
 	return l.loop.inbox.closed
 }
+
+// Expect adds n, which may be negative, to the number of background tasks whose results the
+// loop is waiting for. While there are any, the loop leaves flushing to the flush goroutine
+// instead of blocking on the disk. Only the loop may call it.
+func (l Loop) Expect(n int) { l.loop.expected += n }

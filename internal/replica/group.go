@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -28,6 +29,8 @@ type Group struct {
 	applied atomic.Uint64
 	status  atomic.Pointer[Status]
 	peers   atomic.Pointer[[]Peer]
+	dropped atomic.Bool
+	copied  atomic.Int64 // see Copied
 
 	// Only the group's loop uses the remaining fields.
 	self    MemberID
@@ -35,6 +38,8 @@ type Group struct {
 	log     *raftLog
 	dirty   bool
 	stopped bool
+	// whenIdle continues Host.Drop once the group has no write or checkpoint in flight.
+	whenIdle func()
 
 	// The latest state reported by Raft.
 	state raft.StateType
@@ -93,7 +98,7 @@ func newGroup(h *Host, id record.ShardID, sm StateMachine) (*Group, error) {
 	if err := g.start(); err != nil {
 		return nil, err
 	}
-	g.campaign, g.recovered = g.alone(), Position{g.saved.term, g.durable}
+	g.campaign, g.recovered = g.alone(), Position{Revision: g.self.Revision(), Term: g.saved.term, Index: g.durable}
 	return g, nil
 }
 
@@ -179,6 +184,7 @@ func (g *Group) guard(f func() error) (err error) {
 // runs once per step in which the group was touched.
 func (g *Group) advance() {
 	if g.stopped || g.installing() {
+		g.goOnDropping()
 		return
 	}
 	err := g.guard(func() error {
@@ -260,6 +266,9 @@ func (g *Group) tick() {
 
 // receive handles a message from another member.
 func (g *Group) receive(from record.NodeID, m Message) {
+	if fault.On(fault.ServeAfterDrop) && g.Dropped() && m.Snapshot != nil && m.Snapshot.Kind == WantData {
+		g.receiveSnapshot(from, m.Snapshot)
+	}
 	if g.stopped || g.installing() {
 		return
 	}
@@ -332,8 +341,8 @@ func (g *Group) stop() {
 		return
 	}
 	g.stopped = true
-	g.endLeadership(ErrStopped)
-	g.reads.end(ErrStopped)
+	g.endLeadership(g.stopError())
+	g.reads.end(g.stopError())
 	if g.timer != nil {
 		g.timer.Stop()
 	}
@@ -348,8 +357,3 @@ func (g *Group) ID() record.ShardID { return g.id }
 // Post runs fn on the group's loop, after everything posted before. It is
 // dropped once the host has closed.
 func (g *Group) Post(fn func()) { g.loop.call(g, fn) }
-
-// Expect adds n, which may be negative, to the number of background tasks whose results the
-// loop is waiting for. While there are any, the loop leaves flushing to the flush goroutine
-// instead of blocking on the disk. Only the loop may call it.
-func (g *Group) Expect(n int) { g.loop.expected += n }

@@ -36,7 +36,7 @@ func (g *Group) HandOver(to record.NodeID, done func(error)) {
 func (g *Group) handOver(successor MemberID, done func(error)) {
 	switch h := g.handing; {
 	case g.stopped:
-		done(ErrStopped)
+		done(g.stopError())
 	case !g.isLeader:
 		done(NotLeaderError{g.lead})
 	case successor == 0 || h != nil && h.to != successor:

@@ -123,7 +123,7 @@ func TestExpectingLoopLeavesTheLog(t *testing.T) {
 	h, l := stepping(t, 1)
 	g := h.Group(0)
 	for id, expected := range []int{0, 1, 0} {
-		g.Post(func() { g.Expect(expected - l.expected) })
+		g.Post(func() { h.Loop(0).Expect(expected - l.expected) })
 		answered := false
 		c := newCommand(uint64(id+1), 0, 100)
 		c.done = func(*command) { answered = true }

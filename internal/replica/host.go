@@ -40,6 +40,9 @@ type Options struct {
 	// GroupBytes is how many bytes of proposals a group holds before it refuses more with
 	// ErrBusy; 0 for the default, 32 MiB.
 	GroupBytes int64
+	// MoveRate is how many bytes per second this node fetches in snapshots, for all its groups
+	// together; 0 for DefaultMoveRate.
+	MoveRate int64
 	// Alone declares all other members permanently lost: from its checkpoint on, this node is
 	// every group's only member, whatever the log says. Entries that only the other members had
 	// are lost.
@@ -95,6 +98,7 @@ func New(o Options) *Host {
 	t.keepLeaderBytes = cmp.Or(o.KeepLogForSlow, t.keepLeaderBytes)
 	t.entryBytes = cmp.Or(o.EntryBytes, t.entryBytes)
 	t.groupBytes = cmp.Or(o.GroupBytes, t.groupBytes)
+	t.moveRate = cmp.Or(o.MoveRate, t.moveRate)
 	h := newHost(o, realStore{o.Store}, t)
 	h.repairs = &repairer{host: h, store: o.Store}
 	return h
@@ -122,7 +126,7 @@ func newHost(o Options, s storage, t tuning) *Host {
 
 // Open starts this node's member of a group: sm is restored from the durable checkpoint, and
 // later Steps apply the log after it. A sole member campaigns at once. Open may be called at
-// any time.
+// any time, but it calls sm on the caller's goroutine; see Add.
 func (h *Host) Open(id record.ShardID, sm StateMachine) (*Group, error) {
 	g, err := newGroup(h, id, sm)
 	if err != nil {
@@ -159,7 +163,7 @@ func (h *Host) Join(id record.ShardID, sm StateMachine, revision uint32) (*Group
 	return h.Open(id, sm)
 }
 
-// Group returns an open group, or nil.
+// Group returns an open group, or nil. After Drop it is nil again.
 func (h *Host) Group(id record.ShardID) *Group {
 	h.groupsMu.RLock()
 	defer h.groupsMu.RUnlock()

@@ -2,6 +2,9 @@ package replica
 
 import "time"
 
+// DefaultMoveRate is the default of Options.MoveRate, in bytes per second.
+const DefaultMoveRate = 64 << 20
+
 const (
 	// maxProposalBytes bounds one proposal; more is ErrTooLarge. It has room for
 	// the largest message of RabbitMQ 3, 128 MiB, and its headers.
@@ -198,6 +201,6 @@ func defaultTuning() tuning {
 		keepBytes:        4 << 20,
 		keepLeaderBytes:  64 << 20,
 		pageBytes:        256 << 10,
-		moveRate:         64 << 20,
+		moveRate:         DefaultMoveRate,
 	}
 }

@@ -43,7 +43,7 @@ type loop struct {
 	again     []*Group // groups to advance in the next step
 	write     *write   // this step's append to the store
 	round     round
-	expected  int          // see Group.Expect
+	expected  int          // see Loop.Expect
 	unflushed int          // bytes appended since the last flush decision, plus one per append
 	writes    []*write     // free list
 	writing   int          // writes in flight

@@ -58,7 +58,7 @@ func (g *Group) place(p *Place, done func(settled bool, err error)) {
 	changes, votes := p.next(g.conf)
 	switch {
 	case g.stopped:
-		done(false, ErrStopped)
+		done(false, g.stopError())
 	case !g.isReady:
 		done(false, NotLeaderError{g.lead})
 	case !p.valid() || g.members.busy() || g.joint():

@@ -16,19 +16,33 @@ var ErrRolledBack = errors.New("this folder is older than what the node has told
 
 // Position is how far a member's durable state goes: its term and its last entry.
 type Position struct {
-	Term  record.Term
-	Index record.Index
+	// Revision is that of the member's id or, for a dropped replica, of the placement that removed it.
+	// A later revision ends the promises of the node's earlier replicas.
+	Revision uint32
+	Term     record.Term
+	Index    record.Index
 }
 
 func (p Position) before(o Position) bool {
+	if p.Revision != o.Revision && !fault.On(fault.PromiseAfterDrop) {
+		return p.Revision < o.Revision
+	}
 	return p.Term < o.Term || p.Term == o.Term && p.Index < o.Index
 }
 
-// Recovered returns each open group's position at the time it was opened.
+// Recovered returns each open group's position at the time it was opened, and the revisions of the
+// dropped ones.
 func (h *Host) Recovered() map[record.ShardID]Position {
+	all := map[record.ShardID]Position{}
+	if h.repairs != nil {
+		for _, id := range h.repairs.store.Groups() {
+			if r, err := h.stored(id); err == nil && r.dropped {
+				all[id] = Position{Revision: r.revision}
+			}
+		}
+	}
 	h.groupsMu.RLock()
 	defer h.groupsMu.RUnlock()
-	all := make(map[record.ShardID]Position, len(h.groupsMu.byID))
 	for id, g := range h.groupsMu.byID {
 		all[id] = g.recovered
 	}
@@ -50,7 +64,7 @@ func (p *Promises) Note(m *Message) {
 	if kind != raftpb.MsgAppResp && kind != raftpb.MsgVoteResp || m.Raft.GetReject() {
 		return // other messages do not wait for the disk
 	}
-	at := Position{record.Term(m.Raft.GetTerm()), record.Index(m.Raft.GetIndex())}
+	at := Position{MemberID(m.Raft.GetFrom()).Revision(), record.Term(m.Raft.GetTerm()), record.Index(m.Raft.GetIndex())}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.made == nil {

@@ -36,7 +36,7 @@ func (g *Group) ReadIndex(done func(error)) {
 func (g *Group) addRead(done func(error)) {
 	switch {
 	case g.stopped:
-		done(ErrStopped)
+		done(g.stopError())
 	case g.lead == 0 || g.installing() || g.commitUnknown():
 		done(NotLeaderError{})
 	case len(g.reads.waiting) >= maxReads:

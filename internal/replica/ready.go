@@ -238,6 +238,7 @@ func (g *Group) applyMembers(e *raftpb.Entry) error {
 	g.resetReplicated(g.now)
 	g.checkSuccessor()
 	g.publish()
+	g.membersChanged()
 	g.changed(change.AsV2().GetContext())
 	g.loop.startTicks()
 	return nil

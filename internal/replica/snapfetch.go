@@ -133,6 +133,7 @@ func (f *fetch) restart() {
 func (g *Group) abandonFetch() {
 	if f := g.fetch; f != nil && f.phase != fetchCommit {
 		g.fetch = nil
+		g.copied.Store(0)
 		g.host.work.add(f.into.Abort)
 	}
 }
@@ -263,7 +264,7 @@ func (g *Group) takePages(from record.NodeID, m *SnapshotMessage) {
 // arguments are the results of StateMachine.SnapshotRanges.
 func (g *Group) addedPages(from record.NodeID, m *SnapshotMessage, needed []Range, err error) {
 	f := g.fetch
-	g.host.fetched.Add(uint64((&Message{Snapshot: m}).Size()))
+	g.countCopied((&Message{Snapshot: m}).Size())
 	switch f.adding = false; {
 	case m.At != f.at: // a later snapshot was offered during the write
 	case !m.Last:
@@ -410,7 +411,7 @@ func (g *Group) added(m *SnapshotMessage) {
 	f := g.fetch
 	f.adding = false
 	g.host.moves.spent(len(m.Body))
-	g.host.fetched.Add(uint64(len(m.Body)))
+	g.countCopied(len(m.Body))
 	done := Range{Partition: m.Range.Partition, From: m.From, Next: m.Range.Next}
 	// The source may have evicted beyond the snapshot's end, but the log supplies those records.
 	if local := min(record.Offset(m.Least), done.Next); local > done.From {
@@ -430,6 +431,14 @@ func (g *Group) added(m *SnapshotMessage) {
 	}
 	g.askSnapshot()
 }
+
+func (g *Group) countCopied(bytes int) {
+	g.host.fetched.Add(uint64(bytes))
+	g.copied.Add(int64(bytes))
+}
+
+// Copied returns how many bytes of a snapshot this member has received and not yet installed.
+func (g *Group) Copied() int64 { return g.copied.Load() }
 
 // tryInstall makes a complete snapshot durable once the group has no writes in flight. It is
 // called when Raft has no Ready pending.
@@ -472,6 +481,8 @@ func (g *Group) install() {
 		return
 	}
 	g.host.installed.Add(1)
+	g.copied.Store(0)
+	g.membersChanged()
 	g.stepRaft(f.offer)
 }
 

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -202,10 +203,10 @@ func (s *pageSessions) expire(h *Host) {
 	})
 }
 
-// openPages opens the durable checkpoint of a group; nil if it is too old.
+// openPages opens the durable checkpoint of a group; nil if it is too old or dropped.
 func openPages(g *Group, to record.NodeID, m *SnapshotMessage) *pageSession {
 	at, term, conf, ok := g.host.store.Applied(g.id)
-	if !ok || at < m.Least {
+	if !ok || at < m.Least || g.Dropped() {
 		return nil
 	}
 	p := &pageSession{group: g.id, to: to, at: at, term: term, conf: conf}
@@ -279,7 +280,7 @@ func (g *Group) serveData(to record.NodeID, m *SnapshotMessage) {
 
 // cannotServe leaves a request unanswered, so that its sender asks another member.
 func (g *Group) cannotServe(to record.NodeID, err error) {
-	if !store.IsReported(err) {
+	if !store.IsReported(err) && !g.Dropped() {
 		g.host.logger.Error("cannot send part of a snapshot", "group", uint32(g.id), "to", uint64(to), "err", err)
 	}
 }
@@ -290,7 +291,11 @@ func (g *Group) cannotServe(to record.NodeID, err error) {
 func (g *Group) readData(m *SnapshotMessage) (damaged store.DamagedBatch, err error) {
 	for {
 		// ErrNotLocal means that the local log start offset has risen during the read.
-		if damaged, err = g.readLocalData(m); !errors.Is(err, store.ErrNotLocal) {
+		damaged, err = g.readLocalData(m)
+		if g.Dropped() && !fault.On(fault.ServeAfterDrop) { // what is absent then was not deleted
+			return store.DamagedBatch{}, NotLeaderError{}
+		}
+		if !errors.Is(err, store.ErrNotLocal) {
 			return damaged, err
 		}
 	}

@@ -58,6 +58,18 @@ type Spiller interface{ Durable() }
 // other method.
 type Opener interface{ Opened(g *Group) }
 
+// Movable is a StateMachine whose replica can leave the node. Its methods run on the group's loop.
+type Movable interface {
+	// MembersChanged is called when Group.Status may have other members, possibly in the middle of
+	// applying entries.
+	MembersChanged()
+	// Stopping is called when Group.Dropped has become true, before the pending requests fail.
+	Stopping()
+	// Dropped is the last call from a dropped group. The state must become empty, and must no
+	// longer use the store.
+	Dropped()
+}
+
 // PageSource walks over the pages of a checkpoint in the order of their keys.
 type PageSource func(yield func(key, value []byte) error) error
 

@@ -21,6 +21,10 @@ type Status struct {
 	Voters, Learners []record.NodeID
 	Joint            bool
 	Applied          record.Index
+	// Self is this member. Member is set if it is among the voters and learners, and Votes if it is
+	// a voter. Voters and Learners may name an earlier or later replica on this node instead.
+	Self          MemberID
+	Member, Votes bool
 	// Peers are the other members, as the leader sees them; renewed at least every second.
 	Peers []Peer
 	// Differs lists the members whose committed entries have recently conflicted with this
@@ -64,6 +68,12 @@ func (g *Group) HasMember(n record.NodeID) bool {
 	return slices.Contains(s.Voters, n) || slices.Contains(s.Learners, n)
 }
 
+// HasVoter reports whether a node is a voter as of the last entry applied.
+func (g *Group) HasVoter(n record.NodeID) bool { return slices.Contains(g.status.Load().Voters, n) }
+
+// Self returns this member's Raft id.
+func (g *Group) Self() MemberID { return g.status.Load().Self }
+
 // Leader returns the leader, 0 if unknown, and the term.
 func (g *Group) Leader() (record.NodeID, record.Term) {
 	s := g.status.Load()
@@ -89,6 +99,7 @@ func (g *Group) publish() {
 	g.status.Store(&Status{
 		Leader: g.lead, Term: g.term, Ready: g.isReady,
 		Voters: nodes(g.conf.GetVoters()), Learners: nodes(g.conf.GetLearners()), Joint: g.joint(),
+		Self: g.self, Member: isMember(g.conf, g.self), Votes: slices.Contains(g.conf.GetVoters(), uint64(g.self)),
 		Differs: differs, Diverged: diverged,
 	})
 	g.peerTicks = 0

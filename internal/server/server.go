@@ -281,7 +281,7 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 		Node: node, Store: st, Transport: s.members, Clock: s.opts.Clock, Logger: s.log, Fatal: s.members.HostFailed,
 		// The group's limit equals the broker's, so that the broker refuses an append before
 		// its Raft group does. Only the broker's refusal can be retried in order.
-		GroupBytes: broker.DefaultInFlight,
+		GroupBytes: broker.DefaultInFlight, MoveRate: int64(c.Cluster.MoveRate),
 	})
 	b, err := broker.Open(broker.Options{
 		Budget: s.Budget(),

@@ -124,6 +124,9 @@ func (s *Store) groupCut(in *GroupCut, reset *wal.Position) (checkpoint.GroupCut
 	if in.Applied < old.Applied || in.CompactTo > in.Applied {
 		return out, fmt.Errorf("store: cut of group %d at %d, compacted to %d, after one at %d", in.Group, in.Applied, in.CompactTo, old.Applied)
 	}
+	if old.Dropped() && reset == nil {
+		return out, fmt.Errorf("store: cut of group %d, which is dropped", in.Group)
+	}
 	if reset != nil {
 		out.Compacted, out.CompactedTerm = in.Applied, in.Term
 		out.ResetFile, out.ResetOffset = uint64(reset.File), reset.Offset
@@ -150,7 +153,7 @@ func (s *Store) reached() checkpoint.End {
 // checkpoint.
 func (c *cut) holdsLog(f *wal.FileInfo) bool {
 	for _, m := range f.MaxIndex {
-		if m.Index > c.groups[m.Group].Compacted {
+		if g := c.groups[m.Group]; m.Index > g.Compacted && uint64(f.Num) >= g.ResetFile {
 			return true
 		}
 	}
@@ -171,7 +174,7 @@ func (c *cut) walFrom(active wal.FileNum) wal.FileNum {
 // superseded.
 func (c *cut) applied(f *wal.FileInfo) bool {
 	for _, m := range f.MaxIndex {
-		if m.Index > c.groups[m.Group].Applied {
+		if g := c.groups[m.Group]; m.Index > g.Applied && uint64(f.Num) >= g.ResetFile {
 			return false
 		}
 	}

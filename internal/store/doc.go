@@ -61,6 +61,11 @@
 // Damage in the checkpoint's database, and damage that Open refuses, cannot be repaired here.
 // Locked.SetAside lets a member of a cluster start again with an empty store.
 //
+// # Dropped groups
+//
+// DropGroup removes a replica from the node, and ReviveGroup starts another of the same group
+// (ADR 54). Unlike DropPartition, this leaves no tombstone, because the same records may come back.
+//
 // # Order
 //
 // A file is live while it holds an entry above its group's durable checkpoint or compacted

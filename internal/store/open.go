@@ -308,6 +308,9 @@ func (p *partition) arrange() error {
 // visit processes one WAL frame during recovery.
 func (s *Store) visit(pos wal.Position, fr wal.Frame) error {
 	l := s.Log(fr.Group)
+	if l.reset.File == checkpoint.DroppedFile { // even hard states, which every new file repeats
+		return nil
+	}
 	if fr.Kind == wal.KindHardState {
 		hs, ok := parseHardState(fr.Body)
 		if !ok {

@@ -54,18 +54,12 @@ type Coordinator struct {
 	definitions Definitions
 	settings    group.Settings
 	ids         producerIDs
-	// groups and txns are fixed once the node is open.
-	groups map[record.ShardID]*groups
-	txns   map[record.ShardID]*txns
 }
 
 // New returns a coordinator, which has no shards yet, and its internal API. s holds the
 // settings of its groups.
 func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coordinator, Hooks) {
-	c := &Coordinator{
-		node: n, catalog: catalog, definitions: d, settings: s,
-		groups: map[record.ShardID]*groups{}, txns: map[record.ShardID]*txns{},
-	}
+	c := &Coordinator{node: n, catalog: catalog, definitions: d, settings: s}
 	n.RegisterQuery(func() shard.Query { return &surveyQuery{co: c} })
 	n.RegisterQuery(func() shard.Query { return &summaryQuery{co: c} })
 	return c, Hooks{c}
@@ -77,9 +71,19 @@ type Hooks struct{ c *Coordinator }
 
 // Components returns the parts of a shard that hold its groups and transactions.
 func (h Hooks) Components(s *shard.Shard) []shard.Component {
-	g, t := newGroups(h.c, s), newTxns(h.c, s)
-	h.c.groups[s.ID()], h.c.txns[s.ID()] = g, t
-	return []shard.Component{g, t}
+	return []shard.Component{newGroups(h.c, s), newTxns(h.c, s)}
+}
+
+// groupsIn returns the groups of a data shard, or nil for the Home of a node without a catalog.
+func (co *Coordinator) groupsIn(id record.ShardID) *groups {
+	if s := co.node.Shard(id); s != nil {
+		return s.Component(shard.KindGroup).(*groups)
+	}
+	return nil
+}
+
+func (co *Coordinator) txnsIn(id record.ShardID) *txns {
+	return co.node.Shard(id).Component(shard.KindTxn).(*txns)
 }
 
 // TopicDeleted makes every shard drop the offsets of a deleted topic.
@@ -87,7 +91,7 @@ func (h Hooks) TopicDeleted(id record.TopicID) {
 	n := h.c.node
 	for _, at := range n.Shards() {
 		if s := n.Shard(at); s.Group() != nil {
-			s.Post(func() { h.c.groups[at].dropOffsets([]record.TopicID{id}) })
+			s.Post(func() { h.c.groupsIn(at).dropOffsets([]record.TopicID{id}) })
 		}
 	}
 }
@@ -104,8 +108,8 @@ func (co *Coordinator) EndWaits() {
 	for _, id := range co.node.Shards() {
 		if s := co.node.Shard(id); s.Group() != nil {
 			s.Post(func() {
-				co.groups[id].failWaiters(replica.ErrStopped)
-				co.txns[id].failWaiters(replica.ErrStopped)
+				co.groupsIn(id).failWaiters(replica.ErrStopped)
+				co.txnsIn(id).failWaiters(replica.ErrStopped)
 			})
 		}
 	}

@@ -58,7 +58,7 @@ func (co *Coordinator) newMemberID(prefix string) (string, error) {
 // groupWait proposes a command that may have to wait once it is applied.
 func (co *Coordinator) groupWait(key memberKey, c group.Command, done func(group.Reply)) *GroupWait {
 	home := co.node.Home(key.group)
-	gw := &GroupWait{groupWait{g: co.groups[home], key: key, done: done}}
+	gw := &GroupWait{groupWait{g: co.groupsIn(home), key: key, done: done}}
 	if err := group.Check(c); err != nil {
 		done(errorReply(err))
 		return gw
@@ -149,7 +149,7 @@ func (co *Coordinator) RemoveOffsets(client shard.Client, d *group.DeleteOffsets
 // or does not lead the shard.
 func (co *Coordinator) onLeader(id string, fn func(*groups), refused func(error)) {
 	home := co.node.Home(id)
-	onLeader(co.node.Shard(home), func() { fn(co.groups[home]) }, refused)
+	onLeader(co.node.Shard(home), func() { fn(co.groupsIn(home)) }, refused)
 }
 
 // Heartbeat renews a member's session; an error tells the member what to do next. The errors
@@ -198,7 +198,7 @@ func (co *Coordinator) FetchOffsets(id string, parts []GroupPartition, done func
 			done(nil, co.node.Explain(err))
 			return
 		}
-		done(co.groups[home].offsets(id, parts), nil)
+		done(co.groupsIn(home).offsets(id, parts), nil)
 	})
 }
 
@@ -236,7 +236,7 @@ func (co *Coordinator) DescribeGroup(id string, done func(group.Description, err
 // another goroutine.
 func (co *Coordinator) ListGroups(done func([]group.Summary, error)) {
 	list(co, done, func(id record.ShardID) ([]string, func(string) (group.Summary, bool)) {
-		s := co.groups[id].state
+		s := co.groupsIn(id).state
 		return s.Names(), s.Summary
 	})
 }

@@ -46,7 +46,7 @@ func (q *summaryQuery) Reply(f *codec.Fields)   { summaryFields(f, &q.summary) }
 
 func (q *summaryQuery) Answer(s *shard.Shard, done func(error)) {
 	s.AnswerOnLoop(done, func() error {
-		q.summary, _ = q.co.groups[s.ID()].state.Summary(q.name)
+		q.summary, _ = q.co.groupsIn(s.ID()).state.Summary(q.name)
 		return nil
 	})
 }

@@ -46,7 +46,7 @@ func (q *surveyQuery) Answer(s *shard.Shard, done func(error)) {
 	s.Post(func() {
 		names := []string{q.name}
 		if q.name == "" {
-			names = q.co.groups[s.ID()].state.Names()
+			names = q.co.groupsIn(s.ID()).state.Names()
 		}
 		q.survey(s, names, done)
 	})
@@ -54,7 +54,7 @@ func (q *surveyQuery) Answer(s *shard.Shard, done func(error)) {
 
 // survey copies the next batch of a shard's groups, on its loop.
 func (q *surveyQuery) survey(s *shard.Shard, names []string, done func(error)) {
-	state, n := q.co.groups[s.ID()].state, min(surveyBatch, len(names))
+	state, n := q.co.groupsIn(s.ID()).state, min(surveyBatch, len(names))
 	for _, name := range names[:n] {
 		d, ok := state.Describe(name)
 		if !ok {

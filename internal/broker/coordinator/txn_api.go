@@ -41,7 +41,7 @@ func (co *Coordinator) withSpareProducerID(id string, refused func(txn.Reply, er
 		switch {
 		case !s.Leads():
 			refused(txn.Reply{}, replica.ErrNotLeader)
-		case !co.txns[home].state.NeedsProducer(id):
+		case !co.txnsIn(home).state.NeedsProducer(id):
 			fn(s, -1)
 		default:
 			co.AllocateProducerID(func(spare int64, err error) {
@@ -251,7 +251,7 @@ func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done f
 func (co *Coordinator) DescribeTransaction(id string, done func(txn.Description, error)) {
 	home := co.node.Home(id)
 	onLeader(co.node.Shard(home), func() {
-		d, _ := co.txns[home].state.Describe(id)
+		d, _ := co.txnsIn(home).state.Describe(id)
 		d.Partitions = slices.Clone(d.Partitions)
 		done(d, nil)
 	}, func(err error) { done(txn.Description{}, err) })
@@ -261,7 +261,7 @@ func (co *Coordinator) DescribeTransaction(id string, done func(txn.Description,
 // without their partitions, as ListGroups does with groups.
 func (co *Coordinator) ListTransactions(done func([]txn.Description, error)) {
 	list(co, done, func(id record.ShardID) ([]string, func(string) (txn.Description, bool)) {
-		s := co.txns[id].state
+		s := co.txnsIn(id).state
 		return s.Names(), func(name string) (txn.Description, bool) {
 			d, ok := s.Describe(name)
 			d.Partitions = nil // the slice belongs to the state

@@ -51,7 +51,9 @@ func (x *Items) TableSize(tenant, table string) (count, bytes int, err error) {
 // reads the whole table.
 func (x *Items) FindItems(by Index, key string) (found []*item.Item, err error) {
 	if home := x.home(item.Key{Tenant: by.Tenant, Table: by.Table}, false); x.isLocal(home) {
-		return x.findInIndex(x.component(home), by, key), nil
+		if found := x.findInIndex(x.component(home), by, key); x.isLocal(home) { // the replica may have gone meanwhile
+			return found, nil
+		}
 	}
 	all, err := x.Table(by.Tenant, by.Table)
 	for _, n := range all {

@@ -48,7 +48,9 @@ func (x *Items) ItemShard(k item.Key, spread bool) record.ShardID { return x.hom
 func (x *Items) Item(k item.Key, spread bool) (*item.Item, error) {
 	home := x.home(k, spread)
 	if x.isLocal(home) {
-		return x.component(home).get(k, x.now()), nil
+		if i := x.component(home).get(k, x.now()); x.isLocal(home) { // the replica may have gone meanwhile
+			return i, nil
+		}
 	}
 	q := &itemQuery{items: x, key: k}
 	err := x.node.AwaitQuery(home, q, shard.Recent)

@@ -178,6 +178,6 @@ func (l *logs) Extent(id record.PartitionID) job.Extent { return extentOf(l.shar
 
 // extentOf returns the extent of an existing partition. It is called on the shard's loop.
 func extentOf(s *shard.Shard, id record.PartitionID) job.Extent {
-	st := s.Partition(id).Replica().State()
+	st := s.Partition(id).LastReplica().State()
 	return job.Extent{Start: st.LogStart(), End: st.HighWatermark(), Bytes: st.Bytes()}
 }

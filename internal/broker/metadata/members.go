@@ -53,7 +53,7 @@ func (m *machine) applyMember(now record.LogTime, payload []byte) error {
 	}
 	local := m.locals.Command()
 	before := m.members.Snapshot()
-	result, err := m.members.Apply(now, cmd)
+	result, err := m.changeMembers(now, cmd)
 	for _, id := range before.Gateways() {
 		if m.members.Snapshot().IsGateway(id) {
 			continue

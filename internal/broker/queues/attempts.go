@@ -95,7 +95,7 @@ func (d *dispatcher) reread(ids []LeaseID) (map[record.Offset]*bufferedRecord, e
 		f, known := r.seek(id.Offset)
 		if !known {
 			r.release()
-			l := readRequest{from: id.Offset, limit: d.part.Replica().HighWatermark(), size: 1}
+			l := readRequest{from: id.Offset, limit: d.part.LastReplica().HighWatermark(), size: 1}
 			if err := l.readInto(&r, d.queue); err != nil {
 				return nil, err
 			}

@@ -61,7 +61,7 @@ func (q *Queue) bodyBytes(ranges []lease.Range) (total int64, err error) {
 	var r readBuffer
 	defer r.release()
 	for from := record.Offset(0); len(ranges) > 0 && !q.owner.shard.Closed(); from = r.next {
-		l := readRequest{from: max(from, ranges[0].First, q.part.Replica().LogStartOffset()), limit: ranges[len(ranges)-1].Last + 1, size: diskReadBytes}
+		l := readRequest{from: max(from, ranges[0].First, q.part.LastReplica().LogStartOffset()), limit: ranges[len(ranges)-1].Last + 1, size: diskReadBytes}
 		if l.from >= l.limit {
 			break
 		}

@@ -131,7 +131,7 @@ func (q *shardQueues) applyMove(e *replica.Entry, payload []byte, end int, local
 // deliverDeadLetter appends a dead letter, whose batch lies at pos of the stored entry,
 // to one target, unless it is a duplicate.
 func (q *shardQueues) deliverDeadLetter(e *replica.Entry, from record.PartitionID, l *movedLetter, t shard.Target, pos uint32) error {
-	if p := q.shard.Partition(t.Partition); p == nil || p.Replica().State().Dropped() {
+	if p := q.shard.Partition(t.Partition); p == nil || p.LastReplica().State().Dropped() {
 		return nil
 	}
 	if !q.state.Arrived(t.Partition, from, l.number) {

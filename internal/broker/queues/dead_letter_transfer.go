@@ -207,7 +207,7 @@ func (q *Queue) readOne(buffer *readBuffer, o record.Offset) (*bufferedRecord, e
 	f, known := buffer.seek(o)
 	if !known {
 		buffer.release()
-		l := readRequest{from: o, limit: q.part.Replica().HighWatermark(), size: 1, noWait: true}
+		l := readRequest{from: o, limit: q.part.LastReplica().HighWatermark(), size: 1, noWait: true}
 		if err := l.readInto(buffer, q); err != nil {
 			return nil, err
 		}

@@ -49,11 +49,11 @@ type Log interface {
 	// them. Incarnation counts the starts of this node.
 	Shared() bool
 	Incarnation() uint64
-	// Remote reports whether this node lacks a replica of the shard, and HasReplica whether another
-	// node has one.
+	// Remote reports whether this node's clients lack a replica of the shard, and MayBeRemote whether
+	// another node's may.
 	Remote() bool
-	HasReplica(node record.NodeID) bool
-	// Others returns the shard's other replicas and the gateways.
+	MayBeRemote(node record.NodeID) bool
+	// Others returns the other nodes whose clients use the shard.
 	Others() []record.NodeID
 	// SendToPeer sends a message to the queues of the same shard on another node, in order.
 	// It reports false, and sends nothing, if there is no connection.

@@ -127,15 +127,15 @@ func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 	n := shard.NewNode(shard.NodeOptions{
 		ID: 1, Clock: f.clock, Log: slog.New(slog.DiscardHandler), Store: fakeStore{f: f}, InFlight: 1 << 20,
 		LeaderChanged: func(record.ShardID, bool, record.NodeID) {},
+		Opens:         func(record.ShardID) (bool, bool) { return true, true },
 	})
 	f.queues, _ = New(n, nil, 0, nil)
 	n.Components = func(s *shard.Shard) []shard.Component {
 		if s.ID() != 1 {
-			return nil
+			return []shard.Component{newShardQueues(f.queues, s, f.clock, n.Log)}
 		}
 		f.Shard = s
 		f.q = newShardQueues(f.queues, f, f.clock, n.Log)
-		f.queues.shards[1] = f.q
 		return []shard.Component{f.q}
 	}
 	n.AddShards([]record.ShardID{1, 2})

@@ -33,12 +33,13 @@ type sessionLease struct {
 
 // beginFailover is called when this node begins to lead, before the dispatchers open.
 func (q *shardQueues) beginFailover() {
-	q.unattached = nil
+	q.unattached, q.attached = nil, map[record.NodeID]bool{}
 	if !q.shard.Shared() && len(q.forwarder.held) == 0 {
 		return
 	}
 	t := &failover{leases: map[record.NodeID][]sessionLease{0: q.forwarder.heldLeases()}}
 	q.failover, q.unattached = t, q.shard.Others()
+	q.awaitUnknownNodes()
 	q.shard.Post(func() { q.shard.Post(q.checkFailover) }) // posted twice, to run after this node's consumers have attached
 	q.clock.AfterFunc(failoverTimeout, func() {
 		q.shard.Post(func() {
@@ -49,8 +50,33 @@ func (q *shardQueues) beginFailover() {
 	})
 }
 
+// unknownNodes stands in shardQueues.unattached for the nodes that this node's metadata may lack.
+const unknownNodes record.NodeID = 0
+
+// awaitUnknownNodes keeps strict queues waiting until this node's metadata is current, and then for the
+// nodes that it did not know. Such a node may be cut off while its consumers still work on records.
+func (q *shardQueues) awaitUnknownNodes() {
+	if !q.shard.Shared() || fault.On(fault.AwaitKnownOnly) {
+		return
+	}
+	term := q.shard.Term()
+	q.unattached = append(q.unattached, unknownNodes)
+	q.all.node.ReadBarrier(record.MetadataShard, func(err error) {
+		q.shard.Post(func() {
+			if err != nil || !q.shard.Leads() || q.shard.Term() != term {
+				return // the wait ends after newLeaderGrace
+			}
+			q.unattached = slices.DeleteFunc(q.shard.Others(), func(n record.NodeID) bool { return q.attached[n] })
+			q.checkFailover()
+			q.eachDispatcher(q.touch)
+			q.runTouched()
+		})
+	})
+}
+
 // markAttached notes that a node has attached all its consumers.
 func (q *shardQueues) markAttached(node record.NodeID) {
+	q.attached[node] = true
 	q.unattached = slices.DeleteFunc(q.unattached, func(n record.NodeID) bool { return n == node })
 	q.checkFailover()
 }

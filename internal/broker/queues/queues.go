@@ -6,7 +6,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -14,7 +13,6 @@ import (
 type Queues struct {
 	node        *shard.Node
 	definitions Definitions
-	shards      map[record.ShardID]*shardQueues // fixed once the node is open
 	// consumerTimeout is the default for queues without their own; 0 means no limit.
 	consumerTimeout time.Duration
 	budget          *budget.Budget // nil: deliveries reserve no memory
@@ -26,7 +24,7 @@ type Queues struct {
 // consumerTimeout is how long a session may hold a record of a queue without its own timeout; 0
 // means no limit. Deliveries reserve memory from b, which may be nil.
 func New(n *shard.Node, d Definitions, consumerTimeout time.Duration, b *budget.Budget) (*Queues, Hooks) {
-	x := &Queues{node: n, definitions: d, shards: map[record.ShardID]*shardQueues{}, consumerTimeout: consumerTimeout, budget: b}
+	x := &Queues{node: n, definitions: d, consumerTimeout: consumerTimeout, budget: b}
 	n.RegisterQuery(func() shard.Query { return &appendTimeQuery{queues: x} })
 	n.RegisterQuery(func() shard.Query { return &refusalQuery{queues: x} })
 	return x, Hooks{x}
@@ -38,10 +36,10 @@ type Hooks struct{ x *Queues }
 
 // Component returns the part of a shard that holds its queues.
 func (h Hooks) Component(s *shard.Shard) shard.Component {
-	q := newShardQueues(h.x, s, h.x.node.Clock, h.x.node.Log)
-	h.x.shards[s.ID()] = q
-	return q
+	return newShardQueues(h.x, s, h.x.node.Clock, h.x.node.Log)
 }
+
+func queuesIn(s *shard.Shard) *shardQueues { return s.Component(shard.KindLease).(*shardQueues) }
 
 // Shown is called on the metadata group's loop when a queue or its new settings become visible.
 // settings is in encoded form. Shown sets a timer if the queue expires.
@@ -67,7 +65,7 @@ func (h Hooks) Of(p *shard.Partition) *Queue { return h.x.of(p) }
 // partition that the key hashes to.
 func (h Hooks) OfTopic(t *shard.Topic, key []byte) *Queue { return h.x.ofTopic(t, key) }
 
-func (x *Queues) of(p *shard.Partition) *Queue { return queueOf(p, x.shards[p.Shard()]) }
+func (x *Queues) of(p *shard.Partition) *Queue { return queueOf(p, queuesIn(x.node.Shard(p.Shard()))) }
 
 func (x *Queues) ofTopic(t *shard.Topic, key []byte) *Queue {
 	p := t.Partitions[0]

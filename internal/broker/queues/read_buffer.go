@@ -163,7 +163,7 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 	}
 	l := readRequest{from: w.From, limit: w.Limit, size: size, onePriority: d.Priorities() > 1, priority: w.Priority, inMemory: true}
 	if w.Exact { // the batch that holds the record may end beyond it
-		l.limit, l.size = d.part.Replica().HighWatermark(), 1
+		l.limit, l.size = d.part.LastReplica().HighWatermark(), 1
 	}
 	r.release()
 	r.size = size

@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -96,7 +97,7 @@ func (d *dispatcher) load(w lease.Want, l *readRequest, ahead bool) (more bool) 
 	}
 	err := l.readInto(r, d.queue)
 	if ahead && errors.Is(err, topic.ErrOffsetOutOfRange) { // the range starts with trimmed records of other priorities
-		l.from = d.part.Replica().LogStartOffset()
+		l.from = d.part.LastReplica().LogStartOffset()
 		err = l.readInto(r, d.queue)
 	}
 	if r.res.MaxBatch = 0; r.res.Oversize > 0 {
@@ -173,11 +174,13 @@ func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
 
 // readBatches adds the batches to res, and returns the aborted transactions among them.
 func (l *readRequest) readBatches(res *shard.Result, q *Queue) ([]topic.Aborted, error) {
-	p := q.part.Replica()
-	if p == nil {
-		return l.log.Read(res, l.from, l.limit, l.size)
+	p, err := q.part.Replica(), replica.ErrNotLeader
+	if p != nil {
+		err = q.owner.shard.Read(res, q.part, l.from, l.limit, l.size)
 	}
-	if err := q.owner.shard.Read(res, q.part, l.from, l.limit, l.size); err != nil {
+	if err != nil && l.log != nil && isNotLeader(err) { // only a Reader's request has a log
+		return l.log.Read(res, l.from, l.limit, l.size)
+	} else if err != nil {
 		return nil, err
 	}
 	return p.Aborted(nil, l.from, min(max(res.Next, l.from), p.LastStable())), nil

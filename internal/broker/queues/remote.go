@@ -26,13 +26,26 @@ func (*shardQueues) ReadResult(*codec.Reader) any { return true }
 
 // lookup returns the queue that a message of the leader names, or nil if this node does not know it.
 func (q *shardQueues) lookup(id record.PartitionID) *Queue {
-	if !q.shard.Remote() {
-		return q.queues[id]
+	if x := q.queues[id]; x != nil {
+		return x
 	}
-	if p := q.all.node.PartitionByID(id); p != nil {
+	// A shard that has just become local may still lack a queue that the catalog has defined.
+	if p := q.all.node.PartitionByID(id); p != nil && (q.shard.Remote() || p.Settings() != nil && q.shard.Partition(id) == nil) {
 		return queueOf(p, q)
 	}
 	return nil
+}
+
+// LocalityChanged implements shard.LocalityWatcher. Consumers and leases are not affected, because the
+// forwarder keeps them at any node that does not lead.
+func (q *shardQueues) LocalityChanged() {
+	if q.shard.Remote() {
+		q.refreshLater()
+		return
+	}
+	for _, x := range q.queues {
+		x.publishSettings(x.set.Settings())
+	}
 }
 
 // publishSettings makes a lease set's settings readable from any goroutine.
@@ -42,10 +55,10 @@ func (q *Queue) publishSettings(s *QueueSettings) {
 	q.part.SetLimited(s.MaxLength >= 0 || s.MaxBytes >= 0)
 }
 
-// sendSettings sends the settings of a topic that is consumed as a queue, if the proxy's node has no
-// replica.
+// sendSettings sends the settings of a topic that is consumed as a queue, if the proxy's node may
+// have no replica.
 func (p *proxy) sendSettings(x *Queue) {
-	if x.set != nil && !x.declared() && !p.q.shard.HasReplica(p.from) {
+	if x.set != nil && !x.declared() && p.q.shard.MayBeRemote(p.from) {
 		p.send(respSettings, 0, codec.AppendBytes(codec.AppendUvarint(nil, x.ID()), x.set.Settings().AppendTo(nil)))
 	}
 }

@@ -189,7 +189,7 @@ func (q *shardQueues) withDispatcher(queue *Queue, session *Session, refuse func
 			refuse(route.ErrUnknownQueue)
 		case !q.shard.Leads():
 			refuse(replica.ErrNotLeader)
-		case p.Replica().State() == nil:
+		case p.LastReplica().State() == nil:
 			q.refuseUnknown(refuse)
 		case queue.dispatcher == nil:
 			q.openSet(queue, refuse, func() { q.withDispatcher(queue, session, refuse, fn) })
@@ -283,7 +283,7 @@ func (x *Queues) Settle(s *Session, v Outcome, leases []LeaseID, done func(error
 // known.
 func (x *Queues) shardOf(id record.PartitionID) *shardQueues {
 	if s := x.node.ShardOf(id); s != nil {
-		return x.shards[s.ID()]
+		return queuesIn(s)
 	}
 	return nil
 }
@@ -381,8 +381,8 @@ type Span = lease.Range
 func (q *Queue) unsettled(from, to record.Offset, done func([]Span, error)) {
 	s := q.owner.shard
 	s.Post(func() {
-		from := max(from, q.part.Replica().LogStartOffset())
-		to := min(to, from+maxWaiting, q.part.Replica().HighWatermark())
+		from := max(from, q.part.LastReplica().LogStartOffset())
+		to := min(to, from+maxWaiting, q.part.LastReplica().HighWatermark())
 		switch d := q.dispatcher; {
 		case q.part.Deleted():
 			done(nil, route.ErrUnknownQueue)
@@ -414,7 +414,7 @@ func (q *Queue) asQueue(refuse func(error), fn func(*dispatcher)) {
 			refuse(route.ErrUnknownQueue)
 		case !s.shard.Leads():
 			refuse(replica.ErrNotLeader)
-		case q.part.Replica().State() == nil:
+		case q.part.LastReplica().State() == nil:
 			s.refuseUnknown(refuse)
 		case s.failover != nil:
 			s.afterFailover(func() { q.asQueue(refuse, fn) })

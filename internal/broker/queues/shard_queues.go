@@ -45,10 +45,11 @@ type shardQueues struct {
 	// with its incarnation and round.
 	earlyPeers map[record.NodeID][2]uint64
 	// failover is set while a new leader waits for other nodes. unattached are the nodes that
-	// have not attached in the current term. paused is set while this node is about to transfer
-	// its leadership.
+	// have not attached in the current term, and attached those that have. paused is set while
+	// this node is about to transfer its leadership.
 	failover   *failover
 	unattached []record.NodeID
+	attached   map[record.NodeID]bool
 	paused     bool
 	// countsChanged are the dispatchers whose counts have yet to be sent to other nodes.
 	countsChanged []*dispatcher
@@ -176,11 +177,11 @@ func (q *shardQueues) updateSet(e *replica.Entry, set *lease.Set) {
 
 // declared reports whether the partition was declared as a queue, as opposed to a topic's
 // partition that is consumed as one.
-func (q *Queue) declared() bool { return q.part.Replica().State().Settings().Lease != "" }
+func (q *Queue) declared() bool { return q.part.LastReplica().State().Settings().Lease != "" }
 
 // updateRetention tells the partition which records retention may remove.
 func (q *Queue) updateRetention() {
-	q.part.Replica().State().Keep(q.set.FirstUnsettled(), q.set.Settings().Retention)
+	q.part.LastReplica().State().Keep(q.set.FirstUnsettled(), q.set.Settings().Retention)
 }
 
 // Appended implements shard.Listener.
@@ -231,8 +232,8 @@ func (q *shardQueues) open(o *lease.Open) {
 		q.opened(x)
 		return
 	}
-	set := q.state.Define(o.Partition, p.Replica().State().LogStart(), o.Settings)
-	if next := p.Replica().State().HighWatermark(); next > set.Next() {
+	set := q.state.Define(o.Partition, p.LastReplica().State().LogStart(), o.Settings)
+	if next := p.LastReplica().State().HighWatermark(); next > set.Next() {
 		q.state.Append(set, lease.Batch{Range: lease.Range{First: set.Next(), Last: next - 1}, TTL: -1})
 	}
 	q.opened(q.addQueue(p, set))
@@ -251,7 +252,7 @@ func (q *shardQueues) addQueue(p *shard.Partition, set *lease.Set) *Queue {
 // Defined implements shard.PartitionComponent.
 func (q *shardQueues) Defined(p *shard.Partition) {
 	set := q.state.Lookup(p.ID())
-	if encoded := p.Replica().State().Settings().Lease; encoded != "" {
+	if encoded := p.LastReplica().State().Settings().Lease; encoded != "" {
 		s, err := lease.DecodeSettings([]byte(encoded))
 		if err != nil {
 			// The catalog accepted these settings, so every replica gets the same error.
@@ -260,7 +261,7 @@ func (q *shardQueues) Defined(p *shard.Partition) {
 		}
 		if set == nil || *set.Settings() != *s {
 			q.shiftDelayed(set, s)
-			set = q.state.Define(p.ID(), p.Replica().State().LogStart(), s)
+			set = q.state.Define(p.ID(), p.LastReplica().State().LogStart(), s)
 		}
 	}
 	if set != nil {
@@ -281,11 +282,13 @@ func (q *shardQueues) Named(p *shard.Partition) {
 // opened publishes a lease set's settings and, on the leader, opens or reconfigures its
 // dispatcher.
 func (q *shardQueues) opened(x *Queue) {
+	if q.registerSettled(x); q.shard.Remote() {
+		return // clients see the catalog's settings and the leader's counts
+	}
 	x.publishSettings(x.set.Settings())
 	for _, n := range shard.SortedKeys(q.proxies) {
 		q.proxies[n].sendSettings(x)
 	}
-	q.registerSettled(x)
 	switch {
 	case x.dispatcher != nil:
 		x.dispatcher.Configure()

@@ -47,8 +47,8 @@ func (q *Queue) TransactionEnded(marker record.Offset) {
 
 // initTransactions starts a new dispatcher with no record admitted.
 func (d *dispatcher) initTransactions() {
-	state := d.part.Replica().State()
-	if d.txns.unseenBelow = d.part.Replica().LastMarker() + 1; state.LastStable() < state.HighWatermark() {
+	state := d.part.LastReplica().State()
+	if d.txns.unseenBelow = d.part.LastReplica().LastMarker() + 1; state.LastStable() < state.HighWatermark() {
 		d.txns.unseenBelow = state.HighWatermark()
 	}
 	d.Admit(d.Set().FirstUnsettled(), nil)
@@ -69,7 +69,7 @@ func (t *transactions) appended(a *shard.AppendedBatch) {
 // precede that. It is called between entries.
 func (d *dispatcher) admitStable() {
 	t := &d.txns
-	stable := min(d.part.Replica().LastStable(), d.Set().Next()) // a set ends at its last record, not at a marker
+	stable := min(d.part.LastReplica().LastStable(), d.Set().Next()) // a set ends at its last record, not at a marker
 	for len(t.withheld) > 0 && t.withheld[0].first < stable {
 		t.withheldBytes -= t.withheld[0].bytes
 		t.withheld = t.withheld[1:]
@@ -78,7 +78,7 @@ func (d *dispatcher) admitStable() {
 	from := d.Admitted()
 	switch {
 	case t.searching || from >= stable:
-	case from < t.unseenBelow || len(d.part.Replica().Aborted(nil, from, stable)) > 0:
+	case from < t.unseenBelow || len(d.part.LastReplica().Aborted(nil, from, stable)) > 0:
 		d.searchGaps(from, stable)
 	default:
 		var gaps []lease.Gap

@@ -76,7 +76,7 @@ func (d *dispatcher) recentFailure(o record.Offset) error {
 func (d *dispatcher) blockedAt(w lease.Want) {
 	d.failures.blocked = true
 	failure := d.recentFailure(w.From)
-	if len(d.requests) == 0 || failure == nil && (w.From >= d.part.Replica().TieredEnd() || w.From >= d.part.Replica().LocalStart()) {
+	if len(d.requests) == 0 || failure == nil && (w.From >= d.part.LastReplica().TieredEnd() || w.From >= d.part.LastReplica().LocalStart()) {
 		return
 	}
 	requests := d.requests

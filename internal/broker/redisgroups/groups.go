@@ -46,6 +46,12 @@ func (x *Groups) Group(p *shard.Partition, name []byte) *Group {
 	return x.groups[key{p.ID(), string(name)}]
 }
 
+func (x *Groups) lookup(k key) *Group {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return x.groups[k]
+}
+
 // component holds the groups of one shard. It belongs to the shard's loop.
 type component struct {
 	x         *Groups
@@ -69,7 +75,7 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	p := c.shard.Partition(in.Partition)
 	var result any
 	switch _, trims := cmd.(*redisstream.Shorten); {
-	case p == nil || p.Replica().State().Dropped():
+	case p == nil || p.LastReplica().State().Dropped():
 		err = redisstream.ErrUnknown
 	case trims && !trimmable(p):
 		err = fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
@@ -81,7 +87,7 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	if local != nil {
 		local.Result, local.Err = result, err
 	}
-	if err == nil {
+	if err == nil && !c.shard.Remote() {
 		c.publishChange(p, cmd)
 	}
 	return nil
@@ -114,9 +120,7 @@ func (c *component) publishChange(p *shard.Partition, cmd redisstream.Command) {
 // publish brings the handle of a group up to date, and returns it.
 func (c *component) publish(p *shard.Partition, name string) *Group {
 	g, k := c.state.Group(p.ID(), name), key{p.ID(), name}
-	c.x.mu.RLock()
-	h := c.x.groups[k]
-	c.x.mu.RUnlock()
+	h := c.x.lookup(k)
 	if h == nil {
 		h = newGroup(c, p, name)
 		c.x.mu.Lock()
@@ -193,8 +197,10 @@ func (c *component) handles() (list []*Group) {
 
 // Reset implements shard.Component.
 func (c *component) Reset() {
-	for id, g := range c.state.All {
-		c.unpublish(key{id, g.Name()})
+	if !c.shard.Remote() { // otherwise the handles follow the leader
+		for id, g := range c.state.All {
+			c.unpublish(key{id, g.Name()})
+		}
 	}
 	c.state = redisstream.New()
 }
@@ -215,8 +221,14 @@ func (r section) Restored() error {
 	if err := r.State.Restored(); err != nil {
 		return err
 	}
-	for id, g := range r.State.All {
-		r.c.publish(r.c.x.node.Handle(id, r.c.shard), g.Name())
+	if !r.c.shard.Remote() {
+		r.c.publishAll()
 	}
 	return nil
+}
+
+func (c *component) publishAll() {
+	for id, g := range c.state.All {
+		c.publish(c.x.node.Handle(id, c.shard), g.Name())
+	}
 }

@@ -27,13 +27,13 @@ func (l *partitionLog) Ends() redisstream.Ends {
 
 // Has implements redisstream.Log.
 func (l *partitionLog) Has(o record.Offset) bool {
-	s := l.part.Replica().State()
+	s := l.part.LastReplica().State()
 	return o >= s.LogStart() && o < s.HighWatermark() && !s.Holes().Has(o)
 }
 
 // Skip implements redisstream.Log.
 func (l *partitionLog) Skip(from record.Offset, n int64) record.Offset {
-	s := l.part.Replica().State()
+	s := l.part.LastReplica().State()
 	return min(s.Holes().Skip(from, n), s.HighWatermark())
 }
 
@@ -53,7 +53,7 @@ type entryLog struct{ partitionLog }
 
 // trimLogOf is logOf for a trim.
 func (c *component) trimLogOf(now record.LogTime, p *shard.Partition) redisstream.Log {
-	if p.Replica().State().Gaps() == nil {
+	if p.LastReplica().State().Gaps() == nil {
 		return c.logOf(now, p)
 	}
 	c.trimLog = entryLog{partitionLog{c.shard, p, now}}
@@ -62,14 +62,14 @@ func (c *component) trimLogOf(now record.LogTime, p *shard.Partition) redisstrea
 
 // Ends implements redisstream.Log.
 func (l *entryLog) Ends() redisstream.Ends {
-	ends, e := l.partitionLog.Ends(), l.part.Replica().State().Entries()
+	ends, e := l.partitionLog.Ends(), l.part.LastReplica().State().Entries()
 	ends.End, ends.Len = e.End, e.Len()
 	return ends
 }
 
 // Skip implements redisstream.Log.
 func (l *entryLog) Skip(from record.Offset, n int64) record.Offset {
-	e := l.part.Replica().State().Entries()
+	e := l.part.LastReplica().State().Entries()
 	return e.Skip(from, n)
 }
 
@@ -79,7 +79,7 @@ func (l *entryLog) Trim(to record.Offset) { l.shard.Trim(l.now, l.part, l.Skip(t
 // trimmable reports whether the settings of a partition allow trimming: one that is only
 // compacted keeps the last record of every key.
 func trimmable(p *shard.Partition) bool {
-	s := p.Replica().State().Settings()
+	s := p.LastReplica().State().Settings()
 	return s.Delete || !s.Compact
 }
 

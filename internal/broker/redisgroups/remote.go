@@ -1,7 +1,9 @@
 package redisgroups
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -20,6 +22,30 @@ const minSweep = 64
 
 // Remote reports whether this node has no replica of the group's shard.
 func (g *Group) Remote() bool { return g.component.shard.Remote() }
+
+// LocalityChanged implements shard.LocalityWatcher. The handles survive, so that waiting consumers
+// only have to ask again.
+func (c *component) LocalityChanged() {
+	var own []key
+	c.x.mu.RLock()
+	for k, g := range c.x.groups {
+		if g.component == c {
+			own = append(own, k)
+		}
+	}
+	c.x.mu.RUnlock()
+	slices.SortFunc(own, func(a, b key) int { return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.name, b.name)) })
+	if !c.shard.Remote() {
+		c.publishAll()
+	}
+	for _, k := range own {
+		if !c.shard.Remote() && c.state.Group(k.partition, k.name) == nil {
+			c.unpublish(k)
+		} else if g := c.x.lookup(k); g != nil {
+			g.waiters.wakeAll()
+		}
+	}
+}
 
 // Find is Group at any node. It blocks, and can fail as shard.Node.Query does, only if the
 // partition is remote.

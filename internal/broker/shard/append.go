@@ -58,7 +58,7 @@ type Append struct {
 // and ErrRejected from a full queue.
 func (p *Partition) Append(a *Append) {
 	if p.prepare(a) {
-		p.shard.group.Propose(&a.proposal)
+		p.shard.propose(&a.proposal)
 	}
 }
 
@@ -66,7 +66,7 @@ func (p *Partition) Append(a *Append) {
 // Broker.Help after its last append.
 func (p *Partition) AppendQuietly(a *Append) {
 	if p.prepare(a) {
-		p.shard.group.ProposeQuietly(&a.proposal)
+		p.shard.proposeQuietly(&a.proposal)
 	}
 }
 

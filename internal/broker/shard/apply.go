@@ -102,7 +102,7 @@ func (a *appender) failMissing() {
 	}
 	switch {
 	case a.local == nil:
-	case a.local.owner == nil && a.s.node.undefined(a.target.Partition):
+	case a.local.owner == nil && a.s.node.undefined(a.target.Partition, a.local.hadUndefined):
 		a.local.fail(errUndefined)
 	case a.answers:
 		a.local.fail(topic.ErrUnknownPartition)

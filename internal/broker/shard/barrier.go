@@ -12,8 +12,8 @@ import (
 // Replicated reports whether other nodes can lead a group, in which case this node's copy may
 // be behind.
 func (n *Node) Replicated(id record.ShardID) bool {
-	m := n.member(id)
-	return m.Remote() || m.group.Shared()
+	g := n.member(id).localGroup()
+	return g == nil || g.Shared()
 }
 
 // ReadBarrier calls done once this node has applied everything that a group had committed
@@ -31,7 +31,7 @@ func (n *Node) ReadBarrier(id record.ShardID, done func(error)) {
 const barrierTimeout = 10 * time.Second
 
 func (m *Member) readBarrier(since time.Duration, done func(error)) {
-	n, g := m.node, m.group
+	n, g := m.node, m.localGroup()
 	answered := func(err error) {
 		switch {
 		case err == nil && m.Overdue(since): // too late: the caller might write after its client gave up
@@ -47,9 +47,9 @@ func (m *Member) readBarrier(since time.Duration, done func(error)) {
 		}
 	}
 	switch {
-	case fault.On(fault.SkipBarrier), m.Leads() && !g.Shared():
+	case fault.On(fault.SkipBarrier), g != nil && m.Leads() && !g.Shared():
 		done(nil)
-	case m.Remote():
+	case g == nil:
 		m.askIndex(answered)
 	default:
 		g.ReadIndex(answered)

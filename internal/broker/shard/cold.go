@@ -52,8 +52,8 @@ func (r logReader) retry(from record.Offset, err error, attempt func(t *store.Ti
 		// The order matters: an object is listed before its records are evicted, and until the log
 		// start offset has passed it.
 		t := &store.Tiered{Cold: n.Cold, Local: n.Store, Partition: p.id, Owner: p, LocalStart: n.Store.LocalStart(p.id), NoWait: r.noWait}
-		objects := p.replica().Tiered()
-		start := p.replica().LogStartOffset()
+		objects := p.LastReplica().Tiered()
+		start := p.LastReplica().LogStartOffset()
 		if v := r.view; v != nil {
 			objects, start, t.Local = joinObjects(v.objects, objects), v.Start, heldStorage{n.Store, v.hold}
 		}
@@ -149,7 +149,7 @@ func (l objectList) At(i int) store.Object {
 // bucket: if the partition has tiered records, it gets a goroutine of its own in place of one of
 // the node's few background workers. Callers bound the functions that they have running.
 func (s *Shard) RunRead(p *Partition, fn func()) {
-	if len(p.replica().Tiered()) > 0 && s.node.Background == nil {
+	if len(p.LastReplica().Tiered()) > 0 && s.node.Background == nil {
 		go fn()
 		return
 	}

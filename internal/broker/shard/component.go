@@ -46,6 +46,13 @@ type Forgetter interface {
 	Forget(p record.PartitionID)
 }
 
+// LocalityWatcher is a component that is notified after its shard's Remote has changed. While the
+// shard is remote, the component may still apply entries, but must not show clients that state.
+type LocalityWatcher interface {
+	Component
+	LocalityChanged()
+}
+
 // PartitionComponent is a component that is also notified of changes to the shard's
 // partitions.
 type PartitionComponent interface {

@@ -12,8 +12,9 @@
 // definitions, requests for producer ids. The sender keeps pending commands in its own state
 // and retries until they are applied; the receiver applies each once.
 //
-// On a node without a replica, a shard is remote: its state stays empty, and the leader sends the
-// results of commands (remote.go, results.go) and answers queries (query.go, log.go).
+// On a node without a replica, a shard is remote: the leader sends the results of commands
+// (remote.go, results.go) and answers queries (query.go, log.go). Replicas come and go while the
+// Shard and its clients stay (locality.go, move.go).
 //
 // Comments use package broker's names for errors.
 //

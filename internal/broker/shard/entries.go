@@ -44,7 +44,7 @@ func (r logReader) offsetOfID(id record.EntryID, limit record.Offset) (record.Of
 	if p.settings.Load() == nil {
 		return 0, topic.ErrUnknownPartition
 	}
-	logStart := p.replica().LogStartOffset()
+	logStart := p.LastReplica().LogStartOffset()
 	if logStart >= limit { // the store may not know the partition yet
 		return limit, nil
 	}

@@ -105,11 +105,11 @@ func (p *Replica) findGaps(end record.Offset) (*topic.Gaps, error) {
 // ErrOffsetOutOfRange.
 func (s *Shard) FindGaps(p *Partition, from, limit record.Offset) (gaps []lease.Gap, to record.Offset, err error) {
 	for {
-		start := min(max(from, p.replica().LogStartOffset()), limit)
+		start := min(max(from, p.LastReplica().LogStartOffset()), limit)
 		to = min(limit, start+gapSearchOffsets)
-		gaps, err = p.replica().gapsIn(start, to)
+		gaps, err = p.LastReplica().gapsIn(start, to)
 		switch {
-		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.replica().LogStartOffset() > start: // the log was trimmed during the search
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.LastReplica().LogStartOffset() > start: // the log was trimmed during the search
 			continue
 		case err != nil:
 			return nil, to, err

@@ -58,12 +58,14 @@ func describeID(id record.PartitionID) string {
 	return fmt.Sprintf("the partition with id %d", id)
 }
 
-// undefined is Partition.Undefined by id; false once the catalog has deleted the partition.
-func (n *Node) undefined(id record.PartitionID) bool {
+// undefined is Partition.Undefined by id; false once the catalog has deleted the partition. With
+// earlier, it is enough that the partition may have been undefined before: the catalog can define
+// a remote partition while a batch for it is on its way.
+func (n *Node) undefined(id record.PartitionID, earlier bool) bool {
 	n.handles.Lock()
 	defer n.handles.Unlock()
 	p := n.handles.byID[id]
-	return p != nil && p.Undefined()
+	return p != nil && (earlier || p.Undefined())
 }
 
 // Forget drops a deleted partition's handle.

@@ -34,6 +34,7 @@ type levelWaiter struct {
 // metadata group's loop calls it.
 func (n *Node) PublishLevel(s *member.Snapshot) {
 	n.level.members.Store(s)
+	n.publishLayout(s)
 	n.startAnnouncing()
 }
 

@@ -36,6 +36,9 @@ func (p *Partition) LastLog() (*Log, error) {
 	return p.Log()
 }
 
+// dropped reports whether a read has failed because the replica is gone, so that the leader must be asked.
+func dropped(err error) bool { return err != nil && errors.Is(err, errMoved) }
+
 // Partition returns the handle of the partition.
 func (l *Log) Partition() *Partition { return (*Partition)(l) }
 
@@ -73,7 +76,9 @@ func (l *Log) HighWatermark() record.Offset {
 // limit must not exceed LastStable. Of dst's options, a remote read knows NoWait and MaxBatch.
 func (l *Log) Read(dst *Result, from, limit record.Offset, maxBytes int) ([]topic.Aborted, error) {
 	if r := l.Partition().Replica(); r != nil {
-		return r.readCommitted(dst, from, limit, maxBytes)
+		if aborted, err := r.readCommitted(dst, from, limit, maxBytes); !dropped(err) {
+			return aborted, err
+		}
 	}
 	q := &recordsQuery{id: l.id, from: from, limit: limit, maxBytes: min(maxBytes, maxRemoteReadBytes), maxBatch: dst.MaxBatch, noWait: dst.NoWait}
 	if err := l.shard.node.AwaitQuery(l.shard.id, q, Recent); err != nil {
@@ -96,7 +101,9 @@ func (p *Replica) readCommitted(dst *Result, from, limit record.Offset, maxBytes
 // Entries is like Replica.Entries.
 func (l *Log) Entries(res *Result, from, limit record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
 	if r := l.Partition().Replica(); r != nil {
-		return r.Entries(res, from, limit, maxBytes, fn)
+		if next, err := r.Entries(res, from, limit, maxBytes, fn); !dropped(err) {
+			return next, err
+		}
 	}
 	aborted, err := l.Read(res, from, limit, maxBytes)
 	if err != nil {
@@ -128,7 +135,9 @@ func (v *LogView) remoteEntries(res *Result, from record.Offset, maxBytes int, f
 // FindID is like Replica.FindID.
 func (l *Log) FindID(id record.EntryID, limit record.Offset) (record.Offset, error) {
 	if r := l.Partition().Replica(); r != nil {
-		return r.FindID(id, limit)
+		if o, err := r.FindID(id, limit); !dropped(err) {
+			return o, err
+		}
 	}
 	found, err := l.search(&searchQuery{by: searchID, entry: id, limit: limit})
 	return found.Offset, err
@@ -137,7 +146,9 @@ func (l *Log) FindID(id record.EntryID, limit record.Offset) (record.Offset, err
 // FindIDOrEarlier is like Replica.FindIDOrEarlier.
 func (l *Log) FindIDOrEarlier(id record.EntryID, limit record.Offset) (record.Offset, error) {
 	if r := l.Partition().Replica(); r != nil {
-		return r.FindIDOrEarlier(id, limit)
+		if o, err := r.FindIDOrEarlier(id, limit); !dropped(err) {
+			return o, err
+		}
 	}
 	found, err := l.search(&searchQuery{by: searchID, entry: id, limit: limit, noWait: true})
 	return found.Offset, err
@@ -146,7 +157,9 @@ func (l *Log) FindIDOrEarlier(id record.EntryID, limit record.Offset) (record.Of
 // OffsetForTime is like Replica.OffsetForTime.
 func (l *Log) OffsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
 	if r := l.Partition().Replica(); r != nil {
-		return r.OffsetForTime(ts, limit)
+		if found, err := r.OffsetForTime(ts, limit); !dropped(err) {
+			return found, err
+		}
 	}
 	return l.search(&searchQuery{by: searchTime, time: ts, limit: limit})
 }
@@ -154,7 +167,9 @@ func (l *Log) OffsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
 // TryOffsetForTime is like Replica.TryOffsetForTime.
 func (l *Log) TryOffsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
 	if r := l.Partition().Replica(); r != nil {
-		return r.TryOffsetForTime(ts, limit)
+		if found, err := r.TryOffsetForTime(ts, limit); !dropped(err) {
+			return found, err
+		}
 	}
 	return l.search(&searchQuery{by: searchTime, time: ts, limit: limit, noWait: true})
 }
@@ -203,7 +218,9 @@ func (p *Partition) CountEntries(request CountRequest, prepare func()) (EntryCou
 		prepare = func() {}
 	}
 	if r := p.Replica(); r != nil {
-		return r.count(&request, prepare)
+		if c, err := r.count(&request, prepare); !dropped(err) {
+			return c, err
+		}
 	}
 	prepare()
 	q := &countQuery{id: p.id, request: request}

@@ -54,7 +54,10 @@ func (v *LogView) FindID(id record.EntryID) (record.Offset, error) {
 		return v.End, nil
 	}
 	o, err := logReader{part: v.part, view: v}.findID(v.Start, v.End, id)
-	return o, v.part.shard.readError(err)
+	if err = v.part.shard.readError(err); dropped(err) {
+		return (*Log)(v.part).FindID(id, v.End)
+	}
+	return o, err
 }
 
 // Entries is like Replica.Entries. The offset from must be in [Start, End).
@@ -71,8 +74,10 @@ func (v *LogView) Entries(res *Result, from record.Offset, maxBytes int, fn func
 	if res.Held = false; err == nil {
 		err = filterDeleted(res, v.holes, mark, from)
 	}
-	if err != nil {
-		return from, v.part.shard.readError(err)
+	if err = v.part.shard.readError(err); dropped(err) {
+		return v.remoteEntries(res, from, maxBytes, fn)
+	} else if err != nil {
+		return from, err
 	}
 	var aborted []topic.Aborted
 	if v.aborted != nil {

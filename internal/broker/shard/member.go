@@ -16,12 +16,12 @@ import (
 type Member struct {
 	node *Node
 	id   record.ShardID
-	// group is set once, right after the group's state machine was restored.
-	group *replica.Group
-	// remote is set while this node holds no replica of the group.
+	loop replica.Loop
+	// group is set right after the group's state machine was restored, and until it is dropped.
+	group atomic.Pointer[replica.Group]
+	// remote is set while this node's clients do not use a replica of its own; see locality.go.
 	remote atomic.Bool
-	// loop, seen and indexRequests are used only by a remote shard; see Seen and askIndex.
-	loop          replica.Loop
+	// seen and indexRequests are used only by a remote shard; see Seen and askIndex.
 	seen          atomic.Uint64
 	indexRequests indexRequests
 
@@ -47,6 +47,9 @@ type leadership struct {
 func (m *Member) init(n *Node, id record.ShardID) {
 	m.leadership.Store(&leadership{since: n.Clock.Mono()})
 	m.node, m.id, m.remoteSenders = n, id, map[record.NodeID]*remoteProposalQueue{}
+	if n.Host != nil {
+		m.loop = n.Host.Loop(id)
+	}
 	m.proposalQueue.m, m.proposalQueue.next = m, 1
 	m.senders, m.keptResults = dedup.NewSenders(), map[record.NodeID]*keptResults{}
 }
@@ -59,7 +62,13 @@ func (m *Member) ResetSenders() Section {
 }
 
 // RestoredSenders must be called once the section from ResetSenders is restored.
-func (m *Member) RestoredSenders() { m.proposalQueue.restored(m.nextSenderSeq()) }
+func (m *Member) RestoredSenders() {
+	if m.Remote() { // the leader may still have the results
+		m.proposalQueue.leaderChanged(m.Leader(), false)
+		return
+	}
+	m.proposalQueue.restored(m.nextSenderSeq())
+}
 
 // NewMetadataMember returns the node's part in the metadata group.
 func (n *Node) NewMetadataMember() *Member {
@@ -75,15 +84,25 @@ func (m *Member) Join(machine replica.StateMachine) error {
 }
 
 // Opened implements replica.Opener.
-func (m *Member) Opened(g *replica.Group) { m.group = g }
+func (m *Member) Opened(g *replica.Group) { m.group.Store(g) }
 
 // ID returns the id of the group.
 func (m *Member) ID() record.ShardID { return m.id }
 
-// Group returns the Raft group, nil before Join and for a remote shard.
-func (m *Member) Group() *replica.Group { return m.group }
+// Group returns the Raft group, nil before Join and while this node has no replica. A remote shard
+// has one while the replica is being copied or removed.
+func (m *Member) Group() *replica.Group { return m.group.Load() }
 
-// Remote reports whether this node holds no replica of the group.
+// localGroup is Group, but nil if the shard is remote.
+func (m *Member) localGroup() *replica.Group {
+	if m.Remote() {
+		return nil
+	}
+	return m.Group()
+}
+
+// Remote reports whether this node's clients use the leader's replica, because the node has none
+// that follows the log. It changes on the group's loop.
 func (m *Member) Remote() bool { return m.remote.Load() }
 
 // Leads reports whether this node leads the group and has applied all entries of earlier terms.
@@ -97,11 +116,11 @@ func (m *Member) Term() record.Term { return m.leadership.Load().term }
 
 // Post runs fn on the group's loop.
 func (m *Member) Post(fn func()) {
-	if m.Remote() {
-		m.loop.Post(fn)
+	if g := m.Group(); g != nil {
+		g.Post(fn)
 		return
 	}
-	m.group.Post(fn)
+	m.loop.Post(fn)
 }
 
 // SetLeader publishes a leader change. It is called on the group's loop.
@@ -147,11 +166,7 @@ func (m *Member) ProposeQuietly(kind Kind, body []byte, done func(result any, er
 		done(nil, err)
 		return
 	}
-	if m.Remote() {
-		m.refuse(c.Done)
-		return
-	}
-	m.group.ProposeQuietly(c)
+	m.proposeQuietly(c)
 }
 
 // ProposeOwn is Proposer.ProposeOwn for a group that this node leads.
@@ -166,18 +181,25 @@ func (m *Member) Submit(p replica.Proposal) {
 	m.propose(p)
 }
 
-// HasReplica reports whether another node is a voter or a learner, according to this node's replica.
-func (m *Member) HasReplica(node record.NodeID) bool {
-	return m.group == nil || m.group.HasMember(node)
+// MayBeRemote reports whether the shard may be remote at another node, which then depends on the
+// leader for results and settings. This node must have a replica.
+func (m *Member) MayBeRemote(node record.NodeID) bool {
+	g := m.Group()
+	if g == nil || !g.HasMember(node) {
+		return true
+	}
+	l := m.node.layout.Load()
+	return l.spread || l.movable && !g.HasVoter(node)
 }
 
-// Others returns the other nodes whose clients use the group: its voters and learners, and the
-// gateways. This node must have a replica.
+// Others returns the other nodes whose clients use the group: its voters and learners and, for a
+// data shard, all the rest. This node must have a replica.
 func (m *Member) Others() []record.NodeID {
-	s := m.group.Status()
+	g := m.Group()
+	s := g.Status()
 	nodes := slices.Concat(s.Voters, s.Learners)
 	if m.id != record.MetadataShard && !fault.On(fault.AwaitMembersOnly) {
-		nodes = append(nodes, slices.DeleteFunc(m.node.gateways(), m.HasReplica)...)
+		nodes = append(nodes, slices.DeleteFunc(m.node.otherNodes(), g.HasMember)...)
 	}
 	return slices.DeleteFunc(nodes, func(n record.NodeID) bool { return n == m.node.ID })
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,8 +21,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// NodeOptions holds the dependencies of a node's shards. All but Gateway, Memory, Background
-// and Observer are required.
+// NodeOptions holds the dependencies of a node's shards. All but Gateway, Sparse, Memory,
+// Background and Observer are required.
 type NodeOptions struct {
 	ID    record.NodeID
 	Clock clock.Clock
@@ -29,8 +30,12 @@ type NodeOptions struct {
 	Store Storage
 	Host  *replica.Host
 	Rand  io.Reader
-	// Gateway makes all data shards remote.
-	Gateway bool
+	// Gateway means that the node never has a data shard, and Sparse that it began without any.
+	Gateway, Sparse bool
+	// Opens reports whether OpenShards must open a replica of a shard, and whether that has a checkpoint.
+	Opens func(record.ShardID) (open, stored bool)
+	// BecameRemote is called on a shard's loop when the catalog must define its partitions again.
+	BecameRemote func(record.ShardID)
 	// InFlight bounds the bytes of operations in flight.
 	InFlight int64
 	// Memory returns the process's memory usage; nil if it is unknown.
@@ -78,7 +83,9 @@ type Node struct {
 	queries     queries
 
 	metadata *Member
-	shards   map[record.ShardID]*Shard // fixed once the node is open
+	shards   atomic.Pointer[shardSet]
+	layout   atomic.Pointer[layout]
+	opened   atomic.Bool // set by OpenShards
 	slots    atomic.Pointer[[topic.Slots]record.ShardID]
 	handles  struct {
 		sync.Mutex
@@ -106,7 +113,9 @@ type Node struct {
 
 // NewNode returns a node without shards.
 func NewNode(o NodeOptions) *Node {
-	n := &Node{NodeOptions: o, Topics: newTopics(), shards: map[record.ShardID]*Shard{}}
+	n := &Node{NodeOptions: o, Topics: newTopics()}
+	n.shards.Store(&shardSet{byID: map[record.ShardID]*Shard{}})
+	n.layout.Store(new(layout))
 	n.handles.byID = map[record.PartitionID]*Partition{}
 	n.background.external = o.Background
 	n.registerLogQueries()
@@ -124,27 +133,53 @@ func (n *Node) debt() float64 {
 	return h.Debt
 }
 
-// AddShards creates the state machines of shards that are not known yet.
+// shardSet holds a node's data shards. It is immutable.
+type shardSet struct {
+	byID map[record.ShardID]*Shard
+	ids  []record.ShardID // ascending
+}
+
+// AddShards creates the state machines of shards that are not known yet. Once the node is open they
+// begin as remote, and only the metadata group's loop may call AddShards.
 func (n *Node) AddShards(ids []record.ShardID) {
+	byID := maps.Clone(n.shards.Load().byID)
 	for _, id := range ids {
-		if n.shards[id] != nil {
+		if byID[id] != nil {
 			continue
 		}
-		if n.shards[id] = newShard(n, id); n.Gateway {
-			n.shards[id].openRemote()
+		s, open := newShard(n, id), false
+		if !n.opened.Load() {
+			open, s.stored = n.Opens(id)
 		}
+		s.remote.Store(!open)
+		byID[id] = s
 	}
+	n.shards.Store(&shardSet{byID, SortedKeys(byID)})
+}
+
+// OpenShards opens the node's replicas of data shards, after the metadata group. The host must not
+// run yet.
+func (n *Node) OpenShards() error {
+	for _, id := range n.LocalShards() {
+		s := n.Shard(id)
+		if err := s.Join(s); err != nil {
+			return fmt.Errorf("opening shard %d: %w", id, err)
+		}
+		s.reconsider()
+	}
+	n.opened.Store(true)
+	return nil
 }
 
 // Shard returns a data shard, local or remote, nil if there is none of this id.
-func (n *Node) Shard(id record.ShardID) *Shard { return n.shards[id] }
+func (n *Node) Shard(id record.ShardID) *Shard { return n.shards.Load().byID[id] }
 
-// Shards returns the ids of all data shards, in order.
-func (n *Node) Shards() []record.ShardID { return SortedKeys(n.shards) }
+// Shards returns the ids of all data shards, in order. Shards are added over time, and never removed.
+func (n *Node) Shards() []record.ShardID { return slices.Clone(n.shards.Load().ids) }
 
 // LocalShards is Shards without the remote ones.
 func (n *Node) LocalShards() []record.ShardID {
-	return slices.DeleteFunc(n.Shards(), func(id record.ShardID) bool { return n.shards[id].Remote() })
+	return slices.DeleteFunc(n.Shards(), func(id record.ShardID) bool { return n.Shard(id).Remote() })
 }
 
 // Close refuses new operations with ErrStopped and returns a channel that is closed once the
@@ -152,7 +187,7 @@ func (n *Node) LocalShards() []record.ShardID {
 func (n *Node) Close() <-chan struct{} {
 	n.closed.Store(true)
 	for _, id := range n.Shards() {
-		n.shards[id].finish()
+		n.Shard(id).finish()
 	}
 	return n.budget.drained()
 }

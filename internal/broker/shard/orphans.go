@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 )
 
 // orphanDelay is the pause before shards that are still replaying their logs are asked again.
@@ -20,11 +21,15 @@ const orphanDelay = time.Second
 // this node had at its start. Once all shards have replayed their logs that far, a partition
 // that none of them has must have been deleted.
 //
+// A replica that is dropped meanwhile claims nothing, although its partitions live on and may come
+// back. The sweep then ends, and is repeated at the next start.
+//
 // The sweep visits the shards' loops one after the other, and only the loop being visited uses
 // it.
 type orphanSweep struct {
 	node      *Node
 	unclaimed []record.PartitionID
+	groups    []*replica.Group
 	logEnds   map[record.ShardID]record.Index
 }
 
@@ -34,28 +39,30 @@ type orphanSweep struct {
 func (n *Node) DropOrphans(stored []record.PartitionID, logEnd func(record.ShardID) record.Index) {
 	o := &orphanSweep{node: n, unclaimed: stored, logEnds: map[record.ShardID]record.Index{}}
 	slices.Sort(stored)
-	for _, id := range n.LocalShards() {
-		o.logEnds[id] = logEnd(id)
+	for _, id := range n.Shards() {
+		if g := n.Shard(id).Group(); g != nil {
+			o.groups, o.logEnds[id] = append(o.groups, g), logEnd(id)
+		}
 	}
-	if len(o.logEnds) > 0 {
-		o.visit(n.LocalShards(), true)
+	if len(o.groups) > 0 {
+		o.visit(o.groups, true)
 	}
 }
 
 // visit removes the partitions of the given shards from o.unclaimed, one shard at a time. The
 // argument replayed is true if all shards visited so far had replayed their logs.
-func (o *orphanSweep) visit(shards []record.ShardID, replayed bool) {
+func (o *orphanSweep) visit(shards []*replica.Group, replayed bool) {
 	n := o.node
 	switch {
-	case len(o.unclaimed) == 0:
+	case len(o.unclaimed) == 0, slices.ContainsFunc(o.groups, (*replica.Group).Dropped):
 	case len(shards) > 0:
-		s, g := n.Shard(shards[0]), n.Host.Group(shards[0])
+		s, g := n.Shard(shards[0].ID()), shards[0]
 		g.Post(func() {
 			o.unclaimed = slices.DeleteFunc(o.unclaimed, func(p record.PartitionID) bool { return s.parts[p] != nil })
 			o.visit(shards[1:], replayed && g.Applied() >= o.logEnds[s.id])
 		})
 	case !replayed:
-		n.Clock.AfterFunc(orphanDelay, func() { o.visit(n.LocalShards(), true) })
+		n.Clock.AfterFunc(orphanDelay, func() { o.visit(o.groups, true) })
 	default:
 		for _, p := range o.unclaimed {
 			// The snapshot that deleted the partition is durable, so the store need not wait

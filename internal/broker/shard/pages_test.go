@@ -61,8 +61,8 @@ func TestCheckpointHoldsTheWholeState(t *testing.T) {
 	}
 	for id, p := range y.s.parts {
 		q := x.s.parts[id]
-		if p.replica().HighWatermark() != q.replica().HighWatermark() || p.replica().LogStartOffset() != q.replica().LogStartOffset() || p.replica().Size() != q.replica().Size() || p.Settings() == nil {
-			t.Errorf("partition %d: high %d, want %d", id, p.replica().HighWatermark(), q.replica().HighWatermark())
+		if p.LastReplica().HighWatermark() != q.LastReplica().HighWatermark() || p.LastReplica().LogStartOffset() != q.LastReplica().LogStartOffset() || p.LastReplica().Size() != q.LastReplica().Size() || p.Settings() == nil {
+			t.Errorf("partition %d: high %d, want %d", id, p.LastReplica().HighWatermark(), q.LastReplica().HighWatermark())
 		}
 	}
 	// The original and the restored shard behave the same from here on.
@@ -121,7 +121,7 @@ func TestSnapshotRangesNameTheRecordsKept(t *testing.T) {
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("ranges %v, want %v (%v)", got, want, err)
 	}
-	if x.s.parts[2].replica().HighWatermark() != record.Offset(1) {
+	if x.s.parts[2].LastReplica().HighWatermark() != record.Offset(1) {
 		t.Error("the shard's own state has changed")
 	}
 }

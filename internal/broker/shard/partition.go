@@ -26,12 +26,15 @@ type Partition struct {
 	logStart      atomic.Int64
 	size          atomic.Int64
 	epochBase     atomic.Int32
-	hasEpochBase  atomic.Bool // for a remote partition: the leader has named epochBase
+	hasEpochBase  atomic.Bool // the replica or the leader has named epochBase
 	epochs        atomic.Pointer[topic.Epochs]
 	// settings is nil until this node has applied the partition's creation, and again after the
 	// partition is dropped.
 	settings atomic.Pointer[topic.Settings]
 	dropped  atomic.Bool
+	// held is set while this node's replica has the partition. uncataloged is set once the catalog
+	// has deleted it.
+	held, uncataloged atomic.Bool
 
 	// topic is the partition's topic, nil before any protocol has seen it.
 	topic atomic.Pointer[Topic]
@@ -112,9 +115,9 @@ func (p *Replica) Aborted(dst []topic.Aborted, from, limit record.Offset) []topi
 
 func (p *Partition) watermark(stable bool) record.Offset {
 	if stable {
-		return p.replica().LastStable()
+		return p.LastReplica().LastStable()
 	}
-	return p.replica().HighWatermark()
+	return p.LastReplica().HighWatermark()
 }
 
 // LogStartOffset returns the first offset that is still kept.
@@ -134,7 +137,7 @@ func (p *Partition) Epoch() record.Epoch {
 // the new epoch would ignore later metadata about the new leader as outdated.
 func (p *Partition) Leadership() (record.NodeID, record.Epoch) {
 	l := p.shard.leadership.Load()
-	if p.settings.Load() == nil || p.shard.Remote() && !p.hasEpochBase.Load() {
+	if p.settings.Load() == nil || !p.hasEpochBase.Load() {
 		return l.leader, -1
 	}
 	return l.leader, max(record.Epoch(p.epochBase.Load())+record.Epoch(l.term), -1)
@@ -188,6 +191,8 @@ func (s *Shard) readError(err error) error {
 	switch {
 	case errors.Is(err, store.ErrOffsetOutOfRange):
 		return topic.ErrOffsetOutOfRange
+	case errors.Is(err, store.ErrNoPartition) && s.Remote(): // the replica was dropped during the read
+		return errMoved
 	case errors.Is(err, store.ErrNoPartition):
 		return topic.ErrUnknownPartition
 	case errors.Is(err, store.ErrClosed):
@@ -215,7 +220,7 @@ func (p *Replica) TryOffsetForTime(ts int64, limit record.Offset) (TimeOffset, e
 }
 
 func (r logReader) offsetForTime(ts int64, limit record.Offset) (TimeOffset, error) {
-	return r.part.replica().find(limit, func(from, limit record.Offset) (store.Found, bool, error) { return r.findTime(from, limit, ts) })
+	return r.part.LastReplica().find(limit, func(from, limit record.Offset) (store.Found, bool, error) { return r.findTime(from, limit, ts) })
 }
 
 // MaxTimestamp returns the record with the largest timestamp below limit
@@ -398,17 +403,34 @@ func (p *Partition) define(s *topic.Partition) {
 	p.state = s
 	p.txnProducers.reset(s.Transactions())
 	p.epochBase.Store(int32(s.Epoch(0)))
+	p.hasEpochBase.Store(true)
 	p.publish()
 	p.publishEpochs()
 	p.holes.Store(s.Holes())
-	p.settings.Store(s.Settings())
+	p.held.Store(true)
+	if !p.shard.Remote() || p.id.Hidden() { // otherwise the catalog's settings count, which may be newer
+		p.showSettings()
+	}
 }
 
-// drop makes the partition unusable.
+// showSettings publishes the replica's settings.
+func (p *Partition) showSettings() {
+	if !p.Deleted() {
+		p.settings.Store(p.state.Settings())
+	}
+}
+
+// drop makes the partition unusable. It is called on the shard's loop.
 func (p *Partition) drop() {
 	p.state = nil
+	p.held.Store(false)
+	p.tiered.Store(nil)
+	p.markDeleted()
+}
+
+// markDeleted is the part of drop that any goroutine may call.
+func (p *Partition) markDeleted() {
 	p.settings.Store(nil)
 	p.dropped.Store(true)
-	p.tiered.Store(nil)
 	p.waiters.wakeAll()
 }

@@ -63,14 +63,14 @@ func (n *Node) Linked(node record.NodeID, session uint64) {
 	}
 	for _, m := range n.members() {
 		m.proposalQueue.connectionChanged(node, session != 0)
-		if session == 0 && m.opened() {
+		if session == 0 {
 			m.Post(func() { m.awaits.disconnected(node) })
-		} else if m.opened() {
+		} else {
 			m.Post(func() { m.repeatNext(node) })
 		}
 	}
 	for _, id := range n.Shards() {
-		if s := n.Shard(id); s.peerHandler != nil && s.opened() {
+		if s := n.Shard(id); s.peerHandler != nil {
 			s.Post(func() { s.peerHandler.PeerConnected(node, session != 0) })
 		}
 	}
@@ -109,7 +109,7 @@ func (n *Node) Received(from record.NodeID, body []byte) error {
 	}
 	m := n.member(id)
 	switch {
-	case m == nil || !m.opened(): // the sender retries
+	case m == nil: // the sender retries
 	case x.typ >= msgLeader:
 		if s := n.Shard(id); s != nil {
 			s.Post(func() { s.handleRemoteMessage(from, x) })
@@ -131,7 +131,7 @@ func (n *Node) forwardToPeerHandler(from record.NodeID, body []byte) error {
 	if r.Err() != nil {
 		return fmt.Errorf("message from node %d: %w", from, r.Err())
 	}
-	if s := n.Shard(id); s != nil && s.opened() && s.peerHandler != nil {
+	if s := n.Shard(id); s != nil && s.peerHandler != nil {
 		s.Post(func() { s.peerHandler.HandlePeerMessage(from, body[len(body)-r.Len():]) })
 	}
 	return nil

@@ -94,7 +94,7 @@ func (l *proposalQueue) flush() {
 		l.sentBytes += p.Size()
 		if l.leader == l.m.node.ID {
 			l.inFlight++
-			l.m.group.Propose(p)
+			l.m.Group().Propose(p)
 		} else if !l.m.node.send(l.leader, l.m.id, l.commandMessage(p)) {
 			l.open = false // reopened by l.check or by a new connection
 		}
@@ -236,6 +236,13 @@ func (l *proposalQueue) advance() {
 	}
 }
 
+// waitsBelow reports whether a pending command has a lower sequence number than the given one.
+func (l *proposalQueue) waitsBelow(seq uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.pending) > 0 && l.pending[0].seq < seq
+}
+
 // catchUp calls done when all earlier commands are decided. If none is pending, it
 // returns false without calling done.
 func (l *proposalQueue) catchUp(done func()) bool {
@@ -276,7 +283,7 @@ func (l *proposalQueue) arm() {
 	if !l.armed && len(l.pending) > 0 {
 		l.armed = true
 		l.m.node.Clock.AfterFunc(proposalQueueCheckInterval, func() {
-			if l.m.hostClosed() {
+			if l.m.loop.Closed() {
 				l.close(replica.ErrStopped)
 				return
 			}

@@ -26,8 +26,8 @@ type remoteProposalQueue struct {
 	// command has arrived after a stall since then; commands are ignored until the next one.
 	openedAt time.Duration
 	stalled  bool
-	// resultsFrom is the first command whose result the node has not been sent, 0 if the node has a
-	// replica. resultsDue is set while a timer waits to repeat a failed send.
+	// resultsFrom is the first command whose result the node has not been sent, 0 if the shard is
+	// local there. resultsDue is set while a timer waits to repeat a failed send.
 	resultsFrom uint64
 	resultsDue  bool
 }
@@ -124,7 +124,7 @@ func (m *Member) proposeRemote(v *remoteProposalQueue, x *peerMessage) {
 	}
 	v.next++
 	v.inFlight++
-	m.group.Propose(p)
+	m.Group().Propose(p)
 }
 
 // decodePublish decodes the body, an append command in its logged form, into p.pub.
@@ -157,7 +157,7 @@ func (m *Member) remoteProposalDone(p *sequencedCommand, err error) {
 		return
 	}
 	v.replyDue = true
-	m.node.Clock.AfterFunc(proposalQueueResendDelay, func() { m.group.Post(func() { m.sendNext(v) }) })
+	m.node.Clock.AfterFunc(proposalQueueResendDelay, func() { m.Post(func() { m.sendNext(v) }) })
 }
 
 // proposalQueueResendDelay is the delay before a node is asked to resend after a failed

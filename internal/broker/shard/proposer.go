@@ -81,7 +81,10 @@ func (m *Member) forward(client Client, kind Kind, body []byte, own bool, done f
 
 // Shared reports whether commands go through the proposal queue: other nodes can lead the group
 // and there is a transport to them.
-func (m *Member) Shared() bool { return m.Remote() || m.node.links.Load() != nil && m.group.Shared() }
+func (m *Member) Shared() bool {
+	g := m.Group() // before Remote, which is set before the group is cleared
+	return m.Remote() || m.node.links.Load() != nil && (g == nil || g.Shared())
+}
 
 // usesProposalQueue reports whether a new command must go through the proposal queue. After the
 // group has shrunk to this node alone, commands still go through the queue until it is empty;

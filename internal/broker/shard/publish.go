@@ -118,10 +118,10 @@ func (a *Publication) Publish(by Publisher, f BatchInfo, quiet bool) error {
 		return nil
 	}
 	if quiet {
-		s.group.ProposeQuietly(x)
+		s.proposeQuietly(x)
 		return nil
 	}
-	s.group.Propose(x)
+	s.propose(x)
 	return nil
 }
 

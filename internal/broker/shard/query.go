@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"errors"
+	"fmt"
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -79,16 +81,47 @@ func (n *Node) RegisterQuery(create func() Query) { n.queries.kinds[create().Kin
 // goroutine, possibly before Query returns, and must not block. The reply is valid only without
 // an error. Errors: those of q.Answer, ErrUnavailable, ErrStopped, ErrReplyTooLarge.
 func (n *Node) Query(id record.ShardID, q Query, f Freshness, done func(error)) {
-	switch s := n.Shard(id); {
-	case s == nil: // Home, on a node that has no catalog yet
+	s := n.Shard(id)
+	if s == nil { // Home, on a node that has no catalog yet
 		done(UnavailableError(false))
-	case s.Remote():
-		n.askLeader(s, q, f == Fresh, done)
-	case f == Fresh:
-		s.answerAfterBarrier(q, done)
-	default:
-		q.Answer(s, done)
+		return
 	}
+	g := s.localGroup()
+	if g == nil {
+		n.askLeader(s, q, f, done)
+		return
+	}
+	s.answer(g, q, f == Fresh, func(err error) {
+		if errors.Is(err, errMoved) {
+			n.askLeader(s, q, f, done)
+			return
+		}
+		done(err)
+	})
+}
+
+// errMoved means that a shard became remote while its replica was answering a query.
+var errMoved = fmt.Errorf("%w: the shard has moved", replica.ErrNotLeader)
+
+// answer answers a query from the replica g, or fails with errMoved.
+func (s *Shard) answer(g *replica.Group, q Query, fresh bool, done func(error)) {
+	answered := func(err error) {
+		if s.localGroup() != g { // the answer may come from an emptied state
+			err = errMoved
+		}
+		done(err)
+	}
+	if !fresh {
+		q.Answer(s, answered)
+		return
+	}
+	s.node.ReadBarrier(s.id, func(err error) {
+		if err != nil || s.localGroup() != g {
+			answered(err)
+			return
+		}
+		q.Answer(s, answered)
+	})
 }
 
 // AwaitQuery is Query for a caller that may block, and so not for a shard's loop.
@@ -118,16 +151,6 @@ func QueryEach[Q Query](n *Node, ids []record.ShardID, f Freshness, create func(
 		all[i] = create()
 		n.Query(id, all[i], f, answered)
 	}
-}
-
-func (s *Shard) answerAfterBarrier(q Query, done func(error)) {
-	s.node.ReadBarrier(s.id, func(err error) {
-		if err != nil {
-			done(err)
-			return
-		}
-		q.Answer(s, done)
-	})
 }
 
 // AnswerOnLoop answers a query with a function that runs on the shard's loop. Closing the node waits for it.

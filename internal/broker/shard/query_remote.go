@@ -68,10 +68,11 @@ func (t *queryTerms) fields(f *codec.Fields) {
 
 // askedQuery is a query that waits for its reply. queries.mu guards the fields after done.
 type askedQuery struct {
-	shard   *Shard
-	query   Query
-	message []byte
-	done    func(error)
+	shard     *Shard
+	query     Query
+	freshness Freshness
+	message   []byte
+	done      func(error)
 
 	// to is the node that has the query, 0 if it must be sent again. connection is when this node
 	// connected to it, sentAt when the query was sent, and heardAt when it was asked or a leader
@@ -81,17 +82,22 @@ type askedQuery struct {
 }
 
 // askLeader is Query for a remote shard.
-func (n *Node) askLeader(s *Shard, q Query, fresh bool, done func(error)) {
+func (n *Node) askLeader(s *Shard, q Query, f Freshness, done func(error)) {
 	if err := s.queryRefusal(); err != nil {
 		done(err)
 		return
 	}
-	terms := queryTerms{kind: q.Kind(), fresh: fresh, seen: s.Seen()}
+	terms := queryTerms{kind: q.Kind(), fresh: f == Fresh, seen: s.Seen()}
 	x := &n.queries
 	h := queryHeader{s.id, n.incarnation.Load(), x.lastID.Add(1)}
-	a := &askedQuery{shard: s, query: q, done: done, heardAt: n.Clock.Mono()}
+	a := &askedQuery{shard: s, query: q, freshness: f, done: done, heardAt: n.Clock.Mono()}
 	a.message = codec.AppendFields(codec.AppendFields(h.message(msgQuery), terms.fields), q.Request)
 	x.mu.Lock()
+	if !s.Remote() { // see makeLocal
+		x.mu.Unlock()
+		n.Query(s.id, q, f, done)
+		return
+	}
 	if x.asked == nil {
 		x.asked = map[uint64]*askedQuery{}
 	}
@@ -105,6 +111,25 @@ func (n *Node) askLeader(s *Shard, q Query, fresh bool, done func(error)) {
 	if to != 0 {
 		n.sendQueryMessage(to, s.id, a.message)
 	}
+}
+
+// makeLocal clears a shard's Remote flag, unless a reply has shown the node more than the index that its
+// replica has applied. It returns the shard's unanswered queries, which the caller must ask again. The
+// lock ensures that no reply is accepted afterwards, so reads at this node never go back.
+func (x *queries) makeLocal(s *Shard, applied record.Index) (unanswered []*askedQuery, ok bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if applied < s.Seen() {
+		return nil, false
+	}
+	s.remote.Store(false)
+	for _, id := range SortedKeys(x.asked) {
+		if a := x.asked[id]; a.shard == s {
+			unanswered = append(unanswered, a)
+			delete(x.asked, id)
+		}
+	}
+	return unanswered, true
 }
 
 // queryRefusal returns why no query to a remote shard can succeed now, or nil.
@@ -194,7 +219,7 @@ func (n *Node) receivedReply(h queryHeader, working bool, r *codec.Reader) error
 	if r.Err() != nil {
 		return r.Err()
 	}
-	a := n.takeAsked(h, working, failure)
+	a := n.takeAsked(h, working, applied, failure)
 	if a == nil {
 		return nil
 	}
@@ -205,7 +230,6 @@ func (n *Node) receivedReply(h queryHeader, working bool, r *codec.Reader) error
 		a.done(fmt.Errorf("the leader of shard %d answered a query: %w", h.shard, err))
 		return err
 	}
-	a.shard.NoteSeen(applied)
 	a.done(failure)
 	return nil
 }
@@ -217,7 +241,7 @@ func replyTerms(f *codec.Fields, applied *record.Index, failure *error) {
 }
 
 // takeAsked returns the query that a reply ends, or nil if it is unknown or must wait on.
-func (n *Node) takeAsked(h queryHeader, working bool, failure error) *askedQuery {
+func (n *Node) takeAsked(h queryHeader, working bool, applied record.Index, failure error) *askedQuery {
 	x := &n.queries
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -230,6 +254,7 @@ func (n *Node) takeAsked(h queryHeader, working bool, failure error) *askedQuery
 		a.to = 0
 	default:
 		delete(x.asked, h.id)
+		a.shard.NoteSeen(applied) // under the lock; see makeLocal
 		return a
 	}
 	return nil
@@ -247,7 +272,11 @@ func (n *Node) serveQuery(from record.NodeID, h queryHeader, r *codec.Reader) er
 		return r.Err()
 	}
 	s := n.Shard(h.shard)
-	if s == nil || !s.Leads() || s.Closed() {
+	var g *replica.Group
+	if s != nil {
+		g = s.localGroup()
+	}
+	if g == nil || !s.Leads() || s.Closed() {
 		n.replyToQuery(from, h, 0, q, replica.ErrNotLeader)
 		return nil
 	}
@@ -258,16 +287,11 @@ func (n *Node) serveQuery(from record.NodeID, h queryHeader, r *codec.Reader) er
 		n.replyToQuery(from, h, 0, q, replica.ErrBusy)
 		return nil
 	}
-	done := func(err error) {
-		n.queries.endServing(from, h)
-		n.replyToQuery(from, h, s.group.Applied(), q, err)
-	}
 	// A leader that is behind the asking node may have been replaced without knowing it.
-	if (terms.fresh || s.group.Applied() < terms.seen) && !fault.On(fault.StaleQuery) {
-		s.answerAfterBarrier(q, done)
-	} else {
-		q.Answer(s, done)
-	}
+	s.answer(g, q, (terms.fresh || g.Applied() < terms.seen) && !fault.On(fault.StaleQuery), func(err error) {
+		n.queries.endServing(from, h)
+		n.replyToQuery(from, h, g.Applied(), q, err)
+	})
 	return nil
 }
 

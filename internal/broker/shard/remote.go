@@ -2,7 +2,6 @@ package shard
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -10,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// A shard is remote on a node that has no replica of it (ADR 52). The Shard then has a loop, a
-// proposal queue and all its components, but no Raft group, and its state stays empty. The node
+// A shard is remote on a node that has no usable replica of it (ADR 52, and locality.go). The Shard
+// then has a loop, a proposal queue and all its components, but clients never see its state. The node
 // learns the leader from announcements (this file), its partitions from the catalog
 // (remote_partitions.go), and the results of its commands from the leader (results.go).
 
@@ -32,29 +31,24 @@ type remoteState struct {
 	// while a request for them is posted.
 	withoutEpoch []*Partition
 	asking       bool
-}
-
-// openRemote makes the shard a remote one, in place of Join.
-func (s *Shard) openRemote() {
-	s.loop = s.node.Host.Loop(s.id)
-	s.remote.Store(true)
-}
-
-// opened reports whether functions can be posted to the group's loop.
-func (m *Member) opened() bool { return m.group != nil || m.Remote() }
-
-// hostClosed reports whether posted functions no longer run.
-func (m *Member) hostClosed() bool {
-	if m.Remote() {
-		return m.loop.Closed()
-	}
-	return m.group.Closed()
+	// returning is set while the shard only waits for its replica to catch up before it is local.
+	// rechecking is set while a timer checks that.
+	returning, rechecking bool
 }
 
 // propose hands a proposal to the Raft group. A remote shard refuses it, as a follower does.
 func (m *Member) propose(p replica.Proposal) {
-	if !m.Remote() {
-		m.group.Propose(p)
+	if g := m.localGroup(); g != nil {
+		g.Propose(p)
+		return
+	}
+	m.refuse(p.Done)
+}
+
+// proposeQuietly is propose without waking the loop of a local shard.
+func (m *Member) proposeQuietly(p replica.Proposal) {
+	if g := m.localGroup(); g != nil {
+		g.ProposeQuietly(p)
 		return
 	}
 	m.refuse(p.Done)
@@ -70,10 +64,10 @@ func (m *Member) refuse(done func(error)) {
 // Seen returns the highest index of the shard's log that this node has applied or, if the shard is
 // remote, has heard of in a result or a reply.
 func (m *Member) Seen() record.Index {
-	if m.Remote() {
-		return record.Index(m.seen.Load())
+	if g := m.localGroup(); g != nil {
+		return g.Applied()
 	}
-	return m.group.Applied()
+	return record.Index(m.seen.Load())
 }
 
 // NoteSeen raises the value of Seen for a remote shard.
@@ -85,28 +79,10 @@ func (m *Member) NoteSeen(i record.Index) {
 	}
 }
 
-// gateways returns the other nodes that use the data shards without having replicas. A connected
-// node that this node's metadata does not have yet may be one.
-func (n *Node) gateways() (ids []record.NodeID) {
-	s := n.level.members.Load()
-	if s == nil || !s.AllowsGateways() {
-		return nil
-	}
-	ids = slices.DeleteFunc(s.Gateways(), func(id record.NodeID) bool { return id == n.ID })
-	n.connected.Range(func(key, _ any) bool {
-		if id := key.(record.NodeID); s.Node(id) == nil {
-			ids = append(ids, id)
-		}
-		return true
-	})
-	slices.Sort(ids)
-	return ids
-}
-
 // startAnnouncing makes this node announce the shards that it leads: at once, and then regularly
-// for as long as there are gateways.
+// for as long as some node may lack a shard.
 func (n *Node) startAnnouncing() {
-	if !n.Gateway && len(n.gateways()) > 0 {
+	if l := n.layout.Load(); !n.Gateway && (l.partial || len(n.otherNodes()) > len(l.others)) {
 		n.announceAll()
 		if !n.announcing.Swap(true) {
 			n.Clock.AfterFunc(announceInterval, n.repeatAnnouncements)
@@ -128,10 +104,14 @@ func (n *Node) announceAll() {
 	}
 }
 
-// announce tells the gateways whether this node leads the shard. It is called on the shard's loop.
+// announce tells the nodes that may not hear it from Raft whether this node leads the shard. It is
+// called on the shard's loop.
 func (s *Shard) announce() {
-	for _, to := range s.node.gateways() {
-		s.node.send(to, s.id, &peerMessage{typ: msgLeader, number: uint64(s.Term()), body: codec.AppendBool(nil, s.Leads())})
+	g, spread := s.Group(), s.node.layout.Load().spread
+	for _, to := range s.node.otherNodes() {
+		if spread || g == nil || !g.HasMember(to) {
+			s.node.send(to, s.id, &peerMessage{typ: msgLeader, number: uint64(s.Term()), body: codec.AppendBool(nil, s.Leads())})
+		}
 	}
 }
 
@@ -152,7 +132,7 @@ func (s *Shard) handleAnnouncement(from record.NodeID, term record.Term, leads b
 }
 
 func (s *Shard) followLeader(leader record.NodeID, term record.Term) {
-	s.LeaderChanged(false, leader, term)
+	s.changeLeader(false, leader, term)
 	s.indexRequests.failAll(replica.ErrNotLeader)
 }
 
@@ -165,9 +145,13 @@ func (s *Shard) watchLeader(after time.Duration) {
 	s.node.Clock.AfterFunc(after, func() {
 		s.Post(func() {
 			s.away.watching = false
-			if left := s.away.heardAt + announceTimeout - s.node.Clock.Mono(); left > 0 {
+			switch left := s.away.heardAt + announceTimeout - s.node.Clock.Mono(); {
+			case !s.Remote() || s.Leader() == 0:
+			case left > 0:
 				s.watchLeader(left)
-			} else if s.Leader() != 0 {
+			case s.replicaHearsLeader():
+				s.handleAnnouncement(s.Leader(), s.Term(), true)
+			default:
 				s.followLeader(0, s.Term())
 			}
 		})

@@ -16,7 +16,7 @@ const maxEpochsAsked = 4096
 // before the definition.
 func (t *Topic) defineRemote() {
 	for _, p := range t.Partitions {
-		if s := p.shard; s.Remote() && p.settings.Swap(t.Settings) == nil {
+		if s := p.shard; s.Remote() && !p.Deleted() && p.settings.Swap(t.Settings) == nil {
 			s.Post(func() { s.wantEpoch(p) })
 		}
 	}
@@ -25,9 +25,15 @@ func (t *Topic) defineRemote() {
 // DropRemote invalidates the handle of a remote partition that the catalog has deleted. A local
 // partition is dropped by its shard.
 func (n *Node) DropRemote(id record.PartitionID) {
-	if p := n.PartitionByID(id); p != nil && p.shard.Remote() {
+	p := n.PartitionByID(id)
+	if p == nil {
+		return
+	}
+	p.uncataloged.Store(true) // before Remote is read; see becomeRemote
+	// A shard that has become local may never learn of a partition that only the catalog had defined.
+	if p.shard.Remote() || !p.held.Load() && p.settings.Load() != nil {
 		n.Forget(id)
-		p.drop()
+		p.markDeleted()
 	}
 }
 

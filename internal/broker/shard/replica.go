@@ -9,16 +9,17 @@ package shard
 type Replica Partition
 
 // Replica returns this node's copy of the partition, or nil if the partition's shard is Remote.
-// nil never means that the partition is empty or deleted.
+// nil never means that the partition is empty or deleted. The shard may move between two calls.
 func (p *Partition) Replica() *Replica {
 	if p.shard.Remote() {
 		return nil
 	}
-	return p.replica()
+	return p.LastReplica()
 }
 
-// replica is Replica for code that runs only where the shard has one, such as apply.
-func (p *Partition) replica() *Replica { return (*Replica)(p) }
+// LastReplica is Replica for apply, and for work that began while this node led the shard. It is
+// never nil. If the replica is dropped, its bounds stand still and its reads fail with ErrNotLeader.
+func (p *Partition) LastReplica() *Replica { return (*Replica)(p) }
 
 // Partition returns the handle of the partition.
 func (p *Replica) Partition() *Partition { return (*Partition)(p) }

@@ -65,7 +65,7 @@ func (k *keptResults) find(incarnation, seq uint64) (keptResult, bool) {
 
 // keepsResultsOf reports whether this replica computes the results of a node's commands.
 func (m *Member) keepsResultsOf(node record.NodeID) bool {
-	return m.id != record.MetadataShard && node != m.node.ID && !m.HasReplica(node) && (!fault.On(fault.ResultOnLeaderOnly) || m.Leads())
+	return m.id != record.MetadataShard && node != m.node.ID && m.MayBeRemote(node) && (!fault.On(fault.ResultOnLeaderOnly) || m.Leads())
 }
 
 // keepResults stores the results that an entry has for nodes without a replica. The leader also
@@ -147,6 +147,9 @@ func (s *Shard) handleResults(seq uint64, r *codec.Reader) {
 		if r.Err() != nil {
 			break
 		}
+		if len(encoded) == 0 && s.willApply(seq) {
+			continue
+		}
 		s.NoteSeen(index)
 		switch p := s.proposalQueue.popApplied(seq); {
 		case p == nil || p.local == nil:
@@ -157,4 +160,11 @@ func (s *Shard) handleResults(seq uint64, r *codec.Reader) {
 		}
 	}
 	s.proposalQueue.advance()
+}
+
+// willApply reports whether this node's own replica follows the log and has yet to apply one of the
+// node's commands, so that it will compute the result itself.
+func (s *Shard) willApply(seq uint64) bool {
+	g := s.Group()
+	return g != nil && !g.Dropped() && g.Status().Member && seq >= s.nextSenderSeq()
 }

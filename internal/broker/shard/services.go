@@ -12,12 +12,8 @@ import (
 // This file has the services that a shard offers its components; see queues.Shard.
 
 // Expect says, on the loop, that n more functions will be posted soon; see
-// replica.Group.Expect.
-func (s *Shard) Expect(n int) {
-	if !s.Remote() {
-		s.group.Expect(n)
-	}
-}
+// replica.Loop.Expect.
+func (s *Shard) Expect(n int) { s.loop.Expect(n) }
 
 // Closed reports whether the node is closing.
 func (s *Shard) Closed() bool { return s.node.closed.Load() }
@@ -30,21 +26,22 @@ func (s *Shard) LeadsAlone() bool {
 // Voters returns the nodes that vote in the shard, ascending. For a remote shard they are those of
 // its placement.
 func (s *Shard) Voters() []record.NodeID {
-	if s.Remote() {
+	g := s.localGroup()
+	if g == nil {
 		return slices.Clone(s.node.level.members.Load().Placement(s.id).Voters)
 	}
-	voters, _ := s.group.Members()
+	voters, _ := g.Members()
 	slices.Sort(voters)
 	return voters
 }
 
 // ConfirmLead asks the majority whether this node leads.
 func (s *Shard) ConfirmLead(done func(error)) {
-	if s.Remote() {
-		s.refuse(done)
+	if g := s.localGroup(); g != nil {
+		g.ReadIndex(done)
 		return
 	}
-	s.group.ReadIndex(done)
+	s.refuse(done)
 }
 
 // ProposalDone releases the budget that Submit charged, and translates err for clients.
@@ -72,8 +69,8 @@ func (s *Shard) CatchUp(done func()) {
 			done()
 		}
 	}
-	if !s.Remote() {
-		s.group.CatchUp(awaitQueue)
+	if g := s.localGroup(); g != nil {
+		g.CatchUp(awaitQueue)
 	} else if !s.loop.Post(awaitQueue) {
 		done()
 	}
@@ -91,7 +88,7 @@ func (s *Shard) Read(dst *store.Result, p *Partition, from, limit record.Offset,
 		err = filterDeleted(dst, p.holes.Load(), mark, from)
 	}
 	switch {
-	case err == nil, errors.Is(err, store.ErrNoPartition):
+	case err == nil, errors.Is(err, store.ErrNoPartition) && !s.Remote():
 		return nil
 	case errors.Is(err, store.ErrOnDisk):
 		return err

@@ -3,6 +3,7 @@ package shard
 import (
 	"fmt"
 	"math"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -42,6 +43,10 @@ type Shard struct {
 	parts map[record.PartitionID]*Partition
 
 	away remoteState
+	// stored is set if the replica had a checkpoint when it was opened. moving is set during AddReplica
+	// and DropReplica, and any goroutine may use it.
+	stored bool
+	moving atomic.Bool
 
 	// Reused from entry to entry.
 	entry    replica.Entry
@@ -128,6 +133,9 @@ func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 	}
 	s.EndEntry(e.Index, &s.locals)
 	s.keepResults(e.Index)
+	if s.Remote() {
+		s.appliedRemotely(e.Index)
+	}
 	return nil
 }
 
@@ -224,7 +232,7 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 		if p.state.Dropped() {
 			continue
 		}
-		stable := p.replica().LastStable()
+		stable := p.LastReplica().LastStable()
 		p.publish()
 		p.waiters.notifyAppended(p.addedBytes, p.addedStableBytes(stable))
 		if s.Leads() {
@@ -251,7 +259,7 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 // consumers. The argument is the previous last stable offset. The end of a transaction exposes
 // earlier records too, so in that case the result is large enough to wake every waiter.
 func (p *Partition) addedStableBytes(was record.Offset) int {
-	switch now := p.replica().LastStable(); {
+	switch now := p.LastReplica().LastStable(); {
 	case now == was:
 		return 0
 	case p.txnEnded:
@@ -325,6 +333,23 @@ func (s *Shard) NextDeadline() (record.LogTime, bool) {
 
 // LeaderChanged implements replica.StateMachine.
 func (s *Shard) LeaderChanged(self bool, leader record.NodeID, term record.Term) {
+	if self && s.Remote() {
+		s.becomeLocal(math.MaxUint64) // a leader has applied everything
+	}
+	switch {
+	case !s.Remote():
+		led := s.Leads()
+		if s.changeLeader(self, leader, term); led && !self {
+			s.MembersChanged() // only its leadership may have kept the shard local
+		}
+	case leader != 0:
+		s.handleAnnouncement(leader, term, true)
+		s.MembersChanged()
+	}
+}
+
+// changeLeader tells the node's clients of a new leader, whether Raft or an announcement has named it.
+func (s *Shard) changeLeader(self bool, leader record.NodeID, term record.Term) {
 	led := s.Leads()
 	if s.SetLeader(self, leader, term); self || led {
 		s.announce()

@@ -72,7 +72,7 @@ func (s *Shard) Evict(p *Partition, below record.Offset) {
 	if !fault.On(fault.EvictBeforeAdd) {
 		below = min(below, tier.End(s.tiers.Objects(p.id)))
 	}
-	s.node.Store.SetLocalStart(s.id, s.group.Applied(), p.id, below)
+	s.node.Store.SetLocalStart(s.id, s.Group().Applied(), p.id, below)
 }
 
 func (s *Shard) applyTier(e *replica.Entry, payload []byte) error {
@@ -118,9 +118,9 @@ func (s *Shard) publishTiers(e *replica.Entry) {
 		if p == nil {
 			continue
 		}
-		end := p.replica().TieredEnd()
+		end := p.LastReplica().TieredEnd()
 		s.publishObjects(p)
-		if (end == 0) != (p.replica().TieredEnd() == 0) {
+		if (end == 0) != (p.LastReplica().TieredEnd() == 0) {
 			s.compact(e.Index, p.state) // tombstones are kept while the partition has objects
 		}
 		if end < s.node.Store.LocalStart(id) {

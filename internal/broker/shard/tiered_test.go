@@ -23,7 +23,7 @@ func TestSnapshotsLeaveOutTieredRecords(t *testing.T) {
 		t.Errorf("ranges %v, want %v (%v)", got, want, err)
 	}
 	y := newFixture(t)
-	if err := y.s.Restore(source(pages)); err != nil || y.s.parts[1].replica().TieredEnd() != 3 {
-		t.Errorf("the restored partition is tiered up to %d: %v", y.s.parts[1].replica().TieredEnd(), err)
+	if err := y.s.Restore(source(pages)); err != nil || y.s.parts[1].LastReplica().TieredEnd() != 3 {
+		t.Errorf("the restored partition is tiered up to %d: %v", y.s.parts[1].LastReplica().TieredEnd(), err)
 	}
 }

@@ -93,7 +93,7 @@ func (n *Node) Show(t *Topic) {
 	}
 	for _, p := range t.Partitions {
 		if p.topic.Swap(t) == nil && p.shard.leads.Load() && p.shard.partitionComponent != nil {
-			p.shard.group.Post(func() { p.shard.partitionComponent.Named(p) })
+			p.shard.Post(func() { p.shard.partitionComponent.Named(p) })
 		}
 	}
 	n.Topics.publish(t)

@@ -85,7 +85,7 @@ func (p *Partition) HowToDelete(below record.Offset) string {
 	if d := t.Definition; d != nil && !d.IsStream() {
 		return fmt.Sprintf("delete all ready messages with 'polylog queue purge %s'", name)
 	}
-	return fmt.Sprintf("delete all but the newest records with 'polylog stream trim %s --keep %d'", name, max(p.replica().HighWatermark()-below, 0))
+	return fmt.Sprintf("delete all but the newest records with 'polylog stream trim %s --keep %d'", name, max(p.LastReplica().HighWatermark()-below, 0))
 }
 
 // shellWord puts a name in double quotes, unless a shell would take it as it is.

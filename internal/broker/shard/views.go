@@ -198,8 +198,8 @@ func (q *viewsQuery) Answer(s *Shard, done func(error)) {
 // ReplicaOf returns the replica of a partition that a query names, or nil if the shard has yet to
 // create the partition or has dropped it. Any goroutine may call it.
 func (s *Shard) ReplicaOf(id record.PartitionID) *Replica {
-	if p := s.node.PartitionByID(id); p != nil && p.shard == s && p.settings.Load() != nil {
-		return p.replica()
+	if p := s.node.PartitionByID(id); p != nil && p.shard == s && p.held.Load() {
+		return p.LastReplica()
 	}
 	return nil
 }
@@ -225,7 +225,7 @@ func (p *Partition) watch() {
 	n := p.shard.node
 	again := func() {
 		p.remote.watching.Store(false)
-		if p.waiters.n.Load() > 0 && !p.Deleted() && !n.Closed() && !p.remote.watching.Swap(true) {
+		if p.waiters.n.Load() > 0 && p.shard.Remote() && !p.Deleted() && !n.Closed() && !p.remote.watching.Swap(true) {
 			p.watch()
 		}
 	}

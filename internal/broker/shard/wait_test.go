@@ -146,7 +146,7 @@ func TestWaitersRace(t *testing.T) {
 			w := b.NewWaiter(func() { woken <- struct{}{} })
 			for range rounds {
 				w.Wait([]Interest{
-					{Partition: parts[0], Seen: parts[0].replica().HighWatermark()},
+					{Partition: parts[0], Seen: parts[0].LastReplica().HighWatermark()},
 					{Partition: parts[1], Seen: record.Offset(parts[1].highWatermark.Load())},
 				}, 3, time.Hour)
 				<-woken
@@ -175,7 +175,7 @@ func BenchmarkWait(b *testing.B) {
 	parts := []Interest{{Partition: p}}
 	b.ReportAllocs()
 	for b.Loop() {
-		parts[0].Seen = p.replica().HighWatermark()
+		parts[0].Seen = p.LastReplica().HighWatermark()
 		w.Wait(parts, 1, time.Second)
 		grow(p, 1, 100)
 	}

@@ -146,6 +146,8 @@ func (c *component) resign() {
 // Reset implements shard.Component.
 func (c *component) Reset() {
 	c.resign()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.state = lease.NewShares(c.bounds)
 }
 
@@ -155,7 +157,7 @@ func (c *component) bounds(id record.PartitionID) (start, end record.Offset, ok 
 	if p == nil {
 		return 0, 0, false
 	}
-	return p.Replica().State().LogStart(), p.Replica().State().HighWatermark(), true
+	return p.LastReplica().State().LogStart(), p.LastReplica().State().HighWatermark(), true
 }
 
 // Sections implements shard.Component.

@@ -59,7 +59,7 @@ func (h *handle) room() int64 { return h.rules.maxLocks - h.share.Locked() - h.t
 // free yields the records below limit that are available and not reserved. c.mu is held.
 func (h *handle) free(limit record.Offset) iter.Seq[lease.Acquired] {
 	return func(yield func(lease.Acquired) bool) {
-		from := h.part.Replica().LogStartOffset()
+		from := h.part.LastReplica().LogStartOffset()
 		for i := 0; i <= len(h.reserved); i++ {
 			next := lease.Range{First: limit, Last: limit}
 			if i < len(h.reserved) {

@@ -172,7 +172,7 @@ func (t *transfer) record(o record.Offset) (*record.Record, error) {
 	}
 	res := shard.Result{NoWait: t.noWait}
 	defer res.Release()
-	err := t.part.Replica().Read(&res, o, t.part.Replica().HighWatermark(), 1, true)
+	err := t.part.LastReplica().Read(&res, o, t.part.LastReplica().HighWatermark(), 1, true)
 	if err == nil {
 		err = res.Walk(t.keepDead)
 	}

@@ -94,7 +94,7 @@ func (q *offsetsQuery) Reply(f *codec.Fields) {
 
 func (q *offsetsQuery) Answer(s *shard.Shard, done func(error)) {
 	s.AnswerOnLoop(done, func() error {
-		state := q.shares.shards[s.ID()].state
+		state := q.shares.component(s.ID()).state
 		choose := state.All
 		if q.group != nil {
 			choose = func() []*lease.Share { return state.OfGroup(*q.group) }

@@ -32,7 +32,7 @@ func (r *reading) readBatches(from, to record.Offset, maxBytes int, minOne bool)
 	if r.dst.MaxBatch = 0; r.memory > 0 {
 		r.dst.MaxBatch = max(r.memory-r.dst.Size, 1)
 	}
-	return r.part.Replica().Read(r.dst, from, to, maxBytes, minOne)
+	return r.part.LastReplica().Read(r.dst, from, to, maxBytes, minOne)
 }
 
 // fill reads the chosen records, up to the wanted number, and records in cmd which to acquire
@@ -94,7 +94,7 @@ func (r *reading) full() bool { return r.dst.Size >= max(r.maxBytes, 1) }
 func (r *reading) deliverable(from, end record.Offset) (batches []lease.Range, err error) {
 	var aborted []topic.Aborted
 	if r.committed {
-		aborted = r.part.Replica().Aborted(nil, from, end)
+		aborted = r.part.LastReplica().Aborted(nil, from, end)
 	}
 	err = r.dst.Walk(func(_ *store.Run, h *record.Header, _ []byte) error {
 		void := h.Control() || h.Count == 0 || h.Transactional() && slices.ContainsFunc(aborted, func(a topic.Aborted) bool {

@@ -49,7 +49,7 @@ func (q *refusalsQuery) Reply(f *codec.Fields) {
 }
 
 func (q *refusalsQuery) Answer(s *shard.Shard, done func(error)) {
-	c := q.shares.shards[s.ID()]
+	c := q.shares.component(s.ID())
 	s.Post(func() {
 		waiting, transfers := c.oldestLetters()
 		if len(waiting) == 0 {

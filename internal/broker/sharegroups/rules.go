@@ -46,9 +46,9 @@ func rulesOf(group dynamic.GroupConfig, queue *lease.Settings) rules {
 // limit returns the offset below which the group may read.
 func (r *rules) limit(p *shard.Partition) record.Offset {
 	if r.committed {
-		return p.Replica().LastStable()
+		return p.LastReplica().LastStable()
 	}
-	return p.Replica().HighWatermark()
+	return p.LastReplica().HighWatermark()
 }
 
 // lastChance reports whether a delivery is the last one of a record that has failed repeatedly.
@@ -74,12 +74,12 @@ func (o *Options) firstOffset(group string, p *shard.Partition) (record.Offset, 
 	if reset == "earliest" {
 		return 0, nil
 	}
-	end := p.Replica().HighWatermark()
+	end := p.LastReplica().HighWatermark()
 	age, ok := dynamic.ResetDuration(reset)
 	if !ok {
 		return end, nil
 	}
-	found, err := p.Replica().OffsetForTime(max(0, o.Node.Clock.Now().UnixMilli()-age), end)
+	found, err := p.LastReplica().OffsetForTime(max(0, o.Node.Clock.Now().UnixMilli()-age), end)
 	if found.Offset < 0 {
 		return end, err
 	}

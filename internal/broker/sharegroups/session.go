@@ -58,7 +58,7 @@ func (s *Session) Prepare(r *Request, done func()) {
 }
 
 func (s *Session) prepare(p *Part, mayOpen bool, done func(error)) {
-	c := s.all.shards[p.Partition.Shard()]
+	c := s.all.component(p.Partition.Shard())
 	p.handle, p.Err = c.handle(s.group, p.Partition)
 	switch version := c.Node.Routes.Version(); {
 	case p.Partition.Deleted():
@@ -151,6 +151,6 @@ func (s *Session) Close(done func()) {
 	s.mu.Unlock()
 	released := shard.Gather(len(used), func(error) { done() })
 	for _, p := range slices.SortedFunc(maps.Keys(used), func(a, b *shard.Partition) int { return cmp.Compare(a.ID(), b.ID()) }) {
-		s.all.shards[p.Shard()].release(used[p], s.member, released)
+		s.all.component(p.Shard()).release(used[p], s.member, released)
 	}
 }

@@ -47,17 +47,19 @@ type Options struct {
 // Shares are the share groups of a node's shards. All methods may be called from any
 // goroutine.
 type Shares struct {
-	opts   Options
-	shards map[record.ShardID]*component // fixed once the node is open
+	opts Options
 }
 
 // New returns the share groups of a node, and the constructor of each shard's component.
 func New(o Options) (*Shares, func(*shard.Shard) shard.Component) {
-	x := &Shares{opts: o, shards: map[record.ShardID]*component{}}
+	x := &Shares{opts: o}
 	o.Node.RegisterQuery(func() shard.Query { return &offsetsQuery{shares: x} })
 	o.Node.RegisterQuery(func() shard.Query { return &refusalsQuery{shares: x} })
 	return x, func(s *shard.Shard) shard.Component {
-		x.shards[s.ID()] = &component{Options: &x.opts, shard: s, handles: map[lease.ShareKey]*handle{}}
-		return x.shards[s.ID()]
+		return &component{Options: &x.opts, shard: s, handles: map[lease.ShareKey]*handle{}}
 	}
+}
+
+func (x *Shares) component(id record.ShardID) *component {
+	return x.opts.Node.Shard(id).Component(shard.KindShare).(*component)
 }

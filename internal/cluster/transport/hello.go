@@ -43,6 +43,10 @@ type hello struct {
 	recovered map[record.ShardID]replica.Position
 }
 
+// revisionFlag, in the id of a recovered group, marks an entry that holds the position's revision in
+// place of its term. Only clusters at feature level 2 have revisions.
+const revisionFlag record.ShardID = 1 << 31
+
 // helloResult is the reply to a hello. The numbers are part of the protocol.
 type helloResult uint8
 
@@ -85,6 +89,9 @@ func (h *hello) appendTo(dst []byte) []byte {
 	for _, id := range slices.Sorted(maps.Keys(h.recovered)) {
 		at := h.recovered[id]
 		dst = codec.AppendUvarint(codec.AppendUvarint(codec.AppendUvarint(dst, id), at.Term), at.Index)
+		if at.Revision > 0 {
+			dst = append(codec.AppendUvarint(codec.AppendUvarint(dst, id|revisionFlag), at.Revision), 0)
+		}
 	}
 	return dst
 }
@@ -107,7 +114,14 @@ func parseHello(b []byte) (*hello, error) {
 	h.recovered = map[record.ShardID]replica.Position{}
 	for r.Len() > 0 && r.Err() == nil {
 		id := record.ShardID(r.Uvarint(math.MaxUint32))
-		h.recovered[id] = replica.Position{Term: record.Term(r.Uvarint(math.MaxUint64)), Index: record.Index(r.Uvarint(math.MaxUint64))}
+		first, second := r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)
+		at := h.recovered[id&^revisionFlag]
+		if id&revisionFlag != 0 {
+			at.Revision = uint32(min(first, math.MaxUint32))
+		} else {
+			at.Term, at.Index = record.Term(first), record.Index(second)
+		}
+		h.recovered[id&^revisionFlag] = at
 	}
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("reading who dials: %w", err)

@@ -255,7 +255,7 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 	}
 	// Read the log start offset first, so that it cannot exceed the high watermark read after
 	// it.
-	logStart, stable, high := p.partition.Replica().LogStartOffset(), p.partition.Replica().LastStable(), p.partition.Replica().HighWatermark()
+	logStart, stable, high := p.partition.LastReplica().LogStartOffset(), p.partition.LastReplica().LastStable(), p.partition.LastReplica().HighWatermark()
 	if p.lastEpoch >= 0 {
 		if a.code = f.diverging(p); a.code != errNone {
 			return
@@ -276,10 +276,10 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 		return
 	}
 	a.result.NoWait = true
-	switch err := p.partition.Replica().Read(&a.result, from, limit, maxBytes, first); {
+	switch err := p.partition.LastReplica().Read(&a.result, from, limit, maxBytes, first); {
 	case err == nil:
 		if f.committed() && a.result.Size > 0 {
-			a.aborted = p.partition.Replica().Aborted(a.aborted, from, a.result.Next)
+			a.aborted = p.partition.LastReplica().Aborted(a.aborted, from, a.result.Next)
 		}
 	case errors.Is(err, broker.ErrCold):
 		a.cold = err
@@ -296,7 +296,7 @@ func (f *fetchCall) committed() bool { return f.req.Isolation == 1 }
 // diverging checks whether the client's log diverges from the partition's log before the fetch
 // offset.
 func (f *fetchCall) diverging(p *fetchPart) (code int16) {
-	epoch, end := p.partition.Replica().EpochEnd(record.Epoch(p.lastEpoch))
+	epoch, end := p.partition.LastReplica().EpochEnd(record.Epoch(p.lastEpoch))
 	if epoch < 0 || end < 0 {
 		return errOffsetOutOfRange
 	}

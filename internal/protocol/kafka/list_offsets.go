@@ -103,9 +103,9 @@ func (c *call) listOffset(p *shard.Partition, req *kmsg.ListOffsetsRequest,
 	if answer.ErrorCode = c.checkEpoch(p, asked.CurrentLeaderEpoch); answer.ErrorCode != errNone {
 		return
 	}
-	limit := p.Replica().HighWatermark()
+	limit := p.LastReplica().HighWatermark()
 	if req.IsolationLevel == 1 {
-		limit = p.Replica().LastStable()
+		limit = p.LastReplica().LastStable()
 	}
 	found, err := lookUp(p, asked.Timestamp, limit)
 	if err != nil {
@@ -121,22 +121,22 @@ func (c *call) listOffset(p *shard.Partition, req *kmsg.ListOffsetsRequest,
 // lookUp finds the offset that a timestamp stands for, below limit.
 func lookUp(p *shard.Partition, timestamp int64, limit record.Offset) (shard.TimeOffset, error) {
 	at := func(o record.Offset) (shard.TimeOffset, error) {
-		return shard.TimeOffset{Offset: o, Timestamp: -1, Epoch: p.Replica().EpochAt(o)}, nil
+		return shard.TimeOffset{Offset: o, Timestamp: -1, Epoch: p.LastReplica().EpochAt(o)}, nil
 	}
 	switch timestamp {
 	case latestTimestamp:
 		return shard.TimeOffset{Offset: limit, Timestamp: -1, Epoch: p.Epoch()}, nil
 	case earliestTimestamp:
-		return at(p.Replica().LogStartOffset())
+		return at(p.LastReplica().LogStartOffset())
 	case earliestLocalTimestamp:
-		return at(p.Replica().LocalStart())
+		return at(p.LastReplica().LocalStart())
 	case maxTimestamp:
-		return p.Replica().MaxTimestamp(limit)
+		return p.LastReplica().MaxTimestamp(limit)
 	case latestTieredTimestamp:
-		return at(p.Replica().TieredEnd() - 1)
+		return at(p.LastReplica().TieredEnd() - 1)
 	case earliestPendingUpload:
-		return at(cmp.Or(p.Replica().TieredEnd(), -1))
+		return at(cmp.Or(p.LastReplica().TieredEnd(), -1))
 	default:
-		return p.Replica().OffsetForTime(timestamp, limit)
+		return p.LastReplica().OffsetForTime(timestamp, limit)
 	}
 }

@@ -28,7 +28,7 @@ func offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochRequest) {
 				code = c.checkEpoch(part, p.CurrentLeaderEpoch)
 			}
 			if answer.ErrorCode = code; code == errNone {
-				epoch, end := part.Replica().EpochEnd(record.Epoch(p.LeaderEpoch))
+				epoch, end := part.LastReplica().EpochEnd(record.Epoch(p.LeaderEpoch))
 				answer.LeaderEpoch, answer.EndOffset = int32(epoch), int64(end)
 			}
 			topic.Partitions = append(topic.Partitions, answer)

@@ -26,6 +26,7 @@ type Config struct {
 	Backup   Backup
 	Restore  Restore
 	Cluster  struct {
+		MoveRate     Size
 		UpgradeAfter time.Duration
 		Listen       string
 		Advertise    string
@@ -74,6 +75,7 @@ func Default() Config {
 		p.setDefaults()
 	}
 	c.Cluster.UpgradeAfter, c.Cluster.RepairAfter, c.Cluster.Balance = time.Hour, 10*time.Minute, "on"
+	c.Cluster.MoveRate = 64 << 20
 	c.Disk.ScrubRate = 8 << 20
 	c.Disk.ScrubInterval = 24 * time.Hour
 	c.Memory.RefuseAbove = "60%"

@@ -76,6 +76,10 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Cluster.Balance }, oneOf("on", "off"),
 	},
 	{
+		"cluster.move-rate", "bytes per second at which this node receives copies of shards",
+		func(c *Config) any { return &c.Cluster.MoveRate }, sizeBetween(1<<20, 64<<30),
+	},
+	{
 		"cluster.upgrade-after", "how long all nodes must have run a newer version before the upgrade is final; until then each can go back",
 		func(c *Config) any { return &c.Cluster.UpgradeAfter }, atMost(365 * 24 * time.Hour),
 	},

@@ -287,11 +287,12 @@ func (c *Catalog) shard(id record.ShardID) *shard {
 // and to the lowest shard id in a tie, so an empty cluster is filled round-robin.
 func (c *Catalog) place(n int) []Placement { return c.placeBy("", n) }
 
-// placeBy is like place, but a non-empty affinity selects the shard by its hash.
+// placeBy is like place, but a non-empty affinity selects the shard by its slot, which never moves.
 func (c *Catalog) placeBy(affinity string, n int) []Placement {
 	shards := c.shards
 	if affinity != "" {
-		shards = shards[int(SlotOf("", affinity))%len(shards):][:1]
+		home := c.SlotShard(SlotOf("", affinity))
+		shards = shards[slices.IndexFunc(shards, func(s shard) bool { return s.id == home }):][:1]
 	}
 	out := make([]Placement, n)
 	for i := range out {

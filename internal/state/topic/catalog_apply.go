@@ -90,25 +90,12 @@ func (c *Catalog) checkBootstrap(cmd *Bootstrap) error {
 	if len(c.shards) > 0 {
 		return fmt.Errorf("%w: the cluster has its shards", ErrStale)
 	}
-	if len(cmd.Shards) == 0 || len(cmd.Shards) > MaxShards {
-		return fmt.Errorf("%w: a cluster has 1 to %d shards", ErrTooMany, MaxShards)
-	}
-	last := record.MetadataShard
-	for _, s := range cmd.Shards {
-		if s <= last {
-			return fmt.Errorf("%w: shard ids must ascend and must not be %d", ErrStale, record.MetadataShard)
-		}
-		last = s
-	}
-	return nil
+	return checkShards(record.MetadataShard, 0, cmd.Shards)
 }
 
 func (c *Catalog) bootstrap(cmd *Bootstrap) {
-	c.change()
+	c.AddShards(cmd.Shards)
 	c.pages.Touch(slotsPage)
-	for _, id := range cmd.Shards {
-		c.shards = append(c.shards, shard{id: id})
-	}
 	for s := range c.slots {
 		c.slots[s] = cmd.Shards[s%len(cmd.Shards)]
 	}

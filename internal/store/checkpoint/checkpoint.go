@@ -1,6 +1,8 @@
 package checkpoint
 
 import (
+	"math"
+
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -26,6 +28,13 @@ type Group struct {
 	ResetFile   uint64
 	ResetOffset int64
 }
+
+// DroppedFile is the ResetFile of a group whose replica this node has dropped: all of its frames
+// are ignored.
+const DroppedFile = math.MaxInt64
+
+// Dropped reports whether the record is all that is left of a replica.
+func (g *Group) Dropped() bool { return g.ResetFile == DroppedFile }
 
 // Page is a page of a group's state; a nil value deletes it.
 type Page struct{ Key, Value []byte }

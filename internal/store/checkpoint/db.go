@@ -218,6 +218,9 @@ func (d *DB) Reached(e End) error {
 func putGroup(b *pebble.Batch, g *GroupCut) {
 	_ = b.Set(groupKey(g.ID), appendGroup(&g.Group), nil)
 	prefix := pagePrefix(g.ID)
+	if g.Dropped() {
+		_ = b.DeleteRange(prefix, pageEnd(g.ID), nil)
+	}
 	for _, p := range g.Pages {
 		key := append(slices.Clip(prefix), p.Key...)
 		if p.Value == nil {
