@@ -75,7 +75,7 @@ func FuzzPeerMessage(f *testing.F) {
 			func(r *codec.Reader) { readDeliveries(r) }, func(r *codec.Reader) { readLeases(r) },
 			func(r *codec.Reader) { readErrors(r) },
 			func(r *codec.Reader) { readSessionLeases(r, func(uint64) *Session { return nil }) },
-			(&shardQueues{shard: new(shard.Shard)}).readCounts,
+			(&shardQueues{shard: new(shard.Shard), all: &Queues{node: new(shard.Node)}}).readCounts,
 		} {
 			_, _, _, _, r := readHeader(b)
 			read(&r)
