@@ -43,9 +43,17 @@ test: ## every test of the main module; `lint` vets them
 	$(GO) test -vet=off ./...
 
 .PHONY: test-gateway
-test-gateway: ## the tests of Redis, SQS, Kinesis, DynamoDB and SQL at a gateway, but for two that need local indexes or no peers
+test-gateway: ## the tests of Redis, SQS, Kinesis, DynamoDB, SQL, the registry and the operator's tools at a gateway, but for three that need local data or no peers
 	POLYLOG_TEST_GATEWAY=1 $(GO) test -vet=off -skip 'TestCostDoesNotGrowWithTheTable|TestShowQueriesWarnsOfNodesThatDoNotAnswer' \
 		./internal/sql $(addprefix ./internal/protocol/,redis sqs kinesis dynamodb)
+	POLYLOG_TEST_GATEWAY=1 $(GO) test -vet=off -skip 'TestObjectStorage' ./internal/web/registry ./internal/testkit/opstest
+
+.PHONY: e2e-gateway scale
+e2e-gateway: build ## real clients of every protocol, the console and the command line at a gateway
+	cd test && POLYLOG_TEST_GATEWAY=1 POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./kafka ./amqp ./aws ./redis ./sql ./mapping ./console
+
+scale: build ## real processes under all protocols: three nodes become nine and three again, and one of six is lost
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 30m -v ./cluster -run 'TestScalesUpAndDown|TestRepairsALostNode' -scale
 
 race: ## the packages with goroutines, under the race detector
 	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off $(UNRACED) $(RACED)

@@ -1,12 +1,9 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,8 +13,8 @@ import (
 )
 
 func (a *App) clusterCommand() *cobra.Command {
-	return noun("cluster", "Add nodes, show their status, and maintain the cluster",
-		a.clusterInvite(), a.clusterStatus(), a.clusterDrain(), a.clusterRetire(), a.clusterSafe(), a.clusterFinishUpgrade(), a.clusterRecover())
+	return noun("cluster", "Add and retire nodes, show their status, and maintain the cluster",
+		a.clusterInvite(), a.clusterStatus(), a.clusterDrain(), a.clusterRetire(), a.clusterMove(), a.clusterSafe(), a.clusterFinishUpgrade(), a.clusterRecover())
 }
 
 func (a *App) clusterInvite() *cobra.Command {
@@ -48,21 +45,6 @@ func (a *App) clusterInvite() *cobra.Command {
 	return a.adminFlags(cmd, &c)
 }
 
-func (a *App) clusterStatus() *cobra.Command {
-	var c adminClient
-	cmd := &cobra.Command{
-		Use: "status", Short: "Show the nodes, and whether the cluster can survive losing one", Args: arguments(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s apitypes.Cluster
-			if err := c.ask(cmd.Context(), "GET", "/v1/cluster", nil, &s); err != nil {
-				return err
-			}
-			return a.show(s, func(w io.Writer, wide bool) error { return showCluster(w, &s, wide) })
-		},
-	}
-	return a.formatFlag(a.adminFlags(cmd, &c))
-}
-
 func (a *App) clusterDrain() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
@@ -78,37 +60,31 @@ func (a *App) clusterDrain() *cobra.Command {
 	return a.adminFlags(cmd, &c)
 }
 
-func (a *App) clusterRetire() *cobra.Command {
-	var c adminClient
-	cmd := &cobra.Command{
-		Use: "retire NODE", Short: "Remove a stopped gateway permanently", Args: arguments(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.ask(cmd.Context(), "POST", "/v1/cluster/nodes/"+url.PathEscape(args[0])+"/retire", nil, nil); err != nil {
-				return err
-			}
-			_, err := fmt.Fprintf(a.Out, "gateway %s is retired\n", args[0])
-			return err
-		},
-	}
-	return a.adminFlags(cmd, &c)
-}
-
 func (a *App) clusterSafe() *cobra.Command {
 	var c adminClient
+	var rack string
 	cmd := &cobra.Command{
-		Use: "safe-to-stop NODE", Short: "Succeed if a node can be stopped without an outage", Args: arguments(1, 1),
+		Use: "safe-to-stop {NODE | --rack RACK}", Short: "Succeed if a node, or all nodes of a rack, can be stopped without an outage", Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if (rack == "") == (len(args) == 0 || args[0] == "") {
+				return usageError{errors.New("give either a node's id or --rack"), cmd.CommandPath()}
+			}
+			what, path := "rack "+rack, c.path("cluster/racks", rack, "safe-to-stop")
+			if rack == "" {
+				what, path = "node "+args[0], "/v1/cluster/nodes/"+url.PathEscape(args[0])+"/safe-to-stop"
+			}
 			var answer apitypes.SafeToStop
-			if err := c.ask(cmd.Context(), "GET", "/v1/cluster/nodes/"+url.PathEscape(args[0])+"/safe-to-stop", nil, &answer); err != nil {
+			if err := c.ask(cmd.Context(), "GET", path, nil, &answer); err != nil {
 				return err
 			}
 			if !answer.Safe {
-				return hinted{fmt.Errorf("it is not safe to stop node %s: %s", args[0], answer.Why), "'polylog cluster status' shows more", exitRefused}
+				return hinted{fmt.Errorf("it is not safe to stop %s: %s", what, answer.Why), "'polylog cluster status' shows more", exitRefused}
 			}
-			_, err := fmt.Fprintf(a.Out, "node %s can be stopped\n", args[0])
+			_, err := fmt.Fprintf(a.Out, "%s can be stopped\n", what)
 			return err
 		},
 	}
+	cmd.Flags().StringVar(&rack, "rack", "", "ask about all nodes of this rack together")
 	return a.adminFlags(cmd, &c)
 }
 
@@ -128,56 +104,6 @@ func (a *App) clusterFinishUpgrade() *cobra.Command {
 		},
 	}
 	return a.adminFlags(cmd, &c)
-}
-
-// healthMeanings explains the cluster health states for which the server sends no reason.
-var healthMeanings = map[string]string{
-	"alone": "there is one node; 'polylog cluster invite' lets another one join",
-	"ok":    "any one node can be lost",
-}
-
-func showCluster(w io.Writer, s *apitypes.Cluster, wide bool) error {
-	health := s.Health
-	if s.Unavailable {
-		health = "unavailable"
-	}
-	fmt.Fprintf(w, "%s: %s\n", strings.TrimSpace("cluster "+s.ID), health)
-	if why := cmp.Or(s.Why, healthMeanings[s.Health]); why != "" {
-		fmt.Fprintf(w, "  %s\n", why)
-	}
-	if s.Warning != "" {
-		fmt.Fprintf(w, "  warning: %s\n", s.Warning)
-	}
-	if len(s.Nodes) > 0 && s.Level < s.HighestLevel {
-		fmt.Fprintf(w, "  the upgrade is not final (feature level %d of %d); see 'polylog cluster finish-upgrade --help'\n", s.Level, s.HighestLevel)
-	}
-	if len(s.Nodes) > 0 {
-		fmt.Fprintln(w)
-		t := newTable(w, "NODE", "ADDRESS", "STATE", "LEADS", "KEEPS", "VERSION")
-		for _, n := range s.Nodes {
-			var keeps any = n.Keeps
-			if n.Gateway {
-				keeps = "gateway"
-			}
-			t.row(n.ID, n.Address, n.State, n.Leads, keeps, n.Version)
-		}
-		if err := t.flush(); err != nil {
-			return err
-		}
-	}
-	if !wide {
-		return nil
-	}
-	fmt.Fprintln(w)
-	t := newTable(w, "SHARD", "LEADER", "VOTERS", "LEARNERS", "BEHIND")
-	for _, x := range s.Shards {
-		leader := ""
-		if x.Leader != 0 {
-			leader = fmt.Sprint(x.Leader)
-		}
-		t.row(x.ID, leader, joined(x.Voters), joined(x.Learners), x.Behind)
-	}
-	return t.flush()
 }
 
 func (a *App) clusterRecover() *cobra.Command {

@@ -35,18 +35,20 @@ func DescribeCluster(node Node) apitypes.Cluster {
 	}
 	answer.Health, answer.Why = status.Health()
 	answer.Unavailable, answer.Warning = status.Unavailable(), status.Warning()
+	answer.Moves, answer.Settled = DescribeMoves(&status), status.Settled
 	for i := range status.Nodes {
 		n := &status.Nodes[i]
 		answer.Nodes = append(answer.Nodes, apitypes.ClusterNode{
 			ID: uint64(n.ID), Address: n.Peers, Rack: n.Rack, Gateway: n.Gateway, Alive: n.Reachable(), State: string(n.State), Version: n.Version,
 			Leads: n.Leads, Keeps: n.Keeps, Replaces: uint64(n.Replaces), DiskStalled: n.Stalled,
+			Retiring: n.Retiring, DiskUsed: n.DiskUsed, DiskTotal: n.DiskTotal,
 		})
 	}
 	for i := range status.Shards {
 		s := &status.Shards[i]
 		answer.Shards = append(answer.Shards, apitypes.ClusterShard{
 			ID: uint32(s.ID), Leader: uint64(s.Leader), Voters: nodeNumbers(s.Voters), Learners: nodeNumbers(s.Learners), Behind: s.Behind,
-			Lagging: nodeNumbers(s.Lagging),
+			Lagging: nodeNumbers(s.Lagging), Preferred: uint64(s.Preferred), Bytes: s.Bytes, Unavailable: s.Unavailable,
 		})
 	}
 	return answer
@@ -109,19 +111,20 @@ func (o *Operator) DrainNode(ctx context.Context, id record.NodeID) error {
 	return o.node.Members().DrainNode(ctx, id)
 }
 
-// RetireNode permanently removes a stopped gateway from the cluster.
-func (o *Operator) RetireNode(ctx context.Context, id record.NodeID) error {
-	if err := o.RequireAdministrator(); err != nil {
-		return err
-	}
-	return o.node.Members().Retire(ctx, id)
-}
-
 // SafeToStop reports whether a node can stop without an outage.
 func (o *Operator) SafeToStop(id record.NodeID) (apitypes.SafeToStop, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return apitypes.SafeToStop{}, err
 	}
 	why := o.node.Members().SafeToStop(id)
+	return apitypes.SafeToStop{Safe: why == "", Why: why}, nil
+}
+
+// SafeToStopRack reports whether all nodes of a rack can stop together without an outage.
+func (o *Operator) SafeToStopRack(rack string) (apitypes.SafeToStop, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return apitypes.SafeToStop{}, err
+	}
+	why := o.node.Members().SafeToStopRack(rack)
 	return apitypes.SafeToStop{Safe: why == "", Why: why}, nil
 }

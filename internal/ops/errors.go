@@ -66,7 +66,8 @@ var sentinels = []struct {
 		redisstream.ErrUnknown, backup.ErrNoCut, backup.ErrUnknownTimeline,
 	}},
 	{Conflict, []error{
-		member.ErrTooMany, membership.ErrNoSuccessor, membership.ErrNotRetired, membership.ErrNotUpgraded, broker.ErrUpgradeUnfinished, broker.ErrRemote,
+		member.ErrTooMany, membership.ErrNoSuccessor, membership.ErrNotRetired, membership.ErrNotMoved, member.ErrRetired,
+		membership.ErrNotUpgraded, broker.ErrUpgradeUnfinished, broker.ErrRemote,
 		broker.ErrReplyTooLarge,
 		broker.ErrResting, broker.ErrProtected, broker.ErrNotEquivalent, broker.ErrInUse,
 		broker.ErrNotEmpty, broker.ErrNotQueue, broker.ErrLocked, broker.ErrExclusive,

@@ -72,6 +72,9 @@ var checks = []struct {
 		return status, message
 	}},
 	{"cluster", func(_ context.Context, c *checkup) (string, string) { return checkCluster(c.node.Members().Status()) }},
+	{"placement", func(_ context.Context, c *checkup) (string, string) {
+		return checkPlacement(new(c.node.Members().Status()))
+	}},
 	{"tier", func(_ context.Context, c *checkup) (string, string) {
 		if c.node.Broker().Gateway() {
 			return ok, "a gateway does not use object storage; check a node with data"

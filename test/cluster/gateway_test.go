@@ -62,7 +62,7 @@ func TestGateway(t *testing.T) {
 // retireGateway removes node 4, which is possible only once it has stopped.
 func retireGateway(t *testing.T, gateway, other *harness.Server) {
 	t.Helper()
-	for id, reason := range map[string]string{"4": "stop it first", "3": "is not a gateway"} {
+	for id, reason := range map[string]string{"4": "stop it first", "3": "add a node first"} {
 		if _, errs, code := other.CLI("", "cluster", "retire", id); code == 0 || !strings.Contains(errs, reason) {
 			t.Errorf("retiring node %s: exit code %d, %s", id, code, errs)
 		}

@@ -28,6 +28,15 @@ type status struct {
 		Gateway      bool
 		Leads, Keeps int
 	}
+	Shards []struct {
+		Leader, Preferred uint64
+		Voters, Learners  []uint64
+	}
+	Moves []struct {
+		Shard, From, To    uint64
+		Reason, State, Why string
+	}
+	Settled bool
 }
 
 // statusOf returns the cluster status as one node reports it.

@@ -5,11 +5,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // AtGateway reports whether POLYLOG_TEST_GATEWAY is set. Start then returns a gateway in front of a
 // node with data, so that any test shows whether a node without replicas serves its clients.
-func AtGateway() bool { return os.Getenv("POLYLOG_TEST_GATEWAY") != "" }
+// A test of one process's files or coordinators uses StartIn instead.
+func AtGateway() bool { return atGateway }
+
+// atGateway takes the variable out of the environment, because a server warns of unknown ones.
+var atGateway = os.Getenv("POLYLOG_TEST_GATEWAY") != "" && os.Unsetenv("POLYLOG_TEST_GATEWAY") == nil
 
 // formsCluster reports whether a test's flags set up a cluster of its own.
 func formsCluster(flags []string) bool {
@@ -20,12 +25,36 @@ func formsCluster(flags []string) bool {
 // leaves the other node running.
 func startGateway(t testing.TB, flags []string) *Server {
 	t.Helper()
-	data := StartIn(t, t.TempDir(), WithoutAddresses(flags)...)
+	own := WithoutAddresses(flags)
+	for _, flag := range flags {
+		if strings.HasSuffix(flag, "-tls-listen") {
+			own = append(own, flag, Reserve(t))
+		}
+	}
+	data := StartIn(t, t.TempDir(), own...)
 	token, errs, code := data.CLI("", "cluster", "invite", "--listen", Reserve(t))
 	if code != 0 {
 		t.Fatalf("cluster invite: %s", errs)
 	}
-	return StartIn(t, t.TempDir(), append(slices.Clone(flags), "--cluster-gateway", "--cluster-join", strings.TrimSpace(token), "--cluster-listen", Reserve(t))...)
+	s := StartIn(t, t.TempDir(), append(slices.Clone(flags), "--cluster-gateway", "--cluster-join", strings.TrimSpace(token), "--cluster-listen", Reserve(t))...)
+	s.awaitInSync()
+	return s
+}
+
+// awaitInSync waits until the leader's reports say that a new node is not behind.
+func (s *Server) awaitInSync() {
+	s.t.Helper()
+	poll := time.NewTicker(50 * time.Millisecond)
+	defer poll.Stop()
+	for began := time.Now(); ; <-poll.C {
+		out, errs, code := s.CLI("", "cluster", "status")
+		if code == 0 && strings.Count(out, " alive ") == 2 {
+			return
+		}
+		if time.Since(began) > startTime {
+			s.t.Fatalf("the gateway does not catch up: %s%s", out, errs)
+		}
+	}
 }
 
 // WithoutAddresses returns flags without those for listeners, which two nodes cannot share.

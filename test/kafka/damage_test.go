@@ -49,7 +49,7 @@ func flip(t *testing.T, path string, at int) {
 // an error that gives the location and a remedy, and must start again once the byte is
 // restored.
 func TestDamage(t *testing.T) {
-	s := harness.Start(t)
+	s := harness.StartIn(t, t.TempDir())
 	c := newClient(t, s, kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for _, prefix := range []string{"early", "middle", "late"} {
 		produce(t, c, "t", prefix, 3)
@@ -79,7 +79,7 @@ func TestDamage(t *testing.T) {
 // TestTornTail writes garbage after the WAL's last frame, as a crash during a write may do. The
 // server must repair the WAL and lose no acknowledged record.
 func TestTornTail(t *testing.T) {
-	s := harness.Start(t)
+	s := harness.StartIn(t, t.TempDir())
 	produce(t, newClient(t, s, kgo.ProducerBatchCompression(kgo.NoCompression())), "t", "kept", 5)
 	s.Kill()
 	path, at := logFile(t, s, "kept-4")

@@ -16,7 +16,7 @@ import (
 // TestStopDoesNotWaitForGroups: a pending JoinGroup does not delay shutdown. The member
 // receives a retriable error.
 func TestStopDoesNotWaitForGroups(t *testing.T) {
-	s := harness.Start(t, "--kafka-group-initial-rebalance-delay", "1m")
+	s := harness.StartIn(t, t.TempDir(), "--kafka-group-initial-rebalance-delay", "1m")
 	c := newClient(t, s, kgo.RequestRetries(0))
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.ProtocolType, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = "g", "consumer", 30_000, 60_000

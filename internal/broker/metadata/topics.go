@@ -147,6 +147,9 @@ func (x *Metadata) newTopic(t *NewTopic) (*topic.CreateTopic, error) {
 	if n := x.opts.Nodes(); int(t.Replication) > n || t.Replication == 0 || t.Replication < -1 {
 		return nil, fmt.Errorf("%w: %d replicas on %d nodes", ErrInvalidReplication, t.Replication, n)
 	}
+	if t.Replication > member.Replicas {
+		return nil, fmt.Errorf("%w: %d replicas, but a partition has at most %d", ErrInvalidReplication, t.Replication, member.Replicas)
+	}
 	cmd := &topic.CreateTopic{Tenant: shard.TenantKey(t.Tenant), Name: t.Name, Partitions: t.Partitions, Config: t.Config, ProtocolAttributes: t.ProtocolAttributes}
 	if cmd.Partitions == -1 {
 		cmd.Partitions = x.opts.DefaultPartitions

@@ -1,5 +1,7 @@
 package apitypes
 
+import "fmt"
+
 // Invite requests an invitation to the cluster. The first invitation makes the node listen for
 // other nodes, at the given address.
 type Invite struct {
@@ -34,6 +36,8 @@ type Cluster struct {
 	Warning string         `json:"warning,omitempty" yaml:"warning,omitempty"`
 	Nodes   []ClusterNode  `json:"nodes" yaml:"nodes"`
 	Shards  []ClusterShard `json:"shards" yaml:"shards"`
+	Moves   []ClusterMove  `json:"moves" yaml:"moves" doc:"The moves of replicas that are under way or due."`
+	Settled bool           `json:"settled" yaml:"settled" doc:"Set if no move is under way or can begin."`
 }
 
 // ClusterStarting is the Cluster.Health of a node that does not serve clients yet. Until that
@@ -62,6 +66,19 @@ type ClusterNode struct {
 	Replaces uint64 `json:"replaces,omitempty" yaml:"replaces,omitempty"`
 	// DiskStalled is how long the node's disk has not completed a write, in milliseconds.
 	DiskStalled int64 `json:"diskStalledMs,omitempty" yaml:"diskStalledMs,omitempty"`
+	// Retiring is set while the node's replicas move away. A retired node is not listed.
+	Retiring bool `json:"retiring,omitempty" yaml:"retiring,omitempty"`
+	// DiskUsed and DiskTotal are in bytes, and 0 if unknown.
+	DiskUsed  uint64 `json:"diskUsedBytes,omitempty" yaml:"diskUsedBytes,omitempty"`
+	DiskTotal uint64 `json:"diskTotalBytes,omitempty" yaml:"diskTotalBytes,omitempty"`
+}
+
+// DiskText returns how full the node's disk is, such as "37 %", or "" if that is unknown.
+func (n *ClusterNode) DiskText() string {
+	if n.DiskTotal == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d %%", 100*n.DiskUsed/n.DiskTotal)
 }
 
 // ClusterShard is a Raft group; shard 0 holds the metadata.
@@ -74,9 +91,41 @@ type ClusterShard struct {
 	Behind uint64 `json:"behind" yaml:"behind"`
 	// Lagging lists the voters and learners that are not in sync with the leader.
 	Lagging []uint64 `json:"lagging,omitempty" yaml:"lagging,omitempty"`
+	// Preferred is the voter that should lead.
+	Preferred uint64 `json:"preferred,omitempty" yaml:"preferred,omitempty"`
+	// Bytes is the size of the leader's replica, 0 if unknown.
+	Bytes uint64 `json:"bytes,omitempty" yaml:"bytes,omitempty"`
+	// Unavailable is set if the answering node reaches no majority of the voters.
+	Unavailable bool `json:"unavailable,omitempty" yaml:"unavailable,omitempty"`
 }
 
-// SafeToStop says whether a node can be stopped without affecting clients.
+// The states of a move.
+const (
+	MoveRunning = "running"
+	MoveWaiting = "waiting" // for an earlier move
+	MoveBlocked = "blocked" // until a node returns or an operator acts
+)
+
+// ClusterMove is the move of a shard's replica from one node to another.
+type ClusterMove struct {
+	Shard  uint32 `json:"shard" yaml:"shard"`
+	From   uint64 `json:"from" yaml:"from"`
+	To     uint64 `json:"to,omitempty" yaml:"to,omitempty" doc:"Omitted until the move begins."`
+	Reason string `json:"reason" yaml:"reason" doc:"replace, repair, racks, retire, disk, balance or manual."`
+	State  string `json:"state" yaml:"state" doc:"running, waiting (for an earlier move) or blocked."`
+	Why    string `json:"why,omitempty" yaml:"why,omitempty" doc:"Why the move is blocked."`
+	// CopiedBytes is how many of the replica's Bytes have arrived.
+	CopiedBytes uint64 `json:"copiedBytes" yaml:"copiedBytes"`
+	Bytes       uint64 `json:"bytes" yaml:"bytes"`
+}
+
+// NewMove asks to move a shard's replica.
+type NewMove struct {
+	From uint64 `json:"from" required:"true" doc:"The id of the node that gives up its replica."`
+	To   uint64 `json:"to" required:"true" doc:"The id of a node that has no replica of the shard."`
+}
+
+// SafeToStop says whether a node or a rack can be stopped without affecting clients.
 type SafeToStop struct {
 	Safe bool   `json:"safe" yaml:"safe"`
 	Why  string `json:"why,omitempty" yaml:"why,omitempty"`

@@ -1,8 +1,11 @@
 package api
 
 import (
+	"context"
+
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 func clusterRoutes() []endpoint {
@@ -10,9 +13,12 @@ func clusterRoutes() []endpoint {
 		withResult(clusterRoute, "Describe the nodes and the placement of shards", getCluster),
 		withBodyAndResult("POST /v1/cluster/invitations", "Create an invitation with which a node joins", invite),
 		withResult("POST /v1/cluster/finish-upgrade", "Make an upgrade final", finishUpgrade),
-		plain("POST /v1/cluster/nodes/{id}/drain", "Move all leaderships away from a node", drain),
-		plain("POST /v1/cluster/nodes/{id}/retire", "Remove a stopped gateway permanently", retire),
+		plain("POST /v1/cluster/nodes/{id}/drain", "Move all leaderships away from a node", onNode((*ops.Operator).DrainNode)),
+		plain("POST /v1/cluster/nodes/{id}/retire", "Begin to move all replicas off a node, which is then removed permanently", onNode((*ops.Operator).RetireNode)),
+		plain("DELETE /v1/cluster/nodes/{id}/retire", "Let a retiring node stay", onNode((*ops.Operator).CancelRetirement)),
 		withResult("GET /v1/cluster/nodes/{id}/safe-to-stop", "Check whether a node can stop without an outage", safeToStop),
+		withResult("GET /v1/cluster/racks/{name}/safe-to-stop", "Check whether all nodes of a rack can stop together without an outage", safeToStopRack),
+		withBody("POST /v1/cluster/shards/{id}/move", "Begin to move a shard's replica to another node", moveShard),
 	}
 }
 
@@ -24,21 +30,26 @@ func invite(c *call, asked apitypes.Invite) (apitypes.Invitation, error) {
 
 func finishUpgrade(c *call) (apitypes.Cluster, error) { return c.ops.FinishUpgrade(c.Context()) }
 
-func drain(c *call) error {
-	id, err := ops.ParseNodeID(c.PathValue("id"))
-	if err != nil {
-		return err
+// onNode returns the handler of an action on the node that the path names.
+func onNode(act func(*ops.Operator, context.Context, record.NodeID) error) func(*call) error {
+	return func(c *call) error {
+		id, err := ops.ParseNodeID(c.PathValue("id"))
+		if err != nil {
+			return err
+		}
+		return act(c.ops, c.Context(), id)
 	}
-	return c.ops.DrainNode(c.Context(), id)
 }
 
-func retire(c *call) error {
-	id, err := ops.ParseNodeID(c.PathValue("id"))
+func moveShard(c *call, move apitypes.NewMove) error {
+	id, err := ops.ParseShardID(c.PathValue("id"))
 	if err != nil {
 		return err
 	}
-	return c.ops.RetireNode(c.Context(), id)
+	return c.ops.MoveShard(c.Context(), id, move)
 }
+
+func safeToStopRack(c *call) (apitypes.SafeToStop, error) { return c.ops.SafeToStopRack(c.name()) }
 
 func safeToStop(c *call) (apitypes.SafeToStop, error) {
 	id, err := ops.ParseNodeID(c.PathValue("id"))

@@ -1,18 +1,24 @@
 package console
 
 import (
+	"cmp"
+	"context"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // clusterPage shows the nodes and shards, with the actions of 'polylog cluster'.
 type clusterPage struct {
 	apitypes.Cluster
-	// Stop says, by node id, whether the node can stop without an outage.
-	Stop map[uint64]apitypes.SafeToStop
+	// Stop says, by node id, why the node cannot stop without an outage; "" means that it can.
+	Stop map[uint64]string
+	// Racks is like Stop for all nodes of each rack. MayMove is set if some node could take a replica.
+	Racks   map[string]string
+	MayMove bool
 }
 
 func clusterView(q *request) (*view, error) {
@@ -20,11 +26,16 @@ func clusterView(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &clusterPage{c, map[uint64]apitypes.SafeToStop{}}
-	for _, n := range c.Nodes {
-		if p.Stop[n.ID], err = q.ops.SafeToStop(record.NodeID(n.ID)); err != nil {
-			return nil, err
+	status, racks := q.c.node.Members().Status(), map[string][]record.NodeID{}
+	p := &clusterPage{c, map[uint64]string{}, map[string]string{}, status.DataNodes() > member.Replicas}
+	for i := range c.Nodes {
+		n := &c.Nodes[i]
+		if p.Stop[n.ID] = status.SafeToStop(record.NodeID(n.ID)); n.Rack != "" {
+			racks[n.Rack] = append(racks[n.Rack], record.NodeID(n.ID))
 		}
+	}
+	for rack, ids := range racks {
+		p.Racks[rack] = status.SafeToStop(ids...)
 	}
 	return &view{page: "cluster", Title: "Cluster", Data: p}, nil
 }
@@ -41,26 +52,38 @@ func inviteNode(q *request) (*view, error) {
 	}}, nil
 }
 
-func drainNode(q *request) (*view, error) {
-	id, err := ops.ParseNodeID(q.PostFormValue("name"))
-	if err == nil {
-		err = q.ops.DrainNode(q.Context(), id)
+// onNode returns the handler of an action on the node that the form names. The outcome is a format
+// for the node's id.
+func onNode(act func(*ops.Operator, context.Context, record.NodeID) error, outcome string) func(*request) (*view, error) {
+	return func(q *request) (*view, error) {
+		id, err := ops.ParseNodeID(q.PostFormValue("name"))
+		if err == nil {
+			err = act(q.ops, q.Context(), id)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return q.done("cluster", nil, outcome, id)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return q.done("cluster", nil, "Node %d leads nothing until it is restarted.", id)
 }
 
-func retireNode(q *request) (*view, error) {
-	id, err := ops.ParseNodeID(q.PostFormValue("name"))
-	if err == nil {
-		err = q.ops.RetireNode(q.Context(), id)
-	}
-	if err != nil {
+var (
+	drainNode  = onNode((*ops.Operator).DrainNode, "Node %d leads nothing until it is restarted.")
+	retireNode = onNode((*ops.Operator).RetireNode, "Node %d leaves the cluster as soon as it holds no data.")
+	keepNode   = onNode((*ops.Operator).CancelRetirement, "Node %d stays.")
+)
+
+func moveShard(q *request) (*view, error) {
+	id, errShard := ops.ParseShardID(q.PostFormValue("name"))
+	from, errFrom := ops.ParseNodeID(q.PostFormValue("from"))
+	to, errTo := ops.ParseNodeID(q.PostFormValue("to"))
+	if err := cmp.Or(errShard, errFrom, errTo); err != nil {
 		return nil, err
 	}
-	return q.done("cluster", nil, "Gateway %d is retired.", id)
+	if err := q.ops.MoveShard(q.Context(), id, apitypes.NewMove{From: uint64(from), To: uint64(to)}); err != nil {
+		return nil, err
+	}
+	return q.done("cluster", nil, "Shard %d is moving from node %d to node %d.", id, from, to)
 }
 
 func finishUpgrade(q *request) (*view, error) {

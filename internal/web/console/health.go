@@ -61,7 +61,7 @@ var checkMarks = map[string]string{apitypes.StatusWarning: "warn", apitypes.Stat
 
 // checkPages has the page with the details of a check. The default is this node's page.
 var checkPages = map[string]string{
-	"tier": "storage", "backup": "storage", "schemas": "schemas", "queries": "sql-queries", "lag": "groups", "dead-letters": "dead-letters",
+	"placement": "cluster", "tier": "storage", "backup": "storage", "schemas": "schemas", "queries": "sql-queries", "lag": "groups", "dead-letters": "dead-letters",
 }
 
 // withFailedChecks adds a problem for each check that has not passed, unless the list already names
@@ -72,7 +72,7 @@ func (q *request) withFailedChecks(needs []want, checks []checkRow) []want {
 			continue
 		}
 		page, ok := checkPages[c.Name]
-		if !ok || page == "storage" && !q.all {
+		if !ok || (page == "storage" || page == "cluster") && !q.all {
 			page = "node"
 		}
 		n := want{Mark: c.Mark, Word: c.Word, Rank: 1, Title: "Health check: " + c.Title, Text: c.Message, Href: q.link(page), Do: "View details"}

@@ -156,6 +156,8 @@ var routes = []pageRoute{
 	{pattern: "POST /invite-node", need: administrator, handle: inviteNode},
 	{pattern: "POST /drain-node", need: administrator, handle: drainNode},
 	{pattern: "POST /retire-node", need: administrator, handle: retireNode},
+	{pattern: "POST /keep-node", need: administrator, handle: keepNode},
+	{pattern: "POST /move-shard", need: administrator, handle: moveShard},
 	{pattern: "POST /finish-upgrade", need: administrator, handle: finishUpgrade},
 
 	{pattern: "GET /storage", need: administrator, handle: storageView, live: true},

@@ -77,6 +77,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader for {{ $value }} shards."
           description: Their topics and queues take no messages until a majority of the nodes is back.
+      - alert: PolylogShardUnderReplicated
+        expr: polylog_cluster_shards_under_replicated > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} knows {{ $value }} shards with fewer than three living replicas."
+          description: Start or replace the missing node; 'polylog cluster status' shows the progress of repairs.
+      - alert: PolylogMoveBlocked
+        expr: polylog_cluster_moves{state="blocked"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} knows {{ $value }} replicas that cannot move."
+          description: Run 'polylog cluster status', which says what each move lacks.
       - alert: PolylogObjectStorageFailing
         expr: polylog_tier_failing_seconds > 300 or increase(polylog_tier_reads_total{result="failed"}[5m]) > 0
         for: 5m

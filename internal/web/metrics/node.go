@@ -2,9 +2,12 @@ package metrics
 
 import (
 	"runtime"
+	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
@@ -165,8 +168,10 @@ func writeCluster(s *scrape) {
 			unreachable++
 		}
 	}
-	var leads, leaderless, behind float64
-	for _, shard := range status.Shards {
+	var leads, follows, leaderless, behind float64
+	for i := range status.Shards {
+		shard := &status.Shards[i]
+		follows += truth(shard.Leader != own && (slices.Contains(shard.Voters, own) || slices.Contains(shard.Learners, own)))
 		switch shard.Leader {
 		case 0:
 			leaderless++
@@ -179,11 +184,24 @@ func writeCluster(s *scrape) {
 	s.one(gauge, "polylog_cluster_diverged_nodes", "Members whose data differs from that of others. One that has stopped also counts as unreachable.", float64(status.Diverging()))
 	s.one(gauge, "polylog_cluster_split_nodes", "Running nodes of another cluster with the same id, after a wrong 'cluster recover'.", float64(len(status.Outsiders)))
 	s.by(gauge, "polylog_cluster_shards", "Shards, including the metadata, of which this node is leader or follower.", "role",
-		map[string]float64{"leader": leads, "follower": float64(len(status.Shards)) - leads})
+		map[string]float64{"leader": leads, "follower": follows})
 	s.one(gauge, "polylog_cluster_shards_without_leader", "Shards for which this node knows no leader.", leaderless)
+	writeMoves(s, &status)
 	s.one(gauge, "polylog_cluster_behind_entries", "Largest follower lag, in log entries, among the shards that this node leads.", behind)
 	s.one(counter, "polylog_cluster_elections_won_total", "How often this node has become the leader of a shard.", float64(s.broker.ElectionsWon()))
 	s.one(gauge, "polylog_disk_stalled_seconds", "How long other nodes have been waiting for this disk to finish a write.", stalled)
+}
+
+// writeMoves writes figures of the whole cluster, which all nodes report alike.
+func writeMoves(s *scrape, status *membership.Status) {
+	moves, left := map[string]float64{apitypes.MoveRunning: 0, apitypes.MoveWaiting: 0, apitypes.MoveBlocked: 0}, 0.0
+	for _, m := range ops.DescribeMoves(status) {
+		moves[m.State]++
+		left += float64(m.Bytes - m.CopiedBytes)
+	}
+	s.one(gauge, "polylog_cluster_shards_under_replicated", "Shards of the whole cluster with fewer than three replicas that this node can reach.", float64(status.UnderReplicated()))
+	s.by(gauge, "polylog_cluster_moves", "Moves of replicas in the whole cluster: running, waiting or blocked.", "state", moves)
+	s.one(gauge, "polylog_cluster_moves_remaining_bytes", "Bytes that these moves have yet to copy.", left)
 }
 
 func writeTracing(s *scrape) {

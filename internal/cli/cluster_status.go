@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+func (a *App) clusterStatus() *cobra.Command {
+	var c adminClient
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show the nodes and moves, and whether the cluster can survive losing a node", Args: arguments(0, 0),
+		Long: "Show the nodes and the moves of shards, and whether the cluster can survive losing a node.\n\n" +
+			"With -o wide, also show where each shard is.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var s apitypes.Cluster
+			if err := c.ask(cmd.Context(), "GET", "/v1/cluster", nil, &s); err != nil {
+				return err
+			}
+			return a.show(s, func(w io.Writer, wide bool) error { return showCluster(w, &s, wide) })
+		},
+	}
+	return a.formatFlag(a.adminFlags(cmd, &c))
+}
+
+// healthMeanings explains the cluster health states for which the server sends no reason.
+var healthMeanings = map[string]string{
+	"alone": "there is one node; 'polylog cluster invite' lets another one join",
+	"ok":    "any one node can be lost",
+}
+
+func showCluster(w io.Writer, s *apitypes.Cluster, wide bool) error {
+	health := s.Health
+	if s.Unavailable {
+		health = "unavailable"
+	}
+	fmt.Fprintf(w, "%s: %s\n", strings.TrimSpace("cluster "+s.ID), health)
+	if why := cmp.Or(s.Why, healthMeanings[s.Health]); why != "" {
+		fmt.Fprintf(w, "  %s\n", why)
+	}
+	if s.Warning != "" {
+		fmt.Fprintf(w, "  warning: %s\n", s.Warning)
+	}
+	if len(s.Nodes) > 0 && s.Level < s.HighestLevel {
+		fmt.Fprintf(w, "  the upgrade is not final (feature level %d of %d); see 'polylog cluster finish-upgrade --help'\n", s.Level, s.HighestLevel)
+	}
+	if err := cmp.Or(showNodes(w, s.Nodes), showMoves(w, s.Moves)); err != nil || !wide {
+		return err
+	}
+	fmt.Fprintln(w)
+	t := newTable(w, "SHARD", "LEADER", "VOTERS", "LEARNERS", "BEHIND", "SIZE")
+	for _, x := range s.Shards {
+		t.row(x.ID, nodeCell(x.Leader), joined(x.Voters), joined(x.Learners), x.Behind, yes(byteSize(int64(x.Bytes)), x.Bytes > 0))
+	}
+	return t.flush()
+}
+
+func showNodes(w io.Writer, nodes []apitypes.ClusterNode) error {
+	if len(nodes) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w)
+	t := newTable(w, "NODE", "ADDRESS", "STATE", "LEADS", "KEEPS", "VERSION", "RACK", "DISK")
+	for i := range nodes {
+		n := &nodes[i]
+		var keeps any = n.Keeps
+		if n.Gateway {
+			keeps = "gateway"
+		}
+		t.row(n.ID, n.Address, listed(n.State, yes("retiring", n.Retiring)), n.Leads, keeps, n.Version, n.Rack, n.DiskText())
+	}
+	return t.flush()
+}
+
+func showMoves(w io.Writer, moves []apitypes.ClusterMove) error {
+	if len(moves) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w)
+	t := newTable(w, "MOVING SHARD", "FROM", "TO", "REASON", "PROGRESS")
+	for _, m := range moves {
+		progress := strings.TrimSuffix(m.State+": "+m.Why, ": ")
+		if m.State == apitypes.MoveRunning {
+			progress = byteSize(int64(m.CopiedBytes)) + " of " + byteSize(int64(m.Bytes))
+		}
+		t.row(m.Shard, nodeCell(m.From), nodeCell(m.To), m.Reason, progress)
+	}
+	return t.flush()
+}
+
+// nodeCell returns a node's id, or "" for none.
+func nodeCell(id uint64) string { return yes(fmt.Sprint(id), id != 0) }

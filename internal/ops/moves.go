@@ -1,0 +1,92 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// DescribeMoves returns the moves of a status in the form of the API.
+func DescribeMoves(s *membership.Status) []apitypes.ClusterMove {
+	all := []apitypes.ClusterMove{}
+	for _, m := range s.Moves {
+		move := apitypes.ClusterMove{
+			Shard: uint32(m.Shard), From: uint64(m.From), To: uint64(m.To), Reason: m.Reason.String(), CopiedBytes: m.Copied, Bytes: m.Bytes,
+		}
+		switch m.Blocked {
+		case "":
+			move.State = apitypes.MoveRunning
+		case string(member.NotItsTurn):
+			move.State = apitypes.MoveWaiting
+		default:
+			move.State, move.Why = apitypes.MoveBlocked, m.Blocked
+		}
+		all = append(all, move)
+	}
+	return all
+}
+
+// checkPlacement warns of shards that lack a living replica, and of moves that cannot advance.
+func checkPlacement(s *membership.Status) (status, message string) {
+	moves := DescribeMoves(s)
+	var found []finding
+	if n := s.UnderReplicated(); n > 0 {
+		found = append(found, finding{1, fmt.Sprintf("%d of %d shards have fewer than three living replicas", n, len(s.Shards))})
+	}
+	blocked := map[string][]record.ShardID{} // by the obstacle
+	for _, m := range moves {
+		if m.State == apitypes.MoveBlocked {
+			blocked[m.Why] = append(blocked[m.Why], record.ShardID(m.Shard))
+		}
+	}
+	for why, shards := range blocked {
+		found = append(found, finding{0, fmt.Sprintf("%s cannot move (%s)", shardList(shards), why)})
+	}
+	if len(moves) == 0 {
+		return summarize(found, "no shard is moving")
+	}
+	return summarize(found, fmt.Sprintf("moves under way or waiting: %d", len(moves)))
+}
+
+// RetireNode permanently removes a node from the cluster. A node with data is emptied first, and
+// RetireNode returns when that has begun. A gateway must have stopped.
+func (o *Operator) RetireNode(ctx context.Context, id record.NodeID) error {
+	if err := o.RequireAdministrator(); err != nil {
+		return err
+	}
+	return o.node.Members().Retire(ctx, id)
+}
+
+// CancelRetirement lets a retiring node stay. It is a Conflict if the node is retired already.
+func (o *Operator) CancelRetirement(ctx context.Context, id record.NodeID) error {
+	if err := o.RequireAdministrator(); err != nil {
+		return err
+	}
+	return o.node.Members().CancelRetire(ctx, id)
+}
+
+// ParseShardID parses a shard's id. Its error is Invalid.
+func ParseShardID(text string) (record.ShardID, error) {
+	id, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return 0, Errorf(Invalid, "%q is not a shard's number", text)
+	}
+	return record.ShardID(id), nil
+}
+
+// MoveShard begins to move a shard's replica from one node to another.
+func (o *Operator) MoveShard(ctx context.Context, id record.ShardID, move apitypes.NewMove) error {
+	if err := o.RequireAdministrator(); err != nil {
+		return err
+	}
+	setAuditTarget(ctx, "shard %d from node %d to node %d", id, move.From, move.To)
+	if min(move.From, move.To) == 0 || max(move.From, move.To) > uint64(member.MaxNodeID) {
+		return Errorf(Invalid, "a move needs the ids of two nodes: from and to")
+	}
+	return o.node.Members().Move(ctx, id, record.NodeID(move.From), record.NodeID(move.To))
+}
