@@ -27,6 +27,11 @@ func CreateReplicated(addr, name string, partitions int) (leaders []string, err 
 	if err := createTopic(addr, name, partitions, 3, nil); err != nil {
 		return nil, err
 	}
+	return Leaders(addr, name, partitions)
+}
+
+// Leaders returns the address of each partition's leader, when all partitions are writable.
+func Leaders(addr, name string, partitions int) (leaders []string, err error) {
 	for began := time.Now(); len(leaders) < partitions; {
 		partition := int32(len(leaders))
 		leader, err := findLeader(addr, name, partition)

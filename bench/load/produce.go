@@ -50,6 +50,14 @@ type Result struct {
 	Bytes    int64   `json:"bytes"` // bytes of record values
 	Seconds  float64 `json:"seconds"`
 	Latency  Latency `json:"latency"`
+	// Nodes is set by a load that measures each node of a cluster.
+	Nodes []NodeCost `json:"nodes,omitempty"`
+}
+
+// NodeCost is what one node has spent in the measured time.
+type NodeCost struct {
+	CPUSeconds   float64 `json:"cpu_seconds"`
+	BytesWritten int64   `json:"bytes_written"`
 }
 
 // PerSecond returns records per second.

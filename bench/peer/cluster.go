@@ -2,13 +2,11 @@ package peer
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -67,8 +65,8 @@ func (s *Server) Grow(flags ...string) error {
 	if err != nil {
 		return err
 	}
-	for id := 2; id <= 3; id++ {
-		if err := s.addNode(id, []string{"--listen", own}, flags); err != nil {
+	for range 2 {
+		if err := s.addNode([]string{"--listen", own}, flags); err != nil {
 			return err
 		}
 	}
@@ -76,15 +74,15 @@ func (s *Server) Grow(flags ...string) error {
 	return err
 }
 
-// addNode invites and starts the node that will get the given id.
-func (s *Server) addNode(id int, inviteFlags, flags []string) error {
+// addNode invites and starts a node.
+func (s *Server) addNode(inviteFlags, flags []string) error {
 	token, err := s.Await(append([]string{"cluster", "invite"}, inviteFlags...)...)
 	if err != nil {
 		return err
 	}
-	dir, err := nodeFolder(s.Dir, id)
+	dir, err := os.MkdirTemp(s.Dir, "node-")
 	if err != nil {
-		return err
+		return fmt.Errorf("create a folder for a node: %w", err)
 	}
 	addr, err := freePort()
 	if err != nil {
@@ -100,38 +98,18 @@ func (s *Server) addNode(id int, inviteFlags, flags []string) error {
 // ReplaceLast kills the newest node of a Polylog cluster, which has the given id, and replaces it
 // with an empty one. It returns the time from that node's start until any node can be lost.
 func (s *Server) ReplaceLast(id int, flags ...string) (time.Duration, error) {
-	last := len(s.Others) - 1
-	if err := s.Others[last].Kill(); err != nil {
+	if err := s.killNewest(); err != nil {
 		return 0, err
 	}
-	s.Others = s.Others[:last]
-	_, err := s.await(func(out []byte) bool {
-		type node struct {
-			ID    int
-			Alive bool
-		}
-		var status struct{ Nodes []node }
-		return json.Unmarshal(out, &status) == nil && slices.Contains(status.Nodes, node{id, false})
-	}, "cluster", "status", "--format", "json")
+	_, err := s.awaitStatus(func(c *clusterStatus) bool { return c.newest() == id && !c.Nodes[len(c.Nodes)-1].Alive })
 	if err == nil {
-		err = s.addNode(id+1, nil, append([]string{"--cluster-replace", fmt.Sprint(id)}, flags...))
+		err = s.addNode(nil, append([]string{"--cluster-replace", fmt.Sprint(id)}, flags...))
 	}
 	if err != nil {
 		return 0, err
 	}
 	_, err = s.Await("cluster", "safe-to-stop", "1")
-	return time.Since(s.Others[last].Began), err
-}
-
-// AwaitSpread returns when each node of a Polylog cluster leads its share of the shards.
-func (s *Server) AwaitSpread() error {
-	_, err := s.await(func(out []byte) bool {
-		type shard struct{ ID, Leader int }
-		var status struct{ Shards []shard }
-		misplaced := func(x shard) bool { return x.ID > 0 && x.Leader != x.ID%3+1 }
-		return json.Unmarshal(out, &status) == nil && !slices.ContainsFunc(status.Shards, misplaced)
-	}, "cluster", "status", "--format", "json")
-	return err
+	return time.Since(s.Others[len(s.Others)-1].Began), err
 }
 
 // Await repeats a command of Polylog's command line until it succeeds, and returns its output.

@@ -64,27 +64,35 @@ func (s *Server) withoutCache(resident int64) (int64, error) {
 	if s.HTTP == "" {
 		return resident, nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	q, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.HTTP+"/v1/node", http.NoBody)
-	if err != nil {
-		return 0, err
-	}
-	answer, err := http.DefaultClient.Do(q)
-	if err != nil {
-		return 0, fmt.Errorf("ask %s for its memory: %w", s.Name, err)
-	}
-	defer func() { _ = answer.Body.Close() }()
 	var node struct {
 		Memory struct{ UsedBytes, CacheBytes int64 }
 	}
-	if err := json.NewDecoder(answer.Body).Decode(&node); err != nil {
-		return 0, fmt.Errorf("decode the memory report of %s: %w", s.Name, err)
+	if err := s.get("/v1/node", time.Second, &node); err != nil {
+		return 0, err
 	}
 	if node.Memory.CacheBytes == 0 {
 		return resident, nil
 	}
 	return node.Memory.UsedBytes, nil
+}
+
+// get decodes the answer to a request to Polylog's HTTP API.
+func (s *Server) get(path string, timeout time.Duration, into any) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.HTTP+path, http.NoBody)
+	if err != nil {
+		return err
+	}
+	answer, err := http.DefaultClient.Do(q)
+	if err != nil {
+		return fmt.Errorf("ask %s for %s: %w", s.Name, path, err)
+	}
+	defer func() { _ = answer.Body.Close() }()
+	if err := json.NewDecoder(answer.Body).Decode(into); err != nil {
+		return fmt.Errorf("decode the answer of %s to %s: %w", s.Name, path, err)
+	}
+	return nil
 }
 
 // listeners returns the listen-address flags that appear in a help text.

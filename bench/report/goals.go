@@ -21,6 +21,10 @@ const (
 	Throughput Figure = "throughput"
 	// Memory is the server's resident memory at the end of a round.
 	Memory Figure = "memory"
+	// The figures of single nodes need load.Result.Nodes.
+	LeastWritten Figure = "bytes written by the lowest node"
+	MostWritten  Figure = "bytes written by the highest node"
+	BusiestCPU   Figure = "CPU time of the busiest node"
 )
 
 func (f Figure) of() func(Sample) float64 {
@@ -37,6 +41,12 @@ func (f Figure) of() func(Sample) float64 {
 		return Sample.MegabytesPerSecond
 	case Memory:
 		return resident
+	case LeastWritten:
+		return leastWritten
+	case MostWritten:
+		return mostWritten
+	case BusiestCPU:
+		return busiestCPU
 	default:
 		return Sample.PerSecond
 	}

@@ -29,6 +29,9 @@ import (
 // Ours is the column of the Polylog build under test.
 const Ours = "polylog"
 
+// OtherBuild is the column of the binary that -against names.
+const OtherBuild = Ours + ", other build"
+
 // Peer is a server that Polylog is compared with.
 type Peer struct {
 	// Columns are the server's names in the report. A server that the lines use in several
@@ -126,7 +129,7 @@ func (r *run) start(ctx context.Context, c *Comparison, dir string) (err error) 
 	}
 	all := []Peer{c.polylog(Ours, o.program)}
 	if o.against != "" {
-		all = append(all, c.polylog(Ours+", other build", o.against))
+		all = append(all, c.polylog(OtherBuild, o.against))
 	}
 	if !o.skipPeers {
 		all = append(all, c.Peers...)

@@ -116,7 +116,7 @@ func TestScalesUpAndDown(t *testing.T) {
 	}
 	run(t, servers[most], strings.Join(lines, "\n"), "produce", "late")
 	for _, s := range servers {
-		run(t, s, "", "health", "cluster", "placement")
+		run(t, s, "", "check", "placement")
 		wantOnce(t, "late", numberPattern.FindAllString(viaAdmin("GET", "/download?name=late", "")(t.Context(), &asker{Server: s}), -1), lines)
 	}
 
@@ -156,7 +156,7 @@ func TestRepairsALostNode(t *testing.T) {
 	if slices.Contains(st.Shards[0].Voters, 1) {
 		t.Errorf("the lost node still votes in the metadata group: %+v", st.Shards[0])
 	}
-	run(t, servers[3], "", "health", "placement")
+	run(t, servers[3], "", "check", "placement")
 	retire(t, servers, servers[2], 1)
 	wantUndisturbed(t, l.messages, false)
 
@@ -170,7 +170,7 @@ func TestRepairsALostNode(t *testing.T) {
 func TestMovesAndRacks(t *testing.T) {
 	t.Parallel()
 	flags := func(rack string) []string {
-		return append([]string{"--cluster-balance", "off", "--node-rack", rack}, fewShards...)
+		return append([]string{"--cluster-balance", "off", "--cluster-rack", rack}, fewShards...)
 	}
 	servers := map[uint64]*harness.Server{1: harness.Start(t, append(flags("a"), "--cluster-listen", harness.Reserve(t))...)}
 	for i, rack := range []string{"b", "c", "c"} {

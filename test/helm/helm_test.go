@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -51,7 +52,7 @@ func helm(t *testing.T, args ...string) (string, error) {
 }
 
 func TestLint(t *testing.T) {
-	for _, values := range []string{"replicas=1", "replicas=3,antiAffinity=preferred", everything} {
+	for _, values := range []string{"replicas=1", "replicas=9,antiAffinity=preferred", everything, everything + ",scaleDownFrom=5"} {
 		if out, err := helm(t, "lint", "--strict", chart, "--set", values); err != nil {
 			t.Errorf("%s: %s", values, out)
 		}
@@ -60,7 +61,9 @@ func TestLint(t *testing.T) {
 
 func TestRefusedValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"replicas=2":                                        "1 or 3",
+		"replicas=2":                                        "1, or 3 and more",
+		"replicas=1,scaleDownFrom=3":                        "cannot shrink below 3",
+		"replicas=3,scaleDownFrom=5,insecure=false":         "must log in as an administrator",
 		`settings.http\.listen=0.0.0.0:80`:                  "remove http.listen",
 		"replicas=3,kafkaAdvertise=mq.example.com:9092":     "its own address",
 		"external.enabled=true,insecure=false":              "external.domain",
@@ -76,7 +79,7 @@ func TestRefusedValues(t *testing.T) {
 func TestRenderedValues(t *testing.T) {
 	out, err := helm(t, "template", "123", chart, "--set", "settings.insecure=false", "--set-string", "serviceMonitor.enabled=false")
 	check(t, err)
-	for text, want := range map[string]bool{"--insecure=false": true, `instance: "123"`: true, "port: 8081": true, "port: 8088": true, "kind: ServiceMonitor": false} {
+	for text, want := range map[string]bool{"--insecure=false": true, `instance: "123"`: true, "port: 8081": true, "port: 8088": true, "kind: ServiceMonitor": false, "kind: Job": false} {
 		if strings.Contains(out, text) != want {
 			t.Errorf("the manifest contains %q: want %t", text, want)
 		}
@@ -126,6 +129,7 @@ type kubelet struct {
 	files map[string]map[string]string
 	ports map[string]string // loopback addresses, by "pod:port"
 	set   resource          // the StatefulSet
+	hook  resource          // the Job that runs before an upgrade
 }
 
 func (k *kubelet) apply(manifest string) {
@@ -139,7 +143,12 @@ func (k *kubelet) apply(manifest string) {
 		switch r.Kind {
 		case "StatefulSet":
 			k.set = r
+		case "Job":
+			k.hook = r
 		case "Secret":
+			if k.files[r.Metadata.Name] != nil {
+				continue // an upgrade looks the generated secret up
+			}
 			for key, encoded := range r.Data {
 				value, err := base64.StdEncoding.DecodeString(encoded)
 				check(k.t, err)
@@ -167,8 +176,8 @@ var (
 )
 
 // start starts a pod, without waiting until it is ready.
-func (k *kubelet) start(pod string) *exec.Cmd {
-	t, spec, root := k.t, &k.set.Spec.Template.Spec, k.t.TempDir()
+func (k *kubelet) start(pod string, spec *podSpec) *exec.Cmd {
+	t, root := k.t, k.t.TempDir()
 	container, env := &spec.Containers[0], map[string]string{}
 	var mounts []string
 	for _, m := range container.Mounts {
@@ -256,19 +265,28 @@ func await(t *testing.T, client *http.Client, url string, status int, text strin
 	}
 }
 
+// render applies the chart's objects, and starts nothing.
+func (k *kubelet) render(values string) {
+	manifest, err := helm(k.t, "template", "mq", chart, "--namespace", "prod", "--set", values)
+	if err != nil {
+		k.t.Fatal(manifest)
+	}
+	k.apply(manifest)
+}
+
+// startMissing starts the pods of the StatefulSet that do not run yet.
+func (k *kubelet) startMissing(pods []*exec.Cmd) []*exec.Cmd {
+	for i := len(pods); i < k.set.Spec.Replicas; i++ {
+		pods = append(pods, k.start(fmt.Sprint(k.set.Metadata.Name, "-", i), &k.set.Spec.Template.Spec))
+	}
+	return pods
+}
+
 // install renders the chart and starts its pods.
 func install(t *testing.T, values string, secrets map[string]map[string]string) (*kubelet, []*exec.Cmd) {
-	manifest, err := helm(t, "template", "mq", chart, "--namespace", "prod", "--set", values)
-	if err != nil {
-		t.Fatal(manifest)
-	}
 	k := &kubelet{t: t, files: secrets, ports: map[string]string{}}
-	k.apply(manifest)
-	var pods []*exec.Cmd
-	for i := range k.set.Spec.Replicas {
-		pods = append(pods, k.start(fmt.Sprint(k.set.Metadata.Name, "-", i)))
-	}
-	return k, pods
+	k.render(values)
+	return k, k.startMissing(nil)
 }
 
 func TestDefaultsNeedNoLogin(t *testing.T) {
@@ -306,4 +324,29 @@ func TestThreePodsFormACluster(t *testing.T) {
 	}
 	check(t, pods[0].Process.Kill())
 	check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+}
+
+// TestScalesUpAndDown: new pods join without a restart of the others, and the hook of a scale-down
+// returns only when the pods that go are retired.
+func TestScalesUpAndDown(t *testing.T) {
+	t.Parallel()
+	const values = `insecure=false,firstUser.existingSecret=admin,settings.data\.shards=2,`
+	k, pods := install(t, values+"replicas=3", map[string]map[string]string{"admin": {"username": "ann", "password": "secret"}})
+	at := func(pod int) string { return "http://ann:secret@" + k.address(fmt.Sprint("mq-polylog-", pod), "15672") }
+	await(t, http.DefaultClient, at(0)+"/v1/cluster", http.StatusOK, `"health": "ok"`)
+	template := k.set.Spec.Template
+	k.render(values + "replicas=4")
+	if !reflect.DeepEqual(template, k.set.Spec.Template) {
+		t.Error("scaling changes the pods' template, and so restarts them")
+	}
+	pods = k.startMissing(pods)
+	await(t, http.DefaultClient, at(3)+"/metrics", http.StatusOK, `polylog_cluster_shards{role="leader"} 2`)
+
+	k.render(values + "replicas=3,scaleDownFrom=4")
+	for range 2 { // Kubernetes may run a hook again
+		check(t, k.start("hook", &k.hook.Spec.Template.Spec).Wait())
+	}
+	_ = pods[3].Wait() // a retired node exits with an error
+	await(t, http.DefaultClient, at(0)+"/metrics", http.StatusOK, `polylog_cluster_nodes{state="alive"} 3`)
+	await(t, http.DefaultClient, at(0)+"/v1/health?checks=cluster,placement", http.StatusOK, "3 nodes")
 }

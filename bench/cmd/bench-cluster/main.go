@@ -1,5 +1,5 @@
-// Command bench-cluster compares three Polylog nodes with three Apache Kafka brokers, and
-// measures the cost of losing and adding nodes.
+// Command bench-cluster compares three Polylog nodes with three Apache Kafka brokers, measures the
+// cost of losing and adding nodes, and how the load spreads over six and nine nodes.
 package main
 
 import (
@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	hdr "github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
@@ -39,20 +41,40 @@ var (
 // loads builds the workloads, each of which is one line of the report.
 type loads struct {
 	*runner.Options
-	events int
-	topics int
+	events  int
+	sustain time.Duration
+	topics  int
 }
 
 func main() {
 	l := &loads{Options: runner.Flags()}
 	flag.IntVar(&l.events, "events", 2, "times per round that a node is killed, and that one is stopped")
+	flag.DurationVar(&l.sustain, "sustain", 5*time.Second, "measured time of a round at 20 MB/s, in place of -duration")
+	group := l.NeutralString("group", "", "run only one group of lines: three or scale; each has its own page")
 	l.SetFirstWarmup(2 * time.Minute) // three JVMs that share a few cores compile for minutes
 	l.Alias("jvm-warmup", "first-warmup")
 	l.Parse()
-	goals := []report.Goal{report.AtLeast(report.Speed, kafka, 1.5), report.AtMost(report.CPU, kafka, 0.5)}
-	l.Main(&runner.Comparison{
+	switch *group {
+	case "":
+		l.Main(l.three(), l.scale())
+	case "three":
+		l.Main(l.three())
+	case "scale":
+		l.Main(l.scale())
+	default:
+		runner.ExitOn(fmt.Errorf("-group is %q; write three or scale", *group))
+	}
+}
+
+// three compares clusters of three nodes.
+func (l *loads) three() *runner.Comparison {
+	goals := []report.Goal{
+		report.AtLeast(report.Speed, kafka, 1.5), report.AtMost(report.CPU, kafka, 0.5), report.AtLeast(report.Speed, runner.OtherBuild, 0.95),
+	}
+	return &runner.Comparison{
 		Name: "cluster", Title: "Three nodes of Polylog and of Apache Kafka", About: about,
-		Start: startPolylog, Peers: []runner.Peer{{Columns: []string{kafka}, Start: func(dir string) (*peer.Server, error) { return peer.StartKafkaCluster(l.Cache, dir) }}},
+		Start: func(program, dir string) (*peer.Server, error) { return startThree(program, dir, nodeFlags) },
+		Peers: []runner.Peer{{Columns: []string{kafka}, Start: func(dir string) (*peer.Server, error) { return peer.StartKafkaCluster(l.Cache, dir) }}},
 		Lines: []runner.Line{
 			{Name: "produce, 6 connections, 650 x 100 B, 5 in flight", Goals: goals, Load: l.produce(batches)},
 			{Name: "produce, 64 connections, one at a time, 100 B", Goals: goals, Load: l.produce(singles)},
@@ -61,15 +83,15 @@ func main() {
 			{Name: "one node with 1 GiB becomes three, under load", NoWarmup: true, Without: []string{kafka}, Load: l.grow},
 			{Name: "pause after kill -9", NoWarmup: true, Without: []string{kafka}, Load: l.pause((*peer.Server).Kill)},
 		},
-	})
+	}
 }
 
-func startPolylog(program, dir string) (*peer.Server, error) {
-	s, err := peer.StartPolylog(program, dir, nodeFlags...)
+func startThree(program, dir string, flags []string) (*peer.Server, error) {
+	s, err := peer.StartPolylog(program, dir, flags...)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Grow(nodeFlags...); err != nil {
+	if err := s.Grow(flags...); err != nil {
 		return nil, errors.Join(err, s.Stop())
 	}
 	return s, nil
@@ -127,8 +149,19 @@ func (l *loads) pause(endNode func(*peer.Server) error) runner.Load {
 				}
 			}
 		}
-		return load.Result{Requests: pauses.TotalCount(), Records: pauses.TotalCount(), Seconds: time.Since(began).Seconds(), Latency: load.Summarize(pauses)}, nil
+		return pauseResult(pauses, began), nil
 	}
+}
+
+func pauseResult(pauses *hdr.Histogram, began time.Time) load.Result {
+	return load.Result{Requests: pauses.TotalCount(), Records: pauses.TotalCount(), Seconds: time.Since(began).Seconds(), Latency: load.Summarize(pauses)}
+}
+
+// timedOnce returns a result whose time and latency are those of a single event.
+func timedOnce(r load.Result, took time.Duration) load.Result {
+	us := took.Microseconds()
+	r.Seconds, r.Latency = took.Seconds(), load.Latency{P50: us, P99: us, P999: us, Max: us}
+	return r
 }
 
 // grow fills a separate single node, and measures growing it to three nodes while a probe
@@ -138,7 +171,7 @@ func (l *loads) grow(ctx context.Context, t runner.Target, _, _ func()) (r load.
 	if err != nil {
 		return r, fmt.Errorf("create a folder: %w", err)
 	}
-	s, err := peer.StartPolylog(l.Program(), dir, nodeFlags...)
+	s, err := peer.StartPolylog(t.Server.Program(), dir, nodeFlags...)
 	if err != nil {
 		return r, err
 	}
@@ -152,8 +185,5 @@ func (l *loads) grow(ctx context.Context, t runner.Target, _, _ func()) (r load.
 	}
 	began := time.Now()
 	_, err = load.Probe{Addr: s.Addr, Topic: fill.Topic, Partitions: probed}.During(ctx, func() error { return s.Grow(nodeFlags...) })
-	took := time.Since(began)
-	us := took.Microseconds()
-	r.Seconds, r.Latency = took.Seconds(), load.Latency{P50: us, P99: us, P999: us, Max: us}
-	return r, err
+	return timedOnce(r, time.Since(began)), err
 }

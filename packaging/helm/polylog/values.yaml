@@ -5,8 +5,13 @@ image:
   tag: ""
   pullPolicy: IfNotPresent
 
-# 1, or 3 for a cluster that survives the loss of a pod.
+# 1, or 3 and more for a cluster that survives the loss of a pod. New pods take their share of the
+# data. When the number falls, `helm upgrade` first moves the data off the pods that go.
 replicas: 1
+
+# The number of pods before a scale-down. Set it with `helm template` or Argo CD, which cannot look
+# it up: without it, they delete pods that still hold data.
+scaleDownFrom: 0
 
 # Size and class of each pod's volume, which holds everything the server keeps.
 storage:
@@ -37,7 +42,7 @@ tls:
   existingSecret: ""
 
 # The address advertised to Kafka clients. Empty: the pod's name within the cluster. $(POD) stands
-# for the pod's name, and is required with three replicas.
+# for the pod's name, and is required with several replicas.
 kafkaAdvertise: ""
 
 # Gives each pod a load balancer, for clients outside Kubernetes. With tls.existingSecret, only the
@@ -74,7 +79,7 @@ extraVolumeMounts: []
 
 nodeSelector: {}
 tolerations: []
-# With three replicas, "required" puts each pod on another machine, and "preferred" does so if
+# With several replicas, "required" puts each pod on another machine, and "preferred" does so if
 # possible. A podAntiAffinity under affinity replaces it.
 antiAffinity: required
 affinity: {}

@@ -50,11 +50,25 @@ http-tls: 15671
 {{ include "polylog.name" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{/* The number of pods before this upgrade; 0 if it is unknown. */}}
+{{- define "polylog.replicasBefore" -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "polylog.name" .) -}}
+{{ max (dig "spec" "replicas" 0 $running) (.Values.scaleDownFrom | default 0) }}
+{{- end }}
+
 {{/* Refuses values that would not work, or that would expose a server without logins by accident. */}}
 {{- define "polylog.validate" -}}
 {{- $v := .Values }}
-{{- if not (has (int $v.replicas) (list 1 3)) }}
-{{- fail "replicas must be 1 or 3" }}
+{{- if and (ne (int $v.replicas) 1) (lt (int $v.replicas) 3) }}
+{{- fail "replicas must be 1, or 3 and more" }}
+{{- end }}
+{{- if gt (int (include "polylog.replicasBefore" .)) (int $v.replicas) }}
+{{- if lt (int $v.replicas) 3 }}
+{{- fail "a cluster cannot shrink below 3 replicas" }}
+{{- end }}
+{{- if and (not (include "polylog.insecure" .)) (not $v.firstUser.existingSecret) }}
+{{- fail "with insecure=false, a scale-down must log in as an administrator: set firstUser.existingSecret" }}
+{{- end }}
 {{- end }}
 {{- range $name := list "data.dir" "kafka.listen" "amqp.listen" "aws.listen" "redis.listen" "http.listen" "registry.listen" "sql.listen" }}
 {{- if hasKey ($v.settings | default dict) $name }}

@@ -47,7 +47,8 @@ spec:
             {{- if $clustered }}
             - --cluster-listen=0.0.0.0:7633
             - --cluster-advertise=$(POD).{{ $domain }}:7633
-            - --cluster-seeds={{ range $i := until (int .Values.replicas) }}{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ $domain }}:7633{{ end }}
+            # Only the first three pods, so that scaling restarts none.
+            - --cluster-seeds={{ range $i := until 3 }}{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ $domain }}:7633{{ end }}
             - --cluster-secret-file=/secrets/cluster/secret
             {{- end }}
           env:
