@@ -29,6 +29,11 @@ type Broker interface {
 	Shards() []record.ShardID
 	// Remote reports whether this node serves a shard's clients without a replica of its own.
 	Remote(id record.ShardID) bool
+	// CreateShard, AddReplica and DropReplica change this node's replicas; Replicas lists them.
+	CreateShard(id record.ShardID, voters []record.NodeID, done func(error))
+	AddReplica(id record.ShardID, revision uint32, done func(error))
+	DropReplica(id record.ShardID, revision uint32, done func(error))
+	Replicas() []broker.ReplicaInfo
 	// ReadBarrier waits for a group's commits, also without a replica.
 	ReadBarrier(id record.ShardID, done func(error))
 	// Connect sets the transport to other nodes' brokers. Linked reports connection
@@ -133,6 +138,9 @@ type Manager struct {
 	// greet is set when a connection opens or closes, so that the next report is sent at once.
 	greet  atomic.Bool
 	absent map[record.NodeID]*absence
+	// sizes describes this node's replicas, as of measured.
+	sizes    []broker.ReplicaInfo
+	measured time.Time
 	// formatFailed is set while the data format cannot be raised, so that the failure is logged
 	// only once.
 	formatFailed bool

@@ -94,7 +94,10 @@ func (m *Manager) facts(s *member.Snapshot) member.Facts {
 // has restarted or fallen behind knows only old placements, and would undo newer ones.
 func (m *Manager) place(ctx context.Context, s *member.Snapshot) {
 	m.logPlaced(ctx, s)
-	if len(m.unsettled(s)) == 0 || m.confirming.Swap(true) {
+	if fault.On(fault.DropOnReplay) {
+		m.changeReplicas(s)
+	}
+	if len(m.unsettled(s))+len(m.replicaChanges(s)) == 0 || m.confirming.Swap(true) {
 		return
 	}
 	m.host.Group(record.MetadataShard).ReadIndex(func(err error) {
@@ -105,6 +108,9 @@ func (m *Manager) place(ctx context.Context, s *member.Snapshot) {
 		current := m.members()
 		for _, id := range m.unsettled(current) {
 			m.placeShard(current, id)
+		}
+		if err == nil {
+			m.changeReplicas(current)
 		}
 	})
 }

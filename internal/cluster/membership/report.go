@@ -207,6 +207,19 @@ func (m *Manager) report(members *member.Snapshot) {
 func (m *Manager) addSizes(r *report, members *member.Snapshot) {
 	disk := m.broker.Health()
 	r.DiskUsed, r.DiskTotal = disk.Used-min(disk.Reusable, disk.Used), disk.Used+disk.Free
+	incoming := func(id record.ShardID) bool { return members.Placement(id).Move.To == m.broker.NodeID() }
+	if age := m.env.since(m.measured); age >= measureEvery || age >= reportEvery && slices.ContainsFunc(m.broker.Shards(), incoming) {
+		m.sizes, m.measured = m.broker.Replicas(), m.env.Now()
+	}
+	r.Copied = map[record.ShardID]uint64{}
+	for _, size := range m.sizes {
+		if l, ok := r.Leads[size.Shard]; ok {
+			l.Bytes = uint64(size.Bytes)
+			r.Leads[size.Shard] = l
+		} else if incoming(size.Shard) {
+			r.Copied[size.Shard] = uint64(max(size.Bytes, size.Copied))
+		}
+	}
 }
 
 // peerIDs returns the other members, in order.
