@@ -30,7 +30,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws bench-redis fuzz sim sim-planted e2e suites registry-pairs sql-cases oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security bench-scrub bench-sql
+.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws bench-redis fuzz sim sim-large sim-planted e2e suites registry-pairs sql-cases oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security bench-scrub bench-sql
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -124,6 +124,9 @@ fuzz: ## every fuzz target, FUZZTIME seconds all together
 
 sim: ## clusters under faults in virtual time; SEED=n replays one, SIMARGS="-for 5m" says how much
 	$(GO) run ./internal/testkit/sim/cmd/polylog-sim $(if $(SEED),-seed $(SEED) -trace,$(SIMARGS))
+
+sim-large: ## 100 simulated nodes with 256 shards lose a rack, repair it and take ten new nodes
+	$(GO) run ./internal/testkit/sim/cmd/polylog-sim -scenario hundred-nodes
 
 sim-planted: ## plants one bug after the other and shows that the simulator catches it
 	$(GO) run -tags planted ./internal/testkit/sim/cmd/polylog-sim -planted

@@ -286,6 +286,7 @@ func (g *Group) receive(from record.NodeID, m Message) {
 		// Messages from a former member are dropped (alone.go).
 	case m.Raft.GetType() == raftpb.MsgReadIndex && g.commitUnknown():
 		// The commit index is not known yet, so drop the request. The learner will ask again.
+	case m.Raft.GetType() == raftpb.MsgReadIndex && g.holdPoll(m.Raft):
 	case m.Raft.GetType() == raftpb.MsgHeartbeat && record.Term(m.Raft.GetTerm()) >= g.term && record.Index(m.Raft.GetCommit()) > g.log.log.LastIndex():
 		// A heartbeat's commit index never exceeds this member's acknowledged index, so the log
 		// has lost entries.

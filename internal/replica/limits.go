@@ -49,6 +49,8 @@ const (
 	readTicks      = 2 * electionTicks
 	// readRepeatTicks is the time after which an unanswered read asks the leader again.
 	readRepeatTicks = 3
+	// smallGroup is the most members with which a leader answers polls at once.
+	smallGroup = 5
 	// stuckTicks is how long proposals wait before they time out when the majority responds but
 	// cannot write.
 	stuckTicks = 10 * electionTicks

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -14,12 +15,16 @@ type reads struct {
 	waiting []read
 	asked   uint64 // id of the latest request; starts at wall time to be unique across restarts
 	fresh   bool   // the latest request is not sent yet
+	urgent  bool   // it is for more than polls
+	// polls are the other members' polls that a leader holds (polls.go).
+	polls []*raftpb.Message
 }
 
 type read struct {
 	question uint64
 	index    record.Index // must be applied first; lastEntry until known
 	age      int          // in ticks
+	poll     bool
 	done     func(error)
 }
 
@@ -28,12 +33,12 @@ type read struct {
 // Any member may ask; done may also get ErrNotLeader (nobody leads), ErrBusy,
 // ErrUnknown (no answer: ask again) or ErrStopped.
 func (g *Group) ReadIndex(done func(error)) {
-	if !g.loop.call(g, func() { g.addRead(done) }) {
+	if !g.loop.call(g, func() { g.addRead(done, false) }) {
 		done(ErrStopped)
 	}
 }
 
-func (g *Group) addRead(done func(error)) {
+func (g *Group) addRead(done func(error), poll bool) {
 	switch {
 	case g.stopped:
 		done(g.stopError())
@@ -42,17 +47,18 @@ func (g *Group) addRead(done func(error)) {
 	case len(g.reads.waiting) >= maxReads:
 		done(ErrBusy)
 	default:
-		g.reads.ask()
-		g.reads.waiting = append(g.reads.waiting, read{question: g.reads.asked, index: lastEntry, done: done})
+		g.reads.ask(poll)
+		g.reads.waiting = append(g.reads.waiting, read{question: g.reads.asked, index: lastEntry, poll: poll, done: done})
 	}
 }
 
 // ask schedules a read request for this step.
-func (r *reads) ask() {
+func (r *reads) ask(poll bool) {
 	if !r.fresh {
 		r.asked++
-		r.fresh = true
+		r.fresh, r.urgent = true, false
 	}
+	r.urgent = r.urgent || !poll
 }
 
 // commitUnknown reports whether this member is the only voter and has yet to commit an entry of
@@ -73,14 +79,18 @@ func (g *Group) askReads() {
 		g.readAlone()
 		return
 	}
-	g.node.ReadIndex(binary.LittleEndian.AppendUint64(nil, g.reads.asked))
+	context := binary.LittleEndian.AppendUint64(nil, g.reads.asked)
+	if !g.reads.urgent {
+		context = append(context, pollMark)
+	}
+	g.node.ReadIndex(context)
 }
 
 // states handles Raft's read index results. A result is valid for every read that began before
 // its request was sent.
 func (r *reads) states(states []raft.ReadState) {
 	for _, s := range states {
-		if len(s.RequestCtx) != 8 {
+		if len(s.RequestCtx) != 8 && !isPoll(s.RequestCtx) {
 			continue
 		}
 		question := binary.LittleEndian.Uint64(s.RequestCtx)
@@ -102,12 +112,13 @@ func (r *reads) answer(applied record.Index) {
 // tickReads resends the pending reads, whose request or response may have been lost, and
 // eventually times them out.
 func (g *Group) tickReads() {
+	g.answerPolls()
 	if len(g.reads.waiting) == 0 {
 		return
 	}
 	g.reads.drop(ErrUnknown, func(w *read) bool {
 		if w.age++; w.age%readRepeatTicks == 0 && w.index == lastEntry && g.node != nil && g.lead != 0 && !g.installing() && !g.commitUnknown() {
-			g.reads.ask()
+			g.reads.ask(w.poll)
 		}
 		return w.age > readTicks
 	})
@@ -115,7 +126,7 @@ func (g *Group) tickReads() {
 
 // end fails all pending reads with err.
 func (r *reads) end(err error) {
-	r.fresh = false
+	r.fresh, r.polls = false, nil
 	r.drop(err, func(*read) bool { return true })
 }
 

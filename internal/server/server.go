@@ -288,7 +288,8 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 		Node:   node, Nodes: []broker.Node{s.self(node)}, Store: st, Host: s.host, Clock: s.opts.Clock, Logger: s.log,
 		Policy: access.Policy{Insecure: c.Insecure}, Shards: c.Data.Shards, Observer: s.observer(node),
 		Memory: s.memory.now, DefaultPartitions: int32(c.Kafka.DefaultPartitions), AutoCreate: c.Kafka.AutoCreateTopics, Groups: s.groups(),
-		ConsumerTimeout: c.AMQP.ConsumerTimeout, Joins: e.folder.Shards, Gateway: e.folder.Gateway, Tiers: tiering, Cold: s.coldOptions(),
+		ConsumerTimeout: c.AMQP.ConsumerTimeout, Joins: e.folder.Shards, Gateway: e.folder.Gateway, Sparse: e.folder.Sparse,
+		Tiers: tiering, Cold: s.coldOptions(),
 	})
 	if err != nil {
 		return nil, refuseData(c.Data.Dir, err)

@@ -59,7 +59,7 @@ func (x *Metadata) pollMajority() {
 	} else if m.Unavailable() || x.sinceContact() > changeTimeout {
 		m.failWaiters(shard.UnavailableError(true))
 	}
-	m.Group().ReadIndex(func(err error) {
+	m.Group().Poll(func(err error) {
 		if err == nil {
 			x.confirmContact(asked)
 		}

@@ -23,6 +23,7 @@ const (
 	sayDrain   = 4 // the receiver must hand over all groups it leads
 	sayCall    = 5 // call number, service name, request body; see Calls
 	sayReturn  = 6 // call number, service name, reply body
+	sayReport2 = 7 // a report in binary form, since feature level 2
 )
 
 // answer is a command's result.
@@ -188,8 +189,8 @@ func (m *Manager) Received(from record.NodeID, _ uint64, body []byte) {
 	switch kind, rest := body[0], body[1:]; {
 	case kind >= sayBroker:
 		err = m.broker.Received(from, body)
-	case kind == sayReport:
-		err = m.reports.take(from, rest)
+	case kind == sayReport || kind == sayReport2:
+		err = m.reports.take(from, kind, rest)
 	case kind == sayCall || kind == sayReturn:
 		err = m.o.Calls.received(from, kind, rest)
 	case kind == sayDrain:

@@ -20,7 +20,7 @@ type absence struct {
 // endIncarnations deletes the exclusive queues of dead nodes: nodes that have been silent for a
 // long time or have no running process.
 func (m *Manager) endIncarnations() {
-	for _, id := range m.peerIDs() {
+	for _, id := range m.peerIDs {
 		if m.reports.get(id) != nil || m.reports.reached(id) || m.metadata.CutOff() {
 			delete(m.absent, id)
 			continue

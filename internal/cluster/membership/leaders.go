@@ -127,18 +127,16 @@ func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
 	})
 }
 
-// condition returns the facts that decide how suited this node is to lead.
-func (m *Manager) condition(s *member.Snapshot) condition {
+// condition returns the facts that decide how suited this node is to lead. reaches lists the peers
+// that it hears.
+func (m *Manager) condition(s *member.Snapshot, reaches []record.NodeID) condition {
 	c := condition{Draining: m.draining.Load(), Starting: !m.ready.Load(), Full: m.broker.Health().State >= store.DiskFull}
 	if n := s.Node(m.broker.NodeID()); n != nil {
 		c.Loopback = len(n.Addresses) > 0 && !slices.ContainsFunc(n.Addresses, func(a member.Address) bool { return !isLoopback(a.Address) })
 	}
 	c.Damaged, c.Unreadable = m.broker.Health().Damaged > 0, len(m.host.Unreadable()) > 0
 	c.NoBucket = m.broker.BucketUnreachable()
-	whole := true
-	for id := range m.peerAddresses {
-		whole = whole && (m.hears(id) || !m.reachedByOthers(id))
-	}
+	whole := len(reaches) == len(m.peerIDs) || !m.missesWhatOthersReach(s, reaches)
 	if whole {
 		m.missingSince = time.Time{}
 	} else if m.missingSince.IsZero() {
@@ -152,15 +150,25 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 	return c
 }
 
-// reachedByOthers reports whether any peer that this node is in contact with can reach the
-// given node.
-func (m *Manager) reachedByOthers(id record.NodeID) bool {
-	for other := range m.peerAddresses {
-		if r := m.reports.get(other); r != nil && r.reaches(id) && m.hears(other) {
-			return true
+// missesWhatOthersReach reports whether a node that could lead in this node's place reaches a peer
+// that this node does not. In a larger cluster those are only the voters of this node's groups, so
+// a node that has lost most of its connections does not unsettle all leaders.
+func (m *Manager) missesWhatOthersReach(s *member.Snapshot, reaches []record.NodeID) bool {
+	others, self := reaches, m.broker.NodeID()
+	if s.Size() > member.Replicas {
+		others = nil
+		for _, id := range m.groups() {
+			if voters := s.Placement(id).Voters; slices.Contains(voters, self) {
+				others = append(others, voters...)
+			}
 		}
 	}
-	return false
+	own := report{Reaches: reaches}
+	missed := slices.DeleteFunc(slices.Clone(m.peerIDs), own.reaches)
+	return slices.ContainsFunc(others, func(other record.NodeID) bool {
+		r := m.reports.get(other)
+		return r != nil && own.reaches(other) && slices.ContainsFunc(missed, r.reaches)
+	})
 }
 
 // Ready records that this node now serves clients, so that it may be chosen to lead groups.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -123,6 +124,8 @@ type Manager struct {
 
 	// Only Run's goroutine uses the fields below.
 	peerAddresses map[record.NodeID]string // the addresses last passed to Peers.Know
+	peerIDs       []record.NodeID          // its keys, ascending
+	followed      *member.Snapshot         // the members from which both were derived
 	started       bool                     // the Start command has been issued
 	starting      atomic.Bool
 	planning      atomic.Bool
@@ -325,6 +328,10 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 // follow tracks the other nodes' addresses and saves them for the next start, when the
 // node must find its peers before it can read the log.
 func (m *Manager) follow(s *member.Snapshot) {
+	if s == m.followed {
+		return
+	}
+	m.followed = s
 	now := map[record.NodeID]string{}
 	for _, n := range s.Nodes() {
 		if n.ID != m.broker.NodeID() {
@@ -344,7 +351,7 @@ func (m *Manager) follow(s *member.Snapshot) {
 		}
 	}
 	m.Know(known)
-	m.peerAddresses = now
+	m.peerAddresses, m.peerIDs = now, slices.Sorted(maps.Keys(now))
 	m.folder.Lock()
 	defer m.folder.Unlock()
 	if !maps.Equal(m.o.Folder.Nodes, now) {

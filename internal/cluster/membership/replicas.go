@@ -42,21 +42,13 @@ func (m *Manager) changeReplicas(s *member.Snapshot) {
 		}
 		switch {
 		case !p.Has(self):
-			m.broker.DropReplica(id, dropRevision(p), done)
+			m.broker.DropReplica(id, p.Settled, done)
 		case p.Initial && slices.Contains(p.Voters, self):
 			m.broker.CreateShard(id, p.Voters, done)
 		default:
 			m.broker.AddReplica(id, p.Added(self), done)
 		}
 	}
-}
-
-// dropRevision returns the revision that outdates a released replica.
-func dropRevision(p *member.Placement) uint32 {
-	if fault.On(fault.DropBeforePlaced) {
-		return p.Revision
-	}
-	return p.Settled
 }
 
 // noteChange logs the outcome of creating or dropping a replica. The next step repeats a change

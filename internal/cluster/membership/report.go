@@ -2,8 +2,6 @@ package membership
 
 import (
 	"cmp"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -111,13 +109,12 @@ type reports struct {
 	inSync inSync
 }
 
-func (r *reports) take(from record.NodeID, text []byte) error {
-	got := &report{}
-	if err := json.Unmarshal(text, got); err != nil {
-		return fmt.Errorf("reading a report: %w", err)
+func (r *reports) take(from record.NodeID, kind byte, body []byte) error {
+	got, err := decodeReport(kind, body)
+	if err == nil {
+		r.put(from, got)
 	}
-	r.put(from, got)
-	return nil
+	return err
 }
 
 func (r *reports) put(from record.NodeID, got *report) {
@@ -179,8 +176,8 @@ func (r *reports) leaders() map[record.ShardID]leader {
 
 // report sends this node's status to all other nodes, if it is due.
 func (m *Manager) report(members *member.Snapshot) {
-	now, leads, last := m.condition(members), m.leads(members), m.reports.get(m.broker.NodeID())
-	reaches := slices.DeleteFunc(m.peerIDs(), func(id record.NodeID) bool { return !m.hears(id) })
+	reaches := slices.DeleteFunc(slices.Clone(m.peerIDs), func(id record.NodeID) bool { return !m.hears(id) })
+	now, leads, last := m.condition(members, reaches), m.leads(members), m.reports.get(m.broker.NodeID())
 	if !m.greet.Swap(false) && last != nil && last.condition == now && last.upgrade == m.upgrade(members) &&
 		maps.EqualFunc(last.Leads, leads, sameMembers) && slices.Equal(last.Reaches, reaches) && m.env.since(last.at) < reportEvery {
 		return
@@ -193,12 +190,9 @@ func (m *Manager) report(members *member.Snapshot) {
 		r.Manual = m.o.Manual
 		m.addSizes(r, members)
 	}
-	text, err := json.Marshal(r)
-	if err != nil {
-		return // encoding numbers and text cannot fail
-	}
-	for _, id := range m.peerIDs() {
-		m.Work(id, 0, 0, append([]byte{sayReport}, text...))
+	message := r.encode(members.FeatureLevel())
+	for _, id := range m.peerIDs {
+		m.Work(id, 0, 0, message)
 	}
 	m.reports.put(m.broker.NodeID(), r)
 }
@@ -221,9 +215,6 @@ func (m *Manager) addSizes(r *report, members *member.Snapshot) {
 		}
 	}
 }
-
-// peerIDs returns the other members, in order.
-func (m *Manager) peerIDs() []record.NodeID { return slices.Sorted(maps.Keys(m.peerAddresses)) }
 
 // hears reports whether a node is alive and data is arriving on its connection. It detects a
 // network partition well before the node's latest report expires.

@@ -21,7 +21,7 @@ type watch struct {
 func (m *Manager) watchNodes(s *member.Snapshot) {
 	w, now, silent := &m.watch, m.env.Now(), map[record.NodeID]time.Time{}
 	if !m.metadata.CutOff() {
-		for id := range m.peerAddresses {
+		for _, id := range m.peerIDs {
 			if m.reports.get(id) == nil && !m.reports.reached(id) {
 				silent[id] = now
 			}

@@ -78,7 +78,7 @@ type (
 	AddShards struct{ Places []Place }
 
 	// SetRetiring asks the planner to empty and retire a node, or cancels that. It needs feature
-	// level 2. Errors: ErrUnknownNode, ErrRetired, ErrInvalid.
+	// level 2. Errors: ErrUnknownNode, ErrRetired, or ErrInvalid if fewer than three nodes would stay.
 	SetRetiring struct {
 		Node     record.NodeID
 		Retiring bool
@@ -173,7 +173,8 @@ func readSecret(r *codec.Reader) (hash [32]byte) {
 	return hash
 }
 
-func appendNodes(dst []byte, nodes []record.NodeID) []byte {
+// AppendNodes appends a list of nodes.
+func AppendNodes(dst []byte, nodes []record.NodeID) []byte {
 	dst = codec.AppendUvarint(dst, uint(len(nodes)))
 	for _, n := range nodes {
 		dst = codec.AppendUvarint(dst, n)
@@ -181,9 +182,15 @@ func appendNodes(dst []byte, nodes []record.NodeID) []byte {
 	return dst
 }
 
-func readNodes(r *codec.Reader) (nodes []record.NodeID) {
-	for range r.Count(math.MaxInt32, 1) {
-		nodes = append(nodes, readNode(r))
+// ReadNodes reads what AppendNodes has written. An empty list is nil.
+func ReadNodes(r *codec.Reader) []record.NodeID {
+	count := r.Count(math.MaxInt32, 1)
+	if count == 0 {
+		return nil
+	}
+	nodes := make([]record.NodeID, count)
+	for i := range nodes {
+		nodes[i] = readNode(r)
 	}
 	return nodes
 }
@@ -231,7 +238,7 @@ func (c *Place) needsLevel2() bool { return c.Leader != 0 || c.Move != Move{} }
 
 func (c *Place) appendMembers(dst []byte) []byte {
 	dst = codec.AppendUvarint(codec.AppendUvarint(dst, c.Shard), c.After)
-	return appendNodes(appendNodes(dst, c.Voters), c.Learners)
+	return AppendNodes(AppendNodes(dst, c.Voters), c.Learners)
 }
 
 func (c *Place) appendAll(dst []byte) []byte {
@@ -240,7 +247,7 @@ func (c *Place) appendAll(dst []byte) []byte {
 
 // readPlace reads what appendAll has written, or else what appendMembers has.
 func readPlace(r *codec.Reader, all bool) Place {
-	c := Place{Shard: readShard(r), After: readRevision(r), Voters: readNodes(r), Learners: readNodes(r)}
+	c := Place{Shard: readShard(r), After: readRevision(r), Voters: ReadNodes(r), Learners: ReadNodes(r)}
 	if all {
 		c.Leader, c.Move = readNode(r), readMove(r)
 	}

@@ -113,8 +113,8 @@ func readMember(id record.NodeID, r *codec.Reader) *Node {
 }
 
 func (p *Placement) appendTo(dst []byte) []byte {
-	dst = appendNodes(appendNodes(codec.AppendUvarint(dst, p.Revision), p.Voters), p.Learners)
-	dst = codec.AppendUvarint(appendNodes(dst, p.former), uint(len(p.again)))
+	dst = AppendNodes(AppendNodes(codec.AppendUvarint(dst, p.Revision), p.Voters), p.Learners)
+	dst = codec.AppendUvarint(AppendNodes(dst, p.former), uint(len(p.again)))
 	for _, n := range slices.Sorted(maps.Keys(p.again)) {
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, n), p.again[n])
 	}
@@ -123,12 +123,12 @@ func (p *Placement) appendTo(dst []byte) []byte {
 	}
 	dst = codec.AppendUvarint(p.Move.appendTo(codec.AppendUvarint(dst, p.Leader)), p.Settled)
 	dst = codec.AppendBool(codec.AppendUvarint(dst, p.Set), p.Initial)
-	return appendNodes(appendNodes(dst, p.settledVoters), p.leaving)
+	return AppendNodes(AppendNodes(dst, p.settledVoters), p.leaving)
 }
 
 func readPlacement(r *codec.Reader) *Placement {
 	p := &Placement{
-		Revision: uint32(r.Uvarint(math.MaxUint32)), Voters: readNodes(r), Learners: readNodes(r), former: readNodes(r), again: map[record.NodeID]uint32{},
+		Revision: uint32(r.Uvarint(math.MaxUint32)), Voters: ReadNodes(r), Learners: ReadNodes(r), former: ReadNodes(r), again: map[record.NodeID]uint32{},
 	}
 	for range r.Count(math.MaxInt32, 2) {
 		n := readNode(r)
@@ -136,7 +136,7 @@ func readPlacement(r *codec.Reader) *Placement {
 	}
 	if r.Len() > 0 {
 		p.Leader, p.Move, p.Settled, p.Set, p.Initial = readNode(r), readMove(r), readRevision(r), readShard(r), r.Bool()
-		p.settledVoters, p.leaving = readNodes(r), readNodes(r)
+		p.settledVoters, p.leaving = ReadNodes(r), ReadNodes(r)
 	}
 	return p
 }

@@ -22,7 +22,7 @@ func (s *Snapshot) CheckRetire(f Facts, id record.NodeID) error {
 			}
 		}
 	}
-	votes, spans, bytes := false, 0, uint64(0)
+	votes, spans, bytes := len(p.groups[0].Voters) >= Replicas, 0, uint64(0)
 	for _, g := range p.groups {
 		if slices.Contains(g.Voters, id) {
 			votes, spans = true, max(spans, min(p.spreadOf(g.Voters, nil).racks, Replicas))

@@ -15,6 +15,11 @@ func (s *State) setRetiring(cmd *SetRetiring) error {
 	if err != nil {
 		return err
 	}
+	// CheckRetire has looked at this, but two requests may have passed it at the same time.
+	staying := slices.DeleteFunc(s.snapshot.DataNodes(), func(n *Node) bool { return n.Retiring || n == old })
+	if cmd.Retiring && len(staying) < Replicas && len(s.snapshot.Placement(record.MetadataShard).Voters) >= Replicas {
+		return fmt.Errorf("%w: only %d nodes with data would be left", ErrInvalid, len(staying))
+	}
 	n := *old
 	n.Retiring = cmd.Retiring
 	s.put(&n)

@@ -72,6 +72,9 @@ func (w *world) makeActors() {
 	if w.o.Nodes > 1 {
 		w.actors = append(w.actors, &impatientClient{w: w})
 	}
+	if w.o.scales() {
+		w.actors = append(w.actors, &viewer{w: w})
+	}
 	for range w.o.Fuzzers {
 		w.actors = append(w.actors, &fuzzer{w: w})
 	}

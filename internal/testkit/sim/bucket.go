@@ -168,7 +168,7 @@ func (c bucketClient) Delete(_ context.Context, key string) error {
 	t.checkWrite(buckettest.Delete, key)
 	if strings.Contains(key, "/data/") && t.deleted[key] == nil && !c.p.over() {
 		t.w.cover.ObjectsDeleted++
-		for g := range record.ShardID(t.w.o.Shards + 1) {
+		for g := range t.w.groups() {
 			t.deleted[key] = append(t.deleted[key], c.p.host.Group(g).Applied())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Campaign is a series of runs with consecutive seeds.
@@ -58,12 +59,12 @@ type Summary struct {
 func (s *Summary) Speed() float64 { return float64(s.Virtual) / float64(max(s.CPU, 1)) }
 
 // Sizes returns the numbers of nodes to run each seed with: the given one or, for 0, a single node
-// and the largest cluster.
+// and three.
 func Sizes(nodes int) []int {
 	if nodes != 0 {
 		return []int{nodes}
 	}
-	return []int{1, maxNodes}
+	return []int{1, memberstate.Replicas}
 }
 
 // Run carries the campaign out.

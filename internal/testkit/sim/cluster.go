@@ -29,6 +29,9 @@ func (w *world) begin() error {
 	if w.o.Grows && w.o.Nodes == 1 {
 		w.after(around(w.faults, 30*time.Second), w.grow)
 	}
+	if w.o.scales() && w.o.scenario == "" {
+		w.scaleNext()
+	}
 	if w.o.Upgrades {
 		w.upgradeNext()
 	}
@@ -74,7 +77,7 @@ func (w *world) moveLeaders() {
 	if w.healed {
 		return
 	}
-	for g := range record.ShardID(w.o.Shards + 1) {
+	for g := range w.groups() {
 		if n := w.leader(g); n != nil && !n.paused && w.faults.IntN(3) == 0 {
 			n.broker.HandOver(g, 0, func(error) {})
 			n.touch()
@@ -103,7 +106,7 @@ func (w *world) housekeeping() {
 		}
 		w.scrub(n)
 		n.touch()
-		for g := range record.ShardID(w.o.Shards + 1) {
+		for g := range w.groups() {
 			if grp := n.host.Group(g); grp != nil {
 				_, t := grp.Leader()
 				w.cover.sawTerm(g, t)
@@ -169,13 +172,13 @@ func (w *world) unfinished() string {
 	if w.growing {
 		return "the cluster has not shrunk"
 	}
-	for g := range record.ShardID(w.o.Shards + 1) {
+	for g := range w.groups() {
 		if w.leader(g) == nil {
 			return fmt.Sprintf("group %d has no leader", g)
 		}
 		low, high := ^record.Index(0), record.Index(0)
 		w.alive(func(n *node) {
-			if grp := n.host.Group(g); grp != nil {
+			if grp := n.host.Group(g); grp != nil && (!w.o.scales() || w.roster.latest.Placement(g).Has(n.id)) {
 				low, high = min(low, grp.Applied()), max(high, grp.Applied())
 			}
 		})
@@ -189,14 +192,16 @@ func (w *world) unfinished() string {
 	if what := w.unrepaired(); what != "" {
 		return what
 	}
-	return cmp.Or(w.gatewaysBehind(), w.roster.unfinished())
+	return cmp.Or(w.remoteBehind(), w.roster.unfinished())
 }
 
 // noteGroups writes every node's view of every group to the trace.
 func (w *world) noteGroups() {
 	w.alive(func(n *node) {
-		for g := range record.ShardID(w.o.Shards + 1) {
-			w.note("node %d, group %d: %+v", n.id, g, n.host.Group(g).Status())
+		for g := range w.groups() {
+			if grp := n.host.Group(g); grp != nil {
+				w.note("node %d, group %d: %+v", n.id, g, grp.Status())
+			}
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Coverage counts the events of a run. A run that passes with too few events proves nothing.
@@ -36,7 +37,10 @@ type Coverage struct {
 	Upgrades                      int // rises of a cluster's feature level
 	RolledBack                    int // disks restored from an old copy
 	Growths                       int // from one node to three and back
-	Rejoins                       int // nodes that left and returned without their data
+	Rejoins                       int // replicas that moved to a node that had dropped one of the same shard
+	Added, Retirements, Losses    int // nodes of a cluster that scales
+	Moves, Repairs, Drops         int // replicas
+	Views                         int // bounds that any node has told
 	Delivered, Lent, Cancelled    int // queue messages
 	Shared                        int // deliveries to the share group
 	Messages, Lost                int
@@ -122,7 +126,14 @@ func (c *Coverage) counters() []counter {
 		{"upgrades", &c.Upgrades, 0, 0},
 		{"rolled back", &c.RolledBack, 0, 0},
 		{"growths", &c.Growths, 0.1, 0},
-		{"rejoins", &c.Rejoins, 0.05, 0},
+		{"nodes added", &c.Added, 0, 0},
+		{"nodes retired", &c.Retirements, 0, 0},
+		{"nodes abandoned", &c.Losses, 0, 0},
+		{"moves", &c.Moves, 0, 0},
+		{"repairs", &c.Repairs, 0, 0},
+		{"rejoins", &c.Rejoins, 0, 0},
+		{"replicas dropped", &c.Drops, 0, 0},
+		{"views", &c.Views, 0, 0},
 		{"delivered", &c.Delivered, 50, 50},
 		{"lent", &c.Lent, 5, 5},
 		{"shared", &c.Shared, 20, 20},
@@ -180,6 +191,13 @@ func (c Coverage) Short(o Options) string {
 	return ""
 }
 
+// scaling holds the minimum averages that differ for a cluster that scales. Its members change so
+// often that fewer faults find the calm that a replacement needs.
+var scaling = map[string]float64{
+	"nodes added": 2, "nodes retired": 1, "nodes abandoned": 0.05, "moves": 10, "repairs": 0.5, "rejoins": 1, "replicas dropped": 10,
+	"views": 100, "replacements": 0.05, "turned away": 0.02,
+}
+
 // Undercovered names an event that was too rare for the given number of runs, "" if there is
 // none.
 func (c Coverage) Undercovered(nodes, runs int) string {
@@ -187,6 +205,9 @@ func (c Coverage) Undercovered(nodes, runs int) string {
 		least := f.one
 		if nodes > 1 {
 			least = f.many
+		}
+		if nodes > memberstate.Replicas && scaling[f.name] > 0 {
+			least = scaling[f.name]
 		}
 		if float64(*f.n) < least*float64(runs) {
 			return fmt.Sprintf("%d %s in %d runs", *f.n, f.name, runs)

@@ -41,7 +41,7 @@ func (e *elections) sent(n *node, g record.ShardID, m *raftpb.Message) {
 		e.cast(n)
 	case raftpb.MsgVoteResp:
 		if !m.GetReject() {
-			e.vote(n, t, m.GetTo())
+			e.vote(n, ballot{t, replica.MemberID(m.GetFrom())}, m.GetTo())
 			e.cast(n)
 		}
 	case raftpb.MsgApp, raftpb.MsgHeartbeat:
@@ -52,10 +52,9 @@ func (e *elections) sent(n *node, g record.ShardID, m *raftpb.Message) {
 	}
 }
 
-func (e *elections) vote(n *node, t term, who uint64) {
-	b := ballot{t, n.member(t.group)}
+func (e *elections) vote(n *node, b ballot, who uint64) {
 	if other := e.votes[b]; other != 0 && other != who {
-		e.w.fail("node %d votes for %d and for %d in term %d of group %d", n.id, other, who, t.term, t.group)
+		e.w.fail("node %d votes for %d and for %d in term %d of group %d", n.id, other, who, b.term.term, b.group)
 	}
 	e.votes[b] = who
 }

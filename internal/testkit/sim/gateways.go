@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -65,44 +64,42 @@ func (w *world) loseGateway(old *node, replace bool) bool {
 		w.startRetired(old)
 		w.addGateway(0)
 	})
-	w.retireGateway(old.id)
+	w.requestRetirement(old.id, func() {})
 	return true
 }
 
-// retireGateway repeats the operator's command until it succeeds.
-func (w *world) retireGateway(id record.NodeID) {
-	w.command(w.servingNode(), func(ctx context.Context, m *membership.Manager) error { return m.Retire(ctx, id) }, func(err error) {
-		if w.note("retiring gateway %d: %v", id, err); err != nil {
-			w.after(time.Second, func() { w.retireGateway(id) })
+// remoteBehind says what a node of a healed cluster has yet to learn about the shards of which it has
+// no replica, "" if nothing. Every group has a leader.
+func (w *world) remoteBehind() string {
+	leaders := make([]*node, w.groups())
+	for g := range w.groups() {
+		leaders[g] = w.leader(g)
+	}
+	for _, n := range w.members() {
+		if !n.gateway && !w.o.scales() {
+			continue
 		}
-	})
-}
-
-// gatewaysBehind says what a gateway of a healed cluster has yet to learn, "" if nothing. Every
-// group has a leader.
-func (w *world) gatewaysBehind() string {
-	for _, n := range w.gateways {
 		if n.down || !n.listened {
-			return fmt.Sprintf("gateway %d does not serve", n.id)
+			return fmt.Sprintf("node %d does not serve", n.id)
 		}
-		for t := range w.leader(record.MetadataShard).broker.Metadata.Topics() {
+		for t := range leaders[record.MetadataShard].broker.Metadata.Topics() {
 			for i, p := range t.Partitions {
-				if what := n.differsFrom(w.leader(p.Shard()), t.Name, int32(i)); what != "" {
-					return fmt.Sprintf("gateway %d has %s for %s/%d", n.id, what, t.Name, i)
+				if what := n.differsFrom(leaders[p.Shard()], t.Name, int32(i)); what != "" {
+					return fmt.Sprintf("node %d has %s for %s/%d", n.id, what, t.Name, i)
 				}
 			}
 		}
 		status := n.members.Status()
-		for g := range record.ShardID(w.o.Shards + 1) {
-			if !slices.ContainsFunc(status.Shards, func(s membership.ShardStatus) bool { return s.ID == g && s.Leader == w.leader(g).id }) {
-				return fmt.Sprintf("the status of gateway %d lacks the leader of group %d", n.id, g)
+		for g := range w.groups() {
+			if !slices.ContainsFunc(status.Shards, func(s membership.ShardStatus) bool { return s.ID == g && s.Leader == leaders[g].id }) {
+				return fmt.Sprintf("the status of node %d lacks the leader of group %d", n.id, g)
 			}
 		}
 	}
 	return ""
 }
 
-// differsFrom names what a gateway and a leader say differently about a partition, "" if nothing.
+// differsFrom names what a node and a leader say differently about a partition, "" if nothing.
 func (n *node) differsFrom(leader *node, topic string, part int32) string {
 	own, led := partitionAt(n.broker, topic, part), partitionAt(leader.broker, topic, part)
 	switch {

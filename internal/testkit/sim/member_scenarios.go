@@ -16,9 +16,10 @@ import (
 
 // memberBugs names the scenario that is written to catch each planted bug of membership.
 var memberBugs = map[fault.Bug]string{
-	fault.FlappingPlan: "replaced-node", fault.VoteBeforeCopy: "replaced-node", fault.ForgetReplaces: "replaced-node",
-	fault.WelcomeRetired: "replaced-node", fault.AdmitFourth: "replaced-node", fault.FlappingLeader: "reattach",
+	fault.FlappingPlan: "grow-and-shrink", fault.VoteBeforeCopy: "replaced-node", fault.ForgetReplaces: "replaced-node",
+	fault.WelcomeRetired: "replaced-node", fault.AdmitFourth: "replaced-at-level-1", fault.FlappingLeader: "reattach",
 	fault.EarlyVote: "lagging-newcomer", fault.StalePlacement: "stale-placement", fault.TrustOldFolder: "old-folder",
+	fault.DropBeforePlaced: "lost-target", fault.DropOnReplay: "away-and-back", fault.SameRack: "repair", fault.ReuseRaftID: "away-and-back",
 	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade", fault.IgnoreLevel: "slow-upgrade",
 }
 

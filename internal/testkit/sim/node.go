@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -69,9 +70,11 @@ type node struct {
 	promoted func()
 	// retired is set if the node was started after it had been replaced.
 	retired bool
-	// revisions holds, for a node that has left and returned without its data, the revision of the
-	// placement that added it to each group.
-	revisions map[record.ShardID]uint32
+	// rack is where the machine stands, "" in a run without racks.
+	rack string
+	// retiring is set from the operator's request until its cancellation. mayLeave stays set, because
+	// a request whose answer was lost may be logged late.
+	retiring, mayLeave bool
 	// held and format are the highest log indexes and data format that the disk was seen to have.
 	held   map[record.ShardID]record.Index
 	format uint32
@@ -95,6 +98,10 @@ type process struct {
 	broker *broker.Broker
 	// seen is the node's members as the roster last saw them.
 	seen *memberstate.Snapshot
+	// viewed holds the highest high watermarks that the process has shown to a client.
+	viewed map[record.PartitionID]record.Offset
+	// replaying holds the host back, as if it took a while to apply the log after the checkpoint.
+	replaying bool
 	// jobs is nil unless the run has jobs. Its worker starts no work before workerStalled.
 	jobs          *job.Runtime
 	workerStalled time.Duration
@@ -166,7 +173,7 @@ func (n *node) work() {
 		return
 	}
 	p := n.process
-	for steps := 0; !p.dead && (p.host != nil && p.host.Step(0) || p.wake()); steps++ {
+	for steps := 0; !p.dead && (p.host != nil && !p.replaying && p.host.Step(0) || p.wake()); steps++ {
 		if steps > maxSteps {
 			n.w.fail("node %d does not come to rest", n.id)
 			return
@@ -370,13 +377,14 @@ func (k nodeClock) AfterFunc(d time.Duration, f func()) clock.Timer {
 	return k.Virtual.AfterFunc(d, func() { k.p.run(f) })
 }
 
+// node returns the member with an id, nil if there is none.
 func (w *world) node(id record.NodeID) *node {
-	for _, list := range [...][]*node{w.nodes, w.gateways} {
-		for _, n := range list {
-			if n.id == id {
-				return n
-			}
-		}
+	byID := func(n *node, id record.NodeID) int { return cmp.Compare(n.id, id) }
+	if i, ok := slices.BinarySearchFunc(w.nodes, id, byID); ok {
+		return w.nodes[i]
+	}
+	if i := slices.IndexFunc(w.gateways, func(n *node) bool { return n.id == id }); i >= 0 {
+		return w.gateways[i]
 	}
 	return nil
 }

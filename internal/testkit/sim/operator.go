@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/record"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // The operator starts and destroys machines and gives commands. All else is the work of package
@@ -30,6 +32,9 @@ type joining struct {
 func (w *world) newMachine() *node {
 	i := len(w.machines) + 1
 	n := &node{w: w, disk: newDisk(), down: true, installed: w.o.Level, address: fmt.Sprintf("10.0.%d.%d:%s", i/256, i%256, membership.DefaultPort)}
+	if w.o.Racks > 0 {
+		n.rack = string(rune('a' + i%w.o.Racks))
+	}
 	w.machines = append(w.machines, n)
 	return n
 }
@@ -71,8 +76,10 @@ func (w *world) form() error {
 		}
 	}
 	how := joining{refused: func(err error) { w.fail("a first node cannot join: %v", err) }}
-	for range w.o.Nodes - len(w.nodes) {
-		how.seeds = append(how.seeds, w.newApplicant(new(how)).address)
+	for range cmp.Or(w.o.Start, w.o.Nodes) - len(w.nodes) {
+		if n := w.newApplicant(new(how)); len(how.seeds) < memberstate.Replicas {
+			how.seeds = append(how.seeds, n.address)
+		}
 	}
 	for _, n := range slices.Clone(w.applicants) {
 		if len(w.nodes) > 0 {
@@ -140,9 +147,12 @@ func (w *world) when(holds func() bool, then func()) {
 // is in its place.
 func (w *world) change(what string, then func()) {
 	w.changing = what
+	w.changes++
 	w.when(func() bool { return w.roster.misplaced() == "" }, func() {
 		w.note("%s is done", what)
-		w.changing = ""
+		if w.changes--; w.changes == 0 {
+			w.changing = ""
+		}
 		then()
 	})
 }
@@ -165,15 +175,20 @@ func (w *world) forget(n *node, why string) {
 }
 
 // replace destroys a node and returns the machine that joins in its place. It returns nil, and does
-// nothing, while the members change or another node is lost or about to be.
+// nothing, while the members change or another node is lost or about to be. In a cluster that
+// scales, a node that cannot start again is always replaced or abandoned.
 func (w *world) replace(old *node, why string) *node {
-	if !w.replaceable(old) {
+	if !w.replaceable(old) && (!w.o.scales() || old.lost == "") {
+		return nil
+	}
+	if old.mayLeave { // the cluster may retire it before a replacement has joined
+		w.abandon(old, why)
 		return nil
 	}
 	sound := !old.hurt() && !old.diverged
 	w.forget(old, why)
 	n := w.add(old.id)
-	n.installed = old.installed
+	n.installed, n.rack = old.installed, old.rack
 	w.change(fmt.Sprintf("replacing node %d", old.id), func() {
 		if w.cover.Replacements++; sound {
 			w.startRetired(old)
@@ -191,7 +206,7 @@ func (n *node) hurt() bool { return n.lost != "" || n.damaged || n.rolledBack }
 
 // startRetired starts a node that has been replaced once more. The cluster must turn it away.
 func (w *world) startRetired(old *node) {
-	n := &node{w: w, id: old.id, disk: old.disk, down: true, installed: old.installed, address: old.address, retired: true, held: old.held, gateway: old.gateway}
+	n := &node{w: w, id: old.id, disk: old.disk, down: true, installed: old.installed, address: old.address, retired: true, held: old.held, gateway: old.gateway, rack: old.rack}
 	w.machines = append(w.machines, n)
 	n.disk.capacity = 0
 	n.restart()
@@ -203,6 +218,9 @@ func (w *world) turnedAway(n *node, why error) {
 	case n.retired && errors.Is(why, transport.ErrRetired):
 		w.cover.TurnedAway++
 		w.forget(n, why.Error())
+	case n.mayLeave && is(why, transport.ErrRetired, memberstate.ErrRetired):
+		w.cover.Retirements++
+		w.forget(n, why.Error())
 	case n.rolledBack, n.damaged, n.stoppedAsDiverged():
 		n.lost = why.Error()
 		n.powerOff()
@@ -212,12 +230,9 @@ func (w *world) turnedAway(n *node, why error) {
 	}
 }
 
-// maxNodes is the most nodes with data that the product allows.
-const maxNodes = 3
-
-// verifyLimit checks that a cluster of the largest size refuses a further node.
+// verifyLimit checks that a cluster of three nodes refuses a further one at feature level 1.
 func (w *world) verifyLimit() {
-	if len(w.nodes) < maxNodes {
+	if len(w.nodes) < memberstate.Replicas || w.roster.latest.FeatureLevel() > 1 {
 		return
 	}
 	var refusal error
@@ -227,10 +242,10 @@ func (w *world) verifyLimit() {
 	w.await(func() string {
 		switch {
 		case n.id != 0:
-			w.fail("node %d is admitted to a cluster of %d", n.id, maxNodes)
+			w.fail("node %d is admitted to a full cluster", n.id)
 		case refusal == nil:
 			return "a surplus node gets no answer"
-		case !strings.Contains(refusal.Error(), "which is the limit"):
+		case !strings.Contains(refusal.Error(), "until its upgrade is final"):
 			w.fail("a surplus node is refused for another reason: %v", refusal)
 		}
 		return ""

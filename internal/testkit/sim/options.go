@@ -15,8 +15,9 @@ import (
 // override any of them.
 type Options struct {
 	Seed uint64
-	// Nodes is the number of nodes at the start. The product refuses more than three.
-	Nodes int
+	// Nodes is the number of nodes with data. Above three it is the most that the cluster is to have:
+	// the operator then adds, retires and loses nodes, and Start is their number at the start.
+	Nodes, Start int
 	// Gateways is the number of gateways that join a cluster of several nodes.
 	Gateways int
 	// Safety is the virtual duration of the phase with faults. Liveness is how long the healed
@@ -63,6 +64,11 @@ type Options struct {
 	Survival        float64       // probability that an unsynced sector survives a crash
 	FaultEvery      time.Duration
 	Grows           bool // from one node to three, and back to one
+	// Racks is the number of racks, 0 if the nodes name none. RepairAfter and Manual are those of
+	// membership.Options.
+	Racks       int
+	RepairAfter time.Duration
+	Manual      bool
 	// Level is the feature level of the programs that the nodes start with. If Upgrades is set, they
 	// get the newest program one by one.
 	Level    uint32
@@ -117,6 +123,14 @@ func Derive(seed uint64, nodes int) Options {
 	if nodes > 1 && seed%6 == 4 {
 		o.Gateways = 1 + int(seed/6%2)
 	}
+	if o.RepairAfter = time.Hour; o.scales() {
+		o.Start, o.Racks, o.Manual = memberstate.Replicas, []int{0, 0, 2, 3, 4}[rng.IntN(5)], rng.IntN(3) == 0
+		if !o.Upgrades && rng.IntN(2) == 0 {
+			o.Start += rng.IntN(nodes - 2)
+		}
+		// The shorter time also starts repairs of nodes that return.
+		o.RepairAfter, o.Liveness = one(2*time.Second, 15*time.Second), 2*time.Minute
+	}
 	if seed%13 >= 10 {
 		return o.WithTiers()
 	}
@@ -130,6 +144,9 @@ func (o Options) String() string {
 		o.Seed, o.Nodes, o.Safety, o.Shards, o.WALFile, o.Tail, o.Cache, o.Checkpoint, o.KeepLog, o.GroupBytes,
 		o.Producers, o.Plain, o.Readers, o.Members, o.MixedMembers, o.ShareConsumers, o.Putters, o.Admins, o.Fuzzers, o.TxnProducers, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows, o.Level, o.Pinned)
+	if o.scales() {
+		text += fmt.Sprintf(" start=%d racks=%d repair=%v manual=%v", o.Start, o.Racks, o.RepairAfter, o.Manual)
+	}
 	if o.Gateways > 0 {
 		text += fmt.Sprintf(" gateways=%d", o.Gateways)
 	}

@@ -38,7 +38,7 @@ func (w *world) rollBack(n *node, after time.Duration) bool {
 // promised records an outgoing message's acknowledgements. Unlike real peers, which know only what
 // they have received since their own start, the simulated ones know all of them.
 func (n *node) promised(m *replica.Message) {
-	id := n.member(m.Group)
+	id := n.id
 	if n.w.promises[id] == nil {
 		n.w.promises[id] = &replica.Promises{}
 	}
@@ -48,13 +48,9 @@ func (n *node) promised(m *replica.Message) {
 	}
 }
 
-// keeps reports whether the given positions cover all that was acknowledged under the node's Raft
-// ids, from any of its disks.
+// keeps reports whether the given positions cover all that was acknowledged by the node, from any
+// of its disks.
 func (n *node) keeps(recovered map[record.ShardID]replica.Position) bool {
-	for g := range recovered {
-		if made := n.w.promises[n.member(g)]; made != nil && !made.Kept(recovered) {
-			return false
-		}
-	}
-	return true
+	made := n.w.promises[n.id]
+	return made == nil || made.Kept(recovered)
 }

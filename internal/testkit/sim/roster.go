@@ -15,6 +15,8 @@ type roster struct {
 	// latest is the newest state that any node has applied, at the index at of the metadata group.
 	latest *memberstate.Snapshot
 	at     record.Index
+	// placed is the number of groups that latest has placed.
+	placed int
 	groups map[record.ShardID]*groupRoster
 	// terms is the sum of all groups' terms, which last changed at the time elected.
 	terms   record.Term
@@ -27,6 +29,11 @@ type groupRoster struct {
 	at     record.Index
 	// samples holds the applied index at the last two calls of audit, the older one first.
 	samples [2]record.Index
+	// newest are the voters as of newestAt, the highest index that any replica was seen to apply.
+	newest   []record.NodeID
+	newestAt record.Index
+	// racks is the number of racks that the last placement which was reached spans, at most three.
+	racks int
 }
 
 func (r *roster) init(w *world) {
@@ -56,21 +63,27 @@ func (w *world) holds(id record.NodeID, g record.ShardID) record.Index {
 	if n == nil {
 		return 0
 	}
-	n.noteDisk()
+	if n.runs() && n.host.Group(g) != nil {
+		return max(n.held[g], n.store.Log(g).LastIndex())
+	}
 	return n.held[g]
 }
 
+// runs reports whether the node has an open broker.
+func (n *node) runs() bool { return !n.down && !n.ended && n.broker != nil }
+
 // noteDisk records what a running node has stored, for checks at a time when it may be down.
 func (n *node) noteDisk() {
-	if n.down || n.ended || n.broker == nil {
+	if !n.runs() {
 		return
 	}
 	if n.held == nil {
 		n.held = map[record.ShardID]record.Index{}
 	}
-	for g := range record.ShardID(n.w.o.Shards + 1) {
-		if !n.gateway || g == record.MetadataShard {
+	for g := range n.w.groups() {
+		if n.host.Group(g) != nil {
 			n.held[g] = max(n.held[g], n.store.Log(g).LastIndex())
+			n.w.roster.noteVoters(n, g)
 		}
 	}
 	n.format = max(n.format, n.store.Format())
@@ -86,33 +99,33 @@ func (r *roster) observe(n *node) {
 				r.checkMembers(old)
 				r.checkLevel(old)
 			}
+			r.placed = len(s.Shards())
 		}
 	}
-	if r.w.changing != "" && !n.gateway {
-		r.checkVoters(n)
+	if r.w.changing != "" && !r.w.o.scales() && !n.gateway { // audit does it for a larger cluster
+		for g := range r.w.groups() {
+			r.checkVoters(n, g)
+		}
 	}
 }
 
 // checkMembers checks what has been logged since the state old.
 func (r *roster) checkMembers(old *memberstate.Snapshot) {
 	w, nodes := r.w, r.latest.Nodes()
-	for i, n := range nodes {
-		if slices.ContainsFunc(nodes[:i], func(o *memberstate.Node) bool { return slices.Equal(o.Key, n.Key) }) {
+	keys := map[string]bool{}
+	for _, n := range nodes {
+		if keys[string(n.Key)] {
 			w.fail("the machine at %s has joined twice", n.Peers)
 		}
+		keys[string(n.Key)] = true
 	}
-	for g := range record.ShardID(w.o.Shards + 1) {
+	for _, g := range r.latest.Shards() {
 		before, now := old.Placement(g), r.latest.Placement(g)
-		if now.Revision == before.Revision {
-			continue
+		if now.Revision != before.Revision {
+			r.checkPlacement(g, before, now)
 		}
-		if w.note("group %d is placed on %v and %v", g, now.Voters, now.Learners); w.changing == "" {
-			w.fail("group %d is placed anew without a reason", g)
-		}
-		for _, v := range now.Voters {
-			if !slices.Contains(before.Voters, v) && w.holds(v, g) == 0 {
-				w.fail("node %d is to vote in group %d, of which it has nothing", v, g)
-			}
+		if now != before && now.Done() {
+			r.group(g).racks = min(w.racksOf(now.Voters), memberstate.Replicas)
 		}
 	}
 }
@@ -120,27 +133,28 @@ func (r *roster) checkMembers(old *memberstate.Snapshot) {
 // maxVoterLag is how many entries a new node may lack when it becomes a voter.
 const maxVoterLag = 64
 
-// checkVoters checks that each new voter of the groups that a node leads has nearly caught up.
-func (r *roster) checkVoters(leader *node) {
-	w := r.w
-	for g := range record.ShardID(w.o.Shards + 1) {
-		s, seen := leader.host.Group(g).Status(), r.group(g)
-		if !s.Ready || s.Applied <= seen.at {
+// checkVoters checks that each new voter of a group has nearly caught up, if the node leads it.
+func (r *roster) checkVoters(leader *node, g record.ShardID) {
+	w, grp := r.w, leader.host.Group(g)
+	if grp == nil || !grp.IsLeader() {
+		return
+	}
+	s, seen := grp.Status(), r.group(g)
+	if !s.Ready || s.Applied <= seen.at {
+		return
+	}
+	before := seen.voters
+	seen.voters, seen.at = s.Voters, s.Applied
+	for _, v := range s.Voters {
+		if slices.Contains(before, v) {
 			continue
 		}
-		before := seen.voters
-		seen.voters, seen.at = s.Voters, s.Applied
-		for _, v := range s.Voters {
-			if slices.Contains(before, v) {
-				continue
-			}
-			if last := w.holds(v, g); last+maxVoterLag < seen.samples[0] {
-				w.fail("node %d has a vote in group %d, and %d of %d entries", v, g, last, seen.samples[0])
-			}
-			if n := w.node(v); n != nil && n.promoted != nil {
-				n.promoted()
-				n.promoted = nil
-			}
+		if last := w.holds(v, g); last+maxVoterLag < seen.samples[0] {
+			w.fail("node %d has a vote in group %d, and %d of %d entries", v, g, last, seen.samples[0])
+		}
+		if n := w.node(v); n != nil && n.promoted != nil {
+			n.promoted()
+			n.promoted = nil
 		}
 	}
 }
@@ -148,12 +162,18 @@ func (r *roster) checkVoters(leader *node) {
 // audit checks that a majority of each group's voters has stored what its leader has applied.
 func (r *roster) audit() {
 	w := r.w
-	for g := range record.ShardID(w.o.Shards + 1) {
+	for g := range w.groups() {
 		leader := w.leader(g)
 		if leader == nil {
 			continue
 		}
 		s, seen := leader.host.Group(g).Status(), r.group(g)
+		if r.noteVoters(leader, g); w.o.scales() {
+			if s.Applied < seen.newestAt {
+				continue // a deposed leader's voters may have dropped their replicas
+			}
+			r.checkVoters(leader, g)
+		}
 		seen.samples = [2]record.Index{seen.samples[1], s.Applied}
 		if s.Joint || len(s.Voters) == 1 { // the old voters alone commit the entry that begins a joint change
 			continue
@@ -166,7 +186,7 @@ func (r *roster) audit() {
 }
 
 // misplaced says how the cluster differs from one in which exactly the operator's machines are
-// members, and all but the gateways vote in every group. It returns "" if it does not.
+// members, and every group has reached its place on them. It returns "" if it does not.
 func (r *roster) misplaced() string {
 	w := r.w
 	if len(w.applicants) > 0 {
@@ -183,24 +203,18 @@ func (r *roster) misplaced() string {
 			ids = append(ids, n.id)
 		}
 	}
-	slices.Sort(gateways)
 	for _, n := range r.latest.Nodes() {
-		members = append(members, n.ID)
+		if members = append(members, n.ID); n.Retiring {
+			return fmt.Sprintf("node %d is still retiring", n.ID)
+		}
 	}
 	if want := slices.Sorted(slices.Values(slices.Concat(ids, gateways))); !slices.Equal(members, want) {
 		return fmt.Sprintf("the members are %v, not %v", members, want)
 	}
-	for g := range record.ShardID(w.o.Shards + 1) {
-		p := r.latest.Placement(g)
-		if !slices.Equal(p.Voters, ids) || !slices.Equal(p.Learners, gateways) {
-			return fmt.Sprintf("group %d is placed on %v and %v", g, p.Voters, p.Learners)
+	for g := range w.groups() {
+		if what := r.unplaced(g, ids); what != "" {
+			return what
 		}
-		for _, n := range w.nodes {
-			if s := n.host.Group(g).Status(); s.Joint || !sameNodes(s.Learners, gateways) || !sameNodes(s.Voters, ids) {
-				return fmt.Sprintf("node %d has group %d on %v and %v", n.id, g, s.Voters, s.Learners)
-			}
-		}
-		gateways = nil // only the metadata group, which is the first, has them
 	}
 	return ""
 }
@@ -235,6 +249,9 @@ func (r *roster) unfinished() string {
 			return fmt.Sprintf("the retired node %d still runs", n.id)
 		}
 	}
+	if what := r.unbalanced(); what != "" {
+		return what
+	}
 	return r.unsettled()
 }
 
@@ -246,13 +263,16 @@ const settleTime = 2 * time.Second
 func (r *roster) unsettled() string {
 	w := r.w
 	terms, leads := record.Term(0), map[*node]int{}
-	for g := range record.ShardID(w.o.Shards + 1) {
+	for g := range w.groups() {
 		n := w.leader(g)
 		_, term := n.host.Group(g).Leader()
 		if terms += term; g == record.MetadataShard {
 			continue
 		}
-		if leads[n]++; leads[n] > (w.o.Shards+len(w.nodes)-1)/len(w.nodes) {
+		if want := r.latest.Placement(g).Preferred(g); n.id != want {
+			return fmt.Sprintf("node %d leads group %d, and node %d should", n.id, g, want)
+		}
+		if leads[n]++; !w.o.scales() && leads[n] > (w.o.Shards+len(w.nodes)-1)/len(w.nodes) {
 			return fmt.Sprintf("node %d leads more than its share of the shards", n.id)
 		}
 	}

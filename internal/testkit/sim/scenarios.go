@@ -52,11 +52,16 @@ var scenarios = []scenario{
 		w.after(12*time.Second, w.shrinkToLeader)
 	}},
 	{"replaced-node", changingMembers, (*world).replaceUnderLoad},
+	{"replaced-at-level-1", func(o *Options) { changingMembers(o); o.Level = 1 }, (*world).replaceUnderLoad},
 	{"old-folder", changingMembers, (*world).restoreOldFolder},
 	{"lagging-newcomer", changingMembers, (*world).lagNewcomer},
 	{"stale-placement", changingMembers, (*world).leadWithStalePlacement},
 	{"interrupted-founding", func(o *Options) { changingMembers(o); o.Nodes = 1 }, (*world).interruptFounding},
 	{"slow-upgrade", oldPrograms, (*world).upgradeSlowly},
+	{"grow-and-shrink", sized(3, 0, 25*time.Second), (*world).growAndShrink},
+	{"repair", sized(6, 4, 15*time.Second), (*world).loseOneOfSix},
+	{"away-and-back", manualMoves, (*world).moveAwayAndBack},
+	{"lost-target", manualMoves, (*world).loseTargetOfMove},
 	{"gateway-leases", withGateway(time.Minute), (*world).moveUnderGateway},
 	{"gateway-results", withGateway(20 * time.Second), (*world).loseResults},
 	{"gateway-undefined", withGateway(20 * time.Second), (*world).publishToUndefined},
@@ -85,11 +90,12 @@ func busy(o *Options) {
 // RunScenario runs the scenario with the given name, and returns false if there is none. trace is
 // Options.Trace.
 func RunScenario(name string, trace io.Writer) (Result, bool) {
-	i := slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == name })
+	all := append(slices.Clone(scenarios), lostRack)
+	i := slices.IndexFunc(all, func(s scenario) bool { return s.name == name })
 	if i < 0 {
 		return Result{}, false
 	}
-	return scenarios[i].run(trace), true
+	return all[i].run(trace), true
 }
 
 func (s *scenario) run(trace io.Writer) Result {

@@ -28,6 +28,21 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+// TestScalingSeeds adds, retires and loses nodes under random faults.
+func TestScalingSeeds(t *testing.T) {
+	for seed := *from; seed < *from+*seeds; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			o := Derive(seed, 6)
+			o.Safety = time.Minute
+			if r := Run(o); r.Failure != nil {
+				t.Fatal(r.Failure)
+			} else if r.Coverage.Added+r.Coverage.Moves == 0 {
+				t.Errorf("the cluster has not changed: %v", r.Coverage)
+			}
+		})
+	}
+}
+
 // TestSQLSeeds runs SQL queries under random faults, with object storage in odd seeds.
 func TestSQLSeeds(t *testing.T) {
 	for seed := *from; seed < *from+*seeds; seed++ {

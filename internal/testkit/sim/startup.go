@@ -25,7 +25,7 @@ const shardTime = 20 * time.Second
 
 // start starts a process on the node's disk. A node that has to join first opens its broker later.
 func (n *node) start() error {
-	p := &process{n: n, level: n.installed, logger: slog.New(slog.DiscardHandler)}
+	p := &process{n: n, level: n.installed, logger: slog.New(slog.DiscardHandler), viewed: map[record.PartitionID]record.Offset{}}
 	n.process, n.down, n.paused, n.slow, n.mayFail = p, false, false, 0, false
 	switch {
 	case n.w.variant.cutEvery > 0 && !n.w.healed:
@@ -68,8 +68,8 @@ func (p *process) enter(o *store.Options) (err error) {
 		return err
 	}
 	p.members = membership.New(membership.Options{
-		Folder: p.folder, Data: p.store, Addresses: n.addresses(), Info: noInfo, Logger: p.logger, Calls: &membership.Calls{},
-		UpgradeAfter: upgradeAfter, RepairAfter: time.Hour, Fatal: p.fail,
+		Folder: p.folder, Data: p.store, Addresses: n.addresses(), Info: n.info, Logger: p.logger, Calls: &membership.Calls{},
+		UpgradeAfter: upgradeAfter, RepairAfter: n.w.o.RepairAfter, Manual: n.w.o.Manual, Fatal: p.fail,
 	})
 	if _, known := p.store.Meta(); known || n.joins == nil || p.folder.Member() {
 		return p.open()
@@ -92,8 +92,8 @@ func (n *node) addresses() membership.Addresses {
 	return membership.Addresses{Listen: n.address, Advertise: n.address}
 }
 
-// noInfo describes a node that has no listeners for clients.
-func noInfo(string) memberstate.Info { return memberstate.Info{} }
+// info describes a node, which has no listeners for clients.
+func (n *node) info(string) memberstate.Info { return memberstate.Info{Rack: n.rack} }
 
 // fail keeps the first fatal error, for node.handleFailure.
 func (p *process) fail(err error) {
@@ -111,7 +111,7 @@ func (p *process) join() error {
 	}
 	j := &membership.Joining{
 		Token: how.token, Seeds: how.seeds, Replaces: how.replaces, Gateway: p.n.gateway,
-		Info: noInfo, Logger: p.logger, Data: p.store, Waiting: p.members.NoteWaiting,
+		Info: p.n.info, Logger: p.logger, Data: p.store, Waiting: p.members.NoteWaiting,
 	}
 	if how.seeds == nil {
 		return p.folder.Join(ctx, j)
@@ -141,7 +141,7 @@ func (p *process) open() error {
 	})
 	bo := broker.Options{
 		Node: n.id, Store: p.store, Host: p.host, Clock: p.clock(), Rand: n.w.seeded(), Logger: p.logger,
-		Shards: o.Shards, Joins: p.joinedShards(), Gateway: p.folder.Gateway,
+		Shards: o.Shards, Joins: p.folder.Shards, Gateway: p.folder.Gateway, Sparse: p.folder.Sparse,
 		Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
 	}
 	p.useBucket(&bo)
@@ -152,11 +152,14 @@ func (p *process) open() error {
 	if o.Jobs {
 		p.startJobs(p.clock(), p.logger)
 	}
-	if err := p.members.Attach(p.host, managedBroker{p.broker, n.w}, managedMetadata{p.broker.Metadata, n.w}, l); err != nil {
+	if err := p.members.Attach(p.host, managedBroker{p.broker, n.w, p}, managedMetadata{p.broker.Metadata, n.w}, l); err != nil {
 		return err
 	}
 	p.spawn(func() { p.members.Run(context.Background()) })
 	p.spawn(p.serve)
+	if p.replaying = o.scales() && p.folder.Starts > 1; p.replaying {
+		p.later(upTo(n.w.disks, 300*time.Millisecond), func() { p.replaying = false })
+	}
 	n.w.note("node %d starts at level %d, start %d", n.id, p.level, p.folder.Starts)
 	n.w.enlist(n)
 	return nil
@@ -170,9 +173,6 @@ func (p *process) beginMember() (l net.Listener, err error) {
 	}
 	if _, known := p.store.Meta(); !known {
 		if err := p.store.Bootstrap(store.Meta{Cluster: f.Cluster, Node: f.Node}, nil); err != nil {
-			return nil, err
-		}
-		if err := p.createReplicas(); err != nil {
 			return nil, err
 		}
 	}
@@ -226,6 +226,21 @@ func (l listener) Addr() net.Addr { return l.address }
 type managedBroker struct {
 	*broker.Broker
 	w *world
+	p *process
+}
+
+// DropReplica implements membership.Broker.
+func (b managedBroker) DropReplica(id record.ShardID, revision uint32, done func(error)) {
+	if !b.p.over() {
+		b.w.roster.checkDrop(b.p.n, id)
+	}
+	b.Broker.DropReplica(id, revision, func(err error) {
+		if err == nil && !b.p.over() {
+			b.w.cover.Drops++
+			delete(b.p.n.held, id)
+		}
+		done(err)
+	})
 }
 
 // HandOver implements membership.Broker; see Options.Pinned.

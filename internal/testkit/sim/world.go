@@ -37,7 +37,7 @@ type world struct {
 	history
 	elections elections
 	roster    roster
-	promises  map[replica.MemberID]*replica.Promises
+	promises  map[record.NodeID]*replica.Promises
 	queues    queueHistory
 	shares    *shareHistory // nil in a run without a share group
 	reshards  *resharding   // nil without putters
@@ -52,7 +52,9 @@ type world struct {
 	connections     connections
 	sessions        uint64 // counts connection sessions
 	// changing names the operator's change of the members that is under way, "" if there is none.
+	// changes counts such changes, which overlap in a cluster that scales.
 	changing string
+	changes  int
 	// withholds, if set, says which of the planner's commands are lost.
 	withholds func(*memberstate.Place) bool
 	growing   bool
@@ -145,7 +147,7 @@ func newWorld(o Options) *world {
 	w := &world{
 		o: o, clock: clock.NewVirtual(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)),
 		cut: map[[2]record.NodeID]bool{}, connections: connections{}, loss: o.Loss,
-		promises: map[replica.MemberID]*replica.Promises{}, servedLogStarts: map[record.PartitionID]record.Offset{},
+		promises: map[record.NodeID]*replica.Promises{}, servedLogStarts: map[record.PartitionID]record.Offset{},
 	}
 	for i, r := range []**rand.Rand{&w.net, &w.disks, &w.clients, &w.faults, &w.secrets} {
 		*r = rand.New(rand.NewPCG(o.Seed, uint64(i)+100))

@@ -55,7 +55,7 @@ func main() {
 	flag.Uint64Var(&f.seeds, "seeds", 0, "run this many seeds")
 	flag.Uint64Var(&f.from, "from", 1, "the first seed of many")
 	flag.DurationVar(&f.limit, "for", time.Minute, "run seeds for so long, unless -seeds says how many")
-	flag.IntVar(&f.nodes, "nodes", 0, "size of the cluster; 0: both 1 and 3")
+	flag.IntVar(&f.nodes, "nodes", 0, "size of the cluster; 0: both 1 and 3; above 3: nodes are added, retired and lost, up to that size")
 	flag.IntVar(&f.gateways, "gateways", 0, "add this many gateways to every cluster of 3; 0: to 1 of 6")
 	flag.DurationVar(&f.safety, "safety", 0, "virtual time of the phase with faults; 0: the usual")
 	flag.StringVar(&f.drop, "drop", "", "with -seed: numbers of faults to leave out, with commas")

@@ -1,0 +1,210 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/record"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// sized adjusts a scenario of the given length for a cluster that starts with a number of nodes.
+func sized(nodes, racks int, lasts time.Duration) func(*Options) {
+	return func(o *Options) {
+		o.Nodes, o.Start, o.Racks, o.Safety = max(nodes, memberstate.Replicas+1), nodes, racks, lasts
+		o.Pinned, o.RepairAfter, o.Shards = false, 8*time.Second, 2
+	}
+}
+
+func manualMoves(o *Options) {
+	sized(4, 0, 30*time.Second)(o)
+	o.Manual, o.Shards, o.Checkpoint = true, 1, 64<<20
+}
+
+// undisturbedLoad adds clients that read and write all shards.
+func (w *world) undisturbedLoad() {
+	w.writeTo("log")
+	v := &viewer{w: w}
+	w.actors = append(w.actors, v)
+	v.begin()
+}
+
+// growAndShrink adds two nodes to three, and then retires two of the first.
+func (w *world) growAndShrink() {
+	w.undisturbedLoad()
+	w.after(3*time.Second, func() {
+		w.addNodes(2)
+		w.change("growing", func() {
+			w.retireNode(w.nodes[0], false)
+			w.retireNode(w.nodes[1], false)
+		})
+	})
+	w.expect("three nodes are left", func() bool { return len(w.nodes) == memberstate.Replicas && w.cover.Retirements == 2 })
+}
+
+// loseOneOfSix destroys a node. The cluster must return to three replicas by itself.
+func (w *world) loseOneOfSix() {
+	w.undisturbedLoad()
+	w.after(3*time.Second, func() { w.loseAndRepair([]*node{w.nodes[0]}, func() {}) })
+}
+
+// loseAndRepair destroys nodes, and retires them once the cluster has replaced all their replicas.
+func (w *world) loseAndRepair(lost []*node, then func()) {
+	for _, n := range lost {
+		w.forget(n, "it is lost")
+	}
+	w.change("repairing", then)
+	w.when(func() bool {
+		for g := range w.groups() {
+			p := w.roster.latest.Placement(g)
+			if !p.Done() || slices.ContainsFunc(p.Voters, func(v record.NodeID) bool { return w.node(v) == nil }) {
+				return false
+			}
+		}
+		return true
+	}, func() {
+		w.note("the replicas of %d lost nodes are replaced", len(lost))
+		for _, n := range lost {
+			w.requestRetirement(n.id, func() {})
+		}
+	})
+}
+
+// moveReplica moves a replica of shard 1, and calls then once the cluster is settled again.
+func (w *world) moveReplica(from, to *node, then func()) {
+	w.persist(fmt.Sprintf("moving shard 1 to node %d", to.id), func(ctx context.Context, m *membership.Manager) error {
+		return m.Move(ctx, 1, from.id, to.id)
+	}, func() {
+		w.when(func() bool { return !w.roster.latest.Placement(1).Keeps(from.id) }, func() { w.change("moving", then) })
+	})
+}
+
+// moveEnds returns a follower of shard 1, and the node that has no replica of it.
+func (w *world) moveEnds() (from, to *node) {
+	for _, n := range w.nodes {
+		if !w.roster.latest.Placement(1).Has(n.id) {
+			to = n
+		} else if n != w.leader(1) {
+			from = n
+		}
+	}
+	return from, to
+}
+
+// moveAwayAndBack moves a replica away and back. Its node then restarts from a checkpoint of the
+// time in between, and replays the metadata slowly.
+func (w *world) moveAwayAndBack() {
+	w.undisturbedLoad()
+	restarted := false
+	w.after(2*time.Second, func() {
+		from, to := w.moveEnds()
+		w.moveReplica(from, to, func() {
+			from.host.StartCheckpoint()
+			from.touch()
+			w.after(time.Second, func() {
+				w.moveReplica(to, from, func() {
+					from.stop()
+					from.restart()
+					restarted = true
+				})
+			})
+		})
+	})
+	w.expect("the replica has returned", func() bool { return restarted && w.cover.Rejoins == 1 })
+}
+
+// loseTargetOfMove cuts a move's target off just before it would vote. The source must have kept
+// its replica, and takes its place again.
+func (w *world) loseTargetOfMove() {
+	w.undisturbedLoad()
+	reverted := false
+	w.after(2*time.Second, func() {
+		from, to := w.moveEnds()
+		w.withholds = func(p *memberstate.Place) bool {
+			if p.Shard != 1 || !slices.Contains(p.Voters, to.id) {
+				return false
+			}
+			w.withholds = nil
+			to.powerOff()
+			w.after(2500*time.Millisecond, func() { w.propose(p) }) // by then the leader misses the target
+			return true
+		}
+		w.moveReplica(from, to, func() {})
+		w.when(func() bool {
+			return w.roster.latest.Placement(1).Keeps(from.id) && !w.roster.latest.Placement(1).Has(from.id)
+		}, func() {
+			w.when(func() bool { return w.roster.latest.Placement(1).Has(from.id) }, func() { reverted = w.roster.latest.Placement(1).Added(from.id) == 0 })
+		})
+	})
+	w.expect("the source has its place again", func() bool { return reverted })
+}
+
+// lostRack takes too long for the tests, and runs only by name.
+var lostRack = scenario{"hundred-nodes", hundredNodes, (*world).loseRack}
+
+// hundredNodes describes a cluster of 100 nodes in five racks, whose 16 shards the planner doubles
+// to 256.
+func hundredNodes(o *Options) {
+	sized(100, 5, 30*time.Second)(o)
+	o.Shards, o.Liveness, o.KeepLog = 16, 3*time.Minute, 256<<10
+}
+
+// loseRack destroys a fifth of the nodes, waits for the repair, and then adds ten nodes.
+func (w *world) loseRack() {
+	w.undisturbedLoad()
+	w.after(5*time.Second, func() {
+		rack := w.nodes[0].rack
+		for _, n := range w.nodes {
+			if why := n.members.SafeToStopRack(rack); why != "" {
+				w.fail("node %d says that rack %s cannot be lost: %s", n.id, rack, why)
+			}
+		}
+		w.loseAndRepair(slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.rack != rack }), func() { w.addNodes(10) })
+	})
+	w.expect("90 nodes have 256 shards", func() bool { return len(w.nodes) == 90 && w.groups() == 257 })
+}
+
+// viewer asks random nodes for the bounds of a topic's partitions, whether or not they have the
+// replicas. A fresh answer has every acknowledged record, and no answer of one process goes back.
+type viewer struct {
+	w      *world
+	ending bool
+}
+
+func (v *viewer) begin()       { v.w.after(around(v.w.clients, 300*time.Millisecond), v.ask) }
+func (v *viewer) finish()      { v.ending = true }
+func (v *viewer) busy() string { return "" }
+
+func (v *viewer) ask() {
+	if v.ending {
+		return
+	}
+	v.begin()
+	w := v.w
+	n, plan, fresh := w.servingNode(), w.topicPlans()[0], w.clients.IntN(3) == 0
+	part := w.clients.Int32N(plan.partitions)
+	w.ask(n, 0, func(b *broker.Broker, _ func(func())) {
+		p, process := partitionAt(b, plan.name, part), n.process
+		if p == nil {
+			return
+		}
+		least, freshness := process.viewed[p.ID()], shard.Recent
+		if l := w.logs[p.ID()]; fresh && l != nil {
+			least, freshness = max(least, l.high), shard.Fresh
+		}
+		b.Views([]*shard.Partition{p}, freshness, func(views []shard.View, err error) {
+			if err != nil || process.over() {
+				return
+			}
+			if w.cover.Views++; views[0].High < least {
+				w.fail("at node %d %s/%d ends at offset %d, after it had reached %d (fresh: %v)", n.id, plan.name, part, views[0].High, least, fresh)
+			}
+			process.viewed[p.ID()] = max(process.viewed[p.ID()], views[0].High)
+		})
+	}, func() {})
+}
