@@ -54,12 +54,12 @@ func (m *machine) applyMember(now record.LogTime, payload []byte) error {
 	local := m.locals.Command()
 	before := m.members.Snapshot()
 	result, err := m.changeMembers(now, cmd)
-	for _, id := range before.Gateways() {
-		if m.members.Snapshot().IsGateway(id) {
+	for _, n := range before.Nodes() {
+		if now := m.members.Snapshot().Node(n.ID); before.FeatureLevel() < member.Level2 || now == nil || !now.Retired {
 			continue
 		}
-		// A retired gateway never starts again, so its exclusive queues are deleted now.
-		end := &route.StartNode{Node: id}
+		// A retired node never starts again, so its exclusive queues are deleted now.
+		end := &route.StartNode{Node: n.ID}
 		if _, err := m.routes.Apply(end, m); err == nil {
 			m.cascadeRoute(now, end)
 		}

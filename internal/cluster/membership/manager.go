@@ -30,9 +30,8 @@ type Broker interface {
 	Shards() []record.ShardID
 	// Remote reports whether this node serves a shard's clients without a replica of its own.
 	Remote(id record.ShardID) bool
-	// CreateShard, AddReplica and DropReplica change this node's replicas; Replicas lists them.
-	CreateShard(id record.ShardID, voters []record.NodeID, done func(error))
-	AddReplica(id record.ShardID, revision uint32, done func(error))
+	// AddReplica and DropReplica change this node's replicas; Replicas lists them.
+	AddReplica(id record.ShardID, revision uint32, founders []record.NodeID, done func(error))
 	DropReplica(id record.ShardID, revision uint32, done func(error))
 	Replicas() []broker.ReplicaInfo
 	// ReadBarrier waits for a group's commits, also without a replica.

@@ -44,9 +44,9 @@ func (m *Manager) changeReplicas(s *member.Snapshot) {
 		case !p.Has(self):
 			m.broker.DropReplica(id, p.Settled, done)
 		case p.Initial && slices.Contains(p.Voters, self):
-			m.broker.CreateShard(id, p.Voters, done)
+			m.broker.AddReplica(id, 0, p.Voters, done)
 		default:
-			m.broker.AddReplica(id, p.Added(self), done)
+			m.broker.AddReplica(id, p.Added(self), nil, done)
 		}
 	}
 }

@@ -106,6 +106,9 @@ func (p *planner) addShards() bool {
 	if nodes <= Replicas || shards >= shardsPerNode*nodes || 2*shards > maxShards {
 		return false
 	}
+	if slices.ContainsFunc(p.groups, func(g *group) bool { return g.Initial && !g.Done() }) {
+		return false // the last set is still being created
+	}
 	cmd, leads := &AddShards{}, map[record.NodeID]int{}
 	for i := range shards {
 		g := &group{id: p.groups[shards].id + record.ShardID(i+1), set: p.sets}

@@ -149,5 +149,13 @@ func (p *planner) better(q *search, h, than *host) bool {
 	if fault.On(fault.SameRack) {
 		byRack = 0
 	}
-	return cmp.Or(byRack, than.replicas.compare(&h.replicas, q.g.set)) > 0
+	return cmp.Or(byRack, than.replicas.compare(&h.replicas, q.g.set), cmp.Compare(scatter(q.g.id, h.ID), scatter(q.g.id, than.ID))) > 0
+}
+
+// scatter breaks ties differently for each shard. Otherwise the same three nodes would share many
+// shards, and the load of a lost node would fall on only two others.
+func scatter(id record.ShardID, n record.NodeID) uint64 {
+	const odd = 0x9e3779b97f4a7c15
+	x := (uint64(id)<<32 | uint64(n)) * odd
+	return (x ^ x>>29) * odd
 }

@@ -137,7 +137,7 @@ func (a *admin) write(name string) {
 		p.Append(&shard.Append{Batch: batch, Done: func(ap *shard.Append) {
 			base, err := ap.Base, ap.Err
 			var f fetched
-			if err == nil && !n.process.over() {
+			if err == nil && !n.process.over() && p.Replica() != nil {
 				f = w.fetch(n, p, l, p.Replica().LogStartOffset())
 			}
 			reply(func() {
@@ -162,7 +162,7 @@ func (a *admin) deleteRecords() {
 	w := a.w
 	n := w.findLeader(a.short.name, 0)
 	w.ask(n, 0, func(b *broker.Broker, reply func(func())) {
-		p := partitionAt(b, a.short.name, 0)
+		p := replicaAt(b, a.short.name, 0)
 		if p == nil || p.Replica().HighWatermark() == 0 {
 			return
 		}

@@ -39,14 +39,16 @@ func (p *process) partition(id record.PartitionID) *shard.Partition {
 	return nil
 }
 
-// eachPartition visits every running node's handle of every partition.
+// eachPartition visits every running node's replicas of partitions.
 func (w *world) eachPartition(visit func(*node, *shard.Partition)) {
 	w.alive(func(n *node) {
 		if n.over() {
 			return
 		}
 		for _, p := range n.partitions() {
-			visit(n, p)
+			if p.Replica() != nil {
+				visit(n, p)
+			}
 		}
 	})
 }
@@ -144,7 +146,7 @@ func (t *tiering) auditObjects() {
 // deleting node had. The node may then still name the object.
 func (t *tiering) lags(n *node, p *shard.Partition, key string) bool {
 	applied := t.deleted[key]
-	return applied != nil && n.host.Group(p.Shard()).Applied() < applied[p.Shard()]
+	return int(p.Shard()) < len(applied) && n.host.Group(p.Shard()).Applied() < applied[p.Shard()]
 }
 
 // excusesRead reports whether object storage explains the error of a read: the bucket has failed,

@@ -168,8 +168,14 @@ func (c bucketClient) Delete(_ context.Context, key string) error {
 	t.checkWrite(buckettest.Delete, key)
 	if strings.Contains(key, "/data/") && t.deleted[key] == nil && !c.p.over() {
 		t.w.cover.ObjectsDeleted++
-		for g := range t.w.groups() {
-			t.deleted[key] = append(t.deleted[key], c.p.host.Group(g).Applied())
+		for g := range t.w.groupCount() {
+			applied := ^record.Index(0) // without a replica or a leader to ask, any node may lag
+			if grp := c.p.host.Group(g); grp != nil {
+				applied = grp.Applied()
+			} else if l := t.w.leader(g); l != nil {
+				applied = l.host.Group(g).Applied()
+			}
+			t.deleted[key] = append(t.deleted[key], applied)
 		}
 	}
 	return c.call(buckettest.Delete, key, func(bool) error {

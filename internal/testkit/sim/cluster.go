@@ -77,7 +77,7 @@ func (w *world) moveLeaders() {
 	if w.healed {
 		return
 	}
-	for g := range w.groups() {
+	for g := range w.groupCount() {
 		if n := w.leader(g); n != nil && !n.paused && w.faults.IntN(3) == 0 {
 			n.broker.HandOver(g, 0, func(error) {})
 			n.touch()
@@ -106,7 +106,7 @@ func (w *world) housekeeping() {
 		}
 		w.scrub(n)
 		n.touch()
-		for g := range w.groups() {
+		for g := range w.groupCount() {
 			if grp := n.host.Group(g); grp != nil {
 				_, t := grp.Leader()
 				w.cover.sawTerm(g, t)
@@ -172,7 +172,7 @@ func (w *world) unfinished() string {
 	if w.growing {
 		return "the cluster has not shrunk"
 	}
-	for g := range w.groups() {
+	for g := range w.groupCount() {
 		if w.leader(g) == nil {
 			return fmt.Sprintf("group %d has no leader", g)
 		}
@@ -198,7 +198,7 @@ func (w *world) unfinished() string {
 // noteGroups writes every node's view of every group to the trace.
 func (w *world) noteGroups() {
 	w.alive(func(n *node) {
-		for g := range w.groups() {
+		for g := range w.groupCount() {
 			if grp := n.host.Group(g); grp != nil {
 				w.note("node %d, group %d: %+v", n.id, g, grp.Status())
 			}
@@ -213,8 +213,8 @@ func (w *world) undecided() (where string) {
 	w.alive(func(n *node) {
 		for t := range n.broker.Metadata.Topics() {
 			for _, p := range t.Partitions {
-				if s := p.Replica().LastStable(); s != p.Replica().HighWatermark() {
-					where = fmt.Sprintf("a transaction is open in %s/%d from %d on", t.Name, p.Number(), s)
+				if r := p.Replica(); r != nil && r.LastStable() != r.HighWatermark() {
+					where = fmt.Sprintf("a transaction is open in %s/%d from %d on", t.Name, p.Number(), r.LastStable())
 				}
 			}
 		}

@@ -322,7 +322,7 @@ func (n *node) flipBit() bool {
 
 // transfer hands the leadership of every group to a node.
 func (w *world) transfer(to record.NodeID) {
-	for g := range w.groups() {
+	for g := range w.groupCount() {
 		if n := w.leader(g); n != nil && n.id != to && !n.paused {
 			n.host.Group(g).HandOver(to, func(error) {})
 			n.touch()
@@ -359,9 +359,9 @@ func (w *world) stall(f *plannedFault, n *node) {
 		}
 		w.note("node %d is paused", n.id)
 		n.paused = true
-		for g := range w.groups() {
+		for g := range w.groupCount() {
 			l := w.leader(g)
-			if i := slices.IndexFunc(w.nodes, func(o *node) bool { return o != n && o != l }); l != nil && !l.paused && i >= 0 {
+			if i := slices.IndexFunc(w.nodes, func(o *node) bool { return o != n && o != l && w.roster.latest.Placement(g).Has(o.id) }); l != nil && !l.paused && i >= 0 {
 				l.host.Group(g).HandOver(w.nodes[i].id, func(error) {})
 				l.touch()
 			}
@@ -376,7 +376,7 @@ func (w *world) stall(f *plannedFault, n *node) {
 func (w *world) lag(f *plannedFault, n *node) {
 	g := record.MetadataShard
 	if f.b%3 == 0 {
-		g = record.ShardID(1 + f.a%int(w.groups()-1))
+		g = record.ShardID(1 + f.a%int(w.groupCount()-1))
 	}
 	n.deafTo = []record.ShardID{g}
 	w.after(f.lasts/4, func() { w.transfer(n.id) })

@@ -32,7 +32,7 @@ func (c *fuzzer) tick() {
 	c.w.after(around(c.w.clients, time.Second), c.tick)
 	c.w.cover.Fuzzed++
 	n := c.w.randomNode()
-	if l := c.w.leader(record.ShardID(c.w.clients.IntN(int(c.w.groups())))); l != nil {
+	if l := c.w.leader(record.ShardID(c.w.clients.IntN(int(c.w.groupCount())))); l != nil {
 		n = l
 	}
 	c.w.ask(n, 0, func(b *broker.Broker, _ func(func())) {

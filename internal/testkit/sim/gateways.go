@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -71,8 +70,8 @@ func (w *world) loseGateway(old *node, replace bool) bool {
 // remoteBehind says what a node of a healed cluster has yet to learn about the shards of which it has
 // no replica, "" if nothing. Every group has a leader.
 func (w *world) remoteBehind() string {
-	leaders := make([]*node, w.groups())
-	for g := range w.groups() {
+	leaders := make([]*node, w.groupCount())
+	for g := range w.groupCount() {
 		leaders[g] = w.leader(g)
 	}
 	for _, n := range w.members() {
@@ -90,7 +89,7 @@ func (w *world) remoteBehind() string {
 			}
 		}
 		status := n.members.Status()
-		for g := range w.groups() {
+		for g := range w.groupCount() {
 			if !slices.ContainsFunc(status.Shards, func(s membership.ShardStatus) bool { return s.ID == g && s.Leader == leaders[g].id }) {
 				return fmt.Sprintf("the status of node %d lacks the leader of group %d", n.id, g)
 			}

@@ -57,7 +57,7 @@ func (w *world) shrinkTo(last *node, then func(left []*node)) {
 	w.changing, w.withholds = "shrinking", func(*memberstate.Place) bool { return true }
 	w.when(func() bool {
 		placed := true
-		for g := range w.groups() {
+		for g := range w.groupCount() {
 			if g != record.MetadataShard && !w.placeAlone(g, last) {
 				placed = false
 			}

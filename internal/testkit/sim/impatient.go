@@ -82,7 +82,10 @@ func (c *impatientClient) delete(key item.Key) {
 func (c *impatientClient) check() {
 	for _, n := range c.w.nodes {
 		for _, key := range c.deleted {
-			if n.down || n.broker.Items.ItemShard(key, true) == record.MetadataShard || n.broker.Gateway() {
+			if n.down {
+				continue
+			}
+			if g := n.broker.Items.ItemShard(key, true); g == record.MetadataShard || n.broker.Remote(g) {
 				continue
 			}
 			if i, _ := n.broker.Items.Item(key, true); i != nil {

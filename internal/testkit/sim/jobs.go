@@ -317,6 +317,10 @@ func (c *jobClient) afterBarriers(p *process, shards []record.ShardID, done func
 func (c *jobClient) check(p *process) {
 	var topics []topicRecords
 	for _, t := range c.plan.topicsAt(p) {
+		t = c.w.readable(t)
+		if t == nil {
+			return // another flush follows
+		}
 		records, err := jobtest.Records(t)
 		if err != nil {
 			return // the disk is damaged or the bucket has just failed; another flush follows
@@ -330,6 +334,25 @@ func (c *jobClient) check(p *process) {
 	c.w.note("the job %s has written %d records", c.plan.name, results)
 	c.w.cover.JobResults += results
 	c.checked = true
+}
+
+// readable returns a topic for jobtest.Records, with the leaders' partitions in the place of the
+// remote ones. It returns nil if such a leader is missing, or may lack what is committed.
+func (w *world) readable(t *shard.Topic) *shard.Topic {
+	held := &shard.Topic{Name: t.Name, Partitions: slices.Clone(t.Partitions)}
+	for i, p := range t.Partitions {
+		if p.Replica() != nil {
+			continue
+		}
+		leader := w.leader(p.Shard())
+		if leader == nil || leader.damaged || leader.id != p.Leader() || !leader.host.Group(p.Shard()).Status().Ready {
+			return nil
+		}
+		if held.Partitions[i] = leader.partition(p.ID()); held.Partitions[i] == nil {
+			return nil
+		}
+	}
+	return held
 }
 
 // moveBusyJobs runs jobs while the leadership of all shards moves to another node and back. The

@@ -121,6 +121,9 @@ func (r *resharding) reshard(b *broker.Broker, reply func(func())) {
 // times.
 func (r *resharding) sawEnds(t *shard.Topic) {
 	for _, s := range t.Lineage().KinesisShards {
+		if t.Partitions[s.Partition].Replica() == nil {
+			continue
+		}
 		x, _, _ := t.Extent(&s) // only a remote shard fails
 		if !x.Final {
 			continue
@@ -191,6 +194,10 @@ func (r *resharding) verify() {
 func (r *resharding) verifyRecords(n *node, t *shard.Topic) []bool {
 	found, last := make([]bool, len(r.puts)), map[topic.HashKey]int{}
 	for _, s := range t.Lineage().KinesisShards {
+		t := t
+		if p := t.Partitions[s.Partition]; p.Replica() == nil {
+			t = r.w.holder(p.Shard()).broker.Metadata.Topic(reshardedTopic)
+		}
 		x, _, _ := t.Extent(&s) // only a remote shard fails
 		if x.Final != (s.Closed != 0) {
 			r.w.fail("node %d: Kinesis shard %d is closed and does not end", n.id, s.Number)

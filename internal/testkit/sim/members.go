@@ -237,7 +237,7 @@ func (m *member) consume(part int32) {
 	n := m.w.findLeader(m.topic.name, part)
 	generation := m.generation
 	m.w.ask(n, 0, func(b *broker.Broker, reply func(func())) {
-		p := partitionAt(b, m.topic.name, part)
+		p := replicaAt(b, m.topic.name, part)
 		if p == nil {
 			return
 		}

@@ -111,11 +111,11 @@ func (r *roster) unbalanced() string {
 	if !w.o.scales() || w.o.Manual || w.o.Crowded {
 		return ""
 	}
-	if shards := int(w.groups()) - 1; len(w.nodes) > memberstate.Replicas && shards < 2*len(w.nodes) {
+	if shards := int(w.groupCount()) - 1; len(w.nodes) > memberstate.Replicas && shards < 2*len(w.nodes) {
 		return fmt.Sprintf("%d nodes have only %d shards", len(w.nodes), shards)
 	}
 	replicas := map[record.NodeID]int{}
-	for g := record.ShardID(1); g < w.groups(); g++ {
+	for g := record.ShardID(1); g < w.groupCount(); g++ {
 		for _, v := range r.latest.Placement(g).Voters {
 			replicas[v]++
 		}

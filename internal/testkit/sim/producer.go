@@ -173,14 +173,14 @@ func (s *producer) transmit(b *batch) {
 			return
 		}
 		l := s.w.log(p.ID(), s.topic, s.part)
-		if p.Leader() == n.id {
+		if p.Leader() == n.id && p.Replica() != nil {
 			s.w.leaderHigh(l, n, p.Epoch(), p.Replica().HighWatermark())
 		}
 		p.Append(&shard.Append{Batch: slices.Clone(b.bytes), NoCopy: true, Done: func(a *shard.Append) {
 			if !is(a.Err, broker.ErrUnknownFate) {
 				clear(a.Batch) // the caller may reuse the buffer
 			}
-			base, err, high, epoch := a.Base, a.Err, p.Replica().HighWatermark(), p.Epoch()
+			base, err, high, epoch := a.Base, a.Err, p.LastReplica().HighWatermark(), p.Epoch()
 			if err == nil && high < base+record.Offset(b.n) && !n.process.over() {
 				s.w.fail("node %d acknowledges offsets up to %d of %s with high watermark %d", n.id, base+record.Offset(b.n), l.name, high)
 			}

@@ -261,7 +261,7 @@ func (h *queueHistory) superseded(ds []queues.Delivery, until time.Duration) boo
 func (h *queueHistory) verifyAnswered(id int, at record.Offset) {
 	m := &h.messages[id]
 	p := m.unanswered
-	if p == nil || p.over() || p.n.touched || p.n.gateway { // a gateway's result may be on its way
+	if p == nil || p.over() || p.n.touched || p.n.gateway || h.w.o.scales() { // the result for a remote shard may be on its way
 		return
 	}
 	if q := p.broker.Queue("", m.queue.name); q != nil && q.Partition().Replica().HighWatermark() > at {
@@ -371,7 +371,7 @@ func (w *world) verifyQueues() {
 	h := &w.queues
 	w.alive(func(n *node) {
 		q := n.broker.Queue("", dead)
-		if q == nil || w.failure != nil {
+		if q == nil || q.Partition().Replica() == nil || w.failure != nil {
 			return
 		}
 		for i := range h.messages {

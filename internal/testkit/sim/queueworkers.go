@@ -389,7 +389,7 @@ func (h *queueHistory) confirmed(v queues.Outcome, some []*ownership, asked time
 // leadingTerm returns the latest term in which a node leads a queue, 0 if none does.
 func (w *world) leadingTerm(p *queuePlan) (latest record.Term) {
 	w.alive(func(n *node) {
-		if t := n.broker.Metadata.Topic(p.name); t != nil {
+		if t := n.broker.Metadata.Topic(p.name); t != nil && n.host.Group(t.Partitions[0].Shard()) != nil {
 			if leader, term := n.host.Group(t.Partitions[0].Shard()).Leader(); leader == n.id {
 				latest = max(latest, term)
 			}

@@ -41,13 +41,13 @@ func (r *reader) tick() {
 	if r.ending {
 		return
 	}
-	n := r.w.randomNode()
+	n := r.w.randomVoter(r.topic.name, r.part)
 	if r.w.clients.IntN(4) > 0 {
 		n = r.w.findLeader(r.topic.name, r.part)
 	}
 	again := func() { r.w.after(around(r.w.clients, 2*r.w.o.Pace), r.tick) }
 	r.w.ask(n, 0, func(b *broker.Broker, reply func(func())) {
-		p := partitionAt(b, r.topic.name, r.part)
+		p := replicaAt(b, r.topic.name, r.part)
 		if p == nil {
 			reply(again)
 			return

@@ -244,7 +244,7 @@ func (s *scheduler) change(q *queues.Queue, list []queues.Scheduled, reply func(
 // messageAt returns the number of the message at an offset.
 func messageAt(p *shard.Partition, o record.Offset) (id int, err error) {
 	var r shard.Result
-	if err := p.Replica().Read(&r, o, o+1, 1, true); err != nil {
+	if err := p.LastReplica().Read(&r, o, o+1, 1, true); err != nil {
 		return 0, fmt.Errorf("at offset %d: %w", o, err)
 	}
 	defer r.Release()

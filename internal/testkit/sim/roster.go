@@ -80,7 +80,7 @@ func (n *node) noteDisk() {
 	if n.held == nil {
 		n.held = map[record.ShardID]record.Index{}
 	}
-	for g := range n.w.groups() {
+	for g := range n.w.groupCount() {
 		if n.host.Group(g) != nil {
 			n.held[g] = max(n.held[g], n.store.Log(g).LastIndex())
 			n.w.roster.noteVoters(n, g)
@@ -103,7 +103,7 @@ func (r *roster) observe(n *node) {
 		}
 	}
 	if r.w.changing != "" && !r.w.o.scales() && !n.gateway { // audit does it for a larger cluster
-		for g := range r.w.groups() {
+		for g := range r.w.groupCount() {
 			r.checkVoters(n, g)
 		}
 	}
@@ -162,7 +162,7 @@ func (r *roster) checkVoters(leader *node, g record.ShardID) {
 // audit checks that a majority of each group's voters has stored what its leader has applied.
 func (r *roster) audit() {
 	w := r.w
-	for g := range w.groups() {
+	for g := range w.groupCount() {
 		leader := w.leader(g)
 		if leader == nil {
 			continue
@@ -211,7 +211,7 @@ func (r *roster) misplaced() string {
 	if want := slices.Sorted(slices.Values(slices.Concat(ids, gateways))); !slices.Equal(members, want) {
 		return fmt.Sprintf("the members are %v, not %v", members, want)
 	}
-	for g := range w.groups() {
+	for g := range w.groupCount() {
 		if what := r.unplaced(g, ids); what != "" {
 			return what
 		}
@@ -263,7 +263,7 @@ const settleTime = 2 * time.Second
 func (r *roster) unsettled() string {
 	w := r.w
 	terms, leads := record.Term(0), map[*node]int{}
-	for g := range w.groups() {
+	for g := range w.groupCount() {
 		n := w.leader(g)
 		_, term := n.host.Group(g).Leader()
 		if terms += term; g == record.MetadataShard {

@@ -21,8 +21,8 @@ const scaleEvery = 15 * time.Second
 // scales reports whether the cluster may have more than three nodes.
 func (o *Options) scales() bool { return o.Nodes > memberstate.Replicas }
 
-// groups returns the number of groups, the metadata group among them.
-func (w *world) groups() record.ShardID { return record.ShardID(max(w.o.Shards+1, w.roster.placed)) }
+// groupCount returns the number of groups, the metadata group among them.
+func (w *world) groupCount() record.ShardID { return record.ShardID(max(w.o.Shards+1, w.roster.placed)) }
 
 // scaleNext makes a random change after a while, until the faults are healed.
 func (w *world) scaleNext() {
@@ -133,7 +133,7 @@ func (w *world) abandon(old *node, why string) {
 
 // moveRandomReplica asks once for a random move, which the cluster may well refuse.
 func (w *world) moveRandomReplica() {
-	g := record.ShardID(w.faults.IntN(int(w.groups())))
+	g := record.ShardID(w.faults.IntN(int(w.groupCount())))
 	voters := w.roster.latest.Placement(g).Voters
 	others := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return slices.Contains(voters, n.id) })
 	if len(others) == 0 {

@@ -26,17 +26,8 @@ func manualMoves(o *Options) {
 	o.Manual, o.Shards, o.Checkpoint = true, 1, 64<<20
 }
 
-// undisturbedLoad adds clients that read and write all shards.
-func (w *world) undisturbedLoad() {
-	w.writeTo("log")
-	v := &viewer{w: w}
-	w.actors = append(w.actors, v)
-	v.begin()
-}
-
 // growAndShrink adds two nodes to three, and then retires two of the first.
 func (w *world) growAndShrink() {
-	w.undisturbedLoad()
 	w.after(3*time.Second, func() {
 		w.addNodes(2)
 		w.change("growing", func() {
@@ -49,7 +40,6 @@ func (w *world) growAndShrink() {
 
 // loseOneOfSix destroys a node. The cluster must return to three replicas by itself.
 func (w *world) loseOneOfSix() {
-	w.undisturbedLoad()
 	w.after(3*time.Second, func() { w.loseAndRepair([]*node{w.nodes[0]}, func() {}) })
 }
 
@@ -60,7 +50,7 @@ func (w *world) loseAndRepair(lost []*node, then func()) {
 	}
 	w.change("repairing", then)
 	w.when(func() bool {
-		for g := range w.groups() {
+		for g := range w.groupCount() {
 			p := w.roster.latest.Placement(g)
 			if !p.Done() || slices.ContainsFunc(p.Voters, func(v record.NodeID) bool { return w.node(v) == nil }) {
 				return false
@@ -99,7 +89,6 @@ func (w *world) moveEnds() (from, to *node) {
 // moveAwayAndBack moves a replica away and back. Its node then restarts from a checkpoint of the
 // time in between, and replays the metadata slowly.
 func (w *world) moveAwayAndBack() {
-	w.undisturbedLoad()
 	restarted := false
 	w.after(2*time.Second, func() {
 		from, to := w.moveEnds()
@@ -121,7 +110,6 @@ func (w *world) moveAwayAndBack() {
 // loseTargetOfMove cuts a move's target off just before it would vote. The source must have kept
 // its replica, and takes its place again.
 func (w *world) loseTargetOfMove() {
-	w.undisturbedLoad()
 	reverted := false
 	w.after(2*time.Second, func() {
 		from, to := w.moveEnds()
@@ -156,7 +144,6 @@ func hundredNodes(o *Options) {
 
 // loseRack destroys a fifth of the nodes, waits for the repair, and then adds ten nodes.
 func (w *world) loseRack() {
-	w.undisturbedLoad()
 	w.after(5*time.Second, func() {
 		rack := w.nodes[0].rack
 		for _, n := range w.nodes {
@@ -166,7 +153,7 @@ func (w *world) loseRack() {
 		}
 		w.loseAndRepair(slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.rack != rack }), func() { w.addNodes(10) })
 	})
-	w.expect("90 nodes have 256 shards", func() bool { return len(w.nodes) == 90 && w.groups() == 257 })
+	w.expect("90 nodes have 256 shards", func() bool { return len(w.nodes) == 90 && w.groupCount() == 257 })
 }
 
 // viewer asks random nodes for the bounds of a topic's partitions, whether or not they have the

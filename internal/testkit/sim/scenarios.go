@@ -105,9 +105,13 @@ func (s *scenario) run(trace io.Writer) Result {
 	s.adjust(&o)
 	w := newWorld(o)
 	w.variant.cast = func() {
-		w.makeQueueActors()
-		for _, a := range w.actors {
-			a.begin()
+		if o.scales() { // moves concern all kinds of clients
+			w.makeActors()
+		} else {
+			w.makeQueueActors()
+			for _, a := range w.actors {
+				a.begin()
+			}
 		}
 		s.script(w)
 	}

@@ -108,7 +108,7 @@ func (h *shareHistory) damaged() bool {
 func (h *shareHistory) busy() (what string) {
 	h.w.alive(func(n *node) {
 		for i := range h.topic.partitions {
-			if p := partitionAt(n.broker, h.topic.name, i); p != nil && h.starts[i] < p.Replica().HighWatermark() && !h.damaged() {
+			if p := replicaAt(n.broker, h.topic.name, i); p != nil && h.starts[i] < p.Replica().HighWatermark() && !h.damaged() {
 				what = fmt.Sprintf("the share group is at %d of %d in partition %d", h.starts[i], p.Replica().HighWatermark(), i)
 			}
 		}
@@ -157,7 +157,7 @@ func (h *shareHistory) verify() {
 	if h == nil || h.damaged() {
 		return
 	}
-	if err := h.readLetters(partitionAt(h.w.leader(0).broker, shareLetters, 0)); err != nil {
+	if err := h.readLetters(h.w.heldPartition(partitionAt(h.w.leader(0).broker, shareLetters, 0))); err != nil {
 		h.w.fail("reading %s: %v", shareLetters, err)
 	}
 	for part := range h.topic.partitions {

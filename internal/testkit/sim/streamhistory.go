@@ -100,7 +100,7 @@ func (h *streamHistory) audit() streamStep {
 			}
 			all := redisgroups.Selection{Group: new(jobGroup), MaxEntries: redisstream.MaxPendingEntries, MaxTotal: redisstream.MaxPendingEntries}
 			at.b.RedisGroups.Inspect(at.jobs, all, func(info *redisgroups.StreamInfo, err error) { // on the shard's loop
-				if err == nil {
+				if err == nil && at.jobs.Replica() != nil { // verify compares the reply with the replica
 					h.verify(at, info, asked, last)
 				}
 				at.end(err, func() {})

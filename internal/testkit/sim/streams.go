@@ -85,7 +85,7 @@ func (c *streamClient) tick() {
 		return
 	}
 	c.asking = true
-	c.w.ask(c.w.randomNode(), 0, func(b *broker.Broker, reply func(func())) {
+	c.w.ask(c.w.randomVoter(jobStream, 0), 0, func(b *broker.Broker, reply func(func())) {
 		at := &streamCall{b: b, end: func(err error, then func()) { reply(func() { c.answered(err, then) }) }}
 		if at.open() {
 			step(at)
@@ -113,6 +113,10 @@ func (at *streamCall) open() bool {
 			return false
 		}
 		parts = append(parts, t.Partitions[0])
+	}
+	if parts[0].Replica() == nil { // a remote read would block the simulator
+		at.end(broker.ErrNotLeader, nil)
+		return false
 	}
 	at.jobs, at.done, at.in = parts[0], parts[1], redisstream.In{Partition: parts[0].ID(), Group: jobGroup}
 	return true

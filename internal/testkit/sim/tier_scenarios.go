@@ -163,7 +163,7 @@ func (w *world) delayCuts() {
 	w.makeActors()
 	w.after(15*time.Second, func() { w.tiering.messageDelay, w.tiering.drillsAll = 1200*time.Millisecond, true })
 	w.every(2*time.Second, func() { // a cut needs no messages if one node leads all groups
-		for g := range w.groups() {
+		for g := range w.groupCount() {
 			if n, to := w.leader(g), w.nodes[int(g)%len(w.nodes)]; n != nil && n != to && !w.healed {
 				n.host.Group(g).HandOver(to.id, func(error) {})
 				n.touch()

@@ -165,3 +165,32 @@ func partitionAt(b *broker.Broker, topic string, part int32) *shard.Partition {
 	}
 	return nil
 }
+
+// replicaAt is partitionAt for a client that reads the node's own replica, as Kafka's do. It also
+// returns nil if the shard is remote.
+func replicaAt(b *broker.Broker, topic string, part int32) *shard.Partition {
+	if p := partitionAt(b, topic, part); p != nil && p.Replica() != nil {
+		return p
+	}
+	return nil
+}
+
+// randomVoter is randomNode. In a cluster that scales it then asks that node for a partition's
+// replicas, and returns one of them if it knows any.
+func (w *world) randomVoter(topic string, part int32) *node {
+	n := w.randomNode()
+	if !w.o.scales() || n.down {
+		return n
+	}
+	if t := n.broker.Metadata.TopicOf("", topic); t != nil && int(part) < len(t.Partitions) {
+		if replicas := t.Partitions[part].Replicas(); len(replicas) > 0 {
+			return w.node(replicas[w.clients.IntN(len(replicas))])
+		}
+	}
+	return n
+}
+
+// heldPartition returns a holder's handle of a partition, which any node's handle names.
+func (w *world) heldPartition(p *shard.Partition) *shard.Partition {
+	return w.holder(p.Shard()).partition(p.ID())
+}

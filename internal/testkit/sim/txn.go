@@ -277,7 +277,7 @@ func (s *incarnation) fenced(what string, err error) {
 func (s *incarnation) read(part int32, then func()) {
 	w, n := s.x.w, s.x.w.findLeader(s.x.topic.name, part)
 	w.ask(n, 0, func(b *broker.Broker, reply func(func())) {
-		p := partitionAt(b, s.x.topic.name, part)
+		p := replicaAt(b, s.x.topic.name, part)
 		if p == nil {
 			reply(then)
 			return

@@ -143,9 +143,10 @@ func (r *committedReader) tick() {
 	}
 	w := r.w
 	w.after(around(w.clients, w.o.Pace), r.tick)
-	n, part := w.randomNode(), w.clients.Int32N(r.topic.partitions)
+	part := w.clients.Int32N(r.topic.partitions)
+	n := w.randomVoter(r.topic.name, part)
 	w.ask(n, 0, func(b *broker.Broker, reply func(func())) {
-		p := partitionAt(b, r.topic.name, part)
+		p := replicaAt(b, r.topic.name, part)
 		if p == nil {
 			return
 		}

@@ -38,7 +38,7 @@ func (w *world) verify() {
 	}
 }
 
-// verifyPartition reads a partition from every node: they must agree, and hold
+// verifyPartition reads a partition from every node that is to have it: they must agree, and hold
 // all that was acknowledged.
 func (w *world) verifyPartition(l *partitionLog) {
 	var want []byte
@@ -61,6 +61,8 @@ func (w *world) verifyPartition(l *partitionLog) {
 			return
 		case p == nil:
 			w.fail("node %d does not know %s", n.id, l.name)
+			return
+		case w.o.scales() && !w.roster.latest.Placement(p.Shard()).Has(n.id):
 			return
 		}
 		have, ok := w.readAll(n, p, l)
