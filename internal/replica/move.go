@@ -63,8 +63,9 @@ func (h *Host) writeFirstCut(id record.ShardID, revision uint32, founders []reco
 	switch {
 	case err != nil:
 		return err
-	case !old.exists:
+	case !old.exists && len(founders) == 0:
 		return h.store.Checkpoint([]store.GroupCut{cut})
+	case !old.exists: // a founder's log begins after an entry, which an ordinary checkpoint would look up
 	case !old.dropped:
 		return ErrOtherReplica
 	case revision < old.revision && !(fault.On(fault.CreateShardTwice) && len(founders) > 0):
