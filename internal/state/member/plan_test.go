@@ -89,14 +89,14 @@ var plans = []struct {
 		"a short silence", "-----", steps{silence(time.Minute, 2), joining("-")},
 		"nodes [1 2 3 4 5 6], replicas [0 7 7 7 7 8], 5 metadata voters, 3 racks, moves []",
 	},
-	{"repair", "------", steps{silence(time.Hour, 2)}, "nodes [1 2 3 4 5 6], replicas [0 7 7 7 7 8], 5 metadata voters, 3 racks, moves [repair]"},
+	{"repair", "------", steps{silence(time.Hour, 2)}, "nodes [1 2 3 4 5 6], replicas [0 7 7 7 7 8], 5 metadata voters, 3 racks, moves [repair balance]"},
 	{
 		"repair leaves three metadata voters", "-----", steps{silence(time.Hour, 2)},
 		"nodes [1 2 3 4 5], replicas [0 9 9 9 9], 3 metadata voters, 3 racks, moves [repair balance]",
 	},
 	{
 		"a day of silence", "------", steps{silence(25*time.Hour, 2)},
-		"nodes [1 3 4 5 6], replicas [7 7 7 7 8], 5 metadata voters, 3 racks, moves [repair]",
+		"nodes [1 3 4 5 6], replicas [7 7 7 7 8], 5 metadata voters, 3 racks, moves [repair balance]",
 	},
 	{
 		"three nodes cannot repair", "---", steps{silence(25*time.Hour, 2)},
