@@ -229,12 +229,12 @@ func (s *Store) checkData(f *file) error {
 // loadSpan attaches an index's span to its partition. If the file can still get more
 // runs, the span's runs are loaded into memory.
 func (s *Store) loadSpan(f *file, in *segment.Span) error {
-	p := s.partitions.make(in.Partition)
-	if p.drop.dropped {
+	from := f.info.MovedBelow(in.Partition, in.Priority, in.First)
+	if in.Last < from { // first, so that a dropped group's partition does not reappear as an empty one
 		return nil
 	}
-	from := f.info.MovedBelow(in.Partition, in.Priority, in.First)
-	if in.Last < from {
+	p := s.partitions.make(in.Partition)
+	if p.drop.dropped {
 		return nil
 	}
 	out := newSpan(f, in)
