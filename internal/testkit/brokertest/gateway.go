@@ -12,7 +12,11 @@ import (
 )
 
 // network joins the nodes of a test. It loses nothing, and hands each message over at once.
-type network struct{ nodes []*Node }
+type network struct {
+	nodes []*Node
+	// loses, if not nil, reports whether a Raft message is lost.
+	loses func(to record.NodeID, m *replica.Message) bool
+}
 
 // port is a node's end of the network.
 type port struct{ n *Node }
@@ -28,7 +32,7 @@ func (p port) peer(id record.NodeID) *Node {
 
 // Send implements replica.Transport.
 func (p port) Send(to record.NodeID, m replica.Message) {
-	if o := p.peer(to); o != nil {
+	if o, loses := p.peer(to), p.n.network.loses; o != nil && (loses == nil || !loses(to, &m)) {
 		o.Host.Receive(p.n.NodeID(), m)
 	}
 }
@@ -55,34 +59,52 @@ func (port) Interrupted() bool { return false }
 // From then on, running one node of the cluster runs all of them. None of them can be restarted.
 func (n *Node) AddGateway() *Node {
 	n.tb.Helper()
+	return n.addNode(true)
+}
+
+// addNode adds a node without data shards, and waits until it is ready.
+func (n *Node) addNode(gateway bool) *Node {
+	n.tb.Helper()
 	if !n.Metadata.Members().Founded() {
 		n.changeMembers(foundCommand(n.NodeID()))
 		n.Connect(port{n}, 1)
 	}
 	o := n.opts
 	o.FS, o.Mem, o.Seed, o.founder = nil, nil, o.Seed+uint64(len(n.network.nodes))<<32, n
-	o.id = n.changeMembers(joinCommand(fmt.Sprintf("gateway-%d", len(n.network.nodes)))).Node
+	cmd := joinCommand(fmt.Sprintf("node-%d", len(n.network.nodes)))
+	cmd.Gateway, o.sparse = gateway, !gateway
+	o.id = n.changeMembers(cmd).Node
 	g, err := Open(n.tb, o)
 	if err != nil {
 		n.tb.Fatal(err)
 	}
-	g.Connect(port{g}, 1)
+	g.link(1)
+	n.placeGateways()
+	g.awaitReady()
+	return g
+}
+
+// link connects a node that has just started to the running ones.
+func (n *Node) link(incarnation uint64) {
+	n.Connect(port{n}, incarnation)
 	for _, other := range n.network.nodes {
-		if other != g {
-			other.Linked(o.id, 1)
-			g.Linked(other.NodeID(), 1)
+		if other != n && !other.halted {
+			other.Linked(n.NodeID(), incarnation)
+			n.Linked(other.NodeID(), incarnation)
 		}
 	}
-	n.placeGateways()
-	n.advanceUntil("the gateway does not become ready", func() bool {
+}
+
+func (n *Node) awaitReady() {
+	n.tb.Helper()
+	n.advanceUntil("the node does not become ready", func() bool {
 		select {
-		case <-g.Ready():
+		case <-n.Ready():
 			return true
 		default:
 			return false
 		}
 	})
-	return g
 }
 
 func (n *Node) changeMembers(cmd member.Command) (r member.Result) {
@@ -97,16 +119,16 @@ func (n *Node) changeMembers(cmd member.Command) (r member.Result) {
 	return r
 }
 
-// placeGateways makes all gateways learners of the metadata group, as package membership does.
+// placeGateways makes all other nodes learners of the metadata group, as package membership does.
 func (n *Node) placeGateways() {
 	n.tb.Helper()
-	s, g := n.Metadata.Members(), n.Host.Group(record.MetadataShard)
+	g := n.Host.Group(record.MetadataShard)
 	cmd, place := gatewayPlacement(n.Broker)
 	n.changeMembers(cmd)
 	n.advanceUntil("the gateway does not become a learner", func() bool {
 		g.Place(place, func(bool, error) {})
 		n.Settle()
-		return !slices.ContainsFunc(s.Gateways(), func(id record.NodeID) bool { return !g.HasMember(id) })
+		return !slices.ContainsFunc(cmd.Learners, func(id record.NodeID) bool { return !g.HasMember(id) })
 	})
 }
 
@@ -139,13 +161,16 @@ func joinCommand(gateway string) *member.Join {
 	return &member.Join{Vouched: true, Key: []byte(gateway), Gateway: true, Info: member.Info{Peers: gateway, Level: member.HighestLevel}}
 }
 
-// gatewayPlacement returns the placement of the metadata group with the founder's gateways as
+// gatewayPlacement returns the placement of the metadata group with all nodes but the founder as
 // learners, as a command and for Raft.
 func gatewayPlacement(founder *broker.Broker) (*member.Place, replica.Place) {
 	s := founder.Metadata.Members()
 	place := replica.Place{Voters: []replica.MemberID{replica.MemberOf(founder.NodeID(), 0)}}
-	for _, id := range s.Gateways() {
-		place.Learners = append(place.Learners, replica.MemberOf(id, 0))
+	var learners []record.NodeID
+	for _, o := range s.Nodes() {
+		if o.ID != founder.NodeID() {
+			learners, place.Learners = append(learners, o.ID), append(place.Learners, replica.MemberOf(o.ID, 0))
+		}
 	}
-	return &member.Place{After: s.Placement(record.MetadataShard).Revision, Voters: []record.NodeID{founder.NodeID()}, Learners: s.Gateways()}, place
+	return &member.Place{After: s.Placement(record.MetadataShard).Revision, Voters: []record.NodeID{founder.NodeID()}, Learners: learners}, place
 }

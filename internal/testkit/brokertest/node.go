@@ -5,6 +5,7 @@ package brokertest
 
 import (
 	"cmp"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"testing"
@@ -35,9 +36,10 @@ type Options struct {
 	// Logger receives the node's log; the default discards it.
 	Logger *slog.Logger
 
-	// founder and id are set for a gateway; see AddGateway.
+	// founder and id are set for a node that has joined; see AddGateway. It is a gateway unless sparse is set.
 	founder *Node
 	id      record.NodeID
+	sparse  bool
 }
 
 // Node is a node under test. It belongs to one goroutine.
@@ -119,8 +121,8 @@ func Open(tb testing.TB, o Options) (*Node, error) {
 		o.Broker(&bo)
 	}
 	if o.founder != nil {
-		bo.Node, bo.Gateway, bo.Joins = o.id, true, o.founder.Shards()
-		if err := n.Store.Bootstrap(store.Meta{Cluster: o.founder.ClusterID(), Node: o.id}, nil); err != nil {
+		bo.Node, bo.Gateway, bo.Sparse, bo.Joins = o.id, !o.sparse, o.sparse, o.founder.Shards()
+		if err := n.Store.Bootstrap(store.Meta{Cluster: o.founder.ClusterID(), Node: o.id}, nil); err != nil && !errors.Is(err, store.ErrBootstrapped) {
 			return nil, err
 		}
 	}
