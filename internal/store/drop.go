@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -172,13 +171,17 @@ func (l *Log) clear() {
 	l.entries, l.compacted, l.compactedTerm, l.hard, l.runFile = nil, 0, 0, HardState{}, nil
 }
 
-// ReviveGroup writes the first checkpoint of a new replica of a dropped group. It blocks on the
-// disk, and flushes the WAL itself. An error that does not wrap ErrDead leaves the group dropped.
+// ReviveGroup writes the first checkpoint of a new replica, of a group that is dropped or unknown. It
+// blocks on the disk, and flushes the WAL itself. An error that does not wrap ErrDead changes nothing.
 func (s *Store) ReviveGroup(first GroupCut) error {
 	s.cutting.Lock()
 	defer s.cutting.Unlock()
-	// The active file may hold runs of the old replica. Their mark would also hide the new one's.
-	if err := cmp.Or(s.Err(), s.wal.Seal(s.wal.Active())); err != nil {
+	err := s.Err()
+	if err == nil && s.Dropped(first.Group) {
+		// The active file may hold runs of the old replica. Their mark would also hide the new one's.
+		err = s.wal.Seal(s.wal.Active())
+	}
+	if err != nil {
 		return fmt.Errorf("reviving group %d: %w", first.Group, err)
 	}
 	reset, err := s.markReset(first.Group)

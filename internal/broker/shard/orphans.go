@@ -65,6 +65,9 @@ func (o *orphanSweep) visit(shards []*replica.Group, replayed bool) {
 		n.Clock.AfterFunc(orphanDelay, func() { o.visit(o.groups, true) })
 	default:
 		for _, p := range o.unclaimed {
+			if s := n.ShardOf(p); s != nil && !slices.Contains(o.groups, s.Group()) {
+				continue // its shard was not asked
+			}
 			// The snapshot that deleted the partition is durable, so the store need not wait
 			// for a log entry (index 0). If a log entry deleted the partition during the sweep,
 			// the store already has that drop and keeps waiting for that entry.
