@@ -3,9 +3,11 @@ package brokertest
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -171,35 +173,41 @@ func TestWaitersGroupsAndItemsOutliveMoves(t *testing.T) {
 	p := n.Create("s", 1).Partitions[0]
 	n.redisCommand(p, &redisstream.Create{In: redisstream.In{Partition: p.ID(), Group: "g"}})
 	putItems(t, n, "", 20)
-	group, woken := n.RedisGroups.Group(p, []byte("g")), false
-	place := group.Wait(func() { woken = true })
+	group := n.RedisGroups.Group(p, []byte("g"))
+	var woken atomic.Bool
+	place := group.Wait(func() { woken.Store(true) })
 	defer place.Leave()
 	// poll is what a blocked consumer does when it is woken.
 	poll := func() (got string) {
 		t.Helper()
-		woken = false
-		c.must(func(done func(error)) {
-			group.Deliver(nil, &redisgroups.Delivery{
-				Consumer: "c", Most: 1, Done: func(_ redisstream.Taken, err error) { done(err) },
-				Each: func(_ record.EntryID, r *record.Record) bool { got = string(r.Value); return true },
-			})
+		delivered := make(chan error, 1)
+		go group.Deliver(nil, &redisgroups.Delivery{ // it blocks while the shard is remote
+			Consumer: "c", Most: 1, Done: func(_ redisstream.Taken, err error) { delivered <- err },
+			Each: func(_ record.EntryID, r *record.Record) bool { got = string(r.Value); return true },
 		})
+		for ; len(delivered) == 0; runtime.Gosched() {
+			n.Settle()
+		}
+		if err := <-delivered; err != nil {
+			t.Fatal(err)
+		}
+		woken.Store(false)
 		place.Stay()
 		return got
 	}
 	check := func(value string) {
 		t.Helper()
-		if !woken {
+		if !woken.Load() {
 			t.Errorf("%s: the move has not woken the consumer", value)
 		}
 		want(t, "entries after the move", poll(), "")
-		if n.Advance(time.Second); woken {
+		if n.Advance(time.Second); woken.Load() {
 			t.Errorf("%s: the consumer is woken for nothing", value)
 		}
 		if a := appendAnywhere(t, n, p, Batch(value)); a.Err != nil {
 			t.Fatal(a.Err)
 		}
-		if n.Advance(time.Second); !woken {
+		if n.Advance(time.Second); !woken.Load() {
 			t.Errorf("%s does not wake the waiting consumer", value)
 		}
 		want(t, "entries", poll(), value)
