@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -266,9 +265,6 @@ func (g *Group) tick() {
 
 // receive handles a message from another member.
 func (g *Group) receive(from record.NodeID, m Message) {
-	if fault.On(fault.ServeAfterDrop) && g.Dropped() && m.Snapshot != nil && m.Snapshot.Kind == WantData {
-		g.receiveSnapshot(from, m.Snapshot)
-	}
 	if g.stopped || g.installing() {
 		return
 	}

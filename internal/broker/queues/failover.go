@@ -56,7 +56,7 @@ const unknownNodes record.NodeID = 0
 // awaitUnknownNodes keeps strict queues waiting until this node's metadata is current, and then for the
 // nodes that it did not know. Such a node may be cut off while its consumers still work on records.
 func (q *shardQueues) awaitUnknownNodes() {
-	if !q.shard.Shared() || fault.On(fault.AwaitKnownOnly) {
+	if !q.shard.Shared() {
 		return
 	}
 	term := q.shard.Term()

@@ -258,14 +258,11 @@ const (
 	MissingIsDeleted
 	// AwaitMembersOnly lets a new leader deliver without waiting for the gateways (broker/shard).
 	AwaitMembersOnly
-	// AwaitKnownOnly lets a new leader wait only for the nodes in its own, possibly old, metadata
-	// (broker/queues).
-	AwaitKnownOnly
 	// LearnerIsLocal serves clients from a replica that does not vote (broker/shard).
 	LearnerIsLocal
 	// PromiseAfterDrop holds a node to the promises of a replica that it has dropped (replica).
 	PromiseAfterDrop
-	// ServeAfterDrop answers requests for a snapshot's records from a dropped replica (replica).
+	// ServeAfterDrop reads a dropped replica's records as if they had been deleted (replica).
 	ServeAfterDrop
 	// TombstoneOnReturn marks a dropped replica's partitions as deleted (store).
 	TombstoneOnReturn
@@ -302,7 +299,7 @@ var names = [...]string{
 	"flapping-plan", "vote-before-copy", "join-twice", "admit-fourth", "forget-replaces", "stale-placement", "flapping-leader",
 	"forget-start", "level-without-absent", "level-before-format", "ignore-level", "welcome-retired",
 	"remote-is-empty", "result-on-leader-only", "missing-is-deleted", "await-members-only",
-	"await-known-only", "learner-is-local", "promise-after-drop", "serve-after-drop", "tombstone-on-return", "create-shard-twice",
+	"learner-is-local", "promise-after-drop", "serve-after-drop", "tombstone-on-return", "create-shard-twice",
 }
 
 // String returns the bug's name.

@@ -180,7 +180,7 @@ func (t *peers) Send(to record.NodeID, m replica.Message) {
 		logStart, _, _ := t.p.store.Bounds(id) // 0 for a partition that is gone
 		if t.p.store.LocalStart(id) > 0 {      // the store's bounds also leave out evicted records
 			if p := t.p.partition(id); p != nil {
-				logStart = p.Replica().LogStartOffset()
+				logStart = p.LastReplica().LogStartOffset()
 			}
 		}
 		w.servedLogStarts[id] = max(w.servedLogStarts[id], logStart)

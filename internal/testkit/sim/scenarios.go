@@ -62,6 +62,8 @@ var scenarios = []scenario{
 	{"repair", sized(6, 4, 15*time.Second), (*world).loseOneOfSix},
 	{"away-and-back", manualMoves, (*world).moveAwayAndBack},
 	{"lost-target", manualMoves, (*world).loseTargetOfMove},
+	{"returning-replica", manualMoves, (*world).restartWhileAway},
+	{"dropped-replica", manualMoves, (*world).useDroppedReplica},
 	{"gateway-leases", withGateway(time.Minute), (*world).moveUnderGateway},
 	{"gateway-results", withGateway(20 * time.Second), (*world).loseResults},
 	{"gateway-undefined", withGateway(20 * time.Second), (*world).publishToUndefined},
