@@ -77,7 +77,7 @@ func (h *Host) writeFirstCut(id record.ShardID, revision uint32, founders []reco
 
 // Drop closes the group and removes this node's replica from the store. revision is that of a
 // placement without this replica, which the group has durably reached; owns reports whether a
-// partition is the group's, on any goroutine. The state machine must be Movable.
+// partition is the group's, on any goroutine after Movable.Dropped. The state machine must be Movable.
 //
 // done runs on any goroutine, or never if the host stops first. Error: ErrRefused if this member
 // leads, or is not older than the revision. A full disk only delays the answer.

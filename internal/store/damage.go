@@ -100,9 +100,15 @@ func (s *Store) stillThere(ranges []DamagedRange) []DamagedRange {
 // spanOf returns the span that holds a damaged range now.
 func (s *Store) spanOf(r DamagedRange) (span, bool) {
 	p := s.partitions.get(r.Partition)
+	if p == nil { // its group was dropped
+		return span{}, false
+	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	c := p.chain(r.Priority)
+	if c == nil { // and has returned
+		return span{}, false
+	}
 	if i := c.find(r.Last); i < len(c.spans) && c.spans[i].file == r.file && c.spans[i].first <= r.Last {
 		return c.spans[i], true
 	}

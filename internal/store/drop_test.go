@@ -147,6 +147,9 @@ func TestDropGroupAndCrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkEmpty(t, m.s, "gone")
+	if damaged := m.s.stillThere([]DamagedRange{{Partition: 2, Last: 70}}); len(damaged) > 0 {
+		t.Errorf("a dropped partition is still damaged: %v", damaged)
+	}
 	if err := m.s.ReviveGroup(GroupCut{Group: movingGroup, Conf: []byte("new")}); err != nil {
 		t.Fatal(err)
 	}

@@ -83,7 +83,7 @@ func (s *Shard) AddReplica(revision uint32, founders []record.NodeID, owns func(
 	case g.Self() == replica.MemberOf(s.node.ID, revision):
 		done(nil)
 	default:
-		g.Drop(revision, owns, add)
+		s.dropGroup(g, revision, owns, add)
 	}
 }
 
@@ -94,10 +94,18 @@ func (s *Shard) DropReplica(revision uint32, owns func(record.PartitionID) bool,
 		return
 	}
 	if g := s.Group(); g != nil {
-		g.Drop(revision, owns, done)
+		s.dropGroup(g, revision, owns, done)
 		return
 	}
 	done(nil)
+}
+
+// dropGroup also removes the partitions that the replica still has although the catalog has deleted them.
+func (s *Shard) dropGroup(g *replica.Group, revision uint32, owns func(record.PartitionID) bool, done func(error)) {
+	g.Drop(revision, func(id record.PartitionID) bool { return owns(id) || s.lastParts[id] != nil }, func(err error) {
+		s.lastParts = nil
+		done(err)
+	})
 }
 
 // Dropped implements replica.Movable. The shard is remote already. Its handles stay valid, since the
@@ -112,7 +120,7 @@ func (s *Shard) Dropped() {
 			s.node.Forget(id)
 		}
 	}
-	clear(s.parts)
+	s.lastParts, s.parts = s.parts, nil
 	if err := s.Restore(func(func(key, value []byte) error) error { return nil }); err != nil {
 		panic(fmt.Sprintf("shard %d cannot be emptied: %v", s.id, err))
 	}

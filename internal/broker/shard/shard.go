@@ -47,6 +47,8 @@ type Shard struct {
 	// and DropReplica, and any goroutine may use it.
 	stored bool
 	moving atomic.Bool
+	// lastParts holds the partitions of a dropped replica, until the store has removed them.
+	lastParts map[record.PartitionID]*Partition
 
 	// Reused from entry to entry.
 	entry    replica.Entry

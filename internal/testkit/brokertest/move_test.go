@@ -366,3 +366,20 @@ func TestNewLeaderWaitsForNodesThatItsMetadataLacks(t *testing.T) {
 	n.Advance(time.Second)
 	want(t, "later deliveries", second.take(), "m*")
 }
+
+// The removed replica never learns that the topic was deleted.
+func TestDropRemovesDeletedPartitions(t *testing.T) {
+	c := newSpread(t)
+	n := c.nodes[1]
+	p := n.Create("t", 1).Partitions[0]
+	n.MustAppend(p, Batch("a"))
+	c.place(p.Shard(), firstThree)
+	c.place(p.Shard(), []record.NodeID{2, 3, 4})
+	if err := n.Delete("t"); err != nil || !slices.Contains(n.Store.Partitions(), p.ID()) {
+		t.Fatalf("the store has the partitions %v: %v", n.Store.Partitions(), err)
+	}
+	c.must(func(done func(error)) { n.DropReplica(p.Shard(), c.placement(p.Shard()).Settled, done) })
+	if left := n.Store.Partitions(); len(left) > 0 || !p.Deleted() {
+		t.Errorf("the store still has the partitions %v; deleted: %v", left, p.Deleted())
+	}
+}
