@@ -288,6 +288,24 @@ func clusterParity(n *node) {
 	if _, _, code := n.tryCLI("", "cluster", "retire", "99"); console != 404 || api != 404 || code != 4 {
 		n.t.Errorf("retiring an unknown node gives %d in the console, %d in the API and exit %d", console, api, code)
 	}
+	console, _ = n.trySubmit("/keep-node", "name", "99")
+	api, _ = n.tryAPI("DELETE", "/v1/cluster/nodes/99/retire", "")
+	if _, _, code := n.tryCLI("", "cluster", "retire", "99", "--cancel"); console != 404 || api != 404 || code != 4 {
+		n.t.Errorf("keeping an unknown node gives %d in the console, %d in the API and exit %d", console, api, code)
+	}
+	console, _ = n.trySubmit("/move-shard", "name", "1", "from", "1", "to", "2")
+	api, _ = n.tryAPI("POST", "/v1/cluster/shards/1/move", `{"from":1,"to":2}`)
+	if _, _, code := n.tryCLI("", "cluster", "move", "1", "--from", "1", "--to", "2"); console != 409 || api != 409 || code != 5 {
+		n.t.Errorf("a move that is impossible gives %d in the console, %d in the API and exit %d", console, api, code)
+	}
+	for path, body := range map[string]string{"x": `{"from":1,"to":2}`, "1": `{"from":1}`, "2": `{"from":1,"to":4294967298}`} {
+		if status, _ := n.tryAPI("POST", "/v1/cluster/shards/"+path+"/move", body); status != 400 {
+			n.t.Errorf("moving shard %s with %s gives status %d", path, body, status)
+		}
+	}
+	if _, errs, code := n.tryCLI("", "cluster", "safe-to-stop", "--rack", "eu/../1"); code != 5 || !strings.Contains(errs, "no node is in that rack") {
+		n.t.Errorf("an unknown rack gives exit %d, %s", code, errs)
+	}
 }
 
 func administrationRights(n *node) {

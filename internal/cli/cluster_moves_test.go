@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// againstCluster runs a command against a server that answers with the given states in turn, and
+// then repeats the last one. It returns all output, followed by the changes that were requested.
+func againstCluster(t *testing.T, command string, states ...apitypes.Cluster) (transcript string, code int) {
+	t.Helper()
+	var mu sync.Mutex
+	var changes []string
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		if r.Method != http.MethodGet {
+			changes = append(changes, r.Method+" "+r.URL.Path)
+			return
+		}
+		if err := json.NewEncoder(w).Encode(states[0]); err != nil {
+			t.Error(err)
+		}
+		states = states[min(1, len(states)-1):]
+	}))
+	var out bytes.Buffer
+	app := &App{Version: "test", Out: &out, Err: &out, Environ: []string{"POLYLOG_HTTP=" + server.URL}}
+	code = app.Run(t.Context(), strings.Fields("cluster "+command))
+	server.Close()
+	return out.String() + strings.Join(changes, "\n"), code
+}
+
+func TestCommandsFollowMoves(t *testing.T) {
+	t.Parallel()
+	first, fourth := apitypes.ClusterNode{ID: 1, Address: "a:7633"}, apitypes.ClusterNode{ID: 4, Address: "d:7633", State: "alive", Keeps: 2}
+	leaving := fourth
+	leaving.Retiring = true
+	staying := apitypes.Cluster{Node: 1, Nodes: []apitypes.ClusterNode{first, fourth}}
+	blocked := apitypes.Cluster{Node: 1, Nodes: []apitypes.ClusterNode{first, leaving}, Moves: []apitypes.ClusterMove{
+		{Shard: 7, From: 4, Reason: "retire", State: apitypes.MoveBlocked, Why: "no room"},
+		{Shard: 8, From: 4, To: 1, Reason: "retire", State: apitypes.MoveRunning, CopiedBytes: 1 << 20, Bytes: 4 << 20},
+	}}
+	gone := apitypes.Cluster{Node: 1, Nodes: []apitypes.ClusterNode{first}, Shards: []apitypes.ClusterShard{{ID: 8, Voters: []uint64{1, 2, 3}}}}
+	starting := apitypes.Cluster{Health: apitypes.ClusterStarting}
+	type states = []apitypes.Cluster
+	for _, c := range []struct {
+		command string
+		states  states
+		code    int
+		want    []string
+	}{
+		{"retire d:7633", states{staying, blocked, gone}, exitOK, []string{"2 replicas left", "shard 7: no room", "node 4 is retired", "POST /v1/cluster/nodes/4/retire"}},
+		{"retire 4", states{staying, starting, staying}, exitRefused, []string{"was cancelled"}},
+		{"retire 4 --timeout 1s", states{staying, blocked}, exitRefused, []string{"not finished after 1s"}},
+		{"retire 4 --cancel", states{blocked}, exitOK, []string{"node 4 stays", "DELETE /v1/cluster/nodes/4/retire"}},
+		{"retire 1", states{staying}, exitUsage, []string{"ask a node that stays"}},
+		{"retire e:7633", states{staying}, exitNotFound, []string{`no node has the id or address "e:7633"`}},
+		{"retire e:7633 --ignore-missing", states{staying}, exitOK, nil},
+		{"retire e:7633 --ignore-missing", states{starting}, exitRefused, []string{"the node is starting"}},
+		{"move 8 --from 4 --to 1", states{blocked, staying, gone}, exitOK, []string{"shard 8 has moved from node 4 to node 1"}},
+		{"move 8 --from 4", states{gone}, exitUsage, []string{"--from and --to"}},
+		{"status", states{blocked}, exitOK, []string{"alive,retiring", "blocked: no room", "1.0 MiB of 4.0 MiB"}},
+		{"safe-to-stop 4 --rack a", states{gone}, exitUsage, []string{"either a node's id or --rack"}},
+	} {
+		transcript, code := againstCluster(t, c.command, c.states...)
+		if code != c.code {
+			t.Errorf("%s: exit code %d, want %d:\n%s", c.command, code, c.code, transcript)
+		}
+		for _, want := range c.want {
+			if !strings.Contains(transcript, want) {
+				t.Errorf("%s: no %q in:\n%s", c.command, want, transcript)
+			}
+		}
+	}
+}
+
+func TestAMoveThatWasGivenUpFails(t *testing.T) {
+	watch := watchMove(8, apitypes.NewMove{From: 4, To: 1})
+	unmoved := &apitypes.Cluster{Shards: []apitypes.ClusterShard{{ID: 8, Voters: []uint64{2, 3, 4}}}}
+	for poll := range maxMoveDoubts + 1 {
+		if doing, _, err := watch(unmoved); (err != nil) != (poll == maxMoveDoubts) || err == nil && doing == "" {
+			t.Fatalf("poll %d: %q, %v", poll, doing, err)
+		}
+	}
+}
