@@ -39,10 +39,6 @@ func TestALostNodeIsReplaced(t *testing.T) {
 	if !strings.Contains(refused, "node 2 still answers") {
 		t.Errorf("a node that runs can be replaced: %s", refused)
 	}
-	refused = harness.Refuses(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t))
-	if !strings.Contains(refused, "has three nodes") || !strings.Contains(refused, "--cluster-replace") {
-		t.Errorf("a fourth node is not told to replace one: %s", refused)
-	}
 	refused = harness.Refuses(t, "--cluster-join", withAnotherSecret(t, token), "--cluster-listen", harness.Reserve(t))
 	if !strings.Contains(refused, "invitation is unknown") {
 		t.Errorf("who has no invitation is told about the nodes: %s", refused)

@@ -60,8 +60,8 @@ func evenly(nodes int) func(*status) bool {
 	}
 }
 
-// run runs a command that must succeed, and returns its output.
-func run(t *testing.T, s *harness.Server, stdin string, args ...string) string {
+// command runs a command that must succeed, and returns its output.
+func command(t *testing.T, s *harness.Server, stdin string, args ...string) string {
 	t.Helper()
 	out, errs, code := s.CLI(stdin, args...)
 	if code != 0 {
@@ -77,7 +77,7 @@ func retire(t *testing.T, servers map[uint64]*harness.Server, ask *harness.Serve
 	for _, id := range ids {
 		args = append(args, strconv.FormatUint(id, 10))
 	}
-	out := run(t, ask, "", args...)
+	out := command(t, ask, "", args...)
 	for _, id := range ids {
 		if !strings.Contains(out, fmt.Sprintf("node %d is retired", id)) {
 			t.Errorf("retiring node %d prints %s", id, out)
@@ -109,14 +109,14 @@ func TestScalesUpAndDown(t *testing.T) {
 	if shards := uint64(len(st.Shards) - 1); shards < 2*most {
 		t.Errorf("%d nodes have only %d shards", most, shards)
 	}
-	run(t, servers[most], "", "topic", "create", "late", "--partitions", "32") // some land on the new shards
+	command(t, servers[most], "", "topic", "create", "late", "--partitions", "32") // some land on the new shards
 	var lines []string
 	for i := range 100 {
 		lines = append(lines, label(i))
 	}
-	run(t, servers[most], strings.Join(lines, "\n"), "produce", "late")
+	command(t, servers[most], strings.Join(lines, "\n"), "produce", "late")
 	for _, s := range servers {
-		run(t, s, "", "check", "placement")
+		command(t, s, "", "check", "placement")
 		wantOnce(t, "late", numberPattern.FindAllString(viaAdmin("GET", "/download?name=late", "")(t.Context(), &asker{Server: s}), -1), lines)
 	}
 
@@ -131,7 +131,7 @@ func TestScalesUpAndDown(t *testing.T) {
 	t.Logf("three nodes again after %s; the longest pause was %s", time.Since(began), l.progress())
 	wantUndisturbed(t, l.messages, *fullScale)
 	l.end()
-	wantOnce(t, "late", strings.Fields(run(t, servers[2], "", "consume", "late", "--offset", "start", "-n", "100")), lines)
+	wantOnce(t, "late", strings.Fields(command(t, servers[2], "", "consume", "late", "--offset", "start", "-n", "100")), lines)
 	if _, errs, code := servers[1].CLI("", "cluster", "retire", "3"); code == 0 || !strings.Contains(errs, "add a node first") {
 		t.Errorf("retiring one of three nodes: exit code %d, %s", code, errs)
 	}
@@ -156,7 +156,7 @@ func TestRepairsALostNode(t *testing.T) {
 	if slices.Contains(st.Shards[0].Voters, 1) {
 		t.Errorf("the lost node still votes in the metadata group: %+v", st.Shards[0])
 	}
-	run(t, servers[3], "", "check", "placement")
+	command(t, servers[3], "", "check", "placement")
 	retire(t, servers, servers[2], 1)
 	wantUndisturbed(t, l.messages, false)
 
@@ -191,7 +191,7 @@ func TestMovesAndRacks(t *testing.T) {
 	refused("add a node in its rack", "retire", "1")
 	refused("ask a node that stays", "retire", "4")
 	refused("no node is in that rack", "safe-to-stop", "--rack", "d")
-	run(t, servers[2], "", "cluster", "move", "1", "--from", "3", "--to", "4")
+	command(t, servers[2], "", "cluster", "move", "1", "--from", "3", "--to", "4")
 	if voters := statusOf(t, servers[2]).Shards[1].Voters; !slices.Equal(voters, []uint64{1, 2, 4}) {
 		t.Errorf("after the move, shard 1 has the voters %v", voters)
 	}
@@ -202,16 +202,16 @@ func TestMovesAndRacks(t *testing.T) {
 		return code == 0
 	})
 	servers[4].Stop()
-	run(t, servers[1], "", "cluster", "retire", "3", "--no-wait")
+	command(t, servers[1], "", "cluster", "retire", "3", "--no-wait")
 	a := &asker{Server: servers[1]}
 	a.expect(t, viaAdmin("GET", "/v1/health?checks=placement", ""), "cannot move")
 	a.expect(t, viaAdmin("GET", "/v1/health?checks=placement", ""), "1 of 3 shards have fewer than three living replicas")
 	a.expect(t, viaAdmin("GET", "/metrics", ""), "polylog_cluster_shards_under_replicated 1")
 	a.expect(t, viaAdmin("GET", "/cluster", ""), "blocked")
-	if out := run(t, servers[1], "", "cluster", "status"); !strings.Contains(out, "retiring") || !strings.Contains(out, "blocked: ") {
+	if out := command(t, servers[1], "", "cluster", "status"); !strings.Contains(out, "retiring") || !strings.Contains(out, "blocked: ") {
 		t.Errorf("while a retirement is blocked, the status is:\n%s", out)
 	}
-	run(t, servers[2], "", "cluster", "retire", "3", "--cancel")
+	command(t, servers[2], "", "cluster", "retire", "3", "--cancel")
 	until(t, servers[1], "without moves", func(s *status) bool { return len(s.Moves) == 0 })
 	servers[3].Stop()
 	records.progress(20)

@@ -29,6 +29,8 @@ var notCrawled = map[string]string{
 	"GET /oidc-login":       "package web/console",
 	"GET /oidc-callback":    "package web/console",
 	"GET /find":             "package web/console",
+	"POST /keep-node":       "package opstest: it needs a cluster",
+	"POST /move-shard":      "package opstest: it needs a cluster",
 	"POST /retire-node":     "package opstest: it needs a cluster",
 	"POST /finish-upgrade":  "package opstest: it needs a cluster",
 	"POST /verify-tier":     "package opstest: it needs a bucket",
