@@ -75,12 +75,7 @@ var checks = []struct {
 	{"placement", func(_ context.Context, c *checkup) (string, string) {
 		return checkPlacement(new(c.node.Members().Status()))
 	}},
-	{"tier", func(_ context.Context, c *checkup) (string, string) {
-		if c.node.Broker().Gateway() {
-			return ok, "a gateway does not use object storage; check a node with data"
-		}
-		return checkTier(new(DescribeTier(c.node)))
-	}},
+	{"tier", func(_ context.Context, c *checkup) (string, string) { return checkTier(new(DescribeTier(c.node))) }},
 	{"backup", func(_ context.Context, c *checkup) (string, string) { return checkBackup(new(DescribeBackup(c.node))) }},
 	{"certificates", func(_ context.Context, c *checkup) (string, string) {
 		return checkCertificates(c.node.Listening(), time.Now(), c.CertificateDays)

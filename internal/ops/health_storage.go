@@ -47,6 +47,9 @@ func (f *tierFacts) warnings() []string {
 	default:
 		all = append(all, fmt.Sprintf("tier.url %s is not in effect yet: every node must run and accept it (so far: %v)", f.NextURL, f.Confirmed))
 	}
+	if len(f.Unknown) > 0 {
+		all = append(all, fmt.Sprintf("the figures lack the objects of shards that did not answer (%d, such as shard %d): see 'polylog cluster status'", len(f.Unknown), f.Unknown[0]))
+	}
 	if len(f.stopped) > 0 {
 		all = append(all, fmt.Sprintf("two clusters have used timeline %s, so nothing is deleted there: run 'polylog tier take-over' on the cluster that you keep",
 			strings.Join(timelineNames(f.stopped), ", ")))

@@ -20,6 +20,8 @@ import (
 const (
 	// maxReported bounds each list of objects in the report of a verification.
 	maxReported = 1000
+	// usageTime bounds the wait for the figures of remote shards.
+	usageTime = time.Second
 	// objectReadTime bounds the download of one object for a verification.
 	objectReadTime = 5 * time.Minute
 )
@@ -31,15 +33,17 @@ func (o *Operator) Tier() (apitypes.Tier, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return apitypes.Tier{}, err
 	}
-	if o.broker.Gateway() { // the figures come from the shards' indexes
-		return apitypes.Tier{}, broker.ErrRemote
-	}
 	return DescribeTier(o.node), nil
 }
 
 // DescribeTier is Operator.Tier without the permission check. The node must have a Broker.
 func DescribeTier(n Node) apitypes.Tier {
 	b, backup := n.Broker(), n.Backup().Status()
+	ctx, cancel := context.WithTimeout(context.Background(), usageTime)
+	defer cancel()
+	_, _ = broker.AwaitValueContext(ctx, func(done func(bool, error)) { // the status names the shards that are late
+		b.Tiers.RenewUsage(func() { done(true, nil) })
+	})
 	facts := tierFacts{Status: b.Tiers.Status(), disk: b.Health().Health, stopped: backup.Stopped, now: time.Now()}
 	if !backup.Paused { // a drill reads the original's objects on purpose
 		facts.disowned = backup.Disowned

@@ -69,6 +69,7 @@ func New(o Options) *Engine {
 	o.Broker.Metadata.GuardPartitions(e.checkPartitionChange)
 	o.Peers.Handle(serviceClientQueries, e.servePeer)
 	o.Peers.Handle(serviceAlarm, e.serveAlarm)
+	o.Peers.Handle(serviceMemory, e.serveMemory)
 	return e
 }
 
@@ -126,12 +127,13 @@ type TenantQuery struct {
 
 // PersistentQueries returns the persistent queries of all tenants with their Status, for metrics
 // and health. It checks no rights. A query whose status cannot be read before the context ends has none.
+// MemoryBytes covers only this node.
 func (e *Engine) PersistentQueries(ctx context.Context) (all []TenantQuery) {
 	var stored []*storedQuery
 	for _, tenant := range e.broker.Metadata.Jobs().Relations.Tenants() {
 		stored = append(stored, e.definitions(tenant).queries...)
 	}
-	for i, q := range e.describeQueries(ctx, stored, true) {
+	for i, q := range e.describeWithStatus(ctx, stored) {
 		all = append(all, TenantQuery{stored[i].Tenant, q})
 	}
 	return all

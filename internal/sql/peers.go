@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -25,6 +26,9 @@ const serviceClientQueries = "sql.client-queries"
 
 // serviceAlarm answers with a text if the node takes no writes. It ignores the request.
 const serviceAlarm = "sql.alarm"
+
+// serviceMemory takes a []job.ID, and answers with each job's bytes of sql.memory at the node. Both are JSON.
+const serviceMemory = "sql.memory"
 
 // clientQueryPrefix begins the id of a client's query. The number of the client's node follows.
 const clientQueryPrefix = "TRANSIENT_"
@@ -87,6 +91,43 @@ func (e *Engine) serveAlarm([]byte) []byte {
 		return fmt.Appendf(nil, "node %d takes no writes: %v", e.broker.NodeID(), alarm)
 	}
 	return nil
+}
+
+// serveMemory answers serviceMemory.
+func (e *Engine) serveMemory(text []byte) []byte {
+	var ids []job.ID
+	if json.Unmarshal(text, &ids) != nil {
+		return nil
+	}
+	bytes := make([]int64, len(ids))
+	for i, id := range ids {
+		bytes[i] = e.opts.Tasks.MemoryBytes(id)
+	}
+	answer, _ := json.Marshal(bytes) // numbers always encode
+	return answer
+}
+
+// addPeersMemory adds to the statuses of persistent queries the memory that their tasks use at other nodes.
+func (e *Engine) addPeersMemory(ctx context.Context, stored []*storedQuery, described []*Query) {
+	var ids []job.ID
+	var statuses []*Status
+	for i, q := range described {
+		if s := q.Status; s != nil && s.Nodes[e.broker.NodeID()] < s.Tasks {
+			ids, statuses = append(ids, stored[i].ID), append(statuses, s)
+		}
+	}
+	if len(ids) == 0 {
+		return
+	}
+	text, _ := json.Marshal(ids) // numbers always encode
+	for _, answer := range e.askPeers(ctx, serviceMemory, text) {
+		var bytes []int64
+		if json.Unmarshal(answer, &bytes) == nil && len(bytes) == len(ids) {
+			for i, n := range bytes {
+				statuses[i].MemoryBytes += n
+			}
+		}
+	}
 }
 
 // askPeers returns the answers that the other nodes give within peerTimeout.

@@ -165,7 +165,7 @@ type Status struct {
 	Nodes map[record.NodeID]int
 	// DiskBytes is the size of the query's changelogs, inboxes and outboxes, on each replica.
 	DiskBytes int64
-	// MemoryBytes is the query's share of sql.memory at this node, or for a client's query at the client's node.
+	// MemoryBytes is the query's share of sql.memory, summed over the nodes that run it and answer.
 	MemoryBytes int64
 }
 

@@ -70,13 +70,24 @@ func (e *Engine) describeQuery(q *storedQuery) *Query {
 	return d
 }
 
-// describeQueries describes persistent queries, in their order. With withStatus it asks the shards of
-// all queries at once, and leaves out each status that does not arrive in time.
+// describeQueries describes persistent queries, in their order.
 func (e *Engine) describeQueries(ctx context.Context, stored []*storedQuery, withStatus bool) (all []*Query) {
+	if withStatus {
+		all = e.describeWithStatus(ctx, stored)
+		e.addPeersMemory(ctx, stored, all)
+		return all
+	}
 	for _, q := range stored {
 		all = append(all, e.describeQuery(q))
 	}
-	if !withStatus || len(stored) == 0 {
+	return all
+}
+
+// describeWithStatus asks the shards of all queries at once, and leaves out each status that does not
+// arrive in time.
+func (e *Engine) describeWithStatus(ctx context.Context, stored []*storedQuery) []*Query {
+	all := e.describeQueries(ctx, stored, false)
+	if len(stored) == 0 {
 		return all
 	}
 	ctx, cancel := context.WithCancel(ctx)

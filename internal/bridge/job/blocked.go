@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
 // BlockedError ends a flush of a job that runs but cannot make progress. The job keeps its output,
@@ -111,8 +113,17 @@ func (rt *Runtime) blockedBy(sink jobstate.Target) BlockedError {
 	switch {
 	case t == nil || p == nil:
 		return BlockedError{Reason: "this node does not know its sink"}
-	case p.Limited() && rt.broker.Jobs.Alarm() == nil:
+	case limited(p) && rt.broker.Jobs.Alarm() == nil:
 		return BlockedError{fmt.Sprintf("the queue %q is full: consume its messages, or raise its max length", t.Name), true}
 	}
 	return BlockedError{Reason: fmt.Sprintf("the sink %q takes no records: run polylog health", t.Name)}
+}
+
+// limited is Partition.Limited, also for a queue of which this node has no replica.
+func limited(p *shard.Partition) bool {
+	if s := p.Settings(); p.Replica() == nil && s != nil && s.Lease != "" {
+		queue, err := lease.DecodeSettings([]byte(s.Lease))
+		return err == nil && (queue.MaxLength >= 0 || queue.MaxBytes >= 0)
+	}
+	return p.Limited()
 }

@@ -17,6 +17,9 @@
 // The runtime also forwards each outbox to its target, independently of the others, and whatever
 // the job's state.
 //
+// A node has a runner for a task for as long as it has a voting replica of the task's home shard.
+// Sinks may be in any shard. So may sources, but those of the home shard are read fastest (foreign.go).
+//
 // Tasks are passive. They run in turns on a few workers, which exist only while there is work. All
 // time comes from Options.Clock and all concurrency from Options.Go, so the simulator can run the
 // runtime on one goroutine.

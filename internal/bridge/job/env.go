@@ -58,21 +58,24 @@ func newEnv(r *runner) (*Env, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p.Shard() != r.home {
-			return nil, fmt.Errorf("partition %d of %q is not in the shard of its task", source.Partition, p.Topic().Name)
-		}
 		in := &Input{runner: r, env: e, partition: p, next: source.Start, sender: notInbox}
+		if p.Shard() != r.home {
+			in.foreign = &foreignSource{}
+		}
 		if i < len(claimed.Offsets) {
 			in.next = claimed.Offsets[i]
 		}
 		e.inputs = append(e.inputs, in)
+	}
+	if !e.hasFreshBounds(claimed.FlushAsked) {
+		return nil, ErrNotYet
 	}
 	if claimed.Changelog != 0 {
 		p := r.rt.broker.Jobs.Partition(claimed.Changelog)
 		if p == nil {
 			return nil, ErrReopen
 		}
-		e.changelog = &Changelog{Input: Input{runner: r, partition: p, next: p.Replica().LogStartOffset()}, out: Output{env: e}, end: p.Replica().HighWatermark()}
+		e.changelog = &Changelog{Input: Input{runner: r, partition: p, next: p.LastReplica().LogStartOffset()}, out: Output{env: e}, end: p.LastReplica().HighWatermark()}
 	}
 	e.follow(claimed)
 	return e, nil
@@ -98,16 +101,20 @@ func (e *Env) follow(p *jobstate.Progress) {
 	for _, box := range p.Inboxes {
 		if in := e.Inbox(int(box.Sender)); in.partition == nil {
 			if in.partition = e.runner.rt.broker.Jobs.Partition(box.Partition); in.partition != nil {
-				in.next = in.partition.Replica().LogStartOffset()
+				in.next = in.partition.LastReplica().LogStartOffset()
 				in.committed = in.next
 			}
 		}
 	}
-	if p.FlushAsked > e.flushAsked {
+	switch {
+	case p.FlushAsked <= e.flushAsked:
+	case e.hasFreshBounds(p.FlushAsked):
 		e.flushAsked = p.FlushAsked
 		for _, in := range e.inputs {
 			in.flushEnd = in.End()
 		}
+	default:
+		e.progress = nil // the next turn looks again
 	}
 }
 

@@ -46,7 +46,7 @@ var deliveryBufferPool = sync.Pool{New: func() any { return new(deliveryBuffers)
 func (r *runner) outboxBytes() (bytes int64) {
 	r.findOutboxes()
 	for _, o := range r.outboxes {
-		bytes += o.partition.Replica().Size()
+		bytes += o.partition.LastReplica().Size()
 	}
 	return bytes
 }
@@ -82,7 +82,7 @@ func (r *runner) forward() {
 		if o == nil || o.partition.Deleted() {
 			continue
 		}
-		start, end := o.partition.Replica().LogStartOffset(), o.partition.Replica().HighWatermark()
+		start, end := o.partition.LastReplica().LogStartOffset(), o.partition.LastReplica().HighWatermark()
 		if o.confirmed = max(o.confirmed, start); o.confirmed < end && o.delivery.begin(r) {
 			r.deliver(o, end)
 		}
@@ -139,7 +139,7 @@ func (r *runner) deliver(o *outbox, end record.Offset) {
 			case errors.Is(err, broker.ErrResting), errors.Is(err, broker.ErrNoMoreIDs):
 				r.refused(o, refusal{fmt.Errorf("the sink %q takes no more records: %w", sink.Topic().Name, err)})
 			default:
-				if errors.Is(err, broker.ErrRejected) && sink != nil && sink.Limited() {
+				if errors.Is(err, broker.ErrRejected) && sink != nil {
 					o.limit = max(records/2, 1)
 				}
 				r.refused(o, err)
@@ -185,7 +185,7 @@ func (r *runner) refused(o *outbox, err error) {
 func (r *runner) fill(d *jobstate.Deliver, o *outbox, sink *shard.Partition, end record.Offset, buffers *deliveryBuffers) (err error) {
 	var result shard.Result
 	defer result.Release()
-	if err := o.partition.Replica().Read(&result, d.From, end, deliveryBytes, true); err != nil {
+	if err := o.partition.LastReplica().Read(&result, d.From, end, deliveryBytes, true); err != nil {
 		return err
 	}
 	buffers.read = buffers.read[:0]

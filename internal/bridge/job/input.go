@@ -10,10 +10,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Input reads the committed records of a partition in the task's home shard: a source, an inbox
+// Input reads the committed records of a partition: a source in any shard, an inbox
 // or a changelog. It leaves out transaction markers and the records of aborted transactions. Peek
 // shows the next records, and Advance consumes them. The next commit records the offset up to
 // which a source or inbox is consumed.
@@ -23,6 +24,8 @@ type Input struct {
 	env *Env
 	// partition is nil for an inbox that has never had a record.
 	partition *shard.Partition
+	// foreign is nil for a partition of the home shard.
+	foreign *foreignSource
 	// sender is the sending task of an inbox, or notInbox.
 	sender int32
 	// The records below next are consumed. For an inbox, those below committed were in a commit.
@@ -102,19 +105,23 @@ func (in *Input) Advance(n int) {
 func (in *Input) Next() record.Offset { return in.next }
 
 // Start returns the partition's log start offset.
-func (in *Input) Start() record.Offset { return in.bound((*shard.Replica).LogStartOffset) }
+func (in *Input) Start() record.Offset { return in.bounds().Start }
 
 // End returns the offset up to which records can be read now: the last stable offset.
-func (in *Input) End() record.Offset { return in.bound((*shard.Replica).LastStable) }
+func (in *Input) End() record.Offset { return in.bounds().Stable }
 
 // HighWatermark returns the end of the partition. It is above End while a transaction is open.
-func (in *Input) HighWatermark() record.Offset { return in.bound((*shard.Replica).HighWatermark) }
+func (in *Input) HighWatermark() record.Offset { return in.bounds().High }
 
-func (in *Input) bound(of func(*shard.Replica) record.Offset) record.Offset {
-	if in.partition == nil {
-		return 0
+func (in *Input) bounds() shard.Bounds {
+	switch {
+	case in.partition == nil:
+		return shard.Bounds{}
+	case in.foreign != nil:
+		return in.foreign.boundsOf(in.partition)
 	}
-	return of(in.partition.Replica())
+	p := in.partition.LastReplica()
+	return shard.Bounds{Start: p.LogStartOffset(), Stable: p.LastStable(), High: p.HighWatermark()}
 }
 
 // Lost returns how many offsets Peek has skipped since the task was opened, because retention or
@@ -146,7 +153,7 @@ func (in *Input) read() error {
 	if err := in.skipRemoved(); err != nil {
 		return err
 	}
-	end := p.Replica().LastStable()
+	end := in.End()
 	if in.next >= end {
 		return nil
 	}
@@ -174,7 +181,7 @@ func (in *Input) read() error {
 
 // skipRemoved moves the input to the log start offset if it is below it.
 func (in *Input) skipRemoved() error {
-	start := in.partition.Replica().LogStartOffset()
+	start := in.Start()
 	if in.next >= start {
 		return nil
 	}
@@ -194,15 +201,23 @@ func (in *Input) skipRemoved() error {
 // load copies the next visible batches below end into in.data, so that no memory of the store is
 // held between steps.
 func (in *Input) load(end record.Offset) error {
+	if in.foreign != nil {
+		return in.loadForeign(end)
+	}
 	defer in.result.Release()
 	in.result.NoWait = true // the worker also runs other tasks
-	if err := in.partition.Replica().Read(&in.result, in.next, end, readBytes, true); err != nil {
+	if err := in.partition.LastReplica().Read(&in.result, in.next, end, readBytes, true); err != nil {
 		return err
 	}
-	in.data, in.batches, in.loadedTo = withRoom(in.data[:0], in.result.Size), in.batches[:0], min(in.result.Next, end)
+	in.loadedTo = min(in.result.Next, end)
+	return in.keep(&in.result, in.partition.LastReplica().Aborted(nil, in.next, in.loadedTo))
+}
+
+// keep replaces in.data by the visible batches of a read that ends at in.loadedTo.
+func (in *Input) keep(read *shard.Result, aborted []topic.Aborted) error {
+	in.data, in.batches = withRoom(in.data[:0], read.Size), in.batches[:0]
 	in.runner.memory.lastUse = in.runner.now
-	aborted := in.partition.Replica().Aborted(nil, in.next, in.loadedTo)
-	return in.result.Walk(func(_ *store.Run, h *record.Header, records []byte) (err error) {
+	return read.Walk(func(_ *store.Run, h *record.Header, records []byte) (err error) {
 		if len(in.data) >= inflatedBytes {
 			in.loadedTo = h.BaseOffset
 			return record.SkipRest
@@ -276,6 +291,8 @@ func (in *Input) explain(err error) error {
 	switch {
 	case in.partition.Deleted():
 		return deleted(in.partition, "source")
+	case errors.Is(err, ErrNotYet): // the end of the fetch causes a turn
+		return err
 	case errors.Is(err, broker.ErrDamaged): // a replica may repair it
 		if in.env != nil {
 			in.env.Report(fmt.Sprintf("%s is damaged after offset %d, and the job waits for the repair", in.name(), in.next))
@@ -293,10 +310,10 @@ func (in *Input) explain(err error) error {
 }
 
 // isPassing reports whether the error of a read says nothing about the records: the log start
-// offset has just moved, or this node is failing or closing.
+// offset has just moved, the shard has moved or is unavailable, or this node is failing or closing.
 func isPassing(err error) bool {
 	return errors.Is(err, broker.ErrOffsetOutOfRange) || errors.Is(err, broker.ErrUnknownPartition) ||
-		errors.Is(err, broker.ErrStorage) || errors.Is(err, broker.ErrClosed)
+		errors.Is(err, broker.ErrNotLeader) || errors.Is(err, broker.ErrStorage) || errors.Is(err, broker.ErrClosed)
 }
 
 func (in *Input) isSource() bool { return in.env != nil && in.sender == notInbox }
@@ -309,10 +326,13 @@ func (in *Input) name() string {
 }
 
 // bufferBytes is runner.bufferBytes for one input. Freed records are read again.
-func (in *Input) bufferBytes(free bool) int {
+func (in *Input) bufferBytes(free bool) (n int) {
 	if free {
 		in.records, in.head, in.data, in.batches, in.result = nil, 0, nil, nil, shard.Result{}
 		in.cursor = record.Cursor{}
 	}
-	return cap(in.data) + cap(in.records)*int(unsafe.Sizeof(record.Record{})) + cap(in.batches)*int(unsafe.Sizeof(inputBatch{}))
+	if f := in.foreign; f != nil && f.fetched != nil {
+		n = f.fetched.Size
+	}
+	return n + cap(in.data) + cap(in.records)*int(unsafe.Sizeof(record.Record{})) + cap(in.batches)*int(unsafe.Sizeof(inputBatch{}))
 }

@@ -18,7 +18,8 @@ type ownership struct {
 	claimed         *jobstate.Progress
 	claimedRevision uint64
 	// env is nil until the task is open.
-	env *Env
+	env   *Env
+	fresh freshBounds
 
 	// checked identifies the permissions, topics and definition that were last checked.
 	checked struct{ access, job uint64 }

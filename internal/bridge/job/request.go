@@ -11,7 +11,7 @@ import (
 )
 
 // Request is a question for one Raft group: CurrentDefinitions, EndOffsets, TaskStatuses, StartFlush
-// or LingeringOutput. A task reads only its home shard directly.
+// or LingeringOutput.
 type Request interface {
 	shard() record.ShardID
 }
@@ -20,7 +20,7 @@ type Request interface {
 // jobs, users and schemas.
 type CurrentDefinitions struct{}
 
-// EndOffsets asks for Answer.Ends of partitions that are all in one shard. It fails with ErrNotYet
+// EndOffsets asks for Answer.Ends of partitions, most of which should be in Shard. It fails with ErrNotYet
 // if one is unknown, which may mean that it was deleted.
 type EndOffsets struct {
 	Shard record.ShardID
@@ -112,7 +112,7 @@ func (l localAsker) statuses(r TaskStatuses, done func(Answer, error)) {
 }
 
 func (l localAsker) ends(r EndOffsets, done func(Answer, error)) {
-	parts := make([]*shard.Partition, len(r.Partitions))
+	parts, freshness := make([]*shard.Partition, len(r.Partitions)), shard.Recent
 	for i, at := range r.Partitions {
 		t := l.b.Jobs.Topic(at.Topic)
 		if t == nil || at.Partition < 0 || int(at.Partition) >= len(t.Partitions) || t.Partitions[at.Partition].Settings() == nil {
@@ -120,11 +120,10 @@ func (l localAsker) ends(r EndOffsets, done func(Answer, error)) {
 			return
 		}
 		if parts[i] = t.Partitions[at.Partition]; parts[i].Shard() != r.Shard {
-			done(Answer{}, fmt.Errorf("partition %d of %q is not in shard %d", at.Partition, t.Name, r.Shard))
-			return
+			freshness = shard.Fresh // only r.Shard's read barrier was passed
 		}
 	}
-	l.b.Views(parts, shard.Recent, func(views []shard.View, err error) {
+	l.b.Views(parts, freshness, func(views []shard.View, err error) {
 		ends := make([]Ends, len(views))
 		for i := range views {
 			ends[i] = Ends{views[i].Start, views[i].Stable, views[i].High}

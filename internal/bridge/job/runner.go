@@ -26,7 +26,8 @@ type runner struct {
 
 	// The remaining fields belong to the worker whose turn it is.
 
-	// What the turn found at its start. job and progress may be nil.
+	// What the turn found at its start. job and progress may be nil. replica is Jobs.Replica.
+	replica  uint64
 	jobs     *jobstate.Snapshot
 	job      *Job
 	progress *jobstate.Progress
@@ -70,6 +71,14 @@ func (r *runner) turn(events []func()) (unused bool) {
 	r.job, r.progress = r.jobs.Job(r.key.Job), r.rt.broker.Jobs.Published(r.home, r.key)
 	if r.job != nil && int(r.key.Task) >= len(r.job.Tasks) {
 		r.job = nil // this node's metadata is behind its shard
+	}
+	if r.rt.broker.Remote(r.home) { // the runner goes with the replica
+		r.job, r.progress, r.leads = nil, nil, false
+	}
+	if replica := r.rt.broker.Jobs.Replica(r.home); replica != r.replica { // the hidden partitions have new handles
+		r.closeTask()
+		r.closeStandby()
+		r.replica, r.outboxes = replica, nil
 	}
 	if r.leads {
 		r.closeStandby()
@@ -119,7 +128,8 @@ func (r *runner) retrySoon() { r.reached(r.now + retryDelay) }
 // watch requests a turn for when a partition has more records than now. It must be called before
 // the partition is read.
 func (r *runner) watch(p *shard.Partition) {
-	r.interests = append(r.interests, shard.Interest{Partition: p, Seen: p.Replica().LastStable(), Stable: true})
+	bounds, _ := p.LastBounds() // if they are unknown, the wait ends when they arrive
+	r.interests = append(r.interests, shard.Interest{Partition: p, Seen: bounds.Stable, Stable: true})
 }
 
 // accepting reports whether producers may write now. If not, it requests a turn for later.

@@ -89,9 +89,7 @@ func (rt *Runtime) Begin() {
 	rt.broker.Jobs.Watch(w)
 	w.DefinitionsChanged()
 	for _, home := range rt.broker.LocalShards() {
-		for _, k := range rt.broker.Jobs.PublishedKeys(home) {
-			w.TaskChanged(home, k)
-		}
+		w.ReplicaChanged(home)
 	}
 }
 
@@ -141,6 +139,27 @@ func (w watcher) TaskChanged(home record.ShardID, k jobstate.Key) {
 	w.schedule(w.runnerOf(home, k))
 }
 
+func (w watcher) ReplicaChanged(home record.ShardID) {
+	w.mu.Lock()
+	for _, k := range w.broker.Jobs.PublishedKeys(home) {
+		w.runnerOf(home, k)
+	}
+	w.addRunners(w.definitions(), func(id record.ShardID) bool { return id == home })
+	w.mu.Unlock()
+	w.LeaderChanged(home)
+}
+
+// addRunners creates the runners of the tasks whose home is chosen and local. mu is held.
+func (rt *Runtime) addRunners(jobs *jobstate.Snapshot, chosen func(record.ShardID) bool) {
+	for _, j := range jobs.All() {
+		for i := range j.Tasks {
+			if home := j.Tasks[i].Home; chosen(home) && !rt.broker.Remote(home) {
+				rt.runnerOf(home, jobstate.Key{Job: j.ID, Task: int32(i)})
+			}
+		}
+	}
+}
+
 func (w watcher) LeaderChanged(home record.ShardID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -158,13 +177,7 @@ func (w watcher) DefinitionsChanged() {
 	case w.closed.Load():
 	case jobs != w.jobs:
 		w.jobs = jobs
-		for _, j := range jobs.All() {
-			for i := range j.Tasks {
-				if home := j.Tasks[i].Home; !w.broker.Remote(home) {
-					w.runnerOf(home, jobstate.Key{Job: j.ID, Task: int32(i)})
-				}
-			}
-		}
+		w.addRunners(jobs, func(record.ShardID) bool { return true })
 		w.scheduleAll()
 	case len(w.runners) > 0 && w.recheck == nil:
 		w.recheck = w.opts.Clock.AfterFunc(recheckDelay, func() {

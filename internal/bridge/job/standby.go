@@ -71,7 +71,7 @@ func (r *runner) stepStandby(kind StandbyKind, changelog record.PartitionID) err
 	}
 	if r.standby == nil {
 		env := &StandbyEnv{Job: r.job, Task: int(r.key.Task), runner: r}
-		env.changelog = &Input{runner: r, partition: p, next: p.Replica().LogStartOffset()}
+		env.changelog = &Input{runner: r, partition: p, next: p.LastReplica().LogStartOffset()}
 		standby, err := kind.OpenStandby(env)
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -14,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// component holds the tasks of one shard. Only the shard's loop uses it, except for published.
+// component holds the tasks of one shard. Only the shard's loop uses it, except for published and changes.
 type component struct {
 	jobs  *Jobs
 	shard *shard.Shard
@@ -22,6 +23,8 @@ type component struct {
 	logs  logs
 	// published maps a job.Key to its *job.Progress; see Jobs.Published.
 	published sync.Map
+	// changes counts the calls of LocalityChanged.
+	changes atomic.Uint64
 }
 
 // Kinds implements shard.Component.
@@ -96,6 +99,14 @@ func (*component) NextDeadline() (record.LogTime, bool) { return 0, false }
 func (c *component) LeaderChanged(bool, record.NodeID, record.Term) {
 	if w := c.jobs.watcher.Load(); w != nil {
 		(*w).LeaderChanged(c.shard.ID())
+	}
+}
+
+// LocalityChanged implements shard.LocalityWatcher.
+func (c *component) LocalityChanged() {
+	c.changes.Add(1)
+	if w := c.jobs.watcher.Load(); w != nil {
+		(*w).ReplicaChanged(c.shard.ID())
 	}
 }
 

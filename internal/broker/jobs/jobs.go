@@ -21,6 +21,8 @@ type Watcher interface {
 	TaskChanged(home record.ShardID, k job.Key)
 	// LeaderChanged reports that a data shard has a new leader, or none.
 	LeaderChanged(home record.ShardID)
+	// ReplicaChanged reports that a data shard has become local or remote.
+	ReplicaChanged(home record.ShardID)
 	// DefinitionsChanged reports that a job, a topic or a permission may have changed.
 	DefinitionsChanged()
 }
@@ -54,6 +56,9 @@ func (x *Jobs) component(id record.ShardID) *component {
 
 // Leads reports whether this node leads a shard and has applied all entries of earlier terms.
 func (x *Jobs) Leads(id record.ShardID) bool { return x.node.Shard(id).Leads() }
+
+// Replica returns a number that changes whenever a shard becomes local or remote at this node.
+func (x *Jobs) Replica(id record.ShardID) uint64 { return x.component(id).changes.Load() }
 
 // Alarm returns why this node refuses to store more, or nil; see shard.Node.Alarm.
 func (x *Jobs) Alarm() error { return x.node.Alarm() }
@@ -91,6 +96,10 @@ func (x *Jobs) Propose(home record.ShardID, command []byte, done func(job.Result
 // expects next. It copies the batches. Errors: those of job.Deliver and shard.Proposer, and
 // shard.ErrRejected if the target is a full queue or inbox, or its leader has an Alarm.
 func (x *Jobs) Deliver(d *job.Deliver, done func(next record.Offset, err error)) {
+	if x.node.Shard(d.Target.Shard) == nil { // the shard is newer than this node's metadata
+		done(0, job.ErrNotReady)
+		return
+	}
 	answer := typed(func(r job.Result, err error) { done(r.Next, err) })
 	x.node.Shard(d.Target.Shard).ProposeGated(shard.KindTask, len(d.Batches.Data)+128, d.AppendTo, answer)
 }

@@ -53,6 +53,8 @@ const (
 	QueryTasks
 	QueryWriters
 	QueryTiered
+	QueryTierUsage
+	QueryTierObjects
 	numQueryKinds
 )
 

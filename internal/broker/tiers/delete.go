@@ -74,13 +74,14 @@ func (t *Tiers) startDeleting() {
 // eachWorker calls visit on the loop of each shard in turn, and then calls done with the first
 // error. visit must call next once, on any goroutine.
 func (t *Tiers) eachWorker(visit func(w *worker, next func(error)), done func(error)) {
+	workers := t.allWorkers()
 	var step func(i int, first error)
 	step = func(i int, first error) {
-		if i == len(t.workers) {
+		if i == len(workers) {
 			done(first)
 			return
 		}
-		w := t.workers[i]
+		w := workers[i]
 		w.shard.Post(func() {
 			visit(w, func(err error) {
 				if first != nil {

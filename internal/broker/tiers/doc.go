@@ -9,6 +9,8 @@
 //
 // Producers that outrun the uploads are slowed before the disk is full (slow.go).
 //
+// Usage and verification cover all shards, and ask the leaders of the remote ones (queries.go).
+//
 // The nodes agree on the bucket through the metadata group (location.go).
 //
 // No loop and no lock waits for the bucket. All work is driven by the node's clock and by

@@ -16,11 +16,15 @@ import (
 
 // localObjects returns the objects of which this node still has records.
 func localObjects(p *shard.Partition) []tier.Object {
-	objects := p.Replica().Tiered()
+	r := p.Replica()
+	if r == nil {
+		return nil
+	}
+	objects := r.Tiered()
 	if len(objects) == 0 {
 		return nil
 	}
-	return objects[tier.Find(objects, p.Replica().LocalStart()):]
+	return objects[tier.Find(objects, r.LocalStart()):]
 }
 
 // evict applies a partition's local retention, and reports whether tiered records remain that may
@@ -67,7 +71,7 @@ func (w *worker) tooLarge(p *shard.Partition, objects []tier.Object, bytes int64
 		return 0
 	}
 	return sort.Search(len(objects), func(i int) bool {
-		return w.tiers.store.LocalBytes(p.ID(), objects[i].Last+1, p.Replica().HighWatermark()) < bytes
+		return w.tiers.store.LocalBytes(p.ID(), objects[i].Last+1, p.LastReplica().HighWatermark()) < bytes
 	})
 }
 
@@ -107,7 +111,7 @@ func (t *Tiers) evictForSpace() {
 		return
 	}
 	var all []eviction
-	for _, w := range t.workers {
+	for _, w := range t.allWorkers() {
 		for _, p := range w.summary.Load().evictable {
 			objects := localObjects(p)
 			for i, left := 0, excess; i < len(objects) && left > 0; i++ {
@@ -123,7 +127,11 @@ func (t *Tiers) evictForSpace() {
 			return
 		}
 		excess, t.freedAt = excess-e.bytes, t.node.Clock.Mono()+freeingTime
-		e.worker.shard.Post(func() { e.worker.shard.Evict(e.partition, e.end) })
+		e.worker.shard.Post(func() {
+			if s := e.worker.shard; !s.Remote() {
+				s.Evict(e.partition, e.end)
+			}
+		})
 	}
 }
 

@@ -34,6 +34,8 @@ const (
 
 	// roundInterval is the time between two looks at a shard's partitions.
 	roundInterval = time.Second
+	// usageAge is how long the answer of a remote shard counts as its usage.
+	usageAge = 5 * time.Second
 	// smallObjectWait is how long records wait for a full object before a small one is uploaded.
 	smallObjectWait = 24 * time.Hour
 	// retentionWait is the least time between the uploads that local.retention.* forces.

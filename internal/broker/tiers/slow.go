@@ -36,7 +36,7 @@ type slowdown struct {
 // watchFreeing decides whether waiting can help producers. If the bucket fails, hangs or has nothing
 // to take, they keep their speed and are refused once the disk is full.
 func (t *Tiers) watchFreeing() {
-	s, status, now := &t.slowdown, t.Status(), t.node.Clock.Mono()
+	s, status, now := &t.slowdown, t.status(false), t.node.Clock.Mono()
 	if !t.diskShort() || status.Bytes > s.tiered {
 		s.progressAt = now
 	}

@@ -28,7 +28,9 @@ type Status struct {
 	Silence error
 	// DeleteErr says why released objects could not be deleted in the last round.
 	DeleteErr error
+	// Usage leaves out the shards in Unknown: the remote ones that have not answered a recent RenewUsage.
 	Usage
+	Unknown []record.ShardID
 	// Uploading counts the uploads in progress. The other counters cover the time since the node
 	// started.
 	Uploading                                                     int
@@ -48,7 +50,10 @@ type Usage struct {
 }
 
 // Status returns this node's view. It does no I/O.
-func (t *Tiers) Status() Status {
+func (t *Tiers) Status() Status { return t.status(true) }
+
+// status is Status, optionally for the local shards alone.
+func (t *Tiers) status(withRemote bool) Status {
 	setting := t.setting()
 	s := Status{URL: setting.URL, Timeline: setting.Timeline, Slowed: t.slowdown.waited()}
 	if t.wantsOther(setting) {
@@ -57,8 +62,16 @@ func (t *Tiers) Status() Status {
 	if c := setting.Pending; c != nil && (s.NextURL == "" || s.NextURL == c.URL) {
 		s.NextURL, s.Confirmed = c.URL, c.Confirmed
 	}
-	for _, w := range t.workers {
+	for _, w := range t.allWorkers() {
 		sum := w.summary.Load()
+		if withRemote && w.shard.Remote() && s.URL != "" {
+			last := w.remote.Load()
+			if last == nil || t.node.Clock.Mono()-last.at > usageAge {
+				s.Unknown = append(s.Unknown, w.shard.ID())
+				continue
+			}
+			sum = &last.summary
+		}
 		u := &sum.usage
 		s.Former = append(s.Former, sum.former...)
 		s.Usage = Usage{s.Objects + u.Objects, s.Bytes + u.Bytes, s.Released + u.Released, s.WaitingBytes + u.WaitingBytes}

@@ -57,9 +57,8 @@ type Tiers struct {
 	store    *store.Store
 	metadata Metadata
 	watch    *bucket.Watch
-	// ready and workers are set by Start.
-	ready   <-chan struct{}
-	workers []*worker
+	// ready is set by Start.
+	ready <-chan struct{}
 	// freedAt is when the disk's usage will reflect the last eviction for space, on the monotonic
 	// clock. Only tick uses it.
 	freedAt time.Duration
@@ -73,6 +72,7 @@ type Tiers struct {
 	// mu guards the remaining fields. It is never held during a callback or a request.
 	mu       sync.Mutex
 	timer    clock.Timer // nil until the node or the cluster has a URL
+	workers  []*worker
 	opened   openedBucket
 	location locationState
 	uploads  uploadQueue
@@ -95,6 +95,8 @@ func New(n *shard.Node, s *store.Store, m Metadata, o Options) *Tiers {
 	t := &Tiers{opts: o, node: n, store: s, metadata: m, watch: bucket.NewWatch(n.Clock.Mono)}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	n.ProducersMustWait = t.producersMustWait
+	n.RegisterQuery(func() shard.Query { return new(usageQuery) })
+	n.RegisterQuery(func() shard.Query { return new(objectsQuery) })
 	return t
 }
 
@@ -102,9 +104,6 @@ func New(n *shard.Node, s *store.Store, m Metadata, o Options) *Tiers {
 // closed, which must mean that this node has caught up with the metadata log.
 func (t *Tiers) Start(ready <-chan struct{}) {
 	t.ready = ready
-	for _, id := range t.node.LocalShards() {
-		t.workers = append(t.workers, newWorker(t, t.node.Shard(id)))
-	}
 	t.metadata.WatchTierSetting(t.settingChanged)
 	t.settingChanged()
 }
@@ -160,7 +159,7 @@ func (t *Tiers) open(url string) (bucket.Bucket, error) {
 }
 
 // settingChanged starts the timer once there is a URL, and lets the node react to a change at the
-// next tick. A gateway never uses the bucket.
+// next tick. A gateway uses the bucket only for an operator's commands.
 func (t *Tiers) settingChanged() {
 	s := t.setting()
 	t.mu.Lock()
@@ -188,7 +187,7 @@ func (t *Tiers) tick() {
 	t.evictForSpace()
 	t.limitCache()
 	conditions := t.conditions()
-	for _, w := range t.workers {
+	for _, w := range t.allWorkers() {
 		w.postRound(conditions)
 	}
 	t.startUploads()

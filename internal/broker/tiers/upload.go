@@ -47,11 +47,11 @@ type upload struct {
 // uploadRange returns the offsets of a partition that may be uploaded; ok is false if there are
 // none.
 func uploadRange(p *shard.Partition, how topic.Tiering) (from, limit record.Offset, ok bool) {
-	st := p.Replica().State()
-	if st == nil || !how.Upload || st.Settings().Compact {
+	st := p.LastReplica().State()
+	if p.Replica() == nil || st == nil || !how.Upload || st.Settings().Compact {
 		return 0, 0, false
 	}
-	from, limit = max(p.Replica().TieredEnd(), st.LogStart()), st.LastStable()
+	from, limit = max(p.LastReplica().TieredEnd(), st.LogStart()), st.LastStable()
 	return from, limit, from < limit && from >= st.Compaction().Below
 }
 
@@ -71,8 +71,8 @@ func (w *worker) considerUpload(p *shard.Partition, how topic.Tiering) (bytes in
 		w.waiting[p] = r
 	}
 	b := backlog{bytes: t.store.LocalBytes(p.ID(), from, limit), waited: now - r.since, diskShort: w.conditions.diskShort}
-	if st := p.Replica().State(); st.Settings().Lease != "" && !st.KeepsSettled() {
-		b.queue, b.tieredBytes = true, p.Replica().TieredBytes()
+	if st := p.LastReplica().State(); st.Settings().Lease != "" && !st.KeepsSettled() {
+		b.queue, b.tieredBytes = true, p.LastReplica().TieredBytes()
 	}
 	if !r.busy && now >= r.retry.at && b.due(how, int64(t.opts.ObjectBytes)) {
 		r.busy = true

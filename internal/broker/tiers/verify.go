@@ -39,14 +39,25 @@ type Released struct {
 }
 
 // Verify compares the indexes with the bucket, without changing either. It reads no object.
-// Errors: ErrNoStorage, shard.ErrRemote, the bucket's, and those of shard.Node.ReadBarrier.
+// Errors: ErrNoStorage, the bucket's, and those of shard.Node.Query.
 func (t *Tiers) Verify(done func(*Report, error)) {
 	s := t.Status()
 	if s.URL == "" {
 		done(nil, s.Explain(ErrNoStorage))
 		return
 	}
-	t.verify(s.URL, done)
+	if !t.node.Gateway {
+		t.verify(s.URL, done)
+		return
+	}
+	// A gateway has never confirmed the bucket, and must not report the objects of one that it cannot see as missing.
+	t.background(requestTimeout, func(ctx context.Context) {
+		if err := t.readMarker(ctx, t.setting().Place); err != nil {
+			done(nil, fmt.Errorf("this gateway cannot use the bucket, so give it access or ask a node with data: %w", err))
+			return
+		}
+		t.verify(s.URL, done)
+	})
 }
 
 // inventory is the objects of all shards.
@@ -62,31 +73,21 @@ type inventory struct {
 
 // takeInventory reads the indexes, with all commands that were committed before the call.
 func (t *Tiers) takeInventory(done func(*inventory, error)) {
-	if len(t.workers) < len(t.node.Shards()) {
-		done(nil, shard.ErrRemote)
-		return
-	}
-	inv := &inventory{}
-	t.eachWorker(func(w *worker, next func(error)) {
-		t.node.ReadBarrier(w.shard.ID(), unlessFailed(next, func() {
-			w.shard.Post(func() {
-				inv.add(w.shard.ID(), w.shard.TierIndex())
-				next(nil)
-			})
-		}))
-	}, func(err error) { done(inv, err) })
+	shard.QueryAll(t.node, shard.Fresh, func() *objectsQuery { return new(objectsQuery) }, func(all []*objectsQuery, err error) {
+		inv := &inventory{}
+		for _, q := range all {
+			inv.add(q)
+		}
+		done(inv, err)
+	})
 }
 
-func (inv *inventory) add(g record.ShardID, x *tier.Index) {
-	for _, p := range x.Partitions() {
-		inv.live = append(inv.live, x.Objects(p))
-	}
-	begun := x.Begun()
-	inv.other, inv.begun = append(inv.other, begun...), inv.begun+len(begun)
-	for _, o := range x.Released() {
+func (inv *inventory) add(q *objectsQuery) {
+	inv.live, inv.other, inv.begun = append(inv.live, q.live...), append(inv.other, q.begun...), inv.begun+len(q.begun)
+	for _, o := range q.released {
 		inv.other = append(inv.other, o.Object)
 		if o.Size > 0 {
-			inv.released = append(inv.released, Released{o, g})
+			inv.released = append(inv.released, Released{o, q.shard})
 		}
 	}
 }

@@ -19,6 +19,8 @@ type worker struct {
 	posted atomic.Bool
 	// summary is the result of the last round.
 	summary atomic.Pointer[summary]
+	// remote is the last result of Tiers.RenewUsage, or nil.
+	remote atomic.Pointer[remoteUsage]
 
 	conditions *conditions
 	// waiting holds the partitions with records that this leader will upload.
@@ -38,8 +40,12 @@ type summary struct {
 	former []uint64
 }
 
-// addFormer notes the timelines of a partition's objects. Those of the present timeline come last.
-func (s *summary) addFormer(objects []tier.Object, present uint64) {
+// add counts a partition's objects. Those of the present timeline come last.
+func (s *summary) add(objects []tier.Object, present uint64) {
+	s.usage.Objects += int64(len(objects))
+	for i := range objects {
+		s.usage.Bytes += int64(objects[i].Size)
+	}
 	for i := 0; i < len(objects) && objects[i].Timeline != present; i++ {
 		if !slices.Contains(s.former, objects[i].Timeline) {
 			s.former = append(s.former, objects[i].Timeline)
@@ -57,10 +63,17 @@ type conditions struct {
 	diskShort, keepLocal bool
 }
 
-func newWorker(t *Tiers, s *shard.Shard) *worker {
-	w := &worker{tiers: t, shard: s, waiting: map[*shard.Partition]*waitingRecords{}, uploading: map[uint64]bool{}}
-	w.summary.Store(&summary{})
-	return w
+// allWorkers returns a worker for each shard, local or remote, in order. The result is immutable.
+func (t *Tiers) allWorkers() []*worker {
+	ids := t.node.Shards()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, id := range ids[min(len(t.workers), len(ids)):] { // shards are only ever added, with higher ids
+		w := &worker{tiers: t, shard: t.node.Shard(id), waiting: map[*shard.Partition]*waitingRecords{}, uploading: map[uint64]bool{}}
+		w.summary.Store(&summary{})
+		t.workers = append(t.workers, w)
+	}
+	return t.workers
 }
 
 func (t *Tiers) conditions() *conditions {
@@ -103,8 +116,12 @@ func (w *worker) round() {
 	sum := &summary{usage: Usage{Released: int64(w.shard.TierIndex().ReleasedCount())}}
 	setting := w.tiers.setting()
 	leads := w.shard.Leads() && setting.URL != ""
-	for _, p := range w.shard.Partitions() {
-		objects := p.Replica().Tiered()
+	var partitions []*shard.Partition
+	if !w.shard.Remote() { // a learner evicts nothing: it has received only records that are not tiered
+		partitions = w.shard.Partitions()
+	}
+	for _, p := range partitions {
+		objects := p.LastReplica().Tiered()
 		if len(objects) == 0 && !leads {
 			continue
 		}
@@ -112,9 +129,7 @@ func (w *worker) round() {
 		if leads {
 			sum.usage.WaitingBytes += w.considerUpload(p, how)
 		}
-		sum.usage.Objects += int64(len(objects))
-		sum.usage.Bytes += p.Replica().TieredBytes()
-		sum.addFormer(objects, setting.Timeline)
+		sum.add(objects, setting.Timeline)
 		if w.evict(p, how) {
 			sum.evictable = append(sum.evictable, p)
 		}

@@ -61,9 +61,9 @@ type Backup struct {
 	o          Options
 	meta       *metadata.Metadata
 	encryption encryption
-	// streams has one element per group with a replica here, in order, so the metadata group is the
-	// first. A node that can lead the metadata group has them all.
-	streams []*stream
+	// streams has one element per group, in order, so the metadata group is the first. The uploader
+	// replaces the list when shards are added.
+	streams atomic.Pointer[[]*stream]
 	// uploadedBytes counts since the node started.
 	uploadedBytes atomic.Int64
 	// putting holds the goroutines of the default Options.Background.
@@ -102,21 +102,52 @@ func New(o Options) (*Backup, error) {
 	if o.Background == nil {
 		b.o.Background = b.putting.Go
 	}
-	for _, id := range append([]record.ShardID{record.MetadataShard}, o.Broker.LocalShards()...) {
-		b.streams = append(b.streams, &stream{id: id, group: o.Host.Group(id)})
-	}
+	b.streams.Store(new([]*stream))
+	b.addStreams()
 	o.Host.SetBackup(b)
 	o.Broker.Tiers.SetGuard(b)
 	return b, nil
 }
 
-// stream returns a group's stream, or nil if there is no such group.
+// groups lists all groups of the cluster, in order.
+func (b *Backup) groups() []record.ShardID {
+	return append([]record.ShardID{record.MetadataShard}, b.o.Broker.Shards()...)
+}
+
+// leaderOf returns a group's leader, or 0 if none is known.
+func (b *Backup) leaderOf(g record.ShardID) record.NodeID {
+	if g == record.MetadataShard {
+		return b.meta.Controller()
+	}
+	leader, _ := b.o.Broker.Progress(g)
+	return leader
+}
+
+// leads reports whether this node leads a group, and has applied all entries of earlier terms.
+func (b *Backup) leads(g record.ShardID) bool {
+	group := b.o.Host.Group(g)
+	return group != nil && group.IsLeader()
+}
+
+// addStreams creates the streams of new groups. Shards are only ever added, with higher ids.
+func (b *Backup) addStreams() {
+	all := slices.Clip(b.allStreams())
+	for _, id := range b.groups()[len(all):] {
+		all = append(all, &stream{id: id})
+	}
+	b.streams.Store(&all)
+}
+
+func (b *Backup) allStreams() []*stream { return *b.streams.Load() }
+
+// stream returns a group's stream, or nil if it has none yet.
 func (b *Backup) stream(g record.ShardID) *stream {
-	i, ok := slices.BinarySearchFunc(b.streams, g, func(s *stream, g record.ShardID) int { return cmp.Compare(s.id, g) })
+	all := b.allStreams()
+	i, ok := slices.BinarySearchFunc(all, g, func(s *stream, g record.ShardID) int { return cmp.Compare(s.id, g) })
 	if !ok {
 		return nil
 	}
-	return b.streams[i]
+	return all[i]
 }
 
 // NeedsLogAfter implements replica.Backup. A leader needs what it has not uploaded. Any other
@@ -154,16 +185,22 @@ func (b *Backup) Step(ctx context.Context) bool {
 
 func (b *Backup) stepRounds(ctx context.Context) bool {
 	worked := b.rounds.runInbox()
+	if b.o.Broker.Gateway() {
+		return worked
+	}
 	t, err := b.target() // stepUploads reports the error
 	return err == nil && b.lead(ctx, t) || worked
 }
 
 func (b *Backup) stepUploads(ctx context.Context) bool {
 	worked := b.uploader.runInbox()
-	if !b.enabled() || b.o.Broker.Gateway() {
+	if !b.enabled() {
 		return worked
 	}
-	b.watchDelay()
+	if b.watchDelay(); b.o.Broker.Gateway() { // it leads nothing, and need not have the bucket's credentials
+		return worked
+	}
+	b.addStreams()
 	t, err := b.target()
 	b.report("opening the bucket", err)
 	return err == nil && t.begun() && b.upload(ctx, t) || worked
@@ -174,7 +211,7 @@ func (b *Backup) stepUploads(ctx context.Context) bool {
 func (b *Backup) Close() {
 	b.rounds.close()
 	b.uploader.close()
-	for _, s := range b.streams {
+	for _, s := range b.allStreams() {
 		s.endCopy()
 	}
 	b.putting.Wait()
@@ -196,9 +233,6 @@ func (b *Backup) target() (*target, error) {
 	setting := b.meta.TierSetting()
 	if setting == nil || setting.URL == "" {
 		return nil, b.noBackup()
-	}
-	if b.o.Broker.Gateway() { // it need not have the bucket's credentials
-		return nil, broker.ErrRemote
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -32,7 +32,7 @@ func (b *Backup) baseDue(s *stream) bool {
 // uploadBase opens the most urgent base, or starts to write its next object.
 func (b *Backup) uploadBase(ctx context.Context, t *target) bool {
 	var s *stream
-	for _, x := range b.streams {
+	for _, x := range b.allStreams() {
 		waits := x.copy != nil && !x.copy.read || x.copy == nil && x.least != 0 && b.o.Clock.Mono() >= x.baseAfter
 		if waits && (s == nil || x.precedes(s)) {
 			s = x

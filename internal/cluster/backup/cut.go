@@ -63,10 +63,10 @@ func (b *Backup) Received(body []byte) error {
 		phase: phase(r.Byte()), reply: r.Bool(), from: record.NodeID(r.Uvarint(math.MaxUint64)), cut: readUnsigned(&r),
 		generation: readUnsigned(&r), pause: time.Duration(r.Varint(0, int64(maxPause))), refusal: r.String(maxReason),
 	}
-	if positions := state.ReadPositions(&r); len(positions) == 1 && b.stream(positions[0].Group) != nil {
+	if positions := state.ReadPositions(&r); len(positions) == 1 {
 		m.Position = positions[0]
 	} else {
-		r.Fail("it does not name one known group")
+		r.Fail("it does not name one group")
 	}
 	if err := r.Close(); err != nil {
 		return fmt.Errorf("a message about the backup: %w", err)
@@ -93,18 +93,24 @@ func (b *Backup) reply(m *message, err error) {
 }
 
 func (b *Backup) handle(m *message) {
-	switch s := b.stream(m.Group); {
+	switch group := b.o.Host.Group(m.Group); {
 	case m.reply:
 		b.answered(m)
+	case m.phase == phaseUpload:
+		b.uploader.later(func() {
+			if s := b.stream(m.Group); s != nil { // otherwise the request is repeated
+				s.wanted = m
+			}
+		})
+	case group == nil: // the replica has moved away
+		b.reply(m, replica.ErrNotLeader)
 	case m.phase == phasePause:
-		s.group.Pause(m.pause, func(end replica.LogEnd, err error) {
+		group.Pause(m.pause, func(end replica.LogEnd, err error) {
 			m.Term, m.Index = end.Term, end.Index
 			b.reply(m, err)
 		})
 	case m.phase == phaseUnpause:
-		s.group.Unpause(replica.LogEnd{Term: m.Term, Index: m.Index}, func(err error) { b.reply(m, err) })
-	case m.phase == phaseUpload:
-		b.uploader.later(func() { s.wanted = m })
+		group.Unpause(replica.LogEnd{Term: m.Term, Index: m.Index}, func(err error) { b.reply(m, err) })
 	}
 }
 
@@ -132,12 +138,12 @@ func (b *Backup) startCut(t *target, pause time.Duration) error {
 		return err
 	}
 	a := &attempt{cut: state.Cut{CutID: state.CutID{Sequence: t.Sequence + 1, Random: random}}, generation: t.Generation, pause: pause}
-	for _, s := range b.streams {
-		leader, _ := s.group.Leader()
+	for _, g := range b.groups() {
+		leader := b.leaderOf(g)
 		if leader == 0 {
-			return fmt.Errorf("%w: group %d has no leader", errCut, s.id)
+			return fmt.Errorf("%w: group %d has no leader", errCut, g)
 		}
-		a.cut.Positions, a.leaders = append(a.cut.Positions, state.Position{Group: s.id}), append(a.leaders, leader)
+		a.cut.Positions, a.leaders = append(a.cut.Positions, state.Position{Group: g}), append(a.leaders, leader)
 	}
 	b.mu.Lock()
 	b.attempt = a
@@ -161,7 +167,7 @@ func (b *Backup) ask(a *attempt) (send func()) {
 	var to []record.NodeID
 	for i, leader := range a.leaders {
 		if a.phase == phaseUpload {
-			leader, _ = b.streams[i].group.Leader()
+			leader = b.leaderOf(a.cut.Positions[i].Group)
 		}
 		if a.waiting[i] && leader != 0 {
 			to = append(to, leader)
@@ -183,8 +189,12 @@ func (b *Backup) answered(m *message) {
 	defer func() { send() }()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	a, i := b.attempt, slices.Index(b.streams, b.stream(m.Group))
-	if a == nil || a.done || a.cut.Random != m.cut || a.phase != m.phase || !a.waiting[i] {
+	a := b.attempt
+	if a == nil || a.done || a.cut.Random != m.cut || a.phase != m.phase {
+		return
+	}
+	i := slices.IndexFunc(a.cut.Positions, func(p state.Position) bool { return p.Group == m.Group })
+	if i < 0 || !a.waiting[i] {
 		return
 	}
 	a.cut.Positions[i], a.waiting[i] = m.Position, false
@@ -221,7 +231,7 @@ func (b *Backup) finishedCut(generation uint64) *attempt {
 	case a.generation != generation:
 		a.err = state.ErrStale
 	case now-a.since > limit:
-		a.err = cmp.Or(a.err, fmt.Errorf("group %d has not answered within %s", b.streams[slices.Index(a.waiting, true)].id, limit))
+		a.err = cmp.Or(a.err, fmt.Errorf("group %d has not answered within %s", a.cut.Positions[slices.Index(a.waiting, true)].Group, limit))
 	default:
 		if a.phase == phaseUpload && now-a.asked >= pollInterval {
 			send = b.ask(a)

@@ -12,7 +12,8 @@
 // There was one moment at which all logs ended at those indexes, so a cut holds no effect without
 // its cause (cut.go). Its manifest is written last, and names everything that a restore needs.
 //
-// The metadata group's leader runs a round at each interval (round.go):
+// The metadata group's leader runs a round at each interval (round.go), and needs no replica of
+// the other groups:
 //
 //  1. It checks that no other cluster writes to the timeline (owner.go).
 //  2. It takes a cut, waits for the uploads (upload.go, base.go), logs the cut, and writes the

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/tiers"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
 
@@ -14,16 +15,15 @@ import (
 // Obstacle calls the bucket to confirm it.
 func (b *Backup) Obstacle(ctx context.Context, newBases bool) error {
 	status, tier := b.Status(), b.o.Broker.Tiers.Status()
-	leads := func(s *stream) bool { return s.group.Status().Ready }
 	switch {
-	case status.KeyErr != nil && !newBases && leads(b.streams[0]):
+	case status.KeyErr != nil && !newBases && b.leads(record.MetadataShard):
 		return status.KeyErr
 	case !needsOperator(status.Err) && !needsOperator(tier.Err):
 	case !status.Enabled:
 		if tier.ChangeErr = b.probeURL(ctx, tier.NextURL); needsOperator(tier.ChangeErr) {
 			return tier.Explain(ErrNoBackup)
 		}
-	case slices.ContainsFunc(b.streams, leads): // otherwise the other nodes upload everything
+	case slices.ContainsFunc(b.groups(), b.leads): // otherwise the other nodes upload everything
 		if err := b.probeTimeline(ctx); needsOperator(err) {
 			return err
 		}

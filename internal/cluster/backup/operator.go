@@ -38,7 +38,7 @@ type Status struct {
 	BaseBytes, LogBytes uint64
 	// UploadedBytes counts since the node started.
 	UploadedBytes int64
-	// Key is this node's key.
+	// Key is this node's key. A gateway writes no backup, and shows the key of the newest cut.
 	Key Fingerprint
 	// KeyErr is ErrKey if the newest cut needs another key. The backup then stops while this node
 	// leads the metadata group.
@@ -80,8 +80,10 @@ func (b *Backup) Status() Status {
 	if err := b.o.Broker.Tiers.Status().Silence; err != nil {
 		status.Err = fmt.Errorf("waiting: %w", err)
 	}
-	if !b.o.Broker.Gateway() {
-		status.KeyErr = b.encryption.checkKey(s.Latest.Position(record.MetadataShard).Base)
+	if base := s.Latest.Position(record.MetadataShard).Base; b.o.Broker.Gateway() {
+		status.Key = Fingerprint(base.KeyID)
+	} else {
+		status.KeyErr = b.encryption.checkKey(base)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -245,7 +247,7 @@ func (b *Backup) Now(ctx context.Context, newBases bool) (Cut, error) {
 	if err != nil {
 		return Cut{}, errors.Join(fmt.Errorf("waiting for the cut: %w", err), b.Status().Err)
 	}
-	if newBases {
+	if newBases && !b.o.Broker.Gateway() {
 		err = b.encryption.checkConfirmed(cut, base)
 	}
 	return cut, err

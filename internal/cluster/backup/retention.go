@@ -122,8 +122,8 @@ func (b *Backup) cleanFormer(ctx context.Context, former timeline) (bool, error)
 		b.expire(former, cuts, append(slices.Clone(cuts[1:]), b.leader.cuts[0]))
 		return false, nil
 	}
-	for _, s := range b.streams {
-		if err := b.sweep(ctx, former, s.id, math.MaxUint64); err != nil {
+	for _, g := range b.groups() {
+		if err := b.sweep(ctx, former, g, math.MaxUint64); err != nil {
 			return false, err
 		}
 	}

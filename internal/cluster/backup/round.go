@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	state "github.com/polylog-mq/polylog/internal/state/backup"
@@ -26,9 +27,9 @@ type leader struct {
 	// metadata has changed.
 	hasCut bool
 
-	// The round in progress waits for a command (logging) or for an attempt (cutting), or
+	// The round in progress waits for a command or a read barrier (waiting) or for an attempt (cutting), or
 	// continues with next. It began with l.target, and found l.cuts in the bucket.
-	logging, cutting bool
+	waiting, cutting bool
 	next             func(context.Context) error
 	target           *target
 	cuts             []listedCut
@@ -38,7 +39,7 @@ type leader struct {
 
 // lead does the next step of a round, or deletes one object.
 func (b *Backup) lead(ctx context.Context, t *target) bool {
-	status := b.streams[0].group.Status()
+	status := b.o.Host.Group(record.MetadataShard).Status()
 	if b.leader != nil && (!status.Ready || status.Term != b.leader.term) {
 		b.resign()
 	}
@@ -50,7 +51,7 @@ func (b *Backup) lead(ctx context.Context, t *target) bool {
 	}
 	l, now := b.leader, b.o.Clock.Mono()
 	switch next := l.next; {
-	case l.logging:
+	case l.waiting:
 		return false
 	case l.cutting:
 		a := b.finishedCut(t.Generation)
@@ -99,19 +100,25 @@ func (b *Backup) failRound(err error) {
 
 // propose logs a command, and continues the round with then, which may be nil.
 func (b *Backup) propose(cmd state.Command, then func(context.Context) error) {
+	done := b.continueWith(then)
+	b.meta.ChangeBackup(cmd, func(_ record.Index, err error) { done(err) })
+}
+
+// continueWith makes the round wait until the result is called, on any goroutine.
+func (b *Backup) continueWith(then func(context.Context) error) (done func(error)) {
 	l := b.leader
-	l.logging = true
-	b.meta.ChangeBackup(cmd, func(_ record.Index, err error) {
+	l.waiting = true
+	return func(err error) {
 		b.rounds.later(func() {
 			if b.leader != l {
 				return
 			}
-			if l.logging = false; err == nil {
+			if l.waiting = false; err == nil {
 				l.next = then
 			}
 			b.failRound(err)
 		})
-	})
+	}
 }
 
 // begin starts the backup anew in a timeline; the next round follows at once. The warning, if there
@@ -157,15 +164,45 @@ func (b *Backup) startRound(ctx context.Context, t *target) (err error) {
 		b.begin(t, t.id, "the newest cut has disappeared from the bucket: the backup starts again with new bases")
 		return nil
 	case l.hasCut && !b.changed(t.Snapshot):
-		return b.survey(ctx)
+		return b.cutIfRemoteChanged(ctx)
 	case len(l.cuts) == 0:
 		if err := t.announce(ctx); err != nil {
 			return err
 		}
 	}
-	err = b.startCut(t, l.pause)
+	return b.cut()
+}
+
+// cut continues the round with an attempt.
+func (b *Backup) cut() error {
+	l := b.leader
+	err := b.startCut(l.target, l.pause)
 	l.cutting = err == nil
 	return err
+}
+
+// cutIfRemoteChanged continues a round in which this node has seen no change. It learns the indexes of
+// the remote shards only by asking.
+func (b *Backup) cutIfRemoteChanged(ctx context.Context) error {
+	remote := slices.DeleteFunc(b.o.Broker.Shards(), func(g record.ShardID) bool { return !b.o.Broker.Remote(g) })
+	if len(remote) == 0 {
+		return b.survey(ctx)
+	}
+	passed := shard.Gather(len(remote), b.continueWith(func(ctx context.Context) error {
+		if b.changed(b.leader.target.Snapshot) {
+			return b.cut()
+		}
+		return b.survey(ctx)
+	}))
+	for _, g := range remote {
+		b.o.Broker.ReadBarrier(g, func(err error) {
+			if err != nil {
+				err = fmt.Errorf("%w: group %d: %w", errCut, g, err)
+			}
+			passed(err)
+		})
+	}
+	return nil
 }
 
 // leave moves the backup, and new tiered objects, to a new timeline.
@@ -177,13 +214,16 @@ func (b *Backup) leave(t *target, reason string) error {
 	return err
 }
 
-// changed reports whether this node has applied anything that no manifest holds, apart from the
+// changed reports whether this node has seen anything that no manifest holds, apart from the
 // backup's own commands.
 func (b *Backup) changed(s *state.Snapshot) bool {
 	if s.Kept.Count == 0 || s.Kept.Sequence != s.Latest.Sequence || max(s.Requested, b.meta.LastChange()) > s.Kept.Covered {
 		return true
 	}
-	return slices.ContainsFunc(b.streams[1:], func(x *stream) bool { return x.group.Applied() > s.Latest.Position(x.id).Index })
+	return slices.ContainsFunc(b.o.Broker.Shards(), func(g record.ShardID) bool {
+		_, seen := b.o.Broker.Progress(g)
+		return seen > s.Latest.Position(g).Index
+	})
 }
 
 // logCut continues the round after its attempt has ended.
@@ -193,6 +233,9 @@ func (b *Backup) logCut(a *attempt) error {
 	if a.err != nil && a.done && a.phase == phaseUpload { // errNoValidBase; now every group has a base
 		l.due = 0
 		return nil
+	}
+	if a.err == nil && len(a.cut.Positions) < len(b.groups()) { // the cut's metadata may have them
+		a.err = errors.New("shards were added meanwhile")
 	}
 	for _, p := range a.cut.Positions {
 		if a.err == nil && p.Base.Index < l.target.Latest.Position(p.Group).Base.Index {

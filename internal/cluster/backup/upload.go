@@ -28,12 +28,12 @@ var errNoValidBase = errors.New("the first base was completed after the cut")
 
 // stream uploads one group while this node leads it.
 type stream struct {
-	id    record.ShardID
-	group *replica.Group
+	id record.ShardID
 	// uploaded is chain.at.LogEnd, for the loops.
 	uploaded atomic.Uint64
 
-	// Only the uploader uses the remaining fields. term is 0 unless this node leads.
+	// Only the uploader uses the remaining fields. group is nil and term is 0 unless this node leads.
+	group      *replica.Group
 	term       record.Term
 	generation uint64
 	// wanted is a cut's unanswered request for an upload, or nil.
@@ -80,7 +80,7 @@ type uploads struct {
 // upload starts to write one log object and one object of a base, if they are due.
 func (b *Backup) upload(ctx context.Context, t *target) bool {
 	var logErr, baseErr error
-	for _, s := range b.streams {
+	for _, s := range b.allStreams() {
 		b.follow(s, t)
 		s.advanceLog()
 		s.advanceCopy()
@@ -98,8 +98,11 @@ func (b *Backup) upload(ctx context.Context, t *target) bool {
 // started from an outdated cut, whose objects will be deleted.
 func (b *Backup) follow(s *stream, t *target) {
 	var term record.Term
-	if status := s.group.Status(); status.Ready {
-		term = status.Term
+	s.group = nil
+	if g := b.o.Host.Group(s.id); g != nil {
+		if status := g.Status(); status.Ready {
+			s.group, term = g, status.Term
+		}
 	}
 	logged := t.Latest.Position(s.id)
 	if term != s.term || t.Generation != s.generation || s.at.Base.ID != 0 && logged.Base.Index > s.at.Base.Index {
@@ -163,9 +166,10 @@ func (b *Backup) uploadLog(ctx context.Context, t *target) bool {
 	if !b.logPuts.hasRoom(b.logWindow() * b.o.ObjectBytes) {
 		return false
 	}
-	for range b.streams {
-		b.turn = (b.turn + 1) % len(b.streams)
-		s := b.streams[b.turn]
+	streams := b.allStreams()
+	for range streams {
+		b.turn = (b.turn + 1) % len(streams)
+		s := streams[b.turn]
 		id, end := s.at.LogID, s.at.LogEnd
 		if n := len(s.logs); n > 0 {
 			id, end = s.logs[n-1].id, s.logs[n-1].last

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 )
 
@@ -92,8 +93,8 @@ func (c *copies) sweepLater() {
 	}
 }
 
-// sweep deletes the copies of tables that are no longer pulled, and those of jobs that were deleted
-// while their copies were not open.
+// sweep deletes the copies of tables that are no longer pulled, and those of tasks whose job was
+// deleted, or whose home shard left this node, while their copies were not open.
 func (c *copies) sweep() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,9 +109,10 @@ func (c *copies) sweep() {
 			ids = append(ids, id)
 		}
 	}
-	jobs := c.opts.Broker.Metadata.Jobs().Jobs
+	jobs, local := c.opts.Broker.Metadata.Jobs().Jobs, c.opts.Broker.LocalShards()
 	for _, id := range ids {
-		unused := id.Kind == store.TaskCopy && !c.inUse[id] && jobs.Deleted(job.ID(id.Owner)) || id.Kind == store.TableCopy && c.expireTable(id)
+		gone := jobs.Deleted(job.ID(id.Owner)) || !slices.Contains(local, record.ShardID(id.Shard))
+		unused := id.Kind == store.TaskCopy && !c.inUse[id] && gone || id.Kind == store.TableCopy && c.expireTable(id)
 		if unused && err == nil {
 			err = store.Drop(db, id)
 		}

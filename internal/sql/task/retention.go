@@ -57,8 +57,8 @@ func (w *windowTrimmer) step(e *environment, now int64) {
 		return
 	}
 	p := t.Partitions[w.unsearched[0]]
-	if log, err := p.Log(); err != nil || !w.search(log, &sink.KeyFormat) {
-		if err == nil && w.expired > log.LogStartOffset() { // the next round makes up for a failure
+	if log := p.Replica(); log == nil || !w.search(log, &sink.KeyFormat) {
+		if log != nil && w.expired > log.LogStartOffset() { // the next round makes up for a failure
 			p.DeleteRecords(shard.NoClient, w.expired, func(record.Offset, error) {})
 		}
 		w.unsearched, w.expired = w.unsearched[1:], 0
@@ -86,7 +86,7 @@ func (w *windowTrimmer) startRound(e *environment, now, interval int64) {
 }
 
 // search moves w.expired on by one read, and reports whether another is needed.
-func (w *windowTrimmer) search(log *shard.Log, keys *format.Spec) (more bool) {
+func (w *windowTrimmer) search(log *shard.Replica, keys *format.Spec) (more bool) {
 	result := shard.Result{NoWait: true} // the worker also runs other tasks
 	defer result.Release()
 	kept := record.Offset(math.MaxInt64)

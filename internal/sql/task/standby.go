@@ -59,16 +59,17 @@ func (f *follower) feed(now int64, budget job.Budget) (more bool, err error) {
 }
 
 // Close implements job.Standby. It flushes the copy, so that the task or standby that follows at this
-// node has little to read.
+// node has little to read. The copy goes with the job, and with the node's replica of the home shard.
 func (f *follower) Close(deleted bool) {
 	if f.copy == nil {
 		return
 	}
-	if !deleted {
+	unneeded := deleted || f.kind.opts.Broker.Remote(record.ShardID(f.id.Shard))
+	if !unneeded {
 		_ = f.copy.Flush(f.kind.opts.Clock.Now().UnixMilli()) // what is not flushed is read again
 	}
 	f.copy.Close()
-	f.kind.copies.release(f.id, deleted)
+	f.kind.copies.release(f.id, unneeded)
 }
 
 // standby implements job.Standby.

@@ -59,11 +59,11 @@ type Owner struct {
 
 // Task is the definition of one task of a job.
 type Task struct {
-	// Home is the data shard that holds the task's sources and progress. Its leader runs the task.
+	// Home is the data shard that holds the task's progress. Its leader runs the task.
 	Home record.ShardID
 	// Stage orders the tasks for a flush: a task sends only to the inboxes of later stages.
 	Stage uint8
-	// Sources are the partitions that the task reads. They must be in the home shard.
+	// Sources are the partitions that the task reads. Those outside the home shard cost a query for each read.
 	Sources []Source
 	// Changelog gives the task a changelog.
 	Changelog bool
