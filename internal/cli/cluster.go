@@ -8,8 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/server"
-	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 func (a *App) clusterCommand() *cobra.Command {
@@ -104,34 +102,4 @@ func (a *App) clusterFinishUpgrade() *cobra.Command {
 		},
 	}
 	return a.adminFlags(cmd, &c)
-}
-
-func (a *App) clusterRecover() *cobra.Command {
-	var dir string
-	var sure bool
-	cmd := &cobra.Command{
-		Use: "recover", Short: "Continue with one node after the majority is permanently lost", Args: arguments(0, 0),
-		Long: "Turn a stopped node into the only member of its cluster. Use this only if a majority of the nodes\n" +
-			"is permanently lost.\n\n" +
-			"Data that only the lost nodes had is gone, possibly including acknowledged writes, so choose the node that ran last.\n" +
-			"The other nodes can never rejoin, even if their disks are recovered. Afterwards start the node and invite new ones.\n\n" +
-			"Recover one folder only. The command refuses while another node answers at its last known address.",
-		Example: "  polylog cluster recover --data-dir /var/lib/polylog --lose-the-others",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !sure {
-				return hinted{errors.New("this permanently removes all other nodes from the cluster"), "add --lose-the-others if a majority of the nodes can never run again", exitUsage}
-			}
-			c := config.Default()
-			c.Data.Dir = dir
-			id, err := server.Recover(cmd.Context(), server.Options{Config: c, Version: a.Version, Logger: a.logger(&c)})
-			if err != nil {
-				return refusal(err)
-			}
-			_, err = fmt.Fprintf(a.Out, "node %d is the only one of its cluster now; start it, and invite others\n", id)
-			return err
-		},
-	}
-	cmd.Flags().StringVar(&dir, "data-dir", config.Default().Data.Dir, "data folder of the surviving node")
-	cmd.Flags().BoolVar(&sure, "lose-the-others", false, "confirm that the other nodes are permanently lost")
-	return cmd
 }

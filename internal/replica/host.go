@@ -395,7 +395,7 @@ func (h *Host) fail(err error) {
 
 // send hands a message to the transport.
 func (h *Host) send(to record.NodeID, m Message) {
-	if h.transport != nil {
+	if h.transport != nil && to != 0 {
 		h.transport.Send(to, m)
 	}
 }

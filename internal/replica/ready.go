@@ -234,7 +234,7 @@ func (g *Group) applyMembers(e *raftpb.Entry) error {
 		}
 		change = c
 	}
-	g.conf = g.node.ApplyConfChange(change)
+	g.conf = g.applyChange(change)
 	g.resetReplicated(g.now)
 	g.checkSuccessor()
 	g.publish()

@@ -37,12 +37,17 @@ func (r Restorer) Append(entries []store.Entry) error {
 		if want := next + record.Index(i); e.Index != want {
 			return fmt.Errorf("restoring group %d: found entry %d where %d is next", r.Group, e.Index, want)
 		}
-		if raftpb.EntryType(e.Kind) != raftpb.EntryNormal {
-			e.Kind, e.Data = uint8(raftpb.EntryNormal), nil
-		}
-		appends[i] = store.Append{Group: r.Group, Entries: []store.Entry{e}}
+		appends[i] = store.Append{Group: r.Group, Entries: []store.Entry{withoutMembers(e)}}
 	}
 	return r.write(appends)
+}
+
+// withoutMembers turns a change of members into an empty entry.
+func withoutMembers(e store.Entry) store.Entry {
+	if raftpb.EntryType(e.Kind) != raftpb.EntryNormal {
+		e.Kind, e.Data = uint8(raftpb.EntryNormal), nil
+	}
+	return e
 }
 
 // Finish durably marks the whole log as committed, and raises the term far above the given one.

@@ -43,6 +43,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 		return nil, err
 	}
 	s.members = membership.New(membership.Options{
+		Backup: func() membership.Backup { return s.backup },
 		Folder: f, Data: st, Info: s.describe, Version: s.opts.Version, Logger: s.log, Secret: secret, Fatal: s.fail,
 		Addresses: s.peerAddresses(), Calls: &s.calls, UpgradeAfter: c.UpgradeAfter,
 		RepairAfter: c.RepairAfter, Manual: c.Balance == "off",

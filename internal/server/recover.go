@@ -1,9 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -18,7 +20,8 @@ import (
 // Recover makes the node of a data folder, which must be stopped, the only member of
 // its cluster, and returns its id. It is for a cluster that has permanently lost its
 // majority. Data that only the lost nodes had is gone, and they are refused if they
-// come back. A *Refusal is returned, and nothing changed, while another node answers.
+// come back. A *Refusal is returned, and nothing changed, while another node answers,
+// or if the folder lacks a shard.
 func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 	osfs.RestrictNewFiles()
 	s := prepare(opts)
@@ -42,9 +45,51 @@ func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 		err = refuseRunningPeers(ctx, folder)
 	}
 	if err == nil {
-		err = s.becomeSoleVoter(ctx, st, folder)
+		err = s.requireAllShards(ctx, st, folder.Node)
 	}
-	return meta.Node, errors.Join(err, st.Close())
+	// The store is opened anew, because its log can be replayed only once.
+	if err = errors.Join(err, st.Close()); err != nil {
+		return meta.Node, err
+	}
+	if st, err = store.Open(s.storeOptions()); err != nil {
+		return meta.Node, refuseData(dir, err)
+	}
+	return meta.Node, errors.Join(s.becomeSoleVoter(ctx, st, folder), st.Close())
+}
+
+// requireAllShards replays the committed log as an ordinary start would, and refuses a folder that is no
+// whole backup.
+func (s *Server) requireAllShards(ctx context.Context, st *store.Store, node record.NodeID) error {
+	var failed error
+	host := replica.New(replica.Options{Node: node, Store: st, Clock: s.opts.Clock, Loops: 1, Fatal: func(err error) { failed = err }})
+	defer host.Close()
+	b, err := broker.Open(broker.Options{Node: node, Store: st, Host: host, Clock: s.opts.Clock, Background: func(f func()) { f() }})
+	if err != nil {
+		return refuseData(s.opts.Config.Data.Dir, err)
+	}
+	b.Tiers.Close() // the recovery leaves object storage alone
+	defer b.Drain()
+	for worked := true; worked && failed == nil && ctx.Err() == nil; {
+		worked = host.Step(0)
+		worked = st.Flush() || worked
+		worked = host.StepWork() || worked
+	}
+	return cmp.Or(failed, ctx.Err(), s.refuseMissingShards(b, host))
+}
+
+func (s *Server) refuseMissingShards(b *broker.Broker, host *replica.Host) error {
+	missing := slices.DeleteFunc(b.Shards(), func(id record.ShardID) bool {
+		g := host.Group(id)
+		return g != nil && g.Applied() > 0 && b.Metadata.Members().Placement(id).Keeps(b.NodeID())
+	})
+	if len(missing) == 0 {
+		return nil
+	}
+	return &Refusal{
+		Setting: "data.dir",
+		Err:     fmt.Errorf("%s is no whole backup: it lacks %d of the cluster's %d shards, such as shard %d", s.opts.Config.Data.Dir, len(missing), len(b.Shards()), missing[0]),
+		Way:     "start the nodes that are left, and run 'polylog cluster recover --shard 0' at one of them; or restore from object storage with --restore-from",
+	}
 }
 
 // refuseRunningPeers refuses a recovery that would split the cluster.
@@ -85,6 +130,9 @@ func (s *Server) becomeSoleVoter(ctx context.Context, st *store.Store, folder *m
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+	if err := s.refuseMissingShards(b, host); err != nil { // the entries that were not committed may have added shards
+		return err
 	}
 	abandon := func(done func(member.Result, error)) { b.Metadata.ChangeMembers(&member.Abandon{Keeper: node}, done) }
 	if _, err := broker.AwaitValue(abandon); err != nil {

@@ -87,6 +87,9 @@ func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, e
 	if ts := f.source.Timestamp; ts != nil {
 		definition = append(definition, f.source.Read[ts.Column], ts.Format)
 	}
+	if r := f.engine.broker.Metadata.Members().Recovery(t.Partitions[partition].Shard()); r.Count > 0 { // its offsets were given again
+		definition = append(definition, r.Term)
+	}
 	layout, err := json.Marshal(definition)
 	if err != nil {
 		return nil, err

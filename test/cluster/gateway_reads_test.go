@@ -74,7 +74,7 @@ func readAtGateway(t *testing.T, a *asker) {
 		"/v1/topics": "orders", "/v1/streams": "clicks", "/v1/streams/events": "readers", "/v1/queues": "events", "/v1/groups": "readers", "/metrics": "polylog_",
 		"/": "200 OK", "/topics": "orders", "/topic?name=orders": "200 OK", "/messages": "events", "/messages?name=orders": "22",
 		"/download?name=orders": "22", "/queues": "events", "/queue?name=events": "200 OK", "/streams": "clicks", "/stream?name=events": "readers",
-		"/groups": "200 OK", "/dead-letters": "200 OK", "/sql-queries": "TOTALS", "/storage": "is a gateway", "/node": "200 OK",
+		"/groups": "200 OK", "/dead-letters": "200 OK", "/sql-queries": "TOTALS", "/storage": "no object storage", "/node": "200 OK",
 	} {
 		a.expect(t, viaAdmin("GET", path, ""), want)
 	}

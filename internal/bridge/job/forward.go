@@ -106,7 +106,7 @@ func (r *runner) propose(a *attempt, cmd jobstate.TaskCommand) {
 
 // deliver sends the next records of an outbox, which ends at the given offset.
 func (r *runner) deliver(o *outbox, end record.Offset) {
-	d := &jobstate.Deliver{Sender: r.key, Outbox: o.partition.ID(), From: o.confirmed, Target: o.target, BodyBytes: -1}
+	d := &jobstate.Deliver{Sender: r.key, Outbox: r.rt.broker.Jobs.OutboxName(r.home, o.partition.ID()), From: o.confirmed, Target: o.target, BodyBytes: -1}
 	buffers := deliveryBufferPool.Get().(*deliveryBuffers)
 	defer deliveryBufferPool.Put(buffers)
 	sink, err := r.sinkOf(o)

@@ -13,9 +13,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/relation"
+	"github.com/polylog-mq/polylog/internal/state/txn"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/testkit/jobtest"
 )
@@ -128,6 +130,30 @@ func TestEachResultOnceAcrossCrashes(t *testing.T) {
 	}
 }
 
+// A task reads a source in another shard through queries, and leaves out aborted transactions there too.
+func TestSourcesInOtherShards(t *testing.T) {
+	r := &rig{t: t}
+	r.start(brokertest.Start(t, brokertest.Options{}))
+	in := r.Create("in", 2)
+	r.change(jobtest.Displace(jobtest.Define("counting", in, r.Create("out", 3)), r.Shards()))
+	r.id = r.Metadata.Jobs().Jobs.All()[0].ID
+	for round := range 6 {
+		r.feed(round%2, 60)
+		r.abort(r.Metadata.Topic("in").Partitions[round%2], fmt.Sprint("transaction-", round))
+		r.feed(round%2, 5)
+		if round%2 == 1 {
+			r.start(r.Crash(true))
+			r.Settle()
+		}
+		r.verify()
+	}
+	lag := int64(-1)
+	r.rt.Status(r.id, func(s *job.Status, _ error) { lag = s.Tasks[3].Lag + s.Tasks[4].Lag })
+	if r.Settle(); lag != 0 {
+		t.Errorf("the lag is %d", lag)
+	}
+}
+
 func TestPauseAndNewPartitions(t *testing.T) {
 	r := newRig(t, nil)
 	r.feed(0, 10)
@@ -220,5 +246,32 @@ func TestSinkBesideItsSource(t *testing.T) {
 		if want := out.Partitions[i%3].Shard(); p.Shard() != want {
 			t.Errorf("partition %d is in shard %d, want %d", i, p.Shard(), want)
 		}
+	}
+}
+
+// abort writes a record that must never be read, in a transaction that it aborts.
+func (r *rig) abort(p *shard.Partition, id string) {
+	r.t.Helper()
+	var producer txn.Reply
+	err := r.Ask(func(done func(error)) {
+		r.Groups.InitTransactions(&txn.Init{ID: id, Timeout: 60_000, Producer: -1, Epoch: -1}, func(reply txn.Reply, err error) {
+			producer = reply
+			done(err)
+		})
+	})
+	h := record.Template(record.None)
+	h.Attributes |= 1 << 4 // transactional
+	h.ProducerID, h.ProducerEpoch, h.BaseSequence = producer.Producer, producer.Epoch, 0
+	var b record.Builder
+	b.Reset(h)
+	b.Add(record.Record{Timestamp: record.NoTimestamp, Value: []byte("aborted")})
+	batch, malformed := b.Batch()
+	err = errors.Join(err, malformed, r.Ask(func(done func(error)) {
+		p.AppendIn(&shard.Append{Batch: batch, Done: func(a *shard.Append) { done(a.Err) }}, id)
+	}), r.Ask(func(done func(error)) {
+		r.Groups.EndTransaction(&txn.End{ID: id, Producer: producer.Producer, Epoch: producer.Epoch, Bumps: true}, func(_ txn.Reply, err error) { done(err) })
+	}))
+	if err != nil {
+		r.t.Fatal(err)
 	}
 }

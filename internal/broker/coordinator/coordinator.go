@@ -62,6 +62,7 @@ func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coor
 	c := &Coordinator{node: n, catalog: catalog, definitions: d, settings: s}
 	n.RegisterQuery(func() shard.Query { return &surveyQuery{co: c} })
 	n.RegisterQuery(func() shard.Query { return &summaryQuery{co: c} })
+	n.RegisterQuery(func() shard.Query { return new(openQuery) })
 	return c, Hooks{c}
 }
 

@@ -184,6 +184,9 @@ func (l *logs) Trim(id record.PartitionID, below record.Offset) {
 	l.shard.Trim(l.now, l.shard.Partition(id), below)
 }
 
+// Recovered implements job.Logs.
+func (l *logs) Recovered() bool { return l.shard.Recoveries() > 0 }
+
 // Extent implements job.Logs.
 func (l *logs) Extent(id record.PartitionID) job.Extent { return extentOf(l.shard, id) }
 

@@ -92,6 +92,11 @@ func (x *Jobs) Propose(home record.ShardID, command []byte, done func(job.Result
 	x.node.Shard(home).ProposeBulk(shard.KindTask, command, typed(done))
 }
 
+// OutboxName returns the job.Deliver.Outbox for an outbox in a shard that this node leads.
+func (x *Jobs) OutboxName(home record.ShardID, id record.PartitionID) record.PartitionID {
+	return job.OutboxName(id, x.node.Shard(home).Recoveries())
+}
+
 // Deliver sends records to their target's shard, and passes done the offset that the target
 // expects next. It copies the batches. Errors: those of job.Deliver and shard.Proposer, and
 // shard.ErrRejected if the target is a full queue or inbox, or its leader has an Alarm.

@@ -54,6 +54,9 @@ func (m *machine) applyMember(now record.LogTime, payload []byte) error {
 	local := m.locals.Command()
 	before := m.members.Snapshot()
 	result, err := m.changeMembers(now, cmd)
+	if recovery, ok := cmd.(*member.Recover); ok && err == nil {
+		m.backup.Recovered(recovery.Shard)
+	}
 	for _, n := range before.Nodes() {
 		if now := m.members.Snapshot().Node(n.ID); before.FeatureLevel() < member.Level2 || now == nil || !now.Retired {
 			continue

@@ -100,14 +100,14 @@ func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, err
 		if q.part.Undefined() {
 			t.err = errTargetUndefined
 		}
-		m := t.own
+		m, number := t.own, dead.Number
 		if id := q.part.Shard(); id != d.part.Shard() {
-			if m = t.moves[id]; m == nil {
+			if m, number = t.moves[id], d.q.shard.LetterNumber(number); m == nil {
 				m = &move{source: d.part.ID()}
 				t.moves[id] = m
 			}
 		}
-		m.add(dead.Number, letter, q, deadletter.PriorityOf(&rec.record, rec.priority))
+		m.add(number, letter, q, deadletter.PriorityOf(&rec.record, rec.priority))
 	}
 	return len(letter.batch), nil
 }

@@ -16,6 +16,8 @@ type Shard interface {
 	Loop
 	Log
 	Records
+	// LetterNumber returns the number under which a dead letter goes to another shard.
+	LetterNumber(own uint64) uint64
 }
 
 // Loop runs all work on a shard's queues serially. Its methods, except Expect,

@@ -49,9 +49,11 @@ func (n *Node) publishLayout(s *member.Snapshot) {
 	}
 	n.layout.Store(l)
 	for _, id := range n.Shards() {
-		if shard := n.Shard(id); l.movable && shard.Group() != nil {
+		shard := n.Shard(id)
+		if l.movable && shard.Group() != nil {
 			shard.MembersChanged()
 		}
+		shard.noteRecovery(s.Recovery(id))
 	}
 }
 

@@ -44,6 +44,8 @@ type proposalQueue struct {
 
 	// lastOpen is the latest monotonic time at which the queue was seen to be open.
 	lastOpen time.Duration
+	// openTerm is the term in which the queue was last opened.
+	openTerm record.Term
 
 	armed   bool
 	waiters []proposalQueueWaiter
@@ -105,12 +107,18 @@ func (l *proposalQueue) flush() {
 func (l *proposalQueue) resendFrom(seq uint64) {
 	l.requested = false
 	first := l.next - uint64(len(l.pending))
+	if seq != 0 && seq < first && l.m.recoveredSince(l.openTerm) {
+		l.renumber(seq)
+		l.open = false
+		l.requestOpen() // the leader must learn which results are wanted
+		return
+	}
 	if seq == 0 || seq < first || seq > l.next {
 		l.open = false // the leader has applied less than this node, or is about to stop
 		return
 	}
 	l.open, l.sent, l.sentBytes = true, int(seq-first), 0
-	l.lastOpen = l.m.node.Clock.Mono()
+	l.lastOpen, l.openTerm = l.m.node.Clock.Mono(), l.m.Term()
 	for _, p := range l.pending[:l.sent] {
 		l.sentBytes += p.Size()
 	}

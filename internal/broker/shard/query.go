@@ -55,6 +55,7 @@ const (
 	QueryTiered
 	QueryTierUsage
 	QueryTierObjects
+	QueryOpenTransactions
 	numQueryKinds
 )
 

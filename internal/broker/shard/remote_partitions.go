@@ -51,7 +51,7 @@ func (s *Shard) wantEpoch(p *Partition) {
 
 // askEpochs asks for the epoch bases that this node lacks. It is repeated with every announcement.
 func (s *Shard) askEpochs() {
-	wanted := slices.DeleteFunc(s.away.withoutEpoch, func(p *Partition) bool { return p.hasEpochBase.Load() || p.Deleted() })
+	wanted := slices.DeleteFunc(s.away.withoutEpoch, func(p *Partition) bool { return p.hasEpochBase.Load() && !p.remote.oldEpoch || p.Deleted() })
 	if s.away.withoutEpoch = wanted; len(wanted) == 0 || s.Leader() == 0 {
 		return
 	}
@@ -76,7 +76,8 @@ func (s *Shard) sendEpochs(to record.NodeID, r *codec.Reader) {
 func (s *Shard) handleEpochs(r *codec.Reader) {
 	for r.Len() > 0 && r.Err() == nil {
 		id, base := record.PartitionID(r.Uvarint(math.MaxUint64)), int32(r.Varint(math.MinInt32, math.MaxInt32))
-		if p := s.node.PartitionByID(id); p != nil && r.Err() == nil {
+		if p := s.node.PartitionByID(id); p != nil && p.shard == s && r.Err() == nil {
+			p.remote.oldEpoch = false
 			p.epochBase.Store(base)
 			p.hasEpochBase.Store(true)
 		}

@@ -53,6 +53,11 @@ func (v *View) fields(f *codec.Fields) {
 type remotePartition struct {
 	// bounds are the highest that any reply has had, nil before the first.
 	bounds atomic.Pointer[Bounds]
+	// lost is set from a recovery of the shard until the next reply, which may have lower bounds.
+	lost atomic.Bool
+	// oldEpoch is set from a recovery until the leader has named the epoch base again. It belongs to the
+	// shard's loop.
+	oldEpoch bool
 	// view is the latest result of Views, nil before the first.
 	view atomic.Pointer[cachedView]
 	// watching is set while a watchQuery is under way or scheduled.
@@ -67,6 +72,11 @@ type cachedView struct {
 // noteBounds records the bounds in a reply, and wakes the waiters that they concern. Replies can
 // overtake each other, so no offset is ever lowered.
 func (p *Partition) noteBounds(b Bounds) {
+	if p.remote.lost.Load() && p.remote.lost.Swap(false) {
+		p.remote.bounds.Store(new(b))
+		p.waiters.wakeAll()
+		return
+	}
 	var was Bounds
 	for {
 		old, next := p.remote.bounds.Load(), b

@@ -65,6 +65,7 @@ func (t *transfer) run() {
 			t.end(err)
 			return
 		}
+		l.Number = t.c.shard.LetterNumber(l.Number)
 		letters = append(letters, l)
 		size += len(l.Record.Key) + len(l.Record.Value)
 		for name, value := range l.Record.Headers.All() {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -232,11 +233,17 @@ func TestLatePuts(t *testing.T) {
 func TestMalformedMessages(t *testing.T) {
 	n := newWorld(t).start(crashfs.New())
 	valid := (&message{phase: phaseUpload}).encode()
-	unknown := &message{phase: phasePause}
-	unknown.Group = 99
-	for _, body := range [][]byte{nil, valid[:len(valid)-1], unknown.encode(), (&message{pause: time.Hour}).encode()} {
+	for _, body := range [][]byte{nil, valid[:len(valid)-1], (&message{pause: time.Hour}).encode()} {
 		if n.backup.Received(body) == nil {
 			t.Errorf("%x is accepted", body)
 		}
+	}
+	// A request may name a shard that has moved away, or that this node does not know yet.
+	var reply []byte
+	n.backup.o.Send = func(_ record.NodeID, m []byte) { reply = m }
+	unknown := &message{phase: phasePause, from: 7}
+	unknown.Group = 99
+	if err := n.backup.Received(unknown.encode()); err != nil || !bytes.Contains(reply, []byte("not the leader")) {
+		t.Errorf("a request about an unknown group is answered with %q, %v", reply, err)
 	}
 }

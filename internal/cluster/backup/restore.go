@@ -202,33 +202,60 @@ func (r *Restore) loadGroup(ctx context.Context, into *store.Store, i int) error
 	if err != nil {
 		return err
 	}
-	group, base := replica.Restorer{Store: into, Group: p.Group}, &importer{to: into.NewImport(p.Group)}
-	defer base.to.Abort()
+	group := replica.Restorer{Store: into, Group: p.Group}
+	l := loader{from: r.from, into: into, encryption: e, downloads: r.o.Downloads, loaded: func(bytes int) {
+		if r.done += int64(bytes); r.o.Progress != nil {
+			r.o.Progress(r.done, r.Bytes)
+		}
+	}}
+	if err := l.load(ctx, p, true, r.logs[i], group); err != nil {
+		return err
+	}
+	return group.Finish(p.Term)
+}
+
+// loader downloads groups into a store.
+type loader struct {
+	from       timeline
+	into       *store.Store
+	encryption encryption
+	downloads  int
+	// loaded is called with the size of each object.
+	loaded func(bytes int)
+}
+
+// groupWriter is replica.Restorer or replica.Refiller.
+type groupWriter interface {
+	Begin(base *store.Import, i record.Index, t record.Term, now record.LogTime) error
+	Append([]store.Entry) error
+}
+
+// load writes a position's base, if asked, and then its log objects.
+func (l *loader) load(ctx context.Context, p *state.Position, withBase bool, log []part, group groupWriter) (err error) {
+	base := &importer{}
 	load := func(o *part, object []byte, err error) error {
 		if err != nil {
 			return err
 		}
-		if into.LookAtDisk(); into.Health().State == store.DiskFull {
+		if l.into.LookAtDisk(); l.into.Health().State == store.DiskFull {
 			return ErrDiskFull
 		}
-		entries, err := o.decode(object, e, p, base)
+		entries, err := o.decode(object, l.encryption, p, base)
 		if err = cmp.Or(err, base.err); err != nil {
 			return err
 		}
-		if r.done += int64(len(object)); r.o.Progress != nil {
-			r.o.Progress(r.done, r.Bytes)
-		}
+		l.loaded(len(object))
 		return group.Append(entries)
 	}
-	err = r.from.download(ctx, r.from.baseParts(p), r.o.Downloads, load)
-	if err == nil {
-		err = group.Begin(base.to, p.Base.Index, p.Base.Term, p.Base.Time)
+	if withBase {
+		base.to = l.into.NewImport(p.Group)
+		defer base.to.Abort()
+		if err = l.from.download(ctx, l.from.baseParts(p), l.downloads, load); err == nil {
+			err = group.Begin(base.to, p.Base.Index, p.Base.Term, p.Base.Time)
+		}
 	}
 	if err == nil {
-		err = r.from.download(ctx, r.logs[i], r.o.Downloads, load)
-	}
-	if err == nil {
-		err = group.Finish(p.Term)
+		err = l.from.download(ctx, log, l.downloads, load)
 	}
 	if err != nil {
 		return fmt.Errorf("restoring group %d: %w", p.Group, err)

@@ -42,6 +42,9 @@ type Broker interface {
 	Linked(node record.NodeID, session uint64)
 	Stalled(node record.NodeID)
 	Received(from record.NodeID, body []byte) error
+	// Survey describes this node's replica of a group, and RecoverGroup makes it the only one.
+	Survey(id record.ShardID, done func(broker.Survivor, error))
+	RecoverGroup(cmd *member.Recover, done func(error))
 	// HandOver transfers the leadership of a group to another node.
 	HandOver(id record.ShardID, to record.NodeID, done func(error))
 	Health() shard.Health
@@ -88,6 +91,8 @@ type Options struct {
 	// SecretsKey returns the key that encrypts access keys, to be sent to a joining node, or
 	// nil if there is none. It is called only after Attach. The field may be nil.
 	SecretsKey func() []byte
+	// Backup returns the node's backup. It is called only after Attach. The field may be nil.
+	Backup func() Backup
 	// Store tells whether the node needs a rebuild. It may be nil.
 	Store CheckedStore
 	// Fatal ends the process: the node is no longer a member, or must not continue.
@@ -118,6 +123,8 @@ type Manager struct {
 	watch     watch
 	waitsFor  atomic.Pointer[string] // see NoteWaiting
 	finishing atomic.Int32           // calls of FinishUpgrade under way
+	// recovering holds the shards that continueRecoveries is working on.
+	recovering sync.Map
 	// diverged is Folder.DivergedNodes, for readers that must not wait for the folder.
 	diverged atomic.Pointer[[]record.NodeID]
 
@@ -168,6 +175,8 @@ func New(o Options) *Manager {
 		Refused: m.turnAway, Seeds: o.Addresses.Seeds,
 	})
 	m.diverged.Store(new(o.Folder.DivergedNodes))
+	o.Calls.Handle(surveyService, m.serveSurvey)
+	o.Calls.Handle(recoverService, m.serveRecovery)
 	o.Calls.manager.Store(m)
 	return m
 }
@@ -320,6 +329,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 		clear(m.absent)
 	}
 	m.place(ctx, s)
+	m.continueRecoveries(ctx, s)
 	m.lead(s)
 	m.stopIfUnusable(s)
 }

@@ -218,6 +218,9 @@ const (
 	CopyDeletes
 	// TwoOwners ignores the manifests of another cluster in the same timeline (cluster/backup).
 	TwoOwners
+	// RecoverKeepsNumbers lets a recovered shard send dead letters and the output of jobs under numbers
+	// that it has used before (broker/shard).
+	RecoverKeepsNumbers
 	// DropBeforePlaced drops a replica as soon as a plan removes it (cluster/membership).
 	DropBeforePlaced
 	// DropOnReplay drops a replica without a ReadIndex of the metadata (cluster/membership).
@@ -294,7 +297,7 @@ var names = [...]string{
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier", "stale-query",
 	"resend-abandoned", "forward-commit", "reuse-schema-id",
 	"ignore-epoch", "accept-repeat", "half-commit", "flush-uncommitted", "mark-overtakes-rows",
-	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners",
+	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners", "recover-keeps-numbers",
 	"drop-before-placed", "drop-on-replay", "same-rack",
 	"flapping-plan", "vote-before-copy", "join-twice", "admit-fourth", "forget-replaces", "stale-placement", "flapping-leader",
 	"forget-start", "level-without-absent", "level-before-format", "ignore-level", "welcome-retired",

@@ -108,6 +108,19 @@ func (s *State) Apply(now record.LogTime, index record.Index, cmd Command) error
 	return nil
 }
 
+// Recovered notes that a group has gone back in time, so that its objects are not continued: its next
+// leader begins with a new base. The cuts in the bucket stay valid.
+func (s *State) Recovered(g record.ShardID) {
+	if s.snapshot.URL == "" {
+		return
+	}
+	next := *s.snapshot
+	next.Generation++
+	next.Latest.Positions = slices.DeleteFunc(slices.Clone(next.Latest.Positions), func(p Position) bool { return p.Group == g })
+	s.pages.Touch(struct{}{})
+	s.snapshot = &next
+}
+
 // apply changes a copy of the published snapshot, and so must not write to its slices.
 func (s *Snapshot) apply(now record.LogTime, index record.Index, cmd Command) error {
 	switch cmd := cmd.(type) {

@@ -18,6 +18,8 @@ func (l fakeLogs) Create(id record.PartitionID, _ bool) { l[id] = Extent{} }
 func (l fakeLogs) Drop(id record.PartitionID)           { delete(l, id) }
 func (l fakeLogs) Extent(id record.PartitionID) Extent  { return l[id] }
 
+func (fakeLogs) Recovered() bool { return false }
+
 func (l fakeLogs) Accepts(id record.PartitionID) error {
 	if _, ok := l[id]; !ok {
 		return ErrNotReady

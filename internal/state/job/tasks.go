@@ -3,6 +3,7 @@ package job
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
@@ -25,6 +26,8 @@ type Logs interface {
 	Trim(id record.PartitionID, below record.Offset)
 	// Extent returns the extent of a hidden partition.
 	Extent(id record.PartitionID) Extent
+	// Recovered reports whether the shard has ever gone back in time, and so may have lost receipts.
+	Recovered() bool
 }
 
 // Extent says that a partition holds the offsets [Start, End) in about Bytes bytes. Bytes falls
@@ -215,6 +218,18 @@ func (s *Tasks) open(sender Key, t Target, logs Logs) record.PartitionID {
 	return id
 }
 
+// outboxNumberBits is the part of a hidden partition's number that counts partitions.
+const outboxNumberBits = 32
+
+// OutboxName returns the Deliver.Outbox for an outbox whose shard has been recovered the given number
+// of times. Such a shard uses offsets and partition ids again, so it needs new receipts.
+func OutboxName(id record.PartitionID, recoveries uint32) record.PartitionID {
+	if recoveries == 0 {
+		return id
+	}
+	return id | record.PartitionID((recoveries-1)%math.MaxUint8+1)<<outboxNumberBits
+}
+
 // Expected returns the offset of the delivery's outbox that its target expects next.
 func (s *Tasks) Expected(c *Deliver) record.Offset {
 	return s.receipts[s.find(c.Sender, c.Target)][c.Outbox]
@@ -225,7 +240,10 @@ func (s *Tasks) deliver(c *Deliver, logs Logs) (record.Offset, error) {
 	if c.From < next && !fault.On(fault.AcceptRepeat) {
 		return next, nil
 	}
-	if err := s.Accepts(c.Sender, c.Target, logs); err != nil || c.From > next {
+	// A sender skips only records that the target has confirmed. Without a recovery, the gap is a bug.
+	_, number := c.Outbox.HiddenParts()
+	gap := c.From > next && !logs.Recovered() && number>>outboxNumberBits == 0
+	if err := s.Accepts(c.Sender, c.Target, logs); err != nil || gap {
 		return next, err
 	}
 	id := s.open(c.Sender, c.Target, logs)

@@ -142,6 +142,7 @@ const (
 	kindPlaced           = 13
 	kindAddShards        = 14
 	kindSetRetiring      = 15
+	kindRecover          = 20
 	kindRetireIfRetiring = 16
 )
 
@@ -338,6 +339,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &Start{Node: readNode(&r), Count: r.Uvarint(math.MaxUint64), Nonce: readNonce(&r), Info: readInfo(&r)}
 	case kindPlace, kindPlaceMove:
 		cmd = new(readPlace(&r, kind == kindPlaceMove))
+	case kindRecover:
+		cmd = readRecover(&r)
 	case kindPlaced:
 		cmd = &Placed{readShard(&r), readRevision(&r)}
 	case kindAddShards:

@@ -104,13 +104,14 @@ type Authority struct{ Certificate, Key []byte }
 // Snapshot is the members at one moment. It never changes and may be used from any
 // goroutine.
 type Snapshot struct {
-	authority Authority
-	founder   record.NodeID
-	last      record.NodeID // the last node id assigned
-	revision  uint32        // the highest placement revision
-	level     uint32
-	nodes     map[record.NodeID]*Node
-	places    map[record.ShardID]*Placement
+	authority  Authority
+	founder    record.NodeID
+	last       record.NodeID // the last node id assigned
+	revision   uint32        // the highest placement revision
+	level      uint32
+	nodes      map[record.NodeID]*Node
+	places     map[record.ShardID]*Placement
+	recoveries map[record.ShardID]Recovery
 	// invitations are keyed by the hash of their secret.
 	invitations map[[32]byte]invitation
 }

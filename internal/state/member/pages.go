@@ -23,13 +23,14 @@ const (
 	pageRoot       = 'r' // the cluster itself
 	pageNode       = 'n' // a node, by id
 	pagePlace      = 'p' // where a shard is kept, by its id
+	pageRecovery   = 'v' // a shard's last recovery, by its id
 	pageInvitation = 'i' // an invitation, by the hash of its secret
 )
 
 func (k pageKey) appendTo(dst []byte) []byte {
 	dst = append(dst, k.kind)
 	switch k.kind {
-	case pageNode, pagePlace:
+	case pageNode, pagePlace, pageRecovery:
 		return binary.BigEndian.AppendUint64(dst, k.id)
 	case pageInvitation:
 		return append(dst, k.hash[:]...)
@@ -45,7 +46,7 @@ func parseKey(b []byte) (k pageKey, ok bool) {
 	switch rest := b[1:]; {
 	case k.kind == pageRoot && len(rest) == 0:
 		return k, true
-	case (k.kind == pageNode || k.kind == pagePlace) && len(rest) == 8:
+	case (k.kind == pageNode || k.kind == pagePlace || k.kind == pageRecovery) && len(rest) == 8:
 		k.id = binary.BigEndian.Uint64(rest)
 		return k, true
 	case k.kind == pageInvitation && len(rest) == len(k.hash):
@@ -86,6 +87,8 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 			return p.appendTo(dst), true
 		}
 		return nil, false
+	case pageRecovery:
+		return now.recoveries[record.ShardID(k.id)].appendTo(dst), true
 	default:
 		i, ok := s.snapshot.invitations[k.hash]
 		return codec.AppendUvarint(codec.AppendVarint(dst, i.until), i.node), ok
@@ -165,6 +168,11 @@ func (s *State) RestorePage(key, value []byte) error {
 			next.places = map[record.ShardID]*Placement{}
 		}
 		next.places[record.ShardID(k.id)] = readPlacement(&r)
+	case pageRecovery:
+		if next.recoveries == nil {
+			next.recoveries = map[record.ShardID]Recovery{}
+		}
+		next.recoveries[record.ShardID(k.id)] = readRecovery(&r)
 	case pageInvitation:
 		s.snapshot.invitations[k.hash] = invitation{record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)), readNode(&r)}
 	}

@@ -76,6 +76,8 @@ func (s *State) Apply(now record.LogTime, cmd Command) (Result, error) {
 		return Result{}, s.setRetiring(cmd)
 	case *Retire:
 		return Result{}, s.retire(cmd)
+	case *Recover:
+		return Result{}, s.recover(cmd)
 	case *Abandon:
 		return Result{}, s.abandon(cmd)
 	case *SetLevel:
@@ -265,4 +267,5 @@ func (s *State) dissolve() {
 		s.pages.Touch(pageKey{kind: pageInvitation, hash: hash})
 	}
 	s.root(func(next *Snapshot) { *next = Snapshot{level: old.level, invitations: map[[32]byte]invitation{}} })
+	s.keepRecoveries(old)
 }

@@ -92,7 +92,7 @@ type Confirm struct {
 	Revision Revision
 }
 
-// ShardCommand is a command of a data shard: *Define, *DeleteRecords, *SetID or *Exclude.
+// ShardCommand is a command of a data shard: *Define, *DeleteRecords, *SetID, *Exclude or *Recover.
 type ShardCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeShardCommand.
 	AppendTo(dst []byte) []byte

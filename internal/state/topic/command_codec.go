@@ -37,6 +37,7 @@ const (
 	kindSetID           = 5
 	kindExclude         = 6
 	kindDefineResharded = 14 // Define with generations
+	kindRecover         = 40
 	kindDeleteCompacted = 23 // DeleteRecords with IgnorePolicy
 )
 
@@ -233,10 +234,13 @@ func (c *Define) AppendTo(dst []byte) []byte {
 		kind = kindDefineResharded
 	}
 	dst = codec.AppendUvarint(append(dst, kind), c.After)
-	dst = codec.AppendUvarint(dst, c.Revision)
-	dst = codec.AppendUvarint(dst, uint(len(c.Topics)))
-	for i := range c.Topics {
-		d := &c.Topics[i]
+	return appendDefinitions(codec.AppendUvarint(dst, c.Revision), c.Topics, kind)
+}
+
+func appendDefinitions(dst []byte, topics []Definition, kind byte) []byte {
+	dst = codec.AppendUvarint(dst, uint(len(topics)))
+	for i := range topics {
+		d := &topics[i]
 		dst = codec.AppendUvarint(dst, d.Topic)
 		dst = codec.AppendUvarint(dst, d.Revision)
 		dst = codec.AppendBool(dst, d.Dropped)
@@ -306,6 +310,8 @@ func DecodeShardCommand(b []byte) (ShardCommand, error) {
 			Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), At: readOffset(&r), ID: readEntryID(&r), Least: readEntryID(&r),
 			Added: r.Varint(-1, math.MaxInt64), Deleted: readEntryID(&r),
 		}
+	case kindRecover:
+		cmd = readRecover(&r)
 	case kindExclude:
 		cmd = readExclude(&r)
 	default:

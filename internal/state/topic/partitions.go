@@ -14,6 +14,7 @@ import (
 // Partitions is the state of a data shard's partitions.
 type Partitions struct {
 	revision   Revision
+	recoveries uint32
 	topics     map[ID]*shardTopic
 	partitions map[record.PartitionID]*Partition
 	due        deadline.Queue[*Partition] // partitions with something that can expire
@@ -112,6 +113,8 @@ func (s *Partitions) Apply(now record.LogTime, term record.Term, cmd ShardComman
 		return s.define(now, term, cmd, fx)
 	case *DeleteRecords:
 		return s.deleteRecords(now, cmd, fx)
+	case *Recover:
+		s.recover(now, cmd, fx)
 	case *SetID:
 		return s.setID(cmd)
 	case *Exclude:

@@ -22,7 +22,7 @@ type shardPage struct {
 
 // The kinds of pages, which are part of the checkpoint's format.
 const (
-	pageShard      = 'r' // the revision
+	pageShard      = 'r' // the revision, and the number of recoveries if there were any
 	pageShardTopic = 't' // a topic's settings
 	pagePartition  = 'p' // a partition without its sealed segments
 	pageSegments   = 's' // up to segmentsPerPage sealed segments of a partition
@@ -67,7 +67,10 @@ func (s *Partitions) encodePage(dst []byte, k shardPage) ([]byte, bool) {
 	dst = append(dst, pageVersion)
 	switch k.kind {
 	case pageShard:
-		return codec.AppendUvarint(dst, s.revision), true
+		if dst = codec.AppendUvarint(dst, s.revision); s.recoveries > 0 {
+			dst = codec.AppendUvarint(dst, s.recoveries)
+		}
+		return dst, true
 	case pageShardTopic:
 		t := s.topics[ID(k.id)]
 		if t == nil {
@@ -163,7 +166,9 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 	r := openPage(value)
 	switch k.kind {
 	case pageShard:
-		s.revision = Revision(r.Uvarint(math.MaxUint64))
+		if s.revision = Revision(r.Uvarint(math.MaxUint64)); r.Len() > 0 {
+			s.recoveries = uint32(r.Uvarint(math.MaxUint32))
+		}
 	case pageShardTopic:
 		t := s.restoredTopic(ID(k.id))
 		t.revision = Revision(r.Uvarint(math.MaxUint64))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -36,6 +37,16 @@ func Define(name string, source *shard.Topic, sinks ...*shard.Topic) *jobstate.C
 		c.Tasks = append(c.Tasks, job.TaskDefinition{Home: p.Shard(), Stage: 1, Changelog: true})
 	}
 	c.Tasks = append(c.Tasks, readers(source, 0)...)
+	return c
+}
+
+// Displace gives each reading task of a job the shard after its source's as its home.
+func Displace(c *jobstate.Create, shards []record.ShardID) *jobstate.Create {
+	for i := range c.Tasks {
+		if t := &c.Tasks[i]; len(t.Sources) > 0 {
+			t.Home = shards[(slices.Index(shards, t.Home)+1)%len(shards)]
+		}
+	}
 	return c
 }
 

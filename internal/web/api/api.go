@@ -64,7 +64,7 @@ func wrong(format string, args ...any) error {
 // guard returns the handler of a route, which first authorizes the client.
 func guard(n ops.Node, rt endpoint) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := n.Await(r.Context()); err != nil {
+		if err := admit(n, &rt, r); err != nil {
 			fail(w, ops.Errorf(ops.Unavailable, "%w", err))
 			return
 		}

@@ -23,6 +23,7 @@ func allRoutes() []endpoint {
 		openAPIRoutes(),
 		queueRoutes(),
 		quotaRoutes(),
+		recoverRoutes(),
 		ruleRoutes(),
 		scheduleRoutes(),
 		settingRoutes(),
@@ -54,6 +55,8 @@ type endpoint struct {
 	responseMedia string
 	// permission describes what the operation requires of a user. Empty means an administrator.
 	permission string
+	// beforeReady is explained at admit.
+	beforeReady bool
 
 	// handle returns the response body, or nil for an empty response.
 	handle func(*call) (any, error)

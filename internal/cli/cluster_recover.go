@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/server/config"
+)
+
+// shownTopics is how many of a recovered shard's topics the text names.
+const shownTopics = 20
+
+func (a *App) clusterRecover() *cobra.Command {
+	var c adminClient
+	var dir string
+	var sure bool
+	var shard uint32
+	var lose []uint
+	cmd := &cobra.Command{
+		Use: "recover", Short: "Continue after a majority is permanently lost", Args: arguments(0, 0),
+		Long: "Use this only if a majority of the nodes, or of one shard's replicas, is permanently lost. Data that only the lost\n" +
+			"nodes had is gone, possibly including acknowledged writes. Those nodes can never rejoin, even if their disks are recovered.\n\n" +
+			"With --shard, a running cluster continues that shard from its best remaining replica, or from the backup. Shard 0 is the\n" +
+			"metadata. Without --lose-nodes the command only says what would be lost.\n\n" +
+			"Otherwise it turns a stopped node that has every shard into the only member of its cluster. Choose the node that ran last,\n" +
+			"and recover one folder only. The command refuses while another node answers at its last known address. Afterwards start\n" +
+			"the node and invite new ones.",
+		Example: "  polylog cluster recover --shard 5\n  polylog cluster recover --shard 5 --lose-nodes 4,6\n" +
+			"  polylog cluster recover --data-dir /var/lib/polylog --lose-the-others",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch given := cmd.Flags().Changed; {
+			case given("shard") && (given("data-dir") || sure), !given("shard") && given("lose-nodes"):
+				return hinted{errors.New("these flags do not go together"), "use --shard with --lose-nodes, or --data-dir with --lose-the-others", exitUsage}
+			case given("shard"):
+				return a.recoverShard(cmd.Context(), &c, shard, lose)
+			case !sure:
+				return hinted{errors.New("this permanently removes all other nodes from the cluster"), "add --lose-the-others if a majority of the nodes can never run again", exitUsage}
+			}
+			settings := config.Default()
+			settings.Data.Dir = dir
+			id, err := server.Recover(cmd.Context(), server.Options{Config: settings, Version: a.Version, Logger: a.logger(&settings)})
+			if err != nil {
+				return refusal(err)
+			}
+			_, err = fmt.Fprintf(a.Out, "node %d is the only one of its cluster now; start it, and invite others\n", id)
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&dir, "data-dir", config.Default().Data.Dir, "data folder of the surviving node")
+	cmd.Flags().BoolVar(&sure, "lose-the-others", false, "confirm that the other nodes are permanently lost")
+	cmd.Flags().Uint32Var(&shard, "shard", 0, "the shard of a running cluster that has lost its majority")
+	cmd.Flags().UintSliceVar(&lose, "lose-nodes", nil, "confirm that these nodes, the shard's silent ones, are permanently lost")
+	return a.formatFlag(a.adminFlags(cmd, &c))
+}
+
+// recoverShard shows the plan of a recovery or, if lose names nodes, carries it out.
+func (a *App) recoverShard(ctx context.Context, c *adminClient, shard uint32, lose []uint) error {
+	path := fmt.Sprintf("/v1/cluster/shards/%d/", shard)
+	if len(lose) == 0 {
+		var plan apitypes.Recovery
+		if err := c.ask(ctx, "GET", path+"recovery", nil, &plan); err != nil {
+			return err
+		}
+		if err := a.show(plan, func(w io.Writer, _ bool) error { return showRecovery(w, &plan) }); err != nil {
+			return err
+		}
+		return hinted{errors.New("nothing was changed"), fmt.Sprintf("add --lose-nodes %s if those nodes can never run again", joined(plan.Lost)), exitUsage}
+	}
+	var asked apitypes.Recover
+	for _, id := range lose {
+		asked.Lose = append(asked.Lose, uint64(id))
+	}
+	var r apitypes.Recovered
+	if err := c.ask(ctx, "POST", path+"recover", &asked, &r); err != nil {
+		return err
+	}
+	return a.show(r, func(w io.Writer, _ bool) error { return showRecovered(w, &r) })
+}
+
+func showRecovery(w io.Writer, r *apitypes.Recovery) error {
+	what := "writes"
+	if r.Shard == 0 {
+		what = "changes of topics, users and other definitions"
+	}
+	loss := "ALL of the shard's data"
+	if !r.Until.IsZero() {
+		loss = fmt.Sprintf("acknowledged %s after %s", what, r.Until.Format(time.RFC3339Nano))
+	}
+	t := newTable(w, "shard", fmt.Sprint(r.Shard))
+	t.row("nodes retired for good", joined(r.Lost))
+	t.row("continues at", fmt.Sprintf("node %d, from %s", r.Keeper, map[string]string{"replica": "its replica", "backup": "the backup", "nothing": "nothing"}[r.Source]))
+	t.row("may be lost", loss)
+	if r.Shard != 0 {
+		t.row("affected", plural(r.Partitions, "partition")+", and the offsets, transactions, keys and query state in this shard")
+	}
+	for _, topic := range r.Topics[:min(len(r.Topics), shownTopics)] {
+		t.row("", fmt.Sprintf("%q in vhost %q, partition %s", topic.Name, topic.Tenant, joined(topic.Partitions)))
+	}
+	if len(r.Topics) > shownTopics {
+		t.row("", "and more, which -o json lists")
+	}
+	if len(r.AlsoLost) > 0 {
+		t.row("also to be recovered", "shard "+joined(r.AlsoLost))
+	}
+	return t.flush()
+}
+
+func showRecovered(w io.Writer, r *apitypes.Recovered) error {
+	if err := showRecovery(w, &r.Recovery); err != nil {
+		return err
+	}
+	text := fmt.Sprintf("\nshard %d has a leader again; restart its Kafka clients, and wait until 'polylog cluster status' says ok\n", r.Shard)
+	if r.Warning != "" {
+		text += r.Warning + "\n"
+	}
+	if len(r.OpenTransactions) > 0 {
+		text += "these transactions were left open, and hold back read_committed consumers; end each one:\n"
+	}
+	for _, t := range r.OpenTransactions {
+		text += fmt.Sprintf("  kafka-transactions.sh --bootstrap-server HOST:PORT abort --topic %s --partition %d --start-offset %d\n", t.Topic, t.Partition, t.StartOffset)
+	}
+	_, err := io.WriteString(w, text)
+	return err
+}

@@ -1,0 +1,313 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// This file recovers one group of a running cluster after its majority is lost for good (ADR 56).
+
+// ErrNotRecovered refuses a recovery. Nothing has changed, and the text says why.
+var ErrNotRecovered = errors.New("the shard is not recovered")
+
+// Backup is what a recovery needs of the node's backup. *backup.Backup implements it.
+type Backup interface {
+	CopyBeyond(ctx context.Context, id record.ShardID, index record.Index) (replica.Copy, error)
+	Refill(ctx context.Context, g *replica.Group) error
+}
+
+// The services with which a node asks the others. Requests and answers are JSON.
+const (
+	surveyService  = "recovery.survey"   // a shard's id; the answer is a survivor
+	recoverService = "recovery.metadata" // a member.Recover; the answer is "" or an error's text
+)
+
+// survivor is one node's answer to surveyService.
+type survivor struct {
+	Node record.NodeID
+	broker.Survivor
+}
+
+// Recovery is the plan of a recovery.
+type Recovery struct {
+	member.Recover
+	// Until is the time up to which the source is known to have the group's writes, 0 if it has none.
+	Until record.LogTime
+	// AlsoLost lists the other groups that have no majority without the lost nodes.
+	AlsoLost []record.ShardID
+}
+
+func notRecovered(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrNotRecovered, fmt.Sprintf(format, args...))
+}
+
+// PlanRecovery asks all nodes what they have of a group, and returns what Recover would do. It changes
+// nothing. Errors: ErrNotRecovered, broker.ErrUpgradeUnfinished, and those of the bucket.
+func (m *Manager) PlanRecovery(ctx context.Context, id record.ShardID) (*Recovery, error) {
+	if !slices.Contains(m.groups(), id) || !m.members().Founded() {
+		return nil, notRecovered("this node is in no cluster that has a shard %d", id)
+	}
+	if id != record.MetadataShard && m.env.await(func(done func(error)) { m.broker.ReadBarrier(record.MetadataShard, done) }) != nil {
+		return nil, notRecovered("the metadata has no majority either: if that is lost for good, recover shard 0 first")
+	}
+	s := m.members()
+	if s.FeatureLevel() < member.Level2 {
+		return nil, broker.ErrUpgradeUnfinished
+	}
+	r := &Recovery{Recover: member.Recover{Shard: id, After: s.Placement(id).Revision, Term: s.Recovery(id).Term}}
+	answers := m.surveyAll(ctx, id)
+	if err := m.findLost(s, r, answers); err != nil {
+		return nil, err
+	}
+	best, err := r.chooseKeeper(s, answers)
+	switch {
+	case err != nil:
+	case id == record.MetadataShard:
+		err = checkCatalog(best, answers)
+	default:
+		err = m.considerBackup(ctx, s, r, best, answers)
+	}
+	r.Term += replica.RecoveredTerms
+	return r, err
+}
+
+// surveyAll returns the answers of all nodes, this one included.
+func (m *Manager) surveyAll(ctx context.Context, id record.ShardID) map[record.NodeID]*survivor {
+	request, _ := json.Marshal(id) // a number always encodes
+	answers := map[record.NodeID]*survivor{}
+	for _, text := range append(m.o.Calls.AskAll(ctx, surveyService, request), m.serveSurvey(request)) {
+		if a := new(survivor); json.Unmarshal(text, a) == nil {
+			answers[a.Node] = a
+		}
+	}
+	return answers
+}
+
+func (m *Manager) serveSurvey(request []byte) []byte {
+	var id record.ShardID
+	if !m.open.Load() || json.Unmarshal(request, &id) != nil || !slices.Contains(m.groups(), id) {
+		return nil
+	}
+	answer := newFuture[[]byte]()
+	m.broker.Survey(id, func(s broker.Survivor, err error) {
+		var text []byte
+		if err == nil {
+			text, _ = json.Marshal(survivor{m.broker.NodeID(), s}) // numbers always encode
+		}
+		answer.set(text)
+	})
+	ctx, cancel := m.env.WithTimeout(context.Background(), callTime)
+	defer cancel()
+	if !m.env.Wait(ctx, answer.done) {
+		return nil
+	}
+	return answer.value
+}
+
+// findLost sets Lost and AlsoLost. A node is lost if it should have a replica, and no node hears from it.
+func (m *Manager) findLost(s *member.Snapshot, r *Recovery, answers map[record.NodeID]*survivor) error {
+	for _, id := range s.Placement(r.Shard).Holders() {
+		n := s.Node(id)
+		switch {
+		case answers[id] != nil:
+		case n.Retired || m.reports.get(id) == nil && !m.reports.reached(id):
+			r.Lost = append(r.Lost, id)
+		default:
+			return notRecovered("node %d has a replica and runs, but has not answered: try again", id)
+		}
+	}
+	if len(r.Lost) == 0 {
+		return notRecovered("all nodes with a replica of shard %d run", r.Shard)
+	}
+	for _, id := range m.groups() {
+		voters := s.Placement(id).Voters
+		left := slices.DeleteFunc(slices.Clone(voters), func(n record.NodeID) bool { return slices.Contains(r.Lost, n) || s.Node(n).Retired })
+		if id != r.Shard && 2*len(left) <= len(voters) {
+			r.AlsoLost = append(r.AlsoLost, id)
+		}
+	}
+	return nil
+}
+
+// chooseKeeper sets Keeper and Until from the best replica, and raises Term to the highest. It returns
+// nil if no replica has any data.
+func (r *Recovery) chooseKeeper(s *member.Snapshot, answers map[record.NodeID]*survivor) (best *survivor, _ error) {
+	p := s.Placement(r.Shard)
+	for _, id := range slices.Sorted(maps.Keys(answers)) {
+		a := answers[id]
+		if r.Term = max(r.Term, a.Term); a.Leads {
+			return nil, notRecovered("shard %d has a leader, node %d", r.Shard, id)
+		}
+		if a.Copy.Index == 0 || !p.Keeps(id) || a.Member != replica.MemberOf(id, p.Added(id)) {
+			continue
+		}
+		// Among equal copies a gateway is the last choice.
+		if best == nil || a.Copy.Compare(best.Copy) > 0 || a.Copy.Compare(best.Copy) == 0 && s.IsGateway(best.Node) {
+			best = a
+		}
+	}
+	if best == nil {
+		return nil, nil
+	}
+	running := slices.DeleteFunc(slices.Clone(best.Voters), func(n record.NodeID) bool { return answers[n] == nil })
+	if !best.Joint && 2*len(running) > len(best.Voters) {
+		return nil, notRecovered("a majority of shard %d runs, and will elect a leader", r.Shard)
+	}
+	if s.IsGateway(best.Node) {
+		return nil, notRecovered("the gateway %d has newer metadata than any node with data: stop it for good, and try again", best.Node)
+	}
+	r.Keeper, r.Until = best.Node, best.Copy.Time
+	return best, nil
+}
+
+// checkCatalog refuses metadata that lacks topics which a shard has: their ids would be given again.
+func checkCatalog(best *survivor, answers map[record.NodeID]*survivor) error {
+	if best == nil {
+		return notRecovered("no running node has the metadata: restore the backup")
+	}
+	for _, id := range slices.Sorted(maps.Keys(answers)) {
+		if a := answers[id]; a.ShardsCatalog > best.Catalog {
+			return notRecovered("a shard at node %d knows definitions that the remaining metadata lacks (revision %d, not %d): restore the backup",
+				id, a.ShardsCatalog, best.Catalog)
+		}
+	}
+	return nil
+}
+
+// considerBackup makes the backup the source if it has more than the best replica, which may be nil.
+func (m *Manager) considerBackup(ctx context.Context, s *member.Snapshot, r *Recovery, best *survivor, answers map[record.NodeID]*survivor) error {
+	var has, saved replica.Copy
+	if best != nil {
+		has = best.Copy
+	}
+	if m.o.Backup != nil {
+		var err error
+		if saved, err = m.o.Backup().CopyBeyond(ctx, r.Shard, has.Index); err != nil {
+			return fmt.Errorf("the backup may have more of shard %d than the nodes, and cannot be read: %w", r.Shard, err)
+		}
+	}
+	if r.Term = max(r.Term, saved.Term); best != nil && saved.Index == 0 {
+		return nil
+	}
+	if r.Source, r.Until, r.Keeper = member.FromBackup, saved.Time, 0; saved.Index == 0 {
+		r.Source = member.FromNothing
+	}
+	var most uint64
+	for _, n := range s.DataNodes() {
+		if got := m.reports.get(n.ID); got != nil && answers[n.ID] != nil && !n.Retiring {
+			if free := got.DiskTotal - min(got.DiskUsed, got.DiskTotal); r.Keeper == 0 || free > most {
+				r.Keeper, most = n.ID, free
+			}
+		}
+	}
+	if r.Keeper == 0 {
+		return notRecovered("no running node can take shard %d", r.Shard)
+	}
+	return nil
+}
+
+// Recover carries out a plan, which must be recent. It returns once the group has a leader again. If ctx
+// ends first, the recovery of a data shard continues. Errors: ErrNotRecovered, member.ErrStale.
+func (m *Manager) Recover(ctx context.Context, r *Recovery) error {
+	var err error
+	if r.Shard == record.MetadataShard {
+		err = m.recoverMetadata(ctx, &r.Recover)
+	} else if _, err = m.command(ctx, &r.Recover); errors.Is(err, member.ErrStale) && m.members().Recovery(r.Shard).Term == r.Term {
+		err = nil // an earlier attempt was logged
+	}
+	for err == nil && m.env.await(func(done func(error)) { m.broker.ReadBarrier(r.Shard, done) }) != nil {
+		if m.env.sleep(ctx, retryDelay); ctx.Err() != nil {
+			return fmt.Errorf("node %d is still recovering shard %d; its log says more: %w", r.Keeper, r.Shard, ctx.Err())
+		}
+	}
+	return err
+}
+
+// recoverMetadata tells the keeper directly, because nothing can be logged.
+func (m *Manager) recoverMetadata(ctx context.Context, cmd *member.Recover) error {
+	request, _ := json.Marshal(cmd) // numbers always encode
+	var answer []byte
+	if cmd.Keeper == m.broker.NodeID() {
+		answer = m.serveRecovery(request)
+	} else {
+		answer = m.o.Calls.Ask(ctx, cmd.Keeper, recoverService, request)
+	}
+	var refusal string
+	if json.Unmarshal(answer, &refusal) != nil {
+		return fmt.Errorf("%w: node %d has not answered: see 'polylog cluster status' there", replica.ErrUnknown, cmd.Keeper)
+	}
+	if refusal != "" {
+		return notRecovered("node %d: %s", cmd.Keeper, refusal)
+	}
+	return nil
+}
+
+func (m *Manager) serveRecovery(request []byte) []byte {
+	cmd, refusal := new(member.Recover), ""
+	if !m.open.Load() || json.Unmarshal(request, cmd) != nil || cmd.Shard != record.MetadataShard || cmd.Keeper != m.broker.NodeID() {
+		return nil
+	}
+	// The entry changes the Raft group even if apply refuses the command, so it is tried beforehand.
+	err := m.members().CheckRecover(cmd)
+	if err == nil {
+		err = m.recoverGroup(cmd)
+	}
+	if err != nil {
+		refusal = err.Error()
+	}
+	answer, _ := json.Marshal(refusal) // a string always encodes
+	return answer
+}
+
+func (m *Manager) recoverGroup(cmd *member.Recover) error {
+	return m.env.await(func(done func(error)) { m.broker.RecoverGroup(cmd, done) })
+}
+
+// continueRecoveries carries out the logged recoveries of data shards whose keeper this node is.
+func (m *Manager) continueRecoveries(ctx context.Context, s *member.Snapshot) {
+	self := m.broker.NodeID()
+	for _, id := range m.broker.Shards() {
+		g := m.host.Group(id)
+		if !s.Recovering(id, self) || g == nil || g.IsLeader() || g.Self().Revision() != s.Placement(id).Added(self) {
+			continue
+		}
+		if _, busy := m.recovering.LoadOrStore(id, true); busy {
+			continue
+		}
+		m.goServing(func() {
+			defer m.recovering.Delete(id)
+			if err := m.recoverShard(ctx, g); err != nil && ctx.Err() == nil {
+				m.o.Logger.Warn("the recovery of a shard has failed and will be tried again", "shard", uint32(id), "error", err)
+			}
+			m.env.sleep(ctx, answerTime) // the replica elects itself meanwhile
+		})
+	}
+}
+
+func (m *Manager) recoverShard(ctx context.Context, g *replica.Group) error {
+	// A node that replays its log sees recoveries that ended long ago, and an old catalog.
+	if err := m.env.await(func(done func(error)) { m.broker.ReadBarrier(record.MetadataShard, done) }); err != nil {
+		return err
+	}
+	s, self := m.members(), m.broker.NodeID()
+	r := s.Recovery(g.ID())
+	if !s.Recovering(g.ID(), self) || g.Self().Revision() != s.Placement(g.ID()).Added(self) {
+		return nil
+	}
+	m.o.Logger.Warn("this node recovers a shard that has lost its majority", "shard", uint32(g.ID()), "from", r.Source.String())
+	if r.Source == member.FromBackup {
+		if err := m.o.Backup().Refill(ctx, g); err != nil {
+			return err
+		}
+	}
+	return m.recoverGroup(&member.Recover{Shard: g.ID(), Term: r.Term})
+}

@@ -1,0 +1,52 @@
+package apitypes
+
+import "time"
+
+// Recovery describes the recovery of a shard that has lost its majority for good.
+type Recovery struct {
+	Shard uint32 `json:"shard" yaml:"shard"`
+	// Lost lists the silent nodes that have a replica. The recovery retires them.
+	Lost []uint64 `json:"lost" yaml:"lost"`
+	// Keeper is the node at which the shard continues. Source is where it gets the data: "replica",
+	// "backup" or "nothing".
+	Keeper uint64 `json:"keeper" yaml:"keeper"`
+	Source string `json:"source" yaml:"source"`
+	// Until is the time after which the shard's writes may be lost. Without it, all of them are.
+	Until time.Time `json:"until,omitzero" yaml:"until,omitempty"`
+	// Partitions counts the shard's partitions, and Topics lists the first 1,000 topics, queues and
+	// streams that they belong to.
+	Partitions int              `json:"partitions" yaml:"partitions"`
+	Topics     []RecoveredTopic `json:"topics" yaml:"topics"`
+	// AlsoLost lists the other shards that have no majority without those nodes.
+	AlsoLost []uint32 `json:"alsoLost" yaml:"alsoLost"`
+}
+
+// RecoveredTopic is a topic, queue or stream with its partitions in a recovered shard.
+type RecoveredTopic struct {
+	Tenant     string  `json:"tenant" yaml:"tenant"`
+	Name       string  `json:"name" yaml:"name"`
+	Partitions []int32 `json:"partitions" yaml:"partitions"`
+}
+
+// Recover confirms a recovery. Lose must be its Recovery.Lost.
+type Recover struct {
+	Lose []uint64 `json:"lose"`
+}
+
+// Recovered is the result of a recovery.
+type Recovered struct {
+	Recovery `yaml:",inline"`
+	// OpenTransactions lists the first 1,000 transactions, of all shards, that no coordinator will end.
+	OpenTransactions []OpenTransaction `json:"openTransactions" yaml:"openTransactions"`
+	// Warning says why they could not be listed.
+	Warning string `json:"warning,omitempty" yaml:"warning,omitempty"`
+}
+
+// OpenTransaction is a transaction that holds back the readers of committed records in one partition.
+type OpenTransaction struct {
+	Topic       string `json:"topic" yaml:"topic"`
+	Partition   int32  `json:"partition" yaml:"partition"`
+	Producer    int64  `json:"producer" yaml:"producer"`
+	Epoch       int16  `json:"epoch" yaml:"epoch"`
+	StartOffset int64  `json:"startOffset" yaml:"startOffset"`
+}

@@ -1,0 +1,93 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// recoverTime bounds how long RecoverShard waits for the shard's new leader.
+const recoverTime = time.Minute
+
+// PlanRecovery says what RecoverShard would do, and changes nothing. It is a Conflict if the shard has
+// a majority, or cannot be recovered.
+func (o *Operator) PlanRecovery(ctx context.Context, id record.ShardID) (apitypes.Recovery, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return apitypes.Recovery{}, err
+	}
+	plan, err := o.node.Members().PlanRecovery(ctx, id)
+	if err != nil {
+		return apitypes.Recovery{}, err
+	}
+	return o.describeRecovery(plan), nil
+}
+
+func (o *Operator) describeRecovery(plan *membership.Recovery) apitypes.Recovery {
+	d := apitypes.Recovery{
+		Shard: uint32(plan.Shard), Lost: nodeNumbers(plan.Lost), Keeper: uint64(plan.Keeper), Source: plan.Source.String(),
+		Topics: []apitypes.RecoveredTopic{}, AlsoLost: []uint32{},
+	}
+	if plan.Until > 0 {
+		d.Until = time.UnixMilli(int64(plan.Until)).UTC()
+	}
+	for _, id := range plan.AlsoLost {
+		d.AlsoLost = append(d.AlsoLost, uint32(id))
+	}
+	for tenant := range o.broker.Metadata.Tenants() {
+		for t := range o.broker.Metadata.TopicsOf(tenant) {
+			affected := apitypes.RecoveredTopic{Tenant: tenant, Name: t.Name}
+			for _, p := range t.Partitions {
+				if p.Shard() == plan.Shard {
+					affected.Partitions = append(affected.Partitions, p.Number())
+				}
+			}
+			if d.Partitions += len(affected.Partitions); len(affected.Partitions) > 0 && len(d.Topics) < maxReported {
+				d.Topics = append(d.Topics, affected)
+			}
+		}
+	}
+	return d
+}
+
+// RecoverShard continues a shard without the nodes that it has lost, which are retired. Acknowledged
+// writes may be lost. It is a Conflict unless asked names exactly those nodes.
+func (o *Operator) RecoverShard(ctx context.Context, id record.ShardID, asked apitypes.Recover) (r apitypes.Recovered, err error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return r, err
+	}
+	plan, err := o.node.Members().PlanRecovery(ctx, id)
+	if err != nil {
+		return r, err
+	}
+	if r.Recovery = o.describeRecovery(plan); !slices.Equal(slices.Sorted(slices.Values(asked.Lose)), r.Lost) {
+		return r, Errorf(Conflict, "shard %d has lost the nodes %v, and the request names %v: nothing was changed", id, r.Lost, asked.Lose)
+	}
+	ctx, cancel := context.WithTimeout(ctx, recoverTime)
+	defer cancel()
+	if err := o.node.Members().Recover(ctx, plan); err != nil {
+		return r, err
+	}
+	r.OpenTransactions = []apitypes.OpenTransaction{}
+	if len(r.AlsoLost) > 0 {
+		r.Warning = "open transactions are listed when the last shard is recovered"
+		return r, nil
+	}
+	open, err := broker.AwaitValueContext(ctx, o.broker.Groups.AbandonedTransactions)
+	if err != nil {
+		r.Warning = "the open transactions could not be listed, so look for them with 'kafka-transactions.sh find-hanging': " + err.Error()
+	}
+	for _, t := range firstReported(open) {
+		if p := o.broker.Jobs.Partition(t.Partition); p != nil && p.Topic() != nil {
+			r.OpenTransactions = append(r.OpenTransactions, apitypes.OpenTransaction{
+				Topic: cmp.Or(p.Topic().Spelled, p.Topic()).Name, Partition: p.Number(), Producer: t.Producer, Epoch: t.Epoch, StartOffset: int64(t.First),
+			})
+		}
+	}
+	return r, nil
+}
