@@ -121,7 +121,7 @@ func (r *resharding) reshard(b *broker.Broker, reply func(func())) {
 // times.
 func (r *resharding) sawEnds(t *shard.Topic) {
 	for _, s := range t.Lineage().KinesisShards {
-		if t.Partitions[s.Partition].Replica() == nil {
+		if s.Partition >= 0 && t.Partitions[s.Partition].Replica() == nil {
 			continue
 		}
 		x, _, _ := t.Extent(&s) // only a remote shard fails
@@ -195,8 +195,8 @@ func (r *resharding) verifyRecords(n *node, t *shard.Topic) []bool {
 	found, last := make([]bool, len(r.puts)), map[topic.HashKey]int{}
 	for _, s := range t.Lineage().KinesisShards {
 		t := t
-		if p := t.Partitions[s.Partition]; p.Replica() == nil {
-			t = r.w.holder(p.Shard()).broker.Metadata.Topic(reshardedTopic)
+		if s.Partition >= 0 && t.Partitions[s.Partition].Replica() == nil {
+			t = r.w.holder(t.Partitions[s.Partition].Shard()).broker.Metadata.Topic(reshardedTopic)
 		}
 		x, _, _ := t.Extent(&s) // only a remote shard fails
 		if x.Final != (s.Closed != 0) {
