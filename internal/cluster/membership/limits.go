@@ -11,6 +11,9 @@ const (
 	stepEvery   = 250 * time.Millisecond
 	reportEvery = time.Second
 	aliveFor    = 4 * time.Second
+	// A node with more than promptPeers peers rests between steps, restPerPeer for each further one.
+	promptPeers = 8
+	restPerPeer = 3 * time.Millisecond
 	// measureEvery is how often a node adds up the sizes of its replicas while none is arriving.
 	measureEvery = 5 * time.Second
 	// freeingTime is how long a node's disk may still hold a replica that has moved away.

@@ -150,6 +150,8 @@ type Manager struct {
 	// sizes describes this node's replicas, as of measured.
 	sizes    []broker.ReplicaInfo
 	measured time.Time
+	// examined is when the status was last searched for findings.
+	examined time.Time
 	// formatFailed is set while the data format cannot be raised, so that the failure is logged
 	// only once.
 	formatFailed bool
@@ -288,13 +290,23 @@ func (m *Manager) Run(ctx context.Context) {
 		members, changed := m.metadata.WatchMembers()
 		if m.isMember() {
 			m.step(ctx, members)
-			m.env.sleep(ctx, stepEvery, changed, m.wake)
+			rest := m.rest()
+			if rest > 0 {
+				m.env.sleep(ctx, rest)
+			}
+			m.env.sleep(ctx, stepEvery-rest, changed, m.wake)
 		} else {
 			m.env.Wait(ctx, changed, m.wake)
 		}
 	}
 	m.Close()
 	m.serving.Wait()
+}
+
+// rest returns the least time between two steps. In a large cluster the members change many times a
+// second during a repair, and each step may send a report to every node.
+func (m *Manager) rest() time.Duration {
+	return min(time.Duration(max(len(m.peerIDs)-promptPeers, 0))*restPerPeer, stepEvery)
 }
 
 func (m *Manager) isMember() bool {
@@ -318,9 +330,12 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.followUpgrade(s)
 	m.report(s)
 	m.watchNodes(s)
-	status := m.status(s)
-	m.logFindings(&status)
-	m.rememberDiverged(&status, s)
+	if s.Size() <= member.Replicas || m.env.since(m.examined) >= reportEvery {
+		status := m.status(s)
+		m.logFindings(&status)
+		m.rememberDiverged(&status, s)
+		m.examined = m.env.Now()
+	}
 	if m.metadata.Controller() == m.broker.NodeID() {
 		m.plan(ctx, s)
 		m.endIncarnations()
