@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -59,7 +60,7 @@ func (o *Operator) RetireNode(ctx context.Context, id record.NodeID) error {
 	if err := o.RequireAdministrator(); err != nil {
 		return err
 	}
-	return o.node.Members().Retire(ctx, id)
+	return o.awaitMembers(ctx, o.node.Members().Retire(ctx, id))
 }
 
 // CancelRetirement lets a retiring node stay. It is a Conflict if the node is retired already.
@@ -67,7 +68,16 @@ func (o *Operator) CancelRetirement(ctx context.Context, id record.NodeID) error
 	if err := o.RequireAdministrator(); err != nil {
 		return err
 	}
-	return o.node.Members().CancelRetire(ctx, id)
+	return o.awaitMembers(ctx, o.node.Members().CancelRetire(ctx, id))
+}
+
+// awaitMembers returns the outcome of a change of the members, once this node's status shows it. The
+// leader can answer before this node has applied the change.
+func (o *Operator) awaitMembers(ctx context.Context, outcome error) error {
+	if outcome != nil {
+		return outcome
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.ReadBarrier(record.MetadataShard, done) })
 }
 
 // ParseShardID parses a shard's id. Its error is Invalid.
@@ -88,5 +98,5 @@ func (o *Operator) MoveShard(ctx context.Context, id record.ShardID, move apityp
 	if min(move.From, move.To) == 0 || max(move.From, move.To) > uint64(member.MaxNodeID) {
 		return Errorf(Invalid, "a move needs the ids of two nodes: from and to")
 	}
-	return o.node.Members().Move(ctx, id, record.NodeID(move.From), record.NodeID(move.To))
+	return o.awaitMembers(ctx, o.node.Members().Move(ctx, id, record.NodeID(move.From), record.NodeID(move.To)))
 }
