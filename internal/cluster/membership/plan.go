@@ -61,7 +61,7 @@ func (m *Manager) facts(s *member.Snapshot) member.Facts {
 	leaders := m.reports.leaders()
 	f := member.Facts{
 		Shards: m.groups(), Nodes: map[record.NodeID]member.NodeFacts{}, Groups: map[record.ShardID]member.GroupFacts{},
-		RepairAfter: m.o.RepairAfter, Balance: !m.o.Manual,
+		RepairAfter: m.o.RepairAfter.Milliseconds(), Balance: !m.o.Manual,
 		Holds: func(id record.ShardID, n record.NodeID) bool {
 			l, ok := leaders[id]
 			if s.FeatureLevel() < member.Level2 {
@@ -83,7 +83,8 @@ func (m *Manager) facts(s *member.Snapshot) member.Facts {
 		if r := m.reports.get(n.ID); r != nil {
 			facts = member.NodeFacts{Unfit: r.rank() == 0 || r.Damaged, Used: r.DiskUsed, Total: r.DiskTotal}
 		}
-		facts.Silent, facts.Freeing = m.watch.of(n.ID, m.env.Now())
+		silent, freeing := m.watch.of(n.ID, m.env.Now())
+		facts.Silent, facts.Freeing = silent.Milliseconds(), freeing
 		f.Nodes[n.ID] = facts
 	}
 	return f

@@ -49,7 +49,7 @@ func (w *watch) of(id record.NodeID, now time.Time) (silent time.Duration, freei
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if since, ok := w.silentSince[id]; ok {
-		silent = max(now.Sub(since), 1)
+		silent = max(now.Sub(since), time.Millisecond)
 	}
 	exited, ok := w.exited[id]
 	return silent, ok && now.Sub(exited) < freeingTime

@@ -102,7 +102,7 @@ func (c *cluster) isSilent(n record.NodeID) bool { return c.silent[n] > 0 }
 func (c *cluster) facts() Facts {
 	f := Facts{
 		Shards: c.groups(), Nodes: map[record.NodeID]NodeFacts{}, Groups: map[record.ShardID]GroupFacts{},
-		RepairAfter: testRepairAfter, Balance: !c.manual,
+		RepairAfter: testRepairAfter.Milliseconds(), Balance: !c.manual,
 		Holds: func(id record.ShardID, n record.NodeID) bool { return c.holds[replicaKey{id, n}] && !c.isSilent(n) },
 	}
 	used := maps.Clone(c.other)
@@ -114,7 +114,7 @@ func (c *cluster) facts() Facts {
 		}
 	}
 	for _, n := range c.now().Nodes() {
-		f.Nodes[n.ID] = NodeFacts{Silent: c.silent[n.ID], Used: used[n.ID], Total: testDisk}
+		f.Nodes[n.ID] = NodeFacts{Silent: c.silent[n.ID].Milliseconds(), Used: used[n.ID], Total: testDisk}
 	}
 	return f
 }

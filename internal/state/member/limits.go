@@ -2,7 +2,6 @@ package member
 
 import (
 	"math"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -41,10 +40,10 @@ const (
 	relieveAbove = 80
 	balanceBelow = 70
 	urgentBelow  = 90
-	// newcomerTime is how long the target of a move may be silent before the move is given up.
-	newcomerTime = 30 * time.Second
-	// retireAfter is how long a node without replicas may be silent before it is retired.
-	retireAfter = 24 * time.Hour
+	// newcomerTime is how many ms the target of a move may be silent before the move is given up.
+	newcomerTime = 30 * 1000
+	// retireAfter is how many ms a node without replicas may be silent before it is retired.
+	retireAfter = 24 * 60 * 60 * 1000
 
 	// pageVersion begins the value of every checkpoint page.
 	pageVersion = 1

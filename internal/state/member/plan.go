@@ -2,7 +2,6 @@ package member
 
 import (
 	"slices"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -17,16 +16,16 @@ type Facts struct {
 	// Nodes and Groups describe nodes and groups. A missing entry means healthy and empty.
 	Nodes  map[record.NodeID]NodeFacts
 	Groups map[record.ShardID]GroupFacts
-	// RepairAfter is how long a node may be silent before its replicas are replaced.
-	RepairAfter time.Duration
+	// RepairAfter is how many ms a node may be silent before its replicas are replaced.
+	RepairAfter int64
 	// Balance allows moves for disk space and balance, changes of preferred leaders, and new shards.
 	Balance bool
 }
 
 // NodeFacts is what the planner knows about a node.
 type NodeFacts struct {
-	// Silent is how long no node has heard from this one, 0 if it is alive.
-	Silent time.Duration
+	// Silent is for how many ms no node has heard from this one, 0 if it is alive.
+	Silent int64
 	// Unfit means that the node is alive but should get no replica now, for example while it stops.
 	Unfit bool
 	// Used and Total are the bytes of its disk, 0 if unknown. Freeing means that the node has given

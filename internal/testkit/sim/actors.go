@@ -69,6 +69,12 @@ func (w *world) makeActors() {
 	if w.o.Schemas {
 		w.actors = append(w.actors, newRegistrar(w))
 	}
+	w.makeProbingActors()
+	first.begin()
+}
+
+// makeProbingActors creates the clients that give up early, watch bounds or send invalid requests.
+func (w *world) makeProbingActors() {
 	if w.o.Nodes > 1 {
 		w.actors = append(w.actors, &impatientClient{w: w})
 	}
@@ -78,7 +84,6 @@ func (w *world) makeActors() {
 	for range w.o.Fuzzers {
 		w.actors = append(w.actors, &fuzzer{w: w})
 	}
-	first.begin()
 }
 
 // makeTxnActors creates the transactional producers and their readers.

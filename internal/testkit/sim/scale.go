@@ -22,7 +22,9 @@ const scaleEvery = 15 * time.Second
 func (o *Options) scales() bool { return o.Nodes > memberstate.Replicas }
 
 // groupCount returns the number of groups, the metadata group among them.
-func (w *world) groupCount() record.ShardID { return record.ShardID(max(w.o.Shards+1, w.roster.placed)) }
+func (w *world) groupCount() record.ShardID {
+	return record.ShardID(max(w.o.Shards+1, w.roster.placed))
+}
 
 // scaleNext makes a random change after a while, until the faults are healed.
 func (w *world) scaleNext() {
