@@ -7,7 +7,7 @@ import (
 
 var (
 	crash     = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
-	recovered = regexp.MustCompile(`msg(="|":")(recovered from a panic|http2?: panic serving ).*`)
+	recovered = regexp.MustCompile(`msg(="|":")(recovered from a panic|a job panicked|http2?: panic serving ).*`)
 )
 
 // FindRecoveredPanic returns the first report of a panic that the server survived, "" if
