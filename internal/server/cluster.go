@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
@@ -228,6 +229,15 @@ func (s *Server) describe(peers string) member.Info {
 		}
 		i.Addresses = append(i.Addresses, member.Address{Protocol: a.protocol, Address: a.advertised})
 	}
+	// The other listeners are registered only so that no node's connectors call them.
+	for _, p := range protocols() {
+		for suffix, secure := range map[string]bool{"": false, "+tls": true} {
+			if bound := s.Address(p.name, secure); bound != "" && p.name != protocolKafka {
+				i.Addresses = append(i.Addresses, member.Address{Protocol: p.name + suffix, Address: reached(bound, host)})
+			}
+		}
+	}
+	slices.SortFunc(i.Addresses, func(a, b member.Address) int { return strings.Compare(a.Protocol, b.Protocol) })
 	return i
 }
 

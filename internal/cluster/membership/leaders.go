@@ -128,7 +128,8 @@ func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
 func (m *Manager) condition(s *member.Snapshot) condition {
 	c := condition{Draining: m.draining.Load(), Starting: !m.ready.Load(), Full: m.broker.Health().State >= store.DiskFull}
 	if n := s.Node(m.broker.NodeID()); n != nil {
-		c.Loopback = len(n.Addresses) > 0 && !slices.ContainsFunc(n.Addresses, func(a member.Address) bool { return !isLoopback(a.Address) })
+		kafka := kafkaAddresses(n.Addresses)
+		c.Loopback = len(kafka) > 0 && !slices.ContainsFunc(kafka, func(a member.Address) bool { return !isLoopback(a.Address) })
 	}
 	c.Damaged, c.Unreadable = m.broker.Health().Damaged > 0, len(m.host.Unreadable()) > 0
 	c.NoBucket = m.broker.BucketUnreachable()

@@ -3,10 +3,12 @@ package membership
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Warning describes a mistake in the nodes' settings that Health does not cover, "" if there is
@@ -14,7 +16,7 @@ import (
 func (s *Status) Warning() string {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		for _, a := range n.Addresses {
+		for _, a := range kafkaAddresses(n.Addresses) {
 			// Nodes on different machines may all advertise the same default loopback address,
 			// which is not a conflict.
 			if isLoopback(a.Address) && !isLoopback(n.Peers) {
@@ -28,6 +30,11 @@ func (s *Status) Warning() string {
 		}
 	}
 	return ""
+}
+
+// kafkaAddresses selects the addresses that are advertised to Kafka's clients, with and without TLS.
+func kafkaAddresses(all []member.Address) []member.Address {
+	return slices.DeleteFunc(slices.Clone(all), func(a member.Address) bool { return !strings.HasPrefix(a.Protocol, "kafka") })
 }
 
 // advertising returns the reachable nodes that advertise the given address for a protocol. It

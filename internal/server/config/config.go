@@ -61,6 +61,7 @@ type Config struct {
 	Definitions string
 	Insecure    bool
 	LocalHosts  string
+	AllowHosts  string // connect.allow-hosts, which also applies to mirrors
 }
 
 // Default returns the settings of a server started without any.

@@ -109,6 +109,10 @@ var nodeSettings = []setting{
 		"jobs.paused", "run no job on this node, whatever the job's state; for a node started on a copy of a data folder, or one that a job keeps from starting",
 		func(c *Config) any { return &c.Jobs.Paused }, nil,
 	},
+	{
+		"connect.allow-hosts", "comma-separated host names, patterns like *.example.com, IP addresses and networks that connectors and mirrors may call; empty: all. Link-local addresses and this cluster's listeners are always refused",
+		func(c *Config) any { return &c.AllowHosts }, allowList,
+	},
 
 	{
 		"log.level", "debug, info, warn or error",

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/egress"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
@@ -290,6 +291,12 @@ func hostNames(v any) error {
 		}
 	}
 	return nil
+}
+
+func allowList(v any) error {
+	s, _ := v.(string)
+	_, err := egress.ParseAllowList(s)
+	return err
 }
 
 // collectorURL refuses credentials, since settings are printed and logged.
