@@ -1,0 +1,117 @@
+// Package source defines what a mirror needs from the cluster that it copies. Package
+// mirror/kafka implements it for Kafka's protocol.
+package source
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// Source is one task's connection to the other cluster. Its methods do not block, and may be called
+// while earlier calls are under way. Each calls done once, on any goroutine and possibly before it
+// returns, also after Close; done does not block. Every call ends after a bounded time. A mirror
+// repeats a failed call indefinitely and shows the error, which must therefore hold no secret.
+type Source interface {
+	// Topics describes the named topics, or all but the internal ones if names is nil. A topic that
+	// does not exist is left out of the result.
+	Topics(names []string, done func([]Topic, error))
+	// Settings returns the settings of each topic that are not the software's defaults.
+	Settings(names []string, done func(map[string][]kafkaconfig.Pair, error))
+	// Ends returns the bounds of partitions, in their order, as of some time after the call. It
+	// reads a partition's Stable before its High.
+	Ends(partitions []Partition, done func([]Ends, error))
+	// Offsets returns the committed offsets of the consumer groups whose names match.
+	Offsets(match func(group string) bool, done func([]Group, error))
+	// Rules returns the ACLs.
+	Rules(done func([]access.Rule, error))
+	// Fetch reads from partitions that have the same Leader, and returns a result for each, in their
+	// order. It waits briefly if none has records. The results hold about maxBytes at most, or one
+	// batch if that is larger. Only one fetch for each leader is under way at a time.
+	Fetch(wants []Want, maxBytes int, done func([]Fetched, error))
+	// Close ends the calls that are under way, and does not wait for them.
+	Close()
+}
+
+// Topic is a topic of the source.
+type Topic struct {
+	Name string
+	// ID differs between topics that had the same name. It is zero if the source has no ids.
+	ID [16]byte
+	// Partitions is indexed by partition number.
+	Partitions []Partition
+	// Err is why the topic, which may exist, cannot be described now.
+	Err error
+}
+
+// Partition is a partition of the source, and the place to read it.
+type Partition struct {
+	Topic   string
+	TopicID [16]byte
+	Number  int32
+	// Leader is the source's node that serves the partition, or NoLeader.
+	Leader      int32
+	LeaderEpoch record.Epoch
+}
+
+// NoLeader and NoEpoch stand for an unknown leader and an unknown leader epoch.
+const (
+	NoLeader int32        = -1
+	NoEpoch  record.Epoch = -1
+)
+
+// Ends are a partition's log start offset, last stable offset and high watermark.
+type Ends struct {
+	Start, Stable, High record.Offset
+	// Err is why this partition's bounds are unknown.
+	Err error
+}
+
+// Group is a consumer group with its committed offsets.
+type Group struct {
+	Name    string
+	Offsets []Offset
+}
+
+// Offset is a committed offset. It has no leader epoch, since the source's epochs mean nothing here.
+type Offset struct {
+	Topic     string
+	Partition int32
+	Offset    record.Offset
+	Metadata  string
+}
+
+// Want asks for a partition's batches, starting with the one that contains or follows Offset.
+type Want struct {
+	Partition
+	Offset record.Offset
+	// LastEpoch is the source's leader epoch of the batch that ends at Offset, or NoEpoch.
+	LastEpoch record.Epoch
+}
+
+// Fetched is the result for one Want.
+type Fetched struct {
+	// Err is ErrTruncated, ErrRemoved or ErrUnreadable, possibly wrapped. After any other error the
+	// caller describes the topic again and retries.
+	Err error
+	// Batches holds whole batches of format 2 with valid checksums, including those of open and
+	// aborted transactions and their markers. The caller owns the bytes.
+	Batches []byte
+	// Next is the offset for the next Want: the end of Batches, or later if no records lie between.
+	Next record.Offset
+	// Start and High are the log start offset and the high watermark. They are also set with
+	// ErrRemoved.
+	Start, High record.Offset
+}
+
+// The errors that stop a topic.
+var (
+	// ErrTruncated means that the source's log no longer continues what was copied.
+	ErrTruncated = errors.New("the source was truncated")
+	// ErrRemoved means that the wanted offset is below the source's log start offset.
+	ErrRemoved = errors.New("the source has removed records that were not copied")
+	// ErrUnreadable means that the next batch is damaged or has an unknown format.
+	ErrUnreadable = errors.New("the source has a batch that cannot be read")
+)
