@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/jobs"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/mirrors"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/registry"
@@ -41,6 +42,8 @@ type Broker struct {
 	Registry *registry.Registry
 	// Jobs holds the tasks of jobs; Metadata has their definitions.
 	Jobs *jobs.Jobs
+	// Mirrors appends to the topics that are copies of another cluster's, and opens them.
+	Mirrors *mirrors.Mirrors
 	// Tiers moves old records to object storage.
 	Tiers *tiers.Tiers
 
@@ -77,6 +80,7 @@ func Open(opts Options) (*Broker, error) {
 	})
 	b.Registry = registry.New(b.Metadata, b.Authorize, opts.Budget)
 	b.node.Schemas = b.Registry
+	b.Mirrors = mirrors.New(b.node, b.Metadata)
 	b.openTiers()
 	b.Queues, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks

@@ -144,6 +144,12 @@ var (
 	// ErrResting: the partition has no open Kinesis shard. Kafka: POLICY_VIOLATION.
 	ErrResting = shard.ErrResting
 
+	// ErrMirrored: the topic is a read-only copy of another cluster's. Kafka: POLICY_VIOLATION.
+	ErrMirrored = topic.ErrMirrored
+	// ErrPromoting: the topic is a mirror that is about to open; nothing happened, try again.
+	// Kafka: NOT_ENOUGH_REPLICAS.
+	ErrPromoting = topic.ErrPromoting
+
 	// ErrOffsetOutOfRange: below the log start offset or above the high watermark. Kafka:
 	// OFFSET_OUT_OF_RANGE.
 	ErrOffsetOutOfRange = topic.ErrOffsetOutOfRange

@@ -67,7 +67,7 @@ var sentinels = []struct {
 	}},
 	{Conflict, []error{
 		member.ErrTooMany, membership.ErrNoSuccessor, membership.ErrNotRetired, membership.ErrNotUpgraded, broker.ErrUpgradeUnfinished, broker.ErrRemote,
-		broker.ErrReplyTooLarge,
+		broker.ErrReplyTooLarge, broker.ErrMirrored, broker.ErrPromoting,
 		broker.ErrResting, broker.ErrProtected, broker.ErrNotEquivalent, broker.ErrInUse,
 		broker.ErrNotEmpty, broker.ErrNotQueue, broker.ErrLocked, broker.ErrExclusive,
 		broker.ErrRejected, broker.ErrInvalidRecord, broker.ErrInvalidTimestamp, broker.ErrTooLarge,

@@ -83,6 +83,12 @@ func (c *component) Appends(payload []byte) (a shard.ComponentAppend, ok bool) {
 	return a, true
 }
 
+// Claimed implements shard.Claims.
+func (c *component) Claimed(k job.Key, epoch uint64) bool {
+	p := c.tasks.Progress(k)
+	return p != nil && !p.Retired && p.Epoch == epoch
+}
+
 // Forget implements shard.Forgetter.
 func (c *component) Forget(p record.PartitionID) { c.tasks.Forget(p) }
 

@@ -98,6 +98,8 @@ type NewTopic struct {
 	// again at Beside's first partition after its last. It is ignored below feature level 2, so
 	// the caller calls RequireLevel first.
 	Beside *shard.Topic
+	// Mirror, if not zero, makes the topic a mirror. Its job exists, so the feature level is 2.
+	Mirror topic.Mirror
 }
 
 // TopicRef identifies a topic by Name or, if Name is "", by UUID.
@@ -148,6 +150,7 @@ func (x *Metadata) newTopic(t *NewTopic) (*topic.CreateTopic, error) {
 		return nil, fmt.Errorf("%w: %d replicas on %d nodes", ErrInvalidReplication, t.Replication, n)
 	}
 	cmd := &topic.CreateTopic{Tenant: shard.TenantKey(t.Tenant), Name: t.Name, Partitions: t.Partitions, Config: t.Config, ProtocolAttributes: t.ProtocolAttributes}
+	cmd.Mirror = t.Mirror
 	if cmd.Partitions == -1 {
 		cmd.Partitions = x.opts.DefaultPartitions
 	}

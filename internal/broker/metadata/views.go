@@ -23,7 +23,7 @@ func (x *Metadata) publishTopic(t *topic.Topic) {
 func (x *Metadata) view(t *topic.Topic, name string) *shard.Topic {
 	view := &shard.Topic{
 		Tenant: route.TenantName(t.Tenant), Name: name, ID: t.ID, UUID: t.UUID,
-		Created: int64(t.Created), ProtocolAttributes: t.ProtocolAttributes, Resharded: t.Lineage,
+		Created: int64(t.Created), ProtocolAttributes: t.ProtocolAttributes, Resharded: t.Lineage, Mirror: t.Mirror,
 		Config: t.Config, Settings: t.Settings, Partitions: make([]*shard.Partition, len(t.Partitions)), Attributes: t.Attributes,
 		Hidden: t.Tenant != "", Validation: topic.ValidationOf(t.Config), Settled: x.machine.catalog.Settled(t.ID),
 	}

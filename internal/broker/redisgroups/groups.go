@@ -68,9 +68,12 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	in := cmd.Of()
 	p := c.shard.Partition(in.Partition)
 	var result any
+	_, deletes := cmd.(*redisstream.Delete)
 	switch _, trims := cmd.(*redisstream.Shorten); {
 	case p == nil || p.Replica().State().Dropped():
 		err = redisstream.ErrUnknown
+	case (trims || deletes) && p.Replica().State().Refusal() != nil:
+		err = p.Replica().State().Refusal()
 	case trims && !trimmable(p):
 		err = fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
 	case trims:

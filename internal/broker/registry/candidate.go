@@ -62,7 +62,7 @@ func (t Tenant) withCandidate(ctx context.Context, view *subject.Registry, name 
 	defer t.registry.parsers.leave()
 	c := &candidate{
 		view: view, subject: view.Subject(name), config: EffectiveConfig(view, name),
-		importing: view.Mode(name) == subject.Import, anyMetadata: absent(req.Metadata), anyRules: absent(req.RuleSet),
+		importing: t.mirror || view.Mode(name) == subject.Import, anyMetadata: absent(req.Metadata), anyRules: absent(req.RuleSet),
 	}
 	c.normalize = req.Normalize || c.config.Normalize != nil && *c.config.Normalize && !c.importing
 	lenient = lenient || c.importing

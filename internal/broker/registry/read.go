@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -60,6 +61,14 @@ func (t Tenant) Versions(name subject.Name, deleted bool) ([]Version, error) {
 // context, and the default context does not have the id in that subject, the same subject is
 // tried in the other contexts. Error: ErrUnknownSchema.
 func (t Tenant) SchemaByID(id int32, hint subject.Name) (*subject.Schema, error) {
+	s, err := t.schemaByID(id, hint)
+	if errors.Is(err, subject.ErrUnknownSchema) && t.askMirror(id) {
+		return t.schemaByID(id, hint)
+	}
+	return s, err
+}
+
+func (t Tenant) schemaByID(id int32, hint subject.Name) (*subject.Schema, error) {
 	return Read(t, func(view *subject.Registry) (*subject.Schema, error) {
 		found := view.Schema(subject.SchemaID{Context: hint.Context, ID: id})
 		if hint.Context == "" && hint.Subject != "" && !usedBy(found, hint.Subject) {

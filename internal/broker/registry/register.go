@@ -23,7 +23,7 @@ func (t Tenant) Register(ctx context.Context, name subject.Name, req Request) (V
 	// Look for the schema without the barrier. If it is new, the command that results is proposed
 	// first, so that it is compiled only once: its revisions reveal a snapshot that was stale.
 	var planned *subject.Command
-	if view := t.Local(); view.Subject(name).Live() && view.Mode(name) != subject.Import {
+	if view := t.Local(); view.Subject(name).Live() && view.Mode(name) != subject.Import && !t.mirror {
 		v, cmd, err := t.planVersion(ctx, view, name, req)
 		if errors.Is(err, ErrInvalidSchema) { // a client may register again what an import has stored
 			v, err = t.knownLeniently(ctx, view, name, req)
@@ -91,7 +91,7 @@ func (c *candidate) known(req Request) (v Version, ok bool, err error) {
 // planRegister checks a schema that its subject does not have yet, and returns the command.
 func (t Tenant) planRegister(ctx context.Context, c *candidate, req Request) (*subject.Command, error) {
 	name := c.subject.Name
-	change := &subject.Register{Content: c.stored(req.GUID), ID: max(req.ID, 0)}
+	change := &subject.Register{Content: c.stored(req.GUID), ID: max(req.ID, 0), Copied: t.mirror}
 	cmd := &subject.Command{Name: name, Reads: c.reads(), Change: change}
 	if c.importing {
 		change.Version = max(req.Version, 0)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
@@ -55,6 +56,7 @@ type Registry struct {
 	// compilers admits the compilations of stored schemas. It is separate from parsers, so that
 	// validating a write does not wait for new schemas to be parsed.
 	compilers gate
+	mirrors   atomic.Pointer[Mirrors]
 }
 
 // New returns a node's registry. Compiling schemas counts against memory, unless that is nil.
@@ -66,7 +68,7 @@ func New(meta Metadata, authorize Authorizer, memory *budget.Budget) *Registry {
 func (r *Registry) Usage() subject.Usage { return r.meta.Schemas().Usage() }
 
 // Tenant returns the registry of a tenant. "" and "/" are the default tenant.
-func (r *Registry) Tenant(name string) Tenant { return Tenant{r, shard.TenantKey(name)} }
+func (r *Registry) Tenant(name string) Tenant { return Tenant{registry: r, key: shard.TenantKey(name)} }
 
 // Tenant is one tenant's registry. It is safe for concurrent use. Its methods block unless they
 // say otherwise, so they must not be called on a loop. Besides the errors that they list, they
@@ -75,6 +77,7 @@ func (r *Registry) Tenant(name string) Tenant { return Tenant{r, shard.TenantKey
 type Tenant struct {
 	registry *Registry
 	key      string
+	mirror   bool // see AsMirror
 }
 
 // Local returns this node's snapshot, which may lack the latest changes. It never blocks, takes
@@ -139,7 +142,7 @@ func (t Tenant) attempt(ctx context.Context, plan func(*subject.Registry) (*subj
 	}
 	cmd.Tenant = t.key
 	// A command that would be refused is not proposed, so that it does not raise the data format.
-	if err := cmp.Or(snapshot.Check(cmd), ctx.Err()); err != nil {
+	if err := cmp.Or(t.checkUnmirrored(), snapshot.Check(cmd), ctx.Err()); err != nil {
 		return subject.Result{}, err
 	}
 	type answer struct {

@@ -121,6 +121,9 @@ func (a *appender) appendOne(h *record.Header, batch []byte) {
 		a.failMissing()
 		return
 	}
+	if a.isMirrored(h, local) {
+		return
+	}
 	var d dedup.Batch
 	var seen dedup.Outcome
 	if h.HasProducer() {

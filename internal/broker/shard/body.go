@@ -41,6 +41,8 @@ const (
 	KindTask   Kind = 21 // job.TaskCommand
 	KindTier   Kind = 22 // tier.Command
 
+	KindMirror Kind = 28 // topic.MirrorCommand
+
 	KindRoute  Kind = 32 // route.Command, in the metadata group
 	KindAccess Kind = 33 // access.Command, in the metadata group
 

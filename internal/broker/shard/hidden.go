@@ -22,12 +22,14 @@ func (s *Shard) CreateHidden(id record.PartitionID, settings *topic.Settings) {
 func (s *Shard) DropHidden(id record.PartitionID) { s.topics.DropHidden(id, &s.fx) }
 
 // Appendable returns why a batch without conditions cannot be appended to a partition, or nil:
-// ErrUnknownPartition, ErrResting, ErrNoMoreIDs. Only the shard's loop may call it.
+// ErrUnknownPartition, ErrMirrored, ErrPromoting, ErrResting, ErrNoMoreIDs. Only the shard's loop may call it.
 func (s *Shard) Appendable(id record.PartitionID) error {
 	p := s.parts[id]
 	switch {
 	case p == nil || p.state.Dropped():
 		return topic.ErrUnknownPartition
+	case p.state.Refusal() != nil:
+		return p.state.Refusal()
 	case p.state.Boundaries().Generation().Resting():
 		return ErrResting
 	}

@@ -127,6 +127,8 @@ func (s *Shard) applyMark(e *replica.Entry, payload []byte, end int) error {
 		switch {
 		case p == nil || p.state.Dropped():
 			each[i] = topic.ErrUnknownPartition
+		case p.state.Refusal() != nil: // its transactions are the source's, whose producer ids may equal ours
+			each[i] = m.mirrorRefusal(p)
 		case m.Ends:
 			each[i] = s.endTransaction(e, m, &h, p, uint32(e.Base+end-len(m.Batch)))
 		default:

@@ -51,6 +51,7 @@ const (
 	QueryTasks
 	QueryWriters
 	QueryTiered
+	QueryMirrorPositions
 	numQueryKinds
 )
 

@@ -113,6 +113,8 @@ func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 			err = s.applyBundle(e, payload, cmds.pos)
 		case KindTier:
 			err = s.applyTier(e, payload)
+		case KindMirror:
+			err = s.applyMirror(e, payload, cmds.pos)
 		case KindMark:
 			err = s.applyMark(e, payload, cmds.pos)
 		default:

@@ -44,6 +44,9 @@ type Topic struct {
 	// Resharded is the lineage, nil if the topic was never resharded; see Lineage.
 	Resharded *topic.Lineage
 
+	// Mirror is zero unless the topic is or was a mirror.
+	Mirror topic.Mirror
+
 	// Settled means that the catalog knew all shards to have applied this definition when the view
 	// was created.
 	Settled bool

@@ -59,8 +59,8 @@ func (p *Partition) InTransaction() txn.Partition {
 // Append: those of state/txn, ErrNotEnlisted.
 func (p *Partition) AppendIn(a *Append, id string) {
 	h, err := record.ParseHeader(a.Batch)
-	if err == nil && p.ValidatesSchemas() { // validate now, because the append may continue on a shard's loop
-		if a.Err = p.CheckSchemas(a.Batch, a.Schemas); a.Err != nil {
+	if err == nil && (p.ValidatesSchemas() || p.MirrorRefusal() != nil) { // validate now, because the append may continue on a shard's loop
+		if a.Err = cmp.Or(p.MirrorRefusal(), p.CheckSchemas(a.Batch, a.Schemas)); a.Err != nil {
 			a.Base, a.LogAppendTime, a.LogStartOffset = -1, -1, -1
 			a.Done(a)
 			return

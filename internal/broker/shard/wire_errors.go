@@ -53,6 +53,8 @@ var wireErrors = [...]error{
 	store.ErrBucket, store.ErrCold, store.ErrDamaged,
 
 	ErrReplyTooLarge,
+
+	topic.ErrMirrored, topic.ErrPromoting, group.ErrMoved,
 }
 
 // peerError is an error that occurred on another node.

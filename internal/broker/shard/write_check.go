@@ -37,7 +37,8 @@ func (n *Node) newWrite(batch []byte, h *record.Header, published bool, schemas 
 
 // check returns why a partition with these settings refuses the write, or nil.
 func (w *write) check(p *Partition, s *topic.Settings) (err error) {
-	if p.limitsSize(s, w.published) {
+	err = s.Mirror.Phase.Refusal()
+	if err == nil && p.limitsSize(s, w.published) {
 		err = s.CheckSize(len(w.batch))
 	}
 	if err == nil && s.Lease != "" {

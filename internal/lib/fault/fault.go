@@ -243,6 +243,22 @@ const (
 	IgnoreLevel
 	// WelcomeRetired accepts the connections of a retired node (cluster/transport).
 	WelcomeRetired
+	// MirrorClosesGaps appends a copied batch at the partition's end instead of its own offset (state/topic).
+	MirrorClosesGaps
+	// MirrorKeepsEpoch keeps the source's leader epochs in copied offsets (state/group).
+	MirrorKeepsEpoch
+	// ForeignProducerInDedup remembers the sequences of the source's producers (broker/shard).
+	ForeignProducerInDedup
+	// OffsetsBeforeRecords copies group offsets without waiting for any records (bridge/mirror).
+	OffsetsBeforeRecords
+	// OffsetsBeforeMarker copies group offsets while a transaction below the ends is open (bridge/mirror).
+	OffsetsBeforeMarker
+	// OverwriteMovedGroup copies offsets to a group that is in use here (state/group).
+	OverwriteMovedGroup
+	// PromoteBeforeDrained opens a promoted topic that is not completely copied (bridge/mirror).
+	PromoteBeforeDrained
+	// OpenTransactionAfterFailover opens a topic without aborting its transactions (broker/mirrors).
+	OpenTransactionAfterFailover
 	// RemoteIsEmpty takes a shard without a replica on this node for one that holds nothing (broker,
 	// cluster/membership).
 	RemoteIsEmpty
@@ -281,6 +297,8 @@ var names = [...]string{
 	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners",
 	"flapping-plan", "vote-before-copy", "join-twice", "admit-fourth", "forget-replaces", "stale-placement", "flapping-leader",
 	"forget-start", "level-without-absent", "level-before-format", "ignore-level", "welcome-retired",
+	"mirror-closes-gaps", "mirror-keeps-epoch", "foreign-producer-in-dedup", "offsets-before-records", "offsets-before-marker",
+	"overwrite-moved-group", "promote-before-drained", "open-transaction-after-failover",
 	"remote-is-empty", "result-on-leader-only", "missing-is-deleted", "await-members-only",
 }
 

@@ -111,6 +111,8 @@ var codes = []struct {
 	{broker.ErrRemote, codePreconditionFailed},
 	{broker.ErrReplyTooLarge, codePreconditionFailed},
 	{broker.ErrResting, codePreconditionFailed},
+	{broker.ErrMirrored, codePreconditionFailed},
+	{broker.ErrPromoting, codePreconditionFailed},
 	{broker.ErrTooLarge, codePreconditionFailed},
 	{broker.ErrListTooLarge, codePreconditionFailed},
 	{broker.ErrInvalidRecord, codePreconditionFailed},

@@ -28,6 +28,7 @@ const (
 	errNotCoordinator              int16 = 16
 	errInvalidTopic                int16 = 17
 	errRecordListTooLarge          int16 = 18
+	errNotEnoughReplicas           int16 = 19
 	errInvalidRequiredAcks         int16 = 21
 	errIllegalGeneration           int16 = 22
 	errInconsistentGroupProtocol   int16 = 23
@@ -176,6 +177,8 @@ var codes = []struct {
 	{broker.ErrInvalidConfig, errInvalidConfig},
 	{broker.ErrPolicy, errPolicyViolation},
 	{broker.ErrResting, errPolicyViolation},
+	{broker.ErrMirrored, errPolicyViolation},
+	{broker.ErrPromoting, errNotEnoughReplicas},
 	{broker.ErrRejected, errPolicyViolation}, // not retriable: reject-publish-dlx would dead-letter every attempt
 	{topic.ErrNotDeletable, errPolicyViolation},
 	{topic.ErrNotReady, errNotController},

@@ -39,6 +39,8 @@ var brokerErrors = [...]struct {
 	{broker.ErrInvalidTimestamp, errArgument},
 	{broker.ErrTooLarge, errArgument},
 	{broker.ErrListTooLarge, errArgument},
+	{broker.ErrMirrored, errArgument},
+	{broker.ErrPromoting, aws.ErrUnavailable},
 	{broker.ErrPolicy, errLimit},
 	{broker.ErrItemsFull, errLimit},
 	{broker.ErrBusy, errThroughput},

@@ -28,6 +28,8 @@ var errorCodes = []struct {
 	{broker.ErrUnknownFate, "ERR it is not known whether this was done: the leader became unavailable meanwhile"},
 	{broker.ErrUnavailable, "CLUSTERDOWN the cluster is unavailable: this node has no contact with a majority of the nodes"},
 	{broker.ErrNotLeader, "READONLY another node leads this stream"},
+	{broker.ErrMirrored, "READONLY the stream is a mirror of another cluster: write there, or promote the mirror"},
+	{broker.ErrPromoting, "TRYAGAIN the stream is a mirror that is being promoted"},
 	{broker.ErrClosed, "LOADING the server is stopping"},
 	{broker.ErrBusy, "TRYAGAIN the server is busy"},
 	{broker.ErrDiskFull, "MISCONF the disk is full: nothing is written until it has room"},

@@ -69,6 +69,8 @@ func ofBroker(err error) error {
 		{broker.ErrInvalidRecord, errValue},
 		{broker.ErrInvalidTimestamp, errValue},
 		{broker.ErrResting, errUnsupported},
+		{broker.ErrMirrored, errUnsupported},
+		{broker.ErrPromoting, aws.ErrUnavailable},
 		{broker.ErrRejected, errThrottled},
 		{broker.ErrBusy, errThrottled},
 		{broker.ErrDiskFull, errThrottled},

@@ -1,5 +1,7 @@
 package group
 
+import "cmp"
+
 // Check validates a command against the limits that do not depend on the state. The proposer
 // calls it, so every logged command has passed it. Errors: ErrTooLarge, ErrInvalidGroup,
 // ErrInvalidSession, ErrInconsistentProtocol (a protocol without a name), ErrInvalidHeartbeat,
@@ -28,6 +30,8 @@ func Check(c Command) error {
 		}
 	case *Commit:
 		return c.check()
+	case *Copy:
+		return cmp.Or(checkID(c.Group), c.asCommit().check())
 	case *TxnCommit:
 		if c.Group == "" {
 			return ErrInvalidGroup

@@ -23,6 +23,7 @@ const (
 	kindAssign        = 14
 	kindOverdue       = 15 // Expire with Overdue
 	kindEnsureShare   = 16
+	kindCopy          = 17
 )
 
 // The bits of a Join's flag byte.
@@ -56,6 +57,9 @@ func Decode(b []byte) (Command, error) {
 		c = &EnsureShare{Group: r.name()}
 	case kindCommit:
 		c = decodeCommit(r)
+	case kindCopy:
+		commit := decodeCommit(r)
+		c = &Copy{commit.Group, commit.Topics}
 	case kindDelete:
 		c = &Delete{Group: r.name()}
 	case kindDeleteOffsets:

@@ -137,6 +137,7 @@ func (g *group) mayCommit(c *Commit) error {
 }
 
 func (s *State) store(g *group, t *CommitTopic, p CommitPartition, now, expires record.LogTime) *offset {
+	s.setCopied(g, false)
 	topic := g.topics[t.Topic]
 	if topic == nil {
 		topic = &topicOffsets{id: t.Topic, name: t.Name, parts: map[int32]*offset{}}

@@ -17,6 +17,7 @@ const (
 	pageOffsets byte = 4 // one per pageEntries offsets of a group
 	pageTxn     byte = 5 // one per producer with a transaction
 	pageTarget  byte = 6 // one per Consumer or Share group
+	pageCopied  byte = 7 // one per group whose offsets all come from a Copy
 )
 
 // pageVersion begins the value of every page.
@@ -32,7 +33,7 @@ type pageKey struct {
 func (k pageKey) append(dst []byte) []byte {
 	dst = append(dst, k.kind)
 	switch k.kind {
-	case pageGroup, pageTarget:
+	case pageGroup, pageTarget, pageCopied:
 		dst = codec.AppendBytes(dst, k.group)
 	case pageMember:
 		dst = codec.AppendBytes(dst, k.group)
@@ -49,7 +50,7 @@ func decodePageKey(b []byte) (pageKey, error) {
 	k := pageKey{kind: r.Byte()}
 	switch k.kind {
 	case pageShard:
-	case pageGroup, pageTarget:
+	case pageGroup, pageTarget, pageCopied:
 		k.group = r.name()
 	case pageMember:
 		k.group, k.member = r.name(), r.name()
@@ -89,6 +90,8 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	switch k.kind {
 	case pageGroup:
 		return g.append(dst), true
+	case pageCopied:
+		return dst, g.copied
 	case pageTarget:
 		if g.kind == Classic {
 			return dst, false
@@ -262,6 +265,8 @@ func (s *State) RestorePage(key, value []byte) error {
 		s.term, s.settings = record.Term(r.uint64()), decodeSettings(r)
 	case pageGroup:
 		g.load(r)
+	case pageCopied:
+		g.copied = true
 	case pageTarget:
 		g.loadTarget(r)
 	case pageMember:

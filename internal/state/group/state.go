@@ -94,6 +94,8 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 		return Reply{}
 	case *Commit:
 		return Reply{Err: s.commit(now, c)}
+	case *Copy:
+		return Reply{Err: s.copy(now, c)}
 	case *Delete:
 		return Reply{Err: s.delete(c)}
 	case *DeleteOffsets:
@@ -183,6 +185,7 @@ func (s *State) create(id string, now record.LogTime) *group {
 // drop removes a group without members.
 func (s *State) drop(g *group) {
 	s.touch(g)
+	s.setCopied(g, false)
 	if g.kind != Classic {
 		s.touchTarget(g)
 	}

@@ -69,7 +69,7 @@ func (c *Register) apply(e *edit, name Name) (Result, error) {
 		}
 		number = int32(s.NextVersion())
 	}
-	if a, _ := e.strongAssociation(name); a.Frozen && e.Mode(name) != Import {
+	if a, _ := e.strongAssociation(name); a.Frozen && e.Mode(name) != Import && !c.Copied {
 		return Result{}, fmt.Errorf("%w: that of '%s' is frozen, so the subject accepts no new version", ErrAssociated, name)
 	}
 	use := VersionName{name, number}
@@ -90,10 +90,10 @@ func (c *Register) apply(e *edit, name Name) (Result, error) {
 }
 
 func (c *Register) check(e *edit, name Name) error {
-	if err := e.CheckWritable(name); err != nil {
+	if err := e.CheckWritable(name); err != nil && !c.Copied {
 		return err
 	}
-	switch importing := e.Mode(name) == Import; {
+	switch importing := c.Copied || e.Mode(name) == Import; {
 	case name.Subject == "":
 		return fmt.Errorf("%w: the name is empty", ErrInvalidSubject)
 	case importing && (c.ID <= 0 || c.Version < 0):

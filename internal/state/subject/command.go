@@ -36,6 +36,8 @@ type Register struct {
 	ID int32
 	// Version is 0 for the next number. It may be positive only in mode Import.
 	Version int32
+	// Copied applies the rules of mode Import, whatever the mode is. It is for a mirror.
+	Copied bool
 }
 
 // Delete deletes one version, or all versions of a subject.
@@ -74,6 +76,7 @@ const (
 	kindSetConfig   = 3
 	kindSetMode     = 4
 	kindSetResource = 5
+	kindCopy        = 6 // Register with Copied
 )
 
 // AppendTo appends the logged form, to be read by DecodeCommand.
@@ -87,7 +90,11 @@ func (c *Command) AppendTo(dst []byte) []byte {
 }
 
 func (c *Register) appendTo(dst []byte) []byte {
-	dst = c.Content.appendTo(append(dst, kindRegister))
+	kind := byte(kindRegister)
+	if c.Copied {
+		kind = kindCopy
+	}
+	dst = c.Content.appendTo(append(dst, kind))
 	return codec.AppendVarint(codec.AppendVarint(dst, c.ID), c.Version)
 }
 
@@ -109,8 +116,8 @@ func DecodeCommand(b []byte) (*Command, error) {
 	r := codec.NewReader(b)
 	c := &Command{}
 	switch kind := r.Byte(); kind {
-	case kindRegister:
-		c.Change = &Register{readContent(&r), readNumber(&r), readNumber(&r)}
+	case kindRegister, kindCopy:
+		c.Change = &Register{readContent(&r), readNumber(&r), readNumber(&r), kind == kindCopy}
 	case kindDelete:
 		c.Change = &Delete{readNumber(&r), r.Bool()}
 	case kindSetConfig:

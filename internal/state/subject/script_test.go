@@ -86,7 +86,7 @@ func commandOf(c *script.Command) *Command {
 		if name, version := pair("ref"); name != "" {
 			content.References = []Reference{{"import", name, int32(version)}}
 		}
-		cmd.Change = &Register{content, int32(c.Int("id", 0)), int32(c.Int("version", 0))}
+		cmd.Change = &Register{content, int32(c.Int("id", 0)), int32(c.Int("version", 0)), false}
 	case "delete":
 		version, _ := strconv.Atoi(append(c.Args, "")[1])
 		cmd.Change = &Delete{int32(version), slices.Contains(c.Args, "permanent")}
@@ -141,8 +141,8 @@ func examples() []*Command {
 	return []*Command{
 		{"t", name, nil, &SetMode{Import, true}},
 		{"t", name, []Read{{name, 1}}, &SetConfig{"{}"}},
-		{"t", name, nil, &Register{content(1), 7, 1}},
-		{"t", name, nil, &Register{content(2, Reference{"n", "s", 1}), 8, 2}},
+		{"t", name, nil, &Register{content(1), 7, 1, false}},
+		{"t", name, nil, &Register{content(2, Reference{"n", "s", 1}), 8, 2, true}},
 		{"t", name, nil, &Delete{Latest, false}},
 	}
 }

@@ -54,6 +54,8 @@ type Topic struct {
 	ProtocolAttributes []byte
 	// Lineage is nil until the first Reshard; see EvenLineage.
 	Lineage *Lineage
+	// Mirror is zero unless the topic is or was a mirror.
+	Mirror Mirror
 	// Deleted marks a tombstone: the topic is gone, but shards may hold data
 	// of it yet.
 	Deleted bool

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -25,6 +26,8 @@ func (c *Catalog) Check(cmd CatalogCommand) error {
 		return c.checkAlterQueue(cmd)
 	case *Annotate:
 		return c.checkAnnotate(cmd)
+	case *ChangeMirror:
+		return c.checkChangeMirror(cmd)
 	case *MarkTiered:
 		return c.checkMark(cmd)
 	case *UnmarkTiered:
@@ -66,6 +69,8 @@ func (c *Catalog) Apply(now record.LogTime, cmd CatalogCommand) (Result, error) 
 		res.Topic = c.alterQueue(cmd)
 	case *Annotate:
 		res.Topic = c.annotate(cmd)
+	case *ChangeMirror:
+		res.Topic = c.changeMirror(now, cmd)
 	case *MarkTiered:
 		c.mark(c.byUUID[cmd.UUID].ID, cmd.Upload)
 	case *UnmarkTiered:
@@ -148,7 +153,7 @@ func (c *Catalog) checkCreate(cmd *CreateTopic) error {
 	if _, _, err := c.configured(cmd); err != nil {
 		return err
 	}
-	if err := checkProtocolAttributes(cmd.ProtocolAttributes); err != nil {
+	if err := cmp.Or(checkProtocolAttributes(cmd.ProtocolAttributes), cmd.checkMirror()); err != nil {
 		return err
 	}
 	for _, id := range cmd.Shards {
@@ -192,7 +197,7 @@ func (c *Catalog) configured(cmd *CreateTopic) ([]Config, *Settings, error) {
 			return nil, nil, err
 		}
 	}
-	t := Topic{Lease: cmd.Lease, Attributes: cmd.Attributes}
+	t := Topic{Lease: cmd.Lease, Attributes: cmd.Attributes, Mirror: cmd.Mirror}
 	settings, err := c.checkedSettings(&t, config, c.defaults)
 	return config, settings, err
 }
@@ -204,8 +209,12 @@ func (c *Catalog) create(now record.LogTime, cmd *CreateTopic) *Topic {
 	t := &Topic{
 		ID: c.lastTopic, UUID: cmd.UUID, Tenant: cmd.Tenant, Name: cmd.Name, Alias: c.aliasFor(cmd), Created: now,
 		Revision: revision, Config: config, Settings: settings,
-		Lease: cmd.Lease, Attributes: cmd.Attributes, ProtocolAttributes: cmd.ProtocolAttributes,
+		Lease: cmd.Lease, Attributes: cmd.Attributes, ProtocolAttributes: cmd.ProtocolAttributes, Mirror: cmd.Mirror,
 	}
+	if t.Mirror.Phase != NotMirrored {
+		t.Mirror.Since = now
+	}
+	c.touchMirror(t)
 	c.touchTopic(t.ID, 0, int(cmd.Partitions))
 	c.touchProtocolAttributes(t)
 	c.touchAlias(t)
@@ -341,18 +350,23 @@ func (c *Catalog) checkCreatePartitions(cmd *CreatePartitions) error {
 	if err != nil {
 		return err
 	}
+	return cmp.Or(t.checkUnmirrored(), c.checkGrowth(t, cmd.Count))
+}
+
+// checkGrowth returns why a topic cannot get this many partitions, or nil.
+func (c *Catalog) checkGrowth(t *Topic, count int32) error {
 	have := len(t.Partitions)
 	switch {
 	case t.Lease != nil || t.Attributes != nil:
 		return fmt.Errorf("%w: %q is a queue or a stream, which always has one; create a topic for more", ErrInvalidPartitions, t.Name)
 	case t.Lineage != nil:
 		return fmt.Errorf("%w: %q was resharded through Kinesis: split a shard instead", ErrInvalidPartitions, t.Name)
-	case int(cmd.Count) <= have:
-		return fmt.Errorf("%w: %q has %d, and %d is not more", ErrInvalidPartitions, t.Name, have, cmd.Count)
-	case cmd.Count > MaxPartitionsPerTopic:
-		return fmt.Errorf("%w: %d, must be 1 to %d", ErrInvalidPartitions, cmd.Count, MaxPartitionsPerTopic)
+	case int(count) <= have:
+		return fmt.Errorf("%w: %q has %d, and %d is not more", ErrInvalidPartitions, t.Name, have, count)
+	case count > MaxPartitionsPerTopic:
+		return fmt.Errorf("%w: %d, must be 1 to %d", ErrInvalidPartitions, count, MaxPartitionsPerTopic)
 	}
-	return c.room(int(cmd.Count) - have)
+	return c.room(int(count) - have)
 }
 
 func (c *Catalog) createPartitions(cmd *CreatePartitions) *Topic {

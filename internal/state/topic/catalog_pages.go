@@ -31,6 +31,7 @@ const (
 	pageLineage            = 'h' // the lineage of a topic that was resharded
 	pageAlias              = 'k' // the alias of a topic that has one
 	pageTierMark           = 'm' // the mark of a topic that may have tiered records
+	pageMirror             = 'f' // the state of a topic that is or was a mirror
 )
 
 var (
@@ -88,6 +89,9 @@ func (c *Catalog) encodePage(dst []byte, k catalogPage) ([]byte, bool) {
 		upload, marked := c.tierMarks[t.ID]
 		return codec.AppendUvarint(dst, upload), marked
 	}
+	if k.kind == pageMirror {
+		return t.Mirror.appendTo(dst), t.Mirror.Phase != NotMirrored
+	}
 	if k.kind == pageAlias {
 		return codec.AppendBytes(dst, t.Alias), t.Alias != ""
 	}
@@ -141,12 +145,13 @@ type restoring struct {
 	protocolAttributes map[ID][]byte
 	lineages           map[ID]*Lineage
 	aliases            map[ID]string
+	mirrors            map[ID]Mirror
 }
 
 func newRestoring() restoring {
 	return restoring{
 		partitions: map[ID]int{}, placements: map[catalogPage][]Placement{}, protocolAttributes: map[ID][]byte{},
-		lineages: map[ID]*Lineage{}, aliases: map[ID]string{},
+		lineages: map[ID]*Lineage{}, aliases: map[ID]string{}, mirrors: map[ID]Mirror{},
 	}
 }
 
@@ -175,6 +180,8 @@ func (c *Catalog) RestorePage(key, value []byte) error {
 		c.restoring.protocolAttributes[k.topic] = readBlob(&r)
 	case pageTierMark:
 		c.tierMarks[k.topic] = r.Uvarint(math.MaxUint64)
+	case pageMirror:
+		c.restoring.mirrors[k.topic] = readMirror(&r)
 	case pageAlias:
 		c.restoring.aliases[k.topic] = r.String(MaxNameLen)
 	}
@@ -194,7 +201,9 @@ func openPage(value []byte) codec.Reader {
 }
 
 func parseCatalogPage(key []byte) (k catalogPage, err error) {
-	length := map[byte]int{pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageProtocolAttributes: 9, pageLineage: 9, pageAlias: 9, pageTierMark: 9}
+	length := map[byte]int{
+		pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageProtocolAttributes: 9, pageLineage: 9, pageAlias: 9, pageTierMark: 9, pageMirror: 9,
+	}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of the catalog", codec.ErrMalformed, key)
 	}
@@ -280,8 +289,9 @@ func (c *Catalog) Restored() error {
 			return fmt.Errorf("restoring the catalog: %w", err)
 		}
 	}
-	if n := len(c.restoring.placements) + len(c.restoring.protocolAttributes) + len(c.restoring.lineages) + len(c.restoring.aliases); n > 0 {
-		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions, protocol attributes, lineages or aliases without a topic", codec.ErrMalformed, n)
+	if n := len(c.restoring.placements) + len(c.restoring.protocolAttributes) + len(c.restoring.lineages) + len(c.restoring.aliases) +
+		len(c.restoring.mirrors); n > 0 {
+		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions, protocol attributes, lineages, aliases or mirrors without a topic", codec.ErrMalformed, n)
 	}
 	c.restoring = newRestoring()
 	slices.SortFunc(ids, func(a, b ID) int { return cmp.Compare(c.topics[a].Revision, c.topics[b].Revision) })
@@ -303,6 +313,9 @@ func (c *Catalog) assemble(t *Topic) error {
 	delete(c.restoring.protocolAttributes, t.ID)
 	t.Alias = c.restoring.aliases[t.ID]
 	delete(c.restoring.aliases, t.ID)
+	t.Mirror = c.restoring.mirrors[t.ID]
+	t.Settings = t.Settings.withMirror(t.Mirror)
+	delete(c.restoring.mirrors, t.ID)
 	t.Lineage = c.restoring.lineages[t.ID]
 	delete(c.restoring.lineages, t.ID)
 	if t.Lineage != nil && len(t.Lineage.Generations) != want {

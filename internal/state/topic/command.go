@@ -4,7 +4,7 @@ import "github.com/polylog-mq/polylog/internal/record"
 
 // CatalogCommand is a command of the metadata group: *Bootstrap, *CreateTopic,
 // *DeleteTopic, *AlterConfigs, *AlterQueue, *Annotate, *CreatePartitions, *Reshard,
-// *AllocateProducerIDs, *Confirm, *MarkTiered or *UnmarkTiered.
+// *AllocateProducerIDs, *Confirm, *ChangeMirror, *MarkTiered or *UnmarkTiered.
 type CatalogCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeCatalogCommand.
 	AppendTo(dst []byte) []byte
@@ -42,6 +42,8 @@ type CreateTopic struct {
 	// Shards, if not empty, places partition i in Shards[i % len(Shards)], whatever the Affinity.
 	// It needs feature level 2.
 	Shards []record.ShardID
+	// Mirror, if not zero, makes the topic a mirror. It needs feature level 2.
+	Mirror Mirror
 }
 
 // Annotate atomically replaces a topic's ProtocolAttributes. It also replaces the topic's Lease

@@ -30,6 +30,8 @@ const (
 	kindCreateInShards               = 22 // a list of shards, then any other CreateTopic
 	kindMarkTiered                   = 23
 	kindUnmarkTiered                 = 24
+	kindCreateMirror                 = 40 // a Mirror, then any other CreateTopic
+	kindChangeMirror                 = 41
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -63,6 +65,9 @@ func readShards(r *codec.Reader) []record.ShardID {
 
 // AppendTo implements CatalogCommand.
 func (c *CreateTopic) AppendTo(dst []byte) []byte {
+	if c.Mirror != (Mirror{}) {
+		dst = c.Mirror.appendTo(append(dst, kindCreateMirror))
+	}
 	if len(c.Shards) > 0 {
 		dst = appendShards(append(dst, kindCreateInShards), c.Shards)
 	}
@@ -138,8 +143,11 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 	switch kind := r.Byte(); kind {
 	case kindBootstrap:
 		cmd = &Bootstrap{Shards: readShards(&r)}
-	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateWithProtocolAttributes, kindCreatePlaced, kindCreateDistinct, kindCreateInShards:
+	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateWithProtocolAttributes, kindCreatePlaced, kindCreateDistinct, kindCreateInShards,
+		kindCreateMirror:
 		cmd = readCreateTopic(&r, kind)
+	case kindChangeMirror:
+		cmd = readChangeMirror(&r)
 	case kindAnnotate:
 		c := &Annotate{UUID: readUUID(&r), After: Revision(r.Uvarint(math.MaxUint64)), ProtocolAttributes: readSome(&r)}
 		c.Lease, c.Attributes = readSome(&r), readSome(&r)
@@ -175,6 +183,11 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 
 func readCreateTopic(r *codec.Reader, kind byte) *CreateTopic {
 	c := &CreateTopic{}
+	if kind == kindCreateMirror {
+		if c.Mirror, kind = readMirror(r), r.Byte(); c.Mirror == (Mirror{}) {
+			r.Fail("a mirror without a state")
+		}
+	}
 	if kind == kindCreateInShards {
 		if c.Shards, kind = readShards(r), r.Byte(); len(c.Shards) == 0 {
 			r.Fail("a topic placed in no shard")

@@ -209,6 +209,7 @@ func (c *Catalog) forget(t *Topic) {
 	c.touchTopic(t.ID, 0, len(t.Partitions))
 	c.touchProtocolAttributes(t)
 	c.touchAlias(t)
+	c.touchMirror(t)
 	c.touchLineage(t)
 	delete(c.topics, t.ID)
 	c.partitions -= len(t.Partitions)

@@ -251,6 +251,8 @@ func (s *Partitions) setID(cmd *SetID) error {
 	switch {
 	case p == nil:
 		return ErrUnknownPartition
+	case p.Refusal() != nil:
+		return p.Refusal()
 	case cmd.ID.Compare(cmd.Least) < 0, cmd.At != p.next:
 		return ErrStale
 	}

@@ -17,6 +17,11 @@ const (
 	MaxAttributesLen = 1 << 16
 	// MaxProtocolAttributesLen bounds a topic's protocol attributes, in bytes.
 	MaxProtocolAttributesLen = 1 << 16
+	// maxMirrorSourceLen and MaxMirrorNoteLen bound Mirror.Source and Mirror.Note, in bytes.
+	maxMirrorSourceLen = 64
+	MaxMirrorNoteLen   = 4096
+	// justOpenedMs is how long Partition.JustOpened is true. It is a part of the log's format.
+	justOpenedMs = 60_000
 	// MaxTopics bounds the topics of a cluster, tombstones included.
 	MaxTopics = 1 << 18
 	// MaxPartitionsPerTopic bounds the partitions of one topic.

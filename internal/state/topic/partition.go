@@ -32,7 +32,8 @@ type Partition struct {
 	compaction Compaction
 	holes      *Holes // nil if no record was ever deleted individually
 	marks      Marks
-	gaps       *Gaps // nil before the first Exclude
+	gaps       *Gaps      // nil before the first Exclude
+	copy       *copyState // nil unless the partition is or was a mirror
 
 	deadline.Place // in Partitions.due while it has a deadline
 

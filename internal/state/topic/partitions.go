@@ -31,6 +31,7 @@ type Partitions struct {
 	restoringHoles   map[shardPage]*holeChunk
 	restoringMarks   map[record.PartitionID]Marks
 
+	restoringCopies     map[record.PartitionID]*copyState
 	restoringGaps       map[record.PartitionID]*Gaps
 	restoringGapOffsets map[shardPage]*holeChunk
 }
@@ -57,6 +58,7 @@ func NewPartitions() *Partitions {
 		restoringMarks:   map[record.PartitionID]Marks{},
 		cut:              1,
 
+		restoringCopies:     map[record.PartitionID]*copyState{},
 		restoringGaps:       map[record.PartitionID]*Gaps{},
 		restoringGapOffsets: map[shardPage]*holeChunk{},
 	}
@@ -167,6 +169,7 @@ func (s *Partitions) defineTopic(now record.LogTime, base record.Epoch, d *Defin
 			p.epochBase = first
 		}
 		s.advance(p, pd.Generation)
+		s.noteOpened(now, p)
 		s.schedule(now, p)
 		fx.Defined = append(fx.Defined, p)
 	}
@@ -191,6 +194,9 @@ func (s *Partitions) drop(d *Definition, fx *Effects) {
 		if p.fencing != nil {
 			s.changeFencing(p)
 		}
+		if p.copy != nil {
+			s.changeCopy(p)
+		}
 		s.unschedule(p)
 		delete(s.partitions, p.id)
 		p.dropped = true
@@ -206,6 +212,9 @@ func (s *Partitions) deleteRecords(now record.LogTime, cmd *DeleteRecords, fx *E
 	p := s.partitions[cmd.Partition]
 	if p == nil {
 		return fmt.Errorf("%w: %d", ErrUnknownPartition, cmd.Partition)
+	}
+	if err := p.Refusal(); err != nil {
+		return fmt.Errorf("the records cannot be deleted: %w", err)
 	}
 	if set := p.Settings(); set.Compact && !set.Delete && !cmd.IgnorePolicy {
 		return fmt.Errorf("%w: the topic is only compacted", ErrNotDeletable)

@@ -33,6 +33,7 @@ const (
 	pageMarks      = 'm' // the marks of a partition
 	pageGaps       = 'x' // how far the gaps of a partition are logged
 	pageGapOffsets = 'y' // the gaps among holesPerChunk offsets of a partition
+	pageCopy       = 'f' // how far a mirror has copied a partition
 )
 
 func (k shardPage) appendKey(dst []byte) []byte {
@@ -92,6 +93,8 @@ func (s *Partitions) encodePage(dst []byte, k shardPage) ([]byte, bool) {
 		return p.holes.encode(dst, k.chunk, p.start)
 	case pageGaps, pageGapOffsets:
 		return p.encodeGaps(dst, k)
+	case pageCopy:
+		return p.copy.encode(dst)
 	case pageMarks:
 		return p.encodeMarks(dst)
 	}
@@ -182,6 +185,8 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 		s.restoringAborted[k] = readAborted(k, &r)
 	case pageHoles:
 		s.restoringHoles[k] = readHoles(k.chunk, &r)
+	case pageCopy:
+		s.restoringCopies[record.PartitionID(k.id)] = readCopy(&r)
 	case pageMarks:
 		s.restoringMarks[record.PartitionID(k.id)] = readMarks(&r)
 	case pageGaps:
@@ -198,7 +203,7 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 func parseShardPage(key []byte) (k shardPage, err error) {
 	length := map[byte]int{
 		pageShard: 1, pageShardTopic: 9, pagePartition: 9, pageSegments: 17, pageFencing: 9, pageOpen: 9, pageAborted: 17,
-		pageHoles: 17, pageMarks: 9, pageGaps: 9, pageGapOffsets: 17,
+		pageHoles: 17, pageMarks: 9, pageGaps: 9, pageGapOffsets: 17, pageCopy: 9,
 	}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of a shard's partitions", codec.ErrMalformed, key)
@@ -276,7 +281,7 @@ func (s *Partitions) Restored() error {
 	if err := s.adoptFencing(); err != nil {
 		return fmt.Errorf("restoring partitions: %w", err)
 	}
-	if err := s.restoredTransactions(); err != nil {
+	if err := cmp.Or(s.restoredTransactions(), s.adoptCopies()); err != nil {
 		return fmt.Errorf("restoring partitions: %w", err)
 	}
 	s.adoptHoles()

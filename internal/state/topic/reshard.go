@@ -37,6 +37,9 @@ func (c *Catalog) resharded(now record.LogTime, cmd *Reshard) (*Lineage, error) 
 	if err != nil {
 		return nil, err
 	}
+	if err := t.checkUnmirrored(); err != nil {
+		return nil, err
+	}
 	if t.Lease != nil || t.Attributes != nil {
 		return nil, fmt.Errorf("%w: %q was declared as a queue or stream, which has exactly one partition", ErrInvalidPartitions, t.Name)
 	}

@@ -70,6 +70,9 @@ func (p *Partition) Keep(o record.Offset, retention int64) { p.keep, p.keepFor =
 // removes none by itself.
 func (p *Partition) retention() (ms int64, ok bool) {
 	set := p.topic.settings
+	if set.Mirror.followsSource() {
+		return 0, false
+	}
 	if set.Lease != "" {
 		return p.keepFor, p.keepFor > 0
 	}
@@ -94,7 +97,7 @@ func (p *Partition) oversize(set *Settings) bool {
 	if fault.On(fault.GreedyRetention) {
 		keep -= keep / 2
 	}
-	return set.Delete && keep >= 0 && p.bytes-p.oldest().bytes >= keep
+	return set.Delete && keep >= 0 && !set.Mirror.followsSource() && p.bytes-p.oldest().bytes >= keep
 }
 
 // The constant never is later than any log time.

@@ -45,6 +45,8 @@ type Settings struct {
 	// Lease holds the encoded settings of a queue's lease set (see Topic.Lease). It is "" if
 	// the topic is not a queue.
 	Lease string
+	// Mirror is zero unless the topic is or was a mirror.
+	Mirror MirrorSettings
 }
 
 // withLease returns a copy of s for a queue, or s itself if lease is nil. A queue's lease set
@@ -190,10 +192,12 @@ func (s *Settings) rollMs() int64 {
 }
 
 // settingsVersion is the first byte of encoded Settings. A queue's settings start with
-// queueSettingsVersion instead, and end with Lease.
+// queueSettingsVersion instead, and end with Lease. A mirror's settings are preceded by
+// mirrorSettingsVersion and Mirror.
 const (
-	settingsVersion      = 1
-	queueSettingsVersion = 2
+	settingsVersion       = 1
+	queueSettingsVersion  = 2
+	mirrorSettingsVersion = 3
 )
 
 const (
@@ -212,6 +216,9 @@ func (s *Settings) appendTo(dst []byte) []byte {
 		if f.on {
 			flags |= f.bit
 		}
+	}
+	if s.Mirror.Phase != NotMirrored {
+		dst = s.Mirror.appendTo(append(dst, mirrorSettingsVersion))
 	}
 	version := byte(settingsVersion)
 	if s.Lease != "" {
@@ -233,6 +240,10 @@ func (s *Settings) appendTo(dst []byte) []byte {
 
 func readSettings(r *codec.Reader) *Settings {
 	version := r.Byte()
+	var mirror MirrorSettings
+	if version == mirrorSettingsVersion {
+		mirror, version = readMirrorSettings(r), r.Byte()
+	}
 	if version != settingsVersion && version != queueSettingsVersion {
 		r.Fail("settings of version %d", version)
 	}
@@ -248,6 +259,7 @@ func readSettings(r *codec.Reader) *Settings {
 		LogAppendTime: flags&flagLogAppendTime != 0,
 		Recompress:    flags&flagRecompress != 0,
 		Codec:         codecByte,
+		Mirror:        mirror,
 
 		RetentionMs:               long(-1),
 		RetentionBytes:            long(-1),

@@ -21,6 +21,7 @@ var answered = []struct {
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
 		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
 		{"internal/state/topic", "ErrStale", "only the metadata group and the shards receive it"},
+		{"internal/state/group", "ErrMoved", "only a mirror copies offsets"},
 		{"internal/state/access", "ErrTooMany", "wrapped in the broker's ErrPolicy"},
 		{"internal/state/access", "ErrUnknownKey", "only the AWS protocols use access keys"},
 		{"internal/state/access", "ErrUnknownToken", "tokens are for HTTP"},

@@ -1,0 +1,14 @@
+package metadata
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// ChangeMirror changes a mirror topic, and passes done the topic once its shards have applied the change.
+// Only mirrors.Mirrors.Open may name the phases Opening and Opened. The topic exists, so the feature
+// level is 2. Errors: those of topic.ChangeMirror and shard.Proposer.
+func (x *Metadata) ChangeMirror(c *topic.ChangeMirror, done func(*shard.Topic, error)) {
+	r := x.newRequest(shard.NoClient, 1, false, func(results []TopicResult) { done(results[0].Topic, results[0].Err) })
+	r.change(0, func(catalog *topic.Catalog) (topic.CatalogCommand, error) { return c, catalog.Check(c) })
+}

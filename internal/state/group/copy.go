@@ -1,0 +1,57 @@
+package group
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// ErrMoved refuses to overwrite the offsets of a group that is in use in this cluster.
+var ErrMoved = errors.New("the group has had a member or a commit in this cluster")
+
+// Copy stores the offsets that a group has in another cluster, without their leader epochs: a consumer
+// whose committed epoch is above its partition's would wait forever. It needs feature level 2. Errors:
+// ErrMoved, ErrTooManyGroups.
+type Copy struct {
+	Group  string
+	Topics []CommitTopic
+}
+
+func (c *Copy) asCommit() *Commit {
+	return &Commit{Group: c.Group, Generation: -1, Retention: -1, Topics: c.Topics}
+}
+
+// AppendTo implements Command.
+func (c *Copy) AppendTo(dst []byte) []byte { return c.asCommit().appendBody(append(dst, kindCopy)) }
+
+// moved reports whether anything but a Copy has created or used the group.
+func (g *group) moved() bool {
+	return !g.copied || g.kind != Classic || g.protocolType != "" || g.phase != Empty || len(g.reserved) > 0 || len(g.txns) > 0
+}
+
+func (s *State) copy(now record.LogTime, c *Copy) error {
+	if g := s.groups[c.Group]; g != nil && g.moved() && !fault.On(fault.OverwriteMovedGroup) {
+		return ErrMoved
+	}
+	for _, t := range c.Topics {
+		for i := range t.Partitions {
+			if !fault.On(fault.MirrorKeepsEpoch) {
+				t.Partitions[i].Epoch = -1
+			}
+		}
+	}
+	err := s.commit(now, c.asCommit())
+	if g := s.groups[c.Group]; g != nil && err == nil {
+		s.setCopied(g, true)
+	}
+	return err
+}
+
+// setCopied records whether all offsets of a group come from a Copy.
+func (s *State) setCopied(g *group, copied bool) {
+	if g.copied != copied {
+		s.pages.Touch(pageKey{kind: pageCopied, group: g.id})
+		g.copied = copied
+	}
+}

@@ -1,0 +1,143 @@
+package topic
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// MirrorCommand is *AppendAt or *AbortCopied. Both need feature level 2. Their batches come last in
+// the logged form, where the store finds them.
+type MirrorCommand interface {
+	// AppendTo appends the logged form, to be read by DecodeMirrorCommand.
+	AppendTo(dst []byte) []byte
+}
+
+// AppendAt appends batches of another cluster to a mirror partition, at the offsets that they have
+// there. A repeated command fails, because the partition no longer ends at Expected.
+type AppendAt struct {
+	// Job, Task and Epoch name the claim under which the command is valid.
+	Job   uint64
+	Task  int32
+	Epoch uint64
+
+	Partition record.PartitionID
+	// Expected is the partition's end before the command, and End the one after it.
+	Expected, End record.Offset
+	// LogStart is the source's log start offset, at most End.
+	LogStart record.Offset
+	// SourceEpoch is the source's leader epoch of the last batch, or -1.
+	SourceEpoch record.Epoch
+	// Notes has one element for each batch.
+	Notes []BatchNote
+	// Batches are whole batches with rising base offsets. If End is above Expected, the last one ends there.
+	Batches []byte
+}
+
+// BatchNote says what apply cannot read from a batch's header.
+type BatchNote struct {
+	// Aborts is set for a marker that aborts its transaction.
+	Aborts bool
+	// Filler is set for an empty batch that the source does not have. It ends a gap at the end of the
+	// log, so that readers advance past that gap.
+	Filler bool
+	Origin
+}
+
+// Origin is what another Polylog has assigned to a batch. It is zero for a batch from Kafka.
+type Origin struct {
+	// ID is the entry id of the batch's first offset, and Time the log time of its append.
+	ID       record.EntryID
+	Time     record.LogTime
+	Priority uint8
+}
+
+// AbortCopied appends abort markers to a mirror partition in phase Opening. It skips the markers of
+// producers without an open transaction, so it is idempotent.
+type AbortCopied struct {
+	Partition record.PartitionID
+	Markers   []byte
+}
+
+// The first byte of a MirrorCommand.
+const (
+	kindAppendAt    = 1
+	kindAbortCopied = 2
+)
+
+// The bits of a BatchNote's first byte.
+const (
+	noteAborts = 1 << iota
+	noteFiller
+	noteOrigin
+	noteFlags = 1<<iota - 1
+)
+
+// AppendTo implements MirrorCommand.
+func (c *AppendAt) AppendTo(dst []byte) []byte {
+	dst = codec.AppendUvarint(codec.AppendVarint(codec.AppendUvarint(append(dst, kindAppendAt), c.Job), c.Task), c.Epoch)
+	dst = codec.AppendVarint(codec.AppendVarint(codec.AppendUvarint(dst, c.Partition), c.Expected), c.End)
+	dst = codec.AppendVarint(codec.AppendVarint(dst, c.LogStart), c.SourceEpoch)
+	dst = codec.AppendUvarint(dst, uint(len(c.Notes)))
+	for i := range c.Notes {
+		dst = c.Notes[i].appendTo(dst)
+	}
+	return append(dst, c.Batches...)
+}
+
+func (n *BatchNote) appendTo(dst []byte) []byte {
+	var flags byte
+	if n.Aborts {
+		flags |= noteAborts
+	}
+	if n.Filler {
+		flags |= noteFiller
+	}
+	if n.Origin == (Origin{}) {
+		return append(dst, flags)
+	}
+	return append(codec.AppendVarint(appendEntryID(append(dst, flags|noteOrigin), n.ID), n.Time), n.Priority)
+}
+
+func readNote(r *codec.Reader) BatchNote {
+	flags := r.Uvarint(noteFlags)
+	n := BatchNote{Aborts: flags&noteAborts != 0, Filler: flags&noteFiller != 0}
+	if flags&noteOrigin != 0 {
+		n.Origin = Origin{readEntryID(r), record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)), r.Byte()}
+	}
+	return n
+}
+
+// AppendTo implements MirrorCommand.
+func (c *AbortCopied) AppendTo(dst []byte) []byte {
+	return append(codec.AppendUvarint(append(dst, kindAbortCopied), c.Partition), c.Markers...)
+}
+
+// DecodeMirrorCommand reads what AppendTo wrote. The command's batches alias b.
+func DecodeMirrorCommand(b []byte) (cmd MirrorCommand, err error) {
+	r := codec.NewReader(b)
+	switch kind := r.Byte(); kind {
+	case kindAppendAt:
+		c := &AppendAt{
+			Job: r.Uvarint(math.MaxUint64), Task: int32(r.Varint(math.MinInt32, math.MaxInt32)), Epoch: r.Uvarint(math.MaxUint64),
+			Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), Expected: readOffset(&r), End: readOffset(&r), LogStart: readOffset(&r),
+			SourceEpoch: record.Epoch(r.Varint(math.MinInt32, math.MaxInt32)),
+		}
+		c.Notes = make([]BatchNote, r.Count(math.MaxInt32, record.HeaderSize))
+		for i := range c.Notes {
+			c.Notes[i] = readNote(&r)
+		}
+		c.Batches, cmd = b[len(b)-r.Len():], c
+	case kindAbortCopied:
+		c := &AbortCopied{Partition: record.PartitionID(r.Uvarint(math.MaxUint64))}
+		c.Markers, cmd = b[len(b)-r.Len():], c
+	default:
+		r.Fail("command kind %d", kind)
+	}
+	if err := r.Err(); err != nil {
+		return nil, fmt.Errorf("decoding a command of a mirror: %w", err)
+	}
+	return cmd, nil
+}
