@@ -77,8 +77,8 @@ func parsePrincipal(text string) (kind, name string, ok bool) {
 	return kind, name, ok && kind != ""
 }
 
-// ruleOf converts a requested ACL to a rule.
-func ruleOf(a *kmsg.CreateACLsRequestCreation) (r access.Rule, err error) {
+// RuleOf converts an ACL to a rule. Errors: those of access.Rule.Check.
+func RuleOf(a *kmsg.CreateACLsRequestCreation) (r access.Rule, err error) {
 	kind, name, ok := parsePrincipal(a.Principal)
 	if !ok {
 		return r, fmt.Errorf("%w: a principal has the form User:name", access.ErrInvalidRule)
@@ -115,7 +115,7 @@ func createACLs(c *call, req *kmsg.CreateACLsRequest) {
 	var effective, inert aclBatch
 	for i := range req.Creations {
 		result := &resp.Results[i]
-		rule, err := ruleOf(&req.Creations[i])
+		rule, err := RuleOf(&req.Creations[i])
 		switch {
 		case !allowed:
 			result.ErrorCode = errClusterAuthorizationFailed

@@ -5,6 +5,9 @@ package source
 import (
 	"errors"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/mirrors"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -17,9 +20,10 @@ import (
 type Source interface {
 	// Topics describes the named topics, or all but the internal ones if names is nil. A topic that
 	// does not exist is left out of the result.
-	Topics(names []string, done func([]Topic, error))
-	// Settings returns the settings of each topic that are not the software's defaults.
-	Settings(names []string, done func(map[string][]kafkaconfig.Pair, error))
+	Topics(names []Name, done func([]Topic, error))
+	// Settings returns the settings of each topic that are not the software's defaults. A topic
+	// whose settings cannot be read is left out.
+	Settings(names []Name, done func(map[Name][]kafkaconfig.Pair, error))
 	// Ends returns the bounds of partitions, in their order, as of some time after the call. It
 	// reads a partition's Stable before its High.
 	Ends(partitions []Partition, done func([]Ends, error))
@@ -35,9 +39,30 @@ type Source interface {
 	Close()
 }
 
+// Definer is a Source that has more definitions than topics.
+type Definer interface {
+	// CopyDefinitions copies them to this cluster. It is called before topics are created.
+	CopyDefinitions(done func(error))
+}
+
+// StateReader is a Source whose consumers have more state than committed offsets.
+type StateReader interface {
+	// ReadState reads that state for the given topics of this cluster. The mirror treats it like
+	// offsets: it reads the ends afterwards, and applies the state once the copy has reached them.
+	ReadState(topics []*shard.Topic, done func(State, error))
+}
+
+// State applies what ReadState has read, to the partitions for which ready returns true.
+type State func(ready func(*shard.Partition) bool, done func(error))
+
+// Name identifies a topic. Tenant is "" for the default tenant.
+type Name struct{ Tenant, Topic string }
+
 // Topic is a topic of the source.
 type Topic struct {
-	Name string
+	Name
+	// Definition has what the topic needs here besides its name, partitions and settings.
+	Definition metadata.NewTopic
 	// ID differs between topics that had the same name. It is zero if the source has no ids.
 	ID [16]byte
 	// Partitions is indexed by partition number.
@@ -48,7 +73,7 @@ type Topic struct {
 
 // Partition is a partition of the source, and the place to read it.
 type Partition struct {
-	Topic   string
+	Name
 	TopicID [16]byte
 	Number  int32
 	// Leader is the source's node that serves the partition, or NoLeader.
@@ -94,11 +119,13 @@ type Want struct {
 // Fetched is the result for one Want.
 type Fetched struct {
 	// Err is ErrTruncated, ErrRemoved or ErrUnreadable, possibly wrapped. After any other error the
-	// caller describes the topic again and retries.
+	// caller describes the topic again and retries. A missing permission wraps access.ErrDenied.
 	Err error
 	// Batches holds whole batches of format 2 with valid checksums, including those of open and
 	// aborted transactions and their markers. The caller owns the bytes.
 	Batches []byte
+	// Origins has one element for each batch, or is nil.
+	Origins []mirrors.Origin
 	// Next is the offset for the next Want: the end of Batches, or later if no records lie between.
 	Next record.Offset
 	// Start and High are the log start offset and the high watermark. They are also set with

@@ -1,0 +1,274 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// controller is a mirror's task 0; see the package comment.
+type controller struct {
+	*task
+	selection selection
+	report    *report
+	// committed is the report as it was last passed to the runtime.
+	committed []byte
+	progress  map[record.TopicID]*progress
+
+	// inRound is set during a round. The last one has ended at roundEnd.
+	inRound  bool
+	roundEnd time.Duration
+	// hurry asks for an early round.
+	hurry bool
+
+	// The local ends are compared at checkAt, if checkDelay is not 0. inCheck is set meanwhile.
+	inCheck             bool
+	checkAt, checkDelay time.Duration
+
+	positions
+	// The copies of settings, ACLs and schemas.
+	settings, acls, schemas refresh
+	cancelSchemas           context.CancelFunc
+}
+
+// round is what one round has read from the source.
+type round struct {
+	started time.Duration
+	// groups and state are the positions. They are valid if hasPositions is set.
+	groups       []source.Group
+	state        source.State
+	hasPositions bool
+	listed       []source.Topic
+	// ends has the topics of this cluster for which the source has named all ends.
+	ends map[record.TopicID]*ends
+	// at is the wall time before the positions were read, in ms.
+	at int64
+}
+
+// ends are the ends of one topic at the source.
+type ends struct {
+	high []record.Offset
+	// inTransaction is set if a partition has an open transaction.
+	inTransaction bool
+	// They were read between the monotonic times asked and answered.
+	asked, answered time.Duration
+}
+
+func newController(t *task) (job.Task, error) {
+	c := &controller{task: t, report: decodeReport(t.env.Position()), committed: t.env.Position(), progress: map[record.TopicID]*progress{}}
+	c.roundEnd, c.copied = t.env.Mono()-t.spec.Interval(), map[string]copiedGroup{}
+	c.report.Finished = c.report.Finished && t.spec.Switch != NoSwitch
+	clear(c.report.Problems)
+	var err error
+	c.selection, err = t.spec.selection()
+	return c, err
+}
+
+// Step implements job.Task.
+func (c *controller) Step(time.Time, job.Budget) (more bool, err error) {
+	if c.begin() {
+		c.followTopics()
+	}
+	c.runPosted()
+	pause := c.spec.Interval()
+	if c.hurry {
+		pause = min(pause, hurriedInterval)
+	}
+	if !c.inRound && c.due(c.roundEnd+pause) {
+		if err := c.startRound(); err != nil {
+			return false, err
+		}
+	}
+	if !c.inCheck && c.checkDelay != 0 && c.due(c.checkAt) {
+		c.check()
+	}
+	return false, nil
+}
+
+// followTopics forgets the deleted topics, and hurries if one needs a round.
+func (c *controller) followTopics() {
+	exists := map[record.TopicID]bool{}
+	for _, t := range c.topics {
+		exists[t.ID] = true
+		if !t.copying() {
+			delete(c.progress, t.ID)
+		}
+		c.hurry = c.hurry || t.copying() && c.progress[t.ID] == nil || c.promoting(t)
+	}
+	maps.DeleteFunc(c.progress, func(id record.TopicID, _ *progress) bool { return !exists[id] })
+	maps.DeleteFunc(c.report.Topics, func(id record.TopicID, _ *topicReport) bool { return !exists[id] })
+}
+
+// discovers reports whether new topics and definitions are still copied.
+func (c *controller) discovers() bool { return c.spec.Switch != Failover && !c.report.Finished }
+
+// watched reports whether a round reads the ends of a topic's source.
+func (c *controller) watched(t Topic) bool {
+	return t.copying() || watchedForLateWrites(t, c.kind.Clock.Now())
+}
+
+// startRound continues the switches, and then reads the source.
+func (c *controller) startRound() error {
+	reads := c.discovers() || slices.ContainsFunc(c.topics, c.watched)
+	if !reads {
+		c.disconnect()
+		clear(c.report.Problems)
+	} else if err := c.connect(); err != nil {
+		return err
+	}
+	c.inRound, c.hurry = true, false
+	c.continueSwitches(func() {
+		if reads {
+			c.readPositions(&round{started: c.env.Mono(), at: c.kind.Clock.Now().UnixMilli(), ends: map[record.TopicID]*ends{}})
+		} else {
+			c.endRound()
+		}
+	})
+	return nil
+}
+
+func (c *controller) endRound() {
+	c.inRound, c.roundEnd = false, c.env.Mono()
+	c.hurry = c.hurry || slices.ContainsFunc(c.topics, c.promoting)
+	if !c.inCheck && c.checkDelay == 0 || len(c.report.Problems) > 0 {
+		c.commit()
+	}
+}
+
+// readPositions reads the state of the source's consumers. If that fails, the round goes on without.
+func (c *controller) readPositions(r *round) {
+	var copying []*shard.Topic
+	for _, t := range c.topics {
+		if t.copying() && t.Note.DivergedFrom == "" {
+			copying = append(copying, t.Topic)
+		}
+	}
+	read := func(state source.State, err error) {
+		r.state, r.hasPositions = state, err == nil
+		c.report.outcome(reading, err)
+		c.list(r)
+	}
+	readState := func(groups []source.Group, err error) {
+		r.groups = groups
+		if reader, ok := c.source.(source.StateReader); ok && err == nil && len(copying) > 0 {
+			reader.ReadState(copying, then(c.task, read))
+		} else {
+			read(nil, err)
+		}
+	}
+	if c.spec.Groups == "" || len(copying) == 0 {
+		readState(nil, nil)
+	} else {
+		c.source.Offsets(c.selection.groups.MatchString, then(c.task, readState))
+	}
+}
+
+// list reads the source's topics. Each round does so, since a new partition may hold output.
+func (c *controller) list(r *round) {
+	c.source.Topics(nil, then(c.task, func(listed []source.Topic, err error) {
+		if r.listed = listed; err == nil {
+			c.report.outcome(listing, nil)
+			c.measure(r)
+			return
+		}
+		if c.discovers() || slices.ContainsFunc(c.topics, Topic.copying) { // after a switch the source may be gone
+			c.report.outcome(listing, err)
+			c.report.outcome(reading, nil)
+		}
+		c.measured(r)
+		c.endRound()
+	}))
+}
+
+// measure reads the ends of the watched topics.
+func (c *controller) measure(r *round) {
+	var topics []Topic
+	var partitions []source.Partition
+	listed := byName(r.listed)
+	for _, t := range c.topics {
+		if at := listed[t.sourceName()]; at != nil && at.Err == nil && !t.recreated(at) && c.watched(t) {
+			topics, partitions = append(topics, t), append(partitions, at.Partitions...)
+		}
+	}
+	asked := c.env.Mono()
+	c.source.Ends(partitions, then(c.task, func(all []source.Ends, err error) {
+		if err != nil {
+			topics = nil
+		}
+		for _, t := range topics {
+			n := len(listed[t.sourceName()].Partitions)
+			e, failure := endsOf(all[:n])
+			if all = all[n:]; failure == nil {
+				e.asked, e.answered, r.ends[t.ID] = asked, c.env.Mono(), e
+			} else if t.copying() {
+				err = cmp.Or(err, fmt.Errorf("reading the end of %q at the source: %w", t.Name, failure))
+			}
+		}
+		c.report.outcome(measuring, err)
+		c.measured(r)
+		c.define(r)
+	}))
+}
+
+func endsOf(partitions []source.Ends) (*ends, error) {
+	e := new(ends)
+	for _, p := range partitions {
+		if p.Err != nil {
+			return nil, p.Err
+		}
+		e.high, e.inTransaction = append(e.high, p.High), e.inTransaction || p.Stable < p.High
+	}
+	return e, nil
+}
+
+// promoting reports whether a topic opens as soon as it is drained.
+func (c *controller) promoting(t Topic) bool {
+	return t.copying() && (t.Mirror.Phase == topic.Promoting || t.Note.DivergedFrom != "")
+}
+
+// each runs an operation for some elements, changesAtOnce at a time, and passes done the first error.
+// start and done run in steps.
+func each[T any](t *task, all []T, start func(T, func(error)), done func(error)) {
+	if len(all) == 0 {
+		done(nil)
+		return
+	}
+	n := min(len(all), changesAtOnce)
+	ended := shard.Gather(n, t.after(func(err error) {
+		each(t, all[n:], start, func(later error) { done(cmp.Or(err, later)) })
+	}))
+	for _, element := range all[:n] {
+		start(element, ended)
+	}
+}
+
+// commit has the report committed if it has changed.
+func (c *controller) commit() {
+	encoded, _ := json.Marshal(c.report) // it has only text and numbers
+	if !bytes.Equal(encoded, c.committed) {
+		c.committed = encoded
+		c.env.Hold(0)
+	}
+}
+
+// Checkpoint implements job.Task.
+func (c *controller) Checkpoint(dst []byte) ([]byte, error) { return append(dst, c.committed...), nil }
+
+// Close implements job.Task.
+func (c *controller) Close(bool) {
+	c.disconnect()
+	if c.cancelSchemas != nil {
+		c.cancelSchemas()
+	}
+}

@@ -1,0 +1,259 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+const retentionMs = "retention.ms"
+
+// refresh is the state of a copy of definitions that is repeated from time to time.
+type refresh struct {
+	busy bool
+	// tried and done are the monotonic start times of the last attempt and of the last successful
+	// one, or 0.
+	tried, done time.Duration
+}
+
+// startRefresh reports whether a copy is due: regularly, and once more when a promoted topic has
+// become quiet. The caller must then call endRefresh.
+func (c *controller) startRefresh(r *refresh) bool {
+	now := c.env.Mono()
+	awaited := func(t Topic) bool {
+		p := c.progress[t.ID]
+		return c.promoting(t) && p != nil && p.latest != nil && p.latest.asked-p.quietSince >= QuietTime/2 && r.done < p.quietSince
+	}
+	pause := refreshRounds * c.spec.Interval()
+	if r.done != r.tried {
+		pause = c.spec.Interval()
+	}
+	if r.busy || r.tried != 0 && now-r.tried < pause && !slices.ContainsFunc(c.topics, awaited) {
+		return false
+	}
+	r.busy, r.tried = true, now
+	return true
+}
+
+func (c *controller) endRefresh(r *refresh, a activity, err error) {
+	if r.busy = false; err == nil {
+		r.done = r.tried
+	}
+	c.report.outcome(a, err)
+}
+
+// refreshedSince reports whether all definitions were copied after a monotonic time.
+func (c *controller) refreshedSince(t time.Duration) bool {
+	return c.settings.done >= t && (!c.spec.ACLs || c.acls.done >= t) && (c.spec.Registry == nil || c.schemas.done >= t)
+}
+
+// define ends a round: it creates and grows topics, and copies the definitions that are due.
+func (c *controller) define(r *round) {
+	if c.discovers() {
+		c.copyRules()
+		c.copySchemas()
+	}
+	all := c.discovers() && c.startRefresh(&c.settings)
+	listed := byName(r.listed)
+	created, skipped := c.newTopics(r.listed)
+	var names []source.Name
+	for _, t := range created {
+		names = append(names, t.Name)
+	}
+	var kept []Topic
+	for _, t := range c.topics {
+		if at := listed[t.sourceName()]; all && at != nil && t.copying() && !t.recreated(at) && t.Note.DivergedFrom == "" {
+			kept, names = append(kept, t), append(names, at.Name)
+		}
+	}
+	finish := func(err error) {
+		if all {
+			c.endRefresh(&c.settings, defining, err)
+		} else if len(created) > 0 {
+			c.report.outcome(defining, err)
+		}
+		c.report.Skipped = skipped[:min(len(skipped), maxListed)]
+		c.report.Finished = c.report.Finished || err == nil && len(created) == 0 && Finished(c.spec, c.topics)
+		c.grow(listed)
+	}
+	if len(names) == 0 && !all {
+		finish(nil)
+		return
+	}
+	c.readSettings(names, func(settings map[source.Name][]kafkaconfig.Pair, err error) {
+		if settings == nil {
+			finish(err)
+			return
+		}
+		c.create(created, settings, func(refused []Skipped) {
+			skipped = append(refused, skipped...)
+			c.alter(kept, settings, func(altering error) { finish(cmp.Or(err, altering)) })
+		})
+	})
+}
+
+// readSettings copies the source's other definitions, and then reads the settings of topics. done
+// gets nil settings only if they could not be read.
+func (c *controller) readSettings(names []source.Name, done func(map[source.Name][]kafkaconfig.Pair, error)) {
+	read := func(defining error) {
+		c.source.Settings(names, then(c.task, func(settings map[source.Name][]kafkaconfig.Pair, err error) {
+			if err != nil {
+				settings = nil
+			}
+			done(settings, cmp.Or(err, defining))
+		}))
+	}
+	if definer, ok := c.source.(source.Definer); ok {
+		definer.CopyDefinitions(c.after(read))
+	} else {
+		read(nil)
+	}
+}
+
+// Finished reports whether a switch of the whole mirror has opened all its topics.
+func Finished(spec *Spec, topics []Topic) bool {
+	return spec.Switch != NoSwitch && !slices.ContainsFunc(topics, func(t Topic) bool { return t.Mirror.Phase.Closed() && t.Note.DivergedFrom == "" })
+}
+
+func (c *controller) newTopics(listed []source.Topic) (created []*source.Topic, skipped []Skipped) {
+	if !c.discovers() {
+		return nil, c.report.Skipped
+	}
+	return selectNew(c.broker, c.selection, listed, c.topics)
+}
+
+// selectNew returns the selected topics of the source that a mirror with some topics would create,
+// and those that it cannot.
+func selectNew(b *broker.Broker, s selection, listed []source.Topic, own []Topic) (created []*source.Topic, skipped []Skipped) {
+	copied := map[source.Name]bool{}
+	for _, t := range own {
+		copied[source.Name{Tenant: shard.TenantKey(t.Tenant), Topic: t.Name}] = true
+	}
+	for i := range listed {
+		switch t := &listed[i]; {
+		case !s.topic(t.Name) || copied[t.Name]:
+		case b.Metadata.TopicOf(t.Tenant, t.Topic) != nil:
+			skipped = append(skipped, skip(t, errors.New("a topic, queue or stream of this name exists here, and is never taken over")))
+		case t.Err != nil:
+			skipped = append(skipped, skip(t, t.Err))
+		case len(own)+len(created) >= MaxTopics:
+			skipped = append(skipped, skip(t, fmt.Errorf("a mirror copies at most %d topics", MaxTopics)))
+		default:
+			created = append(created, t)
+		}
+	}
+	return created, skipped
+}
+
+func skip(t *source.Topic, reason error) Skipped {
+	text := reason.Error()
+	return Skipped{t.Topic[:min(len(t.Topic), maxListedName)], text[:min(len(text), 2*maxListedName)]}
+}
+
+var errNoSettings = errors.New("its settings cannot be read: the mirror's user needs the permission DescribeConfigs at the source")
+
+// create creates topics, and passes done those that were refused.
+func (c *controller) create(topics []*source.Topic, settings map[source.Name][]kafkaconfig.Pair, done func([]Skipped)) {
+	var refused []Skipped
+	each(c.task, topics, func(t *source.Topic, ended func(error)) {
+		created := c.after(func(err error) {
+			if err != nil {
+				refused = append(refused, skip(t, err))
+			}
+			ended(nil)
+		})
+		own, ok := settings[t.Name]
+		if !ok {
+			created(errNoSettings)
+			return
+		}
+		n := t.Definition
+		n.Tenant, n.Name, n.Partitions, n.Replication, n.Config = t.Tenant, t.Topic, int32(len(t.Partitions)), -1, c.spec.config(own)
+		n.Mirror = topic.Mirror{Job: uint64(c.env.Job.ID), Phase: topic.Copying, OwnRetention: c.spec.RetentionMs != 0, Source: sourceID(t)}
+		c.broker.Metadata.CreateTopics(shard.NoClient, []metadata.NewTopic{n}, false, func(r []metadata.TopicResult) { created(r[0].Err) })
+	}, func(error) { done(refused) })
+}
+
+// copiedSetting reports whether a topic's setting follows the source. Those of object storage
+// describe the source's bucket and disks.
+func copiedSetting(name string) bool {
+	def := topic.LookupConfig(name)
+	return def != nil && def.Honoured && !strings.HasPrefix(name, "remote.") && !strings.HasPrefix(name, "local.")
+}
+
+// config returns the settings of a copy, from those of its source.
+func (s *Spec) config(settings []kafkaconfig.Pair) (config []topic.Config) {
+	if s.RetentionMs != 0 {
+		config = append(config, topic.Config{Name: retentionMs, Value: strconv.FormatInt(s.RetentionMs, 10)})
+	}
+	for _, p := range settings {
+		if !copiedSetting(p.Name) || s.RetentionMs != 0 && strings.HasPrefix(p.Name, "retention.") {
+			continue
+		}
+		if value, err := topic.LookupConfig(p.Name).Canonical(p.Value); err == nil {
+			config = append(config, topic.Config{Name: p.Name, Value: value})
+		}
+	}
+	return config
+}
+
+// alter makes the settings of topics follow the source's.
+func (c *controller) alter(topics []Topic, settings map[source.Name][]kafkaconfig.Pair, done func(error)) {
+	each(c.task, topics, func(t Topic, ended func(error)) {
+		own, ok := settings[t.sourceName()]
+		if !ok {
+			ended(fmt.Errorf("topic %q: %w", t.Name, errNoSettings))
+			return
+		}
+		changes := settingChanges(t.Config, c.spec.config(own))
+		if len(changes) == 0 {
+			ended(nil)
+			return
+		}
+		c.broker.Metadata.AlterTopics(shard.NoClient, []metadata.AlterTopic{{UUID: t.UUID, Changes: changes}}, false, func(r []metadata.TopicResult) {
+			if r[0].Err != nil {
+				r[0].Err = fmt.Errorf("copying the settings of %q: %w", t.Name, r[0].Err)
+			}
+			ended(r[0].Err)
+		})
+	}, done)
+}
+
+func settingChanges(have, want []topic.Config) (changes []topic.ConfigChange) {
+	for _, c := range want {
+		if !slices.Contains(have, c) {
+			changes = append(changes, topic.ConfigChange{Op: topic.ConfigSet, Name: c.Name, Value: c.Value})
+		}
+	}
+	for _, c := range have {
+		if copiedSetting(c.Name) && !slices.ContainsFunc(want, func(w topic.Config) bool { return w.Name == c.Name }) {
+			changes = append(changes, topic.ConfigChange{Op: topic.ConfigDelete, Name: c.Name})
+		}
+	}
+	return changes
+}
+
+// grow adds the partitions that the source has gained, and ends the round.
+func (c *controller) grow(listed map[source.Name]*source.Topic) {
+	grown := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool {
+		at := listed[t.sourceName()]
+		return at == nil || at.Err != nil || !t.copying() || t.recreated(at) || len(at.Partitions) <= len(t.Partitions)
+	})
+	each(c.task, grown, func(t Topic, ended func(error)) {
+		t.change(c.broker, topic.ChangeMirror{Partitions: int32(len(listed[t.sourceName()].Partitions))}, ended)
+	}, func(err error) {
+		c.report.outcome(growing, err)
+		c.endRound()
+	})
+}

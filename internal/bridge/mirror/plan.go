@@ -1,0 +1,131 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/schemas"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// Plan is what a new mirror would copy now.
+type Plan struct {
+	Topics                  []PlannedTopic
+	Skipped                 []Skipped
+	Groups, Rules, Subjects int
+}
+
+// PlannedTopic is a topic that a new mirror would create. Offsets is the length of its logs.
+type PlannedTopic struct {
+	Name       string
+	Partitions int
+	Offsets    int64
+}
+
+// Plan makes each kind of request that a mirror would make, so that a wrong address, login or
+// permission is an error now. It blocks, and changes nothing.
+func (k *Kind) Plan(ctx context.Context, spec *Spec) (*Plan, error) {
+	sel, err := spec.selection()
+	if err != nil {
+		return nil, err
+	}
+	from, err := k.Dial(spec)
+	if err != nil {
+		return nil, err
+	}
+	defer from.Close()
+	listed, err := broker.AwaitValueContext(ctx, func(done func([]source.Topic, error)) { from.Topics(nil, done) })
+	if err != nil {
+		return nil, err
+	}
+	created, skipped := selectNew(k.Broker, sel, listed, nil)
+	p := &Plan{Skipped: skipped}
+	if err := p.addTopics(ctx, from, created); err != nil {
+		return nil, err
+	}
+	if spec.Groups != "" {
+		groups, err := broker.AwaitValueContext(ctx, func(done func([]source.Group, error)) { from.Offsets(sel.groups.MatchString, done) })
+		if err != nil {
+			return nil, err
+		}
+		p.Groups = len(slices.DeleteFunc(groups, func(g source.Group) bool {
+			return !slices.ContainsFunc(g.Offsets, func(o source.Offset) bool { return sel.topic(source.Name{Topic: o.Topic}) })
+		}))
+	}
+	if spec.ACLs {
+		rules, err := broker.AwaitValueContext(ctx, func(done func([]access.Rule, error)) { from.Rules(done) })
+		if p.Rules = len(rules); err != nil {
+			return nil, err
+		}
+	}
+	if spec.Registry == nil {
+		return p, nil
+	}
+	if other, _ := k.registryMirror(); other != nil {
+		return nil, fmt.Errorf("the mirror %q already copies schemas, and two sources would give out the same ids", other.Name)
+	}
+	return p, k.withRegistry(spec, func(c *schemas.Copier) error {
+		subjects, err := c.Subjects(ctx)
+		p.Subjects = len(subjects)
+		return err
+	})
+}
+
+// addTopics reads the settings and ends of topics, and tries to fetch from them.
+func (p *Plan) addTopics(ctx context.Context, from source.Source, topics []*source.Topic) error {
+	var names []source.Name
+	var partitions []source.Partition
+	for _, t := range topics {
+		names, partitions = append(names, t.Name), append(partitions, t.Partitions...)
+	}
+	ends, err := broker.AwaitValueContext(ctx, func(done func([]source.Ends, error)) { from.Ends(partitions, done) })
+	if err != nil {
+		return err
+	}
+	settings, err := broker.AwaitValueContext(ctx, func(done func(map[source.Name][]kafkaconfig.Pair, error)) { from.Settings(names, done) })
+	if err != nil {
+		return err
+	}
+	if err := tryFetch(ctx, from, partitions, ends); err != nil {
+		return err
+	}
+	for _, t := range topics {
+		planned := PlannedTopic{Name: t.Topic, Partitions: len(t.Partitions)}
+		if _, ok := settings[t.Name]; !ok {
+			return fmt.Errorf("topic %q: %w", t.Topic, errNoSettings)
+		}
+		for i, e := range ends[:len(t.Partitions)] {
+			if e.Err != nil && t.Partitions[i].Leader != source.NoLeader {
+				return fmt.Errorf("partition %d of %q, whose leader is the source's node %d: %w", i, t.Topic, t.Partitions[i].Leader, e.Err)
+			}
+			planned.Offsets += int64(max(e.High-e.Start, 0))
+		}
+		p.Topics, ends = append(p.Topics, planned), ends[len(t.Partitions):]
+	}
+	return nil
+}
+
+// tryFetch fetches at the ends of one leader's partitions, to find a missing permission.
+func tryFetch(ctx context.Context, from source.Source, partitions []source.Partition, ends []source.Ends) error {
+	var wants []source.Want
+	for i, p := range partitions {
+		if ends[i].Err == nil && (len(wants) == 0 || p.Leader == wants[0].Leader) {
+			wants = append(wants, source.Want{Partition: p, Offset: ends[i].High, LastEpoch: source.NoEpoch})
+		}
+	}
+	if len(wants) == 0 {
+		return nil
+	}
+	results, err := broker.AwaitValueContext(ctx, func(done func([]source.Fetched, error)) { from.Fetch(wants, 1, done) })
+	for i, r := range results {
+		if errors.Is(r.Err, access.ErrDenied) {
+			return fmt.Errorf("topic %q: %w", wants[i].Topic, r.Err)
+		}
+	}
+	return err
+}

@@ -1,0 +1,172 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
+
+// positions is the part of the controller that copies the state of consumers.
+type positions struct {
+	// latest is the last round. oldest is the first whose positions wait for the copy, or nil. The
+	// rounds between them are dropped.
+	latest, oldest *round
+	copied         map[string]copiedGroup
+}
+
+// copiedGroup is what was last copied for a group.
+type copiedGroup struct {
+	topics []group.CommitTopic
+	at     time.Duration
+	// moved is set once the group has been used here.
+	moved bool
+}
+
+// offer makes a round's positions wait for the copy.
+func (c *controller) offer(r *round) {
+	if c.latest = r; c.oldest == nil && r.hasPositions {
+		c.oldest = r
+	}
+}
+
+// reached reports whether the last stable offsets here have reached a round's ends in all given
+// topics. possible is false if they never will, because the round lacks a topic.
+func (r *round) reached(topics []Topic, here local) (reached, possible bool) {
+	bound := stable
+	if fault.On(fault.OffsetsBeforeMarker) {
+		bound = end
+	}
+	reached = r.hasPositions
+	for _, t := range topics {
+		e := r.ends[t.ID]
+		if e == nil {
+			return false, false
+		}
+		reached = reached && (e.lack(here[t.ID], bound) == 0 || fault.On(fault.OffsetsBeforeRecords))
+	}
+	return reached, r.hasPositions
+}
+
+// applyPositions applies the newest positions that the copy has reached, if there are any.
+func (c *controller) applyPositions(here local, done func()) {
+	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !t.takesPositions() })
+	r := c.nextPositions(topics, here)
+	if r == nil || len(topics) == 0 {
+		done()
+		return
+	}
+	included := map[record.TopicID]bool{}
+	for _, t := range topics {
+		included[t.ID] = true
+	}
+	applied := func(err error) {
+		if c.report.outcome(applying, err); err == nil {
+			c.report.OffsetsAt = r.at
+			for _, t := range topics {
+				if p := c.progress[t.ID]; p != nil {
+					p.positionsAt = r.started
+				}
+			}
+		}
+		done()
+	}
+	c.copyGroups(r.groups, included, func(err error) {
+		if err != nil || r.state == nil {
+			applied(err)
+		} else {
+			r.state(func(p *shard.Partition) bool { return included[p.Topic().ID] }, c.after(applied))
+		}
+	})
+}
+
+// nextPositions removes and returns the newest round that the copy has reached, or nil.
+func (c *controller) nextPositions(topics []Topic, here local) *round {
+	oldest := c.oldest
+	if oldest == nil {
+		return nil
+	}
+	latestReached, latestPossible := c.latest.reached(topics, here)
+	if latestReached {
+		c.oldest = nil
+		return c.latest
+	}
+	reached, possible := oldest.reached(topics, here)
+	if reached || !possible {
+		if c.oldest = nil; latestPossible {
+			c.oldest = c.latest
+		}
+	}
+	if !reached {
+		return nil
+	}
+	return oldest
+}
+
+// copyGroups copies the offsets that groups have in the included topics, unless they are unchanged.
+func (c *controller) copyGroups(groups []source.Group, included map[record.TopicID]bool, done func(error)) {
+	var changed []*group.Copy
+	present, now := map[string]bool{}, c.env.Mono()
+	for _, g := range groups {
+		topics, last := c.offsetsOf(g, included), c.copied[g.Name]
+		if len(topics) == 0 {
+			continue
+		}
+		present[g.Name] = true
+		if !last.moved && (now-last.at >= renewOffsetsTime || !slices.EqualFunc(topics, last.topics, sameOffsets)) {
+			changed = append(changed, &group.Copy{Group: g.Name, Topics: topics})
+		}
+	}
+	maps.DeleteFunc(c.copied, func(name string, _ copiedGroup) bool { return !present[name] })
+	each(c.task, changed, func(g *group.Copy, ended func(error)) {
+		c.broker.Groups.CopyOffsets(g, c.after(func(err error) {
+			moved := errors.Is(err, group.ErrMoved)
+			if err != nil && !moved {
+				delete(c.copied, g.Group)
+				ended(fmt.Errorf("copying the offsets of the group %q: %w", g.Group, err))
+				return
+			}
+			c.copied[g.Group] = copiedGroup{g.Topics, now, moved}
+			ended(nil)
+		}))
+	}, func(err error) {
+		c.report.Groups, c.report.Moved = len(present), nil
+		for _, g := range groups {
+			if c.copied[g.Name].moved && len(c.report.Moved) < maxListed {
+				c.report.Moved = append(c.report.Moved, g.Name[:min(len(g.Name), maxListedName)])
+			}
+		}
+		done(err)
+	})
+}
+
+// offsetsOf returns a group's offsets in the included topics, sorted.
+func (c *controller) offsetsOf(g source.Group, included map[record.TopicID]bool) (topics []group.CommitTopic) {
+	slices.SortFunc(g.Offsets, func(a, b source.Offset) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	for _, o := range g.Offsets {
+		t := c.broker.Metadata.Topic(o.Topic)
+		if t == nil || !included[t.ID] || o.Partition < 0 || int(o.Partition) >= len(t.Partitions) {
+			continue
+		}
+		if n := len(topics); n == 0 || topics[n-1].Topic != t.ID {
+			topics = append(topics, group.CommitTopic{Topic: t.ID, Name: t.Name})
+		}
+		last := &topics[len(topics)-1]
+		last.Partitions = append(last.Partitions, group.CommitPartition{Partition: o.Partition, Offset: o.Offset, Epoch: source.NoEpoch, Metadata: o.Metadata})
+	}
+	return topics
+}
+
+func sameOffsets(a, b group.CommitTopic) bool {
+	return a.Topic == b.Topic && slices.Equal(a.Partitions, b.Partitions)
+}

@@ -1,0 +1,129 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/mirrors"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// progress is what the controller knows about a topic that is being copied.
+type progress struct {
+	// latest is from the last round, and nil if that could not read the topic. goal is the oldest
+	// that the copy has not reached, or nil. A copy that always lags still reaches one goal after another.
+	latest, goal *ends
+	// quietSince is when the source was first known to have the ends in latest.
+	quietSince time.Duration
+	// drainedAt is when the copy was first seen to have them, or 0.
+	drainedAt time.Duration
+	// positionsAt is the start of the last round whose positions were applied to the topic.
+	positionsAt time.Duration
+}
+
+// local holds the positions of the partitions of each topic here.
+type local map[record.TopicID][]mirrors.Position
+
+func end(p *mirrors.Position) record.Offset    { return p.End }
+func stable(p *mirrors.Position) record.Offset { return p.Stable }
+
+// lack returns the number of offsets by which one bound of the partitions here is below e.
+func (e *ends) lack(here []mirrors.Position, bound func(*mirrors.Position) record.Offset) (n int64) {
+	for i, high := range e.high {
+		if i < len(here) {
+			high -= bound(&here[i])
+		}
+		n += int64(max(high, 0))
+	}
+	return n
+}
+
+// measured takes the ends that a round has read, and starts to compare them with the local ones.
+func (c *controller) measured(r *round) {
+	for _, t := range c.topics {
+		if !t.copying() {
+			continue
+		}
+		p, e := cmp.Or(c.progress[t.ID], new(progress)), r.ends[t.ID]
+		if e != nil && (p.latest == nil || !slices.Equal(p.latest.high, e.high)) {
+			p.quietSince, p.drainedAt = e.answered, 0
+		}
+		p.latest, p.goal, c.progress[t.ID] = e, cmp.Or(p.goal, e), p
+	}
+	c.offer(r)
+	c.checkAt, c.checkDelay = c.env.Mono(), firstCheckDelay
+}
+
+// check reads the local ends, and does all that has waited for them.
+func (c *controller) check() {
+	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !c.watched(t) })
+	var partitions []*shard.Partition
+	for _, t := range topics {
+		partitions = append(partitions, t.Partitions...)
+	}
+	delay := c.checkDelay
+	c.inCheck, c.checkDelay = true, 0
+	finish := func(again bool) {
+		if c.inCheck = false; again && c.checkDelay == 0 {
+			c.checkAt, c.checkDelay = c.env.Mono()+delay, min(2*delay, maxCheckDelay)
+		}
+		if !again || delay >= hurriedInterval/2 || delay >= c.spec.Interval()/4 {
+			c.commit()
+		}
+	}
+	c.broker.Mirrors.Positions(partitions, then(c.task, func(all []mirrors.Position, err error) {
+		if c.report.outcome(checking, err); err != nil {
+			finish(true)
+			return
+		}
+		here, behind := local{}, false
+		for _, t := range topics {
+			here[t.ID], all = all[:len(t.Partitions)], all[len(t.Partitions):]
+			behind = c.compare(t, here[t.ID]) || behind
+		}
+		c.applyPositions(here, func() {
+			c.openDrained(func() { finish(behind || c.oldest != nil) })
+		})
+	}))
+}
+
+// compare updates a topic's lag, and reports whether its copy has a goal left.
+func (c *controller) compare(t Topic, here []mirrors.Position) (behind bool) {
+	p, r, now := c.progress[t.ID], c.report.topic(t.ID), c.env.Mono()
+	if p == nil {
+		if e := c.latest.ends[t.ID]; e != nil && t.Mirror.Phase == topic.Opened {
+			c.noteLateWrites(t, e.lack(here, end))
+		}
+		return false
+	}
+	note := t.Note
+	since := cmp.Or(r.CompleteAt, t.Created)
+	note.MissedTombstones = note.MissedTombstones ||
+		p.goal != nil && t.compacted() && c.kind.Clock.Now().UnixMilli()-since > t.Settings.DeleteRetentionMs && p.goal.lack(here, end) > 0
+	for _, e := range []*ends{p.goal, p.latest} {
+		if p.goal != nil && e != nil && e.lack(here, end) == 0 {
+			r.DelayMs = (now - e.answered).Milliseconds()
+			r.CompleteAt = c.kind.Clock.Now().Add(e.asked - now).UnixMilli()
+			if p.goal, note.Synced, note.AcceptGaps = p.latest, true, false; e == p.latest {
+				p.goal = nil
+			}
+		}
+	}
+	if p.latest != nil {
+		if r.Lag = p.latest.lack(here, end); r.Lag == 0 && len(here) >= len(p.latest.high) {
+			p.drainedAt = cmp.Or(p.drainedAt, now)
+		}
+	}
+	if note != t.Note {
+		t.SetNote(c.broker, note, c.after(func(err error) {
+			if c.hurry = true; !errors.Is(err, topic.ErrStale) {
+				c.report.outcome(checking, err)
+			}
+		}))
+	}
+	return p.goal != nil
+}

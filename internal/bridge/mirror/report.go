@@ -1,0 +1,86 @@
+package mirror
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+)
+
+// report is what the controller commits as its position, as JSON. Times are ms since the Unix epoch.
+type report struct {
+	Topics map[record.TopicID]*topicReport `json:"topics,omitempty"`
+	// Problems holds the error of each activity that has failed on its last attempt.
+	Problems map[activity]string `json:"problems,omitempty"`
+	// Skipped holds some of the selected topics that could not be created.
+	Skipped []Skipped `json:"skipped,omitempty"`
+	// OffsetsAt is when the last copied offsets were read. Groups counts the groups that had any, and
+	// Moved names some of those that are no longer copied because they have been used here.
+	OffsetsAt int64    `json:"offsets_at,omitempty"`
+	Groups    int      `json:"groups,omitempty"`
+	Moved     []string `json:"moved,omitempty"`
+	// Rules holds the hashes of the source's ACLs, to notice the removal of one.
+	Rules []byte `json:"rules,omitempty"`
+	// Finished is set once a switch has opened all topics.
+	Finished bool `json:"finished,omitempty"`
+}
+
+// topicReport is the state of one topic's copy.
+type topicReport struct {
+	// The copy has all that the source had at CompleteAt, and got there DelayMs later.
+	CompleteAt int64 `json:"c,omitempty"`
+	DelayMs    int64 `json:"d,omitempty"`
+	// Lag is the number of offsets that the copy lacks.
+	Lag int64 `json:"l,omitempty"`
+	// Late is the number of offsets that the source has gained since the promotion.
+	Late    int64    `json:"x,omitempty"`
+	Waiting obstacle `json:"w,omitempty"`
+}
+
+// Skipped is a topic of the source that the mirror selects and does not copy.
+type Skipped struct {
+	Topic  string `json:"topic"`
+	Reason string `json:"reason"`
+}
+
+// activity is a part of the controller's work.
+type activity string
+
+const (
+	listing   activity = "topics"
+	measuring activity = "ends"
+	reading   activity = "groups"
+	applying  activity = "offsets"
+	defining  activity = "settings"
+	growing   activity = "partitions"
+	checking  activity = "local"
+	switching activity = "switch"
+	rules     activity = "acls"
+	importing activity = "schemas"
+)
+
+// decodeReport returns an empty report for a controller that has committed none.
+func decodeReport(position []byte) *report {
+	r := &report{Topics: map[record.TopicID]*topicReport{}, Problems: map[activity]string{}}
+	_ = json.Unmarshal(position, r)
+	return r
+}
+
+func (r *report) topic(id record.TopicID) *topicReport {
+	if r.Topics[id] == nil {
+		r.Topics[id] = new(topicReport)
+	}
+	return r.Topics[id]
+}
+
+// outcome records how an activity has ended.
+func (r *report) outcome(a activity, err error) {
+	if delete(r.Problems, a); err != nil {
+		r.Problems[a] = jobstate.ShortError(err.Error())
+	}
+}
+
+// problems returns the errors in a stable order.
+func (r *report) problems() []string { return slices.Compact(slices.Sorted(maps.Values(r.Problems))) }

@@ -1,0 +1,175 @@
+package schemas
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/url"
+	"reflect"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/registry"
+	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/state/subject"
+)
+
+type versionKey struct {
+	subject subject.Name
+	number  int32
+}
+
+func pathOf(name subject.Name) string { return "/subjects/" + url.PathEscape(name.String()) }
+
+// Subjects returns the source's subjects of all contexts, deleted ones included, sorted.
+func (c *Copier) Subjects(ctx context.Context) ([]string, error) {
+	listed := map[string]bool{}
+	// Older registries know no contexts, and some cut long lists.
+	for _, prefix := range []string{"", "&subjectPrefix=:*:"} {
+		for offset, seen := 0, map[string]bool{}; len(listed) < maxSubjects; offset = len(seen) {
+			var page []string
+			if err := c.get(ctx, fmt.Sprint("/subjects?deleted=true&offset=", offset, prefix), &page); err != nil {
+				return nil, err
+			}
+			for _, name := range page {
+				seen[name], listed[name] = true, true
+			}
+			if len(seen) == offset {
+				break
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(listed)), nil
+}
+
+// CopyAll copies what has changed. A subject that cannot be copied does not hold back the others,
+// and the first such error is returned.
+func (c *Copier) CopyAll(ctx context.Context) error {
+	names, err := c.Subjects(ctx)
+	if err != nil {
+		return err
+	}
+	scopes := map[subject.Name]bool{{}: true}
+	err = c.copyConfig(ctx, subject.Name{})
+	for _, text := range names {
+		name := subject.ParseName(text, "")
+		if scope := (subject.Name{Context: name.Context}); !scopes[scope] {
+			scopes[scope], err = true, cmp.Or(err, c.copyConfig(ctx, scope))
+		}
+		if err = cmp.Or(err, c.copySubject(ctx, name)); ctx.Err() != nil {
+			break
+		}
+	}
+	return err
+}
+
+// CopyIDs copies the versions that have some schemas. It skips the ids that the source does not know.
+func (c *Copier) CopyIDs(ctx context.Context, ids map[int32]bool) error {
+	for id := range ids {
+		var versions []struct {
+			Subject string
+			Version int32
+		}
+		if err := c.getOptional(ctx, fmt.Sprint("/schemas/ids/", id, "/versions?deleted=true"), &versions); err != nil {
+			return err
+		}
+		for _, v := range versions {
+			if err := c.copyVersion(ctx, versionKey{subject.ParseName(v.Subject, ""), v.Version}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Copier) copySubject(ctx context.Context, name subject.Name) error {
+	// A version that is registered between the two requests must not look deleted.
+	var all, live []int32
+	if err := c.getOptional(ctx, pathOf(name)+"/versions?deleted=true", &all); err != nil {
+		return err
+	}
+	if err := c.getOptional(ctx, pathOf(name)+"/versions", &live); err != nil {
+		return err
+	}
+	for _, number := range all {
+		if err := c.copyVersion(ctx, versionKey{name, number}); err != nil {
+			return err
+		}
+	}
+	for _, number := range all {
+		if v, err := c.into.Local().Subject(name).Version(number, true); err == nil && !v.Deleted && !slices.Contains(live, number) {
+			if _, err := c.into.Delete(ctx, name, number, false); err != nil {
+				return fmt.Errorf("deleting version %d of %s, as the source has: %w", number, name, err)
+			}
+		}
+	}
+	return c.copyConfig(ctx, name)
+}
+
+// copyVersion copies a version after those that it references. A version that exists here is read
+// again only if it is its subject's latest, to notice one that means something else at the source.
+func (c *Copier) copyVersion(ctx context.Context, key versionKey) error {
+	own := c.into.Local().Subject(key.subject)
+	existing, missing := own.Version(key.number, true)
+	if c.visited[key] || missing == nil && int64(key.number)+1 < own.NextVersion() {
+		return nil
+	}
+	c.visited[key] = true
+	var v struct {
+		ID                int32
+		GUID              string
+		SchemaType        schema.Format
+		Schema            string
+		References        []subject.Reference
+		Metadata, RuleSet json.RawMessage
+	}
+	if err := c.get(ctx, fmt.Sprint(pathOf(key.subject), "/versions/", key.number, "?deleted=true"), &v); err != nil {
+		return err
+	}
+	if missing == nil && existing.ID != v.ID {
+		return fmt.Errorf("version %d of %s has id %d at the source, but %d here", key.number, key.subject, v.ID, existing.ID)
+	}
+	for _, ref := range v.References {
+		if err := c.copyVersion(ctx, versionKey{subject.ParseName(ref.Subject, key.subject.Context), ref.Version}); err != nil {
+			return err
+		}
+	}
+	if missing == nil {
+		return nil
+	}
+	guid, _ := subject.ParseGUID(v.GUID) // a missing GUID is computed
+	_, err := c.into.Register(ctx, key.subject, registry.Request{
+		Format: v.SchemaType, Text: v.Schema, References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet,
+		ID: v.ID, Version: key.number, GUID: guid,
+	})
+	if err != nil {
+		return fmt.Errorf("copying version %d of %s, with id %d: %w", key.number, key.subject, v.ID, err)
+	}
+	return nil
+}
+
+// copyConfig copies the own settings of a subject, a context or the whole registry.
+func (c *Copier) copyConfig(ctx context.Context, name subject.Name) error {
+	var wanted registry.Config
+	path := "/config"
+	if name != (subject.Name{}) {
+		path += "/" + url.PathEscape(name.String())
+	}
+	if err := c.getOptional(ctx, path, &wanted); err != nil {
+		return err
+	}
+	own, missing := registry.OwnConfig(c.into.Local(), name)
+	var err error
+	switch {
+	case reflect.DeepEqual(own, wanted):
+	case missing == nil && reflect.DeepEqual(wanted, registry.Config{}):
+		_, err = c.into.DeleteConfig(ctx, name)
+	default:
+		err = c.into.UpdateConfig(ctx, name, wanted, wanted.Alias == "")
+	}
+	if err != nil {
+		return fmt.Errorf("copying the registry's settings for %q: %w", name, err)
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package source
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+)
+
+// Address says where a source is and how to log in. It is stored as JSON, and holds secrets.
+type Address struct {
+	// Servers are the host:port pairs to connect to first.
+	Servers []string `json:"servers"`
+	// TLS is nil for plaintext.
+	TLS *TLS `json:"tls,omitempty"`
+	// Mechanism is the SASL mechanism, or "" for no login.
+	Mechanism string `json:"mechanism,omitempty"`
+	User      string `json:"user,omitempty"`
+	Password  string `json:"password,omitempty"`
+}
+
+// TLS holds PEM text, never the names of files: a mirror's tasks run on any node.
+type TLS struct {
+	// CA holds the certificate authorities to trust. If it is empty, the system's are trusted.
+	CA string `json:"ca,omitempty"`
+	// Cert and Key are the client's certificate, if it has one.
+	Cert string `json:"cert,omitempty"`
+	Key  string `json:"key,omitempty"`
+}
+
+// Config returns the client's TLS settings, without a server name. It returns nil for a nil TLS.
+func (t *TLS) Config() (*tls.Config, error) {
+	if t == nil {
+		return nil, nil
+	}
+	c := &tls.Config{MinVersion: tls.VersionTLS12}
+	if t.CA != "" {
+		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
+			return nil, errors.New("the certificate authorities hold no certificate in PEM format")
+		}
+	}
+	if t.Cert != "" || t.Key != "" {
+		pair, err := tls.X509KeyPair([]byte(t.Cert), []byte(t.Key))
+		if err != nil {
+			return nil, fmt.Errorf("the client certificate and its key: %w", err)
+		}
+		c.Certificates = []tls.Certificate{pair}
+	}
+	return c, nil
+}

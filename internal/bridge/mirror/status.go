@@ -1,0 +1,86 @@
+package mirror
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+)
+
+// Status is the state of a mirror, as of its tasks' last commits.
+type Status struct {
+	Job    *job.Job
+	Spec   *Spec
+	Topics []TopicStatus
+	// Problems are the errors that the mirror is retrying.
+	Problems []string
+	Skipped  []Skipped
+	// OffsetsAt is when the last copied offsets were read, or zero. Groups counts their groups, and
+	// Moved names some that are no longer copied, because they have been used here.
+	OffsetsAt time.Time
+	Groups    int
+	Moved     []string
+	// Finished means that a switch of the whole mirror has opened all topics.
+	Finished bool
+}
+
+// TopicStatus is the state of one topic's copy.
+type TopicStatus struct {
+	Topic
+	// LagRecords is the number of offsets that the copy lacked at the last comparison. Lag is how far
+	// it is behind in time, and grows while the source cannot be read. Both are 0 after the opening.
+	LagRecords int64
+	Lag        time.Duration
+	// LateRecords is the number of offsets that the source has gained since a recent promotion.
+	LateRecords int64
+	// WaitsFor says why a promoted topic has not opened, or is "".
+	WaitsFor string
+}
+
+// StatusOf interprets the status of a mirror's job.
+func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, error) {
+	spec, err := SpecOf(tasks.Job)
+	if err != nil {
+		return nil, err
+	}
+	r, topics := decodeReport(tasks.Tasks[0].Position), TopicsOf(b, tasks.Job.ID)
+	s := &Status{Job: tasks.Job, Spec: spec, Skipped: r.Skipped, Groups: r.Groups, Moved: r.Moved, Finished: Finished(spec, topics)}
+	if r.OffsetsAt != 0 {
+		s.OffsetsAt = time.UnixMilli(r.OffsetsAt)
+	}
+	if s.Job.State == jobstate.Running {
+		s.Problems = problemsOf(r, tasks)
+	}
+	for _, t := range topics {
+		ts, measured := TopicStatus{Topic: t}, r.topic(t.ID)
+		if t.Mirror.Phase.Closed() {
+			ts.LagRecords, ts.Lag, ts.WaitsFor = measured.Lag, time.Duration(measured.DelayMs)*time.Millisecond, obstacleTexts[measured.Waiting]
+			// A measurement holds until the next one is overdue.
+			age := max(now.Sub(time.UnixMilli(cmp.Or(measured.CompleteAt, t.Created))), 0)
+			if measured.CompleteAt == 0 || age > ts.Lag+2*spec.Interval()+maxCheckDelay {
+				ts.Lag = age
+			}
+		}
+		if watchedForLateWrites(t, now) {
+			ts.LateRecords = measured.Late
+		}
+		s.Topics = append(s.Topics, ts)
+	}
+	return s, nil
+}
+
+// problemsOf returns the controller's errors, and the first of the copiers, which are usually alike.
+func problemsOf(r *report, s *job.Status) []string {
+	problems := r.problems()
+	if i := slices.IndexFunc(s.Tasks, func(t job.TaskStatus) bool { return t.Err != nil }); i >= 0 {
+		problems = append(problems, fmt.Sprintf("shard %d of this cluster does not answer: %v", s.Job.Tasks[i].Home, s.Tasks[i].Err))
+	}
+	if i := slices.IndexFunc(s.Tasks, func(t job.TaskStatus) bool { return t.LastError != "" }); i >= 0 {
+		problems = append(problems, s.Tasks[i].LastError)
+	}
+	return problems
+}

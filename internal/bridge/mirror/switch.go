@@ -1,0 +1,112 @@
+package mirror
+
+import (
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// obstacle is what a promoted topic waits for before it opens. The numbers are in reports.
+type obstacle uint8
+
+const (
+	none obstacle = iota
+	sourceUnknown
+	sourceActive
+	openTransaction
+	recordsMissing
+	positionsMissing
+	definitionsMissing
+)
+
+var obstacleTexts = map[obstacle]string{
+	sourceUnknown:      "the source does not answer",
+	sourceActive:       "the source has had writes in the last " + QuietTime.String(),
+	openTransaction:    "the source has an open transaction",
+	recordsMissing:     "records are still being copied",
+	positionsMissing:   "the groups' offsets wait until all topics of the mirror have caught up",
+	definitionsMissing: "settings, ACLs or schemas are still being copied",
+}
+
+// continueSwitches does what the job's Switch still needs, and finishes the opening of topics that
+// a crash has interrupted.
+func (c *controller) continueSwitches(done func()) {
+	mirrored := func(t Topic) bool { return t.Mirror.Phase.Closed() && t.Note.DivergedFrom == "" }
+	failsOver := func(t Topic) bool { return c.spec.Switch == Failover && mirrored(t) }
+	pending := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool {
+		return t.Mirror.Phase != topic.Opening && !failsOver(t) && (c.spec.Switch != Promote || t.Mirror.Phase != topic.Copying)
+	})
+	each(c.task, pending, func(t Topic, ended func(error)) {
+		if t.Mirror.Phase == topic.Opening || failsOver(t) {
+			c.broker.Mirrors.Open(t.Topic, t.Mirror.FailedOver || failsOver(t), ended)
+		} else {
+			t.SetPhase(c.broker, topic.Promoting, ended)
+		}
+	}, func(err error) {
+		c.report.outcome(switching, err)
+		done()
+	})
+}
+
+// openDrained opens the promoted topics that nothing holds back.
+func (c *controller) openDrained(done func()) {
+	var drained []Topic
+	for _, t := range c.topics {
+		r := c.report.topic(t.ID)
+		if r.Waiting = none; c.promoting(t) {
+			if r.Waiting = c.obstacle(t); r.Waiting == none {
+				drained = append(drained, t)
+			}
+		}
+	}
+	if len(drained) == 0 {
+		done()
+		return
+	}
+	each(c.task, drained, func(t Topic, ended func(error)) {
+		c.log().Info("a mirror opens a topic for writes", "topic", t.Name)
+		c.broker.Mirrors.Open(t.Topic, false, ended)
+	}, func(err error) {
+		c.hurry = true
+		c.report.outcome(switching, err)
+		done()
+	})
+}
+
+func (c *controller) obstacle(t Topic) obstacle {
+	switch p := c.progress[t.ID]; {
+	case p == nil || p.latest == nil:
+		return sourceUnknown
+	case p.latest.asked-p.quietSince < QuietTime:
+		return sourceActive
+	case p.latest.inTransaction:
+		return openTransaction
+	case fault.On(fault.PromoteBeforeDrained):
+		return none
+	case p.drainedAt == 0:
+		return recordsMissing
+	case t.Note.DivergedFrom != "":
+		return none
+	case p.positionsAt < p.drainedAt:
+		return positionsMissing
+	case !c.refreshedSince(p.quietSince):
+		return definitionsMissing
+	}
+	return none
+}
+
+// watchedForLateWrites reports whether a topic was promoted less than LateWritesTime ago.
+func watchedForLateWrites(t Topic, now time.Time) bool {
+	m := &t.Mirror
+	return m.Phase == topic.Opened && !m.FailedOver && t.Note.DivergedFrom == "" && now.UnixMilli()-int64(m.Since) < LateWritesTime.Milliseconds()
+}
+
+func (c *controller) noteLateWrites(t Topic, late int64) {
+	r := c.report.topic(t.ID)
+	if late > 0 && r.Late == 0 {
+		c.log().Warn("the source of a promoted topic has new records, which are not copied", "topic", t.Name, "offsets", late)
+	}
+	r.Late = late
+}
