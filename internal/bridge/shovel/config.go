@@ -20,7 +20,12 @@ type Config struct {
 	Ack         link.AckMode
 	// Delay is the reconnect delay; 0 disables reconnecting.
 	Delay time.Duration
+	// Paused keeps the shovel from running.
+	Paused bool
 }
+
+// Paused is the name of the field for Config.Paused, which RabbitMQ does not have. A mirror sets it.
+const Paused = "polylog-paused"
 
 // Source is where messages come from: a queue, or an exchange to which the shovel binds a
 // private queue.
@@ -101,6 +106,7 @@ func contradictions(shovel string, fields link.Fields) (errs []error) {
 // is longer and thus applied last.
 var settings = link.Settings[Config]{
 	"ack-mode":                  func(c *Config, v any) error { return link.OneOf(&c.Ack, v, link.OnConfirm, link.OnPublish, link.NoAck) },
+	Paused:                      func(c *Config, v any) error { return link.Boolean(&c.Paused, v) },
 	"reconnect-delay":           func(c *Config, v any) error { return link.Seconds(&c.Delay, v) },
 	"src-uri":                   func(c *Config, v any) error { return link.URIs(&c.Source.URIs, v, "/") },
 	"src-queue":                 func(c *Config, v any) error { return link.Text(&c.Source.Queue, v) },

@@ -58,6 +58,10 @@ func (sh *shovel) Run() {
 	sh.mu.Lock()
 	sh.status.Config = config
 	sh.mu.Unlock()
+	if config.Paused {
+		sh.Report(link.Terminated, "it is paused: set it again without the field "+Paused)
+		return
+	}
 	left := config.Source.Count
 	sh.Try(sh.log, config.Delay, func(ctx context.Context) error {
 		moved, err := sh.once(ctx, config, left)

@@ -250,6 +250,9 @@ func (m *machine) afterCatalogCommand(cmd topic.CatalogCommand, result *topic.Re
 		if _, ok := cmd.(*topic.CreateTopic); ok && !own {
 			m.reconcileQueue(t) // the declaring node may have known other policies
 		}
+		if _, ok := cmd.(*topic.CopyDeclaration); ok {
+			m.reconcileQueue(t) // the source may have other policies
+		}
 		if t.Deleted {
 			m.meta.unpublishTopic(t)
 		} else if m.catalog.Settled(t.ID) {

@@ -150,7 +150,9 @@ func (x *Metadata) newTopic(t *NewTopic) (*topic.CreateTopic, error) {
 		return nil, fmt.Errorf("%w: %d replicas on %d nodes", ErrInvalidReplication, t.Replication, n)
 	}
 	cmd := &topic.CreateTopic{Tenant: shard.TenantKey(t.Tenant), Name: t.Name, Partitions: t.Partitions, Config: t.Config, ProtocolAttributes: t.ProtocolAttributes}
-	cmd.Mirror = t.Mirror
+	if cmd.Mirror = t.Mirror; t.Mirror.Phase != topic.NotMirrored {
+		cmd.Attributes = t.Attributes // a mirror also creates streams
+	}
 	if cmd.Partitions == -1 {
 		cmd.Partitions = x.opts.DefaultPartitions
 	}

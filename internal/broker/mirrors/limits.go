@@ -1,8 +1,5 @@
 package mirrors
 
-const (
-	// MaxBytes is how many bytes of batches an Append should have at most. A single batch may be larger.
-	MaxBytes = 4 << 20
-	// maxPositions bounds the partitions of one query.
-	maxPositions = 1 << 20
-)
+// MaxBytes is how many bytes of batches an Append should have at most, and a Read returns at most. A single
+// batch may be larger.
+const MaxBytes = 4 << 20

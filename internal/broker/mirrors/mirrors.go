@@ -21,7 +21,9 @@ type Mirrors struct {
 
 // New returns a node's Mirrors.
 func New(n *shard.Node, c Catalog) *Mirrors {
-	n.RegisterQuery(func() shard.Query { return new(positionsQuery) })
+	n.RegisterQuery(func() shard.Query { return positionsQuery{new(listQuery[Position])} })
+	n.RegisterQuery(func() shard.Query { return stateQuery{new(listQuery[[]byte])} })
+	n.RegisterQuery(func() shard.Query { return new(recordsQuery) })
 	return &Mirrors{node: n, catalog: c}
 }
 

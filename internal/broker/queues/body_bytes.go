@@ -12,7 +12,13 @@ import (
 type bodyMeasurement struct{ running, done bool }
 
 // knowsBodies reports whether ReadyBytes counts exactly the bodies.
-func (d *dispatcher) knowsBodies() bool { return d.bodies.done || d.queue.declared() }
+func (d *dispatcher) knowsBodies() bool { return d.bodies.done || d.countsBodies() }
+
+// countsBodies reports whether the lease set has counted exactly the bodies. A mirror only estimates the
+// sizes of the records that its source settles.
+func (d *dispatcher) countsBodies() bool {
+	return d.queue.declared() && !d.part.Replica().State().Copied().Started
+}
 
 // measureBodies starts the measurement if the topic has a limit in bytes and needs one.
 func (d *dispatcher) measureBodies() {
@@ -21,7 +27,7 @@ func (d *dispatcher) measureBodies() {
 	case set.Settings().MaxBytes < 0:
 		d.bodies.done = false
 		return
-	case d.bodies.running || d.txns.searching || d.queue.declared():
+	case d.bodies.running || d.txns.searching || d.countsBodies():
 		return
 	case set.Unsettled() == 0:
 		d.bodies.done = true

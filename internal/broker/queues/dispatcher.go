@@ -222,8 +222,10 @@ func (d *dispatcher) work() {
 		return
 	}
 	more := !d.q.paused && d.reserved == nil && d.pump() // first, so that a waiting consumer gets records with a TTL of 0
-	d.expire()
-	d.overflow()
+	if !d.queue.mirrored() {
+		d.expire()
+		d.overflow()
+	}
 	d.flushDeliveries()
 	d.deliverConfirmed()
 	d.releaseMemory()

@@ -79,7 +79,7 @@ func (x *Queues) checkExpiry(q *Queue) {
 		q.idle.watched.Store(false)
 		return
 	}
-	if q.Stats().Consumers > 0 || !q.decidesExpiry() || x.definitions.HoldsExpiry() {
+	if q.Stats().Consumers > 0 || !q.decidesExpiry() || x.definitions.HoldsExpiry() || q.part.MirrorRefusal() != nil {
 		q.idle.used.Store(int64(x.node.Clock.Mono()))
 	}
 	idle := (int64(x.node.Clock.Mono()) - q.idle.used.Load()) / int64(time.Millisecond)
@@ -95,6 +95,9 @@ func (x *Queues) checkExpiry(q *Queue) {
 // expires.
 func (x *Queues) deleteUnused(q *Queue) {
 	t := q.Topic()
+	if q.part.MirrorRefusal() != nil {
+		return
+	}
 	if !q.owner.shard.Shared() || fault.On(fault.ExpireByOwnCount) {
 		x.definitions.DeleteUnused(t, func() bool { return q.Stats().Consumers > 0 })
 		return

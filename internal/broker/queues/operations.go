@@ -175,6 +175,10 @@ func (q *Queue) Purge(client shard.Client, done func(n int64, err error)) {
 		done(0, fmt.Errorf("%w: %q is a stream, which is trimmed by its retention", shard.ErrNotQueue, q.Name()))
 		return
 	}
+	if err := q.part.MirrorRefusal(); err != nil {
+		done(0, fmt.Errorf("%q cannot be purged: %w", q.Name(), err))
+		return
+	}
 	if !q.owner.shard.Shared() {
 		q.purge(done)
 		return

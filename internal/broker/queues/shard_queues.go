@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -186,13 +187,15 @@ func (q *Queue) updateRetention() {
 // Appended implements shard.Listener.
 func (q *Queue) Appended(e *replica.Entry, a shard.AppendedBatch) {
 	s := q.owner
-	if a.Delay == 0 {
-		a.Delay = q.set.Settings().Delay
+	if a.Copied {
+		s.state.SkipTo(q.set, a.First)
 	}
-	a.Delay = max(a.Delay, 0)
-	s.state.Append(q.set, lease.Batch{Range: lease.Range{First: a.First, Last: a.Last}, TTL: a.TTL, Bytes: a.Bytes, Delay: a.Delay})
-	for o := a.First; a.Delay > 0 && o <= a.Last; o++ {
-		s.scheduleRecord(e, q.part.ID(), o, a.Priority, a.Delay)
+	if a.Origin.Queued && q.declared() {
+		q.appendCopied(e, &a)
+	} else {
+		delay := max(cmp.Or(a.Delay, q.set.Settings().Delay), 0)
+		s.state.Append(q.set, lease.Batch{Range: lease.Range{First: a.First, Last: a.Last}, TTL: a.TTL, Bytes: a.Bytes, Delay: delay})
+		q.schedule(e, &a, delay)
 	}
 	if d := q.dispatcher; d != nil {
 		if a.Priority > 0 {
@@ -201,6 +204,13 @@ func (q *Queue) Appended(e *replica.Entry, a shard.AppendedBatch) {
 		d.txns.appended(&a)
 		q.stats.published.Add(a.Records)
 		s.touch(d)
+	}
+}
+
+// schedule delays the records of a batch by the given number of ms, if that is positive.
+func (q *Queue) schedule(e *replica.Entry, a *shard.AppendedBatch, delay int64) {
+	for o := a.First; delay > 0 && o <= a.Last; o++ {
+		q.owner.scheduleRecord(e, q.part.ID(), o, a.Priority, delay)
 	}
 }
 

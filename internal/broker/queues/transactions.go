@@ -77,7 +77,7 @@ func (d *dispatcher) admitStable() {
 	d.Withhold(stable, t.withheldBytes)
 	from := d.Admitted()
 	switch {
-	case t.searching || from >= stable:
+	case t.searching || from >= stable || d.queue.declared() && d.queue.mirrored():
 	case from < t.unseenBelow || len(d.part.Replica().Aborted(nil, from, stable)) > 0:
 		d.searchGaps(from, stable)
 	default:

@@ -159,7 +159,7 @@ func (c *component) Tick(e *replica.Entry) {
 		return
 	}
 	for _, id := range c.state.Tick(e.Now) {
-		if t := c.shard.Partition(id).Topic(); t != nil && c.shard.Leads() {
+		if t := c.shard.Partition(id).Topic(); t != nil && c.shard.Leads() && !t.Mirror.Phase.Closed() {
 			c.x.remove(t, func(error) {})
 		}
 	}

@@ -277,14 +277,19 @@ func (a *appender) flush() {
 	s, p := a.s, a.part
 	s.runs = append(s.runs, a.run)
 	p.addedBytes += int(a.run.Len)
-	if !p.touched {
-		p.touched = true
-		s.touched = append(s.touched, p)
-	}
+	s.markTouched(p)
 	if a.run.Epoch != p.newestEpoch {
 		p.publishEpochs()
 	}
 	a.run.Len = 0
+}
+
+// markTouched has a partition published at the end of the entry.
+func (s *Shard) markTouched(p *Partition) {
+	if !p.touched {
+		p.touched = true
+		s.touched = append(s.touched, p)
+	}
 }
 
 // answerDuplicate answers a batch that was not appended. A duplicate gets the result of the

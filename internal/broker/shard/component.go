@@ -4,6 +4,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // Component is a part of a shard's state other than its partitions. After construction it is
@@ -85,6 +86,9 @@ type AppendedBatch struct {
 	Records     int64
 	// OpensTransaction is set for a transaction's first batch in the partition.
 	OpensTransaction bool
+	// Copied is set if a mirror has appended the batch, perhaps after a gap. Origin is then what its source assigned.
+	Copied bool
+	Origin topic.Origin
 	// BatchInfo comes from the publisher. Bytes for a whole command are reported with its first
 	// batch.
 	BatchInfo

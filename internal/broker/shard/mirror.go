@@ -37,6 +37,8 @@ func (s *Shard) applyMirror(e *replica.Entry, payload []byte, end int) error {
 			}
 			return s.topics.AppendAt(e.Now, e.Term, p, c, &s.fx, stored)
 		})
+	case *topic.CopyState:
+		err = s.copyState(e, c)
 	case *topic.AbortCopied:
 		err = s.copyInto(e, c.Partition, end-len(c.Markers), func(p *topic.Partition, stored topic.Stored) error {
 			return s.topics.AbortCopied(e.Now, e.Term, p, c, stored)
@@ -89,7 +91,7 @@ func (a *appender) storeCopied(h *record.Header, v topic.Outcome, n topic.BatchN
 	case h.Count > 0:
 		p.listener.Appended(a.e, AppendedBatch{
 			First: v.Base, Last: v.Base + record.Offset(h.LastOffsetDelta), Priority: n.Priority, Records: int64(h.Count),
-			OpensTransaction: opens, BatchInfo: BatchInfo{TTL: -1, Bytes: int64(h.Size())},
+			OpensTransaction: opens, Copied: true, Origin: n.Origin, BatchInfo: BatchInfo{TTL: -1, Bytes: int64(h.Size())},
 		})
 	}
 }

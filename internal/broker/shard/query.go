@@ -52,6 +52,8 @@ const (
 	QueryWriters
 	QueryTiered
 	QueryMirrorPositions
+	QueryMirrorRecords
+	QueryMirrorState
 	numQueryKinds
 )
 

@@ -84,3 +84,6 @@ const (
 	// the start offset moves back.
 	maxRedriveDistance = 1 << 29
 )
+
+// maxCopied bounds the settled ranges, and the return counts, of a Copy.
+const maxCopied = 1 << 18

@@ -12,6 +12,9 @@ const (
 	// MaxIDs bounds the entries that one command names.
 	MaxIDs = 1 << 16
 
+	// maxCopiedPending bounds the pending entries that a mirror copies for one group.
+	maxCopiedPending = 1 << 16
+
 	// MaxWindowSeconds and MaxWindowSize bound a Window. Redis has the same limits.
 	MaxWindowSeconds = 86_400
 	MaxWindowSize    = 10_000

@@ -283,16 +283,8 @@ func (s *State) Take(until record.LogTime, match func(Entry) bool) (taken []Entr
 func (s *State) List(p record.PartitionID, yield func(Entry) bool) error {
 	for _, k := range s.order {
 		var found []Entry
-		chunks, err := s.read(k)
-		if err != nil {
+		if err := s.eachIn(k, p, func(e Entry) { found = append(found, e) }); err != nil {
 			return err
-		}
-		for _, c := range append(chunks, s.buckets[k].chunks...) {
-			_ = c.each(func(e Entry) { // cannot fail: packed by this state, or validated when read
-				if e.Partition == p && compare(e, s.fired) > 0 {
-					found = append(found, e)
-				}
-			})
 		}
 		slices.SortFunc(found, compare)
 		for _, e := range found {

@@ -28,6 +28,8 @@ func (c *Catalog) Check(cmd CatalogCommand) error {
 		return c.checkAnnotate(cmd)
 	case *ChangeMirror:
 		return c.checkChangeMirror(cmd)
+	case *CopyDeclaration:
+		return c.checkCopyDeclaration(cmd)
 	case *MarkTiered:
 		return c.checkMark(cmd)
 	case *UnmarkTiered:
@@ -71,6 +73,8 @@ func (c *Catalog) Apply(now record.LogTime, cmd CatalogCommand) (Result, error) 
 		res.Topic = c.annotate(cmd)
 	case *ChangeMirror:
 		res.Topic = c.changeMirror(now, cmd)
+	case *CopyDeclaration:
+		res.Topic = c.copyDeclaration(cmd)
 	case *MarkTiered:
 		c.mark(c.byUUID[cmd.UUID].ID, cmd.Upload)
 	case *UnmarkTiered:
@@ -359,7 +363,7 @@ func (c *Catalog) checkGrowth(t *Topic, count int32) error {
 	switch {
 	case t.Lease != nil || t.Attributes != nil:
 		return fmt.Errorf("%w: %q is a queue or a stream, which always has one; create a topic for more", ErrInvalidPartitions, t.Name)
-	case t.Lineage != nil:
+	case t.Lineage != nil && !t.Mirror.Phase.Copies():
 		return fmt.Errorf("%w: %q was resharded through Kinesis: split a shard instead", ErrInvalidPartitions, t.Name)
 	case int(count) <= have:
 		return fmt.Errorf("%w: %q has %d, and %d is not more", ErrInvalidPartitions, t.Name, have, count)

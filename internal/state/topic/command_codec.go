@@ -32,6 +32,7 @@ const (
 	kindUnmarkTiered                 = 24
 	kindCreateMirror                 = 40 // a Mirror, then any other CreateTopic
 	kindChangeMirror                 = 41
+	kindCopyDeclaration              = 42
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -146,6 +147,8 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateWithProtocolAttributes, kindCreatePlaced, kindCreateDistinct, kindCreateInShards,
 		kindCreateMirror:
 		cmd = readCreateTopic(&r, kind)
+	case kindCopyDeclaration:
+		cmd = &CopyDeclaration{readUUID(&r), ReadDeclaration(&r)}
 	case kindChangeMirror:
 		cmd = readChangeMirror(&r)
 	case kindAnnotate:

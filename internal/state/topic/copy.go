@@ -95,11 +95,19 @@ func (s *Partitions) AppendAt(now record.LogTime, term record.Term, p *Partition
 	return nil
 }
 
+// checkCopies returns ErrStale unless a job may change the partition.
+func (p *Partition) checkCopies(job uint64) error {
+	if m := p.topic.settings.Mirror; !m.Phase.Copies() || m.Job != job {
+		return fmt.Errorf("%w: partition %d takes nothing from this mirror in phase %q", ErrStale, p.id, m.Phase)
+	}
+	return nil
+}
+
 func (p *Partition) checkAppendAt(c *AppendAt) error {
-	switch m := p.topic.settings.Mirror; {
-	case !m.Phase.Copies() || m.Job != c.Job:
-		return fmt.Errorf("%w: partition %d takes no records from this mirror in phase %q", ErrStale, p.id, m.Phase)
-	case c.Expected != p.next:
+	if err := p.checkCopies(c.Job); err != nil {
+		return err
+	}
+	if c.Expected != p.next {
 		return fmt.Errorf("%w: partition %d ends at %d, not at %d", ErrStale, p.id, p.next, c.Expected)
 	}
 	next, batches := c.Expected, 0

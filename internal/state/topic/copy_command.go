@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// MirrorCommand is *AppendAt or *AbortCopied. Both need feature level 2. Their batches come last in
+// MirrorCommand is *AppendAt, *AbortCopied or *CopyState. All need feature level 2. Batches come last in
 // the logged form, where the store finds them.
 type MirrorCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeMirrorCommand.
@@ -52,6 +52,47 @@ type Origin struct {
 	ID       record.EntryID
 	Time     record.LogTime
 	Priority uint8
+	// Queued is set for a batch of a declared queue, which has the remaining fields. TTL counts from Time, in
+	// ms, and is -1 for no limit. Due is when the records may be delivered, or 0 for at once.
+	Queued    bool
+	TTL       int64
+	Due       record.LogTime
+	BodyBytes int64
+}
+
+// Span is the offsets [First, Last] of a batch.
+type Span struct{ First, Last record.Offset }
+
+// AppendTo appends the form that ReadOrigin reads.
+func (o Origin) AppendTo(dst []byte) []byte {
+	dst = codec.AppendBool(append(codec.AppendVarint(appendEntryID(dst, o.ID), o.Time), o.Priority), o.Queued)
+	if o.Queued {
+		dst = codec.AppendVarint(codec.AppendVarint(codec.AppendVarint(dst, o.TTL), o.Due), o.BodyBytes)
+	}
+	return dst
+}
+
+// ReadOrigin reads an origin.
+func ReadOrigin(r *codec.Reader) Origin {
+	o := Origin{ID: readEntryID(r), Time: readTime(r), Priority: r.Byte(), Queued: r.Bool()}
+	if o.Queued {
+		o.TTL, o.Due, o.BodyBytes = r.Varint(-1, math.MaxInt64), record.LogTime(r.Varint(0, math.MaxInt64)), r.Varint(0, math.MaxInt64)
+	}
+	return o
+}
+
+// CopyState gives a mirror partition the state that its source has besides the batches: what is settled,
+// Redis and share groups, deleted records. It is refused unless the partition has the records that the source had.
+type CopyState struct {
+	Job       uint64
+	Partition record.PartitionID
+	// State comes from the source's shard, and may be malformed.
+	State []byte
+}
+
+// AppendTo implements MirrorCommand.
+func (c *CopyState) AppendTo(dst []byte) []byte {
+	return append(codec.AppendUvarint(codec.AppendUvarint(append(dst, kindCopyState), c.Job), c.Partition), c.State...)
 }
 
 // AbortCopied appends abort markers to a mirror partition in phase Opening. It skips the markers of
@@ -65,6 +106,7 @@ type AbortCopied struct {
 const (
 	kindAppendAt    = 1
 	kindAbortCopied = 2
+	kindCopyState   = 3
 )
 
 // The bits of a BatchNote's first byte.
@@ -98,14 +140,14 @@ func (n *BatchNote) appendTo(dst []byte) []byte {
 	if n.Origin == (Origin{}) {
 		return append(dst, flags)
 	}
-	return append(codec.AppendVarint(appendEntryID(append(dst, flags|noteOrigin), n.ID), n.Time), n.Priority)
+	return n.AppendTo(append(dst, flags|noteOrigin))
 }
 
 func readNote(r *codec.Reader) BatchNote {
 	flags := r.Uvarint(noteFlags)
 	n := BatchNote{Aborts: flags&noteAborts != 0, Filler: flags&noteFiller != 0}
 	if flags&noteOrigin != 0 {
-		n.Origin = Origin{readEntryID(r), record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)), r.Byte()}
+		n.Origin = ReadOrigin(r)
 	}
 	return n
 }
@@ -115,7 +157,7 @@ func (c *AbortCopied) AppendTo(dst []byte) []byte {
 	return append(codec.AppendUvarint(append(dst, kindAbortCopied), c.Partition), c.Markers...)
 }
 
-// DecodeMirrorCommand reads what AppendTo wrote. The command's batches alias b.
+// DecodeMirrorCommand reads what AppendTo wrote. The command's bytes alias b.
 func DecodeMirrorCommand(b []byte) (cmd MirrorCommand, err error) {
 	r := codec.NewReader(b)
 	switch kind := r.Byte(); kind {
@@ -133,6 +175,9 @@ func DecodeMirrorCommand(b []byte) (cmd MirrorCommand, err error) {
 	case kindAbortCopied:
 		c := &AbortCopied{Partition: record.PartitionID(r.Uvarint(math.MaxUint64))}
 		c.Markers, cmd = b[len(b)-r.Len():], c
+	case kindCopyState:
+		c := &CopyState{Job: r.Uvarint(math.MaxUint64), Partition: record.PartitionID(r.Uvarint(math.MaxUint64))}
+		c.State, cmd = b[len(b)-r.Len():], c
 	default:
 		r.Fail("command kind %d", kind)
 	}

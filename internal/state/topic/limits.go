@@ -20,6 +20,8 @@ const (
 	// maxMirrorSourceLen and MaxMirrorNoteLen bound Mirror.Source and Mirror.Note, in bytes.
 	maxMirrorSourceLen = 64
 	MaxMirrorNoteLen   = 4096
+	// maxCopiedHoles bounds the deleted records that a LogCopy lists.
+	maxCopiedHoles = 1 << 20
 	// justOpenedMs is how long Partition.JustOpened is true. It is a part of the log's format.
 	justOpenedMs = 60_000
 	// MaxTopics bounds the topics of a cluster, tombstones included.

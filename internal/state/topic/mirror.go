@@ -193,6 +193,8 @@ func (c *Catalog) changeMirror(now record.LogTime, cmd *ChangeMirror) *Topic {
 	t.Settings, t.Revision = old.Settings.withMirror(t.Mirror), c.change()
 	c.touchTopic(t.ID, len(old.Partitions), count)
 	c.touchMirror(&t)
+	c.touchLineage(&t)
+	t.Lineage = old.Lineage.grown(count)
 	t.Partitions = append(slices.Clip(old.Partitions), c.place(count-len(old.Partitions))...)
 	c.put(&t)
 	c.announce(&t)

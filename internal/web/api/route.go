@@ -19,6 +19,7 @@ func allRoutes() []endpoint {
 		groupRoutes(),
 		healthRoutes(),
 		ingestRoutes(),
+		mirrorSourceRoutes(),
 		nodeRoutes(),
 		openAPIRoutes(),
 		queueRoutes(),

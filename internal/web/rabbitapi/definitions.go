@@ -47,15 +47,8 @@ func (a *api) exportDefinitions(q *request) {
 	if whole {
 		d.addGlobal(q.broker)
 	}
-	d.Parameters = append(allParameters(q.broker, vhosts), operatorParameters(q.broker, vhosts)...)
-	d.Policies = allPolicies(q.broker, vhosts, false)
-	private := map[[2]string]bool{} // exclusive queues
+	d.addRouting(q.broker, vhosts)
 	for _, vhost := range vhosts {
-		for x := range q.broker.Metadata.Exchanges(vhost) {
-			if x.Name != "" && !strings.HasPrefix(x.Name, "amq.") {
-				d.Exchanges = append(d.Exchanges, describeExchange(vhost, x))
-			}
-		}
 		said := vhost
 		if !whole {
 			said = ""
@@ -67,7 +60,6 @@ func (a *api) exportDefinitions(q *request) {
 		for t := range q.broker.Metadata.TopicsOf(vhost) {
 			switch info, exclusive, _ := describeQueue(q.broker.QueueOf(t.Partitions[0])); {
 			case exclusive:
-				private[[2]string{vhost, t.Name}] = true
 				continue
 			case !d.add(q.broker, t, said):
 				d.Queues = append(d.Queues, info)
@@ -76,16 +68,30 @@ func (a *api) exportDefinitions(q *request) {
 			d.addKafka(q.broker, t, said)
 		}
 	}
-	for _, x := range allBindings(q.broker, vhosts) {
-		if x.Source != "" && (x.Kind != "queue" || !private[[2]string{x.Vhost, x.Destination}]) {
-			x.Properties = ""
-			d.Bindings = append(d.Bindings, x)
-		}
-	}
 	if !whole {
 		d.forget()
 	}
 	q.answer(d)
+}
+
+// addRouting exports the parameters, policies, exchanges and bindings of vhosts.
+func (d *definitions) addRouting(b *broker.Broker, vhosts []string) {
+	d.Parameters = append(allParameters(b, vhosts), operatorParameters(b, vhosts)...)
+	d.Policies = allPolicies(b, vhosts, false)
+	for _, vhost := range vhosts {
+		for x := range b.Metadata.Exchanges(vhost) {
+			if x.Name != "" && !strings.HasPrefix(x.Name, "amq.") {
+				d.Exchanges = append(d.Exchanges, describeExchange(vhost, x))
+			}
+		}
+	}
+	for _, x := range allBindings(b, vhosts) {
+		t := b.Metadata.TopicOf(x.Vhost, x.Destination)
+		if exclusive := x.Kind == "queue" && t != nil && t.Definition != nil && t.Definition.Exclusive; x.Source != "" && !exclusive {
+			x.Properties = ""
+			d.Bindings = append(d.Bindings, x)
+		}
+	}
 }
 
 // addGlobal exports the definitions that belong to no vhost.

@@ -136,8 +136,14 @@ func Import(n ops.Node, definitions io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("reading definitions: %w", err)
 	}
+	return importParts(n, access.GuestName, parts)
+}
+
+// importParts imports lists of definitions for the server itself. A user of the given name gets full permissions
+// in new vhosts.
+func importParts(n ops.Node, user string, parts map[string]json.RawMessage) error {
 	im := &importing{
-		broker: n.Broker(), sql: n.SQL(), who: listen.Peer("127.0.0.1:0"), user: access.GuestName,
+		broker: n.Broker(), sql: n.SQL(), who: listen.Peer("127.0.0.1:0"), user: user,
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
 	}
 	im.run(parts)

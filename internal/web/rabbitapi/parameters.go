@@ -65,7 +65,7 @@ func allParameters(b *broker.Broker, vhosts []string) []parameterInfo {
 	for _, p := range b.Metadata.Parameters() {
 		vhost := tenantName(p.Tenant)
 		switch p.Component {
-		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata:
+		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, componentOwned:
 		default:
 			if slices.Contains(vhosts, vhost) {
 				all = append(all, parameterInfo{vhost, p.Component, p.Name, p.Value})

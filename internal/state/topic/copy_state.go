@@ -1,0 +1,87 @@
+package topic
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// LogCopy is what a mirror takes from a partition of another Polylog besides its batches.
+type LogCopy struct {
+	start, end record.Offset
+	lastID     record.EntryID
+	marks      Marks
+	holes      []record.Offset
+	fencing    *fencing
+}
+
+// AppendCopy appends the form that DecodeLogCopy reads. It leaves out the holes beyond maxCopiedHoles.
+func (p *Partition) AppendCopy(dst []byte) []byte {
+	dst = appendEntryID(codec.AppendVarint(codec.AppendVarint(dst, p.start), p.next), p.lastID)
+	dst = codec.AppendVarint(appendEntryID(dst, p.marks.Deleted), p.marks.Added)
+	left := min(p.holes.Len(), maxCopiedHoles)
+	dst = codec.AppendUvarint(dst, uint64(left))
+	last := p.start
+	for o := range p.holes.all(p.start) {
+		if left--; left < 0 {
+			break
+		}
+		dst, last = codec.AppendVarint(dst, o-last), o
+	}
+	dst, _ = (&fencing{boundaries: p.Boundaries()}).encode(dst)
+	return dst
+}
+
+// DecodeLogCopy reads a copy for a partition. Errors: codec.ErrMalformed, and ErrStale unless the partition
+// copies for this job and has all records that the source had.
+func (p *Partition) DecodeLogCopy(job uint64, b []byte) (*LogCopy, error) {
+	r := codec.NewReader(b)
+	c := &LogCopy{start: readOffset(&r), end: readOffset(&r), lastID: readEntryID(&r)}
+	c.marks = Marks{readEntryID(&r), r.Varint(math.MinInt64, math.MaxInt64)}
+	c.holes = make([]record.Offset, r.Count(maxCopiedHoles, 1))
+	last := c.start
+	for i := range c.holes {
+		last += record.Offset(r.Varint(int64(min(i, 1)), int64(c.end-last-1)))
+		c.holes[i] = last
+	}
+	if c.fencing = readFencing(&r); c.start > c.end {
+		r.Fail("a log from %d to %d", c.start, c.end)
+	}
+	if err := r.Close(); err != nil {
+		return nil, fmt.Errorf("decoding the copy of a partition's state: %w", err)
+	}
+	if c.end > p.next {
+		return nil, fmt.Errorf("%w: the state is that of %d offsets, and partition %d has %d", ErrStale, c.end, p.id, p.next)
+	}
+	return c, p.checkCopies(job)
+}
+
+// Merge gives a partition the deleted records, entry ids, Kinesis boundaries and log start offset of a copy.
+func (s *Partitions) Merge(now record.LogTime, p *Partition, c *LogCopy, fx *Effects) {
+	if c.end == p.next {
+		s.touch(p)
+		p.lastID = c.lastID
+	}
+	if c.marks != p.marks {
+		s.touchMarks(p)
+		p.marks = c.marks
+	}
+	// A Define has begun the generation at the end that the copy had then, which may be too late.
+	if b := c.fencing.boundaries; b != nil && b.Generation() == p.Boundaries().Generation() && b.list[len(b.list)-1].offset <= p.next {
+		s.changeFencing(p).boundaries = b
+	}
+	if p.topic.settings.Mirror.followsSource() {
+		s.Trim(now, p, c.start, fx)
+	}
+	var fresh []record.Offset
+	for _, o := range c.holes {
+		if o >= p.start && !p.holes.Has(o) {
+			fresh = append(fresh, o)
+		}
+	}
+	if len(fresh) > 0 {
+		s.DeleteEntries(now, p, fresh, c.marks.Deleted, fx)
+	}
+}

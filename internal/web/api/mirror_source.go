@@ -1,0 +1,59 @@
+package api
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/polylog"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
+)
+
+// mirrorSourceRoutes returns the routes through which another Polylog copies this one. They all need an
+// administrator. Their bodies are described in docs/format/mirror.md.
+func mirrorSourceRoutes() []endpoint {
+	read := func(what, summary string) endpoint {
+		r := plain("POST /v1/mirror/"+what, summary, func(c *call) error { return serveMirror(c, what) })
+		r.requestMedia, r.responseMedia = []string{polylog.MediaType}, polylog.MediaType
+		return r
+	}
+	definitions := plain("GET /v1/mirror/definitions", "Read the definitions that a mirror copies", func(c *call) error {
+		c.send("application/json", rabbitapi.SharedDefinitions(c.b, c.URL.Query().Get("for")))
+		return nil
+	}, textParam("for", "The id of the asking cluster, in hexadecimal. The definitions that were copied from it are left out."))
+	definitions.responseMedia = "application/json"
+	return []endpoint{
+		definitions,
+		read(polylog.Topics, "Describe topics, queues and streams for a mirror"),
+		read(polylog.Ends, "Read the ends of partitions for a mirror"),
+		read(polylog.Records, "Read batches for a mirror"),
+		read(polylog.State, "Read the state of queues, share groups and Redis groups for a mirror"),
+		read(polylog.Offsets, "Read the offsets of consumer groups for a mirror"),
+	}
+}
+
+func serveMirror(c *call, what string) error {
+	request, err := io.ReadAll(c.Body)
+	if err != nil {
+		return wrong("reading the body: %w", err)
+	}
+	response, err := polylog.Serve(c.Context(), c.b, what, request)
+	if errors.Is(err, codec.ErrMalformed) {
+		return wrong("%w", err)
+	}
+	if err == nil {
+		c.send(polylog.MediaType, response)
+	}
+	return err
+}
+
+// send answers with a body that is already encoded.
+func (c *call) send(media string, body []byte) {
+	c.streamed = true
+	c.w.Header().Set("Content-Type", media)
+	c.w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	c.w.WriteHeader(http.StatusOK)
+	_, _ = c.w.Write(body) // fails only if the client disconnected
+}

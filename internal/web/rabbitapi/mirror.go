@@ -1,0 +1,220 @@
+package rabbitapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/shovel"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/parameter"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// This file copies definitions between two Polylogs, for a mirror. The mirror itself creates the topics, queues
+// and streams. A definition that a mirror has created follows the source, also when it is changed or deleted
+// there. One that exists here already is left alone.
+
+// sharedDefinition is one entry of a list of definitions.
+type sharedDefinition struct {
+	part string
+	key  sharedKey
+	// value is the entry, such as a *userInfo, and text its JSON.
+	value any
+	text  json.RawMessage
+}
+
+// sharedDocument is the response of /v1/mirror/definitions.
+type sharedDocument struct {
+	Cluster string `json:"cluster"`
+	definitions
+}
+
+// localShared returns the definitions that a mirror would copy from this cluster. Federation is left out,
+// because a second link would take messages away from the first.
+func localShared(b *broker.Broker) *definitions {
+	d, vhosts := new(definitions), slices.Collect(b.Metadata.Tenants())
+	d.addGlobal(b)
+	d.addRouting(b, vhosts)
+	d.GlobalParameters = nil
+	d.Parameters = slices.DeleteFunc(d.Parameters, func(p parameterInfo) bool {
+		return p.Component == federation.Upstream || p.Component == federation.UpstreamSet
+	})
+	return d
+}
+
+// shared returns the entries of the lists, in the order in which they can be created.
+func (d *definitions) shared() []sharedDefinition {
+	return slices.Concat(
+		sharedList("users", d.Users, func(u *userInfo) any { return u.Name }),
+		sharedList("vhosts", d.Vhosts, func(v *vhostInfo) any { return v.Name }),
+		sharedList("permissions", d.Permissions, func(p *permissionInfo) any { return []string{p.User, p.Vhost} }),
+		sharedList("topic_permissions", d.TopicPermissions, func(p *topicPermissionInfo) any { return []string{p.User, p.Vhost, p.Exchange} }),
+		sharedList("access_rules", d.AccessRules, func(r *ruleInfo) any { return r }),
+		sharedList("policies", d.Policies, func(p *policyInfo) any { return []string{p.Vhost, p.Name} }),
+		sharedList("exchanges", d.Exchanges, func(x *exchangeInfo) any { return []string{x.Vhost, x.Name} }),
+		sharedList("bindings", d.Bindings, func(x *bindingInfo) any { return x }),
+		sharedList("parameters", d.Parameters, func(p *parameterInfo) any { return []string{p.Vhost, p.Component, p.Name} }),
+	)
+}
+
+func sharedList[T any](part string, list []T, identity func(*T) any) []sharedDefinition {
+	shared := make([]sharedDefinition, len(list))
+	for i := range list {
+		x := &list[i]
+		shared[i] = sharedDefinition{part, sharedKeyOf(part, text(identity(x))), x, json.RawMessage(text(x))}
+	}
+	return shared
+}
+
+// SharedDefinitions returns the JSON that Follow reads in another cluster. It leaves out what was copied from
+// that cluster, whose id is given in hexadecimal, so that two mirrors do not revive each other's deletions.
+func SharedDefinitions(b *broker.Broker, asking string) []byte {
+	theirs, id := loadOwned(b, asking), b.ClusterID()
+	lists := map[string][]json.RawMessage{}
+	for _, x := range localShared(b).shared() {
+		if !theirs[x.key] {
+			lists[x.part] = append(lists[x.part], x.text)
+		}
+	}
+	document := map[string]any{"cluster": hex.EncodeToString(id[:])}
+	for part, list := range lists {
+		document[part] = list
+	}
+	return []byte(text(document))
+}
+
+// Follow makes the definitions that were copied from a cluster equal to those that its SharedDefinitions has
+// returned. It never deletes a vhost. It blocks, and goes on after a definition has failed.
+func Follow(n ops.Node, document []byte) error {
+	var source sharedDocument
+	if err := textfile.UnmarshalJSON(document, &source); err != nil {
+		return errors.New("the source's definitions cannot be read") // the error could quote a secret
+	}
+	b := n.Broker()
+	if id, err := hex.DecodeString(source.Cluster); err != nil || len(id) != len(b.ClusterID()) {
+		return errors.New("the source's definitions do not name their cluster")
+	}
+	if err := b.Metadata.AwaitDefinitions(); err != nil {
+		return err
+	}
+	for i := range source.Parameters {
+		source.Parameters[i].pauseShovel()
+	}
+	owned, local := loadOwned(b, source.Cluster), localShared(b).shared()
+	imported, removed, kept := compareShared(b, source.shared(), local, owned)
+	// A definition is recorded before it is created, so that a crash does not leave it without an owner.
+	for key := range kept {
+		owned[key] = true
+	}
+	if err := saveOwned(b, source.Cluster, owned); err != nil {
+		return err
+	}
+	var failed error
+	for _, x := range slices.Backward(removed) {
+		if err := broker.Await(func(done func(error)) { removeShared(b, x.value, done) }); err != nil {
+			failed, kept[x.key] = cmp.Or(failed, fmt.Errorf("deleting one of the %s: %w", x.part, err)), true
+		}
+	}
+	parts := map[string]json.RawMessage{}
+	for part, list := range imported {
+		parts[part] = json.RawMessage(text(list))
+	}
+	return cmp.Or(failed, importParts(n, "", parts), saveOwned(b, source.Cluster, kept))
+}
+
+// compareShared returns the source's definitions to import, the local ones to remove first, and the keys of
+// those that belong to the source afterwards.
+func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map[sharedKey]bool) (
+	imported map[string][]json.RawMessage, removed []sharedDefinition, kept map[sharedKey]bool,
+) {
+	imported, kept = map[string][]json.RawMessage{}, map[sharedKey]bool{}
+	here, replaced := map[sharedKey]json.RawMessage{}, map[sharedKey]bool{}
+	for _, x := range local {
+		here[x.key] = x.text
+	}
+	for _, x := range source {
+		was, exists := here[x.key]
+		if exists && !owned[x.key] || !exists && bindsOtherQueue(b, x.value) {
+			continue
+		}
+		if kept[x.key] = true; !bytes.Equal(was, x.text) {
+			imported[x.part] = append(imported[x.part], x.text)
+			replaced[x.key] = x.part == "exchanges" // an exchange cannot be changed
+		}
+	}
+	for _, x := range local {
+		if owned[x.key] && (!kept[x.key] || replaced[x.key]) {
+			removed = append(removed, x)
+		}
+	}
+	return imported, removed, kept
+}
+
+// bindsOtherQueue reports whether a definition is the binding of a queue that is no mirror here.
+func bindsOtherQueue(b *broker.Broker, value any) bool {
+	x, ok := value.(*bindingInfo)
+	if !ok || x.Kind != "queue" {
+		return false
+	}
+	t := b.Metadata.TopicOf(x.Vhost, x.Destination)
+	return t == nil || t.Mirror.Job == 0
+}
+
+// pauseShovel pauses a shovel, which would otherwise move the same messages as the source's.
+func (p *parameterInfo) pauseShovel() {
+	var fields rawObject
+	if p.Component == shovel.Component && json.Unmarshal(p.Value, &fields) == nil && fields != nil {
+		fields[shovel.Paused] = json.RawMessage("true")
+		p.Value = json.RawMessage(text(fields))
+	}
+}
+
+// removeShared deletes a local definition.
+func removeShared(b *broker.Broker, value any, done func(error)) {
+	m, client := b.Metadata, shard.NoClient
+	switch x := value.(type) {
+	case *userInfo:
+		m.DeleteUser(client, x.Name, done)
+	case *permissionInfo:
+		m.ClearPermission(client, x.User, x.Vhost, done)
+	case *topicPermissionInfo:
+		m.ClearTopicPermission(client, x.User, x.Vhost, x.Exchange, done)
+	case *ruleInfo:
+		r, _ := ops.ReadRule(x.Rule) // it describes a stored rule
+		m.DeleteRules(client, []access.Rule{r}, done)
+	case *policyInfo:
+		m.DeletePolicy(client, x.Vhost, x.Name, false, done)
+	case *exchangeInfo:
+		m.DeleteExchange(client, x.Vhost, x.Name, false, done)
+	case *bindingInfo:
+		b.Unbind(client, &metadata.Binding{
+			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(x.table),
+		}, nil, done)
+	case *parameterInfo:
+		x.remove(b, done)
+	default: // a vhost holds data
+		done(nil)
+	}
+}
+
+func (p *parameterInfo) remove(b *broker.Broker, done func(error)) {
+	switch p.Component {
+	case componentOperatorPolicy:
+		b.Metadata.DeletePolicy(shard.NoClient, p.Vhost, p.Name, true, done)
+	case parameter.TenantLimits:
+		done(setLimits(shard.NoClient, b, p.Component, p.Vhost, nil))
+	default:
+		b.Metadata.DeleteParameter(shard.NoClient, metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, done)
+	}
+}

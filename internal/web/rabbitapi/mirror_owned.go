@@ -1,0 +1,70 @@
+package rabbitapi
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/parameter"
+)
+
+// componentOwned is the component of the parameters that list the definitions copied from a cluster. Each holds
+// sorted sharedKeys, and is named after the cluster and its position.
+const componentOwned = "mirrored-definitions"
+
+// sharedKey identifies a definition by a hash of its kind and name.
+type sharedKey [16]byte
+
+func sharedKeyOf(part, identity string) sharedKey {
+	sum := sha256.Sum256([]byte(part + " " + identity))
+	return sharedKey(sum[:len(sharedKey{})])
+}
+
+func ownedKey(cluster string, n int) metadata.ParameterKey {
+	return metadata.ParameterKey{Component: componentOwned, Name: fmt.Sprintf("%s-%d", cluster, n)}
+}
+
+// loadOwned returns the definitions that were copied from a cluster.
+func loadOwned(b *broker.Broker, cluster string) map[sharedKey]bool {
+	owned := map[sharedKey]bool{}
+	for n := range ownedParts {
+		for key := range slices.Chunk(b.Metadata.Parameter(ownedKey(cluster, n)), len(sharedKey{})) {
+			if len(key) == len(sharedKey{}) {
+				owned[sharedKey(key)] = true
+			}
+		}
+	}
+	return owned
+}
+
+// ownedParts is the number of parameters for one cluster. A key's first byte chooses its parameter, so an
+// interrupted save loses no key that both the old and the new list have.
+const ownedParts = 64
+
+// saveOwned stores the list for loadOwned. It proposes only the parameters that change.
+func saveOwned(b *broker.Broker, cluster string, owned map[sharedKey]bool) error {
+	var values [ownedParts][]byte
+	for _, key := range slices.SortedFunc(maps.Keys(owned), func(x, y sharedKey) int { return bytes.Compare(x[:], y[:]) }) {
+		values[key[0]%ownedParts] = append(values[key[0]%ownedParts], key[:]...)
+	}
+	return broker.Await(func(done func(error)) {
+		saved := shard.Gather(ownedParts, done)
+		for n, value := range values {
+			switch k := ownedKey(cluster, n); {
+			case bytes.Equal(value, b.Metadata.Parameter(k)):
+				saved(nil)
+			case len(value) == 0:
+				b.Metadata.DeleteParameter(shard.NoClient, k, saved)
+			case len(value) > parameter.MaxValueLen:
+				saved(fmt.Errorf("the source has %d definitions, which is more than a mirror copies", len(owned)))
+			default:
+				b.Metadata.PutParameter(shard.NoClient, &metadata.Parameter{Key: k, Value: value}, func(_ bool, err error) { saved(err) })
+			}
+		}
+	})
+}
