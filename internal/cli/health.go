@@ -109,6 +109,9 @@ func (a *App) checkCommand() *cobra.Command {
 		a.check("queries", "Succeed if no persistent SQL query has failed or is stuck", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a query with lag may make no progress")
 		}),
+		a.check("mirrors", "Succeed if no mirror has an error, a stopped or lagging topic, or late writes", func(f *pflag.FlagSet) {
+			f.Duration("max-lag", apitypes.DefaultMaxLag, "how far a topic may be behind")
+		}),
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),

@@ -83,6 +83,7 @@ var checks = []struct {
 		return checkSchemas(c.node.Broker().Registry.Usage())
 	}},
 	{"queries", checkQueries},
+	{"mirrors", checkMirrors},
 	{"lag", checkLag},
 	{"dead-letters", checkDeadLetters},
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -76,6 +78,9 @@ type Components interface {
 	Tracer() *tracing.Tracer
 	// SQL returns the SQL engine, or nil before the node serves.
 	SQL() *sql.Engine
+	// Jobs and Mirrors return nil before the node serves.
+	Jobs() *job.Runtime
+	Mirrors() *mirror.Kind
 
 	// AMQP, Shovels and Federation return nil before the node serves, and after it has failed.
 	AMQP() *amqp.Server

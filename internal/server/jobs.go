@@ -2,13 +2,14 @@ package server
 
 import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/sql/task"
 )
 
 // jobKinds returns the kinds of jobs that the server runs, by the name that their definitions
 // have in Kind. It is called once, when the broker is ready.
 func (s *Server) jobKinds() map[string]job.Kind {
-	return map[string]job.Kind{task.KindName: s.sqlTasks}
+	return map[string]job.Kind{task.KindName: s.sqlTasks, mirror.KindName: s.Mirrors()}
 }
 
 // runJobs starts the job runtime, which has no goroutine or timer while there is no job. In a

@@ -21,6 +21,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
@@ -102,6 +103,7 @@ type Server struct {
 	sqlMemory  *sqlstore.Memory
 	sqlStore   *diskstore.Store
 	sqlTasks   *task.Kind
+	mirrors    atomic.Pointer[mirror.Kind]
 	shovels    *shovel.Shovels
 	federation *federation.Links
 	members    *membership.Manager
@@ -215,6 +217,7 @@ func (s *Server) start(ctx context.Context) error {
 			return fmt.Errorf("creating the cluster of the seeds: %w", err)
 		}
 	}
+	s.prepareMirrors()
 	if err := s.startProtocols(); err != nil {
 		return err
 	}

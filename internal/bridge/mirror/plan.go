@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/schemas"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -20,16 +21,17 @@ type Plan struct {
 	Groups, Rules, Subjects int
 }
 
-// PlannedTopic is a topic that a new mirror would create. Offsets is the length of its logs.
+// PlannedTopic is a topic that a new mirror would create. Records is the number of offsets in its logs.
 type PlannedTopic struct {
 	Name       string
 	Partitions int
-	Offsets    int64
+	Records    int64
 }
 
 // Plan makes each kind of request that a mirror would make, so that a wrong address, login or
-// permission is an error now. It blocks, and changes nothing.
-func (k *Kind) Plan(ctx context.Context, spec *Spec) (*Plan, error) {
+// permission is an error now. It blocks, and changes nothing. replaced is the mirror whose definition
+// spec replaces, or nil.
+func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, error) {
 	sel, err := spec.selection()
 	if err != nil {
 		return nil, err
@@ -43,7 +45,16 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	created, skipped := selectNew(k.Broker, sel, listed, nil)
+	var own []Topic
+	if replaced != nil {
+		own = TopicsOf(k.Broker, replaced.ID)
+	}
+	created, skipped := selectNew(k.Broker, sel, listed, own)
+	for at, i := byName(listed), 0; i < len(own); i++ {
+		if t := at[own[i].sourceName()]; t != nil && t.Err == nil && own[i].copying() {
+			created = append(created, t)
+		}
+	}
 	p := &Plan{Skipped: skipped}
 	if err := p.addTopics(ctx, from, created); err != nil {
 		return nil, err
@@ -66,7 +77,7 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec) (*Plan, error) {
 	if spec.Registry == nil {
 		return p, nil
 	}
-	if other, _ := k.registryMirror(); other != nil {
+	if other, _ := k.registryMirror(); other != nil && (replaced == nil || other.ID != replaced.ID) {
 		return nil, fmt.Errorf("the mirror %q already copies schemas, and two sources would give out the same ids", other.Name)
 	}
 	return p, k.withRegistry(spec, func(c *schemas.Copier) error {
@@ -103,7 +114,7 @@ func (p *Plan) addTopics(ctx context.Context, from source.Source, topics []*sour
 			if e.Err != nil && t.Partitions[i].Leader != source.NoLeader {
 				return fmt.Errorf("partition %d of %q, whose leader is the source's node %d: %w", i, t.Topic, t.Partitions[i].Leader, e.Err)
 			}
-			planned.Offsets += int64(max(e.High-e.Start, 0))
+			planned.Records += int64(max(e.High-e.Start, 0))
 		}
 		p.Topics, ends = append(p.Topics, planned), ends[len(t.Partitions):]
 	}

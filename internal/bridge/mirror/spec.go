@@ -83,6 +83,19 @@ func (s *Spec) Check() error {
 	return err
 }
 
+// Succeed prepares a definition to replace that of an existing mirror, or returns why it cannot.
+func (s *Spec) Succeed(j *job.Job) error {
+	old, err := SpecOf(j)
+	if err != nil {
+		return err
+	}
+	if (s.RetentionMs == 0) != (old.RetentionMs == 0) {
+		return errors.New("whether a mirror has a retention of its own is fixed when it is created")
+	}
+	s.Switch = old.Switch
+	return nil
+}
+
 // selection says which topics and groups a mirror copies.
 type selection struct{ topics, groups *regexp.Regexp }
 

@@ -111,11 +111,14 @@ func (t Topic) SetPhase(b *broker.Broker, p topic.Phase, done func(error)) {
 	t.change(b, topic.ChangeMirror{Phase: p}, done)
 }
 
+// DivergedSuffix ends the name of the topic that holds what a source has beyond a switch.
+const DivergedSuffix = ".diverged"
+
 // DivergedTopic returns the definition of NAME.diverged for a topic that has opened. The mirror
 // copies into it what the source has beyond the recorded ends, and then opens it.
 func (t Topic) DivergedTopic() metadata.NewTopic {
 	return metadata.NewTopic{
-		Tenant: t.Tenant, Name: t.Name + ".diverged", Partitions: int32(len(t.Partitions)), Replication: -1,
+		Tenant: t.Tenant, Name: t.Name + DivergedSuffix, Partitions: int32(len(t.Partitions)), Replication: -1,
 		Config: []topic.Config{{Name: retentionMs, Value: "-1"}},
 		Mirror: topic.Mirror{
 			Job: t.Mirror.Job, Phase: topic.Copying, OwnRetention: true, Source: t.Mirror.Source,

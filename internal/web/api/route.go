@@ -20,6 +20,7 @@ func allRoutes() []endpoint {
 		healthRoutes(),
 		ingestRoutes(),
 		mirrorSourceRoutes(),
+		mirrorRoutes(),
 		nodeRoutes(),
 		openAPIRoutes(),
 		queueRoutes(),

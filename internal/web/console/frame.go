@@ -267,6 +267,7 @@ var administration = []link{
 	{Href: "credentials", Name: "Keys and tokens"},
 	{Href: "quotas", Name: "Quotas"},
 	{Href: "vhosts", Name: "Vhosts"},
+	{Href: "mirrors", Name: "Mirrors"},
 	{Href: "cluster", Name: "Cluster"},
 	{Href: "storage", Name: "Object storage"},
 }
@@ -299,7 +300,7 @@ func (q *request) navigation(page string) []link {
 	under := map[string]string{
 		"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "stream": "streams",
 		"places": "messages", "exchange": "exchanges", "subject": "schemas",
-		"sql-relation": "sql", "sql-query": "sql-queries",
+		"sql-relation": "sql", "sql-query": "sql-queries", "mirror": "mirrors",
 	}
 	if over, ok := under[page]; ok {
 		page = over

@@ -152,6 +152,16 @@ var routes = []pageRoute{
 	{pattern: "POST /protect-vhost", need: administrator, handle: protectVhost},
 	{pattern: "POST /delete-vhost", need: administrator, handle: deleteVhost},
 
+	{pattern: "GET /mirrors", need: administrator, handle: mirrorsView, live: true},
+	{pattern: "GET /mirror", need: administrator, handle: mirrorView, live: true},
+	{pattern: "POST /new-mirror", need: administrator, handle: newMirror},
+	{pattern: "POST /pause-mirror", need: administrator, handle: pauseMirror},
+	{pattern: "POST /resume-mirror", need: administrator, handle: resumeMirror},
+	{pattern: "POST /promote-mirror", need: administrator, handle: promoteMirror},
+	{pattern: "POST /fail-over-mirror", need: administrator, handle: failOverMirror},
+	{pattern: "POST /save-diverged", need: administrator, handle: saveDiverged},
+	{pattern: "POST /delete-mirror", need: administrator, handle: deleteMirror},
+
 	{pattern: "GET /cluster", need: administrator, handle: clusterView, live: true},
 	{pattern: "POST /invite-node", need: administrator, handle: inviteNode},
 	{pattern: "POST /drain-node", need: administrator, handle: drainNode},

@@ -60,7 +60,7 @@ func Open(a *source.Address, dialer *egress.Dialer) (source.Source, error) {
 			return handshake(ctx, conn, address, secured)
 		}),
 	}
-	if a.Mechanism != "" {
+	if a.Mechanism+a.User+a.Password != "" {
 		login, err := mechanism(a)
 		if err != nil {
 			return nil, err
@@ -89,7 +89,7 @@ func handshake(ctx context.Context, conn net.Conn, address string, config *tls.C
 
 func mechanism(a *source.Address) (sasl.Mechanism, error) {
 	switch strings.ToUpper(a.Mechanism) {
-	case "PLAIN":
+	case "PLAIN", "":
 		return plain.Auth{User: a.User, Pass: a.Password}.AsMechanism(), nil
 	case "SCRAM-SHA-256":
 		return scram.Auth{User: a.User, Pass: a.Password}.AsSha256Mechanism(), nil

@@ -104,10 +104,10 @@ func (s *Source) ends(ctx context.Context, partitions []source.Partition) []sour
 	if len(partitions) == 0 {
 		return nil
 	}
-		ends := make([]source.Ends, len(partitions))
-		s.listOffsets(ctx, partitions, ends, earliest, readUncommitted, func(e *source.Ends) *record.Offset { return &e.Start })
-		s.listOffsets(ctx, partitions, ends, latest, readCommitted, func(e *source.Ends) *record.Offset { return &e.Stable })
-		s.listOffsets(ctx, partitions, ends, latest, readUncommitted, func(e *source.Ends) *record.Offset { return &e.High })
+	ends := make([]source.Ends, len(partitions))
+	s.listOffsets(ctx, partitions, ends, earliest, readUncommitted, func(e *source.Ends) *record.Offset { return &e.Start })
+	s.listOffsets(ctx, partitions, ends, latest, readCommitted, func(e *source.Ends) *record.Offset { return &e.Stable })
+	s.listOffsets(ctx, partitions, ends, latest, readUncommitted, func(e *source.Ends) *record.Offset { return &e.High })
 	return ends
 }
 

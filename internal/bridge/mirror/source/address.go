@@ -13,7 +13,7 @@ type Address struct {
 	Servers []string `json:"servers"`
 	// TLS is nil for plaintext.
 	TLS *TLS `json:"tls,omitempty"`
-	// Mechanism is the SASL mechanism, or "" for no login.
+	// Mechanism is the SASL mechanism, or "" for the source's plainest. There is no login if all three are "".
 	Mechanism string `json:"mechanism,omitempty"`
 	User      string `json:"user,omitempty"`
 	Password  string `json:"password,omitempty"`

@@ -1,0 +1,160 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// mirrorPollTime is the pause between two looks at a mirror whose topics are about to open.
+const mirrorPollTime = 200 * time.Millisecond
+
+// mirrorAction is a command that acts on a mirror.
+type mirrorAction struct {
+	*cobra.Command
+	client adminClient
+	asked  apitypes.MirrorAction
+	// done is the outcome in words, with a %s for the number of topics.
+	done string
+	// finish, if not nil, runs after the server has accepted the action, and may change done.
+	finish func(ctx context.Context, name string, topics []apitypes.MirrorTopic) error
+}
+
+func (a *App) newMirrorAction(verb, short, done string, takesTopics bool) *mirrorAction {
+	m := &mirrorAction{Command: &cobra.Command{Use: verb + " NAME", Short: short, Args: arguments(1, 1)}, done: done}
+	if takesTopics {
+		m.Use, m.Args = m.Use+" [TOPIC...]", arguments(1, -1)
+		vhostFlag(m.Command, &m.client)
+	}
+	m.RunE = func(cmd *cobra.Command, args []string) error {
+		var change apitypes.MirrorChange
+		m.asked.Topics = args[1:]
+		if err := m.client.ask(cmd.Context(), "POST", m.client.path("mirrors", args[0], verb), &m.asked, &change); err != nil {
+			return err
+		}
+		if m.finish != nil && !m.asked.DryRun {
+			if err := m.finish(cmd.Context(), args[0], change.Topics); err != nil {
+				return err
+			}
+		}
+		return a.show(change, func(w io.Writer, _ bool) error {
+			count := plural(len(change.Topics), "topic")
+			if !m.asked.DryRun {
+				_, err := fmt.Fprintf(w, "mirror %s: "+m.done+"\n", args[0], count)
+				return err
+			}
+			if fmt.Fprintf(w, "nothing was changed; %s would concern %s\n", verb, count); len(change.Topics) == 0 {
+				return nil
+			}
+			return showMirrorTopics(w, change.Topics)
+		})
+	}
+	m.Flags().BoolVar(&m.asked.DryRun, "dry-run", false, "show the topics that this concerns, and change nothing")
+	a.formatFlag(a.adminFlags(m.Command, &m.client))
+	return m
+}
+
+func (a *App) mirrorPause() *cobra.Command {
+	return a.newMirrorAction("pause", "Stop copying until the mirror is resumed", "paused, with %s", false).Command
+}
+
+func (a *App) mirrorResume() *cobra.Command {
+	m := a.newMirrorAction("resume", "Continue a paused or failed mirror, and retry its stopped topics", "resumed; retrying %s", true)
+	m.Flags().BoolVar(&m.asked.AcceptGaps, "accept-gaps", false, "go on without the records that the source has removed before they were copied")
+	return m.Command
+}
+
+func (a *App) mirrorPromote() *cobra.Command {
+	m := a.newMirrorAction("promote", "Open topics for writes once their source is quiet and all is copied", "promoted %s", true)
+	m.Long = "Move the consumers first. After this command, producers that have moved get an error that they retry.\n" +
+		"A topic opens when its source has had no write for 5 s, has no open transaction, and all is copied.\n" +
+		"The command waits for that. If it is interrupted, the promotion goes on; --cancel ends it."
+	m.Flags().BoolVar(&m.asked.Cancel, "cancel", false, "cancel the promotion of the topics that have not opened")
+	wait := m.Flags().Bool("wait", true, "wait until the topics are open")
+	m.finish = func(ctx context.Context, name string, _ []apitypes.MirrorTopic) error {
+		switch {
+		case m.asked.Cancel:
+			m.done = "cancelled the promotion of %s"
+		case !*wait:
+			m.done = "promoting %s"
+		default:
+			return m.awaitOpen(ctx, name, func(t *apitypes.MirrorTopic) bool {
+				return len(m.asked.Topics) == 0 || t.Vhost == m.client.tenant && slices.Contains(m.asked.Topics, t.Name)
+			})
+		}
+		return nil
+	}
+	return m.Command
+}
+
+func (a *App) mirrorFailover() *cobra.Command {
+	m := a.newMirrorAction("failover", "Open topics for writes now, because their source is gone", "failed over; opened %s", true)
+	m.Long = "Open topics for writes now, with what has been copied, and abort their open transactions. This cannot be\n" +
+		"undone. --dry-run shows how far the copies are behind; 'mirror diverged' saves the rest if the source returns."
+	return m.Command
+}
+
+func (a *App) mirrorDiverged() *cobra.Command {
+	m := a.newMirrorAction("diverged", "Copy what the source has beyond the switch into TOPIC.diverged", "saved the diverged records of %s", true)
+	m.finish = func(ctx context.Context, name string, topics []apitypes.MirrorTopic) error {
+		return m.awaitOpen(ctx, name, func(saved *apitypes.MirrorTopic) bool {
+			return slices.ContainsFunc(topics, func(t apitypes.MirrorTopic) bool {
+				return t.Vhost == saved.Vhost && t.Name+mirror.DivergedSuffix == saved.Name
+			})
+		})
+	}
+	return m.Command
+}
+
+func (a *App) mirrorDelete() *cobra.Command {
+	m := a.newMirrorAction("delete", "Delete a mirror; its open topics stay", "deleted, with %s", false)
+	m.Flags().BoolVar(&m.asked.DeleteTopics, "delete-topics", false, "also delete the topics that have not opened, with their records")
+	return m.Command
+}
+
+// awaitOpen waits until the chosen topics of a mirror are open, and shows what they wait for.
+func (m *mirrorAction) awaitOpen(ctx context.Context, name string, chosen func(*apitypes.MirrorTopic) bool) error {
+	defer m.client.progress.clear()
+	poll := time.NewTicker(mirrorPollTime)
+	defer poll.Stop()
+	for {
+		status, err := m.client.mirror(ctx, name)
+		if err != nil {
+			return err
+		}
+		closed := slices.DeleteFunc(status.Topics, func(t apitypes.MirrorTopic) bool { return t.Open() || !chosen(&t) })
+		if len(closed) == 0 {
+			return nil
+		}
+		if err := cannotOpen(status.State, closed); err != nil {
+			return hinted{err, "see 'polylog mirror status " + name + "'", exitFailed}
+		}
+		m.client.progress.show("waiting for %s; %s: %s", plural(len(closed), "topic"), closed[0].Name, cmp.Or(closed[0].Reason, closed[0].State))
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// cannotOpen returns why topics will not open without the operator, or nil.
+func cannotOpen(state string, closed []apitypes.MirrorTopic) error {
+	if state == apitypes.MirrorPaused || state == apitypes.MirrorFailed {
+		return fmt.Errorf("the mirror is %s", state)
+	}
+	for i := range closed {
+		if t := &closed[i]; t.State == apitypes.TopicStopped {
+			return fmt.Errorf("the topic %s has stopped: %s", t.Name, t.Reason)
+		}
+	}
+	return nil
+}

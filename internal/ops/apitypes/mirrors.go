@@ -1,0 +1,162 @@
+package apitypes
+
+import "time"
+
+// NewMirror defines a mirror.
+type NewMirror struct {
+	From      []string        `json:"from" required:"true" doc:"The source's bootstrap servers, as host:port."`
+	TLS       *MirrorTLS      `json:"tls,omitempty" doc:"Connect with TLS. An empty object trusts the system's certificate authorities."`
+	Mechanism string          `json:"mechanism,omitempty" doc:"PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM. With a user, the default is PLAIN."`
+	User      string          `json:"user,omitempty" doc:"For AWS_MSK_IAM, the id of an access key."`
+	Password  string          `json:"password,omitempty" doc:"For OAUTHBEARER the token, and for AWS_MSK_IAM the secret key. It is never returned."`
+	Registry  *MirrorRegistry `json:"registry,omitempty" doc:"The schema registry to copy."`
+	MirrorSettings
+	Replace bool `json:"replace,omitempty" doc:"Replace the definition of an existing mirror, which keeps its topics."`
+	DryRun  bool `json:"dryRun,omitempty" doc:"Check the source and return the plan, but change nothing."`
+}
+
+// MirrorSettings says what a mirror copies.
+type MirrorSettings struct {
+	Topics         string `json:"topics,omitempty" yaml:"topics" doc:"A regular expression for whole names. The default is all topics."`
+	Groups         string `json:"groups,omitempty" yaml:"groups" doc:"A regular expression for the groups whose offsets are copied. The default is none."`
+	ACLs           bool   `json:"acls,omitempty" yaml:"acls,omitempty" doc:"Whether all ACLs of the source are copied."`
+	RetentionMs    int64  `json:"retentionMs,omitempty" yaml:"retentionMs,omitempty" doc:"The retention of the copies, or -1 for no limit. By default their log start follows the source's."`
+	BytesPerSecond int64  `json:"bytesPerSecond,omitempty" yaml:"bytesPerSecond,omitempty" doc:"The most that each node fetches."`
+	IntervalMs     int64  `json:"intervalMs,omitempty" yaml:"intervalMs,omitempty" doc:"How often topics are listed and offsets are copied. The default is 5000."`
+}
+
+// MirrorTLS holds certificates as PEM text.
+type MirrorTLS struct {
+	CA   string `json:"ca,omitempty" doc:"The certificate authorities to trust."`
+	Cert string `json:"cert,omitempty" doc:"The client certificate."`
+	Key  string `json:"key,omitempty" doc:"Its private key. It is never returned."`
+}
+
+// MirrorRegistry is the schema registry of a mirror's source.
+type MirrorRegistry struct {
+	URL      string     `json:"url" required:"true"`
+	TLS      *MirrorTLS `json:"tls,omitempty"`
+	User     string     `json:"user,omitempty"`
+	Password string     `json:"password,omitempty" doc:"It is never returned."`
+}
+
+// MirrorPlan is what a new mirror copies at first.
+type MirrorPlan struct {
+	Topics   []PlannedTopic `json:"topics" yaml:"topics"`
+	Skipped  []SkippedTopic `json:"skipped,omitempty" yaml:"skipped,omitempty"`
+	Groups   int            `json:"groups" yaml:"groups"`
+	ACLs     int            `json:"acls" yaml:"acls"`
+	Subjects int            `json:"subjects" yaml:"subjects"`
+}
+
+// PlannedTopic is a topic that a mirror creates.
+type PlannedTopic struct {
+	Name       string `json:"name" yaml:"name"`
+	Partitions int    `json:"partitions" yaml:"partitions"`
+	Records    int64  `json:"records" yaml:"records" doc:"The number of offsets between the log starts and the ends."`
+}
+
+// SkippedTopic is a topic of the source that a mirror selects and does not copy.
+type SkippedTopic struct {
+	Topic  string `json:"topic" yaml:"topic"`
+	Reason string `json:"reason" yaml:"reason"`
+}
+
+// The states of a mirror.
+const (
+	MirrorRunning  = "running"
+	MirrorPaused   = "paused"
+	MirrorFailed   = "failed"
+	MirrorFinished = "finished"
+)
+
+// The states of a mirror's topic.
+const (
+	TopicFirstCopy  = "first-copy"
+	TopicFollowing  = "following"
+	TopicStopped    = "stopped"
+	TopicPromoting  = "promoting"
+	TopicOpening    = "opening"
+	TopicPromoted   = "promoted"
+	TopicFailedOver = "failed-over"
+)
+
+// Mirror is the definition and the status of a mirror, without its secrets.
+type Mirror struct {
+	Name     string         `json:"name" yaml:"name"`
+	State    string         `json:"state" yaml:"state" doc:"running, paused, failed, or finished once a switch has opened all topics."`
+	From     []string       `json:"from" yaml:"from"`
+	TLS      bool           `json:"tls" yaml:"tls"`
+	User     string         `json:"user,omitempty" yaml:"user,omitempty"`
+	Registry string         `json:"registry,omitempty" yaml:"registry,omitempty"`
+	Settings MirrorSettings `json:"settings" yaml:"settings"`
+
+	LagRecords int64      `json:"lagRecords" yaml:"lagRecords" doc:"The sum over the topics."`
+	LagMs      int64      `json:"lagMs" yaml:"lagMs" doc:"The largest of the topics."`
+	Groups     int        `json:"groups" yaml:"groups" doc:"The groups that have offsets in the copied topics."`
+	OffsetsAt  *time.Time `json:"offsetsAt,omitempty" yaml:"offsetsAt,omitempty" doc:"When the offsets that were last copied were read at the source."`
+	Moved      []string   `json:"movedGroups,omitempty" yaml:"movedGroups,omitempty" doc:"Up to 100 groups that have been used here, and are no longer copied."`
+
+	Problems []string       `json:"problems,omitempty" yaml:"problems,omitempty" doc:"Why the mirror has failed, or the errors that it is retrying."`
+	Skipped  []SkippedTopic `json:"skipped,omitempty" yaml:"skipped,omitempty" doc:"Up to 100 topics."`
+	Topics   []MirrorTopic  `json:"topics" yaml:"topics"`
+}
+
+// Problem returns the first thing that needs an operator's attention, or "".
+func (m *Mirror) Problem() string {
+	if len(m.Problems) > 0 {
+		return m.Problems[0]
+	}
+	for i := range m.Topics {
+		if t := &m.Topics[i]; t.State == TopicStopped || t.LateRecords > 0 {
+			return t.Name + ": " + t.Remark()
+		}
+	}
+	return ""
+}
+
+// MirrorTopic is the status of one topic of a mirror.
+type MirrorTopic struct {
+	Name       string `json:"name" yaml:"name"`
+	Vhost      string `json:"vhost" yaml:"vhost"`
+	Partitions int    `json:"partitions" yaml:"partitions"`
+	State      string `json:"state" yaml:"state" doc:"first-copy, following, stopped, promoting, opening, promoted or failed-over. Offsets are not copied in the states first-copy and stopped."`
+	Reason     string `json:"reason,omitempty" yaml:"reason,omitempty" doc:"Why the topic has stopped, or what its promotion waits for."`
+
+	LagRecords       int64 `json:"lagRecords" yaml:"lagRecords" doc:"The offsets that the copy lacked when the source was last read."`
+	LagMs            int64 `json:"lagMs" yaml:"lagMs" doc:"How far the copy is behind. It grows while the source cannot be read."`
+	LateRecords      int64 `json:"lateRecords,omitempty" yaml:"lateRecords,omitempty" doc:"The offsets that the source has beyond the point at which the topic opened."`
+	MissedTombstones bool  `json:"missedTombstones,omitempty" yaml:"missedTombstones,omitempty" doc:"Whether a compacted topic has lagged by more than its delete.retention.ms."`
+}
+
+// Open reports whether clients may write to the topic.
+func (t *MirrorTopic) Open() bool { return t.State == TopicPromoted || t.State == TopicFailedOver }
+
+// Remark returns what an operator should know about the topic, or "".
+func (t *MirrorTopic) Remark() string {
+	switch {
+	case t.Reason != "":
+		return t.Reason
+	case t.LateRecords > 0:
+		return "the source has records that were not copied; 'polylog mirror diverged' saves them"
+	case t.MissedTombstones:
+		return "it has lagged by more than delete.retention.ms, and may have missed tombstones"
+	case t.State == TopicFirstCopy:
+		return "offsets are copied once it has caught up"
+	}
+	return ""
+}
+
+// MirrorAction holds the arguments of an action on a mirror.
+type MirrorAction struct {
+	Topics       []string `json:"topics,omitempty" doc:"The names of the topics. The default is all. Not for pause and delete."`
+	AcceptGaps   bool     `json:"acceptGaps,omitempty" doc:"For resume: go on without the records that the source has removed."`
+	Cancel       bool     `json:"cancel,omitempty" doc:"For promote: cancel a promotion that has not opened its topic."`
+	DeleteTopics bool     `json:"deleteTopics,omitempty" doc:"For delete: also delete the topics that have not opened."`
+	DryRun       bool     `json:"dryRun,omitempty" doc:"Check the request and return the topics, but change nothing."`
+}
+
+// MirrorChange is the result of an action on a mirror.
+type MirrorChange struct {
+	Topics []MirrorTopic `json:"topics" yaml:"topics" doc:"The topics that the action concerns, as they were before it."`
+}

@@ -1,0 +1,42 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// checkMirrors warns of mirrors that have errors, stopped or lagging topics, or late writes.
+func checkMirrors(ctx context.Context, c *checkup) (status, message string) {
+	mirrors, err := DescribeMirrors(ctx, c.node)
+	if err != nil {
+		return warning, "checking mirrors: " + err.Error()
+	}
+	var found []finding
+	states := map[string]int{}
+	for _, m := range mirrors {
+		states[m.State]++
+		found = append(found, mirrorFindings(m, c.MaxLag)...)
+	}
+	return summarize(found, fmt.Sprintf("%d running, %d paused, %d finished",
+		states[apitypes.MirrorRunning], states[apitypes.MirrorPaused], states[apitypes.MirrorFinished]))
+}
+
+func mirrorFindings(m *apitypes.Mirror, maxLag time.Duration) (found []finding) {
+	if len(m.Problems) > 0 {
+		found = append(found, finding{math.MaxInt64, fmt.Sprintf("%s: %s", m.Name, m.Problems[0])})
+	}
+	for i := range m.Topics {
+		t := &m.Topics[i]
+		switch lag := time.Duration(t.LagMs) * time.Millisecond; {
+		case t.State == apitypes.TopicStopped, t.LateRecords > 0, t.MissedTombstones && !t.Open():
+			found = append(found, finding{math.MaxInt64 - 1, fmt.Sprintf("%s: %q is %s: %s", m.Name, t.Name, t.State, t.Remark())})
+		case m.State == apitypes.MirrorRunning && t.State != apitypes.TopicFirstCopy && !t.Open() && lag >= maxLag:
+			found = append(found, finding{t.LagMs, fmt.Sprintf("%s: %q is %s behind", m.Name, t.Name, lag.Round(time.Second))})
+		}
+	}
+	return found
+}

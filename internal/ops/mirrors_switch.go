@@ -1,0 +1,207 @@
+package ops
+
+import (
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// mirrorTopicsAtOnce bounds the topics that an action changes concurrently.
+const mirrorTopicsAtOnce = 32
+
+// mirrorAction is an action on a mirror. Each of them needs an administrator, and can be repeated
+// after a failure.
+type mirrorAction struct {
+	*Operator
+	*mirror.Status
+	asked *apitypes.MirrorAction
+	// chosen holds the topics that the action concerns.
+	chosen []mirror.TopicStatus
+}
+
+// startMirrorAction chooses, among the named topics or else all, those that meet a condition.
+func (o *Operator) startMirrorAction(ctx context.Context, name string, asked *apitypes.MirrorAction, concerns func(mirror.Topic) bool) (*mirrorAction, error) {
+	s, err := o.mirrorStatus(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	named := func(t mirror.TopicStatus, name string) bool { return t.Name == name && t.Tenant == o.Tenant }
+	for _, wanted := range asked.Topics {
+		if !slices.ContainsFunc(s.Topics, func(t mirror.TopicStatus) bool { return named(t, wanted) }) {
+			return nil, Errorf(NotFound, "the mirror '%s' has no topic '%s'", name, wanted)
+		}
+	}
+	return &mirrorAction{o, s, asked, slices.DeleteFunc(slices.Clone(s.Topics), func(t mirror.TopicStatus) bool {
+		return !concerns(t.Topic) || len(asked.Topics) > 0 && !slices.ContainsFunc(asked.Topics, func(name string) bool { return named(t, name) })
+	})}, nil
+}
+
+// run proposes a command about the job and then changes each chosen topic, unless this is a dry run.
+// The command and the function may be nil.
+func (a *mirrorAction) run(ctx context.Context, cmd jobstate.Command, change func(mirror.Topic, func(error))) (*apitypes.MirrorChange, error) {
+	result := &apitypes.MirrorChange{Topics: describeMirrorTopics(a.chosen)}
+	if a.asked.DryRun {
+		return result, nil
+	}
+	if cmd != nil {
+		if err := a.changeMirror(ctx, cmd); err != nil || change == nil {
+			return result, err
+		}
+	}
+	var changes errgroup.Group
+	changes.SetLimit(mirrorTopicsAtOnce)
+	for _, t := range a.chosen {
+		changes.Go(func() error { return broker.AwaitContext(ctx, func(done func(error)) { change(t.Topic, done) }) })
+	}
+	return result, changes.Wait()
+}
+
+// switchTo returns the command that logs a switch of the whole mirror, or nil if topics were named.
+func (a *mirrorAction) switchTo(s mirror.Switch) jobstate.Command {
+	if len(a.asked.Topics) > 0 || a.Spec.Switch == s {
+		return nil
+	}
+	a.Spec.Switch = s
+	return &jobstate.Replace{ID: a.Job.ID, Spec: a.Spec.Encode()}
+}
+
+func (a *mirrorAction) requireRunning() error {
+	if a.Job.State != jobstate.Running {
+		return Errorf(Conflict, "the mirror '%s' is %s; resume it first", a.Job.Name, a.Job.State)
+	}
+	return nil
+}
+
+func closedTopic(t mirror.Topic) bool { return t.Mirror.Phase.Closed() }
+
+var errWholeMirror = Errorf(Invalid, "this action applies to the whole mirror, and takes no topics")
+
+// PauseMirror stops all copying until the mirror is resumed.
+func (o *Operator) PauseMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
+	a, err := o.startMirrorAction(ctx, name, asked, closedTopic)
+	if err != nil {
+		return nil, err
+	}
+	if len(asked.Topics) > 0 {
+		return nil, errWholeMirror
+	}
+	return a.run(ctx, &jobstate.SetPaused{ID: a.Job.ID, Paused: true}, nil)
+}
+
+// ResumeMirror continues a paused or failed mirror, and tries its stopped topics again. A topic whose
+// reason persists stops again.
+func (o *Operator) ResumeMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
+	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool { return closedTopic(t) && (t.Note.Stopped != "" || asked.AcceptGaps) })
+	if err != nil {
+		return nil, err
+	}
+	return a.run(ctx, &jobstate.SetPaused{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
+		note := t.Note
+		note.Stopped, note.AcceptGaps = "", asked.AcceptGaps
+		t.SetNote(o.broker, note, done)
+	})
+}
+
+// PromoteMirror starts or cancels the promotion of topics. The mirror opens each one when its source
+// is quiet and all is copied.
+func (o *Operator) PromoteMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
+	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool {
+		return t.Mirror.Phase == topic.Promoting || t.Mirror.Phase == topic.Copying && !asked.Cancel
+	})
+	if err != nil {
+		return nil, err
+	}
+	whole, phase := mirror.Promote, topic.Promoting
+	stopped := slices.IndexFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.Note.Stopped != "" })
+	switch {
+	case a.Spec.Switch == mirror.Failover:
+		return nil, Errorf(Conflict, "the mirror '%s' has failed over", name)
+	case asked.Cancel && a.Finished:
+		return nil, Errorf(Conflict, "all topics of the mirror '%s' have opened, which cannot be undone", name)
+	case asked.Cancel && a.Spec.Switch == mirror.Promote && len(asked.Topics) > 0:
+		return nil, Errorf(Conflict, "the whole mirror '%s' is being promoted; cancel that without naming topics", name)
+	case asked.Cancel:
+		whole, phase = mirror.NoSwitch, topic.Copying
+	case stopped >= 0:
+		t := &a.chosen[stopped]
+		return nil, Errorf(Conflict, "the topic '%s' has stopped (%s); resume it, delete it, or open it as it is with a failover", t.Name, t.Note.Stopped)
+	default:
+		if err := a.requireRunning(); err != nil {
+			return nil, err
+		}
+	}
+	return a.run(ctx, a.switchTo(whole), func(t mirror.Topic, done func(error)) { t.SetPhase(o.broker, phase, done) })
+}
+
+// FailOverMirror opens topics now, without the source. It also works while the mirror is paused.
+func (o *Operator) FailOverMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
+	a, err := o.startMirrorAction(ctx, name, asked, closedTopic)
+	if err != nil {
+		return nil, err
+	}
+	return a.run(ctx, a.switchTo(mirror.Failover), func(t mirror.Topic, done func(error)) { o.broker.Mirrors.Open(t.Topic, true, done) })
+}
+
+// SaveDiverged creates NAME.diverged for each open topic whose source has more than was copied. The
+// mirror fills that topic, and then opens it.
+func (o *Operator) SaveDiverged(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
+	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool { return !closedTopic(t) && t.Note.DivergedFrom == "" })
+	if err != nil {
+		return nil, err
+	}
+	if err := a.requireRunning(); err != nil {
+		return nil, err
+	}
+	if len(a.chosen) == 0 {
+		return nil, Errorf(Conflict, "only a topic that was promoted or has failed over can diverge from its source")
+	}
+	if err := o.node.Mirrors().MeasureDiverged(ctx, a.Spec, a.chosen); err != nil {
+		return nil, Errorf(Conflict, "the mirror '%s' cannot compare its topics with the source's: %w", name, err)
+	}
+	a.chosen = slices.DeleteFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.LateRecords == 0 })
+	for _, t := range a.chosen {
+		saved := o.broker.Metadata.TopicOf(t.Tenant, t.DivergedTopic().Name)
+		if saved != nil && (saved.Mirror.Job != t.Mirror.Job || !saved.Mirror.Phase.Closed()) {
+			return nil, Errorf(Conflict, "the topic '%s' exists; delete it to save the records again, or name other topics", saved.Name)
+		}
+	}
+	return a.run(ctx, nil, func(t mirror.Topic, done func(error)) {
+		if saved := t.DivergedTopic(); o.broker.Metadata.TopicOf(t.Tenant, saved.Name) != nil {
+			done(nil)
+		} else {
+			o.broker.Metadata.CreateTopics(shard.ClientOf(ctx), []metadata.NewTopic{saved}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		}
+	})
+}
+
+// DeleteMirror deletes a mirror. Its open topics stay. The others could never be written, so they
+// must be deleted with it.
+func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
+	a, err := o.startMirrorAction(ctx, name, asked, closedTopic)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(asked.Topics) > 0:
+		return nil, errWholeMirror
+	case len(a.chosen) > 0 && !asked.DeleteTopics:
+		return nil, Errorf(Conflict, "the mirror '%s' has topics that are not open, such as '%s'; promote it or fail over to keep them, or use --delete-topics",
+			name, a.chosen[0].Name)
+	}
+	return a.run(ctx, &jobstate.Delete{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
+		// A promotion may have opened the topic meanwhile.
+		if now := o.broker.Jobs.Topic(t.ID); now == nil || !now.Mirror.Phase.Closed() {
+			done(nil)
+		} else {
+			o.broker.Metadata.DeleteTopics(shard.ClientOf(ctx), []metadata.TopicRef{{UUID: t.UUID}}, func(r []metadata.TopicResult) { done(r[0].Err) })
+		}
+	})
+}

@@ -1,0 +1,26 @@
+package server
+
+import (
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/kafka"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+)
+
+// prepareMirrors creates the kind of job that mirrors are. It runs before the protocols start, so
+// that a mirrored registry is never open to writes.
+func (s *Server) prepareMirrors() {
+	kind := &mirror.Kind{
+		Broker: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
+		Dial: s.dialMirror, Transport: s.Egress().Transport, Go: func(f func()) { go f() },
+	}
+	s.Broker().Registry.SetMirrors(kind)
+	s.mirrors.Store(kind)
+}
+
+// dialMirror returns the source of a mirror.
+func (s *Server) dialMirror(spec *mirror.Spec) (source.Source, error) {
+	return kafka.Open(&spec.Source, s.Egress())
+}
+
+// Mirrors returns the kind of job that mirrors are, or nil until the node has started.
+func (s *Server) Mirrors() *mirror.Kind { return s.mirrors.Load() }

@@ -1,0 +1,90 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+func mirrorsView(q *request) (*view, error) {
+	all, err := q.ops.Mirrors(q.Context())
+	return &view{page: "mirrors", Title: "Mirrors", Data: all}, err
+}
+
+type mirrorPage struct {
+	*apitypes.Mirror
+	List table[*apitypes.MirrorTopic]
+}
+
+func mirrorView(q *request) (*view, error) {
+	m, err := q.ops.Mirror(q.Context(), q.FormValue("name"))
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]*apitypes.MirrorTopic, len(m.Topics))
+	for i := range m.Topics {
+		rows[i] = &m.Topics[i]
+	}
+	list := arrange(q, rows, columns[*apitypes.MirrorTopic]{
+		"topic": func(a, b *apitypes.MirrorTopic) int { return compareNames(a.Name, b.Name) },
+		"state": func(a, b *apitypes.MirrorTopic) int { return cmp.Compare(a.State, b.State) },
+		"lag":   func(a, b *apitypes.MirrorTopic) int { return cmp.Compare(a.LagRecords, b.LagRecords) },
+	}, "topic", func(t *apitypes.MirrorTopic) string { return t.Name + " " + t.State })
+	return &view{page: "mirror", Title: m.Name, Data: &mirrorPage{m, list}}, nil
+}
+
+func newMirror(q *request) (*view, error) {
+	field := func(name string) string { return strings.TrimSpace(q.PostFormValue(name)) }
+	m := &apitypes.NewMirror{
+		From:      strings.Fields(strings.ReplaceAll(field("from"), ",", " ")),
+		Mechanism: field("mechanism"), User: field("user"), Password: q.PostFormValue("password"), DryRun: field("check") != "",
+		MirrorSettings: apitypes.MirrorSettings{Topics: field("topics"), Groups: field("groups"), ACLs: field("acls") != ""},
+	}
+	if field("tls")+field("ca") != "" {
+		m.TLS = &apitypes.MirrorTLS{CA: field("ca")}
+	}
+	if field("registry") != "" {
+		m.Registry = &apitypes.MirrorRegistry{URL: field("registry"), User: field("registry-user"), Password: q.PostFormValue("registry-password")}
+	}
+	name := field("name")
+	plan, err := q.ops.CreateMirror(q.Context(), name, m)
+	if err != nil {
+		return nil, err
+	}
+	what := count(int64(len(plan.Topics)), "topic") + " and the offsets of " + count(int64(plan.Groups), "group")
+	if m.DryRun {
+		return q.done("mirrors", nil, "Nothing was changed. The mirror %s would copy %s, and skip %s.", name, what, count(int64(len(plan.Skipped)), "topic"))
+	}
+	return q.done("mirror", []string{"name", name}, "The mirror %s was created. It copies %s.", name, what)
+}
+
+// mirrorAction returns the handler of an action on a mirror. The outcome has a %s for the number of topics.
+func mirrorAction(act func(*ops.Operator, context.Context, string, *apitypes.MirrorAction) (*apitypes.MirrorChange, error), page, outcome string) func(*request) (*view, error) {
+	return func(q *request) (*view, error) {
+		name, set := q.FormValue("name"), func(field string) bool { return q.PostFormValue(field) != "" }
+		asked := &apitypes.MirrorAction{
+			Topics: strings.Fields(q.PostFormValue("topics")), AcceptGaps: set("accept-gaps"), Cancel: set("cancel"), DeleteTopics: set("delete-topics"),
+		}
+		change, err := act(q.ops, q.Context(), name, asked)
+		if err != nil {
+			return nil, err
+		}
+		topics := count(int64(len(change.Topics)), "topic")
+		if asked.Cancel {
+			return q.done(page, []string{"name", name}, "The promotion of %s was cancelled.", topics)
+		}
+		return q.done(page, []string{"name", name}, outcome, topics)
+	}
+}
+
+var (
+	pauseMirror    = mirrorAction((*ops.Operator).PauseMirror, "mirror", "The mirror was paused, with %s.")
+	resumeMirror   = mirrorAction((*ops.Operator).ResumeMirror, "mirror", "The mirror was resumed, and retries %s.")
+	promoteMirror  = mirrorAction((*ops.Operator).PromoteMirror, "mirror", "The promotion of %s has started.")
+	failOverMirror = mirrorAction((*ops.Operator).FailOverMirror, "mirror", "The failover has opened %s.")
+	saveDiverged   = mirrorAction((*ops.Operator).SaveDiverged, "mirror", "The diverged records of %s are being saved.")
+	deleteMirror   = mirrorAction((*ops.Operator).DeleteMirror, "mirrors", "The mirror was deleted, with %s.")
+)
