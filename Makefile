@@ -75,6 +75,10 @@ bench-share: ## compare share groups with Apache Kafka; ARGS="-only REGEXP ..."
 bench-sql: ## compare streaming SQL with Kafka Streams and Flink on Nexmark; ARGS="-group stateless ..."
 	cd bench && $(GO) run ./cmd/bench-sql $(ARGS)
 
+.PHONY: bench-mirror
+bench-mirror: ## compare a mirror with MirrorMaker 2, with and without 50 ms of delay; ARGS="-only REGEXP ..."
+	cd bench && $(GO) run ./cmd/bench-mirror $(ARGS)
+
 bench-security: ## measure the cost of SCRAM and TLS for Kafka clients
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)
 
@@ -152,6 +156,14 @@ sql-crash: build ## kill -9 while SQL queries run, ROUNDS times on one node and 
 
 sql-state: build ## a query with STATE_MIB=1024 of state: a failover on three nodes, and a tenth of that as sql.memory
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m -v ./cluster -run TestSQLState -sql-state $(or $(STATE_MIB),1024)
+
+.PHONY: move-from-kafka
+KAFKA_JARS ?= $(CURDIR)/bin/kafka-jars
+move-from-kafka: build $(KAFKA_JARS) ## the guide of that name against Apache Kafka, with Java clients: needs a JDK and Maven
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./mirror -run TestMoveFromKafka -kafka $(abspath $(KAFKA_JARS))
+
+$(CURDIR)/bin/kafka-jars:
+	mvn -q -B -f test/mirror/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$@.part && mv $@.part $@
 
 chaos: build ## three nodes in network namespaces under faults, for FOR=10m from SEED=1: needs root, iproute2, nftables, e2fsprogs
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 0 -v ./cluster -run TestChaos -chaos $(or $(FOR),10m) -seed $(or $(SEED),1)
