@@ -90,7 +90,7 @@ func showMirrorTopics(w io.Writer, topics []apitypes.MirrorTopic) error {
 	t := newTable(w, "TOPIC", "PARTITIONS", "STATE", "LAG", "BEHIND", "LATE", "REMARK")
 	for i := range topics {
 		x := &topics[i]
-		t.row(x.Name, x.Partitions, x.State, x.LagRecords, mirrorLag(x.LagMs), x.LateRecords, x.Remark())
+		t.row(x.Name+yes(" in "+x.Vhost, x.Vhost != "/"), x.Partitions, x.State, x.LagRecords, mirrorLag(x.LagMs), x.LateRecords, x.Remark())
 	}
 	return t.flush()
 }

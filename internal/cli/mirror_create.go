@@ -32,7 +32,7 @@ type mirrorFlags struct {
 }
 
 func (m *mirrorFlags) register(f *pflag.FlagSet) {
-	f.StringSliceVar(&m.mirror.From, "from", nil, "the source's bootstrap servers, as host:port")
+	f.StringSliceVar(&m.mirror.From, "from", nil, "the source's bootstrap servers as host:port, or the HTTP URLs of another Polylog")
 	f.StringVar(&m.mirror.Topics, "topics", ".*", "a regular expression for the whole names of the topics to copy")
 	f.StringVar(&m.mirror.Groups, "groups", ".*", "the same for the groups whose offsets are copied; '' for none")
 	f.BoolVar(&m.mirror.ACLs, "acls", false, "also copy all ACLs of the source")

@@ -3,7 +3,9 @@ package server
 import (
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/kafka"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/polylog"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
 // prepareMirrors creates the kind of job that mirrors are. It runs before the protocols start, so
@@ -19,7 +21,16 @@ func (s *Server) prepareMirrors() {
 
 // dialMirror returns the source of a mirror.
 func (s *Server) dialMirror(spec *mirror.Spec) (source.Source, error) {
-	return kafka.Open(&spec.Source, s.Egress())
+	if !polylog.Names(&spec.Source) {
+		return kafka.Open(&spec.Source, s.Egress())
+	}
+	from, err := polylog.Dial(&spec.Source, polylog.Options{
+		Broker: s.Broker(), Transport: s.Egress().Transport(), Follow: func(definitions []byte) error { return rabbitapi.Follow(s, definitions) },
+	})
+	if err != nil {
+		return nil, err
+	}
+	return from, nil
 }
 
 // Mirrors returns the kind of job that mirrors are, or nil until the node has started.

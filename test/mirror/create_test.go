@@ -36,7 +36,7 @@ func TestCreateChecksTheSource(t *testing.T) {
 		{"connection refused", create + harness.Reserve(t)},
 		{"a listener of this cluster", create + target.Kafka()},
 		{"TLS", create + source.Address("kafkas")},
-		{"TLS handshake", create + source.Kafka() + " --from-tls"},
+		{"using TLS", create + source.Kafka() + " --from-tls"},
 		{"unknown authority", create + source.Address("kafkas") + " --from-tls"},
 		{"SASL_AUTHENTICATION_FAILED", login + secret + "-not"},
 		{"no SASL mechanism", login + secret + " --from-mechanism GSSAPI"},
@@ -48,11 +48,11 @@ func TestCreateChecksTheSource(t *testing.T) {
 	} {
 		printed.WriteString(target.refuses(c[0], c[1]))
 	}
-	for _, c := range [][2]string{{"describe", "DescribeConfigs"}, {"describe-configs", "permission Read"}} {
+	for _, c := range [][2]string{{"describe", "permission Read"}, {"read", "DescribeConfigs"}} {
 		source.run("permission allow copier " + c[0] + " --topic *")
 		printed.WriteString(target.refuses(c[1], login+secret))
 	}
-	source.run("permission allow copier read --topic *")
+	source.run("permission allow copier describe-configs --topic *")
 	if out := target.run(login+secret, "--dry-run"); !strings.Contains(out, "would copy 1 topic") || !strings.Contains(out, "never taken over") {
 		t.Errorf("the dry run prints:\n%s", out)
 	}

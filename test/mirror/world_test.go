@@ -232,9 +232,9 @@ func (c client) read(topic *kmsg.MetadataResponseTopic, partition int32) (l part
 		req, want := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		want.Partition, want.FetchOffset, want.PartitionMaxBytes = partition, next, 8<<20
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: *topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{want}}}
-		resp, err := req.RequestWith(c.t.Context(), c.SeedBrokers()[0])
+		resp, err := c.SeedBrokers()[0].RetriableRequest(c.t.Context(), req) // the server may have restarted
 		check(c.t, err)
-		p := resp.Topics[0].Partitions[0]
+		p := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		l.start, l.stable, l.end = p.LogStartOffset, p.LastStableOffset, p.HighWatermark
 		_ = record.Walk(p.RecordBatches, func(batch []byte, h record.Header) error { // the last batch may be cut
 			record.SetEpoch(batch, 0)

@@ -98,7 +98,11 @@ func (c *controller) define(r *round) {
 		}
 		c.create(created, settings, func(refused []Skipped) {
 			skipped = append(refused, skipped...)
-			c.alter(kept, settings, func(altering error) { finish(cmp.Or(err, altering)) })
+			c.alter(kept, settings, func(altering error) {
+				if finish(cmp.Or(err, altering)); len(refused) < len(created) {
+					c.settings = refresh{} // definitions may have waited for the new topics, as a binding for its queue
+				}
+			})
 		})
 	})
 }

@@ -4,7 +4,7 @@ import "time"
 
 // NewMirror defines a mirror.
 type NewMirror struct {
-	From      []string        `json:"from" required:"true" doc:"The source's bootstrap servers, as host:port."`
+	From      []string        `json:"from" required:"true" doc:"The source's bootstrap servers as host:port, or the HTTP URLs of another Polylog."`
 	TLS       *MirrorTLS      `json:"tls,omitempty" doc:"Connect with TLS. An empty object trusts the system's certificate authorities."`
 	Mechanism string          `json:"mechanism,omitempty" doc:"PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM. With a user, the default is PLAIN."`
 	User      string          `json:"user,omitempty" doc:"For AWS_MSK_IAM, the id of an access key."`
