@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // Topics implements source.Source.
@@ -76,7 +77,7 @@ func (s *Source) Settings(names []source.Name, done func(map[source.Name][]kafka
 				}
 				var own []kafkaconfig.Pair
 				for _, c := range r.Configs {
-					if c.Value != nil && !c.IsDefault && c.Source != kmsg.ConfigSourceDefaultConfig {
+					if differs(&c) {
 						own = append(own, kafkaconfig.Pair{Name: c.Name, Value: *c.Value})
 					}
 				}
@@ -85,6 +86,13 @@ func (s *Source) Settings(names []source.Name, done func(map[source.Name][]kafka
 		}
 		return settings, nil
 	})
+}
+
+// differs reports whether a setting was set, or has another value than its default here. Kafka calls
+// retention.ms a default even if it comes from the broker's log.retention.hours.
+func differs(c *kmsg.DescribeConfigsResponseResourceConfig) bool {
+	def := topic.LookupConfig(c.Name)
+	return def != nil && c.Value != nil && (*c.Value != def.Default || !c.IsDefault && c.Source != kmsg.ConfigSourceDefaultConfig)
 }
 
 // The arguments of ListOffsets.
