@@ -68,6 +68,9 @@ func (s *Shard) copyInto(e *replica.Entry, id record.PartitionID, start int, app
 // storeCopied adds a copied batch to the current run, and tells the partition's listener.
 func (a *appender) storeCopied(h *record.Header, v topic.Outcome, n topic.BatchNote, opens bool) {
 	p, time := a.part, cmp.Or(n.Time, a.e.Now)
+	if fault.On(fault.MirrorKeepsEpoch) {
+		v.Epoch = max(v.Epoch, h.Epoch)
+	}
 	if r := &a.run; r.Last+1 != v.Base || r.Pos+r.Len != a.pos || r.Priority != n.Priority || r.LogTime != time {
 		a.flush()
 	}

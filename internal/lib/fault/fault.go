@@ -245,7 +245,7 @@ const (
 	WelcomeRetired
 	// MirrorClosesGaps appends a copied batch at the partition's end instead of its own offset (state/topic).
 	MirrorClosesGaps
-	// MirrorKeepsEpoch keeps the source's leader epochs in copied offsets (state/group).
+	// MirrorKeepsEpoch gives copied batches the source's leader epochs (broker/shard).
 	MirrorKeepsEpoch
 	// ForeignProducerInDedup remembers the sequences of the source's producers (broker/shard).
 	ForeignProducerInDedup

@@ -36,9 +36,7 @@ func (s *State) copy(now record.LogTime, c *Copy) error {
 	}
 	for _, t := range c.Topics {
 		for i := range t.Partitions {
-			if !fault.On(fault.MirrorKeepsEpoch) {
-				t.Partitions[i].Epoch = -1
-			}
+			t.Partitions[i].Epoch = -1
 		}
 	}
 	err := s.commit(now, c.asCommit())

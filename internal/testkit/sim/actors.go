@@ -12,6 +12,10 @@ func (w *world) makeActors() {
 		w.makeSQLActors()
 		return
 	}
+	if w.o.Mirror {
+		w.makeMirrorActors()
+		return
+	}
 	plans := w.topicPlans()
 	first := &topicCreator{w: w, todo: plans}
 	w.actors = append(w.actors, first)

@@ -28,6 +28,8 @@ type Campaign struct {
 	Clusters bool
 	// SQL runs only SQL queries; see Options.OnlySQL.
 	SQL bool
+	// Mirror runs only a mirror; see Options.OnlyMirror.
+	Mirror bool
 	// Tiers runs every seed with object storage; see Options.WithTiers.
 	Tiers bool
 	// Gateways, if not 0, is Options.Gateways for every seed.
@@ -78,6 +80,9 @@ func (c Campaign) Run() Summary {
 			o := Derive(seed, nodes)
 			if c.SQL {
 				o = o.OnlySQL()
+			}
+			if c.Mirror {
+				o = o.OnlyMirror()
 			}
 			if c.Tiers {
 				o = o.WithTiers()
@@ -230,7 +235,7 @@ type Caught struct {
 }
 
 // Plant enables one planted bug and tries to detect it: first in its own scenario, if tierBugs,
-// memberBugs or gatewayBugs names one, then with the first seed, in all scenarios, and with the other seeds.
+// memberBugs, gatewayBugs or mirrorBugs names one, then with the first seed, in all scenarios, and with the other seeds.
 // Each seed runs with both sizes. A failing run is a detection only if the same run passes without the bug.
 func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	catches := func(by string, run func() Result) bool {
@@ -243,7 +248,7 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	}
 	inScenario := func(s scenario) bool { return catches("scenario "+s.name, func() Result { return s.run(nil) }) }
 	if slices.ContainsFunc(scenarios, func(s scenario) bool {
-		return s.name == cmp.Or(tierBugs[b], memberBugs[b], gatewayBugs[b]) && inScenario(s)
+		return s.name == cmp.Or(tierBugs[b], memberBugs[b], gatewayBugs[b], mirrorBugs[b]) && inScenario(s)
 	}) {
 		return c
 	}

@@ -9,42 +9,43 @@ import (
 
 // Coverage counts the events of a run. A run that passes with too few events proves nothing.
 type Coverage struct {
-	Acked, Unknown, Refused, Read int // records
-	Resent                        int // batches
-	Commits, Rebalances           int
-	Handovers                     int // partition handovers in the mixed-protocol group
-	Changes                       int // topic changes
-	Schemas                       int // registrations
-	TxnsCommitted, TxnsAborted    int
-	Zombies, Fenced               int // incarnations of transactional producers
-	LeftOut                       int // aborted records skipped by read_committed readers
-	Reshards, Rerouted            int // reshards, and puts that a reshard rerouted
-	JobResults                    int // records in the sinks of jobs that were checked
-	Jobs, Reclaimed               int // stream entries acknowledged, and redelivered
-	Fuzzed                        int // invalid commands from fuzzers
-	Faults, Crashes               int
-	Elections                     int // terms with a leader or a candidate
-	Snapshots, Installs           int // snapshots fully sent, and installed
-	Checkpoints, Rewrites, Freed  int
-	Aged                          int // records removed for their age
-	Compacted                     int // offsets that readers found compacted away
-	Settled                       int // bytes of settled messages dropped by rewrites
-	Replacements                  int // members replaced
-	Gateways                      int // gateways that joined
-	TurnedAway                    int // replaced members that returned and were refused
-	Balanced                      int // hand-overs that package membership began
-	Upgrades                      int // rises of a cluster's feature level
-	RolledBack                    int // disks restored from an old copy
-	Growths                       int // from one node to three and back
-	Rejoins                       int // nodes that left and returned without their data
-	Delivered, Lent, Cancelled    int // queue messages
-	Shared                        int // deliveries to the share group
-	Messages, Lost                int
-	Forwarded                     int // messages between brokers and between managers
-	Uploads, ObjectsDeleted       int // tiered objects
-	ColdLoads                     int // tables and blocks read from the bucket
-	LateWrites                    int // puts and deletes that took effect after they had failed
-	Cuts, Restores                int // of the backup
+	Acked, Unknown, Refused, Read    int // records
+	Resent                           int // batches
+	Commits, Rebalances              int
+	Handovers                        int // partition handovers in the mixed-protocol group
+	Changes                          int // topic changes
+	Schemas                          int // registrations
+	TxnsCommitted, TxnsAborted       int
+	Zombies, Fenced                  int // incarnations of transactional producers
+	LeftOut                          int // aborted records skipped by read_committed readers
+	Reshards, Rerouted               int // reshards, and puts that a reshard rerouted
+	JobResults                       int // records in the sinks of jobs that were checked
+	MirroredBatches, MirroredOffsets int // compared with their source; checked against the rule for positions
+	Jobs, Reclaimed                  int // stream entries acknowledged, and redelivered
+	Fuzzed                           int // invalid commands from fuzzers
+	Faults, Crashes                  int
+	Elections                        int // terms with a leader or a candidate
+	Snapshots, Installs              int // snapshots fully sent, and installed
+	Checkpoints, Rewrites, Freed     int
+	Aged                             int // records removed for their age
+	Compacted                        int // offsets that readers found compacted away
+	Settled                          int // bytes of settled messages dropped by rewrites
+	Replacements                     int // members replaced
+	Gateways                         int // gateways that joined
+	TurnedAway                       int // replaced members that returned and were refused
+	Balanced                         int // hand-overs that package membership began
+	Upgrades                         int // rises of a cluster's feature level
+	RolledBack                       int // disks restored from an old copy
+	Growths                          int // from one node to three and back
+	Rejoins                          int // nodes that left and returned without their data
+	Delivered, Lent, Cancelled       int // queue messages
+	Shared                           int // deliveries to the share group
+	Messages, Lost                   int
+	Forwarded                        int // messages between brokers and between managers
+	Uploads, ObjectsDeleted          int // tiered objects
+	ColdLoads                        int // tables and blocks read from the bucket
+	LateWrites                       int // puts and deletes that took effect after they had failed
+	Cuts, Restores                   int // of the backup
 
 	terms map[record.ShardID]record.Term
 }
@@ -102,6 +103,8 @@ func (c *Coverage) counters() []counter {
 		{"puts rerouted", &c.Rerouted, 1, 1},
 		{"stream entries", &c.Jobs, 20, 20},
 		{"job results", &c.JobResults, 0, 0},
+		{"mirrored batches", &c.MirroredBatches, 0, 0},
+		{"mirrored offsets", &c.MirroredOffsets, 0, 0},
 		{"reclaimed", &c.Reclaimed, 2, 2},
 		{"invalid requests", &c.Fuzzed, 10, 10},
 		{"faults", &c.Faults, 4, 6},
@@ -168,7 +171,9 @@ func (c Coverage) Short(o Options) string {
 	switch {
 	case o.SQL && c.JobResults == 0:
 		return "no query has written a result"
-	case !o.SQL && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
+	case o.Mirror && (c.MirroredBatches == 0 || c.MirroredOffsets == 0):
+		return "no batch or no offset of the mirror was checked"
+	case !o.SQL && !o.Mirror && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
 		return fmt.Sprintf("only %d records were acknowledged", c.Acked)
 	case o.Tiers && (c.Uploads == 0 || c.Restores == 0):
 		return "nothing was tiered, or no cut was restored"

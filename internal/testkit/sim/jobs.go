@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
@@ -102,7 +103,7 @@ func (w *world) jobPlans() []*jobPlan {
 // startJobs starts the job runtime, with tiny limits so that back-pressure is common.
 func (p *process) startJobs(c clock.Clock, logger *slog.Logger) {
 	w := p.n.w
-	kinds := map[string]job.Kind{jobtest.KindName: jobtest.Count{Broker: p.broker}, task.KindName: p.sqlKind(c, logger)}
+	kinds := map[string]job.Kind{jobtest.KindName: jobtest.Count{Broker: p.broker}, task.KindName: p.sqlKind(c, logger), mirror.KindName: p.mirrorKind(c, logger)}
 	p.jobs = job.Start(job.Options{
 		Broker: p.broker, Kinds: kinds, Clock: c, Logger: logger,
 		Workers: 1, CommitBytes: 64, InboxBytes: 256, OutboxBytes: 1024, Asker: unreliableAsker{p, job.LocalAsker(p.broker)},

@@ -56,6 +56,7 @@ type Options struct {
 	Schemas         bool          // a client of the schema registry
 	Jobs            bool          // jobs and their clients
 	SQL             bool          // see OnlySQL
+	Mirror          bool          // see OnlyMirror
 	Pace            time.Duration // mean time between two sends of a producer
 	NetDelay        time.Duration // maximum network delay
 	Loss, Duplicate float64
@@ -154,6 +155,9 @@ func (o Options) Command() string {
 	}
 	if o.SQL {
 		args += " -sql"
+	}
+	if o.Mirror {
+		args += " -mirror"
 	}
 	if o.Tiers {
 		args += " -tiers"

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
@@ -64,6 +65,8 @@ var scenarios = []scenario{
 	{"gateway-status", withGateway(18 * time.Second), (*world).askGatewayToStop},
 	{"gateway-churn", withGateway(50 * time.Second), (*world).churnGateways},
 	{"gateway-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).joinOldCluster},
+	{"mirror-promote", withMirror, moveUnderMirror(mirror.Promote)},
+	{"mirror-failover", withMirror, moveUnderMirror(mirror.Failover)},
 	{"failing-bucket", tiered(70 * time.Second), (*world).failBucket},
 	{"tiered-snapshot", tiered(time.Minute, withoutEviction), (*world).returnAfterUploads},
 	{"aborted-upload", tiered(85 * time.Second), (*world).returnDuringUpload},

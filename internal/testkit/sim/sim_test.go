@@ -43,6 +43,25 @@ func TestSQLSeeds(t *testing.T) {
 	}
 }
 
+// TestMirrorSeeds promotes a mirror or fails over to it under random faults, with object storage in every third seed.
+func TestMirrorSeeds(t *testing.T) {
+	for seed := *from; seed < *from+*seeds; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			o := Derive(seed, 3).OnlyMirror()
+			if o.Safety = 40 * time.Second; seed%3 == 0 {
+				o = o.WithTiers()
+			}
+			r := Run(o)
+			if r.Failure != nil {
+				t.Fatal(r.Failure)
+			}
+			if r.Coverage.MirroredBatches == 0 {
+				t.Errorf("the run has copied nothing: %v", r.Coverage)
+			}
+		})
+	}
+}
+
 // TestTierSeeds runs the usual clients with object storage, and restores some of the cuts.
 func TestTierSeeds(t *testing.T) {
 	for _, nodes := range Sizes(0) {

@@ -23,6 +23,9 @@ func (w *world) verify() {
 			r.verify()
 		}
 	}
+	if w.mirror != nil {
+		w.mirror.verify()
+	}
 	if w.reshards != nil {
 		w.reshards.verify()
 	}

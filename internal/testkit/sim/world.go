@@ -41,6 +41,7 @@ type world struct {
 	queues    queueHistory
 	shares    *shareHistory // nil in a run without a share group
 	reshards  *resharding   // nil without putters
+	mirror    *mirrorClient // nil without a mirror
 	tiering   *tiering      // nil without object storage
 	// guests are other clusters that share this world's clock and bucket.
 	guests []*world

@@ -32,6 +32,7 @@ type flags struct {
 	twice        bool
 	clusters     bool
 	sql          bool
+	mirror       bool
 	tiers        bool
 	keepGoing    bool
 	shrink       bool
@@ -64,6 +65,7 @@ func main() {
 	flag.BoolVar(&f.twice, "twice", false, "run every seed twice and compare")
 	flag.BoolVar(&f.clusters, "clusters", false, "skip the runs that never have more than one node")
 	flag.BoolVar(&f.sql, "sql", false, "run only persistent SQL queries and their clients")
+	flag.BoolVar(&f.mirror, "mirror", false, "run only a mirror of a simulated Kafka, and switch to it")
 	flag.BoolVar(&f.tiers, "tiers", false, "run every seed with object storage, not only 3 of 13")
 	flag.BoolVar(&f.keepGoing, "keep-going", false, "print each failure and continue with the next seed")
 	flag.BoolVar(&f.shrink, "shrink", false, "look for a failure with fewer faults")
@@ -148,6 +150,9 @@ func (f *flags) one() error {
 	f.plantChosen()
 	for _, nodes := range sim.Sizes(f.nodes) {
 		o := sim.Derive(f.seed, nodes)
+		if f.mirror {
+			o = o.OnlyMirror()
+		}
 		if f.sql {
 			o = o.OnlySQL()
 		}
@@ -182,7 +187,7 @@ func (f *flags) one() error {
 func (f *flags) campaign() error {
 	c := sim.Campaign{
 		First: f.from, Seeds: f.seeds, For: f.limit, Nodes: f.nodes, Gateways: f.gateways, Safety: f.safety,
-		Twice: f.twice, SQL: f.sql, Tiers: f.tiers, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
+		Twice: f.twice, SQL: f.sql, Mirror: f.mirror, Tiers: f.tiers, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
 	}
 	s := c.Run()
 	fmt.Print(s.String())
@@ -195,7 +200,7 @@ func (f *flags) campaign() error {
 		}
 		return s.Failures[0]
 	}
-	if lacking := s.Undercovered(); lacking != "" && !f.sql {
+	if lacking := s.Undercovered(); lacking != "" && !f.sql && !f.mirror {
 		return fmt.Errorf("the campaign does not count: %s", lacking)
 	}
 	return nil
