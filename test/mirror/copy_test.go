@@ -219,6 +219,10 @@ func TestPromote(t *testing.T) {
 	target.run("check mirrors")
 	from.produce("orders", 1, 3)
 	target.awaitTopic("orders", apitypes.TopicPromoted, "diverged")
+	target.run("mirror diverged " + name)
+	if out := target.run("consume orders.diverged --exit"); strings.Count(out, "\n") != 3 {
+		t.Errorf("the late records are:\n%s", out)
+	}
 	target.refuses("not copied", "check mirrors")
 	target.shows("GET", "/metrics/per-object", "", `polylog_mirror_late_records{mirror="old",topic="orders",vhost="/"} 3`)
 	target.run("mirror delete " + name)

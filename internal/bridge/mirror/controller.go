@@ -195,10 +195,15 @@ func (c *controller) list(r *round) {
 func (c *controller) measure(r *round) {
 	var topics []Topic
 	var partitions []source.Partition
-	listed := byName(r.listed)
+	// first has the index of each topic's first partition. NAME and NAME.diverged have the same
+	// source, and Kafka refuses a request that names a partition twice.
+	listed, first := byName(r.listed), map[source.Name]int{}
 	for _, t := range c.topics {
 		if at := listed[t.sourceName()]; at != nil && at.Err == nil && !t.recreated(at) && c.watched(t) {
-			topics, partitions = append(topics, t), append(partitions, at.Partitions...)
+			if _, named := first[at.Name]; !named {
+				first[at.Name], partitions = len(partitions), append(partitions, at.Partitions...)
+			}
+			topics = append(topics, t)
 		}
 	}
 	asked := c.env.Mono()
@@ -207,9 +212,8 @@ func (c *controller) measure(r *round) {
 			topics = nil
 		}
 		for _, t := range topics {
-			n := len(listed[t.sourceName()].Partitions)
-			e, failure := endsOf(all[:n])
-			if all = all[n:]; failure == nil {
+			at := listed[t.sourceName()]
+			if e, failure := endsOf(all[first[at.Name]:][:len(at.Partitions)]); failure == nil {
 				e.asked, e.answered, r.ends[t.ID] = asked, c.env.Mono(), e
 			} else if t.copying() {
 				err = cmp.Or(err, fmt.Errorf("reading the end of %q at the source: %w", t.Name, failure))
