@@ -78,7 +78,9 @@ func TestSchemasAndACLs(t *testing.T) {
 	t.Parallel()
 	source, target := start(t), start(t)
 	const subjects = "/v1/registry/subjects/"
-	fixed := func(name string) string { return `{"schema": "{\"type\":\"fixed\",\"name\":\"` + name + `\",\"size\":1}"}` }
+	fixed := func(name string) string {
+		return `{"schema": "{\"type\":\"fixed\",\"name\":\"` + name + `\",\"size\":1}"}`
+	}
 	source.shows("PUT", "/v1/registry/config", `{"compatibility": "NONE"}`, "NONE")
 	for _, c := range [][2]string{{"gone", "A"}, {"z-part", "B"}, {"z-part", "C"}, {":.other:inner", "D"}} {
 		source.shows("POST", subjects+c[0]+"/versions", fixed(c[1]), "id")

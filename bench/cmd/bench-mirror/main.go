@@ -52,7 +52,9 @@ func (o *loads) comparison() *runner.Comparison {
 			"and is written while the proxy holds all traffic. The lag is from a producer's schedule at the source to a consumer of the copy.",
 		Start: o.startPolylog,
 		Peers: []runner.Peer{{Columns: []string{mirrorMaker}, Start: func(dir string) (*peer.Server, error) {
-			return o.startCopy(func(topic string) (*peer.Server, error) { return peer.StartMirrorMaker(o.Cache, dir, o.link.Addr, topic) })
+			return o.startCopy(func(topic string) (*peer.Server, error) {
+				return peer.StartMirrorMaker(o.Cache, dir, o.link.Addr, topic)
+			})
 		}}},
 		Lines: []runner.Line{
 			{Name: "backlog", Load: o.catchUp(0), Goals: goals},
