@@ -208,7 +208,7 @@ func (w *world) undecided() (where string) {
 	w.alive(func(n *node) {
 		for t := range n.broker.Metadata.Topics() {
 			for _, p := range t.Partitions {
-				if s := p.Replica().LastStable(); s != p.Replica().HighWatermark() {
+				if s := p.Replica().LastStable(); s != p.Replica().HighWatermark() && !t.Mirror.Phase.Closed() { // only the source ends a mirror's
 					where = fmt.Sprintf("a transaction is open in %s/%d from %d on", t.Name, p.Number(), s)
 				}
 			}
