@@ -98,6 +98,8 @@ type NewTopic struct {
 	// again at Beside's first partition after its last. It is ignored below feature level 2, so
 	// the caller calls RequireLevel first.
 	Beside *shard.Topic
+	// Mirror, if not zero, makes the topic a mirror. Its job exists, so the feature level is 2.
+	Mirror topic.Mirror
 }
 
 // TopicRef identifies a topic by Name or, if Name is "", by UUID.
@@ -151,6 +153,9 @@ func (x *Metadata) newTopic(t *NewTopic) (*topic.CreateTopic, error) {
 		return nil, fmt.Errorf("%w: %d replicas, but a partition has at most %d", ErrInvalidReplication, t.Replication, member.Replicas)
 	}
 	cmd := &topic.CreateTopic{Tenant: shard.TenantKey(t.Tenant), Name: t.Name, Partitions: t.Partitions, Config: t.Config, ProtocolAttributes: t.ProtocolAttributes}
+	if cmd.Mirror = t.Mirror; t.Mirror.Phase != topic.NotMirrored {
+		cmd.Attributes = t.Attributes // a mirror also creates streams
+	}
 	if cmd.Partitions == -1 {
 		cmd.Partitions = x.opts.DefaultPartitions
 	}

@@ -74,9 +74,12 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	in := cmd.Of()
 	p := c.shard.Partition(in.Partition)
 	var result any
+	_, deletes := cmd.(*redisstream.Delete)
 	switch _, trims := cmd.(*redisstream.Shorten); {
 	case p == nil || p.LastReplica().State().Dropped():
 		err = redisstream.ErrUnknown
+	case (trims || deletes) && p.Replica().State().Refusal() != nil:
+		err = p.Replica().State().Refusal()
 	case trims && !trimmable(p):
 		err = fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
 	case trims:
@@ -160,7 +163,7 @@ func (c *component) Tick(e *replica.Entry) {
 		return
 	}
 	for _, id := range c.state.Tick(e.Now) {
-		if t := c.shard.Partition(id).Topic(); t != nil && c.shard.Leads() {
+		if t := c.shard.Partition(id).Topic(); t != nil && c.shard.Leads() && !t.Mirror.Phase.Closed() {
 			c.x.remove(t, func(error) {})
 		}
 	}

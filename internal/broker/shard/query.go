@@ -56,6 +56,9 @@ const (
 	QueryTierUsage
 	QueryTierObjects
 	QueryOpenTransactions
+	QueryMirrorPositions
+	QueryMirrorRecords
+	QueryMirrorState
 	numQueryKinds
 )
 

@@ -3,6 +3,7 @@ package membership
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,7 +29,7 @@ func (s *Status) Warning() string {
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		for _, a := range n.Addresses {
+		for _, a := range kafkaAddresses(n.Addresses) {
 			// Nodes on different machines may all advertise the same default loopback address,
 			// which is not a conflict.
 			if ids := advertising[key(a)]; len(ids) > 1 && (!isLoopback(a.Address) || isLoopback(n.Peers)) {
@@ -39,6 +40,11 @@ func (s *Status) Warning() string {
 		}
 	}
 	return ""
+}
+
+// kafkaAddresses selects the addresses that are advertised to Kafka's clients, with and without TLS.
+func kafkaAddresses(all []member.Address) []member.Address {
+	return slices.DeleteFunc(slices.Clone(all), func(a member.Address) bool { return !strings.HasPrefix(a.Protocol, "kafka") })
 }
 
 // isLoopback reports whether an address is a literal loopback address with a port.

@@ -213,7 +213,7 @@ func (w *world) undecided() (where string) {
 	w.alive(func(n *node) {
 		for t := range n.broker.Metadata.Topics() {
 			for _, p := range t.Partitions {
-				if r := p.Replica(); r != nil && r.LastStable() != r.HighWatermark() {
+				if r := p.Replica(); r != nil && r.LastStable() != r.HighWatermark() && !t.Mirror.Phase.Closed() { // only the source ends a mirror's
 					where = fmt.Sprintf("a transaction is open in %s/%d from %d on", t.Name, p.Number(), r.LastStable())
 				}
 			}

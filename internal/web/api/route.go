@@ -19,6 +19,8 @@ func allRoutes() []endpoint {
 		groupRoutes(),
 		healthRoutes(),
 		ingestRoutes(),
+		mirrorSourceRoutes(),
+		mirrorRoutes(),
 		nodeRoutes(),
 		openAPIRoutes(),
 		queueRoutes(),
