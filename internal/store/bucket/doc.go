@@ -4,6 +4,8 @@
 // The interface has only the operations that all such stores implement alike. It has no
 // multipart uploads, renames or conditional writes.
 //
+// A Target is a bucket that a connector writes to.
+//
 // Every failure matches one of the package's errors with errors.Is, and its message names the
 // operation, the object and the cause. A call whose context ended also matches the context's
 // error.

@@ -33,6 +33,15 @@ type s3 struct {
 // openS3 sends all requests through transport, also those for a role's keys. If transport is nil,
 // it uses the library's default.
 func openS3(u *url.URL, c Credentials, transport http.RoundTripper) (Bucket, error) {
+	b, err := newS3(u, c, transport, transport)
+	if err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// newS3 is openS3 with a transport of its own for a role's keys.
+func newS3(u *url.URL, c Credentials, transport, roleTransport http.RoundTripper) (*s3, error) {
 	b := &s3{name: u.Host, prefix: strings.Trim(u.Path, "/")}
 	if err := s3utils.CheckValidBucketName(b.name); err != nil || strings.Contains(b.name, ":") {
 		return nil, fmt.Errorf("%w: %q is not the name of a bucket; write s3://NAME/PREFIX, and add ?endpoint=URL for a store other than Amazon's",
@@ -50,7 +59,7 @@ func openS3(u *url.URL, c Credentials, transport http.RoundTripper) (Bucket, err
 	}
 	if err == nil {
 		o.Transport = transport
-		o.Creds, err = c.provider(transport)
+		o.Creds, err = c.provider(cmp.Or(roleTransport, transport))
 	}
 	if err == nil {
 		b.client, err = minio.NewCore(host, o)

@@ -1,0 +1,81 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// tagHeader is the user metadata that holds an Upload's Tag.
+const tagHeader = "Polylog-Tag"
+
+// Target is a bucket of S3 that receives files for other programs to read, such as a connector's.
+// Unlike a Bucket's, its keys may be any text that S3 allows, and its objects need not fit in
+// memory. All methods may be called concurrently, and fail with the package's errors.
+type Target struct{ s3 *s3 }
+
+// TargetOptions say where a Target is.
+type TargetOptions struct {
+	Name string
+	// Endpoint is http://HOST[:PORT] or https://HOST[:PORT]; empty means Amazon's. Region may be empty.
+	Endpoint, Region string
+	Credentials      Credentials
+	// Transport carries all requests but those for a role's keys.
+	Transport http.RoundTripper
+}
+
+// OpenTarget does no I/O. Error: ErrInvalid.
+func OpenTarget(o TargetOptions) (*Target, error) {
+	query := url.Values{"region": {o.Region}}
+	if o.Endpoint != "" {
+		query.Set("endpoint", o.Endpoint)
+	}
+	b, err := newS3(&url.URL{Host: o.Name, RawQuery: query.Encode()}, o.Credentials, o.Transport, http.DefaultTransport)
+	if err != nil {
+		return nil, err
+	}
+	return &Target{b}, nil
+}
+
+// Upload is an object to store.
+type Upload struct {
+	Key, ContentType string
+	// Tag is ASCII text that is stored with the object, by which its writer can recognize it.
+	Tag     string
+	Content *io.SectionReader
+}
+
+// Upload stores an object of at most 5 GiB, or replaces it. Readers never see a part of it. An
+// Upload that has failed may still take effect later.
+func (t *Target) Upload(ctx context.Context, u Upload) error {
+	sum, err := minio.ChecksumCRC32C.ChecksumReader(io.NewSectionReader(u.Content, 0, u.Content.Size()))
+	if err == nil {
+		_, err = t.s3.client.PutObject(ctx, t.s3.name, u.Key, io.NewSectionReader(u.Content, 0, u.Content.Size()), u.Content.Size(), "", "",
+			minio.PutObjectOptions{
+				DisableContentSha256: true, ContentType: u.ContentType,
+				UserMetadata: map[string]string{tagHeader: u.Tag, minio.ChecksumCRC32C.Key(): sum.Encoded()},
+			})
+	}
+	return t.s3.explain("writing", u.Key, err)
+}
+
+// Has reports whether the object exists with the given tag.
+func (t *Target) Has(ctx context.Context, key, tag string) (bool, error) {
+	info, err := t.s3.client.StatObject(ctx, t.s3.name, key, minio.StatObjectOptions{})
+	if err = t.s3.explain("looking for", key, err); errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	return err == nil && info.UserMetadata[tagHeader] == tag, err
+}
+
+// Check lists one object, to show that the bucket exists and accepts the credentials.
+func (t *Target) Check(ctx context.Context, prefix string) error {
+	for o := range t.s3.client.ListObjectsIter(ctx, t.s3.name, minio.ListObjectsOptions{Prefix: prefix, MaxKeys: 1}) {
+		return t.s3.explain("listing", prefix, o.Err)
+	}
+	return t.s3.explain("listing", prefix, ctx.Err())
+}
