@@ -47,7 +47,7 @@ var layers = []layer{
 	{folder: "internal/cluster", order: []string{"transport backup", "membership"}},
 	{folder: "internal/security", order: []string{"*"}},
 	{folder: "internal/protocol", order: []string{"listen", "aws", "*"}},
-	{folder: "internal/bridge", order: []string{"link", "*"}},
+	{folder: "internal/bridge", order: []string{"link job", "*"}},
 	{folder: "internal/sql", order: []string{"types", "syntax function format store", "expr diskstore", "plan", "exec", "*", "."}},
 	{folder: "internal/ops", order: []string{"*", "."}},
 	{folder: "internal/web", order: []string{"*", "api", "."}},

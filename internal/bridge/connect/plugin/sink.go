@@ -1,0 +1,76 @@
+package plugin
+
+import (
+	"context"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Sink is a connector that reads topics. It has a task for each shard of its input.
+type Sink interface {
+	Connector
+	// RunSink runs a task until ctx ends or an error occurs.
+	RunSink(ctx context.Context, task SinkTask) error
+}
+
+// OffsetKeeper is a Sink whose offsets are in the outside system.
+type OffsetKeeper interface {
+	// SetOffsets is called when a user changes or resets offsets of the stopped connector, before the
+	// framework changes its own. Each Partition has its new Offset, or -1 to forget it.
+	SetOffsets(ctx context.Context, partitions []Partition) error
+}
+
+// Partition is a partition that a sink reads.
+type Partition struct {
+	Topic string
+	// TopicID differs between two topics that had the same name.
+	TopicID [16]byte
+	Number  int32
+	// Offset is the committed position, where Poll begins.
+	Offset int64
+	// State is what Store has committed. A change of the offset by a user clears it.
+	State []byte
+}
+
+// SinkRecord is a record after the converters and transforms.
+type SinkRecord struct {
+	Record
+	// Input is the index of the record's partition in SinkTask.Partitions. Transforms do not change it.
+	Input int
+	// Raw is the record as it is stored, with its offset.
+	Raw record.Record
+}
+
+// SinkTask gives a sink its records. Reading does not move the position: only Advance does. The
+// argument input is an index into Partitions.
+type SinkTask interface {
+	Task
+	// Partitions returns the task's partitions as of the start of the run. The run ends when the set
+	// changes. There is at least one.
+	Partitions() []Partition
+	// Poll returns at most limit committed records, in order for each partition. It waits at most for
+	// the given time, and may return none earlier. The records and their memory are valid until the
+	// next Poll.
+	//
+	// It leaves out the records that a transform drops, and those that were rejected, in this run or an
+	// earlier one. It rejects records that cannot be converted, and commits that before it returns.
+	Poll(ctx context.Context, limit int, wait time.Duration) ([]SinkRecord, error)
+	// Polled returns the offset below which Poll has returned or left out every record. It can rise
+	// although Poll returns nothing.
+	Polled(input int) int64
+	// SeekTo makes Poll continue at an offset, earlier or later. It does not move the position. An offset
+	// beyond the partition's end makes Poll fail.
+	SeekTo(input int, offset int64)
+	// Pause makes Poll leave a partition alone, or read it again.
+	Pause(input int, paused bool)
+	// Advance sets the position: the outside system has all records below the offset.
+	Advance(input int, offset int64)
+	// Store replaces a partition's state with a copy of at most 4 KiB, such as an intent that Commit then
+	// makes durable. Calls of Advance, Store and Reject are committed in the order in which they are made.
+	Store(input int, state []byte)
+	// Reject gives up a record; it uses only r.Input and r.Raw. With errors.tolerance=all the record goes
+	// to the dead-letter topic, if there is one. Otherwise Reject returns an error that fails the
+	// connector. A sink that keeps its offsets outside must Commit before it moves them past the record.
+	Reject(r *SinkRecord, cause error) error
+}

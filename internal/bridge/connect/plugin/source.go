@@ -1,0 +1,45 @@
+package plugin
+
+import (
+	"context"
+	"time"
+)
+
+// Source is a connector that writes to topics. It has one task.
+type Source interface {
+	Connector
+	// RunSource runs the task until ctx ends or an error occurs.
+	RunSource(ctx context.Context, task SourceTask) error
+	// Offsets returns a position, which is not empty, in the form of Connect's REST API.
+	Offsets(position []byte) ([]Offset, error)
+	// Position returns the position after a user has changed the given offsets. current may be empty.
+	// An empty result makes the source start anew.
+	Position(current []byte, changed []Offset) ([]byte, error)
+}
+
+// Offset is a source's offset in Connect's REST API. Numbers from a request are json.Number. A nil
+// Offset in a request resets the partition.
+type Offset struct {
+	Partition map[string]any `json:"partition"`
+	Offset    map[string]any `json:"offset"`
+}
+
+// SourceTask takes a source's records. Records and position are committed together, so each record
+// is written once.
+type SourceTask interface {
+	Task
+	// Committed returns the latest durable position, which is empty for a new source. At the start of
+	// a run no commit is pending, so the run continues from there. The result must not be changed.
+	Committed() []byte
+	// Emit transforms and converts a record, and keeps nothing of r or its memory. It ignores
+	// back-pressure, and blocks only to create a topic or to register a schema.
+	Emit(ctx context.Context, r *Record) error
+	// Advance says that position, which it copies, follows all records emitted so far. The records since
+	// the last Advance are committed together or not at all, and wait in memory until this call. It is
+	// cheap enough for each record. It may also be called without records.
+	Advance(position []byte)
+	// Ready reports whether there is room for more records. If there is none, it waits at most for the
+	// given time. A source asks before it reads more, and keeps its connection alive while the
+	// answer is false. It is cheap enough for each record.
+	Ready(ctx context.Context, wait time.Duration) (bool, error)
+}
