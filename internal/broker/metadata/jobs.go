@@ -192,6 +192,8 @@ func (m *machine) changeJob(now record.LogTime, change *relation.Change, cmd job
 		named.Owner = cmd.Owner
 	case *job.AddTasks:
 		named.Tasks = cmd.Tasks
+	case *job.Update:
+		named.Owner, named.Tasks = cmd.Owner, cmd.Tasks
 	}
 	if m.routes.Tenant(change.Tenant) == nil {
 		return nil, fmt.Errorf("%w: '%s'", route.ErrUnknownTenant, route.TenantName(change.Tenant))

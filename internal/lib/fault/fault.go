@@ -208,6 +208,16 @@ const (
 	FlushUncommitted
 	// MarkOvertakesRows lets a source's progress mark count records that it has not read yet (sql/exec).
 	MarkOvertakesRows
+	// ConfirmBeforeCommit confirms changes to the database before their records are committed (bridge/connect).
+	ConfirmBeforeCommit
+	// PositionByChangeLSN resumes after the LSN of the last change instead of that of its commit (bridge/connect).
+	PositionByChangeLSN
+	// SlotAhead streams from a replication slot that is ahead of the committed position (bridge/connect).
+	SlotAhead
+	// OffsetsOutsideTransaction stores a sink's offsets after the transaction with its rows (bridge/connect).
+	OffsetsOutsideTransaction
+	// UploadBeforeIntent uploads files before their range of offsets is committed (bridge/connect).
+	UploadBeforeIntent
 	// CutUnchecked accepts a cut although a log has grown during the pause (replica).
 	CutUnchecked
 	// BaseValidTooEarly uses a base for cuts that were taken while it was copied (cluster/backup).
@@ -278,6 +288,7 @@ var names = [...]string{
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier", "stale-query",
 	"resend-abandoned", "forward-commit", "reuse-schema-id",
 	"ignore-epoch", "accept-repeat", "half-commit", "flush-uncommitted", "mark-overtakes-rows",
+	"confirm-before-commit", "position-by-change-lsn", "slot-ahead", "offsets-outside-transaction", "upload-before-intent",
 	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners",
 	"flapping-plan", "vote-before-copy", "join-twice", "admit-fourth", "forget-replaces", "stale-placement", "flapping-leader",
 	"forget-start", "level-without-absent", "level-before-format", "ignore-level", "welcome-retired",

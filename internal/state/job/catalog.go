@@ -69,6 +69,14 @@ func (c *Catalog) Apply(now record.LogTime, cmd Command) (*Job, error) {
 			return nil, fmt.Errorf("%w: %q is %s at revision %d", ErrStale, j.Name, j.State, j.Revision)
 		}
 		j.State, j.Failure = Failed, ShortError(cmd.Reason)
+	case *Update:
+		if cmd.Revision != j.Revision {
+			return nil, fmt.Errorf("%w: %q is at revision %d", ErrStale, j.Name, j.Revision)
+		}
+		j.Spec, j.Owner, j.Tasks, j.State, j.Failure = cmd.Spec, cmd.Owner, slices.Concat(j.Tasks, cmd.Tasks), Running, ""
+		if cmd.Paused {
+			j.State = Paused
+		}
 	}
 	if err := j.check(); err != nil {
 		return nil, err

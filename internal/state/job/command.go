@@ -10,7 +10,7 @@ import (
 )
 
 // Command is a command of the metadata group: *Create, *Delete, *Replace, *SetPaused, *SetOwner,
-// *AddTasks or *Fail. All but Create fail with ErrUnknown if the job does not exist.
+// *AddTasks, *Fail or *Update. All but Create fail with ErrUnknown if the job does not exist.
 type Command interface {
 	// AppendTo appends the logged form, to be read by DecodeCommand.
 	AppendTo(dst []byte) []byte
@@ -60,6 +60,21 @@ type Fail struct {
 	Reason   string
 }
 
+// Update replaces a job's spec, owner and state, and appends tasks. It fails with ErrStale unless the
+// job has the given revision, so a change that is computed from the old spec loses no other. The
+// tasks start again even if nothing differs. Other error: ErrInvalid.
+type Update struct {
+	ID       ID
+	Revision uint64
+	Spec     []byte
+	Owner    Owner
+	Paused   bool
+	Tasks    []Task
+}
+
+// JobID implements Command.
+func (c *Update) JobID() ID { return c.ID }
+
 // JobID implements Command.
 func (*Create) JobID() ID { return 0 }
 
@@ -90,6 +105,7 @@ const (
 	tagSetOwner
 	tagAddTasks
 	tagFail
+	tagUpdate
 )
 
 // AppendTo implements Command.
@@ -128,6 +144,12 @@ func (c *Fail) AppendTo(dst []byte) []byte {
 	return codec.AppendBytes(dst, c.Reason)
 }
 
+// AppendTo implements Command.
+func (c *Update) AppendTo(dst []byte) []byte {
+	dst = codec.AppendUvarint(codec.AppendUvarint(append(dst, tagUpdate), c.ID), c.Revision)
+	return appendTasks(codec.AppendBool(c.Owner.appendTo(codec.AppendBytes(dst, c.Spec)), c.Paused), c.Tasks)
+}
+
 // DecodeCommand decodes a command without validating its fields: Apply refuses invalid input
 // identically on every replica. b is not retained.
 func DecodeCommand(b []byte) (Command, error) {
@@ -148,6 +170,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &AddTasks{readID(&r), int(r.Varint(math.MinInt32, math.MaxInt32)), readTasks(&r)}
 	case tagFail:
 		cmd = &Fail{readID(&r), readNumber(&r), readText(&r)}
+	case tagUpdate:
+		cmd = &Update{readID(&r), readNumber(&r), readBlob(&r), readOwner(&r), r.Bool(), readTasks(&r)}
 	default:
 		r.Fail("command %d", tag)
 	}

@@ -43,6 +43,7 @@ func TestFormatOfTheCatalog(t *testing.T) {
 		"set-owner": &SetOwner{1, Owner{Name: "bob", Stored: true}},
 		"add-tasks": &AddTasks{1, 1, []Task{{Home: 5}}},
 		"fail":      &Fail{1, 5, "why"},
+		"update":    &Update{1, 6, []byte("newer"), Owner{Name: "eve"}, true, []Task{{Home: 6}}},
 		"delete":    &Delete{1},
 	}
 	script.Run(t, "testdata/format/catalog.txt", func(t *testing.T) func(*script.Command) string {
