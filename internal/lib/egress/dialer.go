@@ -62,8 +62,11 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 
 // Transport returns a new HTTP transport that connects through the dialer. It ignores the
 // environment's proxy, which would connect to the target unchecked.
-func (d *Dialer) Transport() *http.Transport {
-	return &http.Transport{DialContext: d.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: dialTimeout, IdleConnTimeout: time.Minute}
+func (d *Dialer) Transport() *http.Transport { return Transport(d.DialContext) }
+
+// Transport is Dialer.Transport for a function that wraps a Dialer.
+func Transport(dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Transport {
+	return &http.Transport{DialContext: dial, ForceAttemptHTTP2: true, TLSHandshakeTimeout: dialTimeout, IdleConnTimeout: time.Minute}
 }
 
 // check refuses a connection to the given address of a host.

@@ -63,13 +63,13 @@ func (t *Target) Upload(ctx context.Context, u Upload) error {
 	return t.s3.explain("writing", u.Key, err)
 }
 
-// Has reports whether the object exists with the given tag.
-func (t *Target) Has(ctx context.Context, key, tag string) (bool, error) {
+// Tag returns an object's tag, or "" if it has none or does not exist.
+func (t *Target) Tag(ctx context.Context, key string) (string, error) {
 	info, err := t.s3.client.StatObject(ctx, t.s3.name, key, minio.StatObjectOptions{})
 	if err = t.s3.explain("looking for", key, err); errors.Is(err, ErrNotFound) {
-		return false, nil
+		return "", nil
 	}
-	return err == nil && info.UserMetadata[tagHeader] == tag, err
+	return info.UserMetadata[tagHeader], err
 }
 
 // Check lists one object, to show that the bucket exists and accepts the credentials.
