@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
@@ -25,6 +27,36 @@ type Shape struct {
 	Branches               []*Shape
 	// Element is the type of an array's items or of a map's values.
 	Element *Shape
+	Connect ConnectAttributes
+}
+
+// ConnectAttributes are the annotations with which Kafka Connect's converters keep what Avro and JSON
+// Schema cannot express.
+type ConnectAttributes struct {
+	// Name is the schema's name in Connect. Type is set for types such as "int16".
+	Name, Type string
+	Version    int
+	// Parameters holds names and values.
+	Parameters [][2]string
+	// MapEntry marks the record that is the item of a map written as an array.
+	MapEntry bool
+	// Indexed marks a JSON object whose fields Connect has numbered. Only its nullable fields may be absent.
+	Indexed bool
+}
+
+// connectAttributes reads the annotations of a type, whose name is under nameKey.
+func connectAttributes(n *jsonNode, nameKey string) (a ConnectAttributes) {
+	if !n.is(jsonObject) {
+		return a
+	}
+	a.Name, a.Type, a.MapEntry = n.stringAt(nameKey), n.stringAt("connect.type"), n.stringAt("connect.internal.type") == "MapEntry"
+	a.Version, _ = intAt(n, "connect.version")
+	if parameters := n.members["connect.parameters"]; parameters != nil {
+		for _, key := range parameters.keys {
+			a.Parameters = append(a.Parameters, [2]string{key, parameters.stringAt(key)})
+		}
+	}
+	return a
 }
 
 // ShapeField is a field of a record.
@@ -53,7 +85,7 @@ func (t *avroType) shape(known map[*avroType]*Shape, defaults *avroEncoder) *Sha
 		return known[t]
 	}
 	s := &Shape{Kind: avroKindNames[t.kind], Name: t.name, Logical: t.node.stringAt("logicalType"), Size: t.size, Symbols: t.symbols}
-	known[t] = s
+	known[t], s.Connect = s, connectAttributes(t.node, "connect.name")
 	s.Precision, _ = intAt(t.node, "precision")
 	s.Scale, _ = intAt(t.node, "scale")
 	if t.element != nil {
@@ -81,7 +113,7 @@ func (s *jsonSchema) shape(known map[*jsonSchema]*Shape) *Shape {
 	if known[s] != nil {
 		return known[s]
 	}
-	shape := &Shape{Kind: s.kind()}
+	shape := &Shape{Kind: s.kind(), Connect: connectAttributes(s.node, "title")}
 	known[s] = shape
 	switch shape.Kind {
 	case "":
@@ -100,6 +132,7 @@ func (s *jsonSchema) shape(known map[*jsonSchema]*Shape) *Shape {
 			i, _ := intAt(s.node.members["properties"].members[name], "connect.index")
 			return i
 		}
+		_, shape.Connect.Indexed = intAt(s.node.members["properties"].members[names[0]], "connect.index")
 		slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(position(a), position(b)) })
 		for _, name := range names {
 			shape.Fields = append(shape.Fields, ShapeField{Name: name, Shape: s.properties[name].shape(known)})
@@ -180,4 +213,31 @@ func (c *Compiled) CutMessage(payload []byte) (m protoreflect.MessageDescriptor,
 		return nil, nil, errIndexes
 	}
 	return s.cutIndexes(payload)
+}
+
+// FieldParameters returns the names and values in a Protobuf field's option confluent.field_meta, such
+// as a decimal's scale.
+func FieldParameters(d protoreflect.FieldDescriptor) map[string]string {
+	const fieldMeta, params, key, value = 1088, 2, 1, 2
+	options, _ := proto.Marshal(d.Options()) // unreadable options count as none
+	all := map[string]string{}
+	for _, entry := range contentsOf(slices.Concat(contentsOf(options, fieldMeta)...), params) {
+		all[string(slices.Concat(contentsOf(entry, key)...))] = string(slices.Concat(contentsOf(entry, value)...))
+	}
+	return all
+}
+
+// contentsOf returns the bytes of each occurrence of a field in a message.
+func contentsOf(message []byte, field protowire.Number) (contents [][]byte) {
+	for {
+		number, wire, size := protowire.ConsumeField(message)
+		if size < 0 {
+			return contents
+		}
+		if number == field && wire == protowire.BytesType {
+			content, _ := protowire.ConsumeBytes(message[protowire.SizeTag(number):size])
+			contents = append(contents, content)
+		}
+		message = message[size:]
+	}
 }

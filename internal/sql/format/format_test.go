@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/lib/jsonscan"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -157,8 +158,8 @@ func TestDecodeText(t *testing.T) {
 		{JSON, `{"a":3000000000}`, "column `A`: " + errRange.Error()},
 		{JSON, `{"a":"secret"}`, "column `A`: the value cannot be read as INTEGER"},
 		{JSON, `{"c":0.125}`, "column `C`: " + types.ErrInexact.Error()},
-		{JSON, `{"a":1,}`, errJSON.Error()},
-		{JSON, `{"a":1}{}`, errJSON.Error()},
+		{JSON, `{"a":1,}`, jsonscan.ErrSyntax.Error()},
+		{JSON, `{"a":1}{}`, jsonscan.ErrSyntax.Error()},
 		{JSON, `[1]`, errNotAnObject.Error()},
 		{JSON, `{"x":` + strings.Repeat("[", 1<<20), errTooDeep.Error()},
 		{Delimited, "1,\"a,\"\"b\",.5\r\n", `[1,"a,\"b",0.50]`},

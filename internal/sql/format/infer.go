@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/polylog-mq/polylog/internal/record/schema"
@@ -220,28 +219,8 @@ func wrappedField(d protoreflect.FieldDescriptor) protoreflect.FieldDescriptor {
 
 // protoDecimalType reads precision and scale from the field's option confluent.field_meta.
 func protoDecimalType(d protoreflect.FieldDescriptor) *types.Type {
-	const fieldMeta, params = 1088, 2
-	options, _ := proto.Marshal(d.Options()) // unreadable options count as none
-	values := map[string]int{}
-	for _, meta := range contentsOf(options, fieldMeta) {
-		for _, param := range contentsOf(meta, params) {
-			if entry, err := readSmallMessage(param); err == nil {
-				values[string(entry[1].bytes)], _ = strconv.Atoi(string(entry[2].bytes))
-			}
-		}
-	}
-	return decimalType(values["precision"], values["scale"])
-}
-
-// contentsOf returns the bytes of each occurrence of a field in a message.
-func contentsOf(message []byte, field int) (contents [][]byte) {
-	for {
-		number, _, v, size := cutField(message)
-		if size < 0 {
-			return contents
-		}
-		if message = message[size:]; int(number) == field {
-			contents = append(contents, v.bytes)
-		}
-	}
+	parameters := schema.FieldParameters(d)
+	precision, _ := strconv.Atoi(parameters["precision"])
+	scale, _ := strconv.Atoi(parameters["scale"])
+	return decimalType(precision, scale)
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/lib/jsonscan"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -17,7 +18,7 @@ func InferJSON(samples [][]byte) []types.Field {
 	root, room := new(sampled), maxInferredTypes
 	for _, data := range samples {
 		_, data, _ = schema.CutID(data)
-		if c, pos := peek(data, 0); c == '{' && checkEnd(data, scanValue(data, pos, 0)) == nil {
+		if c, pos := jsonscan.Peek(data, 0); c == '{' && checkEnd(data, jsonscan.Value(data, pos, 0)) == nil {
 			root.add(data, pos, &room)
 		}
 	}
@@ -35,26 +36,26 @@ type sampled struct {
 // add takes the value at pos of valid JSON, and returns its end. room is the number of fields
 // that may still be added.
 func (s *sampled) add(data []byte, pos int, room *int) int {
-	c, pos := peek(data, pos)
+	c, pos := jsonscan.Peek(data, pos)
 	var more bool
 	switch c {
 	case '{':
 		s.widen(types.Struct)
-		for pos, more = enter(data, pos, '}'); more; pos, more = advance(data, pos, '}') {
-			end, nameEnd, _ := scanKey(data, pos)
-			pos = s.field(strings.ToUpper(string(appendUnescaped(nil, data[pos+1:nameEnd]))), room).add(data, end, room)
+		for pos, more = jsonscan.Enter(data, pos, '}'); more; pos, more = jsonscan.Advance(data, pos, '}') {
+			end, nameEnd, _ := jsonscan.Key(data, pos)
+			pos = s.field(strings.ToUpper(string(jsonscan.AppendUnescaped(nil, data[pos+1:nameEnd]))), room).add(data, end, room)
 		}
 		return pos
 	case '[':
 		if s.widen(types.Array); s.element == nil {
 			s.element = new(sampled)
 		}
-		for pos, more = enter(data, pos, ']'); more; pos, more = advance(data, pos, ']') {
+		for pos, more = jsonscan.Enter(data, pos, ']'); more; pos, more = jsonscan.Advance(data, pos, ']') {
 			pos = s.element.add(data, pos, room)
 		}
 		return pos
 	}
-	end := scanValue(data, pos, 0)
+	end := jsonscan.Value(data, pos, 0)
 	switch _, whole := parseInteger(data[pos:end]); {
 	case c == '"':
 		s.widen(types.String)
@@ -134,7 +135,7 @@ func markSampled(readers ...*jsonReader) {
 // text of any value. Invalid JSON is left to the reader.
 func fitsSampled(kind types.Kind, data []byte, pos int) bool {
 	const exactIntegers = 1 << 53 // a DOUBLE holds every whole number below this
-	c, _ := peek(data, pos)
+	c, _ := jsonscan.Peek(data, pos)
 	switch {
 	case c == 'n' || kind == types.String:
 		return true
@@ -145,7 +146,7 @@ func fitsSampled(kind types.Kind, data []byte, pos int) bool {
 	case kind == types.Boolean:
 		return c == 't' || c == 'f'
 	}
-	end := scanValue(data, pos, 0)
+	end := jsonscan.Value(data, pos, 0)
 	if end < 0 {
 		return true
 	}

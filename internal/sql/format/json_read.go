@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 
+	"github.com/polylog-mq/polylog/internal/lib/jsonscan"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -25,8 +26,8 @@ func ParseJSON(a *types.Arena, t *types.Type, text []byte) (types.Value, error) 
 
 // checkEnd returns an error unless only white space follows pos.
 func checkEnd(data []byte, pos int) error {
-	if _, pos = peek(data, pos); pos != len(data) {
-		return scanError(pos)
+	if _, pos = jsonscan.Peek(data, pos); pos != len(data) {
+		return jsonscan.ErrorAt(pos)
 	}
 	return nil
 }
@@ -54,11 +55,11 @@ func newJSONRow(s Spec, columns []types.Field, wanted []bool) *jsonRow {
 }
 
 func (r *jsonRow) read(data, _ []byte, row []types.Value, a *types.Arena) (null bool, err error) {
-	c, pos := peek(data, 0)
+	c, pos := jsonscan.Peek(data, 0)
 	if c != '{' {
 		_, data, _ = schema.CutID(data)
 		data = bytes.TrimPrefix(data, []byte("\uFEFF"))
-		c, pos = peek(data, 0)
+		c, pos = jsonscan.Peek(data, 0)
 	}
 	switch {
 	case c == '{' && r.object != nil:
@@ -66,7 +67,7 @@ func (r *jsonRow) read(data, _ []byte, row []types.Value, a *types.Arena) (null 
 	case r.bare != nil:
 		row[0], pos, err = r.bare.value(data, pos, a)
 	default:
-		if pos = scanValue(data, pos, 0); pos >= 0 && c != 'n' && r.object != nil {
+		if pos = jsonscan.Value(data, pos, 0); pos >= 0 && c != 'n' && r.object != nil {
 			err = errNotAnObject
 		}
 	}
@@ -107,15 +108,15 @@ func newJSONReader(t *types.Type) *jsonReader {
 
 // value reads white space and a value, and returns the position after it.
 func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value, end int, err error) {
-	c, pos := peek(data, pos)
+	c, pos := jsonscan.Peek(data, pos)
 	kind := r.typ.Kind
 	switch {
 	case r.sampled && !fitsSampled(kind, data, pos):
 		return v, pos, unlikeSample(kind)
 	case c == '"':
-		end, escaped := scanString(data, pos)
+		end, escaped := jsonscan.String(data, pos)
 		if end < 0 {
-			return v, end, errJSON
+			return v, end, jsonscan.ErrSyntax
 		}
 		v, err = parseText(r.typ, stringContent(data[pos+1:end-1], escaped, a), a)
 		return v, end, err
@@ -130,8 +131,8 @@ func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value,
 		}
 		return v, end, err
 	}
-	if end = scanValue(data, pos, 0); end < 0 {
-		return v, end, scanError(end)
+	if end = jsonscan.Value(data, pos, 0); end < 0 {
+		return v, end, jsonscan.ErrorAt(end)
 	}
 	switch text, number := data[pos:end], c <= '9'; {
 	case c == 'n':
@@ -143,7 +144,7 @@ func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value,
 			v, err = truncate(kind, text)
 		}
 	case kind == types.String:
-		v = stringValue(a.Keep(appendCompact(a.Begin(), text)))
+		v = stringValue(a.Keep(jsonscan.AppendCompact(a.Begin(), text)))
 	case number && r.typ.Numeric(), kind == types.Boolean:
 		v, err = parseText(r.typ, text, a)
 	default:
@@ -154,7 +155,7 @@ func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value,
 
 func stringContent(content []byte, escaped bool, a *types.Arena) []byte {
 	if escaped {
-		return a.Keep(appendUnescaped(a.Begin(), content))
+		return a.Keep(jsonscan.AppendUnescaped(a.Begin(), content))
 	}
 	return content
 }
@@ -162,8 +163,8 @@ func stringContent(content []byte, escaped bool, a *types.Arena) []byte {
 // items reads an array as an ARRAY or a MAP.
 func (r *jsonReader) items(data []byte, pos int, a *types.Arena) (v types.Value, end int, err error) {
 	r.builder.reset()
-	pos, more := enter(data, pos, ']')
-	for ; more; pos, more = advance(data, pos, ']') {
+	pos, more := jsonscan.Enter(data, pos, ']')
+	for ; more; pos, more = jsonscan.Advance(data, pos, ']') {
 		if v, pos, err = r.item.value(data, pos, a); err == nil {
 			err = r.builder.addItem(r.typ.Kind, v)
 		}
@@ -172,7 +173,7 @@ func (r *jsonReader) items(data []byte, pos int, a *types.Arena) (v types.Value,
 		}
 	}
 	if pos < 0 {
-		return v, pos, errJSON
+		return v, pos, jsonscan.ErrSyntax
 	}
 	return r.builder.finish(a), pos, nil
 }
@@ -180,11 +181,11 @@ func (r *jsonReader) items(data []byte, pos int, a *types.Arena) (v types.Value,
 // entries reads an object as a MAP.
 func (r *jsonReader) entries(data []byte, pos int, a *types.Arena) (v types.Value, end int, err error) {
 	r.builder.reset()
-	pos, more := enter(data, pos, '}')
-	for ; more; pos, more = advance(data, pos, '}') {
-		end, nameEnd, escaped := scanKey(data, pos)
+	pos, more := jsonscan.Enter(data, pos, '}')
+	for ; more; pos, more = jsonscan.Advance(data, pos, '}') {
+		end, nameEnd, escaped := jsonscan.Key(data, pos)
 		if end < 0 {
-			return v, end, errJSON
+			return v, end, jsonscan.ErrSyntax
 		}
 		key, err := parseText(r.typ.Key, stringContent(data[pos+1:nameEnd], escaped, a), a)
 		if err == nil {
@@ -198,7 +199,7 @@ func (r *jsonReader) entries(data []byte, pos int, a *types.Arena) (v types.Valu
 		}
 	}
 	if pos < 0 {
-		return v, pos, errJSON
+		return v, pos, jsonscan.ErrSyntax
 	}
 	return r.builder.finish(a), pos, nil
 }
@@ -242,7 +243,7 @@ func newJSONObject(fields []types.Field, wanted []bool) *jsonObject {
 func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *types.Arena) (end int, err error) {
 	clear(o.exact)
 	arenaLimit := a.Size() + maxObjectBytes
-	pos, more := enter(data, pos, '}')
+	pos, more := jsonscan.Enter(data, pos, '}')
 	for n := 0; more; n++ {
 		i := min(n, rememberedMembers-1)
 		if i == len(o.members) {
@@ -255,23 +256,23 @@ func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *types.Aren
 			break
 		}
 		if m.field < 0 || !m.exact && o.exact[m.field] {
-			pos = scanValue(data, pos, 1)
+			pos = jsonscan.Value(data, pos, 1)
 		} else if row[m.field], pos, err = o.readers[m.field].value(data, pos, a); err != nil {
 			return pos, inColumn(o.fields[m.field].Name, err)
 		} else if o.exact[m.field] = m.exact; a.Size() > arenaLimit {
 			return pos, errTooLarge
 		}
-		pos, more = advance(data, pos, '}')
+		pos, more = jsonscan.Advance(data, pos, '}')
 	}
 	if pos < 0 {
-		return pos, scanError(pos)
+		return pos, jsonscan.ErrorAt(pos)
 	}
 	return pos, nil
 }
 
 // learn sets m to the member whose name is at pos, and returns the position after the colon.
 func (o *jsonObject) learn(m *jsonMember, data []byte, pos int, a *types.Arena) int {
-	end, nameEnd, escaped := scanKey(data, pos)
+	end, nameEnd, escaped := jsonscan.Key(data, pos)
 	if end < 0 {
 		return end
 	}

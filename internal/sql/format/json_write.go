@@ -7,6 +7,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/polylog-mq/polylog/internal/lib/jsonscan"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
@@ -126,7 +127,7 @@ func (s jsonStyle) appendKey(dst []byte, t *types.Type, key types.Value) []byte 
 func (s jsonStyle) appendString(dst, text []byte) []byte {
 	dst = append(dst, '"')
 	for {
-		end := plainEnd(text, 0)
+		end := jsonscan.PlainEnd(text, 0)
 		if s.escapePairs {
 			dst = appendEscapingPairs(dst, text[:end])
 		} else {
@@ -135,15 +136,7 @@ func (s jsonStyle) appendString(dst, text []byte) []byte {
 		if end == len(text) {
 			return append(dst, '"')
 		}
-		switch c := text[end]; c {
-		case '"', '\\':
-			dst = append(dst, '\\', c)
-		case '\b', '\t', '\n', '\f', '\r':
-			dst = append(dst, '\\', "btn-fr"[c-'\b'])
-		default:
-			dst = appendUnicodeEscape(dst, rune(c))
-		}
-		text = text[end+1:]
+		dst, text = jsonscan.AppendEscape(dst, text[end]), text[end+1:]
 	}
 }
 
@@ -152,16 +145,11 @@ func appendEscapingPairs(dst, text []byte) []byte {
 		r, size := utf8.DecodeRune(text)
 		if size == utf8.UTFMax {
 			high, low := utf16.EncodeRune(r)
-			dst = appendUnicodeEscape(appendUnicodeEscape(dst, high), low)
+			dst = jsonscan.AppendUnicodeEscape(jsonscan.AppendUnicodeEscape(dst, high), low)
 		} else {
 			dst = append(dst, text[:size]...)
 		}
 		text = text[size:]
 	}
 	return dst
-}
-
-func appendUnicodeEscape(dst []byte, unit rune) []byte {
-	const hex = "0123456789ABCDEF"
-	return append(dst, '\\', 'u', hex[unit>>12], hex[unit>>8&15], hex[unit>>4&15], hex[unit&15])
 }

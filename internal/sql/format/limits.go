@@ -1,8 +1,10 @@
 package format
 
+import "github.com/polylog-mq/polylog/internal/lib/jsonscan"
+
 const (
 	// maxDepth bounds the nesting of a record's value, and of a type that is inferred.
-	maxDepth = 100
+	maxDepth = jsonscan.MaxDepth
 	// maxInferredTypes bounds the columns, fields and elements that are inferred at once.
 	maxInferredTypes = 10_000
 	// maxCachedSchemas bounds the writers' schemas for which a decoder keeps compiled readers.

@@ -7,12 +7,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/jsonscan"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
 var (
 	errTooLarge = fmt.Errorf("an ARRAY, MAP or STRUCT has more than %d bytes", types.MaxValueBytes)
-	errTooDeep  = fmt.Errorf("the value is nested more than %d levels deep", maxDepth)
+	errTooDeep  = jsonscan.ErrTooDeep
 	errNullKey  = errors.New("a key of the MAP is null")
 )
 

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/polylog-mq/polylog/internal/lib/twos"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -188,7 +189,7 @@ func protoDecimalWriter(from, to *types.Type) valueWriter {
 			return nil, err
 		}
 		if from.HoldsBytes() || from.Scale != to.Scale {
-			digits = z.Abs(types.SetTwosComplement(&z, unscaled)).Append(digits[:0], 10)
+			digits = z.Abs(twos.Set(&z, unscaled)).Append(digits[:0], 10)
 		} else {
 			digits = appendText(digits[:0], types.BigIntType, types.Value{Int: max(v.Int, -v.Int)})
 		}

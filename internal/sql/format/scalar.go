@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/polylog-mq/polylog/internal/lib/twos"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
@@ -187,7 +188,7 @@ func readDecimal(unscaled []byte, scale int, to *types.Type, a *types.Arena) (ty
 		}
 		return types.Value{Int: n}, nil
 	}
-	z := types.SetTwosComplement(new(big.Int), unscaled)
+	z := twos.Set(new(big.Int), unscaled)
 	if to.Kind == types.Decimal {
 		return types.DecimalValue(a, to, z, scale, types.Exact)
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/big"
 
+	"github.com/polylog-mq/polylog/internal/lib/twos"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
@@ -115,7 +116,7 @@ func (m *moments) load(state []byte) {
 		v, state = types.ReadValue(state)
 		m.sums[i].exponent = int(v.Int)
 		v, state = types.ReadValue(state)
-		types.SetTwosComplement(&m.sums[i].mantissa, v.Bytes)
+		twos.Set(&m.sums[i].mantissa, v.Bytes)
 	}
 }
 
@@ -126,7 +127,7 @@ func (m *moments) append(dst []byte) []byte {
 	for i := range m.sums {
 		var start int
 		dst, start = types.BeginNested(types.AppendValue(dst, types.Value{Int: int64(m.sums[i].exponent)}))
-		dst = types.EndNested(types.AppendTwosComplement(dst, &m.sums[i].mantissa), start)
+		dst = types.EndNested(twos.Append(dst, &m.sums[i].mantissa), start)
 	}
 	return dst
 }

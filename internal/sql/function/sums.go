@@ -6,6 +6,7 @@ import (
 	"math/big"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/twos"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
@@ -164,7 +165,7 @@ func summingDecimals(t *types.Type) fixedState {
 			if len(w) == 8 {
 				return smallDecimal(c, t, types.SignExtend(w))
 			}
-			return types.DecimalValue(c.Arena, t, types.SetTwosComplement(new(big.Int), w), t.Scale, types.Exact)
+			return types.DecimalValue(c.Arena, t, twos.Set(new(big.Int), w), t.Scale, types.Exact)
 		},
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"math/big"
 	"strconv"
 	"strings"
+
+	"github.com/polylog-mq/polylog/internal/lib/twos"
 )
 
 const (
@@ -35,7 +37,7 @@ func Unscaled(z *big.Int, t *Type, v Value) *big.Int {
 	if !t.HoldsBytes() {
 		return z.SetInt64(v.Int)
 	}
-	return SetTwosComplement(z, v.Bytes)
+	return twos.Set(z, v.Bytes)
 }
 
 // SignExtend reads a big-endian, signed integer of at most 8 bytes.
@@ -47,32 +49,6 @@ func SignExtend(b []byte) (n int64) {
 		n = n<<8 | int64(c)
 	}
 	return n
-}
-
-// SetTwosComplement sets z to the big-endian, signed integer in b, and returns z.
-func SetTwosComplement(z *big.Int, b []byte) *big.Int {
-	z.SetBytes(b)
-	if len(b) > 0 && b[0]&0x80 != 0 {
-		z.Sub(z, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
-	}
-	return z
-}
-
-// AppendTwosComplement appends z as the shortest big-endian, signed integer, of at least one byte.
-func AppendTwosComplement(dst []byte, z *big.Int) []byte {
-	magnitude := z
-	if z.Sign() < 0 {
-		magnitude = new(big.Int).Not(z)
-	}
-	start := len(dst)
-	dst = append(dst, make([]byte, magnitude.BitLen()/8+1)...)
-	magnitude.FillBytes(dst[start:])
-	if z.Sign() < 0 {
-		for i := start; i < len(dst); i++ {
-			dst[i] = ^dst[i]
-		}
-	}
-	return dst
 }
 
 // Pow10 returns 10 to the power of n, which must not be negative.
@@ -101,7 +77,7 @@ func DecimalValue(a *Arena, t *Type, z *big.Int, scale int, r Rounding) (Value, 
 	case z.CmpAbs(Pow10(t.Precision)) >= 0:
 		return NullValue, ErrOverflow
 	case t.HoldsBytes():
-		return Value{Bytes: a.Keep(AppendTwosComplement(a.Begin(), z))}, nil
+		return Value{Bytes: a.Keep(twos.Append(a.Begin(), z))}, nil
 	default:
 		return Value{Int: z.Int64()}, nil
 	}
@@ -173,7 +149,7 @@ func AppendDecimal(dst []byte, t *Type, v Value) []byte {
 	case len(v.Bytes) <= 8:
 		digits = strconv.AppendInt(buf[:0], SignExtend(v.Bytes), 10)
 	default:
-		digits = SetTwosComplement(new(big.Int), v.Bytes).Append(nil, 10)
+		digits = twos.Set(new(big.Int), v.Bytes).Append(nil, 10)
 	}
 	if digits[0] == '-' {
 		dst, digits = append(dst, '-'), digits[1:]

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/polylog-mq/polylog/internal/lib/twos"
 )
 
 func TestValuesSurviveTheirEncoding(t *testing.T) {
@@ -86,8 +88,8 @@ func TestDecimals(t *testing.T) {
 
 func TestTwosComplementIsShortest(t *testing.T) {
 	for n, want := range map[int64]string{0: "\x00", 127: "\x7f", 128: "\x00\x80", -1: "\xff", -128: "\x80", -129: "\xff\x7f"} {
-		got := AppendTwosComplement(nil, big.NewInt(n))
-		if string(got) != want || SetTwosComplement(new(big.Int), got).Int64() != n {
+		got := twos.Append(nil, big.NewInt(n))
+		if string(got) != want || twos.Set(new(big.Int), got).Int64() != n {
 			t.Errorf("%d: got %q, want %q", n, got, want)
 		}
 	}

@@ -4,33 +4,15 @@ import (
 	"math/big"
 	"strconv"
 	"strings"
+
+	"github.com/polylog-mq/polylog/internal/lib/twos"
 )
 
 // Unscaled returns the number in the bytes of a decimal.
-func Unscaled(b []byte) *big.Int {
-	n := new(big.Int).SetBytes(b)
-	if len(b) > 0 && b[0] >= 0x80 {
-		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
-	}
-	return n
-}
+func Unscaled(b []byte) *big.Int { return twos.Set(new(big.Int), b) }
 
-// AppendUnscaled appends the bytes of a decimal: the shortest big-endian two's complement of n.
-func AppendUnscaled(dst []byte, n *big.Int) []byte {
-	magnitude := n
-	if n.Sign() < 0 {
-		magnitude = new(big.Int).Not(n)
-	}
-	start := len(dst)
-	dst = append(dst, make([]byte, magnitude.BitLen()/8+1)...)
-	magnitude.FillBytes(dst[start:])
-	if n.Sign() < 0 {
-		for i := start; i < len(dst); i++ {
-			dst[i] = ^dst[i]
-		}
-	}
-	return dst
-}
+// AppendUnscaled appends the bytes of a decimal.
+func AppendUnscaled(dst []byte, n *big.Int) []byte { return twos.Append(dst, n) }
 
 // plainScale is the largest scale, of either sign, that AppendDecimal writes without an exponent.
 const plainScale = 1000

@@ -1,32 +1,43 @@
-package format
+// Package jsonscan scans JSON text without allocating, for readers that build values of their own.
+//
+// Its functions take a text and a position in it, and return the position after what they have
+// scanned. After an error the position is negative, and ErrorAt explains it.
+package jsonscan
 
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math/bits"
 	"unicode/utf16"
 	"unicode/utf8"
 )
 
-// The functions of this file take a text and a position in it, and return the position after
-// what they have scanned, or one of these negative numbers.
+// MaxDepth bounds the nesting of arrays and objects.
+const MaxDepth = 100
+
+// The negative positions.
 const (
 	invalid = -1
 	tooDeep = -2
 )
 
-var errJSON = errors.New("the text is not valid JSON")
+// The errors of ErrorAt.
+var (
+	ErrSyntax  = errors.New("the text is not valid JSON")
+	ErrTooDeep = fmt.Errorf("the value is nested more than %d levels deep", MaxDepth)
+)
 
-// scanError returns the error for a negative position.
-func scanError(pos int) error {
+// ErrorAt returns the error for a negative position.
+func ErrorAt(pos int) error {
 	if pos == tooDeep {
-		return errTooDeep
+		return ErrTooDeep
 	}
-	return errJSON
+	return ErrSyntax
 }
 
-// peek skips white space, and returns the next byte and its position. At the end it returns 0.
-func peek(data []byte, pos int) (byte, int) {
+// Peek skips white space, and returns the next byte and its position. At the end it returns 0.
+func Peek(data []byte, pos int) (byte, int) {
 	for ; uint(pos) < uint(len(data)); pos++ {
 		if c := data[pos]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
 			return c, pos
@@ -35,9 +46,9 @@ func peek(data []byte, pos int) (byte, int) {
 	return 0, pos
 }
 
-// plainEnd returns the position of the first quote, backslash or control character from pos on,
+// PlainEnd returns the position of the first quote, backslash or control character from pos on,
 // or len(data). It tests eight bytes at a time.
-func plainEnd(data []byte, pos int) int {
+func PlainEnd(data []byte, pos int) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; pos+8 <= len(data); pos += 8 {
 		w := binary.LittleEndian.Uint64(data[pos:])
@@ -53,10 +64,10 @@ func plainEnd(data []byte, pos int) int {
 	return pos
 }
 
-// scanString scans the string whose opening quote is at pos, and reports whether it has escapes.
-func scanString(data []byte, pos int) (end int, escaped bool) {
+// String scans the string whose opening quote is at pos, and reports whether it has escapes.
+func String(data []byte, pos int) (end int, escaped bool) {
 	for pos++; ; escaped = true {
-		switch pos = plainEnd(data, pos); {
+		switch pos = PlainEnd(data, pos); {
 		case pos < len(data) && data[pos] == '"':
 			return pos + 1, escaped
 		case pos+1 >= len(data) || data[pos] != '\\':
@@ -108,10 +119,10 @@ func unicodeEscape(text []byte) (r rune) {
 	return r
 }
 
-// appendUnescaped appends the content of a string that scanString has accepted.
-func appendUnescaped(dst, content []byte) []byte {
+// AppendUnescaped appends the content of a string that String has accepted.
+func AppendUnescaped(dst, content []byte) []byte {
 	for {
-		end := plainEnd(content, 0)
+		end := PlainEnd(content, 0)
 		if dst, content = append(dst, content[:end]...), content[end:]; len(content) == 0 {
 			return dst
 		}
@@ -168,35 +179,35 @@ func scanWord(data []byte, pos int, word string) int {
 	return invalid
 }
 
-// scanKey scans a member's name and its colon. The name is data[pos+1:nameEnd].
-func scanKey(data []byte, pos int) (end, nameEnd int, escaped bool) {
+// Key scans a member's name and its colon. The name is data[pos+1:nameEnd].
+func Key(data []byte, pos int) (end, nameEnd int, escaped bool) {
 	if pos >= len(data) || data[pos] != '"' {
 		return invalid, 0, false
 	}
-	nameEnd, escaped = scanString(data, pos)
-	c, colon := peek(data, nameEnd)
+	nameEnd, escaped = String(data, pos)
+	c, colon := Peek(data, nameEnd)
 	if c != ':' {
 		return invalid, 0, false
 	}
 	return colon + 1, nameEnd - 1, escaped
 }
 
-// enter moves from the bracket at pos to the first item of an array or object. If there is none,
+// Enter moves from the bracket at pos to the first item of an array or object. If there is none,
 // it moves past the closing bracket.
-func enter(data []byte, pos int, closing byte) (next int, more bool) {
-	c, pos := peek(data, pos+1)
+func Enter(data []byte, pos int, closing byte) (next int, more bool) {
+	c, pos := Peek(data, pos+1)
 	if c == closing {
 		return pos + 1, false
 	}
 	return pos, true
 }
 
-// advance moves from the end of an item to the next item, or past the closing bracket. It passes
+// Advance moves from the end of an item to the next item, or past the closing bracket. It passes
 // a negative position on.
-func advance(data []byte, pos int, closing byte) (next int, more bool) {
-	switch c, pos := peek(data, pos); c {
+func Advance(data []byte, pos int, closing byte) (next int, more bool) {
+	switch c, pos := Peek(data, pos); c {
 	case ',':
-		_, pos = peek(data, pos+1)
+		_, pos = Peek(data, pos+1)
 		return pos, true
 	case closing:
 		return pos + 1, false
@@ -205,23 +216,23 @@ func advance(data []byte, pos int, closing byte) (next int, more bool) {
 	}
 }
 
-// scanValue scans white space and any value, inside of depth arrays and objects.
-func scanValue(data []byte, pos, depth int) int {
-	switch c, pos := peek(data, pos); c {
+// Value scans white space and any value, inside of depth arrays and objects.
+func Value(data []byte, pos, depth int) int {
+	switch c, pos := Peek(data, pos); c {
 	case '"':
-		pos, _ = scanString(data, pos)
+		pos, _ = String(data, pos)
 		return pos
 	case '{', '[':
-		if depth >= maxDepth {
+		if depth >= MaxDepth {
 			return tooDeep
 		}
 		closing := c + 2 // in ASCII, for both kinds of brackets
-		pos, more := enter(data, pos, closing)
+		pos, more := Enter(data, pos, closing)
 		for more {
 			if c == '{' {
-				pos, _, _ = scanKey(data, pos)
+				pos, _, _ = Key(data, pos)
 			}
-			pos, more = advance(data, scanValue(data, pos, depth+1), closing)
+			pos, more = Advance(data, Value(data, pos, depth+1), closing)
 		}
 		return pos
 	case 't':
@@ -237,14 +248,32 @@ func scanValue(data []byte, pos, depth int) int {
 	}
 }
 
-// appendCompact appends valid JSON without the white space between its tokens.
-func appendCompact(dst, text []byte) []byte {
-	for c, pos := peek(text, 0); c != 0; c, pos = peek(text, pos) {
+// AppendCompact appends valid JSON without the white space between its tokens.
+func AppendCompact(dst, text []byte) []byte {
+	for c, pos := Peek(text, 0); c != 0; c, pos = Peek(text, pos) {
 		start := pos
 		if pos++; c == '"' {
-			pos, _ = scanString(text, start)
+			pos, _ = String(text, start)
 		}
 		dst = append(dst, text[start:pos]...)
 	}
 	return dst
+}
+
+// AppendEscape appends the escape for a byte at which PlainEnd has stopped.
+func AppendEscape(dst []byte, c byte) []byte {
+	switch c {
+	case '"', '\\':
+		return append(dst, '\\', c)
+	case '\b', '\t', '\n', '\f', '\r':
+		return append(dst, '\\', "btn-fr"[c-'\b'])
+	default:
+		return AppendUnicodeEscape(dst, rune(c))
+	}
+}
+
+// AppendUnicodeEscape appends a UTF-16 unit as \uXXXX.
+func AppendUnicodeEscape(dst []byte, unit rune) []byte {
+	const hex = "0123456789ABCDEF"
+	return append(dst, '\\', 'u', hex[unit>>12], hex[unit>>8&15], hex[unit>>4&15], hex[unit&15])
 }
