@@ -43,7 +43,7 @@ func OpenTarget(o TargetOptions) (*Target, error) {
 
 // Upload is an object to store.
 type Upload struct {
-	Key, ContentType string
+	Key string
 	// Tag is ASCII text that is stored with the object, by which its writer can recognize it.
 	Tag     string
 	Content *io.SectionReader
@@ -56,7 +56,7 @@ func (t *Target) Upload(ctx context.Context, u Upload) error {
 	if err == nil {
 		_, err = t.s3.client.PutObject(ctx, t.s3.name, u.Key, io.NewSectionReader(u.Content, 0, u.Content.Size()), u.Content.Size(), "", "",
 			minio.PutObjectOptions{
-				DisableContentSha256: true, ContentType: u.ContentType,
+				DisableContentSha256: true,
 				UserMetadata: map[string]string{tagHeader: u.Tag, minio.ChecksumCRC32C.Key(): sum.Encoded()},
 			})
 	}
