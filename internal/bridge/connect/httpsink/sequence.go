@@ -1,0 +1,43 @@
+package httpsink
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+)
+
+// sequence holds records that are sent in order. During its turn it belongs to the goroutine that sends.
+type sequence struct {
+	from    origin
+	records []*plugin.SinkRecord
+	// After a turn, the first sent records are delivered. Unless last says delivered too, it is the
+	// answer for the next unsent records.
+	sent, unsent int
+	last         answer
+}
+
+// turn sends a sequence's records until one is not delivered, or for about turnTime.
+func (c *connector) turn(ctx context.Context, client *client, s *sequence) {
+	s.sent, s.unsent, s.last = 0, 0, answer{}
+	size := c.batchSize
+	for end := time.Now().Add(turnTime); s.sent < len(s.records) && (s.sent == 0 || time.Now().Before(end)); {
+		next := s.records[s.sent:]
+		p, err := c.payloadOf(s.from, next[:min(size, len(next))])
+		if err != nil {
+			s.unsent, s.last = 1, answer{outcome: refused, cause: err}
+			return
+		}
+		a := client.do(ctx, c.timeout, func(ctx context.Context) *http.Request { return c.request(ctx, &p, s.from, next[0]) })
+		switch {
+		case a.outcome == delivered:
+			s.sent += p.records
+		case a.outcome == refused && p.records > 1:
+			size = p.records / 2
+		default:
+			s.unsent, s.last = p.records, a
+			return
+		}
+	}
+}

@@ -1,0 +1,16 @@
+// Package s3sink is the connector that writes topics to S3 as JSON lines, bytes or Parquet. It takes
+// the settings of Confluent's S3 sink, and gives its files the same names.
+//
+// A partition's records collect in a batch, which has a file for each directory that they belong in.
+// The files of a batch close together:
+//
+//	records ─► files in memory or on disk ─► commit the intent ─► upload ─► advance the position
+//
+// The intent holds the batch's range of offsets and all else that decides its files' names. A task
+// that starts with an intent reads exactly that range again and makes the same files. So does a
+// deposed task that is still uploading, which is why the bucket needs no other fence, and why each
+// record is in one file although the clock decides when files close (ADR 61).
+//
+// Each object is tagged with its intent. An object that already has the tag is left alone, since
+// compaction may have thinned the range after readers saw it.
+package s3sink

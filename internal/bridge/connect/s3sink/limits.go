@@ -1,0 +1,27 @@
+package s3sink
+
+import "time"
+
+const (
+	// maxBatchFiles bounds the open files of a partition, and so the size of an intent.
+	maxBatchFiles = 100
+	// maxTaskFiles and maxSpoolBytes bound the open files of a task, and their size before
+	// compression. At either limit the task closes its largest batch.
+	maxTaskFiles  = 1000
+	maxSpoolBytes = 256 << 20
+	// maxBufferedBytes is how much of its open files a task keeps in memory.
+	maxBufferedBytes = 4 << 20
+	// maxLayoutBytes bounds the settings that an intent repeats.
+	maxLayoutBytes = 1500
+	// maxKeyBytes is S3's limit for the name of an object.
+	maxKeyBytes = 1024
+	// maxTables bounds the schemas whose Parquet tables a task remembers.
+	maxTables = 100
+
+	pollRecords = 1000
+	pollWait    = time.Second
+	// requestTimeout bounds a request to the bucket. An upload gets a second more for each
+	// slowestUpload bytes.
+	requestTimeout = 30 * time.Second
+	slowestUpload  = 100 << 10
+)
