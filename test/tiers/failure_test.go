@@ -36,7 +36,7 @@ func (n *node) wantStorageError(name string) {
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.MaxWaitMillis, fetch.MinBytes = 100, 1
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: name, TopicID: known.Topics[0].TopicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-	eventually(n.t, func() error {
+	harness.Eventually(n.t, func() error {
 		response, err := fetch.RequestWith(n.t.Context(), n.kafka.SeedBrokers()[0])
 		check(n.t, err)
 		got := response.Topics[0].Partitions[0]
@@ -55,7 +55,7 @@ func (n *node) wantSQSError(name, status, code string) {
 	queue, err := c.GetQueueUrl(ctx, &sqs.GetQueueUrlInput{QueueName: &name})
 	check(n.t, err)
 	for _, wait := range []int32{0, 1} {
-		eventually(n.t, func() error { // an earlier failure is remembered for a moment
+		harness.Eventually(n.t, func() error { // an earlier failure is remembered for a moment
 			out, err := c.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{QueueUrl: queue.QueueUrl, WaitTimeSeconds: wait})
 			if err == nil {
 				n.t.Fatalf("a poll of %d s succeeds with %d messages", wait, len(out.Messages))
@@ -88,7 +88,7 @@ func TestOutage(t *testing.T) {
 	n.setUploads(false, "new")
 	n.write("new", objectRecords)
 	n.setUploads(true, "new")
-	eventually(t, func() error { return contains(show[apitypes.Tier](n, "tier status").Error, unavailable) })
+	harness.Eventually(t, func() error { return contains(show[apitypes.Tier](n, "tier status").Error, unavailable) })
 	n.awaitOutput("check tier", unavailable)
 	check(t, readKinesis(n, "new", 0, objectRecords))
 	check(t, readRedis(n, "new", 0, objectRecords))
@@ -97,7 +97,7 @@ func TestOutage(t *testing.T) {
 	bucket.repair()
 	check(t, errors.Join(<-waiting, <-waiting))
 	for _, name := range names[2:] {
-		eventually(t, func() error { return readers[name](n, name, 0, end) }) // a failed load is remembered for a moment
+		harness.Eventually(t, func() error { return readers[name](n, name, 0, end) }) // a failed load is remembered for a moment
 	}
 	n.awaitEviction("new")
 	check(t, readKafka(n, "new", 0, objectRecords))
@@ -183,7 +183,7 @@ func TestUnreadableSQSMessages(t *testing.T) {
 	n.wantSQSError("sqs-queue", "500", "InternalFailure")
 
 	check(t, os.Rename(data+"-moved", data))
-	eventually(t, func() error { return readSQS(n, "sqs-queue", 0, end) })
+	harness.Eventually(t, func() error { return readSQS(n, "sqs-queue", 0, end) })
 }
 
 // TestDamagedBackup: a restore refuses a damaged object, and a full cut replaces that object.

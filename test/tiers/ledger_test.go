@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/test/harness"
 )
 
 const (
@@ -122,14 +124,14 @@ func (l *ledger) commits() []int {
 
 func (l *ledger) awaitCommits(count int) {
 	l.node.t.Helper()
-	eventually(l.node.t, func() error { return equal("the number of commits", min(len(l.commits()), count), count) })
+	harness.Eventually(l.node.t, func() error { return equal("the number of commits", min(len(l.commits()), count), count) })
 }
 
 // checkRestored checks that a restored cluster has a beginning of the ledger that includes the
 // given transactions, and each of its transactions whole.
 func (l *ledger) checkRestored(n *node, safe []int) {
 	t := n.t
-	eventually(t, func() error { // a new producer ends the transaction that was open at the cut
+	harness.Eventually(t, func() error { // a new producer ends the transaction that was open at the cut
 		c := n.client(kgo.TransactionalID(ledgerName))
 		defer c.Close()
 		return transact(bounded(t), c, lastEntry)
@@ -150,7 +152,7 @@ func (l *ledger) checkRestored(n *node, safe []int) {
 	if !slices.IsSorted(found) || len(slices.Compact(slices.Clone(found))) != len(found) || slices.ContainsFunc(found, isAborted) {
 		t.Fatalf("transactions are out of order, repeated or were aborted: %v", found)
 	}
-	eventually(t, func() error { return equal("the group's offset", groupOffset(n), newest) })
+	harness.Eventually(t, func() error { return equal("the group's offset", groupOffset(n), newest) })
 	t.Logf("%d of %d committed transactions were restored", len(found), len(l.commits()))
 }
 

@@ -101,7 +101,7 @@ func (n *node) try(command string) (string, error) {
 // retry repeats a command until it succeeds.
 func (n *node) retry(command string) (out string) {
 	n.t.Helper()
-	eventually(n.t, func() (err error) {
+	harness.Eventually(n.t, func() (err error) {
 		out, err = n.try(command)
 		return err
 	})
@@ -118,7 +118,7 @@ func show[T any](n *node, command string) (result T) {
 // awaitOutput waits until a command prints the given words, whatever its exit code.
 func (n *node) awaitOutput(command, words string) {
 	n.t.Helper()
-	eventually(n.t, func() error {
+	harness.Eventually(n.t, func() error {
 		out, errs, _ := n.CLI("", strings.Fields(command)...)
 		return contains(out+errs, words)
 	})
@@ -126,7 +126,7 @@ func (n *node) awaitOutput(command, words string) {
 
 func (n *node) awaitLog(words string) {
 	n.t.Helper()
-	eventually(n.t, func() error { return contains(n.Log(), words) })
+	harness.Eventually(n.t, func() error { return contains(n.Log(), words) })
 }
 
 // value returns the value of the record with the given number, which is also its offset.
@@ -152,7 +152,7 @@ func (n *node) offset(name string, timestamp int64) (offset int) {
 	request.Topics = []kmsg.ListOffsetsRequestTopic{{
 		Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: timestamp}},
 	}}
-	eventually(n.t, func() error {
+	harness.Eventually(n.t, func() error {
 		response, err := request.RequestWith(n.t.Context(), n.kafka)
 		if err != nil {
 			return err
@@ -177,7 +177,7 @@ func (n *node) setUploads(on bool, names ...string) {
 func (n *node) awaitEviction(names ...string) {
 	n.t.Helper()
 	for _, name := range names {
-		eventually(n.t, func() error {
+		harness.Eventually(n.t, func() error {
 			return equal("the local log start offset of "+name, n.offset(name, localStart), n.offset(name, endOffset))
 		})
 	}
@@ -245,19 +245,6 @@ func tempFile(t *testing.T, text string) string {
 	path := filepath.Join(t.TempDir(), "file")
 	check(t, os.WriteFile(path, []byte(text+"\n"), 0o600))
 	return path
-}
-
-// eventually repeats attempt until it returns nil.
-func eventually(t *testing.T, attempt func() error) {
-	t.Helper()
-	limit, tick := time.After(patience), time.Tick(50*time.Millisecond)
-	for err := attempt(); err != nil; err = attempt() {
-		select {
-		case <-tick:
-		case <-limit:
-			t.Fatalf("still after %s: %v", patience, err)
-		}
-	}
 }
 
 func equal[T comparable](what string, got, want T) error {

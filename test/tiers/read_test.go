@@ -54,7 +54,7 @@ func testEveryReader(t *testing.T, url string, credentials ...string) {
 	}
 	n.Kill() // the log alone must say what is tiered
 	n.Restart()
-	eventually(t, func() error {
+	harness.Eventually(t, func() error {
 		return equal("the local log start offset", n.offset("kafka", localStart), end-tailRecords)
 	})
 	check(t, equal("the log start offset", n.offset("kafka", startOffset), 0))

@@ -17,7 +17,7 @@ func TestNewReplicasCopyOnlyTheTail(t *testing.T) {
 	first.cli("topic create events -p 1 -c remote.log.copy.disable=true")
 	first.write("events", fullObject)
 	first.cli("topic alter events -c remote.log.copy.disable=false")
-	eventually(t, func() error { return equal("having tiered records", first.offset("events", lastTiered) >= 0, true) })
+	harness.Eventually(t, func() error { return equal("having tiered records", first.offset("events", lastTiered) >= 0, true) })
 	tieredEnd := first.offset("events", lastTiered) + 1
 	first.cli("topic alter events -c remote.storage.enable=false") // no node evicts from now on
 	first.write("events", tailRecords)

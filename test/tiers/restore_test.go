@@ -56,7 +56,7 @@ func testRestore(t *testing.T, url string, credentials ...string) {
 	restored[2].checkPause()
 
 	restored[0].Kill() // the cluster is replicated again, and makes backups of its own
-	eventually(t, func() error { return readKafka(restored[1], "events", 0, end) })
+	harness.Eventually(t, func() error { return readKafka(restored[1], "events", 0, end) })
 	restored[1].retry("backup now")
 	restored[1].retry("backup verify")
 }
@@ -79,7 +79,7 @@ func startCluster(t *testing.T, flags ...string) []*node {
 		Health string
 		Nodes  []member
 	}
-	eventually(t, func() error { // until leadership is balanced, requests may fail
+	harness.Eventually(t, func() error { // until leadership is balanced, requests may fail
 		s := show[status](nodes[0], "cluster status")
 		if s.Health != "ok" || len(s.Nodes) != 3 || slices.ContainsFunc(s.Nodes, func(m member) bool { return m.Leads < m.Keeps/3 }) {
 			return fmt.Errorf("the cluster's status is %+v", s)
@@ -93,7 +93,7 @@ func startCluster(t *testing.T, flags ...string) []*node {
 // the second cut after that time, because the first may have been under way.
 func (n *node) awaitCutAfter(at time.Time) {
 	n.t.Helper()
-	eventually(n.t, func() error {
+	harness.Eventually(n.t, func() error {
 		cuts := slices.DeleteFunc(show[[]apitypes.Cut](n, "backup list"), func(c apitypes.Cut) bool { return !c.Time.After(at) })
 		return equal("having two later cuts", len(cuts) >= 2, true)
 	})
@@ -112,7 +112,7 @@ func (n *node) createEverything() (end int) {
 
 	n.write("held-queue", 1)
 	ch := n.channel()
-	eventually(t, func() error {
+	harness.Eventually(t, func() error {
 		_, ok, err := ch.Get("held-queue", false) // it is never acknowledged
 		return errors.Join(err, equal("getting a message", ok, true))
 	})
@@ -137,7 +137,7 @@ func (n *node) pay(amount int) {
 // awaitTotal waits until the persistent query has delivered all its results, and checks the sum.
 func (n *node) awaitTotal(want int) {
 	n.t.Helper()
-	eventually(n.t, func() error {
+	harness.Eventually(n.t, func() error {
 		if _, err := n.SQL().Execute("FLUSH;"); err != nil {
 			return err
 		}
@@ -158,7 +158,7 @@ func (n *node) checkEverything(end int) {
 	check(t, readKafka(n, "events", 0, end))
 	check(t, readSQS(n, "sqs-queue", settled, end))
 	check(t, readAMQP(n, "held-queue", 0, 1))
-	eventually(t, func() error {
+	harness.Eventually(t, func() error {
 		_, err := n.channel().QueueDeclarePassive("exclusive", false, false, true, false, nil)
 		refusal, _ := errors.AsType[*amqp.Error](err)
 		return equal("the exclusive queue's absence", refusal != nil && refusal.Code == amqp.NotFound, true)

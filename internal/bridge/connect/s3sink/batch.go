@@ -27,7 +27,9 @@ type intent struct {
 }
 
 // fileID identifies a file within its batch.
-func fileID(directory []byte, t table) uint64 { return xxhash.Sum64(directory) ^ xxhash.Sum64String(t.columns) }
+func fileID(directory []byte, t table) uint64 {
+	return xxhash.Sum64(directory) ^ xxhash.Sum64String(t.columns)
+}
 
 // firstOffset returns the offset in the name of a file, if the intent has the file.
 func (in *intent) firstOffset(id uint64) (int64, bool) {

@@ -74,7 +74,7 @@ func openS3(c *plugin.Config, host *plugin.Host) (Bucket, error) {
 		return nil, plugin.Invalid("aws.access.key.id", "is required, unless the server's setting connect.node-credentials allows the node's role")
 	}
 	target, err := bucket.OpenTarget(bucket.TargetOptions{
-		Name: c.String("s3.bucket.name"), Endpoint: c.String("store.url"), Region: c.String("s3.region"), 
+		Name: c.String("s3.bucket.name"), Endpoint: c.String("store.url"), Region: c.String("s3.region"),
 		Credentials: keys, Transport: egress.Transport(host.Dial),
 	})
 	if err != nil {

@@ -13,7 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 )
 
-func structOf(fields ...data.Field) *data.Schema { return &data.Schema{Type: data.TypeStruct, Fields: fields} }
+func structOf(fields ...data.Field) *data.Schema {
+	return &data.Schema{Type: data.TypeStruct, Fields: fields}
+}
 
 func named(name string, s *data.Schema) data.Field { return data.Field{Name: name, Schema: s} }
 

@@ -1,0 +1,148 @@
+package sinks
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/polylog-mq/polylog/test/harness"
+	"github.com/polylog-mq/polylog/test/seaweed"
+)
+
+// orderSchema is in the form of Connect's JSON converter.
+const orderSchema = `{"type":"struct","fields":[
+	{"field":"n","type":"int64"},
+	{"field":"region","type":"string"},
+	{"field":"price","type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}},
+	{"field":"at","type":"int64","name":"org.apache.kafka.connect.data.Timestamp"},
+	{"field":"lines","type":"array","items":{"type":"struct","optional":true,"fields":[{"field":"sku","type":"string"},{"field":"kg","type":"float"}]}},
+	{"field":"tags","type":"map","optional":true,"keys":{"type":"string"},"values":{"type":"boolean"}}]}`
+
+func order(n int) newRecord {
+	return newRecord{Key: fmt.Sprint(n), Value: json.RawMessage(fmt.Sprintf(`{"schema":%s,"payload":{"n":%d,"region":%q,"price":"+y4=","at":86400000,
+		"lines":[{"sku":"é","kg":0.5},null],"tags":{"new":true}}}`, orderSchema, n, []string{"eu", "a/b c", "日本"}[n%3]))}
+}
+
+func s3Sink(endpoint string, more map[string]string) map[string]string {
+	config := map[string]string{
+		"connector.class": "io.confluent.connect.s3.S3SinkConnector", "topics": "orders", "flush.size": "70", "rotate.schedule.interval.ms": "300",
+		"format.class": "io.confluent.connect.s3.format.json.JsonFormat", "s3.bucket.name": seaweed.Bucket, "store.url": endpoint,
+		"aws.access.key.id": seaweed.AccessKey, "aws.secret.access.key": seaweed.SecretKey,
+	}
+	maps.Copy(config, more)
+	return config
+}
+
+// TestS3 kills the server between an upload and its answer, while the clock closes files. DuckDB reads
+// what SeaweedFS then holds.
+func TestS3(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("duckdb"); err != nil {
+		harness.Missing(t, "the program duckdb is not on PATH; .ci/run shows how to install it")
+	}
+	address, s := seaweed.Start(t), start(t)
+	killNow, killed := make(chan struct{}), make(chan struct{})
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
+	proxy.ModifyResponse = func(r *http.Response) error {
+		if r.Request.Method == http.MethodPut {
+			select {
+			case killNow <- struct{}{}:
+				<-killed
+			default:
+			}
+		}
+		return nil
+	}
+	front := httptest.NewServer(proxy)
+	defer front.Close()
+
+	s.cli("topic", "create", "orders", "--partitions", "3")
+	wrong, _ := json.Marshal(s3Sink(front.URL, map[string]string{"aws.secret.access.key": "wrong"}))
+	if status, answer := s.call("PUT", "/v1/connect/connectors/lines/config", wrong); status != http.StatusBadRequest || !strings.Contains(answer, "denied") {
+		t.Fatalf("with a wrong key: %d %s", status, answer)
+	}
+	s.connector("lines", s3Sink(front.URL, map[string]string{"topics.dir": "lines", "s3.compression.type": "gzip"}))
+	s.connector("columns", s3Sink(front.URL, map[string]string{
+		"topics.dir": "columns", "format.class": "io.confluent.connect.s3.format.parquet.ParquetFormat",
+		"partitioner.class": "io.confluent.connect.storage.partitioner.FieldPartitioner", "partition.field.name": "region",
+	}))
+	total := 0
+	for range 5 {
+		for waiting := true; waiting; {
+			var records []newRecord
+			for ; len(records) < 100; total++ {
+				records = append(records, order(total))
+			}
+			s.must("POST", "/v1/topics/orders/records", records)
+			select {
+			case <-killNow:
+				waiting = false
+			case <-time.After(time.Second): // the uploads were quicker than this goroutine
+			}
+		}
+		s.Kill()
+		killed <- struct{}{}
+		s.Restart()
+	}
+	readWithDuckDB(t, address, total)
+}
+
+func readWithDuckDB(t *testing.T, address string, total int) {
+	const (
+		lines   = `read_json('lines/orders/partition=*/*.json.gz')`
+		columns = `read_parquet('columns/orders/*/*.snappy.parquet', hive_partitioning = true)`
+	)
+	dir := t.TempDir()
+	for _, files := range []string{lines, columns} {
+		harness.Eventually(t, func() error {
+			download(t, address, dir)
+			if got := duckDB(dir, "SELECT count(DISTINCT n) FROM "+files); got != fmt.Sprint(total) {
+				return fmt.Errorf("%s has %s of %d records", files, got, total)
+			}
+			return nil
+		})
+		if got := duckDB(dir, "SELECT count(*) FROM "+files); got != fmt.Sprint(total) {
+			t.Errorf("%s has %s rows for %d records", files, got, total)
+		}
+	}
+	got := duckDB(dir, `SELECT region, price, typeof(price), epoch("at"), lines, tags FROM `+columns+" WHERE n = 1")
+	if want := "a/b c|-12.34|DECIMAL(38,2)|86400.0|[{'sku': é, 'kg': 0.5}, NULL]|{new=true}"; got != want {
+		t.Errorf("DuckDB reads %s, want %s", got, want)
+	}
+}
+
+// download copies the bucket's objects into a folder.
+func download(t *testing.T, address, dir string) {
+	c, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4(seaweed.AccessKey, seaweed.SecretKey, ""), Region: "us-east-1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for o := range c.ListObjectsIter(t.Context(), seaweed.Bucket, minio.ListObjectsOptions{Recursive: true}) {
+		if err := cmp.Or(o.Err, c.FGetObject(t.Context(), seaweed.Bucket, o.Key, filepath.Join(dir, o.Key), minio.GetObjectOptions{})); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// duckDB returns a query's result, or its error message. It downloads no extension.
+func duckDB(dir, query string) string {
+	cmd := exec.Command("duckdb", "-init", os.DevNull, "-noheader", "-list", "-c", "SET autoinstall_known_extensions = false; "+query)
+	cmd.Dir = dir
+	out, _ := cmd.CombinedOutput()
+	return strings.TrimSpace(string(out))
+}
