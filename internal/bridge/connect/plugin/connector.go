@@ -64,6 +64,8 @@ type Host struct {
 	SpoolDir string
 	// NodeCredentials allows the node's own cloud role and credentials in its environment.
 	NodeCredentials bool
+	// Tenant is the connector's tenant, as in TaskID.
+	Tenant string
 	// Version is the server's version.
 	Version string
 	// Logger adds the connector's name to each line.
