@@ -1,0 +1,207 @@
+package pgcdc
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/pgoutput"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
+)
+
+// session implements Database with two connections: one for SQL, and one for replication.
+type session struct {
+	endpoint          postgres.Endpoint
+	host              *plugin.Host
+	parameters        map[string]string
+	slot, publication string
+	sql               *postgres.Conn
+	// replication is nil until Server is called, and after Start has passed it to reader.
+	replication *postgres.Conn
+	version     int
+	// exported names the snapshot of a slot that was just created.
+	exported string
+	// builtIn has the types that cannot change.
+	builtIn map[pgoutput.Column]*pgvalue.Type
+	reader
+}
+
+func opener(config *plugin.Config, host *plugin.Host) Opener {
+	return func(ctx context.Context, application string) (_ Database, err error) {
+		s := &session{
+			endpoint: postgres.Endpoint{
+				Host: config.String("database.hostname"), Port: uint16(config.Int("database.port")), Database: config.String("database.dbname"),
+				User: config.String("database.user"), Password: config.String("database.password"), SSLMode: config.String("database.sslmode"),
+				RootCert: config.String("database.sslrootcert"), Cert: config.String("database.sslcert"), Key: config.String("database.sslkey"),
+			},
+			host: host, slot: config.String("slot.name"), publication: config.String("publication.name"), builtIn: map[pgoutput.Column]*pgvalue.Type{},
+			parameters: map[string]string{
+				"application_name": application,
+				// Other users' functions cannot replace those that the queries name, and a policy fails a
+				// snapshot instead of hiding rows. A snapshot takes as long as back-pressure makes it.
+				"search_path": "pg_catalog", "row_security": "off", "statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
+			},
+		}
+		maps.Copy(s.parameters, pgvalue.Session)
+		if s.sql, err = s.endpoint.Connect(ctx, host, s.parameters); err != nil {
+			return nil, err
+		}
+		return s, nil
+	}
+}
+
+// Close implements Database.
+func (s *session) Close() {
+	s.reader.close()
+	s.replication.Close()
+	s.sql.Close()
+}
+
+const serverQuery = `
+SELECT current_setting('server_version_num'), current_setting('wal_level') = 'logical', pg_is_in_recovery(),
+       current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots),
+       has_database_privilege(current_database(), 'CREATE')`
+
+// Server implements Catalog.
+func (s *session) Server(ctx context.Context) (Server, error) {
+	r, err := s.sql.Command(ctx, serverQuery, 5)
+	if err != nil {
+		return Server{}, err
+	}
+	server := Server{Version: int(r.Int(0)), Logical: r.Bool(1), Standby: r.Bool(2), FreeSlots: int(r.Int(3)), MayCreate: r.Bool(4)}
+	s.version = server.Version
+	parameters := maps.Clone(s.parameters)
+	parameters["replication"] = "database"
+	if s.replication, server.ReplicationError = s.endpoint.Connect(ctx, s.host, parameters); s.replication == nil {
+		return server, nil
+	}
+	if r, err = s.replication.Command(ctx, "IDENTIFY_SYSTEM", 3); err != nil {
+		return server, err
+	}
+	server.System, err = strconv.ParseUint(r[0], 10, 64)
+	server.End = pgoutput.ParseLSN(r[2])
+	return server, err
+}
+
+// ourComment marks the publications that a connector has created.
+const ourComment = "Polylog adds the tables that its connectors capture"
+
+const publicationQuery = `
+SELECT obj_description(oid, 'pg_publication') = $2, pg_has_role(pubowner, 'USAGE'), puballtables, pubviaroot
+FROM pg_publication WHERE pubname = $1`
+
+// tablesQuery lists the tables that can be published, but for those of the system and of extensions.
+// A partitioned table has a replica identity if all its partitions have one.
+const tablesQuery = `
+SELECT c.oid, n.nspname, c.relname, c.relkind = 'p',
+       (n.nspname, c.relname) IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1),
+       NOT EXISTS (
+         SELECT FROM (SELECT c.oid UNION SELECT relid::oid FROM pg_partition_tree(CASE WHEN c.relkind = 'p' THEN c.oid END)) AS part (oid)
+         JOIN pg_class leaf USING (oid)
+         WHERE leaf.relkind = 'r' AND leaf.relreplident <> 'f' AND NOT EXISTS (
+           SELECT FROM pg_index i WHERE i.indrelid = leaf.oid AND i.indisvalid AND i.indimmediate
+             AND (leaf.relreplident = 'd' AND i.indisprimary OR leaf.relreplident = 'i' AND i.indisreplident))),
+       has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid),
+       pg_has_role(c.relowner, 'USAGE')
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relpersistence = 'p' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
+  AND CASE WHEN $2 THEN c.relkind IN ('r', 'p') AND NOT c.relispartition ELSE c.relkind = 'r' END
+  AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e')
+ORDER BY n.nspname, c.relname`
+
+// Publication implements Catalog.
+func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, error) {
+	p := Publication{ViaRoot: viaRoot}
+	rows, err := s.sql.Query(ctx, publicationQuery, s.publication, ourComment)
+	if err != nil {
+		return p, err
+	}
+	for _, r := range rows {
+		p = Publication{Exists: true, Ours: r.Bool(0), Owned: r.Bool(1), AllTables: r.Bool(2), ViaRoot: r.Bool(3)}
+	}
+	rows, err = s.sql.Query(ctx, tablesQuery, s.publication, p.ViaRoot)
+	for _, r := range rows {
+		p.Tables = append(p.Tables, Table{
+			OID: uint32(r.Int(0)), Schema: r[1], Name: r[2], Partitioned: r.Bool(3), Published: r.Bool(4), HasIdentity: r.Bool(5), Readable: r.Bool(6), Owned: r.Bool(7),
+		})
+	}
+	return p, plugin.Temporary(err) // a table may have been dropped during the query
+}
+
+// sqlList names tables in SQL, without the tables that inherit from them.
+func sqlList(tables ...Table) string {
+	names := make([]string, len(tables))
+	for i, t := range tables {
+		if names[i] = postgres.Quote(t.Schema, t.Name); !t.Partitioned {
+			names[i] = "ONLY " + names[i]
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// Publish implements Catalog.
+func (s *session) Publish(ctx context.Context, p Publication, tables []Table) error {
+	name, sql := postgres.Quote(s.publication), ""
+	if !p.Exists {
+		sql = "CREATE PUBLICATION " + name + " WITH (publish_via_partition_root = " + strconv.FormatBool(p.ViaRoot) + ");" +
+			"COMMENT ON PUBLICATION " + name + " IS '" + ourComment + "';"
+	}
+	if len(tables) > 0 {
+		sql += "ALTER PUBLICATION " + name + " ADD TABLE " + sqlList(tables...)
+	}
+	// Another connector may share the publication, and a table may just have been dropped.
+	return plugin.Temporary(s.sql.Run(ctx, sql))
+}
+
+// columnsQuery has each column's place in the primary key and in the index of the replica identity,
+// counted from 1. An index may include columns that are not part of its key.
+const columnsQuery = `
+SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull, pg_get_expr(d.adbin, d.adrelid), c.relreplident, a.attgenerated <> '',
+       (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisprimary),
+       (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisreplident)
+FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (c.oid, a.attnum)
+WHERE c.oid = $1 AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`
+
+// Describe implements Catalog.
+func (s *session) Describe(ctx context.Context, table uint32) (d Description, err error) {
+	rows, err := s.sql.Query(ctx, columnsQuery, table)
+	for _, r := range rows {
+		identity := r[5]
+		c := Column{NotNull: r.Bool(3), Default: r[4], Column: pgoutput.Column{
+			Name: r[0], Type: uint32(r.Int(1)), Modifier: int32(r.Int(2)),
+			InIdentity: identity == "f" || identity == "d" && r[7] != "" || identity == "i" && r[8] != "",
+		}}
+		if d.FullIdentity = identity == "f"; !r.Bool(6) {
+			d.Columns = append(d.Columns, c)
+		}
+	}
+	key := func(place int) (names []string) {
+		inKey := slices.DeleteFunc(slices.Clone(rows), func(r postgres.Row) bool { return r[place] == "" })
+		slices.SortFunc(inKey, func(a, b postgres.Row) int { return cmp.Compare(a.Int(place), b.Int(place)) })
+		for _, r := range inKey {
+			names = append(names, r[0])
+		}
+		return names
+	}
+	d.PrimaryKey, d.IdentityKey = key(7), key(8)
+	return d, err
+}
+
+// Type implements Catalog.
+func (s *session) Type(ctx context.Context, oid uint32, modifier int32) (*pgvalue.Type, error) {
+	const firstUserOID = 16384
+	key := pgoutput.Column{Type: oid, Modifier: modifier}
+	if t := s.builtIn[key]; t != nil {
+		return t, nil
+	}
+	t, _, err := s.sql.Type(ctx, oid, modifier)
+	if err == nil && oid < firstUserOID {
+		s.builtIn[key] = t
+	}
+	return t, err
+}

@@ -1,0 +1,103 @@
+package pgcdc
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
+)
+
+// Opener opens a session with the given application name.
+type Opener func(ctx context.Context, application string) (Database, error)
+
+// Class returns the connector's class. open replaces PostgreSQL, unless it is nil.
+func Class(open Opener) *plugin.Class {
+	return &plugin.Class{
+		Names:    []string{"io.debezium.connector.postgresql.PostgresConnector"},
+		Title:    "PostgreSQL source",
+		Doc:      "Writes the rows of tables, and then every change to them, as Debezium's events.",
+		Settings: settings(),
+		New: func(config *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
+			return newConnector(config, host, open)
+		},
+	}
+}
+
+// connector is a checked configuration.
+type connector struct {
+	open    Opener
+	version string
+
+	database, prefix, slot, publication string
+	publicationMode                     string
+	viaRoot, snapshots                  bool
+
+	schemas, tables, columns filter
+	keys                     []customKey
+	modes                    pgvalue.Modes
+
+	skipped                                 []string
+	tombstones, skipUnchanged, transactions bool
+	avroSchemas, avroFields                 bool
+}
+
+var (
+	validSlot   = regexp.MustCompile(`^[a-z0-9_]{1,63}$`)
+	validPrefix = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+)
+
+func newConnector(config *plugin.Config, host *plugin.Host, open Opener) (plugin.Connector, error) {
+	c := &connector{
+		open: open, version: host.Version,
+		database: config.String("database.dbname"), prefix: config.String("topic.prefix"),
+		slot: config.String("slot.name"), publication: config.String("publication.name"), publicationMode: config.String("publication.autocreate.mode"),
+		viaRoot: config.Bool("publish.via.partition.root"), snapshots: config.String("snapshot.mode") == "initial",
+		modes: pgvalue.Modes{
+			Decimal: config.String("decimal.handling.mode"), Time: config.String("time.precision.mode"), Interval: config.String("interval.handling.mode"),
+			Binary: config.String("binary.handling.mode"), Hstore: config.String("hstore.handling.mode"), MoneyDigits: int(config.Int("money.fraction.digits")),
+			Unknown: config.Bool("include.unknown.datatypes"), Placeholder: config.String("unavailable.value.placeholder"),
+		},
+		skipped: config.List("skipped.operations"), tombstones: config.Bool("tombstones.on.delete"),
+		skipUnchanged: config.Bool("skip.messages.without.change"), transactions: config.Bool("provide.transaction.metadata"),
+		avroSchemas: config.String("schema.name.adjustment.mode") == "avro", avroFields: config.String("field.name.adjustment.mode") == "avro",
+	}
+	var problems []error
+	if !validSlot.MatchString(c.slot) {
+		problems = append(problems, plugin.Invalid("slot.name", "must have at most 63 lower-case letters, digits and underscores"))
+	}
+	if !validPrefix.MatchString(c.prefix) {
+		problems = append(problems, plugin.Invalid("topic.prefix", "must have only letters, digits, dots, hyphens and underscores"))
+	}
+	if err := postgres.CheckName(c.publication); err != nil {
+		problems = append(problems, plugin.Invalid("publication.name", "%v", err))
+	}
+	if digits, isHex := strings.CutPrefix(c.modes.Placeholder, "hex:"); isHex {
+		text, err := hex.DecodeString(digits)
+		if c.modes.Placeholder = string(text); err != nil || digits == "" {
+			problems = append(problems, plugin.Invalid("unavailable.value.placeholder", "must have pairs of hexadecimal digits after hex:"))
+		}
+	}
+	problems = append(problems, c.schemas.parse(config, "schema"), c.tables.parse(config, "table"), c.columns.parse(config, "column"), c.parseKeys(config))
+	if open == nil {
+		c.open = opener(config, host)
+	}
+	return c, errors.Join(problems...)
+}
+
+// matches reports whether the filters choose a table.
+func (c *connector) matches(t Table) bool {
+	return c.schemas.allows(t.Schema) && c.tables.allows(t.String()) && t.Name != postgres.OffsetsTable
+}
+
+// manages reports whether the connector adds tables to the publication.
+func (c *connector) manages(p *Publication) bool {
+	return !p.AllTables && (c.publicationMode == "filtered" || c.publicationMode == "all_tables" && (p.Ours || !p.Exists))
+}
+
+func (c *connector) skips(op string) bool { return slices.Contains(c.skipped, op) }

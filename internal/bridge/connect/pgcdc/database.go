@@ -1,0 +1,144 @@
+package pgcdc
+
+import (
+	"context"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/pgoutput"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
+)
+
+// LSN is a position in the database's log.
+type LSN = pgoutput.LSN
+
+// Database is a session with a database, for one slot and one publication. It is not safe for
+// concurrent use. Its errors are marked with plugin.Temporary if they may pass.
+type Database interface {
+	Catalog
+	Slots
+	Snapshots
+	Stream
+	Close()
+}
+
+// Catalog describes the database, and changes the publication.
+type Catalog interface {
+	// Server describes the server.
+	Server(ctx context.Context) (Server, error)
+	// Publication describes the publication, and lists the tables that it could have. viaRoot applies
+	// if the publication does not exist.
+	Publication(ctx context.Context, viaRoot bool) (Publication, error)
+	// Publish adds tables to a publication, and first creates it if it does not exist.
+	Publish(ctx context.Context, p Publication, tables []Table) error
+	// Describe returns a table's columns and key as they are now, and nothing if it has been dropped.
+	Describe(ctx context.Context, table uint32) (Description, error)
+	// Type describes a column's type.
+	Type(ctx context.Context, oid uint32, modifier int32) (*pgvalue.Type, error)
+}
+
+// Slots manages the replication slot.
+type Slots interface {
+	// Slot returns the slot, or nil.
+	Slot(ctx context.Context) (*Slot, error)
+	// CreateSlot creates the slot and returns its position. It waits for the transactions that are
+	// running. The next BeginSnapshot shows the database as of that position.
+	CreateSlot(ctx context.Context) (LSN, error)
+	// Evict ends the session of the slot's reader, and waits briefly for its end.
+	Evict(ctx context.Context, slot *Slot) error
+}
+
+// Snapshots reads tables.
+type Snapshots interface {
+	// BeginSnapshot starts a consistent view of the tables. Every change that the view lacks will be
+	// in the stream, if the tables were published before this call.
+	BeginSnapshot(ctx context.Context, tables []Table) error
+	// Read passes each row to visit, which must not keep it. Rows come in the order of the key, and after
+	// the given key unless that is nil. Without a key, all rows come in any order.
+	Read(ctx context.Context, table Table, columns, key, after []string, visit func(row [][]byte) error) error
+	EndSnapshot(ctx context.Context) error
+}
+
+// Stream reads the slot.
+type Stream interface {
+	// Start takes the slot, and asks for the transactions that commit at or after an LSN.
+	Start(ctx context.Context, from LSN) error
+	// Receive returns the next message, which is valid until the next call, or nil if there is none
+	// within the given time. With no time it returns only what has already been read from the network.
+	Receive(wait time.Duration) (*pgoutput.Message, error)
+	// Confirm lets the database free its log before an LSN, and shows that the reader is alive.
+	Confirm(upTo LSN, askReply bool) error
+}
+
+// Server describes a server and the rights of the session's user.
+type Server struct {
+	// Version is as in server_version_num.
+	Version int
+	// System identifies the cluster; its physical copies have the same. End is the end of its log.
+	// Both are 0 unless the user may replicate, and then ReplicationError says why.
+	System           uint64
+	End              LSN
+	ReplicationError error
+	// Logical says that wal_level is logical.
+	Logical, Standby bool
+	FreeSlots        int
+	// MayCreate says that the user may create a publication.
+	MayCreate bool
+}
+
+// Publication is a publication, and the tables that it could have.
+type Publication struct {
+	Exists bool
+	// Ours says that a connector has created it, and Owned that the user may change it.
+	Ours, Owned bool
+	AllTables   bool
+	// ViaRoot says that changes of partitions appear as changes of their partitioned table.
+	ViaRoot bool
+	// Tables are in the order of their schemas and names.
+	Tables []Table
+}
+
+// Table is a table that a publication could have.
+type Table struct {
+	OID          uint32
+	Schema, Name string
+	Partitioned  bool
+	Published    bool
+	// HasIdentity says that the table can be updated while it is published.
+	HasIdentity     bool
+	Readable, Owned bool
+}
+
+// String returns the name that filters match.
+func (t Table) String() string { return t.Schema + "." + t.Name }
+
+// Description has the columns and keys of a table.
+type Description struct {
+	// Columns are in the table's order. Generated ones are left out, since the stream lacks them.
+	Columns []Column
+	// PrimaryKey is in the order of the key. IdentityKey is the index of the replica identity, if the
+	// table names one.
+	PrimaryKey, IdentityKey []string
+	FullIdentity            bool
+}
+
+// Column is a column of a table.
+type Column struct {
+	pgoutput.Column
+	NotNull bool
+	// Default is an expression in SQL, or empty.
+	Default string
+}
+
+// Slot is a replication slot.
+type Slot struct {
+	// Usable says that it is a slot for pgoutput in this database.
+	Usable bool
+	// Lost says that the server has invalidated it.
+	Lost bool
+	// Confirmed is 0 while the slot is being created.
+	Confirmed     LSN
+	RetainedBytes int64
+	// Reader is the process that holds the slot, or 0, and Application its application name.
+	Reader      int
+	Application string
+}

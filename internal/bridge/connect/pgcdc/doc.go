@@ -1,0 +1,20 @@
+// Package pgcdc is the source connector that captures changes in PostgreSQL, with Debezium's settings
+// and events (ADR 60). Each change is written once.
+//
+//	check the server ─► publish the tables ─► create or check the slot ─► snapshot ─► stream ─┐
+//	        ▲                                                                                 │
+//	        └─────────────────────────── a new table matches the filters ◄────────────────────┘
+//
+// The position, which is committed together with the records, holds:
+//
+//   - the LSN before which every transaction is done, and a count of the changes that are done of the
+//     transaction after it. The LSNs of changes cannot serve: they go backwards between transactions,
+//     and the rows of a COPY share one;
+//   - the tables whose snapshot is done, and the last key of the table that is being read.
+//
+// PostgreSQL is told only that LSN, and only once it is committed here. So the slot is never ahead of
+// the position unless someone else has moved it, and then the task fails. The slot is also the fence:
+// it has one reader, and a task ends the session of its predecessor.
+//
+// The logic reaches PostgreSQL only through Database, which the simulator fakes.
+package pgcdc

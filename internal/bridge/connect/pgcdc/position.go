@@ -1,0 +1,155 @@
+package pgcdc
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+)
+
+// position is how far a connector has come. docs/format/postgres.md describes its encoding.
+type position struct {
+	// system identifies the database cluster. It is 0 if a user has set the offsets of a new connector;
+	// the tables that are published then count as known.
+	system uint64
+	// lsn is where the stream continues: every transaction that commits before it is done. If a user's
+	// offset lacks it, it is 0, and the stream continues where the slot is.
+	lsn LSN
+	// lastCommit is the end of the last transaction that was received. Events show it.
+	lastCommit LSN
+	open       openTransaction
+	// known has the fingerprints of the tables that need no snapshot, in the order in which they came.
+	known []uint64
+	// after is the last key of a snapshot in progress, and reading the fingerprint of its table and key.
+	reading uint64
+	after   []string
+}
+
+// openTransaction is the transaction after position.lsn, of which some changes are done.
+type openTransaction struct {
+	// commit identifies the transaction, and count is the number of its changes that are done, filtered or not.
+	commit LSN
+	count  uint64
+	// The other fields say the same in Debezium's terms, and count only if commit is 0: the changes of xid
+	// before the LSN change are done, and so are the first atChange that have this LSN.
+	xid      uint32
+	change   LSN
+	atChange uint64
+}
+
+const (
+	positionVersion = 1
+	maxKeyColumns   = 32
+)
+
+// fingerprint identifies a table under one name: a renamed table has a new topic, which needs a snapshot.
+func fingerprint(t Table, key ...string) uint64 {
+	return xxhash.Sum64(fmt.Appendf(nil, "%d %q %q %q", t.OID, t.Schema, t.Name, key))
+}
+
+func (p *position) append(dst []byte) []byte {
+	dst = append(dst, positionVersion)
+	o := &p.open
+	for _, n := range [...]uint64{uint64(p.lsn), p.system, uint64(p.lastCommit), uint64(o.commit), o.count, uint64(o.xid), uint64(o.change), o.atChange, p.reading} {
+		dst = codec.AppendUvarint(dst, n)
+	}
+	dst = codec.AppendUvarint(dst, uint(len(p.after)))
+	for _, value := range p.after {
+		dst = codec.AppendBytes(dst, value)
+	}
+	dst = codec.AppendUvarint(dst, uint(len(p.known)))
+	for _, table := range p.known {
+		dst = codec.AppendUvarint(dst, table)
+	}
+	return dst
+}
+
+// readPosition returns the zero position for no bytes.
+func readPosition(b []byte) (p position, err error) {
+	if len(b) == 0 {
+		return p, nil
+	}
+	r := codec.NewReader(b)
+	if version := r.Byte(); version != positionVersion {
+		r.Fail("version %d", version)
+	}
+	number := func() uint64 { return r.Uvarint(math.MaxUint64) }
+	p.lsn, p.system, p.lastCommit = LSN(number()), number(), LSN(number())
+	p.open = openTransaction{LSN(number()), number(), uint32(r.Uvarint(math.MaxUint32)), LSN(number()), number()}
+	p.reading = number()
+	for range r.Count(maxKeyColumns, 1) {
+		p.after = append(p.after, r.String(len(b)))
+	}
+	for range r.Count(len(b), 1) {
+		p.known = append(p.known, number())
+	}
+	if err := r.Close(); err != nil {
+		return p, fmt.Errorf("read the connector's position: %w", err)
+	}
+	return p, nil
+}
+
+// Offsets implements plugin.Source.
+func (c *connector) Offsets(encoded []byte) ([]plugin.Offset, error) {
+	p, err := readPosition(encoded)
+	if err != nil {
+		return nil, err
+	}
+	offset := map[string]any{"lsn": uint64(p.lsn), "lsn_proc": uint64(p.lsn)}
+	if p.lsn != 0 {
+		offset["lsn_commit"] = uint64(p.lsn)
+	}
+	if o := p.open; o.change != 0 {
+		offset["lsn"], offset["lsn_proc"], offset["lsn_events_processed"], offset["txId"] = uint64(o.change), uint64(o.change), o.atChange, o.xid
+	}
+	if p.reading != 0 {
+		offset["snapshot"], offset["snapshot_completed"] = "INITIAL", false
+	}
+	return []plugin.Offset{{Partition: map[string]any{"server": c.prefix}, Offset: offset}}, nil
+}
+
+// Position implements plugin.Source.
+func (c *connector) Position(current []byte, changed []plugin.Offset) ([]byte, error) {
+	if len(changed) != 1 || len(changed[0].Partition) != 1 || changed[0].Partition["server"] != c.prefix {
+		return nil, errors.New(`the connector has one partition, whose field "server" is its topic.prefix`)
+	}
+	offset := changed[0].Offset
+	inSnapshot := offset["snapshot"] != nil && offset["snapshot"] != false && offset["snapshot_completed"] != true && offset["last_snapshot_record"] != true
+	if offset == nil || inSnapshot {
+		return nil, nil
+	}
+	p, err := readPosition(current)
+	if err != nil {
+		return nil, err
+	}
+	number := func(name string, absent uint64) uint64 {
+		if offset[name] == nil {
+			return absent
+		}
+		text, _ := offset[name].(json.Number)
+		n, invalid := strconv.ParseUint(string(text), 10, 64)
+		if invalid != nil {
+			err = fmt.Errorf("the offset's %q must be a whole number that is not negative", name)
+		}
+		return n
+	}
+	change := number("lsn_proc", number("lsn", 0))
+	// The stream has only the low 32 bits of a transaction id.
+	p.open = openTransaction{xid: uint32(number("txId", 0)), change: LSN(change), atChange: number("lsn_events_processed", 1)}
+	if p.open.xid == 0 {
+		p.open, p.lsn = openTransaction{}, LSN(change)
+	} else {
+		p.lsn = 0
+	}
+	p.lsn = LSN(number("lsn_commit", uint64(p.lsn)))
+	if p.lastCommit = p.lsn; err == nil && change == 0 && p.lsn == 0 {
+		err = errors.New(`the offset needs "lsn_commit" or "lsn"`)
+	}
+	return p.append(nil), err
+}

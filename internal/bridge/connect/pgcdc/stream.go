@@ -1,0 +1,272 @@
+package pgcdc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/pgoutput"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+)
+
+const (
+	// confirmEvery is how often the server hears from the task, also under back-pressure.
+	confirmEvery = time.Second
+	// idleEvery is how often the task commits a position without records, and looks for new tables.
+	idleEvery = 10 * time.Second
+	// silence is how long the server may leave requests for a reply unanswered before the status says so.
+	silence = 3 * idleEvery
+)
+
+// stream turns the slot's messages into events.
+type stream struct {
+	*run
+	// relations has the tables that the server has described, with nil for those that are filtered out.
+	relations map[uint32]*table
+	// commit is the commit LSN of the transaction that is being received, or 0. seen counts its changes,
+	// and atLSN those with the LSN of the latest.
+	commit      LSN
+	seen, atLSN uint64
+	// advanced is emitter.emitted as of the last position. mustAdvance asks for a position without records.
+	advanced    int64
+	mustAdvance bool
+	// lag is the age of the latest commit when it was received.
+	lag time.Duration
+	// The times of the last confirmation, the last idle work and the last message.
+	confirmed, idled, heard time.Duration
+	silent, tablesDue       bool
+}
+
+func (r *run) stream(ctx context.Context) error {
+	if err := r.db.Start(ctx, r.at.lsn); err != nil {
+		return err
+	}
+	// Only now can nobody else move the slot.
+	slot, err := r.db.Slot(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.checkSlot(slot); err != nil {
+		return err
+	}
+	now := r.task.Mono()
+	s := &stream{run: r, relations: map[uint32]*table{}, confirmed: now, idled: now, heard: now}
+	r.task.Report(nil)
+	s.showLag()
+	for {
+		ready, err := r.task.Ready(ctx, confirmEvery)
+		if err == nil && ready {
+			err = s.receiveGroup(ctx)
+		} else {
+			s.heard = r.task.Mono() // the server cannot be heard while nothing is read
+		}
+		if err == nil {
+			err = s.tick(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// receiveGroup handles the messages that have arrived, or waits for one, and then advances the position.
+func (s *stream) receiveGroup(ctx context.Context) error {
+	for n, bytes, wait := 0, 0, confirmEvery; n < groupRecords && bytes < groupBytes; n, wait = n+1, 0 {
+		m, err := s.db.Receive(wait)
+		if err != nil {
+			return err
+		}
+		if m == nil {
+			break
+		}
+		if n == 0 {
+			s.nanos, s.heard = s.task.Now().UnixNano(), s.task.Mono()
+		}
+		if err := s.handle(ctx, m); err != nil {
+			return err
+		}
+		for _, cell := range m.New {
+			bytes += len(cell.Text)
+		}
+	}
+	if s.emitted != s.advanced || s.mustAdvance {
+		s.advanced, s.mustAdvance = s.emitted, false
+		s.advance()
+	}
+	return nil
+}
+
+func (s *stream) handle(ctx context.Context, m *pgoutput.Message) error {
+	switch m.Kind {
+	case pgoutput.Keepalive:
+		if s.commit == 0 && m.LSN > s.at.lsn {
+			s.at.lsn = m.LSN
+		}
+		// A server that shuts down waits until its whole log is confirmed.
+		s.mustAdvance = s.mustAdvance || m.ReplyWanted
+	case pgoutput.Begin:
+		s.commit, s.seen, s.atLSN = m.LSN, 0, 0
+		s.origin = origin{micros: m.Time, lastCommit: s.at.lastCommit, xid: data.Int(int64(m.Xid))}
+	case pgoutput.Origin:
+		s.name, s.nameLSN = data.String(m.Name), data.Int(int64(m.LSN))
+	case pgoutput.Relation:
+		return s.describe(ctx, m)
+	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete, pgoutput.Truncate:
+		return s.handleChange(ctx, m)
+	case pgoutput.Commit:
+		s.lag = time.Duration(s.nanos) - time.Duration(s.micros)*time.Microsecond
+		s.lsn, s.repeating, s.commit = m.LSN, false, 0
+		s.at.lsn, s.at.lastCommit = max(s.at.lsn, m.LSN), m.LSN
+		if !fault.On(fault.PositionByChangeLSN) {
+			s.at.open = openTransaction{}
+		}
+		if s.seen > 0 {
+			return s.boundary(ctx, true)
+		}
+	}
+	return nil
+}
+
+var errOutOfOrder = errors.New("the server has sent a change without its transaction or the description of its table")
+
+func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
+	if s.commit == 0 {
+		return errOutOfOrder
+	}
+	if m.LSN != s.lsn {
+		s.lsn, s.atLSN = m.LSN, 0
+	}
+	s.seen++
+	s.atLSN++
+	if s.repeating = s.isDone(); !s.repeating {
+		s.at.open = openTransaction{commit: s.commit, count: s.seen, xid: uint32(s.xid.Int()), change: s.lsn, atChange: s.atLSN}
+	} else if !s.transactions {
+		return nil
+	}
+	if s.seen == 1 {
+		if err := s.boundary(ctx, false); err != nil {
+			return err
+		}
+	}
+	tables := m.Tables
+	if m.Kind != pgoutput.Truncate {
+		tables = []uint32{m.Table}
+	}
+	for _, oid := range tables {
+		var err error
+		switch t, described := s.relations[oid]; {
+		case !described:
+			err = errOutOfOrder
+		case t == nil:
+		case m.Kind == pgoutput.Truncate:
+			s.arena.Reset()
+			err = s.event(ctx, t, "t", nil, nil)
+		default:
+			err = s.change(ctx, t, m)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isDone reports whether the position is at or after the current change. The server always sends a
+// transaction from its start.
+func (s *stream) isDone() bool {
+	o := &s.at.open
+	if fault.On(fault.PositionByChangeLSN) {
+		return s.lsn <= o.change
+	}
+	if o.commit != 0 {
+		return s.commit == o.commit && s.seen <= o.count
+	}
+	return int64(o.xid) == s.xid.Int() && (s.lsn < o.change || s.lsn == o.change && s.atLSN <= o.atChange)
+}
+
+// describe takes a table's columns from the message, which has them as they were at the time of the
+// changes that follow. The catalog adds what the message lacks.
+func (s *stream) describe(ctx context.Context, m *pgoutput.Message) error {
+	name := Table{OID: m.Table, Schema: m.Schema, Name: m.Name}
+	if s.relations[m.Table] = nil; !s.matches(name) {
+		return nil
+	}
+	d, err := s.db.Describe(ctx, m.Table)
+	if err != nil {
+		return err
+	}
+	today := d.Columns
+	d.Columns, d.FullIdentity = make([]Column, len(m.Columns)), m.FullIdentity
+	for i, c := range m.Columns {
+		d.Columns[i].NotNull = c.InIdentity && !m.FullIdentity
+		if j := slices.IndexFunc(today, func(o Column) bool { return o.Name == c.Name && o.Type == c.Type }); j >= 0 {
+			d.Columns[i] = today[j]
+		}
+		d.Columns[i].Column = c
+	}
+	s.relations[m.Table], err = s.newTable(ctx, s.db, name, &d)
+	return err
+}
+
+// tick does the work that is due at certain times.
+func (s *stream) tick(ctx context.Context) error {
+	now := s.task.Mono()
+	isIdleDue := now-s.idled >= idleEvery
+	if isIdleDue {
+		// Without this, changes to other tables and databases would pile up behind the slot.
+		s.advance()
+		s.showLag()
+		s.idled, s.tablesDue, s.lag = now, true, 0
+	}
+	if silent := now-s.heard >= silence; silent != s.silent {
+		// Reconnecting would not help: a server that sorts a large transaction would start again.
+		if s.silent = silent; silent {
+			s.task.Report(fmt.Errorf("the database has not answered for %v", silence))
+		} else {
+			s.task.Report(nil)
+		}
+	}
+	if isIdleDue || now-s.confirmed >= confirmEvery {
+		committed, err := readPosition(s.task.Committed())
+		if fault.On(fault.ConfirmBeforeCommit) {
+			committed = s.at
+		}
+		if err != nil {
+			return err
+		}
+		s.confirmed = now
+		if err := s.db.Confirm(committed.lsn, isIdleDue); err != nil {
+			return err
+		}
+	}
+	// A session that ends within a large transaction has to receive all of it again.
+	if s.tablesDue && s.commit == 0 {
+		s.tablesDue = false
+		return s.findTables(ctx)
+	}
+	return nil
+}
+
+func (s *stream) showLag() {
+	s.show("streaming", plugin.Fact{Name: "lag_milliseconds", Number: max(s.lag, 0).Milliseconds()})
+}
+
+// findTables publishes the tables that have come to match the filters.
+func (s *stream) findTables(ctx context.Context) error {
+	p, captured, err := s.publish(ctx)
+	if err != nil {
+		return err
+	}
+	fresh := s.forgetAllBut(captured)
+	// In a publication for all tables, the stream has a new table's rows from the first on.
+	if fresh != nil && s.snapshots && !p.AllTables {
+		s.advance()
+		return errNewTables
+	}
+	s.know(fresh...)
+	return nil
+}

@@ -1,0 +1,93 @@
+package pgsink
+
+import (
+	"context"
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+)
+
+// Database is a database, as one connector sees it. It is safe for concurrent use, and connects when it
+// is used. Its errors are marked with plugin.Temporary if they may pass.
+type Database interface {
+	// Check returns an error if the user cannot log in, or cannot keep offsets.
+	Check(ctx context.Context) error
+	// Offsets returns the stored offsets of partitions. A partition without one gets its Offset. It waits
+	// for the transactions that are moving them.
+	Offsets(ctx context.Context, owner string, partitions []plugin.Partition) ([]int64, error)
+	// SetOffsets replaces stored offsets, and deletes those whose Offset is negative.
+	SetOffsets(ctx context.Context, owner string, partitions []plugin.Partition) error
+	// Describe returns a table, or nil if it does not exist.
+	Describe(ctx context.Context, name Name) (*Table, error)
+	// Extend creates a table with a key if it does not exist, and adds the columns that it lacks.
+	Extend(ctx context.Context, name Name, columns []NewColumn, key []string) error
+	// Write moves offsets and runs statements, all or nothing. It returns ErrFenced if an offset is not
+	// at its move's From, and an error that wraps ErrRefused if the database refuses a row.
+	Write(ctx context.Context, owner string, moves []Move, statements []*Statement) error
+	Close() error
+}
+
+// The errors of Database.Write.
+var (
+	ErrFenced  = errors.New("another task has moved the offsets in the database")
+	ErrRefused = errors.New("the database refuses the row")
+)
+
+// Name names a table. Without a schema, the user's search path applies.
+type Name struct{ Schema, Table string }
+
+// Table is a table that exists.
+type Table struct {
+	Name    Name
+	Columns []Column
+}
+
+// Column is a column of a table.
+type Column struct {
+	Name string
+	Type *pgvalue.Type
+	// Cast is the SQL of the type to which text is converted before it is assigned to the column.
+	Cast string
+	// Generated columns cannot be written.
+	Generated bool
+}
+
+// NewColumn is a column to create. Its Type is a result of pgvalue.ColumnType.
+type NewColumn struct {
+	Name, Type string
+	// NotNull applies only to a new table: the rows of an old one have no value for the column.
+	NotNull bool
+}
+
+// Move is a change of a partition's offset.
+type Move struct {
+	Partition *plugin.Partition
+	From, To  int64
+}
+
+// Action is what a statement does.
+type Action uint8
+
+// The actions.
+const (
+	Insert Action = iota
+	Update
+	// Upsert inserts rows, or updates those with their keys. Merge does the same for rows that lack
+	// columns, which an insert could require even if the key exists.
+	Upsert
+	Merge
+	Delete
+	// Truncate removes all rows.
+	Truncate
+)
+
+// Statement is one action on rows with the same columns. Except for Insert, no two rows have the same key.
+type Statement struct {
+	Action Action
+	Table  *Table
+	// Columns and Key index the table's columns. The key is among the columns.
+	Columns, Key []int
+	// Rows has the text of a value, or nil for NULL, for each of the table's columns.
+	Rows [][][]byte
+}

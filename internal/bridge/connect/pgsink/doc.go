@@ -1,0 +1,13 @@
+// Package pgsink is the sink connector that writes records to tables in PostgreSQL, with the settings of
+// Debezium's and Confluent's JDBC sinks (ADR 60). Each record is written once.
+//
+// The transaction that writes rows also moves the partitions' offsets in the table polylog_offsets, and
+// only from the values that the task expects. So a deposed task and its successor cannot both write a
+// record, and each run starts from that table, whatever Polylog has committed.
+//
+// A batch keeps the last change of each key, and becomes a few statements whose parameters are whole
+// columns. If the database refuses a batch because of its data, the batch is halved until the bad
+// record is alone. That record is committed as a dead letter before the table's offset passes it.
+//
+// The logic reaches PostgreSQL only through Database, which the simulator fakes.
+package pgsink

@@ -1,0 +1,133 @@
+package pgsink
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// planner turns changes into few statements with the same effect. It reorders the changes of different
+// keys. If a constraint objects to that, the halves of the batch come closer to the original order.
+type planner struct {
+	statements []*Statement
+	// tables has the changes that are not yet statements, in the order in which their tables came.
+	tables []*pending
+	key    []byte
+}
+
+// pending has the changes of one table: first deletes, and then writes.
+type pending struct {
+	table           *Table
+	key             []int
+	deletes, writes []change
+	// deleted and written index them by key. A write that a delete has undone has no layout.
+	deleted map[string]bool
+	written map[string]int
+}
+
+// plan does not change the changes, because a batch may be planned again in halves.
+func plan(changes []change) []*Statement {
+	var p planner
+	for _, c := range changes {
+		if c.layout != nil {
+			p.add(c)
+		}
+	}
+	p.flush()
+	return p.statements
+}
+
+func (p *planner) add(c change) {
+	if c.action == Truncate {
+		p.flush()
+		p.statements = append(p.statements, &Statement{Action: Truncate, Table: c.layout.table})
+		return
+	}
+	t := p.pendingFor(c.layout)
+	if t.key == nil {
+		t.writes = append(t.writes, c)
+		return
+	}
+	p.key = p.key[:0]
+	for _, column := range t.key {
+		p.key = append(binary.AppendUvarint(p.key, uint64(len(c.values[column]))), c.values[column]...)
+	}
+	earlier, isWritten := t.written[string(p.key)]
+	switch {
+	case isWritten && t.writes[earlier].action == Insert: // two inserts are two rows, or an error
+		p.flush()
+		p.add(c)
+	case c.action == Delete:
+		if isWritten {
+			t.writes[earlier].layout = nil
+			delete(t.written, string(p.key))
+		}
+		if !t.deleted[string(p.key)] {
+			t.deleted[string(p.key)], t.deletes = true, append(t.deletes, c)
+		}
+	case isWritten:
+		t.writes[earlier] = overlay(t.writes[earlier], c)
+	default:
+		t.written[string(p.key)], t.writes = len(t.writes), append(t.writes, c)
+	}
+}
+
+// pendingFor flushes first if the table or its key has changed, so that indexes of columns and keys agree.
+func (p *planner) pendingFor(l *layout) *pending {
+	if i := slices.IndexFunc(p.tables, func(t *pending) bool { return t.table.Name == l.table.Name }); i >= 0 {
+		if t := p.tables[i]; t.table == l.table && slices.Equal(t.key, l.key) {
+			return t
+		}
+		p.flush()
+	}
+	t := &pending{table: l.table, key: l.key, deleted: map[string]bool{}, written: map[string]int{}}
+	p.tables = append(p.tables, t)
+	return t
+}
+
+// overlay returns the later change, with the earlier one's values in the columns that it leaves alone.
+func overlay(earlier, later change) change {
+	if slices.Equal(earlier.present, later.present) {
+		return later
+	}
+	values, present := slices.Clone(earlier.values), slices.Clone(earlier.present)
+	for i, isSet := range later.present {
+		if isSet == 1 {
+			values[i], present[i] = later.values[i], 1
+		}
+	}
+	later.values, later.present = values, present
+	return later
+}
+
+// flush makes one statement of the rows of a table that have the same action and columns.
+func (p *planner) flush() {
+	for _, t := range p.tables {
+		var shapes []*change
+		first := len(p.statements)
+		for _, changes := range [][]change{t.deletes, t.writes} {
+			for i := range changes {
+				c := &changes[i]
+				if c.layout == nil {
+					continue
+				}
+				n := slices.IndexFunc(shapes, func(s *change) bool { return s.action == c.action && string(s.present) == string(c.present) })
+				if n < 0 {
+					n, shapes, p.statements = len(shapes), append(shapes, c), append(p.statements, t.statementFor(c))
+				}
+				s := p.statements[first+n]
+				s.Rows = append(s.Rows, c.values)
+			}
+		}
+	}
+	p.tables = nil
+}
+
+func (t *pending) statementFor(c *change) *Statement {
+	s := &Statement{Action: c.action, Table: t.table, Key: t.key}
+	for column, isSet := range c.present {
+		if isSet == 1 {
+			s.Columns = append(s.Columns, column)
+		}
+	}
+	return s
+}

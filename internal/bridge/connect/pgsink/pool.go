@@ -1,0 +1,236 @@
+package pgsink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
+)
+
+// pool implements Database with a bounded number of connections. Each call is one transaction, and
+// leaves no state in the session, so a transaction pooler may stand in between.
+type pool struct {
+	endpoint *postgres.Endpoint
+	host     *plugin.Host
+	offsets  Name
+	// places has an entry for each connection that may be opened: nil, or an idle connection.
+	places chan *postgres.Conn
+}
+
+func newPool(endpoint *postgres.Endpoint, host *plugin.Host, schema string, size int) *pool {
+	const maxConnections = 64
+	p := &pool{endpoint: endpoint, host: host, offsets: Name{schema, postgres.OffsetsTable}, places: make(chan *postgres.Conn, min(max(size, 1), maxConnections))}
+	for range cap(p.places) {
+		p.places <- nil
+	}
+	return p
+}
+
+// Close implements Database. It waits for the calls in progress.
+func (p *pool) Close() error {
+	for range cap(p.places) {
+		(<-p.places).Close()
+	}
+	return nil
+}
+
+// begin starts a transaction that cannot keep its locks for long if this node dies or freezes.
+const begin = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = '10s'; SET LOCAL statement_timeout = '50s'"
+
+func (p *pool) transact(ctx context.Context, work func(*postgres.Conn) error) (err error) {
+	var conn *postgres.Conn
+	select {
+	case conn = <-p.places:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { p.places <- conn }()
+	// The server may have closed an idle connection.
+	if conn == nil || conn.Run(ctx, begin) != nil {
+		conn.Close()
+		if conn, err = p.endpoint.Connect(ctx, p.host, map[string]string{"application_name": "polylog sink"}); err != nil {
+			return err
+		}
+		err = conn.Run(ctx, begin)
+	}
+	if err == nil {
+		err = work(conn)
+	}
+	if err == nil {
+		err = conn.Run(ctx, "COMMIT")
+	}
+	if err != nil && (plugin.IsTemporary(err) || conn.Run(ctx, "ROLLBACK") != nil) {
+		conn.Close()
+		conn = nil
+	}
+	return err
+}
+
+const rightsQuery = `
+SELECT CASE WHEN t IS NOT NULL THEN (SELECT bool_and(has_table_privilege(t, r)) FROM unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) r)
+            ELSE (SELECT has_schema_privilege(oid, 'CREATE') FROM pg_catalog.pg_namespace WHERE nspname = coalesce(nullif($2, ''), current_schema())) END,
+       current_setting('transaction_read_only')::bool
+FROM to_regclass($1) t`
+
+// Check implements Database.
+func (p *pool) Check(ctx context.Context) error {
+	return p.transact(ctx, func(conn *postgres.Conn) error {
+		rows, err := conn.Query(ctx, rightsQuery, p.offsets.sql(), p.offsets.Schema)
+		switch {
+		case err != nil:
+			return err
+		case len(rows) != 1 || !rows[0].Bool(0):
+			return fmt.Errorf("the user can neither create nor write the table %s, which holds the offsets: grant CREATE on its schema", p.offsets.sql())
+		case rows[0].Bool(1):
+			return errors.New("the server is read-only: connect to the primary")
+		}
+		return nil
+	})
+}
+
+// exists reports whether a table exists. If not, no other task creates it until this transaction ends.
+func exists(ctx context.Context, conn *postgres.Conn, name Name) (bool, error) {
+	if _, err := conn.Query(ctx, "SELECT pg_advisory_xact_lock(hashtext('polylog'), hashtext($1))", name.Table); err != nil {
+		return false, err
+	}
+	// Unlike to_regclass, a query of the catalog sees at once what the lock's last holder has created.
+	rows, err := conn.Query(ctx, "SELECT FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "+
+		"WHERE c.relname = $1 AND (n.nspname = $2 OR $2 = '' AND n.nspname = ANY (current_schemas(false)))", name.Table, name.Schema)
+	return len(rows) > 0, err
+}
+
+// withOffsets runs a transaction in which the table of offsets exists.
+func (p *pool) withOffsets(ctx context.Context, work func(*postgres.Conn) error) error {
+	err := p.transact(ctx, func(conn *postgres.Conn) error {
+		if found, err := exists(ctx, conn, p.offsets); found || err != nil {
+			return err
+		}
+		return conn.Run(ctx, "CREATE TABLE "+p.offsets.sql()+" (connector text, topic_id uuid, partition integer, topic text NOT NULL, "+
+			"next_offset bigint NOT NULL, PRIMARY KEY (connector, topic_id, partition))")
+	})
+	if err == nil {
+		err = p.transact(ctx, work)
+	}
+	if err != nil {
+		return fmt.Errorf("use the table %s: %w", p.offsets.sql(), err)
+	}
+	return nil
+}
+
+// store inserts a partition's offset, or replaces the stored one by an expression. It returns the result.
+func (p *pool) store(ctx context.Context, conn *postgres.Conn, owner string, partition *plugin.Partition, replacement string) (int64, error) {
+	rows, err := conn.Query(ctx, "INSERT INTO "+p.offsets.sql()+" AS stored (connector, topic_id, partition, topic, next_offset) VALUES ($1, $2, $3, $4, $5) "+
+		"ON CONFLICT (connector, topic_id, partition) DO UPDATE SET next_offset = "+replacement+" RETURNING next_offset",
+		owner, uuid.UUID(partition.TopicID), partition.Number, partition.Topic, partition.Offset)
+	if err != nil || len(rows) != 1 {
+		return 0, errors.Join(err, errors.New("an offset was not stored"))
+	}
+	return rows[0].Int(0), nil
+}
+
+// Offsets implements Database.
+func (p *pool) Offsets(ctx context.Context, owner string, partitions []plugin.Partition) ([]int64, error) {
+	offsets := make([]int64, len(partitions))
+	return offsets, p.withOffsets(ctx, func(conn *postgres.Conn) (err error) {
+		for i := 0; i < len(partitions) && err == nil; i++ {
+			offsets[i], err = p.store(ctx, conn, owner, &partitions[i], "stored.next_offset")
+		}
+		return err
+	})
+}
+
+const whereOffset = " WHERE connector = $1 AND topic_id = $2 AND partition = $3"
+
+// SetOffsets implements Database.
+func (p *pool) SetOffsets(ctx context.Context, owner string, partitions []plugin.Partition) error {
+	return p.withOffsets(ctx, func(conn *postgres.Conn) (err error) {
+		for i := 0; i < len(partitions) && err == nil; i++ {
+			if partition := &partitions[i]; partition.Offset >= 0 {
+				_, err = p.store(ctx, conn, owner, partition, "excluded.next_offset")
+			} else {
+				_, err = conn.Query(ctx, "DELETE FROM "+p.offsets.sql()+whereOffset, owner, uuid.UUID(partition.TopicID), partition.Number)
+			}
+		}
+		return err
+	})
+}
+
+const columnsQuery = `
+SELECT attname, atttypid, atttypmod, attgenerated <> '' FROM pg_catalog.pg_attribute
+WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped ORDER BY attnum`
+
+// Describe implements Database.
+func (p *pool) Describe(ctx context.Context, name Name) (t *Table, err error) {
+	err = p.transact(ctx, func(conn *postgres.Conn) error {
+		rows, err := conn.Query(ctx, columnsQuery, name.sql())
+		if len(rows) > 0 {
+			t = &Table{Name: name, Columns: make([]Column, len(rows))}
+		}
+		for i := 0; i < len(rows) && err == nil; i++ {
+			r, c := rows[i], &t.Columns[i]
+			c.Name, c.Generated = r[0], r.Bool(3)
+			if c.Type, c.Cast, err = conn.Type(ctx, uint32(r.Int(1)), int32(r.Int(2))); c.Cast == "money" {
+				c.Cast = "numeric" // the text of money depends on the locale
+			}
+		}
+		return err
+	})
+	return t, err
+}
+
+// Extend implements Database.
+func (p *pool) Extend(ctx context.Context, name Name, columns []NewColumn, key []string) error {
+	return p.transact(ctx, func(conn *postgres.Conn) error {
+		found, err := exists(ctx, conn, name)
+		if err != nil {
+			return err
+		}
+		var parts []string
+		for _, c := range columns {
+			switch definition := postgres.Quote(c.Name) + " " + c.Type; {
+			case found:
+				parts = append(parts, "ADD COLUMN IF NOT EXISTS "+definition)
+			case c.NotNull:
+				parts = append(parts, definition+" NOT NULL")
+			default:
+				parts = append(parts, definition)
+			}
+		}
+		if found {
+			return conn.Run(ctx, "ALTER TABLE "+name.sql()+" "+strings.Join(parts, ", "))
+		}
+		if key != nil {
+			parts = append(parts, "PRIMARY KEY ("+postgres.QuoteAll(key)+")")
+		}
+		return conn.Run(ctx, "CREATE TABLE "+name.sql()+" ("+strings.Join(parts, ", ")+")")
+	})
+}
+
+// Write implements Database.
+func (p *pool) Write(ctx context.Context, owner string, moves []Move, statements []*Statement) error {
+	// The parameters are built first, so that the transaction is not idle meanwhile.
+	batch := batchOf(statements)
+	err := p.transact(ctx, func(conn *postgres.Conn) error {
+		for _, m := range moves {
+			rows, err := conn.Query(ctx, "UPDATE "+p.offsets.sql()+" SET next_offset = $5"+whereOffset+" AND next_offset = $4 RETURNING 1",
+				owner, uuid.UUID(m.Partition.TopicID), m.Partition.Number, m.From, m.To)
+			if err != nil {
+				return err
+			} else if len(rows) != 1 {
+				return ErrFenced
+			}
+		}
+		ctx, cancel := context.WithTimeout(ctx, postgres.StatementTimeout)
+		defer cancel()
+		return postgres.Classify(conn.Driver.ExecBatch(ctx, batch).Close())
+	})
+	if postgres.RefusesData(err) {
+		return fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	return err
+}

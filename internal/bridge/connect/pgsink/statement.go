@@ -1,0 +1,93 @@
+package pgsink
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
+)
+
+func batchOf(statements []*Statement) *pgconn.Batch {
+	const binaryFormat = 1
+	batch := &pgconn.Batch{}
+	for _, s := range statements {
+		parameters := make([][]byte, len(s.Columns))
+		for i, column := range s.Columns {
+			parameters[i] = textArray(s.Rows, column)
+		}
+		batch.ExecParams(s.sql(), parameters, nil, []int16{binaryFormat}, nil)
+	}
+	return batch
+}
+
+// textArray returns one column of rows as a text[] in binary format, which needs no quoting.
+func textArray(rows [][][]byte, column int) []byte {
+	const textOID, null = 25, math.MaxUint32
+	size := 5 * 4
+	for _, row := range rows {
+		size += 4 + len(row[column])
+	}
+	array := make([]byte, 0, size)
+	// One dimension, which may have nulls; the type of the items; their number; the first index.
+	for _, n := range [...]int{1, 1, textOID, len(rows), 1} {
+		array = binary.BigEndian.AppendUint32(array, uint32(n))
+	}
+	for _, row := range rows {
+		if value := row[column]; value == nil {
+			array = binary.BigEndian.AppendUint32(array, null)
+		} else {
+			array = append(binary.BigEndian.AppendUint32(array, uint32(len(value))), value...)
+		}
+	}
+	return array
+}
+
+// sql returns the statement, whose parameter n is the nth of its columns. The rows are u, with the
+// columns c1, c2 and so on, and with their numbers in n.
+func (s *Statement) sql() string {
+	var names, parameters, aliases, values, key, match, set, setExcluded []string
+	for i, column := range s.Columns {
+		c := &s.Table.Columns[column]
+		name, value := postgres.Quote(c.Name), fmt.Sprintf("u.c%d::%s", i+1, c.Cast)
+		parameters, aliases = append(parameters, fmt.Sprintf("$%d::text[]", i+1)), append(aliases, fmt.Sprint("c", i+1))
+		if !c.Generated {
+			names, values = append(names, name), append(values, value)
+		}
+		if slices.Contains(s.Key, column) {
+			key, match = append(key, name), append(match, "t."+name+" = "+value)
+		} else {
+			set, setExcluded = append(set, name+" = "+value), append(setExcluded, name+" = excluded."+name)
+		}
+	}
+	list := func(items []string) string { return strings.Join(items, ", ") }
+	table, where := s.Table.Name.sql(), " WHERE "+strings.Join(match, " AND ")
+	rows := "unnest(" + list(parameters) + ") WITH ORDINALITY AS u (" + list(aliases) + ", n)"
+	insert := "INSERT INTO " + table + " (" + list(names) + ") OVERRIDING SYSTEM VALUE SELECT " + list(values) + " FROM " + rows
+	update := "UPDATE " + table + " AS t SET " + list(set) + " FROM " + rows + where
+	switch {
+	case s.Action == Truncate: // TRUNCATE would need another right, and would wait for every reader
+		return "DELETE FROM " + table
+	case s.Action == Delete:
+		return "DELETE FROM " + table + " AS t USING " + rows + where
+	case s.Action == Insert && names == nil:
+		return fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", table, len(s.Rows))
+	case s.Action == Insert:
+		return insert
+	case s.Action == Update && set == nil:
+		return "SELECT FROM " + rows + " LIMIT 0"
+	case s.Action == Update:
+		return update
+	case s.Action == Merge && set == nil:
+		return insert + " WHERE NOT EXISTS (SELECT FROM " + table + " AS t" + where + ")"
+	case s.Action == Merge:
+		return "WITH polylog_updated AS (" + update + " RETURNING u.n) " + insert + " WHERE u.n NOT IN (SELECT n FROM polylog_updated)"
+	case set == nil:
+		return insert + " ON CONFLICT (" + list(key) + ") DO NOTHING"
+	}
+	return insert + " ON CONFLICT (" + list(key) + ") DO UPDATE SET " + list(setExcluded)
+}

@@ -1,0 +1,155 @@
+package pgsink
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+)
+
+// writer is one run of a task.
+type writer struct {
+	*connector
+	task       plugin.SinkTask
+	db         Database
+	partitions []plugin.Partition
+	// stored has each partition's offset in the database.
+	stored []int64
+
+	tables  map[Name]*Table
+	layouts map[route][]*layout
+
+	// The memory of a batch, and of the record that is being translated.
+	arena  data.Arena
+	cells  [][]byte
+	fields []field
+	text   []byte
+}
+
+// RunSink implements plugin.Sink.
+func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) error {
+	shared, err := task.Share(func() (io.Closer, error) { return c.open(), nil })
+	if err != nil {
+		return err
+	}
+	db, _ := shared.(Database)
+	w := &writer{connector: c, task: task, db: db, partitions: task.Partitions(), tables: map[Name]*Table{}, layouts: map[route][]*layout{}}
+	if w.stored, err = db.Offsets(ctx, c.owner, w.partitions); err != nil {
+		return err
+	}
+	for input, offset := range w.stored {
+		task.SeekTo(input, offset)
+		task.Advance(input, offset)
+	}
+	task.Report(nil)
+	var changes []change
+	for {
+		records, err := task.Poll(ctx, c.batchSize, time.Minute)
+		if err != nil {
+			return err
+		}
+		if changes, err = w.translate(ctx, records, changes[:0]); err != nil {
+			return err
+		}
+		if err := w.write(ctx, changes, true); err != nil {
+			return err
+		}
+	}
+}
+
+// SetOffsets implements plugin.OffsetKeeper.
+func (c *connector) SetOffsets(ctx context.Context, partitions []plugin.Partition) error {
+	db := c.open()
+	return errors.Join(db.SetOffsets(ctx, c.owner, partitions), db.Close())
+}
+
+// translate appends the changes of the records that are left to write.
+func (w *writer) translate(ctx context.Context, records []plugin.SinkRecord, changes []change) ([]change, error) {
+	w.arena.Reset()
+	w.cells = w.cells[:0]
+	rejected := false
+	for i := range records {
+		c, err := w.changeOf(ctx, &records[i])
+		if err == nil {
+			changes = append(changes, c)
+			continue
+		}
+		bad, isBad := errors.AsType[badRecord](err)
+		if !isBad {
+			return nil, err
+		}
+		// Without errors.tolerance the connector stops here, exactly before the bad record.
+		if err := w.task.Reject(&records[i], bad); err != nil {
+			return nil, errors.Join(w.write(ctx, changes, false), err)
+		}
+		rejected = true
+	}
+	if rejected {
+		return changes, w.task.Commit(ctx)
+	}
+	return changes, nil
+}
+
+// write writes changes, and moves the offsets past them. With endsPoll it moves the offsets also past
+// the records that Poll has left out.
+func (w *writer) write(ctx context.Context, changes []change, endsPoll bool) error {
+	err := w.transact(ctx, changes, endsPoll)
+	if !errors.Is(err, ErrRefused) || len(changes) == 0 {
+		return err
+	}
+	if half := len(changes) / 2; half > 0 {
+		if err := w.write(ctx, changes[:half], false); err != nil {
+			return err
+		}
+		return w.write(ctx, changes[half:], endsPoll)
+	}
+	if err := w.task.Reject(changes[0].record, err); err != nil {
+		return err
+	}
+	if err := w.task.Commit(ctx); err != nil {
+		return err
+	}
+	return w.transact(ctx, []change{{record: changes[0].record}}, endsPoll)
+}
+
+func (w *writer) transact(ctx context.Context, changes []change, endsPoll bool) error {
+	next := append([]int64{}, w.stored...)
+	for _, c := range changes {
+		next[c.record.Input] = int64(c.record.Raw.Offset) + 1
+	}
+	var moves []Move
+	for input := range next {
+		if endsPoll {
+			next[input] = max(next[input], w.task.Polled(input))
+		}
+		if next[input] != w.stored[input] {
+			moves = append(moves, Move{&w.partitions[input], w.stored[input], next[input]})
+		}
+	}
+	if moves == nil {
+		return nil
+	}
+	statements := plan(changes)
+	if fault.On(fault.OffsetsOutsideTransaction) {
+		if err := w.db.Write(ctx, w.owner, nil, statements); err != nil {
+			return err
+		}
+		statements = nil
+	}
+	if err := w.db.Write(ctx, w.owner, moves, statements); errors.Is(err, ErrFenced) {
+		return plugin.Temporary(err)
+	} else if err != nil {
+		return err
+	}
+	for input, offset := range next {
+		if offset != w.stored[input] {
+			w.task.Advance(input, offset)
+		}
+	}
+	w.stored = next
+	return nil
+}
