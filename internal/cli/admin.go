@@ -289,12 +289,13 @@ func (c *adminClient) sendAs(ctx context.Context, login, method, path string, bo
 func refusedBy(answer *http.Response, body []byte) error {
 	var f struct {
 		apitypes.Failure
-		Reason string // RabbitMQ's API puts the explanation here and only a category in Error
+		Reason  string // RabbitMQ's API puts the explanation here and only a category in Error
+		Message string // Kafka Connect's API has only this
 	}
-	if json.Unmarshal(body, &f) != nil || f.Error == "" {
+	if json.Unmarshal(body, &f) != nil || f.Error+f.Message == "" {
 		f.Error = strings.TrimSpace(fmt.Sprintf("the server responded with %s: %.200s", answer.Status, body))
 	}
-	e := hinted{err: errors.New(cmp.Or(f.Reason, f.Error)), code: exitRefused}
+	e := hinted{err: errors.New(cmp.Or(f.Reason, f.Error, f.Message)), code: exitRefused}
 	switch answer.StatusCode {
 	case http.StatusNotFound:
 		e.code = exitNotFound

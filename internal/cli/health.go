@@ -109,6 +109,7 @@ func (a *App) checkCommand() *cobra.Command {
 		a.check("queries", "Succeed if no persistent SQL query has failed or is stuck", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a query with lag may make no progress")
 		}),
+		a.check("connectors", "Succeed if no connector has failed or has a problem", nil),
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),

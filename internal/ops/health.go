@@ -83,6 +83,7 @@ var checks = []struct {
 		return checkSchemas(c.node.Broker().Registry.Usage())
 	}},
 	{"queries", checkQueries},
+	{"connectors", checkConnectors},
 	{"lag", checkLag},
 	{"dead-letters", checkDeadLetters},
 }

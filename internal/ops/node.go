@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -76,6 +77,8 @@ type Components interface {
 	Tracer() *tracing.Tracer
 	// SQL returns the SQL engine, or nil before the node serves.
 	SQL() *sql.Engine
+	// Connectors returns the service for connectors, or nil before the node serves.
+	Connectors() *connect.Service
 
 	// AMQP, Shovels and Federation return nil before the node serves, and after it has failed.
 	AMQP() *amqp.Server

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/sql/task"
 )
@@ -8,7 +9,7 @@ import (
 // jobKinds returns the kinds of jobs that the server runs, by the name that their definitions
 // have in Kind. It is called once, when the broker is ready.
 func (s *Server) jobKinds() map[string]job.Kind {
-	return map[string]job.Kind{task.KindName: s.sqlTasks}
+	return map[string]job.Kind{task.KindName: s.sqlTasks, connect.KindName: s.connectors.Load().Kind()}
 }
 
 // runJobs starts the job runtime, which has no goroutine or timer while there is no job. In a
@@ -20,6 +21,7 @@ func (s *Server) runJobs() {
 		Broker: s.Broker(), Kinds: s.jobKinds(), Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
 		Workers: c.Workers, Paused: c.Paused, Deferred: paused,
 	})
+	s.connectors.Load().Start(jobs)
 	s.jobs.Store(jobs)
 	if paused {
 		s.running.Go(func() {

@@ -99,6 +99,7 @@ type Server struct {
 	tracer     *tracing.Tracer
 	jobs       atomic.Pointer[job.Runtime] // nil until the node has started
 	sql        atomic.Pointer[sql.Engine]  // likewise
+	connectors atomic.Pointer[connectors]  // likewise
 	sqlMemory  *sqlstore.Memory
 	sqlStore   *diskstore.Store
 	sqlTasks   *task.Kind
@@ -220,6 +221,7 @@ func (s *Server) start(ctx context.Context) error {
 	}
 	s.runLinks()
 	s.prepareSQL()
+	s.prepareConnectors()
 	s.runJobs()
 	s.runSQL(s.Jobs())
 	s.members.Ready()
@@ -410,6 +412,7 @@ func (s *Server) close() {
 	s.shutdown(drain)
 	if jobs := s.Jobs(); jobs != nil {
 		jobs.Close()
+		s.closeConnectors()
 		s.sqlTasks.Close()
 		s.sqlStore.Close()
 	}

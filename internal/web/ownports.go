@@ -4,8 +4,10 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
+	"github.com/polylog-mq/polylog/internal/web/connect"
 	"github.com/polylog-mq/polylog/internal/web/ksql"
 	"github.com/polylog-mq/polylog/internal/web/registry"
 )
@@ -16,18 +18,24 @@ func NewRegistry(n ops.Node) http.Handler { return guard(n, registry.New(n, ""),
 // NewSQL returns the handler for sql.listen.
 func NewSQL(n ops.Node) http.Handler { return guard(n, ksql.New(n, ""), ksql.Forbidden) }
 
+// NewConnect returns the handler for connect.listen.
+func NewConnect(n ops.Node) http.Handler { return guard(n, connect.New(n, ""), connect.Forbidden) }
+
 const registryPrefix = "/v1/registry"
 
 // withOwnPortAPIs serves the APIs that also have their own ports, and passes other requests to h.
 func withOwnPortAPIs(n ops.Node, h http.Handler) http.Handler {
 	schemas := guard(n, registry.New(n, registryPrefix), registry.Forbidden)
 	statements := guard(n, ksql.New(n, ksqltypes.Prefix), ksql.Forbidden)
+	connectors := guard(n, connect.New(n, rest.Prefix), connect.Forbidden)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case isBelow(r, registryPrefix):
 			schemas.ServeHTTP(w, r)
 		case isBelow(r, ksqltypes.Prefix):
 			statements.ServeHTTP(w, r)
+		case isBelow(r, rest.Prefix):
+			connectors.ServeHTTP(w, r)
 		default:
 			h.ServeHTTP(w, r)
 		}

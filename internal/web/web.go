@@ -5,6 +5,7 @@
 //	/v1/, /healthz    api
 //	/v1/registry/     registry
 //	/v1/sql/          ksql
+//	/v1/connect/      connect
 //	/v1/management/   rabbitapi
 //	/api/             rabbitapi
 //	/metrics          metrics

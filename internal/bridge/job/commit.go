@@ -76,7 +76,7 @@ func (e *Env) run() error {
 func (e *Env) check() error {
 	for _, in := range e.inputs {
 		if p := in.partition; p != nil && p.Deleted() {
-			return deleted(p, "source")
+			return in.gone()
 		}
 	}
 	for _, o := range e.outputs {
@@ -165,6 +165,9 @@ func (e *Env) encode() (err error) {
 	c.Sequence++
 	c.Offsets, c.Consumed, c.Outputs = c.Offsets[:0], c.Consumed[:0], c.Outputs[:0]
 	for _, in := range e.inputs {
+		if in.free {
+			continue
+		}
 		if in.sender == notInbox {
 			c.Offsets = append(c.Offsets, in.next)
 		} else if in.next > in.committed {

@@ -115,6 +115,9 @@ func (e *Env) follow(p *jobstate.Progress) {
 // opened, or nil. The offsets of inputs are not part of it: the runtime keeps them.
 func (e *Env) Position() []byte { return e.startPosition }
 
+// Epoch returns the epoch of the task's claim, for commands that the shard fences like a commit.
+func (e *Env) Epoch() uint64 { return e.commit.Epoch }
+
 // Source returns the input for Job.Tasks[Task].Sources[i].
 func (e *Env) Source(i int) *Input { return e.inputs[:len(e.Job.Tasks[e.Task].Sources)][i] }
 

@@ -31,6 +31,8 @@ type Input struct {
 	lost            int64
 	// ignoresOutboxes is set by IgnoreOutboxes.
 	ignoresOutboxes bool
+	// free marks an input from Env.Read.
+	free bool
 
 	// records[head:] are the decoded records in [next, readTo). They point into data.
 	records []record.Record
@@ -121,14 +123,14 @@ func (in *Input) bound(of func(*shard.Replica) record.Offset) record.Offset {
 // a trim had removed them. For sources the runtime also commits the total, and reports it.
 func (in *Input) Lost() int64 { return in.lost }
 
-// SeekTo makes a changelog continue at an offset, which must not be above End. It must not be
-// called on a source or an inbox.
+// SeekTo makes a changelog or an input from Env.Read continue at an offset. It must not be called on a
+// source or an inbox.
 func (in *Input) SeekTo(offset record.Offset) {
 	in.next, in.records, in.head, in.batches = offset, in.records[:0], 0, in.batches[:0]
 }
 
 func (in *Input) moveTo(offset record.Offset) {
-	if in.next = offset; in.env != nil {
+	if in.next = offset; in.env != nil && !in.free {
 		in.env.touch()
 	}
 }
@@ -275,7 +277,7 @@ func (in *Input) addDamaged(last record.Offset) {
 func (in *Input) explain(err error) error {
 	switch {
 	case in.partition.Deleted():
-		return deleted(in.partition, "source")
+		return in.gone()
 	case errors.Is(err, broker.ErrDamaged): // a replica may repair it
 		if in.env != nil {
 			in.env.Report(fmt.Sprintf("%s is damaged after offset %d, and the job waits for the repair", in.name(), in.next))

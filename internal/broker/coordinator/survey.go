@@ -27,6 +27,9 @@ func (co *Coordinator) SurveyGroups(id record.ShardID, name string, done func([]
 	co.node.Query(id, q, shard.Recent, func(err error) { done(q.found, err) })
 }
 
+// HomeOf returns the shard that holds a group.
+func (co *Coordinator) HomeOf(name string) record.ShardID { return co.node.Home(name) }
+
 // surveyQuery is SurveyGroups.
 type surveyQuery struct {
 	co    *Coordinator

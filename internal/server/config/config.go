@@ -21,6 +21,7 @@ type Config struct {
 	Redis    Redis
 	Registry Registry
 	SQL      SQL
+	Connect  Connect
 	HTTP     HTTP
 	Tier     Tier
 	Backup   Backup

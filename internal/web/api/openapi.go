@@ -64,6 +64,7 @@ func openAPI(routes []endpoint, version string) object {
 	for _, r := range ksql.Routes() {
 		paths[ksqltypes.Prefix+r.Path] = object{strings.ToLower(r.Method): describeSQL(&r, types)}
 	}
+	describeConnect(paths, types)
 	return object{
 		"openapi": "3.1.0",
 		"info": object{

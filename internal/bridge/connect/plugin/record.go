@@ -9,6 +9,9 @@ type Record struct {
 	// Kafka's producer would choose for its key.
 	Partition    int32
 	HasPartition bool
+	// A record has an Offset in a sink.
+	Offset    int64
+	HasOffset bool
 	// Timestamp is in milliseconds since 1970. A source may leave it 0 for the current time.
 	Timestamp  int64
 	Key, Value data.Datum

@@ -1,0 +1,174 @@
+package connect
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+)
+
+// sinkRun implements plugin.SinkTask.
+type sinkRun struct {
+	*run
+	partitions []plugin.Partition
+	// letters is the dead-letter topic, or nil.
+	letters *target
+	// records is the memory of the latest Poll.
+	records []plugin.SinkRecord
+}
+
+func (r *run) runSink(ctx context.Context, sink plugin.Sink) (err error) {
+	s := &sinkRun{run: r}
+	for i, in := range r.task.inputs {
+		p := in.Partition
+		p.Offset, p.State = r.positions[i].offset, r.positions[i].state
+		s.partitions = append(s.partitions, p)
+		s.SeekTo(i, p.Offset)
+		s.Pause(i, false)
+	}
+	if name := r.config.String(deadLettersName); name != "" && r.pipeline.tolerant {
+		if s.letters, err = r.target(ctx, name); err != nil {
+			return err
+		}
+	}
+	return sink.RunSink(ctx, s)
+}
+
+func (s *sinkRun) Partitions() []plugin.Partition { return s.partitions }
+
+// withPoll uses the task's request for records while there is none under way.
+func (s *sinkRun) withPoll(use func(*poll)) {
+	s.task.mu.Lock()
+	defer s.task.mu.Unlock()
+	use(&s.task.shared.poll)
+}
+
+func (s *sinkRun) Polled(input int) (offset int64) {
+	s.withPoll(func(p *poll) { offset = p.next[input] })
+	return offset
+}
+
+func (s *sinkRun) SeekTo(input int, offset int64) {
+	s.withPoll(func(p *poll) { p.next[input] = max(offset, 0) })
+}
+
+func (s *sinkRun) Pause(input int, paused bool) {
+	s.withPoll(func(p *poll) { p.paused[input] = paused })
+}
+
+func (s *sinkRun) Poll(ctx context.Context, limit int, wait time.Duration) ([]plugin.SinkRecord, error) {
+	clear(s.records)
+	s.pipeline.arena.Reset()
+	s.withPoll(func(p *poll) { p.limit, p.tried, p.moved, p.records = max(limit, 1), false, false, s.records[:0] })
+	s.task.env.Wake()
+	_, err := s.await(ctx, forever, func(s *shared) bool { return s.poll.tried })
+	if err == nil {
+		_, err = s.await(ctx, max(wait, 0), func(s *shared) bool { return s.poll.moved })
+	}
+	s.withPoll(func(p *poll) { s.records, p.records, p.limit = p.records, nil, 0 })
+	if err != nil {
+		return nil, err
+	}
+	kept, rejected, err := s.decode()
+	if rejected && err == nil {
+		err = s.Commit(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.task.mu.Lock()
+	defer s.task.mu.Unlock()
+	s.task.shared.counted[countRecords] += int64(len(kept))
+	return kept, nil
+}
+
+// decode returns the records that the connector receives, and whether others were rejected. It returns an
+// error only for the first record, so that the connector can write all records before a bad one.
+func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
+	kept = s.records[:0]
+	for i := range s.records {
+		r := &s.records[i]
+		if s.positions[r.Input].isRejected(int64(r.Raw.Offset)) {
+			continue
+		}
+		keep, err := s.pipeline.decode(r, s.partitions[r.Input].Topic, s.partitions[r.Input].Number)
+		if bad, ok := errors.AsType[*recordError](err); ok {
+			err = s.reject(r, bad)
+			rejected = rejected || err == nil
+		}
+		if err != nil {
+			for _, unread := range slices.Backward(s.records[i:]) {
+				s.SeekTo(unread.Input, int64(unread.Raw.Offset))
+			}
+			if i == 0 {
+				return nil, false, err
+			}
+			break
+		}
+		if keep {
+			kept = append(kept, *r)
+		}
+	}
+	return kept, rejected, nil
+}
+
+func (s *sinkRun) Advance(input int, offset int64) {
+	if s.positions[input].offset != offset {
+		s.positions[input].advance(offset)
+		s.hand(change{kind: advanceInput, index: int32(input), number: offset})
+	}
+}
+
+func (s *sinkRun) Store(input int, state []byte) {
+	if len(state) > maxStateBytes {
+		panic(fmt.Sprintf("a sink stores %d bytes for a partition", len(state)))
+	}
+	s.positions[input].state = bytes.Clone(state)
+	s.hand(change{kind: storeInput, index: int32(input), value: s.open.keep(state)})
+}
+
+func (s *sinkRun) Reject(r *plugin.SinkRecord, cause error) error {
+	return s.reject(r, &recordError{"TASK_PUT", s.class.Names[0], cause})
+}
+
+func (s *sinkRun) reject(r *plugin.SinkRecord, cause *recordError) error {
+	from, offset := &s.partitions[r.Input], int64(r.Raw.Offset)
+	if s.positions[r.Input].isRejected(offset) {
+		return nil
+	}
+	if err := s.tolerate(fmt.Sprintf("offset %d of partition %d of %q", offset, from.Number, from.Topic), cause); err != nil {
+		return err
+	}
+	if s.letters != nil {
+		s.addLetter(r, cause)
+	}
+	s.positions[r.Input].reject(offset, s.task.rejectedLimit())
+	s.hand(change{kind: rejectInput, index: int32(r.Input), number: offset})
+	return nil
+}
+
+// addLetter adds a dead letter to the open group: the stored record, perhaps with Connect's headers. It gets
+// the current time, so that retention does not remove it at once.
+func (s *sinkRun) addLetter(r *plugin.SinkRecord, cause *recordError) {
+	c, from := &s.open, &s.partitions[r.Input]
+	before := len(c.headers)
+	for name, value := range r.Raw.Headers.All() {
+		c.headers = append(c.headers, header{c.keep(name), c.keep(value)})
+	}
+	if s.config.Bool("errors.deadletterqueue.context.headers.enable") {
+		exception := "org.apache.kafka.connect.errors.DataException"
+		for _, h := range [...][2]string{
+			{"topic", from.Topic}, {"partition", strconv.Itoa(int(from.Number))}, {"offset", strconv.FormatInt(int64(r.Raw.Offset), 10)},
+			{"connector.name", s.task.job.Name}, {"task.id", strconv.Itoa(s.task.id.Task)}, {"stage", cause.stage}, {"class.name", cause.class},
+			{"exception.class.name", exception}, {"exception.message", s.describe(cause)}, {"exception.stacktrace", exception + ": " + s.describe(cause)},
+		} {
+			c.headers = append(c.headers, header{c.keep([]byte("__connect.errors." + h[0])), c.keep([]byte(h[1]))})
+		}
+	}
+	c.list = append(c.list, change{index: -1, target: s.letters, key: c.keep(r.Raw.Key), value: c.keep(r.Raw.Value), headers: len(c.headers) - before})
+}

@@ -1,0 +1,141 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// sourceRun implements plugin.SourceTask.
+type sourceRun struct{ *run }
+
+func (r sourceRun) Committed() []byte {
+	r.task.mu.Lock()
+	defer r.task.mu.Unlock()
+	return r.task.shared.durable.source
+}
+
+func (r sourceRun) Emit(ctx context.Context, emitted *plugin.Record) error {
+	p, bytes, headers := r.pipeline, len(r.open.bytes), len(r.open.headers)
+	p.arena.Reset()
+	record := &p.record
+	*record = *emitted
+	record.Headers = slices.Clip(record.Headers)
+	keep, err := p.transform(record)
+	if !keep && err == nil {
+		return nil
+	}
+	var c change
+	if err == nil {
+		c, err = p.encode(ctx, record, &r.open)
+	}
+	if err == nil {
+		c.target, err = r.target(ctx, record.Topic)
+	}
+	if err == nil {
+		r.open.list = append(r.open.list, c)
+		return nil
+	}
+	r.open.bytes, r.open.headers = r.open.bytes[:bytes], r.open.headers[:headers]
+	if bad, ok := errors.AsType[*recordError](err); ok {
+		if err = r.tolerate(fmt.Sprintf("a record for %q", emitted.Topic), bad); err == nil {
+			r.task.update(func(s *shared) { s.counted[countRejected]++ })
+		}
+	}
+	return err
+}
+
+func (r sourceRun) Advance(position []byte) {
+	r.hand(change{kind: advanceSource, value: r.open.keep(position)})
+}
+
+func (r sourceRun) Ready(ctx context.Context, wait time.Duration) (bool, error) {
+	if r.task.pendingSize.Load() < pendingBytes {
+		return true, ctx.Err()
+	}
+	return r.await(ctx, max(wait, 0), func(s *shared) bool { return s.pending.size() < pendingBytes })
+}
+
+// tolerate takes note of a record that is skipped, or returns the error that fails the connector.
+func (r *run) tolerate(record string, cause error) error {
+	if !r.pipeline.tolerant {
+		// Not wrapped: the cause of a rejection may be marked as temporary.
+		return fmt.Errorf("%s: %s. To skip such records, set errors.tolerance to all", record, cause.Error())
+	}
+	text := r.describe(fmt.Errorf("%s: %w", record, cause))
+	if r.config.Bool("errors.log.enable") {
+		r.task.service.opts.Logger.Warn("a connector skips a record", "connector", r.task.job.Name, "error", text)
+	}
+	r.task.update(func(s *shared) { s.rejection = text })
+	return nil
+}
+
+// target returns the topic with a name, which it creates if it is missing.
+func (r *run) target(ctx context.Context, name string) (*target, error) {
+	if to := r.targets[name]; to != nil {
+		return to, nil
+	}
+	name = strings.Clone(name)
+	if err := r.task.authorize(access.Produce, name); err != nil {
+		return nil, err
+	}
+	t := r.task.service.broker.Metadata.TopicOf(r.task.job.Tenant, name)
+	if t == nil {
+		var err error
+		if t, err = r.createTopic(ctx, name); err != nil {
+			return nil, err
+		}
+	}
+	if t.Resharded != nil {
+		return nil, fmt.Errorf("the stream %q has been resharded, so a connector cannot write to it", name)
+	}
+	r.targets[name] = &target{id: t.ID, name: name, tolerant: r.pipeline.tolerant && !r.class.Sink}
+	return r.targets[name], nil
+}
+
+func (r *run) createTopic(ctx context.Context, name string) (*shard.Topic, error) {
+	meta := r.task.service.broker.Metadata
+	if !r.class.Sink && !r.config.Bool("topic.creation.enable") {
+		return nil, plugin.Temporary(fmt.Errorf("the topic %q does not exist: create it, or set topic.creation.enable to true", name))
+	}
+	if err := r.task.authorize(access.Create, name); err != nil {
+		return nil, err
+	}
+	result, err := call(ctx, r, func(done func(metadata.TopicResult)) {
+		meta.CreateTopics(shard.NoClient, []metadata.NewTopic{r.newTopic(r.task.job.Tenant, name)}, false, func(results []metadata.TopicResult) { done(results[0]) })
+	})
+	if err != nil || result.Topic != nil {
+		return result.Topic, err
+	}
+	if t := meta.TopicOf(r.task.job.Tenant, name); t != nil { // another task was faster
+		return t, nil
+	}
+	if err = fmt.Errorf("creating the topic %q: %w", name, result.Err); result.Err == nil || isPassing(err) || errors.Is(err, broker.ErrTopicExists) {
+		return nil, plugin.Temporary(err)
+	}
+	return nil, err
+}
+
+// newTopic describes a topic of a source, or the dead-letter topic of a sink.
+func (u *setup) newTopic(tenant, name string) metadata.NewTopic {
+	t := metadata.NewTopic{Tenant: tenant, Name: name, Partitions: 1, Replication: -1}
+	if u.class.Sink {
+		return t
+	}
+	t.Partitions = int32(u.config.Int(creationPrefix + "partitions"))
+	settings := u.config.Matching(creationPrefix + "*")
+	for _, setting := range slices.Sorted(maps.Keys(settings)) {
+		t.Config = append(t.Config, metadata.Config{Name: strings.TrimPrefix(setting, creationPrefix), Value: settings[setting]})
+	}
+	return t
+}

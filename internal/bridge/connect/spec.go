@@ -1,0 +1,159 @@
+package connect
+
+import (
+	"encoding/json"
+	"fmt"
+	"iter"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/murmur"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// KindName is the kind of the jobs that are connectors.
+const KindName = "connector"
+
+// spec is the spec of a connector's job (docs/format/connectors.md).
+type spec struct {
+	// Config is as the user gave it.
+	Config rest.Config `json:"config"`
+	Sink   bool        `json:"sink,omitempty"`
+	// Stopped tells the state STOPPED from PAUSED. The job is paused in both.
+	Stopped bool `json:"stopped,omitempty"`
+	// Changed is when a user last changed the connector, and Deleted when a source was deleted. Both are in
+	// milliseconds since 1970, or 0.
+	Changed int64 `json:"changed,omitempty"`
+	Deleted int64 `json:"deleted,omitempty"`
+
+	// Reset counts the changes of offsets by users. A position has the count that it reflects, so each
+	// task applies a change once, when it next starts. Cleared is the count at the last deletion of all offsets.
+	Reset   uint64 `json:"reset,omitempty"`
+	Cleared uint64 `json:"cleared,omitempty"`
+	// Position is a source's position as of Reset.
+	Position []byte `json:"position,omitempty"`
+	// Starts are the offsets that a sink took from its group, or that users have set.
+	Starts []start `json:"starts,omitempty"`
+	// TopicsReset counts the requests to forget the topics that a source has written.
+	TopicsReset uint64 `json:"topicsReset,omitempty"`
+}
+
+// start is the offset of a partition as of a value of spec.Reset. The offset -1 means none.
+type start struct {
+	partitionKey
+	Offset int64  `json:"offset"`
+	Reset  uint64 `json:"reset,omitempty"`
+}
+
+// partitionKey names a partition.
+type partitionKey struct {
+	Topic  record.TopicID `json:"topic"`
+	Number int32          `json:"partition"`
+}
+
+func keyOf(p inputPartition) partitionKey { return partitionKey{p.topic.ID, p.Number()} }
+
+func specOf(j *job.Job) (*spec, error) {
+	s := new(spec)
+	if err := json.Unmarshal(j.Spec, s); err != nil {
+		return nil, fmt.Errorf("reading the definition of the connector %q: %w", j.Name, err)
+	}
+	return s, nil
+}
+
+func (s *spec) encode() []byte {
+	text, _ := json.Marshal(s) // it has only strings and numbers
+	return text
+}
+
+func (s *spec) typeName() string {
+	if s.Sink {
+		return rest.Sink
+	}
+	return rest.Source
+}
+
+// subscription is the topics that a sink reads.
+type subscription struct {
+	names   []string
+	pattern *regexp.Regexp // nil without topics.regex
+}
+
+// subscriptionOf reads the settings that allow no placeholder, so it needs no file. The error is a
+// plugin.Problem.
+func subscriptionOf(config rest.Config) (s subscription, err error) {
+	for name := range strings.SplitSeq(config[topicsName], ",") {
+		if name = strings.TrimSpace(name); name != "" && !slices.Contains(s.names, name) {
+			s.names = append(s.names, name)
+		}
+	}
+	if expression := strings.TrimSpace(config[topicsRegexName]); expression != "" {
+		s.pattern, err = plugin.Pattern(topicsRegexName, expression)
+	}
+	return s, err
+}
+
+func (s subscription) matches(name string) bool {
+	return slices.Contains(s.names, name) || s.pattern != nil && s.pattern.MatchString(name)
+}
+
+// topics yields the topics and streams that exist now.
+func (s subscription) topics(meta *metadata.Metadata, tenant string) iter.Seq[*shard.Topic] {
+	return func(yield func(*shard.Topic) bool) {
+		candidates := meta.TopicsOf(tenant)
+		if s.pattern == nil {
+			var named []*shard.Topic
+			for _, name := range s.names {
+				named = append(named, meta.TopicOf(tenant, name))
+			}
+			candidates = slices.Values(named)
+		}
+		for t := range candidates {
+			if t != nil && t.IsLog() && s.matches(t.Name) && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// inputPartition is a partition that a sink reads.
+type inputPartition struct {
+	*shard.Partition
+	topic *shard.Topic
+}
+
+// inputsOf returns the partitions that a connector reads now, in all shards.
+func (s *Service) inputsOf(tenant string, sp *spec) (all []inputPartition) {
+	if subscribed, err := subscriptionOf(sp.Config); sp.Sink && err == nil {
+		for t := range subscribed.topics(s.broker.Metadata, tenant) {
+			for _, p := range t.Partitions {
+				all = append(all, inputPartition{p, t})
+			}
+		}
+	}
+	return all
+}
+
+// missingTasks returns a task for each shard of a sink's input that has none. Every job needs a task, so a
+// source, or a sink without input, gets one in a shard that its name chooses.
+func (s *Service) missingTasks(j *job.Job, sp *spec) (missing []job.TaskDefinition) {
+	homes := map[record.ShardID]bool{}
+	for i := range j.Tasks {
+		homes[j.Tasks[i].Home] = true
+	}
+	for _, p := range s.inputsOf(j.Tenant, sp) {
+		if !homes[p.Shard()] {
+			homes[p.Shard()], missing = true, append(missing, job.TaskDefinition{Home: p.Shard()})
+		}
+	}
+	if shards := s.broker.Shards(); len(homes) == 0 {
+		return []job.TaskDefinition{{Home: shards[int(murmur.Sum([]byte(j.Name)))%len(shards)]}}
+	}
+	return missing
+}

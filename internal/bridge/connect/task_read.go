@@ -1,0 +1,191 @@
+package connect
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
+
+// reader is the part of a task's steps that serves a sink.
+type reader struct {
+	// inputs is in the order of the first elements of position.inputs. It does not change after Open.
+	inputs []*input
+	// opened is the position at Open. The connector's goroutine takes it over.
+	opened []inputPosition
+	// first is the input that the next read begins with.
+	first int
+	// uncopied holds the durable offsets, and copied those that the group got at the monotonic time copiedAt.
+	uncopied, copied []int64
+	copiedAt         time.Duration
+	copyFailed       atomic.Bool
+}
+
+// input is a partition that a sink's task reads.
+type input struct {
+	// Partition has no Offset or State.
+	plugin.Partition
+	key partitionKey
+	// log and lost belong to the steps. lost is the value of log.Lost that was last reported.
+	log  *job.Input
+	lost int64
+}
+
+// poll is a sink's request for records.
+type poll struct {
+	// next has the offset at which each input is read, and paused says which are left alone.
+	next   []int64
+	paused []bool
+	// limit is the number of records that are wanted, and 0 while there is no request.
+	limit int
+	// tried is set once a step has seen the request, and moved if it has changed next.
+	tried, moved bool
+	records      []plugin.SinkRecord
+}
+
+// ownInputs returns the sink's partitions in the task's shard.
+func (t *task) ownInputs() []inputPartition {
+	home := t.job.Tasks[t.id.Task].Home
+	return slices.DeleteFunc(t.service.inputsOf(t.job.Tenant, t.spec), func(p inputPartition) bool { return p.Shard() != home })
+}
+
+func (t *task) openInputs() error {
+	p, latest := t.position, strings.EqualFold(strings.TrimSpace(t.spec.Config[offsetResetName]), "latest")
+	var positions []inputPosition
+	for _, partition := range t.ownInputs() {
+		topic, key := partition.topic, keyOf(partition)
+		if err := t.authorize(access.Consume, topic.Name); err != nil {
+			return err
+		}
+		log, err := t.env.Read(key.Topic, int(key.Number))
+		if err != nil {
+			return cmp.Or(reopenIfGone(t.service.broker.Jobs.Topic(key.Topic)), err)
+		}
+		at := p.find(key, t.spec)
+		if at.offset < 0 && latest {
+			at.offset = int64(log.End())
+		} else if at.offset < 0 {
+			at.offset = int64(log.Start())
+		}
+		t.inputs = append(t.inputs, &input{Partition: plugin.Partition{Topic: topic.Name, TopicID: topic.UUID, Number: key.Number}, key: key, log: log})
+		positions, t.shared.poll.next = append(positions, at), append(t.shared.poll.next, at.offset)
+		at.rejected = slices.Clone(at.rejected)
+		t.opened = append(t.opened, at)
+	}
+	former := slices.DeleteFunc(p.inputs, func(old inputPosition) bool {
+		return slices.ContainsFunc(t.inputs, func(in *input) bool { return in.key == old.partitionKey })
+	})
+	p.inputs, t.shared.poll.paused = append(positions, former...), make([]bool, len(t.inputs))
+	return nil
+}
+
+// reopenIfGone returns job.ErrReopen if a topic that was just listed is nil now.
+func reopenIfGone(t *shard.Topic) error {
+	if t == nil {
+		return job.ErrReopen
+	}
+	return nil
+}
+
+// rejectedLimit returns the number of rejected offsets that the task remembers for each input.
+func (t *task) rejectedLimit() int { return max(maxRejected/len(t.inputs), 1) }
+
+// serveInputs reads for a waiting Poll, and reports whether records wait that it has not read.
+func (t *task) serveInputs(budget job.Budget) (unread bool, _ error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := &t.shared.poll
+	if p.limit > 0 && !p.moved {
+		if t.shared.pending.size() < pendingBytes {
+			if err := t.fill(p, budget); err != nil {
+				return false, err
+			}
+		}
+		if p.moved {
+			t.position.waiting, t.first = 0, t.first+1
+		}
+		p.tried = true
+		t.notify()
+	}
+	for i, in := range t.inputs {
+		unread = unread || p.next[i] < int64(in.log.End())
+	}
+	return unread, nil
+}
+
+// fill copies records from the inputs in turn, until the request or the step has reached a limit.
+func (t *task) fill(p *poll, budget job.Budget) error {
+	size := 0
+	for n := range t.inputs {
+		i := (t.first + n) % len(t.inputs)
+		in := t.inputs[i]
+		if end := int64(in.log.HighWatermark()); p.next[i] > end {
+			return fmt.Errorf("the offset %d is beyond the end of partition %d of %q, which is %d: stop the connector, and set or reset its offsets",
+				p.next[i], in.Number, in.Topic, end)
+		} else if p.next[i] != int64(in.log.Next()) {
+			in.log.SeekTo(record.Offset(p.next[i]))
+		}
+		for !p.paused[i] {
+			records, err := in.log.Peek(p.limit - len(p.records))
+			if err != nil && !errors.Is(err, job.ErrNotYet) {
+				return err
+			}
+			for k := range records {
+				p.records, size = append(p.records, plugin.SinkRecord{Input: i, Raw: records[k].Clone()}), size+records[k].MaxSize()
+			}
+			in.log.Advance(len(records))
+			t.noteLoss(in)
+			if next := int64(in.log.Next()); next != p.next[i] {
+				p.next[i], p.moved = next, true
+			}
+			if len(p.records) == p.limit || size >= pollBytes || p.moved && budget.Spent() {
+				return nil
+			}
+			if len(records) == 0 {
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// noteLoss reports the offsets that retention has removed before they were read.
+func (t *task) noteLoss(in *input) {
+	if lost := in.log.Lost() - in.lost; lost > 0 {
+		in.lost += lost
+		t.position.loss = fmt.Sprintf("%d offsets of partition %d of %q were deleted before they were read: "+
+			"raise the topic's retention, and restart the connector to clear this", lost, in.Number, in.Topic)
+		t.service.opts.Logger.Warn("records were deleted before a connector read them", "connector", t.job.Name, "topic", in.Topic, "partition", in.Number, "offsets", lost)
+	}
+}
+
+// copyToGroup copies the durable offsets to the connector's group when that is due.
+func (t *task) copyToGroup() {
+	if t.uncopied == nil {
+		return
+	}
+	interval := groupInterval
+	if slices.Equal(t.uncopied, t.copied) && !t.copyFailed.Load() {
+		interval = groupRefresh
+	}
+	if wait := t.copiedAt + interval - t.env.Mono(); t.copied != nil && wait > 0 {
+		t.env.WakeAfter(min(wait, heartbeatInterval))
+		return
+	}
+	t.copied, t.copiedAt = t.uncopied, t.env.Mono()
+	var topics []group.CommitTopic
+	for i, in := range t.inputs {
+		topics = addOffset(topics, in.key, in.Topic, t.copied[i])
+	}
+	t.service.commitToGroup(t.job, topics, func(err error) { t.copyFailed.Store(err != nil) })
+}

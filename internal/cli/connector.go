@@ -1,0 +1,311 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+)
+
+func (a *App) connectorCommand() *cobra.Command {
+	return noun("connector", "Run connectors to and from PostgreSQL, S3 and HTTP",
+		a.connectorPlugins(), a.connectorValidate(), a.connectorCreate(), a.connectorAlter(), a.connectorList(), a.connectorStatus(), a.connectorConfig(),
+		a.connectorAction("pause", "PUT", "paused", "Pause a connector"),
+		a.connectorAction("resume", "PUT", "resumed", "Resume a paused, stopped or failed connector"),
+		a.connectorAction("stop", "PUT", "stopped", "Stop a connector, so that its offsets can be changed"),
+		a.connectorAction("restart", "POST", "restarted", "Start a running or failed connector again from its last commit"),
+		a.connectorOffsets(), a.connectorDelete())
+}
+
+// connectCall sends a request below Connect's API.
+type connectCall func(method, path string, body, into any) error
+
+// connectorVerb completes a subcommand.
+func (a *App) connectorVerb(cmd *cobra.Command, run func(call connectCall, args []string) error) *cobra.Command {
+	var c adminClient
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return run(func(method, path string, body, into any) error {
+			return c.ask(cmd.Context(), method, rest.Prefix+"/vhost/"+url.PathEscape(c.tenant)+path, body, into)
+		}, args)
+	}
+	return vhostFlag(a.adminFlags(cmd, &c), &c)
+}
+
+func connectorPath(name string) string { return "/connectors/" + url.PathEscape(name) }
+
+// settingsFlag adds --file, and returns a function that reads the file and then SETTING=VALUE arguments.
+func settingsFlag(cmd *cobra.Command) func(pairs []string) (rest.Config, error) {
+	file := cmd.Flags().StringP("file", "f", "", "a JSON or properties file with settings, as for Kafka Connect; arguments override it")
+	return func(pairs []string) (config rest.Config, err error) {
+		if config = (rest.Config{}); *file != "" {
+			if config, err = readConnectorFile(*file); err != nil {
+				return nil, err
+			}
+		}
+		for i, pair := range pairs {
+			name, value, ok := strings.Cut(pair, "=")
+			if config[name] = value; !ok { // not quoted: it may be a part of a password
+				return nil, usageError{fmt.Errorf("setting %d is not SETTING=VALUE", i+1), cmd.CommandPath()}
+			}
+		}
+		return config, nil
+	}
+}
+
+// readConnectorFile reads properties, or JSON with the settings at the top or in "config".
+func readConnectorFile(name string) (config rest.Config, _ error) {
+	content, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	text := strings.TrimSpace(strings.TrimPrefix(string(content), "\uFEFF"))
+	if !strings.HasPrefix(text, "{") {
+		return rest.ParseProperties(text), nil
+	}
+	var whole rest.Create
+	if err = json.Unmarshal([]byte(text), &whole); err == nil && whole.Config == nil {
+		err = json.Unmarshal([]byte(text), &whole.Config)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", name, err)
+	}
+	return whole.Config, nil
+}
+
+func (a *App) connectorPlugins() *cobra.Command {
+	cmd := &cobra.Command{Use: "plugins [CLASS]", Short: "List the classes of connectors, converters and transforms, or the settings of one", Args: arguments(0, 1)}
+	return a.formatFlag(a.connectorVerb(cmd, func(call connectCall, args []string) error {
+		if len(args) == 0 {
+			return showList(a, call, "/connector-plugins?connectorsOnly=false", []string{"TYPE", "CLASS", "DESCRIPTION"},
+				func(p rest.Plugin) []any { return []any{p.Type, p.Class, p.Description} })
+		}
+		return showList(a, call, "/connector-plugins/"+url.PathEscape(args[0])+"/config", []string{"SETTING", "DEFAULT", "DESCRIPTION"}, func(d rest.Definition) []any {
+			if d.Required {
+				d.DefaultValue = new("(required)")
+			}
+			return []any{d.Name, *cmp.Or(d.DefaultValue, new("")), d.Documentation}
+		})
+	}))
+}
+
+// showList shows a JSON array as a table.
+func showList[T any](a *App, call connectCall, path string, columns []string, row func(T) []any) error {
+	var list []T
+	if err := call("GET", path, nil, &list); err != nil {
+		return err
+	}
+	return a.show(list, func(w io.Writer, _ bool) error {
+		t := newTable(w, columns...)
+		for _, item := range list {
+			t.row(row(item)...)
+		}
+		return t.flush()
+	})
+}
+
+func (a *App) connectorValidate() *cobra.Command {
+	cmd := &cobra.Command{Use: "validate [SETTING=VALUE...]", Short: "Check settings and test the connection, without creating anything", Args: arguments(0, -1)}
+	settings := settingsFlag(cmd)
+	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
+		config, err := settings(args)
+		if err != nil {
+			return err
+		}
+		var v rest.Validation
+		if config["connector.class"] == "" {
+			return usageError{errors.New("the setting connector.class is required"), cmd.CommandPath()}
+		}
+		if err := call("PUT", "/connector-plugins/"+url.PathEscape(config["connector.class"])+"/config/validate", config, &v); err != nil {
+			return err
+		}
+		for _, c := range v.Configs {
+			a.remarks("warning: "+c.Value.Name, c.Value.Warnings)
+			a.remarks(c.Value.Name, c.Value.Errors)
+		}
+		if v.ErrorCount > 0 {
+			return fmt.Errorf("the settings have %s", plural(v.ErrorCount, "error"))
+		}
+		fmt.Fprintln(a.Out, "the settings are valid")
+		return nil
+	})
+}
+
+func (a *App) remarks(about string, messages []string) {
+	for _, message := range messages {
+		fmt.Fprintf(a.Err, "%s: %s\n", about, message)
+	}
+}
+
+func (a *App) connectorCreate() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "create NAME [SETTING=VALUE...]", Short: "Create a connector", Args: arguments(1, -1),
+		Example: "  polylog connector create archive connector.class=S3SinkConnector topics=orders s3.bucket.name=archive\n  polylog connector create shop --file shop.json",
+	}
+	settings, stopped := settingsFlag(cmd), cmd.Flags().Bool("stopped", false, "create it stopped, so that its offsets can be set first")
+	return a.connectorVerb(cmd, func(call connectCall, args []string) (err error) {
+		request := rest.Create{Name: args[0]}
+		if request.Config, err = settings(args[1:]); err != nil {
+			return err
+		}
+		if request.Config["name"] = args[0]; *stopped {
+			request.InitialState = rest.Stopped
+		}
+		return a.storeConnector(call, "POST", "/connectors", request, "created")
+	})
+}
+
+func (a *App) storeConnector(call connectCall, method, path string, body any, done string) error {
+	var stored rest.Connector
+	if err := call(method, path, body, &stored); err != nil {
+		return err
+	}
+	a.remarks("warning", stored.Warnings)
+	fmt.Fprintf(a.Out, "connector %s %s\n", stored.Name, done)
+	return nil
+}
+
+func (a *App) connectorAlter() *cobra.Command {
+	cmd := &cobra.Command{Use: "alter NAME [SETTING=VALUE...]", Short: "Change some settings of a connector", Args: arguments(1, -1)}
+	settings, unset := settingsFlag(cmd), cmd.Flags().StringSlice("unset", nil, "settings to remove")
+	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
+		config, err := settings(args[1:])
+		if err != nil {
+			return err
+		}
+		patch := rest.Patch{}
+		for name, value := range config {
+			patch[name] = &value
+		}
+		for _, name := range *unset {
+			patch[name] = nil
+		}
+		return a.storeConnector(call, "PATCH", connectorPath(args[0])+"/config", patch, "altered")
+	})
+}
+
+// connectorState returns RUNNING only for a connector that works.
+func connectorState(s *rest.Status) string {
+	switch {
+	case s.Connector.State != rest.Running || s.Healthy:
+		return s.Connector.State
+	case len(s.Problems) == 0:
+		return "STARTING"
+	}
+	return "UNHEALTHY"
+}
+
+func connectorLag(s *rest.Status) any {
+	if s.Lag == nil {
+		return "unknown"
+	}
+	return *s.Lag
+}
+
+func (a *App) connectorList() *cobra.Command {
+	cmd := &cobra.Command{Use: "list", Short: "List the connectors with their state", Args: arguments(0, 0)}
+	return a.formatFlag(a.connectorVerb(cmd, func(call connectCall, _ []string) error {
+		var all map[string]rest.Expanded
+		if err := call("GET", "/connectors?expand=status", nil, &all); err != nil {
+			return err
+		}
+		return a.show(all, func(w io.Writer, _ bool) error {
+			t := newTable(w, "NAME", "TYPE", "STATE", "RECORDS", "LAG", "PROBLEM")
+			for _, name := range slices.Sorted(maps.Keys(all)) {
+				s := all[name].Status
+				t.row(name, s.Type, connectorState(s), s.Records, connectorLag(s), s.Connector.Trace)
+			}
+			return t.flush()
+		})
+	}))
+}
+
+func (a *App) connectorStatus() *cobra.Command {
+	cmd := &cobra.Command{Use: "status NAME", Short: "Show a connector's state, progress, problems and tasks", Args: arguments(1, 1)}
+	return a.formatFlag(a.connectorVerb(cmd, func(call connectCall, args []string) error {
+		var s rest.Status
+		if err := call("GET", connectorPath(args[0])+"/status", nil, &s); err != nil {
+			return err
+		}
+		return a.show(s, func(w io.Writer, _ bool) error {
+			t := newTable(w, "state", connectorState(&s))
+			t.row("class", s.Class)
+			t.row("records", s.Records)
+			t.row("skipped", s.Rejected)
+			t.row("lag", connectorLag(&s))
+			for _, f := range s.Facts {
+				t.row(f.Name, cmp.Or(f.Text, fmt.Sprint(f.Number)))
+			}
+			for _, task := range s.Tasks {
+				t.row(fmt.Sprint("task ", task.ID), task.State.State+" at "+task.WorkerID)
+			}
+			for _, problem := range s.Problems {
+				t.row("problem", problem)
+			}
+			return t.flush()
+		})
+	}))
+}
+
+func (a *App) connectorConfig() *cobra.Command {
+	cmd := &cobra.Command{Use: "config NAME", Short: "Print a connector's settings as JSON; for an administrator, with the secrets", Args: arguments(1, 1)}
+	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
+		return a.printJSON(call, connectorPath(args[0])+"/config")
+	})
+}
+
+func (a *App) printJSON(call connectCall, path string) error {
+	var body json.RawMessage
+	if err := call("GET", path, nil, &body); err != nil {
+		return err
+	}
+	out := json.NewEncoder(a.Out)
+	out.SetIndent("", "  ")
+	return out.Encode(body)
+}
+
+func (a *App) connectorAction(verb, method, done, short string) *cobra.Command {
+	return a.connectorVerb(&cobra.Command{Use: verb + " NAME", Short: short, Args: arguments(1, 1)}, func(call connectCall, args []string) error {
+		return a.reportConnector(args[0], done, call(method, connectorPath(args[0])+"/"+verb, nil, nil))
+	})
+}
+
+func (a *App) reportConnector(name, done string, err error) error {
+	if err == nil {
+		fmt.Fprintf(a.Out, "connector %s %s\n", name, done)
+	}
+	return err
+}
+
+func (a *App) connectorOffsets() *cobra.Command {
+	cmd := &cobra.Command{Use: "offsets NAME", Short: "Print a connector's offsets as JSON, or change those of a stopped one", Args: arguments(1, 1)}
+	set, reset := cmd.Flags().String("set", "", "new offsets, as JSON in the form that is printed"), cmd.Flags().Bool("reset", false, "forget all offsets")
+	cmd.MarkFlagsMutuallyExclusive("set", "reset")
+	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
+		switch path := connectorPath(args[0]) + "/offsets"; {
+		case *reset:
+			return a.reportConnector(args[0], "has no offsets now", call("DELETE", path, nil, nil))
+		case *set != "":
+			return a.reportConnector(args[0], "has the new offsets", call("PATCH", path, json.RawMessage(*set), nil))
+		default:
+			return a.printJSON(call, path)
+		}
+	})
+}
+
+func (a *App) connectorDelete() *cobra.Command {
+	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a connector; a source's position is kept for a week", Args: arguments(1, 1)}
+	forget := cmd.Flags().Bool("forget", false, "also remove a source's position and settings, even if it was deleted before")
+	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
+		return a.reportConnector(args[0], "deleted", call("DELETE", fmt.Sprint(connectorPath(args[0]), "?forget=", *forget), nil, nil))
+	})
+}

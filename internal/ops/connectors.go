@@ -1,0 +1,206 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// Connectors holds the operations on a tenant's connectors. Administrators may use all. Users with the tag
+// monitoring may use those that change nothing and call no address, and do not see secrets.
+type Connectors struct {
+	o       *Operator
+	service *connect.Service
+	tenant  string
+}
+
+// Connectors returns the operations on connectors, or a Denied error if the principal may use none.
+func (o *Operator) Connectors() (*Connectors, error) {
+	if u := o.broker.Metadata.User(o.Who.Name); o.RequireAdministrator() != nil && (u == nil || !u.HasTag("monitoring")) {
+		return nil, Errorf(Denied, "connectors are for users with the tag administrator or monitoring, and %s has neither", o.Who)
+	}
+	return &Connectors{o, o.node.Connectors(), shard.TenantKey(o.Tenant)}, nil
+}
+
+// connectKinds has the kinds of the errors of package connect.
+var connectKinds = map[error]ErrorKind{
+	connect.ErrUnknown: NotFound, connect.ErrExists: Conflict, connect.ErrChanged: Conflict, connect.ErrInvalid: Invalid,
+}
+
+// aboutConnectors gives an error of package connect its kind.
+func aboutConnectors(err error) error {
+	for sentinel, kind := range connectKinds {
+		if errors.Is(err, sentinel) {
+			return kindError{kind, err}
+		}
+	}
+	return err
+}
+
+// Plugins returns the classes of connectors, converters, transforms and predicates.
+func (c *Connectors) Plugins() []connect.Plugin { return c.service.Plugins() }
+
+// Definitions describes the settings of a class.
+func (c *Connectors) Definitions(class string) ([]rest.Definition, error) {
+	all, err := c.service.Definitions(class)
+	return all, aboutConnectors(err)
+}
+
+// Class returns the class of connectors that a name stands for, or nil.
+func (c *Connectors) Class(name string) *plugin.Class { return c.service.Class(name) }
+
+// List returns the connectors by name.
+func (c *Connectors) List() []*connect.Connector {
+	return slices.DeleteFunc(c.service.All(), func(x *connect.Connector) bool { return x.Tenant() != c.tenant || x.State() == rest.Deleted })
+}
+
+// Get returns a connector, for the methods that read it.
+func (c *Connectors) Get(name string) (*connect.Connector, error) {
+	x, err := c.service.Get(c.tenant, name)
+	return x, aboutConnectors(err)
+}
+
+// Describe returns a connector's definition. Only administrators see its secrets.
+func (c *Connectors) Describe(x *connect.Connector) rest.Connector {
+	d := c.service.Describe(x)
+	if c.o.RequireAdministrator() != nil {
+		d.Config = c.Masked(d.Config)
+	}
+	return d
+}
+
+// Masked returns a configuration without its secrets.
+func (c *Connectors) Masked(config rest.Config) rest.Config { return c.service.Masked(config) }
+
+// Statuses returns the status of each connector. It waits for shards at most CheckupTime.
+func (c *Connectors) Statuses(ctx context.Context, of ...*connect.Connector) []rest.Status {
+	ctx, cancel := context.WithTimeout(ctx, CheckupTime)
+	defer cancel()
+	return c.service.Statuses(ctx, of)
+}
+
+// Offsets returns a connector's committed offsets.
+func (c *Connectors) Offsets(ctx context.Context, x *connect.Connector) ([]plugin.Offset, error) {
+	offsets, err := c.service.Offsets(ctx, x)
+	return offsets, aboutConnectors(err)
+}
+
+// Topics returns the topics that a connector uses.
+func (c *Connectors) Topics(ctx context.Context, x *connect.Connector) ([]string, error) {
+	topics, err := c.service.Topics(ctx, x)
+	return topics, aboutConnectors(err)
+}
+
+func (c *Connectors) owner() access.Principal {
+	who := c.o.Who
+	who.Tenant = c.tenant
+	return who
+}
+
+// Validate checks a configuration, and connects to its outside system.
+func (c *Connectors) Validate(ctx context.Context, config rest.Config) (rest.Validation, error) {
+	if err := c.o.RequireAdministrator(); err != nil {
+		return rest.Validation{}, err
+	}
+	return c.service.Validate(ctx, c.owner(), c.tenant, config), nil
+}
+
+// Put creates or changes a connector, which then runs with the principal's rights. It sets the request's
+// owner and tenant.
+func (c *Connectors) Put(ctx context.Context, r connect.Request) (_ rest.Connector, created bool, _ error) {
+	if err := c.o.RequireAdministrator(); err != nil {
+		return rest.Connector{}, false, err
+	}
+	r.Owner, r.Tenant = c.owner(), c.tenant
+	stored, err := c.service.Put(ctx, &r)
+	if err != nil {
+		return rest.Connector{}, false, aboutConnectors(err)
+	}
+	d := c.Describe(stored.Connector)
+	d.Warnings = stored.Warnings
+	return d, stored.Created, nil
+}
+
+// Patch changes some settings of a connector.
+func (c *Connectors) Patch(ctx context.Context, name string, patch rest.Patch) (d rest.Connector, _ error) {
+	err := c.change(name, func(x *connect.Connector) (err error) {
+		d, _, err = c.Put(ctx, connect.Request{Name: name, Config: patch.ApplyTo(c.service.Describe(x).Config), Based: x})
+		return err
+	})
+	return d, err
+}
+
+func (c *Connectors) change(name string, do func(*connect.Connector) error) error {
+	if err := c.o.RequireAdministrator(); err != nil {
+		return err
+	}
+	x, err := c.Get(name)
+	if err != nil {
+		return err
+	}
+	return aboutConnectors(do(x))
+}
+
+// SetState makes a connector rest.Running, rest.Paused or rest.Stopped.
+func (c *Connectors) SetState(ctx context.Context, name, state string) error {
+	return c.change(name, func(x *connect.Connector) error { return c.service.SetState(ctx, x, state) })
+}
+
+// Restart starts a connector's tasks again, with onlyFailed only if it has failed.
+func (c *Connectors) Restart(ctx context.Context, name string, onlyFailed bool) error {
+	return c.change(name, func(x *connect.Connector) (err error) {
+		if !onlyFailed || x.State() == rest.Failed {
+			_, err = c.service.Restart(ctx, x)
+		}
+		return err
+	})
+}
+
+// SetOffsets changes some offsets of a stopped connector, or resets all if there are none.
+func (c *Connectors) SetOffsets(ctx context.Context, name string, offsets []plugin.Offset) error {
+	return c.change(name, func(x *connect.Connector) error { return c.service.SetOffsets(ctx, x, offsets) })
+}
+
+// ResetTopics makes a source forget which topics it has written.
+func (c *Connectors) ResetTopics(ctx context.Context, name string) error {
+	return c.change(name, func(x *connect.Connector) error { return c.service.ResetTopics(ctx, x) })
+}
+
+// Delete deletes a connector. With forget, a source's position is not kept.
+func (c *Connectors) Delete(ctx context.Context, name string, forget bool) error {
+	if err := c.o.RequireAdministrator(); err != nil {
+		return err
+	}
+	return aboutConnectors(c.service.Delete(ctx, c.tenant, name, forget))
+}
+
+// checkConnectors warns of every connector that has a problem, also of a paused or deleted one.
+func checkConnectors(ctx context.Context, c *checkup) (status, message string) {
+	service := c.node.Connectors()
+	connectors, states := service.All(), map[string]int{}
+	var found []finding
+	for i, st := range service.Statuses(ctx, connectors) {
+		state, name := strings.ToLower(st.Connector.State), fmt.Sprintf("%q", st.Name)
+		if tenant := connectors[i].Tenant(); tenant != "" {
+			name += " in " + route.TenantName(tenant)
+		}
+		if st.Connector.State == rest.Running && !st.Healthy {
+			states["starting"]++
+		} else {
+			states[state]++
+		}
+		if len(st.Problems) > 0 {
+			found = append(found, finding{text: fmt.Sprintf("%s (%s): %s", name, state, st.Problems[0])})
+		}
+	}
+	return summarize(found, fmt.Sprintf("%d running, %d starting, %d paused or stopped", states["running"], states["starting"], states["paused"]+states["stopped"]))
+}
