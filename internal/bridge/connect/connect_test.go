@@ -1,0 +1,256 @@
+package connect_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
+	"github.com/polylog-mq/polylog/internal/testkit/jobtest"
+)
+
+// numbers is a source of the rows 0 to count-1, or a sink for them.
+type numbers struct{ config *plugin.Config }
+
+var rowSchema = &data.Schema{Type: data.TypeStruct, Name: "Row", Fields: []data.Field{
+	{Name: "n", Schema: &data.Schema{Type: data.TypeInt64}}, {Name: "secret", Schema: &data.Schema{Type: data.TypeString}},
+}}
+
+type source struct{ numbers }
+
+func (numbers) Validate(context.Context) []plugin.Problem { return nil }
+
+func (s source) RunSource(ctx context.Context, task plugin.SourceTask) error {
+	if password := s.config.String("password"); password != "" {
+		return plugin.Temporary(errors.New("refused " + password))
+	}
+	task.Report(nil)
+	next, _ := strconv.ParseInt(string(task.Committed()), 10, 64)
+	for ; next < s.config.Int("count"); next++ {
+		row := data.Datum{Schema: rowSchema, Value: data.Struct([]data.Value{data.Int(next), data.String("x")})}
+		if _, err := task.Ready(ctx, time.Hour); err != nil {
+			return err
+		}
+		if err := task.Emit(ctx, &plugin.Record{Topic: "rows", Value: row}); err != nil {
+			return err
+		}
+		task.Advance(fmt.Append(nil, next+1))
+	}
+	return task.Sleep(ctx, time.Hour)
+}
+
+func (source) Offsets(position []byte) ([]plugin.Offset, error) {
+	return []plugin.Offset{{Offset: map[string]any{"next": string(position)}}}, nil
+}
+
+func (source) Position(_ []byte, changed []plugin.Offset) ([]byte, error) {
+	return fmt.Append(nil, changed[0].Offset["next"]), nil
+}
+
+type sink struct{ numbers }
+
+// RunSink rejects the row 3. With hold, it never advances.
+func (s sink) RunSink(ctx context.Context, task plugin.SinkTask) error {
+	for task.Report(nil); ; {
+		records, err := task.Poll(ctx, 100, time.Hour)
+		for i := 0; i < len(records) && err == nil; i++ {
+			r := &records[i]
+			if n, _ := r.Value.Field("n"); n.Value.Int() == 3 {
+				err = task.Reject(r, errors.New("unlucky"))
+				continue
+			}
+			if !s.config.Bool("hold") {
+				task.Advance(r.Input, r.Offset+1)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+type cluster struct {
+	*connect.Service
+	t       *testing.T
+	broker  *broker.Broker
+	secrets string
+}
+
+func start(t *testing.T) *cluster {
+	c, logger := &cluster{t: t, broker: brokertest.Running(t), secrets: t.TempDir()}, slog.New(slog.DiscardHandler)
+	settings := []plugin.Setting{{Name: "count", Type: plugin.Int}, {Name: "password", Type: plugin.Password}, {Name: "hold", Type: plugin.Boolean}}
+	c.Service = connect.New(connect.Options{
+		Broker: c.broker, Clock: clock.System(), Scheduler: clock.Goroutines{}, Logger: logger,
+		Secrets: connect.Secrets{EnvPrefix: "CONNECTOR_", Dir: c.secrets}, SpoolDir: func() (string, error) { return "", nil },
+		Classes: []*plugin.Class{
+			{Names: []string{"Source"}, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return source{numbers{x}}, nil }},
+			{Names: []string{"Sink"}, Sink: true, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return sink{numbers{x}}, nil }},
+		},
+	})
+	jobs := job.Start(job.Options{Broker: c.broker, Kinds: map[string]job.Kind{connect.KindName: c.Kind()}, Clock: clock.System(), Logger: logger})
+	c.Start(jobs)
+	t.Cleanup(c.Close)
+	t.Cleanup(jobs.Close)
+	return c
+}
+
+// try stores a connector that is named after its class. The settings are separated by spaces.
+func (c *cluster) try(class, settings string) (connect.Stored, error) {
+	config := rest.ParseProperties(strings.ReplaceAll("connector.class="+class+" "+settings, " ", "\n"))
+	return c.Put(c.t.Context(), &connect.Request{Owner: access.Principal{Loopback: true}, Name: class, Config: config})
+}
+
+func (c *cluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cluster) put(class, settings string) *connect.Connector {
+	c.t.Helper()
+	stored, err := c.try(class, settings)
+	c.must(err)
+	return stored.Connector
+}
+
+// await returns the first status whose JSON has all the given parts.
+func (c *cluster) await(x *connect.Connector, parts ...string) rest.Status {
+	c.t.Helper()
+	for timeout := time.After(time.Minute); ; {
+		status := c.Status(c.t.Context(), x)
+		text, _ := json.Marshal(status)
+		if !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(string(text), part) }) {
+			return status
+		}
+		select {
+		case <-timeout:
+			c.t.Fatalf("the status %s lacks one of %s", text, parts)
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
+
+func (c *cluster) values(topic string) (values []string) {
+	c.t.Helper()
+	partitions, err := jobtest.Records(c.broker.Metadata.TopicOf("", topic))
+	c.must(err)
+	for _, r := range slices.Concat(partitions...) {
+		values = append(values, string(r.Value))
+	}
+	return values
+}
+
+const plainJSON = " value.converter.schemas.enable=false"
+
+func TestSourceWritesEachRecordOnce(t *testing.T) {
+	c, ctx := start(t), t.Context()
+	const settings = plainJSON + " topic.creation.default.partitions=3 transforms=only transforms.only.type=ExtractField$Value transforms.only.field=n"
+	x := c.put("Source", "count=50000"+settings)
+	for range 10 {
+		c.await(x, `"healthy":true`)
+		_, err := c.Restart(ctx, x)
+		c.must(err)
+	}
+	c.await(x, `"records":50000`, `"lag":0`)
+	c.must(c.Delete(ctx, "", "Source", false))
+	x = c.put("Source", "count=50002"+settings) // it continues from the kept position
+	c.await(x, `"records":50002`, `"lag":0`)
+	values := c.values("rows")
+	if len(values) != 50002 || len(slices.Compact(slices.Sorted(slices.Values(values)))) != 50002 {
+		t.Fatalf("the topic has %d records, or repeats some", len(values))
+	}
+	back := []plugin.Offset{{Offset: map[string]any{"next": 50001}}}
+	if err := c.SetOffsets(ctx, x, back); !errors.Is(err, connect.ErrInvalid) {
+		t.Fatalf("changing the offsets of a running source: %v", err)
+	}
+	c.must(c.SetState(ctx, x, rest.Stopped))
+	c.must(c.SetOffsets(ctx, x, back))
+	c.must(c.SetState(ctx, x, rest.Running))
+	c.await(x, `"records":50003`)
+}
+
+func TestSinkStopsAtABadRecordOrSkipsItOnce(t *testing.T) {
+	c, ctx := start(t), t.Context()
+	const avro = " value.converter=AvroConverter"
+	x := c.put("Sink", "topics=rows"+avro)
+	c.await(x, `"healthy":false`, "does not exist")
+	c.put("Source", "count=6 topic.creation.default.partitions=1"+avro)
+	c.await(x, `"state":"FAILED"`, "offset 3 of partition 0", "unlucky", `"lag":3`)
+
+	const tolerant = "topics=rows errors.tolerance=all errors.deadletterqueue.topic.name=bad errors.deadletterqueue.context.headers.enable=true" + avro
+	c.put("Sink", tolerant+" hold=true")
+	c.await(x, `"rejected":1`, `"healthy":false`, `"lag":3`)
+	c.put("Sink", tolerant) // it reads the rejected record again
+	c.await(x, `"lag":0`, `"rejected":1`)
+	letters, err := jobtest.Records(c.broker.Metadata.TopicOf("", "bad"))
+	c.must(err)
+	if offset, _ := letters[0][0].Headers.Get("__connect.errors.offset"); len(letters[0]) != 1 || string(offset) != "3" {
+		t.Errorf("there are %d dead letters, the first from offset %s", len(letters[0]), offset)
+	}
+
+	c.must(c.Delete(ctx, "", "Sink", false))
+	x = c.put("Sink", tolerant) // it starts from its group
+	c.await(x, `"healthy":true`, `"lag":0`, `"records":0`)
+	c.must(c.SetState(ctx, x, rest.Stopped))
+	c.must(c.SetOffsets(ctx, x, nil))
+	c.await(x, `"lag":6`)
+	c.must(c.SetOffsets(ctx, x, []plugin.Offset{{Partition: map[string]any{"kafka_topic": "rows", "kafka_partition": 0}, Offset: map[string]any{"kafka_offset": 4}}}))
+	c.must(c.SetState(ctx, x, rest.Running))
+	c.await(x, `"lag":0`, `"records":2`)
+}
+
+func TestTransforms(t *testing.T) {
+	c := start(t)
+	settings := "count=1 transforms=key,mask,add,rename,drop,route predicates=gone predicates.gone.type=RecordIsTombstone" + plainJSON
+	for _, s := range strings.Fields(`key.type=ValueToKey key.fields=n mask.type=MaskField$Value mask.fields=secret mask.replacement=***
+		add.type=InsertField$Value add.topic.field=from rename.type=ReplaceField$Value rename.renames=n:id drop.type=Filter drop.predicate=gone
+		route.type=RegexRouter route.regex=r(.*) route.replacement=c$1_new`) {
+		settings += " transforms." + s
+	}
+	c.await(c.put("Source", settings), `"records":1`, `"lag":0`)
+	if got := c.values("cows_new"); fmt.Sprint(got) != `[{"id":0,"secret":"***","from":"rows"}]` {
+		t.Error(got)
+	}
+}
+
+func TestSettingsAndSecrets(t *testing.T) {
+	c := start(t)
+	outside := filepath.Join(t.TempDir(), "other")
+	c.must(os.WriteFile(outside, []byte("key=elsewhere"), 0o600))
+	c.must(os.WriteFile(filepath.Join(c.secrets, "db"), []byte("key = hunter22\r\n"), 0o600))
+	c.must(os.Symlink(outside, filepath.Join(c.secrets, "link")))
+	t.Setenv("OTHER_SECRET", "elsewhere")
+	for settings, want := range map[string]string{
+		"cuont=1": "cuont: is not a setting", "count=x": "count: must be a whole number", "topic.creation.groups=a": "topic.creation.groups: is not supported",
+		"password=${env:OTHER_SECRET}": "connect.env-prefix", "password=${file:" + outside + ":key}": "not in the server's connect.secrets-dir",
+		"password=${file:link:key}": "in connect.secrets-dir", "transforms=a": "transforms.a.type: must be one of", "password=[hidden]": "give its value",
+	} {
+		if _, err := c.try("Source", settings); !errors.Is(err, connect.ErrInvalid) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", settings, err, want)
+		}
+	}
+	stored, err := c.try("Source", "password=${file:db:key} producer.override.linger.ms=5")
+	c.must(err)
+	if masked := c.Masked(c.Describe(stored.Connector).Config); len(stored.Warnings) != 1 || masked["password"] != rest.Hidden {
+		t.Errorf("the warnings are %q, and the masked settings %v", stored.Warnings, masked)
+	}
+	c.await(stored.Connector, `"healthy":false`, `"state":"RUNNING"`, `"problems":["refused [hidden]"]`)
+}
