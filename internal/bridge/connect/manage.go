@@ -183,7 +183,7 @@ func (s *Service) update(ctx context.Context, of *Connector, edit func(*Connecto
 // SetState makes a connector rest.Running, rest.Paused or rest.Stopped. A commit that a task has already
 // proposed may still follow.
 func (s *Service) SetState(ctx context.Context, c *Connector, state string) (err error) {
-	if c.State() == state {
+	if now, _ := s.Get(c.Tenant(), c.Name()); now != nil && now.State() == state { // c may be outdated
 		return nil
 	}
 	c, err = s.update(ctx, c, func(c *Connector, next *jobstate.Update) error {
