@@ -153,6 +153,14 @@ sql-crash: build ## kill -9 while SQL queries run, ROUNDS times on one node and 
 sql-state: build ## a query with STATE_MIB=1024 of state: a failover on three nodes, and a tenth of that as sql.memory
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m -v ./cluster -run TestSQLState -sql-state $(or $(STATE_MIB),1024)
 
+.PHONY: postgres-crash debezium
+postgres-crash: build ## PostgreSQL to a topic and back with 20 kills, and a transaction of 1 GB; needs PostgreSQL
+	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v -parallel 1 ./postgres -run 'Kills|Large' -kills 20 -large 1024
+
+debezium: build ## Debezium beside the PostgreSQL source, compared field by field; needs PostgreSQL, java and mvn
+	mvn -q -f test/postgres/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(CURDIR)/bin/debezium
+	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./postgres -run Debezium -debezium $(CURDIR)/bin/debezium
+
 chaos: build ## three nodes in network namespaces under faults, for FOR=10m from SEED=1: needs root, iproute2, nftables, e2fsprogs
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 0 -v ./cluster -run TestChaos -chaos $(or $(FOR),10m) -seed $(or $(SEED),1)
 

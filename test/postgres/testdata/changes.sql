@@ -1,0 +1,28 @@
+-- The changes that both connectors stream after their snapshots. Each line is a transaction.
+CREATE TEMP TABLE copied AS TABLE numbers; UPDATE copied SET id = id + 10; INSERT INTO numbers TABLE copied; DROP TABLE copied;
+CREATE TEMP TABLE copied AS TABLE texts; UPDATE copied SET id = id + 10; INSERT INTO texts TABLE copied; DROP TABLE copied;
+CREATE TEMP TABLE copied AS TABLE times; UPDATE copied SET id = id + 10; INSERT INTO times TABLE copied; DROP TABLE copied;
+CREATE TEMP TABLE copied AS TABLE others; UPDATE copied SET id = id + 10; INSERT INTO others TABLE copied; DROP TABLE copied;
+CREATE TEMP TABLE copied AS TABLE arrays; UPDATE copied SET id = id + 10; INSERT INTO arrays TABLE copied; DROP TABLE copied;
+UPDATE numbers SET small = 5 WHERE id = 1; DELETE FROM numbers WHERE id = 2;
+UPDATE numbers SET id = 100 WHERE id = 9;
+INSERT INTO defaults (m, big, v, b, f, d, day, today, created, stamp, fixed, uid, doc, feeling, list, sum, called, span, raw, required) VALUES (NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, '2024-01-01 00:00+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'r');
+DELETE FROM defaults WHERE id = 1;
+UPDATE required SET n = 2;
+DELETE FROM required;
+INSERT INTO toasted VALUES (1, 1, repeat('x', 2100), repeat('y', 2100)::bytea, to_jsonb(repeat('z', 2100)), ARRAY[repeat('w', 2100)], array_fill(1, '{530}'), hstore('k', repeat('v', 2100)), array_fill('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'::uuid, '{135}'));
+UPDATE toasted SET n = 2;
+INSERT INTO whole VALUES (2, 1, repeat('x', 2100));
+UPDATE whole SET n = 2 WHERE id = 2;
+UPDATE whole SET n = n WHERE id = 1;
+UPDATE whole SET id = 3 WHERE id = 1;
+DELETE FROM whole WHERE id = 3;
+INSERT INTO keyless VALUES (2, 'b'); UPDATE keyless SET t = 'c' WHERE n = 2; DELETE FROM keyless WHERE n = 1;
+UPDATE indexed SET n = 2; UPDATE indexed SET code = 'b'; DELETE FROM indexed;
+UPDATE computed SET n = 2;
+UPDATE "Shop"."order lines" SET "größe" = 2; DELETE FROM "Shop"."order lines";
+ALTER TABLE whole ADD added int NOT NULL DEFAULT 4; INSERT INTO whole VALUES (4, 1, 'new', 5);
+TRUNCATE keyless, computed;
+INSERT INTO outbox VALUES ('00000000-0000-0000-0000-000000000002', 'order', '1', 'Paid', '{"total": 5.5, "n": 5000000000, "lines": [{"a": 1}, {"a": 2, "b": "x"}], "none": null, "ok": true, "tags": []}', '2024-01-01 00:00+00', 0); DELETE FROM outbox;
+INSERT INTO outbox VALUES ('00000000-0000-0000-0000-000000000003', 'customer', '2', 'Left', NULL, '2024-01-02 00:00+00', 0);
+UPDATE outbox SET type = 'Changed';
