@@ -75,6 +75,10 @@ bench-share: ## compare share groups with Apache Kafka; ARGS="-only REGEXP ..."
 bench-sql: ## compare streaming SQL with Kafka Streams and Flink on Nexmark; ARGS="-group stateless ..."
 	cd bench && $(GO) run ./cmd/bench-sql $(ARGS)
 
+.PHONY: bench-connect
+bench-connect: ## compare the PostgreSQL source with Debezium on Kafka Connect; needs PostgreSQL, java and mvn
+	cd bench && $(GO) run ./cmd/bench-connect $(ARGS)
+
 bench-security: ## measure the cost of SCRAM and TLS for Kafka clients
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)
 

@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/testkit/pgtest"
 	"github.com/polylog-mq/polylog/polylogtest"
 )
 
@@ -48,7 +50,13 @@ func TestActivity(t *testing.T) {
 }
 
 func TestChanges(t *testing.T) {
-	if out := example(t, "changes").python("changes.py"); out != "customer 1 lives in Oslo\ncustomer 2 lives in Rome\n" {
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil || free.Close() != nil {
+		t.Fatal(err)
+	}
+	e, db := example(t, "changes"), pgtest.Start(t, free.Addr().String())
+	e.env = append(append(e.env, db.Environment("postgres")...), "PATH="+db.Bin+":"+os.Getenv("PATH"))
+	if out := e.python("changes.py"); out != "customer 1 lives in Oslo\ncustomer 2 lives in Rome\n" {
 		t.Error(out)
 	}
 }
@@ -115,7 +123,7 @@ func example(t *testing.T, folder string) *program {
 	s := polylogtest.Start(t)
 	return &program{t: t, dir: folder, env: append(os.Environ(),
 		"KAFKA_BOOTSTRAP_SERVERS="+s.Kafka, "SCHEMA_REGISTRY_URL="+s.HTTP+"/v1/registry", "AMQP_URL="+s.AMQP, "AWS_ENDPOINT_URL_SQS="+s.AWS,
-		"KSQL_URL="+s.SQL, "AWS_ACCESS_KEY_ID=any", "AWS_SECRET_ACCESS_KEY=any", "AWS_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true",
+		"CONNECT_URL="+s.HTTP+"/v1/connect", "KSQL_URL="+s.SQL, "AWS_ACCESS_KEY_ID=any", "AWS_SECRET_ACCESS_KEY=any", "AWS_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true",
 	)}
 }
 

@@ -1,5 +1,7 @@
-"""Changes of a database table become records of a topic. Compaction keeps the last record of
-each key, so that a new reader can rebuild the current table at any time.
+"""The built-in connector writes the changes of a PostgreSQL table to a topic. Compaction keeps the
+last record of each key, so that a new reader can rebuild the current table at any time.
+
+It needs a database with wal_level=logical, which PGHOST, PGPORT, PGUSER, PGPASSWORD and PGDATABASE name.
 
     pip install -r requirements.txt
     python changes.py
@@ -7,47 +9,55 @@ each key, so that a new reader can rebuild the current table at any time.
 
 import json
 import os
-import sqlite3
+import subprocess
+import urllib.request
 
-from kafka import KafkaConsumer, KafkaProducer
+from kafka import KafkaConsumer
 from kafka.admin import KafkaAdminClient, NewTopic
 
 server = os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "127.0.0.1:9092")
+connect = os.environ.get("CONNECT_URL", "http://127.0.0.1:15672/v1/connect")
+topic = "shop.public.customers"
+
+
+def sql(statements):
+    subprocess.run(["psql", "-Xq", "-c", statements], check=True)
+
+
+sql("""CREATE TABLE customers (id int PRIMARY KEY, city text);
+       INSERT INTO customers VALUES (1, 'Oslo'), (2, 'Lima'), (3, 'Bonn')""")
 KafkaAdminClient(bootstrap_servers=server).create_topics(
-    [NewTopic("customers", num_partitions=1, replication_factor=1, topic_configs={"cleanup.policy": "compact"})]
+    [NewTopic(topic, num_partitions=1, replication_factor=1, topic_configs={"cleanup.policy": "compact"})]
 )
 
-# Triggers record each change in the same transaction, so the recorded changes
-# match the table exactly.
-db = sqlite3.connect(":memory:")
-db.executescript("""
-    CREATE TABLE customers (id INTEGER PRIMARY KEY, city TEXT);
-    CREATE TABLE changes (seq INTEGER PRIMARY KEY AUTOINCREMENT, id INTEGER, city TEXT);
-    CREATE TRIGGER added AFTER INSERT ON customers BEGIN INSERT INTO changes (id, city) VALUES (new.id, new.city); END;
-    CREATE TRIGGER moved AFTER UPDATE ON customers BEGIN INSERT INTO changes (id, city) VALUES (new.id, new.city); END;
-    CREATE TRIGGER gone AFTER DELETE ON customers BEGIN INSERT INTO changes (id, city) VALUES (old.id, NULL); END;
+config = {
+    "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
+    "database.hostname": os.environ["PGHOST"],
+    "database.port": os.environ.get("PGPORT", "5432"),
+    "database.user": os.environ["PGUSER"],
+    "database.password": os.environ.get("PGPASSWORD", ""),
+    "database.dbname": os.environ["PGDATABASE"],
+    "topic.prefix": "shop",
+    "table.include.list": "public.customers",
+    "key.converter.schemas.enable": "false",
+    "value.converter.schemas.enable": "false",
+}
+urllib.request.urlopen(urllib.request.Request(
+    f"{connect}/connectors/shop/config", json.dumps(config).encode(), {"Content-Type": "application/json"}, method="PUT"))
 
-    INSERT INTO customers VALUES (1, 'Oslo'), (2, 'Lima'), (3, 'Bonn');
-    UPDATE customers SET city = 'Rome' WHERE id = 2;
-    DELETE FROM customers WHERE id = 3;
-""")
-
-# The relay publishes each change, and deletes it once Polylog has acknowledged it.
-producer = KafkaProducer(bootstrap_servers=server, acks="all", key_serializer=str.encode)
-for seq, customer, city in db.execute("SELECT seq, id, city FROM changes ORDER BY seq").fetchall():
-    value = None if city is None else json.dumps({"city": city}).encode()  # a tombstone for a deleted row
-    producer.send("customers", key=str(customer), value=value).get(timeout=30)
-    db.execute("DELETE FROM changes WHERE seq = ?", (seq,))
-producer.close()
-
-# Another service builds its own copy.
+# Another service builds its own copy: first from the table's rows, and then from its changes.
 copy = {}
-consumer = KafkaConsumer("customers", bootstrap_servers=server, auto_offset_reset="earliest", consumer_timeout_ms=1000)
+consumer = KafkaConsumer(topic, bootstrap_servers=server, auto_offset_reset="earliest", consumer_timeout_ms=60000)
 for record in consumer:
-    if record.value is None:
-        copy.pop(record.key.decode(), None)
-    else:
-        copy[record.key.decode()] = json.loads(record.value)["city"]
+    customer = json.loads(record.key)["id"]
+    if record.value is None:  # the tombstone after a delete, which is this example's last change
+        del copy[customer]
+        break
+    event = json.loads(record.value)
+    if event["after"]:
+        copy[customer] = event["after"]["city"]
+    if event["source"]["snapshot"] == "last":
+        sql("UPDATE customers SET city = 'Rome' WHERE id = 2; DELETE FROM customers WHERE id = 3")
 consumer.close()
 for customer, city in sorted(copy.items()):
     print(f"customer {customer} lives in {city}")
