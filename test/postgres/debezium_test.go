@@ -30,6 +30,8 @@ var differences = regexp.MustCompile(strings.Join([]string{
 	`\.texts c value\.payload\.after\.label$`, `^connect\.public\.toasted u value\.payload\.after\.raw$`,
 	// Geometric types other than point are text, and an array of an enum may hold null.
 	`\.area\b`, `\.feelings\.items\.optional$`,
+	// Debezium names every envelope of the outbox after the first route that it has seen.
+	`^enveloped\.customer  value\.schema\.name$`,
 }, "|"))
 
 // Debezium and Polylog read one database, each with all cases of testdata/cases.json.
@@ -131,6 +133,10 @@ func flatten(r *kgo.Record) map[string]string {
 		}
 	}
 	visit("key", r.Key)
+	// Connect's converter writes a null that has a schema as a document, and ours as a tombstone.
+	if strings.HasSuffix(string(r.Value), `},"payload":null}`) {
+		r.Value = nil
+	}
 	visit("value", r.Value)
 	for _, h := range r.Headers {
 		visit("header."+h.Key, h.Value)

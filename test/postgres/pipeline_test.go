@@ -78,15 +78,15 @@ func TestTypesRoundTrip(t *testing.T) {
 	w.must("PUT", "/source/config", w.source("shop", keepNulls))
 	w.awaitStatus("source", "streaming")
 	w.change()
-	// The columns that are left out lose something in Debezium's mappings: NaN, zones, months or leading zeros.
-	lossy := map[string]string{"numbers": "fixed,free", "texts": "doc", "times": "zoned,span", "others": "varbits,anybits,composite", "arrays": "", "toasted": "", "defaults": ""}
+	// The columns that are left out lose something in Debezium's mappings: NaN, zones, months or zeros at either end.
+	lossy := map[string]string{"numbers": "fixed,free", "texts": "doc", "times": "zoned,span", "others": "varbits,anybits,composite", "arrays": "frees", "toasted": "", "defaults": ""}
 	var topics []string
 	for table := range lossy {
 		topics = append(topics, "shop.public."+table)
 	}
 	w.must("PUT", "/sink/config", w.sink(strings.Join(topics, ","), keepNulls))
 	for table, columns := range lossy {
-		query := fmt.Sprintf("SELECT to_jsonb(t) - '{%s}'::text[] FROM %s t ORDER BY id", columns, table)
+		query := fmt.Sprintf("SELECT to_jsonb(item) - '{%s}'::text[] FROM %s item ORDER BY id", columns, table)
 		w.awaitRows("copy", query, w.sql("shop", query))
 	}
 }

@@ -192,7 +192,10 @@ func (u *unwrap) shapeOf(event data.Datum, row *data.Schema) (*unwrapped, error)
 	}
 	for _, a := range u.fields {
 		if s := a.in(event).Schema; s != nil {
-			fields, shape.added = append(fields, data.Field{Name: a.name, Schema: withOptional(s, true)}), append(shape.added, a)
+			if s = withOptional(s, true); a.parent == "before" || a.parent == "after" {
+				s.Default = data.Value{} // null means that the event has no such row
+			}
+			fields, shape.added = append(fields, data.Field{Name: a.name, Schema: s}), append(shape.added, a)
 		}
 	}
 	shape.schema.Fields = fields

@@ -34,7 +34,7 @@ type column struct {
 
 func (c *connector) newTable(ctx context.Context, catalog Catalog, name Table, d *Description) (*table, error) {
 	t := &table{Table: name, topic: replaceInvalid(c.prefix+"."+name.String(), ".-"), columns: make([]column, len(d.Columns))}
-	t.schemaName = c.prefix + "." + name.String()
+	t.schemaName = t.topic
 	if c.avroSchemas {
 		t.schemaName = avroName(t.schemaName)
 	}

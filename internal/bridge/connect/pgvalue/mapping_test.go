@@ -24,6 +24,7 @@ var samples = []struct {
 	{Type{Name: "timestamptz", Modifier: 3}, "12000-01-01 00:00:00+00", `"+12000-01-01T00:00:00.000Z"`, "12000-01-01T00:00:00.000Z"},
 	{Type{Name: "interval"}, "P-1M2DT-1.5S", "-2457001500000", "-2457001500000 microseconds"},
 	{Type{Name: "bit", Modifier: 10}, "0000000001", `"AQ=="`, "0000000001"},
+	{Type{Name: "bit", Modifier: 1}, "1", "true", "1"},
 	{Type{Name: "bytea"}, `\x00fffe3e`, `"AP/+Pg=="`, `\x00fffe3e`},
 	{Type{Name: "hstore"}, `"n"=>NULL, "a"=>"1"`, `"{\"a\":\"1\",\"n\":null}"`, `"a"=>"1","n"=>NULL,`},
 	{Type{Element: &Type{Name: "text"}}, `{"NULL",NULL,"q\""}`, `["NULL",null,"q\""]`, `{"NULL",NULL,"q\""}`},

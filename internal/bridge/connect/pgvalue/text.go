@@ -55,6 +55,11 @@ func AppendText(dst []byte, d data.Datum, column *Type) ([]byte, error) {
 	switch kind := v.Kind(); {
 	case column.Name == "hstore" && (kind == data.KindMap || strings.HasPrefix(v.Text(), "{")):
 		return appendHstore(dst, d)
+	case kind == data.KindBool && (column.Name == "bit" || column.Name == "varbit"):
+		if v.Bool() {
+			return append(dst, '1'), nil
+		}
+		return append(dst, '0'), nil
 	case kind == data.KindBool:
 		return strconv.AppendBool(dst, v.Bool()), nil
 	case kind == data.KindInt:
