@@ -87,6 +87,10 @@ bench-sql: ## compare streaming SQL with Kafka Streams and Flink on Nexmark; ARG
 bench-mirror: ## compare a mirror with MirrorMaker 2, with and without 50 ms of delay; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-mirror $(ARGS)
 
+.PHONY: bench-connect
+bench-connect: ## compare the PostgreSQL source with Debezium on Kafka Connect; needs PostgreSQL, java and mvn
+	cd bench && $(GO) run ./cmd/bench-connect $(ARGS)
+
 bench-security: ## measure the cost of SCRAM and TLS for Kafka clients
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)
 
@@ -175,6 +179,14 @@ move-from-kafka: build $(KAFKA_JARS) ## the guide of that name against Apache Ka
 
 $(CURDIR)/bin/kafka-jars:
 	mvn -q -B -f test/mirror/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$@.part && mv $@.part $@
+
+.PHONY: postgres-crash debezium
+postgres-crash: build ## PostgreSQL to a topic and back with 20 kills, and a transaction of 1 GB; needs PostgreSQL
+	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v -parallel 1 ./postgres -run 'Kills|Large' -kills 20 -large 1024
+
+debezium: build ## Debezium beside the PostgreSQL source, compared field by field; needs PostgreSQL, java and mvn
+	mvn -q -f test/postgres/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(CURDIR)/bin/debezium
+	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./postgres -run Debezium -debezium $(CURDIR)/bin/debezium
 
 chaos: build ## three nodes in network namespaces under faults, for FOR=10m from SEED=1: needs root, iproute2, nftables, e2fsprogs
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 0 -v ./cluster -run TestChaos -chaos $(or $(FOR),10m) -seed $(or $(SEED),1)

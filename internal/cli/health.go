@@ -113,6 +113,7 @@ func (a *App) checkCommand() *cobra.Command {
 		a.check("mirrors", "Succeed if no mirror has an error, a stopped or lagging topic, or late writes", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how far a topic may be behind")
 		}),
+		a.check("connectors", "Succeed if no connector has failed or has a problem", nil),
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),

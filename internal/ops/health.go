@@ -85,6 +85,7 @@ var checks = []struct {
 	}},
 	{"queries", checkQueries},
 	{"mirrors", checkMirrors},
+	{"connectors", checkConnectors},
 	{"lag", checkLag},
 	{"dead-letters", checkDeadLetters},
 }

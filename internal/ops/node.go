@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
@@ -81,6 +82,8 @@ type Components interface {
 	// Jobs and Mirrors return nil before the node serves.
 	Jobs() *job.Runtime
 	Mirrors() *mirror.Kind
+	// Connectors returns the service for connectors, or nil before the node serves.
+	Connectors() *connect.Service
 
 	// AMQP, Shovels and Federation return nil before the node serves, and after it has failed.
 	AMQP() *amqp.Server

@@ -15,6 +15,7 @@ func writeObjects(s *scrape) {
 	writeEachGroup(s)
 	writeEachQuery(s)
 	writeEachMirror(s)
+	writeEachConnector(s)
 	writeRabbit(s, queues, true)
 }
 
