@@ -42,7 +42,7 @@ func positionFields(f *codec.Fields, p *Position) {
 }
 
 func positionOf(p *shard.Partition) Position {
-	st := p.Replica().State()
+	st := p.LastReplica().State()
 	at := Position{LogStart: st.LogStart(), Copied: st.Copied()}
 	if st.Settings().Mirror.Phase == topic.Opening {
 		at.open = st.Transactions()

@@ -17,7 +17,7 @@ func (d *dispatcher) knowsBodies() bool { return d.bodies.done || d.countsBodies
 // countsBodies reports whether the lease set has counted exactly the bodies. A mirror only estimates the
 // sizes of the records that its source settles.
 func (d *dispatcher) countsBodies() bool {
-	return d.queue.declared() && !d.part.Replica().State().Copied().Started
+	return d.queue.declared() && !d.part.LastReplica().State().Copied().Started
 }
 
 // measureBodies starts the measurement if the topic has a limit in bytes and needs one.

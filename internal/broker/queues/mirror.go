@@ -14,7 +14,7 @@ import (
 // until the queue opens, so nothing is delivered, expired or dead-lettered.
 
 // mirrored reports whether the partition is a mirror that has not opened. It is called on the shard's loop.
-func (q *Queue) mirrored() bool { return q.part.Replica().State().Refusal() != nil }
+func (q *Queue) mirrored() bool { return q.part.LastReplica().State().Refusal() != nil }
 
 // AppendState implements shard.MirroredComponent.
 func (q *shardQueues) AppendState(dst []byte, p *shard.Partition) []byte {
@@ -26,7 +26,7 @@ func (q *shardQueues) AppendState(dst []byte, p *shard.Partition) []byte {
 
 // MergeState implements shard.MirroredComponent.
 func (q *shardQueues) MergeState(e *replica.Entry, p *shard.Partition, state []byte) error {
-	c, err := lease.DecodeCopy(state, p.Replica().State().HighWatermark())
+	c, err := lease.DecodeCopy(state, p.LastReplica().State().HighWatermark())
 	if err != nil {
 		return err
 	}

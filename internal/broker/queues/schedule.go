@@ -98,7 +98,7 @@ func (q *shardQueues) applyScheduleChange(e *replica.Entry, payload []byte, loca
 	set := q.state.Lookup(l.entry.Partition)
 	switch {
 	case set != nil && q.queues[l.entry.Partition].mirrored():
-		err = q.queues[l.entry.Partition].part.Replica().State().Refusal()
+		err = q.queues[l.entry.Partition].part.LastReplica().State().Refusal()
 	case set == nil || !q.schedule.Remove(l.entry):
 		err = shard.ErrNotScheduled
 	case l.now || fault.On(fault.KeepCancelled):

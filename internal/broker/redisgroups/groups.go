@@ -78,8 +78,8 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	switch _, trims := cmd.(*redisstream.Shorten); {
 	case p == nil || p.LastReplica().State().Dropped():
 		err = redisstream.ErrUnknown
-	case (trims || deletes) && p.Replica().State().Refusal() != nil:
-		err = p.Replica().State().Refusal()
+	case (trims || deletes) && p.LastReplica().State().Refusal() != nil:
+		err = p.LastReplica().State().Refusal()
 	case trims && !trimmable(p):
 		err = fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
 	case trims:
