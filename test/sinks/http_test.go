@@ -128,6 +128,48 @@ func TestHTTPSinkOfQueue(t *testing.T) {
 	e.await(t, 200)
 	s.await("/v1/queues/dead", `"ready": 2`)
 	s.await("/v1/queues/work", `"ready": 0`, `"unacked": 0`)
+	s.await("/v1/connect/connectors/push/status", `"records":200`, `"rejected":1`, `"lag":0`)
+}
+
+// TestQueueComesAndGoes also shows that neither an outage nor a pause counts toward the delivery limit.
+func TestQueueComesAndGoes(t *testing.T) {
+	t.Parallel()
+	const status, missing = "/v1/connect/connectors/push/status", `the queue \"work\" does not exist`
+	s, expired := start(t), true
+	e := startEndpoint(t, func(string, int) int {
+		if expired {
+			return http.StatusUnauthorized
+		}
+		return http.StatusOK
+	})
+	s.cli("topic", "create", "events")
+	s.connector("push", map[string]string{"connector.class": "polylog.HttpSink", "topics": "events", "queues": "work", "url": e.URL})
+	s.await(status, missing)
+	s.cli("queue", "create", "work", "--delivery-limit", "0")
+	for n := range 40 {
+		s.must("POST", "/v1/queues/work/messages", []newRecord{{Value: fmt.Sprint("queued ", n)}})
+	}
+	s.await(status, "401 Unauthorized", `"lag":40`)
+	s.must("PUT", "/v1/connect/connectors/push/pause", nil)
+	s.await("/v1/queues/work", `"ready": 40`, `"consumers": 0`)
+	e.mu.Lock()
+	expired = false
+	e.mu.Unlock()
+	s.must("PUT", "/v1/connect/connectors/push/resume", nil)
+	s.must("POST", "/v1/topics/events/records", numbered(0, 10))
+	e.await(t, 50)
+
+	s.cli("queue", "delete", "work")
+	s.await(status, missing)
+	s.cli("queue", "create", "work")
+	s.must("POST", "/v1/queues/work/messages", numbered(10, 11))
+	e.await(t, 51)
+	s.await(status, `"healthy":true`, `"lag":0`)
+
+	text, _ := json.Marshal(map[string]string{"connector.class": "polylog.HttpSink", "queues": "events", "url": e.URL})
+	if code, answer := s.call("PUT", "/v1/connect/connectors/wrong/config", text); code != http.StatusBadRequest || !strings.Contains(answer, "is a topic or stream") {
+		t.Errorf("with a topic as a queue: %d %s", code, answer)
+	}
 }
 
 // TestWebhook lets one server's HTTP sink sign what another's webhook receives.

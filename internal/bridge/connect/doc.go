@@ -13,6 +13,8 @@
 //	              ▲                                            │
 //	              └──────────── Poll ◄──── records ────────────┘
 //
+// A task that consumes a queue (run_queue.go) gets its messages from the queue and settles them there.
+//
 // A connector's job has its configuration in the spec (spec.go), and all else that a user changes too:
 // whether it is stopped, and offsets that were set. A task's position (position.go) also holds its
 // problem and a heartbeat, so any node can tell from committed state whether the connector works.

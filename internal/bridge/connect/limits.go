@@ -27,6 +27,11 @@ const (
 	pollBytes    = 1 << 20
 	// wakeBytes is the size of changes that is worth a step while a commit is in flight.
 	wakeBytes = 256 << 10
+	// A queue's task asks for at most maxCredit messages at once, and for none while its connector has
+	// maxHeldBytes unsettled. It commits its counts at most every countInterval.
+	maxCredit     = 256
+	maxHeldBytes  = 16 << 20
+	countInterval = time.Second
 
 	// After a temporary error a task pauses for firstPause, then twice as long each time, up to maxPause.
 	firstPause = time.Second
@@ -49,6 +54,8 @@ const (
 	// inspectTimeout bounds a look at the outside system for a status, which is reused for inspectReuse.
 	inspectTimeout = 3 * time.Second
 	inspectReuse   = 15 * time.Second
+	// pluginReuse is how long Service.Instantiate returns the same plugin.
+	pluginReuse = 15 * time.Second
 	// closeTimeout bounds the wait for the connectors' goroutines when the node stops.
 	closeTimeout = 5 * time.Second
 )

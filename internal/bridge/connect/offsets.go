@@ -51,7 +51,7 @@ func (s *Service) wholeProgressOf(ctx context.Context, c *Connector) (*progress,
 // offsetIn returns a sink's offset in a partition, or -1.
 func (p *progress) offsetIn(partition inputPartition) int64 {
 	at := new(position)
-	if task := slices.IndexFunc(p.job.Tasks, func(t job.TaskDefinition) bool { return t.Home == partition.Shard() }); task >= 0 {
+	if task := slices.IndexFunc(p.job.Tasks, partition.isReadBy); task >= 0 {
 		at = p.positions[task]
 	}
 	return at.find(keyOf(partition), p.spec).offset
@@ -215,6 +215,9 @@ func (s *Service) Topics(ctx context.Context, c *Connector) ([]string, error) {
 	names := []string{}
 	for _, in := range s.inputsOf(c.Tenant(), c.spec) {
 		names = append(names, in.topic.Name)
+	}
+	for _, q := range s.queuesOf(c.Tenant(), c.spec.Config) {
+		names = append(names, q.Name())
 	}
 	if !c.spec.Sink {
 		p, err := s.wholeProgressOf(ctx, c)

@@ -87,7 +87,11 @@ func (r *run) once(ctx context.Context) (err error) {
 	r.pipeline = newPipeline(r.setup, registryOf(r.task))
 	switch connector := r.connector.(type) {
 	case plugin.Sink:
-		err = r.runSink(ctx, connector)
+		if sink, is := connector.(plugin.QueueSink); is && r.task.queue != nil {
+			err = r.runQueue(ctx, sink)
+		} else {
+			err = r.runSink(ctx, connector)
+		}
 	case plugin.Source:
 		err = connector.RunSource(ctx, sourceRun{r})
 	}

@@ -72,12 +72,17 @@ func (r *run) tolerate(record string, cause error) error {
 		// Not wrapped: the cause of a rejection may be marked as temporary.
 		return fmt.Errorf("%s: %s. To skip such records, set errors.tolerance to all", record, cause.Error())
 	}
+	r.noteRejection(record, cause)
+	return nil
+}
+
+// noteRejection shows in the status, and perhaps in the log, that a record was skipped.
+func (r *run) noteRejection(record string, cause error) {
 	text := r.describe(fmt.Errorf("%s: %w", record, cause))
 	if r.config.Bool("errors.log.enable") {
 		r.task.service.opts.Logger.Warn("a connector skips a record", "connector", r.task.job.Name, "error", text)
 	}
 	r.task.update(func(s *shared) { s.rejection = text })
-	return nil
 }
 
 // target returns the topic with a name, which it creates if it is missing.

@@ -15,7 +15,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
-	"github.com/polylog-mq/polylog/internal/state/access"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
@@ -61,10 +60,11 @@ type Service struct {
 	running sync.WaitGroup
 
 	mu sync.Mutex
-	// objects holds the results of Task.Share, and inspections the latest looks at outside systems, both by
-	// the job's revision.
+	// objects holds the results of Task.Share, inspections the latest looks at outside systems, and plugins
+	// the results of Instantiate, all by the job's revision.
 	objects     map[uint64]*sharedObject
 	inspections map[uint64]*inspection
+	plugins     map[uint64]*cachedPlugin
 	// expiry is the timer that forgets the next deleted source, or nil.
 	expiry clock.Timer
 	closed bool
@@ -72,7 +72,10 @@ type Service struct {
 
 // New returns a service. Its Kind may be used at once, and all else after Start.
 func New(o Options) *Service {
-	return &Service{opts: o, broker: o.Broker, objects: map[uint64]*sharedObject{}, inspections: map[uint64]*inspection{}}
+	return &Service{
+		opts: o, broker: o.Broker,
+		objects: map[uint64]*sharedObject{}, inspections: map[uint64]*inspection{}, plugins: map[uint64]*cachedPlugin{},
+	}
 }
 
 // Start tells the service the runtime that has its Kind.
@@ -123,6 +126,9 @@ func (c *Connector) Tenant() string { return c.job.Tenant }
 
 // Name returns the connector's name.
 func (c *Connector) Name() string { return c.job.Name }
+
+// ID returns a number that differs between two connectors, also if they had the same name.
+func (c *Connector) ID() job.ID { return c.job.ID }
 
 // Revision returns a number that no other state of this or another connector has.
 func (c *Connector) Revision() uint64 { return c.job.Revision }
@@ -181,13 +187,6 @@ func (s *Service) Get(tenant, name string) (*Connector, error) {
 
 func unknown(name string) error { return fmt.Errorf("connector %q %w", name, ErrUnknown) }
 
-// Instantiate returns the plugin of a connector and its owner, for work outside its tasks. It may read files.
-func (s *Service) Instantiate(c *Connector) (plugin.Connector, access.Principal, error) {
-	u := s.setUp(c.Tenant(), c.spec.Config)
-	owner, err := s.broker.Metadata.PrincipalOf(c.job)
-	return u.connector, owner, errors.Join(u.err(), err)
-}
-
 // Describe returns a connector's definition, with its secrets.
 func (s *Service) Describe(c *Connector) rest.Connector {
 	d := rest.Connector{Name: c.Name(), Config: c.spec.Config, Tasks: []rest.TaskID{}, Type: c.spec.typeName()}
@@ -204,7 +203,7 @@ func (s *Service) busyTasks(c *Connector) (tasks []int) {
 	}
 	inputs := s.inputsOf(c.Tenant(), c.spec)
 	for i, t := range c.job.Tasks {
-		if !c.spec.Sink || slices.ContainsFunc(inputs, func(p inputPartition) bool { return p.Shard() == t.Home }) {
+		if !c.spec.Sink || s.queueOfTask(c.job, c.spec, i) != nil || slices.ContainsFunc(inputs, func(p inputPartition) bool { return p.isReadBy(t) }) {
 			tasks = append(tasks, i)
 		}
 	}

@@ -14,6 +14,7 @@ const (
 	className       = "connector.class"
 	topicsName      = "topics"
 	topicsRegexName = "topics.regex"
+	queuesName      = "queues"
 	deadLettersName = "errors.deadletterqueue.topic.name"
 	offsetResetName = "consumer.override.auto.offset.reset"
 	creationPrefix  = "topic.creation.default."

@@ -39,7 +39,7 @@ type part struct {
 
 // literalNames are the settings that allow no placeholder, as do all that name a class: they are read
 // where no file can be.
-var literalNames = []string{nameName, className, topicsName, topicsRegexName, "transforms", "predicates"}
+var literalNames = []string{nameName, className, topicsName, topicsRegexName, queuesName, "transforms", "predicates"}
 
 // Class returns the class that a name stands for, or nil.
 func (s *Service) Class(name string) *plugin.Class {
@@ -193,7 +193,7 @@ func (s *Service) setUp(tenant string, config rest.Config) *setup {
 		}
 	}
 	if u.config = u.parts[0].config; u.class.Sink && !u.unresolved {
-		u.checkSubscription(config)
+		u.checkSubscription(config, s.queueNames(config) != nil)
 	}
 	if u.err() != nil {
 		return u
@@ -262,14 +262,12 @@ func (u *setup) addError(of *part, err error) {
 	}
 }
 
-func (u *setup) checkSubscription(config rest.Config) {
+func (u *setup) checkSubscription(config rest.Config, hasQueues bool) {
 	subscribed, err := subscriptionOf(config)
 	switch letters := u.config.String(deadLettersName); {
 	case err != nil:
 		u.addError(u.parts[0], err)
-	case u.config.Has("queues") && u.config.String("queues") != "":
-		u.refuse("queues", "is not supported: a sink reads topics and streams")
-	case (subscribed.names == nil) == (subscribed.pattern == nil):
+	case (subscribed.names == nil) == (subscribed.pattern == nil) && (subscribed.names != nil || !hasQueues):
 		u.refuse(topicsName, "or topics.regex is required, but not both")
 	case letters != "" && subscribed.matches(letters):
 		u.refuse(deadLettersName, "must not be a topic that the connector reads")

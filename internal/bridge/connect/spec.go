@@ -88,15 +88,21 @@ type subscription struct {
 // subscriptionOf reads the settings that allow no placeholder, so it needs no file. The error is a
 // plugin.Problem.
 func subscriptionOf(config rest.Config) (s subscription, err error) {
-	for name := range strings.SplitSeq(config[topicsName], ",") {
-		if name = strings.TrimSpace(name); name != "" && !slices.Contains(s.names, name) {
-			s.names = append(s.names, name)
-		}
-	}
+	s.names = namesIn(config[topicsName])
 	if expression := strings.TrimSpace(config[topicsRegexName]); expression != "" {
 		s.pattern, err = plugin.Pattern(topicsRegexName, expression)
 	}
 	return s, err
+}
+
+// namesIn returns the names in a list with commas, each once.
+func namesIn(list string) (names []string) {
+	for name := range strings.SplitSeq(list, ",") {
+		if name = strings.TrimSpace(name); name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (s subscription) matches(name string) bool {
@@ -140,19 +146,21 @@ func (s *Service) inputsOf(tenant string, sp *spec) (all []inputPartition) {
 	return all
 }
 
-// missingTasks returns a task for each shard of a sink's input that has none. Every job needs a task, so a
-// source, or a sink without input, gets one in a shard that its name chooses.
+// isReadBy reports whether the partition belongs to a task. A task with a spec consumes a queue instead.
+func (p inputPartition) isReadBy(t job.TaskDefinition) bool {
+	return len(t.Spec) == 0 && t.Home == p.Shard()
+}
+
+// missingTasks returns a task for each queue and each shard of a sink's input that has none. Every job needs
+// a task, so a source, or a sink without input, gets one in a shard that its name chooses.
 func (s *Service) missingTasks(j *job.Job, sp *spec) (missing []job.TaskDefinition) {
-	homes := map[record.ShardID]bool{}
-	for i := range j.Tasks {
-		homes[j.Tasks[i].Home] = true
-	}
+	missing = s.missingQueueTasks(j, sp)
 	for _, p := range s.inputsOf(j.Tenant, sp) {
-		if !homes[p.Shard()] {
-			homes[p.Shard()], missing = true, append(missing, job.TaskDefinition{Home: p.Shard()})
+		if !slices.ContainsFunc(j.Tasks, p.isReadBy) && !slices.ContainsFunc(missing, p.isReadBy) {
+			missing = append(missing, job.TaskDefinition{Home: p.Shard()})
 		}
 	}
-	if shards := s.broker.Shards(); len(homes) == 0 {
+	if shards := s.broker.Shards(); len(j.Tasks)+len(missing) == 0 {
 		return []job.TaskDefinition{{Home: shards[int(murmur.Sum([]byte(j.Name)))%len(shards)]}}
 	}
 	return missing

@@ -103,6 +103,9 @@ func (s *Service) addTasks(st *rest.Status, p *progress) {
 	}
 	if subscribed, err := subscriptionOf(p.spec.Config); err == nil && p.spec.Sink && p.State() == rest.Running {
 		addProblems(st, s.missingInputs(p.Tenant(), subscribed)...)
+		addProblems(st, s.missingQueues(p.Tenant(), p.spec.Config)...)
+	} else if p.State() == rest.Running {
+		addProblems(st, s.receiverProblem(p.Connector))
 	}
 	now := s.opts.Clock.Now()
 	for n, i := range s.busyTasks(p.Connector) {
@@ -162,6 +165,11 @@ func (s *Service) addLag(ctx context.Context, st *rest.Status, p *progress) {
 		partitions[i] = in.Partition
 	}
 	views, err := s.broker.AwaitViews(ctx, partitions, shard.Recent)
+	if err == nil {
+		var queued int64
+		queued, err = s.queuedMessages(ctx, p.Connector)
+		lag += queued
+	}
 	if err != nil {
 		addProblems(st, "its lag is unknown: "+err.Error())
 		return

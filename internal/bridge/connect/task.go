@@ -11,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -58,15 +59,19 @@ func (k kind) Open(env *job.Env) (job.Task, error) {
 		if err := t.openInputs(); err != nil {
 			return nil, err
 		}
+		t.queue = k.queueOfTask(j, sp, env.Task)
 	}
 	// A run starts only from a durable position, so the first commit counts as a change.
 	t.shared.handed, t.applied = 1, 1
 	env.Hold(0)
-	if !sp.Sink || len(t.inputs) > 0 {
+	if t.hasWork() {
 		t.start()
 	}
 	return t, nil
 }
+
+// hasWork is false for a sink's task that has neither a partition nor a queue.
+func (t *task) hasWork() bool { return !t.spec.Sink || len(t.inputs) > 0 || t.queue != nil }
 
 // forgetDeletedTopics removes what the position has about deleted topics. A topic that this node does not
 // show may only be changing, so the metadata is asked.
@@ -100,6 +105,8 @@ type task struct {
 	id      plugin.TaskID
 	owner   access.Principal
 	cancel  context.CancelFunc
+	// queue is the queue that the task consumes, or nil.
+	queue *queues.Queue
 	// signal tells the connector's goroutine that shared has changed.
 	signal chan struct{}
 	// woken is set by Wake, and pendingSize is the size of shared.pending.
@@ -193,7 +200,7 @@ func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
 	return more || t.shared.reportChanged, nil
 }
 
-// checkAccess checks the owner's rights and a sink's partitions if a topic or a permission has changed.
+// checkAccess checks the owner's rights and a sink's input if a topic or a permission has changed.
 func (t *task) checkAccess() error {
 	version := t.service.broker.Metadata.AccessVersion()
 	if version == t.accessChecked {
@@ -201,6 +208,14 @@ func (t *task) checkAccess() error {
 	}
 	if t.spec.Sink && !slices.EqualFunc(t.ownInputs(), t.inputs, func(p inputPartition, in *input) bool { return keyOf(p) == in.key }) {
 		return job.ErrReopen
+	}
+	if t.service.queueOfTask(t.job, t.spec, t.id.Task) != t.queue {
+		return job.ErrReopen
+	}
+	if t.queue != nil {
+		if err := t.authorize(access.Consume, t.queue.Name()); err != nil {
+			return err
+		}
 	}
 	for _, in := range t.inputs {
 		if err := t.authorize(access.Consume, in.Topic); err != nil {
@@ -259,7 +274,7 @@ func (t *task) keepAlive(now time.Time, waits bool) {
 	} else if p.waiting == 0 {
 		p.waiting = now.UnixMilli()
 	}
-	if t.spec.Sink && len(t.inputs) == 0 {
+	if !t.hasWork() {
 		return
 	}
 	due := t.lastCommit + heartbeatInterval - t.env.Mono()

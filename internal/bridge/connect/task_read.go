@@ -55,8 +55,8 @@ type poll struct {
 
 // ownInputs returns the sink's partitions in the task's shard.
 func (t *task) ownInputs() []inputPartition {
-	home := t.job.Tasks[t.id.Task].Home
-	return slices.DeleteFunc(t.service.inputsOf(t.job.Tenant, t.spec), func(p inputPartition) bool { return p.Shard() != home })
+	own := t.job.Tasks[t.id.Task]
+	return slices.DeleteFunc(t.service.inputsOf(t.job.Tenant, t.spec), func(p inputPartition) bool { return !p.isReadBy(own) })
 }
 
 func (t *task) openInputs() error {

@@ -84,6 +84,7 @@ var testedElsewhere = map[string]string{
 	"console POST /delete-policy":                       "as /v1/policies",
 	"console POST /delete-vhost":                        "as /v1/tenants",
 	"http POST /v1/operations/{name}/resume":            "continues a redrive",
+	"http POST /v1/webhooks/{name}":                     "writes as HTTP ingest does, for the connector's owner: test/sinks",
 	"http POST /v1/backup/resume":                       "lets retention, expiry and jobs continue after a restore: package cluster/backup",
 	"http POST /v1/tier/take-over":                      "lets the cluster delete the objects that it has released: package cluster/backup",
 	"console POST /resume-restored":                     "as /v1/backup/resume",

@@ -15,7 +15,7 @@ import (
 var httpProtocol = protocol{
 	name: "http", operations: httpOperations, answer: httpAnswer,
 	refusal: regexp.MustCompile(`^40[13] `),
-	open:    regexp.MustCompile(`^GET /(|livez|readyz|v1/openapi\.yaml|api/auth|api/health/checks/(is-in-service|below-node-connection-limit|ready-to-serve-clients))$`),
+	open:    regexp.MustCompile(`^POST /v1/webhooks/|^GET /(|livez|readyz|v1/openapi\.yaml|api/auth|api/health/checks/(is-in-service|below-node-connection-limit|ready-to-serve-clients))$`),
 }
 
 // httpRequest returns a request; each of the headers ends with CRLF.

@@ -158,8 +158,11 @@ func describeOperation(r *endpoint, method, path string, types *schemaSet) objec
 	if r.permission == noPermission {
 		operation["security"] = []object{}
 	}
-	if r.request != nil {
-		content := types.content(r.request)
+	if r.request != nil || r.requestMedia != nil {
+		content := object{}
+		if r.request != nil {
+			content = types.content(r.request)
+		}
 		for _, media := range r.requestMedia {
 			content[media] = object{}
 		}

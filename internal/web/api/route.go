@@ -35,6 +35,7 @@ func allRoutes() []endpoint {
 		tokenRoutes(),
 		topicRoutes(),
 		userRoutes(),
+		webhookRoutes(),
 	)
 }
 

@@ -22,7 +22,7 @@ type QueueTask interface {
 	// may return none earlier. A message is valid until it is settled. Messages that cannot be
 	// converted are dead-lettered, and those that a transform drops are acknowledged.
 	Receive(ctx context.Context, limit int, wait time.Duration) ([]*SinkRecord, error)
-	// Settle ends the delivery of a message.
+	// Settle ends the delivery of a message. The queue learns of it at the next Receive or Sleep.
 	Settle(message *SinkRecord, outcome Outcome)
 }
 

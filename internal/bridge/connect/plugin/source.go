@@ -43,3 +43,9 @@ type SourceTask interface {
 	// answer is false. It is cheap enough for each record.
 	Ready(ctx context.Context, wait time.Duration) (bool, error)
 }
+
+// Receiver is a Source whose records arrive at any node, and are written there instead of by its task.
+type Receiver interface {
+	// Target names the topic or queue. The status has a problem while the owner cannot write to it.
+	Target() string
+}

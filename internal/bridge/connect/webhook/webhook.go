@@ -38,10 +38,7 @@ func Class() *plugin.Class {
 
 // Hook is a configured connector. It is immutable.
 type Hook struct {
-	// Target names the topic or queue.
-	Target string
-
-	scheme                    string
+	target, scheme            string
 	key                       []byte
 	signatureHeader, idHeader string
 	keep                      []string
@@ -50,7 +47,7 @@ type Hook struct {
 func newHook(c *plugin.Config, _ *plugin.Host) (plugin.Connector, error) {
 	secret := strings.TrimSpace(c.String("signing.secret"))
 	h := &Hook{
-		Target: c.String("topic"), scheme: c.String("signature.scheme"), key: []byte(secret),
+		target: c.String("topic"), scheme: c.String("signature.scheme"), key: []byte(secret),
 		signatureHeader: c.String("signature.header"), idHeader: c.String("id.header"), keep: append(c.List("headers"), "Content-Type"),
 	}
 	var err error
@@ -78,6 +75,9 @@ func newHook(c *plugin.Config, _ *plugin.Host) (plugin.Connector, error) {
 	h.keep = slices.Compact(h.keep)
 	return h, nil
 }
+
+// Target implements plugin.Receiver.
+func (h *Hook) Target() string { return h.target }
 
 // Receive checks a request's signature, and returns its record. The id is the same when the sender
 // repeats the request, and empty if the scheme has none. An error says why the request is not authentic.

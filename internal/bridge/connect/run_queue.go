@@ -1,0 +1,230 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// queueRun implements plugin.QueueTask. The queue keeps all progress, so the task commits only its
+// report and its counts.
+type queueRun struct {
+	*run
+	session  *queues.Session
+	consumer *queues.Consumer
+	// held has the leases of the messages that the connector has, and heldBytes their size.
+	held      map[*plugin.SinkRecord]queues.LeaseID
+	heldBytes int
+	// settled has the leases by outcome, until flush sends them to the queue.
+	settled [len(queueOutcomes)][]queues.LeaseID
+	// uncounted is set while counts wait for a commit. countedAt is the monotonic time when one was last asked for.
+	uncounted bool
+	countedAt time.Duration
+
+	// task.mu guards the remaining fields, which the queue's shard changes too.
+
+	// arrived holds the deliveries that Receive has not returned.
+	arrived []queues.Delivery
+	// credit is never above the consumer's credit plus the deliveries that are on their way.
+	credit int
+	// cancelled is why the queue has ended the consumer.
+	cancelled error
+}
+
+var queueOutcomes = [...]queues.Outcome{
+	plugin.Ack: queues.Accept, plugin.Retry: queues.ReleaseCounted, plugin.Release: queues.Release, plugin.DeadLetter: queues.Reject,
+}
+
+func (r *run) runQueue(ctx context.Context, sink plugin.QueueSink) error {
+	queue := r.task.queue
+	q := &queueRun{run: r, session: r.task.service.broker.Queues.OpenSession(), held: map[*plugin.SinkRecord]queues.LeaseID{}}
+	defer q.session.Close(nil)
+	if err := queue.CheckLock(q.session); err != nil {
+		return err
+	}
+	spec := &queues.ConsumerSpec{Session: q.session, Deliver: q.deliver, Cancelled: q.cancel}
+	type attached struct {
+		consumer *queues.Consumer
+		err      error
+	}
+	result, err := call(ctx, r, func(done func(attached)) {
+		queue.Consume(spec, func(c *queues.Consumer, err error) { done(attached{c, err}) })
+	})
+	if err != nil {
+		return err
+	} else if result.err != nil {
+		return q.interrupted(result.err)
+	}
+	q.consumer = result.consumer
+	defer func() {
+		// The end of a session would count as a failed attempt of each message.
+		for m := range q.held {
+			q.Settle(m, plugin.Release)
+		}
+		q.suspend()
+	}()
+	return sink.RunQueue(ctx, q)
+}
+
+// interrupted returns the error for a consumer that the queue has refused or ended.
+func (q *queueRun) interrupted(cause error) error {
+	return plugin.Temporary(fmt.Errorf("consuming the queue %q: %w", q.task.queue.Name(), cause))
+}
+
+func (q *queueRun) deliver(deliveries []queues.Delivery) {
+	defer q.task.notify()
+	q.task.mu.Lock()
+	defer q.task.mu.Unlock()
+	for _, d := range deliveries {
+		d.Record = d.Record.Clone()
+		q.arrived = append(q.arrived, d)
+	}
+	q.credit = max(q.credit-len(deliveries), 0)
+}
+
+func (q *queueRun) cancel(reason error) {
+	defer q.task.notify()
+	q.task.mu.Lock()
+	defer q.task.mu.Unlock()
+	q.cancelled = reason
+}
+
+func (q *queueRun) Queue() (name string, id [16]byte) {
+	return q.task.queue.Name(), q.task.queue.Topic().UUID
+}
+
+func (q *queueRun) Receive(ctx context.Context, limit int, wait time.Duration) ([]*plugin.SinkRecord, error) {
+	q.flush()
+	room := max(limit-len(q.held), 0)
+	if q.heldBytes >= maxHeldBytes {
+		room = 0
+	}
+	q.grant(min(room, maxCredit))
+	if _, err := q.await(ctx, max(wait, 0), func(*shared) bool { return q.cancelled != nil || room > 0 && len(q.arrived) > 0 }); err != nil {
+		return nil, err
+	}
+	// The steps check this too, but messages do not wait for a step.
+	name := q.task.queue.Name()
+	if err := q.task.authorize(access.Consume, name); err != nil {
+		return nil, err
+	}
+	deliveries, err := q.take(room)
+	if err != nil {
+		return nil, q.interrupted(err)
+	}
+	messages := make([]*plugin.SinkRecord, len(deliveries))
+	for i := range deliveries {
+		m := &plugin.SinkRecord{Raw: deliveries[i].Record}
+		messages[i], q.held[m] = m, deliveries[i].Lease
+		q.heldBytes += m.Raw.MaxSize()
+	}
+	q.pipeline.arena = data.Arena{} // earlier messages still use the old one
+	kept := messages[:0]
+	for _, m := range messages {
+		keep, err := q.pipeline.decode(m, name, 0)
+		switch bad, is := errors.AsType[*recordError](err); {
+		case is:
+			q.deadLetter(m, bad)
+		case err != nil:
+			return nil, err
+		case keep:
+			kept = append(kept, m)
+		default:
+			q.end(m, plugin.Ack)
+		}
+	}
+	return kept, nil
+}
+
+// grant raises the credit, so that the given number of messages can wait for Receive.
+func (q *queueRun) grant(want int) {
+	q.task.mu.Lock()
+	more := max(want-len(q.arrived)-q.credit, 0)
+	q.credit += more
+	q.task.mu.Unlock()
+	if more > 0 {
+		q.consumer.Grant(int32(more))
+	}
+}
+
+// take removes at most n deliveries from those that have arrived.
+func (q *queueRun) take(n int) ([]queues.Delivery, error) {
+	q.task.mu.Lock()
+	defer q.task.mu.Unlock()
+	if q.cancelled != nil {
+		return nil, q.cancelled
+	}
+	taken := slices.Clone(q.arrived[:min(n, len(q.arrived))])
+	q.arrived = slices.Delete(q.arrived, 0, len(taken))
+	return taken, nil
+}
+
+// Sleep leaves the queue's messages to other consumers, and out of reach of the consumer timeout.
+func (q *queueRun) Sleep(ctx context.Context, d time.Duration) error {
+	q.suspend()
+	return q.run.Sleep(ctx, d)
+}
+
+// suspend withdraws the credit, and returns the messages that the connector has not seen.
+func (q *queueRun) suspend() {
+	q.consumer.Limit(0)
+	q.task.mu.Lock()
+	for i := range q.arrived {
+		q.settled[plugin.Release] = append(q.settled[plugin.Release], q.arrived[i].Lease)
+	}
+	q.arrived, q.credit = nil, 0
+	q.task.mu.Unlock()
+	q.flush()
+}
+
+var errRefused = errors.New("the outside system has refused it")
+
+func (q *queueRun) Settle(m *plugin.SinkRecord, outcome plugin.Outcome) {
+	if outcome == plugin.DeadLetter {
+		q.deadLetter(m, errRefused)
+		return
+	}
+	if q.end(m, outcome); outcome == plugin.Ack {
+		q.count(countRecords)
+	}
+}
+
+func (q *queueRun) deadLetter(m *plugin.SinkRecord, cause error) {
+	q.end(m, plugin.DeadLetter)
+	q.count(countRejected)
+	q.noteRejection(fmt.Sprintf("offset %d of the queue %q", m.Raw.Offset, q.task.queue.Name()), cause)
+}
+
+func (q *queueRun) end(m *plugin.SinkRecord, outcome plugin.Outcome) {
+	q.settled[outcome] = append(q.settled[outcome], q.held[m])
+	q.heldBytes -= m.Raw.MaxSize()
+	delete(q.held, m)
+}
+
+func (q *queueRun) count(counter int) {
+	q.task.mu.Lock()
+	defer q.task.mu.Unlock()
+	q.task.shared.counted[counter]++
+	q.uncounted = true
+}
+
+// flush sends the outcomes to the queue. If one is lost, its message is delivered again.
+func (q *queueRun) flush() {
+	for outcome, leases := range q.settled {
+		if len(leases) > 0 {
+			q.task.service.broker.Queues.Settle(q.session, queueOutcomes[outcome], leases, nil)
+			q.settled[outcome] = leases[:0]
+		}
+	}
+	if now := q.Mono(); q.uncounted && now-q.countedAt >= countInterval {
+		q.uncounted, q.countedAt = false, now
+		q.task.update(func(s *shared) { s.reportChanged = true })
+	}
+}

@@ -1,0 +1,67 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/webhook"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// These are all that a request without a valid signature learns.
+var (
+	errNoWebhook = Errorf(NotFound, "there is no such webhook")
+	errUnsigned  = Errorf(Unauthenticated, "the signature is missing or wrong, or its time is more than five minutes off")
+)
+
+// ReceiveWebhook writes a request's body to the target of a webhook source, as Ingest does. It needs no
+// login, but the request's signature, and the connector's owner needs write permission. An empty tenant
+// means the default one.
+//
+// Without a valid signature the error is NotFound or Unauthenticated. With one, it is Invalid if the target
+// refuses the record, and otherwise Overloaded or Unavailable, so that the sender tries again.
+func ReceiveWebhook(ctx context.Context, n Node, tenant, name string, header http.Header, body []byte) (apitypes.Produced, error) {
+	service := n.Connectors()
+	c, err := service.Get(shard.TenantKey(tenant), name)
+	if err != nil {
+		return apitypes.Produced{}, errNoWebhook
+	}
+	hook, is := service.Instantiate(c).(*webhook.Hook)
+	if !is {
+		return apitypes.Produced{}, errNoWebhook
+	}
+	r, id, err := hook.Receive(header, body, time.Now())
+	if err != nil {
+		return apitypes.Produced{}, errUnsigned
+	}
+	written, err := writeAsOwner(ctx, n, c, hook.Target(), r, id)
+	if kind := KindOf(err); err != nil && kind != Invalid && kind != Overloaded {
+		err = Errorf(Unavailable, "the webhook '%s' cannot write: %w", name, err)
+	}
+	return written, err
+}
+
+func writeAsOwner(ctx context.Context, n Node, c *connect.Connector, target string, r record.Record, id string) (apitypes.Produced, error) {
+	if c.State() != rest.Running {
+		return apitypes.Produced{}, fmt.Errorf("its state is %s", strings.ToLower(c.State()))
+	}
+	owner, err := n.Connectors().Owner(c)
+	if err != nil {
+		return apitypes.Produced{}, err
+	}
+	o, err := NewOperator(n, owner, c.Tenant())
+	if err != nil {
+		return apitypes.Produced{}, err
+	}
+	if id != "" { // senders choose their ids, so one webhook's must not suppress another's
+		id = fmt.Sprintf("webhook %d %s", c.ID(), id)
+	}
+	return o.Ingest(ctx, target, []IngestRecord{{Record: r}}, id)
+}
