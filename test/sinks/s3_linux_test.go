@@ -41,7 +41,7 @@ func s3Sink(endpoint string, more map[string]string) map[string]string {
 	config := map[string]string{
 		"connector.class": "io.confluent.connect.s3.S3SinkConnector", "topics": "orders", "flush.size": "70", "rotate.schedule.interval.ms": "300",
 		"format.class": "io.confluent.connect.s3.format.json.JsonFormat", "s3.bucket.name": seaweed.Bucket, "store.url": endpoint,
-		"aws.access.key.id": seaweed.AccessKey, "aws.secret.access.key": seaweed.SecretKey,
+		"aws.access.key.id": seaweed.AccessKey, "aws.secret.access.key": seaweed.SecretKey, "key.converter": "org.apache.kafka.connect.storage.StringConverter",
 	}
 	maps.Copy(config, more)
 	return config
@@ -83,7 +83,7 @@ func TestS3(t *testing.T) {
 	}))
 	total := 0
 	for range 5 {
-		for waiting := true; waiting; {
+		harness.Eventually(t, func() error {
 			var records []newRecord
 			for ; len(records) < 100; total++ {
 				records = append(records, order(total))
@@ -91,10 +91,11 @@ func TestS3(t *testing.T) {
 			s.must("POST", "/v1/topics/orders/records", records)
 			select {
 			case <-killNow:
-				waiting = false
+				return nil
 			case <-time.After(time.Second): // the uploads were quicker than this goroutine
+				return fmt.Errorf("nothing is uploaded: %s", s.must("GET", "/v1/connect/connectors?expand=status", nil))
 			}
-		}
+		})
 		s.Kill()
 		killed <- struct{}{}
 		s.Restart()
