@@ -215,9 +215,16 @@ func (s *Store) RetireDamaged() (checkpointDue bool) {
 			continue // the disk is full or has failed, which is reported elsewhere
 		}
 		f := s.files.get(d.id)
-		checkpointDue = checkpointDue || s.replays(d.id) || f == nil || f.spans.Load() == 0
+		checkpointDue = checkpointDue || s.replays(d.id) || f == nil || f.spans.Load() == 0 || slices.ContainsFunc(s.stillThere(d.Ranges), s.awaitsDrop)
 	}
 	return checkpointDue
+}
+
+// awaitsDrop reports whether a damaged range belongs to a deleted partition. No member can supply
+// those records, and they keep their file in use until a checkpoint covers the deletion.
+func (s *Store) awaitsDrop(r DamagedRange) bool {
+	_, _, err := s.Bounds(r.Partition)
+	return errors.Is(err, ErrNoPartition)
 }
 
 // CompactAtLeast returns the index up to which a group should compact its Raft log, even if

@@ -335,3 +335,28 @@ func TestRepairRefusesASpanAcrossItsStart(t *testing.T) {
 		t.Error("records are gone")
 	}
 }
+
+// An idle node takes no checkpoint by itself, and no repair replaces the records of a deleted partition.
+func TestDamageInADeletedPartitionAsksForACheckpoint(t *testing.T) {
+	x := mixedStore(t, smallFiles(vfs.NewMem()))
+	defer x.s.Close()
+	flipAt(t, x.s.o.FS, "data/segment/0000000000000001.seg", func(used int) int { return used / 2 })
+	scrubAll(x.s)
+	rewriteAll(t, x.s)
+	damage := x.s.Damage()
+	if len(damage) != 1 || len(damage[0].Ranges) == 0 || x.s.RetireDamaged() {
+		t.Fatalf("want one file that needs a repair, and no checkpoint yet: %+v", damage)
+	}
+	x.put(1, 10, 0) // the entry that deletes the partitions
+	for _, bad := range damage[0].Ranges {
+		x.s.DropPartition(0, x.last, bad.Partition)
+	}
+	for range 4 {
+		if rewriteAll(t, x.s); x.s.RetireDamaged() {
+			x.checkpoint()
+		}
+	}
+	if damage := x.s.Damage(); len(damage) > 0 {
+		t.Errorf("the damage stays: %+v", damage)
+	}
+}
