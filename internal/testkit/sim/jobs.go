@@ -87,7 +87,11 @@ func (w *world) jobPlans() []*jobPlan {
 	}
 	counting.define = func(p *process, done func(*jobstate.Create)) {
 		t := counting.topicsAt(p)
-		done(jobtest.Define("counting", t[0], t[1:]...))
+		create := jobtest.Define("counting", t[0], t[1:]...)
+		if w.o.scales() || w.o.Seed%4 == 0 { // its sources are then read from other nodes
+			jobtest.Displace(create, p.broker.Shards())
+		}
+		done(create)
 	}
 	counting.verify = func(topics []topicRecords) error {
 		for i, sink := range topics[1:] {

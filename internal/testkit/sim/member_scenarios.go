@@ -21,6 +21,7 @@ var memberBugs = map[fault.Bug]string{
 	fault.EarlyVote: "lagging-newcomer", fault.StalePlacement: "stale-placement", fault.TrustOldFolder: "old-folder",
 	fault.DropBeforePlaced: "lost-target", fault.DropOnReplay: "away-and-back", fault.SameRack: "repair", fault.ReuseRaftID: "away-and-back",
 	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade", fault.IgnoreLevel: "slow-upgrade",
+	fault.RecoverKeepsNumbers: "recover-shard",
 }
 
 // changingMembers adjusts the options for the scenarios in this file.

@@ -70,6 +70,8 @@ type Options struct {
 	Racks       int
 	RepairAfter time.Duration
 	Manual      bool
+	// withoutClients leaves a scenario of more than three nodes to its own script.
+	withoutClients bool
 	// Level is the feature level of the programs that the nodes start with. If Upgrades is set, they
 	// get the newest program one by one.
 	Level    uint32

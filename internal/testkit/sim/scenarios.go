@@ -81,6 +81,8 @@ var scenarios = []scenario{
 	{"tiered-queries", tiered(50*time.Second, withQueries), (*world).queryTiered},
 	{"oldest-cut", tiered(70*time.Second, oneNode), (*world).restoreOldest},
 	{"delayed-cuts", tiered(50*time.Second, withTransactions), (*world).delayCuts},
+	{"recover-shard", losing(5), recoverShards(false)},
+	{"recover-metadata", losing(6), recoverShards(true)},
 	{"slow-base", tiered(90*time.Second, oneNode, withoutCheckpoints), (*world).copyBaseSlowly},
 	{"restored-copy", tiered(70*time.Second, oneNode), (*world).runRestoredCopy},
 	{"folder-copy", tiered(70*time.Second, oneNode), runFolderCopy(0)},
@@ -110,7 +112,7 @@ func (s *scenario) run(trace io.Writer) Result {
 	s.adjust(&o)
 	w := newWorld(o)
 	w.variant.cast = func() {
-		if o.scales() { // moves concern all kinds of clients
+		if o.scales() && !o.withoutClients { // moves concern all kinds of clients
 			w.makeActors()
 		} else {
 			w.makeQueueActors()
