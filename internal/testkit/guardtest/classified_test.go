@@ -9,7 +9,7 @@ import (
 )
 
 // onlyLooks matches the operations whose names show that they are read-only.
-var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console|registry|sql) GET |redis \w+ HELP$)`)
+var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console|registry|sql|connect) GET |redis \w+ HELP$)`)
 
 // sparesRecords lists, by protocol, the operations that onlyLooks does not match but that
 // neither write nor remove records. Spaces within a name are written as +.
@@ -46,10 +46,15 @@ var sparesRecords = map[string]string{
 		POST+/register-consumer POST+/deregister-consumer POST+/put-acl POST+/delete-acl POST+/put-quota POST+/delete-quota
 		POST+/new-access-key POST+/delete-access-key POST+/new-token POST+/delete-token POST+/put-vhost POST+/protect-vhost
 		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/retire-node POST+/finish-upgrade
-		POST+/control-sql-query POST+/verify-tier POST+/back-up POST+/verify-backup`,
+		POST+/control-sql-query POST+/verify-tier POST+/back-up POST+/verify-backup POST+/keep-node POST+/move-shard
+		POST+/pause-mirror POST+/promote-mirror POST+/fail-over-mirror`,
 	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge
-		POST+/v1/tier/verify POST+/v1/backup/cuts POST+/v1/backup/verify`,
+		POST+/v1/tier/verify POST+/v1/backup/cuts POST+/v1/backup/verify
+		POST+/v1/mirror/topics POST+/v1/mirror/ends POST+/v1/mirror/records POST+/v1/mirror/state POST+/v1/mirror/offsets
+		POST+/v1/mirrors/{name}/pause POST+/v1/mirrors/{name}/promote POST+/v1/mirrors/{name}/failover`,
+	"connect": `DELETE+/connectors/{name} PUT+/connectors/{name}/pause PUT+/connectors/{name}/stop PUT+/connectors/{name}/topics/reset
+		PATCH+/connectors/{name}/offsets DELETE+/connectors/{name}/offsets PUT+/connector-plugins/{name}/config/validate`,
 	"sql": `POST+/query POST+/query-stream POST+/close-query`,
 	"registry": `POST+/subjects/{subject} POST+/subjects/{subject}/versions DELETE+/subjects/{subject} DELETE+/subjects/{subject}/versions/{version}
 		POST+/compatibility/subjects/{subject}/versions POST+/compatibility/subjects/{subject}/versions/{version}
@@ -66,29 +71,43 @@ var sparingRoutes = regexp.MustCompile(`^http (\w+ /(v1|api)/(access-keys|auth|b
 // testedElsewhere maps operations that write or remove records only indirectly, through a path
 // that the tables here cover, to an explanation.
 var testedElsewhere = map[string]string{
-	"kafka ShareFetch":                                  "acknowledges, and so dead-letters: TestShareDeadLetterIsChecked of package kafka",
-	"kafka ShareAcknowledge":                            "as ShareFetch",
-	"http DELETE /v1/tenants/{name}":                    "deletes everything in the tenant, of every kind",
-	"http DELETE /api/vhosts/{vhost}":                   "as /v1/tenants",
-	"http PUT /v1/policies/{name}":                      "limits queues and streams, and of a topic only its queue consumers: package brokertest",
-	"http DELETE /v1/policies/{name}":                   "as PUT",
-	"http PUT /api/policies/{vhost}/{name}":             "as /v1/policies",
-	"http DELETE /api/policies/{vhost}/{name}":          "as /v1/policies",
-	"http PUT /api/operator-policies/{vhost}/{name}":    "as /v1/policies",
-	"http DELETE /api/operator-policies/{vhost}/{name}": "as /v1/policies",
-	"http POST /v1/queues/{name}/schedule/cancel":       "settles a message, as basic.ack does",
-	"http POST /v1/queues/{name}/schedule/now":          "releases a message that was checked when it was scheduled",
-	"console POST /sql":                                 "executes statements as sql POST /ksql does",
-	"console POST /deliver":                             "as /v1/queues/{name}/schedule",
-	"console POST /put-policy":                          "as /v1/policies",
-	"console POST /delete-policy":                       "as /v1/policies",
-	"console POST /delete-vhost":                        "as /v1/tenants",
-	"http POST /v1/operations/{name}/resume":            "continues a redrive",
-	"http POST /v1/webhooks/{name}":                     "writes as HTTP ingest does, for the connector's owner: test/sinks",
-	"http POST /v1/backup/resume":                       "lets retention, expiry and jobs continue after a restore: package cluster/backup",
-	"http POST /v1/tier/take-over":                      "lets the cluster delete the objects that it has released: package cluster/backup",
-	"console POST /resume-restored":                     "as /v1/backup/resume",
-	"console POST /take-over":                           "as /v1/tier/take-over",
+	"kafka ShareFetch":                                   "acknowledges, and so dead-letters: TestShareDeadLetterIsChecked of package kafka",
+	"kafka ShareAcknowledge":                             "as ShareFetch",
+	"http DELETE /v1/tenants/{name}":                     "deletes everything in the tenant, of every kind",
+	"http DELETE /api/vhosts/{vhost}":                    "as /v1/tenants",
+	"http PUT /v1/policies/{name}":                       "limits queues and streams, and of a topic only its queue consumers: package brokertest",
+	"http DELETE /v1/policies/{name}":                    "as PUT",
+	"http PUT /api/policies/{vhost}/{name}":              "as /v1/policies",
+	"http DELETE /api/policies/{vhost}/{name}":           "as /v1/policies",
+	"http PUT /api/operator-policies/{vhost}/{name}":     "as /v1/policies",
+	"http DELETE /api/operator-policies/{vhost}/{name}":  "as /v1/policies",
+	"http POST /v1/queues/{name}/schedule/cancel":        "settles a message, as basic.ack does",
+	"http POST /v1/queues/{name}/schedule/now":           "releases a message that was checked when it was scheduled",
+	"console POST /sql":                                  "executes statements as sql POST /ksql does",
+	"console POST /deliver":                              "as /v1/queues/{name}/schedule",
+	"console POST /put-policy":                           "as /v1/policies",
+	"console POST /delete-policy":                        "as /v1/policies",
+	"console POST /delete-vhost":                         "as /v1/tenants",
+	"http POST /v1/operations/{name}/resume":             "continues a redrive",
+	"http POST /v1/webhooks/{name}":                      "writes as HTTP ingest does, for the connector's owner: test/sinks",
+	"http POST /v1/backup/resume":                        "lets retention, expiry and jobs continue after a restore: package cluster/backup",
+	"http POST /v1/tier/take-over":                       "lets the cluster delete the objects that it has released: package cluster/backup",
+	"console POST /resume-restored":                      "as /v1/backup/resume",
+	"http PUT /v1/mirrors/{name}":                        "copies records that their source has checked, into topics that it creates: test/mirror",
+	"http POST /v1/mirrors/{name}/resume":                "as PUT",
+	"http POST /v1/mirrors/{name}/diverged":              "as PUT",
+	"http POST /v1/mirrors/{name}/delete":                "can delete the topics that the mirror has created: test/mirror",
+	"console POST /new-mirror":                           "as /v1/mirrors",
+	"console POST /resume-mirror":                        "as /v1/mirrors",
+	"console POST /save-diverged":                        "as /v1/mirrors",
+	"console POST /delete-mirror":                        "as /v1/mirrors",
+	"connect POST /connectors":                           "starts a job, which writes and consumes with its owner's rights: package bridge/connect and test/sinks",
+	"connect PUT /connectors/{name}/config":              "as POST /connectors",
+	"connect PATCH /connectors/{name}/config":            "as POST /connectors",
+	"connect PUT /connectors/{name}/resume":              "as POST /connectors",
+	"connect POST /connectors/{name}/restart":            "as POST /connectors",
+	"connect POST /connectors/{name}/tasks/{id}/restart": "as POST /connectors",
+	"console POST /take-over":                            "as /v1/tier/take-over",
 }
 
 // servedOperations returns every operation of every listener, as "protocol name".
@@ -99,7 +118,7 @@ func servedOperations(n *node) (all []string) {
 		}
 	}
 	for _, p := range protocols {
-		if p == &httpProtocol || p == &registryProtocol || p == &sqlProtocol {
+		if p == &httpProtocol || p == &registryProtocol || p == &sqlProtocol || p == &connectProtocol {
 			continue // these operations have their path wildcards filled in
 		}
 		for _, op := range p.operations(n, root) {
@@ -109,7 +128,7 @@ func servedOperations(n *node) (all []string) {
 	for _, route := range append(n.promised("http"), n.promised("management")...) {
 		all = append(all, "http "+route)
 	}
-	for _, name := range []string{"registry", "sql"} {
+	for _, name := range []string{"registry", "sql", "connect"} {
 		for _, route := range n.promised(name) {
 			all = append(all, name+" "+route)
 		}

@@ -47,6 +47,7 @@ var waitingOperations = map[*protocol]func(n *node) []string{
 		return names
 	},
 	&registryProtocol: func(*node) []string { return nil }, // it serves no messages
+	&connectProtocol:  func(*node) []string { return nil }, // nor does this one
 	&sqlProtocol: func(n *node) []string {
 		return slices.DeleteFunc(n.promised("sql"), func(route string) bool { return !strings.HasPrefix(route, "POST /query") })
 	},

@@ -30,7 +30,7 @@ type protocol struct {
 	extraByteCost int
 }
 
-var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &redisProtocol, &awsProtocol, &httpProtocol, &registryProtocol, &sqlProtocol}
+var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &redisProtocol, &awsProtocol, &httpProtocol, &registryProtocol, &sqlProtocol, &connectProtocol}
 
 // operation is one row of a protocol's table.
 type operation struct {

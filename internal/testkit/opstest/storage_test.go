@@ -160,7 +160,7 @@ func tierOneRecord(n *node, folder string) {
 		n.t.Errorf("the partition has %+v, and the cluster %+v", tiered, status)
 	}
 	listing{"/v1/tier", "/storage", []string{"tier", "status"}}.shows(n, true, "file://"+folder, status.Timeline)
-	n.contains(n.page("/topic", "name", "old"), "in object storage, 0 bytes on this node")
+	n.contains(n.page("/topic", "name", "old"), "in object storage, 0 bytes on disk")
 	n.contains(n.api("GET", "/metrics", ""), "\npolylog_tier_enabled 1\n", `polylog_tier_objects{state="live"} 1`)
 	n.contains(n.cli("check", "tier"), folder)
 }
