@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -100,7 +101,9 @@ func (a *App) newMirror(ctx context.Context, f *mirrorFlags) (_ *apitypes.NewMir
 	if err != nil {
 		return nil, err
 	}
-	m.IntervalMs = f.interval.Milliseconds()
+	if m.IntervalMs = f.interval.Milliseconds(); m.IntervalMs == 0 && f.interval != 0 {
+		return nil, fmt.Errorf("--interval must be at least %v", mirror.MinInterval)
+	}
 	if f.rate != "" {
 		rate, err := config.ParseSize(f.rate)
 		if m.BytesPerSecond = int64(rate); err != nil {
@@ -145,5 +148,8 @@ func showMirrorPlan(w io.Writer, name string, m *apitypes.NewMirror, plan *apity
 		outcome = "replaced; it copies"
 	}
 	t := newTable(w, "mirror", fmt.Sprintf("%s %s %s", name, outcome, strings.Join(what, ", ")))
+	if len(plan.Topics)+len(plan.Skipped) == 0 {
+		t.row("warning", "no topic matches --topics, or the source hides its topics from a user who may not describe them")
+	}
 	return flushWithSkipped(t, plan.Skipped)
 }

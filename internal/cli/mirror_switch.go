@@ -67,7 +67,7 @@ func (a *App) mirrorPause() *cobra.Command {
 }
 
 func (a *App) mirrorResume() *cobra.Command {
-	m := a.newMirrorAction("resume", "Continue a paused or failed mirror, and retry its stopped topics", "resumed; retrying %s", true)
+	m := a.newMirrorAction("resume", "Continue a paused or failed mirror, and retry its stopped topics", "resumed, with %s that had stopped", true)
 	m.Flags().BoolVar(&m.asked.AcceptGaps, "accept-gaps", false, "go on without the records that the source has removed before they were copied")
 	return m.Command
 }
@@ -76,7 +76,7 @@ func (a *App) mirrorPromote() *cobra.Command {
 	m := a.newMirrorAction("promote", "Open topics for writes once their source is quiet and all is copied", "promoted %s", true)
 	m.Long = "Move the consumers first. After this command, producers that have moved get an error that they retry.\n" +
 		"A topic opens when its source has had no write for 5 s, has no open transaction, and all is copied.\n" +
-		"The command waits for that. If it is interrupted, the promotion goes on; --cancel ends it."
+		"The command waits for that. If --timeout or a signal ends it, the promotion goes on; --cancel ends it."
 	m.Flags().BoolVar(&m.asked.Cancel, "cancel", false, "cancel the promotion of the topics that have not opened")
 	wait := m.Flags().Bool("wait", true, "wait until the topics are open")
 	m.finish = func(ctx context.Context, name string, _ []apitypes.MirrorTopic) error {
@@ -107,7 +107,7 @@ func (a *App) mirrorDiverged() *cobra.Command {
 	m.finish = func(ctx context.Context, name string, topics []apitypes.MirrorTopic) error {
 		return m.awaitOpen(ctx, name, func(saved *apitypes.MirrorTopic) bool {
 			return slices.ContainsFunc(topics, func(t apitypes.MirrorTopic) bool {
-				return t.Vhost == saved.Vhost && t.Name+mirror.DivergedSuffix == saved.Name
+				return t.Vhost == saved.Vhost && mirror.DivergedName(t.Name) == saved.Name
 			})
 		})
 	}
@@ -121,11 +121,12 @@ func (a *App) mirrorDelete() *cobra.Command {
 }
 
 // awaitOpen waits until the chosen topics of a mirror are open, and shows what they wait for.
+// It gives up only if --timeout was given.
 func (m *mirrorAction) awaitOpen(ctx context.Context, name string, chosen func(*apitypes.MirrorTopic) bool) error {
 	defer m.client.progress.clear()
 	poll := time.NewTicker(mirrorPollTime)
 	defer poll.Stop()
-	for {
+	for started := time.Now(); ; {
 		status, err := m.client.mirror(ctx, name)
 		if err != nil {
 			return err
@@ -137,7 +138,11 @@ func (m *mirrorAction) awaitOpen(ctx context.Context, name string, chosen func(*
 		if err := cannotOpen(status.State, closed); err != nil {
 			return hinted{err, "see 'polylog mirror status " + name + "'", exitFailed}
 		}
-		m.client.progress.show("waiting for %s; %s: %s", plural(len(closed), "topic"), closed[0].Name, cmp.Or(closed[0].Reason, closed[0].State))
+		waiting := fmt.Sprintf("waiting for %s; %s: %s", plural(len(closed), "topic"), closed[0].Name, cmp.Or(closed[0].Reason, closed[0].State))
+		if m.client.timeout.Changed && time.Since(started) >= m.client.limit {
+			return hinted{fmt.Errorf("after %s, still %s", m.client.limit, waiting), "the mirror goes on; see 'polylog mirror status " + name + "'", exitFailed}
+		}
+		m.client.progress.show("%s", waiting)
 		select {
 		case <-poll.C:
 		case <-ctx.Done():

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-// checkMirrors warns of mirrors that have errors, stopped or lagging topics, or late writes.
+// checkMirrors warns of mirrors that have errors, stopped or lagging topics, old offsets, or late writes.
 func checkMirrors(ctx context.Context, c *checkup) (status, message string) {
 	mirrors, err := DescribeMirrors(ctx, c.node)
 	if err != nil {
@@ -36,6 +36,8 @@ func mirrorFindings(m *apitypes.Mirror, maxLag time.Duration) (found []finding) 
 			found = append(found, finding{math.MaxInt64 - 1, fmt.Sprintf("%s: %q is %s: %s", m.Name, t.Name, t.State, t.Remark())})
 		case m.State == apitypes.MirrorRunning && t.State != apitypes.TopicFirstCopy && !t.Open() && lag >= maxLag:
 			found = append(found, finding{t.LagMs, fmt.Sprintf("%s: %q is %s behind", m.Name, t.Name, lag.Round(time.Second))})
+		case m.State == apitypes.MirrorRunning && t.State == apitypes.TopicFollowing && t.Reason != "" && (m.OffsetsAt == nil || time.Since(*m.OffsetsAt) >= maxLag):
+			found = append(found, finding{maxLag.Milliseconds(), fmt.Sprintf("%s: %q: %s", m.Name, t.Name, t.Reason)})
 		}
 	}
 	return found

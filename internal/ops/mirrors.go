@@ -198,7 +198,7 @@ func describeMirrorTopics(topics []mirror.TopicStatus) []apitypes.MirrorTopic {
 		switch out[i].State {
 		case apitypes.TopicStopped:
 			out[i].Reason = t.Note.Stopped
-		case apitypes.TopicPromoting:
+		case apitypes.TopicPromoting, apitypes.TopicFollowing:
 			out[i].Reason = t.WaitsFor
 		}
 	}

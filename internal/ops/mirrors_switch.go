@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -98,9 +99,11 @@ func (o *Operator) PauseMirror(ctx context.Context, name string, asked *apitypes
 }
 
 // ResumeMirror continues a paused or failed mirror, and tries its stopped topics again. A topic whose
-// reason persists stops again.
+// reason persists stops again. Gaps are accepted only in the topics that have stopped or are named.
 func (o *Operator) ResumeMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
-	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool { return closedTopic(t) && (t.Note.Stopped != "" || asked.AcceptGaps) })
+	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool {
+		return closedTopic(t) && (t.Note.Stopped != "" || asked.AcceptGaps && len(asked.Topics) > 0)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -164,21 +167,27 @@ func (o *Operator) SaveDiverged(ctx context.Context, name string, asked *apitype
 	if len(a.chosen) == 0 {
 		return nil, Errorf(Conflict, "only a topic that was promoted or has failed over can diverge from its source")
 	}
-	if err := o.node.Mirrors().MeasureDiverged(ctx, a.Spec, a.chosen); err != nil {
+	copies, err := o.node.Mirrors().MeasureDiverged(ctx, a.Spec, a.chosen)
+	if err != nil {
 		return nil, Errorf(Conflict, "the mirror '%s' cannot compare its topics with the source's: %w", name, err)
 	}
 	a.chosen = slices.DeleteFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.LateRecords == 0 })
 	for _, t := range a.chosen {
-		saved := o.broker.Metadata.TopicOf(t.Tenant, t.DivergedTopic().Name)
+		saved := o.broker.Metadata.TopicOf(t.Tenant, copies[t.ID].Name)
 		if saved != nil && (saved.Mirror.Job != t.Mirror.Job || !saved.Mirror.Phase.Closed()) {
 			return nil, Errorf(Conflict, "the topic '%s' exists; delete it to save the records again, or name other topics", saved.Name)
 		}
 	}
 	return a.run(ctx, nil, func(t mirror.Topic, done func(error)) {
-		if saved := t.DivergedTopic(); o.broker.Metadata.TopicOf(t.Tenant, saved.Name) != nil {
+		if saved := copies[t.ID]; o.broker.Metadata.TopicOf(t.Tenant, saved.Name) != nil {
 			done(nil)
 		} else {
-			o.broker.Metadata.CreateTopics(shard.ClientOf(ctx), []metadata.NewTopic{saved}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+			o.broker.Metadata.CreateTopics(shard.ClientOf(ctx), []metadata.NewTopic{saved}, false, func(r []metadata.TopicResult) {
+				if r[0].Err != nil {
+					r[0].Err = fmt.Errorf("creating the topic '%s': %w", saved.Name, r[0].Err)
+				}
+				done(r[0].Err)
+			})
 		}
 	})
 }

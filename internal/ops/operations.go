@@ -171,6 +171,11 @@ func errOperationRuns(q *queues.Queue) error {
 
 // validate checks the operation's specification, and compiles its filter.
 func (op *Operation) validate() error {
+	for _, q := range []*queues.Queue{op.from, op.to} {
+		if q != nil && q.Partition().MirrorRefusal() != nil {
+			return Errorf(Conflict, "the messages of '%s' cannot be changed: %w", q.Name(), q.Partition().MirrorRefusal())
+		}
+	}
 	s := &op.spec
 	switch {
 	case op.to == op.from:

@@ -163,6 +163,8 @@ func TestPositionsAndFailover(t *testing.T) {
 		target.awaitTopic(later, apitypes.TopicFollowing, "")
 	}
 	awaitEqual(from, to, "out")
+	target.awaitTopic("out", apitypes.TopicFollowing, "open transaction")
+	target.refuses("holds back all offsets", "check mirrors --max-lag 1ms")
 	link.set(true)
 	target.run("mirror pause " + name)
 	target.run("mirror failover --dry-run " + name)
@@ -209,6 +211,7 @@ func TestPromote(t *testing.T) {
 	moved := make(chan kgo.ProduceResult)
 	go func() { moved <- to.ProduceSync(t.Context(), records("orders", 1, 1)...)[0] }()
 	target.awaitTopic("orders", apitypes.TopicPromoting, "open transaction")
+	target.refuses("still waiting for 1 topic; orders", "mirror promote --timeout 3s "+name)
 	check(t, txn.EndTransaction(t.Context(), kgo.TryCommit))
 	from.commit("billing", "orders", 11)
 	target.run("mirror promote " + name)
@@ -219,12 +222,14 @@ func TestPromote(t *testing.T) {
 	target.run("check mirrors")
 	from.produce("orders", 1, 3)
 	target.awaitTopic("orders", apitypes.TopicPromoted, "diverged")
+	target.refuses("not copied", "check mirrors")
+	target.shows("GET", "/metrics/per-object", "", `polylog_mirror_late_records{mirror="old",topic="orders",vhost="/"} 3`)
 	target.run("mirror diverged " + name)
 	if out := target.run("consume orders.diverged --exit"); strings.Count(out, "\n") != 3 {
 		t.Errorf("the late records are:\n%s", out)
 	}
-	target.refuses("not copied", "check mirrors")
-	target.shows("GET", "/metrics/per-object", "", `polylog_mirror_late_records{mirror="old",topic="orders",vhost="/"} 3`)
+	await(t, func() string { return new(target.status()).Problem() })
+	target.run("check mirrors")
 	target.run("mirror delete " + name)
 	to.produce("orders", 1, 1)
 }
@@ -274,6 +279,7 @@ func TestTopicsStop(t *testing.T) {
 	target.shows("GET", "/mirror?name="+name, "", "created again")
 	target.shows("GET", "/metrics/per-object", "", `polylog_mirror_stopped{mirror="old",topic="gap",vhost="/"} 1`, "polylog_mirror_lag_seconds{")
 
+	target.refuses("mirror's copy", "topic trim gap --before 5")
 	target.run("mirror resume --accept-gaps " + name + " gap")
 	target.awaitTopic("gap", apitypes.TopicFollowing, "")
 	if out := target.run("consume gap --exit"); strings.Count(out, "\n") != 20 {

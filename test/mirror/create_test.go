@@ -43,10 +43,14 @@ func TestCreateChecksTheSource(t *testing.T) {
 		{"must not contain a login", create + "copier:" + secret + "@" + source.Kafka()},
 		{"the pattern for topics", login + secret + " --topics ("},
 		{"the source's registry", login + secret + " --registry http://" + harness.Reserve(t)},
+		{"--interval must", login + secret + " --interval 1ns"},
 		{"administrator", login + secret + " --user guestlike:word"},
 		{"no mirror 'old'", login + secret + " --replace"},
 	} {
 		printed.WriteString(target.refuses(c[0], c[1]))
+	}
+	if out := target.run(login+secret, "--dry-run"); !strings.Contains(out, "hides its topics") {
+		t.Errorf("the dry run of a user without permissions prints:\n%s", out)
 	}
 	for _, c := range [][2]string{{"describe", "permission Read"}, {"read", "DescribeConfigs"}} {
 		source.run("permission allow copier " + c[0] + " --topic *")

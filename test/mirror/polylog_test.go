@@ -11,6 +11,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/redis/go-redis/v9"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (n node) channel() *amqp.Channel {
@@ -94,6 +96,7 @@ func prepareStream(t *testing.T, r *redis.Client) {
 
 // TestLossOfASite destroys the source while a processor works there, and fails over.
 func TestLossOfASite(t *testing.T) {
+	t.Parallel()
 	source, target := start(t), start(t)
 	prepareQueues(t, source.channel())
 	prepareStream(t, source.redis())
@@ -106,7 +109,7 @@ func TestLossOfASite(t *testing.T) {
 	from.produce("input", 1, 10_000)
 	target.mirror(source.HTTP())
 	for _, topic := range []string{"input", "output", "work", "dead", "events"} {
-		target.awaitTopic(topic, "copying", "")
+		target.awaitTopic(topic, apitypes.TopicFollowing, "")
 	}
 	target.shows("GET", "/v1/users", "", "leaves")
 	source.call("DELETE", "/v1/users/leaves", "")

@@ -47,6 +47,8 @@ type partition struct {
 	// described means that at is current.
 	described bool
 	at        source.Partition
+	// compared means that the last record has been compared with the source's since then.
+	compared bool
 	// missingSince is when the source first denied that the topic exists, or 0.
 	missingSince time.Duration
 
@@ -147,9 +149,9 @@ func (c *copier) load() {
 }
 
 // predecessor returns the partition after whose last stable offset a copy starts. For
-// NAME.diverged that is the partition of NAME, and otherwise the partition itself.
+// NAME.diverged that is the partition of NAME, unless all is copied, and otherwise the partition itself.
 func (c *copier) predecessor(p *partition) *shard.Partition {
-	if name := p.topic.Note.DivergedFrom; name != "" {
+	if name := p.topic.Note.DivergedFrom; name != "" && !p.topic.Note.Whole {
 		if t := c.broker.Metadata.TopicOf(p.topic.Tenant, name); t != nil && t.Mirror.Job == p.topic.Mirror.Job && int(p.Number()) < len(t.Partitions) {
 			return t.Partitions[p.Number()]
 		}
@@ -201,7 +203,7 @@ func (c *copier) place(p *partition, t *source.Topic) {
 	now := c.env.Mono()
 	if t == nil {
 		if p.missingSince = cmp.Or(p.missingSince, now); now-p.missingSince >= missingTime {
-			c.stop(p, errDeleted)
+			c.lose(p, errDeleted)
 		} else {
 			p.failed(now, errDeleted)
 		}
@@ -211,12 +213,26 @@ func (c *copier) place(p *partition, t *source.Topic) {
 	case t.Err != nil:
 		p.failed(now, t.Err)
 	case p.topic.recreated(t):
-		c.stop(p, errRecreated)
+		c.lose(p, errRecreated)
 	case int(p.Number()) >= len(t.Partitions) || t.Partitions[p.Number()].Leader == source.NoLeader:
 		p.failed(now, errNoLeader)
 	default:
-		p.at, p.described = t.Partitions[p.Number()], true
+		p.at, p.described, p.compared = t.Partitions[p.Number()], true, false
 	}
+}
+
+// lose handles a topic that the source has deleted. The copy of a temporary queue is deleted too, since
+// such queues come and go all the time. If that fails, the reason is found again.
+func (c *copier) lose(p *partition, reason error) {
+	if now := c.broker.Jobs.Topic(p.topic.ID); now == nil || !now.Mirror.Phase.Copies() || !p.topic.temporary() {
+		c.stop(p, reason)
+		return
+	}
+	p.busy = true
+	c.broker.Metadata.DeleteQueue(shard.NoClient, p.topic.Topic, c.after(func(error) {
+		p.busy = false
+		p.failed(c.env.Mono(), reason)
+	}))
 }
 
 // stop logs that a partition's topic is no longer copied. If that fails, the reason is found again.

@@ -40,7 +40,7 @@ type response struct {
 
 // fetch starts a fetch at each leader that has room for one.
 func (c *copier) fetch() {
-	ready := c.idle(func(p *partition) bool { return p.loaded && p.described })
+	ready := c.idle(func(p *partition) bool { return p.loaded && p.described && (p.appends == 0 || !p.comparing()) })
 	for len(ready) > 0 {
 		r := &response{leader: c.leader(ready[0].at.Leader), pending: 1}
 		ready = slices.DeleteFunc(ready, func(p *partition) bool {
@@ -121,7 +121,7 @@ func (c *copier) send(r *response) {
 	r.partitions = slices.Concat(r.partitions[first:], r.partitions[:first])
 	wants := make([]source.Want, len(r.partitions))
 	for i, p := range r.partitions {
-		p.busy, wants[i] = true, source.Want{Partition: p.at, Offset: p.from, LastEpoch: p.lastEpoch}
+		p.busy, wants[i] = true, p.want()
 	}
 	c.source.Fetch(wants, r.size, then(c.task, func(results []source.Fetched, err error) {
 		if err != nil {
@@ -137,7 +137,7 @@ func (c *copier) received(r *response, results []source.Fetched) {
 	for i, p := range r.partitions {
 		f := &results[i]
 		bytes, behind = bytes+len(f.Batches), behind || f.Err == nil && f.Next < f.High
-		if p.busy = false; p.loaded && !p.dropped {
+		if p.busy = false; p.loaded && !p.dropped && (p.compared || !c.compareLast(p, f)) {
 			c.take(r, p, f)
 		}
 	}
@@ -173,7 +173,7 @@ func (c *copier) take(r *response, p *partition, f *source.Fetched) {
 	switch {
 	case f.Err == nil:
 		c.appendBatches(r, p, f)
-	case errors.Is(f.Err, source.ErrRemoved) && (note.AcceptGaps || p.end == 0 && !note.Synced):
+	case errors.Is(f.Err, source.ErrRemoved) && (note.AcceptGaps || p.end == 0 && (!note.Synced || note.Whole)):
 		if p.end > 0 {
 			c.log().Warn("a mirror skips records that its source has removed", "topic", p.topic.Name, "partition", p.Number(), "from", p.from, "to", f.Start)
 		}

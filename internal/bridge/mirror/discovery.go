@@ -161,8 +161,11 @@ func selectNew(b *broker.Broker, s selection, listed []source.Topic, own []Topic
 }
 
 func skip(t *source.Topic, reason error) Skipped {
-	text := reason.Error()
-	return Skipped{t.Topic[:min(len(t.Topic), maxListedName)], text[:min(len(text), 2*maxListedName)]}
+	name, text := t.Topic, reason.Error()
+	if t.Tenant != "" {
+		name += " in " + t.Tenant
+	}
+	return Skipped{name[:min(len(name), maxListedName)], text[:min(len(text), 2*maxListedName)]}
 }
 
 var errNoSettings = errors.New("its settings cannot be read: the mirror's user needs the permission DescribeConfigs at the source")

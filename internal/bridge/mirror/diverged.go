@@ -2,52 +2,121 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"hash/crc32"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/mirrors"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
+// DivergedName returns the name of the topic that holds what a source has beyond a switch: NAME.diverged.
+// A name that is too long for that, or is no topic's name, is adapted and gets a checksum.
+func DivergedName(name string) string {
+	const suffix = ".diverged"
+	if topic.ValidateName(name+suffix) == nil {
+		return name + suffix
+	}
+	end := fmt.Sprintf("-%08x%s", crc32.ChecksumIEEE([]byte(name)), suffix)
+	return topic.Spelling(name[:min(len(name), topic.MaxNameLen-len(end))] + end)
+}
+
+// divergedTopic returns the definition of NAME.diverged for a topic that has opened. The mirror copies
+// into it what the source has beyond the recorded ends, or the whole topic, and then opens it.
+func (t Topic) divergedTopic(at *source.Topic, whole bool) metadata.NewTopic {
+	return metadata.NewTopic{
+		Tenant: t.Tenant, Name: DivergedName(t.Name), Partitions: int32(len(at.Partitions)), Replication: -1,
+		Config: []topic.Config{{Name: retentionMs, Value: "-1"}},
+		Mirror: topic.Mirror{
+			Job: t.Mirror.Job, Phase: topic.Copying, OwnRetention: true, Source: sourceID(at),
+			Note: Note{DivergedFrom: t.Name, Synced: true, Whole: whole}.encode(),
+		},
+	}
+}
+
 // MeasureDiverged sets the LateRecords of open topics to the number of offsets that NAME.diverged
-// would get. That includes the transactions that a failover has aborted, since the source may have
-// committed them. It blocks, and changes nothing in either cluster.
-func (k *Kind) MeasureDiverged(ctx context.Context, spec *Spec, topics []TopicStatus) error {
+// would get, and returns the definitions of those topics by the id of NAME. The number includes the
+// transactions that a failover has aborted, since the source may have committed them. It blocks, and
+// changes nothing in either cluster.
+func (k *Kind) MeasureDiverged(ctx context.Context, spec *Spec, topics []TopicStatus) (map[record.TopicID]metadata.NewTopic, error) {
 	from, err := k.Dial(spec)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer from.Close()
 	listed, err := broker.AwaitValueContext(ctx, func(done func([]source.Topic, error)) { from.Topics(nil, done) })
 	if err != nil {
-		return err
+		return nil, err
 	}
-	named := byName(listed)
+	named, copies := byName(listed), map[record.TopicID]metadata.NewTopic{}
 	for i := range topics {
-		t := &topics[i]
-		if t.LateRecords, err = k.diverged(ctx, from, t.Topic, named[t.sourceName()]); err != nil {
-			return fmt.Errorf("topic %q: %w", t.Name, err)
+		t, whole := &topics[i], false
+		at := named[t.sourceName()]
+		if t.LateRecords = 0; at == nil { // a source that has lost the topic has nothing to save
+			continue
 		}
+		if t.LateRecords, whole, err = k.diverged(ctx, from, t.Topic, at); err != nil {
+			return nil, fmt.Errorf("topic %q: %w", t.Name, err)
+		}
+		copies[t.ID] = t.divergedTopic(at, whole)
 	}
-	return nil
+	return copies, nil
 }
 
-// diverged measures one topic. A source that has lost the topic has nothing to save.
-func (k *Kind) diverged(ctx context.Context, from source.Source, t Topic, at *source.Topic) (int64, error) {
-	if at == nil || t.recreated(at) {
-		return 0, nil
-	}
+// diverged measures one topic. If the source's was recreated or truncated, the point at which the two
+// have parted is unknown, and the whole topic counts.
+func (k *Kind) diverged(ctx context.Context, from source.Source, t Topic, at *source.Topic) (n int64, whole bool, err error) {
 	if at.Err != nil {
-		return 0, at.Err
+		return 0, false, at.Err
 	}
 	all, err := broker.AwaitValueContext(ctx, func(done func([]source.Ends, error)) { from.Ends(at.Partitions, done) })
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	e, err := endsOf(all)
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	here, err := broker.AwaitValueContext(ctx, func(done func([]mirrors.Position, error)) { k.Broker.Mirrors.Positions(t.Partitions, done) })
-	return e.lack(here, stable), err
+	whole = t.recreated(at)
+	for i := 0; err == nil && !whole && i < min(len(here), len(all)); i++ {
+		whole, err = k.truncated(ctx, from, t, at.Partitions[i], all[i].High, &here[i])
+	}
+	if !whole {
+		return e.lack(here, stable), false, err
+	}
+	for _, p := range all {
+		n += int64(p.High - p.Start)
+	}
+	return n, true, err
+}
+
+// truncated reports whether a partition of the source, which ends at high, no longer continues its copy.
+func (k *Kind) truncated(ctx context.Context, from source.Source, t Topic, p source.Partition, high record.Offset, here *mirrors.Position) (bool, error) {
+	if high < here.End || here.End == 0 || high == here.End && t.Note.Stopped == "" {
+		return high < here.End, nil
+	}
+	own, err := k.Broker.Mirrors.Read(t.Partitions[p.Number], here.End-1, source.NoEpoch, 1)
+	if err != nil {
+		return false, err
+	}
+	for _, w := range []source.Want{
+		{Partition: p, Offset: here.End - 1, LastEpoch: source.NoEpoch}, {Partition: p, Offset: here.End, LastEpoch: here.SourceEpoch},
+	} {
+		results, err := broker.AwaitValueContext(ctx, func(done func([]source.Fetched, error)) { from.Fetch([]source.Want{w}, 1, done) })
+		if err != nil {
+			return false, err
+		}
+		switch f := &results[0]; {
+		case errors.Is(f.Err, source.ErrTruncated), differAt(here.End-1, f.Batches, own.Batches):
+			return true, nil
+		case f.Err != nil && !errors.Is(f.Err, source.ErrRemoved): // the copying reports a gap
+			return false, f.Err
+		}
+	}
+	return false, nil
 }

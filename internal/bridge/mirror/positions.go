@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/broker/mirrors"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -109,6 +110,16 @@ func (c *controller) nextPositions(topics []Topic, here local) *round {
 		return nil
 	}
 	return oldest
+}
+
+// holdsPositions reports whether the positions have waited for more than a round, and for a transaction
+// of this topic.
+func (c *controller) holdsPositions(t Topic, here []mirrors.Position) bool {
+	if c.oldest == nil || c.oldest == c.latest || !t.takesPositions() {
+		return false
+	}
+	e := c.oldest.ends[t.ID]
+	return e != nil && e.lack(here, end) == 0 && e.lack(here, stable) > 0
 }
 
 // copyGroups copies the offsets that groups have in the included topics, unless they are unchanged.

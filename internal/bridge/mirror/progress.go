@@ -60,7 +60,7 @@ func (c *controller) measured(r *round) {
 
 // check reads the local ends, and does all that has waited for them.
 func (c *controller) check() {
-	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !c.watched(t) })
+	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !c.watched(t) && t.Note.DivergedFrom == "" })
 	var partitions []*shard.Partition
 	for _, t := range topics {
 		partitions = append(partitions, t.Partitions...)
@@ -85,8 +85,11 @@ func (c *controller) check() {
 			here[t.ID], all = all[:len(t.Partitions)], all[len(t.Partitions):]
 			behind = c.compare(t, here[t.ID]) || behind
 		}
+		for _, t := range topics {
+			c.noteLateWrites(t, here)
+		}
 		c.applyPositions(here, func() {
-			c.openDrained(func() { finish(behind || c.oldest != nil) })
+			c.openDrained(here, func() { finish(behind || c.oldest != nil) })
 		})
 	}))
 }
@@ -95,9 +98,6 @@ func (c *controller) check() {
 func (c *controller) compare(t Topic, here []mirrors.Position) (behind bool) {
 	p, r, now := c.progress[t.ID], c.report.topic(t.ID), c.env.Mono()
 	if p == nil {
-		if e := c.latest.ends[t.ID]; e != nil && t.Mirror.Phase == topic.Opened {
-			c.noteLateWrites(t, e.lack(here, end))
-		}
 		return false
 	}
 	note := t.Note

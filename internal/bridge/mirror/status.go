@@ -37,7 +37,7 @@ type TopicStatus struct {
 	Lag        time.Duration
 	// LateRecords is the number of offsets that the source has gained since a recent promotion.
 	LateRecords int64
-	// WaitsFor says why a promoted topic has not opened, or is "".
+	// WaitsFor says why a promoted topic has not opened or another holds back the positions, or is "".
 	WaitsFor string
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// obstacle is what a promoted topic waits for before it opens. The numbers are in reports.
+// obstacle is what a promoted topic waits for before it opens, or holdsPositions for another. The numbers are in reports.
 type obstacle uint8
 
 const (
@@ -19,6 +19,7 @@ const (
 	recordsMissing
 	positionsMissing
 	definitionsMissing
+	holdsPositions
 )
 
 var obstacleTexts = map[obstacle]string{
@@ -28,6 +29,7 @@ var obstacleTexts = map[obstacle]string{
 	recordsMissing:     "records are still being copied",
 	positionsMissing:   "the groups' offsets wait until all topics of the mirror have caught up",
 	definitionsMissing: "settings, ACLs or schemas are still being copied",
+	holdsPositions:     "its open transaction at the source holds back all offsets and the state of all queues",
 }
 
 // continueSwitches does what the job's Switch still needs, and finishes the opening of topics that
@@ -51,7 +53,7 @@ func (c *controller) continueSwitches(done func()) {
 }
 
 // openDrained opens the promoted topics that nothing holds back.
-func (c *controller) openDrained(done func()) {
+func (c *controller) openDrained(here local, done func()) {
 	var drained []Topic
 	for _, t := range c.topics {
 		r := c.report.topic(t.ID)
@@ -59,6 +61,8 @@ func (c *controller) openDrained(done func()) {
 			if r.Waiting = c.obstacle(t); r.Waiting == none {
 				drained = append(drained, t)
 			}
+		} else if c.holdsPositions(t, here[t.ID]) {
+			r.Waiting = holdsPositions
 		}
 	}
 	if len(drained) == 0 {
@@ -103,8 +107,16 @@ func watchedForLateWrites(t Topic, now time.Time) bool {
 	return m.Phase == topic.Opened && !m.FailedOver && t.Note.DivergedFrom == "" && now.UnixMilli()-int64(m.Since) < LateWritesTime.Milliseconds()
 }
 
-func (c *controller) noteLateWrites(t Topic, late int64) {
-	r := c.report.topic(t.ID)
+// noteLateWrites counts the offsets at the source of an open topic that neither it nor NAME.diverged has.
+func (c *controller) noteLateWrites(t Topic, here local) {
+	e := c.latest.ends[t.ID]
+	if e == nil || t.Mirror.Phase != topic.Opened || t.Note.DivergedFrom != "" {
+		return
+	}
+	r, late := c.report.topic(t.ID), e.lack(here[t.ID], end)
+	if saved := c.broker.Metadata.TopicOf(t.Tenant, DivergedName(t.Name)); saved != nil {
+		late = min(late, e.lack(here[saved.ID], end))
+	}
 	if late > 0 && r.Late == 0 {
 		c.log().Warn("the source of a promoted topic has new records, which are not copied", "topic", t.Name, "offsets", late)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -27,6 +27,8 @@ type Note struct {
 	MissedTombstones bool `json:"missed_tombstones,omitempty"`
 	// DivergedFrom is set in NAME.diverged, to NAME.
 	DivergedFrom string `json:"diverged_from,omitempty"`
+	// Whole is set in NAME.diverged if it gets all of the source's topic, which no longer continues NAME.
+	Whole bool `json:"whole,omitempty"`
 }
 
 func (n Note) encode() string {
@@ -86,6 +88,15 @@ func (t Topic) takesPositions() bool {
 	return t.copying() && t.Note.Synced && !t.Note.AcceptGaps && t.Note.DivergedFrom == ""
 }
 
+// temporary reports whether the topic is a queue that its broker deletes by itself.
+func (t Topic) temporary() bool {
+	if t.Definition == nil {
+		return false
+	}
+	settings, err := lease.DecodeSettings([]byte(t.Settings.Lease))
+	return t.Definition.AutoDelete || !t.Definition.Durable || err == nil && settings.Expires > 0
+}
+
 func (t Topic) compacted() bool {
 	return slices.ContainsFunc(t.Config, func(c topic.Config) bool { return c.Name == "cleanup.policy" && strings.Contains(c.Value, "compact") })
 }
@@ -109,20 +120,4 @@ func (t Topic) SetNote(b *broker.Broker, n Note, done func(error)) {
 // SetPhase starts the promotion with topic.Promoting, or cancels it with topic.Copying.
 func (t Topic) SetPhase(b *broker.Broker, p topic.Phase, done func(error)) {
 	t.change(b, topic.ChangeMirror{Phase: p}, done)
-}
-
-// DivergedSuffix ends the name of the topic that holds what a source has beyond a switch.
-const DivergedSuffix = ".diverged"
-
-// DivergedTopic returns the definition of NAME.diverged for a topic that has opened. The mirror
-// copies into it what the source has beyond the recorded ends, and then opens it.
-func (t Topic) DivergedTopic() metadata.NewTopic {
-	return metadata.NewTopic{
-		Tenant: t.Tenant, Name: t.Name + DivergedSuffix, Partitions: int32(len(t.Partitions)), Replication: -1,
-		Config: []topic.Config{{Name: retentionMs, Value: "-1"}},
-		Mirror: topic.Mirror{
-			Job: t.Mirror.Job, Phase: topic.Copying, OwnRetention: true, Source: t.Mirror.Source,
-			Note: Note{DivergedFrom: t.Name, Synced: true}.encode(),
-		},
-	}
 }

@@ -74,11 +74,11 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	in := cmd.Of()
 	p := c.shard.Partition(in.Partition)
 	var result any
-	_, deletes := cmd.(*redisstream.Delete)
+	ofSource := changesStream(cmd)
 	switch _, trims := cmd.(*redisstream.Shorten); {
 	case p == nil || p.LastReplica().State().Dropped():
 		err = redisstream.ErrUnknown
-	case (trims || deletes) && p.LastReplica().State().Refusal() != nil:
+	case ofSource && p.LastReplica().State().Refusal() != nil:
 		err = p.LastReplica().State().Refusal()
 	case trims && !trimmable(p):
 		err = fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)

@@ -108,7 +108,7 @@ var explanations = map[Code]string{
 	35:  "the server does not support this request",
 	36:  "the topic exists already",
 	40:  "a setting does not exist or has an invalid value",
-	44:  "a limit of the server or a rule of the topic forbids the request",
+	44:  "a limit of the server or a rule of the topic forbids the request, or the topic is a mirror's copy",
 	56:  "the server cannot use its disk or its object storage",
 	58:  "wrong user or password",
 	68:  "the group still has members",

@@ -121,7 +121,7 @@ type MirrorTopic struct {
 	Vhost      string `json:"vhost" yaml:"vhost"`
 	Partitions int    `json:"partitions" yaml:"partitions"`
 	State      string `json:"state" yaml:"state" doc:"first-copy, following, stopped, promoting, opening, promoted or failed-over. Offsets are not copied in the states first-copy and stopped."`
-	Reason     string `json:"reason,omitempty" yaml:"reason,omitempty" doc:"Why the topic has stopped, or what its promotion waits for."`
+	Reason     string `json:"reason,omitempty" yaml:"reason,omitempty" doc:"Why the topic has stopped, what its promotion waits for, or why it holds back the offsets."`
 
 	LagRecords       int64 `json:"lagRecords" yaml:"lagRecords" doc:"The offsets that the copy lacked when the source was last read."`
 	LagMs            int64 `json:"lagMs" yaml:"lagMs" doc:"How far the copy is behind. It grows while the source cannot be read."`

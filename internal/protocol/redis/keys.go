@@ -44,8 +44,8 @@ func del(s *session, args [][]byte) {
 	s.Int(n)
 }
 
-// deletable reports whether a non-string key is a whole stream. If not, it writes the error
-// reply.
+// deletable reports whether a non-string key is a whole stream, and no mirror's copy. If not, it
+// writes the error reply.
 func (s *session) deletable(key []byte, st *stream, is kind) bool {
 	switch {
 	case is == isQueue:
@@ -53,7 +53,7 @@ func (s *session) deletable(key []byte, st *stream, is kind) bool {
 	case !st.alone:
 		s.Error("ERR '" + cut(key) + "' is one partition of a topic, which is deleted as a whole or not at all")
 	default:
-		return true
+		return !s.failed(st.part.MirrorRefusal())
 	}
 	return false
 }
@@ -81,6 +81,10 @@ func flush(s *session, args [][]byte) {
 		if t := s.server.opts.Broker.Metadata.TopicOf(s.tenant, k.name); t != nil && (t.Definition == nil || t.Definition.IsStream()) {
 			done := make(chan error, 1)
 			under = append(under, done)
+			if err := t.Mirror.Phase.Refusal(); err != nil {
+				done <- err
+				continue
+			}
 			s.server.opts.Broker.DeleteStream(s.client(), t, func(err error) { done <- err })
 		}
 	}

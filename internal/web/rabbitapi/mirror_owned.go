@@ -3,6 +3,7 @@ package rabbitapi
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,7 +15,7 @@ import (
 )
 
 // componentOwned is the component of the parameters that list the definitions copied from a cluster. Each holds
-// sorted sharedKeys, and is named after the cluster and its position.
+// sorted sharedKeys as one JSON string in base64, and is named after the cluster and its position.
 const componentOwned = "mirrored-definitions"
 
 // sharedKey identifies a definition by a hash of its kind and name.
@@ -33,13 +34,19 @@ func ownedKey(cluster string, n int) metadata.ParameterKey {
 func loadOwned(b *broker.Broker, cluster string) map[sharedKey]bool {
 	owned := map[sharedKey]bool{}
 	for n := range ownedParts {
-		for key := range slices.Chunk(b.Metadata.Parameter(ownedKey(cluster, n)), len(sharedKey{})) {
+		for key := range slices.Chunk(ownedPart(b, ownedKey(cluster, n)), len(sharedKey{})) {
 			if len(key) == len(sharedKey{}) {
 				owned[sharedKey(key)] = true
 			}
 		}
 	}
 	return owned
+}
+
+// ownedPart returns the keys in one parameter.
+func ownedPart(b *broker.Broker, k metadata.ParameterKey) (keys []byte) {
+	_ = json.Unmarshal(b.Metadata.Parameter(k), &keys) // a missing parameter has none
+	return keys
 }
 
 // ownedParts is the number of parameters for one cluster. A key's first byte chooses its parameter, so an
@@ -54,11 +61,11 @@ func saveOwned(b *broker.Broker, cluster string, owned map[sharedKey]bool) error
 	}
 	return broker.Await(func(done func(error)) {
 		saved := shard.Gather(ownedParts, done)
-		for n, value := range values {
-			switch k := ownedKey(cluster, n); {
-			case bytes.Equal(value, b.Metadata.Parameter(k)):
+		for n, keys := range values {
+			switch k, value := ownedKey(cluster, n), []byte(text(keys)); {
+			case bytes.Equal(keys, ownedPart(b, k)):
 				saved(nil)
-			case len(value) == 0:
+			case len(keys) == 0:
 				b.Metadata.DeleteParameter(shard.NoClient, k, saved)
 			case len(value) > parameter.MaxValueLen:
 				saved(fmt.Errorf("the source has %d definitions, which is more than a mirror copies", len(owned)))

@@ -35,7 +35,7 @@ func (s *Source) Fetch(wants []source.Want, maxBytes int, done func([]source.Fet
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for i := range wants {
-			if p := &wants[i].Partition; err == nil && f.results[i].Err == nil {
+			if p := &wants[i].Partition; err == nil && f.results[i].Err == nil && wants[i].LastEpoch >= 0 {
 				s.verified[keyOf(p)] = *p
 			} else {
 				delete(s.verified, keyOf(p))

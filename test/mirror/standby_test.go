@@ -1,0 +1,115 @@
+package mirror
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// Clients of a standby cannot change its copies, which follow the source's vhosts, users and
+// temporary queues.
+func TestStandbyFollows(t *testing.T) {
+	t.Parallel()
+	source, target := start(t), start(t, "--redis-flush")
+	ch, ctx := source.channel(), t.Context()
+	prepareQueues(t, ch)
+	prepareStream(t, source.redis())
+	_, auto := ch.QueueDeclare("auto", true, true, false, false, nil)
+	_, expiring := ch.QueueDeclare("expiring", true, false, false, false, amqp.Table{"x-expires": int32(3_600_000)})
+	_, transient := ch.QueueDeclare("transient", false, false, false, false, nil)
+	check(t, errors.Join(auto, expiring, transient))
+	source.run("vhost create other")
+	source.run("queue create inner --vhost other")
+	source.pipe("first word\n", "user create ann --tag administrator")
+	target.mirror(source.HTTP())
+	for _, topic := range []string{"work", "dead", "events", "auto", "expiring", "transient", "inner"} {
+		target.awaitTopic(topic, apitypes.TopicFollowing, "")
+	}
+	target.run("mirror status", "--user", "ann:first word")
+
+	r := target.redis()
+	for _, err := range []error{r.PExpire(ctx, "events", time.Millisecond).Err(), r.Persist(ctx, "events").Err(), r.Del(ctx, "events").Err(), r.FlushAll(ctx).Err()} {
+		if err == nil || !strings.Contains(err.Error(), "READONLY") {
+			t.Errorf("a change of a mirrored stream: %v", err)
+		}
+	}
+	target.refuses("read-only mirror", "queue redrive dead --to work")
+
+	source.call("PUT", "/v1/users/ann", `{"password": "second word", "tags": ["administrator"]}`)
+	for _, queue := range []string{"auto", "expiring", "transient", "dead"} {
+		_, err := ch.QueueDelete(queue, false, false, false)
+		check(t, err)
+	}
+	target.awaitTopic("dead", apitypes.TopicStopped, "no longer has")
+	await(t, func() string {
+		m := target.status()
+		_, errs, code := target.CLI("", "mirror", "status", "--user", "ann:second word")
+		return unless(len(m.Topics) == 4 && len(m.Problems) == 0 && code == 0, "a temporary queue or the old password stays: %s %+v", errs, m)
+	})
+	if out := target.run("mirror resume --accept-gaps --dry-run " + name); !strings.Contains(out, "1 topic") {
+		t.Errorf("gaps would be accepted in:\n%s", out)
+	}
+
+	target.run("mirror promote " + name + " work")
+	target.run("mirror failover " + name)
+	if n := r.XLen(ctx, "events").Val(); n != 3 {
+		t.Errorf("after the failover the stream has %d entries", n)
+	}
+}
+
+// A source that is restored from a backup repeats its leader epochs. The topic stops all the same,
+// and diverged saves all that the source has, whatever the topic's name.
+func TestRestoredSource(t *testing.T) {
+	t.Parallel()
+	for kind, address := range map[string]func(node) string{"kafka": node.Kafka, "polylog": node.HTTP} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			source, target, long := start(t), start(t), strings.Repeat("x", 249)
+			write := func(topic string, values ...string) {
+				for _, value := range values {
+					source.pipe(value+"\n", "produce "+topic)
+				}
+			}
+			source.run("topic create --partitions 1 restored recreated", long)
+			write("restored", "a")
+			source.Stop()
+			backup := t.TempDir()
+			check(t, os.CopyFS(backup, os.DirFS(source.Data())))
+			source.Restart()
+			write("restored", "lost")
+			write("recreated", "lost")
+			target.mirror(address(source))
+			target.awaitTopic("restored", apitypes.TopicFollowing, "")
+			target.awaitTopic("recreated", apitypes.TopicFollowing, "")
+			target.run("mirror pause " + name)
+
+			source.Stop()
+			check(t, errors.Join(os.RemoveAll(source.Data()), os.CopyFS(source.Data(), os.DirFS(backup))))
+			source.Restart()
+			write("restored", "b", "c")
+			source.run("topic delete recreated")
+			source.run("topic create recreated --partitions 1")
+			write("recreated", "d")
+			target.run("mirror resume " + name)
+			target.awaitTopic("restored", apitypes.TopicStopped, "another record at offset 1")
+			target.run("mirror failover " + name)
+			write(long, "e")
+			target.run("mirror diverged " + name)
+			var saved string
+			for _, topic := range target.status().Topics {
+				if strings.HasSuffix(topic.Name, ".diverged") {
+					saved += target.run("consume --exit " + topic.Name)
+				}
+			}
+			if got := target.run("consume restored --exit"); got != "a\nlost\n" || saved != "d\na\nb\nc\ne\n" {
+				t.Errorf("the copy has %q, and the diverged topics have %q", got, saved)
+			}
+		})
+	}
+}
