@@ -172,6 +172,24 @@ func TestQueueComesAndGoes(t *testing.T) {
 	}
 }
 
+// With a delivery limit of 0, a message is lost if a restart counts as a failed attempt.
+func TestRestartsOfQueueTask(t *testing.T) {
+	t.Parallel()
+	const restarts, each = 20, 100
+	s, e := start(t), startEndpoint(t, func(string, int) int { return http.StatusOK })
+	s.cli("queue", "create", "work", "--delivery-limit", "0")
+	s.connector("push", map[string]string{"connector.class": "polylog.HttpSink", "queues": "work", "url": e.URL})
+	for i := range restarts {
+		records := numbered(i*each, (i+1)*each)
+		for n := range records {
+			records[n].Key = ""
+		}
+		s.must("POST", "/v1/queues/work/messages", records)
+		s.must("POST", "/v1/connect/connectors/push/restart?includeTasks=true", nil)
+	}
+	e.await(t, restarts*each)
+}
+
 // TestWebhook lets one server's HTTP sink sign what another's webhook receives.
 func TestWebhook(t *testing.T) {
 	t.Parallel()

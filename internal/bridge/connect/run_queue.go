@@ -45,7 +45,7 @@ var queueOutcomes = [...]queues.Outcome{
 func (r *run) runQueue(ctx context.Context, sink plugin.QueueSink) error {
 	queue := r.task.queue
 	q := &queueRun{run: r, session: r.task.service.broker.Queues.OpenSession(), held: map[*plugin.SinkRecord]queues.LeaseID{}}
-	defer q.session.Close(nil)
+	defer q.close()
 	if err := queue.CheckLock(q.session); err != nil {
 		return err
 	}
@@ -63,14 +63,23 @@ func (r *run) runQueue(ctx context.Context, sink plugin.QueueSink) error {
 		return q.interrupted(result.err)
 	}
 	q.consumer = result.consumer
-	defer func() {
-		// The end of a session would count as a failed attempt of each message.
-		for m := range q.held {
-			q.Settle(m, plugin.Release)
-		}
-		q.suspend()
-	}()
 	return sink.RunQueue(ctx, q)
+}
+
+// close returns all messages before it ends the session, whose end would count as a failed attempt of each.
+func (q *queueRun) close() {
+	if q.consumer == nil {
+		q.session.Close(nil)
+		return
+	}
+	for m := range q.held {
+		q.end(m, plugin.Release)
+	}
+	q.suspend()
+	q.consumer.Cancel(func() {
+		q.releaseArrived() // deliveries that were on their way
+		q.session.Close(nil)
+	})
 }
 
 // interrupted returns the error for a consumer that the queue has refused or ended.
@@ -175,13 +184,20 @@ func (q *queueRun) Sleep(ctx context.Context, d time.Duration) error {
 // suspend withdraws the credit, and returns the messages that the connector has not seen.
 func (q *queueRun) suspend() {
 	q.consumer.Limit(0)
+	q.flush()
+	q.releaseArrived()
+}
+
+// releaseArrived may be called from any goroutine, once the consumer has no credit.
+func (q *queueRun) releaseArrived() {
 	q.task.mu.Lock()
+	leases := make([]queues.LeaseID, len(q.arrived))
 	for i := range q.arrived {
-		q.settled[plugin.Release] = append(q.settled[plugin.Release], q.arrived[i].Lease)
+		leases[i] = q.arrived[i].Lease
 	}
 	q.arrived, q.credit = nil, 0
 	q.task.mu.Unlock()
-	q.flush()
+	q.task.service.broker.Queues.Settle(q.session, queues.Release, leases, nil)
 }
 
 var errRefused = errors.New("the outside system has refused it")
