@@ -99,7 +99,7 @@ func (t *peers) Interrupted() bool {
 func (x *connection) arrive(session uint64, sent time.Duration, body []byte) {
 	switch {
 	case session != x.session:
-	case x.broken() || !x.w.healed && x.w.net.IntN(500) == 0:
+	case x.broken() || !x.w.healed && !x.w.steady && x.w.net.IntN(500) == 0:
 		x.reset(time.Second)
 	default:
 		x.ends[1].run(func() {

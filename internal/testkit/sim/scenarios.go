@@ -302,6 +302,7 @@ func (w *world) shrinkToLeader() {
 // createPromptly creates topics that span all shards. The shards confirm each topic at different
 // moments, and no confirmation may be put off, so a creation takes a few round trips.
 func (w *world) createPromptly() {
+	w.steady = true // after a reset, a node can wait for a lost answer until its timeout
 	for i := range 10 {
 		topic := metadata.NewTopic{Name: fmt.Sprint("wide-", i), Partitions: 8, Replication: -1}
 		w.after(time.Duration(11+2*i)*time.Second, func() {

@@ -71,6 +71,9 @@ type world struct {
 	// w.unrepeatable is set if errors were injected into Pebble's files; see
 	// Result.Unrepeatable.
 	unrepeatable bool
+
+	// steady keeps connections from being reset at random.
+	steady bool
 }
 
 // variant changes a run for tests, in ways that clients must not be able to observe.
