@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -116,16 +117,17 @@ func showRecovered(w io.Writer, r *apitypes.Recovered) error {
 	if err := showRecovery(w, &r.Recovery); err != nil {
 		return err
 	}
-	text := fmt.Sprintf("\nshard %d has a leader again; restart its Kafka clients, and wait until 'polylog cluster status' says ok\n", r.Shard)
+	var text strings.Builder
+	fmt.Fprintf(&text, "\nshard %d has a leader again; restart its Kafka clients, and wait until 'polylog cluster status' says ok\n", r.Shard)
 	if r.Warning != "" {
-		text += r.Warning + "\n"
+		fmt.Fprintln(&text, r.Warning)
 	}
 	if len(r.OpenTransactions) > 0 {
-		text += "these transactions were left open, and hold back read_committed consumers; end each one:\n"
+		text.WriteString("these transactions were left open, and hold back read_committed consumers; end each one:\n")
 	}
 	for _, t := range r.OpenTransactions {
-		text += fmt.Sprintf("  kafka-transactions.sh --bootstrap-server HOST:PORT abort --topic %s --partition %d --start-offset %d\n", t.Topic, t.Partition, t.StartOffset)
+		fmt.Fprintf(&text, "  kafka-transactions.sh --bootstrap-server HOST:PORT abort --topic %s --partition %d --start-offset %d\n", t.Topic, t.Partition, t.StartOffset)
 	}
-	_, err := io.WriteString(w, text)
+	_, err := io.WriteString(w, text.String())
 	return err
 }

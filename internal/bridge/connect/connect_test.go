@@ -220,7 +220,7 @@ func TestSinkStopsAtABadRecordOrSkipsItOnce(t *testing.T) {
 func TestTransforms(t *testing.T) {
 	c := start(t)
 	settings := "count=1 transforms=key,mask,add,rename,drop,route predicates=gone predicates.gone.type=RecordIsTombstone" + plainJSON
-	for _, s := range strings.Fields(`key.type=ValueToKey key.fields=n mask.type=MaskField$Value mask.fields=secret mask.replacement=***
+	for s := range strings.FieldsSeq(`key.type=ValueToKey key.fields=n mask.type=MaskField$Value mask.fields=secret mask.replacement=***
 		add.type=InsertField$Value add.topic.field=from rename.type=ReplaceField$Value rename.renames=n:id drop.type=Filter drop.predicate=gone
 		route.type=RegexRouter route.regex=r(.*) route.replacement=c$1_new`) {
 		settings += " transforms." + s

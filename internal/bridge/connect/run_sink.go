@@ -163,9 +163,16 @@ func (s *sinkRun) addLetter(r *plugin.SinkRecord, cause *recordError) {
 	if s.config.Bool("errors.deadletterqueue.context.headers.enable") {
 		exception := "org.apache.kafka.connect.errors.DataException"
 		for _, h := range [...][2]string{
-			{"topic", from.Topic}, {"partition", strconv.Itoa(int(from.Number))}, {"offset", strconv.FormatInt(int64(r.Raw.Offset), 10)},
-			{"connector.name", s.task.job.Name}, {"task.id", strconv.Itoa(s.task.id.Task)}, {"stage", cause.stage}, {"class.name", cause.class},
-			{"exception.class.name", exception}, {"exception.message", s.describe(cause)}, {"exception.stacktrace", exception + ": " + s.describe(cause)},
+			{"topic", from.Topic},
+			{"partition", strconv.Itoa(int(from.Number))},
+			{"offset", strconv.FormatInt(int64(r.Raw.Offset), 10)},
+			{"connector.name", s.task.job.Name},
+			{"task.id", strconv.Itoa(s.task.id.Task)},
+			{"stage", cause.stage},
+			{"class.name", cause.class},
+			{"exception.class.name", exception},
+			{"exception.message", s.describe(cause)},
+			{"exception.stacktrace", exception + ": " + s.describe(cause)},
 		} {
 			c.headers = append(c.headers, header{c.keep([]byte("__connect.errors." + h[0])), c.keep([]byte(h[1]))})
 		}

@@ -248,7 +248,7 @@ func (u *setup) add(of *part, problems ...plugin.Problem) {
 
 // addError records the error of a constructor, which may be nil.
 func (u *setup) addError(of *part, err error) {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // only a join at the top lists problems
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { // only a join at the top lists problems
 		for _, err := range joined.Unwrap() {
 			u.addError(of, err)
 		}

@@ -75,84 +75,101 @@ var plans = []struct {
 	{"a fourth node", "---", steps{joining("-")}, "nodes [1 2 3 4], replicas [9 9 9 9], 3 metadata voters, 3 racks, moves [balance]"},
 	{"six nodes at once", "-", steps{joining("-----")}, "nodes [1 2 3 4 5 6], replicas [6 6 6 6 6 6], 5 metadata voters, 3 racks, moves [balance]"},
 	{
-		"nine nodes double the shards", "abc", steps{joining("abcabc")},
+		"nine nodes double the shards", "abc",
+		steps{joining("abcabc")},
 		"nodes [1 2 3 4 5 6 7 8 9], replicas [8 8 8 8 8 8 8 8 8], 5 metadata voters, 3 racks, moves [balance]",
 	},
 	{"balancing is off", "---", steps{manual, joining("-")}, "nodes [1 2 3 4], replicas [0 12 12 12], 3 metadata voters, 3 racks, moves []"},
 	{
-		"new racks come before balance", "aaa", steps{manual, joining("bc")},
+		"new racks come before balance", "aaa",
+		steps{manual, joining("bc")},
 		"nodes [1 2 3 4 5], replicas [4 4 4 12 12], 3 metadata voters, 3 racks, moves [racks]",
 	},
 	{"a lone node in its rack has all shards", "aabbc", nil, "nodes [1 2 3 4 5], replicas [6 6 6 6 12], 5 metadata voters, 3 racks, moves []"},
 	{"five voters would not survive a rack", "abcaa", nil, "nodes [1 2 3 4 5], replicas [4 4 4 12 12], 3 metadata voters, 3 racks, moves []"},
 	{
-		"a short silence", "-----", steps{silence(time.Minute, 2), joining("-")},
+		"a short silence", "-----",
+		steps{silence(time.Minute, 2), joining("-")},
 		"nodes [1 2 3 4 5 6], replicas [0 7 7 7 7 8], 5 metadata voters, 3 racks, moves []",
 	},
 	{"repair", "------", steps{silence(time.Hour, 2)}, "nodes [1 2 3 4 5 6], replicas [0 7 7 7 7 8], 5 metadata voters, 3 racks, moves [repair balance]"},
 	{
-		"repair leaves three metadata voters", "-----", steps{silence(time.Hour, 2)},
+		"repair leaves three metadata voters", "-----",
+		steps{silence(time.Hour, 2)},
 		"nodes [1 2 3 4 5], replicas [0 9 9 9 9], 3 metadata voters, 3 racks, moves [repair balance]",
 	},
 	{
-		"a day of silence", "------", steps{silence(25*time.Hour, 2)},
+		"a day of silence", "------",
+		steps{silence(25*time.Hour, 2)},
 		"nodes [1 3 4 5 6], replicas [7 7 7 7 8], 5 metadata voters, 3 racks, moves [repair balance]",
 	},
 	{
-		"three nodes cannot repair", "---", steps{silence(25*time.Hour, 2)},
+		"three nodes cannot repair", "---",
+		steps{silence(25*time.Hour, 2)},
 		"nodes [1 2 3], replicas [12 12 12], 3 metadata voters, 3 racks, moves []" +
 			"; repair of 2: no other node can take t",
 	},
 	{
-		"one of three racks is lost", "abcabc", steps{silence(time.Hour, 3, 6)},
+		"one of three racks is lost", "abcabc",
+		steps{silence(time.Hour, 3, 6)},
 		"nodes [1 2 3 4 5 6], replicas [6 6 6 6 6 6], 5 metadata voters, 3 racks, moves []" +
 			"; repair of 3: no other node can take t" +
 			"; repair of 3: the shard would span few" +
 			"; repair of 6: the shard would span few",
 	},
 	{
-		"one of four racks is lost", "abcdabcd", steps{silence(time.Hour, 4, 8)},
+		"one of four racks is lost", "abcdabcd",
+		steps{silence(time.Hour, 4, 8)},
 		"nodes [1 2 3 4 5 6 7 8], replicas [0 0 12 12 12 12 12 12], 5 metadata voters, 3 racks, moves [repair]",
 	},
 	{
-		"too many are silent", "abcab", steps{silence(time.Hour, 1, 4)},
+		"too many are silent", "abcab",
+		steps{silence(time.Hour, 1, 4)},
 		"nodes [1 2 3 4 5], replicas [6 6 6 6 12], 5 metadata voters, 3 racks, moves []" +
 			"; repair of 1: more than a third of the" +
 			"; repair of 4: more than a third of the",
 	},
 	{
-		"the lost node returns in time", "----", steps{silence(time.Hour, 2), planOnce, silence(0, 2)},
+		"the lost node returns in time", "----",
+		steps{silence(time.Hour, 2), planOnce, silence(0, 2)},
 		"nodes [1 2 3 4], replicas [9 9 9 9], 3 metadata voters, 3 racks, moves [repair]",
 	},
 	{"a successor", "abc", steps{replacing(2, 'b')}, "nodes [1 3 4], replicas [12 12 12], 3 metadata voters, 3 racks, moves [replace]"},
 	{
-		"a successor in the wrong rack", "abc", steps{replacing(2, 'a')},
+		"a successor in the wrong rack", "abc",
+		steps{replacing(2, 'a')},
 		"nodes [1 3 4], replicas [12 12 12], 3 metadata voters, 2 racks, moves [replace]",
 	},
 	{"retire", "----", steps{retiring(1)}, "nodes [2 3 4], replicas [12 12 12], 3 metadata voters, 3 racks, moves [retire]"},
 	{
-		"from nine to three", "abcabcabc", steps{retiring(1, 2, 3, 4, 5, 6)},
+		"from nine to three", "abcabcabc",
+		steps{retiring(1, 2, 3, 4, 5, 6)},
 		"nodes [7 8 9], replicas [24 24 24], 3 metadata voters, 3 racks, moves [retire]",
 	},
 	{
-		"a retirement is cancelled", "----", steps{manual, retiring(1), planOnce, func(c *cluster) { c.apply(&SetRetiring{Node: 1}) }},
+		"a retirement is cancelled", "----",
+		steps{manual, retiring(1), planOnce, func(c *cluster) { c.apply(&SetRetiring{Node: 1}) }},
 		"nodes [1 2 3 4], replicas [9 9 9 9], 3 metadata voters, 3 racks, moves [retire]",
 	},
 	{
-		"the target dies while it copies", "---", steps{joining("-"), planOnce, silence(time.Minute, 4)},
+		"the target dies while it copies", "---",
+		steps{joining("-"), planOnce, silence(time.Minute, 4)},
 		"nodes [1 2 3 4], replicas [0 12 12 12], 3 metadata voters, 3 racks, moves [balance]",
 	},
 	{
-		"the target dies before it votes", "---", steps{joining("-"), planOnce, copyOnce, silence(time.Minute, 4)},
+		"the target dies before it votes", "---",
+		steps{joining("-"), planOnce, copyOnce, silence(time.Minute, 4)},
 		"nodes [1 2 3 4], replicas [0 12 12 12], 3 metadata voters, 3 racks, moves [balance]",
 	},
 	{
-		"a full disk", "----", steps{filled(1, 74)},
+		"a full disk", "----",
+		steps{filled(1, 74)},
 		"nodes [1 2 3 4], replicas [5 10 10 11], 3 metadata voters, 3 racks, moves [disk balance]" +
 			"; balance of 4: no suitable node has eno",
 	},
 	{
-		"a new node's disk is full", "---", steps{filled(4, 75), joining("-")},
+		"a new node's disk is full", "---",
+		steps{filled(4, 75), joining("-")},
 		"nodes [1 2 3 4], replicas [0 12 12 12], 3 metadata voters, 3 racks, moves []" +
 			"; balance of 3: no suitable node has eno",
 	},

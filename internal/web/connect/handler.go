@@ -13,6 +13,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
@@ -88,7 +89,7 @@ func (c *call) match(routes []Route, path string) *Route {
 			continue
 		}
 		if c.status = http.StatusMethodNotAllowed; routes[i].Method == c.Method {
-			padded := append(segments[:len(segments):len(segments)], "", "", "")
+			padded := append(slices.Clip(segments), "", "", "")
 			c.name, c.task = padded[1], padded[3]
 			return &routes[i]
 		}

@@ -209,14 +209,18 @@ func TestSchemasOfOtherProducers(t *testing.T) {
 		format           schema.Format
 		schema, in, want string
 	}{
-		{"Avro", schema.Avro, `{"type":"record","name":"R","fields":[{"name":"u","type":["null","int","string"]},
+		{
+			"Avro", schema.Avro, `{"type":"record","name":"R","fields":[{"name":"u","type":["null","int","string"]},
 			{"name":"e","type":{"type":"enum","name":"E","symbols":["A","B"]}},
 			{"name":"d","type":{"type":"fixed","name":"F","size":2,"logicalType":"decimal","precision":4,"scale":1}}]}`,
-			`{"u":"x","e":"B","d":-1.5}`, `{"u":{"int":null,"string":"x"},"e":"B","d":-1.5}`},
+			`{"u":"x","e":"B","d":-1.5}`, `{"u":{"int":null,"string":"x"},"e":"B","d":-1.5}`,
+		},
 		{"Avro", schema.Avro, `{"type":"record","name":"R","fields":[{"name":"r","type":["null","R"]}]}`, `{"r":null}`, "recursive"},
-		{"Protobuf", schema.Protobuf, `syntax="proto3"; import "google/protobuf/wrappers.proto"; enum E { A=0; B=1; }
+		{
+			"Protobuf", schema.Protobuf, `syntax="proto3"; import "google/protobuf/wrappers.proto"; enum E { A=0; B=1; }
 			message M { map<string,sint32> m=1; oneof o { E e=2; string s=3; } google.protobuf.Int64Value w=4; repeated uint32 r=5; }`,
-			`{"m":{"b":-1,"a":2},"e":"B","w":"5","r":[7]}`, `{"m":{"a":2,"b":-1},"e":"B","s":null,"w":5,"r":[7]}`},
+			`{"m":{"b":-1,"a":2},"e":"B","w":"5","r":[7]}`, `{"m":{"a":2,"b":-1},"e":"B","s":null,"w":5,"r":[7]}`,
+		},
 		{"JsonSchema", schema.JSON, `{"type":"object","properties":{"a":{"type":"integer"},"b":{"type":"string"}}}`, `{"a":1}`, `{"a":1,"b":null}`},
 		{"JsonSchema", schema.JSON, `{"type":"object","properties":{"a":{}}}`, `{"a":[true]}`, `{"a":[true]}`},
 		{"Avro", schema.JSON, `{}`, `1`, "its format is JSON"},

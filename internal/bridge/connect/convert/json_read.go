@@ -177,7 +177,8 @@ func (p *jsonParser) readStruct(s *data.Schema, depth int) (v data.Value, err er
 	if p.values += len(s.Fields); p.values > maxValues {
 		return v, errTooManyValues
 	}
-	fields, next, more := p.arena.Values(len(s.Fields)), 0, false
+	fields, next := p.arena.Values(len(s.Fields)), 0
+	var more bool
 	for p.pos, more = jsonscan.Enter(p.text, p.pos, '}'); more; p.pos, more = jsonscan.Advance(p.text, p.pos, '}') {
 		name, err := p.name()
 		if err != nil {
@@ -211,7 +212,8 @@ func (p *jsonParser) readObject(s *data.Schema, depth int) (v data.Value, _ erro
 	if s != nil {
 		s = s.Element
 	}
-	start, more := len(p.stack), false
+	start := len(p.stack)
+	var more bool
 	for p.pos, more = jsonscan.Enter(p.text, p.pos, '}'); more; p.pos, more = jsonscan.Advance(p.text, p.pos, '}') {
 		name, err := p.name()
 		if err == nil {
@@ -233,7 +235,8 @@ func (p *jsonParser) readArray(s *data.Schema, depth int) (v data.Value, err err
 	} else if s != nil {
 		s = s.Element
 	}
-	start, more := len(p.stack), false
+	start := len(p.stack)
+	var more bool
 	for p.pos, more = jsonscan.Enter(p.text, p.pos, ']'); more; p.pos, more = jsonscan.Advance(p.text, p.pos, ']') {
 		if first, _ := jsonscan.Peek(p.text, p.pos); isMap && first == '[' {
 			v, err = p.readPair(s, depth+1)
@@ -257,7 +260,8 @@ func (p *jsonParser) readArray(s *data.Schema, depth int) (v data.Value, err err
 
 // readPair reads a map's entry that is written as an array.
 func (p *jsonParser) readPair(entry *data.Schema, depth int) (v data.Value, err error) {
-	pair, n, more := p.arena.Values(2), 0, false
+	pair, n := p.arena.Values(2), 0
+	var more bool
 	for p.pos, more = jsonscan.Enter(p.text, p.pos, ']'); more && n < 2; p.pos, more = jsonscan.Advance(p.text, p.pos, ']') {
 		if pair[n], err = p.value(entry.Fields[n].Schema, depth); err != nil {
 			return v, err

@@ -151,8 +151,14 @@ func TestRefusedBatchIsHalved(t *testing.T) {
 
 func TestRefusedSettings(t *testing.T) {
 	for _, c := range [][2]string{
-		{"url", "ftp://host"}, {"url", "http://user:password@host"}, {"url", "http:///path"}, {"batch.size", "2"},
-		{"signing.secret", "short"}, {"header.a b", "x"}, {"header.host", "x"}, {"header.X", "a\r\nY: b"},
+		{"url", "ftp://host"},
+		{"url", "http://user:password@host"},
+		{"url", "http:///path"},
+		{"batch.size", "2"},
+		{"signing.secret", "short"},
+		{"header.a b", "x"},
+		{"header.host", "x"},
+		{"header.X", "a\r\nY: b"},
 	} {
 		settings := map[string]string{"url": "http://127.0.0.1"}
 		settings[c[0]] = c[1]

@@ -77,7 +77,7 @@ func (c *connector) validate(ctx context.Context, db Database) ([]plugin.Problem
 		return problems, err
 	}
 	if problem := c.publicationProblem(&p); problem != nil {
-		return append(problems, *problem), nil
+		return append(problems, *problem), nil //nolint:nilerr // a problem is a result of the validation
 	}
 	if !p.Exists && !server.MayCreate {
 		problems = append(problems, plugin.Invalid("publication.name",
