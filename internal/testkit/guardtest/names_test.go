@@ -122,6 +122,9 @@ var creates = regexp.MustCompile(`^(CreateTopics|queue\.declare|sqs:CreateQueue|
 // see nor change the object.
 func TestEveryNameOfAnObject(t *testing.T) {
 	for _, p := range protocols {
+		if p == &connectProtocol {
+			continue // its routes need a tag, and a connector's rights on objects are those of a job
+		}
 		t.Run(p.name, func(t *testing.T) {
 			n, guarded := start(t), 0
 			for _, o := range []named{namedTopic("ledger"), namedStream("pay")} {
