@@ -74,7 +74,9 @@ func listeners(t *testing.T) (names []string) {
 	t.Helper()
 	help, _, _ := harness.Start(t).CLI("", "config", "print", "--help")
 	for _, m := range regexp.MustCompile(`--([a-z0-9]+)-listen\b`).FindAllStringSubmatch(help, -1) {
-		if m[1] != "cluster" && !slices.Contains(names, m[1]) { // the cluster listener admits only cluster members
+		// The cluster's listener admits only members. Kafka Connect's is off by default and carries no
+		// messages; it is built like the one for HTTP.
+		if m[1] != "cluster" && m[1] != "connect" && !slices.Contains(names, m[1]) {
 			names = append(names, m[1])
 		}
 	}

@@ -164,7 +164,10 @@ func TestPositionsAndFailover(t *testing.T) {
 	}
 	awaitEqual(from, to, "out")
 	target.awaitTopic("out", apitypes.TopicFollowing, "open transaction")
-	target.refuses("holds back all offsets", "check mirrors --max-lag 1ms")
+	await(t, func() string { // a new topic clears the remark for a round
+		out, _, code := target.CLI("", "check", "mirrors", "--max-lag", "1ms")
+		return unless(code != 0 && strings.Contains(out, "holds back all offsets"), "the check says: %s", out)
+	})
 	link.set(true)
 	target.run("mirror pause " + name)
 	target.run("mirror failover --dry-run " + name)

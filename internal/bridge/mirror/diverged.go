@@ -54,11 +54,12 @@ func (k *Kind) MeasureDiverged(ctx context.Context, spec *Spec, topics []TopicSt
 	}
 	named, copies := byName(listed), map[record.TopicID]metadata.NewTopic{}
 	for i := range topics {
-		t, whole := &topics[i], false
+		t := &topics[i]
 		at := named[t.sourceName()]
 		if t.LateRecords = 0; at == nil { // a source that has lost the topic has nothing to save
 			continue
 		}
+		var whole bool
 		if t.LateRecords, whole, err = k.diverged(ctx, from, t.Topic, at); err != nil {
 			return nil, fmt.Errorf("topic %q: %w", t.Name, err)
 		}
