@@ -57,7 +57,7 @@ func (t *Target) Upload(ctx context.Context, u Upload) error {
 		_, err = t.s3.client.PutObject(ctx, t.s3.name, u.Key, io.NewSectionReader(u.Content, 0, u.Content.Size()), u.Content.Size(), "", "",
 			minio.PutObjectOptions{
 				DisableContentSha256: true,
-				UserMetadata: map[string]string{tagHeader: u.Tag, minio.ChecksumCRC32C.Key(): sum.Encoded()},
+				UserMetadata:         map[string]string{tagHeader: u.Tag, minio.ChecksumCRC32C.Key(): sum.Encoded()},
 			})
 	}
 	return t.s3.explain("writing", u.Key, err)

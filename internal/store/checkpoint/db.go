@@ -322,7 +322,14 @@ func (d *DB) guard(fn func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		err := ErrFailed
-		defer func() { done <- err }()
+		defer func() {
+			// After a failure guard does not wait, so its caller may have closed Pebble, which
+			// then panics.
+			if d.log.hasFailed() {
+				_ = recover()
+			}
+			done <- err
+		}()
 		err = fn()
 	}()
 	var err error
