@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"github.com/polylog-mq/polylog/internal/lib/twos"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/format"
-	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
 const msPerDay = 24 * 60 * 60 * 1000
@@ -56,7 +56,7 @@ func toMessage(m protoreflect.MessageDescriptor, v any) any {
 	case "confluent.type.Decimal":
 		whole, fraction, _ := strings.Cut(fmt.Sprint(v), ".")
 		if unscaled, ok := new(big.Int).SetString(whole+fraction, 10); ok {
-			return map[string]any{"value": types.AppendTwosComplement(nil, unscaled), "scale": len(fraction)}
+			return map[string]any{"value": twos.Append(nil, unscaled), "scale": len(fraction)}
 		}
 	}
 	object, isObject := v.(map[string]any)
@@ -143,7 +143,7 @@ func fromMessage(m protoreflect.Message) any {
 	case "google.type.Date":
 		return time.Date(int(number(0)), time.Month(number(1)), int(number(2)), 0, 0, 0, 0, time.UTC).UnixMilli() / msPerDay
 	case "confluent.type.Decimal":
-		return json.Number(fmt.Sprintf("%de%d", types.SetTwosComplement(new(big.Int), m.Get(fields.Get(0)).Bytes()), -number(2)))
+		return json.Number(fmt.Sprintf("%de%d", twos.Set(new(big.Int), m.Get(fields.Get(0)).Bytes()), -number(2)))
 	}
 	if isWrapper(m.Descriptor()) {
 		return fromItem(fields.Get(0), m.Get(fields.Get(0)))

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/polylog-mq/polylog/internal/lib/twos"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/types"
@@ -211,7 +212,7 @@ func toAvro(s *schema.Shape, v any) any {
 		return fmt.Sprint(v)
 	case s.Logical == "decimal" && s.Precision == 0: // Encode takes such a decimal for plain bytes
 		if n, ok := new(big.Rat).SetString(fmt.Sprintf("%ve%d", v, s.Scale)); ok {
-			return characters(types.AppendTwosComplement(nil, n.Num()))
+			return characters(twos.Append(nil, n.Num()))
 		}
 	case s.Logical == "decimal", s.Kind == "int", s.Kind == "long":
 		return json.Number(leadingZeros.ReplaceAllString(fmt.Sprint(v), "$1$2"))
