@@ -62,7 +62,7 @@
   fill(form, button) {
     for (const x of form.elements) {
       if (x.name === "listen") x.value = "127.0.0.1:0"; // never a guessed address
-      if (x.name === "from" && form.action.endsWith("new-mirror")) x.value = location.host; // which the server refuses to call
+      if (x.name === "from" && form.getAttribute("action")?.endsWith("new-mirror")) x.value = location.host; // which the server refuses to call
       if (x.selectedOptions?.[0]?.text.startsWith("choose")) x.selectedIndex = 1;
       if (!x.required || x.value) continue;
       x.value = (x.type === "number" ? x.min : x.placeholder) || "9";
