@@ -74,7 +74,7 @@ func (g *Group) withCopy(failed func(error), fn func(Copy)) {
 
 // Recover makes this member the group's only one. It commits the member's whole log, and after it
 // one entry of the given term with a body for the state machine. All other members must be lost or
-// cut off for good, and the term must be above all of theirs. Recover does nothing if it has been
+// cut off permanently, and the term must be above all of theirs. Recover does nothing if it has been
 // carried out with that term before.
 //
 // done runs on the group's loop once the entries are applied; the member then elects itself. Errors:

@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// This file recovers one group of a running cluster after its majority is lost for good (ADR 56).
+// This file recovers one group of a running cluster after its majority is lost permanently (ADR 56).
 
 // ErrNotRecovered refuses a recovery. Nothing has changed, and the text says why.
 var ErrNotRecovered = errors.New("the shard is not recovered")

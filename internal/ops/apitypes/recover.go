@@ -2,7 +2,7 @@ package apitypes
 
 import "time"
 
-// Recovery describes the recovery of a shard that has lost its majority for good.
+// Recovery describes the recovery of a shard that has lost its majority permanently.
 type Recovery struct {
 	Shard uint32 `json:"shard" yaml:"shard"`
 	// Lost lists the silent nodes that have a replica. The recovery retires them.
