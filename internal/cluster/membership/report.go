@@ -7,8 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // report is the status that a node sends each second.
@@ -29,7 +31,7 @@ type report struct {
 	Uptime int64  `json:"uptime"`
 	// Stalled is how long the node's disk has been stuck on a write, in milliseconds.
 	Stalled int64 `json:"stalled,omitempty"`
-	// DiskUsed and DiskTotal are the bytes of the node's disk. Copied has the bytes that the node
+	// DiskUsed and DiskTotal are the results of diskShare. Copied has the bytes that the node
 	// has received of each shard that moves to it. Manual is Options.Manual. All are reported from
 	// feature level 2 on.
 	DiskUsed  uint64                    `json:"diskUsed,omitempty"`
@@ -199,12 +201,11 @@ func (m *Manager) report(members *member.Snapshot) {
 
 // addSizes adds the sizes of the disk and of the replicas to a report.
 func (m *Manager) addSizes(r *report, members *member.Snapshot) {
-	disk := m.broker.Health()
-	r.DiskUsed, r.DiskTotal = disk.Used-min(disk.Reusable, disk.Used), disk.Used+disk.Free
 	incoming := func(id record.ShardID) bool { return members.Placement(id).Move.To == m.broker.NodeID() }
 	if age := m.env.since(m.measured); age >= measureEvery || age >= reportEvery && slices.ContainsFunc(m.broker.Shards(), incoming) {
 		m.sizes, m.measured = m.broker.Replicas(), m.env.Now()
 	}
+	r.DiskUsed, r.DiskTotal = diskShare(m.broker.Health().Health, m.sizes)
 	r.Copied = map[record.ShardID]uint64{}
 	for _, size := range m.sizes {
 		if l, ok := r.Leads[size.Shard]; ok {
@@ -214,6 +215,19 @@ func (m *Manager) addSizes(r *report, members *member.Snapshot) {
 			r.Copied[size.Shard] = uint64(max(size.Bytes, size.Copied))
 		}
 	}
+}
+
+// diskShare returns the bytes of a node's replicas, and those that they could have with all free
+// space; both are 0 if that is unknown. Other files count as neither, because no move frees them: a
+// node on a large disk that other programs have mostly filled still has room for replicas.
+func diskShare(disk store.Health, replicas []broker.ReplicaInfo) (used, total uint64) {
+	if disk.Total == 0 {
+		return 0, 0
+	}
+	for _, r := range replicas {
+		used += uint64(max(r.Bytes, r.Copied))
+	}
+	return used, used + disk.Free + disk.Reusable
 }
 
 // hears reports whether a node is alive and data is arriving on its connection. It detects a

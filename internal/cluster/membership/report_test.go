@@ -4,9 +4,11 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 func fullReport() *report {
@@ -41,4 +43,23 @@ func FuzzReport(f *testing.F) {
 			t.Errorf("%+v is read back as %+v, %v", r, again, err)
 		}
 	})
+}
+
+func TestDiskShare(t *testing.T) {
+	replicas := []broker.ReplicaInfo{{Bytes: 30}, {Copied: 10}}
+	for _, c := range []struct {
+		name        string
+		disk        store.Health
+		used, total uint64
+	}{
+		{"a disk of its own", store.Health{Total: 100, Used: 40, Free: 60}, 40, 100},
+		{"other programs fill most of the disk", store.Health{Total: 10_000, Used: 9_040, Free: 960}, 40, 1000},
+		{"empty WAL files are free space", store.Health{Total: 100, Used: 90, Free: 10, Reusable: 50}, 40, 100},
+		{"a full disk", store.Health{Total: 10_000, Used: 10_000}, 40, 40},
+		{"an unknown disk", store.Health{}, 0, 0},
+	} {
+		if used, total := diskShare(c.disk, replicas); used != c.used || total != c.total {
+			t.Errorf("%s: %d of %d bytes, want %d of %d", c.name, used, total, c.used, c.total)
+		}
+	}
 }

@@ -38,7 +38,7 @@ type NodeStatus struct {
 	// Leads is the number of groups that the node leads. Keeps is the number of groups of which
 	// it has a replica.
 	Leads, Keeps int
-	// DiskUsed and DiskTotal are the bytes of its disk, 0 if unknown.
+	// DiskUsed is the bytes of its replicas, and DiskTotal that plus its free disk space, or 0 if unknown.
 	DiskUsed, DiskTotal uint64
 	// Silent is how long no node has heard from it, as far as this process has seen.
 	Silent time.Duration
