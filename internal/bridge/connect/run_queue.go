@@ -1,9 +1,11 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -72,7 +74,8 @@ func (q *queueRun) close() {
 		q.session.Close(nil)
 		return
 	}
-	for m := range q.held {
+	// The order of a map would make a simulated run unrepeatable.
+	for _, m := range slices.SortedFunc(maps.Keys(q.held), func(a, b *plugin.SinkRecord) int { return cmp.Compare(a.Raw.Offset, b.Raw.Offset) }) {
 		q.end(m, plugin.Release)
 	}
 	q.suspend()

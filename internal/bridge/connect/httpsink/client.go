@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/egress"
 )
 
@@ -39,14 +40,18 @@ type answer struct {
 
 // client holds the connections that a node's tasks of one connector share.
 type client struct {
-	transport *http.Transport
-	// inFlight has an element for each request, so that a request's time limit starts when it is sent.
-	inFlight chan struct{}
+	scheduler clock.Scheduler
+	transport http.RoundTripper
+	// free has an element for each further request that may be in flight. A request's time limit starts
+	// when it has taken one.
+	free chan struct{}
 }
 
 // Close implements io.Closer.
 func (c *client) Close() error {
-	c.transport.CloseIdleConnections()
+	if t, ok := c.transport.(*http.Transport); ok {
+		t.CloseIdleConnections()
+	}
 	return nil
 }
 
@@ -57,12 +62,7 @@ func (c *connector) start(ctx context.Context, task plugin.Task) (*client, error
 	} else if err != nil {
 		return nil, plugin.Temporary(err)
 	}
-	shared, err := task.Share(func() (io.Closer, error) {
-		t := egress.Transport(c.host.Dial)
-		t.TLSClientConfig, t.MaxIdleConnsPerHost, t.DisableCompression = c.tls.Clone(), c.connections, true
-		t.MaxResponseHeaderBytes = maxResponseBytes
-		return &client{t, make(chan struct{}, c.connections)}, nil
-	})
+	shared, err := task.Share(func() (io.Closer, error) { return c.newClient(), nil })
 	if err != nil {
 		return nil, err
 	}
@@ -71,15 +71,30 @@ func (c *connector) start(ctx context.Context, task plugin.Task) (*client, error
 	return own, nil
 }
 
+func (c *connector) newClient() *client {
+	own := &client{scheduler: c.scheduler, transport: c.fake, free: make(chan struct{}, c.connections)}
+	for range c.connections {
+		own.free <- struct{}{}
+	}
+	if c.fake == nil {
+		t := egress.Transport(c.host.Dial)
+		t.TLSClientConfig, t.MaxIdleConnsPerHost, t.DisableCompression = c.tls.Clone(), c.connections, true
+		t.MaxResponseHeaderBytes, own.transport = maxResponseBytes, t
+	}
+	return own
+}
+
 // do sends the request that build returns. The transport follows no redirect.
 func (c *client) do(ctx context.Context, timeout time.Duration, build func(context.Context) *http.Request) answer {
 	select {
-	case c.inFlight <- struct{}{}:
-		defer func() { <-c.inFlight }()
-	case <-ctx.Done():
-		return answer{outcome: outage, cause: ctx.Err()}
+	case <-c.free: // cheaper than Wait
+	default:
+		if !c.scheduler.Wait(ctx, c.free) {
+			return answer{outcome: outage, cause: ctx.Err()}
+		}
 	}
-	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer func() { c.free <- struct{}{} }()
+	limited, cancel := c.scheduler.WithTimeout(ctx, timeout)
 	defer cancel()
 	var connected atomic.Bool
 	request := build(httptrace.WithClientTrace(limited, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}))
@@ -92,7 +107,7 @@ func (c *client) do(ctx context.Context, timeout time.Duration, build func(conte
 	a := answer{outcome: outcomeOf(response.StatusCode)}
 	if a.outcome != delivered {
 		a.cause = fmt.Errorf("%s answered %d %s", request.URL.Host, response.StatusCode, http.StatusText(response.StatusCode))
-		a.after = retryAfter(response.Header.Get("Retry-After"), time.Now())
+		a.after = retryAfter(response.Header.Get("Retry-After"), c.scheduler.Now())
 	}
 	return a
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/signature"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
 // The values of the setting format.
@@ -25,13 +26,26 @@ const (
 
 const headerPrefix = "header."
 
+// Endpoint stands in for the network in the simulator. Its methods end with their context.
+type Endpoint interface {
+	http.RoundTripper
+	// Probe returns an error unless the endpoint accepts connections.
+	Probe(ctx context.Context) error
+}
+
 // Class returns the connector's class.
-func Class() *plugin.Class {
+func Class() *plugin.Class { return ClassWith(clock.Goroutines{}, nil) }
+
+// ClassWith is Class for the simulator. fake replaces the network, unless it is nil.
+func ClassWith(scheduler clock.Scheduler, fake Endpoint) *plugin.Class {
 	const endpoint, requests, bytesConverter = "Endpoint", "Requests", "org.apache.kafka.connect.converters.ByteArrayConverter"
 	return &plugin.Class{
 		Names: []string{"polylog.HttpSink"},
 		Title: "HTTP sink", Doc: "Sends the records of topics and queues to a URL, with retries and signatures.",
-		Sink: true, New: newConnector,
+		Sink: true,
+		New: func(config *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
+			return newConnector(config, host, scheduler, fake)
+		},
 		Defaults: map[string]string{"key.converter": bytesConverter, "value.converter": bytesConverter, "tasks.max": "16"},
 		Settings: []plugin.Setting{
 			{Name: "queues", Type: plugin.List, Common: true, Group: endpoint, Doc: "Queues to consume, besides or instead of `topics`."},
@@ -48,6 +62,9 @@ func Class() *plugin.Class {
 }
 
 type connector struct {
+	scheduler clock.Scheduler
+	fake      Endpoint
+
 	host   *plugin.Host
 	url    *url.URL
 	method string
@@ -60,8 +77,9 @@ type connector struct {
 	timeout                time.Duration
 }
 
-func newConnector(config *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
+func newConnector(config *plugin.Config, host *plugin.Host, scheduler clock.Scheduler, fake Endpoint) (plugin.Connector, error) {
 	c := &connector{
+		scheduler: scheduler, fake: fake,
 		host: host, method: config.String("method"), asRecords: config.String("format") == formatRecords, timeout: config.Millis("timeout.ms"),
 		batchSize: int(config.Int("batch.size")), connections: int(min(max(config.Int("tasks.max"), 1), maxConnections)),
 		header: http.Header{"User-Agent": {"Polylog/" + host.Version}}, tls: &tls.Config{MinVersion: tls.VersionTLS12},
@@ -133,8 +151,11 @@ func (c *connector) Validate(ctx context.Context) []plugin.Problem {
 
 // probe connects to the endpoint, but sends no request, since any request might have an effect.
 func (c *connector) probe(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	ctx, cancel := c.scheduler.WithTimeout(ctx, c.timeout)
 	defer cancel()
+	if c.fake != nil {
+		return c.fake.Probe(ctx)
+	}
 	port := c.url.Port()
 	if port == "" {
 		port = map[string]string{"http": "80", "https": "443"}[c.url.Scheme]

@@ -3,7 +3,6 @@ package httpsink
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 )
@@ -21,7 +20,7 @@ type queueRun struct {
 	delivering bool
 	// waiting has an entry for each key whose sequence has its turn, with the messages that came since.
 	waiting map[string][]*plugin.SinkRecord
-	turns   sync.WaitGroup
+	turns   *group
 	// ended receives the sequences whose turn is over. It has room for all of them.
 	ended chan *sequence
 }
@@ -30,9 +29,12 @@ type queueRun struct {
 func (c *connector) RunQueue(ctx context.Context, task plugin.QueueTask) error {
 	client, err := c.start(ctx, task)
 	limit := min(c.connections*c.batchSize, maxUnsettled)
-	r := &queueRun{connector: c, client: client, task: task, waiting: map[string][]*plugin.SinkRecord{}, ended: make(chan *sequence, limit)}
+	r := &queueRun{
+		connector: c, client: client, task: task,
+		waiting: map[string][]*plugin.SinkRecord{}, turns: newGroup(c.scheduler), ended: make(chan *sequence, limit),
+	}
 	_, r.from.id = task.Queue()
-	defer r.turns.Wait()
+	defer r.turns.wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for err == nil {
@@ -78,7 +80,7 @@ func (r *queueRun) step(ctx context.Context, limit int) error {
 }
 
 func (r *queueRun) send(ctx context.Context, messages []*plugin.SinkRecord) {
-	r.turns.Go(func() {
+	r.turns.start(func() {
 		s := &sequence{from: r.from, records: messages}
 		r.turn(ctx, r.client, s)
 		r.ended <- s

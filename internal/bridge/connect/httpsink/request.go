@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/convert"
@@ -137,7 +136,7 @@ func appendString(dst, text []byte) []byte {
 // request returns the request for a payload that begins with the given record.
 func (c *connector) request(ctx context.Context, p *payload, from origin, first *plugin.SinkRecord) *http.Request {
 	r, _ := http.NewRequestWithContext(ctx, c.method, c.url.String(), bytes.NewReader(p.body)) // the settings were checked
-	h, timestamp := c.header.Clone(), strconv.FormatInt(time.Now().Unix(), 10)
+	h, timestamp := c.header.Clone(), strconv.FormatInt(c.scheduler.Now().Unix(), 10)
 	if h.Get("Content-Type") == "" && p.contentType != "" {
 		h.Set("Content-Type", p.contentType)
 	}

@@ -3,10 +3,41 @@ package httpsink
 import (
 	"context"
 	"net/http"
-	"time"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
+
+// group is a sync.WaitGroup for the tasks of a scheduler. Only one goroutine may use it.
+type group struct {
+	scheduler clock.Scheduler
+	running   atomic.Int64
+	// idle is signalled when running has reached 0.
+	idle chan struct{}
+}
+
+func newGroup(scheduler clock.Scheduler) *group {
+	return &group{scheduler: scheduler, idle: make(chan struct{}, 1)}
+}
+
+func (g *group) start(task func()) {
+	g.running.Add(1)
+	g.scheduler.Go(func() {
+		if task(); g.running.Add(-1) == 0 {
+			select {
+			case g.idle <- struct{}{}:
+			default:
+			}
+		}
+	})
+}
+
+func (g *group) wait() {
+	for g.running.Load() > 0 {
+		g.scheduler.Wait(context.Background(), g.idle)
+	}
+}
 
 // sequence holds records that are sent in order. During its turn it belongs to the goroutine that sends.
 type sequence struct {
@@ -22,7 +53,7 @@ type sequence struct {
 func (c *connector) turn(ctx context.Context, client *client, s *sequence) {
 	s.sent, s.unsent, s.last = 0, 0, answer{}
 	size := c.batchSize
-	for end := time.Now().Add(turnTime); s.sent < len(s.records) && (s.sent == 0 || time.Now().Before(end)); {
+	for end := c.scheduler.Now().Add(turnTime); s.sent < len(s.records) && (s.sent == 0 || c.scheduler.Now().Before(end)); {
 		next := s.records[s.sent:]
 		p, err := c.payloadOf(s.from, next[:min(size, len(next))])
 		if err != nil {

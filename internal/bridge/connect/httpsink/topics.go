@@ -3,7 +3,6 @@ package httpsink
 import (
 	"cmp"
 	"context"
-	"sync"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 )
@@ -65,13 +64,13 @@ func (r *topicRun) step(ctx context.Context) error {
 
 // round gives every partition with records a turn, and reports whether records are left.
 func (r *topicRun) round(ctx context.Context) (more bool, err error) {
-	var turns sync.WaitGroup
+	turns := newGroup(r.scheduler)
 	for i := range r.inputs {
 		if s := &r.inputs[i].sequence; len(s.records) > 0 {
-			turns.Go(func() { r.turn(ctx, r.client, s) })
+			turns.start(func() { r.turn(ctx, r.client, s) })
 		}
 	}
-	turns.Wait()
+	turns.wait()
 	var problem error
 	for i := range r.inputs {
 		in := &r.inputs[i]
