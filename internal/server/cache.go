@@ -57,6 +57,17 @@ func (c *cache) adjust() (next time.Duration) {
 	return min(max(time.Duration(float64(free)/2/fastestAllocation*float64(time.Second)), cacheLooks), memoryLooks)
 }
 
+// tailBytes returns the part of the cache that is kept however little memory is free. Only a size makes it
+// smaller than the default, since a share has no value before the free memory is known.
+func tailBytes(most config.Amount) int64 {
+	const least = 8 << 20
+	size, err := most.Of(0)
+	if err != nil || size == 0 {
+		return store.DefaultTailBytes
+	}
+	return int64(min(max(size, least), store.DefaultTailBytes))
+}
+
 // cacheOf returns the limiter for a store's cache.
 func cacheOf(s *store.Store, most config.Amount, readFile func(string) ([]byte, error)) *cache {
 	return &cache{readFile: readFile, most: most, set: s.SetCache, held: s.Cached}

@@ -244,8 +244,8 @@ func (s *Server) storeOptions() store.Options {
 	o := store.Options{
 		FS: s.opts.FS, Dir: c.Data.Dir, Clock: s.opts.Clock, Logger: s.log,
 		WarnBelow: uint64(c.Disk.WarnFree), FullBelow: uint64(c.Disk.RefuseFree),
-		CompactionBytes: int64(c.Kafka.CompactionMemory),
-		ScrubRate:       int64(c.Disk.ScrubRate), ScrubInterval: c.Disk.ScrubInterval, Replicated: replica.Replicated,
+		CompactionBytes: int64(c.Kafka.CompactionMemory), TailBytes: tailBytes(c.Memory.Cache),
+		ScrubRate: int64(c.Disk.ScrubRate), ScrubInterval: c.Disk.ScrubInterval, Replicated: replica.Replicated,
 	}
 	if s.opts.Embedded {
 		o.WALFileSize = embeddedFile
