@@ -59,6 +59,8 @@ func (r sourceRun) Advance(position []byte) {
 	r.hand(change{kind: advanceSource, value: r.open.keep(position)})
 }
 
+func (r sourceRun) Gathered() int { return r.open.size() }
+
 func (r sourceRun) Ready(ctx context.Context, wait time.Duration) (bool, error) {
 	if r.task.pendingSize.Load() < pendingBytes {
 		return true, ctx.Err()

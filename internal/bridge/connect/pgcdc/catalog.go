@@ -3,10 +3,12 @@ package pgcdc
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgoutput"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
@@ -77,7 +79,7 @@ func (s *session) Server(ctx context.Context) (Server, error) {
 	s.version = server.Version
 	parameters := maps.Clone(s.parameters)
 	parameters["replication"] = "database"
-	if s.replication, server.ReplicationError = s.endpoint.Connect(ctx, s.host, parameters); s.replication == nil {
+	if s.replication, server.ReplicationError = s.endpoint.Connect(ctx, paced(s.host), parameters); s.replication == nil {
 		return server, nil
 	}
 	if r, err = s.replication.Command(ctx, "IDENTIFY_SYSTEM", 3); err != nil {
@@ -167,8 +169,45 @@ SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull, pg_get_expr(d.adbin, d.
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (c.oid, a.attnum)
 WHERE c.oid = $1 AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`
 
+// alteringQuery has a row while a transaction that may have altered a table still holds its locks. The row
+// says whether the database counts this session as a synchronous standby.
+const alteringQuery = `
+WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted)
+SELECT EXISTS (SELECT FROM pg_stat_replication WHERE application_name = current_setting('application_name') AND sync_state IN ('sync', 'quorum'))
+FROM locks x JOIN locks t USING (virtualtransaction)
+WHERE x.transactionid = $1::xid AND t.relation = $2 AND t.mode = 'AccessExclusiveLock'`
+
+// awaitVisible waits until the catalog shows what the transaction that is being streamed has done to a
+// table. The server streams a commit before other sessions see it, and long before if it waits for a standby.
+func (s *session) awaitVisible(ctx context.Context, table uint32) error {
+	const interval, attempts = 20 * time.Millisecond, 500
+	poll := time.NewTicker(interval)
+	defer poll.Stop()
+	for attempt := 1; s.message.Xid != 0; attempt++ {
+		rows, err := s.sql.Query(ctx, alteringQuery, s.message.Xid, table)
+		switch {
+		case err != nil || len(rows) == 0:
+			return err
+		case attempt < attempts:
+		case rows[0].Bool(0):
+			return nil // the commit may be waiting for this session's confirmation
+		default:
+			return plugin.Temporary(fmt.Errorf("the transaction %d has altered a table, and its commit has not ended: check the database's synchronous standbys", s.message.Xid))
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-poll.C:
+		}
+	}
+	return nil
+}
+
 // Describe implements Catalog.
 func (s *session) Describe(ctx context.Context, table uint32) (d Description, err error) {
+	if err := s.awaitVisible(ctx, table); err != nil {
+		return d, err
+	}
 	rows, err := s.sql.Query(ctx, columnsQuery, table)
 	for _, r := range rows {
 		identity := r[5]

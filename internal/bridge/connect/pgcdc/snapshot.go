@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// groupRecords and groupBytes bound the records between two positions, and so the memory that waits.
+	// groupRecords bounds the rows between two positions, and groupBytes the size of their records, which
+	// wait in memory.
 	groupRecords = 128
 	groupBytes   = 128 << 10
 )
@@ -28,9 +29,9 @@ type snapshot struct {
 	// finished are the tables that are complete once the held row is emitted.
 	finished []Table
 	rows     int64
-	// The records and bytes of rows since the last position.
-	records, bytes int
-	shown          time.Duration
+	// records counts the rows since the last position.
+	records int
+	shown   time.Duration
 }
 
 // reading is a table in a snapshot.
@@ -124,7 +125,7 @@ func (s *snapshot) read(ctx context.Context, t *reading) error {
 			if len(value) > 0 {
 				value = s.heldBytes.Copy(value)
 			}
-			s.held[t.selected[i]].Text, s.bytes = value, s.bytes+len(value)
+			s.held[t.selected[i]].Text = value
 		}
 		return nil
 	})
@@ -152,11 +153,11 @@ func (s *snapshot) release(ctx context.Context, next *reading) error {
 		s.rows++
 		s.records++
 	}
-	if t != nil && t == next && s.records < groupRecords && s.bytes < groupBytes || t == nil && next != nil {
+	if t != nil && t == next && s.records < groupRecords && s.task.Gathered() < groupBytes || t == nil && next != nil {
 		return nil
 	}
 	s.know(s.finished...)
-	s.finished, s.records, s.bytes = nil, 0, 0
+	s.finished, s.records = nil, 0
 	s.at.reading, s.at.after = 0, s.at.after[:0]
 	if t == next && t != nil {
 		s.at.reading = t.fingerprint

@@ -75,7 +75,7 @@ func (r *run) stream(ctx context.Context) error {
 
 // receiveGroup handles the messages that have arrived, or waits for one, and then advances the position.
 func (s *stream) receiveGroup(ctx context.Context) error {
-	for n, bytes, wait := 0, 0, confirmEvery; n < groupRecords && bytes < groupBytes; n, wait = n+1, 0 {
+	for n, wait := 0, confirmEvery; n < groupRecords && s.task.Gathered() < groupBytes; n, wait = n+1, 0 {
 		m, err := s.db.Receive(wait)
 		if err != nil {
 			return err
@@ -88,9 +88,6 @@ func (s *stream) receiveGroup(ctx context.Context) error {
 		}
 		if err := s.handle(ctx, m); err != nil {
 			return err
-		}
-		for _, cell := range m.New {
-			bytes += len(cell.Text)
 		}
 	}
 	if s.emitted != s.advanced || s.mustAdvance {

@@ -38,6 +38,9 @@ type SourceTask interface {
 	// the last Advance are committed together or not at all, and wait in memory until this call. It is
 	// cheap enough for each record. It may also be called without records.
 	Advance(position []byte)
+	// Gathered returns about the bytes of the records since the last Advance, after conversion. A source
+	// bounds its memory by advancing before that grows large.
+	Gathered() int
 	// Ready reports whether there is room for more records. If there is none, it waits at most for the
 	// given time. A source asks before it reads more, and keeps its connection alive while the
 	// answer is false. It is cheap enough for each record.
