@@ -303,8 +303,8 @@ func (a *App) connectorOffsets() *cobra.Command {
 }
 
 func (a *App) connectorDelete() *cobra.Command {
-	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a connector; a source's position is kept for a week", Args: arguments(1, 1)}
-	forget := cmd.Flags().Bool("forget", false, "also remove a source's position and settings, even if it was deleted before")
+	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a connector; the position of a source or an S3 sink is kept for a week", Args: arguments(1, 1)}
+	forget := cmd.Flags().Bool("forget", false, "also remove the kept position and settings, even if the connector was deleted before")
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
 		return a.reportConnector(args[0], "deleted", call("DELETE", fmt.Sprint(connectorPath(args[0]), "?forget=", *forget), nil, nil))
 	})

@@ -175,7 +175,7 @@ func (c *Connectors) ResetTopics(ctx context.Context, name string) error {
 	return c.change(name, func(x *connect.Connector) error { return c.service.ResetTopics(ctx, x) })
 }
 
-// Delete deletes a connector. With forget, a source's position is not kept.
+// Delete deletes a connector. With forget, its position is not kept.
 func (c *Connectors) Delete(ctx context.Context, name string, forget bool) error {
 	if err := c.o.RequireAdministrator(); err != nil {
 		return err

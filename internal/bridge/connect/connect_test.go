@@ -20,8 +20,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/testkit/jobtest"
 )
@@ -86,6 +88,20 @@ func (s sink) RunSink(ctx context.Context, task plugin.SinkTask) error {
 	}
 }
 
+type keeper struct{ numbers }
+
+// RunSink shows where its run began, and then stores a state without advancing.
+func (keeper) RunSink(ctx context.Context, task plugin.SinkTask) error {
+	p := task.Partitions()[0]
+	task.Store(0, []byte("intent"))
+	if err := task.Commit(ctx); err != nil {
+		return err
+	}
+	task.Show(plugin.Fact{Name: "start", Text: fmt.Sprintf("at %d with [%s]", p.Offset, p.State)})
+	task.Report(nil)
+	return task.Sleep(ctx, time.Hour)
+}
+
 type cluster struct {
 	*connect.Service
 	t       *testing.T
@@ -102,6 +118,7 @@ func start(t *testing.T) *cluster {
 		Classes: []*plugin.Class{
 			{Names: []string{"Source"}, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return source{numbers{x}}, nil }},
 			{Names: []string{"Sink"}, Sink: true, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return sink{numbers{x}}, nil }},
+			{Names: []string{"Keeper"}, Sink: true, Stores: true, New: func(*plugin.Config, *plugin.Host) (plugin.Connector, error) { return keeper{}, nil }},
 		},
 	})
 	jobs := job.Start(job.Options{Broker: c.broker, Kinds: map[string]job.Kind{connect.KindName: c.Kind()}, Clock: clock.System(), Logger: logger})
@@ -215,6 +232,30 @@ func TestSinkStopsAtABadRecordOrSkipsItOnce(t *testing.T) {
 	c.must(c.SetOffsets(ctx, x, []plugin.Offset{{Partition: map[string]any{"kafka_topic": "rows", "kafka_partition": 0}, Offset: map[string]any{"kafka_offset": 4}}}))
 	c.must(c.SetState(ctx, x, rest.Running))
 	c.await(x, `"lag":0`, `"records":2`)
+}
+
+func TestDeletedSinkKeepsItsStateUnlessItsGroupMoves(t *testing.T) {
+	c, ctx := start(t), t.Context()
+	c.await(c.put("Source", "count=6 topic.creation.default.partitions=1"), `"records":6`, `"lag":0`)
+	c.await(c.put("Keeper", "topics=rows"), "at 0 with []")
+	recreate := func(forget bool, meanwhile func(done func(error)), want string) {
+		t.Helper()
+		c.must(c.Delete(ctx, "", "Keeper", forget))
+		if _, err := c.Get("", "Keeper"); !errors.Is(err, connect.ErrUnknown) {
+			t.Fatalf("getting a deleted sink: %v", err)
+		}
+		c.must(broker.AwaitContext(ctx, meanwhile))
+		c.await(c.put("Keeper", "topics=rows"), want)
+	}
+	nothing := func(done func(error)) { done(nil) }
+	recreate(false, nothing, "at 0 with [intent]")
+	recreate(false, func(done func(error)) {
+		moved := group.CommitTopic{Topic: c.broker.Metadata.TopicOf("", "rows").ID, Name: "rows", Partitions: []group.CommitPartition{{Offset: 4, Epoch: -1}}}
+		c.broker.Groups.ResetOffsets(shard.NoClient, &group.Commit{Group: "connect-Keeper", Generation: -1, Retention: -1, Topics: []group.CommitTopic{moved}}, done)
+	}, "at 4 with []")
+	recreate(false, nothing, "at 4 with [intent]")
+	recreate(true, nothing, "at 4 with []")
+	recreate(false, func(done func(error)) { c.broker.Groups.DeleteGroup(shard.NoClient, "connect-Keeper", done) }, "at 0 with []")
 }
 
 func TestTransforms(t *testing.T) {

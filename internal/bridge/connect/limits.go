@@ -16,7 +16,7 @@ const (
 	// maxRejected bounds the rejected offsets at or above its position that a sink's task remembers. The
 	// dead letter of one that it has forgotten is repeated if the record is read again.
 	maxRejected = 100_000
-	// KeepDeleted is how long the position of a deleted source is kept.
+	// KeepDeleted is how long the position of a deleted connector is kept.
 	KeepDeleted = 7 * 24 * time.Hour
 	// expiryMargin is how much later it is removed, so that no request is creating it again at that moment.
 	expiryMargin = time.Hour

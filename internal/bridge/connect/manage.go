@@ -42,8 +42,8 @@ type Stored struct {
 }
 
 // Put validates a configuration, which includes connecting, and creates or changes the connector. A new
-// source continues from the position of a deleted one with its name and class, and a new sink from its
-// group. A failed connector runs again. Errors: ErrInvalid, ErrExists, ErrChanged.
+// connector continues from the kept position of a deleted one with its name and class, and otherwise a sink
+// starts from its group. A failed connector runs again. Errors: ErrInvalid, ErrExists, ErrChanged.
 func (s *Service) Put(ctx context.Context, r *Request) (Stored, error) {
 	config, err := r.check()
 	if err != nil {
@@ -81,10 +81,16 @@ func (s *Service) Put(ctx context.Context, r *Request) (Stored, error) {
 		if c.spec.Deleted != old.spec.Deleted || r.Based != nil && !maps.Equal(c.spec.Config, old.spec.Config) {
 			return ErrChanged
 		}
-		if c.spec.Config, next.Owner = config, metadata.OwnerOf(r.Owner); !exists {
-			c.spec.Deleted, c.spec.Stopped, next.Paused = 0, r.State == rest.Stopped, r.paused()
+		if c.spec.Config, next.Owner = config, metadata.OwnerOf(r.Owner); exists {
+			return nil
 		}
-		return nil
+		c.spec.Deleted, c.spec.Stopped, next.Paused = 0, r.State == rest.Stopped, r.paused()
+		if !c.spec.Sink {
+			return nil
+		}
+		offsets, err := s.startsFromGroup(ctx, c.job)
+		c.spec.followGroup(offsets)
+		return err
 	})
 	return stored, err
 }
@@ -215,9 +221,9 @@ func (s *Service) ResetTopics(ctx context.Context, c *Connector) error {
 	return err
 }
 
-// Delete deletes a connector. A sink leaves its position in its group. A source's position is kept for
-// KeepDeleted, with its configuration, unless forget is set. With forget, it also removes a source that
-// was deleted before. Error: ErrUnknown.
+// Delete deletes a connector. A sink leaves its offsets in its group. The position of a source, or of a sink
+// that stores more than offsets, is kept for KeepDeleted with its configuration, unless forget is set. With
+// forget, it also removes a connector that was deleted before. Error: ErrUnknown.
 func (s *Service) Delete(ctx context.Context, tenant, name string, forget bool) error {
 	c, err := s.find(tenant, name)
 	switch {
@@ -225,28 +231,31 @@ func (s *Service) Delete(ctx context.Context, tenant, name string, forget bool) 
 		return err
 	case c == nil || c.spec.Deleted != 0 && !forget:
 		return unknown(name)
-	case c.spec.Sink:
-		err = s.SetState(ctx, c, rest.Stopped)
-	case !forget:
-		defer s.expire()
-		_, err = s.update(ctx, c, func(c *Connector, next *jobstate.Update) error {
-			c.spec.Deleted, next.Paused = s.opts.Clock.Now().UnixMilli(), true
-			return nil
-		})
+	case c.spec.Sink && c.spec.Deleted == 0:
+		if err := s.SetState(ctx, c, rest.Stopped); err != nil {
+			return err
+		}
+	}
+	if class := s.Class(c.spec.Config[className]); forget || c.spec.Sink && (class == nil || !class.Stores) {
+		_, err = s.change(ctx, &jobstate.Delete{ID: c.job.ID})
 		return err
 	}
-	if err == nil {
-		_, err = s.change(ctx, &jobstate.Delete{ID: c.job.ID})
-	}
+	defer s.expire()
+	_, err = s.update(ctx, c, func(c *Connector, next *jobstate.Update) (err error) {
+		if c.spec.Deleted, next.Paused = s.opts.Clock.Now().UnixMilli(), true; c.spec.Sink {
+			c.spec.Left, err = s.startsFromGroup(ctx, c.job)
+		}
+		return err
+	})
 	return err
 }
 
-// keptFor returns how much longer a deleted source can be created again with its position.
+// keptFor returns how much longer a deleted connector can be created again with its position.
 func (s *Service) keptFor(c *Connector) time.Duration {
 	return time.UnixMilli(c.spec.Deleted).Add(KeepDeleted).Sub(s.opts.Clock.Now())
 }
 
-// expire sets the timer for the next deleted source to remove. It does not block.
+// expire sets the timer for the next deleted connector to remove. It does not block.
 func (s *Service) expire() {
 	var next time.Duration
 	for _, c := range s.All() {
@@ -265,7 +274,7 @@ func (s *Service) expire() {
 	}
 }
 
-// removeExpired removes the deleted sources that no node would create again. It passes the read barrier
+// removeExpired removes the deleted connectors that no node would create again. It passes the read barrier
 // first, because this node may have missed that one was.
 func (s *Service) removeExpired() {
 	s.broker.ReadBarrier(record.MetadataShard, func(err error) {

@@ -173,7 +173,7 @@ func (s *Service) setSinkOffsets(ctx context.Context, c *Connector, offsets []pl
 			return err
 		}
 		note(in, offset)
-		sp.Starts = append(slices.DeleteFunc(sp.Starts, func(old start) bool { return old.partitionKey == keyOf(in) }), start{keyOf(in), offset, sp.Reset})
+		sp.setStart(keyOf(in), offset)
 	}
 	keeper, secrets, err := instance[plugin.OffsetKeeper](s, c)
 	if err != nil || keeper == nil {

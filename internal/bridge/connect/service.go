@@ -65,7 +65,7 @@ type Service struct {
 	objects     map[uint64]*sharedObject
 	inspections map[uint64]*inspection
 	plugins     map[uint64]*cachedPlugin
-	// expiry is the timer that forgets the next deleted source, or nil.
+	// expiry is the timer that forgets the next deleted connector, or nil.
 	expiry clock.Timer
 	closed bool
 }
@@ -149,7 +149,7 @@ func (c *Connector) State() string {
 }
 
 // All returns the connectors of all tenants as this node knows them, by name. It includes the deleted
-// sources whose positions are kept, and never blocks.
+// connectors whose positions are kept, and never blocks.
 func (s *Service) All() (all []*Connector) {
 	for _, j := range s.broker.Metadata.Jobs().Jobs.All() {
 		if j.Kind != KindName {

@@ -27,7 +27,7 @@ type spec struct {
 	Sink   bool        `json:"sink,omitempty"`
 	// Stopped tells the state STOPPED from PAUSED. The job is paused in both.
 	Stopped bool `json:"stopped,omitempty"`
-	// Changed is when a user last changed the connector, and Deleted when a source was deleted. Both are in
+	// Changed is when a user last changed the connector, and Deleted when a user deleted it. Both are in
 	// milliseconds since 1970, or 0.
 	Changed int64 `json:"changed,omitempty"`
 	Deleted int64 `json:"deleted,omitempty"`
@@ -40,6 +40,8 @@ type spec struct {
 	Position []byte `json:"position,omitempty"`
 	// Starts are the offsets that a sink took from its group, or that users have set.
 	Starts []start `json:"starts,omitempty"`
+	// Left are the offsets that a deleted sink's group had at the deletion.
+	Left []start `json:"left,omitempty"`
 	// TopicsReset counts the requests to forget the topics that a source has written.
 	TopicsReset uint64 `json:"topicsReset,omitempty"`
 }
@@ -49,6 +51,28 @@ type start struct {
 	partitionKey
 	Offset int64  `json:"offset"`
 	Reset  uint64 `json:"reset,omitempty"`
+}
+
+// setStart makes a partition's task continue at an offset, as part of the change that Reset counts.
+func (s *spec) setStart(key partitionKey, offset int64) {
+	s.Starts = append(slices.DeleteFunc(s.Starts, func(old start) bool { return old.partitionKey == key }), start{key, offset, s.Reset})
+}
+
+// followGroup prepares a deleted sink to run again, given its group's offsets. Where someone has moved or
+// removed an offset since the deletion, that replaces the kept position.
+func (s *spec) followGroup(offsets []start) {
+	s.Reset++
+	for _, old := range s.Left {
+		if !slices.Contains(offsets, old) {
+			s.setStart(old.partitionKey, -1)
+		}
+	}
+	for _, now := range offsets {
+		if !slices.Contains(s.Left, now) {
+			s.setStart(now.partitionKey, now.Offset)
+		}
+	}
+	s.Left = nil
 }
 
 // partitionKey names a partition.

@@ -18,6 +18,9 @@ type Class struct {
 	Title, Doc string
 	// Sink says that New returns a Sink. Otherwise it returns a Source.
 	Sink bool
+	// Stores says that a sink calls SinkTask.Store. Its group cannot hold that state, so the position of a
+	// deleted sink is kept like a source's.
+	Stores bool
 	// Settings are the class's own. The framework adds the common ones, such as name, topics,
 	// tasks.max, the converters, transforms and errors.*; a Config has those too.
 	Settings []Setting

@@ -25,7 +25,7 @@ const (
 	Paused     = "PAUSED"
 	Stopped    = "STOPPED"
 	Failed     = "FAILED"
-	// Deleted is Polylog's state of a source whose position is still kept. Connect's API never shows it.
+	// Deleted is Polylog's state of a connector whose position is still kept. Connect's API never shows it.
 	Deleted = "DELETED"
 )
 
