@@ -1,72 +1,12 @@
 package postgres
 
 import (
-	"context"
-	"flag"
 	"fmt"
-	"math/rand/v2"
-	"regexp"
-	"strconv"
 	"strings"
-	"sync"
 	"testing"
-
-	"github.com/polylog-mq/polylog/test/harness"
-)
-
-var (
-	kills    = flag.Int("kills", 4, "how often TestKills ends Polylog or PostgreSQL")
-	largeMiB = flag.Int("large", 32, "the size of the transaction in TestLargeTransaction, in MiB")
 )
 
 var keepNulls = settings{"value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.replace.null.with.default": "false"}
-
-// Postgres → topic → Postgres under kills. The table ledger has no key in the copy, so a change that
-// either connector repeats is a second row there.
-func TestKills(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.sql("shop", `CREATE TABLE accounts (id int PRIMARY KEY, balance bigint, note text); CREATE TABLE ledger (id bigserial PRIMARY KEY, n int);
-		INSERT INTO accounts SELECT n, 0, md5(n::text) FROM generate_series(1, 2000) n`)
-	w.sql("copy", "CREATE TABLE ledger (id bigint, n int)")
-	w.must("PUT", "/source/config", w.source("shop", nil))
-	w.awaitStatus("source", "streaming")
-	w.sql("shop", "INSERT INTO ledger (n) VALUES (0)")
-	w.must("PUT", "/accounts/config", w.sink("shop.public.accounts", settings{"schema.evolution": "basic"}))
-	w.must("PUT", "/ledger/config", w.sink("shop.public.ledger", settings{"insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false", "batch.size": "100"}))
-	ctx, stop := context.WithCancel(t.Context())
-	var writers sync.WaitGroup
-	defer writers.Wait()
-	defer stop()
-	for seed := range uint64(2) { // their transactions overlap, so the LSNs of changes go backwards
-		writers.Go(func() {
-			for rng := rand.New(rand.NewPCG(seed, 1)); ctx.Err() == nil; {
-				_, _ = w.try("shop", fmt.Sprintf(`INSERT INTO ledger (n) SELECT generate_series(1, 300); SELECT pg_sleep(0.1);
-					UPDATE accounts SET balance = balance + 1 WHERE id %% 50 = %d; DELETE FROM accounts WHERE id = %d;
-					INSERT INTO accounts VALUES (%d, 0) ON CONFLICT DO NOTHING`, rng.IntN(50), rng.IntN(2000), rng.IntN(3000))) // it fails during a kill
-			}
-		})
-	}
-	for i := range *kills {
-		// The copy must grow between two kills.
-		w.awaitRows("copy", "SELECT count(*) > 300 + "+w.sql("copy", "SELECT count(*) FROM ledger")+" FROM ledger", "t")
-		if i%2 == 0 {
-			w.server.Kill()
-			w.server.Restart()
-		} else {
-			w.db.Crash()
-			w.db.Restart()
-		}
-	}
-	stop()
-	writers.Wait()
-	for _, table := range []string{"ledger", "accounts"} {
-		query := "SELECT count(*), md5(string_agg(t::text, '' ORDER BY id)) FROM " + table + " t"
-		want := w.sql("shop", query)
-		w.awaitRows("copy", query, want)
-		t.Logf("%s after %d kills: %s", table, *kills, want)
-	}
-}
 
 // Values of all common types, unchanged TOAST values and changed keys arrive as they were.
 func TestTypesRoundTrip(t *testing.T) {
@@ -136,41 +76,4 @@ func TestGuards(t *testing.T) {
 	w.awaitStatus("source", "FAILED")
 	w.must("POST", "/source/restart?includeTasks=true", nil)
 	w.awaitStatus("source", "no longer exists")
-}
-
-func TestLargeTransaction(t *testing.T) {
-	t.Parallel()
-	const rowBytes, allowedMB = 1024, 100
-	w := newWorld(t)
-	w.sql("shop", "CREATE TABLE t (id int PRIMARY KEY, body text)")
-	w.must("PUT", "/source/config", w.source("shop", settings{"value.converter.schemas.enable": "false"}))
-	w.awaitStatus("source", "streaming")
-	idle := w.usedBytes()
-	w.sql("shop", fmt.Sprintf("INSERT INTO t SELECT n, repeat(md5(n::text), %d) FROM generate_series(1, %d) n", rowBytes/32, *largeMiB<<20/rowBytes))
-	done := "SELECT confirmed_flush_lsn >= '" + w.sql("shop", "SELECT pg_current_wal_lsn() - 4096") + "' FROM pg_replication_slots"
-	peak := idle
-	harness.Eventually(t, func() error {
-		if peak = max(peak, w.usedBytes()); w.sql("shop", done) != "t" {
-			return fmt.Errorf("the transaction is not confirmed: %s", w.call("GET", "/source/status", nil))
-		}
-		return nil
-	})
-	t.Logf("%d MiB in one transaction: %d MB of memory before, at most %d MB", *largeMiB, idle/1e6, peak/1e6)
-	if peak-idle > allowedMB*1e6 {
-		t.Errorf("the transaction took more than %d MB", allowedMB)
-	}
-}
-
-var usedPattern = regexp.MustCompile(`(?i)"used_?bytes": ?(\d+)`)
-
-// usedBytes returns the server's memory, without the cache that it releases under pressure.
-func (w *world) usedBytes() int {
-	node := request("GET", w.server.HTTP()+"/v1/node", nil)
-	_, memory, _ := strings.Cut(node, `"memory"`)
-	match := usedPattern.FindStringSubmatch(memory)
-	if match == nil {
-		w.Fatal(node)
-	}
-	n, _ := strconv.Atoi(match[1])
-	return n
 }

@@ -29,7 +29,11 @@ type world struct {
 }
 
 func newWorld(t *testing.T, flags ...string) *world {
-	w := &world{T: t, db: pgtest.Start(t, harness.Reserve(t)), server: harness.Start(t, flags...)}
+	return newWorldAt(t, harness.Start(t, flags...))
+}
+
+func newWorldAt(t *testing.T, server *harness.Server) *world {
+	w := &world{T: t, db: pgtest.Start(t, harness.Reserve(t)), server: server}
 	w.sql("postgres", "CREATE DATABASE shop")
 	w.sql("postgres", "CREATE DATABASE copy")
 	return w
@@ -166,15 +170,17 @@ func read(t *testing.T, s *harness.Server, pattern string, enough func(map[strin
 	return topics
 }
 
-// awaitEvents waits for a topic that matches an expression and has exactly the given number of records.
-func (w *world) awaitEvents(pattern string, count int) {
+// awaitEvents waits for a topic that matches an expression and has exactly the given number of records,
+// and returns them.
+func (w *world) awaitEvents(pattern string, count int) (records []*kgo.Record) {
 	w.Helper()
 	read(w.T, w.server, pattern, func(topics map[string][]*kgo.Record) error {
-		for _, records := range topics {
+		for _, records = range topics {
 			if len(records) == count {
 				return nil
 			}
 		}
 		return fmt.Errorf("no topic %s has %d records: %s", pattern, count, w.call("GET", "?expand=status", nil))
 	})
+	return records
 }

@@ -101,6 +101,15 @@ func (s *Server) command(program string, args ...string) *exec.Cmd {
 // Data returns the data folder.
 func (s *Server) Data() string { return filepath.Join(s.dir, "data") }
 
+// WriteFile replaces a file in the data folder. Only the server's user can read it.
+func (s *Server) WriteFile(name, text string) {
+	s.t.Helper()
+	path := filepath.Join(s.Data(), name)
+	if s.check(os.WriteFile(path, []byte(text), 0o600)); os.Geteuid() == 0 {
+		s.check(os.Chown(path, nobody, nobody))
+	}
+}
+
 // Restart starts a server that has ended, and waits until it accepts connections.
 func (s *Server) Restart() {
 	s.t.Helper()
