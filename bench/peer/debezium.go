@@ -33,11 +33,11 @@ func StartDebezium(cache, polylog, dir string) (*Server, error) {
 	}
 	const converter = ".converter=org.apache.kafka.connect.json.JsonConverter\n"
 	properties := "bootstrap.servers=" + broker.Addr + "\nlisteners=http://" + addr + "\noffset.storage.file.filename=offsets\noffset.flush.interval.ms=1000\n" +
-		"plugin.discovery=service_load\nproducer.batch.size=524288\nkey" + converter + "value" + converter
+		"plugin.discovery=service_load\nproducer.batch.size=524288\nproducer.enable.idempotence=true\nproducer.max.in.flight.requests.per.connection=5\nkey" + converter + "value" + converter
 	if err := os.WriteFile(filepath.Join(dir, "worker.properties"), []byte(properties), 0o644); err != nil {
 		return nil, errors.Join(err, broker.Kill())
 	}
-	s, err := start("debezium", dir, addr, nil, "java", "-Xmx1G", "-XX:+UseParallelGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+	s, err := start("debezium", dir, addr, nil, "java", "-Xmx512M", "-XX:+UseParallelGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"-cp", filepath.Join(lib, "*"), "org.apache.kafka.connect.cli.ConnectStandalone", "worker.properties")
 	if err != nil {
 		return nil, errors.Join(err, broker.Kill())

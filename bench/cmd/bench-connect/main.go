@@ -2,15 +2,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
 	"time"
 
 	"github.com/polylog-mq/polylog/bench/load"
@@ -21,108 +16,107 @@ import (
 
 const (
 	debezium = "debezium"
-	topic    = "bench.public.orders"
 
-	about = "Each connector has its own PostgreSQL and its own Polylog broker. CPU time and memory are those of connector and broker together, without PostgreSQL. " +
-		"A round is not timed: it is one transaction of %d changes, from its commit until the topic has them all, as JSON without schemas. " +
-		"Half are inserts and half are updates, of rows with six columns. Debezium has larger batches and a shorter poll interval than by default, " +
-		"and no extended headers. It writes at least once, and Polylog exactly once."
+	about = "Each connector has its own PostgreSQL and its own Polylog broker. CPU time and memory are those of connector and broker together, " +
+		"without PostgreSQL and without the broker's cache of recent records. Rows have six columns, and events are JSON without schemas. " +
+		"A round is a fixed amount of work, and ends when the topic has all of it. " +
+		"The large transaction inserts and updates %d rows, and is measured from its commit. " +
+		"The %d small transactions insert or update one row each, and are measured while one session commits them, so the database may limit their rate. " +
+		"The snapshot has %d rows, and is measured from its first record, which leaves out the connector's start. " +
+		"Debezium has larger batches and queues than by default, a shorter poll interval, five requests in flight, no extended headers, " +
+		"and the throughput collector with a heap of at most 512 MB. It writes at least once, and Polylog exactly once."
 
-	table  = "CREATE TABLE orders (id bigserial PRIMARY KEY, customer int, total numeric(10, 2), paid boolean, note text, created timestamptz)"
-	change = "TRUNCATE orders; INSERT INTO orders (customer, total, paid, note, created) SELECT n, n / 7.0, false, md5(n::text), now() " +
-		"FROM generate_series(1, %d) n; UPDATE orders SET paid = true"
+	table  = "CREATE TABLE orders (id bigint PRIMARY KEY, customer int, total numeric(10, 2), paid boolean, note text, created timestamptz)"
+	insert = "INSERT INTO orders SELECT n, n, n / 7.0, false, md5(n::text), now()"
+	fill   = insert + " FROM generate_series(1, %d) n"
+	small  = "DO $$ BEGIN FOR n IN 1..%d LOOP " + insert + "; COMMIT; UPDATE orders SET paid = true WHERE id = n; COMMIT; END LOOP; END $$"
+
+	// snapshotFactor makes a snapshot, which is faster than the stream, last about as long as the other rounds.
+	snapshotFactor = 5
+	roundLimit     = 5 * time.Minute
 )
 
 func main() {
 	o := runner.Flags()
-	rows := flag.Int("rows", 50_000, "rows that each round inserts and then updates")
+	rows := flag.Int("rows", 100_000, "rows that a round inserts and then updates; a snapshot has five times as many")
 	o.Parse()
+	cheaper := []report.Goal{report.AtLeast(report.Efficiency, debezium, 4), report.AtMost(report.Memory, debezium, 0.25)}
+	faster := append([]report.Goal{report.AtLeast(report.Speed, debezium, 2)}, cheaper...)
 	o.Main(&runner.Comparison{
-		Name: "connect", Title: "Change data capture from PostgreSQL, on Polylog and Debezium", About: fmt.Sprintf(about, 2**rows),
+		Name: "connect", Title: "Change data capture from PostgreSQL, on Polylog and Debezium", About: fmt.Sprintf(about, *rows, 2**rows, snapshotFactor**rows),
 		Peers: []runner.Peer{{Columns: []string{debezium}, Start: func(dir string) (*peer.Server, error) { return peer.StartDebezium(o.Cache, o.Program(), dir) }}},
-		Lines: []runner.Line{{
-			Name: "inserts and updates",
-			Setup: func(ctx context.Context, t runner.Target) (runner.Load, func() error, error) {
-				return capture(ctx, t, *rows)
-			},
-			Goals: []report.Goal{report.AtLeast(report.Speed, debezium, 2), report.AtLeast(report.Efficiency, debezium, 4), report.AtMost(report.Memory, debezium, 0.25)},
-		}},
+		Lines: []runner.Line{
+			{Name: "one large transaction", Setup: setUp(*rows, (*capture).largeTransaction), Goals: faster},
+			{Name: "small transactions", Setup: setUp(*rows, (*capture).smallTransactions), Goals: cheaper},
+			{Name: "initial snapshot", Setup: setUp(snapshotFactor**rows, (*capture).snapshot), Goals: faster, NewCode: true},
+		},
 	})
 }
 
-// capture starts a database and a connector for it.
-func capture(ctx context.Context, t runner.Target, rows int) (runner.Load, func() error, error) {
-	broker, url := t.Server.Addr, "http://"+t.Server.HTTP+"/v1/connect/connectors/bench"
-	if t.Column == debezium {
-		broker, url = t.Server.Others[0].Addr, "http://"+t.Server.Addr+"/connectors/bench"
+// workload prepares a database, and returns the load of a round.
+type workload func(c *capture, ctx context.Context, rows int) (runner.Load, error)
+
+// setUp returns the Setup of a line, which starts a database of its own.
+func setUp(rows int, prepare workload) func(context.Context, runner.Target) (runner.Load, func() error, error) {
+	return func(ctx context.Context, t runner.Target) (runner.Load, func() error, error) {
+		c, err := newCapture(t)
+		if err != nil {
+			return nil, nil, err
+		}
+		cleanup := func() error { return errors.Join(c.stop(context.WithoutCancel(ctx)), c.db.Stop()) }
+		work, err := prepare(c, ctx, rows)
+		if err != nil {
+			return nil, nil, errors.Join(err, cleanup())
+		}
+		return work, cleanup, nil
 	}
-	db, err := peer.StartPostgres()
-	if err != nil {
-		return nil, nil, err
-	}
-	cleanup := func() error {
-		return errors.Join(call(context.WithoutCancel(ctx), http.MethodDelete, url, nil), db.Stop())
-	}
-	_, err = db.SQL(table)
-	if err = errors.Join(err, load.CreateTopic(broker, topic, 1, nil)); err == nil {
-		err = call(ctx, http.MethodPut, url+"/config", settings(db))
-	}
-	if err == nil {
-		err = db.Await("SELECT count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming'")
-	}
-	if err != nil {
-		return nil, nil, errors.Join(err, db.Stop())
-	}
-	var total int64
+}
+
+func (c *capture) largeTransaction(ctx context.Context, rows int) (runner.Load, error) {
 	return func(ctx context.Context, _ runner.Target, count, end func()) (load.Result, error) {
-		if _, err := db.SQL(fmt.Sprintf(change, rows)); err != nil {
+		if _, err := c.db.SQL(fmt.Sprintf("TRUNCATE orders; "+fill+"; UPDATE orders SET paid = true", rows)); err != nil {
 			return load.Result{}, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-		defer cancel()
-		count()
-		began, changes := time.Now(), int64(2*rows)
-		total += changes
-		err := load.AwaitEnd(ctx, broker, topic, total)
-		result := load.Result{Requests: 1, Records: changes, Seconds: time.Since(began).Seconds()}
-		end()
-		return result, err
-	}, cleanup, nil
+		return c.measure(ctx, 2*rows, "", count, end)
+	}, c.stream(ctx)
 }
 
-func settings(db *peer.Postgres) map[string]string {
-	const converter = "org.apache.kafka.connect.json.JsonConverter"
-	host, port, _ := net.SplitHostPort(db.Addr) // the address is valid
-	return map[string]string{
-		"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput", "topic.prefix": "bench",
-		"database.hostname": host, "database.port": port, "database.user": "postgres", "database.dbname": "postgres",
-		"key.converter": converter, "key.converter.schemas.enable": "false", "value.converter": converter, "value.converter.schemas.enable": "false",
-		"max.batch.size": "8192", "max.queue.size": "32768", "poll.interval.ms": "10", "extended.headers.enabled": "false",
-	}
+func (c *capture) smallTransactions(ctx context.Context, rows int) (runner.Load, error) {
+	return func(ctx context.Context, _ runner.Target, count, end func()) (load.Result, error) {
+		if _, err := c.db.SQL("TRUNCATE orders"); err != nil {
+			return load.Result{}, err
+		}
+		return c.measure(ctx, 2*rows, fmt.Sprintf(small, rows), count, end)
+	}, c.stream(ctx)
 }
 
-// call sends a request to Connect's REST API. A worker that is starting answers 404 or 503 at first.
-func call(ctx context.Context, method, url string, config map[string]string) error {
-	body, err := json.Marshal(config)
-	if err != nil {
-		return err
+func (c *capture) snapshot(_ context.Context, rows int) (runner.Load, error) {
+	_, err := c.db.SQL(fmt.Sprintf(fill, rows))
+	if err == nil {
+		_, err = c.db.SQL("VACUUM ANALYZE orders") // or the first reader would pay for setting the rows' hint bits
 	}
-	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
-		q, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
-		if err != nil {
-			return err
+	return func(ctx context.Context, _ runner.Target, count, end func()) (result load.Result, err error) {
+		if err = c.start(ctx); err == nil {
+			err = c.await(ctx, 1)
 		}
-		q.Header.Set("Content-Type", "application/json")
-		answer, err := http.DefaultClient.Do(q)
-		if err != nil {
-			return err
+		if err == nil {
+			result, err = c.measure(ctx, rows, "", count, end)
 		}
-		text, err := io.ReadAll(answer.Body)
-		if err = errors.Join(err, answer.Body.Close()); answer.StatusCode < http.StatusMultipleChoices {
-			return err
-		}
-		if starting := answer.StatusCode == http.StatusNotFound || answer.StatusCode == http.StatusServiceUnavailable; !starting || time.Since(began) > time.Minute {
-			return fmt.Errorf("%s %s: %s: %s", method, url, answer.Status, text)
+		return result, errors.Join(err, c.stop(ctx))
+	}, err
+}
+
+// measure runs statements, which may be empty, and waits until the topic has the given number of new records.
+func (c *capture) measure(ctx context.Context, records int, statements string, count, end func()) (load.Result, error) {
+	c.records += int64(records)
+	count()
+	defer end()
+	began := time.Now()
+	if statements != "" {
+		if _, err := c.db.SQL(statements); err != nil {
+			return load.Result{}, err
 		}
 	}
+	err := c.await(ctx, c.records)
+	return load.Result{Requests: 1, Records: int64(records), Seconds: time.Since(began).Seconds()}, err
 }
