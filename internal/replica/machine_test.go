@@ -33,6 +33,8 @@ type machine struct {
 
 	// tieredEnd is the offset below which a snapshot says that partition 0 is tiered.
 	tieredEnd record.Offset
+	// lacksFirst makes a snapshot say that partition 0 is deleted.
+	lacksFirst bool
 
 	leads   []bool         // the self arguments of LeaderChanged
 	due     record.LogTime // the next deadline, 0 for none
@@ -229,7 +231,7 @@ func (m *machine) Restore(pages PageSource) error {
 
 func (m *machine) SnapshotRanges(pages PageSource) (out []Range, err error) {
 	err = pages(func(key, value []byte) error {
-		if k := key[0]; k < partitions {
+		if k := key[0]; k < partitions && (k > 0 || !m.lacksFirst) {
 			r := Range{Partition: m.partition(int(k)), Next: record.Offset(binary.LittleEndian.Uint64(value))}
 			if k == 0 && m.tieredEnd > 0 {
 				r.From, r.Tiered = m.tieredEnd, true

@@ -304,6 +304,10 @@ func (s *memStore) trim(p record.PartitionID, logStart record.Offset) {
 	}
 }
 
+func (s *memStore) SetLogStart(_ record.ShardID, _ record.Index, p record.PartitionID, _ uint8, o record.Offset) {
+	s.trim(p, o)
+}
+
 // LocalStart returns 0: tests of eviction use the real store.
 func (s *memStore) LocalStart(record.PartitionID) record.Offset { return 0 }
 

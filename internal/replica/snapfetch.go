@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -48,6 +49,7 @@ type fetch struct {
 	needed  []Range                      // ranges that the pages reference
 	missing []Range                      // ranges still to fetch, in order
 	got     map[record.PartitionID]Range // ranges fetched, across all checkpoints
+	gotAt   record.Index                 // the latest of those checkpoints
 	// localStarts holds, across all checkpoints, the offsets below which records were skipped
 	// because they are in object storage.
 	localStarts map[record.PartitionID]record.Offset
@@ -420,7 +422,7 @@ func (g *Group) added(m *SnapshotMessage) {
 	if got := f.got[done.Partition]; got.Next > 0 {
 		done.From = got.From
 	}
-	f.got[done.Partition] = done
+	f.got[done.Partition], f.gotAt = done, max(f.gotAt, m.At)
 	if f.phase == fetchData && f.missing[0].Partition == done.Partition && f.missing[0].From == m.From {
 		if f.missing[0].From = done.Next; f.missing[0].From >= f.missing[0].Next {
 			f.missing = f.missing[1:]
@@ -480,10 +482,26 @@ func (g *Group) install() {
 		g.loop.stop()
 		return
 	}
+	g.discardUnneeded(f)
 	g.host.installed.Add(1)
 	g.copied.Store(0)
 	g.membersChanged()
 	g.stepRaft(f.offer)
+}
+
+// discardUnneeded frees the records that were fetched for an earlier checkpoint, of partitions that
+// are empty or deleted in the installed one. The state machine may never have known such a partition,
+// and then cannot drop it. If the installed checkpoint is the earlier one, the log deletes them.
+func (g *Group) discardUnneeded(f *fetch) {
+	if f.at < f.gotAt {
+		return
+	}
+	for _, r := range f.needed {
+		delete(f.got, r.Partition)
+	}
+	for _, p := range slices.Sorted(maps.Keys(f.got)) {
+		g.host.store.SetLogStart(g.id, 0, p, store.AllPriorities, f.got[p].Next)
+	}
 }
 
 // The type pace limits the combined rate at which a node's groups fetch data.

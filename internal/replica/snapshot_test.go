@@ -172,6 +172,17 @@ func TestSnapshotIsResumed(t *testing.T) {
 	f.start()
 	c.until("half of it", func() bool { return parts >= 6 })
 	stopped = true
+	c.offerLaterCheckpoint(l, f)
+	stopped = false
+	c.converge()
+	c.sameData()
+	if parts > 15 {
+		t.Fatalf("12 MB took %d parts", parts)
+	}
+}
+
+// offerLaterCheckpoint makes a new leader offer a later checkpoint than the one that f is fetching.
+func (c *cluster) offerLaterCheckpoint(l, f *node) {
 	n, at := c.third(l, f), f.group().fetch.at
 	c.until("another checkpoint", func() bool {
 		l.propose(c.nextID(), 1, 10)
@@ -180,11 +191,29 @@ func TestSnapshotIsResumed(t *testing.T) {
 	})
 	l.group().HandOver(n.id, func(error) {})
 	c.until("another offer", func() bool { return f.group().fetch.least > at })
-	stopped = false
-	c.converge()
-	c.sameData()
-	if parts > 15 {
-		t.Fatalf("12 MB took %d parts", parts)
+}
+
+func TestAPartitionDeletedDuringASnapshotLeavesNoRecords(t *testing.T) {
+	c, l, f := lag(t, 60)
+	c.drop = func(_, to record.NodeID, m Message) bool {
+		return to == f.id && m.Snapshot != nil && m.Snapshot.Kind == SendData && m.Snapshot.Range.Partition != l.machine().partition(0)
+	}
+	f.start()
+	deleted, kept := f.machine().partition(0), f.machine().partition(1)
+	c.until("the first partition", func() bool {
+		fetch := f.group().fetch
+		return fetch != nil && fetch.got[deleted].Next > 0 && fetch.missing[0].Partition == kept
+	})
+	fetched := f.group().fetch.got[deleted]
+	f.machine().lacksFirst = true
+	c.offerLaterCheckpoint(l, f)
+	c.drop = nil
+	c.until("the snapshot", func() bool { return f.group().fetch == nil })
+	if first, next, err := f.store.Bounds(deleted); err == nil && first < fetched.Next {
+		t.Errorf("the deleted partition has the records %d to %d", first, next)
+	}
+	if first, next, err := f.store.Bounds(kept); err != nil || first != 0 || next == 0 {
+		t.Errorf("another partition has the records %d to %d, %v", first, next, err)
 	}
 }
 

@@ -23,6 +23,7 @@ type storage interface {
 
 	Bounds(p record.PartitionID) (first, next record.Offset, err error)
 	LocalStart(p record.PartitionID) record.Offset
+	SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, level uint8, o record.Offset)
 	Read(dst *store.Result, p record.PartitionID, from, limit record.Offset, maxBytes int, minOne bool) error
 	newImport(g record.ShardID) importer
 }
