@@ -152,6 +152,9 @@ func (s *Shard) Restore(source replica.PageSource) error {
 		}
 		s.define(st)
 		s.publishObjects(s.parts[id])
+		if st.LogStart() > 0 { // a snapshot may have replaced the entries that raised it
+			s.node.Store.SetLogStart(s.id, 0, id, store.AllPriorities, st.LogStart())
+		}
 		if st.HighWatermark() > st.LogStart() {
 			s.node.Store.SetEnd(id, st.HighWatermark())
 		}
