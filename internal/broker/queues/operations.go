@@ -319,7 +319,8 @@ func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 // strict is set, the outcome is a release, or the record was leased to another receiver since.
 // done runs on the shard's loop and receives, for each lease, nil, ErrSettled, ErrLeaseOver or
 // ErrLeaseLost. err says why the outcomes are not known to be committed: ErrNotLeader,
-// ErrUnknownQueue, ErrUnknownFate. The slice is not retained.
+// ErrUnknownQueue, ErrUnknownFate. The slice is not retained. An Accept is repeated after a leader
+// change, so ErrSettled may be its own effect.
 func (q *Queue) SettleTimedLease(v Outcome, strict bool, leases []LeaseID, done func(each []error, err error)) {
 	if !q.owner.shard.Shared() {
 		q.settleTimedLease(v, strict, leases, done)
@@ -327,7 +328,7 @@ func (q *Queue) SettleTimedLease(v Outcome, strict bool, leases []LeaseID, done 
 	}
 	ids := append([]LeaseID(nil), leases...)
 	q.forward(&call{
-		typ: reqSettleTimedLease, body: appendLeases(codec.AppendBool([]byte{byte(v)}, strict), ids), atMostOnce: true,
+		typ: reqSettleTimedLease, body: appendLeases(codec.AppendBool([]byte{byte(v)}, strict), ids), atMostOnce: v != Accept,
 		local: func() {
 			q.settleTimedLease(v, strict, ids, retryIfNotLeader(done, func() { q.SettleTimedLease(v, strict, ids, done) }))
 		}, done: errorsReply(done),

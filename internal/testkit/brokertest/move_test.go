@@ -383,3 +383,76 @@ func TestDropRemovesDeletedPartitions(t *testing.T) {
 		t.Errorf("the store still has the partitions %v; deleted: %v", left, p.Deleted())
 	}
 }
+
+func TestSnapshotFreesTheRecordsDeletedMeanwhile(t *testing.T) {
+	c := newSpread(t)
+	n := c.nodes[1]
+	p := n.Create("t", 1).Partitions[0]
+	n.MustAppend(p, Batch("old"))
+	c.place(p.Shard(), firstThree)
+	c.nodes[3].Halt()
+	var last record.Offset
+	for range 12 { // more than a follower's log keeps
+		last = n.MustAppend(p, Batch(strings.Repeat("x", 512<<10)))
+		if last == 1 {
+			c.must(func(done func(error)) {
+				p.DeleteRecords(shard.NoClient, last, func(_ record.Offset, err error) { done(err) })
+			})
+		}
+	}
+	c.nodes[2].Host.StartCheckpoint()
+	n.Advance(time.Second)
+	c.lead(p.Shard(), 2)
+	late := c.crash(3)
+	c.until("the node does not catch up", func() bool {
+		_, next, _ := late.Store.Bounds(p.ID())
+		return next > last
+	})
+	if first, _, err := late.Store.Bounds(p.ID()); err != nil || first != 1 {
+		t.Errorf("the store begins at offset %d, want 1: %v", first, err)
+	}
+}
+
+// TestTimedLeasesAreAcceptedDuringAHandOver: at every step of a hand-over, each node publishes a
+// message and accepts another, as SQS clients do.
+func TestTimedLeasesAreAcceptedDuringAHandOver(t *testing.T) {
+	c := newSpread(t)
+	id := c.nodes[1].CreateQueue("q").Partition().Shard()
+	c.place(id, firstThree)
+	for delay := range 16 {
+		var leases []queues.LeaseID
+		from := c.leader(id)
+		mustPublish(t, from, from.Queue("", "q"), "a", "b", "c", "d")
+		from.Queue("", "q").Receive(&queues.ReceiveSpec{Max: len(c.nodes), For: 600_000, Done: func(ds []queues.Delivery, _ error) {
+			for i := range ds {
+				leases = append(leases, ds[i].Lease)
+			}
+		}})
+		c.until("nothing is received", func() bool { return len(leases) == len(c.nodes) })
+		open := 1 + 2*len(leases)
+		done := func(what string, err error) {
+			if open--; err != nil {
+				t.Errorf("%s, %d steps after node %d began to hand over: %v", what, delay, from.NodeID(), err)
+			}
+		}
+		from.HandOver(id, from.NodeID()%3+1, func(err error) { done("the hand-over", err) })
+		for range delay {
+			from.Step()
+		}
+		for i := range leases {
+			n := c.nodes[record.NodeID(i+1)]
+			q := n.Queue("", "q")
+			q.SettleTimedLease(queues.Accept, true, leases[i:i+1], func(each []error, err error) {
+				if err == nil && !errors.Is(each[0], broker.ErrSettled) {
+					err = each[0]
+				}
+				done(fmt.Sprint("accepting at node ", i+1), err)
+			})
+			n.Queues.Publish(&queues.Publish{Batch: Batch("e"), Targets: []*queues.Queue{q}, Done: func(p *queues.Publish) {
+				done(fmt.Sprint("publishing at node ", i+1), p.Err)
+			}})
+		}
+		c.until("a request is not answered", func() bool { return open == 0 })
+		want(t, "counts", counts(c.leader(id).Queue("", "q")), fmt.Sprintf("ready %d unacked 0", 4*(delay+1)))
+	}
+}
