@@ -103,7 +103,7 @@ func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, e
 	}
 	view, err := f.engine.opts.Tasks.CatchUp(f.ctx, id, t.ID, log, func(c *store.Copy) error { return f.feed(c, partition, log.End) })
 	if errors.Is(err, job.ErrNotYet) {
-		err = errorf(Unavailable, nil, "this node cannot open its local store of SQL state: see its log, or ask another node")
+		err = errorf(Unavailable, nil, "this node is stopping, or cannot open its local store of SQL state: see its log, or ask another node")
 	}
 	return &tablePartition{view: view, logStart: start}, err
 }
