@@ -43,43 +43,45 @@ func (a *App) connectorVerb(cmd *cobra.Command, run func(call connectCall, args 
 
 func connectorPath(name string) string { return "/connectors/" + url.PathEscape(name) }
 
-// settingsFlag adds --file, and returns a function that reads the file and then SETTING=VALUE arguments.
-func settingsFlag(cmd *cobra.Command) func(pairs []string) (rest.Config, error) {
+// settingsFlag adds --file, and returns a function that reads the file and then SETTING=VALUE arguments. A
+// name that is not empty replaces the file's.
+func settingsFlag(cmd *cobra.Command) func(name string, pairs []string) (rest.Create, error) {
 	file := cmd.Flags().StringP("file", "f", "", "a JSON or properties file with settings, as for Kafka Connect; arguments override it")
-	return func(pairs []string) (config rest.Config, err error) {
-		if config = (rest.Config{}); *file != "" {
-			if config, err = readConnectorFile(*file); err != nil {
-				return nil, err
-			}
+	return func(name string, pairs []string) (rest.Create, error) {
+		given, err := readConnectorFile(*file)
+		if err != nil {
+			return given, err
+		}
+		if given.Name = cmp.Or(name, given.Name); given.Name != "" {
+			given.Config["name"] = given.Name
 		}
 		for i, pair := range pairs {
 			name, value, ok := strings.Cut(pair, "=")
-			if config[name] = value; !ok { // not quoted: it may be a part of a password
-				return nil, usageError{fmt.Errorf("setting %d is not SETTING=VALUE", i+1), cmd.CommandPath()}
+			if given.Config[name] = value; !ok { // not quoted: it may be a part of a password
+				return given, usageError{fmt.Errorf("setting %d is not SETTING=VALUE", i+1), cmd.CommandPath()}
 			}
 		}
-		return config, nil
+		return given, nil
 	}
 }
 
-// readConnectorFile reads properties, or JSON with the settings at the top or in "config".
-func readConnectorFile(name string) (config rest.Config, _ error) {
+// readConnectorFile returns no settings for the name "".
+func readConnectorFile(name string) (rest.Create, error) {
+	if name == "" {
+		return rest.Create{Config: rest.Config{}}, nil
+	}
 	content, err := os.ReadFile(name)
 	if err != nil {
-		return nil, err
+		return rest.Create{}, err
 	}
-	text := strings.TrimSpace(strings.TrimPrefix(string(content), "\uFEFF"))
-	if !strings.HasPrefix(text, "{") {
-		return rest.ParseProperties(text), nil
-	}
-	var whole rest.Create
-	if err = json.Unmarshal([]byte(text), &whole); err == nil && whole.Config == nil {
-		err = json.Unmarshal([]byte(text), &whole.Config)
+	file, err := rest.ParseFile(content)
+	if err == nil && len(file.Config) == 0 {
+		err = errors.New("the file has no settings")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", name, err)
+		return file, fmt.Errorf("reading %s: %w", name, err)
 	}
-	return whole.Config, nil
+	return file, nil
 }
 
 func (a *App) connectorPlugins() *cobra.Command {
@@ -117,15 +119,16 @@ func (a *App) connectorValidate() *cobra.Command {
 	cmd := &cobra.Command{Use: "validate [SETTING=VALUE...]", Short: "Check settings and test the connection, without creating anything", Args: arguments(0, -1)}
 	settings := settingsFlag(cmd)
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
-		config, err := settings(args)
+		given, err := settings("", args)
 		if err != nil {
 			return err
 		}
 		var v rest.Validation
+		config := given.Config
 		if config["connector.class"] == "" {
 			return usageError{errors.New("the setting connector.class is required"), cmd.CommandPath()}
 		}
-		if err := call("PUT", "/connector-plugins/"+url.PathEscape(config["connector.class"])+"/config/validate", config, &v); err != nil {
+		if err := call("PUT", "/connector-plugins/"+url.PathEscape(strings.TrimSpace(config["connector.class"]))+"/config/validate", config, &v); err != nil {
 			return err
 		}
 		for _, c := range v.Configs {
@@ -152,12 +155,12 @@ func (a *App) connectorCreate() *cobra.Command {
 		Example: "  polylog connector create archive connector.class=S3SinkConnector topics=orders s3.bucket.name=archive\n  polylog connector create shop --file shop.json",
 	}
 	settings, stopped := settingsFlag(cmd), cmd.Flags().Bool("stopped", false, "create it stopped, so that its offsets can be set first")
-	return a.connectorVerb(cmd, func(call connectCall, args []string) (err error) {
-		request := rest.Create{Name: args[0]}
-		if request.Config, err = settings(args[1:]); err != nil {
+	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
+		request, err := settings(args[0], args[1:])
+		if err != nil {
 			return err
 		}
-		if request.Config["name"] = args[0]; *stopped {
+		if *stopped {
 			request.InitialState = rest.Stopped
 		}
 		return a.storeConnector(call, "POST", "/connectors", request, "created")
@@ -178,12 +181,12 @@ func (a *App) connectorAlter() *cobra.Command {
 	cmd := &cobra.Command{Use: "alter NAME [SETTING=VALUE...]", Short: "Change some settings of a connector", Args: arguments(1, -1)}
 	settings, unset := settingsFlag(cmd), cmd.Flags().StringSlice("unset", nil, "settings to remove")
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
-		config, err := settings(args[1:])
+		given, err := settings(args[0], args[1:])
 		if err != nil {
 			return err
 		}
 		patch := rest.Patch{}
-		for name, value := range config {
+		for name, value := range given.Config {
 			patch[name] = &value
 		}
 		for _, name := range *unset {
@@ -191,17 +194,6 @@ func (a *App) connectorAlter() *cobra.Command {
 		}
 		return a.storeConnector(call, "PATCH", connectorPath(args[0])+"/config", patch, "altered")
 	})
-}
-
-// connectorState returns RUNNING only for a connector that works.
-func connectorState(s *rest.Status) string {
-	switch {
-	case s.Connector.State != rest.Running || s.Healthy:
-		return s.Connector.State
-	case len(s.Problems) == 0:
-		return "STARTING"
-	}
-	return "UNHEALTHY"
 }
 
 func connectorLag(s *rest.Status) any {
@@ -222,7 +214,7 @@ func (a *App) connectorList() *cobra.Command {
 			t := newTable(w, "NAME", "TYPE", "STATE", "RECORDS", "LAG", "PROBLEM")
 			for _, name := range slices.Sorted(maps.Keys(all)) {
 				s := all[name].Status
-				t.row(name, s.Type, connectorState(s), s.Records, connectorLag(s), s.Connector.Trace)
+				t.row(name, s.Type, s.Summary(), s.Records, connectorLag(s), s.Connector.Trace)
 			}
 			return t.flush()
 		})
@@ -237,7 +229,7 @@ func (a *App) connectorStatus() *cobra.Command {
 			return err
 		}
 		return a.show(s, func(w io.Writer, _ bool) error {
-			t := newTable(w, "state", connectorState(&s))
+			t := newTable(w, "state", s.Summary())
 			t.row("class", s.Class)
 			t.row("records", s.Records)
 			t.row("skipped", s.Rejected)

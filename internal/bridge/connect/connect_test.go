@@ -130,7 +130,8 @@ func start(t *testing.T) *cluster {
 
 // try stores a connector that is named after its class. The settings are separated by spaces.
 func (c *cluster) try(class, settings string) (connect.Stored, error) {
-	config := rest.ParseProperties(strings.ReplaceAll("connector.class="+class+" "+settings, " ", "\n"))
+	config, err := rest.ParseProperties([]byte(strings.ReplaceAll("connector.class="+class+" "+settings, " ", "\n")))
+	c.must(err)
 	return c.Put(c.t.Context(), &connect.Request{Owner: access.Principal{Loopback: true}, Name: class, Config: config})
 }
 

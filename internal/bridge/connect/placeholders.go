@@ -59,7 +59,11 @@ func (s Secrets) lookUp(provider, argument string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if value, ok := rest.ParseProperties(string(content))[key]; ok {
+	properties, err := rest.ParseProperties(content)
+	if err != nil {
+		return "", err
+	}
+	if value, ok := properties[key]; ok {
 		return value, nil
 	}
 	return "", errors.New("the file has no such key")

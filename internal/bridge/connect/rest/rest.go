@@ -1,5 +1,5 @@
-// Package rest has the bodies of Kafka Connect's REST API, for the server and its clients. Members
-// that Connect lacks are marked as Polylog's.
+// Package rest has the bodies of Kafka Connect's REST API, for the server and its clients, and reads
+// the files that hold them. Members that Connect lacks are marked as Polylog's.
 package rest
 
 import (
@@ -159,6 +159,23 @@ type Status struct {
 	Rejected int64         `json:"rejected" doc:"The records that were skipped or dead-lettered."`
 	Retries  int64         `json:"retries" doc:"The times that a task started again after a temporary error."`
 	Lost     int64         `json:"lost" doc:"The offsets that were deleted before the sink read them."`
+}
+
+// The results of Status.Summary besides the states.
+const (
+	Starting  = "STARTING"
+	Unhealthy = "UNHEALTHY"
+)
+
+// Summary returns the state that people are shown, which is Running only for a connector that works.
+func (s *Status) Summary() string {
+	switch {
+	case s.Connector.State != Running || s.Healthy:
+		return s.Connector.State
+	case len(s.Problems) == 0:
+		return Starting
+	}
+	return Unhealthy
 }
 
 // State is the state of a connector or a task.
