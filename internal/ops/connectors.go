@@ -58,9 +58,21 @@ func (c *Connectors) Definitions(class string) ([]rest.Definition, error) {
 // Class returns the class of connectors that a name stands for, or nil.
 func (c *Connectors) Class(name string) *plugin.Class { return c.service.Class(name) }
 
+// Sections returns the tables of settings that apply to a configuration.
+func (c *Connectors) Sections(config rest.Config) []connect.Section {
+	return c.service.Sections(config)
+}
+
 // List returns the connectors by name.
-func (c *Connectors) List() []*connect.Connector {
-	return slices.DeleteFunc(c.service.All(), func(x *connect.Connector) bool { return x.Tenant() != c.tenant || x.State() == rest.Deleted })
+func (c *Connectors) List() []*connect.Connector { return c.list(false) }
+
+// Deleted returns the deleted connectors whose positions are still kept, by name.
+func (c *Connectors) Deleted() []*connect.Connector { return c.list(true) }
+
+func (c *Connectors) list(deleted bool) []*connect.Connector {
+	return slices.DeleteFunc(c.service.All(), func(x *connect.Connector) bool {
+		return x.Tenant() != c.tenant || (x.State() == rest.Deleted) != deleted
+	})
 }
 
 // Get returns a connector, for the methods that read it.

@@ -47,6 +47,7 @@ var sparesRecords = map[string]string{
 		POST+/new-access-key POST+/delete-access-key POST+/new-token POST+/delete-token POST+/put-vhost POST+/protect-vhost
 		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/retire-node POST+/finish-upgrade
 		POST+/control-sql-query POST+/verify-tier POST+/back-up POST+/verify-backup POST+/keep-node POST+/move-shard
+		POST+/connector-form POST+/test-connector POST+/pause-connector POST+/stop-connector POST+/reset-connector POST+/delete-connector
 		POST+/pause-mirror POST+/promote-mirror POST+/fail-over-mirror`,
 	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge
@@ -107,6 +108,9 @@ var testedElsewhere = map[string]string{
 	"connect PUT /connectors/{name}/resume":              "as POST /connectors",
 	"connect POST /connectors/{name}/restart":            "as POST /connectors",
 	"connect POST /connectors/{name}/tasks/{id}/restart": "as POST /connectors",
+	"console POST /put-connector":                        "as connect POST /connectors",
+	"console POST /resume-connector":                     "as connect POST /connectors",
+	"console POST /restart-connector":                    "as connect POST /connectors",
 	"console POST /take-over":                            "as /v1/tier/take-over",
 }
 

@@ -60,6 +60,13 @@ func (q *request) everything(places bool) iter.Seq[hit] {
 					return
 				}
 			}
+			if connectors := q.connectors(); connectors != nil {
+				for _, x := range connectors.List() {
+					if !yield(hit{"connector", x.Name(), q.link("connector", "name", x.Name()), ""}) {
+						return
+					}
+				}
+			}
 		}
 		for x := range q.b.ListQueues(q.vhost) {
 			if q.mayLook(x.Name()) == nil && !yield(hit{"queue", x.Name(), q.link("queue", "name", x.Name()), ""}) {

@@ -122,6 +122,8 @@ var functions = template.FuncMap{
 	"join":    strings.Join,
 	"list":    list,
 	"capital": capital,
+	"split":   strings.Split,
+	"odd":     func(n int) bool { return n%2 == 1 },
 	"column":  newHeading,
 	"blank": func() map[string]string {
 		return map[string]string{"key": "", "value": "", "headers": "", "as": "text"}
@@ -293,6 +295,9 @@ func (q *request) navigation(page string) []link {
 		{Href: "exchanges", Name: "Exchanges"},
 		{Href: "connections", Name: "Connections"},
 	}
+	if connectors := q.connectors(); connectors != nil {
+		all = append(all, link{Href: "connectors", Name: "Connectors", Count: failedConnectors(connectors)})
+	}
 	if q.all {
 		all = append(all, administration...)
 	}
@@ -301,6 +306,7 @@ func (q *request) navigation(page string) []link {
 		"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "stream": "streams",
 		"places": "messages", "exchange": "exchanges", "subject": "schemas",
 		"sql-relation": "sql", "sql-query": "sql-queries", "mirror": "mirrors",
+		"connector": "connectors", "connector-form": "connectors",
 	}
 	if over, ok := under[page]; ok {
 		page = over

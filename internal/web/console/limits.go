@@ -57,4 +57,8 @@ const (
 	maxSQLCell       = 1000
 	// maxSQLRelations bounds the streams and tables that are listed beside the editor.
 	maxSQLRelations = 200
+
+	// maxConnectorFields bounds the fields of a connector's form, and maxConnectorText the bytes pasted into it.
+	maxConnectorFields = 4000
+	maxConnectorText   = 1_000_000
 )
