@@ -142,6 +142,46 @@ groups:
         annotations:
           summary: "{{ $value }} messages are ready in the dead-letter queue {{ $labels.queue }}."
           description: This includes messages that clients wrote there directly; 'polylog health dead-letters' counts only dead letters. The console shows why each was dead-lettered, and redrives them.
+  - name: polylog-connectors
+    rules:
+      - alert: PolylogConnectorFailed
+        expr: max by (job, vhost, connector) (polylog_connector_state{state="failed"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The connector {{ $labels.connector }} has stopped with an error."
+          description: Run 'polylog connector status' for the reason, remove its cause, and run 'polylog connector restart'.
+      - alert: PolylogConnectorRetrying
+        # Not polylog_connector_retries_total, which leaves out the requests that a sink repeats by itself.
+        expr: >-
+          max by (job, vhost, connector) (polylog_connector_healthy) == 0
+          and max by (job, vhost, connector) (polylog_connector_state{state=~"running|unassigned"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The connector {{ $labels.connector }} has retried an error, or had another problem, for ten minutes."
+          description: Run 'polylog connector status', which lists its problems.
+      - alert: PolylogConnectorBehind
+        # An S3 sink's lag includes the records that wait for their file to close.
+        expr: >-
+          (
+            max by (job, vhost, connector) (polylog_connector_lag_records)
+            - max by (job, vhost, connector) (polylog_connector_fact{fact="records_in_open_files"})
+            or max by (job, vhost, connector) (polylog_connector_lag_records)
+          ) > 10000
+          and max by (job, vhost, connector) (polylog_connector_state{state="running"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} records wait for the connector {{ $labels.connector }}."
+          description: Its target is too slow or refuses them. Retention may delete records before a sink has read them.
+      - alert: PolylogConnectorRetainsWAL
+        expr: max by (job, vhost, connector) (polylog_connector_fact{fact="retained_wal_bytes"}) >= 2^30
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The slot of the connector {{ $labels.connector }} makes PostgreSQL keep {{ $value | humanize1024 }}B of WAL."
+          description: The database's disk will fill. Let the connector catch up, or drop the slot if it is paused or deleted and no longer needed.
   - name: polylog-sql
     rules:
       - alert: PolylogQueryFailed

@@ -94,6 +94,7 @@ var all = []dashboard{
 			perQueue("Consumers", "none", "polylog_queue_consumers"+queue),
 		},
 	},
+	connectorsDashboard,
 	{
 		name: "sql", title: "SQL queries",
 		filters: []filter{instances, {"vhost", "polylog_sql_query_state"}, {"query", "polylog_sql_query_state"}},
