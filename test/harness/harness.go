@@ -211,7 +211,7 @@ func (s *Server) watch(out io.Reader, ready chan struct{}) {
 }
 
 // protocols are the listener names in the server's startup output.
-var protocols = []string{"kafka", "amqp", "http", "aws", "redis", "kafkas", "amqps", "awss", "rediss", "https", "registry", "registrys", "sql", "sqls"}
+var protocols = []string{"kafka", "amqp", "http", "aws", "redis", "kafkas", "amqps", "awss", "rediss", "https", "registry", "registrys", "sql", "sqls", "connect"}
 
 // Address returns the address of a listener, such as "kafka" or "http". Append "s" for the TLS
 // listener.

@@ -44,7 +44,7 @@ func TestSlowClients(t *testing.T) { //nolint:tparallel // it sets the environme
 			if connect == nil {
 				t.Fatalf("the server has a listener for %s: add it to protocols", name)
 			}
-			s := harness.Start(t, "--memory-refuse-above", "307MiB", "--memory-cache", "64MiB", "--http-max-connections", "10000")
+			s := harness.Start(t, "--memory-refuse-above", "307MiB", "--memory-cache", "64MiB", "--http-max-connections", "10000", "--connect-listen", "127.0.0.1:0")
 			ctx, cancel := context.WithTimeout(t.Context(), giveUpTime)
 			defer cancel()
 			f := &flood{t: t, server: s, address: s.Address(name), clients: map[string]protocol{}}
@@ -74,9 +74,8 @@ func listeners(t *testing.T) (names []string) {
 	t.Helper()
 	help, _, _ := harness.Start(t).CLI("", "config", "print", "--help")
 	for _, m := range regexp.MustCompile(`--([a-z0-9]+)-listen\b`).FindAllStringSubmatch(help, -1) {
-		// The cluster's listener admits only members. Kafka Connect's is off by default and carries no
-		// messages; it is built like the one for HTTP.
-		if m[1] != "cluster" && m[1] != "connect" && !slices.Contains(names, m[1]) {
+		// The cluster's listener admits only members.
+		if m[1] != "cluster" && !slices.Contains(names, m[1]) {
 			names = append(names, m[1])
 		}
 	}
