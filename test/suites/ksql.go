@@ -76,15 +76,18 @@ func (e *env) runMocha(mocha string, s *server) (results, error) {
 // ksqlpy uses every call of two Python clients of ksqlDB, whose packages have no tests.
 func ksqlpy() suite {
 	// ksql-python-ng passes an argument that httpx 0.28 has removed.
-	return pythonSQLSuite("ksqlpy", toolPython, ksqlPython, "ksqldb==1.0.1", "ksql-python-ng==0.29.0.1", "httpx==0.27.2")
+	return pythonSuite("ksqlpy", toolPython, sqlURL, ksqlPython, "ksqldb==1.0.1", "ksql-python-ng==0.29.0.1", "httpx==0.27.2")
 }
 
 // jetblack does the same for a client that needs a later Python.
 func jetblack() suite {
-	return pythonSQLSuite("jetblack", toolPython312, ksqlJetblack, "jetblack-ksql-dbapi[httpx]==0.1.0")
+	return pythonSuite("jetblack", toolPython312, sqlURL, ksqlJetblack, "jetblack-ksql-dbapi[httpx]==0.1.0")
 }
 
-func pythonSQLSuite(name string, interpreter tool, script string, packages ...string) suite {
+func sqlURL(s *server) string { return "http://" + s.sql }
+
+// pythonSuite installs packages, and runs a script of round trips with a URL of the server.
+func pythonSuite(name string, interpreter tool, url func(*server) string, script string, packages ...string) suite {
 	return suite{
 		name: name, about: "round trips of " + strings.Join(packages, " and "), needs: []tool{interpreter},
 		run: func(e *env, skipped []string) (results, error) {
@@ -99,7 +102,7 @@ func pythonSQLSuite(name string, interpreter tool, script string, packages ...st
 			if err != nil {
 				return nil, fmt.Errorf("install the Python clients: %w", err)
 			}
-			return e.roundTripsAt(func(s *server) string { return "http://" + s.sql }, e.dir, python, "script.py", script, skipped)
+			return e.roundTripsAt(url, e.dir, python, "script.py", script, skipped)
 		},
 	}
 }

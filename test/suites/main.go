@@ -43,7 +43,7 @@ func all() []suite {
 	return []suite{
 		kgo(), librdkafka("librdkafka", "classic"), librdkafka("librdkafka848", "consumer"),
 		sarama(), kafkago(), java(), javashare(), streams(), python(), kafkajs(), confluentjs(), exporter(), secured(),
-		serializers(), registrygo(), registryjs(), ksqljs(), ksqlpy(), jetblack(),
+		serializers(), registrygo(), registryjs(), ksqljs(), ksqlpy(), jetblack(), connectpy(),
 		goredis(), miniredis(), watermillredis(), redispy(), taskiqredis(), jedis(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
 		moto(), kombusqs(), motokinesis(), kinesisjs(), kcl(), kcl1(), sigv4(),
