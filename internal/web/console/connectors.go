@@ -70,7 +70,7 @@ func connectorRows(q *request, c *ops.Connectors, of ...*connect.Connector) (row
 	for _, status := range c.Statuses(q.Context(), of...) {
 		row := &connectorRow{Status: status, connectorState: newConnectorState(status.Summary()), Kind: status.Class}
 		if class := c.Class(status.Class); class != nil {
-			row.Kind, row.About, row.Kept = class.Title, class.Doc, !class.Sink
+			row.Kind, row.About, row.Kept = class.Title, class.Doc, !class.Sink || class.Stores
 		}
 		rows = append(rows, row)
 	}
