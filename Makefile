@@ -83,6 +83,10 @@ bench-share: ## compare share groups with Apache Kafka; ARGS="-only REGEXP ..."
 bench-sql: ## compare streaming SQL with Kafka Streams and Flink on Nexmark; ARGS="-group stateless ..."
 	cd bench && $(GO) run ./cmd/bench-sql $(ARGS)
 
+.PHONY: mirror-clusters
+mirror-clusters: build ## mirror a cluster whose nodes are killed in turn into one with four nodes and a gateway
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./mirror -run TestClusters -clusters
+
 .PHONY: bench-mirror
 bench-mirror: ## compare a mirror with MirrorMaker 2, with and without 50 ms of delay; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-mirror $(ARGS)

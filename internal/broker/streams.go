@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"bytes"
+
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -10,6 +12,11 @@ import (
 
 // streamArguments declare a stream without limits.
 var streamArguments = route.AppendText(nil, "x-queue-type", "stream")
+
+// IsPlainStream reports whether a topic is declared as CreateStream declares it, and so as every Redis stream is.
+func IsPlainStream(t *shard.Topic) bool {
+	return t.Definition != nil && bytes.Equal(t.Definition.Arguments, streamArguments)
+}
 
 // CreateStream creates a stream with unlimited retention. If a topic or queue of this
 // name exists, it is returned unchanged, and created is false. It answers when the stream can be used.

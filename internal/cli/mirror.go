@@ -66,6 +66,9 @@ func showMirror(w io.Writer, m *apitypes.Mirror) error {
 	if m.OffsetsAt != nil && m.Settings.Groups != "" {
 		t.row("offsets", fmt.Sprintf("%s, as of %s", plural(m.Groups, "group"), m.OffsetsAt.Format(time.RFC3339)))
 	}
+	if m.Items != nil {
+		t.row("strings, items", m.Items.String())
+	}
 	if len(m.Moved) > 0 {
 		t.row("moved groups", strings.Join(m.Moved, ","))
 	}
@@ -93,4 +96,24 @@ func showMirrorTopics(w io.Writer, topics []apitypes.MirrorTopic) error {
 		t.row(x.Name+yes(" in "+x.Vhost, x.Vhost != "/"), x.Partitions, x.State, x.LagRecords, mirrorLag(x.LagMs), x.LateRecords, x.Remark())
 	}
 	return t.flush()
+}
+
+// mirrorNotice describes a topic, queue or stream that has not opened.
+const mirrorNotice = "a read-only mirror of another cluster; it opens with 'polylog mirror promote' or 'failover'"
+
+// mirrorRemarks says whether a list has a read-only mirror. Only then does it get a column that marks them.
+type mirrorRemarks bool
+
+func (r mirrorRemarks) columns(names ...string) []string {
+	if r {
+		return append(names, "REMARK")
+	}
+	return names
+}
+
+func (r mirrorRemarks) cells(mirrored bool, cells ...any) []any {
+	if r {
+		return append(cells, yes("read-only mirror", mirrored))
+	}
+	return cells
 }

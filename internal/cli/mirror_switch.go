@@ -22,9 +22,10 @@ type mirrorAction struct {
 	*cobra.Command
 	client adminClient
 	asked  apitypes.MirrorAction
-	// done is the outcome in words, with a %s for the number of topics.
-	done string
-	// finish, if not nil, runs after the server has accepted the action, and may change done.
+	// done is the outcome in words, with a %s for the number of topics. none, if set, replaces it for no topics.
+	done, none string
+	stderr     io.Writer
+	// finish, if not nil, runs after the server has accepted the action, and may change done and none.
 	finish func(ctx context.Context, name string, topics []apitypes.MirrorTopic) error
 }
 
@@ -36,7 +37,7 @@ func (a *App) newMirrorAction(verb, short, done string, takesTopics bool) *mirro
 	}
 	m.RunE = func(cmd *cobra.Command, args []string) error {
 		var change apitypes.MirrorChange
-		m.asked.Topics = args[1:]
+		m.asked.Topics, m.stderr = args[1:], a.Err
 		if err := m.client.ask(cmd.Context(), "POST", m.client.path("mirrors", args[0], verb), &m.asked, &change); err != nil {
 			return err
 		}
@@ -47,8 +48,12 @@ func (a *App) newMirrorAction(verb, short, done string, takesTopics bool) *mirro
 		}
 		return a.show(change, func(w io.Writer, _ bool) error {
 			count := plural(len(change.Topics), "topic")
-			if !m.asked.DryRun {
-				_, err := fmt.Fprintf(w, "mirror %s: "+m.done+"\n", args[0], count)
+			if len(change.Unverified) > 0 {
+				fmt.Fprintf(w, "warning: could not compare %q with the source; if that was restored from a backup, "+
+					"it may have other records below the switch, which are not saved\n", change.Unverified)
+			}
+			if outcome := fmt.Sprintf(m.done, count); !m.asked.DryRun {
+				_, err := fmt.Fprintf(w, "mirror %s: %s\n", args[0], cmp.Or(yes(m.none, len(change.Topics) == 0), outcome))
 				return err
 			}
 			if fmt.Fprintf(w, "nothing was changed; %s would concern %s\n", verb, count); len(change.Topics) == 0 {
@@ -67,13 +72,15 @@ func (a *App) mirrorPause() *cobra.Command {
 }
 
 func (a *App) mirrorResume() *cobra.Command {
-	m := a.newMirrorAction("resume", "Continue a paused or failed mirror, and retry its stopped topics", "resumed, with %s that had stopped", true)
+	m := a.newMirrorAction("resume", "Continue a paused or failed mirror, and retry its stopped topics", "resumed, and retrying %s", true)
+	m.none = "resumed"
 	m.Flags().BoolVar(&m.asked.AcceptGaps, "accept-gaps", false, "go on without the records that the source has removed before they were copied")
 	return m.Command
 }
 
 func (a *App) mirrorPromote() *cobra.Command {
 	m := a.newMirrorAction("promote", "Open topics for writes once their source is quiet and all is copied", "promoted %s", true)
+	m.none = "no topic was left to promote"
 	m.Long = "Move the consumers first. After this command, producers that have moved get an error that they retry.\n" +
 		"A topic opens when its source has had no write for 5 s, has no open transaction, and all is copied.\n" +
 		"The command waits for that. If --timeout or a signal ends it, the promotion goes on; --cancel ends it."
@@ -82,7 +89,7 @@ func (a *App) mirrorPromote() *cobra.Command {
 	m.finish = func(ctx context.Context, name string, _ []apitypes.MirrorTopic) error {
 		switch {
 		case m.asked.Cancel:
-			m.done = "cancelled the promotion of %s"
+			m.done, m.none = "cancelled the promotion of %s", "no topic was being promoted"
 		case !*wait:
 			m.done = "promoting %s"
 		default:
@@ -97,6 +104,7 @@ func (a *App) mirrorPromote() *cobra.Command {
 
 func (a *App) mirrorFailover() *cobra.Command {
 	m := a.newMirrorAction("failover", "Open topics for writes now, because their source is gone", "failed over; opened %s", true)
+	m.none = "failed over; no topic was left to open"
 	m.Long = "Open topics for writes now, with what has been copied, and abort their open transactions. This cannot be\n" +
 		"undone. --dry-run shows how far the copies are behind; 'mirror diverged' saves the rest if the source returns."
 	return m.Command
@@ -104,6 +112,7 @@ func (a *App) mirrorFailover() *cobra.Command {
 
 func (a *App) mirrorDiverged() *cobra.Command {
 	m := a.newMirrorAction("diverged", "Copy what the source has beyond the switch into TOPIC.diverged", "saved the diverged records of %s", true)
+	m.none = "the source has no records beyond the switch"
 	m.finish = func(ctx context.Context, name string, topics []apitypes.MirrorTopic) error {
 		return m.awaitOpen(ctx, name, func(saved *apitypes.MirrorTopic) bool {
 			return slices.ContainsFunc(topics, func(t apitypes.MirrorTopic) bool {
@@ -116,7 +125,7 @@ func (a *App) mirrorDiverged() *cobra.Command {
 
 func (a *App) mirrorDelete() *cobra.Command {
 	m := a.newMirrorAction("delete", "Delete a mirror; its open topics stay", "deleted, with %s", false)
-	m.Flags().BoolVar(&m.asked.DeleteTopics, "delete-topics", false, "also delete the topics that have not opened, with their records")
+	m.Flags().BoolVar(&m.asked.DeleteTopics, "delete-topics", false, "also delete the topics that have not opened, and copied strings and items")
 	return m.Command
 }
 
@@ -126,6 +135,8 @@ func (m *mirrorAction) awaitOpen(ctx context.Context, name string, chosen func(*
 	defer m.client.progress.clear()
 	poll := time.NewTicker(mirrorPollTime)
 	defer poll.Stop()
+	var last string
+	var printed time.Time
 	for started := time.Now(); ; {
 		status, err := m.client.mirror(ctx, name)
 		if err != nil {
@@ -142,7 +153,11 @@ func (m *mirrorAction) awaitOpen(ctx context.Context, name string, chosen func(*
 		if m.client.timeout.Changed && time.Since(started) >= m.client.limit {
 			return hinted{fmt.Errorf("after %s, still %s", m.client.limit, waiting), "the mirror goes on; see 'polylog mirror status " + name + "'", exitFailed}
 		}
-		m.client.progress.show("%s", waiting)
+		// Without a terminal, each new reason gets a line, at most one in a second.
+		if m.client.progress.show("%s", waiting); m.client.progress.w == nil && waiting != last && time.Since(printed) >= time.Second {
+			last, printed = waiting, time.Now()
+			fmt.Fprintln(m.stderr, waiting)
+		}
 		select {
 		case <-poll.C:
 		case <-ctx.Done():

@@ -166,7 +166,8 @@ func writeQueues(w io.Writer, queues []apitypes.Queue, wide bool) error {
 	if wide {
 		columns = append(columns, "SCHEDULED", "DYING", "BYTES", "FEATURES", "ARGUMENTS", "TYPE")
 	}
-	t := newTable(w, columns...)
+	remarks := mirrorRemarks(slices.ContainsFunc(queues, func(q apitypes.Queue) bool { return q.Mirrored }))
+	t := newTable(w, remarks.columns(columns...)...)
 	for i := range queues {
 		q := &queues[i]
 		cells := []any{q.Name, figure(q.Ready, q.Unknown), figure(q.Unacked, q.Unknown), figure(q.Consumers, q.Unknown)}
@@ -174,7 +175,7 @@ func writeQueues(w io.Writer, queues []apitypes.Queue, wide bool) error {
 			features := listed(yes("durable", q.Durable), yes("auto-delete", q.AutoDelete), yes("exclusive", q.Exclusive))
 			cells = append(cells, figure(q.Scheduled, q.Unknown), figure(q.Dying, q.Unknown), figure(q.Bytes, q.Unknown), features, words(q.Arguments), q.Type)
 		}
-		t.row(cells...)
+		t.row(remarks.cells(q.Mirrored, cells...)...)
 	}
 	return t.flush()
 }
@@ -196,6 +197,9 @@ func (a *App) queueDescribe() *cobra.Command {
 
 func writeQueue(w io.Writer, q *apitypes.Queue) error {
 	t := newTable(w, "name", q.Name)
+	if q.Mirrored {
+		t.row("mirror", mirrorNotice+yes(", and delivers nothing before", q.Type != apitypes.TypeStream && !q.Topic))
+	}
 	for _, row := range [][2]any{
 		{"vhost", q.Tenant},
 		{"type", q.Type},

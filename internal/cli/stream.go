@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -55,10 +56,12 @@ func (a *App) streamList() *cobra.Command {
 				return err
 			}
 			return a.show(all, func(w io.Writer, _ bool) error {
-				t := newTable(w, "NAME", "TYPE", "ENTRIES", "BYTES", "SHARDS", "RETENTION")
+				remarks := mirrorRemarks(slices.ContainsFunc(all, func(s apitypes.Stream) bool { return s.Mirrored }))
+				t := newTable(w, remarks.columns("NAME", "TYPE", "ENTRIES", "BYTES", "SHARDS", "RETENTION")...)
 				for i := range all {
 					s := &all[i]
-					t.row(s.Name, s.Type, figure(s.Entries, s.Unknown), figure(s.Bytes, s.Unknown), yes(strconv.Itoa(s.OpenShards), s.OpenShards > 0), streamRetention(s))
+					shards := yes(strconv.Itoa(s.OpenShards), s.OpenShards > 0)
+					t.row(remarks.cells(s.Mirrored, s.Name, s.Type, figure(s.Entries, s.Unknown), figure(s.Bytes, s.Unknown), shards, streamRetention(s))...)
 				}
 				return t.flush()
 			})
@@ -94,6 +97,7 @@ func writeStream(w io.Writer, s *apitypes.Stream, wide bool) error {
 	t := newTable(w, "name", s.Name)
 	for _, fact := range [][2]any{
 		{"type", s.Type},
+		{"mirror", yes(mirrorNotice, s.Mirrored)},
 		{"kafka name", s.KafkaName},
 		{"entries", s.Entries},
 		{"bytes", s.Bytes},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -88,10 +89,11 @@ type topicLine struct {
 	Partitions int    `json:"partitions" yaml:"partitions"`
 	Replicas   int    `json:"replicas" yaml:"replicas"`
 	Internal   bool   `json:"internal" yaml:"internal"`
+	Mirrored   bool   `json:"mirrored,omitempty" yaml:"mirrored,omitempty"`
 }
 
 func lineOf(t kafkaclient.Topic) topicLine {
-	l := topicLine{Name: t.Name, ID: uuid.UUID(t.ID).String(), Partitions: len(t.Partitions), Internal: t.Internal}
+	l := topicLine{Name: t.Name, ID: uuid.UUID(t.ID).String(), Partitions: len(t.Partitions), Internal: t.Internal, Mirrored: t.Mirrored}
 	if len(t.Partitions) > 0 {
 		l.Replicas = len(t.Partitions[0].Replicas)
 	}
@@ -123,13 +125,14 @@ func writeTopics(w io.Writer, topics []topicLine, wide bool) error {
 	if wide {
 		columns = append(columns, "ID", "INTERNAL")
 	}
-	t := newTable(w, columns...)
+	remarks := mirrorRemarks(slices.ContainsFunc(topics, func(l topicLine) bool { return l.Mirrored }))
+	t := newTable(w, remarks.columns(columns...)...)
 	for _, l := range topics {
 		cells := []any{l.Name, l.Partitions, l.Replicas}
 		if wide {
 			cells = append(cells, l.ID, l.Internal)
 		}
-		t.row(cells...)
+		t.row(remarks.cells(l.Mirrored, cells...)...)
 	}
 	return t.flush()
 }
@@ -140,6 +143,7 @@ type topicDetail struct {
 	ID         string          `json:"id" yaml:"id"`
 	Partitions []partitionLine `json:"partitions" yaml:"partitions"`
 	Settings   []settingLine   `json:"settings" yaml:"settings"`
+	Mirrored   bool            `json:"mirrored,omitempty" yaml:"mirrored,omitempty"`
 	// SettingsHidden is set if the user may describe the topic, but not its settings.
 	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
 	// Warnings explains the settings that have no effect.
@@ -201,7 +205,7 @@ func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*to
 	if err != nil {
 		return nil, err
 	}
-	d := &topicDetail{Name: topic.Name, ID: uuid.UUID(topic.ID).String(), SettingsHidden: hidden, Warnings: settingWarnings(settings)}
+	d := &topicDetail{Name: topic.Name, ID: uuid.UUID(topic.ID).String(), Mirrored: topic.Mirrored, SettingsHidden: hidden, Warnings: settingWarnings(settings)}
 	for _, s := range settings {
 		d.Settings = append(d.Settings, settingLine(s))
 	}
@@ -215,7 +219,7 @@ func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*to
 
 // write prints the topic. Settings with default values appear only if wide is set.
 func (d *topicDetail) write(w io.Writer, wide bool) error {
-	fmt.Fprintf(w, "name        %s\nid          %s\n\n", d.Name, d.ID)
+	fmt.Fprintf(w, "name        %s\nid          %s\n%s\n", d.Name, d.ID, yes("mirror      "+mirrorNotice+"\n", d.Mirrored))
 	columns := []string{"PARTITION", "LEADER", "START", "END", "OFFSETS"}
 	if wide {
 		columns = append(columns, "EPOCH", "REPLICAS", "IN SYNC")

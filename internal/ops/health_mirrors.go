@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-// checkMirrors warns of mirrors that have errors, stopped or lagging topics, old offsets, or late writes.
+// checkMirrors warns of mirrors that have errors, stopped or lagging topics, old offsets or items, or late writes.
 func checkMirrors(ctx context.Context, c *checkup) (status, message string) {
 	mirrors, err := DescribeMirrors(ctx, c.node)
 	if err != nil {
@@ -28,6 +28,9 @@ func checkMirrors(ctx context.Context, c *checkup) (status, message string) {
 func mirrorFindings(m *apitypes.Mirror, maxLag time.Duration) (found []finding) {
 	if len(m.Problems) > 0 {
 		found = append(found, finding{math.MaxInt64, fmt.Sprintf("%s: %s", m.Name, m.Problems[0])})
+	}
+	if i := m.Items; i != nil && m.State == apitypes.MirrorRunning && i.At != nil && i.HeldBy != "" && time.Since(*i.At) >= maxLag {
+		found = append(found, finding{maxLag.Milliseconds(), fmt.Sprintf("%s: Redis strings and DynamoDB items: %s", m.Name, i)})
 	}
 	for i := range m.Topics {
 		t := &m.Topics[i]

@@ -46,6 +46,7 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 	if err != nil {
 		return nil, Errorf(Invalid, "the mirror '%s' cannot copy from its source: %w", name, err)
 	}
+	spec.Source.Cluster = plan.Cluster
 	switch owner := metadata.OwnerOf(o.Who); {
 	case m.DryRun:
 	case old == nil:
@@ -167,7 +168,7 @@ func describeMirror(s *mirror.Status) *apitypes.Mirror {
 			Topics: spec.Topics, Groups: spec.Groups, ACLs: spec.ACLs,
 			RetentionMs: spec.RetentionMs, BytesPerSecond: spec.BytesPerSecond, IntervalMs: spec.Interval().Milliseconds(),
 		},
-		Groups: s.Groups, Moved: s.Moved, Problems: s.Problems, Skipped: skippedTopics(s.Skipped), Topics: describeMirrorTopics(s.Topics),
+		Groups: s.Groups, Moved: s.Moved, Problems: s.Problems, Skipped: skippedTopics(s.Skipped), Topics: describeMirrorTopics(s.Topics, s.Job.State),
 	}
 	switch {
 	case s.Job.State == jobstate.Failed:
@@ -178,6 +179,11 @@ func describeMirror(s *mirror.Status) *apitypes.Mirror {
 	if spec.Registry != nil {
 		m.Registry = spec.Registry.URL
 	}
+	if i := s.Items; i != (mirror.ItemStatus{}) {
+		if m.Items = (&apitypes.MirrorItems{Copied: i.Copied, Refused: i.Refused, HeldBy: i.HeldBy}); i.At != 0 {
+			m.Items.At = new(time.UnixMilli(i.At).UTC())
+		}
+	}
 	if !s.OffsetsAt.IsZero() {
 		m.OffsetsAt = new(s.OffsetsAt.UTC())
 	}
@@ -187,13 +193,14 @@ func describeMirror(s *mirror.Status) *apitypes.Mirror {
 	return m
 }
 
-func describeMirrorTopics(topics []mirror.TopicStatus) []apitypes.MirrorTopic {
+func describeMirrorTopics(topics []mirror.TopicStatus, state jobstate.State) []apitypes.MirrorTopic {
 	out := make([]apitypes.MirrorTopic, len(topics))
 	for i := range topics {
 		t := &topics[i]
 		out[i] = apitypes.MirrorTopic{
-			Name: t.Name, Vhost: t.Tenant, Partitions: len(t.Partitions), State: mirrorTopicState(t.Topic),
+			Name: t.Name, Vhost: t.Tenant, Partitions: len(t.Partitions), State: mirrorTopicState(t.Topic, state),
 			LagRecords: t.LagRecords, LagMs: t.Lag.Milliseconds(), LateRecords: t.LateRecords, MissedTombstones: t.Note.MissedTombstones,
+			Unverified: t.Note.Unverified, Unselected: t.Unselected,
 		}
 		switch out[i].State {
 		case apitypes.TopicStopped:
@@ -205,7 +212,7 @@ func describeMirrorTopics(topics []mirror.TopicStatus) []apitypes.MirrorTopic {
 	return out
 }
 
-func mirrorTopicState(t mirror.Topic) string {
+func mirrorTopicState(t mirror.Topic, state jobstate.State) string {
 	switch m := &t.Mirror; {
 	case m.Phase == topic.Opened && m.FailedOver:
 		return apitypes.TopicFailedOver
@@ -217,6 +224,8 @@ func mirrorTopicState(t mirror.Topic) string {
 		return apitypes.TopicStopped
 	case m.Phase == topic.Promoting || t.Note.DivergedFrom != "":
 		return apitypes.TopicPromoting
+	case state != jobstate.Running:
+		return state.String()
 	case !t.Note.Synced || t.Note.AcceptGaps:
 		return apitypes.TopicFirstCopy
 	}

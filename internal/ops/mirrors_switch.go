@@ -27,6 +27,8 @@ type mirrorAction struct {
 	asked *apitypes.MirrorAction
 	// chosen holds the topics that the action concerns.
 	chosen []mirror.TopicStatus
+	// unverified is as in apitypes.MirrorChange.
+	unverified []string
 }
 
 // startMirrorAction chooses, among the named topics or else all, those that meet a condition.
@@ -41,7 +43,7 @@ func (o *Operator) startMirrorAction(ctx context.Context, name string, asked *ap
 			return nil, Errorf(NotFound, "the mirror '%s' has no topic '%s'", name, wanted)
 		}
 	}
-	return &mirrorAction{o, s, asked, slices.DeleteFunc(slices.Clone(s.Topics), func(t mirror.TopicStatus) bool {
+	return &mirrorAction{Operator: o, Status: s, asked: asked, chosen: slices.DeleteFunc(slices.Clone(s.Topics), func(t mirror.TopicStatus) bool {
 		return !concerns(t.Topic) || len(asked.Topics) > 0 && !slices.ContainsFunc(asked.Topics, func(name string) bool { return named(t, name) })
 	})}, nil
 }
@@ -49,7 +51,7 @@ func (o *Operator) startMirrorAction(ctx context.Context, name string, asked *ap
 // run proposes a command about the job and then changes each chosen topic, unless this is a dry run.
 // The command and the function may be nil.
 func (a *mirrorAction) run(ctx context.Context, cmd jobstate.Command, change func(mirror.Topic, func(error))) (*apitypes.MirrorChange, error) {
-	result := &apitypes.MirrorChange{Topics: describeMirrorTopics(a.chosen)}
+	result := &apitypes.MirrorChange{Topics: describeMirrorTopics(a.chosen, a.Job.State), Unverified: a.unverified}
 	if a.asked.DryRun {
 		return result, nil
 	}
@@ -99,17 +101,18 @@ func (o *Operator) PauseMirror(ctx context.Context, name string, asked *apitypes
 }
 
 // ResumeMirror continues a paused or failed mirror, and tries its stopped topics again. A topic whose
-// reason persists stops again. Gaps are accepted only in the topics that have stopped or are named.
+// reason persists stops again. Gaps are accepted only in the topics that have stopped or are named. A
+// topic that is named is no longer marked as unverified.
 func (o *Operator) ResumeMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
 	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool {
-		return closedTopic(t) && (t.Note.Stopped != "" || asked.AcceptGaps && len(asked.Topics) > 0)
+		return closedTopic(t) && (t.Note.Stopped != "" || (asked.AcceptGaps || t.Note.Unverified) && len(asked.Topics) > 0)
 	})
 	if err != nil {
 		return nil, err
 	}
 	return a.run(ctx, &jobstate.SetPaused{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
 		note := t.Note
-		note.Stopped, note.AcceptGaps = "", asked.AcceptGaps
+		note.Stopped, note.AcceptGaps, note.Unverified = "", asked.AcceptGaps, note.Unverified && len(asked.Topics) == 0
 		t.SetNote(o.broker, note, done)
 	})
 }
@@ -171,6 +174,11 @@ func (o *Operator) SaveDiverged(ctx context.Context, name string, asked *apitype
 	if err != nil {
 		return nil, Errorf(Conflict, "the mirror '%s' cannot compare its topics with the source's: %w", name, err)
 	}
+	for _, t := range a.chosen {
+		if t.Note.Unverified {
+			a.unverified = append(a.unverified, t.Name)
+		}
+	}
 	a.chosen = slices.DeleteFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.LateRecords == 0 })
 	for _, t := range a.chosen {
 		saved := o.broker.Metadata.TopicOf(t.Tenant, copies[t.ID].Name)
@@ -193,7 +201,7 @@ func (o *Operator) SaveDiverged(ctx context.Context, name string, asked *apitype
 }
 
 // DeleteMirror deletes a mirror. Its open topics stay. The others could never be written, so they
-// must be deleted with it.
+// must be deleted with it. If asked, it also deletes the items that it has copied, unless it was switched.
 func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
 	a, err := o.startMirrorAction(ctx, name, asked, closedTopic)
 	switch {
@@ -205,7 +213,8 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 		return nil, Errorf(Conflict, "the mirror '%s' has topics that are not open, such as '%s'; promote it or fail over to keep them, or use --delete-topics",
 			name, a.chosen[0].Name)
 	}
-	return a.run(ctx, &jobstate.Delete{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
+	closedItems := o.node.Mirrors().ItemRefusal(uint64(a.Job.ID)) != nil
+	result, err := a.run(ctx, &jobstate.Delete{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
 		// A promotion may have opened the topic meanwhile.
 		if now := o.broker.Jobs.Topic(t.ID); now == nil || !now.Mirror.Phase.Closed() {
 			done(nil)
@@ -213,4 +222,8 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 			o.broker.Metadata.DeleteTopics(shard.ClientOf(ctx), []metadata.TopicRef{{UUID: t.UUID}}, func(r []metadata.TopicResult) { done(r[0].Err) })
 		}
 	})
+	if err == nil && closedItems && asked.DeleteTopics && !asked.DryRun {
+		err = o.broker.Items.Follower(uint64(a.Job.ID)).Clear(ctx)
+	}
+	return result, err
 }

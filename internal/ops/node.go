@@ -45,6 +45,9 @@ type Node interface {
 	// CreateAccessKey durably stores an access key with its encrypted secret, and then calls
 	// done. An empty id or secret is generated. The node must be serving.
 	CreateAccessKey(client shard.Client, key access.AccessKey, secret string, done func(id, secret string, err error))
+	// AccessKeySecret decrypts the secret of an access key, for a mirror. It returns "" if this node
+	// has another encryption key. The node must be serving.
+	AccessKeySecret(*access.AccessKey) string
 }
 
 // Lifecycle reports how far a node has started.

@@ -59,7 +59,7 @@ func QueueType(q *queues.Queue) string {
 // caller has renewed its bounds.
 func (o *Operator) summarizeQueue(q *queues.Queue, silent Silent) apitypes.Queue {
 	p := q.Partition()
-	out := apitypes.Queue{Tenant: q.Tenant(), Name: q.Name(), Type: QueueType(q), Durable: true, Unknown: silent.Hides(p)}
+	out := apitypes.Queue{Tenant: q.Tenant(), Name: q.Name(), Type: QueueType(q), Durable: true, Unknown: silent.Hides(p), Mirrored: q.IsMirror()}
 	d := q.Definition()
 	if out.Topic = d == nil; !out.Topic {
 		out.Durable, out.AutoDelete, out.Exclusive, out.Arguments = d.Durable, d.AutoDelete, d.Exclusive, decodeArguments(d.Arguments)

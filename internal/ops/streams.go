@@ -68,7 +68,7 @@ func (o *Operator) countEntries(ctx context.Context, t *shard.Topic, s *apitypes
 }
 
 func (o *Operator) summarizeStream(ctx context.Context, t *shard.Topic, silent Silent) (apitypes.Stream, error) {
-	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t), Unknown: silent.Hides(t.Partitions...)}
+	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t), Mirrored: t.Mirror.Phase.Closed(), Unknown: silent.Hides(t.Partitions...)}
 	if !s.Unknown {
 		if err := o.countEntries(ctx, t, &s); err != nil {
 			return s, err

@@ -50,7 +50,7 @@ func (o *Operator) Topic(ctx context.Context, name string) (apitypes.Topic, erro
 
 // describeTopic describes a topic. A partition without a view is unknown.
 func (o *Operator) describeTopic(t *shard.Topic, views map[*shard.Partition]*shard.View) apitypes.Topic {
-	d := apitypes.Topic{Name: t.Name, KafkaName: o.kafkaNameOf(t), SettingsHidden: !o.MaySeeSettings(access.Topic, t.Name)}
+	d := apitypes.Topic{Name: t.Name, KafkaName: o.kafkaNameOf(t), Mirrored: t.Mirror.Phase.Closed(), SettingsHidden: !o.MaySeeSettings(access.Topic, t.Name)}
 	if !d.SettingsHidden {
 		d.Settings, d.Warnings = map[string]string{}, o.broker.Metadata.SettingWarnings(t)
 		for _, c := range t.Config {

@@ -177,7 +177,7 @@ func (v *accessKeys) unseal(k *access.AccessKey) ([]byte, error) {
 }
 
 // CreateAccessKey creates an access key for a user in a tenant, and passes its id and secret to
-// done. The secret is never shown again. If the given id or secret is "", a random one is
+// done. Only a mirror gets the secret again. If the given id or secret is "", a random one is
 // generated. Errors: ErrUnknownUser, ErrUnknownTenant, ErrInvalidUser, ErrPolicy.
 func (s *Server) CreateAccessKey(client shard.Client, k access.AccessKey, text string, done func(id, secret string, err error)) {
 	v := s.keys
@@ -195,4 +195,10 @@ func (s *Server) CreateAccessKey(client shard.Client, k access.AccessKey, text s
 	}
 	k.Sealed = v.seal.Seal(slices.Clip(nonce), nonce, []byte(text), about(&k))
 	v.broker.Metadata.PutAccessKey(client, k, func(err error) { done(k.ID, text, err) })
+}
+
+// AccessKeySecret implements ops.Node.
+func (s *Server) AccessKeySecret(k *access.AccessKey) string {
+	text, _ := s.keys.unseal(k) // it is empty after an error
+	return string(text)
 }

@@ -9,13 +9,14 @@ import (
 )
 
 // prepareMirrors creates the kind of job that mirrors are. It runs before the protocols start, so
-// that a mirrored registry is never open to writes.
+// that a mirrored registry or item is never open to writes.
 func (s *Server) prepareMirrors() {
 	kind := &mirror.Kind{
 		Broker: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
 		Dial: s.dialMirror, Transport: s.Egress().Transport, Go: func(f func()) { go f() },
 	}
 	s.Broker().Registry.SetMirrors(kind)
+	s.Broker().Items.SetMirrors(kind)
 	s.mirrors.Store(kind)
 }
 

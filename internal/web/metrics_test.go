@@ -145,6 +145,7 @@ func TestDashboardsNameRealMetrics(t *testing.T) {
 // TestMetricsDocumented compares docs/guide/metrics.md with the served metrics.
 func TestMetricsDocumented(t *testing.T) {
 	s := busy(t)
+	addMirror(t, s)
 	var want strings.Builder
 	want.WriteString("# Metrics\n\nThe families of each page; [Monitoring](monitoring.md) says how to use them. " +
 		"Those with RabbitMQ's names are [listed with its API](../protocol/management.md#metrics).\n")

@@ -49,7 +49,7 @@ func load(t *testing.T, address string) (stop func()) {
 		return sent.Err()
 	}
 	repeat(func(int) error { return send(plain, records("plain", 5, 100)) })
-	txn := connect(t, address, kgo.TransactionalID("load"), kgo.ProducerLinger(paceOfLoad))
+	txn := connect(t, address, kgo.TransactionalID("load"), kgo.ProducerLinger(paceOfLoad), kgo.RequestRetries(1000), kgo.RetryTimeout(2*time.Minute))
 	repeat(func(round int) error {
 		return errors.Join(txn.BeginTransaction(), send(txn, records("transactions", 3, 9)), txn.EndTransaction(t.Context(), round%3 != 0))
 	})
@@ -171,7 +171,7 @@ func TestPositionsAndFailover(t *testing.T) {
 	link.set(true)
 	target.run("mirror pause " + name)
 	target.run("mirror failover --dry-run " + name)
-	target.awaitTopic("out", apitypes.TopicFollowing, "")
+	target.awaitTopic("out", apitypes.MirrorPaused, "")
 	target.run("mirror failover " + name)
 	connect(t, target.Kafka()).produce("out", 1, 1)
 	if got, out := to.committed("worker"), target.run("consume out --exit --read-committed"); got != "10 -1 note" || strings.Count(out, "\n") != 1 {
@@ -214,7 +214,9 @@ func TestPromote(t *testing.T) {
 	moved := make(chan kgo.ProduceResult)
 	go func() { moved <- to.ProduceSync(t.Context(), records("orders", 1, 1)...)[0] }()
 	target.awaitTopic("orders", apitypes.TopicPromoting, "open transaction")
-	target.refuses("still waiting for 1 topic; orders", "mirror promote --timeout 3s "+name)
+	if out := target.refuses("still waiting for 1 topic; orders", "mirror promote --timeout 3s "+name); !strings.HasPrefix(out, "waiting for 1 topic; orders: ") {
+		t.Errorf("without a terminal, the promotion shows:\n%s", out)
+	}
 	check(t, txn.EndTransaction(t.Context(), kgo.TryCommit))
 	from.commit("billing", "orders", 11)
 	target.run("mirror promote " + name)
@@ -222,6 +224,7 @@ func TestPromote(t *testing.T) {
 		t.Errorf("the producer that has moved got offset %d and %v; the group has %q", r.Record.Offset, r.Err, to.committed("billing"))
 	}
 
+	target.prints("no topic was left to promote", "mirror promote "+name)
 	target.run("check mirrors")
 	from.produce("orders", 1, 3)
 	target.awaitTopic("orders", apitypes.TopicPromoted, "diverged")

@@ -2,10 +2,8 @@ package mirror
 
 import (
 	"errors"
-	"os"
 	"strings"
 	"testing"
-	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -24,21 +22,37 @@ func TestStandbyFollows(t *testing.T) {
 	_, expiring := ch.QueueDeclare("expiring", true, false, false, false, amqp.Table{"x-expires": int32(3_600_000)})
 	_, transient := ch.QueueDeclare("transient", false, false, false, false, nil)
 	check(t, errors.Join(auto, expiring, transient))
+	source.run("topic create plain --partitions 1")
+	source.run("queue create idle")
+	source.run("shovel set mover src-uri=amqp:// src-queue=idle dest-uri=amqp:// dest-queue=work")
 	source.run("vhost create other")
 	source.run("queue create inner --vhost other")
 	source.pipe("first word\n", "user create ann --tag administrator")
 	target.mirror(source.HTTP())
-	for _, topic := range []string{"work", "dead", "events", "auto", "expiring", "transient", "inner"} {
+	for _, topic := range []string{"work", "dead", "events", "auto", "expiring", "transient", "inner", "plain", "idle"} {
 		target.awaitTopic(topic, apitypes.TopicFollowing, "")
 	}
 	target.run("mirror status", "--user", "ann:first word")
 
 	r := target.redis()
-	for _, err := range []error{r.PExpire(ctx, "events", time.Millisecond).Err(), r.Persist(ctx, "events").Err(), r.Del(ctx, "events").Err(), r.FlushAll(ctx).Err()} {
-		if err == nil || !strings.Contains(err.Error(), "READONLY") {
-			t.Errorf("a change of a mirrored stream: %v", err)
-		}
+	target.awaitOffsets()
+	refusesAll(t, r, "PEXPIRE events 1", "PERSIST events", "DEL events", "FLUSHALL", "XACK events workers 3-1", "XGROUP CREATE events new 0",
+		"XGROUP DESTROY events workers", "XGROUP SETID events workers 0", "XGROUP CREATECONSUMER events workers b", "XGROUP DELCONSUMER events workers a",
+		"XREADGROUP GROUP workers a STREAMS events >", "XREADGROUP GROUP workers a BLOCK 0 STREAMS events >", "XREADGROUP GROUP workers a STREAMS events 0",
+		"XCLAIM events workers b 0 3-1", "XAUTOCLAIM events workers b 0 0", "XACKDEL events workers IDS 1 3-1")
+	if p := r.XPending(ctx, "events", "workers").Val(); p == nil || p.Consumers["a"] != 1 {
+		t.Errorf("the copied group has %+v pending", p)
 	}
+	for _, command := range []string{"queue list", "queue describe work", "stream list", "stream describe events", "topic list", "topic describe plain"} {
+		target.prints("read-only mirror", command)
+	}
+	for _, page := range []string{"/queues", "/queue?name=work", "/streams", "/stream?name=events", "/topics", "/topic?name=plain"} {
+		target.shows("GET", page, "", "ead-only mirror")
+	}
+	await(t, func() string {
+		out := target.run("shovel list")
+		return unless(strings.Contains(out, "paused"), "the shovel has not arrived paused:\n%s", out)
+	})
 	target.refuses("read-only mirror", "queue redrive dead --to work")
 
 	source.call("PUT", "/v1/users/ann", `{"password": "second word", "tags": ["administrator"]}`)
@@ -50,7 +64,7 @@ func TestStandbyFollows(t *testing.T) {
 	await(t, func() string {
 		m := target.status()
 		_, errs, code := target.CLI("", "mirror", "status", "--user", "ann:second word")
-		return unless(len(m.Topics) == 4 && len(m.Problems) == 0 && code == 0, "a temporary queue or the old password stays: %s %+v", errs, m)
+		return unless(len(m.Topics) == 6 && len(m.Problems) == 0 && code == 0, "a temporary queue or the old password stays: %s %+v", errs, m)
 	})
 	if out := target.run("mirror resume --accept-gaps --dry-run " + name); !strings.Contains(out, "1 topic") {
 		t.Errorf("gaps would be accepted in:\n%s", out)
@@ -61,13 +75,21 @@ func TestStandbyFollows(t *testing.T) {
 	if n := r.XLen(ctx, "events").Val(); n != 3 {
 		t.Errorf("after the failover the stream has %d entries", n)
 	}
+	if out := target.run("queue list") + target.run("topic describe plain"); strings.Contains(out, "mirror") {
+		t.Errorf("after the failover:\n%s", out)
+	}
+	target.run("shovel set mover src-uri=amqp:// src-queue=idle dest-uri=amqp:// dest-queue=work")
+	await(t, func() string {
+		out := target.run("shovel list")
+		return unless(strings.Contains(out, "running"), "the shovel does not run:\n%s", out)
+	})
 }
 
 // A source that is restored from a backup repeats its leader epochs. The topic stops all the same,
 // and diverged saves all that the source has, whatever the topic's name.
 func TestRestoredSource(t *testing.T) {
 	t.Parallel()
-	for kind, address := range map[string]func(node) string{"kafka": node.Kafka, "polylog": node.HTTP} {
+	for kind, address := range sourceKinds {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			source, target, long := start(t), start(t), strings.Repeat("x", 249)
@@ -78,10 +100,7 @@ func TestRestoredSource(t *testing.T) {
 			}
 			source.run("topic create --partitions 1 restored recreated", long)
 			write("restored", "a")
-			source.Stop()
-			backup := t.TempDir()
-			check(t, os.CopyFS(backup, os.DirFS(source.Data())))
-			source.Restart()
+			restore := source.backup()
 			write("restored", "lost")
 			write("recreated", "lost")
 			target.mirror(address(source))
@@ -89,9 +108,7 @@ func TestRestoredSource(t *testing.T) {
 			target.awaitTopic("recreated", apitypes.TopicFollowing, "")
 			target.run("mirror pause " + name)
 
-			source.Stop()
-			check(t, errors.Join(os.RemoveAll(source.Data()), os.CopyFS(source.Data(), os.DirFS(backup))))
-			source.Restart()
+			restore()
 			write("restored", "b", "c")
 			source.run("topic delete recreated")
 			source.run("topic create recreated --partitions 1")

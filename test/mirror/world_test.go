@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -79,6 +81,27 @@ func (n node) pipe(stdin, command string, more ...string) string {
 	return out
 }
 
+// prints runs a command that must succeed and print a text.
+func (n node) prints(want, command string, more ...string) {
+	n.t.Helper()
+	if out := n.run(command, more...); !strings.Contains(out, want) {
+		n.t.Errorf("polylog %s %v prints no %q:\n%s", command, more, want, out)
+	}
+}
+
+// backup copies the node's data folder, and returns a function that puts the copy back.
+func (n node) backup() (restore func()) {
+	n.Stop()
+	older := n.t.TempDir()
+	check(n.t, os.CopyFS(older, os.DirFS(n.Data())))
+	n.Restart()
+	return func() {
+		n.Stop()
+		check(n.t, errors.Join(os.RemoveAll(n.Data()), os.CopyFS(n.Data(), os.DirFS(older))))
+		n.Restart()
+	}
+}
+
 // refuses runs a command that must fail with a text, and returns all that it has printed.
 func (n node) refuses(want, command string, more ...string) string {
 	n.t.Helper()
@@ -143,6 +166,18 @@ func (n node) awaitOffsets() {
 		m := n.status()
 		return unless(m.OffsetsAt != nil && m.OffsetsAt.After(now), "the offsets are old: %+v", m)
 	})
+}
+
+// awaitItems waits until the mirror has applied all items that it has read after this call.
+func (n node) awaitItems() (items *apitypes.MirrorItems) {
+	n.t.Helper()
+	now := time.Now()
+	await(n.t, func() string {
+		m := n.status()
+		items = m.Items
+		return unless(items != nil && items.At != nil && items.At.After(now), "the items are old: %+v", m)
+	})
+	return items
 }
 
 // client is a Kafka client that connects to one address, whatever the server advertises.

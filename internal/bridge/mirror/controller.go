@@ -49,7 +49,9 @@ type round struct {
 	groups       []source.Group
 	state        source.State
 	hasPositions bool
-	listed       []source.Topic
+	// items is nil if they were not read.
+	items  source.Items
+	listed []source.Topic
 	// ends has the topics of this cluster for which the source has named all ends.
 	ends map[record.TopicID]*ends
 	// at is the wall time before the positions were read, in ms.
@@ -157,7 +159,7 @@ func (c *controller) readPositions(r *round) {
 	read := func(state source.State, err error) {
 		r.state, r.hasPositions = state, err == nil
 		c.report.outcome(reading, err)
-		c.list(r)
+		c.readItems(r)
 	}
 	readState := func(groups []source.Group, err error) {
 		r.groups = groups
@@ -182,9 +184,11 @@ func (c *controller) list(r *round) {
 			c.measure(r)
 			return
 		}
+		r.items = nil                                                      // they may belong to a topic that is not known yet
 		if c.discovers() || slices.ContainsFunc(c.topics, Topic.copying) { // after a switch the source may be gone
 			c.report.outcome(listing, err)
 			c.report.outcome(reading, nil)
+			c.report.outcome(readingItems, nil)
 		}
 		c.measured(r)
 		c.endRound()

@@ -37,18 +37,22 @@ type partition struct {
 	topic Topic
 	retry
 
-	// loaded means that the next four fields are valid. They include the appends in flight.
+	// loaded means that the next five fields are valid. They include the appends in flight.
 	loaded        bool
 	logStart, end record.Offset
 	// from is the offset to fetch. It exceeds end while the copy skips offsets.
 	from      record.Offset
 	lastEpoch record.Epoch
+	// lastTimestamp is as in topic.Copied.
+	lastTimestamp int64
 
 	// described means that at is current.
 	described bool
 	at        source.Partition
 	// compared means that the last record has been compared with the source's since then.
 	compared bool
+	// seenAt is when a fetch last found the partition, or 0 if the source has failed to answer since.
+	seenAt time.Duration
 	// missingSince is when the source first denied that the topic exists, or 0.
 	missingSince time.Duration
 
@@ -141,7 +145,7 @@ func (c *copier) load() {
 			}
 			own := &positions[2*i]
 			p.loaded, p.logStart, p.end, p.from, p.lastEpoch = true, own.LogStart, own.End, own.End, own.SourceEpoch
-			if p.end == 0 {
+			if p.lastTimestamp = own.LastTimestamp; p.end == 0 {
 				p.from, p.lastEpoch = positions[2*i+1].Stable, source.NoEpoch
 			}
 		}
@@ -175,7 +179,7 @@ func (c *copier) describe() {
 		listed := byName(topics)
 		for _, p := range parts {
 			if err != nil {
-				p.missingSince = 0
+				p.missingSince, p.seenAt = 0, 0
 				p.failed(c.env.Mono(), err)
 			} else if !p.dropped {
 				c.place(p, listed[p.topic.sourceName()])
@@ -221,20 +225,6 @@ func (c *copier) place(p *partition, t *source.Topic) {
 	}
 }
 
-// lose handles a topic that the source has deleted. The copy of a temporary queue is deleted too, since
-// such queues come and go all the time. If that fails, the reason is found again.
-func (c *copier) lose(p *partition, reason error) {
-	if now := c.broker.Jobs.Topic(p.topic.ID); now == nil || !now.Mirror.Phase.Copies() || !p.topic.temporary() {
-		c.stop(p, reason)
-		return
-	}
-	p.busy = true
-	c.broker.Metadata.DeleteQueue(shard.NoClient, p.topic.Topic, c.after(func(error) {
-		p.busy = false
-		p.failed(c.env.Mono(), reason)
-	}))
-}
-
 // stop logs that a partition's topic is no longer copied. If that fails, the reason is found again.
 func (c *copier) stop(p *partition, reason error) {
 	note := p.topic.Note
@@ -260,6 +250,6 @@ func (c *copier) Close(deleted bool) {
 	if deleted {
 		c.kind.mu.Lock()
 		defer c.kind.mu.Unlock()
-		delete(c.kind.paidUntil, c.env.Job.ID)
+		delete(c.kind.paces, c.env.Job.ID)
 	}
 }

@@ -80,7 +80,7 @@ func (c *copier) accepting() bool {
 func (c *copier) admit(r *response) bool {
 	r.size = r.leader.size
 	if rate := c.spec.BytesPerSecond; rate > 0 {
-		if !c.due(c.kind.charge(c.env.Job.ID, 0)) {
+		if !c.due(c.kind.charge(c.env.Job.ID, rate, 0)) {
 			return false
 		}
 		// All shards may fetch at once, and should together take no more than one second's bytes.
@@ -101,17 +101,27 @@ func (c *copier) admit(r *response) bool {
 	return true
 }
 
+// pace is a mirror's rate in bytes per second, and the monotonic time at which its fetches may go on.
+type pace struct {
+	rate      int64
+	paidUntil time.Duration
+}
+
 // charge adds the time that some bytes take at a mirror's rate, and returns the monotonic time from
-// which it may fetch again.
-func (k *Kind) charge(id job.ID, cost time.Duration) time.Duration {
+// which it may fetch again. A new rate does not wait for what the old one has left.
+func (k *Kind) charge(id job.ID, rate int64, bytes int) time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.paidUntil == nil {
-		k.paidUntil = map[job.ID]time.Duration{}
+	if k.paces == nil {
+		k.paces = map[job.ID]pace{}
 	}
 	// Unused time counts for a second, so that the duration of a fetch does not lower the rate.
-	k.paidUntil[id] = max(k.paidUntil[id], k.Clock.Mono()-time.Second) + cost
-	return k.paidUntil[id]
+	from := k.Clock.Mono() - time.Second
+	if p := k.paces[id]; p.rate == rate {
+		from = max(from, p.paidUntil)
+	}
+	k.paces[id] = pace{rate, from + time.Duration(int64(bytes)*int64(time.Second)/rate)}
+	return k.paces[id].paidUntil
 }
 
 func (c *copier) send(r *response) {
@@ -126,6 +136,9 @@ func (c *copier) send(r *response) {
 	c.source.Fetch(wants, r.size, then(c.task, func(results []source.Fetched, err error) {
 		if err != nil {
 			results = slices.Repeat([]source.Fetched{{Err: err}}, len(wants))
+			for _, p := range r.partitions {
+				p.seenAt = 0
+			}
 		}
 		c.received(r, results)
 	}))
@@ -137,6 +150,9 @@ func (c *copier) received(r *response, results []source.Fetched) {
 	for i, p := range r.partitions {
 		f := &results[i]
 		bytes, behind = bytes+len(f.Batches), behind || f.Err == nil && f.Next < f.High
+		if f.Err == nil {
+			p.seenAt = c.env.Mono()
+		}
 		if p.busy = false; p.loaded && !p.dropped && (p.compared || !c.compareLast(p, f)) {
 			c.take(r, p, f)
 		}
@@ -152,7 +168,7 @@ func (c *copier) received(r *response, results []source.Fetched) {
 		l.notBefore = r.started + fetchPause
 	}
 	if rate := c.spec.BytesPerSecond; rate > 0 {
-		c.kind.charge(c.env.Job.ID, time.Duration(int64(bytes)*int64(time.Second)/rate))
+		c.kind.charge(c.env.Job.ID, rate, bytes)
 	}
 	if c.memory != nil {
 		r.memory.Resize(2 * bytes)
@@ -214,6 +230,7 @@ func (c *copier) appendBatches(r *response, p *partition, f *source.Fetched) {
 			flush()
 		}
 		size, count, a.End, a.SourceEpoch = size+len(batch), count+1, h.LastOffset()+1, h.Epoch
+		p.lastTimestamp = h.MaxTimestamp
 		return nil
 	})
 	if err != nil {
@@ -222,7 +239,7 @@ func (c *copier) appendBatches(r *response, p *partition, f *source.Fetched) {
 	}
 	// Offsets without records are passed only at the source's end: a log start may lie inside a batch.
 	if f.Next > a.End && f.Next >= f.High {
-		a.End, a.SourceEpoch = f.Next, source.NoEpoch
+		a.End, a.SourceEpoch, p.lastTimestamp = f.Next, source.NoEpoch, record.NoTimestamp
 	}
 	if a.End > p.end || !p.topic.Mirror.OwnRetention && min(logStart, a.End) > p.logStart {
 		flush()

@@ -40,8 +40,8 @@ func (t Topic) divergedTopic(at *source.Topic, whole bool) metadata.NewTopic {
 
 // MeasureDiverged sets the LateRecords of open topics to the number of offsets that NAME.diverged
 // would get, and returns the definitions of those topics by the id of NAME. The number includes the
-// transactions that a failover has aborted, since the source may have committed them. It blocks, and
-// changes nothing in either cluster.
+// transactions that a failover has aborted, since the source may have committed them. Note.Unverified
+// then says whether the two may also differ below the switch. It blocks, and changes nothing in either cluster.
 func (k *Kind) MeasureDiverged(ctx context.Context, spec *Spec, topics []TopicStatus) (map[record.TopicID]metadata.NewTopic, error) {
 	from, err := k.Dial(spec)
 	if err != nil {
@@ -57,10 +57,11 @@ func (k *Kind) MeasureDiverged(ctx context.Context, spec *Spec, topics []TopicSt
 		t := &topics[i]
 		at := named[t.sourceName()]
 		if t.LateRecords = 0; at == nil { // a source that has lost the topic has nothing to save
+			t.Note.Unverified = false
 			continue
 		}
 		var whole bool
-		if t.LateRecords, whole, err = k.diverged(ctx, from, t.Topic, at); err != nil {
+		if t.LateRecords, whole, err = k.diverged(ctx, from, &t.Topic, at); err != nil {
 			return nil, fmt.Errorf("topic %q: %w", t.Name, err)
 		}
 		copies[t.ID] = t.divergedTopic(at, whole)
@@ -70,7 +71,7 @@ func (k *Kind) MeasureDiverged(ctx context.Context, spec *Spec, topics []TopicSt
 
 // diverged measures one topic. If the source's was recreated or truncated, the point at which the two
 // have parted is unknown, and the whole topic counts.
-func (k *Kind) diverged(ctx context.Context, from source.Source, t Topic, at *source.Topic) (n int64, whole bool, err error) {
+func (k *Kind) diverged(ctx context.Context, from source.Source, t *Topic, at *source.Topic) (n int64, whole bool, err error) {
 	if at.Err != nil {
 		return 0, false, at.Err
 	}
@@ -85,39 +86,50 @@ func (k *Kind) diverged(ctx context.Context, from source.Source, t Topic, at *so
 	here, err := broker.AwaitValueContext(ctx, func(done func([]mirrors.Position, error)) { k.Broker.Mirrors.Positions(t.Partitions, done) })
 	whole = t.recreated(at)
 	for i := 0; err == nil && !whole && i < min(len(here), len(all)); i++ {
-		whole, err = k.truncated(ctx, from, t, at.Partitions[i], all[i].High, &here[i])
+		var found likeness
+		found, err = k.continues(ctx, from, t, at.Partitions[i], all[i], &here[i])
+		whole, t.Note.Unverified = found == different, t.Note.Unverified || found == unknown
 	}
 	if !whole {
 		return e.lack(here, stable), false, err
 	}
+	t.Note.Unverified = false // nothing is left out
 	for _, p := range all {
 		n += int64(p.High - p.Start)
 	}
 	return n, true, err
 }
 
-// truncated reports whether a partition of the source, which ends at high, no longer continues its copy.
-func (k *Kind) truncated(ctx context.Context, from source.Source, t Topic, p source.Partition, high record.Offset, here *mirrors.Position) (bool, error) {
-	if high < here.End || here.End == 0 || high == here.End && t.Note.Stopped == "" {
-		return high < here.End, nil
+// continues reports whether a partition of the source has the same records as its copy below the recorded end.
+func (k *Kind) continues(ctx context.Context, from source.Source, t *Topic, p source.Partition, e source.Ends, here *mirrors.Position) (likeness, error) {
+	switch {
+	case e.High < here.End:
+		return different, nil
+	case e.Start >= here.End: // it has none of them
+		return same, nil
 	}
 	own, err := k.Broker.Mirrors.Read(t.Partitions[p.Number], here.End-1, source.NoEpoch, 1)
 	if err != nil {
-		return false, err
+		return unknown, err
 	}
-	for _, w := range []source.Want{
-		{Partition: p, Offset: here.End - 1, LastEpoch: source.NoEpoch}, {Partition: p, Offset: here.End, LastEpoch: here.SourceEpoch},
-	} {
+	last, found := lastRecord{here.End - 1, own.Batches, here.LastTimestamp}, unknown
+	wants := []source.Want{{Partition: p, Offset: last.offset, LastEpoch: source.NoEpoch}}
+	if e.High > here.End { // a fetch at the end would only wait
+		wants = append(wants, source.Want{Partition: p, Offset: here.End, LastEpoch: here.SourceEpoch})
+	}
+	for _, w := range wants {
 		results, err := broker.AwaitValueContext(ctx, func(done func([]source.Fetched, error)) { from.Fetch([]source.Want{w}, 1, done) })
 		if err != nil {
-			return false, err
+			return unknown, err
 		}
 		switch f := &results[0]; {
-		case errors.Is(f.Err, source.ErrTruncated), differAt(here.End-1, f.Batches, own.Batches):
-			return true, nil
+		case errors.Is(f.Err, source.ErrTruncated):
+			return different, nil
 		case f.Err != nil && !errors.Is(f.Err, source.ErrRemoved): // the copying reports a gap
-			return false, f.Err
+			return unknown, f.Err
+		case w.Offset == last.offset:
+			found = last.compare(f.Batches, t.compacted())
 		}
 	}
-	return false, nil
+	return found, nil
 }

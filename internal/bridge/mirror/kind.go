@@ -34,9 +34,9 @@ type Kind struct {
 	Go        func(func())
 
 	mu sync.Mutex
-	// paidUntil is, for each mirror with a rate, the monotonic time at which its fetches may go on.
-	paidUntil map[job.ID]time.Duration
-	lookups   schemaLookups
+	// paces has an entry for each mirror with a rate.
+	paces   map[job.ID]pace
+	lookups schemaLookups
 }
 
 // Define returns the command that creates a mirror. Task 0 is the controller.

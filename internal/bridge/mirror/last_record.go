@@ -13,9 +13,11 @@ import (
 // A source that was restored from a backup uses its leader epochs again, so they do not show that its
 // log has changed. Before a copier continues after an interruption, it therefore fetches the last
 // copied record once more, and compares it. Batches cannot be compared, since compaction rewrites them.
+// If the copy has dropped that record, the timestamp of its batch stands in. If the source has, nothing can be
+// compared, and the topic is marked as unverified.
 
 // comparing reports whether the partition's next fetch is that of its last record.
-func (p *partition) comparing() bool { return !p.compared && p.end > p.logStart && p.from == p.end }
+func (p *partition) comparing() bool { return !p.compared && p.end > 0 && p.from == p.end }
 
 // want returns the partition's part of the next fetch.
 func (p *partition) want() source.Want {
@@ -27,20 +29,41 @@ func (p *partition) want() source.Want {
 
 // compareLast handles the result of a fetch of the last record, and reports whether it has.
 func (c *copier) compareLast(p *partition, f *source.Fetched) bool {
-	last := p.end - 1
+	last := lastRecord{offset: p.end - 1, timestamp: p.lastTimestamp}
 	switch {
-	case errors.Is(f.Err, source.ErrRemoved), errors.Is(f.Err, source.ErrTruncated): // the next fetch judges that
+	case errors.Is(f.Err, source.ErrTruncated), f.Err == nil && f.High <= last.offset: // the next fetch judges that
 		p.compared = true
-	case f.Err != nil:
+		return true
+	case f.Err != nil && !errors.Is(f.Err, source.ErrRemoved):
 		return false
-	case len(f.Batches) == 0: // if the source has the offset, other partitions have filled the response
-		p.compared = f.High <= last || f.Next > last
-	case differAt(last, f.Batches, p.lastBatch()):
-		c.stop(p, fmt.Errorf("partition %d: %w: it has another record at offset %d than the copy", p.Number(), source.ErrTruncated, last))
+	case f.Err == nil && len(f.Batches) == 0 && f.Next <= last.offset: // other partitions have filled the response
+		return true
+	}
+	last.batch = p.lastBatch()
+	// Only records below the end can differ, and those that the source has removed leave the copy too.
+	matters := max(f.Start, f.Consumed) < p.end || p.topic.Mirror.OwnRetention && p.logStart < p.end
+	switch found := last.compare(f.Batches, p.topic.compacted()); {
+	case found == different:
+		c.stop(p, fmt.Errorf("partition %d: %w: it has another record at offset %d than the copy", p.Number(), source.ErrTruncated, last.offset))
+	case found == unknown && matters && !p.topic.Note.Unverified:
+		c.markUnverified(p)
 	default:
 		p.compared = true
 	}
 	return true
+}
+
+// markUnverified logs that a partition continues without a comparison. If that fails, the comparison is repeated.
+func (c *copier) markUnverified(p *partition) {
+	note := p.topic.Note
+	note.Unverified, p.busy = true, true
+	p.topic.SetNote(c.broker, note, c.after(func(err error) {
+		if p.busy, p.compared = false, err == nil; err != nil {
+			p.failed(c.env.Mono(), err)
+			return
+		}
+		c.log().Warn("a mirror continues a topic whose last copied record it cannot compare with the source's", "topic", p.topic.Name, "partition", p.Number())
+	}))
 }
 
 // lastBatch returns the last batch of the copy, or nil if this node's disk no longer has it.
@@ -53,14 +76,41 @@ func (p *partition) lastBatch() []byte {
 	return bytes.Join(res.Buffers, nil)
 }
 
-// differAt reports whether the first batches of two reads both have a record at an offset, and these differ.
-func differAt(o record.Offset, a, b []byte) (differ bool) {
-	withRecord(o, a, func(x record.Record) {
-		withRecord(o, b, func(y record.Record) {
-			differ = x.Timestamp != y.Timestamp || !bytes.Equal(x.Key, y.Key) || !bytes.Equal(x.Value, y.Value)
+// likeness is the result of a comparison.
+type likeness int
+
+const (
+	unknown likeness = iota
+	same
+	different
+)
+
+// lastRecord is what a copy knows about its last offset. batch is nil if the copy has dropped it.
+type lastRecord struct {
+	offset    record.Offset
+	batch     []byte
+	timestamp int64
+}
+
+// compare judges the batches that the source has returned for the offset.
+func (l *lastRecord) compare(theirs []byte, compacted bool) (found likeness) {
+	withRecord(l.offset, theirs, func(x record.Record) {
+		withRecord(l.offset, l.batch, func(y record.Record) {
+			if found = different; x.Timestamp == y.Timestamp && bytes.Equal(x.Key, y.Key) && bytes.Equal(x.Value, y.Value) {
+				found = same
+			}
 		})
 	})
-	return differ
+	h, err := record.ParseHeader(theirs)
+	switch {
+	case found != unknown || err != nil || h.LastOffset() != l.offset || l.timestamp <= 0:
+		return found
+	case h.MaxTimestamp == l.timestamp:
+		return same
+	case h.MaxTimestamp > l.timestamp && !compacted: // deleting records only lowers it, but compaction may join batches
+		return different
+	}
+	return unknown
 }
 
 // withRecord passes use the record at an offset, if the first of the batches has one that can be read.

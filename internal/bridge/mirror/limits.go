@@ -50,6 +50,8 @@ const (
 	// missingTime is how long the source must deny that a topic exists. A broker that has just
 	// started may not know it yet.
 	missingTime = 3 * time.Second
+	// witnessTime is how recently a stream must have been fetched for its absence to count as a deletion.
+	witnessTime = 30 * time.Second
 
 	// An unknown schema id is looked up at most once in missingSchemaPause, for missingSchemaTime.
 	missingSchemaPause = time.Second

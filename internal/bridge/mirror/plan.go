@@ -19,6 +19,8 @@ type Plan struct {
 	Topics                  []PlannedTopic
 	Skipped                 []Skipped
 	Groups, Rules, Subjects int
+	// Cluster is the id for source.Address.
+	Cluster string
 }
 
 // PlannedTopic is a topic that a new mirror would create. Records is the number of offsets in its logs.
@@ -48,6 +50,9 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 	var own []Topic
 	if replaced != nil {
 		own = TopicsOf(k.Broker, replaced.ID)
+		if err := checkSameSource(replaced, own, from.Cluster(), listed); err != nil {
+			return nil, err
+		}
 	}
 	created, skipped := selectNew(k.Broker, sel, listed, own)
 	for at, i := byName(listed), 0; i < len(own); i++ {
@@ -55,7 +60,7 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 			created = append(created, t)
 		}
 	}
-	p := &Plan{Skipped: skipped}
+	p := &Plan{Skipped: skipped, Cluster: from.Cluster()}
 	if err := p.addTopics(ctx, from, created); err != nil {
 		return nil, err
 	}
@@ -85,6 +90,24 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 		p.Subjects = len(subjects)
 		return err
 	})
+}
+
+// checkSameSource refuses to point a mirror at another cluster. A source that was restored has a new id, and so
+// has one that is now read through another protocol. The ids of its topics tell it from a stranger.
+func checkSameSource(replaced *job.Job, own []Topic, cluster string, listed []source.Topic) error {
+	old, err := SpecOf(replaced)
+	if err != nil || old.Source.Cluster == cluster {
+		return err
+	}
+	named := byName(listed)
+	if slices.ContainsFunc(own, func(t Topic) bool {
+		at := named[t.sourceName()]
+		return at != nil && t.Mirror.Source != "" && t.Mirror.Source == sourceID(at)
+	}) {
+		return nil
+	}
+	return fmt.Errorf("the address leads to another cluster than the one that the mirror copies (its id is %.64q, not %.64q); "+
+		"check the address, or create a second mirror", cluster, old.Source.Cluster)
 }
 
 // addTopics reads the settings and ends of topics, and tries to fetch from them.

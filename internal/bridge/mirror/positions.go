@@ -22,6 +22,8 @@ type positions struct {
 	// rounds between them are dropped.
 	latest, oldest *round
 	copied         map[string]copiedGroup
+	// itemsAt is the start of the last round whose items were all applied.
+	itemsAt time.Duration
 }
 
 // copiedGroup is what was last copied for a group.
@@ -61,7 +63,7 @@ func (r *round) reached(topics []Topic, here local) (reached, possible bool) {
 func (c *controller) applyPositions(here local, done func()) {
 	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !t.takesPositions() })
 	r := c.nextPositions(topics, here)
-	if r == nil || len(topics) == 0 {
+	if r == nil {
 		done()
 		return
 	}
@@ -78,7 +80,12 @@ func (c *controller) applyPositions(here local, done func()) {
 				}
 			}
 		}
-		done()
+		c.applyItems(r, done)
+	}
+	if len(topics) == 0 {
+		c.report.OffsetsAt = 0 // no topic has offsets that could grow old
+		c.applyItems(r, done)
+		return
 	}
 	c.copyGroups(r.groups, included, func(err error) {
 		if err != nil || r.state == nil {

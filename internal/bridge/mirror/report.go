@@ -18,9 +18,10 @@ type report struct {
 	Skipped []Skipped `json:"skipped,omitempty"`
 	// OffsetsAt is when the last copied offsets were read. Groups counts the groups that had any, and
 	// Moved names some of those that are no longer copied because they have been used here.
-	OffsetsAt int64    `json:"offsets_at,omitempty"`
-	Groups    int      `json:"groups,omitempty"`
-	Moved     []string `json:"moved,omitempty"`
+	OffsetsAt int64      `json:"offsets_at,omitempty"`
+	Groups    int        `json:"groups,omitempty"`
+	Moved     []string   `json:"moved,omitempty"`
+	Items     ItemStatus `json:"items,omitzero"`
 	// Rules holds the hashes of the source's ACLs, to notice the removal of one.
 	Rules []byte `json:"rules,omitempty"`
 	// Finished is set once a switch has opened all topics.
@@ -37,6 +38,17 @@ type topicReport struct {
 	// Late is the number of offsets that the source has gained since the promotion.
 	Late    int64    `json:"x,omitempty"`
 	Waiting obstacle `json:"w,omitempty"`
+}
+
+// ItemStatus is the state of the copy of a Polylog's Redis strings and DynamoDB items.
+type ItemStatus struct {
+	// At is when the items of the last complete copy were read, or 0.
+	At int64 `json:"at,omitempty"`
+	// Refused counts the source's items that are not Copied, because their keys are taken here.
+	Copied  int64 `json:"copied,omitempty"`
+	Refused int64 `json:"refused,omitempty"`
+	// HeldBy names a topic that newer items wait for, or is "".
+	HeldBy string `json:"held_by,omitempty"`
 }
 
 // Skipped is a topic of the source that the mirror selects and does not copy.
@@ -59,6 +71,9 @@ const (
 	switching activity = "switch"
 	rules     activity = "acls"
 	importing activity = "schemas"
+
+	readingItems  activity = "source items"
+	applyingItems activity = "items"
 )
 
 // decodeReport returns an empty report for a controller that has committed none.

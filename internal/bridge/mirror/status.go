@@ -24,6 +24,7 @@ type Status struct {
 	OffsetsAt time.Time
 	Groups    int
 	Moved     []string
+	Items     ItemStatus
 	// Finished means that a switch of the whole mirror has opened all topics.
 	Finished bool
 }
@@ -39,6 +40,8 @@ type TopicStatus struct {
 	LateRecords int64
 	// WaitsFor says why a promoted topic has not opened or another holds back the positions, or is "".
 	WaitsFor string
+	// Unselected is set if the topic is still copied, although Spec.Topics no longer matches it.
+	Unselected bool
 }
 
 // StatusOf interprets the status of a mirror's job.
@@ -47,8 +50,12 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 	if err != nil {
 		return nil, err
 	}
+	sel, err := spec.selection()
+	if err != nil {
+		return nil, err
+	}
 	r, topics := decodeReport(tasks.Tasks[0].Position), TopicsOf(b, tasks.Job.ID)
-	s := &Status{Job: tasks.Job, Spec: spec, Skipped: r.Skipped, Groups: r.Groups, Moved: r.Moved, Finished: Finished(spec, topics)}
+	s := &Status{Job: tasks.Job, Spec: spec, Skipped: r.Skipped, Groups: r.Groups, Moved: r.Moved, Items: r.Items, Finished: Finished(spec, topics)}
 	if r.OffsetsAt != 0 {
 		s.OffsetsAt = time.UnixMilli(r.OffsetsAt)
 	}
@@ -59,6 +66,7 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 		ts, measured := TopicStatus{Topic: t}, r.topic(t.ID)
 		if t.Mirror.Phase.Closed() {
 			ts.LagRecords, ts.Lag, ts.WaitsFor = measured.Lag, time.Duration(measured.DelayMs)*time.Millisecond, obstacleTexts[measured.Waiting]
+			ts.Unselected = !sel.topic(t.sourceName())
 			// A measurement holds until the next one is overdue.
 			age := max(now.Sub(time.UnixMilli(cmp.Or(measured.CompleteAt, t.Created))), 0)
 			if measured.CompleteAt == 0 || age > ts.Lag+2*spec.Interval()+maxCheckDelay {

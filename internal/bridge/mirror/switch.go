@@ -20,6 +20,7 @@ const (
 	positionsMissing
 	definitionsMissing
 	holdsPositions
+	itemsMissing
 )
 
 var obstacleTexts = map[obstacle]string{
@@ -29,6 +30,7 @@ var obstacleTexts = map[obstacle]string{
 	recordsMissing:     "records are still being copied",
 	positionsMissing:   "the groups' offsets wait until all topics of the mirror have caught up",
 	definitionsMissing: "settings, ACLs or schemas are still being copied",
+	itemsMissing:       "Redis strings or DynamoDB items are still being copied",
 	holdsPositions:     "its open transaction at the source holds back all offsets and the state of all queues",
 }
 
@@ -95,6 +97,8 @@ func (c *controller) obstacle(t Topic) obstacle {
 		return none
 	case p.positionsAt < p.drainedAt:
 		return positionsMissing
+	case c.lacksItems(p):
+		return itemsMissing
 	case !c.refreshedSince(p.quietSince):
 		return definitionsMissing
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -25,6 +24,9 @@ type Note struct {
 	AcceptGaps bool `json:"accept_gaps,omitempty"`
 	// MissedTombstones is set if a compacted topic has lagged by more than its delete.retention.ms.
 	MissedTombstones bool `json:"missed_tombstones,omitempty"`
+	// Unverified is set if the copy has continued after an interruption, and only leader epochs have shown that
+	// the source had not changed.
+	Unverified bool `json:"unverified,omitempty"`
 	// DivergedFrom is set in NAME.diverged, to NAME.
 	DivergedFrom string `json:"diverged_from,omitempty"`
 	// Whole is set in NAME.diverged if it gets all of the source's topic, which no longer continues NAME.
@@ -86,15 +88,6 @@ func (t Topic) copying() bool {
 // takesPositions reports whether the topic takes part in the rule for positions.
 func (t Topic) takesPositions() bool {
 	return t.copying() && t.Note.Synced && !t.Note.AcceptGaps && t.Note.DivergedFrom == ""
-}
-
-// temporary reports whether the topic is a queue that its broker deletes by itself.
-func (t Topic) temporary() bool {
-	if t.Definition == nil {
-		return false
-	}
-	settings, err := lease.DecodeSettings([]byte(t.Settings.Lease))
-	return t.Definition.AutoDelete || !t.Definition.Durable || err == nil && settings.Expires > 0
 }
 
 func (t Topic) compacted() bool {

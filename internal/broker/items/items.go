@@ -14,12 +14,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
+// The tables that a mirror copies. Redis strings are spread over the shards. The rows of a DynamoDB table are
+// in a table whose name starts with DynamoDBTable and a slash.
+const (
+	RedisTable    = "redis"
+	DynamoDBTable = "dynamodb"
+)
+
 // Items stores values by name: Redis strings and DynamoDB items. All methods may be called from
 // any goroutine. A read blocks, and can fail as shard.Node.Query does, only if a shard is remote.
 type Items struct {
 	node *shard.Node
 	// growing is the number of bytes that the writes in flight will add to the items.
 	growing atomic.Int64
+	mirrors atomic.Pointer[Mirrors]
 }
 
 // New returns the items of a node, and the constructor of each shard's
@@ -81,12 +89,21 @@ func (x *Items) component(id record.ShardID) *component {
 // PutItem writes or deletes an item if it still has the version that the command names,
 // and passes done the resulting item, nil if it was deleted. With spread the table's
 // items are distributed over the shards by name; otherwise they share one. Errors:
-// item.ErrChanged, item.ErrTooMany, ErrNotLeader, ErrBusy; and for a write that creates or
-// grows an item ErrFull, ErrMemoryLow, ErrDiskFull.
+// item.ErrChanged, item.ErrTooMany, ErrNotLeader, ErrBusy, those of Mirrors.ItemRefusal; and for
+// a write that creates or grows an item ErrFull, ErrMemoryLow, ErrDiskFull.
 //
 // If the write is held up and the client has gone, the write fails with ErrUnavailable. That error
 // also replaces item.ErrChanged, so that the caller does not repeat the write on top of a later one.
 func (x *Items) PutItem(client shard.Client, c *item.Put, spread bool, done func(*item.Item, error)) {
+	if c.ReplacesCopy() {
+		x.unlessMirrored(c.Key, spread, done, func() { x.admit(client, c, spread, done) })
+	} else {
+		x.admit(client, c, spread, done)
+	}
+}
+
+// admit is PutItem for a caller that may change the item.
+func (x *Items) admit(client shard.Client, c *item.Put, spread bool, done func(*item.Item, error)) {
 	home, began := x.home(c.Key, spread), x.node.Clock.Mono()
 	put := admittedPut{client: client, home: home, command: c, began: began, done: done}
 	switch {

@@ -9,4 +9,13 @@ const (
 	// An iteration reads firstPage items of each shard at first, and doubles that up to maxPage.
 	firstPage = 8
 	maxPage   = 1024
+
+	// buckets is the number of parts in which a mirror compares the items of two clusters.
+	buckets = 1 << 14
+	// changeBytes is about how many bytes of items one Changes holds.
+	changeBytes = 16 << 20
+	// copiesAtOnce bounds a mirror's writes in flight.
+	copiesAtOnce = 256
+	// recheckRounds is the number of comparisons after which a mirror looks again at the items that it has not copied.
+	recheckRounds = 6
 )

@@ -82,5 +82,10 @@ func (x *Items) reserve(home record.ShardID, k item.Key, size int64) (int64, err
 // the server itself writes in order to delete: a lock, or the mark on a table that is being
 // emptied.
 func (x *Items) ForceItem(client shard.Client, c *item.Put, spread bool, done func(*item.Item, error)) {
-	x.propose(client, x.home(c.Key, spread), c, done)
+	propose := func() { x.propose(client, x.home(c.Key, spread), c, done) }
+	if c.ReplacesCopy() {
+		x.unlessMirrored(c.Key, spread, done, propose)
+	} else {
+		propose()
+	}
 }

@@ -17,6 +17,7 @@ func (x *Items) registerQueries() {
 	x.node.RegisterQuery(func() shard.Query { return &orderQuery{items: x} })
 	x.node.RegisterQuery(func() shard.Query { return &roomQuery{items: x} })
 	x.node.RegisterQuery(func() shard.Query { return &tenantQuery{items: x} })
+	x.node.RegisterQuery(func() shard.Query { return &mirrorQuery{items: x} })
 }
 
 func keyFields(f *codec.Fields, k *item.Key) {
@@ -29,6 +30,7 @@ func itemFields(f *codec.Fields, i *item.Item) {
 	codec.Uint(f, &i.Version)
 	codec.Int(f, &i.Ends)
 	f.Bytes(&i.Value)
+	codec.Uint(f, &i.Mirror)
 }
 
 func positionFields(f *codec.Fields, p *item.Position) {

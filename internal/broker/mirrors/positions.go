@@ -35,6 +35,7 @@ func positionFields(f *codec.Fields, p *Position) {
 	codec.Int(f, &p.End)
 	codec.Int(f, &p.Stable)
 	codec.Int(f, &p.SourceEpoch)
+	codec.Int(f, &p.LastTimestamp)
 	codec.List(f, &p.open, shard.AnyLength, func(f *codec.Fields, t *topic.Transaction) {
 		codec.Int(f, &t.Producer)
 		codec.Int(f, &t.Epoch)

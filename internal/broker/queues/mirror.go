@@ -16,6 +16,12 @@ import (
 // mirrored reports whether the partition is a mirror that has not opened. It is called on the shard's loop.
 func (q *Queue) mirrored() bool { return q.part.LastReplica().State().Refusal() != nil }
 
+// IsMirror reports whether the queue is a mirror that has not opened. It may be called from any goroutine.
+func (q *Queue) IsMirror() bool {
+	t := q.Topic()
+	return t != nil && t.Mirror.Phase.Closed()
+}
+
 // AppendState implements shard.MirroredComponent.
 func (q *shardQueues) AppendState(dst []byte, p *shard.Partition) []byte {
 	if x := q.queues[p.ID()]; x != nil {

@@ -74,11 +74,10 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	in := cmd.Of()
 	p := c.shard.Partition(in.Partition)
 	var result any
-	ofSource := changesStream(cmd)
 	switch _, trims := cmd.(*redisstream.Shorten); {
 	case p == nil || p.LastReplica().State().Dropped():
 		err = redisstream.ErrUnknown
-	case ofSource && p.LastReplica().State().Refusal() != nil:
+	case p.LastReplica().State().Refusal() != nil: // a mirror's groups are read-only too, as at a Redis replica
 		err = p.LastReplica().State().Refusal()
 	case trims && !trimmable(p):
 		err = fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)

@@ -23,13 +23,3 @@ func (c *component) MergeState(_ *replica.Entry, p *shard.Partition, state []byt
 	}
 	return err
 }
-
-// changesStream reports whether a command changes the stream itself, which a mirror's copy refuses. Its
-// groups may be used, so that consumers can move before the producers.
-func changesStream(cmd redisstream.Command) bool {
-	switch cmd.(type) {
-	case *redisstream.Delete, *redisstream.Shorten, *redisstream.Expire, *redisstream.Configure:
-		return true
-	}
-	return false
-}

@@ -59,6 +59,7 @@ const (
 	QueryMirrorPositions
 	QueryMirrorRecords
 	QueryMirrorState
+	QueryMirrorItems
 	numQueryKinds
 )
 

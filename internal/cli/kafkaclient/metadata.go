@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 )
 
 // Topic is a topic with its partitions, sorted by number.
@@ -13,6 +15,7 @@ type Topic struct {
 	Name       string
 	ID         [16]byte
 	Internal   bool
+	Mirrored   bool // a read-only mirror of another cluster
 	Partitions []Partition
 }
 
@@ -35,6 +38,7 @@ func (c *Client) Topics(ctx context.Context, names ...string) ([]Topic, error) {
 // may auto-create missing topics.
 func fetchTopics(ctx context.Context, server kmsg.Requestor, create bool, names ...string) ([]Topic, error) {
 	req := &kmsg.MetadataRequest{AllowAutoTopicCreation: create}
+	wire.MarkMirror(&req.UnknownTags)
 	for _, name := range names {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
@@ -47,7 +51,7 @@ func fetchTopics(ctx context.Context, server kmsg.Requestor, create bool, names 
 		if err := codeError(t.ErrorCode, nil); err != nil {
 			return nil, err
 		}
-		topic := Topic{ID: t.TopicID, Internal: t.IsInternal}
+		topic := Topic{ID: t.TopicID, Internal: t.IsInternal, Mirrored: wire.HasMirrorMark(&t.UnknownTags)}
 		if t.Topic != nil {
 			topic.Name = *t.Topic
 		}

@@ -1,6 +1,9 @@
 package apitypes
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // NewMirror defines a mirror.
 type NewMirror struct {
@@ -91,15 +94,39 @@ type Mirror struct {
 	Registry string         `json:"registry,omitempty" yaml:"registry,omitempty"`
 	Settings MirrorSettings `json:"settings" yaml:"settings"`
 
-	LagRecords int64      `json:"lagRecords" yaml:"lagRecords" doc:"The sum over the topics."`
-	LagMs      int64      `json:"lagMs" yaml:"lagMs" doc:"The largest of the topics."`
-	Groups     int        `json:"groups" yaml:"groups" doc:"The groups that have offsets in the copied topics."`
-	OffsetsAt  *time.Time `json:"offsetsAt,omitempty" yaml:"offsetsAt,omitempty" doc:"When the offsets that were last copied were read at the source."`
-	Moved      []string   `json:"movedGroups,omitempty" yaml:"movedGroups,omitempty" doc:"Up to 100 groups that have been used here, and are no longer copied."`
+	LagRecords int64        `json:"lagRecords" yaml:"lagRecords" doc:"The sum over the topics."`
+	LagMs      int64        `json:"lagMs" yaml:"lagMs" doc:"The largest of the topics."`
+	Groups     int          `json:"groups" yaml:"groups" doc:"The groups that have offsets in the copied topics."`
+	OffsetsAt  *time.Time   `json:"offsetsAt,omitempty" yaml:"offsetsAt,omitempty" doc:"When the offsets that were last copied were read at the source."`
+	Moved      []string     `json:"movedGroups,omitempty" yaml:"movedGroups,omitempty" doc:"Up to 100 groups that have been used here, and are no longer copied."`
+	Items      *MirrorItems `json:"items,omitempty" yaml:"items,omitempty" doc:"The Redis strings and DynamoDB items of another Polylog."`
 
 	Problems []string       `json:"problems,omitempty" yaml:"problems,omitempty" doc:"Why the mirror has failed, or the errors that it is retrying."`
 	Skipped  []SkippedTopic `json:"skipped,omitempty" yaml:"skipped,omitempty" doc:"Up to 100 topics."`
 	Topics   []MirrorTopic  `json:"topics" yaml:"topics"`
+}
+
+// MirrorItems is the status of the Redis strings and DynamoDB items of a mirror.
+type MirrorItems struct {
+	At      *time.Time `json:"at,omitempty" yaml:"at,omitempty" doc:"When the items of the last complete copy were read at the source."`
+	Copied  int64      `json:"copied" yaml:"copied"`
+	Refused int64      `json:"refused,omitempty" yaml:"refused,omitempty" doc:"The source's items that are not copied, because an item of the same key exists here."`
+	HeldBy  string     `json:"heldBy,omitempty" yaml:"heldBy,omitempty" doc:"A topic that is not following, and that newer items wait for."`
+}
+
+// String returns the status in words.
+func (i *MirrorItems) String() string {
+	text := "none copied yet"
+	if i.At != nil {
+		text = fmt.Sprintf("%d copied, as of %s", i.Copied, i.At.Format(time.RFC3339))
+	}
+	if i.Refused > 0 {
+		text += fmt.Sprintf("; %d not copied, because their keys exist here", i.Refused)
+	}
+	if i.HeldBy != "" {
+		text += fmt.Sprintf("; newer ones wait until %q is following", i.HeldBy)
+	}
+	return text
 }
 
 // Problem returns the first thing that needs an operator's attention, or "".
@@ -120,13 +147,15 @@ type MirrorTopic struct {
 	Name       string `json:"name" yaml:"name"`
 	Vhost      string `json:"vhost" yaml:"vhost"`
 	Partitions int    `json:"partitions" yaml:"partitions"`
-	State      string `json:"state" yaml:"state" doc:"first-copy, following, stopped, promoting, opening, promoted or failed-over. Offsets are not copied in the states first-copy and stopped."`
+	State      string `json:"state" yaml:"state" doc:"first-copy, following, stopped, promoting, opening, promoted or failed-over; or paused or failed, like its mirror. Offsets are not copied in the states first-copy and stopped."`
 	Reason     string `json:"reason,omitempty" yaml:"reason,omitempty" doc:"Why the topic has stopped, what its promotion waits for, or why it holds back the offsets."`
 
 	LagRecords       int64 `json:"lagRecords" yaml:"lagRecords" doc:"The offsets that the copy lacked when the source was last read."`
 	LagMs            int64 `json:"lagMs" yaml:"lagMs" doc:"How far the copy is behind. It grows while the source cannot be read."`
 	LateRecords      int64 `json:"lateRecords,omitempty" yaml:"lateRecords,omitempty" doc:"The offsets that the source has beyond the point at which the topic opened."`
 	MissedTombstones bool  `json:"missedTombstones,omitempty" yaml:"missedTombstones,omitempty" doc:"Whether a compacted topic has lagged by more than its delete.retention.ms."`
+	Unverified       bool  `json:"unverified,omitempty" yaml:"unverified,omitempty" doc:"Whether the copy has continued after an interruption without a last record to compare, so that a restore of the source may have gone unnoticed."`
+	Unselected       bool  `json:"unselected,omitempty" yaml:"unselected,omitempty" doc:"Whether the topic is still copied, although the mirror's pattern no longer matches it."`
 }
 
 // Open reports whether clients may write to the topic.
@@ -141,6 +170,10 @@ func (t *MirrorTopic) Remark() string {
 		return "the source has records that were not copied; 'polylog mirror diverged' saves them"
 	case t.MissedTombstones:
 		return "it has lagged by more than delete.retention.ms, and may have missed tombstones"
+	case t.Unverified:
+		return "after an interruption its last record could not be compared, so a restore of the source may have gone unnoticed"
+	case t.Unselected:
+		return "--topics no longer matches it, but it is copied until it is opened or deleted here"
 	case t.State == TopicFirstCopy:
 		return "offsets are copied once it has caught up"
 	}
@@ -152,11 +185,12 @@ type MirrorAction struct {
 	Topics       []string `json:"topics,omitempty" doc:"The names of the topics. The default is all. Not for pause and delete."`
 	AcceptGaps   bool     `json:"acceptGaps,omitempty" doc:"For resume: go on without the records that the source has removed."`
 	Cancel       bool     `json:"cancel,omitempty" doc:"For promote: cancel a promotion that has not opened its topic."`
-	DeleteTopics bool     `json:"deleteTopics,omitempty" doc:"For delete: also delete the topics that have not opened."`
+	DeleteTopics bool     `json:"deleteTopics,omitempty" doc:"For delete: also delete the topics and items that have not opened."`
 	DryRun       bool     `json:"dryRun,omitempty" doc:"Check the request and return the topics, but change nothing."`
 }
 
 // MirrorChange is the result of an action on a mirror.
 type MirrorChange struct {
-	Topics []MirrorTopic `json:"topics" yaml:"topics" doc:"The topics that the action concerns, as they were before it."`
+	Topics     []MirrorTopic `json:"topics" yaml:"topics" doc:"The topics that the action concerns, as they were before it."`
+	Unverified []string      `json:"unverified,omitempty" yaml:"unverified,omitempty" doc:"For diverged: the topics that could not be compared with the source's. If that was restored, it may have other records below the switch, which are not saved."`
 }

@@ -36,7 +36,8 @@ type Queue struct {
 	Exclusive  bool      `json:"exclusive" yaml:"exclusive"`
 	Arguments  Arguments `json:"arguments,omitempty" yaml:"arguments,omitempty"`
 	// Topic is set for a topic that was not declared as a queue but can be used as one.
-	Topic bool `json:"topic,omitempty" yaml:"topic,omitempty"`
+	Topic    bool `json:"topic,omitempty" yaml:"topic,omitempty"`
+	Mirrored bool `json:"mirrored,omitempty" yaml:"mirrored,omitempty" doc:"It is a read-only mirror of another cluster, and has not opened."`
 	// Type is TypeQueue, TypeStream, TypeSQS, TypeFIFO or TypeTopic.
 	Type string `json:"type" yaml:"type"`
 	// Settings are the effective settings that can be changed, and Policies the names of the

@@ -20,6 +20,7 @@ type Stream struct {
 	Entries   int64  `json:"entries" yaml:"entries"`
 	Bytes     int64  `json:"bytes" yaml:"bytes"`
 	Unknown   bool   `json:"unknown,omitempty" yaml:"unknown,omitempty" doc:"A shard of the stream does not answer, and this node has no replica of it. Entries and bytes then mean nothing."`
+	Mirrored  bool   `json:"mirrored,omitempty" yaml:"mirrored,omitempty" doc:"It is a read-only mirror of another cluster, and has not opened."`
 	// RetentionMs is -1 if entries never expire.
 	RetentionMs *int64 `json:"retentionMs,omitempty" yaml:"retentionMs,omitempty"`
 	// SettingsHidden is set, and RetentionMs omitted, for a Kafka topic on which the user lacks the

@@ -6,6 +6,7 @@ type Topic struct {
 	// KafkaName differs from Name if Kafka forbids that name, or another object had it first.
 	KafkaName  string      `json:"kafkaName" yaml:"kafkaName"`
 	Partitions []Partition `json:"partitions" yaml:"partitions"`
+	Mirrored   bool        `json:"mirrored,omitempty" yaml:"mirrored,omitempty" doc:"It is a read-only mirror of another cluster, and has not opened."`
 	// Settings holds the settings that differ from the defaults.
 	Settings map[string]string `json:"settings,omitzero" yaml:"settings"`
 	// SettingsHidden is set, and Settings omitted, if the user lacks the right describe-configs.

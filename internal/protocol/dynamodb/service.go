@@ -108,7 +108,9 @@ func ofBroker(err error) error {
 	case errors.Is(err, item.ErrChanged), errors.Is(err, broker.ErrBusy), errors.Is(err, broker.ErrNoRoom), errors.Is(err, broker.ErrDiskFull),
 		errors.Is(err, broker.ErrMemoryLow):
 		return errThroughput.Say("%v", err)
-	case errors.Is(err, broker.ErrNotLeader), errors.Is(err, broker.ErrUnknownFate), errors.Is(err, broker.ErrClosed):
+	case errors.Is(err, broker.ErrMirrored):
+		return errValidation.Say("The item cannot be changed: %v", err)
+	case errors.Is(err, broker.ErrNotLeader), errors.Is(err, broker.ErrUnknownFate), errors.Is(err, broker.ErrClosed), errors.Is(err, broker.ErrPromoting):
 		return aws.ErrUnavailable.Say("%v", err)
 	}
 	return err

@@ -14,7 +14,7 @@ import (
 
 // definitions is the item table that holds the table definitions by name. Each table's rows are
 // in a separate item table (docs/format/kinesis.md).
-const definitions = "dynamodb"
+const definitions = items.DynamoDBTable
 
 func (t *table) rows() string { return definitions + "/" + t.TableID }
 

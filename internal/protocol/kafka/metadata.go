@@ -201,6 +201,9 @@ func (m *metadataCall) describe(t *shard.Topic) kmsg.MetadataResponseTopic {
 	for _, p := range t.Partitions {
 		answer.Partitions = append(answer.Partitions, describePartition(p))
 	}
+	if t.Mirror.Phase.Closed() && wire.HasMirrorMark(&m.req.UnknownTags) {
+		wire.MarkMirror(&answer.UnknownTags)
+	}
 	if m.req.IncludeTopicAuthorizedOperations {
 		answer.AuthorizedOperations = m.authorizedOperations(access.Topic, t.Name)
 	}

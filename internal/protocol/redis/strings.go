@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 
+	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -16,7 +17,7 @@ import (
 
 // itemTable is the item table that holds string keys. Each key is assigned to a shard
 // individually.
-const itemTable = "redis"
+const itemTable = items.RedisTable
 
 func (s *session) itemKey(key []byte) item.Key {
 	return item.Key{Tenant: s.tenant, Table: itemTable, Name: string(key)}

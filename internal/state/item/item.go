@@ -45,7 +45,12 @@ type Item struct {
 	// Ends is when the item expires, or 0 for never.
 	Ends  record.LogTime
 	Value []byte
+	// Mirror is the job that has copied the item from another cluster, or 0 if a client has written it.
+	Mirror uint64
 }
+
+// copyVersion is set in the version of every copied item, so that a write shows whether it replaces one.
+const copyVersion = 1 << 63
 
 // Live reports whether the item exists and has not expired.
 func (x *Item) Live(now record.LogTime) bool { return x != nil && (x.Ends == 0 || x.Ends > now) }
@@ -106,6 +111,18 @@ func (s *State) Each(tenant, name string, visit func(name string, i *Item)) {
 	}
 }
 
+// EachIn calls visit for each item of the tables whose names match, in all tenants and in no order,
+// including expired items.
+func (s *State) EachIn(match func(table string) bool, visit func(Key, *Item)) {
+	for t, entries := range s.tables {
+		if match(t.name) {
+			for _, e := range entries {
+				visit(e.key, e.Item)
+			}
+		}
+	}
+}
+
 // Size returns how many items a table has, and the size of their values in bytes.
 func (s *State) Size(tenant, name string) (count, bytes int) {
 	t := table{tenant, name}
@@ -141,30 +158,55 @@ type Put struct {
 	Delete bool
 	Ends   record.LogTime
 	Value  []byte
+	// Mirror becomes Item.Mirror. Any value but 0 needs feature level 2.
+	Mirror uint64
 }
+
+// ReplacesCopy reports whether the command applies only to an item that a mirror has written.
+func (c *Put) ReplacesCopy() bool { return c.Was&copyVersion != 0 }
 
 // AppendTo appends the logged form (docs/format/item.md).
 func (c *Put) AppendTo(dst []byte) []byte {
-	dst = appendKey(append(dst, kindPut), c.Key)
+	if c.Mirror == 0 {
+		dst = append(dst, kindPut)
+	} else {
+		dst = codec.AppendUvarint(append(dst, kindCopy), c.Mirror)
+	}
+	dst = appendKey(dst, c.Key)
 	dst = codec.AppendBool(codec.AppendUvarint(dst, c.Was), c.Delete)
 	return codec.AppendBytes(codec.AppendVarint(dst, int64(c.Ends)), c.Value)
 }
 
-const kindPut = 1
+// The first byte of a command.
+const (
+	kindPut  = 1
+	kindCopy = 2
+)
 
 // DecodePut decodes a command written by AppendTo. It does not retain b.
 func DecodePut(b []byte) (*Put, error) {
 	r := codec.NewReader(b)
-	if kind := r.Byte(); kind != kindPut {
+	c := new(Put)
+	if kind := r.Byte(); kind == kindCopy {
+		c.Mirror = readMirror(&r)
+	} else if kind != kindPut {
 		r.Fail("a command of kind %d", kind)
 	}
-	c := &Put{Key: readKey(&r), Was: r.Uvarint(math.MaxUint64), Delete: r.Bool()}
+	c.Key, c.Was, c.Delete = readKey(&r), r.Uvarint(math.MaxUint64), r.Bool()
 	c.Ends = record.LogTime(r.Varint(0, math.MaxInt64))
 	c.Value = append([]byte{}, r.Bytes(MaxValue)...)
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decoding a command about items: %w", err)
 	}
 	return c, nil
+}
+
+func readMirror(r *codec.Reader) uint64 {
+	job := r.Uvarint(math.MaxUint64)
+	if job == 0 {
+		r.Fail("a copy without its mirror")
+	}
+	return job
 }
 
 func appendKey(dst []byte, k Key) []byte {
@@ -195,7 +237,10 @@ func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 	s.pages.Touch(c.Key)
 	s.pages.Touch(Key{})
 	s.last++
-	e = &entry{Item: &Item{Version: s.last, Ends: c.Ends, Value: c.Value}, key: c.Key}
+	e = &entry{Item: &Item{Version: s.last, Ends: c.Ends, Value: c.Value, Mirror: c.Mirror}, key: c.Key}
+	if c.Mirror != 0 {
+		e.Version |= copyVersion
+	}
 	s.add(e)
 	return e.Item, nil
 }
@@ -285,7 +330,11 @@ func (s *State) encodePage(dst []byte, k Key) ([]byte, bool) {
 	if e == nil {
 		return dst, false
 	}
-	return codec.AppendBytes(codec.AppendVarint(codec.AppendUvarint(dst, e.Version), int64(e.Ends)), e.Value), true
+	dst = codec.AppendBytes(codec.AppendVarint(codec.AppendUvarint(dst, e.Version), int64(e.Ends)), e.Value)
+	if e.Version&copyVersion != 0 {
+		dst = codec.AppendUvarint(dst, e.Mirror)
+	}
+	return dst, true
 }
 
 // RestorePage loads one checkpoint page. Pages may come in any order.
@@ -300,6 +349,9 @@ func (s *State) RestorePage(key, value []byte) error {
 	} else {
 		x := &Item{Version: r.Uvarint(math.MaxUint64), Ends: record.LogTime(r.Varint(0, math.MaxInt64))}
 		x.Value = append([]byte{}, r.Bytes(MaxValue)...)
+		if x.Version&copyVersion != 0 {
+			x.Mirror = readMirror(&r)
+		}
 		s.add(&entry{Item: x, key: k})
 	}
 	if err := r.Close(); err != nil {

@@ -82,3 +82,27 @@ func restart(t *testing.T, s *State, disk map[string]string) *State {
 	}
 	return s
 }
+
+// An item is a mirror's copy until a client writes it, also after a restart.
+func TestCopies(t *testing.T) {
+	s, key := New(), Key{Table: "t", Name: "k"}
+	logged := (&Put{Key: key, Value: []byte("v"), Mirror: 7}).AppendTo(nil)
+	if want := "\x02\x07" + "\x00\x01t\x01k" + "\x00\x00\x00\x01v"; string(logged) != want { // docs/format/item.md
+		t.Errorf("a copy is logged as %q, want %q", logged, want)
+	}
+	c, err := DecodePut(logged)
+	if err == nil {
+		_, err = s.Apply(0, c)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s = restart(t, s, map[string]string{})
+	own := &Put{Key: key, Was: s.Get(key).Version}
+	if s.Get(key).Mirror != 7 || !own.ReplacesCopy() {
+		t.Errorf("the copy is restored as %+v", s.Get(key))
+	}
+	if i, err := s.Apply(0, own); err != nil || i.Mirror != 0 || (&Put{Was: i.Version}).ReplacesCopy() {
+		t.Errorf("a client's write gives %+v and %v", i, err)
+	}
+}

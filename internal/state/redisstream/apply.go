@@ -10,10 +10,7 @@ import (
 
 // Apply carries out a command, or changes nothing and returns why; see Command.
 func (s *State) Apply(now record.LogTime, log Log, c Command) (result any, err error) {
-	if result, err = c.apply(s, now, log); err == nil {
-		s.noteUsed(c.Of())
-	}
-	return result, err
+	return c.apply(s, now, log)
 }
 
 func (x *Create) apply(s *State, _ record.LogTime, log Log) (any, error) {

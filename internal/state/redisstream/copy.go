@@ -3,14 +3,13 @@ package redisstream
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A mirror copies a stream's groups, window and expiry time from another cluster (ADR 57). It replaces a
-// group only for as long as no command of this cluster has changed that group.
+// A mirror copies a stream's groups, window and expiry time from another cluster (ADR 57). The stream
+// takes no other command meanwhile, so a copy replaces all groups.
 
 // groupCopy is a group of the other cluster.
 type groupCopy struct {
@@ -89,11 +88,10 @@ func (s *State) Merge(p record.PartitionID, b []byte) (changed []string, err err
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decoding the copy of a stream: %w", err)
 	}
-	old := slices.DeleteFunc(s.Groups(p), func(g *Group) bool { return !g.copied })
-	if len(s.byPartition[p])-len(old)+len(copies) > MaxGroups || pending > MaxPendingEntries {
+	if len(copies) > MaxGroups || pending > MaxPendingEntries {
 		return nil, fmt.Errorf("%w groups or pending entries", ErrTooMany)
 	}
-	for _, g := range old {
+	for _, g := range s.Groups(p) {
 		s.remove(g)
 		changed = append(changed, g.name)
 	}
@@ -113,7 +111,7 @@ func (s *State) Merge(p record.PartitionID, b []byte) (changed []string, err err
 
 // load fills a new group from a copy.
 func (g *Group) load(c *groupCopy) {
-	g.position, g.copied, g.last = c.position, true, uint32(len(c.consumers))
+	g.position, g.last = c.position, uint32(len(c.consumers))
 	for i := range c.consumers {
 		x := &c.consumers[i]
 		g.touchConsumer(x)
@@ -121,13 +119,5 @@ func (g *Group) load(c *groupCopy) {
 	}
 	for _, l := range c.pending {
 		g.assign(g.numbered(l.Consumer), l)
-	}
-}
-
-// noteUsed records that a command of this cluster has changed a group, if the command names one.
-func (s *State) noteUsed(in *In) {
-	if g := s.Group(in.Partition, in.Group); g != nil && g.copied {
-		g.touch()
-		g.copied = false
 	}
 }

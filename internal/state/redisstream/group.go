@@ -20,7 +20,6 @@ type Group struct {
 	pendingEntries pendingEntries
 	turns          int64 // see PendingEntry.turn
 	state          *State
-	copied         bool // only a mirror has changed the group
 	whole          bool // set once the group's own page has been restored
 }
 

@@ -94,9 +94,7 @@ func (g *Group) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	case pageGroup:
 		dst = codec.AppendBytes(codec.AppendUvarint(dst, uint64(g.partition)), g.name)
 		dst = codec.AppendUvarint(codec.AppendUvarint(appendPosition(dst, g.position), g.last), g.pendingEntries.last)
-		if dst = codec.AppendVarint(dst, g.turns); g.copied {
-			dst = codec.AppendBool(dst, true)
-		}
+		dst = codec.AppendVarint(dst, g.turns)
 		return dst, true
 	case pageConsumer:
 		c := g.numbered(uint32(k.number))
@@ -150,7 +148,6 @@ func (s *State) restoreGroup(k pageKey, r *codec.Reader) {
 		g.partition, g.name = record.PartitionID(r.Uvarint(math.MaxUint64)), r.String(MaxNameLen)
 		g.position, g.last, g.pendingEntries.last = readPosition(r), uint32(r.Uvarint(math.MaxUint32)), r.Uvarint(math.MaxUint64)
 		g.turns, g.whole = r.Varint(0, math.MaxInt64), true
-		g.copied = r.Len() > 0 && r.Bool()
 	case pageConsumer:
 		c := &Consumer{number: uint32(k.number), name: r.String(MaxNameLen)}
 		c.seen, c.active = readTime(r), readTime(r)

@@ -19,6 +19,9 @@ type Copied struct {
 	End, Stable record.Offset
 	// SourceEpoch is AppendAt.SourceEpoch.
 	SourceEpoch record.Epoch
+	// LastTimestamp is the largest timestamp of the source's batch that ends at End, or record.NoTimestamp.
+	// It identifies that batch after the partition has dropped it.
+	LastTimestamp int64
 }
 
 // copyState is what a partition remembers of its mirror.
@@ -31,7 +34,7 @@ type copyState struct {
 // Copied returns how far a mirror has copied the partition.
 func (p *Partition) Copied() Copied {
 	if p.copy == nil || !p.copy.Started {
-		return Copied{SourceEpoch: -1}
+		return Copied{SourceEpoch: -1, LastTimestamp: record.NoTimestamp}
 	}
 	return p.copy.Copied
 }
@@ -78,20 +81,20 @@ func (s *Partitions) AppendAt(now record.LogTime, term record.Term, p *Partition
 			s.End(now, p, t.Producer, true, p.next-1)
 		}
 	}
-	at, i := 0, 0
+	at, i, last := 0, 0, p.Copied().LastTimestamp
 	_ = record.Walk(c.Batches, func(batch []byte, h record.Header) error { // checkAppendAt has walked them
 		if !fault.On(fault.MirrorClosesGaps) {
 			s.skipTo(p, h.BaseOffset)
 		}
 		s.appendCopied(now, term, p, &h, at, c.Notes[i], stored)
-		at, i = at+len(batch), i+1
+		at, i, last = at+len(batch), i+1, h.MaxTimestamp // a filler has no timestamp
 		return nil
 	})
 	s.skipTo(p, c.End)
 	if follows {
 		s.Trim(now, p, c.LogStart, fx)
 	}
-	s.changeCopy(p).Copied = Copied{Started: true, End: p.next, Stable: p.LastStable(), SourceEpoch: c.SourceEpoch}
+	s.changeCopy(p).Copied = Copied{Started: true, End: p.next, Stable: p.LastStable(), SourceEpoch: c.SourceEpoch, LastTimestamp: last}
 	return nil
 }
 
@@ -198,11 +201,12 @@ func (c *copyState) encode(dst []byte) ([]byte, bool) {
 		return dst, false
 	}
 	dst = codec.AppendVarint(codec.AppendVarint(codec.AppendBool(dst, c.Started), c.End), c.Stable)
-	return codec.AppendVarint(codec.AppendVarint(dst, c.SourceEpoch), c.opened), true
+	return codec.AppendVarint(codec.AppendVarint(codec.AppendVarint(dst, c.SourceEpoch), c.LastTimestamp), c.opened), true
 }
 
 func readCopy(r *codec.Reader) *copyState {
 	c := Copied{Started: r.Bool(), End: readOffset(r), Stable: readOffset(r), SourceEpoch: record.Epoch(r.Varint(math.MinInt32, math.MaxInt32))}
+	c.LastTimestamp = r.Varint(math.MinInt64, math.MaxInt64)
 	return &copyState{c, record.LogTime(r.Varint(0, math.MaxInt64))}
 }
 

@@ -235,6 +235,9 @@ func (x foreignLink) Offsets(_ func(string) bool, done func([]source.Group, erro
 // Rules implements source.Source.
 func (foreignLink) Rules(done func([]access.Rule, error)) { done(nil, nil) }
 
+// Cluster implements source.Source.
+func (foreignLink) Cluster() string { return "" }
+
 // Close implements source.Source.
 func (foreignLink) Close() {}
 

@@ -19,8 +19,8 @@ func mirrorSourceRoutes() []endpoint {
 		r.requestMedia, r.responseMedia = []string{polylog.MediaType}, polylog.MediaType
 		return r
 	}
-	definitions := plain("GET /v1/mirror/definitions", "Read the definitions that a mirror copies", func(c *call) error {
-		c.send("application/json", rabbitapi.SharedDefinitions(c.b, c.URL.Query().Get("for")))
+	definitions := plain("GET /v1/mirror/definitions", "Read the definitions that a mirror copies, with the secrets of access keys", func(c *call) error {
+		c.sendToMirror("application/json", rabbitapi.SharedDefinitions(c.node, c.URL.Query().Get("for")))
 		return nil
 	}, textParam("for", "The id of the asking cluster, in hexadecimal. The definitions that were copied from it are left out."))
 	definitions.responseMedia = "application/json"
@@ -31,6 +31,7 @@ func mirrorSourceRoutes() []endpoint {
 		read(polylog.Records, "Read batches for a mirror"),
 		read(polylog.State, "Read the state of queues, share groups and Redis groups for a mirror"),
 		read(polylog.Offsets, "Read the offsets of consumer groups for a mirror"),
+		read(polylog.Items, "Read Redis strings and DynamoDB items for a mirror"),
 	}
 }
 
@@ -44,14 +45,15 @@ func serveMirror(c *call, what string) error {
 		return wrong("%w", err)
 	}
 	if err == nil {
-		c.send(polylog.MediaType, response)
+		c.sendToMirror(polylog.MediaType, response)
 	}
 	return err
 }
 
-// send answers with a body that is already encoded.
-func (c *call) send(media string, body []byte) {
+// sendToMirror answers with a body that is already encoded.
+func (c *call) sendToMirror(media string, body []byte) {
 	c.streamed = true
+	c.w.Header().Set(polylog.ClusterHeader, polylog.ClusterID(c.b))
 	c.w.Header().Set("Content-Type", media)
 	c.w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	c.w.WriteHeader(http.StatusOK)

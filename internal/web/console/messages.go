@@ -31,6 +31,9 @@ type logRow struct {
 	history    *history
 }
 
+// Mirrored reports whether the log is a read-only mirror of another cluster's.
+func (r *logRow) Mirrored() bool { return r.queue.IsMirror() }
+
 // Spark returns a sparkline of the write rate. It is computed only for the rows shown.
 func (r *logRow) Spark() (values string) {
 	if r.queue.Definition() == nil {

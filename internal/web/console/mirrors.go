@@ -76,6 +76,9 @@ func mirrorAction(act func(*ops.Operator, context.Context, string, *apitypes.Mir
 		if asked.Cancel {
 			return q.done(page, []string{"name", name}, "The promotion of %s was cancelled.", topics)
 		}
+		if len(change.Unverified) > 0 {
+			return q.done(page, []string{"name", name}, outcome+" If the source was restored, %s may also differ below the switch.", topics, count(int64(len(change.Unverified)), "topic"))
+		}
 		return q.done(page, []string{"name", name}, outcome, topics)
 	}
 }

@@ -125,7 +125,7 @@ func (p *queuePage) look(q *request) error {
 func (p *queuePage) explain() {
 	v := p.Verdict
 	switch {
-	case v.Word == "Stalled":
+	case v.Word == "Stalled", v.Word == "Read-only mirror":
 		p.Headline, p.Why = v.Word+": "+v.Why+".", p.Explain
 	case p.Dies != nil:
 		p.Headline, p.Why = count(p.Dies.Count, "dead letter")+".", capital(p.Dies.Why)+". They are kept in "+p.Dies.Target+"."

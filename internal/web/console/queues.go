@@ -108,6 +108,8 @@ func (r *queueRow) status() (v status, explain string) {
 	switch failed := r.queue.Partition().FailedRead(); {
 	case failed != nil:
 		return status{"bad", "Stalled", "its messages in object storage cannot be read", 0}, capital(failed.Err.Error()) + "."
+	case r.queue.IsMirror():
+		return status{"off", "Read-only mirror", "it follows another cluster", 5}, "It opens for clients when its mirror is promoted or fails over."
 	case r.Dies != nil:
 		return status{"bad", "Dead-lettering", count(r.Dies.Count, "dead letter"), 0}, r.Dies.Why
 	case r.Dead:

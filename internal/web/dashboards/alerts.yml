@@ -207,3 +207,50 @@ groups:
         annotations:
           summary: "The SQL query {{ $labels.query }} drops records: {{ $labels.reason }}."
           description: The stream KSQL_PROCESSING_LOG says which records, and why.
+  - name: polylog-mirrors
+    rules:
+      - alert: PolylogMirrorFailing
+        expr: max by (job, mirror) (polylog_mirror_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} has failed, or keeps retrying an error."
+          description: Run 'polylog mirror status', which names the error. Nothing fails over by itself.
+      - alert: PolylogMirrorPaused
+        expr: max by (job, mirror) (polylog_mirror_paused) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} is paused."
+          description: Run 'polylog mirror resume' before the source removes records that were not copied.
+      - alert: PolylogMirrorTopicStopped
+        expr: max by (job, mirror, vhost, topic) (polylog_mirror_stopped) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} no longer copies {{ $labels.topic }}."
+          description: Its source was truncated, deleted or recreated, or has removed records; 'polylog mirror status' says which.
+      - alert: PolylogMirrorBehind
+        expr: >-
+          max by (job, mirror) (polylog_mirror_lag_seconds unless polylog_mirror_stopped == 1) > 300
+          unless max by (job, mirror) (polylog_mirror_paused) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind."
+          description: A failover would lose that much. Unless this is its first copy, check the link and --max-rate.
+      - alert: PolylogMirrorPositionsOld
+        expr: >-
+          max by (job, mirror) (polylog_mirror_offsets_age_seconds > 300 or polylog_mirror_items_age_seconds > 300)
+          unless max by (job, mirror) (polylog_mirror_paused) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The consumers' positions in the mirror {{ $labels.mirror }} are {{ $value | humanizeDuration }} old."
+          description: After a failover they would repeat that much. Run 'polylog mirror status', which names the topic that they wait for.
+      - alert: PolylogMirrorLateWrites
+        expr: max by (job, mirror, vhost, topic) (polylog_mirror_late_records) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The source of {{ $labels.topic }} has got {{ $value }} records since its promotion."
+          description: Move the producer that still writes there, then run 'polylog mirror diverged'.

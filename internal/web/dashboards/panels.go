@@ -3,6 +3,7 @@ package dashboards
 // Selectors that apply the dashboards' filters.
 const (
 	node     = `{instance=~"$instance"}`
+	mirror   = `{instance=~"$instance",mirror=~"$mirror"}`
 	topic    = `{instance=~"$instance",topic=~"$topic"}`
 	group    = `{instance=~"$instance",topic=~"$topic",group=~"$group"}`
 	queue    = `{instance=~"$instance",vhost=~"$vhost",queue=~"$queue"}`
@@ -113,6 +114,21 @@ var all = []dashboard{
 			perQuery("Failed expressions per second", "short", rate("polylog_sql_query_expression_errors_total"+sqlQuery)),
 			{"Share of sql.memory in use", "percentunit", "polylog_sql_memory_bytes" + node + " / polylog_sql_memory_limit_bytes", "{{instance}}"},
 			{"Statements per second", "short", rate("polylog_sql_statements_total" + node), "{{instance}}"},
+		},
+	},
+	{
+		name: "mirrors", title: "mirrors", filters: []filter{instances, {"mirror", "polylog_mirror_paused"}},
+		stats: []panel{
+			{"Longest lag", "s", "max(polylog_mirror_lag_seconds" + mirror + ")", ""},
+			{"Stopped topics", "none", "sum(polylog_mirror_stopped" + mirror + ")", ""},
+			{"Errors", "none", "sum(polylog_mirror_problems" + mirror + ")", ""},
+			{"Late records", "short", "sum(polylog_mirror_late_records" + mirror + ")", ""},
+		},
+		graphs: []panel{
+			{"Lag in time", "s", top("max", "mirror, vhost, topic", "polylog_mirror_lag_seconds"+mirror), "{{topic}} of {{mirror}}"},
+			{"Lag in records", "short", top("max", "mirror, vhost, topic", "polylog_mirror_lag_records"+mirror), "{{topic}} of {{mirror}}"},
+			{"Age of the offsets", "s", top("max", "mirror", "polylog_mirror_offsets_age_seconds"+mirror), "{{mirror}}"},
+			{"Age of strings and items", "s", top("max", "mirror", "polylog_mirror_items_age_seconds"+mirror), "{{mirror}}"},
 		},
 	},
 }

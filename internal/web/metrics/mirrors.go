@@ -20,13 +20,16 @@ func writeEachMirror(s *scrape) {
 		mirrors, _ = ops.DescribeMirrors(s.request.Context(), s.node) // an unknown lag has no series
 	}
 	var topics []mirrorTopic
-	var withOffsets []*apitypes.Mirror
+	var withOffsets, withItems []*apitypes.Mirror
 	for _, m := range mirrors {
 		for i := range m.Topics {
 			topics = append(topics, mirrorTopic{m.Name, &m.Topics[i]})
 		}
 		if m.OffsetsAt != nil && m.State != apitypes.MirrorFinished {
 			withOffsets = append(withOffsets, m)
+		}
+		if m.Items != nil && m.Items.At != nil && m.State != apitypes.MirrorFinished {
+			withItems = append(withItems, m)
 		}
 	}
 	name := func(m *apitypes.Mirror) labels { return label("mirror", m.Name) }
@@ -35,6 +38,8 @@ func writeEachMirror(s *scrape) {
 	each.ints(gauge, "polylog_mirror_problems", "Errors that a mirror is retrying, or that have made it fail.", func(m *apitypes.Mirror) int64 { return int64(len(m.Problems)) })
 	newTable(s, withOffsets, name).floats(gauge, "polylog_mirror_offsets_age_seconds", "Age of the groups' offsets that a mirror has last copied.",
 		func(m *apitypes.Mirror) float64 { return time.Since(*m.OffsetsAt).Seconds() })
+	newTable(s, withItems, name).floats(gauge, "polylog_mirror_items_age_seconds", "Age of the Redis strings and DynamoDB items that a mirror has last copied.",
+		func(m *apitypes.Mirror) float64 { return time.Since(*m.Items.At).Seconds() })
 
 	t := newTable(s, topics, func(t mirrorTopic) labels { return label("mirror", t.mirror, "topic", t.Name, "vhost", t.Vhost) })
 	t.ints(gauge, "polylog_mirror_lag_records", "Offsets that a copy lacked when its source was last read.", func(t mirrorTopic) int64 { return t.LagRecords })

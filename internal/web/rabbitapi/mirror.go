@@ -38,12 +38,14 @@ type sharedDefinition struct {
 type sharedDocument struct {
 	Cluster string `json:"cluster"`
 	definitions
+	credentials
 }
 
 // localShared returns the definitions that a mirror would copy from this cluster. Federation is left out,
 // because a second link would take messages away from the first.
-func localShared(b *broker.Broker) *definitions {
-	d, vhosts := new(definitions), slices.Collect(b.Metadata.Tenants())
+func localShared(n ops.Node) *sharedDocument {
+	b := n.Broker()
+	d, vhosts := &sharedDocument{credentials: credentialsOf(n)}, slices.Collect(b.Metadata.Tenants())
 	d.addGlobal(b)
 	d.addRouting(b, vhosts)
 	d.GlobalParameters = nil
@@ -54,7 +56,7 @@ func localShared(b *broker.Broker) *definitions {
 }
 
 // shared returns the entries of the lists, in the order in which they can be created.
-func (d *definitions) shared() []sharedDefinition {
+func (d *sharedDocument) shared() []sharedDefinition {
 	return slices.Concat(
 		sharedList("users", d.Users, func(u *userInfo) any { return u.Name }),
 		sharedList("vhosts", d.Vhosts, func(v *vhostInfo) any { return v.Name }),
@@ -65,6 +67,9 @@ func (d *definitions) shared() []sharedDefinition {
 		sharedList("exchanges", d.Exchanges, func(x *exchangeInfo) any { return []string{x.Vhost, x.Name} }),
 		sharedList("bindings", d.Bindings, func(x *bindingInfo) any { return x }),
 		sharedList("parameters", d.Parameters, func(p *parameterInfo) any { return []string{p.Vhost, p.Component, p.Name} }),
+		sharedList("access_keys", d.AccessKeys, func(k *sharedAccessKey) any { return k.ID }),
+		sharedList("tokens", d.Tokens, func(t *sharedToken) any { return t.ID }),
+		sharedList("quotas", d.Quotas, func(q *sharedQuota) any { return q.For }),
 	)
 }
 
@@ -79,10 +84,11 @@ func sharedList[T any](part string, list []T, identity func(*T) any) []sharedDef
 
 // SharedDefinitions returns the JSON that Follow reads in another cluster. It leaves out what was copied from
 // that cluster, whose id is given in hexadecimal, so that two mirrors do not revive each other's deletions.
-func SharedDefinitions(b *broker.Broker, asking string) []byte {
-	theirs, id := loadOwned(b, asking), b.ClusterID()
+// The result holds the secrets of access keys.
+func SharedDefinitions(n ops.Node, asking string) []byte {
+	theirs, id := loadOwned(n.Broker(), asking), n.Broker().ClusterID()
 	lists := map[string][]json.RawMessage{}
-	for _, x := range localShared(b).shared() {
+	for _, x := range localShared(n).shared() {
 		if !theirs[x.key] {
 			lists[x.part] = append(lists[x.part], x.text)
 		}
@@ -111,7 +117,7 @@ func Follow(n ops.Node, document []byte) error {
 	for i := range source.Parameters {
 		source.Parameters[i].pauseShovel()
 	}
-	owned, local := loadOwned(b, source.Cluster), localShared(b).shared()
+	owned, local := loadOwned(b, source.Cluster), localShared(n).shared()
 	imported, removed, kept := compareShared(b, source.shared(), local, owned)
 	// A definition is recorded before it is created, so that a crash does not leave it without an owner.
 	for key := range kept {
@@ -126,19 +132,38 @@ func Follow(n ops.Node, document []byte) error {
 			failed, kept[x.key] = cmp.Or(failed, fmt.Errorf("deleting one of the %s: %w", x.part, err)), true
 		}
 	}
-	parts := map[string]json.RawMessage{}
-	for part, list := range imported {
+	return cmp.Or(failed, importShared(n, imported), saveOwned(b, source.Cluster, kept))
+}
+
+// importShared creates or replaces definitions. Credentials come last, since they need their users and vhosts.
+func importShared(n ops.Node, all []sharedDefinition) error {
+	lists, parts := map[string][]json.RawMessage{}, map[string]json.RawMessage{}
+	var later []credential
+	for _, x := range all {
+		if c, ok := x.value.(credential); ok {
+			later = append(later, c)
+		} else {
+			lists[x.part] = append(lists[x.part], x.text)
+		}
+	}
+	for part, list := range lists {
 		parts[part] = json.RawMessage(text(list))
 	}
-	return cmp.Or(failed, importParts(n, "", parts), saveOwned(b, source.Cluster, kept))
+	failed := importParts(n, "", parts)
+	for _, c := range later {
+		if err := broker.Await(func(done func(error)) { c.put(n, done) }); err != nil {
+			failed = cmp.Or(failed, fmt.Errorf("copying %s: %w", c.describe(), err))
+		}
+	}
+	return failed
 }
 
 // compareShared returns the source's definitions to import, the local ones to remove first, and the keys of
 // those that belong to the source afterwards.
 func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map[sharedKey]bool) (
-	imported map[string][]json.RawMessage, removed []sharedDefinition, kept map[sharedKey]bool,
+	imported, removed []sharedDefinition, kept map[sharedKey]bool,
 ) {
-	imported, kept = map[string][]json.RawMessage{}, map[sharedKey]bool{}
+	kept = map[sharedKey]bool{}
 	here, replaced := map[sharedKey]json.RawMessage{}, map[sharedKey]bool{}
 	for _, x := range local {
 		here[x.key] = x.text
@@ -149,7 +174,7 @@ func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map
 			continue
 		}
 		if kept[x.key] = true; !bytes.Equal(was, x.text) {
-			imported[x.part] = append(imported[x.part], x.text)
+			imported = append(imported, x)
 			replaced[x.key] = x.part == "exchanges" // an exchange cannot be changed
 		}
 	}
@@ -201,6 +226,8 @@ func removeShared(b *broker.Broker, value any, done func(error)) {
 		b.Unbind(client, &metadata.Binding{
 			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(x.table),
 		}, nil, done)
+	case credential:
+		x.remove(b, done)
 	case *parameterInfo:
 		x.remove(b, done)
 	default: // a vhost holds data

@@ -25,6 +25,7 @@ import (
 
 // Source implements source.Source.
 type Source struct {
+	source.Identity
 	client *kgo.Client
 	// hangUpHint says what a closed connection probably means.
 	hangUpHint string
@@ -49,6 +50,7 @@ func Open(a *source.Address, dialer *egress.Dialer) (source.Source, error) {
 		return nil, err
 	}
 	s := &Source{verified: map[partitionKey]source.Partition{}, hangUpHint: "check whether it needs TLS or a login"}
+	s.Expected = a.Cluster
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(a.Servers...), kgo.ClientID("polylog-mirror"), kgo.DisableClientMetrics(), kgo.RequestRetries(1),
 		kgo.BrokerMaxReadBytes(maxResponseBytes), kgo.RequestTimeoutOverhead(callTimeout),

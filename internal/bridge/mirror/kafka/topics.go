@@ -30,6 +30,9 @@ func (s *Source) Topics(names []source.Name, done func([]source.Topic, error)) {
 		if resp.Version < 4 {
 			return nil, errors.New("the source is older than Kafka 0.11")
 		}
+		if err := s.Check(*cmp.Or(resp.ClusterID, new(string))); err != nil {
+			return nil, err
+		}
 		for i := range resp.Topics {
 			if t := &resp.Topics[i]; t.Topic != nil && !t.IsInternal && t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
 				topics = append(topics, topicOf(t))

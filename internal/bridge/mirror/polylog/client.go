@@ -25,6 +25,7 @@ func Names(a *source.Address) bool {
 
 // client sends requests to the source's nodes. It stays with one node until a request fails.
 type client struct {
+	source.Identity
 	http           *http.Client
 	servers        []string
 	user, password string
@@ -33,6 +34,7 @@ type client struct {
 
 func newClient(a *source.Address, t *http.Transport) (_ *client, err error) {
 	c := &client{user: a.User, password: a.Password}
+	c.Expected = a.Cluster
 	for _, server := range a.Servers {
 		u, err := url.Parse(server)
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
@@ -87,6 +89,9 @@ func (c *client) doAt(ctx context.Context, method, address string, body []byte) 
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK {
 		return nil, failureOf(res)
+	}
+	if err := c.Check(res.Header.Get(ClusterHeader)); err != nil {
+		return nil, err
 	}
 	var content bytes.Buffer
 	content.Grow(int(min(max(res.ContentLength, 0), 2*maxFetchBytes)) + bytes.MinRead)

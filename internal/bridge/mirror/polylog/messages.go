@@ -1,9 +1,12 @@
 package polylog
 
 import (
+	"encoding/hex"
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/mirrors"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -17,6 +20,15 @@ const version = 1
 // MediaType is the media type of the messages.
 const MediaType = "application/octet-stream"
 
+// ClusterHeader is the header in which every response names its cluster, as ClusterID does.
+const ClusterHeader = "Polylog-Cluster"
+
+// ClusterID returns a cluster's id as it appears in requests and responses.
+func ClusterID(b *broker.Broker) string {
+	id := b.ClusterID()
+	return hex.EncodeToString(id[:])
+}
+
 // The last parts of the paths that Serve answers.
 const (
 	Topics  = "topics"
@@ -24,6 +36,7 @@ const (
 	Records = "records"
 	State   = "state"
 	Offsets = "offsets"
+	Items   = "items"
 )
 
 // encode returns a message with a list.
@@ -142,3 +155,16 @@ func groupFields(f *codec.Fields, g *source.Group) {
 		f.String(&o.Metadata)
 	})
 }
+
+// itemSums describes the items that a mirror of the given cluster has copied.
+type itemSums struct {
+	cluster string
+	sums    []items.Sum
+}
+
+func itemSumsFields(f *codec.Fields, s *itemSums) {
+	f.String(&s.cluster)
+	codec.List(f, &s.sums, shard.AnyLength, func(f *codec.Fields, s *items.Sum) { s.Fields(f) })
+}
+
+func changesFields(f *codec.Fields, c *items.Changes) { c.Fields(f) }

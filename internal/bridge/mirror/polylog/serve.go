@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Serve answers a request for Topics, Ends, Records, State or Offsets. It works at any node, blocks, and changes
+// Serve answers a request for Topics, Ends, Records, State, Items or Offsets. It works at any node, blocks, and changes
 // nothing. The caller has checked that the client is an administrator. A malformed request gives an error that
 // wraps codec.ErrMalformed.
 func Serve(ctx context.Context, b *broker.Broker, what string, request []byte) ([]byte, error) {
@@ -30,6 +30,8 @@ func Serve(ctx context.Context, b *broker.Broker, what string, request []byte) (
 		return answer(ctx, request, maxWants, wantFields, s.fetch, fetchedFields)
 	case State:
 		return answer(ctx, request, maxListed, idFields, s.state, stateFields)
+	case Items:
+		return answer(ctx, request, 1, itemSumsFields, s.items, changesFields)
 	}
 	return answer(ctx, request, 0, nameFields, s.offsets, groupFields)
 }
@@ -191,9 +193,7 @@ func (s server) read(ctx context.Context, wants []want) (list []fetched, idle []
 		}
 	}
 	for i, p := range parts {
-		if list[i].consumed = p != nil && consumed(p.Topic()); list[i].consumed && wants[i].Offset > 0 {
-			list[i].Start = 0 // see the package comment
-		}
+		list[i].consumed = p != nil && consumed(p.Topic())
 	}
 	return list, idle, nil
 }

@@ -2,7 +2,6 @@ package polylog
 
 import (
 	"context"
-	"encoding/hex"
 	"fmt"
 	"net/http"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -26,8 +26,9 @@ type Options struct {
 	Follow func(definitions []byte) error
 }
 
-// Source implements source.Source, source.Definer and source.StateReader for another Polylog. Each call runs on
-// a goroutine of its own. Any node of the source serves all partitions, so they all have the same leader.
+// Source implements source.Source, source.Definer, source.StateReader and source.ItemReader for another Polylog.
+// Each call runs on a goroutine of its own. Any node of the source serves all partitions, so they all have the
+// same leader.
 type Source struct {
 	opts   Options
 	client *client
@@ -37,6 +38,9 @@ type Source struct {
 	// mu guards applied, the checksum of the state that each partition has got last.
 	mu      sync.Mutex
 	applied map[record.PartitionID]stateSum
+
+	// follower is set by the first ReadItems.
+	follower *items.Follower
 }
 
 // Dial returns a source without connecting to it. A password without a user is a token.
@@ -55,6 +59,9 @@ func (s *Source) Close() {
 	s.cancel()
 	s.opts.Transport.CloseIdleConnections()
 }
+
+// Cluster implements source.Source.
+func (s *Source) Cluster() string { return s.client.Cluster() }
 
 // describe returns the named topics, or all if names is nil.
 func (s *Source) describe(names []source.Name) (all []described, err error) {
@@ -126,8 +133,7 @@ func (*Source) Rules(done func([]access.Rule, error)) { done(nil, nil) }
 // CopyDefinitions implements source.Definer.
 func (s *Source) CopyDefinitions(done func(error)) {
 	go func() {
-		id := s.opts.Broker.ClusterID()
-		definitions, err := s.client.do(s.ctx, http.MethodGet, "definitions?for="+hex.EncodeToString(id[:]), nil)
+		definitions, err := s.client.do(s.ctx, http.MethodGet, "definitions?for="+ClusterID(s.opts.Broker), nil)
 		if err == nil {
 			err = s.opts.Follow(definitions)
 		}
@@ -156,6 +162,9 @@ func (s *Source) Fetch(wants []source.Want, maxBytes int, done func([]source.Fet
 // result judges what the source has sent for an offset.
 func (f *fetched) result(from record.Offset) source.Fetched {
 	r := source.Fetched{Err: f.err, Start: f.Start, High: f.High, Next: from}
+	if f.consumed && from > 0 { // see the package comment
+		r.Start, r.Consumed = 0, f.Start
+	}
 	switch {
 	case f.err != nil:
 	case f.Diverged:

@@ -1,16 +1,20 @@
 package source
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"sync/atomic"
 )
 
 // Address says where a source is and how to log in. It is stored as JSON, and holds secrets.
 type Address struct {
 	// Servers are the host:port pairs to connect to first.
 	Servers []string `json:"servers"`
+	// Cluster is the id that the source had when the mirror was defined, or "" to accept any.
+	Cluster string `json:"cluster,omitempty"`
 	// TLS is nil for plaintext.
 	TLS *TLS `json:"tls,omitempty"`
 	// Mechanism is the SASL mechanism, or "" for the source's plainest. There is no login if all three are "".
@@ -18,6 +22,27 @@ type Address struct {
 	User      string `json:"user,omitempty"`
 	Password  string `json:"password,omitempty"`
 }
+
+// Identity notices that an address leads to another cluster than before, as after a mistyped address or a new
+// installation. The mirror would otherwise take all that this cluster lacks for deleted. Its methods may be
+// called from any goroutine.
+type Identity struct {
+	// Expected is Address.Cluster.
+	Expected string
+	seen     atomic.Pointer[string]
+}
+
+// Check takes the cluster id of a response, and returns an error if it is not the expected one.
+func (i *Identity) Check(id string) error {
+	if i.seen.Store(&id); i.Expected == "" || id == i.Expected {
+		return nil
+	}
+	return fmt.Errorf("the address leads to another cluster than the one that is being copied (its id is %.64q, not %.64q); "+
+		"if that is the source after a restore, run 'polylog mirror create --replace'", id, i.Expected)
+}
+
+// Cluster implements Source.
+func (i *Identity) Cluster() string { return *cmp.Or(i.seen.Load(), new(string)) }
 
 // TLS holds PEM text, never the names of files: a mirror's tasks run on any node.
 type TLS struct {

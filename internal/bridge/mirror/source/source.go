@@ -21,6 +21,8 @@ type Source interface {
 	// Topics describes the named topics, or all but the internal ones if names is nil. A topic that
 	// does not exist is left out of the result.
 	Topics(names []Name, done func([]Topic, error))
+	// Cluster returns the id of the cluster that has answered Topics, or "" if it has none.
+	Cluster() string
 	// Settings returns the settings of each topic that are not the software's defaults. A topic
 	// whose settings cannot be read is left out.
 	Settings(names []Name, done func(map[Name][]kafkaconfig.Pair, error))
@@ -54,6 +56,24 @@ type StateReader interface {
 
 // State applies what ReadState has read, to the partitions for which ready returns true.
 type State func(ready func(*shard.Partition) bool, done func(error))
+
+// ItemReader is a Source that has Redis strings and DynamoDB items.
+type ItemReader interface {
+	// ReadItems reads those that differ from the copies of a mirror, which is the same in all calls. The
+	// mirror treats them like offsets.
+	ReadItems(job uint64, done func(Items, error))
+}
+
+// Items applies what ReadItems has read.
+type Items func(done func(ItemCounts, error))
+
+// ItemCounts is the outcome of Items.
+type ItemCounts struct {
+	// Total counts the source's items, and Refused those whose keys are taken here.
+	Total, Refused int64
+	// More is set if ReadItems has left a part of the differences to the next call.
+	More bool
+}
 
 // Name identifies a topic. Tenant is "" for the default tenant.
 type Name struct{ Tenant, Topic string }
@@ -131,6 +151,8 @@ type Fetched struct {
 	// Start and High are the log start offset and the high watermark. They are also set with
 	// ErrRemoved.
 	Start, High record.Offset
+	// Consumed is the log start offset if clients move it. Start is 0 then, and the copy follows with the State.
+	Consumed record.Offset
 }
 
 // The errors that stop a topic.

@@ -11,6 +11,7 @@ import (
 const (
 	appendTimeTag = groupDetailsTag + 1 // in a partition of ListOffsets
 	kafkaNamesTag = groupDetailsTag + 2 // in a Metadata request
+	mirrorTag     = groupDetailsTag + 3 // in a Metadata request, and in the topics of its response
 )
 
 // SetAppendTime sets the append time field of a partition of ListOffsets. In a request the value
@@ -35,7 +36,16 @@ func AppendTimeIn(tags *kmsg.Tags) (value int64, ok bool) {
 func AskForKafkaNames(tags *kmsg.Tags) { tags.Set(kafkaNamesTag, []byte{}) }
 
 // WantsKafkaNames reports whether AskForKafkaNames has marked a request.
-func WantsKafkaNames(tags *kmsg.Tags) (wants bool) {
-	tags.Each(func(tag uint32, _ []byte) { wants = wants || tag == kafkaNamesTag })
-	return wants
+func WantsKafkaNames(tags *kmsg.Tags) bool { return hasTag(tags, kafkaNamesTag) }
+
+// MarkMirror marks a Metadata request that asks which topics are read-only mirrors, and each such topic in
+// its response.
+func MarkMirror(tags *kmsg.Tags) { tags.Set(mirrorTag, []byte{}) }
+
+// HasMirrorMark reports whether MarkMirror has marked a request or a topic.
+func HasMirrorMark(tags *kmsg.Tags) bool { return hasTag(tags, mirrorTag) }
+
+func hasTag(tags *kmsg.Tags, wanted uint32) (has bool) {
+	tags.Each(func(tag uint32, _ []byte) { has = has || tag == wanted })
+	return has
 }

@@ -1,0 +1,50 @@
+package polylog
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/broker/items"
+)
+
+// items returns the items that differ from the sums of a mirror. It leaves out those that this cluster is copying
+// from the asking one, so that two mirrors do not revive each other's deletions.
+func (s server) items(_ context.Context, asked []itemSums) (list []items.Changes, err error) {
+	for _, a := range asked {
+		changes, err := s.Items.Changes(a.sums, mirror.Following(s.Broker, a.cluster))
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, changes)
+	}
+	return list, nil
+}
+
+// ReadItems implements source.ItemReader.
+func (s *Source) ReadItems(job uint64, done func(source.Items, error)) {
+	if s.follower == nil {
+		s.follower = s.opts.Broker.Items.Follower(job)
+	}
+	go func() {
+		var list []items.Changes
+		sums, err := s.follower.Sums()
+		if err == nil {
+			list, err = askEach(s.ctx, s.client, Items, []itemSums{{ClusterID(s.opts.Broker), sums}}, 1, itemSumsFields, changesFields)
+		}
+		if err != nil {
+			done(nil, fmt.Errorf("reading Redis strings and DynamoDB items: %w", err))
+			return
+		}
+		done(func(done func(source.ItemCounts, error)) { go func() { done(s.applyItems(&list[0])) }() }, nil)
+	}()
+}
+
+func (s *Source) applyItems(c *items.Changes) (source.ItemCounts, error) {
+	refused, err := s.follower.Apply(s.ctx, c)
+	if err != nil {
+		err = fmt.Errorf("copying Redis strings and DynamoDB items: %w", err)
+	}
+	return source.ItemCounts{Total: c.Total, Refused: refused, More: c.More}, err
+}

@@ -1,0 +1,84 @@
+package polylog
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/broker/mirrors"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// fuzzMessage checks that whatever decodes is encoded and decoded again without a change, and passes it to use.
+func fuzzMessage[T any](f *testing.F, fields func(*codec.Fields, *T), use func(*testing.T, *T), seeds ...[]byte) {
+	for _, seed := range seeds {
+		if list, err := decode(seed, len(seed), fields); err != nil || len(list) == 0 {
+			f.Fatalf("the seed %x does not decode: %v", seed, err)
+		}
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, message []byte) {
+		list, err := decode(message, len(message), fields)
+		if err != nil {
+			return
+		}
+		encoded := encode(list, fields)
+		if again, err := decode(encoded, len(encoded), fields); err != nil || !bytes.Equal(encode(again, fields), encoded) {
+			t.Errorf("%x changes when it is decoded: %v", encoded, err)
+		}
+		for i := 0; use != nil && i < len(list); i++ {
+			use(t, &list[i])
+		}
+	})
+}
+
+var declaration = &topic.Declaration{Created: 7, Lease: []byte{1}, Attributes: []byte("a"), ProtocolAttributes: []byte("{}")}
+
+func FuzzTopics(f *testing.F) {
+	seed := described{source.Name{Tenant: "v", Topic: "t"}, [16]byte{1}, 2, []kafkaconfig.Pair{{Name: "retention.ms", Value: "1"}}, declaration}
+	fuzzMessage(f, describedFields, func(t *testing.T, d *described) {
+		if len(d.topic().Partitions) == 0 {
+			t.Error("a topic has no partitions")
+		}
+	}, encode([]described{seed}, describedFields))
+}
+
+func FuzzEnds(f *testing.F) {
+	fuzzMessage(f, endsFields, nil, encode([]source.Ends{{Start: 1, Stable: 2, High: 3}}, endsFields))
+}
+
+// Whatever a source sends, a result holds only valid batches, each with its origin.
+func FuzzRecords(f *testing.F) {
+	var b record.Builder
+	b.Add(record.Record{Timestamp: 5, Value: []byte("v")})
+	batch, _ := b.Batch()
+	seed := fetched{consumed: true, Records: mirrors.Records{High: 1, Next: 1, Batches: batch, Origins: []mirrors.Origin{{Time: 5, Queued: true, TTL: -1}}}}
+	fuzzMessage(f, fetchedFields, func(t *testing.T, x *fetched) {
+		r, n := x.result(0), 0
+		err := record.Walk(r.Batches, func(batch []byte, _ record.Header) error {
+			n++
+			_, err := record.Validate(batch, record.Checks{})
+			return err
+		})
+		if err != nil || n != len(r.Origins) {
+			t.Errorf("%d batches have %d origins: %v", n, len(r.Origins), err)
+		}
+	}, encode([]fetched{seed, {Records: mirrors.Records{Diverged: true}}}, fetchedFields))
+}
+
+func FuzzState(f *testing.F) {
+	fuzzMessage(f, stateFields, nil, encode([]topicState{{}, {declaration, [][]byte{{1, 2}, {}}}}, stateFields))
+}
+
+func FuzzOffsets(f *testing.F) {
+	seed := source.Group{Name: "g", Offsets: []source.Offset{{Topic: "t", Partition: 1, Offset: 2, Metadata: "m"}}}
+	fuzzMessage(f, groupFields, nil, encode([]source.Group{seed}, groupFields))
+}
+
+// The seed follows docs/format/mirror.md: bucket 5 has the string k, and is all that differs.
+func FuzzItems(f *testing.F) {
+	fuzzMessage(f, changesFields, nil, []byte("\x01\x01"+"\x01\x05"+"\x01"+"\x00\x05redis\x01k"+"\x01\x00\x01v\x00"+"\x02\x00"))
+}

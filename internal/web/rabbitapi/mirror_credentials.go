@@ -1,0 +1,125 @@
+package rabbitapi
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// credentials holds what a mirror copies for clients' logins, and no definitions file has.
+type credentials struct {
+	AccessKeys []sharedAccessKey `json:"access_keys"`
+	Tokens     []sharedToken     `json:"tokens"`
+	Quotas     []sharedQuota     `json:"quotas"`
+}
+
+// credential is an element of credentials.
+type credential interface {
+	// describe names it for people, without its secret.
+	describe() string
+	put(n ops.Node, done func(error))
+	remove(b *broker.Broker, done func(error))
+}
+
+func credentialsOf(n ops.Node) (c credentials) {
+	all := n.Broker().Metadata.UserSnapshot()
+	for _, k := range all.AccessKeys() {
+		c.AccessKeys = append(c.AccessKeys, sharedAccessKey{k.ID, k.User, k.Tenant, []byte(n.AccessKeySecret(k)), k.Created})
+	}
+	for _, t := range all.Tokens() {
+		c.Tokens = append(c.Tokens, sharedToken(*t))
+	}
+	for _, q := range all.Quotas() {
+		shared := sharedQuota{Limits: map[string]float64{}}
+		for _, s := range q.For {
+			shared.For = append(shared.For, [2]string{s.Kind, s.Name})
+		}
+		for _, l := range q.Limits {
+			shared.Limits[l.Name] = l.Value
+		}
+		c.Quotas = append(c.Quotas, shared)
+	}
+	return c
+}
+
+// sharedAccessKey has its secret in plain, because each cluster encrypts it with a key of its own.
+type sharedAccessKey struct {
+	ID      string `json:"id"`
+	User    string `json:"user"`
+	Tenant  string `json:"vhost"`
+	Secret  []byte `json:"secret"`
+	Created int64  `json:"created"`
+}
+
+func (k *sharedAccessKey) describe() string { return fmt.Sprintf("the access key %q", k.ID) }
+
+func (k *sharedAccessKey) put(n ops.Node, done func(error)) {
+	if len(k.Secret) == 0 || k.ID == "" { // CreateAccessKey would invent them
+		done(errors.New("the source's node cannot decrypt its secret; check aws.secrets-key there"))
+		return
+	}
+	key := access.AccessKey{ID: k.ID, User: k.User, Tenant: k.Tenant, Created: k.Created}
+	n.CreateAccessKey(shard.NoClient, key, string(k.Secret), func(_, _ string, err error) { done(err) })
+}
+
+func (k *sharedAccessKey) remove(b *broker.Broker, done func(error)) {
+	b.Metadata.DeleteAccessKey(shard.NoClient, k.ID, done)
+}
+
+// sharedToken is an access.Token.
+type sharedToken struct {
+	ID      string `json:"id"`
+	User    string `json:"user"`
+	Note    string `json:"note"`
+	Hash    []byte `json:"hash"`
+	Created int64  `json:"created"`
+	Expires int64  `json:"expires"`
+}
+
+func (t *sharedToken) describe() string { return fmt.Sprintf("the token %q", t.ID) }
+
+func (t *sharedToken) put(n ops.Node, done func(error)) {
+	n.Broker().Metadata.PutToken(shard.NoClient, access.Token(*t), done)
+}
+
+func (t *sharedToken) remove(b *broker.Broker, done func(error)) {
+	b.Metadata.DeleteToken(shard.NoClient, t.ID, done)
+}
+
+// sharedQuota is an access.Quota. For has the kind and name of each subject; the default has no name.
+type sharedQuota struct {
+	For    [][2]string        `json:"for"`
+	Limits map[string]float64 `json:"limits"`
+}
+
+func (q *sharedQuota) describe() string { return fmt.Sprintf("the quota for %q", q.For) }
+
+func (q *sharedQuota) put(n ops.Node, done func(error)) { q.set(n.Broker(), q.Limits, done) }
+
+func (q *sharedQuota) remove(b *broker.Broker, done func(error)) { q.set(b, nil, done) }
+
+// set replaces all limits of the quota in one command.
+func (q *sharedQuota) set(b *broker.Broker, limits map[string]float64, done func(error)) {
+	var subjects []access.Subject
+	for _, s := range q.For {
+		subjects = append(subjects, access.Subject{Kind: s[0], Name: s[1], Default: s[1] == ""})
+	}
+	var changes []access.LimitChange
+	if old := b.Metadata.UserSnapshot().Quota(subjects...); old != nil {
+		for _, l := range old.Limits {
+			changes = append(changes, access.LimitChange{Name: l.Name, Remove: true})
+		}
+	}
+	for name, value := range limits {
+		changes = append(changes, access.LimitChange{Name: name, Value: value})
+	}
+	if err := access.CheckQuota(subjects, changes); err != nil {
+		done(err)
+		return
+	}
+	b.Metadata.ChangeQuota(shard.NoClient, subjects, changes, done)
+}
