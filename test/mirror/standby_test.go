@@ -10,6 +10,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
+func (n node) awaitShovel(state string) {
+	n.t.Helper()
+	await(n.t, func() string {
+		out := n.run("shovel list")
+		return unless(strings.Contains(out, state), "the shovel is not %s:\n%s", state, out)
+	})
+}
+
 // Clients of a standby cannot change its copies, which follow the source's vhosts, users and
 // temporary queues.
 func TestStandbyFollows(t *testing.T) {
@@ -49,10 +57,7 @@ func TestStandbyFollows(t *testing.T) {
 	for _, page := range []string{"/queues", "/queue?name=work", "/streams", "/stream?name=events", "/topics", "/topic?name=plain"} {
 		target.shows("GET", page, "", "ead-only mirror")
 	}
-	await(t, func() string {
-		out := target.run("shovel list")
-		return unless(strings.Contains(out, "paused"), "the shovel has not arrived paused:\n%s", out)
-	})
+	target.awaitShovel("paused")
 	target.refuses("read-only mirror", "queue redrive dead --to work")
 
 	source.call("PUT", "/v1/users/ann", `{"password": "second word", "tags": ["administrator"]}`)
@@ -79,10 +84,7 @@ func TestStandbyFollows(t *testing.T) {
 		t.Errorf("after the failover:\n%s", out)
 	}
 	target.run("shovel set mover src-uri=amqp:// src-queue=idle dest-uri=amqp:// dest-queue=work")
-	await(t, func() string {
-		out := target.run("shovel list")
-		return unless(strings.Contains(out, "running"), "the shovel does not run:\n%s", out)
-	})
+	target.awaitShovel("running")
 }
 
 // A source that is restored from a backup repeats its leader epochs. The topic stops all the same,

@@ -79,10 +79,10 @@ func following(b *broker.Broker, j *job.Job) *Spec {
 	return spec
 }
 
-// Following returns the jobs that are copying the items of the cluster with the given id.
-func Following(b *broker.Broker, cluster string) (jobs []uint64) {
-	for _, j := range b.Metadata.Jobs().Jobs.All() {
-		if spec := following(b, j); spec != nil && spec.Source.Cluster == cluster {
+// Following implements polylog.Mirrors.
+func (k *Kind) Following(cluster string) (jobs []uint64) {
+	for _, j := range k.Broker.Metadata.Jobs().Jobs.All() {
+		if spec := following(k.Broker, j); spec != nil && spec.Source.Cluster == cluster {
 			jobs = append(jobs, uint64(j.ID))
 		}
 	}

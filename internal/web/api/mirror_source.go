@@ -40,7 +40,7 @@ func serveMirror(c *call, what string) error {
 	if err != nil {
 		return wrong("reading the body: %w", err)
 	}
-	response, err := polylog.Serve(c.Context(), c.b, what, request)
+	response, err := polylog.Serve(c.Context(), c.b, c.node.Mirrors(), what, request)
 	if errors.Is(err, codec.ErrMalformed) {
 		return wrong("%w", err)
 	}

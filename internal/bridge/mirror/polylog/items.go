@@ -4,16 +4,21 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker/items"
 )
+
+// Mirrors knows the mirrors of the cluster that serves a request.
+type Mirrors interface {
+	// Following returns the jobs that are copying the items of the cluster with the given id.
+	Following(cluster string) []uint64
+}
 
 // items returns the items that differ from the sums of a mirror. It leaves out those that this cluster is copying
 // from the asking one, so that two mirrors do not revive each other's deletions.
 func (s server) items(_ context.Context, asked []itemSums) (list []items.Changes, err error) {
 	for _, a := range asked {
-		changes, err := s.Items.Changes(a.sums, mirror.Following(s.Broker, a.cluster))
+		changes, err := s.Items.Changes(a.sums, s.mirrors.Following(a.cluster))
 		if err != nil {
 			return nil, err
 		}

@@ -19,8 +19,8 @@ import (
 // Serve answers a request for Topics, Ends, Records, State, Items or Offsets. It works at any node, blocks, and changes
 // nothing. The caller has checked that the client is an administrator. A malformed request gives an error that
 // wraps codec.ErrMalformed.
-func Serve(ctx context.Context, b *broker.Broker, what string, request []byte) ([]byte, error) {
-	s := server{b}
+func Serve(ctx context.Context, b *broker.Broker, m Mirrors, what string, request []byte) ([]byte, error) {
+	s := server{b, m}
 	switch what {
 	case Topics:
 		return answer(ctx, request, maxListed, nameFields, s.topics, describedFields)
@@ -51,7 +51,10 @@ func answer[Q, R any](
 	return encode(results, answered), nil
 }
 
-type server struct{ *broker.Broker }
+type server struct {
+	*broker.Broker
+	mirrors Mirrors
+}
 
 // topics describes the named topics, or all if there are no names. A topic that it leaves out does not exist:
 // a node that lags would otherwise stop the mirror of a new topic.
