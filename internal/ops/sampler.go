@@ -107,3 +107,10 @@ func (s *Sampler) Rates(q *queues.Queue) QueueRates {
 	defer s.mu.Unlock()
 	return s.latest.Queues[q].Rates
 }
+
+// Silent returns the shards that were silent in the latest sample.
+func (s *Sampler) Silent() Silent {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.latest.Silent
+}

@@ -68,7 +68,8 @@ type ClusterNode struct {
 	DiskStalled int64 `json:"diskStalledMs,omitempty" yaml:"diskStalledMs,omitempty"`
 	// Retiring is set while the node's replicas move away. A retired node is not listed.
 	Retiring bool `json:"retiring,omitempty" yaml:"retiring,omitempty"`
-	// DiskUsed and DiskTotal are in bytes, and 0 if unknown.
+	// DiskUsed is the bytes of the node's replicas, and DiskTotal that plus its free disk space. Both
+	// are 0 if unknown.
 	DiskUsed  uint64 `json:"diskUsedBytes,omitempty" yaml:"diskUsedBytes,omitempty"`
 	DiskTotal uint64 `json:"diskTotalBytes,omitempty" yaml:"diskTotalBytes,omitempty"`
 }

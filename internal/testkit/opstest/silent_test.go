@@ -24,6 +24,10 @@ func TestSilentShards(t *testing.T) {
 	n.contains(n.page("/groups"), "No groups yet")
 	n.contains(n.api("GET", "/metrics/kafka", ""), `kafka_topic_partition_current_offset{partition="0",topic="orders"} 1`)
 	n.page("/dead-letters")
+	n.as("guest:guest").api("POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"mails","payload":"one","payload_encoding":"string","properties":{}}`)
+	n.eventually("the gateway counts the message", func() bool {
+		return strings.Contains(n.as("guest:guest").api("GET", "/api/overview", ""), `"messages_ready":1`)
+	})
 	if list := n.cli("queue", "list"); strings.Contains(list, "unknown") {
 		t.Errorf("while the shards answer, the queues are:\n%s", list)
 	}
@@ -67,6 +71,8 @@ var silentChecks = map[string]func(*node){
 			n.t.Errorf("the queues are %s", list)
 		}
 	},
+	"overview": func(n *node) { n.contains(n.as("guest:guest").api("GET", "/api/overview", ""), `"messages_ready":0`) },
+	"vhosts":   func(n *node) { n.contains(n.as("guest:guest").api("GET", "/api/vhosts", ""), `"messages_ready":0`) },
 	"metrics": func(n *node) {
 		if page := n.api("GET", "/metrics/kafka", ""); strings.Contains(page, "current_offset{") || !strings.Contains(page, "kafka_topic_partitions{") {
 			n.t.Errorf("the metrics are:\n%s", page)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
@@ -33,15 +34,18 @@ func (a *api) overview(q *request) {
 	var totals queueTotals
 	objects := map[string]int{"connections": 0, "channels": 0, "consumers": 0, "exchanges": 0, "queues": 0}
 	tenants, _ := q.tenants()
+	silent := ops.FindSilent(q.r.Context(), q.broker)
 	for _, vhost := range tenants {
 		for range q.broker.Metadata.Exchanges(vhost) {
 			objects["exchanges"]++
 		}
 		for queue := range q.broker.ListQueues(vhost) {
-			s := queue.Stats()
-			totals.add(s)
 			objects["queues"]++
-			objects["consumers"] += int(s.Consumers)
+			if !silent.Hides(queue.Partition()) {
+				s := queue.Stats()
+				totals.add(s)
+				objects["consumers"] += int(s.Consumers)
+			}
 		}
 	}
 	for _, c := range a.open(q.r) {

@@ -13,7 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
-// queueTotals counts the messages in one or more queues.
+// queueTotals counts the messages in one or more queues. As in RabbitMQ, a queue that is down counts
+// as empty.
 type queueTotals struct {
 	Messages int64 `json:"messages"`
 	Ready    int64 `json:"messages_ready"`
@@ -224,7 +225,7 @@ func (s *sampler) of(object string, now numbers) series {
 	s.looked = time.Now()
 	if !s.ticking {
 		s.ticking = true
-		s.tickLocked(&ops.Sample{At: s.looked}, nil)
+		s.tickLocked(&ops.Sample{At: s.looked, Silent: s.node.Sampler().Silent()}, nil)
 	}
 	if past, ok := s.series[object]; ok {
 		return past
@@ -280,6 +281,9 @@ func (s *sampler) tickLocked(latest *ops.Sample, peers []amqp.ConnectionInfo) {
 	for tenant := range b.Metadata.Tenants() {
 		var own queueTotals
 		for q := range b.ListQueues(tenant) {
+			if latest.Silent.Hides(q.Partition()) {
+				continue
+			}
 			sampled, ok := latest.Queues[q]
 			stats := sampled.Stats
 			if !ok {

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
@@ -66,6 +67,7 @@ func (v *vhostInfo) info() metadata.TenantInfo {
 
 func (a *api) showVhosts(q *request, names []string) []vhostInfo {
 	known, counts := describeVhosts(q.broker), a.rates.countsByVhost()
+	silent := ops.FindSilent(q.r.Context(), q.broker)
 	list := []vhostInfo{}
 	for _, name := range names {
 		v, ok := known[name]
@@ -74,7 +76,9 @@ func (a *api) showVhosts(q *request, names []string) []vhostInfo {
 		}
 		v.queueTotals = &queueTotals{}
 		for queue := range q.broker.ListQueues(name) {
-			v.add(queue.Stats())
+			if !silent.Hides(queue.Partition()) {
+				v.add(queue.Stats())
+			}
 		}
 		now := vhostNumbers(*v.queueTotals, counts[name])
 		past := a.rates.of(vhostSeries(name), now)
