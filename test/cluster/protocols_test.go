@@ -144,7 +144,7 @@ func label(n int) string { return "number-" + strconv.Itoa(n) }
 func (l *mixedLoad) write(protocol string, a *asker, n int, r request) (failure string) {
 	answer, ok := l.ask(a, r)
 	if !ok {
-		return answer
+		return "writing: " + answer
 	}
 	l.locked(func() { l.tallies[protocol].acked = append(l.tallies[protocol].acked, label(n)) })
 	return ""
@@ -155,7 +155,7 @@ func (l *mixedLoad) write(protocol string, a *asker, n int, r request) (failure 
 func (l *mixedLoad) consume(protocol string, a *asker, r request, deliveries *regexp.Regexp, acknowledge func(delivery string) request) (failure string) {
 	answer, ok := l.ask(a, r)
 	if !ok && answer != "redis: nil" {
-		return answer
+		return "reading: " + answer
 	}
 	l.locked(func() {
 		for _, number := range numberPattern.FindAllString(answer, -1) {
@@ -164,7 +164,7 @@ func (l *mixedLoad) consume(protocol string, a *asker, r request, deliveries *re
 	})
 	for _, delivery := range deliveries.FindAllString(answer, -1) {
 		if answer, ok := l.ask(a, acknowledge(delivery)); !ok {
-			return answer
+			return "acknowledging: " + answer
 		}
 	}
 	return ""

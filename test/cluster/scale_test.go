@@ -1,6 +1,10 @@
 package cluster
 
 import (
+	"cmp"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -9,10 +13,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-var fullScale = flag.Bool("scale", false, "grow to nine nodes and repair one of six, as make scale does; otherwise use four nodes and four shards")
+var fullScale = flag.Bool("scale", false, "run the long tests of make scale, and use up to nine nodes instead of four")
+
+// long skips a test unless make scale runs it.
+func long(t *testing.T) {
+	t.Helper()
+	if !*fullScale {
+		t.Skip("takes long: make scale runs it")
+	}
+}
 
 // scaled returns the number of nodes that a test uses, and their flags. Only short runs share the machine.
 func scaled(t *testing.T, full uint64) (nodes uint64, flags []string) {
@@ -109,7 +124,9 @@ func TestScalesUpAndDown(t *testing.T) {
 	if shards := uint64(len(st.Shards) - 1); shards < 2*most {
 		t.Errorf("%d nodes have only %d shards", most, shards)
 	}
+	began = time.Now()
 	command(t, servers[most], "", "topic", "create", "late", "--partitions", "32") // some land on the new shards
+	t.Logf("a topic of 32 partitions is created in %s", time.Since(began))
 	var lines []string
 	for i := range 100 {
 		lines = append(lines, label(i))
@@ -196,6 +213,7 @@ func TestMovesAndRacks(t *testing.T) {
 		t.Errorf("after the move, shard 1 has the voters %v", voters)
 	}
 	records.progress(20)
+	kafkaReassignments(t, servers[3])
 
 	eventually(t, "rack c is safe to stop", func() bool {
 		_, _, code := servers[1].CLI("", "cluster", "safe-to-stop", "--rack", "c")
@@ -216,6 +234,88 @@ func TestMovesAndRacks(t *testing.T) {
 	servers[3].Stop()
 	records.progress(20)
 	records.end(servers[1].Kafka())
+}
+
+// kafkaReassignments asks for reassignments at node 3, which has lost shard 1 to node 4 and still has
+// shard 2. Only the present replicas are accepted.
+func kafkaReassignments(t *testing.T, s *harness.Server) {
+	t.Helper()
+	client := kafkaClient(t, []*harness.Server{s})
+	var present []kmsg.MetadataResponseTopicPartition
+	eventually(t, "Kafka's clients see the move", func() bool {
+		got, err := client.SeedBrokers()[0].Request(t.Context(), &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(topic)}}})
+		check(t, err)
+		present = got.(*kmsg.MetadataResponse).Topics[0].Partitions
+		return slices.ContainsFunc(present, func(p kmsg.MetadataResponseTopicPartition) bool { return slices.Contains(p.Replicas, 4) })
+	})
+	for _, p := range present {
+		shard, other := 2, []int32{1, 2, 4}
+		if slices.Contains(p.Replicas, 4) {
+			shard, other = 1, []int32{1, 2, 3}
+		}
+		for _, c := range []struct {
+			replicas []int32
+			err      error
+			message  string
+		}{
+			{p.Replicas, nil, ""},
+			{other, kerr.InvalidReplicaAssignment, fmt.Sprintf("polylog cluster move %d ", shard)},
+			{[]int32{1, 2, 9}, kerr.InvalidReplicaAssignment, "no node 9"},
+			{nil, kerr.NoReassignmentInProgress, "moved"},
+		} {
+			got, err := client.SeedBrokers()[0].Request(t.Context(), &kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
+				{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: p.Partition, Replicas: c.replicas}}},
+			}})
+			check(t, err)
+			answer := got.(*kmsg.AlterPartitionAssignmentsResponse).Topics[0].Partitions[0]
+			message := *cmp.Or(answer.ErrorMessage, new(string))
+			if err := kerr.ErrorForCode(answer.ErrorCode); !errors.Is(err, c.err) || !strings.Contains(message, c.message) {
+				t.Errorf("assigning partition %d from %v to %v: %v, %q", p.Partition, p.Replicas, c.replicas, err, message)
+			}
+		}
+	}
+}
+
+// TestMoveRate: a copy at the lowest rate shows its progress in many steps, and a topic that is deleted
+// meanwhile does not hold it up.
+func TestMoveRate(t *testing.T) {
+	long(t)
+	t.Parallel()
+	flags := []string{"--cluster-balance", "off", "--data-shards", "1"}
+	servers := three(t, flags...)
+	var values []string
+	for i := range 128 {
+		random := make([]byte, 96<<10) // so that compression saves little
+		_, _ = rand.Read(random)       // it never fails
+		values = append(values, fmt.Sprint(i, base64.StdEncoding.EncodeToString(random)))
+	}
+	for _, name := range []string{"kept", "deleted"} {
+		command(t, servers[1], "", "topic", "create", name, "--partitions", "1")
+		write(t, servers[1], name, values)
+	}
+	for id, s := range servers { // a stop writes a checkpoint, so the records are copied in a snapshot
+		safe(t, s, id)
+		s.Stop()
+		s.Restart()
+	}
+	servers[4] = join(t, invite(t, servers[1]), append(flags, "--cluster-move-rate", "1MiB")...)
+	until(t, servers[1], "healthy", func(s *status) bool { return s.Health == "ok" && s.Settled })
+	began := time.Now()
+	command(t, servers[1], "", "cluster", "move", "1", "--from", "3", "--to", "4", "--no-wait")
+	steps := map[int64]bool{0: true}
+	until(t, servers[2], "copying step by step", func(s *status) bool {
+		for _, m := range s.Moves {
+			steps[m.CopiedBytes] = true
+		}
+		return len(steps) > 4
+	})
+	command(t, servers[1], "", "topic", "delete", "deleted")
+	until(t, servers[2], "moved", func(s *status) bool { return len(s.Moves) == 0 && slices.Contains(s.Shards[1].Voters, 4) })
+	t.Logf("the move took %s", time.Since(began))
+	command(t, servers[4], "", "cluster", "drain", "1")
+	command(t, servers[4], "", "cluster", "drain", "2")
+	until(t, servers[4], "led by the new replica", func(s *status) bool { return s.Shards[1].Leader == 4 })
+	wantValues(t, servers[4], "kept", values)
 }
 
 // TestUpgradeThenFourthNode: a cluster of the previous release is upgraded under load, gets a fourth

@@ -35,6 +35,7 @@ type status struct {
 	Moves []struct {
 		Shard, From, To    uint64
 		Reason, State, Why string
+		CopiedBytes        int64
 	}
 	Settled bool
 }
