@@ -142,10 +142,12 @@ func (e *env) withRegistry(f func(*registry) (results, error)) (results, error) 
 // empty replaces the server with one that has no data. Deleting the subjects would not do: some
 // tests expect their schema to get id 1.
 func (r *registry) empty() (err error) {
-	if err := errors.Join(r.stop(), os.RemoveAll(filepath.Join(r.env.dir, "data"))); err != nil {
+	nodes := *r.env
+	nodes.dir = filepath.Join(r.env.dir, "nodes")
+	if err := errors.Join(r.stop(), os.RemoveAll(nodes.dir)); err != nil {
 		return err
 	}
-	r.server, err = r.env.start(r.flags...)
+	r.server, err = nodes.fresh(r.flags...)
 	return err
 }
 
