@@ -27,8 +27,8 @@ func startGateway(t testing.TB, flags []string) *Server {
 	t.Helper()
 	own := WithoutAddresses(flags)
 	for _, flag := range flags {
-		if strings.HasSuffix(flag, "-tls-listen") {
-			own = append(own, flag, Reserve(t))
+		if name, _, _ := strings.Cut(flag, "="); strings.HasSuffix(name, "-tls-listen") {
+			own = append(own, name, Reserve(t))
 		}
 	}
 	data := StartIn(t, t.TempDir(), own...)
