@@ -19,7 +19,7 @@ type avro struct{ writeOptions }
 func avroFormat(config *plugin.Config) format { return &avro{writeOptionsOf(config)} }
 
 func (a *avro) append(dst []byte, s *data.Schema, v data.Value) ([]byte, error) {
-	v, err := checked(s, v, a.defaults)
+	v, err := checkedBinary(s, v, a.defaults)
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func (a *avro) append(dst []byte, s *data.Schema, v data.Value) ([]byte, error) 
 }
 
 func (a *avro) appendNested(dst []byte, s *data.Schema, v data.Value) ([]byte, error) {
-	v, err := checked(s, v, a.defaults)
+	v, err := checkedBinary(s, v, a.defaults)
 	switch {
 	case err != nil:
 		return nil, err

@@ -110,6 +110,14 @@ func checked(s *data.Schema, v data.Value, defaults bool) (data.Value, error) {
 	return v, nil
 }
 
+// checkedBinary is checked for a format that has no text for numbers, and so would have to round a long one.
+func checkedBinary(s *data.Schema, v data.Value, defaults bool) (data.Value, error) {
+	if v = v.Narrowed(); v.Digits() != "" {
+		return v, errors.New("a number has more digits than a double holds: use JsonConverter, or write the number as a string")
+	}
+	return checked(s, v, defaults)
+}
+
 func inField(name string, err error) error { return fmt.Errorf("field %q: %w", name, err) }
 
 // remember adds an entry to a cache, which it empties when it is full.

@@ -284,3 +284,22 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestNumbersKeepTheirDigits(t *testing.T) {
+	const numbers = `[12345678901234567890123,18446744073709551615,1.10,0.1234567890123456789,1e400,-1E-400,7]`
+	plainJSON := newConverter(t, nil, "Json", "schemas.enable=false")
+	d, err := decode(plainJSON, []byte(numbers))
+	if got := string(encode(t, plainJSON, d)); err != nil || got != numbers {
+		t.Errorf("without a schema: %s, %v", got, err)
+	}
+	doubles := `{"schema":{"type":"struct","fields":[{"field":"a","type":"double"},{"field":"b","type":"double"}]},"payload":`
+	d, err = decode(newConverter(t, nil, "Json"), []byte(doubles+`{"a":18446744073709551615,"b":0.50000000000000000}}`))
+	if got := plain(d); err != nil || got != `{"a":18446744073709551615,"b":0.5}` {
+		t.Errorf("as doubles: %s, %v", got, err)
+	}
+	for _, name := range []string{"Avro", "Protobuf"} {
+		if _, err := newConverter(t, new(fakeRegistry), name).Encode(t.Context(), nil, "topic", d); err == nil || !strings.Contains(err.Error(), "more digits than a double") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

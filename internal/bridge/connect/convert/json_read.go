@@ -21,6 +21,9 @@ const (
 	maxDigits = 1000
 )
 
+// doubleDigits is how many decimal digits a double always keeps.
+const doubleDigits = 15
+
 var errTooManyValues = fmt.Errorf("the value has more than %d fields, items and entries", maxValues)
 
 // ParseJSON returns the value of a JSON text, without a schema. It points into text and the arena.
@@ -135,16 +138,22 @@ func (p *jsonParser) ofWord(s *data.Schema, word string) (v data.Value, err erro
 			return data.Int(n), nil
 		}
 	}
-	if s != nil && s.Type.Kind() != data.KindFloat {
+	if s == nil {
+		return data.Number(word), nil
+	} else if s.Type.Kind() != data.KindFloat {
 		return v, mismatch(s)
 	}
 	bits := 64
-	if s != nil && s.Type == data.TypeFloat32 {
+	if s.Type == data.TypeFloat32 {
 		bits = 32
 	}
 	f, err := strconv.ParseFloat(word, bits)
 	if err != nil {
 		return v, errors.New("a number is too large")
+	}
+	// A JSON schema's "number" is read as a double, but allows any number of digits.
+	if bits == 64 && len(word) > doubleDigits {
+		return data.Number(word).Narrowed(), nil
 	}
 	return data.Float(f), nil
 }

@@ -37,6 +37,9 @@ func (j jsonStyle) append(dst []byte, s *data.Schema, v data.Value) ([]byte, err
 	case data.KindInt:
 		return strconv.AppendInt(dst, v.Int(), 10), nil
 	case data.KindFloat:
+		if digits := v.Digits(); digits != "" {
+			return append(dst, digits...), nil
+		}
 		if s != nil && s.Type == data.TypeFloat32 {
 			return appendFloat(dst, v.Float(), 32), nil
 		}

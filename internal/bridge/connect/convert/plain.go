@@ -27,7 +27,7 @@ func plainClass(name, doc string, c Converter, settings ...plugin.Setting) *Clas
 
 // ignoredSchemasSetting is a setting of the JSON converter that many files also give to the others.
 func ignoredSchemasSetting() plugin.Setting {
-	return plugin.Setting{Name: "schemas.enable", Support: plugin.Ignored}
+	return plugin.Setting{Name: "schemas.enable", Support: plugin.Ignored, Doc: "Only JsonConverter has this setting, and the connector uses another converter."}
 }
 
 type stringConverter struct{}

@@ -54,7 +54,7 @@ func isMessage(s *data.Schema) bool {
 }
 
 func (p *protobuf) append(dst []byte, s *data.Schema, v data.Value) ([]byte, error) {
-	v, err := checked(s, v, p.defaults)
+	v, err := checkedBinary(s, v, p.defaults)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (p *protobuf) appendFields(dst []byte, s *data.Schema, fields []data.Value)
 
 // appendField appends a field with its tag, and nothing for null. Repeated fields are not packed.
 func (p *protobuf) appendField(dst []byte, number protowire.Number, s *data.Schema, v data.Value) ([]byte, error) {
-	v, err := checked(s, v, p.defaults)
+	v, err := checkedBinary(s, v, p.defaults)
 	switch kind := v.Kind(); {
 	case err != nil || v.IsNull():
 		return dst, err

@@ -2,6 +2,7 @@ package data
 
 import (
 	"math"
+	"strconv"
 	"unsafe"
 )
 
@@ -30,8 +31,8 @@ func (k Kind) String() string {
 // its zero result for a value of another kind.
 type Value struct {
 	_ [0]func() // == would compare addresses
-	// at points to the n bytes or values of a string, bytes, array, map or struct. It is unsafe so
-	// that the three kinds of slices share one word. For the other kinds, n holds the value.
+	// at points to the n bytes or values of a string, bytes, array, map, struct or Number. It is unsafe
+	// so that the three kinds of slices share one word. For the other values, n holds the value.
 	at   unsafe.Pointer
 	n    uint64
 	kind Kind
@@ -92,10 +93,14 @@ func (v Value) Int() int64 {
 	return int64(v.n)
 }
 
-// Float returns a float's value.
+// Float returns a float's value. For a Number that is the nearest one: a writer uses Digits first.
 func (v Value) Float() float64 {
 	if v.kind != KindFloat {
 		return 0
+	}
+	if v.at != nil {
+		f, _ := strconv.ParseFloat(v.Digits(), 64) // an infinity if it is too large
+		return f
 	}
 	return math.Float64frombits(v.n)
 }
@@ -133,5 +138,5 @@ func (v Value) Equal(o Value) bool {
 			return false
 		}
 	}
-	return v.Text() == o.Text()
+	return v.Text() == o.Text() && v.Digits() == o.Digits()
 }

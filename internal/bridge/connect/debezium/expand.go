@@ -3,6 +3,7 @@ package debezium
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/convert"
@@ -125,7 +126,7 @@ func appendSignature(dst []byte, s *data.Schema) []byte {
 func conform(v data.Value, s *data.Schema, arena *data.Arena) data.Value {
 	switch {
 	case v.Kind() == data.KindInt && s.Type == data.TypeFloat64:
-		return data.Float(float64(v.Int()))
+		return data.Number(strconv.FormatInt(v.Int(), 10)).Narrowed()
 	case v.Kind() == data.KindArray && s.Type == data.TypeArray:
 		items := arena.Values(len(v.Items()))
 		for i, item := range v.Items() {
@@ -142,5 +143,5 @@ func conform(v data.Value, s *data.Schema, arena *data.Arena) data.Value {
 		}
 		return data.Struct(fields)
 	}
-	return v
+	return v.Narrowed()
 }

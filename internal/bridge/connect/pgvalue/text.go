@@ -65,7 +65,7 @@ func AppendText(dst []byte, d data.Datum, column *Type) ([]byte, error) {
 	case kind == data.KindInt:
 		return strconv.AppendInt(dst, v.Int(), 10), nil
 	case kind == data.KindFloat:
-		return appendFloat(dst, d), nil
+		return appendFloat(dst, d, column), nil
 	case kind == data.KindString && column.Name == "numeric":
 		for text, word := range notFinite {
 			if word == v.Text() {
@@ -85,12 +85,20 @@ func AppendText(dst []byte, d data.Datum, column *Type) ([]byte, error) {
 	return convert.AppendJSON(dst, d)
 }
 
-func appendFloat(dst []byte, d data.Datum) []byte {
+// plainNumberColumns are the types that read no exponent. The integers also read no point, as in 1.0.
+var plainNumberColumns = []string{"int2", "int4", "int8", "oid", "money"}
+
+func appendFloat(dst []byte, d data.Datum, column *Type) []byte {
+	if slices.Contains(plainNumberColumns, column.Name) {
+		d.Value = d.Value.Narrowed()
+	}
+	if digits := d.Value.Digits(); digits != "" {
+		return append(dst, digits...)
+	}
 	width := 64
 	if d.Schema != nil && d.Schema.Type == data.TypeFloat32 {
 		width = 32
 	}
-	// An integer column reads no exponent.
 	return strconv.AppendFloat(dst, d.Value.Float(), 'f', -1, width)
 }
 
