@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/url"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -96,15 +97,44 @@ func (b *batch) open(p *plugin.Partition, directory []byte, t table, offset int6
 	return f
 }
 
-// upload stores a file, unless an earlier attempt has stored it.
-func (b *batch) upload(ctx context.Context, to Bucket, p *plugin.Partition, f *file) error {
-	topic := fmt.Sprintf("%x/", p.TopicID)
-	tag := fmt.Sprintf("%s%d/%d", topic, b.End, b.Clock)
-	switch found, err := to.Tag(ctx, f.key); {
-	case err != nil || found == tag:
+// The parts of an object's tag, which slashes separate.
+const (
+	tagTopic = iota
+	tagEnd
+	tagClock
+	tagConnector
+	tagParts
+)
+
+// conflict says what an object holds that the file with the given tag must not replace, or "". The same
+// connector may write the same range again. An object without a tag is from the sink that this one has replaced.
+func conflict(found string, own [tagParts]string) string {
+	var other [tagParts]string
+	copy(other[:], strings.Split(found, "/"))
+	switch {
+	case found == "":
+	case other[tagTopic] != own[tagTopic]:
+		return "records of another topic that had the same name"
+	case other[tagConnector] != own[tagConnector]:
+		return fmt.Sprintf("records that the connector %q has written", other[tagConnector])
+	case other[tagEnd] != own[tagEnd]:
+		return "another range of offsets, from before the connector's offsets were moved back"
+	}
+	return ""
+}
+
+// upload stores a file of a connector, unless an earlier attempt has stored it.
+func (b *batch) upload(ctx context.Context, to Bucket, connector string, p *plugin.Partition, f *file) error {
+	parts := [tagParts]string{
+		tagTopic: fmt.Sprintf("%x", p.TopicID), tagEnd: fmt.Sprint(b.End), tagClock: fmt.Sprint(b.Clock), tagConnector: url.PathEscape(connector),
+	}
+	tag := strings.Join(parts[:], "/")
+	found, err := to.Tag(ctx, f.key)
+	if err != nil || found == tag {
 		return retried(err)
-	case found != "" && !strings.HasPrefix(found, topic):
-		return fmt.Errorf("the file %q holds records of another topic that was named %q: move that topic's files, or change topics.dir and reset the offsets", f.key, p.Topic)
+	}
+	if held := conflict(found, parts); held != "" {
+		return fmt.Errorf("the file %q holds %s: move the earlier files away and restart the connector, or change topics.dir and reset the offsets", f.key, held)
 	}
 	content, format := &f.spool, &b.Layout.Format
 	if format.encodes() {

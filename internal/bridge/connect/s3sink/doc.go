@@ -12,5 +12,6 @@
 // record is in one file although the clock decides when files close (ADR 61).
 //
 // Each object is tagged with its intent. An object that already has the tag is left alone, since
-// compaction may have thinned the range after readers saw it.
+// compaction may have thinned the range after readers saw it. An object of another connector, topic
+// or range fails the connector, since replacing it would lose or repeat records.
 package s3sink

@@ -240,7 +240,7 @@ func (r *run) close(ctx context.Context, input int) error {
 		}
 	}
 	for _, f := range b.files {
-		if err := b.upload(ctx, r.bucket, &r.partitions[input], f); err != nil {
+		if err := b.upload(ctx, r.bucket, r.task.ID().Connector, &r.partitions[input], f); err != nil {
 			return err
 		}
 		r.buffered -= int64(len(f.spool.buffer))

@@ -178,6 +178,32 @@ func TestRecreatedTopicReplacesNoFile(t *testing.T) {
 	}
 }
 
+func TestRewindOrSecondConnectorReplacesNoFile(t *testing.T) {
+	const first = "topics/t/partition=0/t+0+0000000000.json"
+	m := newMemory()
+	fromStart := func(flush string) error {
+		task := sinktest.NewTask(1)
+		task.Time = task.Time.Add(time.Duration(len(m.files)) * time.Second)
+		for n := range 6 {
+			task.Add(0, event(n, "a"))
+		}
+		return m.run(t, task, "flush.size="+flush)
+	}
+	if err := errors.Join(fromStart("2"), fromStart("2")); err != nil {
+		t.Fatalf("writing the same ranges twice: %v", err)
+	}
+	before := maps.Clone(m.files)
+	refused := func(err error, words string) {
+		t.Helper()
+		if err == nil || plugin.IsTemporary(err) || !strings.Contains(err.Error(), words) || !maps.Equal(m.files, before) {
+			t.Errorf("files %v: %v", m.files, err)
+		}
+	}
+	refused(fromStart("3"), "another range of offsets")
+	m.tags[first] += "2" // the tag ends with the connector's name
+	refused(fromStart("2"), `the connector "test2"`)
+}
+
 func TestRecordsThatDoNotFit(t *testing.T) {
 	m, task := newMemory(), sinktest.NewTask(1)
 	task.Add(0, plugin.Record{})
@@ -254,7 +280,7 @@ func TestRefusedSettings(t *testing.T) {
 		{"format.class=io.confluent.connect.s3.format.avro.AvroFormat"},
 		{"topics.dir=a/../b"},
 		{"file.delim=1"},
-		{"timezone=Mars"},
+		{"timezone=Mars", "partitioner.class=" + byDay},
 		{"store.kafka.keys=true"},
 		{"partition.field.name=", "partitioner.class=" + byField},
 		{"path.format=MMM", "partitioner.class=" + byTime, "partition.duration.ms=1"},
