@@ -75,7 +75,7 @@ func insertionsOf(config *plugin.Config) (all []insertion) {
 }
 
 func newInsert(config *plugin.Config) (change, error) {
-	added, schemas := insertionsOf(config), cache[*data.Schema]{}
+	added, schemas, defaults := insertionsOf(config), cache[*data.Schema]{}, config.Bool(defaultsName)
 	switch {
 	case len(added) == 0:
 		return nil, plugin.Invalid("static.field", "or another field to insert is required")
@@ -100,6 +100,9 @@ func newInsert(config *plugin.Config) (change, error) {
 			}
 			return withFields(d.Schema, fields)
 		})
+		for i, f := range d.Schema.Fields {
+			items[i] = valueOf(data.Datum{Schema: f.Schema, Value: items[i]}, defaults)
+		}
 		for _, a := range added {
 			items = append(items, a.value(r))
 		}
@@ -125,7 +128,10 @@ func replaceClasses() []*plugin.TransformClass {
 		{Name: "renames", Type: plugin.List, Doc: "Pairs such as `old:new`."},
 	}
 	return keyAndValue("ReplaceField", "Removes or renames fields.", settings, func(config *plugin.Config) (change, error) {
-		t := &replace{exclude: config.List("exclude"), include: config.List("include"), renames: map[string]string{}, plans: cache[selection]{}}
+		t := &replace{
+			exclude: config.List("exclude"), include: config.List("include"), renames: map[string]string{},
+			defaults: config.Bool(defaultsName), plans: cache[selection]{},
+		}
 		for _, pair := range config.List("renames") {
 			from, to, _ := strings.Cut(pair, ":")
 			if t.renames[from] = to; from == "" || to == "" || strings.Contains(to, ":") {
@@ -139,6 +145,7 @@ func replaceClasses() []*plugin.TransformClass {
 type replace struct {
 	exclude, include []string
 	renames          map[string]string
+	defaults         bool
 	plans            cache[selection]
 }
 
@@ -178,7 +185,7 @@ func (t *replace) apply(d data.Datum, _ *plugin.Record, arena *data.Arena) (data
 		return plan, err
 	})
 	for _, i := range plan.from {
-		items = append(items, old[i])
+		items = append(items, valueOf(data.Datum{Schema: d.Schema.Fields[i].Schema, Value: old[i]}, t.defaults))
 	}
 	return data.Datum{Schema: plan.schema, Value: data.Struct(items)}, err
 }
