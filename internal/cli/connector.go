@@ -116,10 +116,14 @@ func showList[T any](a *App, call connectCall, path string, columns []string, ro
 }
 
 func (a *App) connectorValidate() *cobra.Command {
-	cmd := &cobra.Command{Use: "validate [SETTING=VALUE...]", Short: "Check settings and test the connection, without creating anything", Args: arguments(0, -1)}
+	cmd := &cobra.Command{Use: "validate [NAME] [SETTING=VALUE...]", Short: "Check settings and test the connection, without creating anything", Args: arguments(0, -1)}
 	settings := settingsFlag(cmd)
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
-		given, err := settings("", args)
+		name := ""
+		if len(args) > 0 && !strings.Contains(args[0], "=") { // the arguments of create
+			name, args = args[0], args[1:]
+		}
+		given, err := settings(name, args)
 		if err != nil {
 			return err
 		}
@@ -295,9 +299,13 @@ func (a *App) connectorOffsets() *cobra.Command {
 }
 
 func (a *App) connectorDelete() *cobra.Command {
-	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a connector; the position of a source or an S3 sink is kept for a week", Args: arguments(1, 1)}
-	forget := cmd.Flags().Bool("forget", false, "also remove the kept position and settings, even if the connector was deleted before")
+	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a connector; a new one with its name continues from its position", Args: arguments(1, 1)}
+	forget := cmd.Flags().Bool("forget", false, "also remove the kept position and settings, and a sink's group connect-NAME and offsets in its database")
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
-		return a.reportConnector(args[0], "deleted", call("DELETE", fmt.Sprint(connectorPath(args[0]), "?forget=", *forget), nil, nil))
+		err := call("DELETE", fmt.Sprint(connectorPath(args[0]), "?forget=", *forget), nil, nil)
+		if err == nil && !*forget {
+			fmt.Fprintf(a.Err, "note: its position is kept, for a sink in the group connect-%s, whose lag shows until you delete the group\n", args[0])
+		}
+		return a.reportConnector(args[0], "deleted", err)
 	})
 }

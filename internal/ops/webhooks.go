@@ -39,10 +39,18 @@ func ReceiveWebhook(ctx context.Context, n Node, tenant, name string, header htt
 	}
 	r, id, err := hook.Receive(header, body, time.Now())
 	if err != nil {
+		service.Count(c, connect.Unsigned)
 		return apitypes.Produced{}, errUnsigned
 	}
 	written, err := writeAsOwner(ctx, n, c, hook.Target(), r, id)
-	if kind := KindOf(err); err != nil && kind != Invalid && kind != Overloaded {
+	switch kind := KindOf(err); {
+	case err == nil && written.Records[0].Duplicate:
+		service.Count(c, connect.Repeated)
+	case err == nil:
+		service.Count(c, connect.Written)
+	case kind == Invalid:
+		service.Count(c, connect.Refused)
+	case kind != Overloaded:
 		err = Errorf(Unavailable, "the webhook '%s' cannot write: %w", name, err)
 	}
 	return written, err

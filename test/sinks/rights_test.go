@@ -47,7 +47,7 @@ func TestQueueRightIsWithdrawn(t *testing.T) {
 
 	s.permit("^other$", ".*")
 	s.must("POST", "/v1/queues/work/messages", numbered(1, 4))
-	s.await(status, "FAILED", "lacks a right", `"lag":3`)
+	s.await(status, "FAILED", "lacks a right", "access to queue", `"lag":3`)
 	s.await("/v1/queues/work", `"ready": 3`, `"consumers": 0`)
 	e.await(t, 1)
 	s.putAsOwner("second", config, http.StatusBadRequest, "lacks a right")
@@ -116,6 +116,11 @@ func TestWebhookAnswers(t *testing.T) {
 	s.hook("a", hookSecret, "large", strings.Repeat("x", 1<<20+1), http.StatusBadRequest, "larger than")
 	if got := s.cli("consume", "inbox", "--exit"); got != "one\ntwo\n" {
 		t.Errorf("the webhooks have written %q", got)
+	}
+	s.hook("a", "wrong", "1", "", http.StatusUnauthorized, "")
+	s.await("/v1/connect/connectors/a/status", `"records":1`, `"unsigned_requests","number":1`, `"healthy":true`)
+	if got := s.cli("connector", "validate", "named", "connector.class=HttpSource", "topic=inbox", "signature.scheme=github", "signing.secret="+hookSecret); !strings.Contains(got, "are valid") {
+		t.Errorf("validating with a name: %s", got)
 	}
 
 	s.must("PUT", "/v1/tenants/shop", map[string]any{})

@@ -26,6 +26,8 @@ const (
 	storeInput
 	// rejectInput marks an offset of an input as rejected.
 	rejectInput
+	// rejectMessage ends the group of a queue's dead letter. A queue's task has no position to change.
+	rejectMessage
 )
 
 type change struct {
@@ -52,7 +54,7 @@ type span struct {
 type target struct {
 	id   record.TopicID
 	name string
-	// tolerant allows skipping a record that the topic refuses.
+	// tolerant allows a source to skip a record that the topic refuses.
 	tolerant bool
 	// outputs has an element for each partition, and is nil until a step has checked the owner's right.
 	outputs []*job.Output

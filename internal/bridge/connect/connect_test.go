@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +19,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/s3sink"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/webhook"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -38,6 +41,12 @@ var rowSchema = &data.Schema{Type: data.TypeStruct, Name: "Row", Fields: []data.
 type source struct{ numbers }
 
 func (numbers) Validate(context.Context) []plugin.Problem { return nil }
+
+// Validate reads the settings that RunSource applies.
+func (s source) Validate(context.Context) []plugin.Problem {
+	_, _ = s.config.String("password"), s.config.Int("count")
+	return nil
+}
 
 func (s source) RunSource(ctx context.Context, task plugin.SourceTask) error {
 	if password := s.config.String("password"); password != "" {
@@ -107,6 +116,8 @@ type cluster struct {
 	t       *testing.T
 	broker  *broker.Broker
 	secrets string
+	// forgotten counts the offsets that the class Picky was told to forget.
+	forgotten atomic.Int32
 }
 
 func start(t *testing.T) *cluster {
@@ -116,6 +127,7 @@ func start(t *testing.T) *cluster {
 		Broker: c.broker, Clock: clock.System(), Scheduler: clock.Goroutines{}, Logger: logger,
 		Secrets: connect.Secrets{EnvPrefix: "CONNECTOR_", Dir: c.secrets}, SpoolDir: func() (string, error) { return "", nil },
 		Classes: []*plugin.Class{
+			webhook.Class(), s3sink.ClassWith(openEmptyBucket), pickyClass(&c.forgotten),
 			{Names: []string{"Source"}, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return source{numbers{x}}, nil }},
 			{Names: []string{"Sink"}, Sink: true, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return sink{numbers{x}}, nil }},
 			{Names: []string{"Keeper"}, Sink: true, Stores: true, New: func(*plugin.Config, *plugin.Host) (plugin.Connector, error) { return keeper{}, nil }},
@@ -249,14 +261,16 @@ func TestDeletedSinkKeepsItsStateUnlessItsGroupMoves(t *testing.T) {
 		c.await(c.put("Keeper", "topics=rows"), want)
 	}
 	nothing := func(done func(error)) { done(nil) }
-	recreate(false, nothing, "at 0 with [intent]")
-	recreate(false, func(done func(error)) {
+	move := func(done func(error)) {
 		moved := group.CommitTopic{Topic: c.broker.Metadata.TopicOf("", "rows").ID, Name: "rows", Partitions: []group.CommitPartition{{Offset: 4, Epoch: -1}}}
 		c.broker.Groups.ResetOffsets(shard.NoClient, &group.Commit{Group: "connect-Keeper", Generation: -1, Retention: -1, Topics: []group.CommitTopic{moved}}, done)
-	}, "at 4 with []")
+	}
+	recreate(false, nothing, "at 0 with [intent]")
+	recreate(false, move, "at 4 with []")
 	recreate(false, nothing, "at 4 with [intent]")
-	recreate(true, nothing, "at 4 with []")
 	recreate(false, func(done func(error)) { c.broker.Groups.DeleteGroup(shard.NoClient, "connect-Keeper", done) }, "at 0 with []")
+	recreate(false, move, "at 4 with []")
+	recreate(true, nothing, "at 0 with []")
 }
 
 func TestTransforms(t *testing.T) {

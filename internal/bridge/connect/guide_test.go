@@ -24,6 +24,10 @@ var rewrite = flag.Bool("rewrite", false, "write the tables of settings in docs/
 
 var generated = regexp.MustCompile(`(?s)<!-- settings: (\S+) -->.*?<!-- end of settings -->`)
 
+func builtIn() []*plugin.Class {
+	return []*plugin.Class{pgcdc.Class(nil), pgsink.Class(nil), s3sink.Class(), httpsink.Class(), webhook.Class()}
+}
+
 // TestGuide generates what the manual has between <!-- settings: NAME --> and <!-- end of settings -->.
 // NAME is a class, "sink" or "source" for the common settings, or "transformation" or "predicate".
 func TestGuide(t *testing.T) {
@@ -31,8 +35,7 @@ func TestGuide(t *testing.T) {
 	tables["source"] = tableOf(slices.DeleteFunc(connect.CommonSettings(false), func(s plugin.Setting) bool {
 		return plugin.Find(connect.CommonSettings(true), s.Name) != nil
 	}))
-	classes := []*plugin.Class{pgcdc.Class(nil), pgsink.Class(nil), s3sink.Class(), httpsink.Class(), webhook.Class()}
-	for _, p := range connect.New(connect.Options{Classes: classes, Transforms: debezium.Transforms()}).Plugins() {
+	for _, p := range connect.New(connect.Options{Classes: builtIn(), Transforms: debezium.Transforms()}).Plugins() {
 		for _, name := range p.Names {
 			tables[name] = tableOf(p.Settings)
 		}

@@ -18,6 +18,8 @@ const (
 	maxRejected = 100_000
 	// KeepDeleted is how long the position of a deleted connector is kept.
 	KeepDeleted = 7 * 24 * time.Hour
+	// keepReceipts is how long the counts of a plugin.Receiver are kept after its last request.
+	keepReceipts = 90 * 24 * time.Hour
 	// expiryMargin is how much later it is removed, so that no request is creating it again at that moment.
 	expiryMargin = time.Hour
 
@@ -28,7 +30,8 @@ const (
 	// wakeBytes is the size of changes that is worth a step while a commit is in flight.
 	wakeBytes = 256 << 10
 	// A queue's task asks for at most maxCredit messages at once, and for none while its connector has
-	// maxHeldBytes unsettled. It commits its counts at most every countInterval.
+	// maxHeldBytes unsettled. It commits its counts at most every countInterval, as a node does those of
+	// a plugin.Receiver.
 	maxCredit     = 256
 	maxHeldBytes  = 16 << 20
 	countInterval = time.Second

@@ -74,7 +74,10 @@ func (s *Service) Put(ctx context.Context, r *Request) (Stored, error) {
 	}
 	stored := Stored{Created: !exists, Warnings: u.messages(true)}
 	if old == nil {
-		stored.Connector, err = s.create(ctx, r, config)
+		if stored.Connector, err = s.create(ctx, r, config); err == nil && stored.spec.Starts != nil {
+			stored.Warnings = append(stored.Warnings, fmt.Sprintf(
+				"the sink continues from the offsets of the group %q: to read from the start, stop it and reset its offsets", groupOf(stored.job)))
+		}
 		return stored, err
 	}
 	stored.Connector, err = s.update(ctx, old, func(c *Connector, next *jobstate.Update) error {
@@ -223,7 +226,8 @@ func (s *Service) ResetTopics(ctx context.Context, c *Connector) error {
 
 // Delete deletes a connector. A sink leaves its offsets in its group. The position of a source, or of a sink
 // that stores more than offsets, is kept for KeepDeleted with its configuration, unless forget is set. With
-// forget, it also removes a connector that was deleted before. Error: ErrUnknown.
+// forget, it also removes a connector that was deleted before, and a sink's offsets in its group and in the
+// outside system. Errors: ErrUnknown, and those of the outside system, after which the sink is stopped.
 func (s *Service) Delete(ctx context.Context, tenant, name string, forget bool) error {
 	c, err := s.find(tenant, name)
 	switch {
@@ -234,6 +238,11 @@ func (s *Service) Delete(ctx context.Context, tenant, name string, forget bool) 
 	case c.spec.Sink && c.spec.Deleted == 0:
 		if err := s.SetState(ctx, c, rest.Stopped); err != nil {
 			return err
+		}
+	}
+	if forget && c.spec.Sink {
+		if err := s.forgetOffsets(ctx, c); err != nil {
+			return fmt.Errorf("the connector %q is stopped, but not deleted: %w. Try again, or delete it without forgetting its offsets", name, err)
 		}
 	}
 	if class := s.Class(c.spec.Config[className]); forget || c.spec.Sink && (class == nil || !class.Stores) {

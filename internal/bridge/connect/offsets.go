@@ -137,6 +137,24 @@ func (s *Service) SetOffsets(ctx context.Context, c *Connector, offsets []plugin
 	return nil
 }
 
+// forgetOffsets removes what a sink that no longer runs has left outside its job, from which a new sink with
+// its name would continue.
+func (s *Service) forgetOffsets(ctx context.Context, c *Connector) error {
+	if c.spec.Deleted == 0 { // a sink that is kept after its deletion has no offsets outside
+		if err := s.setSinkOffsets(ctx, c, nil); err != nil {
+			return err
+		}
+	}
+	if groupOf(c.job) == "" {
+		return nil
+	}
+	err := broker.AwaitContext(ctx, func(done func(error)) { s.broker.Groups.DeleteGroup(shard.ClientOf(ctx), groupOf(c.job), done) })
+	if errors.Is(err, group.ErrUnknownGroup) || errors.Is(err, group.ErrNotEmpty) { // members, such as a Connect worker's, keep their group
+		return nil
+	}
+	return err
+}
+
 func (s *Service) setSourceOffsets(ctx context.Context, c *Connector, offsets []plugin.Offset) error {
 	if c.spec.Reset, c.spec.Position = c.spec.Reset+1, nil; len(offsets) == 0 {
 		return nil

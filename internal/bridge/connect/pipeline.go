@@ -48,7 +48,7 @@ func newPipeline(u *setup, schemas convert.Registry) *pipeline {
 	}
 	return &pipeline{
 		key: of("key", "KEY_CONVERTER"), value: of("value", "VALUE_CONVERTER"), header: of("header", "HEADER_CONVERTER"),
-		steps: u.steps, tolerant: u.config.String("errors.tolerance") == "all",
+		steps: u.steps, tolerant: u.config.String(toleranceName) == "all",
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
 // This file finds the queues of a plugin.QueueSink. Each name in the setting queues has a task, whose
@@ -81,9 +82,12 @@ func (s *Service) checkQueues(u *setup, owner access.Principal, tenant string, c
 	for _, q := range s.queuesOf(tenant, config) {
 		u.refuseIf(queuesName, s.authorize(owner, tenant, access.Consume, q.Name()))
 		u.refuseIf(queuesName, q.CheckLock(nil))
+		if own := q.Settings(); own.DeliveryLimit >= 0 && own.DeliveryLimit != lease.CountOnly && !own.DeadLetter {
+			u.warn(queuesName, "the queue %q drops a message that reaches its delivery limit: give it a dead-letter target", q.Name())
+		}
 	}
 	for _, problem := range s.missingQueues(tenant, config) {
-		u.add(u.parts[0], plugin.Problem{Setting: queuesName, Message: problem, Warning: true})
+		u.warn(queuesName, "%s", problem)
 	}
 }
 

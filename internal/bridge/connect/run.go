@@ -84,7 +84,9 @@ func (r *run) once(ctx context.Context) (err error) {
 	} else if err != nil {
 		return err
 	}
-	r.pipeline = newPipeline(r.setup, registryOf(r.task))
+	if !r.class.Receives {
+		r.pipeline = newPipeline(r.setup, registryOf(r.task))
+	}
 	switch connector := r.connector.(type) {
 	case plugin.Sink:
 		if sink, is := connector.(plugin.QueueSink); is && r.task.queue != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // queueRun implements plugin.QueueTask. The queue keeps all progress, so the task commits only its
-// report and its counts.
+// report, its counts, and the records for a dead-letter topic.
 type queueRun struct {
 	*run
 	session  *queues.Session
@@ -26,6 +26,11 @@ type queueRun struct {
 	heldBytes int
 	// settled has the leases by outcome, until flush sends them to the queue.
 	settled [len(queueOutcomes)][]queues.LeaseID
+	// letters is the dead-letter topic, or nil. lettered has the held messages whose dead letters wait for a commit.
+	letters  *target
+	lettered []*plugin.SinkRecord
+	// failure is set by a bad message that may not be skipped. It ends the run at the next Receive or Sleep.
+	failure error
 	// uncounted is set while counts wait for a commit. countedAt is the monotonic time when one was last asked for.
 	uncounted bool
 	countedAt time.Duration
@@ -49,6 +54,10 @@ func (r *run) runQueue(ctx context.Context, sink plugin.QueueSink) error {
 	q := &queueRun{run: r, session: r.task.service.broker.Queues.OpenSession(), held: map[*plugin.SinkRecord]queues.LeaseID{}}
 	defer q.close()
 	if err := queue.CheckLock(q.session); err != nil {
+		return err
+	}
+	var err error
+	if q.letters, err = r.deadLetterTopic(ctx); err != nil {
 		return err
 	}
 	spec := &queues.ConsumerSpec{Session: q.session, Deliver: q.deliver, Cancelled: q.cancel}
@@ -113,6 +122,9 @@ func (q *queueRun) Queue() (name string, id [16]byte) {
 }
 
 func (q *queueRun) Receive(ctx context.Context, limit int, wait time.Duration) ([]*plugin.SinkRecord, error) {
+	if err := q.finishRejections(ctx); err != nil {
+		return nil, err
+	}
 	q.flush()
 	room := max(limit-len(q.held), 0)
 	if q.heldBytes >= maxHeldBytes {
@@ -152,7 +164,7 @@ func (q *queueRun) Receive(ctx context.Context, limit int, wait time.Duration) (
 			q.end(m, plugin.Ack)
 		}
 	}
-	return kept, nil
+	return kept, q.finishRejections(ctx)
 }
 
 // grant raises the credit, so that the given number of messages can wait for Receive.
@@ -180,6 +192,9 @@ func (q *queueRun) take(n int) ([]queues.Delivery, error) {
 
 // Sleep leaves the queue's messages to other consumers, and out of reach of the consumer timeout.
 func (q *queueRun) Sleep(ctx context.Context, d time.Duration) error {
+	if err := q.finishRejections(ctx); err != nil {
+		return err
+	}
 	q.suspend()
 	return q.run.Sleep(ctx, d)
 }
@@ -207,7 +222,7 @@ var errRefused = errors.New("the outside system has refused it")
 
 func (q *queueRun) Settle(m *plugin.SinkRecord, outcome plugin.Outcome) {
 	if outcome == plugin.DeadLetter {
-		q.deadLetter(m, errRefused)
+		q.deadLetter(m, &recordError{"TASK_PUT", q.class.Names[0], errRefused})
 		return
 	}
 	if q.end(m, outcome); outcome == plugin.Ack {
@@ -215,10 +230,41 @@ func (q *queueRun) Settle(m *plugin.SinkRecord, outcome plugin.Outcome) {
 	}
 }
 
-func (q *queueRun) deadLetter(m *plugin.SinkRecord, cause error) {
-	q.end(m, plugin.DeadLetter)
+// deadLetter gives up a message: to the connector's dead-letter topic, or else to the queue's target. Without
+// either the queue would drop it, which only errors.tolerance may allow.
+func (q *queueRun) deadLetter(m *plugin.SinkRecord, cause *recordError) {
+	name := q.task.queue.Name()
+	message := fmt.Sprintf("offset %d of the queue %q", m.Raw.Offset, name)
+	switch {
+	case q.letters != nil:
+		q.addLetter(q.letters, &plugin.Partition{Topic: name}, &m.Raw, cause)
+		q.hand(change{kind: rejectMessage})
+		q.lettered = append(q.lettered, m)
+	case q.pipeline.tolerant || q.task.queue.Settings().DeadLetter:
+		q.end(m, plugin.DeadLetter)
+	default: // the message stays held, and returns to the queue when the run ends
+		if q.failure == nil {
+			q.failure = fmt.Errorf("%s: %s. %s, or give the queue a dead-letter target", message, cause.Error(), howToSkip)
+		}
+		return
+	}
 	q.count(countRejected)
-	q.noteRejection(fmt.Sprintf("offset %d of the queue %q", m.Raw.Offset, q.task.queue.Name()), cause)
+	q.noteRejection(message, cause)
+}
+
+// finishRejections acknowledges the messages in lettered, once their dead letters are committed. It returns
+// the error of a message that fails the connector.
+func (q *queueRun) finishRejections(ctx context.Context) error {
+	if len(q.lettered) > 0 {
+		if err := q.Commit(ctx); err != nil {
+			return err
+		}
+	}
+	for _, m := range q.lettered {
+		q.end(m, plugin.Ack)
+	}
+	q.lettered = nil
+	return q.failure
 }
 
 func (q *queueRun) end(m *plugin.SinkRecord, outcome plugin.Outcome) {

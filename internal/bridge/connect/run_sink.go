@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // sinkRun implements plugin.SinkTask.
@@ -31,12 +32,18 @@ func (r *run) runSink(ctx context.Context, sink plugin.Sink) (err error) {
 		s.SeekTo(i, p.Offset)
 		s.Pause(i, false)
 	}
-	if name := r.config.String(deadLettersName); name != "" && r.pipeline.tolerant {
-		if s.letters, err = r.target(ctx, name); err != nil {
-			return err
-		}
+	if s.letters, err = r.deadLetterTopic(ctx); err != nil {
+		return err
 	}
 	return sink.RunSink(ctx, s)
+}
+
+// deadLetterTopic returns the topic that the settings name for skipped records, or nil.
+func (r *run) deadLetterTopic(ctx context.Context) (to *target, err error) {
+	if name := r.config.String(deadLettersName); name != "" && r.pipeline.tolerant {
+		to, err = r.target(ctx, name)
+	}
+	return to, err
 }
 
 func (s *sinkRun) Partitions() []plugin.Partition { return s.partitions }
@@ -145,7 +152,7 @@ func (s *sinkRun) reject(r *plugin.SinkRecord, cause *recordError) error {
 		return err
 	}
 	if s.letters != nil {
-		s.addLetter(r, cause)
+		s.addLetter(s.letters, from, &r.Raw, cause)
 	}
 	s.positions[r.Input].reject(offset, s.task.rejectedLimit())
 	s.hand(change{kind: rejectInput, index: int32(r.Input), number: offset})
@@ -154,28 +161,28 @@ func (s *sinkRun) reject(r *plugin.SinkRecord, cause *recordError) error {
 
 // addLetter adds a dead letter to the open group: the stored record, perhaps with Connect's headers. It gets
 // the current time, so that retention does not remove it at once.
-func (s *sinkRun) addLetter(r *plugin.SinkRecord, cause *recordError) {
-	c, from := &s.open, &s.partitions[r.Input]
+func (r *run) addLetter(to *target, from *plugin.Partition, raw *record.Record, cause *recordError) {
+	c := &r.open
 	before := len(c.headers)
-	for name, value := range r.Raw.Headers.All() {
+	for name, value := range raw.Headers.All() {
 		c.headers = append(c.headers, header{c.keep(name), c.keep(value)})
 	}
-	if s.config.Bool("errors.deadletterqueue.context.headers.enable") {
+	if r.config.Bool(letterHeadersName) {
 		exception := "org.apache.kafka.connect.errors.DataException"
 		for _, h := range [...][2]string{
 			{"topic", from.Topic},
 			{"partition", strconv.Itoa(int(from.Number))},
-			{"offset", strconv.FormatInt(int64(r.Raw.Offset), 10)},
-			{"connector.name", s.task.job.Name},
-			{"task.id", strconv.Itoa(s.task.id.Task)},
+			{"offset", strconv.FormatInt(int64(raw.Offset), 10)},
+			{"connector.name", r.task.job.Name},
+			{"task.id", strconv.Itoa(r.task.id.Task)},
 			{"stage", cause.stage},
 			{"class.name", cause.class},
 			{"exception.class.name", exception},
-			{"exception.message", s.describe(cause)},
-			{"exception.stacktrace", exception + ": " + s.describe(cause)},
+			{"exception.message", r.describe(cause)},
+			{"exception.stacktrace", exception + ": " + r.describe(cause)},
 		} {
 			c.headers = append(c.headers, header{c.keep([]byte("__connect.errors." + h[0])), c.keep([]byte(h[1]))})
 		}
 	}
-	c.list = append(c.list, change{index: -1, target: s.letters, key: c.keep(r.Raw.Key), value: c.keep(r.Raw.Value), headers: len(c.headers) - before})
+	c.list = append(c.list, change{index: -1, target: to, key: c.keep(raw.Key), value: c.keep(raw.Value), headers: len(c.headers) - before})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // sourceRun implements plugin.SourceTask.
@@ -36,17 +37,21 @@ func (r sourceRun) Emit(ctx context.Context, emitted *plugin.Record) error {
 		return nil
 	}
 	var c change
+	var to *target
+	if err == nil {
+		to, err = r.target(ctx, record.Topic)
+	}
 	if err == nil {
 		c, err = p.encode(ctx, record, &r.open)
 	}
-	if err == nil {
-		c.target, err = r.target(ctx, record.Topic)
-	}
-	if err == nil {
+	if c.target = to; err == nil {
 		r.open.list = append(r.open.list, c)
 		return nil
 	}
 	r.open.bytes, r.open.headers = r.open.bytes[:bytes], r.open.headers[:headers]
+	if errors.Is(err, broker.ErrInvalidTopic) { // a transform can take the name from the record
+		err = &recordError{"KAFKA_PRODUCE", "", fmt.Errorf("%w. A RegexRouter, as the last transform, can change the name", err)}
+	}
 	if bad, ok := errors.AsType[*recordError](err); ok {
 		if err = r.tolerate(fmt.Sprintf("a record for %q", emitted.Topic), bad); err == nil {
 			r.task.update(func(s *shared) { s.counted[countRejected]++ })
@@ -68,11 +73,13 @@ func (r sourceRun) Ready(ctx context.Context, wait time.Duration) (bool, error) 
 	return r.await(ctx, max(wait, 0), func(s *shared) bool { return s.pending.size() < pendingBytes })
 }
 
+const howToSkip = "To skip such records, set errors.tolerance to all"
+
 // tolerate takes note of a record that is skipped, or returns the error that fails the connector.
 func (r *run) tolerate(record string, cause error) error {
 	if !r.pipeline.tolerant {
 		// Not wrapped: the cause of a rejection may be marked as temporary.
-		return fmt.Errorf("%s: %s. To skip such records, set errors.tolerance to all", record, cause.Error())
+		return fmt.Errorf("%s: %s. %s", record, cause.Error(), howToSkip)
 	}
 	r.noteRejection(record, cause)
 	return nil
@@ -93,10 +100,13 @@ func (r *run) target(ctx context.Context, name string) (*target, error) {
 		return to, nil
 	}
 	name = strings.Clone(name)
+	t := r.task.service.broker.Metadata.TopicOf(r.task.job.Tenant, name)
+	if err := topic.ValidateName(name); t == nil && err != nil { // neither a right nor waiting would help
+		return nil, err
+	}
 	if err := r.task.authorize(access.Produce, name); err != nil {
 		return nil, err
 	}
-	t := r.task.service.broker.Metadata.TopicOf(r.task.job.Tenant, name)
 	if t == nil {
 		var err error
 		if t, err = r.createTopic(ctx, name); err != nil {
@@ -106,7 +116,7 @@ func (r *run) target(ctx context.Context, name string) (*target, error) {
 	if t.Resharded != nil {
 		return nil, fmt.Errorf("the stream %q has been resharded, so a connector cannot write to it", name)
 	}
-	r.targets[name] = &target{id: t.ID, name: name, tolerant: r.pipeline.tolerant && !r.class.Sink}
+	r.targets[name] = &target{id: t.ID, name: name, tolerant: r.pipeline.tolerant}
 	return r.targets[name], nil
 }
 

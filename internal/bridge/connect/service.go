@@ -65,6 +65,8 @@ type Service struct {
 	objects     map[uint64]*sharedObject
 	inspections map[uint64]*inspection
 	plugins     map[uint64]*cachedPlugin
+	// receipts holds the counts of requests that this node has yet to store.
+	receipts map[job.ID]receipts
 	// expiry is the timer that forgets the next deleted connector, or nil.
 	expiry clock.Timer
 	closed bool
@@ -73,7 +75,7 @@ type Service struct {
 // New returns a service. Its Kind may be used at once, and all else after Start.
 func New(o Options) *Service {
 	return &Service{
-		opts: o, broker: o.Broker,
+		opts: o, broker: o.Broker, receipts: map[job.ID]receipts{},
 		objects: map[uint64]*sharedObject{}, inspections: map[uint64]*inspection{}, plugins: map[uint64]*cachedPlugin{},
 	}
 }

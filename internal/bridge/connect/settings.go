@@ -10,14 +10,17 @@ import (
 
 // The names of common settings that several files use.
 const (
-	nameName        = "name"
-	className       = "connector.class"
-	topicsName      = "topics"
-	topicsRegexName = "topics.regex"
-	queuesName      = "queues"
-	deadLettersName = "errors.deadletterqueue.topic.name"
-	offsetResetName = "consumer.override.auto.offset.reset"
-	creationPrefix  = "topic.creation.default."
+	nameName          = "name"
+	className         = "connector.class"
+	topicsName        = "topics"
+	topicsRegexName   = "topics.regex"
+	queuesName        = "queues"
+	deadLettersName   = "errors.deadletterqueue.topic.name"
+	letterHeadersName = "errors.deadletterqueue.context.headers.enable"
+	toleranceName     = "errors.tolerance"
+	tasksName         = "tasks.max"
+	offsetResetName   = "consumer.override.auto.offset.reset"
+	creationPrefix    = "topic.creation.default."
 )
 
 // The groups of the common settings.
@@ -33,14 +36,14 @@ func CommonSettings(sink bool) []plugin.Setting {
 	all := []plugin.Setting{
 		{Name: nameName, Group: groupCommon, Common: true, Doc: "The connector's name."},
 		{Name: className, Group: groupCommon, Required: true, Doc: "The kind of connector. The part after the last dot is enough."},
-		{Name: "tasks.max", Group: groupCommon, Type: plugin.Int, Min: 1, Default: "1", Doc: "Limits a sink's connections at each node. It does not change the number of tasks."},
+		{Name: tasksName, Group: groupCommon, Type: plugin.Int, Min: 1, Default: "1", Doc: "Limits a sink's connections at each node. It does not change the number of tasks."},
 		{Name: "key.converter", Group: groupConverters, Common: true, Default: convert.JSONClass, Doc: "The format of keys. Its settings start with `key.converter.`."},
 		{Name: "value.converter", Group: groupConverters, Common: true, Default: convert.JSONClass, Doc: "The format of values. Its settings start with `value.converter.`."},
 		{Name: "header.converter", Group: groupConverters, Default: convert.HeaderClass, Doc: "The format of headers."},
 		{Name: "transforms", Group: groupConverters, Type: plugin.List, Doc: "Aliases of transforms, in order. Each needs `transforms.ALIAS.type`."},
 		{Name: "predicates", Group: groupConverters, Type: plugin.List, Doc: "Aliases of predicates. Each needs `predicates.ALIAS.type`."},
 		{
-			Name: "errors.tolerance", Group: groupErrors, Default: "none", Values: []string{"none", "all"},
+			Name: toleranceName, Group: groupErrors, Default: "none", Values: []string{"none", "all"},
 			Doc: "`none` fails the connector at a record that cannot be converted, transformed or written. `all` skips the record.",
 		},
 		{Name: "errors.log.enable", Group: groupErrors, Type: plugin.Boolean, Default: "false", Doc: "Logs each skipped record, without its data."},
@@ -61,7 +64,7 @@ func sinkSettings() []plugin.Setting {
 		{Name: offsetResetName, Group: groupCommon, Default: "earliest", Values: []string{"earliest", "latest"}, Doc: "Where to start in a partition that has no offset yet."},
 		{Name: deadLettersName, Group: groupErrors, Doc: "With `errors.tolerance=all`, the topic or queue for skipped records. A missing topic is created."},
 		{
-			Name: "errors.deadletterqueue.context.headers.enable", Group: groupErrors, Type: plugin.Boolean, Default: "false",
+			Name: letterHeadersName, Group: groupErrors, Type: plugin.Boolean, Default: "false",
 			Doc: "Adds the headers `__connect.errors.*` with a dead letter's origin and error.",
 		},
 		{Name: "errors.deadletterqueue.topic.replication.factor", Support: plugin.Ignored},
@@ -82,6 +85,22 @@ func sourceSettings() []plugin.Setting {
 		{Name: "producer.override.partitioner.*", Support: plugin.Refused},
 	}
 }
+
+// receiverSettings replace the common settings that are about converting and writing records.
+func receiverSettings() []plugin.Setting {
+	const asItArrives = "This connector stores each record as it arrives. To change records, use a query or the transforms of a sink."
+	all := []plugin.Setting{
+		{Name: "transforms", Aliases: []string{"predicates"}, Support: plugin.Refused, Doc: asItArrives},
+		{Name: "errors.*", Support: plugin.Ignored, Doc: "The sender gets an error for a record that cannot be written."},
+		{Name: "topic.creation.*", Support: plugin.Ignored, Doc: "This connector creates no topic."},
+	}
+	for _, side := range converterSides {
+		all = append(all, plugin.Setting{Name: side + ".converter", Support: plugin.Refused, Default: convert.ByteArrayClass, Values: []string{"ByteArrayConverter"}, Doc: asItArrives})
+	}
+	return all
+}
+
+var converterSides = []string{"key", "value", "header"}
 
 // clientSettings are those of the Kafka clients that Connect would use.
 func clientSettings() []plugin.Setting {
@@ -106,6 +125,9 @@ func SettingsOf(class *plugin.Class) []plugin.Setting {
 		}
 	}
 	own := slices.IndexFunc(common, func(s plugin.Setting) bool { return s.Group != groupCommon })
+	if class.Receives {
+		return slices.Concat(common[:own], class.Settings, receiverSettings())
+	}
 	return slices.Concat(common[:own], class.Settings, common[own:])
 }
 

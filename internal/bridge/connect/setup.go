@@ -60,8 +60,10 @@ func (s *Service) layOut(config rest.Config) *layout {
 		return l
 	}
 	table := SettingsOf(l.class)
-	l.parts[0].table = table
-	for _, side := range []string{"key", "value", "header"} {
+	if l.parts[0].table = table; l.class.Receives {
+		return l
+	}
+	for _, side := range converterSides {
 		l.addConverter(side+".converter", cmp.Or(strings.TrimSpace(config[side+".converter"]), plugin.Find(table, side+".converter").Default))
 	}
 	l.addAliases(config, "predicates", transform.Predicates(), nil)
@@ -78,6 +80,12 @@ func (s *Service) transforms() []*plugin.TransformClass {
 
 func (l *layout) refuse(setting, format string, args ...any) {
 	l.problems = append(l.problems, plugin.Invalid(setting, format, args...))
+}
+
+func (l *layout) warn(setting, format string, args ...any) {
+	p := plugin.Invalid(setting, format, args...)
+	p.Warning = true
+	l.problems = append(l.problems, p)
 }
 
 func (l *layout) addConverter(setting, name string) {
@@ -140,17 +148,17 @@ func (l *layout) setting(name string) *plugin.Setting {
 	return plugin.Find(p.table, name[len(p.prefix):])
 }
 
-// isSecret is true also for a setting that no table has.
-func (l *layout) isSecret(name string) bool {
+// isSecret is true also for a setting that no table has, and for a URL that may hold a secret.
+func (l *layout) isSecret(name, value string) bool {
 	s := l.setting(name)
-	return name != nameName && name != className && (s == nil || s.Type == plugin.Password)
+	return name != nameName && name != className && (s == nil || s.Type == plugin.Password || isSecretURL(name, value))
 }
 
 // Masked returns a copy of a configuration with rest.Hidden in place of its secrets.
 func (s *Service) Masked(config rest.Config) rest.Config {
 	l, masked := s.layOut(config), maps.Clone(config)
 	for name, value := range config {
-		if value != "" && l.isSecret(name) {
+		if value != "" && l.isSecret(name, value) {
 			masked[name] = rest.Hidden
 		}
 	}
@@ -193,7 +201,7 @@ func (s *Service) setUp(tenant string, config rest.Config) *setup {
 		}
 	}
 	if u.config = u.parts[0].config; u.class.Sink && !u.unresolved {
-		u.checkSubscription(config, s.queueNames(config) != nil)
+		u.checkSubscription(config, s.queueNames(config))
 	}
 	if u.err() != nil {
 		return u
@@ -216,7 +224,7 @@ func (u *setup) resolve(config rest.Config, secrets Secrets) map[*part]map[strin
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		p := u.partOf(name)
 		if p.prefix == "" && (strings.HasPrefix(name, "transforms.") || strings.HasPrefix(name, "predicates.")) {
-			u.add(p, plugin.Problem{Setting: name, Message: "has no effect, because its alias is not listed", Warning: true})
+			u.warn(name, "has no effect, because its alias is not listed")
 			continue
 		}
 		if slices.Contains(literalNames, name) && placeholder.MatchString(config[name]) {
@@ -230,8 +238,8 @@ func (u *setup) resolve(config rest.Config, secrets Secrets) map[*part]map[strin
 			u.unresolved = true
 			u.refuse(name, "%v", err)
 		}
-		if u.redactor = append(u.redactor, found...); u.setting(name) != nil && u.setting(name).Support == plugin.Supported && u.isSecret(name) {
-			u.redactor = append(u.redactor, value)
+		if u.redactor = append(u.redactor, found...); u.setting(name) != nil && u.setting(name).Support == plugin.Supported && u.isSecret(name, value) {
+			u.redactor = append(append(u.redactor, value), secretsOfURL(value)...)
 		}
 		values[p][name[len(p.prefix):]] = value
 	}
@@ -262,17 +270,15 @@ func (u *setup) addError(of *part, err error) {
 	}
 }
 
-func (u *setup) checkSubscription(config rest.Config, hasQueues bool) {
+func (u *setup) checkSubscription(config rest.Config, queues []string) {
 	subscribed, err := subscriptionOf(config)
 	switch letters := u.config.String(deadLettersName); {
 	case err != nil:
 		u.addError(u.parts[0], err)
-	case (subscribed.names == nil) == (subscribed.pattern == nil) && (subscribed.names != nil || !hasQueues):
+	case (subscribed.names == nil) == (subscribed.pattern == nil) && (subscribed.names != nil || queues == nil):
 		u.refuse(topicsName, "or topics.regex is required, but not both")
-	case letters != "" && subscribed.matches(letters):
-		u.refuse(deadLettersName, "must not be a topic that the connector reads")
-	case letters != "" && u.config.String("errors.tolerance") != "all":
-		u.add(u.parts[0], plugin.Problem{Setting: deadLettersName, Message: "has no effect without errors.tolerance=all", Warning: true})
+	case letters != "" && (subscribed.matches(letters) || slices.Contains(queues, letters)):
+		u.refuse(deadLettersName, "must not be a topic or queue that the connector reads")
 	}
 }
 
@@ -287,8 +293,9 @@ func (u *setup) createSteps() {
 		if u.addError(p, err); !strings.HasPrefix(p.prefix, "transforms.") {
 			continue
 		}
-		next := step{part: p, Transform: created[p], negate: p.config.Bool("negate")}
+		next := step{part: p, Transform: created[p]}
 		if alias := p.config.String("predicate"); alias != "" {
+			next.negate = p.config.Bool("negate")
 			condition := u.partAt("predicates." + alias + ".")
 			if next.predicate = created[condition]; condition == nil {
 				u.refuse(p.prefix+"predicate", "must be an alias that the setting predicates lists")

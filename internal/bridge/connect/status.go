@@ -59,6 +59,9 @@ func (s *Service) Status(ctx context.Context, c *Connector) rest.Status {
 	if c.State() != rest.Deleted {
 		s.addLag(ctx, &st, p)
 	}
+	if class := s.Class(st.Class); class != nil && class.Receives {
+		s.showReceipts(ctx, &st, c)
+	}
 	facts, err := s.inspect(c)
 	if err != nil && len(st.Problems) == 0 && c.State() != rest.Deleted {
 		addProblems(&st, err.Error())

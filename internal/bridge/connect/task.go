@@ -238,7 +238,12 @@ func (t *task) authorize(a access.Action, topic string) error {
 
 func (s *Service) authorize(owner access.Principal, tenant string, a access.Action, topic string) error {
 	owner.Tenant = tenant
-	if err := job.Authorize(s.broker, owner, job.Right{Action: a, Resource: access.Resource{Tenant: tenant, Type: access.Topic, Name: topic}}); err != nil {
+	resource := access.Resource{Tenant: tenant, Type: access.Topic, Name: topic}
+	err := job.Authorize(s.broker, owner, job.Right{Action: a, Resource: resource})
+	if err != nil && s.queue(tenant, topic) != nil { // job.Authorize calls a queue a topic
+		err = s.broker.Authorize(owner, a, resource)
+	}
+	if err != nil {
 		return fmt.Errorf("the connector's owner lacks a right: %w", err)
 	}
 	return nil

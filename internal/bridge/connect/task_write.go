@@ -95,12 +95,13 @@ func (t *task) writeRecords(now time.Time, records []change, add bool) (nextHead
 			r.Timestamp = now.UnixMilli()
 		}
 		out, err := t.outputOf(c, r.Key)
-		if err != nil {
+		switch {
+		case errors.Is(err, errNoPartition):
+		case err != nil:
 			return 0, err
-		}
-		if add {
+		case add:
 			err = out.Add(&r)
-		} else {
+		default:
 			err = out.Check(&r)
 		}
 		if err := t.written(now, c.target, err, add); err != nil {
@@ -118,14 +119,19 @@ func (t *task) written(now time.Time, to *target, err error, added bool) error {
 		t.counted[countRecords]++
 	case err == nil || errors.Is(err, job.ErrNotYet):
 		return err
-	case !to.tolerant:
+	case t.spec.Sink:
 		return fmt.Errorf("the topic %q refuses a record: %w", to.name, err)
+	case !to.tolerant:
+		return fmt.Errorf("the topic %q refuses a record: %w. %s", to.name, err, howToSkip)
 	case added:
 		t.counted[countRejected]++
 		t.position.rejection, t.position.rejectedAt = jobstate.ShortError(fmt.Sprintf("the topic %q refused it: %v", to.name, err)), now.UnixMilli()
 	}
 	return nil
 }
+
+// errNoPartition is a record's fault, since a transform can take the partition from its data.
+var errNoPartition = errors.New("it has too few partitions")
 
 // outputOf returns the output for a record's partition.
 func (t *task) outputOf(c *change, key []byte) (_ *job.Output, err error) {
@@ -141,7 +147,7 @@ func (t *task) outputOf(c *change, key []byte) (_ *job.Output, err error) {
 	number, count := int(c.index), uint32(len(to.outputs))
 	switch {
 	case number >= len(to.outputs):
-		return nil, fmt.Errorf("a record is for partition %d of %q, which has only %d: add partitions", number, to.name, count)
+		return nil, fmt.Errorf("%w: the record is for partition %d, and there are %d", errNoPartition, number, count)
 	case number >= 0:
 	case key != nil:
 		number = int(murmur.Sum(key) % count)

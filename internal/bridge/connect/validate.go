@@ -46,12 +46,17 @@ func (s *Service) validate(ctx context.Context, owner access.Principal, tenant s
 		if name := u.config.String(deadLettersName); name != "" {
 			u.refuseIf(deadLettersName, cmp.Or(s.authorize(owner, tenant, access.Produce, name), s.checkNewTopic(ctx, u.newTopic(tenant, name))))
 		}
-	} else if sample := u.newTopic(tenant, "connect-validation"); sample.Config != nil || sample.Partitions != -1 {
-		u.refuseIf(creationPrefix+"partitions", s.checkNewTopic(ctx, sample))
+	} else if !u.class.Receives {
+		if sample := u.newTopic(tenant, "connect-validation"); sample.Config != nil || sample.Partitions != -1 {
+			u.refuseIf(creationPrefix+"partitions", s.checkNewTopic(ctx, sample))
+		}
 	}
 	for _, p := range u.connector.Validate(ctx) {
 		p.Message = u.redact(p.Message)
 		u.add(u.parts[0], p)
+	}
+	if u.err() == nil { // otherwise Validate may have stopped before it read all settings
+		u.checkEffect()
 	}
 	return u
 }
@@ -77,7 +82,7 @@ func (s *Service) checkInputs(u *setup, owner access.Principal, tenant string, c
 		}
 	}
 	for _, problem := range s.missingInputs(tenant, subscribed) {
-		u.add(u.parts[0], plugin.Problem{Setting: setting, Message: problem, Warning: true})
+		u.warn(setting, "%s", problem)
 	}
 }
 
@@ -120,7 +125,7 @@ func (s *Service) Validate(ctx context.Context, owner access.Principal, tenant s
 	add := func(row plugin.Setting) {
 		d := definitionOf(&row, len(v.Configs))
 		value := rest.Value{Name: row.Name, Value: d.DefaultValue, RecommendedValues: append([]string{}, row.Values...), Errors: []string{}, Visible: true}
-		if given, ok := config[row.Name]; ok && u.isSecret(row.Name) {
+		if given, ok := config[row.Name]; ok && u.isSecret(row.Name, given) {
 			value.Value = new(rest.Hidden)
 		} else if ok {
 			value.Value = &given

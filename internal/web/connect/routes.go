@@ -40,7 +40,7 @@ func Routes() []Route {
 		get("/connectors", "List the connectors' names; with ?expand=status or ?expand=info, get an object by name", list),
 		send("POST", "/connectors", "Create a connector", create),
 		read(one, "Get a connector", func(c *call, x *connect.Connector) (rest.Connector, error) { return c.Describe(x), nil }),
-		act("DELETE", one, "Delete a connector; with ?forget=true, also a source's position", http.StatusNoContent,
+		act("DELETE", one, "Delete a connector; with ?forget=true, also its position and offsets", http.StatusNoContent,
 			func(c *call) error { return c.Delete(c.Context(), c.name, c.flag("forget")) }),
 		read(one+"/config", "Get a connector's settings", func(c *call, x *connect.Connector) (rest.Config, error) { return c.Describe(x).Config, nil }),
 		send("PUT", one+"/config", "Create a connector or replace its settings", func(c *call, config rest.Config) (rest.Connector, error) {

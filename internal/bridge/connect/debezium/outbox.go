@@ -66,8 +66,8 @@ func newOutbox(config *plugin.Config) (plugin.Transform, error) {
 		topicTemplate:  numberedGroup.ReplaceAllString(config.String("route.topic.replacement"), "$${$1}"),
 		ignoresMissing: config.String("table.field.additional.missing") == "ignore", expands: config.Bool("table.expand.json.payload"),
 		failsOnUpdate: config.String("table.op.invalid.behavior") == "fatal", tombstones: config.Bool("route.tombstone.on.empty.payload"),
-		expander: expander{keepsNulls: config.String("table.json.payload.null.behavior") != "ignore"},
 	}
+	o.expander.keepsNulls = o.expands && config.String("table.json.payload.null.behavior") != "ignore"
 	var err error
 	if o.topicPattern, err = regexp.Compile("^(?:" + config.String("route.topic.regex") + ")$"); err != nil {
 		return nil, plugin.Invalid("route.topic.regex", "is not a valid regular expression")

@@ -1,6 +1,7 @@
 package debezium
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -62,11 +63,10 @@ func newUnwrap(config *plugin.Config) (plugin.Transform, error) {
 		usesDefaults: config.Bool("replace.null.with.default"), routeBy: config.String("route.by.field"),
 		fields: additions(config, "add.fields"), headers: additions(config, "add.headers"),
 	}
-	switch mode, older := config.String(deleteMode), config.String("delete.handling.mode"); {
-	case !config.Has(deleteMode) && (older != "" || config.Has("drop.tombstones")):
-		if u.deletes, u.keepsTombstones = older, config.String("drop.tombstones") == "false"; older == "" {
-			u.deletes = "drop"
-		}
+	const olderMode = "delete.handling.mode"
+	switch mode := config.String(deleteMode); {
+	case !config.Has(deleteMode) && (config.String(olderMode) != "" || config.Has("drop.tombstones")):
+		u.deletes, u.keepsTombstones = cmp.Or(config.String(olderMode), "drop"), config.String("drop.tombstones") == "false"
 	case mode == "rewrite-with-tombstone":
 		u.deletes, u.keepsTombstones = "rewrite", true
 	case mode == "delete-to-tombstone":

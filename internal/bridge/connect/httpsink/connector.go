@@ -106,7 +106,7 @@ func (c *connector) setURL(text string) (err error) {
 	case err != nil || c.url.Scheme != "http" && c.url.Scheme != "https" || c.url.Hostname() == "":
 		return plugin.Invalid("url", "must be a URL that starts with http:// or https://")
 	case c.url.User != nil:
-		return plugin.Invalid("url", "must not contain a login, because it is shown to other users: set header.Authorization")
+		return plugin.Invalid("url", "must not contain a login: set header.Authorization")
 	}
 	return nil
 }

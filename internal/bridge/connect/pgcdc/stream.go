@@ -86,7 +86,12 @@ func (s *stream) receiveGroup(ctx context.Context) error {
 		if n == 0 {
 			s.nanos, s.heard = s.task.Now().UnixNano(), s.task.Mono()
 		}
+		before, gathered := s.at, s.task.Gathered()
 		if err := s.handle(ctx, m); err != nil {
+			if gathered > 0 && s.task.Gathered() == gathered { // so that the connector stops exactly before a bad record
+				s.at = before
+				s.advance()
+			}
 			return err
 		}
 	}

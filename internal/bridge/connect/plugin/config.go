@@ -5,21 +5,27 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
-// Config is a checked configuration, with placeholders such as ${env:NAME} resolved. It is immutable.
-// Its methods take a setting's main name and return the default if the setting is absent or empty.
-// They panic for a name that the table lacks.
+// Config is a checked configuration, with placeholders such as ${env:NAME} resolved. Its values do not
+// change, and it may be used concurrently. Its methods take a setting's main name and return the default
+// if the setting is absent or empty. They panic for a name that the table lacks.
+//
+// A Config records which settings were read, and validation warns of the others. So a class reads a
+// setting only where it applies it, in New or at the latest in Validate.
 type Config struct {
 	table  []Setting
 	values map[string]string
+	// read has an entry for each key of values.
+	read map[string]*atomic.Bool
 }
 
 // Parse checks values against a table. The Config is usable if all problems are warnings. No message
 // quotes a value, since any value may come from a secret.
 func Parse(table []Setting, values map[string]string) (*Config, []Problem) {
-	c := &Config{table: table, values: map[string]string{}}
+	c := &Config{table: table, values: map[string]string{}, read: map[string]*atomic.Bool{}}
 	var problems []Problem
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if p := c.set(name, values[name]); p.Message != "" {
@@ -29,7 +35,7 @@ func Parse(table []Setting, values map[string]string) (*Config, []Problem) {
 	for i := range table {
 		s := &table[i]
 		faulty := func(p Problem) bool { return Find(table, p.Setting) == s }
-		if s.Required && c.String(s.Name) == "" && !slices.ContainsFunc(problems, faulty) {
+		if s.Required && c.values[s.Name]+s.Default == "" && !slices.ContainsFunc(problems, faulty) {
 			problems = append(problems, Invalid(s.Name, "is required"))
 		}
 	}
@@ -64,7 +70,7 @@ func (c *Config) set(name, value string) Problem {
 		key = s.Name
 	}
 	if old := c.values[key]; old == "" {
-		c.values[key] = value
+		c.values[key], c.read[key] = value, new(atomic.Bool)
 	} else if value != "" && value != old {
 		return Invalid(name, "is given under two names with different values: keep only %s", s.Name)
 	}
@@ -80,6 +86,7 @@ func (c *Config) Has(name string) bool {
 // String returns a setting of any type.
 func (c *Config) String(name string) string {
 	if value := c.values[name]; value != "" {
+		c.read[name].Store(true)
 		return value
 	}
 	s := Find(c.table, name)
@@ -112,8 +119,19 @@ func (c *Config) Matching(pattern string) map[string]string {
 	matching := map[string]string{}
 	for name, value := range c.values {
 		if Find(c.table, name).Name == pattern {
+			c.read[name].Store(true)
 			matching[name] = value
 		}
 	}
 	return matching
+}
+
+// Unread returns, in order, the supported settings that differ from their defaults and have not been read.
+func (c *Config) Unread() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.values)) {
+		if s, value := Find(c.table, name), c.values[name]; s.Support == Supported && value != "" && value != s.Default && !c.read[name].Load() {
+			names = append(names, name)
+		}
+	}
+	return names
 }

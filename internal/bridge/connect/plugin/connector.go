@@ -21,6 +21,9 @@ type Class struct {
 	// Stores says that a sink calls SinkTask.Store. Its group cannot hold that state, so the position of a
 	// deleted sink is kept like a source's.
 	Stores bool
+	// Receives says that New returns a Receiver. Its records pass no converter or transform, so the
+	// class refuses their settings.
+	Receives bool
 	// Settings are the class's own. The framework adds the common ones, such as name, topics,
 	// tasks.max, the converters, transforms and errors.*; a Config has those too.
 	Settings []Setting

@@ -37,6 +37,7 @@ const (
 	Retry
 	// Release returns the message without counting the attempt, as in an outage.
 	Release
-	// DeadLetter sends the message to the queue's dead-letter target.
+	// DeadLetter sends the message to the connector's dead-letter topic, or else to the queue's target. If
+	// there is neither, and errors.tolerance is none, the message stays and the next Receive or Sleep fails.
 	DeadLetter
 )

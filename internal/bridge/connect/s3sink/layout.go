@@ -40,7 +40,7 @@ type layout struct {
 func layoutOf(c *plugin.Config) (*layout, error) {
 	l := &layout{
 		Root: strings.Trim(c.String("topics.dir"), "/"), Delimiter: c.String("file.delim"), Digits: int(c.Int("filename.offset.zero.pad.width")),
-		Zone: c.String("timezone"), TimeOf: c.String("timestamp.extractor"), TimeField: c.String("timestamp.field"),
+		Zone: "UTC", TimeOf: timeOfClock,
 	}
 	var problems []error
 	require := func(ok bool, setting, message string) {
@@ -67,11 +67,25 @@ func layoutOf(c *plugin.Config) (*layout, error) {
 	case byHour:
 		l.Pattern, l.Period = "'year'=YYYY/'month'=MM/'day'=dd/'hour'=HH", time.Hour.Milliseconds()
 	}
+	l.setTime(c)
 	var formatErr error
 	l.Format, formatErr = formatOf(c)
 	stored, _ := json.Marshal(l) // it has only strings and numbers
 	require(len(stored) <= maxLayoutBytes, "topics.dir", "is too long, together with the other settings for the names of files")
 	return l, errors.Join(append(problems, formatErr, l.prepare())...)
+}
+
+// setTime reads the settings about time, as far as the directories or the closing of files depend on them.
+func (l *layout) setTime(c *plugin.Config) {
+	if l.Pattern != "" || c.Int("rotate.interval.ms") > 0 {
+		l.TimeOf = c.String("timestamp.extractor")
+	}
+	if l.TimeOf == timeOfField {
+		l.TimeField = c.String("timestamp.field")
+	}
+	if l.Pattern != "" || l.TimeOf == timeOfField || c.Int("rotate.schedule.interval.ms") > 0 {
+		l.Zone = c.String("timezone")
+	}
 }
 
 // prepare sets the fields that are not stored.

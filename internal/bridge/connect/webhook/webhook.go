@@ -24,7 +24,7 @@ func Class() *plugin.Class {
 	return &plugin.Class{
 		Names: []string{"polylog.HttpSource"},
 		Title: "Webhook source", Doc: "Receives signed webhooks at /v1/webhooks/NAME, and writes their bodies to a topic or queue.",
-		New: newHook,
+		Receives: true, New: newHook,
 		Settings: []plugin.Setting{
 			{Name: "topic", Required: true, Group: group, Doc: "The topic or queue, which must exist."},
 			{Name: "signing.secret", Type: plugin.Password, Required: true, Group: group, Doc: "The secret that the sender signs with."},
