@@ -49,8 +49,6 @@ var (
 	// ErrItemsFull: Redis values and DynamoDB items together have reached their limit; writes
 	// that delete or shrink one still work.
 	ErrItemsFull = items.ErrFull
-	// ErrRemote: this node is a gateway, and the operation needs a node with data.
-	ErrRemote = shard.ErrRemote
 	// ErrReplyTooLarge: a gateway cannot fetch so much of a shard's state at once.
 	ErrReplyTooLarge = shard.ErrReplyTooLarge
 	// ErrStorage: the store failed (an I/O error); the node must be restarted.

@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	crand "crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -112,21 +113,26 @@ func (c *cluster) addNode(id record.NodeID, voters ...record.NodeID) *node {
 	if len(voters) == 0 {
 		n.added = 100 + uint32(len(c.order))
 	}
-	if len(voters) > 0 {
-		var cuts []store.GroupCut
-		for _, g := range c.groups {
-			cut, err := Bootstrap(g, voters...)
-			if err != nil {
-				c.t.Fatal(err)
-			}
-			cuts = append(cuts, cut)
+	for _, g := range c.groups {
+		if err := n.writeFirstCut(g, voters); err != nil {
+			c.t.Fatal(err)
 		}
-		n.store.bootstrap(cuts...)
 	}
 	c.nodes[id] = n
 	c.order = append(c.order, id)
 	n.start()
 	return n
+}
+
+// writeFirstCut gives the node's store an empty replica of a group, as Host.Add does.
+func (n *node) writeFirstCut(g record.ShardID, founders []record.NodeID) error {
+	if len(founders) > 0 {
+		cut, err := Bootstrap(g, founders...)
+		n.store.bootstrap(cut)
+		return err
+	}
+	cut, err := joining(g, n.member())
+	return errors.Join(err, n.store.Checkpoint([]store.GroupCut{cut}))
 }
 
 func (n *node) start() {
@@ -146,13 +152,7 @@ func (n *node) start() {
 			m.onApply = func(e Entry, cs []appliedCommand) { n.c.remember(n, e, cs) }
 		}
 		n.machines[id] = m
-		var err error
-		if n.added > 0 {
-			_, err = n.host.Join(id, m, n.added)
-		} else {
-			_, err = n.host.Open(id, m)
-		}
-		if err != nil {
+		if _, err := n.host.Open(id, m); err != nil {
 			n.c.t.Fatalf("node %d: %v", n.id, err)
 		}
 	}

@@ -124,7 +124,7 @@ func asSelf(conf []byte, self MemberID) ([]byte, error) {
 }
 
 // Bootstrap returns the first checkpoint of a group with the given voters. It must be written
-// on each of them before the group is opened (a node added later calls Join). Its index is 1,
+// on each of them before the group is opened (a node added later calls Add). Its index is 1,
 // so that the log always follows a checkpoint that lists the members.
 func Bootstrap(g record.ShardID, voters ...record.NodeID) (store.GroupCut, error) {
 	m := cutMeta{conf: &raftpb.ConfState{}}

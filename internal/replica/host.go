@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
@@ -140,27 +139,6 @@ func (h *Host) Open(id record.ShardID, sm StateMachine) (*Group, error) {
 	h.groupsMu.Unlock()
 	g.loop.call(g, func() { g.loop.groups = append(g.loop.groups, g) })
 	return g, nil
-}
-
-// Join opens a group to which this node is about to be added as MemberOf(node,
-// revision); that id is made durable first. After a restart either Join or Open may be
-// used. It returns ErrOtherReplica if the node has another replica's data.
-func (h *Host) Join(id record.ShardID, sm StateMachine, revision uint32) (*Group, error) {
-	self := MemberOf(h.node, revision)
-	if _, _, conf, ok := h.store.Applied(id); ok {
-		if m, err := parseCutMeta(conf); err != nil || cmp.Or(m.self, MemberOf(h.node, 0)) != self {
-			return nil, fmt.Errorf("joining group %d: %w", id, errors.Join(err, ErrOtherReplica))
-		}
-		return h.Open(id, sm)
-	}
-	cut, err := joining(id, self)
-	if err == nil {
-		err = h.store.Checkpoint([]store.GroupCut{cut})
-	}
-	if err != nil {
-		return nil, fmt.Errorf("joining group %d: %w", id, err)
-	}
-	return h.Open(id, sm)
 }
 
 // Group returns an open group, or nil. After Drop it is nil again.

@@ -423,7 +423,7 @@ func TestAnEarlierReplicaHasNoSay(t *testing.T) {
 	if at := again.group().Applied(); at > 0 {
 		t.Fatalf("it took what was for another, up to %d", at)
 	}
-	if _, err := again.host.Join(1, newMachine(1), 7); !errors.Is(err, ErrOtherReplica) {
+	if err := again.host.writeFirstCut(1, 7, nil); !errors.Is(err, ErrOtherReplica) {
 		t.Fatalf("it joined as a third one: %v", err)
 	}
 	c.place(c.of([]record.NodeID{1, 2, 3}))

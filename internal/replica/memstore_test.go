@@ -131,6 +131,9 @@ func (s *memStore) crash(rng *rand.Rand) testStore {
 
 func (s *memStore) durable() *memState { return s.disk }
 
+// Dropped is always false: only the real store drops groups.
+func (*memStore) Dropped(record.ShardID) bool { return false }
+
 func (s *memStore) bootstrap(cuts ...store.GroupCut) {
 	s.now.cut(cuts)
 	s.disk.cut(cuts)

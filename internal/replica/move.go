@@ -26,7 +26,7 @@ func (h *Host) stored(id record.ShardID) (storedReplica, error) {
 		return storedReplica{}, nil
 	}
 	m, err := parseCutMeta(conf)
-	return storedReplica{exists: true, dropped: h.repairs.store.Dropped(id), revision: m.self.Revision()}, err
+	return storedReplica{exists: true, dropped: h.store.Dropped(id), revision: m.self.Revision()}, err
 }
 
 // Add opens an empty replica with the id MemberOf(node, revision), which the group's leader will

@@ -19,6 +19,7 @@ type storage interface {
 	NeedsCheckpoint() bool
 	Checkpoint(cuts []store.GroupCut) error
 	Applied(g record.ShardID) (i record.Index, t record.Term, conf []byte, ok bool)
+	Dropped(g record.ShardID) bool
 	LoadPages(g record.ShardID, yield func(key, value []byte) error) error
 
 	Bounds(p record.PartitionID) (first, next record.Offset, err error)

@@ -17,6 +17,4 @@ var (
 	ErrNotQueue = errors.New("a topic, not a queue")
 	// ErrNotScheduled: the record is not, or no longer, scheduled for that time.
 	ErrNotScheduled = errors.New("the record is not scheduled for this time")
-	// ErrRemote: the operation needs a replica that this node does not have; nothing happened.
-	ErrRemote = errors.New("this node is a gateway and holds no data; send this request to a node that does")
 )

@@ -23,7 +23,7 @@ import (
 var wireErrors = [...]error{
 	replica.ErrNotLeader, replica.ErrUnknown, replica.ErrBusy, replica.ErrTooLarge, replica.ErrNoRoom, replica.ErrStopped,
 
-	ErrBody, ErrDiskFull, ErrIDOrder, ErrMemoryLow, ErrNoMoreIDs, ErrNotQueue, ErrNotScheduled, ErrRejected, ErrRemote, ErrResharded,
+	ErrBody, ErrDiskFull, ErrIDOrder, ErrMemoryLow, ErrNoMoreIDs, ErrNotQueue, ErrNotScheduled, ErrRejected, ErrResharded,
 	ErrResting, ErrSchemaUnconfirmed, ErrStorage, ErrUnavailable, ErrUpgradeUnfinished,
 
 	dedup.ErrFenced, dedup.ErrOutOfOrder,

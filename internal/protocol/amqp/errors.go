@@ -108,7 +108,6 @@ var codes = []struct {
 	{broker.ErrInvalidConfig, codePreconditionFailed},
 	{broker.ErrPolicy, codePreconditionFailed},
 	{broker.ErrUpgradeUnfinished, codePreconditionFailed},
-	{broker.ErrRemote, codePreconditionFailed},
 	{broker.ErrReplyTooLarge, codePreconditionFailed},
 	{broker.ErrResting, codePreconditionFailed},
 	{broker.ErrMirrored, codePreconditionFailed},

@@ -143,7 +143,6 @@ var codes = []struct {
 	{broker.ErrInvalidUser, errUnacceptableCredential},
 	{broker.ErrInvalidRule, errInvalidRequest},
 	{broker.ErrUpgradeUnfinished, errUnsupportedVersion},
-	{broker.ErrRemote, errInvalidRequest},
 	{broker.ErrReplyTooLarge, errInvalidRequest},
 	{broker.ErrInvalidQuota, errInvalidRequest},
 	{broker.ErrInvalidPattern, errInvalidRequest},
