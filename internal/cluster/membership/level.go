@@ -119,9 +119,11 @@ func (m *Manager) finishUpgradeWhenDue(ctx context.Context, s *member.Snapshot) 
 // a node is about to log a higher level.
 func (m *Manager) followUpgrade(s *member.Snapshot) {
 	level := max(s.FeatureLevel(), m.upgrade(s).Finishing)
-	for _, n := range s.Nodes() {
-		if r := m.reports.get(n.ID); r != nil && r.Finishing <= m.env.Level {
-			level = max(level, r.Finishing)
+	if level < m.env.Level {
+		for _, n := range s.Nodes() {
+			if r := m.reports.get(n.ID); r != nil && r.Finishing <= m.env.Level {
+				level = max(level, r.Finishing)
+			}
 		}
 	}
 	err := m.o.Data.RaiseFormat(level)

@@ -114,6 +114,25 @@ type Snapshot struct {
 	recoveries map[record.ShardID]Recovery
 	// invitations are keyed by the hash of their secret.
 	invitations map[[32]byte]invitation
+	// current and size are the results of Nodes and Size, which every node needs several times a second.
+	current []*Node
+	size    int
+}
+
+// index derives s.current and s.size from s.nodes, before the snapshot is published.
+func (s *Snapshot) index() {
+	origins := map[record.NodeID]bool{}
+	s.current = nil
+	for _, id := range slices.Sorted(maps.Keys(s.nodes)) {
+		n := s.nodes[id]
+		if n.Retired {
+			continue
+		}
+		if s.current = append(s.current, n); !n.Gateway {
+			origins[s.origin(id)] = true
+		}
+	}
+	s.size = len(origins)
 }
 
 // Invited reports whether an invitation with this secret hash was issued. It may have been
@@ -140,15 +159,7 @@ func (s *Snapshot) LastNode() record.NodeID { return s.last }
 func (s *Snapshot) Node(id record.NodeID) *Node { return s.nodes[id] }
 
 // Nodes returns the nodes that are not retired, by id.
-func (s *Snapshot) Nodes() []*Node {
-	list := make([]*Node, 0, len(s.nodes))
-	for _, id := range slices.Sorted(maps.Keys(s.nodes)) {
-		if n := s.nodes[id]; !n.Retired {
-			list = append(list, n)
-		}
-	}
-	return list
-}
+func (s *Snapshot) Nodes() []*Node { return slices.Clone(s.current) }
 
 // DataNodes is Nodes without the gateways.
 func (s *Snapshot) DataNodes() []*Node {
@@ -156,24 +167,15 @@ func (s *Snapshot) DataNodes() []*Node {
 }
 
 // Size returns the number of nodes with data. A node and its replacements count as one.
-func (s *Snapshot) Size() int {
-	origins := map[record.NodeID]bool{}
-	for id, n := range s.nodes {
-		if !n.Retired && !n.Gateway {
-			origins[s.origin(id)] = true
-		}
-	}
-	return len(origins)
-}
+func (s *Snapshot) Size() int { return s.size }
 
 // Gateways returns the ids of the gateways that are not retired, ascending.
 func (s *Snapshot) Gateways() (ids []record.NodeID) {
-	for id := range s.nodes {
-		if s.IsGateway(id) {
-			ids = append(ids, id)
+	for _, n := range s.current {
+		if n.Gateway {
+			ids = append(ids, n.ID)
 		}
 	}
-	slices.Sort(ids)
 	return ids
 }
 

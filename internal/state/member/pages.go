@@ -187,5 +187,6 @@ func (s *State) Restored() error {
 	if s.snapshot.founder == 0 && len(s.snapshot.nodes) > 0 {
 		return fmt.Errorf("restoring members: there are nodes, but no cluster")
 	}
+	s.snapshot.index()
 	return nil
 }

@@ -28,8 +28,8 @@ type NodeFacts struct {
 	Silent int64
 	// Unfit means that the node is alive but should get no replica now, for example while it stops.
 	Unfit bool
-	// Used and Total are the bytes of its disk, 0 if unknown. Freeing means that the node has given
-	// up a replica lately, which Used may still include.
+	// Used is the bytes of its replicas, and Total that plus its free disk space; both are 0 if unknown.
+	// Freeing means that the node has given up a replica lately, whose space may not be free yet.
 	Used, Total uint64
 	Freeing     bool
 }

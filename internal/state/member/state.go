@@ -103,6 +103,7 @@ func (s *State) put(n *Node) {
 		next.nodes = map[record.NodeID]*Node{}
 	}
 	next.nodes[n.ID] = n
+	next.index()
 	s.snapshot = &next
 }
 
