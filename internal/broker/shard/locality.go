@@ -180,7 +180,7 @@ func (s *Shard) becomeRemote() {
 		}
 	}
 	s.node.BecameRemote(s.id)
-	s.away.heardAt = s.node.Clock.Mono()
+	s.noteHeard()
 	s.watchLeader(announceTimeout)
 	s.localityChanged()
 }

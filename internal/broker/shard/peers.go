@@ -74,7 +74,9 @@ func (n *Node) Linked(node record.NodeID, session uint64) {
 			s.Post(func() { s.peerHandler.PeerConnected(node, session != 0) })
 		}
 	}
-	n.startAnnouncing()
+	if n.startAnnouncing(); session != 0 && n.announces() {
+		n.announceAll(node)
+	}
 }
 
 // Stalled reports that a node's connection was silent for AbandonDelay, so the clients of the
@@ -99,6 +101,9 @@ func (n *Node) Connected(node record.NodeID) bool {
 func (n *Node) Received(from record.NodeID, body []byte) error {
 	if len(body) > 0 && body[0] == msgComponent {
 		return n.forwardToPeerHandler(from, body)
+	}
+	if len(body) > 0 && body[0] == msgLeaders {
+		return n.receivedLeaders(from, body[1:])
 	}
 	if isQueryMessage(body) {
 		return n.receivedQueryMessage(from, body)
@@ -201,6 +206,7 @@ const (
 	msgEpochs                     // the reply to msgAskEpochs
 	msgAskIndex                   // asks for a read barrier
 	msgIndex                      // the reply to msgAskIndex: the index that the barrier has reached
+	msgLeaders                    // announces all shards that the sender leads; not a peerMessage
 )
 
 func (x *peerMessage) appendTo(dst []byte, id record.ShardID) []byte {

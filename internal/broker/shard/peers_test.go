@@ -59,6 +59,17 @@ func testBatch(t *testing.T) []byte {
 	return batch
 }
 
+func FuzzLeaders(f *testing.F) {
+	f.Add([]byte{1, 7, 2, 0x80, 1})
+	n := &Node{}
+	n.shards.Store(&shardSet{})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if n.receivedLeaders(2, b) == nil && n.receivedLeaders(2, append(slices.Clone(b), 1)) == nil {
+			t.Errorf("%x is accepted with a further shard that has no term", b)
+		}
+	})
+}
+
 func FuzzPeerMessage(f *testing.F) {
 	for _, what := range []byte{msgProposalQueueOpen, msgProposalQueueNext, msgProposalQueueCommand, msgAwaitApplied, msgApplied} {
 		x := peerMessage{typ: what, incarnation: 3, attachment: 7, number: 9, kind: KindAppend, body: []byte{0, 1, 0}}

@@ -2,7 +2,7 @@ package shard
 
 import (
 	"math"
-	"time"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -11,26 +11,20 @@ import (
 
 // A shard is remote on a node that has no usable replica of it (ADR 52, and locality.go). The Shard
 // then has a loop, a proposal queue and all its components, but clients never see its state. The node
-// learns the leader from announcements (this file), its partitions from the catalog
+// learns the leader from announcements (announce.go), its partitions from the catalog
 // (remote_partitions.go), and the results of its commands from the leader (results.go).
 
-const (
-	// announceInterval is how often a leader repeats its announcement. A leader that has not
-	// been heard for announceTimeout counts as gone.
-	announceInterval = 500 * time.Millisecond
-	announceTimeout  = 4 * time.Second
-)
-
-// remoteState is what a node keeps in place of a replica. The shard's loop owns it.
+// remoteState is what a node keeps in place of a replica. The shard's loop owns all but the atomics.
 type remoteState struct {
 	// heardAt is the monotonic time of the leader's latest announcement. watching is set while a
 	// timer checks it.
-	heardAt  time.Duration
+	heardAt  atomic.Int64
 	watching bool
 	// withoutEpoch holds the partitions whose epoch base the leader has yet to name. asking is set
-	// while a request for them is posted.
+	// while a request for them is posted, and lacksEpochs if there were any at the last request.
 	withoutEpoch []*Partition
 	asking       bool
+	lacksEpochs  atomic.Bool
 	// returning is set while the shard only waits for its replica to catch up before it is local.
 	// rechecking is set while a timer checks that.
 	returning, rechecking bool
@@ -77,85 +71,6 @@ func (m *Member) NoteSeen(i record.Index) {
 			return
 		}
 	}
-}
-
-// startAnnouncing makes this node announce the shards that it leads: at once, and then regularly
-// for as long as some node may lack a shard.
-func (n *Node) startAnnouncing() {
-	if l := n.layout.Load(); !n.Gateway && (l.partial || len(n.otherNodes()) > len(l.others)) {
-		n.announceAll()
-		if !n.announcing.Swap(true) {
-			n.Clock.AfterFunc(announceInterval, n.repeatAnnouncements)
-		}
-	}
-}
-
-func (n *Node) repeatAnnouncements() {
-	if n.announcing.Store(false); !n.Closed() {
-		n.startAnnouncing()
-	}
-}
-
-func (n *Node) announceAll() {
-	for _, id := range n.Shards() {
-		if s := n.Shard(id); s.Leads() {
-			s.Post(s.announce)
-		}
-	}
-}
-
-// announce tells the nodes that may not hear it from Raft whether this node leads the shard. It is
-// called on the shard's loop.
-func (s *Shard) announce() {
-	g, spread := s.Group(), s.node.layout.Load().spread
-	for _, to := range s.node.otherNodes() {
-		if spread || g == nil || !g.HasMember(to) {
-			s.node.send(to, s.id, &peerMessage{typ: msgLeader, number: uint64(s.Term()), body: codec.AppendBool(nil, s.Leads())})
-		}
-	}
-}
-
-// handleAnnouncement follows the leader with the highest term.
-func (s *Shard) handleAnnouncement(from record.NodeID, term record.Term, leads bool) {
-	switch {
-	case term < s.Term():
-	case leads:
-		if from != s.Leader() || term != s.Term() {
-			s.followLeader(from, term)
-		}
-		s.away.heardAt = s.node.Clock.Mono()
-		s.watchLeader(announceTimeout)
-		s.askEpochs()
-	case from == s.Leader():
-		s.followLeader(0, s.Term())
-	}
-}
-
-func (s *Shard) followLeader(leader record.NodeID, term record.Term) {
-	s.changeLeader(false, leader, term)
-	s.indexRequests.failAll(replica.ErrNotLeader)
-}
-
-// watchLeader forgets the leader after the given time, unless it has been heard again.
-func (s *Shard) watchLeader(after time.Duration) {
-	if s.away.watching {
-		return
-	}
-	s.away.watching = true
-	s.node.Clock.AfterFunc(after, func() {
-		s.Post(func() {
-			s.away.watching = false
-			switch left := s.away.heardAt + announceTimeout - s.node.Clock.Mono(); {
-			case !s.Remote() || s.Leader() == 0:
-			case left > 0:
-				s.watchLeader(left)
-			case s.replicaHearsLeader():
-				s.handleAnnouncement(s.Leader(), s.Term(), true)
-			default:
-				s.followLeader(0, s.Term())
-			}
-		})
-	})
 }
 
 // handleRemoteMessage handles a message between a replica and a node without one.

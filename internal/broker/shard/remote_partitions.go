@@ -52,6 +52,7 @@ func (s *Shard) wantEpoch(p *Partition) {
 // askEpochs asks for the epoch bases that this node lacks. It is repeated with every announcement.
 func (s *Shard) askEpochs() {
 	wanted := slices.DeleteFunc(s.away.withoutEpoch, func(p *Partition) bool { return p.hasEpochBase.Load() && !p.remote.oldEpoch || p.Deleted() })
+	s.away.lacksEpochs.Store(len(wanted) > 0)
 	if s.away.withoutEpoch = wanted; len(wanted) == 0 || s.Leader() == 0 {
 		return
 	}

@@ -3,6 +3,7 @@ package brokertest
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -16,6 +17,8 @@ type network struct {
 	nodes []*Node
 	// loses, if not nil, reports whether a Raft message is lost.
 	loses func(to record.NodeID, m *replica.Message) bool
+	// carried counts the messages between brokers.
+	carried atomic.Int64
 }
 
 // port is a node's end of the network.
@@ -43,6 +46,7 @@ func (p port) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
 	if o == nil {
 		return false
 	}
+	p.n.network.carried.Add(1)
 	if err := o.Received(p.n.NodeID(), body); err != nil {
 		o.tb.Error(err)
 	}
