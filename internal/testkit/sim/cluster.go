@@ -16,6 +16,9 @@ func (w *world) begin() error {
 		w.beginTiers()
 	}
 	w.every(time.Second, w.housekeeping)
+	if w.o.Progress != nil {
+		w.every(progressEvery, w.showProgress)
+	}
 	if err := w.form(); err != nil {
 		return err
 	}
@@ -88,6 +91,7 @@ func (w *world) moveLeaders() {
 // housekeeping is the background work of the stores.
 func (w *world) housekeeping() {
 	w.roster.audit()
+	w.cover.sawSize(len(w.nodes), w.o.Nodes)
 	for _, n := range w.members() {
 		if n.down || n.paused {
 			continue

@@ -40,6 +40,7 @@ type Coverage struct {
 	Growths                          int // from one node to three and back
 	Rejoins                          int // replicas that moved to a node that had dropped one of the same shard
 	Added, Retirements, Losses       int // nodes of a cluster that scales
+	SpreadSeconds, LargestSeconds    int // with more than three nodes, and with the run's most
 	Moves, Repairs, Drops            int // replicas
 	Views                            int // bounds that any node has told
 	Delivered, Lent, Cancelled       int // queue messages
@@ -61,6 +62,15 @@ func (c *Coverage) sawTerm(g record.ShardID, t record.Term) {
 	if t > c.terms[g] {
 		c.terms[g] = t
 		c.Elections++
+	}
+}
+
+// sawSize counts a second in which the cluster had the given number of nodes, of a run's most.
+func (c *Coverage) sawSize(nodes, most int) {
+	if nodes > memberstate.Replicas {
+		if c.SpreadSeconds++; nodes >= most {
+			c.LargestSeconds++
+		}
 	}
 }
 
@@ -129,6 +139,8 @@ func (c *Coverage) counters() []counter {
 		{"upgrades", &c.Upgrades, 0, 0},
 		{"rolled back", &c.RolledBack, 0, 0},
 		{"growths", &c.Growths, 0.1, 0},
+		{"seconds above 3 nodes", &c.SpreadSeconds, 0, 0},
+		{"seconds at full size", &c.LargestSeconds, 0, 0},
 		{"nodes added", &c.Added, 0, 0},
 		{"nodes retired", &c.Retirements, 0, 0},
 		{"nodes abandoned", &c.Losses, 0, 0},

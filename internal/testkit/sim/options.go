@@ -29,6 +29,8 @@ type Options struct {
 	Mute bool
 	// Trace receives a readable log of events; it may be nil.
 	Trace io.Writer
+	// Progress, if not nil, receives a line about the cluster every progressEvery.
+	Progress io.Writer
 	// scenario names the scenario, if the run is one.
 	scenario string
 

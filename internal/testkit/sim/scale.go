@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,14 @@ func (o *Options) scales() bool { return o.Nodes > memberstate.Replicas }
 // groupCount returns the number of groups, the metadata group among them.
 func (w *world) groupCount() record.ShardID {
 	return record.ShardID(max(w.o.Shards+1, w.roster.placed))
+}
+
+// progressEvery is the virtual time between two lines of Options.Progress.
+const progressEvery = 5 * time.Second
+
+func (w *world) showProgress() {
+	fmt.Fprintf(w.o.Progress, "%6v: %d nodes, %d shards, %d moves, %d records acknowledged; %s\n",
+		w.clock.Mono(), len(w.nodes), w.groupCount()-1, w.cover.Moves, w.cover.Acked, cmp.Or(w.changing, "no change under way"))
 }
 
 // scaleNext makes a random change after a while, until the faults are healed.
@@ -129,7 +138,8 @@ func (w *world) abandon(old *node, why string) {
 	w.after(upTo(w.faults, 2*w.o.RepairAfter), func() {
 		n := w.add(0)
 		n.rack, n.installed = old.rack, memberstate.HighestLevel
-		w.when(func() bool { return n.listened }, func() { w.requestRetirement(old.id, func() {}) })
+		// The new machine may itself be retired before it ever serves.
+		w.when(func() bool { return n.listened || n.lost != "" }, func() { w.requestRetirement(old.id, func() {}) })
 	})
 }
 

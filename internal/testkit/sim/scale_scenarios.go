@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -132,14 +133,14 @@ func (w *world) loseTargetOfMove() {
 	w.expect("the source has its place again", func() bool { return reverted })
 }
 
-// lostRack takes too long for the tests, and runs only by name.
-var lostRack = scenario{"hundred-nodes", hundredNodes, (*world).loseRack}
-
-// hundredNodes describes a cluster of 100 nodes in five racks, whose 16 shards the planner doubles
-// to 256.
-func hundredNodes(o *Options) {
-	sized(100, 5, 30*time.Second)(o)
-	o.Shards, o.Liveness, o.KeepLog = 16, 3*time.Minute, 256<<10
+// lostRack returns the scenario of 100 nodes in five racks, whose 16 shards the planner doubles to 256.
+// It takes too long for the tests, and runs only by name.
+func lostRack(progress io.Writer) scenario {
+	return scenario{"hundred-nodes", func(o *Options) {
+		sized(100, 5, 30*time.Second)(o)
+		o.Shards, o.Liveness, o.KeepLog, o.Progress = 16, 3*time.Minute, 256<<10, progress
+		o.SyncTime = 5 * time.Millisecond // each of a thousand placements waits for the disk
+	}, (*world).loseRack}
 }
 
 // loseRack destroys a fifth of the nodes, waits for the repair, and then adds ten nodes.

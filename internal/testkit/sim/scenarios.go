@@ -95,9 +95,9 @@ func busy(o *Options) {
 }
 
 // RunScenario runs the scenario with the given name, and returns false if there is none. trace is
-// Options.Trace.
-func RunScenario(name string, trace io.Writer) (Result, bool) {
-	all := append(slices.Clone(scenarios), lostRack)
+// Options.Trace, and progress is Options.Progress of the scenario that takes minutes.
+func RunScenario(name string, trace, progress io.Writer) (Result, bool) {
+	all := append(slices.Clone(scenarios), lostRack(progress))
 	i := slices.IndexFunc(all, func(s scenario) bool { return s.name == name })
 	if i < 0 {
 		return Result{}, false

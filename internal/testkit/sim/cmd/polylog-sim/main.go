@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
@@ -80,6 +81,7 @@ func main() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
+	preferHugePages()
 	ballast := make([]byte, ballastBytes)
 	err := f.run()
 	runtime.KeepAlive(ballast)
@@ -103,6 +105,7 @@ func (f *flags) run() error {
 			return err
 		}
 		defer pprof.StopCPUProfile()
+		go endProfileOnInterrupt()
 	}
 	switch {
 	case f.planted:
@@ -113,6 +116,15 @@ func (f *flags) run() error {
 		return f.one()
 	}
 	return f.campaign()
+}
+
+// endProfileOnInterrupt keeps the profile of a run that is too slow to wait for.
+func endProfileOnInterrupt() {
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, os.Interrupt)
+	<-interrupts
+	pprof.StopCPUProfile()
+	os.Exit(1)
 }
 
 // plantChosen plants the bug that -bug names, if any.
@@ -134,7 +146,7 @@ func (f *flags) traceWriter() io.Writer {
 
 func (f *flags) oneScenario() error {
 	f.plantChosen()
-	r, found := sim.RunScenario(f.scenario, f.traceWriter())
+	r, found := sim.RunScenario(f.scenario, f.traceWriter(), os.Stdout)
 	if !found {
 		return fmt.Errorf("there is no scenario %q: scenarios.go lists them", f.scenario)
 	}
