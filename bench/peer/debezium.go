@@ -61,7 +61,14 @@ func StartPostgres() (*Postgres, error) {
 	if found == nil {
 		return nil, need("postgresql", "initdb")
 	}
-	p := &Postgres{bin: filepath.Dir(found[len(found)-1])}
+	installed, err := filepath.EvalSymlinks(found[len(found)-1]) // PATH may have links to only some of the programs
+	if err != nil {
+		return nil, err
+	}
+	p := &Postgres{bin: filepath.Dir(installed)}
+	if err := need("postgresql-client", filepath.Join(p.bin, "psql")); err != nil {
+		return nil, err
+	}
 	addr, portErr := freePort()
 	dir, err := os.MkdirTemp("", "bench-postgres-")
 	var as []string

@@ -19,7 +19,7 @@ const (
 
 	about = "Each connector has its own PostgreSQL and its own Polylog broker. CPU time and memory are those of connector and broker together, " +
 		"without PostgreSQL and without the broker's cache of recent records. Rows have six columns, and events are JSON without schemas. " +
-		"A round is a fixed amount of work, and ends when the topic has all of it. " +
+		"A request in the tables is one change. A round is a fixed amount of work, and ends when the topic has all of it. " +
 		"The large transaction inserts and updates %d rows, and is measured from its commit. " +
 		"The %d small transactions insert or update one row each, and are measured while one session commits them, so the database may limit their rate. " +
 		"The snapshot has %d rows, and is measured from its first record, which leaves out the connector's start. " +
@@ -118,5 +118,5 @@ func (c *capture) measure(ctx context.Context, records int, statements string, c
 		}
 	}
 	err := c.await(ctx, c.records)
-	return load.Result{Requests: 1, Records: int64(records), Seconds: time.Since(began).Seconds()}, err
+	return load.Result{Requests: int64(records), Records: int64(records), Seconds: time.Since(began).Seconds()}, err
 }
