@@ -46,9 +46,7 @@ func TestGuards(t *testing.T) {
 		"no replica identity": nil, "password authentication failed": {"database.password": "wrong"},
 		"would change the data": {"column.mask.with.5.chars": "public.t.id"}, "does not exist": {"publication.autocreate.mode": "disabled"},
 	} {
-		if answer := w.call("PUT", "/source/config", w.source("shop", more)); answer[0] != '4' || !strings.Contains(answer, want) {
-			t.Errorf("%v: want %q, got %s", more, want, answer)
-		}
+		w.refuses("source", w.source("shop", more), want)
 	}
 	w.must("PUT", "/source/config", w.source("shop", settings{"table.include.list": "public.t"}))
 	w.awaitStatus("source", "streaming")

@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/test/pki"
@@ -37,9 +36,7 @@ func TestTLS(t *testing.T) {
 		"no pg_hba.conf entry": source("disable", "ca", "secure"), "unknown authority": source("verify-full", "", "secure"),
 		"x509": source("verify-ca", "stranger", "secure"), "certificate authentication failed": source("require", "", "stranger"),
 	} {
-		if answer := w.call("PUT", "/source/config", config); answer[0] != '4' || !strings.Contains(answer, want) {
-			t.Errorf("want %q, got %s", want, answer)
-		}
+		w.refuses("source", config, want)
 	}
 	url := fmt.Sprintf("jdbc:postgresql://127.0.0.1:%d/copy?sslmode=verify-full&sslrootcert=ca&sslcert=secure&sslkey=secure-key", w.db.Port)
 	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{"connection.url": url, "connection.username": "secure", "schema.evolution": "basic"}))

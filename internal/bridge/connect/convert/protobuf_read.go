@@ -105,7 +105,11 @@ func (m *protoMapper) ofItem(f protoreflect.FieldDescriptor) (*data.Schema, erro
 		if file == wrappersFile && message.Fields().Len() == 1 && message.Fields().Get(0).Message() == nil {
 			return m.ofItem(message.Fields().Get(0))
 		}
-		return m.ofMessage(message)
+		s, err := m.ofMessage(message)
+		if err == nil {
+			s.Name = cmp.Or(parameters["connect.name"], s.Name)
+		}
+		return s, err
 	}
 }
 

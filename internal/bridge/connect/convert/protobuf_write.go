@@ -223,7 +223,7 @@ func (p *protoPrinter) options(s *data.Schema) string {
 	if s.Name == data.DecimalName {
 		add("precision", s.Parameter(data.PrecisionParameter))
 		add("scale", s.Parameter(data.ScaleParameter))
-	} else if !isMessage(s) {
+	} else if !isMessage(s) || s.Type == data.TypeStruct && s.Version != 0 { // a struct with a version may be a logical type
 		add("connect.name", s.Name)
 	}
 	if params == nil {

@@ -55,3 +55,6 @@ func withOptional(s *data.Schema, optional bool) *data.Schema {
 	changed.Optional = optional
 	return &changed
 }
+
+// OldKeyHeader marks the create event of a row whose key an update has changed.
+const OldKeyHeader = "__debezium.oldkey"

@@ -94,10 +94,11 @@ func (s *session) Server(ctx context.Context) (Server, error) {
 const ourComment = "Polylog adds the tables that its connectors capture"
 
 const publicationQuery = `
-SELECT obj_description(oid, 'pg_publication') = $2, pg_has_role(pubowner, 'USAGE'), puballtables, pubviaroot
+SELECT obj_description(oid, 'pg_publication') = $2, pg_has_role(pubowner, 'USAGE'), puballtables, pubviaroot,
+       concat_ws(' ', CASE WHEN NOT pubinsert THEN 'c' END, CASE WHEN NOT pubupdate THEN 'u' END, CASE WHEN NOT pubdelete THEN 'd' END, CASE WHEN NOT pubtruncate THEN 't' END)
 FROM pg_publication WHERE pubname = $1`
 
-// tablesQuery lists the tables that can be published, but for those of the system and of extensions.
+// tablesQuery lists the tables that are not temporary, but for those of the system and of extensions.
 // A partitioned table has a replica identity if all its partitions have one.
 const tablesQuery = `
 SELECT c.oid, n.nspname, c.relname, c.relkind = 'p',
@@ -109,9 +110,9 @@ SELECT c.oid, n.nspname, c.relname, c.relkind = 'p',
            SELECT FROM pg_index i WHERE i.indrelid = leaf.oid AND i.indisvalid AND i.indimmediate
              AND (leaf.relreplident = 'd' AND i.indisprimary OR leaf.relreplident = 'i' AND i.indisreplident))),
        has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid),
-       pg_has_role(c.relowner, 'USAGE')
+       pg_has_role(c.relowner, 'USAGE'), c.relpersistence = 'u'
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relpersistence = 'p' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
+WHERE c.relpersistence <> 't' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
   AND CASE WHEN $2 THEN c.relkind IN ('r', 'p') AND NOT c.relispartition ELSE c.relkind = 'r' END
   AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e')
 ORDER BY n.nspname, c.relname`
@@ -124,12 +125,13 @@ func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, e
 		return p, err
 	}
 	for _, r := range rows {
-		p = Publication{Exists: true, Ours: r.Bool(0), Owned: r.Bool(1), AllTables: r.Bool(2), ViaRoot: r.Bool(3)}
+		p = Publication{Exists: true, Ours: r.Bool(0), Owned: r.Bool(1), AllTables: r.Bool(2), ViaRoot: r.Bool(3), Omits: strings.Fields(r[4])}
 	}
 	rows, err = s.sql.Query(ctx, tablesQuery, s.publication, p.ViaRoot)
 	for _, r := range rows {
 		p.Tables = append(p.Tables, Table{
 			OID: uint32(r.Int(0)), Schema: r[1], Name: r[2], Partitioned: r.Bool(3), Published: r.Bool(4), HasIdentity: r.Bool(5), Readable: r.Bool(6), Owned: r.Bool(7),
+			Unlogged: r.Bool(8),
 		})
 	}
 	return p, plugin.Temporary(err) // a table may have been dropped during the query
@@ -160,12 +162,20 @@ func (s *session) Publish(ctx context.Context, p Publication, tables []Table) er
 	return plugin.Temporary(s.sql.Run(ctx, sql))
 }
 
+// publishedQuery has a row with the keys attnames and rowfilter if the publication $2 has the table $1. It is
+// JSON because PostgreSQL 14 has neither column.
+const publishedQuery = `
+SELECT to_jsonb(p) AS published FROM pg_publication_tables p, pg_class t JOIN pg_namespace n ON n.oid = t.relnamespace
+WHERE t.oid = $1 AND p.pubname = $2 AND (p.schemaname, p.tablename) = (n.nspname, t.relname)`
+
 // columnsQuery has each column's place in the primary key and in the index of the replica identity,
 // counted from 1. An index may include columns that are not part of its key.
 const columnsQuery = `
-SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull, pg_get_expr(d.adbin, d.adrelid), c.relreplident, a.attgenerated <> '',
+SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull, pg_get_expr(d.adbin, d.adrelid), c.relreplident,
+       a.attgenerated <> '' OR NOT (SELECT published -> 'attnames' FROM (` + publishedQuery + `) p) ? a.attname,
        (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisprimary),
-       (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisreplident)
+       (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisreplident),
+       EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate)
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (c.oid, a.attnum)
 WHERE c.oid = $1 AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`
 
@@ -208,14 +218,14 @@ func (s *session) Describe(ctx context.Context, table uint32) (d Description, er
 	if err := s.awaitVisible(ctx, table); err != nil {
 		return d, err
 	}
-	rows, err := s.sql.Query(ctx, columnsQuery, table)
+	rows, err := s.sql.Query(ctx, columnsQuery, table, s.publication)
 	for _, r := range rows {
 		identity := r[5]
 		c := Column{NotNull: r.Bool(3), Default: r[4], Column: pgoutput.Column{
 			Name: r[0], Type: uint32(r.Int(1)), Modifier: int32(r.Int(2)),
 			InIdentity: identity == "f" || identity == "d" && r[7] != "" || identity == "i" && r[8] != "",
 		}}
-		if d.FullIdentity = identity == "f"; !r.Bool(6) {
+		if d.FullIdentity, d.Deferrable = identity == "f", r.Bool(9); !r.Bool(6) {
 			d.Columns = append(d.Columns, c)
 		}
 	}

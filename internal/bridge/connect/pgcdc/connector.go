@@ -4,9 +4,15 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"fmt"
+	"log/slog"
+	"net"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
@@ -33,6 +39,12 @@ func Class(open Opener) *plugin.Class {
 type connector struct {
 	open    Opener
 	version string
+	logger  *slog.Logger
+	// id is the hash of the connector's name in its sessions' application names.
+	id uint64
+	// address is the server's host and port, and choice the hash of the settings that choose the tables.
+	address string
+	choice  uint64
 
 	database, prefix, slot, publication string
 	publicationMode                     string
@@ -54,7 +66,8 @@ var (
 
 func newConnector(config *plugin.Config, host *plugin.Host, open Opener) (plugin.Connector, error) {
 	c := &connector{
-		open: open, version: host.Version,
+		open: open, version: host.Version, logger: host.Logger, id: connectorID(host.Tenant, config.String("name")), choice: choiceOf(config),
+		address:  net.JoinHostPort(strings.ToLower(config.String("database.hostname")), strconv.FormatInt(config.Int("database.port"), 10)),
 		database: config.String("database.dbname"), prefix: config.String("topic.prefix"),
 		slot: config.String("slot.name"), publication: config.String("publication.name"), publicationMode: config.String("publication.autocreate.mode"),
 		viaRoot: config.Bool("publish.via.partition.root"), snapshots: config.String("snapshot.mode") == "initial",
@@ -89,6 +102,28 @@ func newConnector(config *plugin.Config, host *plugin.Host, open Opener) (plugin
 	}
 	return c, errors.Join(problems...)
 }
+
+func choiceOf(config *plugin.Config) uint64 {
+	text := fmt.Append(nil, config.Bool("publish.via.partition.root"))
+	for _, name := range []string{"schema.include.list", "schema.exclude.list", "table.include.list", "table.exclude.list", "publication.name", "publication.autocreate.mode"} {
+		text = strconv.AppendQuote(text, config.String(name))
+	}
+	return xxhash.Sum64(text)
+}
+
+// Claim implements plugin.Exclusive. A server's slots have one namespace for all its databases.
+func (c *connector) Claim() (setting, what string) {
+	return "slot.name", fmt.Sprintf("the slot %q at %s", c.slot, c.address)
+}
+
+// readsNew reports whether a table that comes to match unchanged filters gets a snapshot. It does in every
+// snapshot.mode if the connector publishes it, because its first changes precede that and are not streamed.
+func (c *connector) readsNew(p *Publication, t Table) bool {
+	return c.snapshots || c.manages(p) && t.Readable
+}
+
+// topicOf returns a table's topic. Two tables can have the same.
+func (c *connector) topicOf(t Table) string { return replaceInvalid(c.prefix+"."+t.String(), ".-") }
 
 // matches reports whether the filters choose a table.
 func (c *connector) matches(t Table) bool {

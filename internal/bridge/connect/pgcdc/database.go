@@ -53,7 +53,8 @@ type Snapshots interface {
 	// in the stream, if the tables were published before this call.
 	BeginSnapshot(ctx context.Context, tables []Table) error
 	// Read passes each row to visit, which must not keep it. Rows come in the order of the key, and after
-	// the given key unless that is nil. Without a key, all rows come in any order.
+	// the given key unless that is nil. Without a key, all rows come in any order. It leaves out the rows
+	// that the publication's filter excludes.
 	Read(ctx context.Context, table Table, columns, key, after []string, visit func(row [][]byte) error) error
 	EndSnapshot(ctx context.Context) error
 }
@@ -93,6 +94,8 @@ type Publication struct {
 	AllTables   bool
 	// ViaRoot says that changes of partitions appear as changes of their partitioned table.
 	ViaRoot bool
+	// Omits has the operations that it does not publish, as in skipped.operations.
+	Omits []string
 	// Tables are in the order of their schemas and names.
 	Tables []Table
 }
@@ -102,6 +105,7 @@ type Table struct {
 	OID          uint32
 	Schema, Name string
 	Partitioned  bool
+	Unlogged     bool
 	Published    bool
 	// HasIdentity says that the table can be updated while it is published.
 	HasIdentity     bool
@@ -113,12 +117,15 @@ func (t Table) String() string { return t.Schema + "." + t.Name }
 
 // Description has the columns and keys of a table.
 type Description struct {
-	// Columns are in the table's order. Generated ones are left out, since the stream lacks them.
+	// Columns are in the table's order. Those that the stream lacks are left out: generated ones, and
+	// those outside the publication's column list.
 	Columns []Column
 	// PrimaryKey is in the order of the key. IdentityKey is the index of the replica identity, if the
 	// table names one.
 	PrimaryKey, IdentityKey []string
 	FullIdentity            bool
+	// Deferrable says that two rows can have the same primary key within a transaction.
+	Deferrable bool
 }
 
 // Column is a column of a table.

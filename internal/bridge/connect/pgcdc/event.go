@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/debezium"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgoutput"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
@@ -92,7 +93,7 @@ func (e *emitter) change(ctx context.Context, t *table, m *pgoutput.Message) (er
 		if err := e.event(ctx, t, "d", before, nil, plugin.Header{Name: "__debezium.newkey", Datum: t.keyOf(after, &e.arena)}); err != nil {
 			return err
 		}
-		return e.event(ctx, t, "c", nil, after, plugin.Header{Name: "__debezium.oldkey", Datum: t.keyOf(before, &e.arena)})
+		return e.event(ctx, t, "c", nil, after, plugin.Header{Name: debezium.OldKeyHeader, Datum: t.keyOf(before, &e.arena)})
 	case e.skipUnchanged && m.OldIsFull && !slices.ContainsFunc(t.fields, func(i int) bool { return !before[i].Equal(after[i]) }):
 		return nil
 	}

@@ -31,6 +31,16 @@ func (p patterns) match(name string) bool {
 	return slices.ContainsFunc(p, func(e *regex.Expr) bool { return e.Match(name) })
 }
 
+// unmatched returns a warning for each expression that matches none of the captured columns.
+func (p patterns) unmatched(setting string, columns []string) (warnings []plugin.Problem) {
+	for i, e := range p {
+		if !slices.ContainsFunc(columns, e.Match) {
+			warnings = append(warnings, warning(setting, "item %d matches no column of a captured table: write SCHEMA.TABLE.COLUMN", i+1))
+		}
+	}
+	return warnings
+}
+
 // filter is a pair of settings KIND.include.list and KIND.exclude.list.
 type filter struct{ include, exclude patterns }
 

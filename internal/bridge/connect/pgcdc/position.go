@@ -26,6 +26,8 @@ type position struct {
 	open       openTransaction
 	// known has the fingerprints of the tables that need no snapshot, in the order in which they came.
 	known []uint64
+	// choice is connector.choice as of the last start.
+	choice uint64
 	// after is the last key of a snapshot in progress, and reading the fingerprint of its table and key.
 	reading uint64
 	after   []string
@@ -56,7 +58,7 @@ func fingerprint(t Table, key ...string) uint64 {
 func (p *position) append(dst []byte) []byte {
 	dst = append(dst, positionVersion)
 	o := &p.open
-	for _, n := range [...]uint64{uint64(p.lsn), p.system, uint64(p.lastCommit), uint64(o.commit), o.count, uint64(o.xid), uint64(o.change), o.atChange, p.reading} {
+	for _, n := range [...]uint64{uint64(p.lsn), p.system, uint64(p.lastCommit), uint64(o.commit), o.count, uint64(o.xid), uint64(o.change), o.atChange, p.choice, p.reading} {
 		dst = codec.AppendUvarint(dst, n)
 	}
 	dst = codec.AppendUvarint(dst, uint(len(p.after)))
@@ -82,7 +84,7 @@ func readPosition(b []byte) (p position, err error) {
 	number := func() uint64 { return r.Uvarint(math.MaxUint64) }
 	p.lsn, p.system, p.lastCommit = LSN(number()), number(), LSN(number())
 	p.open = openTransaction{LSN(number()), number(), uint32(r.Uvarint(math.MaxUint32)), LSN(number()), number()}
-	p.reading = number()
+	p.choice, p.reading = number(), number()
 	for range r.Count(maxKeyColumns, 1) {
 		p.after = append(p.after, r.String(len(b)))
 	}

@@ -1,6 +1,7 @@
 package pgcdc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,7 +77,15 @@ func (s *session) awaitWriters(ctx context.Context, tables string) error {
 
 // Read implements Snapshots. The key's columns must be among the columns.
 func (s *session) Read(ctx context.Context, table Table, columns, key, after []string, visit func(row [][]byte) error) error {
-	all := "SELECT " + postgres.QuoteAll(columns) + " FROM " + sqlList(table)
+	filters, err := s.sql.Query(ctx, "SELECT published ->> 'rowfilter' FROM ("+publishedQuery+") p", table.OID, s.publication)
+	if err != nil {
+		return err
+	}
+	filter := "true"
+	for _, r := range filters {
+		filter = cmp.Or(r[0], filter) // the server has printed the expression, which can use only built-in functions
+	}
+	all := "SELECT " + postgres.QuoteAll(columns) + " FROM " + sqlList(table) + " WHERE (" + filter + ")"
 	if key == nil {
 		_, err := s.readRows(ctx, all, nil, visit)
 		return err
@@ -89,7 +98,7 @@ func (s *session) Read(ctx context.Context, table Table, columns, key, after []s
 	for i := range key {
 		places[i] = fmt.Sprint("$", i+1)
 	}
-	where := fmt.Sprintf(" WHERE (%s) > (%s)", postgres.QuoteAll(key), strings.Join(places, ", "))
+	where := fmt.Sprintf(" AND (%s) > (%s)", postgres.QuoteAll(key), strings.Join(places, ", "))
 	order := fmt.Sprintf(" ORDER BY %s LIMIT %d", postgres.QuoteAll(key), chunkRows)
 	for {
 		sql, seen := all+where+order, 0

@@ -22,6 +22,7 @@ type run struct {
 	encoded []byte
 	// warning says which tables match the filters and cannot be captured.
 	warning string
+	nulls   nulls
 }
 
 // errNewTables ends a session, so that the next one takes a snapshot.
@@ -58,7 +59,7 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask) (err er
 		return err
 	}
 	// The publication must be older than the slot: the server decodes a change with the catalog of its time.
-	_, captured, err := r.publish(ctx)
+	p, captured, err := r.publish(ctx)
 	if err != nil {
 		return err
 	}
@@ -68,13 +69,13 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask) (err er
 	}
 	fresh := r.forgetAllBut(captured)
 	fresh = slices.DeleteFunc(fresh, func(t Table) bool {
-		isKnown := !c.snapshots || takenOver && t.Published
+		isKnown := !c.snapshots && r.at.choice != c.choice || !c.readsNew(&p, t) || takenOver && t.Published
 		if isKnown {
 			r.know(t)
 		}
 		return isKnown
 	})
-	r.at.system = server.System
+	r.at.system, r.at.choice = server.System, c.choice
 	r.advance()
 	// The position comes before any record: without one, a lost slot would be created anew.
 	if err := task.Commit(ctx); err != nil {
@@ -114,12 +115,19 @@ func (r *run) publish(ctx context.Context) (p Publication, captured []Table, err
 	}
 	var missing []Table
 	var warnings []string
+	if omitted := r.omittedOperations(&p); omitted != "" {
+		warnings = append(warnings, omitted)
+	}
+	owners := r.topicOwners(&p)
 	for _, t := range p.Tables {
 		if !r.matches(t) {
 			continue
 		}
-		if problem := r.tableProblem(&p, t); problem != nil {
-			if !problem.Warning || r.tables.include != nil {
+		if problem := r.topicProblem(owners, t); problem != nil && t.Published {
+			return p, nil, plugin.Temporary(problem) // the stream has its changes, which must be neither mixed nor dropped
+		}
+		if problem := r.tableProblem(&p, owners, t); problem != nil {
+			if !problem.Warning || r.namesTables() {
 				warnings = append(warnings, problem.Message)
 			}
 			continue
@@ -173,6 +181,13 @@ func (r *run) know(tables ...Table) {
 
 // show replaces the facts in the status.
 func (r *run) show(phase string, facts ...plugin.Fact) {
+	if n := &r.nulls; n.count > 0 {
+		fact := plugin.Fact{Name: "values_written_as_null", Number: n.count}
+		if r.task.Mono()-n.at < nullWarningTime {
+			fact.Warning = n.problem()
+		}
+		facts = append(facts, fact)
+	}
 	r.task.Show(slices.Concat([]plugin.Fact{
 		{Name: "phase", Text: phase},
 		{Name: "captured_tables", Number: int64(len(r.at.known)), Warning: r.warning},
@@ -232,8 +247,10 @@ type owner struct{ connector, job, epoch uint64 }
 const ownerFormat = "polylog %x %x %x"
 
 func ownerOf(id plugin.TaskID) owner {
-	return owner{xxhash.Sum64String(id.Tenant + "\x00" + id.Connector), id.Job, id.Epoch}
+	return owner{connectorID(id.Tenant, id.Connector), id.Job, id.Epoch}
 }
+
+func connectorID(tenant, name string) uint64 { return xxhash.Sum64String(tenant + "\x00" + name) }
 
 func (o owner) String() string { return fmt.Sprintf(ownerFormat, o.connector, o.job, o.epoch) }
 

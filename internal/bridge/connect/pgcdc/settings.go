@@ -39,7 +39,7 @@ var supported = []plugin.Setting{
 	{Name: "column.include.list", Group: tables, Doc: "The columns to capture, as `SCHEMA.TABLE.COLUMN`. Keys keep all their columns."},
 	{Name: "column.exclude.list", Group: tables, Doc: "The columns to leave out."},
 	{Name: "message.key.columns", Group: tables, Doc: "Keys other than the primary key: `SCHEMA.TABLE:COLUMN,COLUMN;...`."},
-	{Name: "snapshot.mode", Default: "initial", Values: []string{"initial", "no_data", "never"}, Common: true, Group: tables, Doc: "`initial` first reads the rows that each table already has. The others do not."},
+	{Name: "snapshot.mode", Default: "initial", Values: []string{"initial", "no_data", "never"}, Common: true, Group: tables, Doc: "`initial` first reads the rows that each table already has. The others read only tables that are created later."},
 	{Name: "publication.name", Default: "dbz_publication", Group: tables, Doc: "The publication."},
 	{
 		Name: "publication.autocreate.mode", Default: "all_tables", Values: []string{"all_tables", "filtered", "no_tables", "disabled"}, Group: tables,

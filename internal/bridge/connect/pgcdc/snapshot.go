@@ -89,7 +89,7 @@ func (s *snapshot) prepare(ctx context.Context, name Table) (*reading, error) {
 		return nil, err
 	}
 	t := &reading{}
-	if t.table, err = s.newTable(ctx, s.db, name, &d); err != nil {
+	if t.table, err = s.openTable(ctx, name, &d); err != nil {
 		return nil, err
 	}
 	for _, key := range [][]string{d.IdentityKey, d.PrimaryKey} {

@@ -210,7 +210,7 @@ func (s *stream) describe(ctx context.Context, m *pgoutput.Message) error {
 		}
 		d.Columns[i].Column = c
 	}
-	s.relations[m.Table], err = s.newTable(ctx, s.db, name, &d)
+	s.relations[m.Table], err = s.openTable(ctx, name, &d)
 	return err
 }
 
@@ -265,7 +265,7 @@ func (s *stream) findTables(ctx context.Context) error {
 	}
 	fresh := s.forgetAllBut(captured)
 	// In a publication for all tables, the stream has a new table's rows from the first on.
-	if fresh != nil && s.snapshots && !p.AllTables {
+	if !p.AllTables && slices.ContainsFunc(fresh, func(t Table) bool { return s.readsNew(&p, t) }) {
 		s.advance()
 		return errNewTables
 	}

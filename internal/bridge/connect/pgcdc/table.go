@@ -22,6 +22,8 @@ type table struct {
 	fields, key []int
 	// keySchema is nil without a key.
 	keySchema, envelope *data.Schema
+	// nulled is called with the name of a column whose value its schema cannot express.
+	nulled func(column string)
 }
 
 type column struct {
@@ -33,7 +35,7 @@ type column struct {
 }
 
 func (c *connector) newTable(ctx context.Context, catalog Catalog, name Table, d *Description) (*table, error) {
-	t := &table{Table: name, topic: replaceInvalid(c.prefix+"."+name.String(), ".-"), columns: make([]column, len(d.Columns))}
+	t := &table{Table: name, topic: c.topicOf(name), columns: make([]column, len(d.Columns))}
 	t.schemaName = t.topic
 	if c.avroSchemas {
 		t.schemaName = avroName(t.schemaName)
@@ -131,6 +133,8 @@ func (t *table) parse(cells, old []pgoutput.Cell, onlyIdentity bool, arena *data
 		case cell.Text != nil:
 			if values[i], err = c.mapping.Parse(cell.Text, arena); err != nil {
 				return nil, fmt.Errorf("read the column %q of %q: %w; column.exclude.list leaves it out", c.name, t.Table, err)
+			} else if values[i].IsNull() {
+				t.nulled(c.name)
 			}
 		case onlyIdentity && !c.inIdentity && !c.schema.Optional:
 			if values[i] = c.schema.Default; values[i].IsNull() {

@@ -3,11 +3,13 @@ package pgcdc
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
+	"github.com/polylog-mq/polylog/internal/lib/regex"
 )
 
 const (
@@ -69,7 +71,7 @@ func (c *connector) validate(ctx context.Context, db Database) ([]plugin.Problem
 	case slot == nil:
 	case c.slotProblem(slot) != "":
 		problems = append(problems, plugin.Invalid("slot.name", "%s", c.slotProblem(slot)))
-	case slot.Reader != 0: // which may be this connector, or the Debezium that it is to replace
+	case slot.Reader != 0 && !(owner{connector: c.id, job: math.MaxUint64}).succeeds(slot.Application): // it may be the Debezium that is to be replaced
 		problems = append(problems, warning("slot.name", "%s", c.slotInUse(slot)))
 	}
 	p, err := db.Publication(ctx, c.viaRoot)
@@ -83,34 +85,47 @@ func (c *connector) validate(ctx context.Context, db Database) ([]plugin.Problem
 		problems = append(problems, plugin.Invalid("publication.name",
 			"the user may not create the publication: create it yourself, or run GRANT CREATE ON DATABASE %s TO the user", postgres.Quote(c.database)))
 	}
+	if omitted := c.omittedOperations(&p); omitted != "" {
+		problems = append(problems, warning("publication.name", "%s", omitted))
+	}
 	return append(problems, c.validateTables(ctx, db, &p)...), nil
 }
 
 func (c *connector) validateTables(ctx context.Context, db Database, p *Publication) []plugin.Problem {
 	var errs, warnings []plugin.Problem
-	captured := 0
+	var columns []string
+	captured, owners := 0, c.topicOwners(p)
 	for _, t := range p.Tables {
 		if !c.matches(t) {
 			continue
 		}
-		switch problem := c.tableProblem(p, t); {
+		switch problem := c.tableProblem(p, owners, t); {
 		case problem == nil:
 			if captured++; captured > maxDescribedTables {
 				continue
 			}
-			more, err := c.columnProblems(ctx, db, t)
+			d, err := db.Describe(ctx, t.OID)
+			var more []plugin.Problem
+			if err == nil {
+				more, err = c.columnProblems(ctx, db, t, &d)
+			}
 			if err != nil {
 				return append(errs, plugin.Invalid("table.include.list", "%v", err))
 			}
 			warnings = append(warnings, more...)
+			for _, column := range d.Columns {
+				columns = append(columns, t.String()+"."+column.Name)
+			}
 		case !problem.Warning:
 			errs = append(errs, *problem)
-		case c.tables.include != nil:
+		case c.namesTables():
 			warnings = append(warnings, *problem)
 		}
 	}
 	if captured == 0 && errs == nil {
 		warnings = append(warnings, warning("table.include.list", noTables))
+	} else if captured <= maxDescribedTables {
+		warnings = slices.Concat(c.columns.include.unmatched("column.include.list", columns), c.columns.exclude.unmatched("column.exclude.list", columns), warnings)
 	}
 	problems := append(errs, warnings...)
 	return problems[:min(len(problems), maxTableProblems)]
@@ -143,11 +158,51 @@ func (c *connector) publicationProblem(p *Publication) *plugin.Problem {
 	return nil
 }
 
+// namesTables reports whether the user has listed tables or schemas, and so expects each to be captured.
+func (c *connector) namesTables() bool { return c.tables.include != nil || c.schemas.include != nil }
+
+// omittedOperations returns a warning if the publication lacks operations that the connector would write.
+func (c *connector) omittedOperations(p *Publication) string {
+	omitted := slices.DeleteFunc(slices.Clone(p.Omits), c.skips)
+	if len(omitted) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the publication %q leaves out the operations %s (create, update, delete, truncate): "+
+		"change its parameter publish, or add them to skipped.operations", c.publication, strings.Join(omitted, ","))
+}
+
+// topicOwners returns the table that may write to each topic: a published one first, and then the oldest.
+func (c *connector) topicOwners(p *Publication) map[string]Table {
+	owners := map[string]Table{}
+	for _, t := range p.Tables {
+		if !c.matches(t) || t.Unlogged || !t.Published && !c.manages(p) {
+			continue
+		}
+		topic := c.topicOf(t)
+		if old, taken := owners[topic]; !taken || t.Published && !old.Published || t.Published == old.Published && t.OID < old.OID {
+			owners[topic] = t
+		}
+	}
+	return owners
+}
+
+// topicProblem returns a problem if a table's topic belongs to another table, whose keys it would overwrite.
+func (c *connector) topicProblem(owners map[string]Table, t Table) *plugin.Problem {
+	first, taken := owners[c.topicOf(t)]
+	if !taken || first.OID == t.OID {
+		return nil
+	}
+	return new(plugin.Invalid("table.include.list", "%s would share the topic %q with %s: rename one of them, "+
+		"or capture it by a second connector with another topic.prefix", postgres.Quote(t.Schema, t.Name), c.topicOf(t), postgres.Quote(first.Schema, first.Name)))
+}
+
 // tableProblem returns why a table that matches the filters is not captured, or nil.
-func (c *connector) tableProblem(p *Publication, t Table) *plugin.Problem {
+func (c *connector) tableProblem(p *Publication, owners map[string]Table, t Table) *plugin.Problem {
 	const setting = "table.include.list"
 	name := postgres.Quote(t.Schema, t.Name)
 	switch {
+	case t.Unlogged:
+		return new(warning(setting, "%s is unlogged, so it cannot be captured: run ALTER TABLE %[1]s SET LOGGED, or leave it out", name))
 	case !t.Published && !c.manages(p):
 		return new(warning(setting, "%s is not captured until you run ALTER PUBLICATION %s ADD TABLE %[1]s", name, postgres.Quote(c.publication)))
 	case !t.Published && !t.HasIdentity:
@@ -160,16 +215,12 @@ func (c *connector) tableProblem(p *Publication, t Table) *plugin.Problem {
 		return new(plugin.Invalid(setting, "the user may not read all rows of %s: grant SELECT on it, USAGE on its schema, "+
 			"and BYPASSRLS if it has row security", name))
 	}
-	return nil
+	return c.topicProblem(owners, t)
 }
 
 // columnProblems returns warnings about a captured table.
-func (c *connector) columnProblems(ctx context.Context, catalog Catalog, name Table) (problems []plugin.Problem, err error) {
-	d, err := catalog.Describe(ctx, name.OID)
-	if err != nil {
-		return nil, err
-	}
-	t, err := c.newTable(ctx, catalog, name, &d)
+func (c *connector) columnProblems(ctx context.Context, catalog Catalog, name Table, d *Description) (problems []plugin.Problem, err error) {
+	t, err := c.newTable(ctx, catalog, name, d)
 	if err != nil {
 		return nil, err
 	}
@@ -184,6 +235,18 @@ func (c *connector) columnProblems(ctx context.Context, catalog Catalog, name Ta
 	}
 	if !d.sendsOld(t.key) {
 		problems = append(problems, warning("message.key.columns", "deletes of %q will lack their key, unless the table gets REPLICA IDENTITY FULL", name))
+	}
+	if d.Deferrable {
+		problems = append(problems, warning("message.key.columns", "the primary key of %q is deferrable: after an update that moves a key from one row "+
+			"to another, that key's last event can be a delete", name))
+	}
+	for _, custom := range c.keys {
+		absent := func(e *regex.Expr) bool {
+			return !slices.ContainsFunc(d.Columns, func(column Column) bool { return e.Match(column.Name) })
+		}
+		if custom.tables.match(name.String()) && slices.ContainsFunc(custom.columns, absent) {
+			problems = append(problems, warning("message.key.columns", "names a column that %q does not have", name))
+		}
 	}
 	return problems, nil
 }
@@ -200,7 +263,7 @@ func (c *connector) slotProblem(slot *Slot) string {
 }
 
 func (c *connector) slotInUse(slot *Slot) string {
-	return fmt.Sprintf("the slot %q is in use by process %d (%q): unless that is this connector, stop it or choose another slot.name", c.slot, slot.Reader, slot.Application)
+	return fmt.Sprintf("the slot %q is in use by process %d (%q): stop it, or choose another slot.name", c.slot, slot.Reader, slot.Application)
 }
 
 // Inspect implements plugin.Inspector.

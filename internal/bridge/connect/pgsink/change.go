@@ -159,6 +159,10 @@ func (w *writer) render(c *change, fields []field) (err error) {
 		switch {
 		case column < 0:
 		case slices.ContainsFunc(l.placeholders[i], f.Value.Equal):
+			if slices.ContainsFunc(c.record.Headers, func(h plugin.Header) bool { return h.Name == debezium.OldKeyHeader }) {
+				return badRecord{fmt.Errorf("the row has a new key, and the event lacks the large value of %q: "+
+					"give the source table REPLICA IDENTITY FULL, and copy this row by hand", f.name)}
+			}
 			if c.action == Upsert {
 				c.action = Merge
 			}

@@ -31,12 +31,17 @@ var plainColumns = [...]string{
 	data.TypeBytes: "bytea", data.TypeArray: "jsonb", data.TypeMap: "jsonb", data.TypeStruct: "jsonb",
 }
 
-// ColumnType returns the SQL type of a new column for a schema's values. It is one of a fixed set.
+// maxBits is the longest that PostgreSQL lets a column of the type bit be.
+const maxBits = 80 << 20
+
+// ColumnType returns the SQL type of a new column for a schema's values. It has no text from the schema.
 func ColumnType(s *data.Schema) string {
 	if s.Type == data.TypeArray {
 		if element := ColumnType(s.Element); s.Element.Type != data.TypeArray && (element != "jsonb" || s.Element.Name == JSONName) {
 			return element + "[]"
 		}
+	} else if length, err := strconv.Atoi(s.Parameter("length")); s.Name == bitsName && err == nil && length > 0 && length <= maxBits {
+		return fmt.Sprintf("bit(%d)", length) // the value has no leading zeros, which this type restores
 	} else if name := logicalColumns[s.Name]; name != "" {
 		return name
 	}
@@ -48,6 +53,9 @@ func ColumnType(s *data.Schema) string {
 func AppendText(dst []byte, d data.Datum, column *Type) ([]byte, error) {
 	v := d.Value
 	if d.Schema != nil && d.Schema.Name != "" {
+		if v.Kind() == data.KindString && v.Text() == "" && logicalColumns[d.Schema.Name] == column.Name && column.Name != "xml" && column.Name != "tsvector" && column.Name != "" {
+			return nil, errors.New("the value is empty, as a null is in Protobuf unless the source's converter has optional.for.nullables=true")
+		}
 		if text, known := appendLogical(dst, d, column); known {
 			return text, nil
 		}

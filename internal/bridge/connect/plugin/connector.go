@@ -49,6 +49,13 @@ type Inspector interface {
 	Inspect(ctx context.Context) ([]Fact, error)
 }
 
+// Exclusive is a Connector that needs something in the outside system for itself, also while it is paused.
+type Exclusive interface {
+	// Claim describes that thing, and names the setting that chooses it. A configuration is refused if
+	// another connector of the cluster has the same description.
+	Claim() (setting, what string)
+}
+
 // Fact is something that a connector's status shows.
 type Fact struct {
 	// Name has lower-case words with underscores, and ends in the unit: "retained_wal_bytes".

@@ -1,0 +1,109 @@
+package postgres
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// refuses checks why a connector is not created.
+func (w *world) refuses(name string, config settings, reason string) {
+	w.Helper()
+	if answer := w.call("PUT", "/"+name+"/config", config); answer[0] != '4' || !strings.Contains(answer, reason) {
+		w.Errorf("want %q, got %s", reason, answer)
+	}
+}
+
+// warns checks the validation of a source.
+func (w *world) warns(config settings, parts ...string) {
+	w.Helper()
+	answer := request("PUT", w.server.HTTP()+"/v1/connect/connector-plugins/PostgresConnector/config/validate", config)
+	for _, part := range parts {
+		if !strings.Contains(answer, part) {
+			w.Errorf("the validation lacks %q: %s", part, regexp.MustCompile(`"(errors|warnings)":\["[^]]*`).FindAllString(answer, -1))
+		}
+	}
+}
+
+func TestTablesThatCannotBeCaptured(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.sql("shop", `CREATE TABLE "заказ" (id int PRIMARY KEY); CREATE TABLE "товар" (id int PRIMARY KEY); CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY);
+		CREATE TABLE moves (id int PRIMARY KEY DEFERRABLE); ALTER TABLE moves REPLICA IDENTITY FULL; CREATE PUBLICATION everything FOR ALL TABLES`)
+	config := w.source("shop", settings{"schema.include.list": "public", "column.exclude.list": "public.moves.nosuch", "message.key.columns": "public.moves:nosuch"})
+	w.refuses("source", config, "would share the topic")
+	w.warns(config, "is unlogged", "is deferrable", "item 1 matches no column", "names a column that")
+
+	w.sql("shop", `ALTER TABLE "товар" RENAME TO goods`)
+	w.must("PUT", "/source/config", config)
+	w.awaitStatus("source", "is unlogged")
+	w.must("PUT", "/all/config", w.source("everything", nil))
+	w.awaitStatus("all", "streaming")
+	w.must("PUT", "/source/pause", nil)
+	w.refuses("other", w.source("shop", nil), `belongs to the connector \"source\"`)
+	w.must("PUT", "/all/pause", nil)
+	w.sql("shop", `CREATE TABLE "склад" (id int PRIMARY KEY); INSERT INTO "склад" VALUES (1); INSERT INTO "заказ" VALUES (2)`)
+	for _, connector := range []string{"source", "all"} {
+		w.must("PUT", "/"+connector+"/resume", nil)
+		w.awaitStatus(connector, "would share the topic")
+	}
+	if value := string(w.awaitEvents(`^shop\.public\._+$`, 1)[0].Value); !strings.Contains(value, `"after":{"id":2}`) {
+		t.Errorf("the topic has %s", value)
+	}
+}
+
+// Without snapshots, a table's old rows are left out, but not the first rows of a table that is created later.
+func TestNewTableWithoutSnapshots(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.sql("shop", "CREATE TABLE old (id int PRIMARY KEY); INSERT INTO old VALUES (1); CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added VALUES (1)")
+	for _, tables := range []string{"public.old,public.new", "public.*"} {
+		w.must("PUT", "/source/config", w.source("shop", settings{"snapshot.mode": "no_data", "table.include.list": tables}))
+		w.awaitStatus("source", "streaming")
+	}
+	w.sql("shop", "CREATE TABLE new (id int PRIMARY KEY); INSERT INTO new VALUES (2); INSERT INTO old VALUES (2); INSERT INTO added VALUES (2)")
+	for _, table := range []string{"new", "old", "added"} {
+		if value := string(w.awaitEvents(`^shop\.public\.`+table+`$`, 1)[0].Value); !strings.Contains(value, `"after":{"id":2}`) {
+			t.Errorf("%s has %s", table, value)
+		}
+	}
+}
+
+func TestPublicationWithLimits(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	if w.sql("shop", "SELECT current_setting('server_version_num')::int < 150000") == "t" {
+		t.Skip("row filters need PostgreSQL 15")
+	}
+	w.sql("shop", `CREATE TABLE t (id int PRIMARY KEY, v text, hidden text); INSERT INTO t VALUES (1, 'a', 'h'), (20, 'b', 'h');
+		CREATE PUBLICATION shop FOR TABLE t (id, v) WHERE (id > 10 OR id < 0) WITH (publish = 'insert, update')`)
+	config := w.source("shop", settings{"publication.autocreate.mode": "disabled"})
+	w.warns(config, "leaves out the operations d ")
+	w.must("PUT", "/source/config", config)
+	w.awaitStatus("source", "streaming")
+	w.awaitStatus("source", "leaves out the operations d ")
+	w.sql("shop", "INSERT INTO t VALUES (2, 'c', 'h'), (21, 'd', 'h')")
+	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{"schema.evolution": "basic"}))
+	w.awaitRows("copy", "TABLE t ORDER BY id", "20|b\n21|d")
+}
+
+// A value that cannot be copied is reported, and the others arrive unchanged, also in Protobuf.
+func TestValuesThatGetLost(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.sql("shop", `CREATE TABLE t (id int PRIMARY KEY, n numeric, flags bit(10), big text); ALTER TABLE t ALTER big SET STORAGE EXTERNAL;
+		INSERT INTO t VALUES (1, 'NaN', B'0000000101', repeat('x', 9000)); CREATE TABLE p (id int PRIMARY KEY, n numeric, at timetz);
+		INSERT INTO p VALUES (1, 12.345, '01:02+00'), (2, 1, NULL)`)
+	w.must("PUT", "/source/config", w.source("shop", settings{"table.include.list": "public.t"}))
+	w.awaitStatus("source", "was written as null")
+	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{"schema.evolution": "basic"}))
+	w.awaitRows("copy", "SELECT id, flags, length(big) FROM t", "1|0000000101|9000")
+	w.sql("shop", "UPDATE t SET id = 10")
+	w.awaitStatus("sink", "lacks the large value")
+
+	const converter = "io.confluent.connect.protobuf.ProtobufConverter"
+	w.must("PUT", "/proto/config", w.source("proto", settings{"table.include.list": "public.p", "value.converter": converter}))
+	w.must("PUT", "/protosink/config", w.sink("proto.public.p", settings{"schema.evolution": "basic", "value.converter": converter}))
+	w.awaitRows("copy", "TABLE p", "1|12.345|01:02:00+00")
+	w.awaitStatus("protosink", "optional.for.nullables")
+}
