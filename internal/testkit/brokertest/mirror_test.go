@@ -67,7 +67,7 @@ func TestAMirrorKeepsOffsetsAndGaps(t *testing.T) {
 		if got := n.Values(p, 103); !slices.Equal(got, []string{"d"}) {
 			t.Errorf("a reader that starts in the gap gets %v", got)
 		}
-		if at := n.Position(p); at.LogStart != 101 || at.Copied != (topic.Copied{Started: true, End: a.End, Stable: a.End, SourceEpoch: 77}) {
+		if at := n.Position(p); at.LogStart != 101 || at.Copied != (topic.Copied{Started: true, End: a.End, Stable: a.End, SourceEpoch: 77, LastTimestamp: record.NoTimestamp}) {
 			t.Errorf("the position is %+v", at)
 		}
 		if e := p.Replica().EpochAt(102); e < 0 || e > p.Epoch() {
