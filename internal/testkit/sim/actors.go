@@ -16,6 +16,11 @@ func (w *world) makeActors() {
 		w.makeMirrorActors()
 		return
 	}
+	if w.o.Connect {
+		w.makeQueueActors()
+		w.makeConnectClient().begin()
+		return
+	}
 	plans := w.topicPlans()
 	first := &topicCreator{w: w, todo: plans}
 	w.actors = append(w.actors, first)
@@ -69,6 +74,9 @@ func (w *world) makeActors() {
 	}
 	if w.o.Jobs {
 		w.makeJobActors()
+	}
+	if w.o.Connectors {
+		w.makeConnectClient()
 	}
 	if w.o.Schemas {
 		w.actors = append(w.actors, newRegistrar(w))

@@ -31,6 +31,8 @@ type Campaign struct {
 	SQL bool
 	// Mirror runs only a mirror; see Options.OnlyMirror.
 	Mirror bool
+	// Connect runs only connectors; see Options.OnlyConnectors.
+	Connect bool
 	// Tiers runs every seed with object storage; see Options.WithTiers.
 	Tiers bool
 	// Gateways, if not 0, is Options.Gateways for every seed.
@@ -84,6 +86,9 @@ func (c Campaign) Run() Summary {
 			}
 			if c.Mirror {
 				o = o.OnlyMirror()
+			}
+			if c.Connect {
+				o = o.OnlyConnectors()
 			}
 			if c.Tiers {
 				o = o.WithTiers()
@@ -236,7 +241,7 @@ type Caught struct {
 }
 
 // Plant enables one planted bug and tries to detect it: first in its own scenario, if tierBugs,
-// memberBugs, gatewayBugs or mirrorBugs names one, then with the first seed, in all scenarios, and with the other seeds.
+// memberBugs, gatewayBugs, mirrorBugs or connectBugs names one, then with the first seed, in all scenarios, and with the other seeds.
 // Each seed runs with both sizes. A failing run is a detection only if the same run passes without the bug.
 func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	catches := func(by string, run func() Result) bool {
@@ -249,7 +254,7 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	}
 	inScenario := func(s scenario) bool { return catches("scenario "+s.name, func() Result { return s.run(nil) }) }
 	if slices.ContainsFunc(scenarios, func(s scenario) bool {
-		return s.name == cmp.Or(tierBugs[b], memberBugs[b], gatewayBugs[b], replicaBugs[b], mirrorBugs[b]) && inScenario(s)
+		return s.name == cmp.Or(tierBugs[b], memberBugs[b], gatewayBugs[b], replicaBugs[b], mirrorBugs[b], connectBugs[b]) && inScenario(s)
 	}) {
 		return c
 	}

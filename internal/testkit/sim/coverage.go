@@ -22,6 +22,9 @@ type Coverage struct {
 	Reshards, Rerouted               int // reshards, and puts that a reshard rerouted
 	JobResults                       int // records in the sinks of jobs that were checked
 	MirroredBatches, MirroredOffsets int // compared with their source; checked against the rule for positions
+	Captured, FilesRepeated          int // records that connectors have passed on; files that the S3 sink found uploaded
+	SnapshotsResumed, SlotsAhead     int // of the PostgreSQL source
+	Evicted, FencedWrites            int // sessions of its earlier tasks; transactions of the PostgreSQL sink
 	Jobs, Reclaimed                  int // stream entries acknowledged, and redelivered
 	Fuzzed                           int // invalid commands from fuzzers
 	Faults, Crashes                  int
@@ -119,6 +122,12 @@ func (c *Coverage) counters() []counter {
 		{"job results", &c.JobResults, 0, 0},
 		{"mirrored batches", &c.MirroredBatches, 0, 0},
 		{"mirrored offsets", &c.MirroredOffsets, 0, 0},
+		{"captured", &c.Captured, 0, 0},
+		{"table snapshots resumed", &c.SnapshotsResumed, 0, 0},
+		{"slots ahead", &c.SlotsAhead, 0, 0},
+		{"slot readers evicted", &c.Evicted, 0, 0},
+		{"sink writes fenced", &c.FencedWrites, 0, 0},
+		{"sink files repeated", &c.FilesRepeated, 0, 0},
 		{"reclaimed", &c.Reclaimed, 2, 2},
 		{"invalid requests", &c.Fuzzed, 10, 10},
 		{"faults", &c.Faults, 4, 6},
@@ -196,7 +205,9 @@ func (c Coverage) Short(o Options) string {
 		return "no query has written a result"
 	case o.Mirror && (c.MirroredBatches == 0 || c.MirroredOffsets == 0):
 		return "no batch or no offset of the mirror was checked"
-	case !o.SQL && !o.Mirror && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
+	case o.Connect && c.Captured == 0:
+		return "no record of a connector was checked"
+	case !o.SQL && !o.Mirror && !o.Connect && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
 		return fmt.Sprintf("only %d records were acknowledged", c.Acked)
 	case o.Tiers && (c.Uploads == 0 || c.Restores == 0):
 		return "nothing was tiered, or no cut was restored"

@@ -83,6 +83,7 @@ func (w *world) runDrill(d *drill) {
 func (w *world) newGuest(c *clock.Virtual, b *sharedBucket) *world {
 	o := w.o
 	o.Seed, o.Nodes, o.Jobs = w.tiering.rng.Uint64(), 1, false // another seed, or it would draw the same ids
+	o.Connectors = false                                       // the outside systems belong to the original
 	g := newWorld(o)
 	g.clock, g.healed, g.loss = c, true, 0
 	g.tiering = newTiering(g, b)

@@ -108,6 +108,7 @@ func (w *world) jobPlans() []*jobPlan {
 func (p *process) startJobs(c clock.Clock, logger *slog.Logger) {
 	w := p.n.w
 	kinds := map[string]job.Kind{jobtest.KindName: jobtest.Count{Broker: p.broker}, task.KindName: p.sqlKind(c, logger), mirror.KindName: p.mirrorKind(c, logger)}
+	p.addConnectors(kinds, c, logger)
 	p.jobs = job.Start(job.Options{
 		Broker: p.broker, Kinds: kinds, Clock: c, Logger: logger,
 		Workers: 1, CommitBytes: 64, InboxBytes: 256, OutboxBytes: 1024, Asker: unreliableAsker{p, job.LocalAsker(p.broker)},

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
@@ -105,6 +106,7 @@ type process struct {
 	// jobs is nil unless the run has jobs. Its worker starts no work before workerStalled.
 	jobs          *job.Runtime
 	workerStalled time.Duration
+	connectors    *connect.Service // nil unless the run has connectors
 	// backup is nil unless the run has object storage. Of the coroutines, only running is not asleep.
 	backup     *backup.Backup
 	coroutines []*coroutine

@@ -60,6 +60,8 @@ type Options struct {
 	Jobs            bool          // jobs and their clients
 	SQL             bool          // see OnlySQL
 	Mirror          bool          // see OnlyMirror
+	Connectors      bool          // connectors and their outside systems
+	Connect         bool          // see OnlyConnectors
 	Pace            time.Duration // mean time between two sends of a producer
 	NetDelay        time.Duration // maximum network delay
 	Loss, Duplicate float64
@@ -136,6 +138,9 @@ func Derive(seed uint64, nodes int) Options {
 		// The shorter time also starts repairs of nodes that return.
 		o.RepairAfter, o.Liveness = one(2*time.Second, 15*time.Second), 2*time.Minute
 	}
+	if seed%11 == 9 {
+		o = o.withConnectors()
+	}
 	if seed%13 >= 10 {
 		return o.WithTiers()
 	}
@@ -179,6 +184,9 @@ func (o Options) Command() string {
 	}
 	if o.Mirror {
 		args += " -mirror"
+	}
+	if o.Connect {
+		args += " -connect"
 	}
 	if o.Tiers {
 		args += " -tiers"

@@ -74,6 +74,8 @@ var scenarios = []scenario{
 	{"gateway-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).joinOldCluster},
 	{"mirror-promote", withMirror, moveUnderMirror(mirror.Promote)},
 	{"mirror-failover", withMirror, moveUnderMirror(mirror.Failover)},
+	{"connectors", onlyConnectors(3, time.Minute), (*world).cutOffConnectors},
+	{"frozen-connectors", onlyConnectors(1, 55*time.Second), (*world).freezeConnectors},
 	{"failing-bucket", tiered(70 * time.Second), (*world).failBucket},
 	{"tiered-snapshot", tiered(time.Minute, withoutEviction), (*world).returnAfterUploads},
 	{"aborted-upload", tiered(85 * time.Second), (*world).returnDuringUpload},

@@ -77,6 +77,21 @@ func TestMirrorSeeds(t *testing.T) {
 	}
 }
 
+// TestConnectorSeeds runs connectors under random faults, on one node and on three. Each run must be repeatable.
+func TestConnectorSeeds(t *testing.T) {
+	for _, nodes := range Sizes(0) {
+		o := Derive(*from, nodes).OnlyConnectors()
+		o.Safety = 40 * time.Second
+		r := Run(o)
+		if r.compare(o, Run(o)); r.Failure != nil {
+			t.Fatal(r.Failure)
+		}
+		if r.Coverage.Captured == 0 {
+			t.Errorf("the run has passed on nothing: %v", r.Coverage)
+		}
+	}
+}
+
 // TestTierSeeds runs the usual clients with object storage, and restores some of the cuts.
 func TestTierSeeds(t *testing.T) {
 	for _, nodes := range Sizes(0) {

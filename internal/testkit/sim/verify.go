@@ -26,6 +26,9 @@ func (w *world) verify() {
 	if w.mirror != nil {
 		w.mirror.verify()
 	}
+	if w.connect != nil {
+		w.connect.verify()
+	}
 	if w.reshards != nil {
 		w.reshards.verify()
 	}

@@ -43,6 +43,8 @@ type world struct {
 	reshards  *resharding   // nil without putters
 	mirror    *mirrorClient // nil without a mirror
 	tiering   *tiering      // nil without object storage
+	// connect is nil without connectors.
+	connect *connectClient
 	// guests are other clusters that share this world's clock and bucket.
 	guests []*world
 	// servedLogStarts holds, by partition, the highest log start offset of any member that sent

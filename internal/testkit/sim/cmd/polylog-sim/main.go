@@ -34,6 +34,7 @@ type flags struct {
 	clusters     bool
 	sql          bool
 	mirror       bool
+	connect      bool
 	tiers        bool
 	keepGoing    bool
 	shrink       bool
@@ -67,6 +68,7 @@ func main() {
 	flag.BoolVar(&f.clusters, "clusters", false, "skip the runs that never have more than one node")
 	flag.BoolVar(&f.sql, "sql", false, "run only persistent SQL queries and their clients")
 	flag.BoolVar(&f.mirror, "mirror", false, "run only a mirror of a simulated Kafka, and switch to it")
+	flag.BoolVar(&f.connect, "connect", false, "run only connectors, between simulated databases, a bucket and an endpoint")
 	flag.BoolVar(&f.tiers, "tiers", false, "run every seed with object storage, not only 3 of 13")
 	flag.BoolVar(&f.keepGoing, "keep-going", false, "print each failure and continue with the next seed")
 	flag.BoolVar(&f.shrink, "shrink", false, "look for a failure with fewer faults")
@@ -168,6 +170,9 @@ func (f *flags) one() error {
 		if f.sql {
 			o = o.OnlySQL()
 		}
+		if f.connect {
+			o = o.OnlyConnectors()
+		}
 		if f.tiers {
 			o = o.WithTiers()
 		}
@@ -199,7 +204,7 @@ func (f *flags) one() error {
 func (f *flags) campaign() error {
 	c := sim.Campaign{
 		First: f.from, Seeds: f.seeds, For: f.limit, Nodes: f.nodes, Gateways: f.gateways, Safety: f.safety,
-		Twice: f.twice, SQL: f.sql, Mirror: f.mirror, Tiers: f.tiers, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
+		Twice: f.twice, SQL: f.sql, Mirror: f.mirror, Connect: f.connect, Tiers: f.tiers, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
 	}
 	s := c.Run()
 	fmt.Print(s.String())
@@ -212,7 +217,7 @@ func (f *flags) campaign() error {
 		}
 		return s.Failures[0]
 	}
-	if lacking := s.Undercovered(); lacking != "" && !f.sql && !f.mirror {
+	if lacking := s.Undercovered(); lacking != "" && !f.sql && !f.mirror && !f.connect {
 		return fmt.Errorf("the campaign does not count: %s", lacking)
 	}
 	return nil
