@@ -25,9 +25,11 @@ type ownership struct {
 	checked struct{ access, job uint64 }
 	grow    attempt
 
-	// failure is the error that stopped the task, until the definition has changed.
-	failure *jobstate.Fail
-	report  attempt
+	// failure is the error that stopped the task, until the definition has changed. failedClaim is the
+	// value that claimed had then.
+	failure     *jobstate.Fail
+	failedClaim *jobstate.Progress
+	report      attempt
 }
 
 // ErrReopen closes a task, which is then claimed and opened again from its last commit. Step may
@@ -177,14 +179,31 @@ func (r *runner) fail(err error) {
 	}
 	r.rt.opts.Logger.Warn("a job has failed", "kind", r.job.Kind, "name", r.job.Name, "task", r.key.Task, "error", err)
 	r.failure = &jobstate.Fail{ID: r.job.ID, Revision: r.job.Revision, Reason: jobstate.ShortError(err.Error())}
+	r.failedClaim = r.claimed
 	r.closeTask()
 }
 
-// reportFailure proposes the task's failure to the metadata group until the definition changes.
+// reportFailure proposes the task's failure to the metadata group until the definition changes. It drops
+// the failure if the task has been claimed again: a deposed leader that has not noticed yet can take its
+// successor's progress in an outside system for an error. The successor meets a real error itself.
 func (r *runner) reportFailure() {
-	if r.failure != nil && r.report.begin(r) {
-		r.rt.broker.Metadata.ChangeJob(shard.NoClient, r.failure, func(_ *Job, err error) {
-			r.post(func() { r.report.end(r, err) })
-		})
+	if r.failure == nil || !r.report.begin(r) {
+		return
 	}
+	failure, claim := r.failure, r.failedClaim
+	r.rt.Ask(TaskStatuses{Shard: r.home, Job: r.key.Job, Tasks: []int32{r.key.Task}}, func(now Answer, err error) {
+		deposed := err == nil && claim != nil && now.Tasks[0].Epoch > claim.Epoch
+		end := func(_ *Job, err error) {
+			r.post(func() {
+				if r.report.end(r, err); deposed && r.failure == failure {
+					r.failure = nil
+				}
+			})
+		}
+		if err != nil || deposed {
+			end(nil, err)
+		} else {
+			r.rt.broker.Metadata.ChangeJob(shard.NoClient, failure, end)
+		}
+	})
 }
