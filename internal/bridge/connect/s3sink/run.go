@@ -68,7 +68,8 @@ func (r *run) step(ctx context.Context) error {
 		return err
 	}
 	r.now = r.task.Now().UnixMilli()
-	if err := r.closeAll(ctx, func(_ int, b *batch) bool { return b.closes != 0 && r.now >= b.closes }); err != nil {
+	// A clock that has gone back must not keep files open until it has caught up.
+	if err := r.closeAll(ctx, func(_ int, b *batch) bool { return b.closes != 0 && (r.now >= b.closes || r.now < b.Clock) }); err != nil {
 		return err
 	}
 	for i := range records {

@@ -115,6 +115,21 @@ func TestFileNames(t *testing.T) {
 	}
 }
 
+func TestFilesCloseAfterTheClockWentBack(t *testing.T) {
+	m, task := newMemory(), sinktest.NewTask(2)
+	for n, input := range []int{0, 1, 1, 1} {
+		task.Add(input, event(n, "a"))
+	}
+	task.Patience = 2 * time.Minute
+	m.after = func() error { // first for partition 1, while the file of partition 0 is open
+		task.Time = task.Time.Add(-time.Hour)
+		return nil
+	}
+	if err := m.run(t, task, "rotate.schedule.interval.ms=60000"); err != nil || len(m.files) != 2 {
+		t.Fatalf("%v, with the files %v", err, m.files)
+	}
+}
+
 // TestEachRecordOnce ends runs after random uploads, and changes the clock and the settings between them.
 func TestEachRecordOnce(t *testing.T) {
 	layouts := [][]string{
