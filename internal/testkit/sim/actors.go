@@ -5,22 +5,24 @@ import (
 	"time"
 )
 
-// makeActors creates the clients. The first client creates the topics and then starts the
-// others.
+// makeActors creates and starts the clients.
 func (w *world) makeActors() {
-	if w.o.SQL {
+	switch {
+	case w.o.SQL:
 		w.makeSQLActors()
-		return
-	}
-	if w.o.Mirror {
+	case w.o.Mirror:
 		w.makeMirrorActors()
-		return
-	}
-	if w.o.Connect {
+	case w.o.Connect:
 		w.makeQueueActors()
 		w.makeConnectClient().begin()
-		return
+	default:
+		w.makeUsualActors()
 	}
+}
+
+// makeUsualActors creates the clients that the seed has chosen. The first client creates the topics and
+// then starts the others.
+func (w *world) makeUsualActors() {
 	plans := w.topicPlans()
 	first := &topicCreator{w: w, todo: plans}
 	w.actors = append(w.actors, first)

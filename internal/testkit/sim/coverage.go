@@ -100,7 +100,7 @@ type counter struct {
 
 // counters lists the counters with their names and minimums.
 func (c *Coverage) counters() []counter {
-	return []counter{
+	return append([]counter{
 		{"acked", &c.Acked, 500, 500},
 		{"unknown", &c.Unknown, 2, 2},
 		{"refused", &c.Refused, 1, 1},
@@ -122,12 +122,6 @@ func (c *Coverage) counters() []counter {
 		{"job results", &c.JobResults, 0, 0},
 		{"mirrored batches", &c.MirroredBatches, 0, 0},
 		{"mirrored offsets", &c.MirroredOffsets, 0, 0},
-		{"captured", &c.Captured, 0, 0},
-		{"table snapshots resumed", &c.SnapshotsResumed, 0, 0},
-		{"slots ahead", &c.SlotsAhead, 0, 0},
-		{"slot readers evicted", &c.Evicted, 0, 0},
-		{"sink writes fenced", &c.FencedWrites, 0, 0},
-		{"sink files repeated", &c.FilesRepeated, 0, 0},
 		{"reclaimed", &c.Reclaimed, 2, 2},
 		{"invalid requests", &c.Fuzzed, 10, 10},
 		{"faults", &c.Faults, 4, 6},
@@ -171,6 +165,17 @@ func (c *Coverage) counters() []counter {
 		{"late writes", &c.LateWrites, 0.05, 0.05},
 		{"cuts", &c.Cuts, 0.5, 0.5},
 		{"restores", &c.Restores, 0.1, 0.1},
+	}, c.connectorCounters()...)
+}
+
+func (c *Coverage) connectorCounters() []counter {
+	return []counter{
+		{"captured", &c.Captured, 0, 0},
+		{"table snapshots resumed", &c.SnapshotsResumed, 0, 0},
+		{"slots ahead", &c.SlotsAhead, 0, 0},
+		{"slot readers evicted", &c.Evicted, 0, 0},
+		{"sink writes fenced", &c.FencedWrites, 0, 0},
+		{"sink files repeated", &c.FilesRepeated, 0, 0},
 	}
 }
 
