@@ -190,7 +190,10 @@ func (c *cluster) checkPlace(cmd *Place) {
 	if len(cmd.Voters) == len(old.Voters) && len(added) > 1 {
 		c.failf("%+v changes several voters", cmd)
 	}
-	if c.racks(cmd.Voters) < min(c.racks(old.Voters), len(cmd.Voters)) && cmd.Move.Reason != ForReplace {
+	counted := slices.DeleteFunc(slices.Clone(old.Voters), func(n record.NodeID) bool {
+		return c.now().Node(n).Retired || c.now().Node(n).Retiring && c.silent[n] >= testRepairAfter
+	})
+	if c.racks(cmd.Voters) < min(c.racks(counted), len(cmd.Voters)) && cmd.Move.Reason != ForReplace {
 		c.failf("%+v spans fewer racks than %v", cmd, old.Voters)
 	}
 }

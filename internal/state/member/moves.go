@@ -103,6 +103,9 @@ func (p *planner) moveAway(g *group, from *host) Obstacle {
 		return o
 	}
 	if from.leaves == ForRepair && p.manySilent && !from.Retired {
+		if p.staying() < Replicas { // retiring the lost nodes would be refused
+			return NoNode
+		}
 		return ManySilent
 	}
 	q := p.replacing(g, from.ID, urgentBelow)
@@ -116,10 +119,20 @@ func (p *planner) moveAway(g *group, from *host) Obstacle {
 	switch {
 	case to != nil:
 		p.begin(g, from.ID, to, from.leaves)
-	case !noOther || !p.reduceMetadata(g, from.ID):
+	case !noOther && !from.Retired || !p.reduceMetadata(g, from.ID): // a retired voter waits for no substitute
 		return o
 	}
 	return ""
+}
+
+// staying counts the nodes that keep their replicas.
+func (p *planner) staying() (count int) {
+	for _, h := range p.nodes {
+		if h.leaves == 0 {
+			count++
+		}
+	}
+	return count
 }
 
 // spreadOverRacks begins the moves after which a group's voters are spread better.

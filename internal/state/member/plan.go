@@ -67,7 +67,7 @@ const (
 	NoRoom     Obstacle = "no suitable node has enough free disk space; add a node or enlarge the disks"
 	NoneFit    Obstacle = "the nodes that could take the replica are down or unhealthy"
 	NotItsTurn Obstacle = "it waits for an earlier move"
-	NoLeader   Obstacle = "the shard has no leader"
+	NoLeader   Obstacle = "the shard has no leader; start its nodes, or see 'polylog cluster recover --help' if they are permanently lost"
 	ManySilent Obstacle = "more than a third of the nodes with replicas are silent; start them, or retire those that are lost"
 )
 
@@ -81,7 +81,7 @@ const (
 //
 // A shard has one move at a time, and a node is the target of one, except that a successor copies
 // all shards of its predecessor at once. No move lowers the number of racks that a shard spans,
-// unless the operator's choice of a successor leaves no other way.
+// unless the operator's choice of a successor, or the permanent loss of a rack, leaves no other way.
 func (s *Snapshot) Plan(f Facts) Plan {
 	switch {
 	case !s.Founded():

@@ -62,6 +62,19 @@ func replacing(node record.NodeID, rack rune) func(*cluster) {
 	}
 }
 
+// recovering loses two nodes, and recovers the shards that had both.
+func recovering(a, b record.NodeID) func(*cluster) {
+	return func(c *cluster) {
+		silence(time.Minute, a, b)(c)
+		for _, id := range c.groups()[1:] {
+			if p := c.now().Placement(id); p.Has(a) && p.Has(b) {
+				c.apply(&Recover{Shard: id, After: p.Revision, Keeper: without(p.Voters, a, b)[0], Lost: []record.NodeID{a, b}, Term: 1000})
+				c.apply(&Placed{id, c.now().Placement(id).Revision})
+			}
+		}
+	}
+}
+
 type steps = []func(*cluster)
 
 // plans lists clusters of twelve shards, what happens to them, and where the planner leaves them.
@@ -130,6 +143,24 @@ var plans = []struct {
 			"; repair of 4: more than a third of the",
 	},
 	{
+		"too many are silent to retire them", "----",
+		steps{silence(time.Hour, 1), silence(time.Hour, 4)},
+		"nodes [1 2 3 4], replicas [9 9 9 9], 3 metadata voters, 3 racks, moves []" +
+			"; repair of 1: no other node can take t" +
+			"; repair of 1: the shard has no leader;" +
+			"; repair of 4: no other node can take t",
+	},
+	{
+		"a recovery takes a rack", "abcab",
+		steps{recovering(3, 4)},
+		"nodes [1 2 5], replicas [12 12 12], 3 metadata voters, 2 racks, moves [repair]",
+	},
+	{
+		"a lost rack is retired", "abcab",
+		steps{manual, silence(time.Hour, 3), retiring(3)},
+		"nodes [1 2 4 5], replicas [9 9 9 9], 3 metadata voters, 2 racks, moves [repair]",
+	},
+	{
 		"the lost node returns in time", "----",
 		steps{silence(time.Hour, 2), planOnce, silence(0, 2)},
 		"nodes [1 2 3 4], replicas [9 9 9 9], 3 metadata voters, 3 racks, moves [repair]",
@@ -190,8 +221,8 @@ func TestPlans(t *testing.T) {
 }
 
 func TestRequests(t *testing.T) {
-	retire := func(n record.NodeID) func(*cluster) error {
-		return func(c *cluster) error { return c.now().CheckRetire(c.facts(), n) }
+	retire := func(n ...record.NodeID) func(*cluster) error {
+		return func(c *cluster) error { return c.now().CheckRetire(c.facts(), n...) }
 	}
 	move := func(shard record.ShardID, from, to record.NodeID) func(*cluster) error {
 		return func(c *cluster) error {
@@ -215,6 +246,11 @@ func TestRequests(t *testing.T) {
 		{steps{joining("a"), retiring(4)}, retire(1), "only 2 nodes"},
 		{steps{joining("a"), silence(time.Hour, 4)}, retire(1), "only 2 nodes"},
 		{steps{joining("a")}, retire(2), "span 3 racks"},
+		{steps{joining("ab")}, retire(1, 2), "<nil>"},
+		{steps{joining("ab")}, retire(1, 4), "span 3 racks"},
+		{steps{joining("ab")}, retire(1, 2, 4), "only 2 nodes"},
+		{steps{joining("ab"), silence(time.Hour, 3, 4)}, retire(3, 4), "<nil>"},
+		{steps{joining("ab"), silence(time.Hour, 3, 4)}, retire(4), "<nil>"},
 		{steps{joining("a"), filled(2, 90), filled(3, 90), filled(4, 85)}, retire(1), "have room for"},
 		{steps{joining("a")}, move(1, 1, 4), "<nil>"},
 		{steps{joining("a")}, move(1, 2, 4), "fewer racks"},

@@ -10,12 +10,14 @@ import (
 
 // This file judges an operator's requests by the planner's rules, at feature level 2.
 
-// CheckRetire returns why the planner could not empty a node with data, or nil if it could.
-func (s *Snapshot) CheckRetire(f Facts, id record.NodeID) error {
+// CheckRetire returns why the planner could not empty all the given nodes with data, or nil if it could.
+func (s *Snapshot) CheckRetire(f Facts, ids ...record.NodeID) error {
 	p := newPlanner(s, &f)
+	named := func(id record.NodeID) bool { return slices.Contains(ids, id) }
+	lost := func(id record.NodeID) bool { return p.lost(p.byID[id]) || p.byID[id].Retired }
 	rest, racks, room := 0, map[int]bool{}, uint64(0)
 	for _, h := range p.nodes {
-		if h.leaves == 0 && h.ID != id {
+		if h.leaves == 0 && !named(h.ID) {
 			rest, racks[h.rack], room = rest+1, true, room+h.room(urgentBelow)
 			if h.Total == 0 { // its disk is unknown
 				room += 1 << 50
@@ -24,11 +26,12 @@ func (s *Snapshot) CheckRetire(f Facts, id record.NodeID) error {
 	}
 	votes, spans, bytes := len(p.groups[0].Voters) >= Replicas, 0, uint64(0)
 	for _, g := range p.groups {
-		if slices.Contains(g.Voters, id) {
-			votes, spans = true, max(spans, min(p.spreadOf(g.Voters, nil).racks, Replicas))
+		if slices.ContainsFunc(g.Voters, named) {
+			living := slices.DeleteFunc(slices.Clone(g.Voters), lost) // refusing would not bring a lost rack back
+			votes, spans = true, max(spans, min(p.spreadOf(living, nil).racks, Replicas))
 		}
 		for _, v := range g.Voters {
-			if g.isData() && (v == id || p.byID[v].leaves != 0) {
+			if g.isData() && (named(v) || p.byID[v].leaves != 0) {
 				bytes += g.Bytes
 			}
 		}
@@ -38,7 +41,7 @@ func (s *Snapshot) CheckRetire(f Facts, id record.NodeID) error {
 	case rest < Replicas:
 		return fmt.Errorf("only %d nodes with data would be left, and each shard needs %d; add a node first", rest, Replicas)
 	case len(racks) < spans:
-		return fmt.Errorf("its shards span %d racks, and the other nodes only %d; add a node in its rack first", spans, len(racks))
+		return fmt.Errorf("the shards span %d racks, and the other nodes only %d; add a node in its rack first", spans, len(racks))
 	case bytes > room:
 		return fmt.Errorf("the other nodes have room for %d MiB, and need %d MiB; add a node or enlarge the disks first", room>>20, bytes>>20)
 	}

@@ -58,6 +58,13 @@ func (s *State) retire(cmd *Retire) error {
 	return nil
 }
 
+// Departing reports whether a node is retired, or is retiring and holds no data any more. Its connections
+// are then expected to end.
+func (s *Snapshot) Departing(id record.NodeID) bool {
+	n := s.Node(id)
+	return n != nil && (n.Retired || n.Retiring && s.free(id))
+}
+
 // free reports whether no group needs a node. From feature level 2 on, the metadata group does not
 // need a learner, unless that learner may still vote in the Raft group.
 func (s *Snapshot) free(id record.NodeID) bool {

@@ -103,10 +103,27 @@ type search struct {
 // replacing returns the search for a node that takes a voter's place and keeps the group's spread.
 func (p *planner) replacing(g *group, from record.NodeID, percent uint64) search {
 	q := search{g: g, beside: without(g.Voters, from), from: from, least: p.spreadOf(g.Voters, nil), percent: percent, atOnce: !g.isData()}
-	if p.byID[from].Retired || fault.On(fault.SameRack) { // a retired node's rack is lost already
+	if p.rackGivenUp(from) || fault.On(fault.SameRack) {
 		q.least = spread{}
 	}
 	return q
+}
+
+// rackGivenUp reports whether a node's rack no longer counts for its shards. That is so if a recovery has
+// retired the node. It is also so if the node is lost, the operator retires its whole rack, and too few
+// racks are left: three replicas in two racks are better than two.
+func (p *planner) rackGivenUp(id record.NodeID) bool {
+	h := p.byID[id]
+	if !h.Retiring || !p.lost(h) {
+		return h.Retired
+	}
+	left := map[int]bool{}
+	for _, o := range p.nodes {
+		if !o.Retiring {
+			left[o.rack] = true
+		}
+	}
+	return !left[h.rack] && len(left) < Replicas
 }
 
 // obstacles are those of a single node, in the order in which judge checks for them.

@@ -110,7 +110,8 @@ func (p *planner) reduceMetadata(g *group, from record.NodeID) bool {
 		return false
 	}
 	var best []record.NodeID
-	rest, racks, fewest := without(g.Voters, from), min(p.spreadOf(g.Voters, nil).racks, Replicas), MaxVoters
+	counted := slices.DeleteFunc(slices.Clone(g.Voters), p.rackGivenUp)
+	rest, racks, fewest := without(g.Voters, from), min(p.spreadOf(counted, nil).racks, Replicas), MaxVoters
 	for _, other := range slices.Backward(rest) {
 		voters, leaving := without(rest, other), 0
 		for _, v := range voters {
