@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	// ErrUnavailable means that this node cannot reach a majority of its cluster. It comes with
+	// ErrUnavailable means that this node cannot reach a majority of its cluster, or of a shard. It comes with
 	// ErrNotLeader if nothing happened, and with ErrUnknownFate otherwise. AMQP: 320, Redis:
 	// CLUSTERDOWN, HTTP: 503.
 	ErrUnavailable = shard.ErrUnavailable

@@ -2,8 +2,10 @@ package broker
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
@@ -28,5 +30,14 @@ func (b *Broker) DeleteGroup(client shard.Client, id string, done func(error)) {
 			return
 		}
 		b.ShareGroups.DeleteShareOffsets(client, id, nil, deleteGroup)
+	})
+}
+
+// LacksCoordinator reports whether a shard that may hold groups or transactional ids has no leader. No node
+// lists those of that shard then.
+func (b *Broker) LacksCoordinator() bool {
+	members := b.Metadata.Members()
+	return slices.ContainsFunc(b.Shards(), func(id record.ShardID) bool {
+		return b.node.Shard(id).Leader() == 0 && members.Placement(id).Set == 0 // later shards have no slots
 	})
 }

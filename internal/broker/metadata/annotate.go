@@ -55,6 +55,9 @@ func (x *Metadata) AlterQueue(client shard.Client, t *shard.Topic, c *QueueChang
 // annotate proposes a queue change, and retries after an unrelated change of the topic.
 func (m *machine) annotate(client shard.Client, t *shard.Topic, c *QueueChange, done func(error)) {
 	cmd, err := m.annotation(t, c)
+	if err == nil {
+		err = m.avoidUnavailable(cmd)
+	}
 	if err != nil {
 		done(err)
 		return

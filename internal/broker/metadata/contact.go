@@ -58,6 +58,8 @@ func (x *Metadata) pollMajority() {
 		m.failWaiters(replica.ErrUnknown)
 	} else if m.Unavailable() || x.sinceContact() > changeTimeout {
 		m.failWaiters(shard.UnavailableError(true))
+	} else {
+		m.releaseStuckWaiters()
 	}
 	m.Group().Poll(func(err error) {
 		if err == nil {

@@ -366,7 +366,10 @@ func (m *machine) createQueue(d *declaration) {
 	}
 	cmd.Attributes = d.queue.AppendTo(nil)
 	var err error
-	if cmd.UUID, err = m.meta.node.NewUUID(); err != nil {
+	if cmd.UUID, err = m.meta.node.NewUUID(); err == nil {
+		err = m.avoidUnavailable(cmd)
+	}
+	if err != nil {
 		m.finishDeclaration(d, false, nil, err)
 		return
 	}

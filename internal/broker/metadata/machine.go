@@ -99,6 +99,9 @@ func (m *machine) change(r *request, i int, command func(*topic.Catalog) (topic.
 		if err == nil {
 			cmd, err = command(m.catalog)
 		}
+		if err == nil {
+			err = m.avoidUnavailable(cmd)
+		}
 		if err != nil {
 			r.answer(i, nil, err)
 			return

@@ -64,6 +64,8 @@ type Log interface {
 	// shard.Member.
 	Unavailable() bool
 	Overdue(since time.Duration) bool
+	// UnavailableError is the error of a request that has stopped waiting; see shard.Member.
+	UnavailableError(sent bool) error
 	// Abandoned reports whether a request was held up and its client has gone.
 	Abandoned(client shard.Client, since time.Duration) bool
 	// RecentStall returns when a node's connection resumed after a stall, 0 unless that is recent.

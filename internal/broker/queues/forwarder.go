@@ -176,7 +176,7 @@ func (f *forwarder) arm() {
 				case c == nil: // answered earlier in this loop
 				case !c.background && f.q.shard.Unavailable():
 					delete(f.calls, n)
-					c.done(nil, shard.UnavailableError(c.sent))
+					c.done(nil, f.q.shard.UnavailableError(c.sent))
 				case f.q.clock.Mono()-c.since > callTimeout || f.q.shard.Closed():
 					delete(f.calls, n)
 					c.done(nil, replica.ErrUnknown)
@@ -238,7 +238,7 @@ func (f *forwarder) watchAttach(c *Consumer) {
 	case f.q.shard.Unavailable():
 		f.unregister(c)
 		c.onAttach = nil
-		done(nil, shard.UnavailableError(false))
+		done(nil, f.q.shard.UnavailableError(false))
 	default:
 		f.q.clock.AfterFunc(callCheckInterval, func() { f.q.shard.Post(func() { f.watchAttach(c) }) })
 	}

@@ -16,8 +16,8 @@ import (
 // wait through a network partition, because the client may have given up and continued at
 // another node (ADR 38).
 
-// ErrUnavailable reports that this node cannot reach a majority of its cluster. An error
-// that wraps it also wraps replica.ErrNotLeader if nothing happened, and replica.ErrUnknown
+// ErrUnavailable reports that this node cannot reach a majority of its cluster, or of one shard's
+// replicas. An error that wraps it says which, and also wraps replica.ErrNotLeader if nothing happened, and replica.ErrUnknown
 // if the request may have reached a leader.
 var ErrUnavailable = errors.New("the cluster is unavailable: this node has no contact with a majority of the nodes")
 
@@ -64,25 +64,59 @@ func (m *Member) Abandoned(client Client, since time.Duration) bool {
 }
 
 // unavailableError is ErrUnavailable with the outcome of the request.
-type unavailableError struct{ outcome error }
+type unavailableError struct {
+	outcome error
+	// shard is the data shard to blame, or the metadata group if this node has lost the whole cluster.
+	shard record.ShardID
+}
 
 func (e unavailableError) Unwrap() []error { return []error{ErrUnavailable, e.outcome} }
 
 func (e unavailableError) Error() string {
-	if errors.Is(e.outcome, replica.ErrUnknown) {
-		return fmt.Sprintf("%v; the request may have been carried out", ErrUnavailable)
+	cause, advice := ErrUnavailable.Error(), "try again, or at another node"
+	if e.shard != record.MetadataShard {
+		cause, advice = fmt.Sprintf("shard %d is unavailable: no leader answers for it", e.shard), "'polylog cluster status' shows the cause"
 	}
-	return fmt.Sprintf("%v; try again, or at another node", ErrUnavailable)
+	if errors.Is(e.outcome, replica.ErrUnknown) {
+		advice = "the request may have been carried out"
+	}
+	return cause + "; " + advice
 }
 
 // UnavailableError returns ErrUnavailable for a request. The argument sent is true if the
 // request may have reached a leader.
-func UnavailableError(sent bool) error {
+func UnavailableError(sent bool) error { return unavailableIn(record.MetadataShard, sent) }
+
+func unavailableIn(id record.ShardID, sent bool) error {
 	if sent {
-		return unavailableError{replica.ErrUnknown}
+		return unavailableError{replica.ErrUnknown, id}
 	}
-	return unavailableError{replica.ErrNotLeader}
+	return unavailableError{replica.ErrNotLeader, id}
 }
+
+// UnavailableError is the function of that name for a request to this group. The error names the shard,
+// unless this node has lost the leader of the metadata group too.
+func (m *Member) UnavailableError(sent bool) error {
+	n := m.node
+	if links := n.links.Load(); links != nil {
+		if leader := n.metadata.Leader(); leader == n.ID || n.Connected(leader) && !(*links).Silent(leader) {
+			return unavailableIn(m.id, sent)
+		}
+	}
+	return UnavailableError(sent)
+}
+
+// CheckAvailable returns ErrUnavailable if the group is Unavailable, and otherwise nil. It does not wait.
+func (m *Member) CheckAvailable() error {
+	if m.Unavailable() {
+		return m.UnavailableError(false)
+	}
+	return nil
+}
+
+// CheckAvailable is Member.CheckAvailable for the partition's shard. After an error, the figures that this
+// node has of the partition may be out of date.
+func (p *Partition) CheckAvailable() error { return p.shard.CheckAvailable() }
 
 // Unavailable reports whether a replicated group has had no leader for longer than an
 // election takes. Clients' requests then fail instead of waiting.

@@ -41,7 +41,7 @@ func (m *Member) readBarrier(since time.Duration, done func(error)) {
 		case n.Closed():
 			done(replica.ErrStopped)
 		case m.Unavailable() || n.Clock.Mono()-since >= barrierTimeout:
-			done(UnavailableError(false))
+			done(m.UnavailableError(false))
 		default:
 			n.Clock.AfterFunc(ResendDelay, func() { m.readBarrier(since, done) })
 		}

@@ -21,7 +21,7 @@ func (l *proposalQueue) expire() (callbacks []func()) {
 		switch {
 		case p.local == nil:
 		case !p.own && unreachable(p.since):
-			callbacks = append(callbacks, l.withdraw(i, UnavailableError(p.sent)))
+			callbacks = append(callbacks, l.withdraw(i, l.m.UnavailableError(p.sent)))
 		case now-p.since < timeout:
 		case !p.sent:
 			callbacks = append(callbacks, l.withdraw(i, replica.ErrBusy))

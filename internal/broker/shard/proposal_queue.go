@@ -61,7 +61,7 @@ type proposalQueueWaiter struct {
 // submit sends a command. A client's command fails at once while the group is unavailable.
 func (l *proposalQueue) submit(p *sequencedCommand) {
 	if !p.own && l.m.Unavailable() {
-		p.complete(UnavailableError(false))
+		p.complete(l.m.UnavailableError(false))
 		return
 	}
 	l.mu.Lock()

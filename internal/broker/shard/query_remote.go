@@ -134,13 +134,10 @@ func (x *queries) makeLocal(s *Shard, applied record.Index) (unanswered []*asked
 
 // queryRefusal returns why no query to a remote shard can succeed now, or nil.
 func (s *Shard) queryRefusal() error {
-	switch {
-	case s.Closed():
+	if s.Closed() {
 		return replica.ErrStopped
-	case s.Unavailable():
-		return UnavailableError(false)
 	}
-	return nil
+	return s.CheckAvailable()
 }
 
 // nextRecipient returns the leader to which the caller must now send the query. It returns 0 if no
@@ -172,7 +169,7 @@ func (n *Node) checkQueries() {
 		a := x.asked[id]
 		err := a.shard.queryRefusal()
 		if err == nil && n.Clock.Mono()-a.heardAt >= barrierTimeout {
-			err = UnavailableError(false)
+			err = a.shard.UnavailableError(false)
 		}
 		if err != nil {
 			delete(x.asked, id)

@@ -154,6 +154,13 @@ func (c *Catalog) Shards() []record.ShardID {
 	return ids
 }
 
+// EmptiestShards returns the data shards, those with the fewest partitions first.
+func (c *Catalog) EmptiestShards() []record.ShardID {
+	ids := c.Shards()
+	slices.SortStableFunc(ids, func(a, b record.ShardID) int { return c.shard(a).partitions - c.shard(b).partitions })
+	return ids
+}
+
 // SlotShard returns the shard that owns a slot; the metadata shard if
 // Bootstrap has not been applied.
 func (c *Catalog) SlotShard(s Slot) record.ShardID { return c.slots[s%Slots] }
