@@ -51,8 +51,7 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	case created:
 		ch.auditChange(m.ID(), "queue", name)
 	}
-	ch.queueDeclared(q.Name(), m.NoWait)
-	return nil
+	return ch.queueDeclared(q.Name(), m.NoWait)
 }
 
 // CheckQueueName refuses to create a queue whose name has the reserved prefix. A queue that the
@@ -116,24 +115,27 @@ func (ch *channel) declarePassively(name string, noWait bool) error {
 	}
 	queues[0].Use()
 	ch.catchUp(queues)
-	ch.queueDeclared(name, noWait)
-	return nil
+	return ch.queueDeclared(name, noWait)
 }
 
-// queueDeclared answers queue.declare.
-func (ch *channel) queueDeclared(name string, noWait bool) {
+// queueDeclared answers queue.declare. It fails rather than report the last counts of an unavailable shard.
+func (ch *channel) queueDeclared(name string, noWait bool) error {
 	ch.lastQueue = name
 	ch.counts.count(declared)
 	if noWait {
-		return
+		return nil
 	}
 	// A topic's consumer is attached to every partition, and must be counted only once.
 	queues := ch.server.opts.Broker.QueuesOf(ch.tenant, name)
 	consumers := int64(0)
 	for _, q := range queues {
+		if err := q.Partition().CheckAvailable(); err != nil {
+			return err
+		}
 		consumers = max(consumers, q.Stats().Consumers)
 	}
 	ch.reply(&wire.QueueDeclareOk{Queue: []byte(name), MessageCount: uint32(readyIn(queues...)), ConsumerCount: uint32(consumers)})
+	return nil
 }
 
 // allowsDeclare checks the permissions for declaring a queue.

@@ -108,17 +108,16 @@ type placement struct {
 func placementOf(p *shard.Partition) placement {
 	leader, epoch := p.Leadership()
 	x := placement{leader: nodeID(leader), epoch: int32(epoch)}
-	if leader == 0 {
-		return x
+	if leader != 0 {
+		x.replicas, x.inSync = []int32{x.leader}, []int32{x.leader}
 	}
-	x.replicas, x.inSync = []int32{x.leader}, []int32{x.leader}
 	for _, n := range p.Replicas() {
 		if n == leader {
 			continue
 		}
 		if x.replicas = append(x.replicas, nodeID(n)); p.Offline(n) {
 			x.offline = append(x.offline, nodeID(n))
-		} else {
+		} else if leader != 0 {
 			x.inSync = append(x.inSync, nodeID(n))
 		}
 	}

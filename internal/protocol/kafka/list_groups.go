@@ -25,7 +25,7 @@ func listGroups(c *call, req *kmsg.ListGroupsRequest) {
 // listedGroups answers with those groups that were asked for, ordered by name.
 func (c *call) listedGroups(req *kmsg.ListGroupsRequest, found []group.Summary, err error) {
 	resp := kmsg.NewPtrListGroupsResponse()
-	resp.ErrorCode = coordinatorCode(err)
+	resp.ErrorCode = c.listingCode(err)
 	everything := c.may(access.Describe, access.Cluster, "")
 	slices.SortFunc(found, func(a, b group.Summary) int { return strings.Compare(a.Group, b.Group) })
 	for _, s := range found {
@@ -38,6 +38,15 @@ func (c *call) listedGroups(req *kmsg.ListGroupsRequest, found []group.Summary, 
 		resp.Groups = append(resp.Groups, g)
 	}
 	c.reply(resp)
+}
+
+// listingCode is coordinatorCode for a list that the client merges from all nodes. The merged list would
+// silently lack the entries of a shard without a leader, so every node then reports an error.
+func (c *call) listingCode(err error) int16 {
+	if err == nil && c.server.opts.Broker.LacksCoordinator() {
+		return errCoordinatorNotAvailable
+	}
+	return coordinatorCode(err)
 }
 
 // among reports whether a value matches a filter; an empty filter matches all.

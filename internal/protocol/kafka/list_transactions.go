@@ -37,7 +37,7 @@ func listTransactions(c *call, req *kmsg.ListTransactionsRequest) {
 	}
 	f.now = c.server.opts.Clock.Now().UnixMilli()
 	c.server.opts.Broker.Groups.ListTransactions(func(found []txn.Description, err error) {
-		resp.ErrorCode = coordinatorCode(err)
+		resp.ErrorCode = c.listingCode(err)
 		go c.listedTransactions(resp, &f, found) // may be slow; do not block the shard's loop
 	})
 }

@@ -26,7 +26,6 @@ var errorCodes = []struct {
 	text string // the whole error reply
 }{
 	{broker.ErrUnknownFate, "ERR it is not known whether this was done: the leader became unavailable meanwhile"},
-	{broker.ErrUnavailable, "CLUSTERDOWN the cluster is unavailable: this node has no contact with a majority of the nodes"},
 	{broker.ErrNotLeader, "READONLY another node leads this stream"},
 	{broker.ErrMirrored, "READONLY the key is a mirror of another cluster: write there, or promote the mirror"},
 	{broker.ErrPromoting, "TRYAGAIN the key is a mirror that is being promoted"},
@@ -49,6 +48,9 @@ var errorCodes = []struct {
 
 // errorText converts a broker error to an error reply.
 func errorText(err error) string {
+	if errors.Is(err, broker.ErrUnavailable) && !errors.Is(err, broker.ErrUnknownFate) {
+		return "CLUSTERDOWN " + strings.ReplaceAll(err.Error(), "\n", " ")
+	}
 	for _, c := range errorCodes {
 		if errors.Is(err, c.err) {
 			return c.text

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -15,6 +16,8 @@ type stream struct {
 	topic *shard.Topic
 	part  *shard.Partition
 	alone bool // the key is the name of the topic, which has no other partition
+	// unchecked means that a string may hide the stream: the string's shard was unavailable.
+	unchecked bool
 }
 
 // largest returns how many bytes a batch may have.
@@ -46,19 +49,26 @@ const (
 // or topic that another protocol has created with the same name. SET refuses a name that is
 // taken, so the string must be the older of the two, and a DEL meant for the string must not
 // delete the queue or topic. It blocks, and can fail, only if the string's shard is remote.
+// A command for streams alone cannot be meant for the string, so it finds an existing stream even then.
 func (s *session) find(key []byte) (*stream, kind, error) {
 	if st := s.streams[string(key)]; st != nil {
-		if t := st.part.Topic(); !st.part.Deleted() && t != nil && (!st.alone || len(t.Partitions) == 1) && !s.shadowed(st, key) {
+		if t := st.part.Topic(); !st.part.Deleted() && t != nil && (!st.alone || len(t.Partitions) == 1) && !s.shadowed(st, key) &&
+			(!st.unchecked || s.wantsStream()) {
 			return st, isStream, nil
 		}
 		delete(s.streams, string(key))
 		s.settleAdds()
 	}
-	if i, err := s.value(key); i != nil || err != nil {
+	i, err := s.value(key)
+	if i != nil {
 		return nil, isString, err
 	}
 	st, is := s.server.find(s.tenant, key)
+	if err != nil && (is != isStream || !s.wantsStream() || !errors.Is(err, broker.ErrUnavailable)) {
+		return nil, isString, err
+	}
 	if is == isStream {
+		st.unchecked = err != nil
 		if len(s.streams) >= knownStreams {
 			s.settleAdds()
 			clear(s.streams)
@@ -67,6 +77,9 @@ func (s *session) find(key []byte) (*stream, kind, error) {
 	}
 	return st, is, nil
 }
+
+// wantsStream reports whether the running command works only on streams.
+func (s *session) wantsStream() bool { return s.answering != nil && s.answering.name[0] == 'x' }
 
 func (s *Server) find(tenant string, key []byte) (*stream, kind) {
 	t := s.opts.Broker.Metadata.TopicOf(tenant, string(key))

@@ -182,12 +182,15 @@ func (q *queue) Purge(by *aws.Call) error {
 	return broker.Await(func(done func(error)) { q.e.b.EmptyQueue(by, q.q, done) })
 }
 
-func (q *queue) Counts() Counts {
+func (q *queue) Counts() (Counts, error) {
 	counted := make(chan struct{})
 	q.q.Count(func() { close(counted) })
 	<-counted
+	if err := q.q.Partition().CheckAvailable(); err != nil {
+		return Counts{}, err
+	}
 	s := q.q.Stats()
-	return Counts{Visible: max(0, s.Ready), InFlight: max(0, s.Unacked), Delayed: max(0, s.Scheduled)}
+	return Counts{Visible: max(0, s.Ready), InFlight: max(0, s.Unacked), Delayed: max(0, s.Scheduled)}, nil
 }
 
 func (q *queue) MessageSize() int {

@@ -42,7 +42,8 @@ type Queue interface {
 	// Purge deletes every message sent earlier, including those in flight. For a topic it only
 	// skips the visible messages, and removes no record.
 	Purge(by *aws.Call) error
-	Counts() Counts
+	// Counts fails if the queue's shard is unavailable.
+	Counts() (Counts, error)
 	// MessageSize returns the mean bytes of the queue's messages, 0 if none is visible. It does
 	// not block, and may be slightly out of date.
 	MessageSize() int

@@ -130,7 +130,7 @@ func (q *memoryQueue) Purge(*aws.Call) error {
 
 func (q *memoryQueue) MessageSize() int { return q.e.messageSize }
 
-func (q *memoryQueue) Counts() (c Counts) {
+func (q *memoryQueue) Counts() (c Counts, _ error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, m := range q.messages {
@@ -144,7 +144,7 @@ func (q *memoryQueue) Counts() (c Counts) {
 			c.InFlight++
 		}
 	}
-	return c
+	return c, nil
 }
 
 func (q *memoryQueue) Send(_ context.Context, all []Outgoing) []Sent {

@@ -65,7 +65,11 @@ func (r *request) startMove(in *startMoveInput) (*startMoveOutput, error) {
 	if len(sources) == 0 {
 		return nil, errValue.Say("Source queue must be configured as a Dead Letter Queue.")
 	}
-	m := Move{ID: r.now(), Destination: in.DestinationArn, Started: r.now(), ToMove: r.queue.Counts().Visible}
+	counts, err := r.queue.Counts()
+	if err != nil {
+		return nil, ofBroker(err)
+	}
+	m := Move{ID: r.now(), Destination: in.DestinationArn, Started: r.now(), ToMove: counts.Visible}
 	if in.PerSecond != nil {
 		m.Rate = *in.PerSecond
 	}
@@ -73,7 +77,7 @@ func (r *request) startMove(in *startMoveInput) (*startMoveOutput, error) {
 		return nil, err
 	}
 	r.settleMove()
-	err := r.queue.Change(r.Call, func(c *Config) error {
+	err = r.queue.Change(r.Call, func(c *Config) error {
 		if c.moving() != nil {
 			return errValue.Say("There is already a task running. Only one active task is allowed for a source queue arn at a given time.")
 		}

@@ -166,7 +166,10 @@ func (r *request) getQueueAttributes(in *getQueueAttributesInput) (*getQueueAttr
 	}
 	c, counts := r.queue.Config(), Counts{}
 	if all || slices.ContainsFunc(in.Names, func(n string) bool { return strings.HasPrefix(n, "Approximate") }) {
-		counts = r.queue.Counts()
+		var err error
+		if counts, err = r.queue.Counts(); err != nil {
+			return nil, ofBroker(err)
+		}
 	}
 	out := new(getQueueAttributesOutput)
 	for i := range queueAttrs {

@@ -36,8 +36,12 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(got) == 0 && !c.FIFO() && r.queue.Counts().InFlight >= maxInFlight {
-		return nil, errOverLimit.Say("Too many messages in flight: a queue has at most %d.", maxInFlight)
+	if len(got) == 0 && !c.FIFO() {
+		if counts, err := r.queue.Counts(); err != nil {
+			return nil, ofBroker(err)
+		} else if counts.InFlight >= maxInFlight {
+			return nil, errOverLimit.Say("Too many messages in flight: a queue has at most %d.", maxInFlight)
+		}
 	}
 	out := new(receiveOutput)
 	for i := range got {
