@@ -125,6 +125,6 @@ func (o *Operator) SafeToStopRack(rack string) (apitypes.SafeToStop, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return apitypes.SafeToStop{}, err
 	}
-	why := o.node.Members().SafeToStopRack(rack)
-	return apitypes.SafeToStop{Safe: why == "", Why: why}, nil
+	why, err := o.node.Members().SafeToStopRack(rack)
+	return apitypes.SafeToStop{Safe: why == "" && err == nil, Why: why}, err
 }

@@ -63,7 +63,7 @@ var sentinels = []struct {
 		broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrUnknownTenant, broker.ErrUnknownUser,
 		broker.ErrUnknownToken, broker.ErrUnknownKey, broker.ErrUnknownTopic, broker.ErrUnknownPolicy,
 		broker.ErrNotScheduled, member.ErrUnknownNode, broker.ErrUnknownPartition, group.ErrUnknownGroup,
-		redisstream.ErrUnknown, backup.ErrNoCut, backup.ErrUnknownTimeline,
+		redisstream.ErrUnknown, backup.ErrNoCut, backup.ErrUnknownTimeline, membership.ErrUnknownRack, membership.ErrUnknownShard,
 	}},
 	{Conflict, []error{
 		member.ErrTooMany, membership.ErrNoSuccessor, membership.ErrNotRetired, membership.ErrNotMoved, member.ErrRetired,

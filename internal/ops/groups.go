@@ -141,7 +141,7 @@ func (m *Meter) Group(ctx context.Context, b *broker.Broker, id GroupID, silent 
 		}
 	} else if t := b.Metadata.TopicOf(id.Tenant, id.Stream); t != nil && int(id.Partition) < len(t.Partitions) {
 		if silent.Hides(t.Partitions[id.Partition]) {
-			return g, false, silent.Err()
+			return g, false, silent.Of(t.Partitions[id.Partition]).Err()
 		}
 		some, err = m.redisGroups(ctx, b, t.Partitions[id.Partition])
 	}

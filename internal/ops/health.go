@@ -174,7 +174,7 @@ func checkCluster(s membership.Status) (status, message string) {
 	if s.Unavailable() {
 		return critical, "the cluster is unavailable: " + why
 	}
-	if mistake := cmp.Or(s.Warning(), s.MissingGateway()); mistake != "" && health != membership.HealthDegraded {
+	if mistake := cmp.Or(s.Warning(), s.MissingNode()); mistake != "" && health != membership.HealthDegraded {
 		return warning, mistake
 	}
 	switch health {

@@ -49,6 +49,7 @@ func TestVerdicts(t *testing.T) {
 		{certificates(-1), "critical: the certificate of kafka at :9093 expired on 2029-12-31"},
 		{cluster(true, true, true), "ok: 3 nodes"},
 		{cluster(true, true, false), "critical: "},
+		{cluster(true, true, true, false), "warning: node 4 cannot be reached: start it, or remove it with 'polylog cluster retire 4'"},
 		{line(summarize([]finding{{1, "a"}, {5, "b"}, {3, "c"}, {4, "d"}, {2, "e"}}, "")), "warning: b, d, c, and 2 more"},
 	} {
 		if !strings.HasPrefix(c.got, c.want) {

@@ -54,21 +54,21 @@ func checkPlacement(s *membership.Status) (status, message string) {
 	return summarize(found, fmt.Sprintf("moves under way or waiting: %d", len(moves)))
 }
 
-// RetireNode permanently removes a node from the cluster. A node with data is emptied first, and
-// RetireNode returns when that has begun. A gateway must have stopped.
-func (o *Operator) RetireNode(ctx context.Context, id record.NodeID) error {
+// RetireNodes permanently removes nodes from the cluster, or none if it refuses. A node with data is
+// emptied first, and RetireNodes returns when that has begun. A gateway must have stopped.
+func (o *Operator) RetireNodes(ctx context.Context, ids ...record.NodeID) error {
 	if err := o.RequireAdministrator(); err != nil {
 		return err
 	}
-	return o.awaitMembers(ctx, o.node.Members().Retire(ctx, id))
+	return o.awaitMembers(ctx, o.node.Members().Retire(ctx, ids...))
 }
 
-// CancelRetirement lets a retiring node stay. It is a Conflict if the node is retired already.
-func (o *Operator) CancelRetirement(ctx context.Context, id record.NodeID) error {
+// CancelRetirement lets retiring nodes stay. It is a Conflict if one of them is retired already.
+func (o *Operator) CancelRetirement(ctx context.Context, ids ...record.NodeID) error {
 	if err := o.RequireAdministrator(); err != nil {
 		return err
 	}
-	return o.awaitMembers(ctx, o.node.Members().CancelRetire(ctx, id))
+	return o.awaitMembers(ctx, o.node.Members().CancelRetire(ctx, ids...))
 }
 
 // awaitMembers returns the outcome of a change of the members, once this node's status shows it. The

@@ -87,6 +87,11 @@ func (s Silent) Hides(parts ...*shard.Partition) bool {
 	return slices.ContainsFunc(parts, func(p *shard.Partition) bool { return slices.Contains(s, p.Shard()) })
 }
 
+// Of returns the silent shards that hold any of the partitions.
+func (s Silent) Of(parts ...*shard.Partition) Silent {
+	return slices.DeleteFunc(slices.Clone(s), func(id record.ShardID) bool { return !(Silent{id}).Hides(parts...) })
+}
+
 // RenewBounds is broker.Broker.RenewBounds for the partitions that s does not hide.
 func (s Silent) RenewBounds(ctx context.Context, b *broker.Broker, parts []*shard.Partition, f shard.Freshness) error {
 	return b.RenewBounds(ctx, s.without(parts), f)
@@ -122,7 +127,7 @@ func (s Silent) Err() error {
 	if len(s) == 0 {
 		return nil
 	}
-	return Errorf(Unavailable, "no leader answers for %s, of which this node has no replica", shardList(s))
+	return Errorf(Unavailable, "no leader answers for %s, of which this node has no replica; 'polylog cluster status' shows the cause", shardList(s))
 }
 
 // maxNamedShards is the number of shards that a message names.

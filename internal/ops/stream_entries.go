@@ -36,7 +36,7 @@ func (o *Operator) StreamEntries(ctx context.Context, key, from string, limit in
 		return nil, err
 	}
 	if silent := o.refreshShards(ctx); silent.Hides(p) {
-		return nil, silent.Err()
+		return nil, silent.Of(p).Err()
 	}
 	log, err := p.Log()
 	if err != nil {

@@ -101,7 +101,7 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 	}
 	silent := o.refreshShards(ctx)
 	if silent.Hides(t.Partitions...) {
-		return s, silent.Err()
+		return s, silent.Of(t.Partitions...).Err()
 	}
 	if s, err = o.summarizeStream(ctx, t, silent); err != nil {
 		return s, err

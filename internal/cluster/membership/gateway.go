@@ -33,11 +33,16 @@ func (s *Status) DataNodes() (count int) {
 	return count
 }
 
-// MissingGateway returns advice about a gateway that cannot be reached, or "" if there is none.
-func (s *Status) MissingGateway() string {
+// MissingNode returns advice about a node that cannot be reached although the health may be ok: a gateway,
+// or a node whose replicas the others have taken over. It returns "" if there is none.
+func (s *Status) MissingNode() string {
 	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.Gateway && !n.Reachable() {
-			return fmt.Sprintf("gateway %d cannot be reached: start it, or remove it with 'polylog cluster retire %[1]d'", n.ID)
+		if n := &s.Nodes[i]; !n.Reachable() && (n.Gateway || s.DataNodes() > member.Replicas) {
+			role := "node"
+			if n.Gateway {
+				role = "gateway"
+			}
+			return fmt.Sprintf("%s %d cannot be reached: start it, or remove it with 'polylog cluster retire %[2]d'", role, n.ID)
 		}
 	}
 	return ""

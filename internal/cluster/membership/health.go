@@ -28,7 +28,7 @@ func (s *Status) Health() (health, why string) {
 		return HealthAlone, ""
 	}
 	if n := s.leaderless(); n > 0 {
-		return HealthDegraded, fmt.Sprintf("no leader for %d of %d shards%s", n, len(s.Shards), s.causes())
+		return HealthDegraded, fmt.Sprintf("no leader for %d of %d shards%s", n, len(s.Shards), s.leaderlessCauses())
 	}
 	if s.DataNodes() == 1 {
 		return HealthAlone, ""
@@ -167,8 +167,41 @@ func (s *Status) leftWithout(shard *ShardStatus, stopped ...record.NodeID) (most
 
 // causes returns a message suffix that starts with a colon, lists the unhealthy nodes, and
 // gives advice for diverged nodes.
-func (s *Status) causes() string {
+func (s *Status) causes() string { return s.listCauses(true) }
+
+// leaderlessCauses is causes for shards without a leader. If some have lost their majority, it says what to do,
+// and leaves out the nodes that are merely behind. A cluster of three that has lost two is recovered as a whole.
+func (s *Status) leaderlessCauses() string {
+	i := slices.IndexFunc(s.Shards, func(shard ShardStatus) bool { return shard.Unavailable && shard.Leader == 0 })
+	if i < 0 || s.Shards[0].Unavailable && !s.spread {
+		return s.causes()
+	}
+	shard := &s.Shards[i]
+	advice := "if the missing nodes are permanently lost, begin with"
+	if retired := slices.DeleteFunc(slices.Clone(shard.Voters), s.notRetired); 2*len(retired) > len(shard.Voters) {
+		advice = "continue with"
+	}
+	return fmt.Sprintf("%s; %s 'polylog cluster recover --shard %d'", s.listCauses(false), advice, shard.ID)
+}
+
+// notRetired reports whether a node is a member, or has joined so lately that this node does not know it.
+func (s *Status) notRetired(id record.NodeID) bool { return id > s.lastNode || s.node(id) != nil }
+
+// retiredVoters returns the nodes that a recovery has retired and that some shard still counts as voters.
+func (s *Status) retiredVoters() (ids []record.NodeID) {
+	for i := range s.Shards {
+		ids = append(ids, slices.DeleteFunc(slices.Clone(s.Shards[i].Voters), s.notRetired)...)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// listCauses is causes, with or without the nodes that are behind.
+func (s *Status) listCauses(withLag bool) string {
 	var troubled []string
+	for _, id := range s.retiredVoters() {
+		troubled = append(troubled, fmt.Sprintf("node %d is retired and not replaced yet", id))
+	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if n.Gateway { // no majority depends on it
@@ -176,7 +209,7 @@ func (s *Status) causes() string {
 		}
 		if !n.State.counts() {
 			troubled = append(troubled, fmt.Sprintf("node %d %s", n.ID, troubles[n.State]))
-		} else if lag := s.Lag(n.ID); lag != "" {
+		} else if lag := s.Lag(n.ID); lag != "" && withLag {
 			troubled = append(troubled, lag)
 		}
 		if slices.ContainsFunc(s.Shards, func(shard ShardStatus) bool { return slices.Contains(shard.Unreadable, n.ID) }) {

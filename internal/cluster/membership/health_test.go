@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -62,6 +64,36 @@ func TestUnavailable(t *testing.T) {
 		s := Status{Nodes: nodes, Shards: []ShardStatus{{}, {Leader: leader}}}
 		if s.Unavailable() != want {
 			t.Errorf("node %d leads one shard, and none the other: unavailable is %t", leader, !want)
+		}
+	}
+}
+
+// Nodes 3 and 4 of five are lost, and with them shard 1. Node 2 is copying shard 2.
+func TestHealthPointsToRecovery(t *testing.T) {
+	status := func(states map[record.NodeID]State) *Status {
+		s := &Status{lastNode: 5, Shards: []ShardStatus{
+			{ID: 0, Leader: 1, Voters: []record.NodeID{1, 2, 3, 4, 5}},
+			{ID: 1, Voters: []record.NodeID{1, 3, 4}, Unavailable: true},
+			{ID: 2, Leader: 1, Voters: []record.NodeID{1}, Learners: []record.NodeID{2}, Lagging: []record.NodeID{2}},
+		}}
+		for _, id := range slices.Sorted(maps.Keys(states)) {
+			s.Nodes = append(s.Nodes, NodeStatus{Node: &member.Node{ID: id}, State: states[id]})
+		}
+		return s
+	}
+	silent := status(map[record.NodeID]State{1: Alive, 2: Behind, 3: Unreachable, 4: Unreachable, 5: Alive})
+	retired := status(map[record.NodeID]State{1: Alive, 2: Behind, 5: Alive})
+	recovered := status(map[record.NodeID]State{1: Alive, 2: Alive, 5: Alive})
+	recovered.Shards = recovered.Shards[:1]
+	for s, want := range map[*Status]string{
+		silent: "no leader for 1 of 3 shards: node 3 cannot be reached, node 4 cannot be reached; " +
+			"if the missing nodes are permanently lost, begin with 'polylog cluster recover --shard 1'",
+		retired: "no leader for 1 of 3 shards: node 3 is retired and not replaced yet, node 4 is retired and not replaced yet; " +
+			"continue with 'polylog cluster recover --shard 1'",
+		recovered: "no further node can be lost: node 3 is retired and not replaced yet, node 4 is retired and not replaced yet",
+	} {
+		if _, why := s.Health(); why != want {
+			t.Errorf("got  %s\nwant %s", why, want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -51,7 +52,12 @@ func (m *Manager) turnAway(why error) {
 		why = errors.Join(why, m.o.Folder.save())
 		m.folder.Unlock()
 	}
-	m.o.Fatal(&TurnedAway{why})
+	planned := false
+	if errors.Is(why, transport.ErrRetired) && m.open.Load() {
+		self := m.members().Node(m.broker.NodeID())
+		planned = self != nil && (self.Retiring || self.Retired)
+	}
+	m.o.Fatal(&TurnedAway{why, planned})
 }
 
 // HostFailed handles the error that stopped the node's replica.Host.

@@ -26,8 +26,12 @@ func (m *Manager) SafeToStop(id record.NodeID) string {
 	return s.SafeToStop(id)
 }
 
+// ErrUnknownRack means that no node names the given rack.
+var ErrUnknownRack = errors.New("no node is in that rack")
+
 // SafeToStopRack returns why the nodes of a rack should not be stopped together, or "" if it is safe.
-func (m *Manager) SafeToStopRack(rack string) string {
+// Errors: ErrUnknownRack.
+func (m *Manager) SafeToStopRack(rack string) (why string, _ error) {
 	var ids []record.NodeID
 	members := m.members()
 	for _, n := range members.Nodes() {
@@ -36,10 +40,10 @@ func (m *Manager) SafeToStopRack(rack string) string {
 		}
 	}
 	if len(ids) == 0 {
-		return "no node is in that rack"
+		return "", ErrUnknownRack
 	}
 	s := m.status(members)
-	return s.SafeToStop(ids...)
+	return s.SafeToStop(ids...), nil
 }
 
 // Drain makes this node give up leadership until its process ends. It returns when the

@@ -152,6 +152,8 @@ type Manager struct {
 	measured time.Time
 	// examined is when the status was last searched for findings.
 	examined time.Time
+	// retiring is the node's own Retiring, as last logged.
+	retiring bool
 	// formatFailed is set while the data format cannot be raised, so that the failure is logged
 	// only once.
 	formatFailed bool
@@ -184,7 +186,11 @@ func New(o Options) *Manager {
 }
 
 // TurnedAway reports that the cluster no longer accepts this node as a member.
-type TurnedAway struct{ Err error }
+type TurnedAway struct {
+	Err error
+	// Planned means that the node has followed its own retirement, so its end is no failure.
+	Planned bool
+}
 
 func (e *TurnedAway) Error() string { return "the cluster has turned this node away: " + e.Err.Error() }
 func (e *TurnedAway) Unwrap() error { return e.Err }
@@ -218,10 +224,10 @@ func (m *Manager) members() *member.Snapshot {
 // Begin durably increments a member's start counter. Call it before Attach.
 func (m *Manager) Begin() (err error) {
 	if m.o.Folder.Diverged {
-		return &TurnedAway{replica.ErrDiverged}
+		return &TurnedAway{Err: replica.ErrDiverged}
 	}
 	if m.o.Folder.Outdated {
-		return &TurnedAway{replica.ErrRolledBack}
+		return &TurnedAway{Err: replica.ErrRolledBack}
 	}
 	if m.o.Folder.Starts > 0 || len(m.o.Folder.Shards) == 0 { // a restart, not a newcomer
 		m.troubledAt = m.env.Now()
@@ -327,6 +333,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 		m.turnAway(transport.ErrRetired)
 		return
 	}
+	m.logRetiring(s)
 	m.followUpgrade(s)
 	m.report(s)
 	m.watchNodes(s)

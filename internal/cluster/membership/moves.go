@@ -15,8 +15,8 @@ import (
 // This file shows the planner's work to the operator, and takes the operator's requests.
 
 var (
-	// ErrNotRetired refuses to retire a node; nothing has changed.
-	ErrNotRetired = errors.New("the node cannot be retired")
+	// ErrNotRetired refuses to retire nodes; nothing has changed.
+	ErrNotRetired = errors.New("no node is retired")
 	// ErrNotMoved refuses to move a replica; nothing has changed.
 	ErrNotMoved = errors.New("the replica cannot be moved")
 )
@@ -89,50 +89,99 @@ func (m *Manager) current() (*member.Snapshot, error) {
 	return s, nil
 }
 
-// Retire removes a node permanently. For a node with data it returns once the request is logged:
-// the planner then moves the node's replicas away and retires it, which ends its process. A gateway
-// must have stopped, and is retired at once. The exclusive queues of a retired node are deleted.
-// Retire does nothing if the node is retiring or retired already. Errors: member.ErrUnknownNode,
+// Retire removes nodes permanently, or none of them if it refuses. For nodes with data it returns once the
+// request is logged: the planner then moves their replicas away and retires them, which ends their
+// processes. A gateway must have stopped, and is retired at once. The exclusive queues of a retired node are
+// deleted. Retire skips a node that is retiring or retired already. Errors: member.ErrUnknownNode,
 // ErrNotRetired, broker.ErrUpgradeUnfinished.
-func (m *Manager) Retire(ctx context.Context, id record.NodeID) error {
+func (m *Manager) Retire(ctx context.Context, ids ...record.NodeID) error {
 	s, err := m.current()
 	if err != nil {
 		return err
 	}
-	var cmd member.Command = &member.Retire{Node: id}
-	switch n := s.Node(id); {
-	case n == nil && id == m.broker.NodeID():
-		return fmt.Errorf("%w: it is the only node", ErrNotRetired)
-	case n == nil:
-		return fmt.Errorf("%w: %d", member.ErrUnknownNode, id)
-	case n.Retired || n.Retiring:
-		return nil
-	case !n.Gateway:
-		if err := s.CheckRetire(m.facts(s), id); err != nil {
-			return fmt.Errorf("%w: %w", ErrNotRetired, err)
+	withData, gateways, err := m.checkRetire(s, ids)
+	if err != nil {
+		return err
+	}
+	for i, id := range withData {
+		_, err := m.command(ctx, &member.SetRetiring{Node: id, Retiring: true})
+		if errors.Is(err, member.ErrInvalid) { // another request has come in between
+			return errors.Join(fmt.Errorf("%w: %w", ErrNotRetired, err), m.CancelRetire(ctx, withData[:i]...))
 		}
-		cmd = &member.SetRetiring{Node: id, Retiring: true}
-	case m.reports.get(id) != nil:
-		return fmt.Errorf("%w: gateway %d still answers; stop it first", ErrNotRetired, id)
+		if err != nil && !errors.Is(err, member.ErrRetired) {
+			return fmt.Errorf("%w; 'polylog cluster status' shows which nodes are retiring", err)
+		}
 	}
-	if _, err = m.command(ctx, cmd); errors.Is(err, member.ErrRetired) {
-		return nil
+	for _, id := range gateways { // last, because this cannot be cancelled
+		if _, err := m.command(ctx, &member.Retire{Node: id}); err != nil && !errors.Is(err, member.ErrRetired) {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
-// CancelRetire lets a retiring node stay. Balancing gives it replicas again. Errors:
-// member.ErrUnknownNode, member.ErrRetired, broker.ErrUpgradeUnfinished.
-func (m *Manager) CancelRetire(ctx context.Context, id record.NodeID) error {
+// checkRetire returns those of the nodes that Retire must change, or why they cannot leave together.
+func (m *Manager) checkRetire(s *member.Snapshot, ids []record.NodeID) (withData, gateways []record.NodeID, _ error) {
+	for _, id := range ids {
+		switch n := s.Node(id); {
+		case n == nil && id == m.broker.NodeID():
+			return nil, nil, fmt.Errorf("%w: it is the only node", ErrNotRetired)
+		case n == nil:
+			return nil, nil, fmt.Errorf("%w: %d", member.ErrUnknownNode, id)
+		case n.Retired || n.Retiring:
+		case !n.Gateway:
+			withData = append(withData, id)
+		case m.reports.get(id) != nil:
+			return nil, nil, fmt.Errorf("%w: gateway %d still answers; stop it first", ErrNotRetired, id)
+		default:
+			gateways = append(gateways, id)
+		}
+	}
+	if len(withData) > 0 {
+		if err := s.CheckRetire(m.facts(s), withData...); err != nil {
+			return nil, nil, fmt.Errorf("%w: %w", ErrNotRetired, err)
+		}
+	}
+	return withData, gateways, nil
+}
+
+// CancelRetire lets retiring nodes stay, or none of them if one is unknown or retired already. Balancing
+// gives them replicas again. Errors: member.ErrUnknownNode, member.ErrRetired, broker.ErrUpgradeUnfinished.
+func (m *Manager) CancelRetire(ctx context.Context, ids ...record.NodeID) error {
 	s, err := m.current()
 	if err != nil {
 		return err
 	}
-	if s.Node(id) == nil {
-		return fmt.Errorf("%w: %d", member.ErrUnknownNode, id)
+	var retired []record.NodeID
+	for _, id := range ids {
+		if n := s.Node(id); n == nil {
+			return fmt.Errorf("%w: %d", member.ErrUnknownNode, id)
+		} else if n.Retired {
+			retired = append(retired, id)
+		}
 	}
-	_, err = m.command(ctx, &member.SetRetiring{Node: id})
-	return err
+	if retired != nil {
+		return fmt.Errorf("%w: %s; nothing was cancelled, and a retired machine can join again with an empty folder", member.ErrRetired, listed(retired))
+	}
+	for _, id := range ids {
+		if _, err := m.command(ctx, &member.SetRetiring{Node: id}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// logRetiring logs when this node's retirement begins or is cancelled.
+func (m *Manager) logRetiring(s *member.Snapshot) {
+	self := s.Node(m.broker.NodeID())
+	if self == nil || self.Retiring == m.retiring {
+		return
+	}
+	if m.retiring = self.Retiring; m.retiring {
+		m.o.Logger.Info("this node is retiring: it stops when its replicas have moved away")
+	} else {
+		m.o.Logger.Info("this node's retirement is cancelled")
+	}
 }
 
 // Move begins to move a shard's replica from one node to another. The planner completes the move,

@@ -17,7 +17,10 @@ import (
 // This file recovers one group of a running cluster after its majority is lost permanently (ADR 56).
 
 // ErrNotRecovered refuses a recovery. Nothing has changed, and the text says why.
-var ErrNotRecovered = errors.New("the shard is not recovered")
+var ErrNotRecovered = errors.New("the recovery is refused")
+
+// ErrUnknownShard means that the cluster has no shard with the given number.
+var ErrUnknownShard = errors.New("unknown shard")
 
 // Backup is what a recovery needs of the node's backup. *backup.Backup implements it.
 type Backup interface {
@@ -51,13 +54,16 @@ func notRecovered(format string, args ...any) error {
 }
 
 // PlanRecovery asks all nodes what they have of a group, and returns what Recover would do. It changes
-// nothing. Errors: ErrNotRecovered, broker.ErrUpgradeUnfinished, and those of the bucket.
+// nothing. Errors: ErrUnknownShard, ErrNotRecovered, broker.ErrUpgradeUnfinished, and those of the bucket.
 func (m *Manager) PlanRecovery(ctx context.Context, id record.ShardID) (*Recovery, error) {
-	if !slices.Contains(m.groups(), id) || !m.members().Founded() {
-		return nil, notRecovered("this node is in no cluster that has a shard %d", id)
+	if groups := m.groups(); !slices.Contains(groups, id) {
+		return nil, fmt.Errorf("%w: %d; the last one is %d", ErrUnknownShard, id, groups[len(groups)-1])
+	}
+	if !m.members().Founded() {
+		return nil, notRecovered("this node is in no cluster")
 	}
 	if id != record.MetadataShard && m.env.await(func(done func(error)) { m.broker.ReadBarrier(record.MetadataShard, done) }) != nil {
-		return nil, notRecovered("the metadata has no majority either: if that is lost for good, recover shard 0 first")
+		return nil, notRecovered("the metadata has no majority either: if that is permanently lost, recover shard 0 first")
 	}
 	s := m.members()
 	if s.FeatureLevel() < member.Level2 {
@@ -126,7 +132,7 @@ func (m *Manager) findLost(s *member.Snapshot, r *Recovery, answers map[record.N
 		}
 	}
 	if len(r.Lost) == 0 {
-		return notRecovered("all nodes with a replica of shard %d run", r.Shard)
+		return notRecovered("all nodes with a replica of shard %d run, so it needs none", r.Shard)
 	}
 	for _, id := range m.groups() {
 		voters := s.Placement(id).Voters
@@ -163,7 +169,7 @@ func (r *Recovery) chooseKeeper(s *member.Snapshot, answers map[record.NodeID]*s
 		return nil, notRecovered("a majority of shard %d runs, and will elect a leader", r.Shard)
 	}
 	if s.IsGateway(best.Node) {
-		return nil, notRecovered("the gateway %d has newer metadata than any node with data: stop it for good, and try again", best.Node)
+		return nil, notRecovered("the gateway %d has newer metadata than any node with data: stop it permanently, and try again", best.Node)
 	}
 	r.Keeper, r.Until = best.Node, best.Copy.Time
 	return best, nil

@@ -27,6 +27,8 @@ type Status struct {
 	Settled bool
 	// spread means that there are more than three nodes with data.
 	spread bool
+	// lastNode is the highest id that a node has had.
+	lastNode record.NodeID
 }
 
 // NodeStatus is the status of one node.
@@ -136,7 +138,7 @@ func (m *Manager) Status() Status {
 func (m *Manager) status(members *member.Snapshot) Status {
 	s := Status{Alone: !members.Founded(), spread: members.Size() > member.Replicas && members.FeatureLevel() >= member.Level2}
 	nodes, leaders := members.Nodes(), m.reports.leaders()
-	s.Nodes = make([]NodeStatus, len(nodes))
+	s.Nodes, s.lastNode = make([]NodeStatus, len(nodes)), members.LastNode()
 	for i, n := range nodes {
 		s.Nodes[i].Node = n
 	}

@@ -53,8 +53,11 @@ func isLoopback(address string) bool {
 	return err == nil && at.Addr().IsLoopback()
 }
 
-// listed returns "1, 2 and 3" for two or more nodes.
+// listed returns "1, 2 and 3" for one or more nodes.
 func listed(ids []record.NodeID) string {
+	if len(ids) == 1 {
+		return fmt.Sprint(ids[0])
+	}
 	var texts []string
 	for _, id := range ids[:len(ids)-1] {
 		texts = append(texts, fmt.Sprint(id))

@@ -273,8 +273,9 @@ func (p *Peers) broken(l *link, why error) {
 			p.o.Refused(why)
 		}
 	}
-	switch {
+	switch members := p.o.Members(); {
 	case errors.Is(why, errNoAddress): // the node has left the cluster
+	case members.Departing(l.to), members.Departing(p.self.Load().Node):
 	case time.Now().Before(l.graceEnds):
 		p.o.Logger.Debug("no connection to a node yet", "node", uint64(l.to), "for", l.queue.class.String(), "reason", why)
 	default:
@@ -302,6 +303,10 @@ func (p *Peers) complain(what, key string, whom any, why error) {
 		return
 	}
 	p.complaints[text] = now
+	if errors.Is(why, ErrRetired) { // that is how a node learns of its retirement
+		p.o.Logger.Info(what, key, whom, "reason", why)
+		return
+	}
 	p.o.Logger.Warn(what, key, whom, "reason", why)
 }
 

@@ -28,7 +28,7 @@
 //	GET             /v1/cluster                Cluster
 //	POST            /v1/cluster/invitations    Invite, Invitation
 //	POST            /v1/cluster/nodes/{id}/drain
-//	POST            /v1/cluster/nodes/{id}/retire
+//	POST            /v1/cluster/nodes/{id}/retire  {id} may be a list, such as 4,5
 //	GET             /v1/cluster/nodes/{id}/safe-to-stop  SafeToStop
 //	GET             /v1/tier                   Tier
 //	POST            /v1/tier/verify            VerifyTier, TierReport

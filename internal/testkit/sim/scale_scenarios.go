@@ -148,8 +148,8 @@ func (w *world) loseRack() {
 	w.after(5*time.Second, func() {
 		rack := w.nodes[0].rack
 		for _, n := range w.nodes {
-			if why := n.members.SafeToStopRack(rack); why != "" {
-				w.fail("node %d says that rack %s cannot be lost: %s", n.id, rack, why)
+			if why, err := n.members.SafeToStopRack(rack); why != "" || err != nil {
+				w.fail("node %d says that rack %s cannot be lost: %s (%v)", n.id, rack, why, err)
 			}
 		}
 		w.loseAndRepair(slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.rack != rack }), func() { w.addNodes(10) })

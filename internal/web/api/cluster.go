@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -13,9 +15,9 @@ func clusterRoutes() []endpoint {
 		withResult(clusterRoute, "Describe the nodes and the placement of shards", getCluster),
 		withBodyAndResult("POST /v1/cluster/invitations", "Create an invitation with which a node joins", invite),
 		withResult("POST /v1/cluster/finish-upgrade", "Make an upgrade final", finishUpgrade),
-		plain("POST /v1/cluster/nodes/{id}/drain", "Move all leaderships away from a node", onNode((*ops.Operator).DrainNode)),
-		plain("POST /v1/cluster/nodes/{id}/retire", "Begin to move all replicas off a node, which is then removed permanently", onNode((*ops.Operator).RetireNode)),
-		plain("DELETE /v1/cluster/nodes/{id}/retire", "Let a retiring node stay", onNode((*ops.Operator).CancelRetirement)),
+		plain("POST /v1/cluster/nodes/{id}/drain", "Move all leaderships away from a node", drainNode),
+		plain("POST /v1/cluster/nodes/{id}/retire", "Begin to empty a node, or several (4,5), and then remove them permanently", onNodes((*ops.Operator).RetireNodes)),
+		plain("DELETE /v1/cluster/nodes/{id}/retire", "Let a retiring node stay, or several (4,5)", onNodes((*ops.Operator).CancelRetirement)),
 		withResult("GET /v1/cluster/nodes/{id}/safe-to-stop", "Check whether a node can stop without an outage", safeToStop),
 		withResult("GET /v1/cluster/racks/{name}/safe-to-stop", "Check whether all nodes of a rack can stop together without an outage", safeToStopRack),
 		withBody("POST /v1/cluster/shards/{id}/move", "Begin to move a shard's replica to another node", moveShard),
@@ -30,14 +32,27 @@ func invite(c *call, asked apitypes.Invite) (apitypes.Invitation, error) {
 
 func finishUpgrade(c *call) (apitypes.Cluster, error) { return c.ops.FinishUpgrade(c.Context()) }
 
-// onNode returns the handler of an action on the node that the path names.
-func onNode(act func(*ops.Operator, context.Context, record.NodeID) error) func(*call) error {
+func drainNode(c *call) error {
+	id, err := ops.ParseNodeID(c.PathValue("id"))
+	if err != nil {
+		return err
+	}
+	return c.ops.DrainNode(c.Context(), id)
+}
+
+// onNodes returns the handler of an action on the nodes that the path names, separated by commas.
+func onNodes(act func(*ops.Operator, context.Context, ...record.NodeID) error) func(*call) error {
 	return func(c *call) error {
-		id, err := ops.ParseNodeID(c.PathValue("id"))
-		if err != nil {
-			return err
+		var ids []record.NodeID
+		for text := range strings.SplitSeq(c.PathValue("id"), ",") {
+			id, err := ops.ParseNodeID(text)
+			if err != nil {
+				return err
+			}
+			ids = append(ids, id)
 		}
-		return act(c.ops, c.Context(), id)
+		slices.Sort(ids)
+		return act(c.ops, c.Context(), slices.Compact(ids)...)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 func recoverRoutes() []endpoint {
 	routes := []endpoint{
 		withResult("GET /v1/cluster/shards/{id}/recovery", "Say what the recovery of a shard without a majority would lose", planRecovery),
-		withBodyAndResult("POST /v1/cluster/shards/{id}/recover", "Continue a shard without the nodes that it has lost for good", recoverShard),
+		withBodyAndResult("POST /v1/cluster/shards/{id}/recover", "Continue a shard without the nodes that it has permanently lost", recoverShard),
 	}
 	for i := range routes {
 		routes[i].beforeReady = true

@@ -67,10 +67,15 @@ func onNode(act func(*ops.Operator, context.Context, record.NodeID) error, outco
 	}
 }
 
+// forOne adapts an action on several nodes to onNode.
+func forOne(act func(*ops.Operator, context.Context, ...record.NodeID) error) func(*ops.Operator, context.Context, record.NodeID) error {
+	return func(o *ops.Operator, ctx context.Context, id record.NodeID) error { return act(o, ctx, id) }
+}
+
 var (
 	drainNode  = onNode((*ops.Operator).DrainNode, "Node %d leads nothing until it is restarted.")
-	retireNode = onNode((*ops.Operator).RetireNode, "Node %d leaves the cluster as soon as it holds no data.")
-	keepNode   = onNode((*ops.Operator).CancelRetirement, "Node %d stays.")
+	retireNode = onNode(forOne((*ops.Operator).RetireNodes), "Node %d leaves the cluster as soon as it holds no data.")
+	keepNode   = onNode(forOne((*ops.Operator).CancelRetirement), "Node %d stays.")
 )
 
 func moveShard(q *request) (*view, error) {
