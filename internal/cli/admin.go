@@ -304,6 +304,8 @@ func refusedBy(answer *http.Response, body []byte) error {
 				e.hint = fmt.Sprintf("'polylog %s list' shows the existing ones, 'polylog %s create' creates one", noun, noun)
 			}
 		}
+	case http.StatusServiceUnavailable:
+		e.err = unavailableError{e.err}
 	case http.StatusUnauthorized:
 		e.hint = "log in with --user name:password"
 		if name, password, _ := answer.Request.BasicAuth(); name+":"+password == defaultUser {
@@ -339,6 +341,8 @@ var refusals = map[string]string{
 	", but a topic":                     "use 'polylog topic' for topics",
 	"to an HTTPS server":                "use --tls, or https:// in --http",
 	"protected from deletion":           "run 'polylog vhost unprotect' first",
+	"unknown node":                      "'polylog cluster status' lists the nodes",
+	"no node is in that rack":           "'polylog cluster status' lists the nodes with their racks",
 	"no such user":                      "'polylog user list' shows the existing ones, 'polylog user create' creates one",
 }
 

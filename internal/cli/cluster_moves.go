@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,7 +30,7 @@ func (a *App) clusterRetire() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "retire NODE...", Short: "Move all data off nodes, and remove them permanently", Args: arguments(1, -1),
 		Long: "Move the replicas of each NODE to the other nodes, and then remove it permanently; its process exits.\n" +
-			"NODE is an id or a cluster address. A gateway must be stopped first.\n\n" +
+			"NODE is an id or a cluster address. A gateway must be stopped first. If one NODE is refused, none is retired.\n\n" +
 			"The command waits until the nodes are gone. Interrupting it does not stop the moves: use --cancel.",
 		Example: "  polylog cluster retire 4 5\n  polylog cluster retire 5 --cancel",
 		RunE:    func(cmd *cobra.Command, args []string) error { return r.run(cmd.Context(), args) },
@@ -47,17 +48,23 @@ func (r *retirement) run(ctx context.Context, names []string) error {
 	}
 	ids, err := r.resolve(&s, names)
 	switch {
-	case err != nil:
+	case err != nil || len(ids) == 0:
 		return err
-	case r.cancel:
-		return r.each(ctx, "DELETE", ids, "stays")
-	case r.noWait:
-		return r.each(ctx, "POST", ids, "is retiring; 'polylog cluster status' lists it until it is gone")
-	case slices.Contains(ids, s.Node) && len(s.Nodes) > 1:
+	case !r.cancel && !r.noWait && slices.Contains(ids, s.Node) && len(s.Nodes) > 1:
 		return hinted{fmt.Errorf("node %d cannot report the end of its own retirement", s.Node), "ask a node that stays, with --http, or add --no-wait", exitUsage}
 	}
-	if err := r.each(ctx, "POST", ids, ""); err != nil {
+	method := "POST"
+	if r.cancel {
+		method = "DELETE"
+	}
+	if err := r.client.ask(ctx, method, "/v1/cluster/nodes/"+joined(ids)+"/retire", nil, nil); err != nil {
 		return err
+	}
+	if r.cancel || r.noWait {
+		for _, id := range ids {
+			fmt.Fprintf(r.app.Out, "node %d %s\n", id, r.outcome(&s, id))
+		}
+		return nil
 	}
 	return r.app.followMoves(ctx, &r.client, func(s *apitypes.Cluster) (string, []apitypes.ClusterMove, error) {
 		var doing string
@@ -79,6 +86,8 @@ func (r *retirement) resolve(s *apitypes.Cluster, names []string) (ids []uint64,
 			}
 		}
 		switch id, err := strconv.ParseUint(name, 10, 64); {
+		case err == nil && (id == 0 || id > math.MaxInt32):
+			return nil, hinted{fmt.Errorf("%q is not a node id", name), "'polylog cluster status' lists the nodes", exitUsage}
 		case err == nil:
 			ids = append(ids, id)
 		case len(ids) == before && !r.ignoreMissing:
@@ -88,22 +97,17 @@ func (r *retirement) resolve(s *apitypes.Cluster, names []string) (ids []uint64,
 	return slices.Compact(slices.Sorted(slices.Values(ids))), nil
 }
 
-// each sends a request for each node, and prints the outcome unless it is "". A refusal names the
-// nodes that are retiring all the same.
-func (r *retirement) each(ctx context.Context, method string, ids []uint64, outcome string) error {
-	for i, id := range ids {
-		err := r.client.ask(ctx, method, fmt.Sprintf("/v1/cluster/nodes/%d/retire", id), nil, nil)
-		if err != nil && i > 0 && outcome == "" {
-			fmt.Fprintf(r.app.Err, "these nodes keep retiring unless you cancel it: %s\n", joined(ids[:i]))
-		}
-		if err != nil {
-			return about("node", fmt.Sprint(id), err)
-		}
-		if outcome != "" {
-			fmt.Fprintf(r.app.Out, "node %d %s\n", id, outcome)
-		}
+// outcome says what a command that does not wait has done to a node, given the status before.
+func (r *retirement) outcome(before *apitypes.Cluster, id uint64) string {
+	switch i := slices.IndexFunc(before.Nodes, func(n apitypes.ClusterNode) bool { return n.ID == id }); {
+	case r.cancel && i >= 0 && before.Nodes[i].Retiring:
+		return "stays"
+	case r.cancel:
+		return "was not retiring"
+	case i < 0 || before.Nodes[i].Gateway:
+		return "is retired"
 	}
-	return nil
+	return "is retiring; 'polylog cluster status' lists it until it is gone"
 }
 
 // progress reports the nodes that are gone, and returns the others with a description of what is left.
@@ -190,7 +194,7 @@ const maxMoveDoubts = 20
 // As with other changes, --timeout limits the whole wait only if the flag was given.
 func (a *App) followMoves(ctx context.Context, c *adminClient, watch moveWatcher) error {
 	defer c.progress.clear()
-	began, printer := time.Now(), progressPrinter{line: &c.progress, stderr: a.Err}
+	began, printer := time.Now(), progressPrinter{line: &c.progress, stderr: a.Err, held: apitypes.MoveBlocked}
 	poll := time.NewTicker(clusterPollInterval)
 	defer poll.Stop()
 	for {

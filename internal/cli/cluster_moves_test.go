@@ -56,10 +56,13 @@ func TestCommandsFollowMoves(t *testing.T) {
 		code    int
 		want    []string
 	}{
-		{"retire d:7633", states{staying, blocked, gone}, exitOK, []string{"2 replicas left", "shard 7: no room", "node 4 is retired", "POST /v1/cluster/nodes/4/retire"}},
+		{"retire d:7633", states{staying, blocked, gone}, exitOK, []string{"2 replicas left", "blocked: shard 7: no room", "node 4 is retired", "POST /v1/cluster/nodes/4/retire"}},
 		{"retire 4", states{staying, starting, staying}, exitRefused, []string{"was cancelled"}},
 		{"retire 4 --timeout 1s", states{staying, blocked}, exitRefused, []string{"not finished after 1s"}},
 		{"retire 4 --cancel", states{blocked}, exitOK, []string{"node 4 stays", "DELETE /v1/cluster/nodes/4/retire"}},
+		{"retire 4 --cancel", states{staying}, exitOK, []string{"node 4 was not retiring"}},
+		{"retire 4 3 --no-wait", states{staying}, exitOK, []string{"node 3 is retired", "node 4 is retiring", "POST /v1/cluster/nodes/3,4/retire"}},
+		{"retire 0", states{staying}, exitUsage, []string{`"0" is not a node id`}},
 		{"retire 1", states{staying}, exitUsage, []string{"ask a node that stays"}},
 		{"retire e:7633", states{staying}, exitNotFound, []string{`no node has the id or address "e:7633"`}},
 		{"retire e:7633 --ignore-missing", states{staying}, exitOK, nil},
@@ -88,5 +91,13 @@ func TestAMoveThatWasGivenUpFails(t *testing.T) {
 		if doing, _, err := watch(unmoved); (err != nil) != (poll == maxMoveDoubts) || err == nil && doing == "" {
 			t.Fatalf("poll %d: %q, %v", poll, doing, err)
 		}
+	}
+}
+
+func TestRecoveryLabelsEveryRow(t *testing.T) {
+	var out strings.Builder
+	plan := apitypes.Recovery{Shard: 3, Lost: []uint64{3, 4}, Source: "replica", AlsoLost: []uint32{4, 7}, Topics: make([]apitypes.RecoveredTopic, shownTopics+1)}
+	if err := showRecovery(&out, &plan); err != nil || strings.Contains(out.String(), "\n-") || !strings.Contains(out.String(), "shards 4,7") {
+		t.Errorf("%v:\n%s", err, &out)
 	}
 }

@@ -95,20 +95,20 @@ func showRecovery(w io.Writer, r *apitypes.Recovery) error {
 		loss = fmt.Sprintf("acknowledged %s after %s", what, r.Until.Format(time.RFC3339Nano))
 	}
 	t := newTable(w, "shard", fmt.Sprint(r.Shard))
-	t.row("nodes retired for good", joined(r.Lost))
+	t.row("lost nodes, retired permanently", joined(r.Lost))
 	t.row("continues at", fmt.Sprintf("node %d, from %s", r.Keeper, map[string]string{"replica": "its replica", "backup": "the backup", "nothing": "nothing"}[r.Source]))
 	t.row("may be lost", loss)
 	if r.Shard != 0 {
 		t.row("affected", plural(r.Partitions, "partition")+", and the offsets, transactions, keys and query state in this shard")
 	}
 	for _, topic := range r.Topics[:min(len(r.Topics), shownTopics)] {
-		t.row("", fmt.Sprintf("%q in vhost %q, partition %s", topic.Name, topic.Tenant, joined(topic.Partitions)))
+		t.row("topic", fmt.Sprintf("%q in vhost %q, partition %s", topic.Name, topic.Tenant, joined(topic.Partitions)))
 	}
 	if len(r.Topics) > shownTopics {
-		t.row("", "and more, which -o json lists")
+		t.row("more topics", "-o json lists them")
 	}
 	if len(r.AlsoLost) > 0 {
-		t.row("also to be recovered", "shard "+joined(r.AlsoLost))
+		t.row("also to be recovered", "shard"+yes("s", len(r.AlsoLost) > 1)+" "+joined(r.AlsoLost))
 	}
 	return t.flush()
 }

@@ -39,6 +39,11 @@ type hinted struct {
 func (e hinted) Error() string { return e.err.Error() }
 func (e hinted) Unwrap() error { return e.err }
 
+// unavailableError is the HTTP API's answer that it cannot serve a request now, as opposed to a refusal.
+type unavailableError struct{ error }
+
+func isUnavailable(err error) bool { return errors.As(err, new(unavailableError)) }
+
 // about prefixes err with the kind and name of an object. It returns nil for nil.
 func about(what, name string, err error) error {
 	if err == nil {
@@ -55,6 +60,8 @@ var hints = map[kafkaclient.Code]string{
 	kafkaclient.OffsetOutOfRange:   "'polylog topic describe' shows which offsets are kept; --offset start begins at the first",
 	kafkaclient.StorageError:       "'polylog health' names the cause: a full or failing disk, or a bucket that is down or lacks an object; if it names none, the message is too large for the free space",
 	kafkaclient.GroupIDNotFound:    "'polylog group list' shows the existing ones; a Redis group needs --stream",
+	kafkaclient.LeaderNotAvailable: "'polylog cluster status' shows the cause",
+	kafkaclient.NoCoordinator:      "'polylog cluster status' shows the cause",
 	kafkaclient.NonEmptyGroup:      "stop its consumers first; 'polylog group describe' shows them",
 	kafkaclient.UnknownMemberID:    "stop its consumers first; 'polylog group describe' shows them",
 }

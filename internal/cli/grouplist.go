@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -19,6 +21,8 @@ type listedGroup struct {
 	groupLine  `yaml:",inline"`
 	Lag        *int64   `json:"lag" yaml:"lag"`
 	LagSeconds *float64 `json:"lagSeconds" yaml:"lagSeconds"`
+	// Unknown is set if the lag is missing for another reason than the user's rights.
+	Unknown bool `json:"unknown,omitempty" yaml:"unknown,omitempty"`
 }
 
 func (a *App) groupList() *cobra.Command {
@@ -36,19 +40,22 @@ func (a *App) groupList() *cobra.Command {
 					return err
 				}
 			}
+			var incomplete error
 			if onlyRedis || r.sameServer(cmd, a.brokers) {
 				found, err := r.list(cmd.Context())
 				if err != nil && onlyRedis {
 					return err
+				} else if isUnavailable(err) {
+					incomplete = fmt.Errorf("the list lacks the Redis groups: %w", err)
 				} else if err != nil && terminal(a.Err) {
 					fmt.Fprintf(a.Err, "warning: Redis groups are not listed: %v\n", err)
 				}
 				for i := range found {
 					d := redisDetail(&found[i])
-					groups = append(groups, listedGroup{d.groupLine, &d.Lag, d.LagSeconds})
+					groups = append(groups, listedGroup{groupLine: d.groupLine, Lag: &d.Lag, LagSeconds: d.LagSeconds})
 				}
 			}
-			return a.show(groups, func(w io.Writer, wide bool) error { return writeGroups(w, groups, wide) })
+			return cmp.Or(a.show(groups, func(w io.Writer, wide bool) error { return writeGroups(w, groups, wide) }), incomplete)
 		},
 	}
 	return a.formatFlag(a.redisFlags(a.clientFlags(cmd), &r))
@@ -70,6 +77,8 @@ func listKafkaGroups(ctx context.Context, c *kafkaclient.Client) ([]listedGroup,
 		measuring.Go(func() {
 			if d, err := describeGroup(ctx, c, g.Name); err == nil {
 				groups[i].Lag, groups[i].LagSeconds = &d.Lag, d.LagSeconds
+			} else {
+				groups[i].Unknown = !errors.Is(err, kafkaclient.GroupDenied.Err()) && !errors.Is(err, kafkaclient.TopicDenied.Err())
 			}
 			<-slots
 		})
@@ -85,7 +94,7 @@ func writeGroups(w io.Writer, groups []listedGroup, wide bool) error {
 	}
 	t := newTable(w, append(columns, "LAG", "BEHIND", "STREAM")...)
 	for _, g := range groups {
-		cells, lag := []any{g.Name, g.State}, any("")
+		cells, lag := []any{g.Name, g.State}, any(yes("unknown", g.Unknown))
 		if wide {
 			cells = append(cells, g.Protocol, g.Coordinator, g.Type)
 		}

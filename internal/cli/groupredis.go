@@ -66,7 +66,10 @@ func (r *redisGroups) list(ctx context.Context) (all []apitypes.Group, err error
 // find returns the Redis group with the given name, which must be unique across streams. If
 // there is no such group, it returns the error notFound.
 func (r *redisGroups) find(ctx context.Context, name string, notFound error) (*groupDetail, error) {
-	all, _ := r.list(ctx) // a user who may not use the API gets the Kafka error
+	all, err := r.list(ctx)
+	if isUnavailable(err) { // otherwise a user who may not use the API gets the Kafka error
+		return nil, fmt.Errorf("it is no Kafka group, and the Redis groups are unknown: %w", err)
+	}
 	all = slices.DeleteFunc(all, func(g apitypes.Group) bool { return g.Name != name })
 	switch len(all) {
 	case 0:

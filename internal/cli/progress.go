@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,8 @@ type progressPrinter struct {
 	line   *progress
 	stderr io.Writer
 	verb   string
+	// held is the word for work that has a problem, "waiting" if it is "".
+	held string
 	// problem is whether the last report had one, and printed how long after the start the last whole
 	// line was printed.
 	problem bool
@@ -29,7 +32,7 @@ type progressPrinter struct {
 // show rewrites the line on a terminal. It prints a whole line when a problem appears, and without a
 // terminal also at intervals.
 func (x *progressPrinter) show(p *apitypes.Progress, elapsed time.Duration) {
-	text := fmt.Sprintf("%s (%s)%s", x.verb, elapsed.Round(time.Second), progressText(p))
+	text := fmt.Sprintf("%s (%s)%s", x.verb, elapsed.Round(time.Second), progressText(p, cmp.Or(x.held, "waiting")))
 	if p.Problem != "" && !x.problem || x.line.w == nil && elapsed-x.printed >= progressLogInterval {
 		x.line.clear()
 		x.printed = elapsed
@@ -75,7 +78,7 @@ func askWithProgress[R any](ctx context.Context, a *App, c *adminClient, method,
 
 // progressText is the part of a progress line that follows the verb and the time. It stays short,
 // because a line that wraps cannot be rewritten in place.
-func progressText(p *apitypes.Progress) (text string) {
+func progressText(p *apitypes.Progress, held string) (text string) {
 	switch {
 	case p.TotalBytes > 0:
 		text = fmt.Sprintf(": %s of %s", byteSize(p.Bytes), byteSize(p.TotalBytes))
@@ -83,7 +86,7 @@ func progressText(p *apitypes.Progress) (text string) {
 		text = ": " + byteSize(p.Bytes)
 	}
 	if p.Problem != "" {
-		text += ", waiting"
+		text += ", " + held
 	}
 	return text
 }

@@ -40,7 +40,7 @@ func TestProgressText(t *testing.T) {
 		": 1.5 KiB of 3.0 GiB": {Bytes: 1536, TotalBytes: 3 << 30},
 		": 17 B, waiting":      {Bytes: 17, Problem: "denied"},
 	} {
-		if got := progressText(&p); got != want {
+		if got := progressText(&p, "waiting"); got != want {
 			t.Errorf("%+v is shown as %q, want %q", p, got, want)
 		}
 	}

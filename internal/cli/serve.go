@@ -16,6 +16,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
@@ -62,7 +63,10 @@ func (a *App) serve(ctx context.Context, loaded *config.Loaded) error {
 		log.Warn("cannot print the startup message", "error", err)
 	}
 	tellSystemd(log, daemon.SdNotifyReady)
-	if err := s.Wait(ctx); err != nil {
+	err = s.Wait(ctx)
+	if end, ok := errors.AsType[*membership.TurnedAway](err); ok && end.Planned {
+		log.Info("this node is retired; its data folder may be deleted")
+	} else if err != nil {
 		s.Stop()
 		return a.rebuildOrRefuse(ctx, opts, fmt.Errorf("the server has failed: %w", err))
 	}

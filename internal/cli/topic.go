@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -164,6 +165,8 @@ type partitionLine struct {
 	InSync    []int32 `json:"inSync" yaml:"inSync"`
 	Start     int64   `json:"start" yaml:"start"`
 	End       int64   `json:"end" yaml:"end"`
+	// Unknown is set if the partition has no leader. Start and End then mean nothing.
+	Unknown bool `json:"unknown,omitempty" yaml:"unknown,omitempty"`
 }
 
 func (a *App) topicDescribe() *cobra.Command {
@@ -172,10 +175,10 @@ func (a *App) topicDescribe() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
 				d, err := describeTopic(cmd.Context(), c, args[0])
-				if err != nil {
-					return about("topic", args[0], err)
+				if d != nil {
+					err = cmp.Or(a.show(d, d.write), err)
 				}
-				return a.show(d, d.write)
+				return about("topic", args[0], err)
 			})
 		},
 	}
@@ -183,25 +186,28 @@ func (a *App) topicDescribe() *cobra.Command {
 	return a.formatFlag(a.clientFlags(cmd))
 }
 
+// describeTopic describes a topic. If only some partitions have no leader, it returns the description
+// together with that error.
 func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*topicDetail, error) {
 	name, err := c.KafkaName(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	topic, err := c.Topic(ctx, name, false)
-	if err != nil {
-		return nil, err
+	topic, incomplete := c.Topic(ctx, name, false)
+	partly := errors.Is(incomplete, kafkaclient.LeaderNotAvailable.Err()) && !errors.As(incomplete, new(*kafkaclient.UnavailableError))
+	if incomplete != nil && (!partly || len(topic.Partitions) == 0) {
+		return nil, incomplete
 	}
 	settings, err := c.TopicSettings(ctx, name)
 	hidden := errors.Is(err, kafkaclient.TopicDenied.Err())
 	if err != nil && !hidden {
 		return nil, err
 	}
-	start, err := c.Offsets(ctx, topic, kafkaclient.AtStart)
+	start, err := c.LedOffsets(ctx, topic, kafkaclient.AtStart)
 	if err != nil {
 		return nil, err
 	}
-	end, err := c.Offsets(ctx, topic, kafkaclient.AtEnd)
+	end, err := c.LedOffsets(ctx, topic, kafkaclient.AtEnd)
 	if err != nil {
 		return nil, err
 	}
@@ -211,10 +217,10 @@ func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*to
 	}
 	for _, p := range topic.Partitions {
 		d.Partitions = append(d.Partitions, partitionLine{
-			p.Number, p.Leader, p.Epoch, p.Replicas, p.InSync, start[p.Number], end[p.Number],
+			p.Number, p.Leader, p.Epoch, p.Replicas, p.InSync, start[p.Number], end[p.Number], p.Leaderless(),
 		})
 	}
-	return d, nil
+	return d, incomplete
 }
 
 // write prints the topic. Settings with default values appear only if wide is set.
@@ -226,7 +232,7 @@ func (d *topicDetail) write(w io.Writer, wide bool) error {
 	}
 	t := newTable(w, columns...)
 	for _, p := range d.Partitions {
-		cells := []any{p.Partition, p.Leader, p.Start, p.End, p.End - p.Start}
+		cells := []any{p.Partition, yes(fmt.Sprint(p.Leader), !p.Unknown), figure(p.Start, p.Unknown), figure(p.End, p.Unknown), figure(p.End-p.Start, p.Unknown)}
 		if wide {
 			cells = append(cells, p.Epoch, joined(p.Replicas), joined(p.InSync))
 		}

@@ -68,6 +68,7 @@ const (
 	OffsetOutOfRange     Code = 1
 	UnknownTopic         Code = 3
 	LeaderNotAvailable   Code = 5
+	NoCoordinator        Code = 15
 	IllegalGeneration    Code = 22
 	UnknownMemberID      Code = 25
 	RebalanceInProgress  Code = 27
@@ -219,5 +220,5 @@ func timedOut(err error) bool {
 // kgo reports a missing controller without a code, which translate turns into ErrUnreachable.
 func leaderless(err error) bool {
 	_, network := errors.AsType[net.Error](err)
-	return slices.Contains([]Code{LeaderNotAvailable, 6, 7, 15, 16, 41}, codeOf(err)) || errors.Is(err, ErrUnreachable) && !network
+	return slices.Contains([]Code{LeaderNotAvailable, 6, 7, NoCoordinator, 16, 41}, codeOf(err)) || errors.Is(err, ErrUnreachable) && !network
 }

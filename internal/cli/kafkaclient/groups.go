@@ -3,6 +3,7 @@ package kafkaclient
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,6 +38,9 @@ func (c *Client) Groups(ctx context.Context) (all []GroupListing, err error) {
 		}
 		return err
 	})
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == NoCoordinator {
+		e.Message = "the list would be incomplete: a shard that holds groups has no leader"
+	}
 	slices.SortFunc(all, func(a, b GroupListing) int { return cmp.Compare(a.Name, b.Name) })
 	return all, err
 }

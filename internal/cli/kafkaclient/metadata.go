@@ -3,6 +3,7 @@ package kafkaclient
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,6 +28,9 @@ type Partition struct {
 	Replicas []int32
 	InSync   []int32
 }
+
+// Leaderless reports whether the partition has no leader.
+func (p Partition) Leaderless() bool { return p.Leader < 0 }
 
 // Topics returns the named topics, or all topics if none is named, sorted by name. A named
 // topic that does not exist is an error.
@@ -69,7 +73,7 @@ func fetchTopics(ctx context.Context, server kmsg.Requestor, create bool, names 
 }
 
 // Topic returns one topic, waiting while it is being created or a partition has no leader. If
-// create is true, the server may auto-create the topic.
+// create is true, the server may auto-create the topic. With LeaderNotAvailable the topic may be returned too.
 func (c *Client) Topic(ctx context.Context, name string, create bool) (found Topic, err error) {
 	again := retriableIfExists
 	if create {
@@ -81,8 +85,8 @@ func (c *Client) Topic(ctx context.Context, name string, create bool) (found Top
 			return err
 		}
 		found = topics[0]
-		if slices.ContainsFunc(found.Partitions, func(p Partition) bool { return p.Leader < 0 }) {
-			return LeaderNotAvailable.Err()
+		if i := slices.IndexFunc(found.Partitions, Partition.Leaderless); i >= 0 {
+			return &Error{LeaderNotAvailable, fmt.Sprintf("partition %d currently has no leader", found.Partitions[i].Number)}
 		}
 		return nil
 	})

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // CreateTopic creates a topic. With -1 for partitions or replicas the server uses its
@@ -70,6 +72,36 @@ func (c *Client) Offsets(ctx context.Context, topic Topic, ts int64) (map[int32]
 		return cmp.Or(err, listed.Error())
 	})
 	return found, err
+}
+
+// LedOffsets is Offsets for only those partitions that have a leader in the given topic.
+func (c *Client) LedOffsets(ctx context.Context, topic Topic, ts int64) (map[int32]int64, error) {
+	if !slices.ContainsFunc(topic.Partitions, Partition.Leaderless) {
+		return c.Offsets(ctx, topic, ts)
+	}
+	asked, found := kmsg.ListOffsetsRequestTopic{Topic: topic.Name}, map[int32]int64{}
+	for _, p := range slices.DeleteFunc(slices.Clone(topic.Partitions), Partition.Leaderless) {
+		one := kmsg.NewListOffsetsRequestTopicPartition()
+		one.Partition, one.Timestamp = p.Number, ts
+		asked.Partitions = append(asked.Partitions, one)
+	}
+	if len(asked.Partitions) == 0 {
+		return found, nil
+	}
+	return found, c.retry(ctx, retriable, func(ctx context.Context) error {
+		req := kmsg.NewPtrListOffsetsRequest()
+		req.Topics = append(req.Topics, asked)
+		resp, err := req.RequestWith(ctx, c.kafka)
+		if err != nil {
+			return err
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				found[p.Partition], err = p.Offset, cmp.Or(err, codeError(p.ErrorCode, nil))
+			}
+		}
+		return err
+	})
 }
 
 // DeleteRecords deletes the records before the given offset in each partition, and returns
