@@ -303,8 +303,11 @@ func clusterParity(n *node) {
 			n.t.Errorf("moving shard %s with %s gives status %d", path, body, status)
 		}
 	}
-	if _, errs, code := n.tryCLI("", "cluster", "safe-to-stop", "--rack", "eu/../1"); code != 5 || !strings.Contains(errs, "no node is in that rack") {
+	if _, errs, code := n.tryCLI("", "cluster", "safe-to-stop", "--rack", "eu/../1"); code != 4 || !strings.Contains(errs, "no node is in that rack") {
 		n.t.Errorf("an unknown rack gives exit %d, %s", code, errs)
+	}
+	if _, errs, code := n.tryCLI("", "cluster", "recover", "--shard", "99"); code != 4 || !strings.Contains(errs, "the last one is 2") {
+		n.t.Errorf("an unknown shard gives exit %d, %s", code, errs)
 	}
 }
 

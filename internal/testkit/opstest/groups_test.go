@@ -68,14 +68,24 @@ func (n *node) wantStatus(want int, method, path, body string) {
 // redisCommand sends a Redis command that must succeed.
 func (n *node) redisCommand(args ...string) {
 	n.t.Helper()
+	if line := n.tryRedis(args...); line[0] == '-' {
+		n.t.Fatalf("%q: %q", args, line)
+	}
+}
+
+// tryRedis sends a Redis command, and returns the first line of the reply.
+func (n *node) tryRedis(args ...string) string {
+	n.t.Helper()
 	c := n.dial(n.Address("redis", false))
 	fmt.Fprintf(c, "*%d\r\n", len(args))
 	for _, arg := range args {
 		fmt.Fprintf(c, "$%d\r\n%s\r\n", len(arg), arg)
 	}
-	if line, err := bufio.NewReader(c).ReadString('\n'); err != nil || line[0] == '-' {
+	line, err := bufio.NewReader(c).ReadString('\n')
+	if err != nil {
 		n.t.Fatalf("%q: %q, %v", args, line, err)
 	}
+	return line
 }
 
 func manageTopics(n *node) {

@@ -105,13 +105,7 @@ func followerOf(first *node) *node {
 		last = startNode(t, first.invitation())
 		all = append(all, last)
 	}
-	t.Cleanup(func() { // stopped one by one, the last two would each wait for the majority to return
-		var stopped sync.WaitGroup
-		for _, n := range all {
-			stopped.Go(n.Stop)
-		}
-		stopped.Wait()
-	})
+	t.Cleanup(func() { stopAll(all...) })
 	last.eventually("the cluster is healthy", func() bool {
 		status := last.Members().Status()
 		health, _ := status.Health()
@@ -121,6 +115,15 @@ func followerOf(first *node) *node {
 		t.Fatal(err)
 	}
 	return last
+}
+
+// stopAll stops nodes together. Stopped one by one, the last two would each wait for the majority to return.
+func stopAll(nodes ...*node) {
+	var stopped sync.WaitGroup
+	for _, n := range nodes {
+		stopped.Go(n.Stop)
+	}
+	stopped.Wait()
 }
 
 // as returns the same node with clients that log in as "name:password".
