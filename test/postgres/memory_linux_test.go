@@ -14,7 +14,8 @@ var largeMiB = flag.Int("large", 32, "the size of the transaction in TestLargeTr
 // The limit is on the peak of the whole process, with its cache and the pages of its program file.
 func TestLargeTransaction(t *testing.T) {
 	const rowBytes, allowedMB = 1024, 100
-	t.Setenv("GOGC", "") // it would replace the server's own pacing
+	t.Setenv("GOGC", "")
+	t.Setenv("GOMEMLIMIT", "40MiB") // as in the guide; the server would otherwise let 24 MB of garbage gather
 	w := newWorld(t, "--memory-cache", "8MiB")
 	w.sql("shop", "CREATE TABLE t (id int PRIMARY KEY, body text)")
 	w.must("PUT", "/source/config", w.source("shop", settings{"value.converter.schemas.enable": "false"}))

@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -55,21 +54,26 @@ func TestS3(t *testing.T) {
 		harness.Missing(t, "the program duckdb is not on PATH; .ci/run shows how to install it")
 	}
 	address, s := seaweed.Start(t), start(t)
-	killNow, killed := make(chan struct{}), make(chan struct{})
+	// While armed has a token, the next upload takes it and holds its answer back until the kill.
+	armed, uploaded, killed := make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
 	proxy.ModifyResponse = func(r *http.Response) error {
-		if r.Request.Method == http.MethodPut {
+		if r.Request.Method == http.MethodPut && r.StatusCode == http.StatusOK {
 			select {
-			case killNow <- struct{}{}:
-				<-killed
+			case <-armed:
+				uploaded <- struct{}{}
+				select {
+				case <-killed:
+				case <-t.Context().Done():
+				}
 			default:
 			}
 		}
 		return nil
 	}
 	front := httptest.NewServer(proxy)
-	defer front.Close()
+	t.Cleanup(front.Close)
 
 	s.cli("topic", "create", "orders", "--partitions", "3")
 	wrong, _ := json.Marshal(s3Sink(front.URL, map[string]string{"aws.secret.access.key": "wrong"}))
@@ -83,22 +87,25 @@ func TestS3(t *testing.T) {
 	}))
 	total := 0
 	for range 5 {
+		var records []newRecord
+		for ; len(records) < 300; total++ {
+			records = append(records, order(total))
+		}
+		armed <- struct{}{}
+		s.must("POST", "/v1/topics/orders/records", records)
 		harness.Eventually(t, func() error {
-			var records []newRecord
-			for ; len(records) < 100; total++ {
-				records = append(records, order(total))
-			}
-			s.must("POST", "/v1/topics/orders/records", records)
-			select {
-			case <-killNow:
-				return nil
-			case <-time.After(time.Second): // the uploads were quicker than this goroutine
+			if len(uploaded) == 0 {
 				return fmt.Errorf("nothing is uploaded: %s", s.must("GET", "/v1/connect/connectors?expand=status", nil))
 			}
+			return nil
 		})
+		<-uploaded
 		s.Kill()
 		killed <- struct{}{}
 		s.Restart()
+	}
+	for _, name := range []string{"lines", "columns"} { // from then on, the bucket must have every record
+		s.await("/v1/connect/connectors/"+name+"/status", `"healthy":true`, `"lag":0,`)
 	}
 	readWithDuckDB(t, address, total)
 }
@@ -109,16 +116,10 @@ func readWithDuckDB(t *testing.T, address string, total int) {
 		columns = `read_parquet('columns/orders/*/*.snappy.parquet', hive_partitioning = true)`
 	)
 	dir := t.TempDir()
+	download(t, address, dir)
 	for _, files := range []string{lines, columns} {
-		harness.Eventually(t, func() error {
-			download(t, address, dir)
-			if got := duckDB(dir, "SELECT count(DISTINCT n) FROM "+files); got != fmt.Sprint(total) {
-				return fmt.Errorf("%s has %s of %d records", files, got, total)
-			}
-			return nil
-		})
-		if got := duckDB(dir, "SELECT count(*) FROM "+files); got != fmt.Sprint(total) {
-			t.Errorf("%s has %s rows for %d records", files, got, total)
+		if got := duckDB(dir, "SELECT count(*), count(DISTINCT n) FROM "+files); got != fmt.Sprint(total, "|", total) {
+			t.Errorf("%s has %s rows and different records, of %d", files, got, total)
 		}
 	}
 	got := duckDB(dir, `SELECT region, price, typeof(price), epoch("at"), lines, tags FROM `+columns+" WHERE n = 1")
