@@ -40,7 +40,8 @@ type mixedLoad struct {
 
 // tally is what the clients of one protocol have observed.
 type tally struct {
-	rounds int
+	rounds  int
+	slowest time.Duration // of the rounds that succeeded
 	// excused counts the errors at leaving nodes.
 	excused int
 	// acked holds the numbers that were written, and delivered how often each was consumed.
@@ -62,7 +63,9 @@ func startMixedLoad(t *testing.T, servers map[uint64]*harness.Server, staying ..
 	a, b, c := servers[staying[0]], servers[staying[1]], servers[staying[2]]
 	l := &mixedLoad{t: t, home: a, nodes: askersOf(t, servers), leaving: map[uint64]bool{}, tallies: map[string]*tally{}}
 	l.records = produce(t, a.Kafka(), b.Kafka(), c.Kafka())
+	began := time.Now()
 	l.messages = startQueues(t, map[uint64]*harness.Server{1: a, 2: b, 3: c}, false)
+	t.Logf("the AMQP clients run after %s", time.Since(began))
 	execute(t, a, `CREATE STREAM numbers (n BIGINT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', WRAP_SINGLE_VALUE=false);
 		CREATE TABLE totals AS SELECT n % 10 AS digit, COUNT(*) AS records, SUM(n) AS total FROM numbers GROUP BY n % 10;`)
 	streams.Create(t, streams.Client(a), objectsPerProtocol)
@@ -80,6 +83,7 @@ func startMixedLoad(t *testing.T, servers map[uint64]*harness.Server, staying ..
 	}
 	t.Cleanup(l.running.Wait)
 	l.progress()
+	t.Logf("all clients run after %s", time.Since(began))
 	return l
 }
 
@@ -110,11 +114,12 @@ func (l *mixedLoad) run(ctx context.Context, protocol string) {
 			id = ids[l.turn%len(ids)]
 			a = l.nodes[id]
 		})
+		began := time.Now()
 		failure := exchanges[protocol](l, a, n)
 		l.locked(func() {
 			switch x := l.tallies[protocol]; {
 			case failure == "":
-				x.rounds++
+				x.rounds, x.slowest = x.rounds+1, max(x.slowest, time.Since(began))
 			case l.leaving[id]:
 				l.t.Logf("%s at leaving node %d: %.200s", protocol, id, failure)
 				x.excused++
@@ -251,6 +256,9 @@ func (l *mixedLoad) end() {
 	l.tallies["Redis"].checkLog(t, "Redis", entries)
 	l.tallies["Kinesis"].checkLog(t, "Kinesis", records)
 	l.checkTotals()
+	for protocol, x := range l.tallies {
+		t.Logf("the slowest round of %s took %s", protocol, x.slowest)
+	}
 	t.Logf("acknowledged: %d by Kafka, %d by AMQP, %d by SQS, %d by Kinesis, %d by Redis", l.records.total, len(l.messages.all),
 		len(l.tallies["SQS"].acked), len(l.tallies["Kinesis"].acked), len(l.tallies["Redis"].acked))
 }
