@@ -52,7 +52,7 @@ test-gateway: ## the tests of Redis, SQS, Kinesis, DynamoDB, SQL, the registry a
 e2e-gateway: build ## real clients of every protocol, the console and the command line at a gateway
 	cd test && POLYLOG_TEST_GATEWAY=1 POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./kafka ./amqp ./aws ./redis ./sql ./mapping ./console
 
-scale: build ## real processes under all protocols: three nodes become nine and three again, and one of six is lost
+scale: build ## real processes under all protocols: three nodes become nine and three again, and one of six is lost; recovery, restore and a paced move
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 30m -v ./cluster -run 'TestScalesUpAndDown|TestRepairsALostNode|TestMoveRate|TestRecoversShards|TestBackupOfSpreadShards' -scale
 
 race: ## the packages with goroutines, under the race detector

@@ -72,7 +72,7 @@ func TestRecoversShards(t *testing.T) {
 		servers[id].Kill()
 	}
 	wantRefusal(t, ask, "cluster recover --shard 1", "recover shard 0 first")
-	wantRefusal(t, ask, "cluster recover --shard 0", "--lose-nodes 2,3,4", " 1,2\n")
+	wantRefusal(t, ask, "cluster recover --shard 0", "--lose-nodes 2,3,4", "shards 1,2")
 	wantRefusal(t, ask, "cluster recover --shard 0 --lose-nodes 2,3", "nothing was changed")
 	command(t, ask, "", "cluster", "recover", "--shard", "0", "--lose-nodes", "2,3,4")
 	wantRefusal(t, ask, "cluster recover --shard 1", "--lose-nodes 2,3", "node 1, from its replica", `"first"`)
