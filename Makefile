@@ -186,7 +186,7 @@ $(CURDIR)/bin/kafka-jars:
 
 .PHONY: postgres-crash debezium
 postgres-crash: build ## PostgreSQL to a topic and back with 20 kills, the same on three nodes, and a transaction of 1 GB; needs PostgreSQL
-	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v -parallel 1 ./postgres -run 'Kills|Large' -kills 20 -cluster-faults 8 -large 1024
+	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 30m -v -parallel 1 ./postgres -run 'Kills|Large' -kills 20 -cluster-faults 8 -large 1024
 
 debezium: build ## Debezium beside the PostgreSQL source, compared field by field; needs PostgreSQL, java and mvn
 	mvn -q -f test/postgres/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(CURDIR)/bin/debezium
