@@ -224,11 +224,12 @@ func (c Coverage) Short(o Options) string {
 	return ""
 }
 
-// scaling holds the minimum averages that differ for a cluster that scales. Its members change so
-// often that fewer faults find the calm that a replacement needs.
+// scaling holds the minimum averages that differ for a cluster that scales: at most a third of what
+// campaigns of four nodes reach, which is the least. The members of a larger cluster change so often
+// that fewer faults find the calm that a replacement needs.
 var scaling = map[string]float64{
-	"nodes added": 2, "nodes retired": 1, "nodes abandoned": 0.05, "moves": 10, "repairs": 0.5, "rejoins": 1, "replicas dropped": 10,
-	"views": 100, "replacements": 0.05, "turned away": 0.02,
+	"nodes added": 1, "nodes retired": 1, "nodes abandoned": 0.1, "moves": 15, "repairs": 1, "rejoins": 3, "replicas dropped": 10,
+	"views": 200, "replacements": 0.05, "turned away": 0.02, "seconds above 3 nodes": 50, "gateways": 0.1, "upgrades": 0.03,
 }
 
 // Undercovered names an event that was too rare for the given number of runs, "" if there is
