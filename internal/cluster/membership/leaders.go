@@ -2,6 +2,7 @@ package membership
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -137,13 +138,7 @@ func (m *Manager) condition(s *member.Snapshot, reaches []record.NodeID) conditi
 	}
 	c.Damaged, c.Unreadable = m.broker.Health().Damaged > 0, len(m.host.Unreadable()) > 0
 	c.NoBucket = m.broker.BucketUnreachable()
-	whole := len(reaches) == len(m.peerIDs) || !m.missesWhatOthersReach(s, reaches)
-	if whole {
-		m.missingSince = time.Time{}
-	} else if m.missingSince.IsZero() {
-		m.missingSince = m.env.Now()
-	}
-	c.Partial = !whole && m.env.since(m.missingSince) >= partialAfter
+	c.Partial = m.missing.update(m.missedPeers(s, reaches), m.env.Now()) >= partialAfter
 	if c.Full || c.Partial || c.Unreadable || m.host.Stalled() >= slowDisk || m.metadata.CutOff() {
 		m.troubledAt = m.env.Now()
 	}
@@ -151,10 +146,29 @@ func (m *Manager) condition(s *member.Snapshot, reaches []record.NodeID) conditi
 	return c
 }
 
-// missesWhatOthersReach reports whether a node that could lead in this node's place reaches a peer
-// that this node does not. In a larger cluster those are only the voters of this node's groups, so
+// gaps holds since when each missed peer has been missed. Each has its own time: among many peers, brief
+// gaps overlap, and together they must not look like one long gap.
+type gaps map[record.NodeID]time.Time
+
+// update notes which peers are missed now, and returns the longest of their gaps.
+func (g gaps) update(missed []record.NodeID, now time.Time) (longest time.Duration) {
+	maps.DeleteFunc(g, func(id record.NodeID, _ time.Time) bool { return !slices.Contains(missed, id) })
+	for _, id := range missed {
+		if _, ok := g[id]; !ok {
+			g[id] = now
+		}
+		longest = max(longest, now.Sub(g[id]))
+	}
+	return longest
+}
+
+// missedPeers returns the peers that this node does not reach, although a node that could lead in its
+// place does. In a larger cluster those are only the voters of this node's groups, so
 // a node that has lost most of its connections does not unsettle all leaders.
-func (m *Manager) missesWhatOthersReach(s *member.Snapshot, reaches []record.NodeID) bool {
+func (m *Manager) missedPeers(s *member.Snapshot, reaches []record.NodeID) []record.NodeID {
+	if len(reaches) == len(m.peerIDs) {
+		return nil
+	}
 	others, self := reaches, m.broker.NodeID()
 	if s.Size() > member.Replicas {
 		others = nil
@@ -165,10 +179,14 @@ func (m *Manager) missesWhatOthersReach(s *member.Snapshot, reaches []record.Nod
 		}
 	}
 	own := report{Reaches: reaches}
-	missed := slices.DeleteFunc(slices.Clone(m.peerIDs), own.reaches)
-	return slices.ContainsFunc(others, func(other record.NodeID) bool {
-		r := m.reports.get(other)
-		return r != nil && own.reaches(other) && slices.ContainsFunc(missed, r.reaches)
+	var witnesses []*report
+	for _, other := range others {
+		if r := m.reports.get(other); r != nil && own.reaches(other) {
+			witnesses = append(witnesses, r)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(m.peerIDs), func(id record.NodeID) bool {
+		return own.reaches(id) || !slices.ContainsFunc(witnesses, func(r *report) bool { return r.reaches(id) })
 	})
 }
 

@@ -161,17 +161,17 @@ type Manager struct {
 	triedRebuild time.Time
 	// The latest configuration warning, divergence advice and split advice; see logFindings.
 	warning, advice, split finding
-	// began is when the process started. missingSince is when this node lost contact with a
-	// peer that other nodes still reach (zero if there is no such peer). troubledAt is when
-	// this node was last unfit to lead.
-	began, missingSince, troubledAt time.Time
+	// missing has the peers that this node has lost contact with, and that other nodes still reach.
+	missing gaps
+	// began is when the process started. troubledAt is when this node was last unfit to lead.
+	began, troubledAt time.Time
 }
 
 // New returns a manager. The caller must call Attach before using it.
 func New(o Options) *Manager {
 	m := &Manager{o: o, env: o.Folder.env, wake: make(chan struct{}, 1), mayFound: make(chan struct{}, 1), peerAddresses: map[record.NodeID]string{}}
 	m.mayFound <- struct{}{}
-	m.absent, m.began = map[record.NodeID]*absence{}, m.env.Now()
+	m.absent, m.missing, m.began = map[record.NodeID]*absence{}, gaps{}, m.env.Now()
 	m.asks.waiting = map[uint64]*future[answer]{}
 	m.reports.env, m.reports.of, m.reports.inSync = m.env, map[record.NodeID]*report{}, inSync{}
 	m.Peers = m.env.NewPeers(transport.Options{
