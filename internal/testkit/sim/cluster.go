@@ -196,7 +196,10 @@ func (w *world) unfinished() string {
 	if what := w.unrepaired(); what != "" {
 		return what
 	}
-	return cmp.Or(w.remoteBehind(), w.roster.unfinished())
+	if what := w.roster.unfinished(); what != "" {
+		return what
+	}
+	return w.remoteBehind() // last, because it asks every node for its status
 }
 
 // noteGroups writes every node's view of every group to the trace.

@@ -143,16 +143,26 @@ func lostRack(progress io.Writer) scenario {
 	}, (*world).loseRack}
 }
 
-// loseRack destroys a fifth of the nodes, waits for the repair, and then adds ten nodes.
+// loseRack destroys a fifth of the nodes as soon as every node calls that safe, waits for the repair,
+// and then adds ten nodes. The random resets pause until then: they keep about a hundred of the 9,900
+// connections broken, so that the answer would rightly be no.
 func (w *world) loseRack() {
-	w.after(5*time.Second, func() {
-		rack := w.nodes[0].rack
-		for _, n := range w.nodes {
-			if why, err := n.members.SafeToStopRack(rack); why != "" || err != nil {
-				w.fail("node %d says that rack %s cannot be lost: %s (%v)", n.id, rack, why, err)
-			}
-		}
+	rack, safe := w.nodes[0].rack, false
+	w.steady = true
+	w.when(func() bool {
+		safe = !slices.ContainsFunc(w.nodes, func(n *node) bool {
+			why, err := n.members.SafeToStopRack(rack)
+			return why != "" || err != nil
+		})
+		return safe && w.cover.Acked > 0
+	}, func() {
+		w.steady = false
 		w.loseAndRepair(slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.rack != rack }), func() { w.addNodes(10) })
+	})
+	w.after(15*time.Second, func() {
+		if !safe {
+			w.fail("not all nodes say that rack %s can be lost", rack)
+		}
 	})
 	w.expect("90 nodes have 256 shards", func() bool { return len(w.nodes) == 90 && w.groupCount() == 257 })
 }
