@@ -137,7 +137,7 @@ func (w *world) loseTargetOfMove() {
 // It takes too long for the tests, and runs only by name.
 func lostRack(progress io.Writer) scenario {
 	return scenario{"hundred-nodes", func(o *Options) {
-		sized(100, 5, 30*time.Second)(o)
+		sized(100, 5, 50*time.Second)(o)
 		o.Shards, o.Liveness, o.KeepLog, o.Progress = 16, 3*time.Minute, 256<<10, progress
 		o.SyncTime = 5 * time.Millisecond // each of a thousand placements waits for the disk
 	}, (*world).loseRack}
@@ -157,14 +157,24 @@ func (w *world) loseRack() {
 		return safe && w.cover.Acked > 0
 	}, func() {
 		w.steady = false
-		w.loseAndRepair(slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.rack != rack }), func() { w.addNodes(10) })
+		w.loseAndRepair(slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.rack != rack }), w.growToNinety)
 	})
 	w.after(15*time.Second, func() {
 		if !safe {
 			w.fail("not all nodes say that rack %s can be lost", rack)
 		}
 	})
-	w.expect("90 nodes have 256 shards", func() bool { return len(w.nodes) == 90 && w.groupCount() == 257 })
+}
+
+// growToNinety adds ten nodes. The run cannot end before it has checked the result, because some change
+// is under way from the loss of the rack until then.
+func (w *world) growToNinety() {
+	w.addNodes(10)
+	w.change("growing", func() {
+		if len(w.nodes) != 90 || w.groupCount() != 257 {
+			w.fail("%d nodes have %d shards, not 90 and 256", len(w.nodes), w.groupCount()-1)
+		}
+	})
 }
 
 // viewer asks random nodes for the bounds of a topic's partitions, whether or not they have the
