@@ -50,6 +50,7 @@ func TestBackupOfSpreadShards(t *testing.T) {
 	check(t, os.WriteFile(keyFile, []byte(strings.Repeat("5a", 32)), 0o600))
 	flags := append([]string{"--tier-url", url, "--backup-interval", "1h", "--backup-key-file", keyFile}, fewShards...)
 	servers := three(t, flags...)
+	eventually(t, "tier.url is in effect", func() bool { return shown[apitypes.Tier](t, servers[1], "tier status").Enabled })
 	command(t, servers[1], "", "topic", "create", "old", "--partitions", "2", "-c", "local.retention.bytes=0")
 	first := writeToEach(t, servers[1], "old", "a")
 	eventually(t, "both partitions are tiered", func() bool { return shown[apitypes.TierReport](t, servers[1], "tier verify").Objects == 2 })

@@ -299,9 +299,11 @@ func TestMoveRate(t *testing.T) {
 		s.Restart()
 	}
 	servers[4] = join(t, invite(t, servers[1]), append(flags, "--cluster-move-rate", "1MiB")...)
-	until(t, servers[1], "healthy", func(s *status) bool { return s.Health == "ok" && s.Settled })
+	eventually(t, "the new node has reported, and accepts the move", func() bool {
+		_, _, code := servers[1].CLI("", "cluster", "move", "1", "--from", "3", "--to", "4", "--no-wait")
+		return code == 0
+	})
 	began := time.Now()
-	command(t, servers[1], "", "cluster", "move", "1", "--from", "3", "--to", "4", "--no-wait")
 	steps := map[int64]bool{0: true}
 	until(t, servers[2], "copying step by step", func(s *status) bool {
 		for _, m := range s.Moves {
