@@ -82,8 +82,17 @@ func (b *Broker) AlterQueue(client shard.Client, q *queues.Queue, c *metadata.Qu
 // done receives the number of messages that were ready. Errors: ErrUnknownQueue if it was
 // already deleted, ErrInUse if ifUnused is set and it has consumers, ErrNotEmpty if ifEmpty is
 // set and it has messages, ErrNotQueue for a topic that was not declared as a queue (use
-// DeleteTopics).
+// DeleteTopics), ErrMirrored, ErrPromoting.
 func (b *Broker) DeleteQueue(client shard.Client, q *queues.Queue, ifUnused, ifEmpty bool, done func(messages int64, err error)) {
+	if err := q.Topic().Mirror.Phase.Refusal(); err != nil {
+		done(0, err)
+		return
+	}
+	b.DeleteQueueOrCopy(client, q, ifUnused, ifEmpty, done)
+}
+
+// DeleteQueueOrCopy is DeleteQueue for an operator, who may also delete a mirror's copy.
+func (b *Broker) DeleteQueueOrCopy(client shard.Client, q *queues.Queue, ifUnused, ifEmpty bool, done func(messages int64, err error)) {
 	t := q.Topic()
 	if t.Definition == nil {
 		done(0, ErrNotQueue)

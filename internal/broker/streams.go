@@ -37,8 +37,13 @@ func (b *Broker) CreateStream(client shard.Client, tenant, name string, done fun
 }
 
 // DeleteStream deletes a topic that is not a queue, and answers when its shards have dropped
-// it. It fails with ErrUnknownQueue if the topic was already deleted.
+// it. It fails with ErrUnknownQueue if the topic was already deleted, and with ErrMirrored or
+// ErrPromoting for a mirror's copy, which an operator deletes with Metadata.DeleteQueue.
 func (b *Broker) DeleteStream(client shard.Client, t *shard.Topic, done func(error)) {
+	if err := t.Mirror.Phase.Refusal(); err != nil {
+		done(err)
+		return
+	}
 	b.Metadata.DeleteQueue(client, t, done)
 }
 

@@ -28,12 +28,20 @@ type Mirrors interface {
 // SetMirrors closes the items that a mirror has copied to all other writes.
 func (x *Items) SetMirrors(m Mirrors) { x.mirrors.Store(&m) }
 
+// MirrorRefusal returns the error of Mirrors.ItemRefusal if an item is a copy, and otherwise nil. i may be nil.
+func (x *Items) MirrorRefusal(i *item.Item) error {
+	if m := x.mirrors.Load(); m != nil && i != nil && i.Mirror != 0 {
+		return (*m).ItemRefusal(i.Mirror)
+	}
+	return nil
+}
+
 // unlessMirrored calls write, or fails the write if the item's mirror still follows its source.
 func (x *Items) unlessMirrored(k item.Key, spread bool, fail func(*item.Item, error), write func()) {
 	q := &itemQuery{items: x, key: k}
 	x.node.Query(x.home(k, spread), q, shard.Recent, func(err error) {
-		if m := x.mirrors.Load(); err == nil && m != nil && q.found != nil && q.found.Mirror != 0 {
-			err = (*m).ItemRefusal(q.found.Mirror)
+		if err == nil {
+			err = x.MirrorRefusal(q.found)
 		}
 		if err != nil {
 			fail(nil, err)

@@ -29,6 +29,10 @@ type QueueChange struct {
 // ErrUnknownQueue, ErrChanged, ErrInvalidArgument, ErrNotQueue for settings of a topic
 // that was not declared as a queue, ErrNotLeader, ErrBusy.
 func (x *Metadata) AlterQueue(client shard.Client, t *shard.Topic, c *QueueChange, done func(error)) {
+	if err := t.Mirror.Phase.Refusal(); err != nil { // the mirror would undo the change
+		done(err)
+		return
+	}
 	if c.Settings != nil {
 		if err := c.Settings.Check(); err != nil {
 			done(fmt.Errorf("%w: %w", route.ErrInvalidArgument, err))

@@ -17,10 +17,35 @@ import (
 
 // AuthorizeUser returns nil if the user's rights allow action a on the object that r names,
 // otherwise an error wrapping access.ErrDenied. If no object has the name, the name itself is
-// checked, together with the deny rules for its futureNames.
+// checked, together with the deny rules for its futureNames. Reading a topic with diverged
+// records also needs the right to read its original.
 func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
-	users, t := x.users.Load(), x.resolve(r)
+	t := x.resolve(r)
+	err := x.authorizeNames(who, a, r, t)
+	for _, original := range x.guards(a, t) {
+		if err == nil {
+			err = x.authorizeNames(who, a, original, x.resolve(original))
+		}
+	}
+	return err
+}
+
+// guards returns the other topics on which an action on t must be allowed too.
+func (x *Metadata) guards(a access.Action, t *shard.Topic) (originals []access.Resource) {
+	for (a == access.Consume || a == access.Replay) && t != nil && t.Mirror.Original != "" {
+		r := access.Resource{Tenant: shard.TenantKey(t.Tenant), Type: access.Topic, Name: t.Mirror.Original}
+		if slices.Contains(originals, r) { // a source can send any name
+			break
+		}
+		originals, t = append(originals, r), x.resolve(r)
+	}
+	return originals
+}
+
+// authorizeNames is AuthorizeUser for one object. t is the topic that r names, or nil.
+func (x *Metadata) authorizeNames(who access.Principal, a access.Action, r access.Resource, t *shard.Topic) error {
+	users := x.users.Load()
 	var buffer [3]string
 	aliases := x.appendAliases(buffer[:0], t, r.Name)
 	if t == nil {
@@ -49,6 +74,12 @@ func (x *Metadata) Denies(who access.Principal, a access.Action, r access.Resour
 	if r.Tenant = shard.TenantKey(r.Tenant); who.Name == "" {
 		return false
 	}
+	denies := func(r access.Resource) bool { return x.deniesNames(who, a, r) }
+	return denies(r) || slices.ContainsFunc(x.guards(a, x.resolve(r)), denies)
+}
+
+// deniesNames is Denies for one object.
+func (x *Metadata) deniesNames(who access.Principal, a access.Action, r access.Resource) bool {
 	users, t := x.users.Load(), x.resolve(r)
 	if t == nil {
 		return users.Denies(who, a, r, x.futureNames(r)...)
@@ -75,8 +106,14 @@ func (x *Metadata) futureNames(r access.Resource) (names []string) {
 }
 
 // AllowsWithoutRules reports whether the principal has a valid login and no access rule, for
-// any principal, matches any name of the object that r names.
+// any principal, matches any name of the object that r names, or of its original.
 func (x *Metadata) AllowsWithoutRules(who access.Principal, r access.Resource) bool {
+	refuses := func(r access.Resource) bool { return !x.hasNoRules(who, r) }
+	return !refuses(r) && !slices.ContainsFunc(x.guards(access.Consume, x.resolve(r)), refuses)
+}
+
+// hasNoRules is AllowsWithoutRules for one object.
+func (x *Metadata) hasNoRules(who access.Principal, r access.Resource) bool {
 	users, t := x.users.Load(), x.resolve(r)
 	var buffer [3]string
 	names := x.appendAliases(append(buffer[:0], r.Name), t, r.Name)

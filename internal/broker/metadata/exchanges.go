@@ -43,8 +43,12 @@ func (x *Metadata) DeclareExchange(client shard.Client, s *ExchangeSpec, done fu
 
 // DeleteExchange deletes an exchange and the bindings from and to it. A missing exchange is not
 // an error. Errors: ErrReserved, and ErrInUse if ifUnused is set and the exchange is the source
-// of a binding.
+// of a binding, and ErrMirrored.
 func (x *Metadata) DeleteExchange(client shard.Client, tenant, name string, ifUnused bool, done func(err error)) {
+	if err := x.exchangeRefusal(client, x.Exchange(tenant, name)); err != nil {
+		done(err)
+		return
+	}
 	cmd := &route.DeleteExchange{Tenant: shard.TenantKey(tenant), Name: name, IfUnused: ifUnused}
 	x.machine.proposeRoute(client, cmd, func(_ routeResult, err error) { done(err) })
 }
@@ -92,13 +96,24 @@ func (x *Binding) ends() route.Ends {
 // ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which). ErrReserved for the
 // default exchange, ErrInvalidArgument for a binding that the exchange's type rejects. An
 // exclusive queue may be bound only by the session that owns it: ErrLocked. The argument "by"
-// is the caller's session number, 0 for none.
+// is the caller's session number, 0 for none. A copied auto-delete exchange can be bound only to a
+// mirrored queue, which no client can delete: ErrMirrored.
 func (x *Metadata) Bind(client shard.Client, b *Binding, by uint64, done func(err error)) {
+	if t := x.TopicOf(b.Tenant, b.Destination); b.ToExchange || t == nil || !t.Mirror.Phase.Closed() {
+		if err := x.bindingRefusal(client, b); err != nil {
+			done(err)
+			return
+		}
+	}
 	x.machine.bind(client, &route.Bind{Ends: b.ends()}, b, by, done)
 }
 
 // Unbind removes a binding; a missing one is not an error. Errors as for Bind.
 func (x *Metadata) Unbind(client shard.Client, b *Binding, by uint64, done func(err error)) {
+	if err := x.bindingRefusal(client, b); err != nil {
+		done(err)
+		return
+	}
 	x.machine.bind(client, &route.Unbind{Ends: b.ends()}, b, by, done)
 }
 

@@ -65,6 +65,8 @@ type Metadata struct {
 	backup      publishedBackup
 	// partitionGuard is nil until GuardPartitions is called.
 	partitionGuard atomic.Pointer[PartitionGuard]
+	// copiedExchanges is nil until GuardExchanges is called.
+	copiedExchanges atomic.Pointer[CopiedExchanges]
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has
 	// applied.
 	queuesCreated, queuesDeleted atomic.Int64

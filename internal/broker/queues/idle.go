@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // idleExpiry is the state for deleting an unused queue (x-expires). Every node runs a timer for
@@ -83,6 +84,9 @@ func (x *Queues) checkExpiry(q *Queue) {
 		q.idle.used.Store(int64(x.node.Clock.Mono()))
 	}
 	idle := (int64(x.node.Clock.Mono()) - q.idle.used.Load()) / int64(time.Millisecond)
+	if t := q.Topic(); t != nil && t.Mirror.Phase == topic.Opened { // clients get the whole time to come to a copy
+		idle = min(idle, max(x.node.Clock.Now().UnixMilli()-int64(t.Mirror.Since), 0))
+	}
 	if idle >= after {
 		x.deleteUnused(q)
 		idle = 0

@@ -158,7 +158,8 @@ func (s *Partitions) skipTo(p *Partition, o record.Offset) {
 // appendCopied appends a batch at the partition's end, and derives the transactions from its header.
 func (s *Partitions) appendCopied(now record.LogTime, term record.Term, p *Partition, h *record.Header, at int, n BatchNote, stored Stored) {
 	lastID := p.lastID
-	v := s.Append(now, term, p, Batch{Offsets: h.LastOffsetDelta + 1, Size: int32(h.Size()), MaxTimestamp: h.MaxTimestamp, ID: n.ID})
+	// Only the source knows which protocol has written the batch, so LastUnfenced comes with its state.
+	v := s.Append(now, term, p, Batch{Offsets: h.LastOffsetDelta + 1, Size: int32(h.Size()), MaxTimestamp: h.MaxTimestamp, ID: n.ID, Fenced: p.fencing != nil})
 	if n.Filler { // an id of this cluster could lie above the source's next one
 		p.lastID, v.FirstID = lastID, lastID
 	}

@@ -30,7 +30,7 @@ func (p *Partition) AppendCopy(dst []byte) []byte {
 		}
 		dst, last = codec.AppendVarint(dst, o-last), o
 	}
-	dst, _ = (&fencing{boundaries: p.Boundaries()}).encode(dst)
+	dst, _ = (&fencing{p.Boundaries(), p.LastUnfenced()}).encode(dst)
 	return dst
 }
 
@@ -58,7 +58,7 @@ func (p *Partition) DecodeLogCopy(job uint64, b []byte) (*LogCopy, error) {
 	return c, p.checkCopies(job)
 }
 
-// Merge gives a partition the deleted records, entry ids, Kinesis boundaries and log start offset of a copy.
+// Merge gives a partition the deleted records, entry ids, Kinesis fencing and log start offset of a copy.
 func (s *Partitions) Merge(now record.LogTime, p *Partition, c *LogCopy, fx *Effects) {
 	if c.end == p.next {
 		s.touch(p)
@@ -71,6 +71,9 @@ func (s *Partitions) Merge(now record.LogTime, p *Partition, c *LogCopy, fx *Eff
 	// A Define has begun the generation at the end that the copy had then, which may be too late.
 	if b := c.fencing.boundaries; b != nil && b.Generation() == p.Boundaries().Generation() && b.list[len(b.list)-1].offset <= p.next {
 		s.changeFencing(p).boundaries = b
+	}
+	if at := c.fencing.unfenced; at != p.LastUnfenced() && (p.fencing != nil || at != c.lastID.Time) { // most partitions need no fencing
+		s.changeFencing(p).unfenced = at
 	}
 	if p.topic.settings.Mirror.followsSource() {
 		s.Trim(now, p, c.start, fx)

@@ -72,6 +72,9 @@ type Mirror struct {
 	OwnRetention bool
 	// Source is the source's id of the topic.
 	Source string
+	// Original, unless it is "", names the topic of the same tenant whose diverged records this one holds. A
+	// reader needs the right to read both.
+	Original string
 	// Note belongs to the job. The catalog does not interpret it.
 	Note string
 	// FailedOver says that the topic was opened without waiting for the source.
@@ -130,7 +133,7 @@ func (c *ChangeMirror) after(p Phase) (next Phase, ok bool) {
 }
 
 func (m *Mirror) check() error {
-	if len(m.Source) > maxMirrorSourceLen || len(m.Note) > MaxMirrorNoteLen {
+	if len(m.Source) > maxMirrorSourceLen || max(len(m.Note), len(m.Original)) > MaxMirrorNoteLen {
 		return fmt.Errorf("%w: the source's id or the note of a mirror is too long", ErrInvalidConfig)
 	}
 	return nil
@@ -220,14 +223,14 @@ func readMirrorSettings(r *codec.Reader) MirrorSettings {
 
 func (m *Mirror) appendTo(dst []byte) []byte {
 	dst = MirrorSettings{m.Job, m.Phase, m.OwnRetention}.appendTo(dst)
-	dst = codec.AppendBytes(codec.AppendBytes(dst, m.Source), m.Note)
+	dst = codec.AppendBytes(codec.AppendBytes(codec.AppendBytes(dst, m.Source), m.Original), m.Note)
 	return codec.AppendVarint(codec.AppendBool(dst, m.FailedOver), m.Since)
 }
 
 func readMirror(r *codec.Reader) Mirror {
 	s := readMirrorSettings(r)
 	return Mirror{
-		Job: s.Job, Phase: s.Phase, OwnRetention: s.OwnRetention, Source: readText(r), Note: readText(r),
+		Job: s.Job, Phase: s.Phase, OwnRetention: s.OwnRetention, Source: readText(r), Original: readText(r), Note: readText(r),
 		FailedOver: r.Bool(), Since: record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)),
 	}
 }
