@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -75,6 +74,7 @@ func (a *App) mirrorResume() *cobra.Command {
 	m := a.newMirrorAction("resume", "Continue a paused or failed mirror, and retry its stopped topics", "resumed, and retrying %s", true)
 	m.none = "resumed"
 	m.Flags().BoolVar(&m.asked.AcceptGaps, "accept-gaps", false, "go on without the records that the source has removed before they were copied")
+	m.Flags().BoolVar(&m.asked.AcceptRollback, "accept-rollback", false, "replace the definitions and state here with the older ones of a source that has gone back")
 	return m.Command
 }
 
@@ -116,7 +116,7 @@ func (a *App) mirrorDiverged() *cobra.Command {
 	m.finish = func(ctx context.Context, name string, topics []apitypes.MirrorTopic) error {
 		return m.awaitOpen(ctx, name, func(saved *apitypes.MirrorTopic) bool {
 			return slices.ContainsFunc(topics, func(t apitypes.MirrorTopic) bool {
-				return t.Vhost == saved.Vhost && mirror.DivergedName(t.Name) == saved.Name
+				return t.Vhost == saved.Vhost && t.SavedAs == saved.Name
 			})
 		})
 	}

@@ -137,6 +137,9 @@ func (a *App) trim(ctx context.Context, c *kafkaclient.Client, name string, at p
 	if err != nil {
 		return err
 	}
+	if reading.Topic.Mirrored {
+		return &kafkaclient.Error{Code: kafkaclient.PolicyViolation, Message: "it is " + mirrorNotice}
+	}
 	if err := deletable(ctx, c, name); err != nil {
 		return err
 	}

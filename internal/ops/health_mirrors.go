@@ -9,7 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-// checkMirrors warns of mirrors that have errors, stopped or lagging topics, old offsets or items, or late writes.
+// checkMirrors warns of mirrors that have errors, stopped or lagging topics, old offsets or items, objects that
+// are not copied, or late writes.
 func checkMirrors(ctx context.Context, c *checkup) (status, message string) {
 	mirrors, err := DescribeMirrors(ctx, c.node)
 	if err != nil {
@@ -29,7 +30,10 @@ func mirrorFindings(m *apitypes.Mirror, maxLag time.Duration) (found []finding) 
 	if len(m.Problems) > 0 {
 		found = append(found, finding{math.MaxInt64, fmt.Sprintf("%s: %s", m.Name, m.Problems[0])})
 	}
-	if i := m.Items; i != nil && m.State == apitypes.MirrorRunning && i.At != nil && i.HeldBy != "" && time.Since(*i.At) >= maxLag {
+	for _, s := range m.Skipped {
+		found = append(found, finding{maxLag.Milliseconds(), fmt.Sprintf("%s: %q is not copied: %s", m.Name, s.Topic, s.Reason)})
+	}
+	if i := m.Items; i != nil && m.State != apitypes.MirrorFinished && (i.Refused > 0 || i.At != nil && time.Since(*i.At) >= maxLag) {
 		found = append(found, finding{maxLag.Milliseconds(), fmt.Sprintf("%s: Redis strings and DynamoDB items: %s", m.Name, i)})
 	}
 	for i := range m.Topics {
@@ -37,10 +41,10 @@ func mirrorFindings(m *apitypes.Mirror, maxLag time.Duration) (found []finding) 
 		switch lag := time.Duration(t.LagMs) * time.Millisecond; {
 		case t.State == apitypes.TopicStopped, t.LateRecords > 0, t.MissedTombstones && !t.Open():
 			found = append(found, finding{math.MaxInt64 - 1, fmt.Sprintf("%s: %q is %s: %s", m.Name, t.Name, t.State, t.Remark())})
-		case m.State == apitypes.MirrorRunning && t.State != apitypes.TopicFirstCopy && !t.Open() && lag >= maxLag:
+		case !t.Open() && lag >= maxLag:
 			found = append(found, finding{t.LagMs, fmt.Sprintf("%s: %q is %s behind", m.Name, t.Name, lag.Round(time.Second))})
 		case m.State == apitypes.MirrorRunning && t.State == apitypes.TopicFollowing && t.Reason != "" && (m.OffsetsAt == nil || time.Since(*m.OffsetsAt) >= maxLag):
-			found = append(found, finding{maxLag.Milliseconds(), fmt.Sprintf("%s: %q: %s", m.Name, t.Name, t.Reason)})
+			found = append(found, finding{maxLag.Milliseconds() + 1, fmt.Sprintf("%s: %q: %s", m.Name, t.Name, t.Reason)})
 		}
 	}
 	return found

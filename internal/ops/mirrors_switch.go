@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -27,8 +29,6 @@ type mirrorAction struct {
 	asked *apitypes.MirrorAction
 	// chosen holds the topics that the action concerns.
 	chosen []mirror.TopicStatus
-	// unverified is as in apitypes.MirrorChange.
-	unverified []string
 }
 
 // startMirrorAction chooses, among the named topics or else all, those that meet a condition.
@@ -51,7 +51,7 @@ func (o *Operator) startMirrorAction(ctx context.Context, name string, asked *ap
 // run proposes a command about the job and then changes each chosen topic, unless this is a dry run.
 // The command and the function may be nil.
 func (a *mirrorAction) run(ctx context.Context, cmd jobstate.Command, change func(mirror.Topic, func(error))) (*apitypes.MirrorChange, error) {
-	result := &apitypes.MirrorChange{Topics: describeMirrorTopics(a.chosen, a.Job.State), Unverified: a.unverified}
+	result := &apitypes.MirrorChange{Topics: describeMirrorTopics(a.chosen, a.Job.State)}
 	if a.asked.DryRun {
 		return result, nil
 	}
@@ -102,19 +102,39 @@ func (o *Operator) PauseMirror(ctx context.Context, name string, asked *apitypes
 
 // ResumeMirror continues a paused or failed mirror, and tries its stopped topics again. A topic whose
 // reason persists stops again. Gaps are accepted only in the topics that have stopped or are named. A
-// topic that is named is no longer marked as unverified.
+// topic that is named is no longer marked as unverified. Accepting a rollback retries no topic.
 func (o *Operator) ResumeMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
 	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool {
-		return closedTopic(t) && (t.Note.Stopped != "" || (asked.AcceptGaps || t.Note.Unverified) && len(asked.Topics) > 0)
+		return closedTopic(t) && !asked.AcceptRollback && (t.Note.Stopped != "" || (asked.AcceptGaps || t.Note.Unverified) && len(asked.Topics) > 0)
 	})
 	if err != nil {
 		return nil, err
 	}
+	if asked.AcceptRollback {
+		if err := a.acceptRollback(ctx); err != nil {
+			return nil, err
+		}
+	}
 	return a.run(ctx, &jobstate.SetPaused{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
 		note := t.Note
 		note.Stopped, note.AcceptGaps, note.Unverified = "", asked.AcceptGaps, note.Unverified && len(asked.Topics) == 0
+		note.TruncatedAt = 0
 		t.SetNote(o.broker, note, done)
 	})
+}
+
+// acceptRollback lets the mirror copy the definitions and state of a source that has gone back.
+func (a *mirrorAction) acceptRollback(ctx context.Context) error {
+	switch {
+	case len(a.asked.Topics) > 0 || a.asked.AcceptGaps:
+		return Errorf(Invalid, "a rollback is accepted for the whole mirror, without topics; accept gaps separately")
+	case a.Rollback.At == 0:
+		return Errorf(Conflict, "the source of the mirror '%s' has not gone back", a.Job.Name)
+	case a.asked.DryRun:
+		return nil
+	}
+	a.Spec.AcceptedRollback = a.Rollback.At
+	return a.changeMirror(ctx, &jobstate.Replace{ID: a.Job.ID, Spec: a.Spec.Encode()})
 }
 
 // PromoteMirror starts or cancels the promotion of topics. The mirror opens each one when its source
@@ -140,6 +160,8 @@ func (o *Operator) PromoteMirror(ctx context.Context, name string, asked *apityp
 	case stopped >= 0:
 		t := &a.chosen[stopped]
 		return nil, Errorf(Conflict, "the topic '%s' has stopped (%s); resume it, delete it, or open it as it is with a failover", t.Name, t.Note.Stopped)
+	case a.Rollback.At != 0:
+		return nil, Errorf(Conflict, "%s", a.Rollback)
 	default:
 		if err := a.requireRunning(); err != nil {
 			return nil, err
@@ -157,47 +179,66 @@ func (o *Operator) FailOverMirror(ctx context.Context, name string, asked *apity
 	return a.run(ctx, a.switchTo(mirror.Failover), func(t mirror.Topic, done func(error)) { o.broker.Mirrors.Open(t.Topic, true, done) })
 }
 
-// SaveDiverged creates NAME.diverged for each open topic whose source has more than was copied. The
-// mirror fills that topic, and then opens it.
+// SaveDiverged creates NAME.diverged for each topic of the source that has more than its open copy and the earlier
+// saves, or has no copy after a switch of the whole mirror. The mirror fills that topic, and then opens it.
 func (o *Operator) SaveDiverged(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
-	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool { return !closedTopic(t) && t.Note.DivergedFrom == "" })
+	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool { return !closedTopic(t) })
 	if err != nil {
 		return nil, err
 	}
 	if err := a.requireRunning(); err != nil {
 		return nil, err
 	}
-	if len(a.chosen) == 0 {
+	if len(a.chosen) == 0 && !a.Finished {
 		return nil, Errorf(Conflict, "only a topic that was promoted or has failed over can diverge from its source")
 	}
-	copies, err := o.node.Mirrors().MeasureDiverged(ctx, a.Spec, a.chosen)
+	found, err := o.node.Mirrors().MeasureDiverged(ctx, a.Status, func(n source.Name) bool {
+		return len(asked.Topics) == 0 || slices.ContainsFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.SourceName() == n })
+	})
 	if err != nil {
 		return nil, Errorf(Conflict, "the mirror '%s' cannot compare its topics with the source's: %w", name, err)
 	}
-	for _, t := range a.chosen {
-		if t.Note.Unverified {
-			a.unverified = append(a.unverified, t.Name)
+	result := &apitypes.MirrorChange{Topics: []apitypes.MirrorTopic{}}
+	var created []metadata.NewTopic
+	for i := range found {
+		d := &found[i]
+		if d.Unverified {
+			result.Unverified = append(result.Unverified, d.Topic)
 		}
-	}
-	a.chosen = slices.DeleteFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.LateRecords == 0 })
-	for _, t := range a.chosen {
-		saved := o.broker.Metadata.TopicOf(t.Tenant, copies[t.ID].Name)
-		if saved != nil && (saved.Mirror.Job != t.Mirror.Job || !saved.Mirror.Phase.Closed()) {
-			return nil, Errorf(Conflict, "the topic '%s' exists; delete it to save the records again, or name other topics", saved.Name)
+		switch {
+		case d.Saved.Name == "":
+			continue
+		case d.Started:
+		case o.broker.Metadata.TopicOf(d.Tenant, d.Saved.Name) != nil:
+			return nil, Errorf(Conflict, "the topic '%s' exists, and is not this mirror's; delete it, or name other topics", d.Saved.Name)
+		default:
+			created = append(created, d.Saved)
 		}
+		result.Topics = append(result.Topics, apitypes.MirrorTopic{
+			Name: d.Topic, Vhost: cmp.Or(d.Tenant, metadata.DefaultTenant), Partitions: int(d.Saved.Partitions),
+			State: apitypes.TopicDiverged, LateRecords: d.Records, SavedAs: d.Saved.Name,
+		})
 	}
-	return a.run(ctx, nil, func(t mirror.Topic, done func(error)) {
-		if saved := copies[t.ID]; o.broker.Metadata.TopicOf(t.Tenant, saved.Name) != nil {
-			done(nil)
-		} else {
-			o.broker.Metadata.CreateTopics(shard.ClientOf(ctx), []metadata.NewTopic{saved}, false, func(r []metadata.TopicResult) {
-				if r[0].Err != nil {
-					r[0].Err = fmt.Errorf("creating the topic '%s': %w", saved.Name, r[0].Err)
+	if asked.DryRun {
+		return result, nil
+	}
+	return result, o.createDiverged(ctx, created)
+}
+
+// createDiverged creates topics. It goes on after a failure, and returns the first.
+func (o *Operator) createDiverged(ctx context.Context, topics []metadata.NewTopic) (first error) {
+	for part := range slices.Chunk(topics, mirrorTopicsAtOnce) {
+		first = cmp.Or(first, broker.AwaitContext(ctx, func(done func(error)) {
+			o.broker.Metadata.CreateTopics(shard.ClientOf(ctx), part, false, func(results []metadata.TopicResult) {
+				if i := slices.IndexFunc(results, func(r metadata.TopicResult) bool { return r.Err != nil }); i >= 0 {
+					done(fmt.Errorf("creating the topic '%s': %w", part[i].Name, results[i].Err))
+				} else {
+					done(nil)
 				}
-				done(r[0].Err)
 			})
-		}
-	})
+		}))
+	}
+	return first
 }
 
 // DeleteMirror deletes a mirror. Its open topics stay. The others could never be written, so they

@@ -219,7 +219,9 @@ func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmp
 	if err != nil {
 		return 0, err
 	}
-	return broker.AwaitValueContext(ctx, func(done func(int64, error)) { o.broker.DeleteQueueOrCopy(shard.ClientOf(ctx), q, ifUnused, ifEmpty, done) })
+	return broker.AwaitValueContext(ctx, func(done func(int64, error)) {
+		o.broker.DeleteQueueOrCopy(shard.ClientOf(ctx), q, ifUnused, ifEmpty, done)
+	})
 }
 
 // ErrStream is the reason why a stream is not purged.

@@ -1,10 +1,13 @@
 package server
 
 import (
+	"slices"
+
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/kafka"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/polylog"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
@@ -17,6 +20,9 @@ func (s *Server) prepareMirrors() {
 	}
 	s.Broker().Registry.SetMirrors(kind)
 	s.Broker().Items.SetMirrors(kind)
+	s.Broker().Metadata.GuardExchanges(func(x *metadata.Exchange) bool {
+		return slices.ContainsFunc(kind.Followed(), func(cluster string) bool { return rabbitapi.IsCopied(kind.Broker, cluster, x) })
+	})
 	s.mirrors.Store(kind)
 }
 
@@ -26,7 +32,8 @@ func (s *Server) dialMirror(spec *mirror.Spec) (source.Source, error) {
 		return kafka.Open(&spec.Source, s.Egress())
 	}
 	from, err := polylog.Dial(&spec.Source, polylog.Options{
-		Broker: s.Broker(), Transport: s.Egress().Transport(), Follow: func(definitions []byte) error { return rabbitapi.Follow(s, definitions) },
+		Broker: s.Broker(), Transport: s.Egress().Transport(),
+		Follow: func(definitions []byte) ([]source.Skipped, error) { return rabbitapi.Follow(s, definitions) },
 	})
 	if err != nil {
 		return nil, err

@@ -285,7 +285,9 @@ func TestTopicsStop(t *testing.T) {
 	target.shows("GET", "/mirror?name="+name, "", "created again")
 	target.shows("GET", "/metrics/per-object", "", `polylog_mirror_stopped{mirror="old",topic="gap",vhost="/"} 1`, "polylog_mirror_lag_seconds{")
 
-	target.refuses("mirror's copy", "topic trim gap --before 5")
+	target.refuses("it is a read-only mirror", "topic trim gap --before 5")
+	target.awaitPrinted("has gone back", "check mirrors")
+	target.run("mirror resume --accept-rollback " + name)
 	target.run("mirror resume --accept-gaps " + name + " gap")
 	target.awaitTopic("gap", apitypes.TopicFollowing, "")
 	if out := target.run("consume gap --exit"); strings.Count(out, "\n") != 20 {

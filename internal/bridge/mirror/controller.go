@@ -61,6 +61,10 @@ type round struct {
 // ends are the ends of one topic at the source.
 type ends struct {
 	high []record.Offset
+	// records counts the offsets between the log starts and the ends.
+	records int64
+	// parted is set if the topic is known not to continue its copy.
+	parted bool
 	// inTransaction is set if a partition has an open transaction.
 	inTransaction bool
 	// They were read between the monotonic times asked and answered.
@@ -106,6 +110,9 @@ func (c *controller) followTopics() {
 		if !t.copying() {
 			delete(c.progress, t.ID)
 		}
+		if t.Note.TruncatedAt != 0 {
+			c.noteRollback(Rollback{t.Note.TruncatedAt, fmt.Sprintf("the topic %q was truncated", t.Name)})
+		}
 		c.hurry = c.hurry || t.copying() && c.progress[t.ID] == nil || c.promoting(t)
 	}
 	maps.DeleteFunc(c.progress, func(id record.TopicID, _ *progress) bool { return !exists[id] })
@@ -115,27 +122,25 @@ func (c *controller) followTopics() {
 // discovers reports whether new topics and definitions are still copied.
 func (c *controller) discovers() bool { return c.spec.Switch != Failover && !c.report.Finished }
 
-// watched reports whether a round reads the ends of a topic's source.
-func (c *controller) watched(t Topic) bool {
-	return t.copying() || watchedForLateWrites(t, c.kind.Clock.Now())
+// follows reports whether definitions are copied now.
+func (c *controller) follows() bool { return c.discovers() && !c.wentBack() }
+
+// needsSource reports whether it is an error that the source does not answer. After a switch it may be gone.
+func (c *controller) needsSource() bool {
+	return c.discovers() || slices.ContainsFunc(c.topics, Topic.copying)
 }
 
 // startRound continues the switches, and then reads the source.
 func (c *controller) startRound() error {
-	reads := c.discovers() || slices.ContainsFunc(c.topics, c.watched)
-	if !reads {
-		c.disconnect()
+	if !c.needsSource() {
 		clear(c.report.Problems)
-	} else if err := c.connect(); err != nil {
+	}
+	if err := c.connect(); err != nil {
 		return err
 	}
 	c.inRound, c.hurry = true, false
 	c.continueSwitches(func() {
-		if reads {
-			c.readPositions(&round{started: c.env.Mono(), at: c.kind.Clock.Now().UnixMilli(), ends: map[record.TopicID]*ends{}})
-		} else {
-			c.endRound()
-		}
+		c.readPositions(&round{started: c.env.Mono(), at: c.kind.Clock.Now().UnixMilli(), ends: map[record.TopicID]*ends{}})
 	})
 	return nil
 }
@@ -178,21 +183,30 @@ func (c *controller) readPositions(r *round) {
 
 // list reads the source's topics. Each round does so, since a new partition may hold output.
 func (c *controller) list(r *round) {
-	c.source.Topics(nil, then(c.task, func(listed []source.Topic, err error) {
-		if r.listed = listed; err == nil {
-			c.report.outcome(listing, nil)
-			c.measure(r)
-			return
-		}
-		r.items = nil                                                      // they may belong to a topic that is not known yet
-		if c.discovers() || slices.ContainsFunc(c.topics, Topic.copying) { // after a switch the source may be gone
+	failed := func(err error) {
+		r.items = nil // they may belong to a topic that is not known yet
+		if c.needsSource() {
 			c.report.outcome(listing, err)
 			c.report.outcome(reading, nil)
 			c.report.outcome(readingItems, nil)
 		}
 		c.measured(r)
 		c.endRound()
-	}))
+	}
+	c.readSummary(func(err error) {
+		if err != nil {
+			failed(err)
+			return
+		}
+		c.source.Topics(nil, then(c.task, func(listed []source.Topic, err error) {
+			if r.listed = listed; err != nil {
+				failed(err)
+				return
+			}
+			c.report.outcome(listing, nil)
+			c.measure(r)
+		}))
+	})
 }
 
 // measure reads the ends of the watched topics.
@@ -203,7 +217,7 @@ func (c *controller) measure(r *round) {
 	// source, and Kafka refuses a request that names a partition twice.
 	listed, first := byName(r.listed), map[source.Name]int{}
 	for _, t := range c.topics {
-		if at := listed[t.sourceName()]; at != nil && at.Err == nil && !t.recreated(at) && c.watched(t) {
+		if at := listed[t.SourceName()]; at != nil && at.Err == nil && t.watched() && (!t.copying() || !t.recreated(at)) {
 			if _, named := first[at.Name]; !named {
 				first[at.Name], partitions = len(partitions), append(partitions, at.Partitions...)
 			}
@@ -216,9 +230,9 @@ func (c *controller) measure(r *round) {
 			topics = nil
 		}
 		for _, t := range topics {
-			at := listed[t.sourceName()]
+			at := listed[t.SourceName()]
 			if e, failure := endsOf(all[first[at.Name]:][:len(at.Partitions)]); failure == nil {
-				e.asked, e.answered, r.ends[t.ID] = asked, c.env.Mono(), e
+				e.asked, e.answered, e.parted, r.ends[t.ID] = asked, c.env.Mono(), t.parted(at), e
 			} else if t.copying() {
 				err = cmp.Or(err, fmt.Errorf("reading the end of %q at the source: %w", t.Name, failure))
 			}
@@ -236,6 +250,7 @@ func endsOf(partitions []source.Ends) (*ends, error) {
 			return nil, p.Err
 		}
 		e.high, e.inTransaction = append(e.high, p.High), e.inTransaction || p.Stable < p.High
+		e.records += int64(p.High - p.Start)
 	}
 	return e, nil
 }

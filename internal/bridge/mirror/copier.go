@@ -153,9 +153,12 @@ func (c *copier) load() {
 }
 
 // predecessor returns the partition after whose last stable offset a copy starts. For
-// NAME.diverged that is the partition of NAME, unless all is copied, and otherwise the partition itself.
+// NAME.diverged that is the partition of NAME or of the previous save, unless all is copied, and otherwise the partition itself.
 func (c *copier) predecessor(p *partition) *shard.Partition {
 	if name := p.topic.Note.DivergedFrom; name != "" && !p.topic.Note.Whole {
+		if n := p.topic.Note.Save; n > 1 {
+			name = divergedName(name, n-1)
+		}
 		if t := c.broker.Metadata.TopicOf(p.topic.Tenant, name); t != nil && t.Mirror.Job == p.topic.Mirror.Job && int(p.Number()) < len(t.Partitions) {
 			return t.Partitions[p.Number()]
 		}
@@ -171,7 +174,7 @@ func (c *copier) describe() {
 	}
 	var names []source.Name
 	for _, p := range parts {
-		names = append(names, p.topic.sourceName())
+		names = append(names, p.topic.SourceName())
 	}
 	c.describing = true
 	c.source.Topics(slices.Compact(names), then(c.task, func(topics []source.Topic, err error) {
@@ -182,7 +185,7 @@ func (c *copier) describe() {
 				p.missingSince, p.seenAt = 0, 0
 				p.failed(c.env.Mono(), err)
 			} else if !p.dropped {
-				c.place(p, listed[p.topic.sourceName()])
+				c.place(p, listed[p.topic.SourceName()])
 			}
 		}
 	}))
@@ -229,6 +232,9 @@ func (c *copier) place(p *partition, t *source.Topic) {
 func (c *copier) stop(p *partition, reason error) {
 	note := p.topic.Note
 	note.Stopped, p.busy = jobstate.ShortError(reason.Error()), true
+	if errors.Is(reason, source.ErrTruncated) {
+		note.TruncatedAt = c.rollbackTime()
+	}
 	p.topic.SetNote(c.broker, note, c.after(func(err error) {
 		if err == nil {
 			c.log().Warn("a mirror has stopped copying a topic", "topic", p.topic.Name, "reason", reason)

@@ -60,11 +60,11 @@ func (c *controller) refreshedSince(t time.Duration) bool {
 
 // define ends a round: it creates and grows topics, and copies the definitions that are due.
 func (c *controller) define(r *round) {
-	if c.discovers() {
+	if c.follows() {
 		c.copyRules()
 		c.copySchemas()
 	}
-	all := c.discovers() && c.startRefresh(&c.settings)
+	all := c.follows() && c.startRefresh(&c.settings)
 	listed := byName(r.listed)
 	created, skipped := c.newTopics(r.listed)
 	var names []source.Name
@@ -73,7 +73,7 @@ func (c *controller) define(r *round) {
 	}
 	var kept []Topic
 	for _, t := range c.topics {
-		if at := listed[t.sourceName()]; all && at != nil && t.copying() && !t.recreated(at) && t.Note.DivergedFrom == "" {
+		if at := listed[t.SourceName()]; all && at != nil && t.copying() && !t.recreated(at) && t.Note.DivergedFrom == "" {
 			kept, names = append(kept, t), append(names, at.Name)
 		}
 	}
@@ -119,7 +119,15 @@ func (c *controller) readSettings(names []source.Name, done func(map[source.Name
 		}))
 	}
 	if definer, ok := c.source.(source.Definer); ok {
-		definer.CopyDefinitions(c.after(read))
+		definer.CopyDefinitions(then(c.task, func(leftOut []Skipped, err error) {
+			if err == nil || leftOut != nil {
+				c.report.LeftOut = nil
+				for _, s := range leftOut[:min(len(leftOut), maxListed)] {
+					c.report.LeftOut = append(c.report.LeftOut, shortened(s.Topic, s.Reason))
+				}
+			}
+			read(err)
+		}))
 	} else {
 		read(nil)
 	}
@@ -131,10 +139,19 @@ func Finished(spec *Spec, topics []Topic) bool {
 }
 
 func (c *controller) newTopics(listed []source.Topic) (created []*source.Topic, skipped []Skipped) {
-	if !c.discovers() {
+	if c.follows() {
+		return selectNew(c.broker, c.selection, listed, c.topics)
+	}
+	if c.discovers() {
 		return nil, c.report.Skipped
 	}
-	return selectNew(c.broker, c.selection, listed, c.topics)
+	last := lastCopies(c.topics)
+	for i := range listed {
+		if t := &listed[i]; c.selection.topic(t.Name) && last[t.Name].Topic == nil {
+			skipped = append(skipped, skip(t, errors.New("it was not copied before the switch; 'polylog mirror diverged' saves it")))
+		}
+	}
+	return nil, skipped
 }
 
 // selectNew returns the selected topics of the source that a mirror with some topics would create,
@@ -160,12 +177,18 @@ func selectNew(b *broker.Broker, s selection, listed []source.Topic, own []Topic
 	return created, skipped
 }
 
-func skip(t *source.Topic, reason error) Skipped {
-	name, text := t.Topic, reason.Error()
-	if t.Tenant != "" {
-		name += " in " + t.Tenant
+func skip(t *source.Topic, reason error) Skipped { return shortened(shownName(t.Name), reason.Error()) }
+
+func shortened(name, reason string) Skipped {
+	return Skipped{Topic: name[:min(len(name), maxListedName)], Reason: reason[:min(len(reason), 2*maxListedName)]}
+}
+
+// shownName returns a topic's name with its tenant, unless that is the default one.
+func shownName(n source.Name) string {
+	if n.Tenant == "" {
+		return n.Topic
 	}
-	return Skipped{name[:min(len(name), maxListedName)], text[:min(len(text), 2*maxListedName)]}
+	return n.Topic + " in " + n.Tenant
 }
 
 var errNoSettings = errors.New("its settings cannot be read: the mirror's user needs the permission DescribeConfigs at the source")
@@ -187,7 +210,7 @@ func (c *controller) create(topics []*source.Topic, settings map[source.Name][]k
 		}
 		n := t.Definition
 		n.Tenant, n.Name, n.Partitions, n.Replication, n.Config = t.Tenant, t.Topic, int32(len(t.Partitions)), -1, c.spec.config(own)
-		n.Mirror = topic.Mirror{Job: uint64(c.env.Job.ID), Phase: topic.Copying, OwnRetention: c.spec.RetentionMs != 0, Source: sourceID(t)}
+		n.Mirror.Job, n.Mirror.Phase, n.Mirror.OwnRetention, n.Mirror.Source = uint64(c.env.Job.ID), topic.Copying, c.spec.RetentionMs != 0, sourceID(t)
 		c.broker.Metadata.CreateTopics(shard.NoClient, []metadata.NewTopic{n}, false, func(r []metadata.TopicResult) { created(r[0].Err) })
 	}, func(error) { done(refused) })
 }
@@ -218,7 +241,7 @@ func (s *Spec) config(settings []kafkaconfig.Pair) (config []topic.Config) {
 // alter makes the settings of topics follow the source's.
 func (c *controller) alter(topics []Topic, settings map[source.Name][]kafkaconfig.Pair, done func(error)) {
 	each(c.task, topics, func(t Topic, ended func(error)) {
-		own, ok := settings[t.sourceName()]
+		own, ok := settings[t.SourceName()]
 		if !ok {
 			ended(fmt.Errorf("topic %q: %w", t.Name, errNoSettings))
 			return
@@ -254,11 +277,11 @@ func settingChanges(have, want []topic.Config) (changes []topic.ConfigChange) {
 // grow adds the partitions that the source has gained, and ends the round.
 func (c *controller) grow(listed map[source.Name]*source.Topic) {
 	grown := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool {
-		at := listed[t.sourceName()]
+		at := listed[t.SourceName()]
 		return at == nil || at.Err != nil || !t.copying() || t.recreated(at) || len(at.Partitions) <= len(t.Partitions)
 	})
 	each(c.task, grown, func(t Topic, ended func(error)) {
-		t.change(c.broker, topic.ChangeMirror{Partitions: int32(len(listed[t.sourceName()].Partitions))}, ended)
+		t.change(c.broker, topic.ChangeMirror{Partitions: int32(len(listed[t.SourceName()].Partitions))}, ended)
 	}, func(err error) {
 		c.report.outcome(growing, err)
 		c.endRound()

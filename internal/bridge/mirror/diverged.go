@@ -10,14 +10,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/mirrors"
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// DivergedName returns the name of the topic that holds what a source has beyond a switch: NAME.diverged.
-// A name that is too long for that, or is no topic's name, is adapted and gets a checksum.
-func DivergedName(name string) string {
-	const suffix = ".diverged"
+// divergedName returns the name of a topic that holds what a source has beyond a switch: NAME.diverged for the
+// first save, NAME.2.diverged for the second. A name that is too long for that, or is no topic's name, is adapted
+// and gets a checksum.
+func divergedName(name string, save int) string {
+	suffix := ".diverged"
+	if save > 1 {
+		suffix = fmt.Sprintf(".%d%s", save, suffix)
+	}
 	if topic.ValidateName(name+suffix) == nil {
 		return name + suffix
 	}
@@ -25,25 +28,39 @@ func DivergedName(name string) string {
 	return topic.Spelling(name[:min(len(name), topic.MaxNameLen-len(end))] + end)
 }
 
-// divergedTopic returns the definition of NAME.diverged for a topic that has opened. The mirror copies
-// into it what the source has beyond the recorded ends, or the whole topic, and then opens it.
-func (t Topic) divergedTopic(at *source.Topic, whole bool) metadata.NewTopic {
-	return metadata.NewTopic{
-		Tenant: t.Tenant, Name: DivergedName(t.Name), Partitions: int32(len(at.Partitions)), Replication: -1,
-		Config: []topic.Config{{Name: retentionMs, Value: "-1"}},
-		Mirror: topic.Mirror{
-			Job: t.Mirror.Job, Phase: topic.Copying, OwnRetention: true, Source: sourceID(at),
-			Note: Note{DivergedFrom: t.Name, Synced: true, Whole: whole}.encode(),
-		},
+// lastCopies returns, for each topic of the source, the last save of its diverged records, or else its copy.
+func lastCopies(topics []Topic) map[source.Name]Topic {
+	last := make(map[source.Name]Topic, len(topics))
+	for _, t := range topics {
+		if t.Note.Save >= last[t.SourceName()].Note.Save {
+			last[t.SourceName()] = t
+		}
 	}
+	return last
 }
 
-// MeasureDiverged sets the LateRecords of open topics to the number of offsets that NAME.diverged
-// would get, and returns the definitions of those topics by the id of NAME. The number includes the
-// transactions that a failover has aborted, since the source may have committed them. Note.Unverified
-// then says whether the two may also differ below the switch. It blocks, and changes nothing in either cluster.
-func (k *Kind) MeasureDiverged(ctx context.Context, spec *Spec, topics []TopicStatus) (map[record.TopicID]metadata.NewTopic, error) {
-	from, err := k.Dial(spec)
+// Divergence is what a topic of the source has beyond its last copy.
+type Divergence struct {
+	source.Name
+	// Records counts the offsets. It includes the transactions that a failover has aborted, since the source may
+	// have committed them.
+	Records int64
+	// Unverified is set if the two may also differ below the switch.
+	Unverified bool
+	// Saved defines the topic that gets the records, which the mirror fills and then opens. It has no name if
+	// there is nothing to save. Started is set if it exists already.
+	Saved   metadata.NewTopic
+	Started bool
+}
+
+// MeasureDiverged compares the chosen topics of the source with their open copies. After a switch of the whole
+// mirror, that includes the topics that have no copy. It blocks, and changes nothing in either cluster.
+func (k *Kind) MeasureDiverged(ctx context.Context, s *Status, chosen func(source.Name) bool) (found []Divergence, err error) {
+	sel, err := s.Spec.selection()
+	if err != nil {
+		return nil, err
+	}
+	from, err := k.Dial(s.Spec)
 	if err != nil {
 		return nil, err
 	}
@@ -52,52 +69,63 @@ func (k *Kind) MeasureDiverged(ctx context.Context, spec *Spec, topics []TopicSt
 	if err != nil {
 		return nil, err
 	}
-	named, copies := byName(listed), map[record.TopicID]metadata.NewTopic{}
-	for i := range topics {
-		t := &topics[i]
-		at := named[t.sourceName()]
-		if t.LateRecords = 0; at == nil { // a source that has lost the topic has nothing to save
-			t.Note.Unverified = false
-			continue
+	last := lastCopies(TopicsOf(k.Broker, s.Job.ID))
+	for i := range listed {
+		at := &listed[i]
+		switch t := last[at.Name]; {
+		case !chosen(at.Name), t.Topic == nil && (!s.Finished || !sel.topic(at.Name)):
+		case t.Topic == nil || !t.Mirror.Phase.Closed():
+			d, err := k.diverged(ctx, from, t, at)
+			if err != nil {
+				return nil, fmt.Errorf("topic %q: %w", shownName(at.Name), err)
+			}
+			d.Saved.Mirror.Job = uint64(s.Job.ID)
+			found = append(found, d)
+		case t.Note.Save > 0:
+			found = append(found, Divergence{Name: at.Name, Saved: metadata.NewTopic{Name: t.Name, Partitions: int32(len(t.Partitions))}, Started: true})
 		}
-		var whole bool
-		if t.LateRecords, whole, err = k.diverged(ctx, from, &t.Topic, at); err != nil {
-			return nil, fmt.Errorf("topic %q: %w", t.Name, err)
-		}
-		copies[t.ID] = t.divergedTopic(at, whole)
 	}
-	return copies, nil
+	return found, nil
 }
 
-// diverged measures one topic. If the source's was recreated or truncated, the point at which the two
-// have parted is unknown, and the whole topic counts.
-func (k *Kind) diverged(ctx context.Context, from source.Source, t *Topic, at *source.Topic) (n int64, whole bool, err error) {
+// diverged measures one topic, whose last copy t is zero if there is none. If the source's was recreated or
+// truncated, the point at which the two have parted is unknown, and the whole topic counts.
+func (k *Kind) diverged(ctx context.Context, from source.Source, t Topic, at *source.Topic) (d Divergence, err error) {
 	if at.Err != nil {
-		return 0, false, at.Err
+		return d, at.Err
 	}
 	all, err := broker.AwaitValueContext(ctx, func(done func([]source.Ends, error)) { from.Ends(at.Partitions, done) })
 	if err != nil {
-		return 0, false, err
+		return d, err
 	}
 	e, err := endsOf(all)
 	if err != nil {
-		return 0, false, err
+		return d, err
 	}
-	here, err := broker.AwaitValueContext(ctx, func(done func([]mirrors.Position, error)) { k.Broker.Mirrors.Positions(t.Partitions, done) })
-	whole = t.recreated(at)
-	for i := 0; err == nil && !whole && i < min(len(here), len(all)); i++ {
+	var here []mirrors.Position
+	if e.parted = t.Topic == nil || t.parted(at); !e.parted {
+		here, err = broker.AwaitValueContext(ctx, func(done func([]mirrors.Position, error)) { k.Broker.Mirrors.Positions(t.Partitions, done) })
+	}
+	unverified := t.Note.Unverified
+	for i := 0; err == nil && !e.parted && i < min(len(here), len(all)); i++ {
 		var found likeness
-		found, err = k.continues(ctx, from, t, at.Partitions[i], all[i], &here[i])
-		whole, t.Note.Unverified = found == different, t.Note.Unverified || found == unknown
+		found, err = k.continues(ctx, from, &t, at.Partitions[i], all[i], &here[i])
+		e.parted, unverified = found == different, unverified || found == unknown && t.Note.Save == 0 // a save may have no record
 	}
-	if !whole {
-		return e.lack(here, stable), false, err
+	d = Divergence{Name: at.Name, Records: e.unsaved(here), Unverified: unverified && !e.parted}
+	if d.Records > 0 || t.Topic == nil {
+		d.Saved = divergedTopic(at, Note{DivergedFrom: at.Topic, Save: t.Note.Save + 1, Synced: true, Whole: e.parted})
 	}
-	t.Note.Unverified = false // nothing is left out
-	for _, p := range all {
-		n += int64(p.High - p.Start)
+	return d, err
+}
+
+// divergedTopic returns the definition of NAME.diverged, without its job.
+func divergedTopic(at *source.Topic, n Note) metadata.NewTopic {
+	return metadata.NewTopic{
+		Tenant: at.Tenant, Name: divergedName(at.Topic, n.Save), Partitions: int32(len(at.Partitions)), Replication: -1,
+		Config: []topic.Config{{Name: retentionMs, Value: "-1"}},
+		Mirror: topic.Mirror{Phase: topic.Copying, OwnRetention: true, Source: sourceID(at), Original: at.Topic, Note: n.encode()},
 	}
-	return n, true, err
 }
 
 // continues reports whether a partition of the source has the same records as its copy below the recorded end.

@@ -9,13 +9,12 @@ const (
 	MinInterval     = 100 * time.Millisecond
 	// QuietTime is how long a source's topic must not grow before its promoted copy opens.
 	QuietTime = 5 * time.Second
-	// LateWritesTime is how long the source of a promoted topic is watched.
-	LateWritesTime = time.Hour
 	// MaxTopics and MaxRules bound what one mirror copies, so that its report fits into a commit.
 	MaxTopics = 10_000
 	MaxRules  = 20_000
 
-	// refreshRounds is the number of intervals between two copies of settings, ACLs and schemas.
+	// refreshRounds is the number of intervals between two copies of settings, ACLs and schemas. Unchanged offsets
+	// are copied as often, so that they neither expire nor stay deleted here.
 	refreshRounds = 6
 	// hurriedInterval is the longest pause between rounds while something waits for the next one.
 	hurriedInterval = 500 * time.Millisecond
@@ -23,8 +22,6 @@ const (
 	// after twice as long each time, up to maxCheckDelay.
 	firstCheckDelay = 20 * time.Millisecond
 	maxCheckDelay   = time.Second
-	// renewOffsetsTime is when unchanged offsets are copied again, so that they do not expire.
-	renewOffsetsTime = time.Hour
 	// changesAtOnce bounds the commands that the controller has in flight.
 	changesAtOnce = 64
 	// maxListed bounds the skipped topics and the moved groups that a report names.

@@ -56,7 +56,7 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 	}
 	created, skipped := selectNew(k.Broker, sel, listed, own)
 	for at, i := byName(listed), 0; i < len(own); i++ {
-		if t := at[own[i].sourceName()]; t != nil && t.Err == nil && own[i].copying() {
+		if t := at[own[i].SourceName()]; t != nil && t.Err == nil && own[i].copying() {
 			created = append(created, t)
 		}
 	}
@@ -80,7 +80,7 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 		}
 	}
 	if spec.Registry == nil {
-		return p, nil
+		return p, k.planWithoutSchemas(ctx, from, p)
 	}
 	if other, _ := k.registryMirror(); other != nil && (replaced == nil || other.ID != replaced.ID) {
 		return nil, fmt.Errorf("the mirror %q already copies schemas, and two sources would give out the same ids", other.Name)
@@ -92,6 +92,17 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 	})
 }
 
+// planWithoutSchemas notes it in a plan if the source has schemas.
+func (k *Kind) planWithoutSchemas(ctx context.Context, from source.Source, p *Plan) error {
+	reader, ok := from.(source.Summarizer)
+	if !ok {
+		return nil
+	}
+	s, err := broker.AwaitValueContext(ctx, reader.Summary)
+	p.Skipped = append(p.Skipped, skippedSchemas(k.Broker, p.Cluster, s.Subjects)...)
+	return err
+}
+
 // checkSameSource refuses to point a mirror at another cluster. A source that was restored has a new id, and so
 // has one that is now read through another protocol. The ids of its topics tell it from a stranger.
 func checkSameSource(replaced *job.Job, own []Topic, cluster string, listed []source.Topic) error {
@@ -101,7 +112,7 @@ func checkSameSource(replaced *job.Job, own []Topic, cluster string, listed []so
 	}
 	named := byName(listed)
 	if slices.ContainsFunc(own, func(t Topic) bool {
-		at := named[t.sourceName()]
+		at := named[t.SourceName()]
 		return at != nil && t.Mirror.Source != "" && t.Mirror.Source == sourceID(at)
 	}) {
 		return nil
@@ -129,7 +140,7 @@ func (p *Plan) addTopics(ctx context.Context, from source.Source, topics []*sour
 		return err
 	}
 	for _, t := range topics {
-		planned := PlannedTopic{Name: t.Topic, Partitions: len(t.Partitions)}
+		planned := PlannedTopic{Name: shownName(t.Name), Partitions: len(t.Partitions)}
 		if _, ok := settings[t.Name]; !ok {
 			return fmt.Errorf("topic %q: %w", t.Topic, errNoSettings)
 		}

@@ -62,8 +62,14 @@ func (r *round) reached(topics []Topic, here local) (reached, possible bool) {
 // applyPositions applies the newest positions that the copy has reached, if there are any.
 func (c *controller) applyPositions(here local, done func()) {
 	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !t.takesPositions() })
+	if c.wentBack() {
+		c.oldest = nil
+	}
 	r := c.nextPositions(topics, here)
 	if r == nil {
+		if c.report.Items.HeldBy != "" { // that topic may be following by now
+			c.report.Items.HeldBy = c.holdsItems(c.latest)
+		}
 		done()
 		return
 	}
@@ -139,7 +145,7 @@ func (c *controller) copyGroups(groups []source.Group, included map[record.Topic
 			continue
 		}
 		present[g.Name] = true
-		if !last.moved && (now-last.at >= renewOffsetsTime || !slices.EqualFunc(topics, last.topics, sameOffsets)) {
+		if !last.moved && (now-last.at >= refreshRounds*c.spec.Interval() || !slices.EqualFunc(topics, last.topics, sameOffsets)) {
 			changed = append(changed, &group.Copy{Group: g.Name, Topics: topics})
 		}
 	}

@@ -60,7 +60,7 @@ func (c *controller) measured(r *round) {
 
 // check reads the local ends, and does all that has waited for them.
 func (c *controller) check() {
-	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !c.watched(t) && t.Note.DivergedFrom == "" })
+	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !t.watched() && t.Note.DivergedFrom == "" })
 	var partitions []*shard.Partition
 	for _, t := range topics {
 		partitions = append(partitions, t.Partitions...)
@@ -85,9 +85,7 @@ func (c *controller) check() {
 			here[t.ID], all = all[:len(t.Partitions)], all[len(t.Partitions):]
 			behind = c.compare(t, here[t.ID]) || behind
 		}
-		for _, t := range topics {
-			c.noteLateWrites(t, here)
-		}
+		c.noteLateWrites(here)
 		c.applyPositions(here, func() {
 			c.openDrained(here, func() { finish(behind || c.oldest != nil) })
 		})

@@ -2,10 +2,12 @@ package mirror
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/schemas"
+	"github.com/polylog-mq/polylog/internal/broker"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
@@ -44,6 +46,18 @@ func (k *Kind) registryMirror() (*job.Job, *Spec) {
 		}
 	}
 	return nil, nil
+}
+
+// skippedSchemas returns a remark if a cluster has subjects and no mirror was told to copy them.
+func skippedSchemas(b *broker.Broker, cluster string, subjects int) []Skipped {
+	copies := func(j *job.Job) bool {
+		spec := following(b, j)
+		return spec != nil && spec.Registry != nil && spec.Source.Cluster == cluster
+	}
+	if subjects == 0 || slices.ContainsFunc(b.Metadata.Jobs().Jobs.All(), copies) {
+		return nil
+	}
+	return []Skipped{{Topic: "schemas", Reason: "the source's registry has subjects; 'polylog mirror create --replace' with --registry SOURCE/v1/registry copies them"}}
 }
 
 // Mirroring implements registry.Mirrors.

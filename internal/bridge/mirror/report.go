@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
@@ -16,6 +17,12 @@ type report struct {
 	Problems map[activity]string `json:"problems,omitempty"`
 	// Skipped holds some of the selected topics that could not be created.
 	Skipped []Skipped `json:"skipped,omitempty"`
+	// LeftOut holds some of the definitions that were not copied, and Subjects counts the source's.
+	LeftOut  []Skipped `json:"left_out,omitempty"`
+	Subjects int       `json:"subjects,omitempty"`
+	// Indexes is source.Summary.Indexes of the last round.
+	Indexes  []record.Index `json:"indexes,omitempty"`
+	Rollback Rollback       `json:"rollback,omitzero"`
 	// OffsetsAt is when the last copied offsets were read. Groups counts the groups that had any, and
 	// Moved names some of those that are no longer copied because they have been used here.
 	OffsetsAt int64      `json:"offsets_at,omitempty"`
@@ -35,7 +42,7 @@ type topicReport struct {
 	DelayMs    int64 `json:"d,omitempty"`
 	// Lag is the number of offsets that the copy lacks.
 	Lag int64 `json:"l,omitempty"`
-	// Late is the number of offsets that the source has gained since the promotion.
+	// Late is the number of offsets that the source has beyond the switch, and that are not saved.
 	Late    int64    `json:"x,omitempty"`
 	Waiting obstacle `json:"w,omitempty"`
 }
@@ -51,11 +58,8 @@ type ItemStatus struct {
 	HeldBy string `json:"held_by,omitempty"`
 }
 
-// Skipped is a topic of the source that the mirror selects and does not copy.
-type Skipped struct {
-	Topic  string `json:"topic"`
-	Reason string `json:"reason"`
-}
+// Skipped is an object of the source that the mirror should copy and does not.
+type Skipped = source.Skipped
 
 // activity is a part of the controller's work.
 type activity string

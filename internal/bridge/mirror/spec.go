@@ -33,6 +33,8 @@ type Spec struct {
 	IntervalMs int64 `json:"interval_ms,omitempty"`
 	// Switch is what the operator has asked for all topics.
 	Switch Switch `json:"switch,omitempty"`
+	// AcceptedRollback is the Rollback.At that the operator has accepted last, or 0.
+	AcceptedRollback int64 `json:"accepted_rollback,omitempty"`
 }
 
 // Switch is a way to end a mirror.
@@ -92,7 +94,7 @@ func (s *Spec) Succeed(j *job.Job) error {
 	if (s.RetentionMs == 0) != (old.RetentionMs == 0) {
 		return errors.New("whether a mirror has a retention of its own is fixed when it is created")
 	}
-	s.Switch = old.Switch
+	s.Switch, s.AcceptedRollback = old.Switch, old.AcceptedRollback
 	return nil
 }
 

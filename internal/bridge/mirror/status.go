@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,6 +20,8 @@ type Status struct {
 	// Problems are the errors that the mirror is retrying.
 	Problems []string
 	Skipped  []Skipped
+	// Rollback is zero unless it keeps the mirror from copying definitions and state.
+	Rollback Rollback
 	// OffsetsAt is when the last copied offsets were read, or zero. Groups counts their groups, and
 	// Moved names some that are no longer copied, because they have been used here.
 	OffsetsAt time.Time
@@ -36,7 +39,7 @@ type TopicStatus struct {
 	// it is behind in time, and grows while the source cannot be read. Both are 0 after the opening.
 	LagRecords int64
 	Lag        time.Duration
-	// LateRecords is the number of offsets that the source has gained since a recent promotion.
+	// LateRecords is the number of offsets that the source has beyond the switch, and that are not saved.
 	LateRecords int64
 	// WaitsFor says why a promoted topic has not opened or another holds back the positions, or is "".
 	WaitsFor string
@@ -62,23 +65,41 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 	if s.Job.State == jobstate.Running {
 		s.Problems = problemsOf(r, tasks)
 	}
+	if !s.Finished {
+		s.Skipped = slices.Concat(r.Skipped, r.LeftOut, skippedSchemas(b, spec.Source.Cluster, r.Subjects))
+		if r.Rollback.holds(spec) {
+			s.Rollback, s.Problems = r.Rollback, slices.Insert(s.Problems, 0, r.Rollback.String())
+		}
+	}
+	texts := r.obstacleTexts(topics)
 	for _, t := range topics {
 		ts, measured := TopicStatus{Topic: t}, r.topic(t.ID)
 		if t.Mirror.Phase.Closed() {
-			ts.LagRecords, ts.Lag, ts.WaitsFor = measured.Lag, time.Duration(measured.DelayMs)*time.Millisecond, obstacleTexts[measured.Waiting]
-			ts.Unselected = !sel.topic(t.sourceName())
+			ts.LagRecords, ts.Lag, ts.WaitsFor = measured.Lag, time.Duration(measured.DelayMs)*time.Millisecond, texts[measured.Waiting]
+			ts.Unselected = !sel.topic(t.SourceName())
 			// A measurement holds until the next one is overdue.
 			age := max(now.Sub(time.UnixMilli(cmp.Or(measured.CompleteAt, t.Created))), 0)
 			if measured.CompleteAt == 0 || age > ts.Lag+2*spec.Interval()+maxCheckDelay {
 				ts.Lag = age
 			}
 		}
-		if watchedForLateWrites(t, now) {
+		if !t.Mirror.Phase.Closed() {
 			ts.LateRecords = measured.Late
 		}
 		s.Topics = append(s.Topics, ts)
 	}
 	return s, nil
+}
+
+// obstacleTexts returns the obstacles in words. If the offsets wait for a transaction, they name its topic.
+func (r *report) obstacleTexts(topics []Topic) map[obstacle]string {
+	texts := maps.Clone(obstacleTexts)
+	for _, t := range topics {
+		if w := r.topic(t.ID).Waiting; w == openTransaction || w == holdsPositions {
+			texts[positionsMissing] = fmt.Sprintf("the groups' offsets wait for an open transaction in %q at the source", t.Name)
+		}
+	}
+	return texts
 }
 
 // problemsOf returns the controller's errors, and the first of the copiers, which are usually alike.

@@ -2,8 +2,8 @@ package mirror
 
 import (
 	"slices"
-	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/mirrors"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -21,6 +21,7 @@ const (
 	definitionsMissing
 	holdsPositions
 	itemsMissing
+	sourceWentBack
 )
 
 var obstacleTexts = map[obstacle]string{
@@ -31,6 +32,7 @@ var obstacleTexts = map[obstacle]string{
 	positionsMissing:   "the groups' offsets wait until all topics of the mirror have caught up",
 	definitionsMissing: "settings, ACLs or schemas are still being copied",
 	itemsMissing:       "Redis strings or DynamoDB items are still being copied",
+	sourceWentBack:     "the source has gone back; see the mirror's problem",
 	holdsPositions:     "its open transaction at the source holds back all offsets and the state of all queues",
 }
 
@@ -95,6 +97,8 @@ func (c *controller) obstacle(t Topic) obstacle {
 		return recordsMissing
 	case t.Note.DivergedFrom != "":
 		return none
+	case c.wentBack():
+		return sourceWentBack
 	case p.positionsAt < p.drainedAt:
 		return positionsMissing
 	case c.lacksItems(p):
@@ -105,24 +109,31 @@ func (c *controller) obstacle(t Topic) obstacle {
 	return none
 }
 
-// watchedForLateWrites reports whether a topic was promoted less than LateWritesTime ago.
-func watchedForLateWrites(t Topic, now time.Time) bool {
-	m := &t.Mirror
-	return m.Phase == topic.Opened && !m.FailedOver && t.Note.DivergedFrom == "" && now.UnixMilli()-int64(m.Since) < LateWritesTime.Milliseconds()
+// noteLateWrites counts, at the last copy of each topic, the offsets that the source has beyond that copy.
+func (c *controller) noteLateWrites(here local) {
+	last := lastCopies(c.topics)
+	for _, t := range c.topics {
+		r, e := c.report.topic(t.ID), c.latest.ends[t.ID]
+		if t.Mirror.Phase != topic.Opened || last[t.SourceName()].ID != t.ID {
+			r.Late = 0
+		} else if e != nil && here[t.ID] != nil && c.latest.at >= int64(t.Mirror.Since) {
+			late := e.unsaved(here[t.ID])
+			if late > 0 && r.Late == 0 {
+				c.log().Warn("the source of an open topic has records that are not copied", "topic", t.Name, "offsets", late)
+			}
+			r.Late = late
+		}
+	}
 }
 
-// noteLateWrites counts the offsets at the source of an open topic that neither it nor NAME.diverged has.
-func (c *controller) noteLateWrites(t Topic, here local) {
-	e := c.latest.ends[t.ID]
-	if e == nil || t.Mirror.Phase != topic.Opened || t.Note.DivergedFrom != "" {
-		return
+// unsaved returns the number of offsets that NAME.diverged would get after an open topic with the given positions.
+func (e *ends) unsaved(here []mirrors.Position) int64 {
+	parted := e.parted
+	for i := range min(len(here), len(e.high)) {
+		parted = parted || e.high[i] < here[i].End
 	}
-	r, late := c.report.topic(t.ID), e.lack(here[t.ID], end)
-	if saved := c.broker.Metadata.TopicOf(t.Tenant, DivergedName(t.Name)); saved != nil {
-		late = min(late, e.lack(here[saved.ID], end))
+	if parted {
+		return e.records
 	}
-	if late > 0 && r.Late == 0 {
-		c.log().Warn("the source of a promoted topic has new records, which are not copied", "topic", t.Name, "offsets", late)
-	}
-	r.Late = late
+	return e.lack(here, stable)
 }

@@ -20,6 +20,8 @@ type Note struct {
 	Synced bool `json:"synced,omitempty"`
 	// Stopped is why the topic is not copied, or "".
 	Stopped string `json:"stopped,omitempty"`
+	// TruncatedAt is set with Stopped if the source's topic has gone back, as in Rollback.At.
+	TruncatedAt int64 `json:"truncated_at,omitempty"`
 	// AcceptGaps lets the copy skip what the source has removed, until it has caught up.
 	AcceptGaps bool `json:"accept_gaps,omitempty"`
 	// MissedTombstones is set if a compacted topic has lagged by more than its delete.retention.ms.
@@ -29,12 +31,14 @@ type Note struct {
 	Unverified bool `json:"unverified,omitempty"`
 	// DivergedFrom is set in NAME.diverged, to NAME.
 	DivergedFrom string `json:"diverged_from,omitempty"`
+	// Save is 1 in NAME.diverged, 2 in NAME.2.diverged, which continues it, and so on.
+	Save int `json:"save,omitempty"`
 	// Whole is set in NAME.diverged if it gets all of the source's topic, which no longer continues NAME.
 	Whole bool `json:"whole,omitempty"`
 }
 
 func (n Note) encode() string {
-	encoded, _ := json.Marshal(n) // it has only text and flags
+	encoded, _ := json.Marshal(n) // it has only text, numbers and flags
 	return string(encoded)
 }
 
@@ -58,8 +62,8 @@ func TopicsOf(b *broker.Broker, id job.ID) (topics []Topic) {
 	return topics
 }
 
-// sourceName returns the name of the source's topic.
-func (t Topic) sourceName() source.Name {
+// SourceName returns the name of the source's topic.
+func (t Topic) SourceName() source.Name {
 	if t.Note.DivergedFrom != "" {
 		return source.Name{Tenant: shard.TenantKey(t.Tenant), Topic: t.Note.DivergedFrom}
 	}
@@ -84,6 +88,12 @@ func (t Topic) recreated(at *source.Topic) bool {
 func (t Topic) copying() bool {
 	return (t.Mirror.Phase == topic.Copying || t.Mirror.Phase == topic.Promoting) && t.Note.Stopped == ""
 }
+
+// watched reports whether a round reads the ends of the source's topic. Those of an open topic show late writes.
+func (t Topic) watched() bool { return t.copying() || t.Mirror.Phase == topic.Opened }
+
+// parted reports whether the source's topic is known not to continue the copy.
+func (t Topic) parted(at *source.Topic) bool { return t.recreated(at) || t.Note.TruncatedAt != 0 }
 
 // takesPositions reports whether the topic takes part in the rule for positions.
 func (t Topic) takesPositions() bool {

@@ -59,7 +59,7 @@ type PlannedTopic struct {
 	Records    int64  `json:"records" yaml:"records" doc:"The number of offsets between the log starts and the ends."`
 }
 
-// SkippedTopic is a topic of the source that a mirror selects and does not copy.
+// SkippedTopic is a topic or another object of the source that a mirror should copy and does not.
 type SkippedTopic struct {
 	Topic  string `json:"topic" yaml:"topic"`
 	Reason string `json:"reason" yaml:"reason"`
@@ -82,6 +82,7 @@ const (
 	TopicOpening    = "opening"
 	TopicPromoted   = "promoted"
 	TopicFailedOver = "failed-over"
+	TopicDiverged   = "diverged"
 )
 
 // Mirror is the definition and the status of a mirror, without its secrets.
@@ -102,7 +103,7 @@ type Mirror struct {
 	Items      *MirrorItems `json:"items,omitempty" yaml:"items,omitempty" doc:"The Redis strings and DynamoDB items of another Polylog."`
 
 	Problems []string       `json:"problems,omitempty" yaml:"problems,omitempty" doc:"Why the mirror has failed, or the errors that it is retrying."`
-	Skipped  []SkippedTopic `json:"skipped,omitempty" yaml:"skipped,omitempty" doc:"Up to 100 topics."`
+	Skipped  []SkippedTopic `json:"skipped,omitempty" yaml:"skipped,omitempty" doc:"What is not copied: up to 100 topics, up to 100 definitions, and the schemas."`
 	Topics   []MirrorTopic  `json:"topics" yaml:"topics"`
 }
 
@@ -139,6 +140,9 @@ func (m *Mirror) Problem() string {
 			return t.Name + ": " + t.Remark()
 		}
 	}
+	if len(m.Skipped) > 0 {
+		return m.Skipped[0].Topic + " is not copied: " + m.Skipped[0].Reason
+	}
 	return ""
 }
 
@@ -147,8 +151,9 @@ type MirrorTopic struct {
 	Name       string `json:"name" yaml:"name"`
 	Vhost      string `json:"vhost" yaml:"vhost"`
 	Partitions int    `json:"partitions" yaml:"partitions"`
-	State      string `json:"state" yaml:"state" doc:"first-copy, following, stopped, promoting, opening, promoted or failed-over; or paused or failed, like its mirror. Offsets are not copied in the states first-copy and stopped."`
+	State      string `json:"state" yaml:"state" doc:"first-copy, following, stopped, promoting, opening, promoted or failed-over; or paused or failed, like its mirror; diverged in the result of that action. Offsets are not copied in the states first-copy and stopped."`
 	Reason     string `json:"reason,omitempty" yaml:"reason,omitempty" doc:"Why the topic has stopped, what its promotion waits for, or why it holds back the offsets."`
+	SavedAs    string `json:"savedAs,omitempty" yaml:"savedAs,omitempty" doc:"In the result of diverged: the topic that gets the records."`
 
 	LagRecords       int64 `json:"lagRecords" yaml:"lagRecords" doc:"The offsets that the copy lacked when the source was last read."`
 	LagMs            int64 `json:"lagMs" yaml:"lagMs" doc:"How far the copy is behind. It grows while the source cannot be read."`
@@ -166,6 +171,8 @@ func (t *MirrorTopic) Remark() string {
 	switch {
 	case t.Reason != "":
 		return t.Reason
+	case t.SavedAs != "":
+		return "into " + t.SavedAs
 	case t.LateRecords > 0:
 		return "the source has records that were not copied; 'polylog mirror diverged' saves them"
 	case t.MissedTombstones:
@@ -182,11 +189,12 @@ func (t *MirrorTopic) Remark() string {
 
 // MirrorAction holds the arguments of an action on a mirror.
 type MirrorAction struct {
-	Topics       []string `json:"topics,omitempty" doc:"The names of the topics. The default is all. Not for pause and delete."`
-	AcceptGaps   bool     `json:"acceptGaps,omitempty" doc:"For resume: go on without the records that the source has removed."`
-	Cancel       bool     `json:"cancel,omitempty" doc:"For promote: cancel a promotion that has not opened its topic."`
-	DeleteTopics bool     `json:"deleteTopics,omitempty" doc:"For delete: also delete the topics and items that have not opened."`
-	DryRun       bool     `json:"dryRun,omitempty" doc:"Check the request and return the topics, but change nothing."`
+	Topics         []string `json:"topics,omitempty" doc:"The names of the topics. The default is all. Not for pause and delete."`
+	AcceptGaps     bool     `json:"acceptGaps,omitempty" doc:"For resume: go on without the records that the source has removed."`
+	AcceptRollback bool     `json:"acceptRollback,omitempty" doc:"For resume: copy the older definitions and state of a source that has gone back."`
+	Cancel         bool     `json:"cancel,omitempty" doc:"For promote: cancel a promotion that has not opened its topic."`
+	DeleteTopics   bool     `json:"deleteTopics,omitempty" doc:"For delete: also delete the topics and items that have not opened."`
+	DryRun         bool     `json:"dryRun,omitempty" doc:"Check the request and return the topics, but change nothing."`
 }
 
 // MirrorChange is the result of an action on a mirror.

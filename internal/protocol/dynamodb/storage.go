@@ -92,6 +92,13 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 	return nil, item.ErrChanged
 }
 
+// mirrorRefusal returns an error if the request's table is a mirror's copy. A row that was created here would
+// hide the source's row of the same key.
+func (r *request) mirrorRefusal() error {
+	definition, err := r.Broker.Items.Item(r.key(definitions, r.name), false)
+	return cmp.Or(err, r.Broker.Items.MirrorRefusal(definition))
+}
+
 func isBeingDeleted(v any) bool {
 	t, _ := v.(*table)
 	return t != nil && t.TableStatus == deleting

@@ -60,6 +60,9 @@ func (r *request) write(t *table, in *writeInput, key row, change func(old row) 
 	if err != nil {
 		return nil, err
 	}
+	if err := r.mirrorRefusal(); err != nil {
+		return nil, err
+	}
 	out := new(writeOutput)
 	written, err := modify(r, t.rows(), name, func(old row) (row, error) {
 		if !holds(old) {

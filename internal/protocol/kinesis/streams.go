@@ -144,6 +144,9 @@ func (r *request) deleteStream(in *deleteStreamInput) (*nothing, error) {
 	if len(r.stream.attributes.Consumers) > 0 && !in.Enforce {
 		return nil, errInUse.Say("Stream %s has registered consumers: deregister them, or set EnforceConsumerDeletion.", r.under(r.stream.Name))
 	}
+	if err := r.stream.Mirror.Phase.Refusal(); err != nil {
+		return nil, err
+	}
 	return &nothing{}, awaitTopic(func(done func([]metadata.TopicResult)) {
 		r.Broker.Metadata.DeleteTopics(r.Call, []metadata.TopicRef{{UUID: r.stream.UUID}}, done)
 	})

@@ -53,6 +53,7 @@ var sparesRecords = map[string]string{
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge
 		POST+/v1/tier/verify POST+/v1/backup/cuts POST+/v1/backup/verify
 		POST+/v1/mirror/topics POST+/v1/mirror/ends POST+/v1/mirror/records POST+/v1/mirror/state POST+/v1/mirror/offsets POST+/v1/mirror/items
+		POST+/v1/mirror/summary
 		POST+/v1/mirrors/{name}/pause POST+/v1/mirrors/{name}/promote POST+/v1/mirrors/{name}/failover`,
 	"connect": `DELETE+/connectors/{name} PUT+/connectors/{name}/pause PUT+/connectors/{name}/stop PUT+/connectors/{name}/topics/reset
 		PATCH+/connectors/{name}/offsets DELETE+/connectors/{name}/offsets PUT+/connector-plugins/{name}/config/validate`,

@@ -67,6 +67,7 @@ func mirrorAction(act func(*ops.Operator, context.Context, string, *apitypes.Mir
 		name, set := q.FormValue("name"), func(field string) bool { return q.PostFormValue(field) != "" }
 		asked := &apitypes.MirrorAction{
 			Topics: strings.Fields(q.PostFormValue("topics")), AcceptGaps: set("accept-gaps"), Cancel: set("cancel"), DeleteTopics: set("delete-topics"),
+			AcceptRollback: set("accept-rollback"),
 		}
 		change, err := act(q.ops, q.Context(), name, asked)
 		if err != nil {

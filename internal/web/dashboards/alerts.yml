@@ -214,7 +214,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The mirror {{ $labels.mirror }} has failed, or keeps retrying an error."
+          summary: "The mirror {{ $labels.mirror }} has failed, keeps retrying an error, or skips an object."
           description: Run 'polylog mirror status', which names the error. Nothing fails over by itself.
       - alert: PolylogMirrorPaused
         expr: max by (job, mirror) (polylog_mirror_paused) > 0
@@ -252,5 +252,5 @@ groups:
         expr: max by (job, mirror, vhost, topic) (polylog_mirror_late_records) > 0
         labels: {severity: critical}
         annotations:
-          summary: "The source of {{ $labels.topic }} has got {{ $value }} records since its promotion."
+          summary: "The source of {{ $labels.topic }} has got {{ $value }} records beyond the switch."
           description: Move the producer that still writes there, then run 'polylog mirror diverged'.

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -23,12 +25,15 @@ import (
 
 // This file copies definitions between two Polylogs, for a mirror. The mirror itself creates the topics, queues
 // and streams. A definition that a mirror has created follows the source, also when it is changed or deleted
-// there. One that exists here already is left alone.
+// there. One that exists here already is left alone. A user that the mirror has not created gets nothing from the
+// source, since the source's user of that name may be someone else.
 
 // sharedDefinition is one entry of a list of definitions.
 type sharedDefinition struct {
 	part string
-	key  sharedKey
+	// identity is the JSON of the fields that name the entry, and has no secret.
+	identity string
+	key      sharedKey
 	// value is the entry, such as a *userInfo, and text its JSON.
 	value any
 	text  json.RawMessage
@@ -77,7 +82,8 @@ func sharedList[T any](part string, list []T, identity func(*T) any) []sharedDef
 	shared := make([]sharedDefinition, len(list))
 	for i := range list {
 		x := &list[i]
-		shared[i] = sharedDefinition{part, sharedKeyOf(part, text(identity(x))), x, json.RawMessage(text(x))}
+		id := text(identity(x))
+		shared[i] = sharedDefinition{part, id, sharedKeyOf(part, id), x, json.RawMessage(text(x))}
 	}
 	return shared
 }
@@ -101,30 +107,32 @@ func SharedDefinitions(n ops.Node, asking string) []byte {
 }
 
 // Follow makes the definitions that were copied from a cluster equal to those that its SharedDefinitions has
-// returned. It never deletes a vhost. It blocks, and goes on after a definition has failed.
-func Follow(n ops.Node, document []byte) error {
+// returned, and returns those that it leaves out. It never deletes a vhost. It blocks, and goes on after a
+// definition has failed.
+func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 	var source sharedDocument
 	if err := textfile.UnmarshalJSON(document, &source); err != nil {
-		return errors.New("the source's definitions cannot be read") // the error could quote a secret
+		return nil, errors.New("the source's definitions cannot be read") // the error could quote a secret
 	}
 	b := n.Broker()
 	if id, err := hex.DecodeString(source.Cluster); err != nil || len(id) != len(b.ClusterID()) {
-		return errors.New("the source's definitions do not name their cluster")
+		return nil, errors.New("the source's definitions do not name their cluster")
 	}
 	if err := b.Metadata.AwaitDefinitions(); err != nil {
-		return err
+		return nil, err
 	}
 	for i := range source.Parameters {
 		source.Parameters[i].pauseShovel()
 	}
 	owned, local := loadOwned(b, source.Cluster), localShared(n).shared()
-	imported, removed, kept := compareShared(b, source.shared(), local, owned)
+	wanted, skipped := withoutClashes(source.shared(), local, owned)
+	imported, removed, kept := compareShared(b, wanted, local, owned)
 	// A definition is recorded before it is created, so that a crash does not leave it without an owner.
 	for key := range kept {
 		owned[key] = true
 	}
 	if err := saveOwned(b, source.Cluster, owned); err != nil {
-		return err
+		return skipped, err
 	}
 	var failed error
 	for _, x := range slices.Backward(removed) {
@@ -132,7 +140,62 @@ func Follow(n ops.Node, document []byte) error {
 			failed, kept[x.key] = cmp.Or(failed, fmt.Errorf("deleting one of the %s: %w", x.part, err)), true
 		}
 	}
-	return cmp.Or(failed, importShared(n, imported), saveOwned(b, source.Cluster, kept))
+	return skipped, cmp.Or(failed, importShared(n, imported), saveOwned(b, source.Cluster, kept))
+}
+
+// withoutClashes returns the source's definitions except those that this cluster has of its own, and those that
+// belong to its own users. skipped describes the ones that are therefore missing or different here.
+func withoutClashes(source, local []sharedDefinition, owned map[sharedKey]bool) (wanted []sharedDefinition, skipped []mirror.Skipped) {
+	own, ownUsers := map[sharedKey]json.RawMessage{}, map[string]bool{}
+	for _, x := range local {
+		if !owned[x.key] {
+			own[x.key] = x.text
+			if u, ok := x.value.(*userInfo); ok {
+				ownUsers[u.Name] = true
+			}
+		}
+	}
+	for _, x := range source {
+		var reason string
+		switch was, exists := own[x.key]; {
+		case exists && (x.part == "vhosts" || bytes.Equal(was, x.text)):
+			continue
+		case ownUsers[userOf(x.value)]:
+			reason = fmt.Sprintf("the user %q exists here, and was not created by the mirror", userOf(x.value))
+		case exists:
+			reason = "another one of this name exists here, and is never replaced"
+		default:
+			wanted = append(wanted, x)
+			continue
+		}
+		skipped = append(skipped, mirror.Skipped{Topic: x.part + " " + strings.ReplaceAll(x.identity, `"`, ""), Reason: reason})
+	}
+	return wanted, skipped
+}
+
+// userOf returns the name of the user to whom a definition belongs, or "".
+func userOf(value any) string {
+	switch x := value.(type) {
+	case *userInfo:
+		return x.Name
+	case *permissionInfo:
+		return x.User
+	case *topicPermissionInfo:
+		return x.User
+	case *sharedAccessKey:
+		return x.User
+	case *sharedToken:
+		return x.User
+	case *ruleInfo:
+		if x.PrincipalType == "" || x.PrincipalType == access.UserPrincipal {
+			return x.Principal
+		}
+	case *sharedQuota:
+		if i := slices.IndexFunc(x.For, func(s [2]string) bool { return s[0] == access.QuotaUser }); i >= 0 {
+			return x.For[i][1]
+		}
+	}
+	return ""
 }
 
 // importShared creates or replaces definitions. Credentials come last, since they need their users and vhosts.
@@ -170,7 +233,7 @@ func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map
 	}
 	for _, x := range source {
 		was, exists := here[x.key]
-		if exists && !owned[x.key] || !exists && bindsOtherQueue(b, x.value) {
+		if !exists && bindsOtherQueue(b, x.value) {
 			continue
 		}
 		if kept[x.key] = true; !bytes.Equal(was, x.text) {

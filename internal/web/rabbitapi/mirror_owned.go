@@ -43,6 +43,12 @@ func loadOwned(b *broker.Broker, cluster string) map[sharedKey]bool {
 	return owned
 }
 
+// IsCopied reports whether an exchange was copied from a cluster. It does not block.
+func IsCopied(b *broker.Broker, cluster string, x *metadata.Exchange) bool {
+	key := sharedKeyOf("exchanges", text([]string{tenantName(x.Tenant), x.Name}))
+	return bytes.Contains(ownedPart(b, ownedKey(cluster, int(key[0]%ownedParts))), key[:])
+}
+
 // ownedPart returns the keys in one parameter.
 func ownedPart(b *broker.Broker, k metadata.ParameterKey) (keys []byte) {
 	_ = json.Unmarshal(b.Metadata.Parameter(k), &keys) // a missing parameter has none

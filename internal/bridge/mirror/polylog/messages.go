@@ -37,6 +37,7 @@ const (
 	State   = "state"
 	Offsets = "offsets"
 	Items   = "items"
+	Summary = "summary"
 )
 
 // encode returns a message with a list.
@@ -81,6 +82,8 @@ type described struct {
 	partitions  int32
 	config      []kafkaconfig.Pair
 	declaration *topic.Declaration
+	// original is topic.Mirror.Original.
+	original string
 }
 
 func describedFields(f *codec.Fields, d *described) {
@@ -90,6 +93,12 @@ func describedFields(f *codec.Fields, d *described) {
 	f.Require(d.partitions > 0 && d.partitions <= topic.MaxPartitionsPerTopic, "number of partitions")
 	codec.Value(f, &d.config, kafkaconfig.AppendPairs, kafkaconfig.ReadPairs)
 	declarationFields(f, &d.declaration)
+	f.String(&d.original)
+}
+
+func summaryFields(f *codec.Fields, s *source.Summary) {
+	codec.List(f, &s.Indexes, shard.AnyLength, codec.Uint)
+	codec.Int(f, &s.Subjects)
 }
 
 func partitionFields(f *codec.Fields, p *source.Partition) {

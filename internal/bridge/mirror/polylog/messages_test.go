@@ -38,7 +38,7 @@ func fuzzMessage[T any](f *testing.F, fields func(*codec.Fields, *T), use func(*
 var declaration = &topic.Declaration{Created: 7, Lease: []byte{1}, Attributes: []byte("a"), ProtocolAttributes: []byte("{}")}
 
 func FuzzTopics(f *testing.F) {
-	seed := described{source.Name{Tenant: "v", Topic: "t"}, [16]byte{1}, 2, []kafkaconfig.Pair{{Name: "retention.ms", Value: "1"}}, declaration}
+	seed := described{source.Name{Tenant: "v", Topic: "t"}, [16]byte{1}, 2, []kafkaconfig.Pair{{Name: "retention.ms", Value: "1"}}, declaration, "original"}
 	fuzzMessage(f, describedFields, func(t *testing.T, d *described) {
 		if len(d.topic().Partitions) == 0 {
 			t.Error("a topic has no partitions")

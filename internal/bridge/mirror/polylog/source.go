@@ -23,10 +23,10 @@ type Options struct {
 	// Transport belongs to the Source.
 	Transport *http.Transport
 	// Follow makes this cluster's definitions follow the response of /v1/mirror/definitions. It blocks.
-	Follow func(definitions []byte) error
+	Follow func(definitions []byte) ([]source.Skipped, error)
 }
 
-// Source implements source.Source, source.Definer, source.StateReader and source.ItemReader for another Polylog.
+// Source implements source.Source, and all its optional interfaces, for another Polylog.
 // Each call runs on a goroutine of its own. Any node of the source serves all partitions, so they all have the
 // same leader.
 type Source struct {
@@ -96,6 +96,7 @@ func (d *described) topic() source.Topic {
 		t.Partitions[i] = source.Partition{Name: d.name, TopicID: d.id, Number: int32(i), LeaderEpoch: source.NoEpoch}
 	}
 	t.Definition = metadata.NewTopic{Attributes: d.declaration.Attributes, ProtocolAttributes: d.declaration.ProtocolAttributes, AnyKafkaName: true}
+	t.Definition.Mirror.Original = d.original
 	if encoded := d.declaration.Lease; encoded != nil {
 		t.Definition.Queue, t.Err = lease.DecodeSettings(encoded)
 	}
@@ -131,13 +132,25 @@ func (s *Source) Offsets(match func(group string) bool, done func([]source.Group
 func (*Source) Rules(done func([]access.Rule, error)) { done(nil, nil) }
 
 // CopyDefinitions implements source.Definer.
-func (s *Source) CopyDefinitions(done func(error)) {
+func (s *Source) CopyDefinitions(done func([]source.Skipped, error)) {
 	go func() {
 		definitions, err := s.client.do(s.ctx, http.MethodGet, "definitions?for="+ClusterID(s.opts.Broker), nil)
-		if err == nil {
-			err = s.opts.Follow(definitions)
+		if err != nil {
+			done(nil, err)
+			return
 		}
-		done(err)
+		done(s.opts.Follow(definitions))
+	}()
+}
+
+// Summary implements source.Summarizer.
+func (s *Source) Summary(done func(source.Summary, error)) {
+	go func() {
+		if list, err := askEach(s.ctx, s.client, Summary, []source.Name{{}}, 1, nameFields, summaryFields); err != nil {
+			done(source.Summary{}, err)
+		} else {
+			done(list[0], nil)
+		}
 	}()
 }
 

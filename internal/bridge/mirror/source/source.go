@@ -43,8 +43,29 @@ type Source interface {
 
 // Definer is a Source that has more definitions than topics.
 type Definer interface {
-	// CopyDefinitions copies them to this cluster. It is called before topics are created.
-	CopyDefinitions(done func(error))
+	// CopyDefinitions copies them to this cluster. It is called before topics are created. done gets those that
+	// were left out because of a definition here.
+	CopyDefinitions(done func([]Skipped, error))
+}
+
+// Skipped is a topic or another object of the source that a mirror should copy and does not.
+type Skipped struct {
+	Topic  string `json:"topic"`
+	Reason string `json:"reason"`
+}
+
+// Summarizer is a Source that can describe its cluster as a whole.
+type Summarizer interface {
+	// Summary includes every change that was acknowledged before the call.
+	Summary(done func(Summary, error))
+}
+
+// Summary describes a source's cluster.
+type Summary struct {
+	// Indexes has the position of each of its Raft logs. One falls only if the source has lost changes.
+	Indexes []record.Index
+	// Subjects counts those of its schema registry.
+	Subjects int
 }
 
 // StateReader is a Source whose consumers have more state than committed offsets.
