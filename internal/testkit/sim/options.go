@@ -81,7 +81,8 @@ type Options struct {
 	Level    uint32
 	Upgrades bool
 	// Pinned makes the hand-overs of package membership fail until the faults are healed, so that
-	// leaders stay where the faults put them.
+	// leaders stay where the faults put them. In a cluster that scales, a leader whose replica moves
+	// away still hands over, or the move could not end.
 	Pinned bool
 
 	// Tiers gives the cluster object storage. WithTiers sets it, together with the fields below.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -245,7 +246,8 @@ func (b managedBroker) DropReplica(id record.ShardID, revision uint32, done func
 
 // HandOver implements membership.Broker; see Options.Pinned.
 func (b managedBroker) HandOver(id record.ShardID, to record.NodeID, done func(error)) {
-	if b.w.o.Pinned && !b.w.healed {
+	leaves := b.w.o.scales() && !slices.Contains(b.Metadata.Members().Placement(id).Voters, b.NodeID())
+	if b.w.o.Pinned && !b.w.healed && !leaves {
 		done(replica.ErrRefused)
 		return
 	}
