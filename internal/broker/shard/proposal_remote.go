@@ -23,7 +23,8 @@ type remoteProposalQueue struct {
 	failed      bool
 	replyDue    bool // a msgProposalQueueNext has yet to be sent
 	// openedAt is the monotonic time of the latest msgProposalQueueOpen. v.stalled is set if a
-	// command has arrived after a stall since then; commands are ignored until the next one.
+	// command has arrived after a stall since then, or results may have been lost; commands are
+	// ignored until the next one.
 	openedAt time.Duration
 	stalled  bool
 	// resultsFrom is the first command whose result the node has not been sent, 0 if the shard is
@@ -85,10 +86,11 @@ func (m *Member) sendNext(v *remoteProposalQueue) {
 
 // repeatNext sends the next expected sequence number to a node after it has reconnected. The
 // leader's request to resend may have been lost with the old connection, and a proposal queue
-// that is open does not ask for the number by itself.
+// that is open does not ask for the number by itself. Results may have been lost too, so a node
+// that depends on them must open its queue again, which tells the leader the first one that it lacks.
 func (m *Member) repeatNext(node record.NodeID) {
 	if v := m.remoteSenders[node]; v != nil && m.Leads() {
-		v.replyDue = true
+		v.replyDue, v.stalled = true, v.stalled || v.resultsFrom != 0
 		m.sendNext(v)
 	}
 }
