@@ -157,6 +157,13 @@ func TestOwnUsersGetNothing(t *testing.T) {
 	target.run("user delete ops")
 	target.awaitPrinted("1 running", "check mirrors")
 	target.run("mirror status", "--user", "ops:"+tokens["ops"])
+
+	target.run("mirror pause " + name)
+	target.run("user delete app")
+	target.pipe("the standby's\n", "user create app --tag administrator")
+	target.run("mirror resume " + name)
+	target.awaitPrinted(`the user "app" exists here`, "check mirrors")
+	target.refuses("", "mirror status", "--user", "app:"+tokens["app"])
 }
 
 // The check fails for what a mirror does not copy, and a group that is deleted at the standby comes back.

@@ -125,8 +125,10 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 		source.Parameters[i].pauseShovel()
 	}
 	owned, local := loadOwned(b, source.Cluster), localShared(n).shared()
+	disownReplacedUsers(local, owned)
 	wanted, skipped := withoutClashes(source.shared(), local, owned)
 	imported, removed, kept := compareShared(b, wanted, local, owned)
+	keepPasswords(slices.Concat(wanted, local), kept)
 	// A definition is recorded before it is created, so that a crash does not leave it without an owner.
 	for key := range kept {
 		owned[key] = true
@@ -138,6 +140,7 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 	for _, x := range slices.Backward(removed) {
 		if err := broker.Await(func(done func(error)) { removeShared(b, x.value, done) }); err != nil {
 			failed, kept[x.key] = cmp.Or(failed, fmt.Errorf("deleting one of the %s: %w", x.part, err)), true
+			keepPasswords([]sharedDefinition{x}, kept)
 		}
 	}
 	return skipped, cmp.Or(failed, importShared(n, imported), saveOwned(b, source.Cluster, kept))

@@ -81,3 +81,28 @@ func saveOwned(b *broker.Broker, cluster string, owned map[sharedKey]bool) error
 		}
 	})
 }
+
+// passwordKey is listed beside a copied user. Hashes are salted, so it tells the copy from a user of the same name
+// that was created here later.
+func passwordKey(u *userInfo) sharedKey {
+	return sharedKeyOf("passwords", text([]string{u.Name, u.Hash}))
+}
+
+// disownReplacedUsers removes from owned the local users whose password has not come from the source.
+func disownReplacedUsers(local []sharedDefinition, owned map[sharedKey]bool) {
+	for _, x := range local {
+		if u, ok := x.value.(*userInfo); ok && !owned[passwordKey(u)] {
+			delete(owned, x.key)
+		}
+	}
+}
+
+// keepPasswords adds the passwords of the kept users to kept. The caller passes both the source's and the local
+// ones, since the import of a new password may fail.
+func keepPasswords(all []sharedDefinition, kept map[sharedKey]bool) {
+	for _, x := range all {
+		if u, ok := x.value.(*userInfo); ok && kept[x.key] {
+			kept[passwordKey(u)] = true
+		}
+	}
+}
