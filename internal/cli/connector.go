@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -167,18 +169,46 @@ func (a *App) connectorCreate() *cobra.Command {
 		if *stopped {
 			request.InitialState = rest.Stopped
 		}
-		return a.storeConnector(call, "POST", "/connectors", request, "created")
+		stored, err := a.storeConnector(call, "POST", "/connectors", request)
+		if err == nil && stored.Type == rest.Source {
+			limit, _ := cmd.Flags().GetDuration("timeout") // connectorVerb has added it
+			err = awaitSource(cmd.Context(), call, stored.Name, limit)
+		}
+		return a.reportConnector(stored.Name, "created", err)
 	})
 }
 
-func (a *App) storeConnector(call connectCall, method, path string, body any, done string) error {
-	var stored rest.Connector
-	if err := call(method, path, body, &stored); err != nil {
-		return err
+// sourcePollTime is the pause between two looks at a source that starts.
+const sourcePollTime = 50 * time.Millisecond
+
+// awaitSource waits until a new source captures changes, so that the user's next command cannot precede that.
+func awaitSource(ctx context.Context, call connectCall, name string, limit time.Duration) error {
+	hint := "see 'polylog connector status " + name + "'"
+	for started := time.Now(); ; {
+		var s rest.Status
+		switch err := call("GET", connectorPath(name)+"/status", nil, &s); {
+		case err != nil:
+			return fmt.Errorf("the connector was created, but its status is unknown: %w", err)
+		case s.Connector.State == rest.Failed:
+			return hinted{fmt.Errorf("the connector was created, but has failed: %s", s.Connector.Trace), hint, exitFailed}
+		case !s.Pending():
+			return nil
+		case limit > 0 && time.Since(started) >= limit:
+			reason := cmp.Or(s.Connector.Trace, "it is still starting")
+			return hinted{fmt.Errorf("the connector was created, but after %s it may not capture changes yet: %s", limit, reason), "it keeps trying; " + hint, exitFailed}
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(sourcePollTime):
+		}
 	}
+}
+
+func (a *App) storeConnector(call connectCall, method, path string, body any) (stored rest.Connector, _ error) {
+	err := call(method, path, body, &stored)
 	a.remarks("warning", stored.Warnings)
-	fmt.Fprintf(a.Out, "connector %s %s\n", stored.Name, done)
-	return nil
+	return stored, err
 }
 
 func (a *App) connectorAlter() *cobra.Command {
@@ -196,7 +226,8 @@ func (a *App) connectorAlter() *cobra.Command {
 		for _, name := range *unset {
 			patch[name] = nil
 		}
-		return a.storeConnector(call, "PATCH", connectorPath(args[0])+"/config", patch, "altered")
+		_, err = a.storeConnector(call, "PATCH", connectorPath(args[0])+"/config", patch)
+		return a.reportConnector(args[0], "altered", err)
 	})
 }
 
@@ -302,9 +333,10 @@ func (a *App) connectorDelete() *cobra.Command {
 	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a connector; a new one with its name continues from its position", Args: arguments(1, 1)}
 	forget := cmd.Flags().Bool("forget", false, "also remove the kept position and settings, and a sink's group connect-NAME and offsets in its database")
 	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
-		err := call("DELETE", fmt.Sprint(connectorPath(args[0]), "?forget=", *forget), nil, nil)
-		if err == nil && !*forget {
-			fmt.Fprintf(a.Err, "note: its position is kept, for a sink in the group connect-%s, whose lag shows until you delete the group\n", args[0])
+		var left rest.Message
+		err := call("DELETE", fmt.Sprint(connectorPath(args[0]), "?explain=true&forget=", *forget), nil, &left)
+		if left.Message != "" {
+			a.remarks("note", []string{left.Message})
 		}
 		return a.reportConnector(args[0], "deleted", err)
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/webhook"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -123,7 +124,12 @@ func (c *Connectors) Validate(ctx context.Context, config rest.Config) (rest.Val
 	if err := c.o.RequireAdministrator(); err != nil {
 		return rest.Validation{}, err
 	}
-	return c.service.Validate(ctx, c.owner(), c.tenant, config), nil
+	v := c.service.Validate(ctx, c.owner(), c.tenant, config)
+	i := slices.IndexFunc(v.Configs, func(x rest.Checked) bool { return x.Value.Name == webhook.TargetSetting })
+	if err := c.checkWebhookTarget(config); err != nil && i >= 0 {
+		v.Configs[i].Value.Errors, v.ErrorCount = append(v.Configs[i].Value.Errors, err.Error()), v.ErrorCount+1
+	}
+	return v, nil
 }
 
 // Put creates or changes a connector, which then runs with the principal's rights. It sets the request's
@@ -131,6 +137,9 @@ func (c *Connectors) Validate(ctx context.Context, config rest.Config) (rest.Val
 func (c *Connectors) Put(ctx context.Context, r connect.Request) (_ rest.Connector, created bool, _ error) {
 	if err := c.o.RequireAdministrator(); err != nil {
 		return rest.Connector{}, false, err
+	}
+	if err := c.checkWebhookTarget(r.Config); err != nil {
+		return rest.Connector{}, false, Errorf(Invalid, "%s: %w", webhook.TargetSetting, err)
 	}
 	r.Owner, r.Tenant = c.owner(), c.tenant
 	stored, err := c.service.Put(ctx, &r)
@@ -187,12 +196,14 @@ func (c *Connectors) ResetTopics(ctx context.Context, name string) error {
 	return c.change(name, func(x *connect.Connector) error { return c.service.ResetTopics(ctx, x) })
 }
 
-// Delete deletes a connector. With forget, its position is not kept.
-func (c *Connectors) Delete(ctx context.Context, name string, forget bool) error {
+// Delete deletes a connector. With forget, its position is not kept. The result describes what is left
+// behind, such as a replication slot, and may be empty.
+func (c *Connectors) Delete(ctx context.Context, name string, forget bool) (remains string, _ error) {
 	if err := c.o.RequireAdministrator(); err != nil {
-		return err
+		return "", err
 	}
-	return aboutConnectors(c.service.Delete(ctx, c.tenant, name, forget))
+	remains = c.service.Remains(c.tenant, name, forget)
+	return remains, aboutConnectors(c.service.Delete(ctx, c.tenant, name, forget))
 }
 
 // checkConnectors warns of every connector that has a problem, also of a paused or deleted one.

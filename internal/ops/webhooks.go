@@ -56,6 +56,19 @@ func ReceiveWebhook(ctx context.Context, n Node, tenant, name string, header htt
 	return written, err
 }
 
+// checkWebhookTarget refuses a webhook source whose target would refuse every request, because its records have no key.
+func (c *Connectors) checkWebhookTarget(config rest.Config) error {
+	class, t := c.Class(config["connector.class"]), c.o.broker.Metadata.TopicOf(c.tenant, strings.TrimSpace(config[webhook.TargetSetting]))
+	if class == nil || !class.Receives || t == nil {
+		return nil
+	}
+	if rule := writeRuleOf(c.o.broker.QueueOf(t.Partitions[0])); rule.checkKey(nil) == nil && !t.Settings.Compact {
+		return nil
+	}
+	return fmt.Errorf("%q needs a key in each record, and a webhook's records have none: "+
+		"choose a target that is not a FIFO queue, a Kinesis stream or a compacted topic", t.Name)
+}
+
 func writeAsOwner(ctx context.Context, n Node, c *connect.Connector, target string, r record.Record, id string) (apitypes.Produced, error) {
 	if c.State() != rest.Running {
 		return apitypes.Produced{}, fmt.Errorf("its state is %s", strings.ToLower(c.State()))

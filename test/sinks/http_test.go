@@ -128,7 +128,7 @@ func TestHTTPSinkOfQueue(t *testing.T) {
 	e.await(t, 200)
 	s.await("/v1/queues/dead", `"ready": 2`)
 	s.await("/v1/queues/work", `"ready": 0`, `"unacked": 0`)
-	s.await("/v1/connect/connectors/push/status", `"records":200`, `"rejected":1`, `"lag":0`)
+	s.await("/v1/connect/connectors/push/status", `"records":200`, `"rejected":1`, "answered 422", `"lag":0`)
 }
 
 // TestQueueComesAndGoes also shows that neither an outage nor a pause counts toward the delivery limit.

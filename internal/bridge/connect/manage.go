@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -257,6 +258,26 @@ func (s *Service) Delete(ctx context.Context, tenant, name string, forget bool) 
 		return err
 	})
 	return err
+}
+
+// Remains describes what Delete with the same arguments would leave behind, or returns "".
+func (s *Service) Remains(tenant, name string, forget bool) string {
+	c, _ := s.find(tenant, name) // Delete reports the error
+	if c == nil {
+		return ""
+	}
+	var remains []string
+	switch {
+	case forget:
+	case !c.spec.Sink:
+		remains = append(remains, "its position is kept for a week")
+	case groupOf(c.job) != "":
+		remains = append(remains, fmt.Sprintf("its position is kept in the group %s, whose lag shows until you delete the group", groupOf(c.job)))
+	}
+	if holder, secrets, err := instance[plugin.Holder](s, c); err == nil && holder != nil {
+		remains = append(remains, secrets.redact(holder.Held()))
+	}
+	return strings.Join(remains, "; ")
 }
 
 // keptFor returns how much longer a deleted connector can be created again with its position.

@@ -71,9 +71,9 @@ func (picky) RunQueue(ctx context.Context, task plugin.QueueTask) error {
 		}
 		for _, m := range messages {
 			if n, _ := m.Value.Field("n"); n.Value.Int() == 3 {
-				task.Settle(m, plugin.DeadLetter)
+				task.Settle(m, plugin.DeadLetter, errors.New("unlucky"))
 			} else {
-				task.Settle(m, plugin.Ack)
+				task.Settle(m, plugin.Ack, nil)
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func TestQueueDropsNoRefusedMessage(t *testing.T) {
 		t.Errorf("the warnings are %q", stored.Warnings)
 	}
 	x := stored.Connector
-	c.await(x, `"state":"FAILED"`, `offset 3 of the queue`, "dead-letter target", `"lag":3`)
+	c.await(x, `"state":"FAILED"`, `offset 3 of the queue`, "unlucky", "dead-letter target", `"lag":3`)
 
 	const tolerant = "queues=rows errors.tolerance=all errors.deadletterqueue.topic.name="
 	if _, err := c.try("Picky", tolerant+"rows"); !errors.Is(err, connect.ErrInvalid) {

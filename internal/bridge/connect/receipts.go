@@ -121,7 +121,7 @@ func (s *Service) showReceipts(ctx context.Context, st *rest.Status, c *Connecto
 		return c.State() == rest.Running && s.opts.Clock.Now().Sub(time.UnixMilli(r.Latest[outcome])) < rejectionTime
 	}
 	if recent(Refused) {
-		addProblems(st, "its topic has just refused a request's record")
+		addProblems(st, "its topic has just refused a request's record, for example for its size, its schema or a missing key: the sender's response has the reason")
 	}
 	// Anyone can send an unsigned request, so that is a problem only while no signed ones arrive.
 	if recent(Unsigned) && !recent(Written) && !recent(Repeated) && !recent(Refused) {

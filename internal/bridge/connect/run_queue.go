@@ -218,11 +218,9 @@ func (q *queueRun) releaseArrived() {
 	q.task.service.broker.Queues.Settle(q.session, queues.Release, leases, nil)
 }
 
-var errRefused = errors.New("the outside system has refused it")
-
-func (q *queueRun) Settle(m *plugin.SinkRecord, outcome plugin.Outcome) {
+func (q *queueRun) Settle(m *plugin.SinkRecord, outcome plugin.Outcome, cause error) {
 	if outcome == plugin.DeadLetter {
-		q.deadLetter(m, &recordError{"TASK_PUT", q.class.Names[0], errRefused})
+		q.deadLetter(m, &recordError{"TASK_PUT", q.class.Names[0], cause})
 		return
 	}
 	if q.end(m, outcome); outcome == plugin.Ack {

@@ -32,6 +32,9 @@ func (r *run) runSink(ctx context.Context, sink plugin.Sink) (err error) {
 		s.SeekTo(i, p.Offset)
 		s.Pause(i, false)
 	}
+	if err := s.checkOrder(); err != nil {
+		return err
+	}
 	if s.letters, err = r.deadLetterTopic(ctx); err != nil {
 		return err
 	}
@@ -78,6 +81,9 @@ func (s *sinkRun) Poll(ctx context.Context, limit int, wait time.Duration) ([]pl
 		_, err = s.await(ctx, max(wait, 0), func(s *shared) bool { return s.poll.moved })
 	}
 	s.withPoll(func(p *poll) { s.records, p.records, p.limit = p.records, nil, 0 })
+	if err == nil {
+		err = s.checkOrder()
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -62,6 +62,10 @@ func sinkSettings() []plugin.Setting {
 		{Name: topicsName, Group: groupCommon, Common: true, Type: plugin.List, Doc: "The topics or streams to read."},
 		{Name: topicsRegexName, Group: groupCommon, Doc: "In place of `topics`: a regular expression that matches whole names, also of later topics."},
 		{Name: offsetResetName, Group: groupCommon, Default: "earliest", Values: []string{"earliest", "latest"}, Doc: "Where to start in a partition that has no offset yet."},
+		{
+			Name: allowReshardedName, Group: groupCommon, Type: plugin.Boolean, Default: "false",
+			Doc: "Reads a Kinesis stream after a split or merge, although a key's records may then be out of order. The S3 sink's default is `true`.",
+		},
 		{Name: deadLettersName, Group: groupErrors, Doc: "With `errors.tolerance=all`, the topic or queue for skipped records. A missing topic is created."},
 		{
 			Name: letterHeadersName, Group: groupErrors, Type: plugin.Boolean, Default: "false",

@@ -48,6 +48,9 @@ func (s *Service) Status(ctx context.Context, c *Connector) rest.Status {
 		st.Class = class.Names[0]
 	}
 	addProblems(&st, c.job.Failure)
+	if _, gone := s.Owner(c); gone != nil && c.State() == rest.Failed {
+		addProblems(&st, "to become its owner, run polylog connector alter with its name and no settings, or save its settings in the console")
+	}
 	if err != nil {
 		addProblems(&st, "its progress is unknown: "+err.Error())
 		if c.State() == rest.Running {

@@ -40,8 +40,7 @@ func Routes() []Route {
 		get("/connectors", "List the connectors' names; with ?expand=status or ?expand=info, get an object by name", list),
 		send("POST", "/connectors", "Create a connector", create),
 		read(one, "Get a connector", func(c *call, x *connect.Connector) (rest.Connector, error) { return c.Describe(x), nil }),
-		act("DELETE", one, "Delete a connector; with ?forget=true, also its position and offsets", http.StatusNoContent,
-			func(c *call) error { return c.Delete(c.Context(), c.name, c.flag("forget")) }),
+		{Method: "DELETE", Path: one, Summary: "Delete a connector; with ?forget=true, also its position and offsets; ?explain=true answers with what remains", Status: http.StatusNoContent, handle: remove},
 		read(one+"/config", "Get a connector's settings", func(c *call, x *connect.Connector) (rest.Config, error) { return c.Describe(x).Config, nil }),
 		send("PUT", one+"/config", "Create a connector or replace its settings", func(c *call, config rest.Config) (rest.Connector, error) {
 			return put(c, connect.Request{Name: c.name, Config: config})
@@ -209,6 +208,16 @@ func restart(c *call) (any, error) {
 	}
 	c.status = http.StatusAccepted
 	return status(c, x)
+}
+
+// remove answers with a body only on request, because Connect's clients expect none.
+func remove(c *call) (any, error) {
+	remains, err := c.Delete(c.Context(), c.name, c.flag("forget"))
+	if err != nil || !c.flag("explain") {
+		return nil, err
+	}
+	c.status = http.StatusOK
+	return rest.Message{Message: remains}, nil
 }
 
 func alterOffsets(c *call, body rest.Offsets) (rest.Message, error) {

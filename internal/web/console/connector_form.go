@@ -2,11 +2,13 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
@@ -200,6 +202,9 @@ func testConnector(q *request, f *connectorForm) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	if _, err := f.connectors.Get(f.Name); err == nil && f.edited == nil {
+		return nil, ops.Errorf(ops.Conflict, "the connector %q already exists: choose another name", f.Name)
+	}
 	if faults > 0 {
 		f.Failure = "The settings have " + count(faults, "error") + "."
 	} else {
@@ -225,7 +230,36 @@ func putConnector(q *request, f *connectorForm) (*view, error) {
 	if len(stored.Warnings) > 0 {
 		warnings = " Warnings: " + strings.Join(stored.Warnings, "; ")
 	}
+	if created && stored.Type == rest.Source && !awaitSource(q.Context(), f.connectors, f.Name) {
+		warnings = " It may not capture changes yet: wait until its state is Running." + warnings
+	}
 	return q.done("connector", []string{"name", f.Name}, outcome, f.Name, warnings)
+}
+
+// The form waits at most sourceStartTime for a new source, and looks at it every sourcePollTime.
+const (
+	sourceStartTime = 10 * time.Second
+	sourcePollTime  = 50 * time.Millisecond
+)
+
+// awaitSource waits while a new source starts. It returns false if the source has failed or is still starting.
+func awaitSource(ctx context.Context, c *ops.Connectors, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, sourceStartTime)
+	defer cancel()
+	for {
+		x, err := c.Get(name)
+		if err != nil {
+			return false
+		}
+		if status := c.Statuses(ctx, x)[0]; !status.Pending() {
+			return status.Connector.State != rest.Failed
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(sourcePollTime):
+		}
+	}
 }
 
 func (f *connectorForm) view() *view {

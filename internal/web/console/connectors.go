@@ -212,8 +212,12 @@ var (
 
 func deleteConnector(q *request, c *ops.Connectors) (*view, error) {
 	name := q.FormValue("name")
-	if err := c.Delete(q.Context(), name, q.PostFormValue("forget") != ""); err != nil {
+	remains, err := c.Delete(q.Context(), name, q.PostFormValue("forget") != "")
+	if err != nil {
 		return nil, err
 	}
-	return q.done("connectors", nil, "The connector %s was deleted.", name)
+	if remains != "" {
+		remains = " " + capital(remains) + "."
+	}
+	return q.done("connectors", nil, "The connector %s was deleted.%s", name, remains)
 }

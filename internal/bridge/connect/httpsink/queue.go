@@ -96,13 +96,13 @@ func (r *queueRun) settle(ctx context.Context, s *sequence) error {
 	key := string(s.records[0].Raw.Key)
 	unsent, rest := s.records[s.sent:][:s.unsent], slices.Concat(s.records[s.sent+s.unsent:], r.waiting[key])
 	delete(r.waiting, key)
-	r.settleAll(s.records[:s.sent], plugin.Ack)
-	r.settleAll(unsent, map[outcome]plugin.Outcome{failed: plugin.Retry, outage: plugin.Release, refused: plugin.DeadLetter}[s.last.outcome])
+	r.settleAll(s.records[:s.sent], plugin.Ack, nil)
+	r.settleAll(unsent, map[outcome]plugin.Outcome{failed: plugin.Retry, outage: plugin.Release, refused: plugin.DeadLetter}[s.last.outcome], s.last.cause)
 	now := r.task.Mono()
 	switch s.last.outcome {
 	case failed, outage:
 		// The later messages of the key must not overtake those that come again.
-		r.settleAll(rest, plugin.Release)
+		r.settleAll(rest, plugin.Release, nil)
 		rest = nil
 		if s.last.outcome == failed && r.delivering {
 			// The fault may be one message's, which the queue's own backoff is for.
@@ -124,8 +124,8 @@ func (r *queueRun) settle(ctx context.Context, s *sequence) error {
 	return nil
 }
 
-func (r *queueRun) settleAll(messages []*plugin.SinkRecord, outcome plugin.Outcome) {
+func (r *queueRun) settleAll(messages []*plugin.SinkRecord, outcome plugin.Outcome, cause error) {
 	for _, m := range messages {
-		r.task.Settle(m, outcome)
+		r.task.Settle(m, outcome, cause)
 	}
 }

@@ -116,6 +116,12 @@ func (c *connector) Claim() (setting, what string) {
 	return "slot.name", fmt.Sprintf("the slot %q at %s", c.slot, c.address)
 }
 
+// Held implements plugin.Holder.
+func (c *connector) Held() string {
+	return fmt.Sprintf("the slot %q at %s is not dropped, and PostgreSQL keeps WAL for it: "+
+		"run SELECT pg_drop_replication_slot('%[1]s') unless another connector will continue from it", c.slot, c.address)
+}
+
 // readsNew reports whether a table that comes to match unchanged filters gets a snapshot. It does in every
 // snapshot.mode if the connector publishes it, because its first changes precede that and are not streamed.
 func (c *connector) readsNew(p *Publication, t Table) bool {

@@ -56,6 +56,12 @@ type Exclusive interface {
 	Claim() (setting, what string)
 }
 
+// Holder is a Connector that leaves something costly in the outside system when it is deleted.
+type Holder interface {
+	// Held names that thing, and says how to remove it.
+	Held() string
+}
+
 // Fact is something that a connector's status shows.
 type Fact struct {
 	// Name has lower-case words with underscores, and ends in the unit: "retained_wal_bytes".

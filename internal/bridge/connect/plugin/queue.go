@@ -22,8 +22,9 @@ type QueueTask interface {
 	// may return none earlier. A message is valid until it is settled. Messages that cannot be
 	// converted are dead-lettered, and those that a transform drops are acknowledged.
 	Receive(ctx context.Context, limit int, wait time.Duration) ([]*SinkRecord, error)
-	// Settle ends the delivery of a message. The queue learns of it at the next Receive or Sleep.
-	Settle(message *SinkRecord, outcome Outcome)
+	// Settle ends the delivery of a message. The queue learns of it at the next Receive or Sleep. cause
+	// says why the message was refused; only DeadLetter needs it.
+	Settle(message *SinkRecord, outcome Outcome, cause error)
 }
 
 // Outcome is the end of a delivery from a queue.

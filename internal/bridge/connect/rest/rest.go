@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 )
@@ -89,7 +90,7 @@ type Error struct {
 	Message string `json:"message"`
 }
 
-// Message is the answer to a change of offsets.
+// Message is the answer to a change of offsets, or to a deletion with ?explain=true.
 type Message struct {
 	Message string `json:"message"`
 }
@@ -176,6 +177,13 @@ func (s *Status) Summary() string {
 		return Starting
 	}
 	return Unhealthy
+}
+
+// Pending reports whether the connector should run, but a task is still starting or retries an error. A new
+// source is certain to capture later changes only once it is neither pending nor failed.
+func (s *Status) Pending() bool {
+	return s.Connector.State == Unassigned || s.Connector.State == Running &&
+		slices.ContainsFunc(s.Tasks, func(t TaskStatus) bool { return t.State.State != Running || t.Trace != "" })
 }
 
 // State is the state of a connector or a task.

@@ -26,6 +26,7 @@ func ClassWith(open func(*plugin.Config, *plugin.Host) (Bucket, error)) *plugin.
 		Names: []string{"io.confluent.connect.s3.S3SinkConnector"},
 		Title: "S3 sink", Doc: "Writes topics to S3 as JSON lines, bytes or Parquet, each record once.",
 		Sink: true, Stores: true, Settings: settings(),
+		Defaults: map[string]string{"allow.resharded.streams": "true"}, // files have no order across partitions
 		New: func(c *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
 			layout, layoutErr := layoutOf(c)
 			b, bucketErr := open(c, host)

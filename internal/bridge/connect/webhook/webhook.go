@@ -18,6 +18,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
+// TargetSetting is the setting that names the topic or queue.
+const TargetSetting = "topic"
+
 // Class returns the connector's class.
 func Class() *plugin.Class {
 	const group = "Webhook"
@@ -26,7 +29,7 @@ func Class() *plugin.Class {
 		Title: "Webhook source", Doc: "Receives signed webhooks at /v1/webhooks/NAME, and writes their bodies to a topic or queue.",
 		Receives: true, New: newHook,
 		Settings: []plugin.Setting{
-			{Name: "topic", Required: true, Group: group, Doc: "The topic or queue, which must exist."},
+			{Name: TargetSetting, Required: true, Group: group, Doc: "The topic or queue, which must exist."},
 			{Name: "signing.secret", Type: plugin.Password, Required: true, Group: group, Doc: "The secret that the sender signs with."},
 			{Name: "signature.scheme", Default: schemeStandard, Values: []string{schemeStandard, schemeGitHub, schemeStripe, schemeHMAC}, Common: true, Group: group, Doc: "How the sender signs: as Standard Webhooks specifies, as GitHub or Stripe do, or with an HMAC-SHA256 of the body."},
 			{Name: "signature.header", Group: group, Doc: "For `hmac`: the header with the signature, in hexadecimal or base64, perhaps after `sha256=`."},
@@ -47,7 +50,7 @@ type Hook struct {
 func newHook(c *plugin.Config, _ *plugin.Host) (plugin.Connector, error) {
 	secret := strings.TrimSpace(c.String("signing.secret"))
 	h := &Hook{
-		target: c.String("topic"), scheme: c.String("signature.scheme"), key: []byte(secret),
+		target: c.String(TargetSetting), scheme: c.String("signature.scheme"), key: []byte(secret),
 		signatureHeader: c.String("signature.header"), idHeader: c.String("id.header"), keep: append(c.List("headers"), "Content-Type"),
 	}
 	var err error
