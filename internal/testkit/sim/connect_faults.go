@@ -42,7 +42,7 @@ type outsideSystem struct {
 }
 
 func newOutsideSystem(w *world, rng *rand.Rand, name string) *outsideSystem {
-	latency := []time.Duration{2, 20, 60}[rng.IntN(3)] * time.Millisecond
+	latency := []time.Duration{2 * time.Millisecond, 20 * time.Millisecond, 60 * time.Millisecond}[rng.IntN(3)]
 	return &outsideSystem{w: w, rng: rng, name: name, latency: latency, deposeAt: w.clock.Mono() + upTo(rng, deposeEvery)}
 }
 
