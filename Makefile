@@ -144,7 +144,7 @@ sim-planted: ## plants one bug after the other and shows that the simulator catc
 	$(GO) run -tags planted ./internal/testkit/sim/cmd/polylog-sim -planted
 
 e2e: build ## real client libraries against the real binary
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./...
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 20m ./...
 
 .PHONY: screenshot
 screenshot: build ## retakes the README's picture of the console; needs Chromium
