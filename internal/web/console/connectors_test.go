@@ -87,6 +87,6 @@ func TestConnectorNameIsTakenUntilDeleted(t *testing.T) {
 	w.see("connector?name=hook", "Running")
 	same := url.Values{"name": {"hook"}, "class": {"HttpSource"}, "set.topic": {"pushes"}, "set.signature.scheme": {"github"}, "set.signing.secret": {hookSecret}}
 	w.refused(http.MethodPost, "test-connector", same, http.StatusConflict, "already exists")
-	w.do("delete-connector", url.Values{"name": {"hook"}}, "Its position is kept for a week", "Forget its position", `name="forget" value="on"`)
+	w.do("delete-connector", url.Values{"name": {"hook"}}, "Its position is kept for a week", ">Forget<", `name="forget" value="on"`)
 	w.do("delete-connector", url.Values{"name": {"hook"}, "forget": {"on"}}, "No connectors yet")
 }
