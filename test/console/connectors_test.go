@@ -69,8 +69,10 @@ func createConnectors(t *testing.T, s *harness.Server) {
 	sink := []string{"connector.class=HttpSink", "topics=outgoing", "url=" + newEndpoint(t, http.StatusServiceUnavailable).URL + "/" + longName, "header.Authorization=" + bearer}
 	hook := []string{"connector.class=HttpSource", "topic=outgoing", "signing.secret=" + signingSecret}
 	command(t, s, "", append([]string{"connector", "create", "sink " + awkward}, sink...)...)
-	command(t, s, "", append([]string{"connector", "create", longName, "--stopped", "value.converter=JsonConverter", "transforms=t", "transforms.t.type=InsertField$Value",
-		"transforms.t.static.field=f", "transforms.t.static.value=" + awkward}, sink...)...)
+	command(t, s, "", append([]string{
+		"connector", "create", longName, "--stopped", "value.converter=JsonConverter", "transforms=t", "transforms.t.type=InsertField$Value",
+		"transforms.t.static.field=f", "transforms.t.static.value=" + awkward,
+	}, sink...)...)
 	command(t, s, "", append([]string{"connector", "create", "hook"}, hook...)...)
 	command(t, s, "", append([]string{"connector", "create", "deleted " + awkward}, hook...)...)
 	command(t, s, "", "connector", "delete", "deleted "+awkward)
