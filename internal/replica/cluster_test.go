@@ -143,6 +143,7 @@ func (n *node) start() {
 		Node: n.id, Transport: nodeTransport{n, incarnation}, Clock: nodeClock{n.c.clock, n, incarnation}, Loops: n.c.loops,
 		Fatal: func(err error) { n.fatal = err },
 	}, n.store, n.c.tune)
+	n.c.t.Cleanup(n.host.pages.closeAll) // a store must not close while one of its checkpoints is being read
 	n.host.AllowHistories(func() bool { return n.c.histories })
 	n.machines = map[record.ShardID]*machine{}
 	for _, id := range n.c.groups {

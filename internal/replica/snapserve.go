@@ -90,6 +90,10 @@ func (g *Group) receiveSnapshot(from record.NodeID, m *SnapshotMessage) {
 		g.signOfLife(from)
 		if g.cut.durable >= m.Least {
 			g.host.work.addIfFew(func() { g.host.pages.serve(g, from, m) })
+		} else if g.isLeader && g.Applied() >= m.Least {
+			// A former leader has offered a later checkpoint than this one has. That replica may be
+			// gone, and an idle node never takes a checkpoint by itself.
+			g.host.startCut()
 		}
 	case WantData:
 		g.signOfLife(from)

@@ -193,6 +193,33 @@ func (c *cluster) offerLaterCheckpoint(l, f *node) {
 	c.until("another offer", func() bool { return f.group().fetch.least > at })
 }
 
+// The new leader's checkpoint is older than the one that was offered first, and no other is due.
+func TestSnapshotOfALeaderThatIsGone(t *testing.T) {
+	c := newCluster(t, 61, 3, smallLogs, func(c *cluster) { c.checkpointEvery = 1 << 20 })
+	old := c.leader()
+	voters := c.others(old)
+	checkpoint := func(nodes ...*node) {
+		c.must(old.propose(c.nextID(), 1, 10))
+		c.converge()
+		for _, n := range nodes {
+			n.host.StartCheckpoint()
+		}
+		c.run(time.Second)
+	}
+	checkpoint(old, voters[0], voters[1])
+	checkpoint(old)
+	c.drop = func(_, _ record.NodeID, m Message) bool { return m.Snapshot != nil }
+	learner := c.addNode(4)
+	old.group().Place(Place{Voters: []MemberID{1, 2, 3}, Learners: []MemberID{learner.member()}}, func(bool, error) {})
+	c.until("an offer", func() bool { return learner.group().fetch != nil })
+	old.crash()
+	c.drop = nil
+	if offered := learner.group().fetch.least; c.leader().group().cut.durable >= offered {
+		t.Fatalf("the new leader has a checkpoint at %d already", offered)
+	}
+	c.converge()
+}
+
 func TestAPartitionDeletedDuringASnapshotLeavesNoRecords(t *testing.T) {
 	c, l, f := lag(t, 60)
 	c.drop = func(_, to record.NodeID, m Message) bool {
