@@ -129,11 +129,16 @@ func (b *Backup) leads(g record.ShardID) bool {
 	return group != nil && group.IsLeader()
 }
 
-// addStreams creates the streams of new groups. Shards are only ever added, with higher ids.
+// addStreams creates the streams of new groups. Groups are never removed, but they appear in any
+// order: a restarted node knows its own replicas before its metadata has named the other shards.
 func (b *Backup) addStreams() {
-	all := slices.Clip(b.allStreams())
-	for _, id := range b.groups()[len(all):] {
-		all = append(all, &stream{id: id})
+	groups := b.groups()
+	if len(groups) == len(b.allStreams()) {
+		return
+	}
+	all := make([]*stream, len(groups))
+	for i, id := range groups {
+		all[i] = cmp.Or(b.stream(id), &stream{id: id})
 	}
 	b.streams.Store(&all)
 }

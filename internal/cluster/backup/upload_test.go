@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/record"
 	state "github.com/polylog-mq/polylog/internal/state/backup"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 	"github.com/polylog-mq/polylog/internal/testkit/buckettest"
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
@@ -156,4 +157,33 @@ func TestRunEndsDuringAnUpload(t *testing.T) {
 		n.backup.Run(ctx)
 		return nil
 	}))
+}
+
+// The restarted node has a replica of shard 5, and learns of shard 4 only when it replays its metadata.
+func TestShardsThatANodeLearnsOfOutOfOrder(t *testing.T) {
+	w := newWorld(t)
+	fs, self := crashfs.New(), []record.NodeID{1}
+	n := w.start(fs)
+	n.checkpoint()
+	w.frozen = true // a base would begin another checkpoint
+	key := []byte("k")
+	for _, cmd := range []member.Command{
+		&member.Found{Node: 1, Key: key, Authority: member.Authority{Certificate: key, Key: key}, Info: member.Info{Peers: "host:1", Level: member.HighestLevel}},
+		&member.Place{Shard: record.MetadataShard, Voters: self}, &member.Place{Shard: testShards, Voters: self},
+		&member.AddShards{Places: []member.Place{{Shard: 4, Voters: self}, {Shard: 5, Voters: self}}},
+	} {
+		w.await(func(done func(error)) { n.Metadata.ChangeMembers(cmd, func(_ member.Result, err error) { done(err) }) })
+	}
+	w.await(func(done func(error)) { n.AddReplica(5, 0, self, done) })
+	n.halt()
+	if n = w.open(fs, w.openStore(fs), nil); !slices.Equal(n.Shards(), []record.ShardID{1, 2, 3, 5}) {
+		t.Fatalf("the node starts with shards %v", n.Shards())
+	}
+	w.until("the node is ready", n.ready)
+	w.await(func(done func(error)) { n.AddReplica(4, 0, self, done) })
+	w.frozen = false
+	if cut := n.cut(); len(cut.Positions) != 6 {
+		t.Errorf("the cut has %+v", cut.Positions)
+	}
+	n.wantWhole()
 }
