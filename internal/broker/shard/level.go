@@ -51,7 +51,7 @@ func (n *Node) FeatureLevel() uint32 {
 // RequireLevel calls done(nil) once the feature level is at least level; call it before
 // proposing a command of that level. A single node raises its data format and logs the level
 // first. A cluster whose upgrade is not final answers ErrUpgradeUnfinished, and so does a node
-// that cannot write its new format. Other errors are those of Proposer.Propose.
+// that cannot write its new format. Other errors are those of ReadBarrier and Proposer.Propose.
 //
 // Calls are answered in order, on any goroutine and possibly before RequireLevel returns. done
 // must not block.
@@ -75,12 +75,24 @@ func (n *Node) RequireLevel(level uint32, done func(error)) {
 	}
 }
 
-// raiseLevel raises a single node to the program's feature level, and answers the waiters.
+// raiseLevel raises a single node to the program's feature level, and answers the waiters. It begins
+// with a read barrier: a member that is still replaying its metadata also looks like a single node,
+// and would log a command that older members cannot read.
 func (n *Node) raiseLevel() {
-	if n.FeatureLevel() >= member.HighestLevel {
-		n.answerLevelWaiters(ErrUpgradeUnfinished)
-		return
-	}
+	n.ReadBarrier(record.MetadataShard, func(err error) {
+		switch s := n.level.members.Load(); {
+		case err != nil:
+			n.answerLevelWaiters(err)
+		case s.Founded() || s.FeatureLevel() >= member.HighestLevel:
+			n.answerLevelWaiters(ErrUpgradeUnfinished)
+		default:
+			n.logLevelAlone()
+		}
+	})
+}
+
+// logLevelAlone raises the data format, logs the feature level, and answers the waiters.
+func (n *Node) logLevelAlone() {
 	n.RunInBackground(func() {
 		if err := n.Store.RaiseFormat(member.HighestLevel); err != nil {
 			n.answerLevelWaiters(fmt.Errorf("%w (%w)", ErrUpgradeUnfinished, err))

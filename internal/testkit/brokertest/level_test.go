@@ -1,9 +1,11 @@
 package brokertest
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -36,5 +38,23 @@ func TestLevelOfASingleNode(t *testing.T) {
 	}
 	if n = n.Restart(); n.FeatureLevel() != 2 || n.Metadata.Members().Founded() {
 		t.Errorf("level %d after a restart; in a cluster: %t", n.FeatureLevel(), n.Metadata.Members().Founded())
+	}
+}
+
+// A member's checkpoint may be older than its cluster. Until it has replayed its log it looks like a
+// single node, but it must keep the format that the cluster's older programs can read.
+func TestARestartedMemberKeepsItsLevel(t *testing.T) {
+	n := Start(t, Options{})
+	found := foundCommand(n.NodeID())
+	found.Info.Level = 1
+	n.changeMembers(found)
+	if n = n.Crash(false); n.Metadata.Members().Founded() {
+		t.Fatal("the checkpoint has the cluster already")
+	}
+	var answers []error
+	n.RequireLevel(member.Level2, func(err error) { answers = append(answers, err) })
+	n.advanceUntil("RequireLevel is not answered", func() bool { return len(answers) > 0 })
+	if !errors.Is(answers[0], broker.ErrUpgradeUnfinished) || n.FeatureLevel() != 1 || n.Store.Format() != 1 {
+		t.Errorf("%v at level %d and format %d", answers, n.FeatureLevel(), n.Store.Format())
 	}
 }
