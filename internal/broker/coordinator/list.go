@@ -25,8 +25,9 @@ type listing[T any] struct {
 // returns the items' names and a function that describes one item; both functions run on the
 // shard's loop. Items created or deleted during the listing may be missing.
 func list[T any](co *Coordinator, done func([]T, error), what func(record.ShardID) (names []string, describe func(string) (T, bool))) {
-	l := &listing[T]{open: len(co.node.Shards()), done: done}
-	for _, id := range co.node.Shards() {
+	shards := co.node.Shards()
+	l := &listing[T]{open: len(shards), done: done}
+	for _, id := range shards {
 		s := co.node.Shard(id)
 		onLeader(s, func() {
 			names, describe := what(id)
