@@ -271,12 +271,14 @@ func (p *planner) admitLearners() {
 	}
 }
 
-// retireFree retires the nodes that are emptied and not wanted any more.
+// retireFree retires the nodes that are emptied and not wanted any more. A retiring successor waits
+// for the node that it replaces, which would otherwise count as a member in good standing again.
 func (p *planner) retireFree() {
 	for _, n := range p.s.Nodes() {
 		h := p.byID[n.ID]
 		unwanted := h != nil && h.successor != nil || p.f.Nodes[n.ID].Silent >= max(retireAfter, p.f.RepairAfter) && !p.manySilent
-		if (unwanted || n.Retiring) && p.s.free(n.ID) {
+		retiring := n.Retiring && !slices.ContainsFunc(p.nodes, func(o *host) bool { return h != nil && o.successor == h })
+		if (unwanted || retiring) && p.s.free(n.ID) {
 			p.out.Commands = append(p.out.Commands, &Retire{Node: n.ID, IfRetiring: !unwanted})
 			return // it changes the metadata group, so the next one waits for Placed
 		}

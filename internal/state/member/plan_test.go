@@ -35,6 +35,18 @@ func joining(racks string) func(*cluster) {
 	}
 }
 
+// onlyMetadataWorks runs the planner for a while in which no data shard makes progress.
+func onlyMetadataWorks(c *cluster) {
+	for range 10 {
+		planOnce(c)
+		asked := 0
+		c.work(func() bool {
+			asked++
+			return asked == 1
+		})
+	}
+}
+
 // planOnce logs one plan and lets no node work.
 func planOnce(c *cluster) { c.plan(maxShards) }
 
@@ -170,6 +182,11 @@ var plans = []struct {
 		"a successor in the wrong rack", "abc",
 		steps{replacing(2, 'a')},
 		"nodes [1 3 4], replicas [12 12 12], 3 metadata voters, 2 racks, moves [replace]",
+	},
+	{
+		"a successor retires before its predecessor is emptied", "----",
+		steps{replacing(2, '-'), retiring(5), onlyMetadataWorks},
+		"nodes [1 3 4], replicas [12 12 12], 3 metadata voters, 3 racks, moves [replace]",
 	},
 	{"retire", "----", steps{retiring(1)}, "nodes [2 3 4], replicas [12 12 12], 3 metadata voters, 3 racks, moves [retire]"},
 	{
