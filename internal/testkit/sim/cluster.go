@@ -182,7 +182,7 @@ func (w *world) unfinished() string {
 		}
 		low, high := ^record.Index(0), record.Index(0)
 		w.alive(func(n *node) {
-			if grp := n.host.Group(g); grp != nil && (!w.o.scales() || w.roster.latest.Placement(g).Has(n.id)) {
+			if grp := n.host.Group(g); grp != nil && w.shouldHold(n, g) {
 				low, high = min(low, grp.Applied()), max(high, grp.Applied())
 			}
 		})

@@ -336,8 +336,12 @@ func (w *world) drain(n *node, down time.Duration) {
 	p.spawn(func() {
 		p.members.Leave()
 		w.after(clientLatency, func() {
-			if !w.healed && !p.over() {
-				n.stop()
+			if p.over() {
+				return
+			}
+			if n.stop(); w.healed { // a node that has left is never again fit to get replicas
+				n.restart()
+			} else {
 				w.after(down, n.restart)
 			}
 		})

@@ -18,6 +18,9 @@ func (m *mirrorClient) verify() {
 			if n.damaged {
 				return
 			}
+			if !m.w.shouldHold(n, p.Shard()) {
+				continue
+			}
 			if err := m.verifyCopy(p, logs[i], m.ends[i].End, i == 0); err != nil {
 				m.w.fail("node %d, %s/%d: %v", n.id, p.Topic().Name, p.Number(), err)
 			}

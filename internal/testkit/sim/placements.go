@@ -130,6 +130,11 @@ func (r *roster) unbalanced() string {
 	return ""
 }
 
+// shouldHold reports whether a node with data is meant to have a replica of a group.
+func (w *world) shouldHold(n *node, g record.ShardID) bool {
+	return !w.o.scales() || w.roster.latest.Placement(g).Has(n.id)
+}
+
 // holder returns a running node that serves a shard from its own replica, nil if there is none. It
 // prefers one with a sound disk.
 func (w *world) holder(g record.ShardID) (found *node) {

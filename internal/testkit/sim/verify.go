@@ -68,7 +68,7 @@ func (w *world) verifyPartition(l *partitionLog) {
 		case p == nil:
 			w.fail("node %d does not know %s", n.id, l.name)
 			return
-		case w.o.scales() && !w.roster.latest.Placement(p.Shard()).Has(n.id):
+		case !w.shouldHold(n, p.Shard()):
 			return
 		}
 		have, ok := w.readAll(n, p, l)
