@@ -1,9 +1,14 @@
 package queues
 
 import (
+	"time"
+
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
+
+// deadLetterPatience is how long an empty Receive waits for its dead letters, whose target may be unavailable.
+const deadLetterPatience = time.Second
 
 // deadWaiter waits until a queue's dead letters have been moved, up to the sequence number in
 // its field last.
@@ -26,6 +31,23 @@ func (x *Queues) DeadLettersMoved(queues []record.PartitionID, done func()) {
 		}
 		q.shard.Post(func() { q.waitForDead(id, all) })
 	}
+}
+
+// answerAfterDeadLetters gives a Receive its empty answer once the records that it has dead-lettered are in
+// their targets, where its client may look next, or after deadLetterPatience.
+func (d *dispatcher) answerAfterDeadLetters(g *request) {
+	q, id, answered := d.q, d.part.ID(), false
+	answer := func(error) {
+		if !answered {
+			answered = true
+			g.answer(nil, nil)
+		}
+	}
+	if g.patience != nil {
+		g.patience.Stop()
+	}
+	g.patience = q.clock.AfterFunc(deadLetterPatience, func() { q.shard.Post(func() { answer(nil) }) })
+	q.shard.Post(func() { q.waitForDead(id, answer) }) // after the dispatcher has reported its decisions
 }
 
 // waitForDead calls done once the present dead letters of a queue are moved.

@@ -104,9 +104,12 @@ type request struct {
 	timeout    clock.Timer   // nil if it has none
 	// cancelled is set once the caller no longer wants the answer.
 	cancelled bool
-	// patience is nil until a Receive waits for the bucket. It sets impatient; see loadPatience.
+	// patience is nil until a Receive waits for the bucket, where it sets impatient (see loadPatience), or
+	// for its dead letters.
 	patience  clock.Timer
 	impatient bool
+	// deadLettered is set if a record has reached its receive limit while this request was being served.
+	deadLettered bool
 }
 
 // fail answers the request with an error.

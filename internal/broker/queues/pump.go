@@ -42,6 +42,9 @@ func (d *dispatcher) pump() (more bool) {
 		}
 		if d.overReceiveLimit(f) {
 			d.MarkDead(w, d.found(f), lease.ReceiveLimit, 0)
+			for _, g := range d.requests {
+				g.deadLettered = true
+			}
 			continue
 		}
 		size := f.record.MaxSize()
@@ -93,6 +96,8 @@ func (d *dispatcher) flushRequest(g *request) {
 	case g.waits:
 		g.element = d.waiting.PushBack(g)
 		d.SetWaitingReceives(d.waiting.Len())
+	case g.receive != nil && g.deadLettered:
+		d.answerAfterDeadLetters(g)
 	case g.receive != nil:
 		g.answer(nil, nil)
 	default:

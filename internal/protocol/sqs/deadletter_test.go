@@ -33,3 +33,20 @@ func TestDeadLetterKeepsItsFirstReceive(t *testing.T) {
 		c.must("ReceiveMessage", url+"}") // dead-letters the message
 	}
 }
+
+// A client that looks into the dead-letter queue right after an empty receive finds the message there.
+func TestEmptyReceiveWaitsForItsDeadLetter(t *testing.T) {
+	b := brokertest.RunningCluster(t, nil).Gateway
+	c := &client{t: t, handler: aws.New(aws.Options{Services: []aws.Service{New(Options{Engine: Over(b), Access: access.Policy{}})}})}
+	c.create("dead")
+	c.create("work", redrivePolicy, `{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:dead","maxReceiveCount":1}`)
+	for round := range 10 {
+		c.must("SendMessage", `{"QueueUrl":"work","MessageBody":"x"}`)
+		m := c.must("ReceiveMessage", `{"QueueUrl":"work","WaitTimeSeconds":20}`)["Messages"].([]any)[0].(map[string]any)
+		c.must("ChangeMessageVisibility", `{"QueueUrl":"work","VisibilityTimeout":0,"ReceiptHandle":"`+m["ReceiptHandle"].(string)+`"}`)
+		c.must("ReceiveMessage", `{"QueueUrl":"work"}`)
+		if got, _ := c.must("ReceiveMessage", `{"QueueUrl":"dead"}`)["Messages"].([]any); len(got) != 1 {
+			t.Fatalf("round %d: the dead-letter queue has %d messages", round, len(got))
+		}
+	}
+}
