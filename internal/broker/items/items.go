@@ -168,7 +168,7 @@ func (x *Items) askTable(t tableID, list bool) (*tableQuery, error) {
 // CountItems returns how many items a table has in all shards, at a cost that does not depend
 // on their number. An expired item may still be counted for expiryGrace.
 func (x *Items) CountItems(tenant, table string) (n int, err error) {
-	replies, err := awaitAll(x.node, func() *tableQuery { return &tableQuery{items: x, table: tableID{tenant, table}} })
+	replies, err := awaitEach(x.node, x.node.Shards(), func() *tableQuery { return &tableQuery{items: x, table: tableID{tenant, table}} })
 	for _, q := range replies {
 		n += q.count
 	}

@@ -20,12 +20,13 @@ type shardCursor struct {
 // iteration is yielded exactly once. An error ends the iteration.
 func (x *Items) ItemsFrom(tenant, table string, from uint64) iter.Seq2[item.Position, error] {
 	return func(yield func(item.Position, error) bool) {
-		pages, err := awaitAll(x.node, func() *orderQuery {
+		shards := x.node.Shards() // read once, because shards may be added meanwhile
+		pages, err := awaitEach(x.node, shards, func() *orderQuery {
 			return &orderQuery{items: x, table: tableID{tenant, table}, from: item.Position{Hash: from}, size: firstPage}
 		})
 		var cursors []*shardCursor
-		for i, id := range x.node.Shards()[:len(pages)] {
-			cursors = append(cursors, &shardCursor{id, pages[i]})
+		for i, page := range pages {
+			cursors = append(cursors, &shardCursor{shards[i], page})
 		}
 		for err == nil {
 			for i := 0; i < len(cursors) && err == nil; i++ {
@@ -57,10 +58,10 @@ func (c *shardCursor) fill() error {
 	return nil
 }
 
-// awaitAll is shard.QueryAll for a caller that may block.
-func awaitAll[Q shard.Query](n *shard.Node, create func() Q) (all []Q, err error) {
+// awaitEach is shard.QueryEach for a caller that may block.
+func awaitEach[Q shard.Query](n *shard.Node, ids []record.ShardID, create func() Q) (all []Q, err error) {
 	answered := make(chan struct{})
-	shard.QueryAll(n, shard.Recent, create, func(replies []Q, failure error) {
+	shard.QueryEach(n, ids, shard.Recent, create, func(replies []Q, failure error) {
 		all, err = replies, failure
 		close(answered)
 	})
