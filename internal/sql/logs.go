@@ -31,6 +31,8 @@ type logs struct {
 	// topics has the latest view of each topic. A topic that is created again is another topic.
 	topics     map[string]*shard.Topic
 	partitions int
+	// recoveries has the Recoveries of each shard when the query first used it.
+	recoveries map[record.ShardID]uint32
 	// unsettled is nil if all records of queues are read. Otherwise it has, by queue, the part of the
 	// log about which the queue's leader was last asked.
 	unsettled map[record.PartitionID]*window
@@ -62,7 +64,7 @@ type window struct {
 
 // openLogs returns when this node has all records that were committed to the topics before the call.
 func (c *caller) openLogs(ctx context.Context, names []string, onlyUnsettled bool) (*logs, error) {
-	l := &logs{engine: c.engine, registry: c.registry(), topics: map[string]*shard.Topic{}}
+	l := &logs{engine: c.engine, registry: c.registry(), topics: map[string]*shard.Topic{}, recoveries: map[record.ShardID]uint32{}}
 	if onlyUnsettled {
 		l.unsettled = map[record.PartitionID]*window{}
 	}
@@ -103,9 +105,15 @@ func (l *logs) Partitions(topic string) (int, error) {
 
 // partition returns a partition's log. The query's reads and its waiter renew the bounds of a remote one.
 func (l *logs) partition(topic string, number int) (*shard.Log, error) {
-	switch p := l.topics[topic].Partitions[number]; {
+	p := l.topics[topic].Partitions[number]
+	if _, used := l.recoveries[p.Shard()]; !used {
+		l.recoveries[p.Shard()] = p.Recoveries()
+	}
+	switch err := p.CheckRecoveries(l.recoveries[p.Shard()]); {
 	case p.Deleted():
 		return nil, deletedTopic(topic)
+	case err != nil:
+		return nil, readError(topic, err)
 	case p.Undefined():
 		return nil, exec.ErrNotYet
 	default:

@@ -77,8 +77,11 @@ func (source) Position(_ []byte, changed []plugin.Offset) ([]byte, error) {
 
 type sink struct{ numbers }
 
-// RunSink rejects the row 3. With hold, it never advances.
+// RunSink rejects the row 3. With hold, it never advances. A count is an offset that it keeps outside.
 func (s sink) RunSink(ctx context.Context, task plugin.SinkTask) error {
+	if offset := s.config.Int("count"); offset > 0 {
+		task.SeekTo(0, offset)
+	}
 	for task.Report(nil); ; {
 		records, err := task.Poll(ctx, 100, time.Hour)
 		for i := 0; i < len(records) && err == nil; i++ {
@@ -120,8 +123,10 @@ type cluster struct {
 	forgotten atomic.Int32
 }
 
-func start(t *testing.T) *cluster {
-	c, logger := &cluster{t: t, broker: brokertest.Running(t), secrets: t.TempDir()}, slog.New(slog.DiscardHandler)
+func start(t *testing.T) *cluster { return startOn(t, brokertest.Running(t)) }
+
+func startOn(t *testing.T, b *broker.Broker) *cluster {
+	c, logger := &cluster{t: t, broker: b, secrets: t.TempDir()}, slog.New(slog.DiscardHandler)
 	settings := []plugin.Setting{{Name: "count", Type: plugin.Int}, {Name: "password", Type: plugin.Password}, {Name: "hold", Type: plugin.Boolean}}
 	c.Service = connect.New(connect.Options{
 		Broker: c.broker, Clock: clock.System(), Scheduler: clock.Goroutines{}, Logger: logger,
@@ -271,6 +276,22 @@ func TestDeletedSinkKeepsItsStateUnlessItsGroupMoves(t *testing.T) {
 	recreate(false, func(done func(error)) { c.broker.Groups.DeleteGroup(shard.NoClient, "connect-Keeper", done) }, "at 0 with []")
 	recreate(false, move, "at 4 with []")
 	recreate(true, nothing, "at 0 with []")
+}
+
+func TestSinkStopsAtAnOffsetFromBeforeARecovery(t *testing.T) {
+	b, host := brokertest.RunningAlone(t)
+	c, ctx := startOn(t, b), t.Context()
+	c.await(c.put("Source", "count=1 topic.creation.default.partitions=1"), `"records":1`, `"lag":0`)
+	x := c.put("Sink", "topics=rows")
+	c.await(x, `"records":1`, `"lag":0`)
+	c.must(c.SetState(ctx, x, rest.Stopped))
+	c.must(brokertest.RecoverAlone(b, host, b.Metadata.TopicOf("", "rows").Partitions[0].Shard(), broker.Await))
+	c.await(c.put("Source", "count=3"), `"records":3`, `"lag":0`)
+	x = c.put("Sink", "topics=rows count=2")
+	c.must(c.SetState(ctx, x, rest.Running))
+	c.await(x, `"state":"FAILED"`, "the offset 2 of partition 0", "it continued at 1")
+	c.await(c.put("Sink", "topics=rows count=1"), `"records":3`, `"lag":0`)
+	c.await(c.put("Sink", "topics=rows count=2"), `"records":4`, `"lag":0`) // the offset is now of the new history
 }
 
 func TestTransforms(t *testing.T) {

@@ -120,6 +120,9 @@ func (r *Request) check() (rest.Config, error) {
 // Its class must exist. It does not block.
 func (s *Service) Definition(owner access.Principal, tenant string, config rest.Config) *jobstate.Create {
 	sp := &spec{Config: config, Sink: s.Class(config[className]).Sink}
+	if sp.Sink {
+		sp.Recoveries = s.recoveries()
+	}
 	cmd := &jobstate.Create{Job: job.Job{Tenant: tenant, Kind: KindName, Name: config[nameName], Owner: metadata.OwnerOf(owner), Spec: sp.encode()}}
 	cmd.Tasks = s.missingTasks(&cmd.Job, sp)
 	return cmd

@@ -180,7 +180,7 @@ func (s *Service) setSinkOffsets(ctx context.Context, c *Connector, offsets []pl
 		changed = append(changed, plugin.Partition{Topic: in.topic.Name, TopicID: in.topic.UUID, Number: in.Number(), Offset: offset})
 	}
 	if sp.Reset++; len(offsets) == 0 {
-		sp.Cleared, sp.Starts = sp.Reset, nil
+		sp.Cleared, sp.Starts, sp.Recoveries = sp.Reset, nil, s.recoveries()
 		for _, in := range inputs {
 			note(in, -1)
 		}
@@ -191,7 +191,7 @@ func (s *Service) setSinkOffsets(ctx context.Context, c *Connector, offsets []pl
 			return err
 		}
 		note(in, offset)
-		sp.setStart(keyOf(in), offset)
+		sp.setStart(keyOf(in), offset, in.Recoveries())
 	}
 	keeper, secrets, err := instance[plugin.OffsetKeeper](s, c)
 	if err != nil || keeper == nil {

@@ -27,6 +27,8 @@ type position struct {
 	topics []record.TopicID
 	// inputs also has the partitions that the sink no longer reads, as long as their topics exist.
 	inputs []inputPosition
+	// recoveries is the number of the shard's recoveries that the sink's offsets have been checked against.
+	recoveries uint32
 
 	// revision and epoch identify the job and the claim under which the rest was committed.
 	revision, epoch uint64
@@ -103,6 +105,7 @@ func (p *position) fields(f *codec.Fields) {
 		codec.Int(f, &fact.Number)
 		f.String(&fact.Warning)
 	})
+	codec.Uint(f, &p.recoveries)
 }
 
 func inputFields(f *codec.Fields, in *inputPosition) {

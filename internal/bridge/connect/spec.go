@@ -42,6 +42,8 @@ type spec struct {
 	Starts []start `json:"starts,omitempty"`
 	// Left are the offsets that a deleted sink's group had at the deletion.
 	Left []start `json:"left,omitempty"`
+	// Recoveries has the number of each shard's recoveries at the sink's creation, or when all its offsets were last deleted.
+	Recoveries map[record.ShardID]uint32 `json:"recoveries,omitempty"`
 	// TopicsReset counts the requests to forget the topics that a source has written.
 	TopicsReset uint64 `json:"topicsReset,omitempty"`
 }
@@ -51,11 +53,13 @@ type start struct {
 	partitionKey
 	Offset int64  `json:"offset"`
 	Reset  uint64 `json:"reset,omitempty"`
+	// Recoveries is the number of the shard's recoveries when a user set the offset.
+	Recoveries uint32 `json:"recoveries,omitempty"`
 }
 
 // setStart makes a partition's task continue at an offset, as part of the change that Reset counts.
-func (s *spec) setStart(key partitionKey, offset int64) {
-	s.Starts = append(slices.DeleteFunc(s.Starts, func(old start) bool { return old.partitionKey == key }), start{key, offset, s.Reset})
+func (s *spec) setStart(key partitionKey, offset int64, recoveries uint32) {
+	s.Starts = append(slices.DeleteFunc(s.Starts, func(old start) bool { return old.partitionKey == key }), start{key, offset, s.Reset, recoveries})
 }
 
 // followGroup prepares a deleted sink to run again, given its group's offsets. Where someone has moved or
@@ -64,12 +68,12 @@ func (s *spec) followGroup(offsets []start) {
 	s.Reset++
 	for _, old := range s.Left {
 		if !slices.Contains(offsets, old) {
-			s.setStart(old.partitionKey, -1)
+			s.setStart(old.partitionKey, -1, 0)
 		}
 	}
 	for _, now := range offsets {
 		if !slices.Contains(s.Left, now) {
-			s.setStart(now.partitionKey, now.Offset)
+			s.setStart(now.partitionKey, now.Offset, 0)
 		}
 	}
 	s.Left = nil

@@ -71,13 +71,17 @@ func (t *task) openInputs() error {
 		if err != nil {
 			return cmp.Or(reopenIfGone(t.service.broker.Jobs.Topic(key.Topic)), err)
 		}
+		in := &input{Partition: plugin.Partition{Topic: topic.Name, TopicID: topic.UUID, Number: key.Number}, key: key, log: log}
 		at := p.find(key, t.spec)
 		if at.offset < 0 && latest {
 			at.offset = int64(log.End())
+			if end, recovered := t.recoveredEnd(in); recovered { // the position may be among the lost entries
+				at.offset = min(at.offset, end)
+			}
 		} else if at.offset < 0 {
 			at.offset = int64(log.Start())
 		}
-		t.inputs = append(t.inputs, &input{Partition: plugin.Partition{Topic: topic.Name, TopicID: topic.UUID, Number: key.Number}, key: key, log: log})
+		t.inputs = append(t.inputs, in)
 		positions, t.shared.poll.next = append(positions, at), append(t.shared.poll.next, at.offset)
 		at.rejected = slices.Clone(at.rejected)
 		t.opened = append(t.opened, at)
@@ -125,6 +129,9 @@ func (t *task) serveInputs(budget job.Budget) (unread bool, _ error) {
 
 // fill copies records from the inputs in turn, until the request or the step has reached a limit.
 func (t *task) fill(p *poll, budget job.Budget) error {
+	if err := t.checkRecoveries(p); err != nil {
+		return err
+	}
 	size := 0
 	for n := range t.inputs {
 		i := (t.first + n) % len(t.inputs)

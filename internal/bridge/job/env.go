@@ -61,6 +61,8 @@ func newEnv(r *runner) (*Env, error) {
 		in := &Input{runner: r, env: e, partition: p, next: source.Start, sender: notInbox}
 		if p.Shard() != r.home {
 			in.foreign = &foreignSource{}
+		} else if end, ok := in.RecoveredEnd(source.Recoveries); ok {
+			in.next = min(in.next, end)
 		}
 		if i < len(claimed.Offsets) {
 			in.next = claimed.Offsets[i]
@@ -124,6 +126,9 @@ func (e *Env) Position() []byte { return e.startPosition }
 
 // Epoch returns the epoch of the task's claim, for commands that the shard fences like a commit.
 func (e *Env) Epoch() uint64 { return e.commit.Epoch }
+
+// Recoveries returns how often the task's home shard has been recovered.
+func (e *Env) Recoveries() uint32 { return e.runner.rt.broker.Jobs.Recoveries(e.runner.home) }
 
 // Source returns the input for Job.Tasks[Task].Sources[i].
 func (e *Env) Source(i int) *Input { return e.inputs[:len(e.Job.Tasks[e.Task].Sources)][i] }

@@ -115,6 +115,11 @@ func (in *Input) End() record.Offset { return in.bounds().Stable }
 // HighWatermark returns the end of the partition. It is above End while a transaction is open.
 func (in *Input) HighWatermark() record.Offset { return in.bounds().High }
 
+// RecoveredEnd is shard.Replica.RecoveredEnd for a partition of the home shard.
+func (in *Input) RecoveredEnd(recoveries uint32) (end record.Offset, ok bool) {
+	return in.partition.LastReplica().RecoveredEnd(recoveries)
+}
+
 func (in *Input) bounds() shard.Bounds {
 	switch {
 	case in.partition == nil:

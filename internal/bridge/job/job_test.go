@@ -275,3 +275,24 @@ func (r *rig) abort(p *shard.Partition, id string) {
 		r.t.Fatal(err)
 	}
 }
+
+// TestStartBeyondARecoveredEnd: the job was to begin at offset 5, but its source continues at 0.
+func TestStartBeyondARecoveredEnd(t *testing.T) {
+	r := &rig{t: t}
+	r.start(brokertest.Start(t, brokertest.Options{}))
+	in := r.Create("in", 1)
+	create := jobtest.Define("counting", in, r.Create("out", 3))
+	create.State, create.Tasks[3].Sources[0].Start = jobstate.Paused, 5
+	r.change(create)
+	r.id = r.Metadata.Jobs().Jobs.All()[0].ID
+	if err := brokertest.RecoverAlone(r.Broker, r.Host, in.Partitions[0].Shard(), r.Await); err != nil {
+		t.Fatal(err)
+	}
+	r.feed(0, 10)
+	if err := r.Await(func(done func(error)) {
+		r.Metadata.ChangeJob(nil, &jobstate.SetPaused{ID: r.id}, func(_ *job.Job, err error) { done(err) })
+	}); err != nil {
+		t.Fatal(err)
+	}
+	r.verify()
+}

@@ -23,6 +23,8 @@ type groups struct {
 	syncs    map[memberKey]*groupWait
 	sessions sessions
 	planners map[string]*planner // by group
+	// rewinding has the recovered shards for which an attempt of rewind is under way.
+	rewinding map[record.ShardID]bool
 }
 
 // memberKey names a member of a group.
@@ -30,7 +32,7 @@ type memberKey struct{ group, member string }
 
 func newGroups(all *Coordinator, s Shard) *groups {
 	g := &groups{all: all, s: s, joins: map[memberKey]*groupWait{}, syncs: map[memberKey]*groupWait{}}
-	g.planners = map[string]*planner{}
+	g.planners, g.rewinding = map[string]*planner{}, map[record.ShardID]bool{}
 	g.sessions.init(g)
 	return g
 }
@@ -148,6 +150,7 @@ func (g *groups) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 		g.proposeOwn(&group.Configure{Settings: wanted})
 	}
 	g.dropDeletedOffsets(g.state.Topics())
+	g.followRecoveries()
 }
 
 // proposeOwn proposes a command that no caller waits for. If it is lost, the next timer or

@@ -93,7 +93,7 @@ func surveyFields(f *codec.Fields, s *GroupSurvey) {
 	codec.Int(f, &s.Generation)
 	codec.Int(f, &s.TargetEpoch)
 	codec.Uint(f, &s.Cause.Reason)
-	f.Require(s.Cause.Reason <= group.ProtocolChanged, "reason of a rebalance")
+	f.Require(s.Cause.Reason <= group.ShardRecovered, "reason of a rebalance")
 	f.String(&s.Cause.Member)
 	f.String(&s.Cause.ClientHost)
 	codec.Int(f, &s.Cause.At)

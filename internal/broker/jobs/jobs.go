@@ -92,9 +92,12 @@ func (x *Jobs) Propose(home record.ShardID, command []byte, done func(job.Result
 	x.node.Shard(home).ProposeBulk(shard.KindTask, command, typed(done))
 }
 
+// Recoveries returns how often a shard that this node leads has been recovered.
+func (x *Jobs) Recoveries(home record.ShardID) uint32 { return x.node.Shard(home).Recoveries() }
+
 // OutboxName returns the job.Deliver.Outbox for an outbox in a shard that this node leads.
 func (x *Jobs) OutboxName(home record.ShardID, id record.PartitionID) record.PartitionID {
-	return job.OutboxName(id, x.node.Shard(home).Recoveries())
+	return job.OutboxName(id, x.Recoveries(home))
 }
 
 // Deliver sends records to their target's shard, and passes done the offset that the target

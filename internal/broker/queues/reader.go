@@ -22,6 +22,8 @@ type Reader struct {
 	q    *Queue
 	log  *shard.Log // nil before the first Fill
 	next record.Offset
+	// recoveries is the partition's Recoveries when the reader was created.
+	recoveries uint32
 	// seen is the watermark that the last read was limited by.
 	seen   record.Offset
 	buffer readBuffer
@@ -35,12 +37,12 @@ type Reader struct {
 // The reader counts as a consumer of the queue until Leave or Close.
 func (q *Queue) Read(from record.Offset) *Reader {
 	q.readers.Add(1)
-	return &Reader{q: q, next: from}
+	return &Reader{q: q, next: from, recoveries: q.part.Recoveries()}
 }
 
 // Browse is like Read, but counts neither as a consumer nor as deliveries.
 func (q *Queue) Browse(from record.Offset) *Reader {
-	r := &Reader{q: q, next: from, browsing: true}
+	r := &Reader{q: q, next: from, recoveries: q.part.Recoveries(), browsing: true}
 	r.left.Store(true)
 	return r
 }
@@ -50,8 +52,9 @@ func (r *Reader) StartAt(from record.Offset) { r.next = from }
 
 // Fill reads more records if Take has none left, and reports whether there are any now.
 // If not, the reader has reached the end. It may read the disk and wait for the bucket. Errors:
-// ErrUnknownQueue (it was deleted), ErrDamaged, ErrBucket, ErrStorage, ErrClosed, and for a remote
-// queue ErrUnavailable. At a remote queue, the end moves only while a Waiter waits for Interest or Skip.
+// ErrUnknownQueue (it was deleted), ErrDamaged, ErrBucket, ErrStorage, ErrClosed, that of
+// CheckRecoveries, and for a remote queue ErrUnavailable. At a remote queue, the end moves only while a
+// Waiter waits for Interest or Skip.
 func (r *Reader) Fill() (bool, error) {
 	ok, _, err := r.FillWithin(math.MaxInt)
 	return ok, err
@@ -70,6 +73,9 @@ func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
 		r.release()
 		if r.q.Deleted() {
 			return false, 0, route.ErrUnknownQueue
+		}
+		if err := r.q.part.CheckRecoveries(r.recoveries); err != nil {
+			return false, 0, fmt.Errorf("reading %q: %w", r.q.Name(), err)
 		}
 		r.next = max(r.next, r.log.LogStartOffset())
 		if r.seen = r.log.LastStable(); r.next >= r.seen {

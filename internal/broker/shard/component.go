@@ -54,6 +54,12 @@ type LocalityWatcher interface {
 	LocalityChanged()
 }
 
+// RecoveryWatcher is a component that is notified when Node.Recoveries has changed for any data shard.
+type RecoveryWatcher interface {
+	Component
+	ShardRecovered()
+}
+
 // PartitionComponent is a component that is also notified of changes to the shard's
 // partitions.
 type PartitionComponent interface {

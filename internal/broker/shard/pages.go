@@ -141,7 +141,7 @@ func (s *Shard) Restore(source replica.PageSource) error {
 	}
 	s.countDedupKeys()
 	s.RestoredSenders()
-	s.recoveries.Store(s.topics.Recoveries())
+	s.publishRecoveries()
 	gone := s.parts
 	s.parts = make(map[record.PartitionID]*Partition, len(gone))
 	for _, st := range s.topics.All() {

@@ -60,6 +60,7 @@ const (
 	QueryMirrorRecords
 	QueryMirrorState
 	QueryMirrorItems
+	QueryRecoveredEnds
 	numQueryKinds
 )
 

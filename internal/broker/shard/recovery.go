@@ -1,6 +1,9 @@
 package shard
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -21,6 +24,47 @@ func (s *Shard) Recoveries() uint32 {
 	return s.recoveries.Load()
 }
 
+func (s *Shard) publishRecoveries() {
+	s.recoveredEnds.Store(s.topics.RecoveredEnds())
+	s.recoveries.Store(s.topics.Recoveries())
+}
+
+// RecoveredEnd returns the lowest offset at which the partition has continued since its shard had been
+// recovered the given number of times. A reader whose position is that old must not continue above it. ok is
+// false if the partition has not been through a later recovery.
+func (p *Replica) RecoveredEnd(recoveries uint32) (end record.Offset, ok bool) {
+	return p.shard.recoveredEnds.Load().Since(p.id, recoveries)
+}
+
+// Recoveries returns the number of a shard's recoveries in this node's metadata. The shard may not have carried
+// out the last one yet. Any goroutine may call it.
+func (n *Node) Recoveries(id record.ShardID) uint32 {
+	if s := n.level.members.Load(); s != nil {
+		return s.Recovery(id).Count
+	}
+	return 0
+}
+
+// RecoveredShards returns the data shards whose Recoveries are above 0, in order.
+func (n *Node) RecoveredShards() []record.ShardID {
+	if n.FeatureLevel() < member.Level2 {
+		return nil
+	}
+	return slices.DeleteFunc(n.Shards(), func(id record.ShardID) bool { return n.Recoveries(id) == 0 })
+}
+
+// Recoveries is Node.Recoveries for the partition's shard.
+func (p *Partition) Recoveries() uint32 { return p.shard.node.Recoveries(p.shard.id) }
+
+// CheckRecoveries returns an error if Recoveries has changed from the given number. A reader that keeps its
+// position in memory must then stop, because the offsets below that position may be assigned again.
+func (p *Partition) CheckRecoveries(since uint32) error {
+	if p.Recoveries() == since {
+		return nil
+	}
+	return fmt.Errorf("shard %d was recovered during the read, and may have lost its last records: start reading again", p.shard.id)
+}
+
 // LetterNumber returns the number under which one of the shard's dead letters goes to another shard. A
 // recovered shard gives its own numbers again, and the targets would discard those as repeats.
 func (s *Shard) LetterNumber(own uint64) uint64 {
@@ -36,6 +80,19 @@ func (s *Shard) noteRecovery(r member.Recovery) {
 	if s.forgotten != r.Term {
 		s.forgotten = r.Term
 		s.Post(s.forgetLostHistory)
+		for _, id := range s.node.Shards() {
+			if other := s.node.Shard(id); other.Group() != nil {
+				other.Post(other.notifyRecoveryWatchers)
+			}
+		}
+	}
+}
+
+func (s *Shard) notifyRecoveryWatchers() {
+	for _, c := range s.components {
+		if w, ok := c.(RecoveryWatcher); ok {
+			w.ShardRecovered()
+		}
 	}
 }
 

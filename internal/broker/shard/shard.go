@@ -49,8 +49,9 @@ type Shard struct {
 	moving atomic.Bool
 	// lastParts holds the partitions of a dropped replica, until the store has removed them.
 	lastParts map[record.PartitionID]*Partition
-	// recoveries is topics.Recoveries, for other goroutines.
-	recoveries atomic.Uint32
+	// recoveries and recoveredEnds are those of topics, for other goroutines.
+	recoveries    atomic.Uint32
+	recoveredEnds atomic.Pointer[topic.RecoveredEnds]
 	// forgotten is the term of the last recovery that the node has noted. It belongs to the metadata
 	// group's loop.
 	forgotten record.Term
@@ -163,7 +164,7 @@ func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
 		return err
 	}
 	err = s.topics.Apply(e.Now, e.Term, cmd, &s.fx)
-	s.recoveries.Store(s.topics.Recoveries())
+	s.publishRecoveries()
 	result := TopicResult{Revision: s.topics.Revision()}
 	if c, ok := cmd.(*topic.DeleteRecords); ok {
 		if c.Before < 0 { // so that purged messages can be published again

@@ -140,6 +140,8 @@ type readPosition struct {
 	// while the key names the same stream.
 	at   *stream
 	next record.Offset
+	// recoveries is the partition's Recoveries when c.next was resolved.
+	recoveries uint32
 }
 
 // xread returns the entries after the given ids.
@@ -218,6 +220,7 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (*shard.Log, 
 	seen := log.LastStable()
 	w.add(st.part, seen)
 	if c.at == nil || c.at.part != st.part {
+		c.recoveries = st.part.Recoveries()
 		switch {
 		case c.end && c.at == nil:
 			c.next = seen
@@ -236,6 +239,8 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (*shard.Log, 
 		if c.end || c.last || c.next < seen { // cache the offset, unless future entries could still have ids below c.after
 			c.at = st
 		}
+	} else if err := st.part.CheckRecoveries(c.recoveries); err != nil {
+		return nil, err
 	}
 	if c.next >= seen || c.after == mostID {
 		return nil, nil

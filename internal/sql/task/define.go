@@ -141,7 +141,7 @@ func (s *Spec) firstTasks(topics map[record.TopicID]*shard.Topic) (tasks []job.T
 func (s *Spec) appendReaders(tasks []job.TaskDefinition, stage int, t *shard.Topic, from int) []job.TaskDefinition {
 	for _, p := range t.Partitions[min(from, len(t.Partitions)):] {
 		tasks = append(tasks, job.TaskDefinition{
-			Home: p.Shard(), Sources: []jobstate.Source{{Topic: t.ID, Partition: p.Number()}},
+			Home: p.Shard(), Sources: []jobstate.Source{{Topic: t.ID, Partition: p.Number(), Recoveries: p.Recoveries()}},
 			Changelog: exec.HasState(s.Plan.Stages[stage]), Spec: encodeID(exec.TaskID{Stage: stage, Index: int(p.Number())}),
 		})
 	}

@@ -22,6 +22,7 @@ const (
 	MemberReplaced
 	TopicsChanged
 	ProtocolChanged
+	ShardRecovered
 )
 
 var reasons = [...]struct{ name, text string }{
@@ -35,6 +36,7 @@ var reasons = [...]struct{ name, text string }{
 	MemberReplaced:      {"restart", "restarted"},
 	TopicsChanged:       {"topics", "a subscribed topic was created, deleted or given more partitions"},
 	ProtocolChanged:     {"protocol", "the group went back to the classic protocol"},
+	ShardRecovered:      {"recovery", "the shard of a subscribed partition was recovered"},
 }
 
 // String returns one word, fit for the label of a metric.

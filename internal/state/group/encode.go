@@ -24,6 +24,7 @@ const (
 	kindOverdue       = 15 // Expire with Overdue
 	kindEnsureShare   = 16
 	kindCopy          = 17
+	kindRewind        = 18
 )
 
 // The bits of a Join's flag byte.
@@ -60,6 +61,8 @@ func Decode(b []byte) (Command, error) {
 	case kindCopy:
 		commit := decodeCommit(r)
 		c = &Copy{commit.Group, commit.Topics}
+	case kindRewind:
+		c = decodeRewind(r)
 	case kindDelete:
 		c = &Delete{Group: r.name()}
 	case kindDeleteOffsets:

@@ -31,6 +31,7 @@ func samples() []Command {
 		&Delete{Group: "g"},
 		&DeleteOffsets{Group: "g", Topics: []DeleteTopic{{Topic: 1, Name: "t", Partitions: []int32{0, 5}}, {Topic: 2}}},
 		&Forget{Topics: []record.TopicID{1, 1 << 60}},
+		&Rewind{Shard: 3, After: 0, Count: 2, Topics: []CommitTopic{{Topic: 1, Name: "t", Partitions: []CommitPartition{{Partition: 3, Offset: 5}}}}},
 		&Enlist{Group: "g", Producer: 7, Epoch: 1, Number: 1 << 50},
 		&TxnCommit{Producer: 7, Epoch: 1, Commit: Commit{
 			Group: "g", Generation: -1, Retention: -1,

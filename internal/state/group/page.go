@@ -18,6 +18,7 @@ const (
 	pageTxn     byte = 5 // one per producer with a transaction
 	pageTarget  byte = 6 // one per Consumer or Share group
 	pageCopied  byte = 7 // one per group whose offsets all come from a Copy
+	pageRewound byte = 8 // one per recovered shard
 )
 
 // pageVersion begins the value of every page.
@@ -27,7 +28,7 @@ type pageKey struct {
 	kind   byte
 	group  string
 	member string // pageMember
-	number uint64 // the page number for pageOffsets, the producer id for pageTxn
+	number uint64 // the page number for pageOffsets, the producer id for pageTxn, the shard for pageRewound
 }
 
 func (k pageKey) append(dst []byte) []byte {
@@ -40,6 +41,8 @@ func (k pageKey) append(dst []byte) []byte {
 		dst = codec.AppendBytes(dst, k.member)
 	case pageOffsets, pageTxn:
 		dst = codec.AppendBytes(dst, k.group)
+		dst = codec.AppendUvarint(dst, k.number)
+	case pageRewound:
 		dst = codec.AppendUvarint(dst, k.number)
 	}
 	return dst
@@ -56,6 +59,8 @@ func decodePageKey(b []byte) (pageKey, error) {
 		k.group, k.member = r.name(), r.name()
 	case pageOffsets, pageTxn:
 		k.group, k.number = r.name(), r.uint64()
+	case pageRewound:
+		k.number = uint64(r.uint32())
 	default:
 		r.Fail("a page of kind %d", k.kind)
 	}
@@ -82,6 +87,10 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	dst = append(dst, pageVersion)
 	if k.kind == pageShard {
 		return appendSettings(codec.AppendUvarint(dst, s.term), s.settings), true
+	}
+	if k.kind == pageRewound {
+		count := s.rewound[record.ShardID(k.number)]
+		return codec.AppendUvarint(dst, count), count > 0
 	}
 	g := s.groups[k.group]
 	if g == nil {
@@ -255,7 +264,7 @@ func (s *State) RestorePage(key, value []byte) error {
 		r.Fail("version %d of a page, this program knows %d", v, pageVersion)
 	}
 	g := s.groups[k.group]
-	if g == nil && k.kind != pageShard {
+	if g == nil && k.kind != pageShard && k.kind != pageRewound {
 		g = newGroup(k.group, 0)
 		g.loaded = false
 		s.groups[k.group] = g
@@ -263,6 +272,8 @@ func (s *State) RestorePage(key, value []byte) error {
 	switch k.kind {
 	case pageShard:
 		s.term, s.settings = record.Term(r.uint64()), decodeSettings(r)
+	case pageRewound:
+		s.rewound[record.ShardID(k.number)] = r.uint32()
 	case pageGroup:
 		g.load(r)
 	case pageCopied:

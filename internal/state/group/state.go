@@ -18,12 +18,14 @@ type State struct {
 	expiries queue                  // by the next expiry check
 	held     record.LogTime         // expiry is suspended until this time
 	pages    *page.Set[pageKey]
+	// rewound has the Count of the last Rewind for each recovered shard.
+	rewound map[record.ShardID]uint32
 }
 
 // New returns a state without groups.
 func New() *State {
 	s := &State{settings: DefaultSettings(), groups: map[string]*group{}, topics: map[record.TopicID]int{}}
-	s.pages = page.New(s.encodePage)
+	s.pages, s.rewound = page.New(s.encodePage), map[record.ShardID]uint32{}
 	return s
 }
 
@@ -102,6 +104,9 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 		return s.deleteOffsets(c)
 	case *Forget:
 		s.forget(c)
+		return Reply{}
+	case *Rewind:
+		s.rewind(now, c, fx)
 		return Reply{}
 	case *Enlist:
 		return Reply{Err: s.enlist(now, c)}

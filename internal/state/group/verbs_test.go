@@ -134,6 +134,18 @@ var commands = map[string]func(*harness, *args) Command{
 		}
 		return c
 	},
+	// rewind SHARD AFTER COUNT TOPIC/PARTITION@END...
+	"rewind": func(_ *harness, a *args) Command {
+		c := &Rewind{Shard: record.ShardID(a.number(a.word(0))), After: uint32(a.number(a.word(1))), Count: uint32(a.number(a.word(2)))}
+		for _, w := range a.words[3:] {
+			topic, rest, _ := strings.Cut(w, "/")
+			partition, end, _ := strings.Cut(rest, "@")
+			c.Topics = append(c.Topics, CommitTopic{
+				Topic: a.topic(topic), Name: topic, Partitions: []CommitPartition{{Partition: int32(a.number(partition)), Offset: record.Offset(a.number(end))}},
+			})
+		}
+		return c
+	},
 	// configure [delay=D] [max=N] [retention=D]
 	"configure": func(_ *harness, a *args) Command {
 		return &Configure{Settings{

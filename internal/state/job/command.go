@@ -214,6 +214,7 @@ func appendTasks(dst []byte, tasks []Task) []byte {
 		dst = codec.AppendUvarint(codec.AppendBytes(dst, t.Spec), uint(len(t.Sources)))
 		for _, s := range t.Sources {
 			dst = codec.AppendVarint(codec.AppendVarint(codec.AppendUvarint(dst, s.Topic), s.Partition), s.Start)
+			dst = codec.AppendUvarint(dst, s.Recoveries)
 		}
 	}
 	return dst
@@ -222,8 +223,8 @@ func appendTasks(dst []byte, tasks []Task) []byte {
 func readTasks(r *codec.Reader) (tasks []Task) {
 	for range r.Count(math.MaxInt32, 5) {
 		t := Task{Home: readShard(r), Stage: r.Byte(), Changelog: r.Bool(), Spec: readBlob(r)}
-		for range r.Count(math.MaxInt32, 3) {
-			t.Sources = append(t.Sources, Source{record.TopicID(readNumber(r)), readInt32(r), readOffset(r)})
+		for range r.Count(math.MaxInt32, 4) {
+			t.Sources = append(t.Sources, Source{record.TopicID(readNumber(r)), readInt32(r), readOffset(r), uint32(r.Uvarint(math.MaxUint32))})
 		}
 		tasks = append(tasks, t)
 	}

@@ -32,7 +32,7 @@ func encodePages(t *testing.T, s pagedState, restore func(key, value []byte) err
 }
 
 func TestFormatOfTheCatalog(t *testing.T) {
-	task := Task{Home: 2, Stage: 1, Sources: []Source{{300, 3, 4000}}, Changelog: true, Spec: []byte("part")}
+	task := Task{Home: 2, Stage: 1, Sources: []Source{{300, 3, 4000, 1}}, Changelog: true, Spec: []byte("part")}
 	commands := map[string]Command{
 		"create": &Create{Job{
 			Tenant: "shop", Kind: "sql", Name: "q", Owner: Owner{"ann", "host", "key", true, false, false}, Spec: []byte("spec"),

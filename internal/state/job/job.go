@@ -78,6 +78,9 @@ type Source struct {
 	Partition int32
 	// Start is the offset at which the task begins.
 	Start record.Offset
+	// Recoveries is how often the partition's shard had been recovered when Start was chosen. After a later
+	// recovery, a task in that shard begins no higher than where the partition continued.
+	Recoveries uint32
 }
 
 // Snapshot is the jobs of a cluster at one revision. It is immutable.

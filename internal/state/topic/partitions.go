@@ -15,6 +15,9 @@ import (
 type Partitions struct {
 	revision   Revision
 	recoveries uint32
+	// recoveredEnds is nil unless recoveries is above 0.
+	recoveredEnds *RecoveredEnds
+
 	topics     map[ID]*shardTopic
 	partitions map[record.PartitionID]*Partition
 	due        deadline.Queue[*Partition] // partitions with something that can expire

@@ -34,6 +34,8 @@ const (
 	pageGaps       = 'x' // how far the gaps of a partition are logged
 	pageGapOffsets = 'y' // the gaps among holesPerChunk offsets of a partition
 	pageCopy       = 'f' // how far a mirror has copied a partition
+
+	pageRecoveredEnds = 'e' // where the partitions continued after recoveries; its id is 0
 )
 
 func (k shardPage) appendKey(dst []byte) []byte {
@@ -72,6 +74,8 @@ func (s *Partitions) encodePage(dst []byte, k shardPage) ([]byte, bool) {
 			dst = codec.AppendUvarint(dst, s.recoveries)
 		}
 		return dst, true
+	case pageRecoveredEnds:
+		return s.recoveredEnds.encode(dst)
 	case pageShardTopic:
 		t := s.topics[ID(k.id)]
 		if t == nil {
@@ -172,6 +176,8 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 		if s.revision = Revision(r.Uvarint(math.MaxUint64)); r.Len() > 0 {
 			s.recoveries = uint32(r.Uvarint(math.MaxUint32))
 		}
+	case pageRecoveredEnds:
+		s.recoveredEnds = readRecoveredEnds(&r)
 	case pageShardTopic:
 		t := s.restoredTopic(ID(k.id))
 		t.revision = Revision(r.Uvarint(math.MaxUint64))
@@ -208,7 +214,7 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 func parseShardPage(key []byte) (k shardPage, err error) {
 	length := map[byte]int{
 		pageShard: 1, pageShardTopic: 9, pagePartition: 9, pageSegments: 17, pageFencing: 9, pageOpen: 9, pageAborted: 17,
-		pageHoles: 17, pageMarks: 9, pageGaps: 9, pageGapOffsets: 17, pageCopy: 9,
+		pageHoles: 17, pageMarks: 9, pageGaps: 9, pageGapOffsets: 17, pageCopy: 9, pageRecoveredEnds: 9,
 	}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of a shard's partitions", codec.ErrMalformed, key)

@@ -39,6 +39,7 @@ func (s *Partitions) Recoveries() uint32 { return s.recoveries }
 
 func (s *Partitions) recover(now record.LogTime, cmd *Recover, fx *Effects) {
 	s.pages.Touch(shardPage{kind: pageShard})
+	isNew := cmd.Count > s.recoveries
 	s.revision, s.recoveries = max(s.revision, cmd.Revision), max(s.recoveries, cmd.Count)
 	for i := range cmd.Topics {
 		// Clients may know epochs of a partition that the shard has lost. The term is above all of them.
@@ -52,6 +53,9 @@ func (s *Partitions) recover(now record.LogTime, cmd *Recover, fx *Effects) {
 		}
 	}
 	s.drop(&deleted, fx)
+	if isNew {
+		s.noteRecoveredEnds()
+	}
 }
 
 // AppendTo implements ShardCommand.

@@ -31,9 +31,16 @@ func Running(tb testing.TB) *broker.Broker {
 	if AtGateway() {
 		return RunningCluster(tb, nil).Gateway
 	}
-	b, _ := new(Cluster).run(tb, 1, nil)
-	<-b.Ready()
+	b, _ := RunningAlone(tb)
 	return b
+}
+
+// RunningAlone is like Running, but never at a gateway. It also returns the broker's host.
+func RunningAlone(tb testing.TB) (*broker.Broker, *replica.Host) {
+	tb.Helper()
+	b, host := new(Cluster).run(tb, 1, nil)
+	<-b.Ready()
+	return b, host
 }
 
 // Cluster is a node with data and its gateway. It is safe for concurrent use.
