@@ -78,8 +78,11 @@ func (b *Broker) AlterQueue(client shard.Client, q *queues.Queue, c *metadata.Qu
 	b.Metadata.AlterQueue(client, q.Topic(), c, done)
 }
 
+// UnknownCount is the number of messages in a queue whose shard has not answered.
+const UnknownCount = -1
+
 // DeleteQueue deletes a queue, its messages and its bindings. Once its shard has dropped it,
-// done receives the number of messages that were ready. Errors: ErrUnknownQueue if it was
+// done receives the number of messages that were ready, or UnknownCount. Errors: ErrUnknownQueue if it was
 // already deleted, ErrInUse if ifUnused is set and it has consumers, ErrNotEmpty if ifEmpty is
 // set and it has messages, ErrNotQueue for a topic that was not declared as a queue (use
 // DeleteTopics), ErrMirrored, ErrPromoting.
@@ -110,6 +113,8 @@ func (b *Broker) DeleteQueueOrCopy(client shard.Client, q *queues.Queue, ifUnuse
 			done(0, &deleteQueueError{t, "in use", ErrInUse})
 		case ifEmpty && stats.Ready > 0:
 			done(0, &deleteQueueError{t, "not empty", ErrNotEmpty})
+		case err != nil:
+			b.Metadata.DeleteQueue(client, t, func(err error) { done(UnknownCount, err) })
 		default:
 			b.Metadata.DeleteQueue(client, t, func(err error) { done(stats.Ready, err) })
 		}

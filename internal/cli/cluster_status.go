@@ -40,7 +40,11 @@ func showCluster(w io.Writer, s *apitypes.Cluster, wide bool) error {
 		health = "unavailable"
 	}
 	fmt.Fprintf(w, "%s: %s\n", strings.TrimSpace("cluster "+s.ID), health)
-	if why := cmp.Or(s.Why, healthMeanings[s.Health]); why != "" {
+	meaning := healthMeanings[s.Health]
+	if s.Health == "alone" && len(s.Nodes) > 1 {
+		meaning = "one node holds all data, and the others are gateways; 'polylog cluster invite' lets another one join"
+	}
+	if why := cmp.Or(s.Why, meaning); why != "" {
 		fmt.Fprintf(w, "  %s\n", why)
 	}
 	if s.Warning != "" {
@@ -57,7 +61,15 @@ func showCluster(w io.Writer, s *apitypes.Cluster, wide bool) error {
 	for _, x := range s.Shards {
 		t.row(x.ID, nodeCell(x.Leader), joined(x.Voters), joined(x.Learners), x.Behind, yes(byteSize(int64(x.Bytes)), x.Bytes > 0))
 	}
-	return t.flush()
+	if err := t.flush(); err != nil {
+		return err
+	}
+	for _, x := range s.Shards {
+		if x.Advice != "" {
+			fmt.Fprintf(w, "  shard %d: %s\n", x.ID, x.Advice)
+		}
+	}
+	return nil
 }
 
 func showNodes(w io.Writer, nodes []apitypes.ClusterNode) error {
@@ -65,16 +77,47 @@ func showNodes(w io.Writer, nodes []apitypes.ClusterNode) error {
 		return nil
 	}
 	fmt.Fprintln(w)
-	t := newTable(w, "NODE", "ADDRESS", "STATE", "LEADS", "KEEPS", "VERSION", "RACK", "DISK")
+	t := newTable(w, "NODE", "ADDRESS", "STATE", "LEADS", "KEEPS", "VERSION", "RACK", "DISK", "SAFE TO STOP")
 	for i := range nodes {
 		n := &nodes[i]
 		var keeps any = n.Keeps
 		if n.Gateway {
 			keeps = "gateway"
 		}
-		t.row(n.ID, n.Address, listed(n.State, yes("retiring", n.Retiring)), n.Leads, keeps, n.Version, n.Rack, n.DiskText())
+		safe := ""
+		if n.SafeToStop != nil {
+			safe = cmp.Or(yes("yes", n.SafeToStop.Safe), "no")
+		}
+		t.row(n.ID, n.Address, listed(n.State, yes("retiring", n.Retiring)), n.Leads, keeps, n.Version, n.Rack, n.DiskText(), safe)
 	}
-	return t.flush()
+	if err := t.flush(); err != nil {
+		return err
+	}
+	showNodeNotes(w, nodes)
+	return nil
+}
+
+// showNodeNotes says why nodes are not safe to stop, once for each cause, and what to do about lost and
+// retiring ones.
+func showNodeNotes(w io.Writer, nodes []apitypes.ClusterNode) {
+	var causes []string
+	unsafe := map[string][]uint64{}
+	for i := range nodes {
+		if stop := nodes[i].SafeToStop; stop != nil && !stop.Safe {
+			if unsafe[stop.Why] == nil {
+				causes = append(causes, stop.Why)
+			}
+			unsafe[stop.Why] = append(unsafe[stop.Why], nodes[i].ID)
+		}
+	}
+	for _, why := range causes {
+		fmt.Fprintf(w, "  not safe to stop node%s %s: %s\n", yes("s", len(unsafe[why]) > 1), joined(unsafe[why]), why)
+	}
+	for i := range nodes {
+		if n := &nodes[i]; n.Advice != "" {
+			fmt.Fprintf(w, "  node %d: %s\n", n.ID, n.Advice)
+		}
+	}
 }
 
 func showMoves(w io.Writer, moves []apitypes.ClusterMove) error {

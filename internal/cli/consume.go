@@ -210,7 +210,10 @@ func within(ctx context.Context, c *kafkaclient.Client, r *kafkaclient.Reading, 
 // planReading resolves the start and end offset of each partition to read.
 func planReading(ctx context.Context, c *kafkaclient.Client, name string, only []int32, at span) (kafkaclient.Reading, error) {
 	var r kafkaclient.Reading
-	topic, err := c.Topic(ctx, name, false)
+	topic, err := c.Topic(ctx, name, false, only...)
+	if err == nil {
+		topic, err = topic.Only(only)
+	}
 	if err != nil {
 		return r, err
 	}
@@ -223,21 +226,7 @@ func planReading(ctx context.Context, c *kafkaclient.Client, name string, only [
 		return r, err
 	}
 	if at.to != nil {
-		if r.Until, err = resolve.offsets(ctx, *at.to); err != nil {
-			return r, err
-		}
+		r.Until, err = resolve.offsets(ctx, *at.to)
 	}
-	for _, n := range only {
-		if _, ok := r.From[n]; !ok {
-			return r, fmt.Errorf("there is no partition %d: the topic has %d", n, len(topic.Partitions))
-		}
-	}
-	if len(only) > 0 {
-		for n := range r.From {
-			if !slices.Contains(only, n) {
-				delete(r.From, n)
-			}
-		}
-	}
-	return r, nil
+	return r, err
 }

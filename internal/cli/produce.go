@@ -121,6 +121,9 @@ func (a *App) newProduction(o *produceOptions, command string) (*production, err
 		p.headers.Add(name, []byte(value))
 	}
 	p.options = kafkaclient.ProducerOptions{Codec: codec, Acks: acks}
+	if o.partition >= 0 {
+		p.options.Partitions = []int32{o.partition}
+	}
 	return p, nil
 }
 

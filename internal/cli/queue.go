@@ -281,7 +281,11 @@ func (a *App) queueDelete() *cobra.Command {
 				if err := c.ask(cmd.Context(), "DELETE", path, nil, &n); err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(a.Out, "queue %s deleted, with %s\n", name, plural(int(n.Messages), "message"))
+				messages := plural(int(n.Messages), "message")
+				if n.Unknown {
+					messages = "an unknown number of messages"
+				}
+				_, err := fmt.Fprintf(a.Out, "queue %s deleted, with %s\n", name, messages)
 				return err
 			})
 		},

@@ -257,7 +257,11 @@ func (a *App) streamDelete() *cobra.Command {
 		Use: "delete NAME...", Short: "Delete streams with their entries, groups and consumers", Args: arguments(1, -1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return several(names, func(name string) error {
-				return c.ask(cmd.Context(), "GET", c.path("streams", name, ""), nil, nil)
+				err := c.ask(cmd.Context(), "GET", c.path("streams", name, ""), nil, nil)
+				if isUnavailable(err) { // the stream exists, and its deletion needs no shard
+					return nil
+				}
+				return err
 			}, func(name string) error {
 				return a.reportOn(c.ask(cmd.Context(), "DELETE", c.path("streams", name, ""), nil, nil), "stream %s deleted\n", name)
 			})

@@ -38,10 +38,12 @@ func DescribeCluster(node Node) apitypes.Cluster {
 	answer.Moves, answer.Settled = DescribeMoves(&status), status.Settled
 	for i := range status.Nodes {
 		n := &status.Nodes[i]
+		why := status.SafeToStop(n.ID)
 		answer.Nodes = append(answer.Nodes, apitypes.ClusterNode{
 			ID: uint64(n.ID), Address: n.Peers, Rack: n.Rack, Gateway: n.Gateway, Alive: n.Reachable(), State: string(n.State), Version: n.Version,
 			Leads: n.Leads, Keeps: n.Keeps, Replaces: uint64(n.Replaces), DiskStalled: n.Stalled,
 			Retiring: n.Retiring, DiskUsed: n.DiskUsed, DiskTotal: n.DiskTotal,
+			SafeToStop: &apitypes.SafeToStop{Safe: why == "", Why: why}, Advice: status.NodeAdvice(n),
 		})
 	}
 	for i := range status.Shards {
@@ -49,6 +51,7 @@ func DescribeCluster(node Node) apitypes.Cluster {
 		answer.Shards = append(answer.Shards, apitypes.ClusterShard{
 			ID: uint32(s.ID), Leader: uint64(s.Leader), Voters: nodeNumbers(s.Voters), Learners: nodeNumbers(s.Learners), Behind: s.Behind,
 			Lagging: nodeNumbers(s.Lagging), Preferred: uint64(s.Preferred), Bytes: s.Bytes, Unavailable: s.Unavailable,
+			Advice: status.ShardAdvice(s),
 		})
 	}
 	return answer

@@ -214,14 +214,15 @@ func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.New
 }
 
 // DeleteQueue deletes a queue with its bindings, and returns how many messages were ready.
-func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmpty bool) (int64, error) {
+func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmpty bool) (apitypes.Count, error) {
 	q, err := o.queue(access.Delete, name)
 	if err != nil {
-		return 0, err
+		return apitypes.Count{}, err
 	}
-	return broker.AwaitValueContext(ctx, func(done func(int64, error)) {
+	n, err := broker.AwaitValueContext(ctx, func(done func(int64, error)) {
 		o.broker.DeleteQueueOrCopy(shard.ClientOf(ctx), q, ifUnused, ifEmpty, done)
 	})
+	return apitypes.Count{Messages: max(n, 0), Unknown: n == broker.UnknownCount}, err
 }
 
 // ErrStream is the reason why a stream is not purged.

@@ -18,6 +18,21 @@ type Topic struct {
 	Internal   bool
 	Mirrored   bool // a read-only mirror of another cluster
 	Partitions []Partition
+	// partial is set if Only has left out some partitions.
+	partial bool
+}
+
+// Only returns the topic with only the given partitions, or with all if none is given. It fails if one does not exist.
+func (t Topic) Only(numbers []int32) (Topic, error) {
+	for _, n := range numbers {
+		if n < 0 || int(n) >= len(t.Partitions) {
+			return t, fmt.Errorf("there is no partition %d: the topic has %d", n, len(t.Partitions))
+		}
+	}
+	if t.partial = len(numbers) > 0; t.partial {
+		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p Partition) bool { return !slices.Contains(numbers, p.Number) })
+	}
+	return t, nil
 }
 
 // Partition lists the servers that hold a partition.
@@ -72,9 +87,10 @@ func fetchTopics(ctx context.Context, server kmsg.Requestor, create bool, names 
 	return topics, nil
 }
 
-// Topic returns one topic, waiting while it is being created or a partition has no leader. If
-// create is true, the server may auto-create the topic. With LeaderNotAvailable the topic may be returned too.
-func (c *Client) Topic(ctx context.Context, name string, create bool) (found Topic, err error) {
+// Topic returns one topic, waiting while it is being created or a partition has no leader: one of
+// needed, or any if none is given. If create is true, the server may auto-create the topic. With
+// LeaderNotAvailable the topic may be returned too.
+func (c *Client) Topic(ctx context.Context, name string, create bool, needed ...int32) (found Topic, err error) {
 	again := retriableIfExists
 	if create {
 		again = retriable
@@ -85,8 +101,10 @@ func (c *Client) Topic(ctx context.Context, name string, create bool) (found Top
 			return err
 		}
 		found = topics[0]
-		if i := slices.IndexFunc(found.Partitions, Partition.Leaderless); i >= 0 {
-			return &Error{LeaderNotAvailable, fmt.Sprintf("partition %d currently has no leader", found.Partitions[i].Number)}
+		for _, p := range found.Partitions {
+			if p.Leaderless() && (len(needed) == 0 || slices.Contains(needed, p.Number)) {
+				return &Error{LeaderNotAvailable, fmt.Sprintf("partition %d currently has no leader", p.Number)}
+			}
 		}
 		return nil
 	})

@@ -18,6 +18,8 @@ type ProducerOptions struct {
 	// Acks is -1 (all), 1 or 0. With -1 the producer is idempotent: a retry
 	// never writes a record twice.
 	Acks int16
+	// Partitions, if not empty, lists the only partitions that need a leader.
+	Partitions []int32
 	// Delivered, if set, is called with the record count of every acknowledged batch.
 	Delivered func(count int)
 }
@@ -57,7 +59,7 @@ type sealedBatch struct {
 // NewProducer returns a producer for a topic, which the server may create if it does not
 // exist. The caller must close the producer.
 func (c *Client) NewProducer(ctx context.Context, topic string, opts ProducerOptions) (*Producer, error) {
-	t, err := c.Topic(ctx, topic, true)
+	t, err := c.Topic(ctx, topic, true, opts.Partitions...)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +156,7 @@ func (p *Producer) Flush(ctx context.Context) error {
 	err := p.client.retry(ctx, retriable, func(ctx context.Context) (err error) {
 		waiting, failed, err = p.send(ctx, waiting)
 		if err != nil && retriable(err) {
-			if fresh, err := p.client.Topic(ctx, p.topic.Name, false); err == nil && len(fresh.Partitions) >= len(p.open) {
+			if fresh, err := p.client.Topic(ctx, p.topic.Name, false, p.opts.Partitions...); err == nil && len(fresh.Partitions) >= len(p.open) {
 				p.topic = fresh
 			}
 		}
@@ -199,6 +201,9 @@ func (p *Producer) send(ctx context.Context, batches []sealedBatch) (left []seal
 
 // produce sends batches to one leader and returns the error of each partition, nil on success.
 func (p *Producer) produce(ctx context.Context, leader int32, batches []sealedBatch) (map[int32]error, error) {
+	if leader < 0 {
+		return nil, LeaderNotAvailable.Err()
+	}
 	req := kmsg.NewPtrProduceRequest()
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic, t.TopicID = p.topic.Name, p.topic.ID

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -56,6 +57,9 @@ const (
 // Offsets returns, by partition, the offset of the first record whose timestamp (ms) is at
 // least ts, or the high watermark if there is no such record. ts may also be AtStart or AtEnd.
 func (c *Client) Offsets(ctx context.Context, topic Topic, ts int64) (map[int32]int64, error) {
+	if topic.partial {
+		return c.listOffsets(ctx, topic.Name, topic.Partitions, ts)
+	}
 	found := make(map[int32]int64, len(topic.Partitions))
 	err := c.retry(ctx, retriable, func(ctx context.Context) (err error) {
 		var listed kadm.ListedOffsets
@@ -79,18 +83,24 @@ func (c *Client) LedOffsets(ctx context.Context, topic Topic, ts int64) (map[int
 	if !slices.ContainsFunc(topic.Partitions, Partition.Leaderless) {
 		return c.Offsets(ctx, topic, ts)
 	}
-	asked, found := kmsg.ListOffsetsRequestTopic{Topic: topic.Name}, map[int32]int64{}
-	for _, p := range slices.DeleteFunc(slices.Clone(topic.Partitions), Partition.Leaderless) {
-		one := kmsg.NewListOffsetsRequestTopicPartition()
-		one.Partition, one.Timestamp = p.Number, ts
-		asked.Partitions = append(asked.Partitions, one)
-	}
-	if len(asked.Partitions) == 0 {
+	return c.listOffsets(ctx, topic.Name, slices.DeleteFunc(slices.Clone(topic.Partitions), Partition.Leaderless), ts)
+}
+
+// listOffsets is Offsets for some partitions. Unlike kadm, it does not ask the leaders of the others.
+func (c *Client) listOffsets(ctx context.Context, topic string, partitions []Partition, ts int64) (map[int32]int64, error) {
+	req, found := kmsg.NewPtrListOffsetsRequest(), map[int32]int64{}
+	if len(partitions) == 0 {
 		return found, nil
 	}
-	return found, c.retry(ctx, retriable, func(ctx context.Context) error {
-		req := kmsg.NewPtrListOffsetsRequest()
-		req.Topics = append(req.Topics, asked)
+	if req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic}}; ts == AtEnd && c.opts.ReadCommitted {
+		req.IsolationLevel = 1
+	}
+	for _, p := range partitions {
+		one := kmsg.NewListOffsetsRequestTopicPartition()
+		one.Partition, one.Timestamp = p.Number, ts
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, one)
+	}
+	err := c.retry(ctx, retriable, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, c.kafka)
 		if err != nil {
 			return err
@@ -102,6 +112,13 @@ func (c *Client) LedOffsets(ctx context.Context, topic Topic, ts int64) (map[int
 		}
 		return err
 	})
+	if err != nil || ts < 0 {
+		return found, err
+	}
+	older := slices.DeleteFunc(slices.Clone(partitions), func(p Partition) bool { return found[p.Number] >= 0 })
+	ends, err := c.listOffsets(ctx, topic, older, AtEnd)
+	maps.Copy(found, ends)
+	return found, err
 }
 
 // DeleteRecords deletes the records before the given offset in each partition, and returns

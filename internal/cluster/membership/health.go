@@ -104,15 +104,23 @@ func (s *Status) SafeToStop(ids ...record.NodeID) string {
 			return fmt.Sprintf("it may have the only good copy of shard %d%s", shard.ID, s.causes())
 		case !votes:
 		case n == 1:
-			return "it alone has a vote"
+			return onlyVoter(shard)
 		case shard.Leader == 0:
-			return fmt.Sprintf("shard %d has no leader", shard.ID)
+			return fmt.Sprintf("shard %d has no leader%s", shard.ID, s.listCauses(!shard.Unavailable))
 		case s.leftWithout(shard, ids...) <= n/2:
 			return fmt.Sprintf("of shard %d only %d of %d voters would be left that are in sync and reach each other%s",
 				shard.ID, s.leftWithout(shard, ids...), n, s.causes())
 		}
 	}
 	return ""
+}
+
+// onlyVoter says why the only voter of a shard cannot stop.
+func onlyVoter(shard *ShardStatus) string {
+	if shard.ID != record.MetadataShard && len(shard.Learners) > 1 {
+		return fmt.Sprintf("it alone has a vote in shard %d, until the new replicas have caught up", shard.ID)
+	}
+	return fmt.Sprintf("it alone has a vote in shard %d", shard.ID)
 }
 
 // retired returns a message that a node is no longer a member, naming the node that now has its
@@ -166,22 +174,20 @@ func (s *Status) leftWithout(shard *ShardStatus, stopped ...record.NodeID) (most
 }
 
 // causes returns a message suffix that starts with a colon, lists the unhealthy nodes, and
-// gives advice for diverged nodes.
-func (s *Status) causes() string { return s.listCauses(true) }
+// gives advice for diverged and retired nodes.
+func (s *Status) causes() string { return s.listCauses(true) + s.retiredAdvice() }
 
 // leaderlessCauses is causes for shards without a leader. If some have lost their majority, it says what to do,
 // and leaves out the nodes that are merely behind. A cluster of three that has lost two is recovered as a whole.
 func (s *Status) leaderlessCauses() string {
-	i := slices.IndexFunc(s.Shards, func(shard ShardStatus) bool { return shard.Unavailable && shard.Leader == 0 })
-	if i < 0 || s.Shards[0].Unavailable && !s.spread {
+	i := slices.IndexFunc(s.Shards, func(shard ShardStatus) bool { return s.needsRecovery(&shard) })
+	if i < 0 {
+		i = slices.IndexFunc(s.Shards, func(shard ShardStatus) bool { return s.beingRecovered(&shard) })
+	}
+	if i < 0 || s.recoversAsAWhole() {
 		return s.causes()
 	}
-	shard := &s.Shards[i]
-	advice := "if the missing nodes are permanently lost, begin with"
-	if retired := slices.DeleteFunc(slices.Clone(shard.Voters), s.notRetired); 2*len(retired) > len(shard.Voters) {
-		advice = "continue with"
-	}
-	return fmt.Sprintf("%s; %s 'polylog cluster recover --shard %d'", s.listCauses(false), advice, shard.ID)
+	return s.listCauses(false) + "; " + s.ShardAdvice(&s.Shards[i])
 }
 
 // notRetired reports whether a node is a member, or has joined so lately that this node does not know it.

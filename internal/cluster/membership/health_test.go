@@ -3,6 +3,7 @@ package membership
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -85,15 +86,44 @@ func TestHealthPointsToRecovery(t *testing.T) {
 	retired := status(map[record.NodeID]State{1: Alive, 2: Behind, 5: Alive})
 	recovered := status(map[record.NodeID]State{1: Alive, 2: Alive, 5: Alive})
 	recovered.Shards = recovered.Shards[:1]
+	recovering := status(map[record.NodeID]State{1: Alive, 2: Behind, 5: Alive})
+	recovering.Shards[1].keeper = 1
 	for s, want := range map[*Status]string{
 		silent: "no leader for 1 of 3 shards: node 3 cannot be reached, node 4 cannot be reached; " +
 			"if the missing nodes are permanently lost, begin with 'polylog cluster recover --shard 1'",
 		retired: "no leader for 1 of 3 shards: node 3 is retired and not replaced yet, node 4 is retired and not replaced yet; " +
 			"continue with 'polylog cluster recover --shard 1'",
-		recovered: "no further node can be lost: node 3 is retired and not replaced yet, node 4 is retired and not replaced yet",
+		recovered: "no further node can be lost: node 3 is retired and not replaced yet, node 4 is retired and not replaced yet; " +
+			"wait until other nodes have taken over",
+		recovering: "no leader for 1 of 3 shards: node 3 is retired and not replaced yet, node 4 is retired and not replaced yet; " +
+			"wait while node 1 recovers shard 1; its log shows the progress",
 	} {
 		if _, why := s.Health(); why != want {
 			t.Errorf("got  %s\nwant %s", why, want)
+		}
+	}
+}
+
+func TestAdviceForANode(t *testing.T) {
+	voters, others := []record.NodeID{1, 2, 3}, []record.NodeID{2, 3, 4}
+	for _, c := range []struct {
+		node   member.Node
+		state  State
+		spread bool
+		shard  ShardStatus
+		want   string
+	}{
+		{member.Node{Retiring: true}, Alive, true, ShardStatus{Leader: 2, Voters: voters}, "'polylog cluster retire 1 --cancel'"},
+		{member.Node{Gateway: true}, Unreachable, false, ShardStatus{Leader: 2, Voters: others}, "remove it with 'polylog cluster retire 1'"},
+		{member.Node{}, Unreachable, false, ShardStatus{Leader: 2, Voters: voters}, "--cluster-replace 1"},
+		{member.Node{}, Unreachable, true, ShardStatus{Leader: 2, Voters: voters}, "after cluster.repair-after"},
+		{member.Node{}, Unreachable, true, ShardStatus{Leader: 2, Voters: others}, "it holds no data"},
+		{member.Node{}, Unreachable, true, ShardStatus{Voters: voters, Unavailable: true}, "'polylog cluster recover --shard 1'"},
+	} {
+		c.node.ID, c.shard.ID = 1, 1
+		s := Status{spread: c.spread, Nodes: []NodeStatus{{Node: &c.node, State: c.state}}, Shards: []ShardStatus{{Leader: 2, Voters: voters}, c.shard}}
+		if got := s.NodeAdvice(&s.Nodes[0]); !strings.Contains(got, c.want) {
+			t.Errorf("%q lacks %q", got, c.want)
 		}
 	}
 }

@@ -120,6 +120,8 @@ type ShardStatus struct {
 	// move is the move under way. creating is set until a new shard's first placement is reached.
 	move     member.Move
 	creating bool
+	// keeper is the node that has yet to carry out the shard's recovery, or 0.
+	keeper record.NodeID
 }
 
 func newShardStatus(id record.ShardID, leader record.NodeID, r *replicas) ShardStatus {
@@ -174,6 +176,9 @@ func (m *Manager) shardStatus(members *member.Snapshot, id record.ShardID, l lea
 		return shard
 	}
 	shard.Bytes, shard.move, shard.creating = l.Bytes, p.Move, p.Initial && !p.Done()
+	if len(p.Voters) == 1 && members.Recovering(id, p.Voters[0]) {
+		shard.keeper = p.Voters[0]
+	}
 	if id != record.MetadataShard {
 		shard.Preferred = p.Preferred(id)
 	}

@@ -72,6 +72,9 @@ type ClusterNode struct {
 	// are 0 if unknown.
 	DiskUsed  uint64 `json:"diskUsedBytes,omitempty" yaml:"diskUsedBytes,omitempty"`
 	DiskTotal uint64 `json:"diskTotalBytes,omitempty" yaml:"diskTotalBytes,omitempty"`
+	// SafeToStop is the answer of the node's safe-to-stop. Older versions omit it.
+	SafeToStop *SafeToStop `json:"safeToStop,omitempty" yaml:"safeToStop,omitempty"`
+	Advice     string      `json:"advice,omitempty" yaml:"advice,omitempty" doc:"What to do about a node that is lost or retiring."`
 }
 
 // DiskText returns how full the node's disk is, such as "37 %", or "" if that is unknown.
@@ -97,7 +100,8 @@ type ClusterShard struct {
 	// Bytes is the size of the leader's replica, 0 if unknown.
 	Bytes uint64 `json:"bytes,omitempty" yaml:"bytes,omitempty"`
 	// Unavailable is set if the answering node reaches no majority of the voters.
-	Unavailable bool `json:"unavailable,omitempty" yaml:"unavailable,omitempty"`
+	Unavailable bool   `json:"unavailable,omitempty" yaml:"unavailable,omitempty"`
+	Advice      string `json:"advice,omitempty" yaml:"advice,omitempty" doc:"What to do about a shard that has lost its majority."`
 }
 
 // The states of a move.

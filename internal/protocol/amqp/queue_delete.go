@@ -41,7 +41,7 @@ func queueDelete(ch *channel, m *wire.QueueDelete) error {
 	}
 	ch.auditChange(m.ID(), "queue", name)
 	if !m.NoWait {
-		ch.reply(&wire.QueueDeleteOk{MessageCount: uint32(n)})
+		ch.reply(&wire.QueueDeleteOk{MessageCount: uint32(max(n, 0))})
 	}
 	return nil
 }

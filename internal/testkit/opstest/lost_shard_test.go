@@ -85,7 +85,7 @@ func TestLostShard(t *testing.T) {
 	n.awaitSettled()
 	n.cli("cluster", "move", "2", "--from", "2", "--to", "5")
 	n.awaitSettled()
-	n.cli("queue", "create", "kept", "lost")
+	n.cli("queue", "create", "kept", "lost", "spare", "doomed")
 	n.cli("topic", "create", "wide", "-p", "2")
 	for i := range someNames {
 		n.redisCommand("XADD", fmt.Sprint("r", i), "*", "n", "1")
@@ -102,6 +102,12 @@ func TestLostShard(t *testing.T) {
 		all.Go(func() { t.Run(name, func(t *testing.T) { check(&node{t: t, Server: n.Server}) }) })
 	}
 	all.Wait()
+	for i := range someNames {
+		if key := fmt.Sprint("r", i); n.Broker().Metadata.TopicOf("", key).Partitions[0].Shard() == 2 {
+			n.contains(n.cli("stream", "delete", key), "deleted")
+			break
+		}
+	}
 
 	n.cli("cluster", "recover", "--shard", "2", "--lose-nodes", "3,4")
 	n.awaitSettled()
@@ -113,9 +119,25 @@ func TestLostShard(t *testing.T) {
 }
 
 var lostShardChecks = map[string]func(*node){
-	"status":     func(n *node) { n.contains(n.cli("cluster", "status"), "'polylog cluster recover --shard 2'") },
-	"peek":       func(n *node) { n.refuses("queue peek lost", 5, shardIsLost) },
-	"group list": func(n *node) { n.refuses("group list --timeout 1s", 5, "the list would be incomplete") },
+	"status": func(n *node) {
+		n.eventually("both nodes are silent", func() bool { s := n.cluster(); return !s.Nodes[2].Alive && !s.Nodes[3].Alive })
+		for _, text := range []string{n.cli("cluster", "status", "-o", "wide"), n.page("/cluster")} {
+			n.contains(text, "ode 3: start it; if it is permanently lost, begin with 'polylog cluster recover --shard 2'",
+				"hard 2: if the missing nodes are permanently lost", n.cluster().Nodes[4].SafeToStop.Why[:20], "node 4 cannot be reached")
+		}
+		n.contains(n.cli("cluster", "status"), "SAFE TO STOP", "not safe to stop node")
+	},
+	"one partition": func(n *node) {
+		n.produceLines("x\n", "wide", "-p", "0")
+		for _, from := range []string{"start", "-1", "@-1h", "0"} {
+			n.contains(n.cli("consume", "wide", "-p", "0", "-e", "--offset", from), "x")
+		}
+		n.refuses("consume wide -p 1 -e --timeout 1s", 5, "partition 1 currently has no leader")
+	},
+	"queue delete": func(n *node) { n.contains(n.cli("queue", "delete", "doomed"), "an unknown number of messages") },
+	"export":       func(n *node) { n.refuses("definitions export", 5, shardIsLost) },
+	"peek":         func(n *node) { n.refuses("queue peek lost", 5, shardIsLost) },
+	"group list":   func(n *node) { n.refuses("group list --timeout 1s", 5, "the list would be incomplete") },
 	"topic describe": func(n *node) {
 		n.refuses("topic describe wide --timeout 1s", 5, "partition 1 currently has no leader", "unknown", "PARTITION")
 	},

@@ -43,7 +43,7 @@ func deleteQueue(c *call) (n apitypes.Count, err error) {
 	ifUnused, errUnused := c.flag("if-unused")
 	ifEmpty, errEmpty := c.flag("if-empty")
 	if err = cmp.Or(errUnused, errEmpty); err == nil {
-		n.Messages, err = c.ops.DeleteQueue(c.Context(), c.name(), ifUnused, ifEmpty)
+		n, err = c.ops.DeleteQueue(c.Context(), c.name(), ifUnused, ifEmpty)
 	}
 	return n, err
 }

@@ -14,9 +14,8 @@ import (
 // clusterPage shows the nodes and shards, with the actions of 'polylog cluster'.
 type clusterPage struct {
 	apitypes.Cluster
-	// Stop says, by node id, why the node cannot stop without an outage; "" means that it can.
-	Stop map[uint64]string
-	// Racks is like Stop for all nodes of each rack. MayMove is set if some node could take a replica.
+	// Racks says why all nodes of a rack cannot stop together without an outage; "" means that they can.
+	// MayMove is set if some node could take a replica.
 	Racks   map[string]string
 	MayMove bool
 }
@@ -27,10 +26,9 @@ func clusterView(q *request) (*view, error) {
 		return nil, err
 	}
 	status, racks := q.c.node.Members().Status(), map[string][]record.NodeID{}
-	p := &clusterPage{c, map[uint64]string{}, map[string]string{}, status.DataNodes() > member.Replicas}
+	p := &clusterPage{c, map[string]string{}, status.DataNodes() > member.Replicas}
 	for i := range c.Nodes {
-		n := &c.Nodes[i]
-		if p.Stop[n.ID] = status.SafeToStop(record.NodeID(n.ID)); n.Rack != "" {
+		if n := &c.Nodes[i]; n.Rack != "" {
 			racks[n.Rack] = append(racks[n.Rack], record.NodeID(n.ID))
 		}
 	}

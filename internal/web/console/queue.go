@@ -279,7 +279,10 @@ func removeQueue(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return q.done("queues", nil, "The queue %s was deleted, with %s.", name, count(n, "message"))
+	if n.Unknown {
+		return q.done("queues", nil, "The queue %s was deleted, with an unknown number of messages.", name)
+	}
+	return q.done("queues", nil, "The queue %s was deleted, with %s.", name, count(n.Messages, "message"))
 }
 
 // deliver makes a scheduled message due immediately, or cancels it.
