@@ -37,7 +37,7 @@ func StartDebezium(cache, polylog, dir string) (*Server, error) {
 	if err := os.WriteFile(filepath.Join(dir, "worker.properties"), []byte(properties), 0o644); err != nil {
 		return nil, errors.Join(err, broker.Kill())
 	}
-	s, err := start("debezium", dir, addr, nil, "java", "-Xmx512M", "-XX:+UseParallelGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+	s, err := start("debezium", dir, addr, nil, "java", "-Xms256M", "-Xmx2G", "-XX:+UseParallelGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"-cp", filepath.Join(lib, "*"), "org.apache.kafka.connect.cli.ConnectStandalone", "worker.properties")
 	if err != nil {
 		return nil, errors.Join(err, broker.Kill())

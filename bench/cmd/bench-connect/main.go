@@ -24,7 +24,7 @@ const (
 		"The %d small transactions insert or update one row each, and are measured while one session commits them, so the database may limit their rate. " +
 		"The snapshot has %d rows, and is measured from its first record, which leaves out the connector's start. " +
 		"Debezium has larger batches and queues than by default, a shorter poll interval, five requests in flight, no extended headers, " +
-		"and the throughput collector with a heap of at most 512 MB. It writes at least once, and Polylog exactly once."
+		"and the throughput collector with Kafka Connect's default heap of 256 MB to 2 GB. Both sides have the same minimum warm-up on every workload. Debezium writes at least once, and Polylog exactly once."
 
 	table  = "CREATE TABLE orders (id bigint PRIMARY KEY, customer int, total numeric(10, 2), paid boolean, note text, created timestamptz)"
 	insert = "INSERT INTO orders SELECT n, n, n / 7.0, false, md5(n::text), now()"
@@ -34,11 +34,14 @@ const (
 	// snapshotFactor makes a snapshot, which is faster than the stream, last about as long as the other rounds.
 	snapshotFactor = 5
 	roundLimit     = 5 * time.Minute
+	// warmup is the minimum for each side on each line. Together with the rounds, six of them take about eight minutes.
+	warmup = 40 * time.Second
 )
 
 func main() {
 	o := runner.Flags()
 	rows := flag.Int("rows", 100_000, "rows that a round inserts and then updates; a snapshot has five times as many")
+	o.SetFirstWarmup(warmup)
 	o.Parse()
 	cheaper := []report.Goal{report.AtLeast(report.Efficiency, debezium, 4), report.AtMost(report.Memory, debezium, 0.25)}
 	faster := append([]report.Goal{report.AtLeast(report.Speed, debezium, 2)}, cheaper...)
@@ -47,7 +50,7 @@ func main() {
 		Peers: []runner.Peer{{Columns: []string{debezium}, Start: func(dir string) (*peer.Server, error) { return peer.StartDebezium(o.Cache, o.Program(), dir) }}},
 		Lines: []runner.Line{
 			{Name: "one large transaction", Setup: setUp(*rows, (*capture).largeTransaction), Goals: faster},
-			{Name: "small transactions", Setup: setUp(*rows, (*capture).smallTransactions), Goals: cheaper},
+			{Name: "small transactions", Setup: setUp(*rows, (*capture).smallTransactions), Goals: cheaper, NewCode: true},
 			{Name: "initial snapshot", Setup: setUp(snapshotFactor**rows, (*capture).snapshot), Goals: faster, NewCode: true},
 		},
 	})
