@@ -45,7 +45,13 @@ func TestBesideDebezium(t *testing.T) {
 	w.check(json.Unmarshal([]byte(w.file("testdata/cases.json")), &cases))
 	w.startDebezium(theirs, cases)
 	for name, more := range cases {
-		w.must("PUT", "/"+name+"/config", w.source(name, more))
+		// Connect's defaults, which differ from ours.
+		config := settings{"key.converter.replace.null.with.default": "true", "value.converter.replace.null.with.default": "true"}
+		if strings.HasSuffix(more["transforms.t.type"], "ExtractNewRecordState") {
+			config["transforms.t.replace.null.with.default"] = "true"
+		}
+		maps.Copy(config, more)
+		w.must("PUT", "/"+name+"/config", w.source(name, config))
 	}
 	w.awaitRows("shop", "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'", fmt.Sprint(2*len(cases)))
 	w.change()

@@ -6,8 +6,6 @@ import (
 	"testing"
 )
 
-var keepNulls = settings{"value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.replace.null.with.default": "false"}
-
 // Values of all common types, unchanged TOAST values and changed keys arrive as they were.
 func TestTypesRoundTrip(t *testing.T) {
 	t.Parallel()
@@ -15,16 +13,16 @@ func TestTypesRoundTrip(t *testing.T) {
 	before := w.file("testdata/before.sql")
 	w.sql("shop", before)
 	w.sql("copy", before[:strings.Index(before, "INSERT INTO")])
-	w.must("PUT", "/source/config", w.source("shop", keepNulls))
+	w.must("PUT", "/source/config", w.source("shop", settings{"varbit.handling.mode": "string"}))
 	w.awaitStatus("source", "streaming")
 	w.change()
 	// The columns that are left out lose something in Debezium's mappings: NaN, zones, months or zeros at either end.
-	lossy := map[string]string{"numbers": "fixed,free", "texts": "doc", "times": "zoned,span", "others": "varbits,anybits,composite", "arrays": "frees", "toasted": "", "defaults": ""}
+	lossy := map[string]string{"numbers": "fixed,free", "texts": "doc", "times": "zoned,span", "others": "composite", "arrays": "frees", "toasted": "", "defaults": ""}
 	var topics []string
 	for table := range lossy {
 		topics = append(topics, "shop.public."+table)
 	}
-	w.must("PUT", "/sink/config", w.sink(strings.Join(topics, ","), keepNulls))
+	w.must("PUT", "/sink/config", w.sink(strings.Join(topics, ","), nil))
 	for table, columns := range lossy {
 		query := fmt.Sprintf("SELECT to_jsonb(item) - '{%s}'::text[] FROM %s item ORDER BY id", columns, table)
 		w.awaitRows("copy", query, w.sql("shop", query))

@@ -32,7 +32,10 @@ func TestTablesThatCannotBeCaptured(t *testing.T) {
 		CREATE TABLE moves (id int PRIMARY KEY DEFERRABLE); ALTER TABLE moves REPLICA IDENTITY FULL; CREATE PUBLICATION everything FOR ALL TABLES`)
 	config := w.source("shop", settings{"schema.include.list": "public", "column.exclude.list": "public.moves.nosuch", "message.key.columns": "public.moves:nosuch"})
 	w.refuses("source", config, "would share the topic")
-	w.warns(config, "is unlogged", "is deferrable", "item 1 matches no column", "names a column that")
+	w.refuses("source", config, "is deferrable")
+	w.refuses("source", w.source("shop", settings{"table.include.list": "public.moves"}), "is deferrable")
+	w.sql("shop", "ALTER TABLE moves ADD code int NOT NULL UNIQUE; ALTER TABLE moves REPLICA IDENTITY USING INDEX moves_code_key")
+	w.warns(config, "is unlogged", "item 1 matches no column", "names a column that")
 
 	w.sql("shop", `ALTER TABLE "товар" RENAME TO goods`)
 	w.must("PUT", "/source/config", config)
@@ -87,23 +90,36 @@ func TestPublicationWithLimits(t *testing.T) {
 	w.awaitRows("copy", "TABLE t ORDER BY id", "20|b\n21|d")
 }
 
-// A value that cannot be copied is reported, and the others arrive unchanged, also in Protobuf.
+// A value that cannot be copied is reported, and the others arrive unchanged, also in Protobuf and Avro.
 func TestValuesThatGetLost(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.sql("shop", `CREATE TABLE t (id int PRIMARY KEY, n numeric, flags bit(10), big text); ALTER TABLE t ALTER big SET STORAGE EXTERNAL;
-		INSERT INTO t VALUES (1, 'NaN', B'0000000101', repeat('x', 9000)); CREATE TABLE p (id int PRIMARY KEY, n numeric, at timetz);
-		INSERT INTO p VALUES (1, 12.345, '01:02+00'), (2, 1, NULL)`)
+	w.sql("shop", `CREATE TABLE t (id int PRIMARY KEY, n numeric, ns numeric[], flags bit(10), more varbit, span interval, big text); ALTER TABLE t ALTER big SET STORAGE EXTERNAL;
+		INSERT INTO t VALUES (1, 'NaN', '{NaN}', B'0000000101', B'01', '1 month', repeat('x', 9000));
+		CREATE TABLE p (id int PRIMARY KEY, n numeric, at timetz, level int DEFAULT 7, bits varbit(5));
+		INSERT INTO p VALUES (1, 12.345, '01:02+00', 0, B'0010'), (2, 1, NULL, NULL, B'')`)
 	w.must("PUT", "/source/config", w.source("shop", settings{"table.include.list": "public.t"}))
-	w.awaitStatus("source", "was written as null")
+	for _, want := range []string{`column \"n\"`, `column \"ns\"`, "lose their leading zeros", "have months"} {
+		w.awaitStatus("source", want)
+	}
 	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{"schema.evolution": "basic"}))
-	w.awaitRows("copy", "SELECT id, flags, length(big) FROM t", "1|0000000101|9000")
+	const query = "SELECT id, flags, length(big) FROM t"
+	w.awaitRows("copy", query, "1|0000000101|9000")
 	w.sql("shop", "UPDATE t SET id = 10")
+	w.awaitRows("copy", query, "10|0000000101|9000")
+	w.whilePaused("UPDATE t SET id = 20", "DELETE FROM t")
 	w.awaitStatus("sink", "lacks the large value")
+	w.awaitStatus("source", "were written as null")
 
-	const converter = "io.confluent.connect.protobuf.ProtobufConverter"
-	w.must("PUT", "/proto/config", w.source("proto", settings{"table.include.list": "public.p", "value.converter": converter}))
-	w.must("PUT", "/protosink/config", w.sink("proto.public.p", settings{"schema.evolution": "basic", "value.converter": converter}))
-	w.awaitRows("copy", "TABLE p", "1|12.345|01:02:00+00")
-	w.awaitStatus("protosink", "optional.for.nullables")
+	for name, converter := range map[string]string{
+		"proto": "io.confluent.connect.protobuf.ProtobufConverter", "avro": "io.confluent.connect.avro.AvroConverter", "json": "org.apache.kafka.connect.json.JsonConverter",
+	} {
+		w.must("PUT", "/"+name+"/config", w.source(name, settings{"table.include.list": "public.p", "value.converter": converter, "varbit.handling.mode": "string"}))
+		w.awaitEvents(name+".public.p", 2)
+		w.must("PUT", "/"+name+"sink/config", w.sink(name+".public.p", settings{
+			"schema.evolution": "basic", "value.converter": converter, "table.name.format": name, "transforms": "row,fields", "transforms.row.type": "ExtractNewRecordState",
+			"transforms.fields.type": "org.apache.kafka.connect.transforms.ReplaceField$Value", "transforms.fields.renames": "at:clock",
+		}))
+		w.awaitRows("copy", "TABLE "+name+" ORDER BY id", "1|12.345|01:02:00+00|0|0010\n2|1|||")
+	}
 }

@@ -253,6 +253,16 @@ func (s *sourceSession) EndSnapshot(ctx context.Context) error {
 	return s.run(ctx, func() error { return nil })
 }
 
+// Sample implements pgcdc.Snapshots. No table gets a new file, so the source has no reason to call it.
+func (*sourceSession) Sample(context.Context, pgcdc.Table, uint32) (pgcdc.Sample, error) {
+	return pgcdc.Sample{}, errors.New("the source samples a table that was not rewritten")
+}
+
+// Lookup implements pgcdc.Snapshots. The application changes no key, so the source has no reason to call it.
+func (*sourceSession) Lookup(context.Context, uint32, []string, []string, [][]byte) ([][]byte, error) {
+	return nil, errors.New("the source looks up a row whose key has not changed")
+}
+
 // Start implements pgcdc.Stream. As in PostgreSQL, what the slot has confirmed is skipped without an error.
 func (s *sourceSession) Start(ctx context.Context, from pgcdc.LSN) error {
 	d := s.db

@@ -186,7 +186,7 @@ func TestReadingJSON(t *testing.T) {
 	const decimal = `{"schema":{"type":"bytes","name":"` + data.DecimalName + `","parameters":{"scale":"2"}},"payload":`
 	c := newConverter(t, nil, "Json")
 	for text, want := range map[string]string{
-		row + `{"z":[1],"a":1}}`: `{"a":1,"b":"d"}`, row + `{"a":128}}`: `field "a": the value is not of the type int8`,
+		row + `{"z":[1],"a":1}}`: `{"a":1,"b":null}`, row + `{"a":128}}`: `field "a": the value is not of the type int8`,
 		row + `{}}`: `field "a": ` + errNull.Error(), row + `{"a":1}} x`: "not valid JSON", row + `{"a":1,}}`: "not valid JSON",
 		decimal + `1.5e1}`: "15.00", decimal + `0.001}`: "more than 2 digits after the point", decimal + `1e999999999}`: "more than 1000 digits",
 		`{"a":1}`: "schemas.enable", `[1]`: "schemas.enable", `{"payload":{"k":["\u00e9",2.5,null]},"schema":null}`: `{"k":["é",2.5,null]}`,

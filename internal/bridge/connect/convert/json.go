@@ -19,7 +19,7 @@ func jsonClass() *Class {
 		Settings: []plugin.Setting{
 			{Name: "schemas.enable", Type: plugin.Boolean, Default: "true", Doc: "Each record is an object with `schema` and `payload`. Set it to false for plain JSON."},
 			decimalFormatSetting(),
-			{Name: "replace.null.with.default", Type: plugin.Boolean, Default: "true", Doc: "A null field that has a default gets that default."},
+			{Name: "replace.null.with.default", Type: plugin.Boolean, Default: "false", Doc: "A null field that has a default gets that default. Kafka Connect's default is `true`."},
 			{Name: "schemas.cache.size", Support: plugin.Ignored},
 			{Name: "schema.registry.url", Support: plugin.Ignored},
 		},

@@ -25,7 +25,7 @@ type protobuf struct {
 
 func protobufSettings() []plugin.Setting {
 	return []plugin.Setting{
-		{Name: "optional.for.nullables", Type: plugin.Boolean, Default: "false", Doc: "A source marks nullable fields as `optional`. Otherwise readers see zero or empty text for null."},
+		{Name: "optional.for.nullables", Type: plugin.Boolean, Default: "true", Doc: "A source marks nullable fields as `optional`. With `false`, Confluent's default, readers see zero or empty text for null."},
 		{Name: "wrapper.for.nullables", Default: "false", Support: plugin.Refused, Doc: "Use optional.for.nullables."},
 	}
 }

@@ -34,7 +34,7 @@ func registryClass(name, title string, newFormat func(*plugin.Config) format, ow
 		{Name: "auto.register.schemas", Type: plugin.Boolean, Default: "true", Doc: "A source registers its schemas. Otherwise they must exist."},
 		{Name: "key.subject.name.strategy", Default: strategies[0], Values: strategies, Doc: "Names the subjects of keys."},
 		{Name: "value.subject.name.strategy", Default: strategies[0], Values: strategies, Doc: "Names the subjects of values."},
-		{Name: "ignore.default.for.nullables", Type: plugin.Boolean, Default: "false", Doc: "A source writes null, not the default, for a null field that has a default."},
+		{Name: "ignore.default.for.nullables", Type: plugin.Boolean, Default: "true", Doc: "A source writes null, not the default, for a null field that has a default. Confluent's default is `false`."},
 		{Name: "scrub.invalid.names", Type: plugin.Boolean, Default: "false", Doc: "Replaces the characters that Avro and Protobuf do not allow in names by `_`."},
 		{Name: "schema.registry.url", Support: plugin.Ignored, Doc: builtIn},
 		{Name: "schema.registry.*", Type: plugin.Password, Support: plugin.Ignored, Doc: builtIn},

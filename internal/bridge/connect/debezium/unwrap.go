@@ -26,7 +26,7 @@ var unwrapClass = &plugin.TransformClass{
 		{Name: "add.headers", Type: plugin.List, Doc: "Fields of the event to add as headers."},
 		{Name: "add.headers.prefix", Doc: "The start of their names, `__` unless it is given."},
 		{Name: "route.by.field", Doc: "A field of the row that names the topic."},
-		{Name: "replace.null.with.default", Type: plugin.Boolean, Default: "true", Doc: "A null field gets its schema's default."},
+		{Name: "replace.null.with.default", Type: plugin.Boolean, Default: "false", Doc: "A null field gets its schema's default. Debezium's default is `true`."},
 		{Name: "delete.handling.mode", Values: []string{"drop", "rewrite", "none"}, Doc: "The older setting for deletes; `none` makes tombstones."},
 		{Name: "drop.tombstones", Type: plugin.Boolean, Doc: "The older setting for tombstones."},
 		{Name: "drop.fields.header.name", Support: plugin.Refused},

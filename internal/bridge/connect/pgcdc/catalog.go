@@ -28,6 +28,8 @@ type session struct {
 	version     int
 	// exported names the snapshot of a slot that was just created.
 	exported string
+	// visible is the last transaction of the stream that other sessions are known to see.
+	visible uint32
 	// builtIn has the types that cannot change.
 	builtIn map[pgoutput.Column]*pgvalue.Type
 	reader
@@ -46,7 +48,7 @@ func opener(config *plugin.Config, host *plugin.Host) Opener {
 				"application_name": application,
 				// Other users' functions cannot replace those that the queries name, and a policy fails a
 				// snapshot instead of hiding rows. A snapshot takes as long as back-pressure makes it.
-				"search_path": "pg_catalog", "row_security": "off", "statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
+				"search_path": "pg_catalog", "row_security": "off", "jit": "off", "statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
 			},
 		}
 		maps.Copy(s.parameters, pgvalue.Session)
@@ -90,53 +92,6 @@ func (s *session) Server(ctx context.Context) (Server, error) {
 	return server, err
 }
 
-// ourComment marks the publications that a connector has created.
-const ourComment = "Polylog adds the tables that its connectors capture"
-
-const publicationQuery = `
-SELECT obj_description(oid, 'pg_publication') = $2, pg_has_role(pubowner, 'USAGE'), puballtables, pubviaroot,
-       concat_ws(' ', CASE WHEN NOT pubinsert THEN 'c' END, CASE WHEN NOT pubupdate THEN 'u' END, CASE WHEN NOT pubdelete THEN 'd' END, CASE WHEN NOT pubtruncate THEN 't' END)
-FROM pg_publication WHERE pubname = $1`
-
-// tablesQuery lists the tables that are not temporary, but for those of the system and of extensions.
-// A partitioned table has a replica identity if all its partitions have one.
-const tablesQuery = `
-SELECT c.oid, n.nspname, c.relname, c.relkind = 'p',
-       (n.nspname, c.relname) IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1),
-       NOT EXISTS (
-         SELECT FROM (SELECT c.oid UNION SELECT relid::oid FROM pg_partition_tree(CASE WHEN c.relkind = 'p' THEN c.oid END)) AS part (oid)
-         JOIN pg_class leaf USING (oid)
-         WHERE leaf.relkind = 'r' AND leaf.relreplident <> 'f' AND NOT EXISTS (
-           SELECT FROM pg_index i WHERE i.indrelid = leaf.oid AND i.indisvalid AND i.indimmediate
-             AND (leaf.relreplident = 'd' AND i.indisprimary OR leaf.relreplident = 'i' AND i.indisreplident))),
-       has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid),
-       pg_has_role(c.relowner, 'USAGE'), c.relpersistence = 'u'
-FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relpersistence <> 't' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
-  AND CASE WHEN $2 THEN c.relkind IN ('r', 'p') AND NOT c.relispartition ELSE c.relkind = 'r' END
-  AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e')
-ORDER BY n.nspname, c.relname`
-
-// Publication implements Catalog.
-func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, error) {
-	p := Publication{ViaRoot: viaRoot}
-	rows, err := s.sql.Query(ctx, publicationQuery, s.publication, ourComment)
-	if err != nil {
-		return p, err
-	}
-	for _, r := range rows {
-		p = Publication{Exists: true, Ours: r.Bool(0), Owned: r.Bool(1), AllTables: r.Bool(2), ViaRoot: r.Bool(3), Omits: strings.Fields(r[4])}
-	}
-	rows, err = s.sql.Query(ctx, tablesQuery, s.publication, p.ViaRoot)
-	for _, r := range rows {
-		p.Tables = append(p.Tables, Table{
-			OID: uint32(r.Int(0)), Schema: r[1], Name: r[2], Partitioned: r.Bool(3), Published: r.Bool(4), HasIdentity: r.Bool(5), Readable: r.Bool(6), Owned: r.Bool(7),
-			Unlogged: r.Bool(8),
-		})
-	}
-	return p, plugin.Temporary(err) // a table may have been dropped during the query
-}
-
 // sqlList names tables in SQL, without the tables that inherit from them.
 func sqlList(tables ...Table) string {
 	names := make([]string, len(tables))
@@ -146,20 +101,6 @@ func sqlList(tables ...Table) string {
 		}
 	}
 	return strings.Join(names, ", ")
-}
-
-// Publish implements Catalog.
-func (s *session) Publish(ctx context.Context, p Publication, tables []Table) error {
-	name, sql := postgres.Quote(s.publication), ""
-	if !p.Exists {
-		sql = "CREATE PUBLICATION " + name + " WITH (publish_via_partition_root = " + strconv.FormatBool(p.ViaRoot) + ");" +
-			"COMMENT ON PUBLICATION " + name + " IS '" + ourComment + "';"
-	}
-	if len(tables) > 0 {
-		sql += "ALTER PUBLICATION " + name + " ADD TABLE " + sqlList(tables...)
-	}
-	// Another connector may share the publication, and a table may just have been dropped.
-	return plugin.Temporary(s.sql.Run(ctx, sql))
 }
 
 // publishedQuery has a row with the keys attnames and rowfilter if the publication $2 has the table $1. It is
@@ -179,16 +120,18 @@ SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull, pg_get_expr(d.adbin, d.
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (c.oid, a.attnum)
 WHERE c.oid = $1 AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`
 
-// alteringQuery has a row while a transaction that may have altered a table still holds its locks. The row
-// says whether the database counts this session as a synchronous standby.
+// alteringQuery has a row while a transaction that may have altered a table, or for the table 0 any
+// transaction, still holds its locks. The row says whether the database counts this session as a
+// synchronous standby.
 const alteringQuery = `
 WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted)
 SELECT EXISTS (SELECT FROM pg_stat_replication WHERE application_name = current_setting('application_name') AND sync_state IN ('sync', 'quorum'))
 FROM locks x JOIN locks t USING (virtualtransaction)
-WHERE x.transactionid = $1::xid AND t.relation = $2 AND t.mode = 'AccessExclusiveLock'`
+WHERE x.transactionid = $1::xid AND ($2::oid = 0 OR t.relation = $2 AND t.mode = 'AccessExclusiveLock')`
 
 // awaitVisible waits until the catalog shows what the transaction that is being streamed has done to a
-// table. The server streams a commit before other sessions see it, and long before if it waits for a standby.
+// table, or for the table 0 until all its work is visible. The server streams a commit before other sessions
+// see it, and long before if it waits for a standby.
 func (s *session) awaitVisible(ctx context.Context, table uint32) error {
 	const interval, attempts = 20 * time.Millisecond, 500
 	poll := time.NewTicker(interval)
@@ -202,7 +145,7 @@ func (s *session) awaitVisible(ctx context.Context, table uint32) error {
 		case rows[0].Bool(0):
 			return nil // the commit may be waiting for this session's confirmation
 		default:
-			return plugin.Temporary(fmt.Errorf("the transaction %d has altered a table, and its commit has not ended: check the database's synchronous standbys", s.message.Xid))
+			return plugin.Temporary(fmt.Errorf("the transaction %d is in the stream, but its commit has not ended: check the database's synchronous standbys", s.message.Xid))
 		}
 		select {
 		case <-ctx.Done():

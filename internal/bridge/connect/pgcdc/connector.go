@@ -48,7 +48,9 @@ type connector struct {
 
 	database, prefix, slot, publication string
 	publicationMode                     string
-	viaRoot, snapshots                  bool
+	// snapshots says that existing rows are read, and recovers that they are read again after the slot has lost changes.
+	viaRoot, snapshots, recovers bool
+	acknowledged                 string
 
 	schemas, tables, columns filter
 	keys                     []customKey
@@ -57,6 +59,8 @@ type connector struct {
 	skipped                                 []string
 	tombstones, skipUnchanged, transactions bool
 	avroSchemas, avroFields                 bool
+	// skipsByDefault says that truncates are left out although the user has not asked for that.
+	skipsByDefault bool
 }
 
 var (
@@ -65,18 +69,21 @@ var (
 )
 
 func newConnector(config *plugin.Config, host *plugin.Host, open Opener) (plugin.Connector, error) {
+	mode := config.String("snapshot.mode")
 	c := &connector{
 		open: open, version: host.Version, logger: host.Logger, id: connectorID(host.Tenant, config.String("name")), choice: choiceOf(config),
 		address:  net.JoinHostPort(strings.ToLower(config.String("database.hostname")), strconv.FormatInt(config.Int("database.port"), 10)),
 		database: config.String("database.dbname"), prefix: config.String("topic.prefix"),
 		slot: config.String("slot.name"), publication: config.String("publication.name"), publicationMode: config.String("publication.autocreate.mode"),
-		viaRoot: config.Bool("publish.via.partition.root"), snapshots: config.String("snapshot.mode") == "initial",
+		viaRoot: config.Bool("publish.via.partition.root"), snapshots: mode == "initial" || mode == "when_needed", recovers: mode == "when_needed",
+		acknowledged: config.String(acknowledgedSetting),
 		modes: pgvalue.Modes{
 			Decimal: config.String("decimal.handling.mode"), Time: config.String("time.precision.mode"), Interval: config.String("interval.handling.mode"),
 			Binary: config.String("binary.handling.mode"), Hstore: config.String("hstore.handling.mode"), MoneyDigits: int(config.Int("money.fraction.digits")),
-			Unknown: config.Bool("include.unknown.datatypes"), Placeholder: config.String("unavailable.value.placeholder"),
+			Varbit: config.String("varbit.handling.mode"), Unknown: config.Bool("include.unknown.datatypes"), Placeholder: config.String("unavailable.value.placeholder"),
 		},
-		skipped: config.List("skipped.operations"), tombstones: config.Bool("tombstones.on.delete"),
+		skipped: config.List("skipped.operations"), skipsByDefault: config.String("skipped.operations") == "t" && !config.Has("skipped.operations"),
+		tombstones:    config.Bool("tombstones.on.delete"),
 		skipUnchanged: config.Bool("skip.messages.without.change"), transactions: config.Bool("provide.transaction.metadata"),
 		avroSchemas: config.String("schema.name.adjustment.mode") == "avro", avroFields: config.String("field.name.adjustment.mode") == "avro",
 	}
@@ -122,18 +129,25 @@ func (c *connector) Held() string {
 		"run SELECT pg_drop_replication_slot('%[1]s') unless another connector will continue from it", c.slot, c.address)
 }
 
-// readsNew reports whether a table that comes to match unchanged filters gets a snapshot. It does in every
-// snapshot.mode if the connector publishes it, because its first changes precede that and are not streamed.
-func (c *connector) readsNew(p *Publication, t Table) bool {
-	return c.snapshots || c.manages(p) && t.Readable
-}
-
 // topicOf returns a table's topic. Two tables can have the same.
 func (c *connector) topicOf(t Table) string { return replaceInvalid(c.prefix+"."+t.String(), ".-") }
 
 // matches reports whether the filters choose a table.
 func (c *connector) matches(t Table) bool {
 	return c.schemas.allows(t.Schema) && c.tables.allows(t.String()) && t.Name != postgres.OffsetsTable
+}
+
+// describePublication returns the publication. One that does not exist is for all tables if the mode asks for
+// that, the user has the right, and no table's updates would fail.
+func (c *connector) describePublication(ctx context.Context, catalog Catalog) (Publication, error) {
+	p, err := catalog.Publication(ctx, c.viaRoot)
+	if !p.Exists && c.publicationMode == "all_tables" && p.Superuser && p.WithoutIdentity == "" {
+		p.AllTables = true
+		for i := range p.Tables {
+			p.Tables[i].Published = !p.Tables[i].Unlogged
+		}
+	}
+	return p, err
 }
 
 // manages reports whether the connector adds tables to the publication.

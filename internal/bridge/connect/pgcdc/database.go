@@ -28,7 +28,7 @@ type Catalog interface {
 	// Publication describes the publication, and lists the tables that it could have. viaRoot applies
 	// if the publication does not exist.
 	Publication(ctx context.Context, viaRoot bool) (Publication, error)
-	// Publish adds tables to a publication, and first creates it if it does not exist.
+	// Publish adds tables to a publication, and first creates it as p describes it if it does not exist.
 	Publish(ctx context.Context, p Publication, tables []Table) error
 	// Describe returns a table's columns and key as they are now, and nothing if it has been dropped.
 	Describe(ctx context.Context, table uint32) (Description, error)
@@ -57,6 +57,11 @@ type Snapshots interface {
 	// that the publication's filter excludes.
 	Read(ctx context.Context, table Table, columns, key, after []string, visit func(row [][]byte) error) error
 	EndSnapshot(ctx context.Context) error
+	// Sample looks at the first rows of a table that has got a new file since the transaction xid.
+	Sample(ctx context.Context, table Table, xid uint32) (Sample, error)
+	// Lookup returns columns of the row with a key, as of the stream's current transaction or later. It
+	// returns nil if the row or a column no longer exists, or if the user may not read them.
+	Lookup(ctx context.Context, table uint32, columns, key []string, values [][]byte) ([][]byte, error)
 }
 
 // Stream reads the slot.
@@ -98,6 +103,17 @@ type Publication struct {
 	Omits []string
 	// Tables are in the order of their schemas and names.
 	Tables []Table
+	// Partitions has the partitions with rows of each partitioned table, if ViaRoot is set.
+	Partitions map[uint32][]Table
+	// Version changes when the publication is created again, and when its parameters or its owner are set.
+	Version string
+	// Superuser says that the user may publish all tables. WithoutIdentity names a table of the database whose
+	// updates fail under such a publication, if there is one.
+	Superuser       bool
+	WithoutIdentity string
+	// The description shows all transactions before Horizon, and none that commits after End.
+	Horizon uint32
+	End     LSN
 }
 
 // Table is a table that a publication could have.
@@ -110,10 +126,46 @@ type Table struct {
 	// HasIdentity says that the table can be updated while it is published.
 	HasIdentity     bool
 	Readable, Owned bool
+	IsPartition     bool
+	// Deferrable says that the primary key is deferrable, and no index replaces it as the replica identity.
+	Deferrable bool
+	// Partition, unless it is 0, limits a partitioned table to the partition with that OID. Unlogged, which
+	// then includes foreign tables, and History are the partition's. PartitionName is SQL.
+	Partition     uint32
+	PartitionName string
+	History
+}
+
+// History has the traces of what may have interrupted a table's stream.
+type History struct {
+	// Membership changes when the table has left the publication, even briefly, and with its row filter and
+	// column list.
+	Membership string
+	// Created is the transaction that has created the table, or 0 if it may have been renamed or rewritten since.
+	Created uint32
+	Storage Storage
+}
+
+// Storage identifies where a table's rows are. File and Toast are 0 for a table that cannot be made unlogged.
+type Storage struct {
+	// File is pg_class.relfilenode, and Toast the OID of the TOAST table or 0.
+	File, Toast uint32
+	// ChangedBy is the last transaction that has changed the table's row in pg_class.
+	ChangedBy uint32
 }
 
 // String returns the name that filters match.
 func (t Table) String() string { return t.Schema + "." + t.Name }
+
+// Sample says how rows have come into a table's new file.
+type Sample struct {
+	// Older says that a row is from before the given transaction. VACUUM FULL and CLUSTER keep the rows'
+	// transactions, while a rewrite by ALTER TABLE gives every row its own.
+	Older bool
+	// Copied says that a row was written by Storage.ChangedBy no later than it changed pg_class, as in a rewrite. The
+	// rows that follow a TRUNCATE are written after that.
+	Copied bool
+}
 
 // Description has the columns and keys of a table.
 type Description struct {

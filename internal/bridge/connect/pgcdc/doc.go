@@ -3,14 +3,16 @@
 //
 //	check the server ─► publish the tables ─► create or check the slot ─► snapshot ─► stream ─┐
 //	        ▲                                                                                 │
-//	        └─────────────────────────── a new table matches the filters ◄────────────────────┘
+//	        └────────────────────────── a table is new, or has had a gap ◄────────────────────┘
 //
 // The position, which is committed together with the records, holds:
 //
 //   - the LSN before which every transaction is done, and a count of the changes that are done of the
 //     transaction after it. The LSNs of changes cannot serve: they go backwards between transactions,
 //     and the rows of a COPY share one;
-//   - the tables whose snapshot is done, and the last key of the table that is being read.
+//   - the tables as the catalog last showed them, which reveals gaps in their streams (tracking.go), and the
+//     last key of the table that is being read;
+//   - what the topics are known to lack, until a user acknowledges it.
 //
 // PostgreSQL is told only that LSN, and only once it is committed here. So the slot is never ahead of
 // the position unless someone else has moved it, and then the task fails. The slot is also the fence:

@@ -69,7 +69,7 @@ type emitter struct {
 }
 
 // change emits the events of an insert, an update or a delete.
-func (e *emitter) change(ctx context.Context, t *table, m *pgoutput.Message) (err error) {
+func (e *emitter) change(ctx context.Context, t *table, m *pgoutput.Message, db Snapshots) (err error) {
 	e.arena.Reset()
 	var before, after []data.Value
 	if len(m.Old) > 0 {
@@ -90,6 +90,9 @@ func (e *emitter) change(ctx context.Context, t *table, m *pgoutput.Message) (er
 	case e.skips("u"):
 		return nil
 	case t.changesKey(before, after, m.OldIsFull):
+		if err := e.fillUnchanged(ctx, t, m, after, db); err != nil {
+			return err
+		}
 		if err := e.event(ctx, t, "d", before, nil, plugin.Header{Name: "__debezium.newkey", Datum: t.keyOf(after, &e.arena)}); err != nil {
 			return err
 		}
@@ -98,6 +101,41 @@ func (e *emitter) change(ctx context.Context, t *table, m *pgoutput.Message) (er
 		return nil
 	}
 	return e.event(ctx, t, "u", before, after)
+}
+
+// fillUnchanged reads the large values that an update of the key has left unchanged. A placeholder would lose
+// them, because consumers delete the row with the old key. They stay placeholders if the row is gone.
+func (e *emitter) fillUnchanged(ctx context.Context, t *table, m *pgoutput.Message, after []data.Value, db Snapshots) error {
+	if m.OldIsFull || e.repeating {
+		return nil
+	}
+	var missing []int
+	var names, key []string
+	var keyValues [][]byte
+	for i, cell := range m.New {
+		switch c := &t.columns[i]; {
+		case c.inIdentity && cell.Unchanged:
+			key, keyValues = append(key, c.name), append(keyValues, m.Old[i].Text)
+		case c.inIdentity:
+			key, keyValues = append(key, c.name), append(keyValues, cell.Text)
+		case cell.Unchanged && c.mapping != nil:
+			missing, names = append(missing, i), append(names, c.name)
+		}
+	}
+	if missing == nil {
+		return nil
+	}
+	found, err := db.Lookup(ctx, t.OID, names, key, keyValues)
+	if found == nil || err != nil {
+		return err
+	}
+	cells := slices.Clone(m.New)
+	for n, i := range missing {
+		cells[i] = pgoutput.Cell{Text: found[n]}
+	}
+	filled, err := t.parse(cells, m.Old, false, &e.arena)
+	copy(after, filled)
+	return err
 }
 
 // event emits one envelope, and a tombstone after a delete. An event with a header is half of an

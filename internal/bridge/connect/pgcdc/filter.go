@@ -103,7 +103,11 @@ func (c *connector) keyOf(t Table, d *Description) (key []int) {
 	}
 	// A delete carries only the replica identity, so the key must be within it. The keys in the catalog
 	// are today's, and may not fit an older change.
-	for _, names := range [][]string{d.PrimaryKey, d.IdentityKey} {
+	candidates := [][]string{d.PrimaryKey, d.IdentityKey}
+	if d.Deferrable {
+		slices.Reverse(candidates)
+	}
+	for _, names := range candidates {
 		if key = d.indexes(names); key != nil && d.sendsOld(key) {
 			return key
 		}
@@ -127,6 +131,16 @@ func (d *Description) indexes(names []string) (found []int) {
 		found = append(found, i)
 	}
 	return found
+}
+
+// isUnique reports whether columns include the index of the replica identity, which is never deferrable.
+func (d *Description) isUnique(columns []int) bool {
+	return containsAll(columns, d.indexes(d.IdentityKey))
+}
+
+// containsAll is false for no items.
+func containsAll(set, items []int) bool {
+	return items != nil && !slices.ContainsFunc(items, func(i int) bool { return !slices.Contains(set, i) })
 }
 
 // sendsOld reports whether a delete carries the values of the given columns. That counts as true

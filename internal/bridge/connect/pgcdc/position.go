@@ -24,14 +24,21 @@ type position struct {
 	// lastCommit is the end of the last transaction that was received. Events show it.
 	lastCommit LSN
 	open       openTransaction
-	// known has the fingerprints of the tables that need no snapshot, in the order in which they came.
-	known []uint64
+	// tables has the captured tables, each followed by its partitions, and then those that are gone.
+	tables []tracked
+	// publication is a hash of Publication.Version, and horizon is Publication.Horizon, as of those entries.
+	publication uint64
+	horizon     uint32
+	losses      losses
 	// choice is connector.choice as of the last start.
 	choice uint64
 	// after is the last key of a snapshot in progress, and reading the fingerprint of its table and key.
-	reading uint64
-	after   []string
+	reading    uint64
+	readingOID uint32
+	after      []string
 }
+
+func (p *position) stopReading() { p.reading, p.readingOID, p.after = 0, 0, p.after[:0] }
 
 // openTransaction is the transaction after position.lsn, of which some changes are done.
 type openTransaction struct {
@@ -50,24 +57,36 @@ const (
 	maxKeyColumns   = 32
 )
 
-// fingerprint identifies a table under one name: a renamed table has a new topic, which needs a snapshot.
-func fingerprint(t Table, key ...string) uint64 {
-	return xxhash.Sum64(fmt.Appendf(nil, "%d %q %q %q", t.OID, t.Schema, t.Name, key))
+// fingerprint identifies what a snapshot reads, and in which order.
+func fingerprint(t Table, key []string) uint64 {
+	return xxhash.Sum64(fmt.Appendf(nil, "%d %d %q %q %q", t.OID, t.Partition, t.Schema, t.Name, key))
 }
 
 func (p *position) append(dst []byte) []byte {
 	dst = append(dst, positionVersion)
 	o := &p.open
-	for _, n := range [...]uint64{uint64(p.lsn), p.system, uint64(p.lastCommit), uint64(o.commit), o.count, uint64(o.xid), uint64(o.change), o.atChange, p.choice, p.reading} {
+	for _, n := range [...]uint64{
+		uint64(p.lsn), p.system, uint64(p.lastCommit), uint64(o.commit), o.count, uint64(o.xid), uint64(o.change), o.atChange, p.choice, p.reading,
+		uint64(p.readingOID), p.publication, uint64(p.horizon), p.losses.count, uint64(p.losses.code),
+	} {
 		dst = codec.AppendUvarint(dst, n)
 	}
-	dst = codec.AppendUvarint(dst, uint(len(p.after)))
-	for _, value := range p.after {
-		dst = codec.AppendBytes(dst, value)
+	for _, texts := range [...][]string{p.after, p.losses.texts} {
+		dst = codec.AppendUvarint(dst, uint(len(texts)))
+		for _, text := range texts {
+			dst = codec.AppendBytes(dst, text)
+		}
 	}
-	dst = codec.AppendUvarint(dst, uint(len(p.known)))
-	for _, table := range p.known {
-		dst = codec.AppendUvarint(dst, table)
+	dst = codec.AppendUvarint(dst, uint(len(p.tables)))
+	for i := range p.tables {
+		e := &p.tables[i]
+		dst = codec.AppendBytes(dst, e.name)
+		for _, n := range [...]uint32{e.oid, e.partition, uint32(e.state), e.membership, e.file, e.toast, e.truncatedBy} {
+			dst = codec.AppendUvarint(dst, n)
+		}
+		if dst = append(codec.AppendUvarint(dst, uint64(e.since)), 0); e.renamed {
+			dst[len(dst)-1] = 1
+		}
 	}
 	return dst
 }
@@ -82,14 +101,22 @@ func readPosition(b []byte) (p position, err error) {
 		r.Fail("version %d", version)
 	}
 	number := func() uint64 { return r.Uvarint(math.MaxUint64) }
+	small := func() uint32 { return uint32(r.Uvarint(math.MaxUint32)) }
 	p.lsn, p.system, p.lastCommit = LSN(number()), number(), LSN(number())
-	p.open = openTransaction{LSN(number()), number(), uint32(r.Uvarint(math.MaxUint32)), LSN(number()), number()}
-	p.choice, p.reading = number(), number()
+	p.open = openTransaction{LSN(number()), number(), small(), LSN(number()), number()}
+	p.choice, p.reading, p.readingOID, p.publication, p.horizon = number(), number(), small(), number(), small()
+	p.losses.count, p.losses.code = number(), small()
 	for range r.Count(maxKeyColumns, 1) {
 		p.after = append(p.after, r.String(len(b)))
 	}
+	for range r.Count(maxLosses, 1) {
+		p.losses.texts = append(p.losses.texts, r.String(len(b)))
+	}
 	for range r.Count(len(b), 1) {
-		p.known = append(p.known, number())
+		p.tables = append(p.tables, tracked{
+			name: r.String(len(b)), oid: small(), partition: small(), state: state(r.Uvarint(uint64(gone))), membership: small(),
+			file: small(), toast: small(), truncatedBy: small(), since: LSN(number()), renamed: r.Uvarint(1) == 1,
+		})
 	}
 	if err := r.Close(); err != nil {
 		return p, fmt.Errorf("read the connector's position: %w", err)
@@ -141,6 +168,7 @@ func (c *connector) Position(current []byte, changed []plugin.Offset) ([]byte, e
 		}
 		return n
 	}
+	old := p
 	change := number("lsn_proc", number("lsn", 0))
 	// The stream has only the low 32 bits of a transaction id.
 	p.open = openTransaction{xid: uint32(number("txId", 0)), change: LSN(change), atChange: number("lsn_events_processed", 1)}
@@ -152,6 +180,9 @@ func (c *connector) Position(current []byte, changed []plugin.Offset) ([]byte, e
 	p.lsn = LSN(number("lsn_commit", uint64(p.lsn)))
 	if p.lastCommit = p.lsn; err == nil && change == 0 && p.lsn == 0 {
 		err = errors.New(`the offset needs "lsn_commit" or "lsn"`)
+	}
+	if old.system != 0 && p.lsn > old.lsn {
+		p.losses.add(fmt.Sprintf("the offset was moved from %v to %v, and the changes between them, including deletes, are not recovered", old.lsn, p.lsn), p.lsn)
 	}
 	return p.append(nil), err
 }

@@ -200,7 +200,7 @@ func serverError(body []byte) error {
 	}
 	err := streamError(pgconn.ErrorResponseToPgError(&response))
 	if response.Code == "42704" && strings.Contains(response.Message, "publication") {
-		return fmt.Errorf("%w; the publication must be older than the slot's position: drop the slot, %s", err, startOver)
+		return fmt.Errorf("%w; the publication must be older than the slot's position: drop the slot, and %s", err, afterSlotGap)
 	}
 	return err
 }

@@ -85,7 +85,11 @@ func (s *session) Read(ctx context.Context, table Table, columns, key, after []s
 	for _, r := range filters {
 		filter = cmp.Or(r[0], filter) // the server has printed the expression, which can use only built-in functions
 	}
-	all := "SELECT " + postgres.QuoteAll(columns) + " FROM " + sqlList(table) + " WHERE (" + filter + ")"
+	from, err := s.rowsOf(ctx, table)
+	if err != nil {
+		return err
+	}
+	all := "SELECT " + postgres.QuoteAll(columns) + from + " AND (" + filter + ")"
 	if key == nil {
 		_, err := s.readRows(ctx, all, nil, visit)
 		return err
@@ -94,11 +98,7 @@ func (s *session) Read(ctx context.Context, table Table, columns, key, after []s
 	for _, value := range after {
 		last = append(last, append([]byte{}, value...))
 	}
-	places := make([]string, len(key))
-	for i := range key {
-		places[i] = fmt.Sprint("$", i+1)
-	}
-	where := fmt.Sprintf(" AND (%s) > (%s)", postgres.QuoteAll(key), strings.Join(places, ", "))
+	where := fmt.Sprintf(" AND (%s) > (%s)", postgres.QuoteAll(key), places(len(key)))
 	order := fmt.Sprintf(" ORDER BY %s LIMIT %d", postgres.QuoteAll(key), chunkRows)
 	for {
 		sql, seen := all+where+order, 0
@@ -118,6 +118,79 @@ func (s *session) Read(ctx context.Context, table Table, columns, key, after []s
 			return err
 		}
 	}
+}
+
+// places returns a list of n parameters.
+func places(n int) string {
+	list := make([]string, n)
+	for i := range list {
+		list[i] = fmt.Sprint("$", i+1)
+	}
+	return strings.Join(list, ", ")
+}
+
+// readableQuery has a row with a table's name in SQL if the user may read all of it.
+const readableQuery = `
+SELECT CASE WHEN relkind = 'r' THEN 'ONLY ' ELSE '' END || oid::regclass FROM pg_class
+WHERE oid = $1 AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT') AND NOT row_security_active(oid)`
+
+// rowsOf returns the clauses FROM and WHERE for the rows of a table or a partition. A user who may read only
+// the partitioned table has to scan all of that.
+func (s *session) rowsOf(ctx context.Context, t Table) (string, error) {
+	if t.Partition == 0 {
+		return " FROM " + sqlList(t) + " WHERE true", nil
+	}
+	from := sqlList(t)
+	names, err := s.sql.Query(ctx, readableQuery, t.Partition)
+	for _, name := range names {
+		from = name[0]
+	}
+	return fmt.Sprintf(" FROM %s WHERE tableoid = %d::oid", from, t.Partition), err
+}
+
+// sampleQuery ignores the cmin of a row with an xmax, which may have overwritten it.
+const sampleQuery = `
+SELECT bool_or(age(r.writer) > age($1::xid)), bool_or(r.writer = c.xmin AND r.deleter = 0 AND r.command::text::bigint <= c.cmin::text::bigint)
+FROM (SELECT xmin AS writer, xmax AS deleter, cmin AS command %s LIMIT %d) r, pg_class c WHERE c.oid = $2`
+
+// Sample implements Snapshots.
+func (s *session) Sample(ctx context.Context, table Table, xid uint32) (Sample, error) {
+	from, err := s.rowsOf(ctx, table)
+	if err != nil {
+		return Sample{}, err
+	}
+	rows, err := s.sql.Query(ctx, fmt.Sprintf(sampleQuery, from, chunkRows), xid, cmp.Or(table.Partition, table.OID))
+	if err != nil || len(rows) == 0 {
+		return Sample{}, plugin.Temporary(err) // the table may just have been dropped
+	}
+	return Sample{Older: rows[0].Bool(0), Copied: rows[0].Bool(1)}, nil
+}
+
+// Lookup implements Snapshots.
+func (s *session) Lookup(ctx context.Context, table uint32, columns, key []string, values [][]byte) (found [][]byte, err error) {
+	if s.visible != s.message.Xid {
+		if err := s.awaitVisible(ctx, 0); err != nil {
+			return nil, err
+		}
+		s.visible = s.message.Xid
+	}
+	names, err := s.sql.Query(ctx, readableQuery, table)
+	if err != nil || len(names) == 0 {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, postgres.StatementTimeout)
+	defer cancel()
+	sql := fmt.Sprintf("SELECT %s FROM %s WHERE (%s) = (%s)", postgres.QuoteAll(columns), names[0][0], postgres.QuoteAll(key), places(len(key)))
+	_, err = s.readRows(ctx, sql, values, func(row [][]byte) error {
+		for _, value := range row {
+			found = append(found, slices.Clone(value))
+		}
+		return nil
+	})
+	if strings.HasPrefix(postgres.Code(err), "42") || postgres.RefusesData(err) || len(found) != len(columns) && err == nil {
+		return nil, nil // the table has been altered since the change, or the row is gone
+	}
+	return found, err
 }
 
 // readRows runs a query and counts its rows. After an error the connection is unusable.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -22,13 +21,24 @@ type run struct {
 	encoded []byte
 	// warning says which tables match the filters and cannot be captured.
 	warning string
-	nulls   nulls
+	// lossy has the warnings of lossyColumns for each table, and nulls counts the values that were written as null.
+	lossy map[string]string
+	nulls int64
+	// warningsChanged says that the status is out of date.
+	warningsChanged bool
+	// rewrites has the new files that are not yet explained. recheckAt is 0, or the LSN at which the stream lets
+	// one of them be judged or a snapshot start.
+	rewrites  map[identity]rewrite
+	recheckAt LSN
 }
 
 // errNewTables ends a session, so that the next one takes a snapshot.
-var errNewTables = errors.New("there are new tables")
+var errNewTables = errors.New("a snapshot is due")
 
-const startOver = "stop the connector, delete its offsets and resume it, which takes a new snapshot"
+const startOver = "stop the connector, delete its offsets and resume it, which takes a new snapshot without the deletes in the gap"
+
+// afterSlotGap is the advice for a slot that is missing or ahead.
+const afterSlotGap = "set snapshot.mode=when_needed for a new snapshot, which does not recover the deletes in the gap"
 
 // RunSource implements plugin.Source.
 func (c *connector) RunSource(ctx context.Context, task plugin.SourceTask) error {
@@ -43,10 +53,11 @@ func (c *connector) RunSource(ctx context.Context, task plugin.SourceTask) error
 }
 
 func (c *connector) session(ctx context.Context, task plugin.SourceTask) (err error) {
-	r := &run{emitter: emitter{connector: c, task: task}}
+	r := &run{emitter: emitter{connector: c, task: task}, lossy: map[string]string{}}
 	if r.at, err = readPosition(task.Committed()); err != nil {
 		return err
 	}
+	r.at.losses.acknowledge(c.acknowledged)
 	if r.db, err = c.open(ctx, ownerOf(task.ID()).String()); err != nil {
 		return err
 	}
@@ -59,7 +70,7 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask) (err er
 		return err
 	}
 	// The publication must be older than the slot: the server decodes a change with the catalog of its time.
-	p, captured, err := r.publish(ctx)
+	p, captured, added, err := r.publish(ctx)
 	if err != nil {
 		return err
 	}
@@ -67,21 +78,19 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask) (err er
 	if err := r.openSlot(ctx); err != nil {
 		return err
 	}
-	fresh := r.forgetAllBut(captured)
-	fresh = slices.DeleteFunc(fresh, func(t Table) bool {
-		isKnown := !c.snapshots && r.at.choice != c.choice || !c.readsNew(&p, t) || takenOver && t.Published
-		if isKnown {
-			r.know(t)
-		}
-		return isKnown
+	due, err := r.track(ctx, &p, captured, func(t Table) bool {
+		return takenOver && !slices.ContainsFunc(added, func(a Table) bool { return a.OID == t.OID })
 	})
-	r.at.system, r.at.choice = server.System, c.choice
+	if err != nil {
+		return err
+	}
+	r.at.system = server.System
 	r.advance()
 	// The position comes before any record: without one, a lost slot would be created anew.
 	if err := task.Commit(ctx); err != nil {
 		return err
 	}
-	if err := r.readTables(ctx, fresh); err != nil {
+	if err := r.readTables(ctx, due); err != nil {
 		return err
 	}
 	return r.stream(ctx)
@@ -105,93 +114,64 @@ func (r *run) checkServer(s Server) error {
 	return nil
 }
 
-// publish adds the tables that match the filters to the publication, and returns the captured ones.
-func (r *run) publish(ctx context.Context) (p Publication, captured []Table, err error) {
-	if p, err = r.db.Publication(ctx, r.viaRoot); err != nil {
-		return p, nil, err
+// publish adds the tables that match the filters to the publication. It returns the publication as it is then,
+// the captured tables, and those that it has added.
+func (r *run) publish(ctx context.Context) (p Publication, captured, added []Table, err error) {
+	for {
+		if p, err = r.describePublication(ctx, r.db); err != nil {
+			return p, nil, nil, err
+		}
+		if captured, err = r.choose(&p); err != nil {
+			return p, nil, nil, plugin.Temporary(err)
+		}
+		missing := slices.DeleteFunc(slices.Clone(captured), func(t Table) bool { return t.Published })
+		if p.Exists && len(missing) == 0 {
+			return p, captured, added, nil
+		}
+		if err := r.db.Publish(ctx, p, missing); err != nil {
+			return p, nil, nil, err
+		}
+		added = append(added, missing...)
 	}
-	if problem := r.publicationProblem(&p); problem != nil {
-		return p, nil, plugin.Temporary(problem)
+}
+
+// choose returns the tables to capture, and sets the warning about the others.
+func (r *run) choose(p *Publication) (captured []Table, err error) {
+	if problem := r.publicationProblem(p); problem != nil {
+		return nil, problem
 	}
-	var missing []Table
-	var warnings []string
-	if omitted := r.omittedOperations(&p); omitted != "" {
-		warnings = append(warnings, omitted)
-	}
-	owners := r.topicOwners(&p)
+	warnings := r.publicationWarnings(p)
+	owners := r.topicOwners(p)
 	for _, t := range p.Tables {
 		if !r.matches(t) {
 			continue
 		}
-		if problem := r.topicProblem(owners, t); problem != nil && t.Published {
-			return p, nil, plugin.Temporary(problem) // the stream has its changes, which must be neither mixed nor dropped
+		// The stream has the changes of a published table, which must be neither written wrongly nor dropped.
+		if problem := r.eventProblem(owners, t); problem != nil && t.Published {
+			return nil, problem
 		}
-		if problem := r.tableProblem(&p, owners, t); problem != nil {
-			if !problem.Warning || r.namesTables() {
-				warnings = append(warnings, problem.Message)
-			}
-			continue
-		}
-		if captured = append(captured, t); !t.Published {
-			missing = append(missing, t)
+		if problem := r.tableProblem(p, owners, t); problem == nil {
+			captured, warnings = append(captured, t), append(warnings, partitionWarnings(p, t)...)
+		} else if !problem.Warning || r.namesTables() {
+			warnings = append(warnings, problem.Message)
 		}
 	}
 	if captured == nil {
 		warnings = append(warnings, noTables)
 	}
-	r.warning = strings.Join(warnings[:min(len(warnings), maxTableProblems)], "; ")
-	if p.Exists && missing == nil {
-		return p, captured, nil
+	if text := joinProblems(warnings); text != r.warning {
+		r.warning, r.warningsChanged = text, true
 	}
-	// A table that someone has removed from the publication has missed changes, and needs a new snapshot.
-	known := len(r.at.known)
-	r.forgetAllBut(slices.DeleteFunc(slices.Clone(captured), func(t Table) bool { return !t.Published }))
-	if len(r.at.known) < known {
-		r.advance()
-		if err := r.task.Commit(ctx); err != nil {
-			return p, nil, err
-		}
-	}
-	return p, captured, r.db.Publish(ctx, p, missing)
-}
-
-// forgetAllBut forgets the tables that are no longer captured, since their changes are missed from
-// now on, and returns the captured tables that are not known.
-func (r *run) forgetAllBut(captured []Table) (fresh []Table) {
-	known := make(map[uint64]bool, len(r.at.known))
-	for _, table := range r.at.known {
-		known[table] = true
-	}
-	r.at.known = r.at.known[:0]
-	for _, t := range captured {
-		if known[fingerprint(t)] {
-			r.know(t)
-		} else {
-			fresh = append(fresh, t)
-		}
-	}
-	return fresh
-}
-
-func (r *run) know(tables ...Table) {
-	for _, t := range tables {
-		r.at.known = append(r.at.known, fingerprint(t))
-	}
+	return captured, nil
 }
 
 // show replaces the facts in the status.
 func (r *run) show(phase string, facts ...plugin.Fact) {
-	if n := &r.nulls; n.count > 0 {
-		fact := plugin.Fact{Name: "values_written_as_null", Number: n.count}
-		if r.task.Mono()-n.at < nullWarningTime {
-			fact.Warning = n.problem()
-		}
-		facts = append(facts, fact)
-	}
+	r.warningsChanged = false
 	r.task.Show(slices.Concat([]plugin.Fact{
 		{Name: "phase", Text: phase},
-		{Name: "captured_tables", Number: int64(len(r.at.known)), Warning: r.warning},
-	}, facts)...)
+		{Name: "captured_tables", Number: r.at.captured(), Warning: r.warning},
+	}, facts, r.lossFacts())...)
 }
 
 // openSlot creates the slot for a connector without a position, or makes sure that it is free and
@@ -201,7 +181,16 @@ func (r *run) openSlot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if slot == nil && len(r.task.Committed()) == 0 {
+	isFirst := len(r.task.Committed()) == 0
+	if slot == nil && (isFirst || r.recovers) {
+		if !isFirst {
+			// The gap is committed first, so that no failure can leave a new slot without it.
+			r.recoverFrom("no longer existed")
+			r.advance()
+			if err := r.task.Commit(ctx); err != nil {
+				return err
+			}
+		}
 		r.show("creating the slot, which waits for the database's running transactions")
 		r.at.lsn, err = r.db.CreateSlot(ctx)
 		return err
@@ -223,7 +212,18 @@ func (r *run) openSlot(ctx context.Context) error {
 	if slot != nil && r.at.lsn == 0 {
 		r.at.lsn = slot.Confirmed
 	}
+	if slot != nil && r.recovers && r.slotProblem(slot) == "" && slot.Confirmed > r.at.lsn {
+		r.recoverFrom("was ahead of the connector")
+		r.at.lsn = slot.Confirmed
+	}
 	return r.checkSlot(slot)
+}
+
+// recoverFrom prepares a snapshot of all tables, because the slot lacks changes.
+func (r *run) recoverFrom(cause string) {
+	r.note("changes after %v were missed, because the slot %q %s: all tables get a new snapshot, but deletes in the gap are not recovered", r.at.lsn, r.slot, cause)
+	r.at.open = openTransaction{}
+	r.at.readAllAgain()
 }
 
 // checkSlot fails unless the slot has every change after the position. The server itself would skip
@@ -231,12 +231,12 @@ func (r *run) openSlot(ctx context.Context) error {
 func (r *run) checkSlot(slot *Slot) error {
 	switch {
 	case slot == nil:
-		return fmt.Errorf("the slot %q no longer exists, so changes after %v are lost: %s", r.slot, r.at.lsn, startOver)
+		return fmt.Errorf("the slot %q no longer exists, so changes after %v are lost: %s", r.slot, r.at.lsn, afterSlotGap)
 	case r.slotProblem(slot) != "":
 		return errors.New(r.slotProblem(slot))
 	case slot.Confirmed > r.at.lsn && !fault.On(fault.SlotAhead):
 		return fmt.Errorf("the slot %q is at %v, ahead of the connector's position %v, so changes between them would be lost: %s; "+
-			"or accept the gap by setting the offset's lsn_commit to %d", r.slot, slot.Confirmed, r.at.lsn, startOver, uint64(slot.Confirmed))
+			"or accept the gap by setting the offset's lsn_commit to %d", r.slot, slot.Confirmed, r.at.lsn, afterSlotGap, uint64(slot.Confirmed))
 	}
 	return nil
 }

@@ -39,12 +39,13 @@ var supported = []plugin.Setting{
 	{Name: "column.include.list", Group: tables, Doc: "The columns to capture, as `SCHEMA.TABLE.COLUMN`. Keys keep all their columns."},
 	{Name: "column.exclude.list", Group: tables, Doc: "The columns to leave out."},
 	{Name: "message.key.columns", Group: tables, Doc: "Keys other than the primary key: `SCHEMA.TABLE:COLUMN,COLUMN;...`."},
-	{Name: "snapshot.mode", Default: "initial", Values: []string{"initial", "no_data", "never"}, Common: true, Group: tables, Doc: "`initial` first reads the rows that each table already has. The others read only tables that are created later."},
+	{Name: "snapshot.mode", Default: "initial", Values: []string{"initial", "when_needed", "no_data", "never"}, Common: true, Group: tables, Doc: "`initial` first reads the rows that each table already has. `when_needed` also reads them again if the slot is missing or ahead. The others read only tables that are created later or have had a gap."},
 	{Name: "publication.name", Default: "dbz_publication", Group: tables, Doc: "The publication."},
 	{
 		Name: "publication.autocreate.mode", Default: "all_tables", Values: []string{"all_tables", "filtered", "no_tables", "disabled"}, Group: tables,
-		Doc: "`filtered` creates the publication and adds the captured tables. `all_tables` does too, but leaves a publication alone that someone else has created. `no_tables` creates an empty one.",
+		Doc: "`filtered` creates the publication and adds the captured tables. `all_tables` creates one `FOR ALL TABLES` if it can, and otherwise does the same; it leaves a publication alone that someone else has created. `no_tables` creates an empty one.",
 	},
+	{Name: acknowledgedSetting, Group: tables, Doc: "The code from the status's warning about missed changes or values. It ends that warning."},
 	{Name: "publish.via.partition.root", Type: plugin.Boolean, Default: "false", Group: tables, Doc: "A new publication treats a partitioned table as one table."},
 
 	{Name: "tombstones.on.delete", Type: plugin.Boolean, Default: "true", Group: events, Doc: "A tombstone follows each delete event."},
@@ -63,6 +64,7 @@ var supported = []plugin.Setting{
 	{Name: "interval.handling.mode", Default: "numeric", Values: []string{"numeric", "string"}, Group: types, Doc: "The form of `interval`."},
 	{Name: "binary.handling.mode", Default: "bytes", Values: []string{"bytes", "base64", "base64-url-safe", "hex"}, Group: types, Doc: "The form of `bytea`."},
 	{Name: "hstore.handling.mode", Default: "json", Values: []string{"json", "map"}, Group: types, Doc: "The form of `hstore`."},
+	{Name: "varbit.handling.mode", Default: "bytes", Values: []string{"bytes", "string"}, Group: types, Doc: "The form of `bit varying`. `bytes` is Debezium's, and loses leading zeros. `string` has the digits."},
 	{Name: "money.fraction.digits", Type: plugin.Int, Default: "2", Max: 10, Group: types, Doc: "The digits after the point in `money`."},
 	{Name: "include.unknown.datatypes", Type: plugin.Boolean, Default: "false", Group: types, Doc: "Writes the text of other types as `bytea` would be written. Otherwise their columns are left out."},
 }

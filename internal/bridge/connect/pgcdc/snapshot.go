@@ -1,6 +1,7 @@
 package pgcdc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -50,7 +51,7 @@ type reading struct {
 // could follow a newer change of that row.
 func (r *run) readTables(ctx context.Context, tables []Table) error {
 	if len(tables) == 0 {
-		r.at.reading, r.at.after = 0, nil // the interrupted table is no longer captured
+		r.at.stopReading() // the interrupted table is no longer captured
 		return nil
 	}
 	r.show("starting a snapshot, which waits for the transactions that write to its tables")
@@ -102,7 +103,7 @@ func (s *snapshot) prepare(ctx context.Context, name Table) (*reading, error) {
 			t.selected = append(t.selected, i)
 		}
 	}
-	t.fingerprint = fingerprint(name, t.order...)
+	t.fingerprint = fingerprint(name, t.order)
 	return t, nil
 }
 
@@ -156,11 +157,11 @@ func (s *snapshot) release(ctx context.Context, next *reading) error {
 	if t != nil && t == next && s.records < groupRecords && s.task.Gathered() < groupBytes || t == nil && next != nil {
 		return nil
 	}
-	s.know(s.finished...)
+	s.at.finish(s.finished)
 	s.finished, s.records = nil, 0
-	s.at.reading, s.at.after = 0, s.at.after[:0]
+	s.at.stopReading()
 	if t == next && t != nil {
-		s.at.reading = t.fingerprint
+		s.at.reading, s.at.readingOID = t.fingerprint, t.OID
 		for _, i := range t.orderCells {
 			s.at.after = append(s.at.after, string(s.held[i].Text))
 		}
@@ -194,5 +195,5 @@ func (s *snapshot) marker(t, next *reading) string {
 
 func (s *snapshot) showProgress(t *reading) {
 	s.shown = s.task.Mono()
-	s.show("snapshot of "+t.String(), plugin.Fact{Name: "snapshot_rows", Number: s.rows})
+	s.show("snapshot of "+cmp.Or(t.PartitionName, t.String()), plugin.Fact{Name: "snapshot_rows", Number: s.rows})
 }

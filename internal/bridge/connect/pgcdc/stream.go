@@ -159,16 +159,21 @@ func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
 		tables = []uint32{m.Table}
 	}
 	for _, oid := range tables {
+		if m.Kind == pgoutput.Truncate {
+			s.at.sawTruncate(oid, uint32(s.xid.Int()))
+		}
 		var err error
 		switch t, described := s.relations[oid]; {
 		case !described:
 			err = errOutOfOrder
 		case t == nil:
+		case m.Kind == pgoutput.Truncate && s.skipsByDefault:
+			s.noteOnce(fmt.Sprintf("%q was truncated, and its topic has no event for that: set skipped.operations to none, or to t if that is intended", t.Table))
 		case m.Kind == pgoutput.Truncate:
 			s.arena.Reset()
 			err = s.event(ctx, t, "t", nil, nil)
 		default:
-			err = s.change(ctx, t, m)
+			err = s.change(ctx, t, m, s.db)
 		}
 		if err != nil {
 			return err
@@ -194,6 +199,7 @@ func (s *stream) isDone() bool {
 // changes that follow. The catalog adds what the message lacks.
 func (s *stream) describe(ctx context.Context, m *pgoutput.Message) error {
 	name := Table{OID: m.Table, Schema: m.Schema, Name: m.Name}
+	s.at.sawName(name, s.commit)
 	if s.relations[m.Table] = nil; !s.matches(name) {
 		return nil
 	}
@@ -224,6 +230,9 @@ func (s *stream) tick(ctx context.Context) error {
 		s.showLag()
 		s.idled, s.tablesDue, s.lag = now, true, 0
 	}
+	if s.warningsChanged {
+		s.showLag()
+	}
 	if silent := now-s.heard >= silence; silent != s.silent {
 		// Reconnecting would not help: a server that sorts a large transaction would start again.
 		if s.silent = silent; silent {
@@ -246,7 +255,7 @@ func (s *stream) tick(ctx context.Context) error {
 		}
 	}
 	// A session that ends within a large transaction has to receive all of it again.
-	if s.tablesDue && s.commit == 0 {
+	if s.commit == 0 && (s.tablesDue || s.recheckAt != 0 && s.at.lsn >= s.recheckAt) {
 		s.tablesDue = false
 		return s.findTables(ctx)
 	}
@@ -257,18 +266,18 @@ func (s *stream) showLag() {
 	s.show("streaming", plugin.Fact{Name: "lag_milliseconds", Number: max(s.lag, 0).Milliseconds()})
 }
 
-// findTables publishes the tables that have come to match the filters.
+// findTables publishes the tables that have come to match the filters, and ends the session if a snapshot is due.
 func (s *stream) findTables(ctx context.Context) error {
-	p, captured, err := s.publish(ctx)
+	p, captured, _, err := s.publish(ctx)
 	if err != nil {
 		return err
 	}
-	fresh := s.forgetAllBut(captured)
-	// In a publication for all tables, the stream has a new table's rows from the first on.
-	if !p.AllTables && slices.ContainsFunc(fresh, func(t Table) bool { return s.readsNew(&p, t) }) {
-		s.advance()
+	due, err := s.track(ctx, &p, captured, nil)
+	if err != nil {
+		return err
+	}
+	if s.advance(); len(due) > 0 {
 		return errNewTables
 	}
-	s.know(fresh...)
 	return nil
 }

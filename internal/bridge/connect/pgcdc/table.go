@@ -2,6 +2,7 @@ package pgcdc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgoutput"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 )
 
 // table is one version of a captured table, with the schemas of its events.
@@ -22,8 +24,8 @@ type table struct {
 	fields, key []int
 	// keySchema is nil without a key.
 	keySchema, envelope *data.Schema
-	// nulled is called with the name of a column whose value its schema cannot express.
-	nulled func(column string)
+	// inexact is called for a value that its schema cannot express. Unless it has lost its months, it is null.
+	inexact func(c *column, months bool)
 }
 
 type column struct {
@@ -32,6 +34,8 @@ type column struct {
 	mapping    *pgvalue.Mapping
 	schema     *data.Schema
 	inIdentity bool
+	// reported says that an inexact value has been reported.
+	reported bool
 }
 
 func (c *connector) newTable(ctx context.Context, catalog Catalog, name Table, d *Description) (*table, error) {
@@ -41,6 +45,9 @@ func (c *connector) newTable(ctx context.Context, catalog Catalog, name Table, d
 		t.schemaName = avroName(t.schemaName)
 	}
 	key := c.keyOf(name, d)
+	if primary := d.indexes(d.PrimaryKey); d.Deferrable && key != nil && !d.isUnique(key) && containsAll(key, primary) {
+		return nil, plugin.Temporary(deferrableProblem(name))
+	}
 	for i, from := range d.Columns {
 		to := &t.columns[i]
 		to.name, to.field, to.inIdentity = from.Name, from.Name, from.InIdentity
@@ -131,10 +138,11 @@ func (t *table) parse(cells, old []pgoutput.Cell, onlyIdentity bool, arena *data
 		case cell.Unchanged:
 			values[i] = c.mapping.Unavailable
 		case cell.Text != nil:
-			if values[i], err = c.mapping.Parse(cell.Text, arena); err != nil {
+			values[i], err = c.mapping.Parse(cell.Text, arena)
+			if months := errors.Is(err, pgvalue.ErrMonths); months || err == nil && values[i].IsNull() || errors.Is(err, pgvalue.ErrNullItem) {
+				t.inexact(c, months)
+			} else if err != nil {
 				return nil, fmt.Errorf("read the column %q of %q: %w; column.exclude.list leaves it out", c.name, t.Table, err)
-			} else if values[i].IsNull() {
-				t.nulled(c.name)
 			}
 		case onlyIdentity && !c.inIdentity && !c.schema.Optional:
 			if values[i] = c.schema.Default; values[i].IsNull() {

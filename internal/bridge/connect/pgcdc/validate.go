@@ -2,6 +2,7 @@ package pgcdc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -74,7 +75,7 @@ func (c *connector) validate(ctx context.Context, db Database) ([]plugin.Problem
 	case slot.Reader != 0 && !(owner{connector: c.id, job: math.MaxUint64}).succeeds(slot.Application): // it may be the Debezium that is to be replaced
 		problems = append(problems, warning("slot.name", "%s", c.slotInUse(slot)))
 	}
-	p, err := db.Publication(ctx, c.viaRoot)
+	p, err := c.describePublication(ctx, db)
 	if err != nil {
 		return problems, err
 	}
@@ -85,8 +86,11 @@ func (c *connector) validate(ctx context.Context, db Database) ([]plugin.Problem
 		problems = append(problems, plugin.Invalid("publication.name",
 			"the user may not create the publication: create it yourself, or run GRANT CREATE ON DATABASE %s TO the user", postgres.Quote(c.database)))
 	}
-	if omitted := c.omittedOperations(&p); omitted != "" {
-		problems = append(problems, warning("publication.name", "%s", omitted))
+	for _, text := range c.publicationWarnings(&p) {
+		problems = append(problems, warning("publication.name", "%s", text))
+	}
+	if !p.Exists && c.publicationMode == "all_tables" {
+		problems = append(problems, creationWarning(&p))
 	}
 	return append(problems, c.validateTables(ctx, db, &p)...), nil
 }
@@ -109,10 +113,15 @@ func (c *connector) validateTables(ctx context.Context, db Database, p *Publicat
 			if err == nil {
 				more, err = c.columnProblems(ctx, db, t, &d)
 			}
-			if err != nil {
+			if problem, isProblem := errors.AsType[plugin.Problem](err); isProblem {
+				errs = append(errs, problem)
+			} else if err != nil {
 				return append(errs, plugin.Invalid("table.include.list", "%v", err))
 			}
 			warnings = append(warnings, more...)
+			for _, text := range partitionWarnings(p, t) {
+				warnings = append(warnings, warning("table.include.list", "%s", text))
+			}
 			for _, column := range d.Columns {
 				columns = append(columns, t.String()+"."+column.Name)
 			}
@@ -161,14 +170,42 @@ func (c *connector) publicationProblem(p *Publication) *plugin.Problem {
 // namesTables reports whether the user has listed tables or schemas, and so expects each to be captured.
 func (c *connector) namesTables() bool { return c.tables.include != nil || c.schemas.include != nil }
 
-// omittedOperations returns a warning if the publication lacks operations that the connector would write.
-func (c *connector) omittedOperations(p *Publication) string {
-	omitted := slices.DeleteFunc(slices.Clone(p.Omits), c.skips)
-	if len(omitted) == 0 {
-		return ""
+// publicationWarnings says which operations the publication lacks, and which table it keeps from being updated.
+func (c *connector) publicationWarnings(p *Publication) (warnings []string) {
+	if omitted := slices.DeleteFunc(slices.Clone(p.Omits), c.skips); len(omitted) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the publication %q leaves out the operations %s (create, update, delete, truncate): "+
+			"change its parameter publish, or add them to skipped.operations", c.publication, strings.Join(omitted, ",")))
 	}
-	return fmt.Sprintf("the publication %q leaves out the operations %s (create, update, delete, truncate): "+
-		"change its parameter publish, or add them to skipped.operations", c.publication, strings.Join(omitted, ","))
+	if p.AllTables && p.WithoutIdentity != "" && (!slices.Contains(p.Omits, "u") || !slices.Contains(p.Omits, "d")) {
+		warnings = append(warnings, fmt.Sprintf("%s has no replica identity, so the publication %q for all tables makes every UPDATE and DELETE on it fail: "+
+			"add a primary key, or run ALTER TABLE %[1]s REPLICA IDENTITY FULL", p.WithoutIdentity, c.publication))
+	}
+	return warnings
+}
+
+// creationWarning says what follows from the publication that the mode all_tables will create.
+func creationWarning(p *Publication) plugin.Problem {
+	const setting = "publication.autocreate.mode"
+	if p.AllTables {
+		return warning(setting, "the publication will be FOR ALL TABLES, so UPDATE and DELETE will fail on any table that is created in this database "+
+			"without a primary key or another replica identity; the mode filtered avoids that")
+	}
+	reason := "only a superuser can publish all tables"
+	if p.Superuser {
+		reason = "publishing all tables would make every UPDATE and DELETE on " + p.WithoutIdentity + " fail"
+	}
+	return warning(setting, "the publication will list its tables, because %s: a new table's changes are captured only from up to %v after its creation, "+
+		"and earlier ones appear only as the rows of its snapshot", reason, idleEvery)
+}
+
+// partitionWarnings names the partitions of a table whose changes are not in the stream.
+func partitionWarnings(p *Publication, t Table) (warnings []string) {
+	for _, part := range p.Partitions[t.OID] {
+		if part.Unlogged {
+			warnings = append(warnings, fmt.Sprintf("the partition %s is unlogged or foreign, so its changes cannot be captured", part.PartitionName))
+		}
+	}
+	return warnings
 }
 
 // topicOwners returns the table that may write to each topic: a published one first, and then the oldest.
@@ -186,8 +223,17 @@ func (c *connector) topicOwners(p *Publication) map[string]Table {
 	return owners
 }
 
-// topicProblem returns a problem if a table's topic belongs to another table, whose keys it would overwrite.
-func (c *connector) topicProblem(owners map[string]Table, t Table) *plugin.Problem {
+func deferrableProblem(t Table) plugin.Problem {
+	return plugin.Invalid("table.include.list", "the primary key of %s is deferrable, so an update that moves a key between rows would delete that key in the topic: "+
+		"make it NOT DEFERRABLE, name a unique index with REPLICA IDENTITY USING INDEX, choose other message.key.columns, or leave the table out", postgres.Quote(t.Schema, t.Name))
+}
+
+// eventProblem returns a problem if a table's events would overwrite those of other rows: its key is deferrable,
+// or its topic belongs to another table.
+func (c *connector) eventProblem(owners map[string]Table, t Table) *plugin.Problem {
+	if t.Deferrable && !slices.ContainsFunc(c.keys, func(k customKey) bool { return k.tables.match(t.String()) }) {
+		return new(deferrableProblem(t))
+	}
 	first, taken := owners[c.topicOf(t)]
 	if !taken || first.OID == t.OID {
 		return nil
@@ -200,11 +246,13 @@ func (c *connector) topicProblem(owners map[string]Table, t Table) *plugin.Probl
 func (c *connector) tableProblem(p *Publication, owners map[string]Table, t Table) *plugin.Problem {
 	const setting = "table.include.list"
 	name := postgres.Quote(t.Schema, t.Name)
-	switch {
+	switch problem := c.eventProblem(owners, t); {
 	case t.Unlogged:
 		return new(warning(setting, "%s is unlogged, so it cannot be captured: run ALTER TABLE %[1]s SET LOGGED, or leave it out", name))
 	case !t.Published && !c.manages(p):
 		return new(warning(setting, "%s is not captured until you run ALTER PUBLICATION %s ADD TABLE %[1]s", name, postgres.Quote(c.publication)))
+	case problem != nil:
+		return problem
 	case !t.Published && !t.HasIdentity:
 		return new(plugin.Invalid(setting, "%s has no replica identity, so publishing it would make every UPDATE and DELETE on it fail: "+
 			"add a primary key, run ALTER TABLE %[1]s REPLICA IDENTITY FULL, or leave it out", name))
@@ -215,7 +263,7 @@ func (c *connector) tableProblem(p *Publication, owners map[string]Table, t Tabl
 		return new(plugin.Invalid(setting, "the user may not read all rows of %s: grant SELECT on it, USAGE on its schema, "+
 			"and BYPASSRLS if it has row security", name))
 	}
-	return c.topicProblem(owners, t)
+	return nil
 }
 
 // columnProblems returns warnings about a captured table.
@@ -224,21 +272,9 @@ func (c *connector) columnProblems(ctx context.Context, catalog Catalog, name Ta
 	if err != nil {
 		return nil, err
 	}
-	var unknown []string
-	for i, column := range t.columns {
-		if !slices.Contains(t.fields, i) && c.columns.allows(name.String()+"."+column.name) {
-			unknown = append(unknown, postgres.Quote(column.name))
-		}
-	}
-	if unknown != nil {
-		problems = append(problems, warning("include.unknown.datatypes", "these columns of %q have types without a mapping, and are left out: %s", name, strings.Join(unknown, ", ")))
-	}
+	problems = c.lossyColumns(t)
 	if !d.sendsOld(t.key) {
 		problems = append(problems, warning("message.key.columns", "deletes of %q will lack their key, unless the table gets REPLICA IDENTITY FULL", name))
-	}
-	if d.Deferrable {
-		problems = append(problems, warning("message.key.columns", "the primary key of %q is deferrable: after an update that moves a key from one row "+
-			"to another, that key's last event can be a delete", name))
 	}
 	for _, custom := range c.keys {
 		absent := func(e *regex.Expr) bool {
@@ -257,7 +293,7 @@ func (c *connector) slotProblem(slot *Slot) string {
 	case !slot.Usable:
 		return fmt.Sprintf("the slot %q belongs to another database or output plug-in: choose another slot.name", c.slot)
 	case slot.Lost:
-		return fmt.Sprintf("the server has invalidated the slot %q, so changes are lost: drop the slot, %s", c.slot, startOver)
+		return fmt.Sprintf("the server has invalidated the slot %q, so changes are lost: drop the slot, and %s", c.slot, afterSlotGap)
 	}
 	return ""
 }

@@ -25,7 +25,7 @@ func (m *Modes) array(element *Type) *Mapping {
 	parse := func(text []byte, arena *data.Arena) (data.Value, error) {
 		return parseArray(text, delimiters, inner.Parse, arena)
 	}
-	return &Mapping{Schema: data.Schema{Type: data.TypeArray, Element: &inner.Schema}, Parse: parse, Zero: data.Array(nil), computed: noDefault}
+	return &Mapping{Schema: data.Schema{Type: data.TypeArray, Element: &inner.Schema}, Parse: parse, Zero: data.Array(nil), DropsZeros: inner.DropsZeros, computed: noDefault}
 }
 
 // delimiter separates the items in an array of the type.
@@ -48,6 +48,7 @@ func parseArray(text []byte, delimiters string, parse Parser, arena *data.Arena)
 		return data.Array(nil), nil
 	}
 	items := arena.Values(1 + bytes.Count(text, []byte(delimiters[:1])))[:0]
+	var inexact error
 	for len(text) > 0 {
 		item, rest, ok := cutItem(text, delimiters, arena)
 		if !ok || len(rest) == 0 {
@@ -55,13 +56,17 @@ func parseArray(text []byte, delimiters string, parse Parser, arena *data.Arena)
 		}
 		if !item.IsNull() {
 			var err error
-			if item, err = parse(item.Bytes(), arena); err != nil {
+			if item, err = parse(item.Bytes(), arena); errors.Is(err, ErrMonths) {
+				inexact = err
+			} else if err != nil {
 				return data.Value{}, err
+			} else if item.IsNull() {
+				inexact = ErrNullItem
 			}
 		}
 		items, text = append(items, item), rest[1:]
 	}
-	return data.Array(items), nil
+	return data.Array(items), inexact
 }
 
 // cutItem reads a quoted string, or a bare word up to one of the delimiters. The word NULL is null.
@@ -139,9 +144,18 @@ func parseHstore(text []byte, arena *data.Arena) (data.Value, error) {
 	return data.Map(entries), nil
 }
 
-// bits maps a bit string to a little-endian number without leading zeros, and bit(1) to a boolean.
-func bits(t *Type) *Mapping {
-	length := int(t.Modifier)
+func (m *Modes) bits(t *Type) *Mapping {
+	varies := t.Name == "varbit"
+	if varies && m.Varbit == "string" {
+		return textual(bitStringName, "")
+	}
+	mapping := packedBits(int(t.Modifier))
+	mapping.DropsZeros = varies
+	return mapping
+}
+
+// packedBits maps a bit string to a little-endian number without leading zeros, and bit(1) to a boolean.
+func packedBits(length int) *Mapping {
 	if length == 1 {
 		return boolean()
 	} else if length < 0 {

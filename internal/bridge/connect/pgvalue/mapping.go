@@ -28,6 +28,8 @@ const (
 	bitsName            = "io.debezium.data.Bits"
 	pointName           = "io.debezium.data.geometry.Point"
 	variableDecimalName = "io.debezium.data.VariableScaleDecimal"
+	// bitStringName is a string of the digits 0 and 1. Debezium has no such type.
+	bitStringName = "polylog.data.BitString"
 )
 
 // Type is a column's type. A domain is described by its base type.
@@ -45,8 +47,8 @@ type Type struct {
 
 // Modes holds the values of Debezium's settings that choose between mappings.
 type Modes struct {
-	Decimal, Time, Interval, Binary, Hstore string
-	MoneyDigits                             int
+	Decimal, Time, Interval, Binary, Hstore, Varbit string
+	MoneyDigits                                     int
 	// Unknown maps types without a mapping to the bytes of their text.
 	Unknown bool
 	// Placeholder stands for a value that the database did not send.
@@ -54,7 +56,8 @@ type Modes struct {
 }
 
 // Parser converts a value's text. The result may point into the text or the arena. It is null for a
-// value that the schema cannot express, such as NaN as a decimal. Errors do not quote the text.
+// value that the schema cannot express, such as NaN as a decimal. It is also valid together with
+// ErrNullItem or ErrMonths. Errors do not quote the text.
 type Parser func(text []byte, arena *data.Arena) (data.Value, error)
 
 // Mapping is how the values of one type appear in records.
@@ -66,9 +69,17 @@ type Mapping struct {
 	Zero data.Value
 	// Unavailable stands for a large value that an update has left unchanged.
 	Unavailable data.Value
+	// DropsZeros says that bit strings which differ only in leading zeros get the same value.
+	DropsZeros bool
 	// computed is the text of the default that a schema shows if a function computes the real one.
 	computed string
 }
+
+// The errors that accompany a valid but inexact value.
+var (
+	ErrNullItem = errors.New("an item of the array does not fit its schema, and is null")
+	ErrMonths   = errors.New("the months of an interval count as 30.4375 days")
+)
 
 var errSyntax = errors.New("the value has an unknown format")
 
@@ -123,7 +134,7 @@ func (m *Modes) known(t *Type) *Mapping {
 	case "bytea":
 		return m.binary(parseBytea)
 	case "bit", "varbit":
-		return bits(t)
+		return m.bits(t)
 	case "point":
 		return point()
 	case "hstore":

@@ -1,6 +1,7 @@
 package pgvalue
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/convert"
@@ -9,7 +10,7 @@ import (
 
 var defaults = Modes{Time: "adaptive", MoneyDigits: 2, Placeholder: DefaultPlaceholder}
 
-// The JSON is what Debezium 3.7.1 writes.
+// The JSON is what Debezium 3.7.1 writes. Only the interval, which has months, is reported as inexact.
 var samples = []struct {
 	column           Type
 	text, json, back string
@@ -37,8 +38,27 @@ func TestSamples(t *testing.T) {
 		d := data.Datum{Schema: &m.Schema, Value: v}
 		json, _ := convert.AppendJSON(nil, d)
 		back, _ := AppendText(nil, d, &s.column)
-		if err != nil || string(json) != s.json || string(back) != s.back {
+		if (err != nil) != (s.column.Name == "interval") || string(json) != s.json || string(back) != s.back {
 			t.Errorf("%s gives %s and %s, %v; want %s and %s", s.text, json, back, err, s.json, s.back)
+		}
+	}
+}
+
+// JSON without schemas has lost the types of the placeholders, which a sink must still know.
+func TestPlaceholdersWithoutSchemas(t *testing.T) {
+	var known []string
+	for _, v := range Placeholders(nil, DefaultPlaceholder) {
+		json, _ := convert.AppendJSON(nil, data.Datum{Value: v})
+		known = append(known, string(json))
+	}
+	columns := []Type{{Name: "hstore"}, {Element: &Type{Name: "int4"}}, {Element: &Type{Name: "uuid"}}, {Element: &Type{Name: "bool"}}}
+	for _, name := range []string{"text", "bytea", "numeric"} {
+		columns = append(columns, Type{Name: name, Modifier: -1}, Type{Element: &Type{Name: name, Modifier: -1}})
+	}
+	for _, column := range columns {
+		m := defaults.Mapping(&column)
+		if json, _ := convert.AppendJSON(nil, data.Datum{Schema: &m.Schema, Value: m.Unavailable}); !slices.Contains(known, string(json)) {
+			t.Errorf("%s would be written to a table", json)
 		}
 	}
 }

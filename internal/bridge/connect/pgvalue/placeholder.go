@@ -2,6 +2,7 @@ package pgvalue
 
 import (
 	"crypto/md5"
+	"encoding/base64"
 
 	"github.com/google/uuid"
 
@@ -66,12 +67,26 @@ func hstorePlaceholder(text string) data.Value {
 	return pairsAsJSON(Placeholder(&data.Schema{Type: data.TypeMap}, text))
 }
 
+// untypedPlaceholders returns the placeholders of all mappings as they are read from JSON without schemas.
+func untypedPlaceholders(text string) []data.Value {
+	encoded := data.String(base64.StdEncoding.EncodeToString([]byte(text)))
+	decimal := data.Map([]data.Value{data.String("scale"), data.Int(0), data.String("value"), encoded})
+	all := []data.Value{data.String(text), encoded, decimal, hstorePlaceholder(text), Placeholder(&data.Schema{Type: data.TypeMap}, text)}
+	for _, item := range all[:3] {
+		all = append(all, data.Array([]data.Value{item}))
+	}
+	for _, element := range []data.Schema{{Type: data.TypeString, Name: uuidName}, {Type: data.TypeInt64}, {Type: data.TypeFloat64}, {Type: data.TypeBoolean}} {
+		all = append(all, data.Array(placeholderItems(&element, text)))
+	}
+	return all
+}
+
 // Placeholders returns all values that mean, in a field of a schema, that the database did not send
 // the value. The schema may be nil.
 func Placeholders(s *data.Schema, text string) []data.Value {
 	switch {
 	case s == nil:
-		return []data.Value{data.String(text)}
+		return untypedPlaceholders(text)
 	case s.Type.Kind() < data.KindString:
 		return nil
 	case s.Name == JSONName:

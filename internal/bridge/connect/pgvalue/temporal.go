@@ -292,7 +292,11 @@ func parseDuration(text []byte, _ *data.Arena) (data.Value, error) {
 	if limit := int64(math.MaxInt64/1_000_000 - 60); seconds > limit || seconds < -limit {
 		return s.result(data.Value{})
 	}
-	return s.result(data.Int(seconds*1e6 + p[5]))
+	v, err := s.result(data.Int(seconds*1e6 + p[5]))
+	if err == nil && 12*p[0]+p[1] != 0 {
+		err = ErrMonths
+	}
+	return v, err
 }
 
 func parseIntervalString(text []byte, _ *data.Arena) (data.Value, error) {

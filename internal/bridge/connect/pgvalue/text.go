@@ -22,7 +22,7 @@ var logicalColumns = map[string]string{
 	data.TimestampName: "timestamp", milliTimestampName: "timestamp", microTimestampName: "timestamp", nanoTimestampName: "timestamp",
 	isoTimestampName: "timestamp", zonedTimestampName: "timestamptz", durationName: "interval", intervalName: "interval",
 	data.DecimalName: "numeric", variableDecimalName: "numeric",
-	JSONName: "jsonb", uuidName: "uuid", xmlName: "xml", tsvectorName: "tsvector", bitsName: "varbit", pointName: "point",
+	JSONName: "jsonb", uuidName: "uuid", xmlName: "xml", tsvectorName: "tsvector", bitsName: "varbit", bitStringName: "varbit", pointName: "point",
 }
 
 var plainColumns = [...]string{
@@ -48,13 +48,16 @@ func ColumnType(s *data.Schema) string {
 	return plainColumns[s.Type]
 }
 
+// mayBeEmpty are the types of logicalColumns that read empty text, and the unnamed ones.
+var mayBeEmpty = []string{"xml", "tsvector", "varbit", ""}
+
 // AppendText appends a value that is not null as PostgreSQL reads it into a column of the given type.
 // Errors do not quote the value.
 func AppendText(dst []byte, d data.Datum, column *Type) ([]byte, error) {
 	v := d.Value
 	if d.Schema != nil && d.Schema.Name != "" {
-		if v.Kind() == data.KindString && v.Text() == "" && logicalColumns[d.Schema.Name] == column.Name && column.Name != "xml" && column.Name != "tsvector" && column.Name != "" {
-			return nil, errors.New("the value is empty, as a null is in Protobuf unless the source's converter has optional.for.nullables=true")
+		if v.Kind() == data.KindString && v.Text() == "" && logicalColumns[d.Schema.Name] == column.Name && !slices.Contains(mayBeEmpty, column.Name) {
+			return nil, errors.New("the value is empty, as a null is in Protobuf if the source's converter has optional.for.nullables=false")
 		}
 		if text, known := appendLogical(dst, d, column); known {
 			return text, nil

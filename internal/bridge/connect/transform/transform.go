@@ -59,7 +59,7 @@ func keyAndValue(name, doc string, settings []plugin.Setting, newChange func(*pl
 const defaultsName = "replace.null.with.default"
 
 func defaultsSetting() plugin.Setting {
-	return plugin.Setting{Name: defaultsName, Type: plugin.Boolean, Default: "true", Doc: "A null field that has a default gets that default."}
+	return plugin.Setting{Name: defaultsName, Type: plugin.Boolean, Default: "false", Doc: "A null field that has a default gets that default. Kafka Connect's default is `true`."}
 }
 
 // valueOf returns a field's value, or with defaults its default in place of null.

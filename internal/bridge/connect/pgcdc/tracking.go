@@ -1,0 +1,329 @@
+package pgcdc
+
+import (
+	"context"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// This file compares the catalog with what it showed before, and so finds the tables that need a snapshot.
+// PostgreSQL reports no gap in a table's stream, and a gap can open and close between two looks. So the
+// comparison uses what such a round trip changes permanently: the OIDs and xmins of catalog rows.
+
+// maxGone bounds the tables that are remembered after they have ceased to be captured.
+const maxGone = 256
+
+// state says whether a table's topic has all of its rows.
+type state uint8
+
+const (
+	// current: the stream keeps the topic complete.
+	current state = iota
+	// unread: the table needs a snapshot.
+	unread
+	// stale: the table needs a snapshot once the stream has reached tracked.since. Before that the stream
+	// may have changes from before a gap, which would overwrite the snapshot's newer rows.
+	stale
+	// gone: the table is no longer captured.
+	gone
+)
+
+// tracked is a table, or a partition that is published through its root, as the catalog last showed it.
+type tracked struct {
+	// name and oid are the table's. For a partition, oid is the root's, and name and partition are its own.
+	name           string
+	oid, partition uint32
+	state          state
+	// membership is a hash of History.Membership. file and toast are as in Storage.
+	membership, file, toast uint32
+	// truncatedBy is the last transaction in the stream that has truncated the table since it got file.
+	truncatedBy uint32
+	// since is the end of the log when the entry was created, or 0 once the stream has passed that.
+	since LSN
+	// renamed says that the stream has had the table under another name after since.
+	renamed bool
+}
+
+// identity finds an entry. A table goes by its name, which gives the topic, and a partition by its OID.
+type identity struct {
+	name            string
+	root, partition uint32
+}
+
+func (e *tracked) identity() identity {
+	if e.partition != 0 {
+		return identity{root: e.oid, partition: e.partition}
+	}
+	return identity{name: e.name}
+}
+
+func entryOf(t Table) tracked {
+	e := tracked{
+		name: t.String(), oid: t.OID, partition: t.Partition,
+		membership: uint32(xxhash.Sum64String(t.Membership)), file: t.Storage.File, toast: t.Storage.Toast,
+	}
+	if t.Partition != 0 {
+		e.name = t.PartitionName
+	}
+	return e
+}
+
+// rewrite is a table's new file, which the stream may still explain by a TRUNCATE before the LSN.
+type rewrite struct {
+	file   uint32
+	before LSN
+	Sample
+}
+
+// comparison is one look at the catalog.
+type comparison struct {
+	*run
+	p *Publication
+	// old has the entries that no captured table has claimed yet.
+	old map[identity]tracked
+	// altered says that the publication is not the one of the last look, or has other parameters.
+	altered bool
+	// unexplained replaces run.rewrites.
+	unexplained map[identity]rewrite
+}
+
+// track updates the position's tables, notes the gaps, and returns the tables whose snapshot is due. adopts
+// reports whether another connector has read a table that is not tracked; it may be nil.
+func (r *run) track(ctx context.Context, p *Publication, captured []Table, adopts func(Table) bool) (due []Table, err error) {
+	version := xxhash.Sum64String(p.Version)
+	c := &comparison{run: r, p: p, old: map[identity]tracked{}, altered: r.at.system != 0 && version != r.at.publication, unexplained: map[identity]rewrite{}}
+	for _, e := range r.at.tables {
+		c.old[e.identity()] = e
+	}
+	r.recheckAt = 0
+	var entries []tracked
+	for _, t := range captured {
+		e, isNew, err := c.table(ctx, t, adopts != nil && adopts(t))
+		if err != nil {
+			return nil, err
+		}
+		if entries = append(entries, e); c.isDue(&e) {
+			due = append(due, t)
+		}
+		for _, part := range p.Partitions[t.OID] {
+			if part.Unlogged {
+				continue
+			}
+			if e, err = c.partition(ctx, part, isNew); err != nil {
+				return nil, err
+			}
+			if entries = append(entries, e); c.isDue(&e) {
+				due = append(due, part)
+			}
+		}
+	}
+	r.at.tables, r.at.publication, r.rewrites = append(entries, c.leftOver()...), version, c.unexplained
+	if len(r.rewrites) == 0 {
+		r.at.horizon = p.Horizon
+	}
+	r.at.choice = r.choice
+	return due, nil
+}
+
+// table returns the entry of a captured table. isNew says that the entry starts over, so that it also stands
+// for the partitions that the table has now.
+func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracked, isNew bool, err error) {
+	e = entryOf(t)
+	old, known := c.claim(&e)
+	var cause string
+	switch {
+	case !known && (adopted || !c.needsFirstSnapshot(t)):
+		return c.restart(e, current), true, nil
+	case !known && c.altered:
+		return c.restart(e, stale), true, nil
+	case !known:
+		return c.restart(e, unread), true, nil
+	case old.oid != e.oid:
+		cause = "another table has taken its name"
+	case old.state == gone:
+		cause = "it was not captured for a while"
+	case c.altered:
+		cause = "the publication was altered or created again"
+	case old.membership != e.membership:
+		cause = "it was removed from the publication, or its row filter or column list was changed"
+	case old.renamed:
+		cause = "it had another name for a while"
+	default:
+		if cause, err = c.rewritten(ctx, t, &old); cause == "" {
+			return old, false, err
+		}
+	}
+	c.noteGap(e.name, cause)
+	return c.restart(e, stale), true, nil
+}
+
+// needsFirstSnapshot reports whether a table that is not tracked gets a snapshot.
+func (c *comparison) needsFirstSnapshot(t Table) bool {
+	if c.at.choice != c.choice { // the first start, or wider filters
+		return c.snapshots
+	}
+	// A publication for all tables has streamed a new table from its first row on.
+	if c.p.AllTables && !c.altered && !t.Partitioned && t.Created != 0 && int32(t.Created-c.at.horizon) >= 0 {
+		return false
+	}
+	// In every snapshot.mode, since the table's first changes were not streamed. Under a publication that
+	// the user manages it may be an old table, unless it is a partition.
+	return c.snapshots || t.Readable && (c.manages(c.p) || c.p.AllTables || t.IsPartition)
+}
+
+// partition returns the entry of a partition. The stream lacks the rows that it had when it was attached.
+func (c *comparison) partition(ctx context.Context, t Table, rootIsNew bool) (tracked, error) {
+	e := entryOf(t)
+	old, known := c.claim(&e)
+	switch {
+	case rootIsNew:
+		return e, nil
+	case !known:
+	case old.membership != e.membership:
+		c.noteGap(e.name, "it was detached for a while")
+	default:
+		old.name = e.name
+		cause, err := c.rewritten(ctx, t, &old)
+		if cause == "" {
+			return old, err
+		}
+		c.noteGap(e.name, cause)
+	}
+	return c.restart(e, stale), nil
+}
+
+func (c *comparison) claim(e *tracked) (old tracked, known bool) {
+	old, known = c.old[e.identity()]
+	if delete(c.old, e.identity()); old.since <= c.at.lsn {
+		old.since = 0
+	}
+	return old, known
+}
+
+// restart gives a new entry its state. An interrupted snapshot of the table cannot be continued.
+func (c *comparison) restart(e tracked, s state) tracked {
+	if c.at.readingOID == e.oid {
+		c.at.stopReading()
+	}
+	e.state, e.since = s, c.p.End
+	return e
+}
+
+func (c *comparison) isDue(e *tracked) bool {
+	if e.state == stale && e.since > c.at.lsn {
+		c.recheckBy(e.since)
+		return false
+	}
+	return e.state != current
+}
+
+func (c *comparison) recheckBy(lsn LSN) {
+	if c.recheckAt == 0 || lsn < c.recheckAt {
+		c.recheckAt = lsn
+	}
+}
+
+// rewritten returns the cause of a gap if a table has a new file, and nothing shows that the stream has all
+// its changes. A new file is the only trace of SET UNLOGGED and SET LOGGED. It updates e if the file is harmless.
+func (c *comparison) rewritten(ctx context.Context, t Table, e *tracked) (cause string, err error) {
+	now := t.Storage
+	// TRUNCATE, VACUUM FULL and CLUSTER keep the TOAST table, and a rewrite by ALTER TABLE replaces it.
+	harmless := now.File == e.file || e.toast != 0 && now.Toast == e.toast
+	pending := c.rewrites[e.identity()]
+	if !harmless && pending.file != now.File {
+		if pending = (rewrite{file: now.File, before: c.p.End}); t.Readable {
+			if pending.Sample, err = c.db.Sample(ctx, t, c.at.horizon); err != nil {
+				return "", err
+			}
+		}
+	}
+	truncated := e.toast == 0 && now.ChangedBy == e.truncatedBy && !pending.Copied
+	switch {
+	case harmless || pending.Older || truncated:
+		if now.File != e.file {
+			e.truncatedBy = 0
+		}
+		e.file, e.toast = now.File, now.Toast
+	case pending.before > c.at.lsn:
+		c.unexplained[e.identity()] = pending
+		c.recheckBy(pending.before)
+	default:
+		cause = "its rows were replaced without events, as by SET UNLOGGED, another ALTER TABLE, or the TRUNCATE of a partition"
+	}
+	return cause, nil
+}
+
+// leftOver notes the tables and partitions that have ceased to be captured, and returns the tables to remember.
+func (c *comparison) leftOver() (kept []tracked) {
+	for _, e := range c.at.tables {
+		if _, isLeft := c.old[e.identity()]; !isLeft {
+			continue
+		}
+		if e.partition != 0 {
+			rootIsLeft := func(root tracked) bool {
+				_, isLeft := c.old[root.identity()]
+				return isLeft && root.partition == 0 && root.oid == e.oid
+			}
+			if !slices.ContainsFunc(c.at.tables, rootIsLeft) {
+				c.note("the partition %s was detached, dropped or made unlogged, and its rows get no delete events", e.name)
+			}
+			continue
+		}
+		if e.state != gone && c.at.choice == c.choice {
+			c.note("%q is no longer captured, and its rows get no delete events: it was dropped, renamed, attached as a partition, "+
+				"made unlogged, or removed from the publication", e.name)
+		}
+		if len(kept) < maxGone {
+			kept = append(kept, tracked{name: e.name, oid: e.oid, state: gone})
+		}
+	}
+	return kept
+}
+
+// finish marks tables and partitions whose snapshot is complete.
+func (p *position) finish(tables []Table) {
+	for _, t := range tables {
+		i := slices.IndexFunc(p.tables, func(e tracked) bool { return e.oid == t.OID && e.partition == t.Partition && e.state != gone })
+		p.tables[i].state = current
+	}
+}
+
+// sawName takes the name that a table has in a transaction of the stream.
+func (p *position) sawName(t Table, commit LSN) {
+	name := t.String()
+	for i := range p.tables {
+		if e := &p.tables[i]; e.oid == t.OID && e.partition == 0 && commit >= e.since && e.name != name {
+			e.renamed = true
+		}
+	}
+}
+
+// sawTruncate takes a TRUNCATE of the stream.
+func (p *position) sawTruncate(table, xid uint32) {
+	for i := range p.tables {
+		if e := &p.tables[i]; e.oid == table {
+			e.truncatedBy = xid
+		}
+	}
+}
+
+// readAllAgain gives every captured table a new snapshot.
+func (p *position) readAllAgain() {
+	p.stopReading()
+	for i := range p.tables {
+		if e := &p.tables[i]; e.partition == 0 && e.state == current {
+			e.state = unread
+		}
+	}
+}
+
+// captured counts the tables that are captured and need no snapshot.
+func (p *position) captured() (n int64) {
+	for i := range p.tables {
+		if e := &p.tables[i]; e.partition == 0 && e.state == current {
+			n++
+		}
+	}
+	return n
+}

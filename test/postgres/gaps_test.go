@@ -1,0 +1,144 @@
+package postgres
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// whilePaused runs each statement as a transaction while the source is paused. The source looks at the catalog
+// when it resumes, so it sees only the end state.
+func (w *world) whilePaused(statements ...string) {
+	w.Helper()
+	w.must("PUT", "/source/pause", nil)
+	w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "0")
+	for _, sql := range statements {
+		w.sql("shop", sql)
+	}
+	w.must("PUT", "/source/resume", nil)
+}
+
+// awaitCopies waits until the copies of tables have the rows that the source has.
+func (w *world) awaitCopies(tables ...string) {
+	w.Helper()
+	for _, table := range tables {
+		query := "TABLE " + table + " ORDER BY id"
+		w.awaitRows("copy", query, w.sql("shop", query))
+	}
+}
+
+func (w *world) startSinkOfAll() {
+	w.must("PUT", "/sink/config", w.sink("", settings{"topics.regex": `shop\.public\..*`, "schema.evolution": "basic"}))
+}
+
+// acknowledge ends the source's warning about losses, which must have exactly the given number.
+func (w *world) acknowledge(count int) {
+	w.Helper()
+	w.awaitStatus("source", fmt.Sprintf(`"unacknowledged_losses","number":%d,`, count))
+	code := regexp.MustCompile(`losses\.acknowledged=(\d+)`).FindStringSubmatch(w.call("GET", "/source/status", nil))
+	w.must("PATCH", "/source/config", settings{"losses.acknowledged": code[1]})
+	w.awaitStatus("source", `"unacknowledged_losses","number":0`)
+	w.awaitStatus("source", `"healthy":true`)
+}
+
+func (w *world) createTables(names ...string) {
+	for _, name := range names {
+		w.sql("shop", fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY, v int); INSERT INTO %[1]s VALUES (1, 0)", name))
+	}
+}
+
+func TestGapsInAListedPublication(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	tables := []string{"removed", "renamed", "replaced", "unlisted", "calm"}
+	w.createTables(tables...)
+	w.must("PUT", "/source/config", w.source("shop", settings{"table.include.list": "public.(removed|renamed|replaced|unlisted|calm)"}))
+	w.awaitEvents("shop.public.unlisted", 1)
+	w.startSinkOfAll()
+	w.awaitCopies(tables...)
+
+	// The stream has v = 1, which must not overwrite the snapshot's v = 2.
+	w.whilePaused("UPDATE removed SET v = 1", "ALTER PUBLICATION shop DROP TABLE removed", "UPDATE removed SET v = 2", "ALTER PUBLICATION shop ADD TABLE removed",
+		"UPDATE replaced SET v = 1", "DROP TABLE replaced; CREATE TABLE replaced (id int PRIMARY KEY, v int); INSERT INTO replaced VALUES (1, 2)",
+		"ALTER TABLE renamed RENAME TO away", "UPDATE away SET v = 2", "ALTER TABLE away RENAME TO renamed")
+	w.awaitCopies(tables...)
+	if last := w.awaitEvents("shop.public.removed", 3)[2]; !strings.Contains(string(last.Value), `"op":"r"`) {
+		t.Errorf("the last event is %s", last.Value)
+	}
+	w.whilePaused()
+	w.awaitStatus("source", "deletes in the gap are not recovered")
+	w.awaitEvents("shop.public.calm", 1)
+	w.acknowledge(3)
+
+	w.must("PATCH", "/source/config", settings{"table.include.list": "public.(removed|renamed|replaced|calm)"})
+	w.awaitStatus("source", `"captured_tables","number":4`)
+	w.sql("shop", "UPDATE unlisted SET v = 3; UPDATE calm SET v = 3")
+	w.awaitCopies("calm")
+	w.must("PATCH", "/source/config", settings{"table.include.list": "public.*"})
+	w.awaitCopies("unlisted")
+	w.acknowledge(1)
+
+	w.whilePaused("ALTER PUBLICATION shop SET (publish = 'insert')", "UPDATE calm SET v = 4", "ALTER PUBLICATION shop SET (publish = 'insert, update, delete, truncate')")
+	w.awaitCopies("calm")
+	w.acknowledge(len(tables))
+
+	w.whilePaused("UPDATE calm SET v = 5", "SELECT pg_drop_replication_slot('shop')")
+	w.awaitStatus("source", "snapshot.mode=when_needed")
+	w.must("PATCH", "/source/config", settings{"snapshot.mode": "when_needed"})
+	w.awaitCopies("calm")
+	w.whilePaused("UPDATE calm SET v = 6", "SELECT pg_replication_slot_advance('shop', pg_current_wal_lsn())")
+	w.awaitCopies("calm")
+	w.acknowledge(2)
+}
+
+func TestPublicationForAllTables(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.createTables("unlogged", "vacuumed", "truncated", "loaded")
+	w.sql("shop", "CREATE TABLE keyless (n int)")
+	config := w.source("shop", settings{"publication.autocreate.mode": "all_tables", "table.exclude.list": "public.(keyless|staging)"})
+	w.warns(config, "the publication will list its tables", "public.keyless")
+	w.sql("shop", "DROP TABLE keyless")
+	w.warns(config, "will be FOR ALL TABLES")
+	w.must("PUT", "/source/config", config)
+	w.awaitStatus("source", "streaming")
+
+	w.whilePaused("CREATE TABLE brief (id serial PRIMARY KEY, note text); INSERT INTO brief VALUES (1)", "DELETE FROM brief", "INSERT INTO brief VALUES (2)",
+		"CREATE TABLE staging (id int PRIMARY KEY); INSERT INTO staging VALUES (1); ALTER TABLE staging RENAME TO swapped",
+		"VACUUM FULL vacuumed", "TRUNCATE truncated; INSERT INTO truncated VALUES (1, 1)",
+		"TRUNCATE loaded; ALTER TABLE loaded SET UNLOGGED; INSERT INTO loaded VALUES (2); ALTER TABLE loaded SET LOGGED",
+		"ALTER TABLE unlogged SET UNLOGGED", "UPDATE unlogged SET v = 1", "ALTER TABLE unlogged SET LOGGED")
+	w.awaitEvents("shop.public.unlogged", 2)
+	w.awaitEvents("shop.public.swapped", 1)
+	w.awaitEvents("shop.public.brief", 4) // c, d, a tombstone and c
+	w.awaitEvents("shop.public.loaded", 2)
+	w.awaitStatus("source", "SET UNLOGGED")
+	w.awaitStatus("source", "was truncated, and its topic has no event")
+	w.acknowledge(4) // two gaps and two truncates
+
+	w.whilePaused("ALTER TABLE unlogged SET UNLOGGED", "CREATE TABLE keyless (n int)")
+	w.awaitStatus("source", "is no longer captured")
+	w.awaitStatus("source", "public.keyless has no replica identity")
+	w.whilePaused("CREATE TABLE moves (id int PRIMARY KEY DEFERRABLE); ALTER TABLE moves REPLICA IDENTITY FULL")
+	w.awaitStatus("source", "is deferrable")
+}
+
+func TestAttachedPartitions(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.sql("shop", `CREATE TABLE t (id int PRIMARY KEY, v text) PARTITION BY RANGE (id); CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (10);
+		INSERT INTO t VALUES (1, 'a'); CREATE TABLE high (v text, id int PRIMARY KEY); INSERT INTO high VALUES ('b', 11)`)
+	w.must("PUT", "/source/config", w.source("shop", settings{"table.include.list": "public.t", "publish.via.partition.root": "true"}))
+	w.awaitEvents("shop.public.t", 1)
+	const attach = "ALTER TABLE t ATTACH PARTITION high FOR VALUES FROM (10) TO (20)"
+	for i, statements := range [][]string{{attach}, {"ALTER TABLE t DETACH PARTITION high", "UPDATE high SET v = 'c'", attach}} {
+		w.whilePaused(statements...)
+		if value := string(w.awaitEvents("shop.public.t", 2+i)[1+i].Value); !strings.Contains(value, fmt.Sprintf(`"after":{"id":11,"v":"%c"}`, 'b'+i)) {
+			t.Errorf("the event is %s", value)
+		}
+	}
+	w.whilePaused("DROP TABLE low")
+	w.awaitStatus("source", "the partition public.low was detached, dropped")
+	w.acknowledge(2)
+}
