@@ -94,7 +94,7 @@ func (b *Broker) DeleteQueue(client shard.Client, q *queues.Queue, ifUnused, ifE
 	b.DeleteQueueOrCopy(client, q, ifUnused, ifEmpty, done)
 }
 
-// DeleteQueueOrCopy is DeleteQueue for an operator, who may also delete a mirror's copy.
+// DeleteQueueOrCopy is DeleteQueue for an operator, who may also delete a mirror's copy; see DeletingClient.
 func (b *Broker) DeleteQueueOrCopy(client shard.Client, q *queues.Queue, ifUnused, ifEmpty bool, done func(messages int64, err error)) {
 	t := q.Topic()
 	if t.Definition == nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -45,6 +46,15 @@ func (b *Broker) DeleteStream(client shard.Client, t *shard.Topic, done func(err
 		return
 	}
 	b.Metadata.DeleteQueue(client, t, done)
+}
+
+// DeletingClient returns the client with which a principal deletes topics, queues and streams. It may delete a
+// mirror's copy if the principal is an administrator.
+func (b *Broker) DeletingClient(client shard.Client, who access.Principal) shard.Client {
+	if b.Authorize(who, access.Admin, access.Resource{Type: access.Cluster}) == nil {
+		return metadata.MirrorManager{Client: client}
+	}
+	return client
 }
 
 // NewBundle returns an empty bundle of changes to one shard.

@@ -4,11 +4,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // DeleteTenant deletes a tenant with everything in it, and answers when the shards have
 // dropped its queues. Its items are deleted first, so that after a failure the tenant is
-// still there to be deleted again. ErrUnknownTenant, ErrDefaultTenant, ErrProtected.
+// still there to be deleted again. ErrUnknownTenant, ErrDefaultTenant, ErrProtected, ErrMirrored.
 func (b *Broker) DeleteTenant(client shard.Client, name string, done func(error)) {
 	deleteTenant := then(done, func() {
 		// The tenant's clients may have written more items before the tenant was deleted, so
@@ -19,6 +20,10 @@ func (b *Broker) DeleteTenant(client shard.Client, name string, done func(error)
 	b.node.ReadBarrier(record.MetadataShard, then(done, func() {
 		if b.node.Abandoned(client, since) {
 			done(shard.UnavailableError(false))
+			return
+		}
+		if err := b.Metadata.CopyRefusal(client, &route.DeleteTenant{Name: shard.TenantKey(name)}); err != nil {
+			done(err)
 			return
 		}
 		if name == "" || name == metadata.DefaultTenant || !b.Metadata.Tenant(name) || b.Metadata.TenantProtected(name) {

@@ -61,8 +61,8 @@ func showMirror(w io.Writer, m *apitypes.Mirror) error {
 	t := newTable(w, "mirror", m.Name)
 	t.row("state", m.State)
 	t.row("from", strings.TrimSpace(strings.Join(m.From, ",")+" "+listed(yes("tls", m.TLS), yes("user="+m.User, m.User != ""))))
-	t.row("copies", listed("topics="+m.Settings.Topics, yes("groups="+m.Settings.Groups, m.Settings.Groups != ""), yes("acls", m.Settings.ACLs),
-		yes("schemas="+m.Registry, m.Registry != "")))
+	t.row("copies", listed("topics="+m.Settings.Topics, yes("groups="+m.Settings.Groups, m.Settings.Groups != ""),
+		yes("acl-users="+m.Settings.ACLUsers, m.Settings.ACLs), yes("schemas="+m.Registry, m.Registry != "")))
 	if m.OffsetsAt != nil && m.Settings.Groups != "" {
 		t.row("offsets", fmt.Sprintf("%s, as of %s", plural(m.Groups, "group"), m.OffsetsAt.Format(time.RFC3339)))
 	}
@@ -72,6 +72,7 @@ func showMirror(w io.Writer, m *apitypes.Mirror) error {
 	if len(m.Moved) > 0 {
 		t.row("moved groups", strings.Join(m.Moved, ","))
 	}
+	showHeldBack(t, m.HeldBack)
 	for _, problem := range m.Problems {
 		t.row("problem", problem)
 	}
@@ -80,6 +81,12 @@ func showMirror(w io.Writer, m *apitypes.Mirror) error {
 	}
 	fmt.Fprintln(w)
 	return showMirrorTopics(w, m.Topics)
+}
+
+func showHeldBack(t *table, users []string) {
+	if len(users) > 0 {
+		t.row("held back", "the grants to "+strings.Join(users, ",")+", because --acl-users does not name them")
+	}
 }
 
 func flushWithSkipped(t *table, skipped []apitypes.SkippedTopic) error {

@@ -36,7 +36,8 @@ func (m *mirrorFlags) register(f *pflag.FlagSet) {
 	f.StringSliceVar(&m.mirror.From, "from", nil, "the source's bootstrap servers as host:port, or the HTTP URLs of another Polylog")
 	f.StringVar(&m.mirror.Topics, "topics", ".*", "a regular expression for the whole names of the topics to copy")
 	f.StringVar(&m.mirror.Groups, "groups", ".*", "the same for the groups whose offsets are copied; '' for none")
-	f.BoolVar(&m.mirror.ACLs, "acls", false, "also copy all ACLs of the source")
+	f.BoolVar(&m.mirror.ACLs, "acls", false, "also copy the source's ACLs; needs --acl-users")
+	f.StringVar(&m.mirror.ACLUsers, "acl-users", "", "a regular expression for the users here to whom copied ACLs may grant rights; '.*' for all")
 	f.StringVar(&m.user, "from-user", "", "name:password at the source; also "+fromUserEnv)
 	f.StringVar(&m.mirror.Mechanism, "from-mechanism", "", "PLAIN (the default with a user), SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM")
 	f.BoolVar(&m.tls, "from-tls", false, "connect to the source with TLS")
@@ -151,5 +152,6 @@ func showMirrorPlan(w io.Writer, name string, m *apitypes.NewMirror, plan *apity
 	if len(plan.Topics)+len(plan.Skipped) == 0 {
 		t.row("warning", "no topic matches --topics, or the source hides its topics from a user who may not describe them")
 	}
+	showHeldBack(t, plan.HeldBack)
 	return flushWithSkipped(t, plan.Skipped)
 }

@@ -56,7 +56,10 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 			err = o.changeMirror(ctx, &jobstate.Replace{ID: old.ID, Spec: spec.Encode()})
 		}
 	}
-	out := &apitypes.MirrorPlan{Topics: []apitypes.PlannedTopic{}, Skipped: skippedTopics(plan.Skipped), Groups: plan.Groups, ACLs: plan.Rules, Subjects: plan.Subjects}
+	out := &apitypes.MirrorPlan{
+		Topics: []apitypes.PlannedTopic{}, Skipped: skippedTopics(plan.Skipped),
+		Groups: plan.Groups, ACLs: plan.Rules, HeldBack: plan.HeldBack, Subjects: plan.Subjects,
+	}
 	for _, t := range plan.Topics {
 		out.Topics = append(out.Topics, apitypes.PlannedTopic(t))
 	}
@@ -66,7 +69,7 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 func mirrorSpec(m *apitypes.NewMirror) *mirror.Spec {
 	spec := &mirror.Spec{
 		Source: source.Address{Servers: m.From, TLS: (*source.TLS)(m.TLS), Mechanism: m.Mechanism, User: m.User, Password: m.Password},
-		Topics: cmp.Or(m.Topics, ".*"), Groups: m.Groups, ACLs: m.ACLs,
+		Topics: cmp.Or(m.Topics, ".*"), Groups: m.Groups, ACLs: m.ACLs, ACLUsers: m.ACLUsers,
 		RetentionMs: m.RetentionMs, BytesPerSecond: m.BytesPerSecond, IntervalMs: m.IntervalMs,
 	}
 	if r := m.Registry; r != nil {
@@ -165,10 +168,11 @@ func describeMirror(s *mirror.Status) *apitypes.Mirror {
 	m := &apitypes.Mirror{
 		Name: s.Job.Name, State: s.Job.State.String(), From: spec.Source.Servers, TLS: spec.Source.TLS != nil, User: spec.Source.User,
 		Settings: apitypes.MirrorSettings{
-			Topics: spec.Topics, Groups: spec.Groups, ACLs: spec.ACLs,
+			Topics: spec.Topics, Groups: spec.Groups, ACLs: spec.ACLs, ACLUsers: spec.ACLUsers,
 			RetentionMs: spec.RetentionMs, BytesPerSecond: spec.BytesPerSecond, IntervalMs: spec.Interval().Milliseconds(),
 		},
-		Groups: s.Groups, Moved: s.Moved, Problems: s.Problems, Skipped: skippedTopics(s.Skipped), Topics: describeMirrorTopics(s.Topics, s.Job.State),
+		Groups: s.Groups, Moved: s.Moved, HeldBack: s.HeldBack,
+		Problems: s.Problems, Skipped: skippedTopics(s.Skipped), Topics: describeMirrorTopics(s.Topics, s.Job.State),
 	}
 	switch {
 	case s.Job.State == jobstate.Failed:

@@ -260,9 +260,13 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 		if now := o.broker.Jobs.Topic(t.ID); now == nil || !now.Mirror.Phase.Closed() {
 			done(nil)
 		} else {
-			o.broker.Metadata.DeleteTopics(shard.ClientOf(ctx), []metadata.TopicRef{{UUID: t.UUID}}, func(r []metadata.TopicResult) { done(r[0].Err) })
+			client := o.broker.DeletingClient(shard.ClientOf(ctx), o.Who)
+			o.broker.Metadata.DeleteTopics(client, []metadata.TopicRef{{UUID: t.UUID}}, func(r []metadata.TopicResult) { done(r[0].Err) })
 		}
 	})
+	if err == nil && !asked.DryRun {
+		err = broker.AwaitContext(ctx, func(done func(error)) { mirror.ForgetRules(o.broker, a.Job.ID, done) })
+	}
 	if err == nil && closedItems && asked.DeleteTopics && !asked.DryRun {
 		err = o.broker.Items.Follower(uint64(a.Job.ID)).Clear(ctx)
 	}

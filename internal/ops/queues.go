@@ -220,7 +220,7 @@ func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmp
 		return apitypes.Count{}, err
 	}
 	n, err := broker.AwaitValueContext(ctx, func(done func(int64, error)) {
-		o.broker.DeleteQueueOrCopy(shard.ClientOf(ctx), q, ifUnused, ifEmpty, done)
+		o.broker.DeleteQueueOrCopy(o.broker.DeletingClient(shard.ClientOf(ctx), o.Who), q, ifUnused, ifEmpty, done)
 	})
 	return apitypes.Count{Messages: max(n, 0), Unknown: n == broker.UnknownCount}, err
 }

@@ -291,5 +291,7 @@ func (o *Operator) DeleteStream(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.DeleteQueue(shard.ClientOf(ctx), t, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		o.broker.Metadata.DeleteQueue(o.broker.DeletingClient(shard.ClientOf(ctx), o.Who), t, done)
+	})
 }

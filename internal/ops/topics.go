@@ -204,7 +204,7 @@ func (o *Operator) DeleteTopic(ctx context.Context, name string) error {
 		return err
 	}
 	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
-		o.broker.Metadata.DeleteTopics(shard.ClientOf(ctx), []metadata.TopicRef{{UUID: t.UUID}}, done)
+		o.broker.Metadata.DeleteTopics(o.broker.DeletingClient(shard.ClientOf(ctx), o.Who), []metadata.TopicRef{{UUID: t.UUID}}, done)
 	})
 }
 

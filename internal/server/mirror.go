@@ -1,13 +1,10 @@
 package server
 
 import (
-	"slices"
-
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/kafka"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/polylog"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
@@ -20,9 +17,7 @@ func (s *Server) prepareMirrors() {
 	}
 	s.Broker().Registry.SetMirrors(kind)
 	s.Broker().Items.SetMirrors(kind)
-	s.Broker().Metadata.GuardExchanges(func(x *metadata.Exchange) bool {
-		return slices.ContainsFunc(kind.Followed(), func(cluster string) bool { return rabbitapi.IsCopied(kind.Broker, cluster, x) })
-	})
+	s.Broker().Metadata.GuardCopies(rabbitapi.CopyGuard(kind))
 	s.mirrors.Store(kind)
 }
 

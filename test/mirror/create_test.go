@@ -96,7 +96,7 @@ func TestSchemasAndACLs(t *testing.T) {
 	target.run("permission allow own read --topic orders")
 
 	// At this interval, only a lookup copies a new schema.
-	flags := []string{"--registry", source.HTTP() + "/v1/registry", "--acls"}
+	flags := []string{"--registry", source.HTTP() + "/v1/registry", "--acls", "--acl-users", "ann|bob"}
 	target.mirror(source.Kafka(), append(slices.Clone(flags), "--interval", "1h")...)
 	same := func(paths ...string) {
 		t.Helper()

@@ -115,6 +115,7 @@ func TestAWSCopies(t *testing.T) {
 	for _, c := range [][3]string{
 		{"sqs", "DeleteQueue", queue + "}"},
 		{"sqs", "SetQueueAttributes", queue + `, "Attributes": {"VisibilityTimeout": "7"}}`},
+		{"kinesis", "IncreaseStreamRetentionPeriod", stream + `, "RetentionPeriodHours": 48}`},
 		{"kinesis", "DeleteStream", stream + "}"},
 		{"kinesis", "AddTagsToStream", stream + `, "Tags": {"a": "b"}}`},
 		{"dynamodb", "PutItem", `{"TableName": "leases", "Item": {"k": {"S": "new"}}}`},
@@ -158,11 +159,16 @@ func TestOwnUsersGetNothing(t *testing.T) {
 	target.awaitPrinted("1 running", "check mirrors")
 	target.run("mirror status", "--user", "ops:"+tokens["ops"])
 
-	target.run("mirror pause " + name)
-	target.run("user delete app")
+	source.call("PUT", "/api/users/certified", `{"password_hash": "", "tags": ""}`)
+	source.run("permission allow certified read --topic orders")
+	target.awaitPrinted("certified", "permission rules")
+	target.run("mirror delete " + name)
+	target.run("user delete app certified")
 	target.pipe("the standby's\n", "user create app --tag administrator")
-	target.run("mirror resume " + name)
-	target.awaitPrinted(`the user "app" exists here`, "check mirrors")
+	target.call("PUT", "/api/users/certified", `{"password_hash": "", "tags": ""}`)
+	target.mirror(source.HTTP())
+	target.awaitPrinted(`the user "app" exists here`, "mirror status "+name)
+	target.prints(`the user "certified" exists here`, "mirror status "+name)
 	target.refuses("", "mirror status", "--user", "app:"+tokens["app"])
 }
 

@@ -163,7 +163,7 @@ func TestMoveFromKafka(t *testing.T) {
 	app.work()
 
 	next := guide(t, secured)
-	login := []string{"--from-user", "copier:" + secret, "--from-mechanism", "SCRAM-SHA-512", "--from-ca", ca.Path("ca"), "--acls"}
+	login := []string{"--from-user", "copier:" + secret, "--from-mechanism", "SCRAM-SHA-512", "--from-ca", ca.Path("ca"), "--acls", "--acl-users", "copier"}
 	t.Log(target.run(next("--dry-run"), login...))
 	target.run(next("create"), login...)
 	topics := []string{"orders", "payments", "trimmed", "compacted"}

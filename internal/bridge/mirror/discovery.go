@@ -215,20 +215,13 @@ func (c *controller) create(topics []*source.Topic, settings map[source.Name][]k
 	}, func(error) { done(refused) })
 }
 
-// copiedSetting reports whether a topic's setting follows the source. Those of object storage
-// describe the source's bucket and disks.
-func copiedSetting(name string) bool {
-	def := topic.LookupConfig(name)
-	return def != nil && def.Honoured && !strings.HasPrefix(name, "remote.") && !strings.HasPrefix(name, "local.")
-}
-
 // config returns the settings of a copy, from those of its source.
 func (s *Spec) config(settings []kafkaconfig.Pair) (config []topic.Config) {
 	if s.RetentionMs != 0 {
 		config = append(config, topic.Config{Name: retentionMs, Value: strconv.FormatInt(s.RetentionMs, 10)})
 	}
 	for _, p := range settings {
-		if !copiedSetting(p.Name) || s.RetentionMs != 0 && strings.HasPrefix(p.Name, "retention.") {
+		if !topic.CopiedConfig(p.Name) || s.RetentionMs != 0 && strings.HasPrefix(p.Name, "retention.") {
 			continue
 		}
 		if value, err := topic.LookupConfig(p.Name).Canonical(p.Value); err == nil {
@@ -267,7 +260,7 @@ func settingChanges(have, want []topic.Config) (changes []topic.ConfigChange) {
 		}
 	}
 	for _, c := range have {
-		if copiedSetting(c.Name) && !slices.ContainsFunc(want, func(w topic.Config) bool { return w.Name == c.Name }) {
+		if topic.CopiedConfig(c.Name) && !slices.ContainsFunc(want, func(w topic.Config) bool { return w.Name == c.Name }) {
 			changes = append(changes, topic.ConfigChange{Op: topic.ConfigDelete, Name: c.Name})
 		}
 	}

@@ -89,16 +89,6 @@ func (k *Kind) Following(cluster string) (jobs []uint64) {
 	return jobs
 }
 
-// Followed returns the ids of the clusters whose mirrors have not been switched as a whole.
-func (k *Kind) Followed() (clusters []string) {
-	for _, j := range k.Broker.Metadata.Jobs().Jobs.All() {
-		if spec := following(k.Broker, j); spec != nil {
-			clusters = append(clusters, spec.Source.Cluster)
-		}
-	}
-	return clusters
-}
-
 // ItemRefusal implements items.Mirrors.
 func (k *Kind) ItemRefusal(id uint64) error {
 	for _, j := range k.Broker.Metadata.Jobs().Jobs.All() {

@@ -19,6 +19,8 @@ type Plan struct {
 	Topics                  []PlannedTopic
 	Skipped                 []Skipped
 	Groups, Rules, Subjects int
+	// HeldBack is like Status.HeldBack.
+	HeldBack []string
 	// Cluster is the id for source.Address.
 	Cluster string
 }
@@ -75,6 +77,9 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 	}
 	if spec.ACLs {
 		rules, err := broker.AwaitValueContext(ctx, func(done func([]access.Rule, error)) { from.Rules(done) })
+		if err == nil {
+			rules, p.HeldBack, err = sel.rules(rules, k.Broker.Metadata.Users())
+		}
 		if p.Rules = len(rules); err != nil {
 			return nil, err
 		}

@@ -29,8 +29,8 @@ type report struct {
 	Groups    int        `json:"groups,omitempty"`
 	Moved     []string   `json:"moved,omitempty"`
 	Items     ItemStatus `json:"items,omitzero"`
-	// Rules holds the hashes of the source's ACLs, to notice the removal of one.
-	Rules []byte `json:"rules,omitempty"`
+	// HeldBack names some of the source's users whose grants are not copied.
+	HeldBack []string `json:"held_back,omitempty"`
 	// Finished is set once a switch has opened all topics.
 	Finished bool `json:"finished,omitempty"`
 }

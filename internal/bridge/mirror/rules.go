@@ -1,21 +1,31 @@
 package mirror
 
 import (
-	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// ruleHash identifies a rule in a report.
-type ruleHash [8]byte
+// allUsers is the Spec.ACLUsers with which a grant to all of the source's users applies to all users here.
+const allUsers = ".*"
 
-func hashOf(r access.Rule) ruleHash {
+// RuleKey returns the key of an ACL that was copied from a Kafka.
+func RuleKey(r access.Rule) Key {
 	r.Host = access.CanonicalHost(r.Host)
-	sum := sha256.Sum256([]byte(r.String()))
-	return ruleHash(sum[:])
+	return KeyOf("acls", r.String())
+}
+
+// rulesList names the list of the ACLs that a mirror has copied.
+func rulesList(id job.ID) string { return fmt.Sprintf("acls-%d", id) }
+
+// ForgetRules deletes the list of a deleted mirror's ACLs. The ACLs stay.
+func ForgetRules(b *broker.Broker, id job.ID, done func(error)) {
+	SaveOwned(b, rulesList(id), nil, done)
 }
 
 // copyRules adds the source's ACLs, and removes those that the source has lost since the last copy.
@@ -24,45 +34,80 @@ func (c *controller) copyRules() {
 	if !c.spec.ACLs || !c.startRefresh(&c.acls) {
 		return
 	}
-	c.source.Rules(then(c.task, func(wanted []access.Rule, err error) {
-		if err == nil && len(wanted) > MaxRules {
-			err = fmt.Errorf("the source has %d ACLs, and a mirror copies at most %d", len(wanted), MaxRules)
+	end := func(err error) { c.endRefresh(&c.acls, rules, err) }
+	unlessFailed := func(next func()) func(error) {
+		return func(err error) {
+			if err != nil {
+				end(err)
+			} else {
+				next()
+			}
+		}
+	}
+	c.source.Rules(then(c.task, func(all []access.Rule, err error) {
+		var wanted []access.Rule
+		if err == nil {
+			wanted, c.report.HeldBack, err = c.selection.rules(all, c.broker.Metadata.Users())
 		}
 		if err != nil {
-			c.endRefresh(&c.acls, rules, err)
+			end(err)
 			return
 		}
-		added, removed, hashes := ruleChanges(c.broker.Metadata.Rules(), wanted, c.report.Rules)
-		c.changeRules(c.broker.Metadata.DeleteRules, removed, func(err error) {
-			if err != nil {
-				c.endRefresh(&c.acls, rules, err)
-				return
-			}
-			c.report.Rules = hashes
-			c.commit()
-			c.changeRules(c.broker.Metadata.PutRules, added, func(err error) { c.endRefresh(&c.acls, rules, err) })
-		})
+		list := rulesList(c.env.Job.ID)
+		added, removed, owned := ruleChanges(c.broker.Metadata.OwnRules(), wanted, LoadOwned(c.broker, list))
+		c.changeRules(c.broker.Metadata.DeleteRules, removed, unlessFailed(func() {
+			// A rule is listed before it is added, so that a crash does not leave it without an owner.
+			SaveOwned(c.broker, list, owned, c.after(unlessFailed(func() { c.changeRules(c.broker.Metadata.PutRules, added, end) })))
+		}))
 	}))
 }
 
-// ruleChanges compares the rules here with the source's. before and after are the hashes of the
-// source's rules at the last copy and now.
-func ruleChanges(here, wanted []access.Rule, before []byte) (added, removed []access.Rule, after []byte) {
-	lost, present := map[ruleHash]bool{}, map[ruleHash]bool{}
-	for h := range slices.Chunk(before, len(ruleHash{})) {
-		lost[ruleHash(h)] = true
+// rules returns the rules that stand for the source's ACLs here, and some of the users whose grants are held back.
+// A user here may be someone else than the source's user of that name, so only the selected names get rights. That
+// includes names without a stored user, which a token or certificate can have. Denials give no rights, and are all kept.
+func (s selection) rules(all []access.Rule, users []*access.User) (wanted []access.Rule, heldBack []string, err error) {
+	held := map[string]bool{}
+	users = slices.DeleteFunc(slices.Clone(users), func(u *access.User) bool { return u.Name == access.Any || !s.users.MatchString(u.Name) })
+	for _, r := range all {
+		switch {
+		case r.Deny, r.PrincipalType != "", s.allUsers, r.Principal != access.Any && s.users.MatchString(r.Principal):
+			wanted = append(wanted, r)
+		case r.Principal == access.Any:
+			held[access.Any] = true
+			for _, u := range users {
+				r.Principal = u.Name
+				wanted = append(wanted, r)
+			}
+		default:
+			held[r.Principal[:min(len(r.Principal), maxListedName)]] = true
+		}
+		if len(wanted) > MaxRules {
+			return nil, nil, fmt.Errorf("a mirror copies at most %d ACLs, and one for all users counts once for each of --acl-users", MaxRules)
+		}
 	}
+	heldBack = slices.Sorted(maps.Keys(held))
+	return wanted, heldBack[:min(len(heldBack), maxListed)], nil
+}
+
+// ruleChanges compares the rules here with the source's. before and after are the keys of the
+// source's rules at the last copy and now.
+func ruleChanges(here, wanted []access.Rule, before map[Key]bool) (added, removed []access.Rule, after map[Key]bool) {
+	after = map[Key]bool{}
+	present := map[Key]bool{}
 	for _, r := range here {
-		present[hashOf(r)] = true
+		present[RuleKey(r)] = true
 	}
 	for _, r := range slices.SortedFunc(slices.Values(wanted), access.Rule.Compare) {
-		h := hashOf(r)
-		if delete(lost, h); !present[h] {
+		key := RuleKey(r)
+		if after[key] = true; !present[key] {
 			added = append(added, r)
 		}
-		after = append(after, h[:]...)
 	}
-	return added, slices.DeleteFunc(slices.Clone(here), func(r access.Rule) bool { return !lost[hashOf(r)] }), after
+	stays := func(r access.Rule) bool {
+		key := RuleKey(r)
+		return !before[key] || after[key]
+	}
+	return added, slices.DeleteFunc(slices.Clone(here), stays), after
 }
 
 // changeRules makes one command of all rules, so that no grant applies without its denials.

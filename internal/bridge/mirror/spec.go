@@ -25,6 +25,8 @@ type Spec struct {
 	// Registry is the source's schema registry, or nil.
 	Registry *schemas.Address `json:"registry,omitempty"`
 	ACLs     bool             `json:"acls,omitempty"`
+	// ACLUsers is a regular expression for the whole names of the users to whom copied ACLs may grant rights.
+	ACLUsers string `json:"acl_users,omitempty"`
 	// RetentionMs is the retention.ms of the copies. If it is 0, their log start follows the source's.
 	RetentionMs int64 `json:"retention_ms,omitempty"`
 	// BytesPerSecond limits what each node fetches, unless it is 0.
@@ -74,6 +76,11 @@ func (s *Spec) Check() error {
 		return errors.New("a mirror needs the address of its source, as host:port")
 	case slices.ContainsFunc(s.Source.Servers, func(a string) bool { return strings.Contains(a, "@") }):
 		return errors.New("the source's address must not contain a login: give the user and password separately")
+	case s.ACLs && s.ACLUsers == "":
+		return errors.New("the source's ACLs would give rights to the users here that have the same names: " +
+			"name those that are the same at both sites with --acl-users, such as 'billing|shop-.*', or '.*' for all")
+	case !s.ACLs && s.ACLUsers != "":
+		return errors.New("--acl-users needs --acls")
 	case s.RetentionMs < -1:
 		return errors.New("the retention must be positive, or -1 for no limit")
 	case s.BytesPerSecond < 0:
@@ -98,8 +105,11 @@ func (s *Spec) Succeed(j *job.Job) error {
 	return nil
 }
 
-// selection says which topics and groups a mirror copies.
-type selection struct{ topics, groups *regexp.Regexp }
+// selection says which topics and groups a mirror copies, and for which users it copies grants.
+type selection struct {
+	topics, groups, users *regexp.Regexp
+	allUsers              bool
+}
 
 func (s *Spec) selection() (sel selection, err error) {
 	if sel.topics, err = wholeNames(s.Topics); err != nil {
@@ -108,6 +118,10 @@ func (s *Spec) selection() (sel selection, err error) {
 	if sel.groups, err = wholeNames(s.Groups); err != nil {
 		return sel, fmt.Errorf("the pattern for groups: %w", err)
 	}
+	if sel.users, err = wholeNames(s.ACLUsers); err != nil {
+		return sel, fmt.Errorf("the pattern for users: %w", err)
+	}
+	sel.allUsers = s.ACLUsers == allUsers
 	return sel, nil
 }
 

@@ -28,6 +28,9 @@ type Status struct {
 	Groups    int
 	Moved     []string
 	Items     ItemStatus
+	// HeldBack names some of the source's users whose grants are not copied, because Spec.ACLUsers does not match
+	// them. It has "*" if the grants to all users are copied only for the matching ones.
+	HeldBack []string
 	// Finished means that a switch of the whole mirror has opened all topics.
 	Finished bool
 }
@@ -59,6 +62,9 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 	}
 	r, topics := decodeReport(tasks.Tasks[0].Position), TopicsOf(b, tasks.Job.ID)
 	s := &Status{Job: tasks.Job, Spec: spec, Skipped: r.Skipped, Groups: r.Groups, Moved: r.Moved, Items: r.Items, Finished: Finished(spec, topics)}
+	if spec.ACLs {
+		s.HeldBack = r.HeldBack
+	}
 	if r.OffsetsAt != 0 {
 		s.OffsetsAt = time.UnixMilli(r.OffsetsAt)
 	}

@@ -29,7 +29,7 @@ type QueueChange struct {
 // ErrUnknownQueue, ErrChanged, ErrInvalidArgument, ErrNotQueue for settings of a topic
 // that was not declared as a queue, ErrNotLeader, ErrBusy.
 func (x *Metadata) AlterQueue(client shard.Client, t *shard.Topic, c *QueueChange, done func(error)) {
-	if err := t.Mirror.Phase.Refusal(); err != nil { // the mirror would undo the change
+	if err := x.topicRefusal(t.Name, t.Mirror); err != nil {
 		done(err)
 		return
 	}

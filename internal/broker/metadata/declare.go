@@ -32,6 +32,9 @@ type routeResult struct {
 // it.
 func (m *machine) proposeRoute(client shard.Client, cmd route.Command, done func(routeResult, error)) {
 	m.changeBarrier(client, func(err error) {
+		if err == nil {
+			err = m.routeRefusal(client, cmd)
+		}
 		if err != nil {
 			done(routeResult{}, err)
 			return
@@ -396,6 +399,9 @@ func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {
 // deleteQueue deletes a queue. Any goroutine may call it.
 func (m *machine) deleteQueue(client shard.Client, t *shard.Topic, done func(error)) {
 	m.changeBarrier(client, func(err error) {
+		if err == nil {
+			err = m.meta.deletionRefusal(client, m.catalog.ByUUID(t.UUID))
+		}
 		if err != nil {
 			done(err)
 			return
@@ -448,6 +454,9 @@ func (m *machine) whenAllSettled(topics []*topic.Topic, done func(error)) {
 func (m *machine) bind(client shard.Client, cmd route.Command, x *Binding, by uint64, done func(error)) {
 	tenant, name := shard.TenantKey(x.Tenant), x.Destination
 	m.changeBarrier(client, func(err error) {
+		if err == nil {
+			err = m.meta.CopyRefusal(client, cmd)
+		}
 		if err != nil {
 			done(err)
 			return

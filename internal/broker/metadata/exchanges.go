@@ -45,10 +45,6 @@ func (x *Metadata) DeclareExchange(client shard.Client, s *ExchangeSpec, done fu
 // an error. Errors: ErrReserved, and ErrInUse if ifUnused is set and the exchange is the source
 // of a binding, and ErrMirrored.
 func (x *Metadata) DeleteExchange(client shard.Client, tenant, name string, ifUnused bool, done func(err error)) {
-	if err := x.exchangeRefusal(client, x.Exchange(tenant, name)); err != nil {
-		done(err)
-		return
-	}
 	cmd := &route.DeleteExchange{Tenant: shard.TenantKey(tenant), Name: name, IfUnused: ifUnused}
 	x.machine.proposeRoute(client, cmd, func(_ routeResult, err error) { done(err) })
 }

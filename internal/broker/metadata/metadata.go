@@ -65,8 +65,8 @@ type Metadata struct {
 	backup      publishedBackup
 	// partitionGuard is nil until GuardPartitions is called.
 	partitionGuard atomic.Pointer[PartitionGuard]
-	// copiedExchanges is nil until GuardExchanges is called.
-	copiedExchanges atomic.Pointer[CopiedExchanges]
+	// copyGuard is nil until GuardCopies is called.
+	copyGuard atomic.Pointer[CopyGuard]
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has
 	// applied.
 	queuesCreated, queuesDeleted atomic.Int64

@@ -1,8 +1,6 @@
 package metadata
 
 import (
-	"fmt"
-
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -28,26 +26,3 @@ func (x *Metadata) changeMirror(c topic.CatalogCommand, done func(*shard.Topic, 
 // Applied returns the index of the last entry of the metadata log that this node has applied.
 // AwaitDefinitions makes it current.
 func (x *Metadata) Applied() record.Index { return x.machine.Seen() }
-
-// CopiedExchanges reports whether an exchange is the copy of a mirror that still follows its source. It is
-// called from any goroutine, and must not block.
-type CopiedExchanges func(*Exchange) bool
-
-// GuardExchanges keeps clients from deleting copied exchanges, also through auto-delete.
-func (x *Metadata) GuardExchanges(copied CopiedExchanges) { x.copiedExchanges.Store(&copied) }
-
-// exchangeRefusal returns topic.ErrMirrored if a client asks to change a copied exchange, which may be nil.
-func (x *Metadata) exchangeRefusal(client shard.Client, e *Exchange) error {
-	if copied := x.copiedExchanges.Load(); client != shard.NoClient && e != nil && copied != nil && (*copied)(e) {
-		return fmt.Errorf("exchange '%s': %w", e.Name, topic.ErrMirrored)
-	}
-	return nil
-}
-
-// bindingRefusal is exchangeRefusal for the source of a binding, if the loss of that binding could delete it.
-func (x *Metadata) bindingRefusal(client shard.Client, b *Binding) error {
-	if e := x.Exchange(b.Tenant, b.Source); e != nil && e.AutoDelete {
-		return x.exchangeRefusal(client, e)
-	}
-	return nil
-}

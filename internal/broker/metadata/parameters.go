@@ -108,6 +108,9 @@ func (x *Metadata) SetClusterName(client shard.Client, name string, done func(er
 // proposeParameter proposes a parameter command. Any goroutine may call it.
 func (m *machine) proposeParameter(client shard.Client, cmd parameter.Command, done func(created bool, err error)) {
 	m.changeBarrier(client, func(err error) {
+		if err == nil {
+			err = m.meta.CopyRefusal(client, cmd)
+		}
 		if err != nil {
 			done(false, err)
 			return

@@ -35,6 +35,9 @@ func (x *Metadata) AlterSettings(client shard.Client, cmd *dynamic.Alter, valida
 		})
 	}
 	m.changeBarrier(client, func(err error) {
+		if err == nil {
+			err = x.CopyRefusal(client, cmd)
+		}
 		if err != nil {
 			done(err)
 			return

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"sync/atomic"
@@ -196,7 +197,7 @@ func (x *Metadata) LogsFrom(tenant string, from topic.ID) iter.Seq[*shard.Topic]
 }
 
 // DeleteTopics deletes topics and their data. It answers when the shards have
-// dropped them. ErrUnknownTopic, ErrUnknownTopicID.
+// dropped them. ErrUnknownTopic, ErrUnknownTopicID, and ErrMirrored unless the client is a MirrorManager.
 func (x *Metadata) DeleteTopics(client shard.Client, topics []TopicRef, done func([]TopicResult)) {
 	r := x.newRequest(client, len(topics), false, done)
 	r.deletes = true
@@ -204,6 +205,9 @@ func (x *Metadata) DeleteTopics(client shard.Client, topics []TopicRef, done fun
 		r.results[i].TopicRef = ref
 		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
 			t, err := x.lookup(c, ref)
+			if err == nil {
+				err = x.deletionRefusal(client, t)
+			}
 			if err != nil {
 				return nil, err
 			}
@@ -254,6 +258,9 @@ func (x *Metadata) CreatePartitions(client shard.Client, topics []GrowTopic, val
 		}
 		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
 			t, err := x.lookup(c, TopicRef{Name: g.Name})
+			if err == nil {
+				err = x.topicRefusal(t.Name, t.Mirror)
+			}
 			if err != nil {
 				return nil, err
 			}
@@ -274,7 +281,7 @@ type AlterTopic struct {
 }
 
 // AlterTopics changes settings. It answers when the shards have applied them. Errors:
-// ErrUnknownTopic, ErrInvalidConfig.
+// ErrUnknownTopic, ErrInvalidConfig, ErrMirrored, ErrPromoting.
 func (x *Metadata) AlterTopics(client shard.Client, topics []AlterTopic, validateOnly bool, done func([]TopicResult)) {
 	r := x.newRequest(client, len(topics), validateOnly, done)
 	for i, a := range topics {
@@ -282,7 +289,7 @@ func (x *Metadata) AlterTopics(client shard.Client, topics []AlterTopic, validat
 		r.changeConfig(i, topic.NamesValidation(&topic.AlterConfigs{Changes: a.Changes}), func(c *topic.Catalog) (topic.CatalogCommand, error) {
 			t, err := x.lookup(c, TopicRef{Name: a.Name, UUID: a.UUID})
 			if err == nil {
-				err = checkAlterable(t, &a)
+				err = cmp.Or(x.configRefusal(client, t, &a), checkAlterable(t, &a))
 			}
 			if err != nil {
 				return nil, err

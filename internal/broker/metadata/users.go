@@ -325,6 +325,9 @@ func (m *machine) proposeAccess(client shard.Client, cmd access.Command, done fu
 
 // proposeUnless proposes an access command, unless the step before it has failed with err.
 func (m *machine) proposeUnless(client shard.Client, err error, cmd access.Command, done func(created bool, err error)) {
+	if err == nil {
+		err = m.meta.CopyRefusal(client, cmd)
+	}
 	if err != nil {
 		done(false, err)
 		return

@@ -60,9 +60,12 @@ func (a *Append) encode() ([]byte, error) {
 	if a.Expected < 0 || a.End < a.Expected {
 		return nil, fmt.Errorf("%w: an append of the offsets from %d to %d", record.ErrInvalid, a.Expected, a.End)
 	}
-	next := a.Expected
+	next, countsEntries := a.Expected, a.countsEntries()
 	err := record.Walk(a.Batches, func(batch []byte, h record.Header) error {
 		n, err := a.note(len(c.Notes), batch, &h)
+		if err == nil && countsEntries {
+			err = addMissing(&c.Missing, next, batch, &h, n.ID)
+		}
 		if err != nil {
 			return fmt.Errorf("the source's batch at offset %d: %w", h.BaseOffset, err)
 		}
@@ -72,6 +75,12 @@ func (a *Append) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if countsEntries {
+		c.Missing.Add(next, a.End)
+	}
+	if !c.Missing.Within(a.Expected, a.End) { // a command that cannot be decoded must never be logged
+		return nil, fmt.Errorf("%w: batches that overlap, or lie outside the offsets from %d to %d", record.ErrInvalid, a.Expected, a.End)
+	}
 	if next < a.End {
 		c.Notes = append(c.Notes, topic.BatchNote{Filler: true})
 	}
@@ -80,6 +89,35 @@ func (a *Append) encode() ([]byte, error) {
 		return appendFiller(body, a.End-1)
 	}
 	return body, nil
+}
+
+// countsEntries reports whether an offset without a record is an entry that a Redis client of the source has
+// removed. The source's state says so too, but only with the next round, which a failover may never see.
+func (a *Append) countsEntries() bool {
+	t := a.Partition.Topic()
+	return t != nil && t.Settings.Lease == "" && !t.Settings.Compact && (t.Definition != nil || len(a.Origins) > 0)
+}
+
+// addMissing adds the offsets without records from next to the end of a batch. id is that of the batch's first offset.
+func addMissing(m *topic.Missing, next record.Offset, batch []byte, h *record.Header, id record.EntryID) error {
+	m.Add(next, h.BaseOffset)
+	if h.Control() || h.Count > h.LastOffsetDelta {
+		return nil
+	}
+	next = h.BaseOffset
+	skipTo := func(o record.Offset) {
+		if o = min(o, h.LastOffset()+1); o > next {
+			m.Add(next, o)
+			m.HighestID = record.EntryID{Time: id.Time, Seq: id.Seq + uint64(o-1-h.BaseOffset)}
+		}
+		next = max(next, o+1)
+	}
+	err := record.Records(batch, func(r record.Record) error {
+		skipTo(r.Offset)
+		return nil
+	})
+	skipTo(h.LastOffset() + 1)
+	return err
 }
 
 // originBytes is about the size of an encoded Origin.

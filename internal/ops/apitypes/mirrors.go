@@ -22,7 +22,8 @@ type NewMirror struct {
 type MirrorSettings struct {
 	Topics         string `json:"topics,omitempty" yaml:"topics" doc:"A regular expression for whole names. The default is all topics."`
 	Groups         string `json:"groups,omitempty" yaml:"groups" doc:"A regular expression for the groups whose offsets are copied. The default is none."`
-	ACLs           bool   `json:"acls,omitempty" yaml:"acls,omitempty" doc:"Whether all ACLs of the source are copied."`
+	ACLs           bool   `json:"acls,omitempty" yaml:"acls,omitempty" doc:"Whether the source's ACLs are copied. It needs aclUsers."`
+	ACLUsers       string `json:"aclUsers,omitempty" yaml:"aclUsers,omitempty" doc:"A regular expression for the users to whom copied ACLs may grant rights."`
 	RetentionMs    int64  `json:"retentionMs,omitempty" yaml:"retentionMs,omitempty" doc:"The retention of the copies, or -1 for no limit. By default their log start follows the source's."`
 	BytesPerSecond int64  `json:"bytesPerSecond,omitempty" yaml:"bytesPerSecond,omitempty" doc:"The most that each node fetches."`
 	IntervalMs     int64  `json:"intervalMs,omitempty" yaml:"intervalMs,omitempty" doc:"How often topics are listed and offsets are copied. The default is 5000."`
@@ -49,6 +50,7 @@ type MirrorPlan struct {
 	Skipped  []SkippedTopic `json:"skipped,omitempty" yaml:"skipped,omitempty"`
 	Groups   int            `json:"groups" yaml:"groups"`
 	ACLs     int            `json:"acls" yaml:"acls"`
+	HeldBack []string       `json:"heldBackUsers,omitempty" yaml:"heldBackUsers,omitempty" doc:"Up to 100 users, or *, whose grants are held back by aclUsers."`
 	Subjects int            `json:"subjects" yaml:"subjects"`
 }
 
@@ -100,6 +102,7 @@ type Mirror struct {
 	Groups     int          `json:"groups" yaml:"groups" doc:"The groups that have offsets in the copied topics."`
 	OffsetsAt  *time.Time   `json:"offsetsAt,omitempty" yaml:"offsetsAt,omitempty" doc:"When the offsets that were last copied were read at the source."`
 	Moved      []string     `json:"movedGroups,omitempty" yaml:"movedGroups,omitempty" doc:"Up to 100 groups that have been used here, and are no longer copied."`
+	HeldBack   []string     `json:"heldBackUsers,omitempty" yaml:"heldBackUsers,omitempty" doc:"Up to 100 users, or *, whose grants are held back by aclUsers."`
 	Items      *MirrorItems `json:"items,omitempty" yaml:"items,omitempty" doc:"The Redis strings and DynamoDB items of another Polylog."`
 
 	Problems []string       `json:"problems,omitempty" yaml:"problems,omitempty" doc:"Why the mirror has failed, or the errors that it is retrying."`

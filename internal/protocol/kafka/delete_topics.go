@@ -44,7 +44,8 @@ func deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) {
 		finish(nil)
 		return
 	}
-	c.server.opts.Broker.Metadata.DeleteTopics(c.session, doomed, finish)
+	b := c.server.opts.Broker
+	b.Metadata.DeleteTopics(b.DeletingClient(c.session, c.principal), doomed, finish)
 }
 
 // deletions returns the request's topics in the form of version 6.

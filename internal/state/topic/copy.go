@@ -94,6 +94,7 @@ func (s *Partitions) AppendAt(now record.LogTime, term record.Term, p *Partition
 	if follows {
 		s.Trim(now, p, c.LogStart, fx)
 	}
+	s.deleteMissing(now, p, c.Missing, fx)
 	s.changeCopy(p).Copied = Copied{Started: true, End: p.next, Stable: p.LastStable(), SourceEpoch: c.SourceEpoch, LastTimestamp: last}
 	return nil
 }

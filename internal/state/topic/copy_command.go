@@ -30,10 +30,65 @@ type AppendAt struct {
 	LogStart record.Offset
 	// SourceEpoch is the source's leader epoch of the last batch, or -1.
 	SourceEpoch record.Epoch
+	Missing     Missing
 	// Notes has one element for each batch.
 	Notes []BatchNote
 	// Batches are whole batches with rising base offsets. If End is above Expected, the last one ends there.
 	Batches []byte
+}
+
+// Missing describes the entries of a stream that the source has deleted or trimmed before they were copied.
+type Missing struct {
+	// Spans are ascending, and lie between AppendAt's Expected and End.
+	Spans []Span
+	// HighestID is the highest id that is known among them, or zero.
+	HighestID record.EntryID
+}
+
+// Add adds the offsets [from, to), which follow those added before. It ignores an empty range.
+func (m *Missing) Add(from, to record.Offset) {
+	switch n := len(m.Spans); {
+	case from >= to:
+	case n > 0 && m.Spans[n-1].Last+1 == from:
+		m.Spans[n-1].Last = to - 1
+	default:
+		m.Spans = append(m.Spans, Span{from, to - 1})
+	}
+}
+
+// Within reports whether the spans are ascending and lie in [start, end).
+func (m *Missing) Within(start, end record.Offset) bool {
+	for _, s := range m.Spans {
+		if s.First < start || s.Last >= end {
+			return false
+		}
+		start = s.Last + 1
+	}
+	return true
+}
+
+// appendTo encodes the spans as distances, the first from start.
+func (m *Missing) appendTo(dst []byte, start record.Offset) []byte {
+	dst = codec.AppendUvarint(dst, uint(len(m.Spans)))
+	for _, s := range m.Spans {
+		dst, start = codec.AppendVarint(codec.AppendVarint(dst, s.First-start), s.Last-s.First), s.Last+1
+	}
+	if len(m.Spans) > 0 {
+		dst = appendEntryID(dst, m.HighestID)
+	}
+	return dst
+}
+
+func readMissing(r *codec.Reader, start, end record.Offset) (m Missing) {
+	for range r.Count(math.MaxInt32, 2) {
+		first := start + record.Offset(r.Varint(0, int64(end-start-1)))
+		start = first + record.Offset(r.Varint(0, int64(end-first-1))) + 1
+		m.Add(first, start)
+	}
+	if len(m.Spans) > 0 {
+		m.HighestID = readEntryID(r)
+	}
+	return m
 }
 
 // BatchNote says what apply cannot read from a batch's header.
@@ -60,7 +115,7 @@ type Origin struct {
 	BodyBytes int64
 }
 
-// Span is the offsets [First, Last] of a batch.
+// Span is the offsets [First, Last], such as those of a batch.
 type Span struct{ First, Last record.Offset }
 
 // AppendTo appends the form that ReadOrigin reads.
@@ -122,7 +177,7 @@ func (c *AppendAt) AppendTo(dst []byte) []byte {
 	dst = codec.AppendUvarint(codec.AppendVarint(codec.AppendUvarint(append(dst, kindAppendAt), c.Job), c.Task), c.Epoch)
 	dst = codec.AppendVarint(codec.AppendVarint(codec.AppendUvarint(dst, c.Partition), c.Expected), c.End)
 	dst = codec.AppendVarint(codec.AppendVarint(dst, c.LogStart), c.SourceEpoch)
-	dst = codec.AppendUvarint(dst, uint(len(c.Notes)))
+	dst = codec.AppendUvarint(c.Missing.appendTo(dst, c.Expected), uint(len(c.Notes)))
 	for i := range c.Notes {
 		dst = c.Notes[i].appendTo(dst)
 	}
@@ -167,6 +222,7 @@ func DecodeMirrorCommand(b []byte) (cmd MirrorCommand, err error) {
 			Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), Expected: readOffset(&r), End: readOffset(&r), LogStart: readOffset(&r),
 			SourceEpoch: record.Epoch(r.Varint(math.MinInt32, math.MaxInt32)),
 		}
+		c.Missing = readMissing(&r, c.Expected, c.End)
 		c.Notes = make([]BatchNote, r.Count(math.MaxInt32, record.HeaderSize))
 		for i := range c.Notes {
 			c.Notes[i] = readNote(&r)

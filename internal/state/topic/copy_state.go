@@ -64,6 +64,9 @@ func (s *Partitions) Merge(now record.LogTime, p *Partition, c *LogCopy, fx *Eff
 		s.touch(p)
 		p.lastID = c.lastID
 	}
+	if c.end < p.next && p.marks.Deleted.Compare(c.marks.Deleted) > 0 { // newer appends have named deleted entries
+		c.marks.Deleted = p.marks.Deleted
+	}
 	if c.marks != p.marks {
 		s.touchMarks(p)
 		p.marks = c.marks

@@ -143,25 +143,45 @@ func (h *Holes) Skip(from record.Offset, n int64) record.Offset {
 
 // with returns a copy of h with the given offsets added.
 func (h *Holes) with(offsets []record.Offset) *Holes {
-	next := &Holes{}
-	if h != nil {
-		next.chunks, next.n = slices.Clone(h.chunks), h.n
-	}
+	next := h.clone()
 	for _, o := range offsets {
-		number, i := uint64(o)/holesPerChunk, uint64(o)%holesPerChunk
-		at := sort.Search(len(next.chunks), func(i int) bool { return next.chunks[i].number >= number })
-		if at == len(next.chunks) || next.chunks[at].number != number {
-			next.chunks = slices.Insert(next.chunks, at, &holeChunk{number: number})
-		} else if c := next.chunks[at]; h != nil && h.chunk(number) == c { // shared with older snapshots: copy it
-			own := *c
-			next.chunks[at] = &own
-		}
-		if word := &next.chunks[at].bits[i/64]; *word>>(i%64)&1 == 0 {
-			*word |= 1 << (i % 64)
-			next.n++
+		next.add(h, o, 1)
+	}
+	return next
+}
+
+// withSpans is like with, for ranges of offsets.
+func (h *Holes) withSpans(spans []Span) *Holes {
+	next := h.clone()
+	for _, s := range spans {
+		for o := s.First; o <= s.Last; o += 64 - o%64 {
+			next.add(h, o, min(s.Last-o+1, 64-o%64))
 		}
 	}
 	return next
+}
+
+// clone returns a copy that shares its chunks with h.
+func (h *Holes) clone() *Holes {
+	if h == nil {
+		return &Holes{}
+	}
+	return &Holes{slices.Clone(h.chunks), h.n}
+}
+
+// add adds n holes from o on to a clone of original. They lie in one word of the bitmap.
+func (h *Holes) add(original *Holes, o, n record.Offset) {
+	number, i := uint64(o)/holesPerChunk, uint64(o)%holesPerChunk
+	at := sort.Search(len(h.chunks), func(i int) bool { return h.chunks[i].number >= number })
+	if at == len(h.chunks) || h.chunks[at].number != number {
+		h.chunks = slices.Insert(h.chunks, at, &holeChunk{number: number})
+	} else if c := h.chunks[at]; original.chunk(number) == c { // shared with older snapshots: copy it
+		own := *c
+		h.chunks[at] = &own
+	}
+	word, mask := &h.chunks[at].bits[i/64], uint64(math.MaxUint64)>>(64-n)<<(i%64)
+	h.n += int64(bits.OnesCount64(mask &^ *word))
+	*word |= mask
 }
 
 // count returns how many holes a chunk has from an offset on.
@@ -182,14 +202,41 @@ func (c *holeChunk) count(from record.Offset) (n int) {
 // DeleteEntries deletes individual records, whose offsets must lie within the log; highest is
 // their highest entry id. Deleting the log's first records advances the log start offset.
 func (s *Partitions) DeleteEntries(now record.LogTime, p *Partition, offsets []record.Offset, highest record.EntryID, fx *Effects) {
+	for _, o := range offsets {
+		s.pages.Touch(shardPage{pageHoles, uint64(p.id), uint64(o) / holesPerChunk})
+	}
+	s.setHoles(now, p, p.holes.with(offsets), highest, fx)
+}
+
+// deleteMissing records the offsets that a mirror has copied without their records as deleted, so that they do not
+// count as entries. It takes the first maxMissingOffsets of those in the log.
+func (s *Partitions) deleteMissing(now record.LogTime, p *Partition, m Missing, fx *Effects) {
+	var spans []Span
+	left := record.Offset(maxMissingOffsets)
+	for _, x := range m.Spans {
+		x.First = max(x.First, p.start)
+		n := min(x.Last-x.First+1, left)
+		if n <= 0 {
+			continue
+		}
+		x.Last, left = x.First+n-1, left-n
+		for number := x.First / holesPerChunk; number <= x.Last/holesPerChunk; number++ {
+			s.pages.Touch(shardPage{pageHoles, uint64(p.id), uint64(number)})
+		}
+		spans = append(spans, x)
+	}
+	if len(spans) > 0 {
+		s.setHoles(now, p, p.holes.withSpans(spans), m.HighestID, fx)
+	}
+}
+
+// setHoles gives a partition more holes, whose pages the caller has touched.
+func (s *Partitions) setHoles(now record.LogTime, p *Partition, holes *Holes, highest record.EntryID, fx *Effects) {
 	s.touchMarks(p)
 	if highest.Compare(p.marks.Deleted) > 0 {
 		p.marks.Deleted = highest
 	}
-	for _, o := range offsets {
-		s.pages.Touch(shardPage{pageHoles, uint64(p.id), uint64(o) / holesPerChunk})
-	}
-	p.holes = p.holes.with(offsets)
+	p.holes = holes
 	fx.HolesAdded = append(fx.HolesAdded, p)
 	s.Trim(now, p, p.holes.Skip(p.start, 0), fx)
 }

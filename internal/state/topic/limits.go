@@ -22,6 +22,9 @@ const (
 	MaxMirrorNoteLen   = 4096
 	// maxCopiedHoles bounds the deleted records that a LogCopy lists.
 	maxCopiedHoles = 1 << 20
+	// maxMissingOffsets bounds the offsets that one AppendAt records as deleted, to 16 MiB of bitmap. It is a part
+	// of the log's format.
+	maxMissingOffsets = 1 << 27
 	// justOpenedMs is how long Partition.JustOpened is true. It is a part of the log's format.
 	justOpenedMs = 60_000
 	// MaxTopics bounds the topics of a cluster, tombstones included.

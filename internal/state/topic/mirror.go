@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -102,6 +103,13 @@ func (s *Settings) withMirror(m Mirror) *Settings {
 	changed := *s
 	changed.Mirror = wanted
 	return &changed
+}
+
+// CopiedConfig reports whether a setting of a mirror topic follows the source. Those of object storage
+// describe the source's bucket and disks.
+func CopiedConfig(name string) bool {
+	def := LookupConfig(name)
+	return def != nil && def.Honoured && !strings.HasPrefix(name, "remote.") && !strings.HasPrefix(name, "local.")
 }
 
 // ChangeMirror changes a mirror topic. It needs feature level 2. Errors: ErrUnknownTopic, ErrStale if

@@ -256,3 +256,26 @@ func TestCopiedOffsetsNeverOverwriteAGroupInUse(t *testing.T) {
 		}
 	}
 }
+
+// The entries that a source has deleted or trimmed before they were copied do not count, even if no state follows.
+func TestMissingEntriesDoNotCount(t *testing.T) {
+	n := Start(t, Options{})
+	p := n.mirror()
+	thinning := record.Thinning{Keep: func(r *record.Record) bool { return r.Offset == 20_001 }}
+	thinned, _, _, err := thinning.Thin(nil, Placed(20_000, Batch("deleted", "b", "deleted")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := n.NextCopy(p, Placed(0, Batch("a")), thinned)
+	a.End, a.Origins = a.End+3, []mirrors.Origin{{ID: record.EntryID{Time: 1}}, {ID: record.EntryID{Time: 2}}}
+	if err := n.AppendAt(a); err != nil {
+		t.Fatal(err)
+	}
+	n.openMirror(p)
+	for _, crash := range []bool{true, false} {
+		n, p = n.reopened(crash)
+		if c, err := p.CountEntries(shard.CountRequest{}, nil); err != nil || c.Len != 2 {
+			t.Errorf("the copy of 2 entries has %d: %v", c.Len, err)
+		}
+	}
+}

@@ -41,7 +41,7 @@ func newMirror(q *request) (*view, error) {
 	m := &apitypes.NewMirror{
 		From:      strings.Fields(strings.ReplaceAll(field("from"), ",", " ")),
 		Mechanism: field("mechanism"), User: field("user"), Password: q.PostFormValue("password"), DryRun: field("check") != "",
-		MirrorSettings: apitypes.MirrorSettings{Topics: field("topics"), Groups: field("groups"), ACLs: field("acls") != ""},
+		MirrorSettings: apitypes.MirrorSettings{Topics: field("topics"), Groups: field("groups"), ACLs: field("acl-users") != "", ACLUsers: field("acl-users")},
 	}
 	if field("tls")+field("ca") != "" {
 		m.TLS = &apitypes.MirrorTLS{CA: field("ca")}

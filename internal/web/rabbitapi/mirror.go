@@ -33,7 +33,7 @@ type sharedDefinition struct {
 	part string
 	// identity is the JSON of the fields that name the entry, and has no secret.
 	identity string
-	key      sharedKey
+	key      mirror.Key
 	// value is the entry, such as a *userInfo, and text its JSON.
 	value any
 	text  json.RawMessage
@@ -44,13 +44,14 @@ type sharedDocument struct {
 	Cluster string `json:"cluster"`
 	definitions
 	credentials
+	GroupConfigs []sharedGroupConfig `json:"group_configs"`
 }
 
 // localShared returns the definitions that a mirror would copy from this cluster. Federation is left out,
 // because a second link would take messages away from the first.
 func localShared(n ops.Node) *sharedDocument {
 	b := n.Broker()
-	d, vhosts := &sharedDocument{credentials: credentialsOf(n)}, slices.Collect(b.Metadata.Tenants())
+	d, vhosts := &sharedDocument{credentials: credentialsOf(n), GroupConfigs: groupConfigsOf(b)}, slices.Collect(b.Metadata.Tenants())
 	d.addGlobal(b)
 	d.addRouting(b, vhosts)
 	d.GlobalParameters = nil
@@ -60,7 +61,7 @@ func localShared(n ops.Node) *sharedDocument {
 	return d
 }
 
-// shared returns the entries of the lists, in the order in which they can be created.
+// shared returns the entries of the lists, in the order in which they can be created. copyGuard names them alike.
 func (d *sharedDocument) shared() []sharedDefinition {
 	return slices.Concat(
 		sharedList("users", d.Users, func(u *userInfo) any { return u.Name }),
@@ -75,6 +76,7 @@ func (d *sharedDocument) shared() []sharedDefinition {
 		sharedList("access_keys", d.AccessKeys, func(k *sharedAccessKey) any { return k.ID }),
 		sharedList("tokens", d.Tokens, func(t *sharedToken) any { return t.ID }),
 		sharedList("quotas", d.Quotas, func(q *sharedQuota) any { return q.For }),
+		sharedList("group_configs", d.GroupConfigs, func(g *sharedGroupConfig) any { return g.Group }),
 	)
 }
 
@@ -83,7 +85,7 @@ func sharedList[T any](part string, list []T, identity func(*T) any) []sharedDef
 	for i := range list {
 		x := &list[i]
 		id := text(identity(x))
-		shared[i] = sharedDefinition{part, id, sharedKeyOf(part, id), x, json.RawMessage(text(x))}
+		shared[i] = sharedDefinition{part, id, mirror.KeyOf(part, id), x, json.RawMessage(text(x))}
 	}
 	return shared
 }
@@ -92,7 +94,7 @@ func sharedList[T any](part string, list []T, identity func(*T) any) []sharedDef
 // that cluster, whose id is given in hexadecimal, so that two mirrors do not revive each other's deletions.
 // The result holds the secrets of access keys.
 func SharedDefinitions(n ops.Node, asking string) []byte {
-	theirs, id := loadOwned(n.Broker(), asking), n.Broker().ClusterID()
+	theirs, id := mirror.LoadOwned(n.Broker(), asking), n.Broker().ClusterID()
 	lists := map[string][]json.RawMessage{}
 	for _, x := range localShared(n).shared() {
 		if !theirs[x.key] {
@@ -121,14 +123,18 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 	if err := b.Metadata.AwaitDefinitions(); err != nil {
 		return nil, err
 	}
+	jobs := n.Mirrors().Following(source.Cluster)
+	if len(jobs) == 0 { // the mirror was switched or deleted meanwhile, so clients may have changed the copies
+		return nil, nil
+	}
 	for i := range source.Parameters {
 		source.Parameters[i].pauseShovel()
 	}
-	owned, local := loadOwned(b, source.Cluster), localShared(n).shared()
-	disownReplacedUsers(local, owned)
+	owned, local := mirror.LoadOwned(b, source.Cluster), localShared(n).shared()
+	disownReplacedUsers(local, jobs, owned)
 	wanted, skipped := withoutClashes(source.shared(), local, owned)
 	imported, removed, kept := compareShared(b, wanted, local, owned)
-	keepPasswords(slices.Concat(wanted, local), kept)
+	keepLogins(slices.Concat(wanted, local), jobs, kept)
 	// A definition is recorded before it is created, so that a crash does not leave it without an owner.
 	for key := range kept {
 		owned[key] = true
@@ -140,7 +146,7 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 	for _, x := range slices.Backward(removed) {
 		if err := broker.Await(func(done func(error)) { removeShared(b, x.value, done) }); err != nil {
 			failed, kept[x.key] = cmp.Or(failed, fmt.Errorf("deleting one of the %s: %w", x.part, err)), true
-			keepPasswords([]sharedDefinition{x}, kept)
+			keepLogins([]sharedDefinition{x}, jobs, kept)
 		}
 	}
 	return skipped, cmp.Or(failed, importShared(n, imported), saveOwned(b, source.Cluster, kept))
@@ -148,8 +154,8 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 
 // withoutClashes returns the source's definitions except those that this cluster has of its own, and those that
 // belong to its own users. skipped describes the ones that are therefore missing or different here.
-func withoutClashes(source, local []sharedDefinition, owned map[sharedKey]bool) (wanted []sharedDefinition, skipped []mirror.Skipped) {
-	own, ownUsers := map[sharedKey]json.RawMessage{}, map[string]bool{}
+func withoutClashes(source, local []sharedDefinition, owned map[mirror.Key]bool) (wanted []sharedDefinition, skipped []mirror.Skipped) {
+	own, ownUsers := map[mirror.Key]json.RawMessage{}, map[string]bool{}
 	for _, x := range local {
 		if !owned[x.key] {
 			own[x.key] = x.text
@@ -201,12 +207,13 @@ func userOf(value any) string {
 	return ""
 }
 
-// importShared creates or replaces definitions. Credentials come last, since they need their users and vhosts.
+// importShared creates or replaces definitions. Those that are mirrorOnly come last, since credentials need
+// their users and vhosts.
 func importShared(n ops.Node, all []sharedDefinition) error {
 	lists, parts := map[string][]json.RawMessage{}, map[string]json.RawMessage{}
-	var later []credential
+	var later []mirrorOnly
 	for _, x := range all {
-		if c, ok := x.value.(credential); ok {
+		if c, ok := x.value.(mirrorOnly); ok {
 			later = append(later, c)
 		} else {
 			lists[x.part] = append(lists[x.part], x.text)
@@ -226,11 +233,11 @@ func importShared(n ops.Node, all []sharedDefinition) error {
 
 // compareShared returns the source's definitions to import, the local ones to remove first, and the keys of
 // those that belong to the source afterwards.
-func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map[sharedKey]bool) (
-	imported, removed []sharedDefinition, kept map[sharedKey]bool,
+func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map[mirror.Key]bool) (
+	imported, removed []sharedDefinition, kept map[mirror.Key]bool,
 ) {
-	kept = map[sharedKey]bool{}
-	here, replaced := map[sharedKey]json.RawMessage{}, map[sharedKey]bool{}
+	kept = map[mirror.Key]bool{}
+	here, replaced := map[mirror.Key]json.RawMessage{}, map[mirror.Key]bool{}
 	for _, x := range local {
 		here[x.key] = x.text
 	}
@@ -292,7 +299,7 @@ func removeShared(b *broker.Broker, value any, done func(error)) {
 		b.Unbind(client, &metadata.Binding{
 			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(x.table),
 		}, nil, done)
-	case credential:
+	case mirrorOnly:
 		x.remove(b, done)
 	case *parameterInfo:
 		x.remove(b, done)

@@ -17,8 +17,8 @@ type credentials struct {
 	Quotas     []sharedQuota     `json:"quotas"`
 }
 
-// credential is an element of credentials.
-type credential interface {
+// mirrorOnly is a definition that a mirror copies and no definitions file has, such as an element of credentials.
+type mirrorOnly interface {
 	// describe names it for people, without its secret.
 	describe() string
 	put(n ops.Node, done func(error))
@@ -34,10 +34,7 @@ func credentialsOf(n ops.Node) (c credentials) {
 		c.Tokens = append(c.Tokens, sharedToken(*t))
 	}
 	for _, q := range all.Quotas() {
-		shared := sharedQuota{Limits: map[string]float64{}}
-		for _, s := range q.For {
-			shared.For = append(shared.For, [2]string{s.Kind, s.Name})
-		}
+		shared := sharedQuota{For: sharedSubjects(q.For), Limits: map[string]float64{}}
 		for _, l := range q.Limits {
 			shared.Limits[l.Name] = l.Value
 		}
@@ -94,6 +91,13 @@ func (t *sharedToken) remove(b *broker.Broker, done func(error)) {
 type sharedQuota struct {
 	For    [][2]string        `json:"for"`
 	Limits map[string]float64 `json:"limits"`
+}
+
+func sharedSubjects(of []access.Subject) (list [][2]string) {
+	for _, s := range of {
+		list = append(list, [2]string{s.Kind, s.Name})
+	}
+	return list
 }
 
 func (q *sharedQuota) describe() string { return fmt.Sprintf("the quota for %q", q.For) }

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -65,7 +66,7 @@ func allParameters(b *broker.Broker, vhosts []string) []parameterInfo {
 	for _, p := range b.Metadata.Parameters() {
 		vhost := tenantName(p.Tenant)
 		switch p.Component {
-		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, componentOwned:
+		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, mirror.OwnedComponent:
 		default:
 			if slices.Contains(vhosts, vhost) {
 				all = append(all, parameterInfo{vhost, p.Component, p.Name, p.Value})

@@ -1,0 +1,181 @@
+package rabbitapi
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/parameter"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// CopyGuard returns the guard that refuses the changes that a node's mirrors would undo.
+func CopyGuard(k *mirror.Kind) metadata.CopyGuard {
+	return func(cmd metadata.Command) error {
+		g := copyGuard{k.Owners(), k.Broker.Metadata.AccessSnapshot()}
+		if g.owners == nil {
+			return nil
+		}
+		switch c := cmd.(type) {
+		case access.Command:
+			return g.accessCommand(c)
+		case route.Command:
+			return g.routeCommand(c)
+		case *parameter.Put:
+			return g.parameter(c.Key)
+		case *parameter.Delete:
+			return g.parameter(c.Key)
+		case *dynamic.Alter:
+			if c.Level == dynamic.Group {
+				return g.check("group_configs", c.Name, "the configuration of the group '"+c.Name+"'")
+			}
+		}
+		return nil
+	}
+}
+
+// copyGuard checks one command. It names definitions as sharedDocument.shared does.
+type copyGuard struct {
+	owners *mirror.Owners
+	rights *access.Snapshot
+}
+
+// check returns a *metadata.CopyError if a mirror copies a definition. what describes it for people.
+func (g copyGuard) check(part string, identity any, what string) error {
+	return g.checkKey(mirror.KeyOf(part, text(identity)), what)
+}
+
+func (g copyGuard) checkKey(key mirror.Key, what string) error {
+	if name := g.owners.Of(key); name != "" {
+		return &metadata.CopyError{What: what, Mirror: name}
+	}
+	return nil
+}
+
+func (g copyGuard) accessCommand(cmd access.Command) error {
+	switch c := cmd.(type) {
+	case *access.PutUser:
+		return g.user(c.Name)
+	case *access.DeleteUser:
+		return g.user(c.Name)
+	case *access.ReplaceVerifier: // a cluster with mirrors uses no older command for verifiers
+		return g.user(c.User)
+	case *access.RevokeVerifier:
+		return g.user(c.User)
+	case *access.SetPermission:
+		return g.permission(c.User, c.Tenant)
+	case *access.ClearPermission:
+		return g.permission(c.User, c.Tenant)
+	case *access.SetTopicPermission:
+		return g.topicPermissions(c.User, c.Tenant, c.Exchange)
+	case *access.ClearTopicPermission:
+		return g.topicPermissions(c.User, c.Tenant, c.Exchange)
+	case *access.DeleteRules:
+		return g.rules(c.Rules)
+	case *access.DeleteExtendedRules:
+		return g.rules(c.Rules)
+	case *access.PutAccessKey:
+		return g.check("access_keys", c.ID, "the access key '"+c.ID+"'")
+	case *access.DeleteAccessKey:
+		return g.check("access_keys", c.ID, "the access key '"+c.ID+"'")
+	case *access.DeleteToken:
+		return g.check("tokens", c.ID, "the token '"+c.ID+"'")
+	case *access.ChangeQuota:
+		return g.check("quotas", sharedSubjects(c.For), "the quota")
+	}
+	return nil
+}
+
+func (g copyGuard) user(name string) error { return g.check("users", name, "the user '"+name+"'") }
+
+func (g copyGuard) permission(user, tenant string) error {
+	vhost := tenantName(tenant)
+	return g.check("permissions", []string{user, vhost}, called("the permission of user", user, vhost))
+}
+
+// topicPermissions checks a user's topic permission for an exchange, or all in the tenant if exchange is "".
+func (g copyGuard) topicPermissions(user, tenant, exchange string) error {
+	u, vhost := g.rights.User(user), tenantName(tenant)
+	if u == nil {
+		return nil
+	}
+	for _, p := range u.Topics {
+		if p.Tenant != tenant || exchange != "" && p.Exchange != exchange {
+			continue
+		}
+		if err := g.check("topic_permissions", []string{user, vhost, p.Exchange}, called("the topic permission of user", user, vhost)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rules checks the deletion of rules. Deleting one that is derived from a permission changes that permission.
+func (g copyGuard) rules(list []access.Rule) error {
+	stored := map[access.Rule]bool{}
+	for _, r := range g.rights.OwnRules() {
+		stored[r] = true
+	}
+	for _, r := range list {
+		what := fmt.Sprintf("the rule %q", r)
+		err := cmp.Or(g.checkKey(mirror.RuleKey(r), what), g.check("access_rules", ruleInfo{ops.DescribeRule(r)}, what))
+		if err == nil && !stored[r] {
+			err = g.permission(r.Principal, "")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (g copyGuard) routeCommand(cmd route.Command) error {
+	switch c := cmd.(type) {
+	case *route.PutTenant:
+		return g.vhost(c.Name)
+	case *route.DeleteTenant:
+		return g.vhost(c.Name)
+	case *route.PutPolicy:
+		return g.policy(c.Tenant, c.Name, c.Operator)
+	case *route.DeletePolicy:
+		return g.policy(c.Tenant, c.Name, c.Operator)
+	case *route.DeleteExchange:
+		vhost := tenantName(c.Tenant)
+		return g.check("exchanges", []string{vhost, c.Name}, called("the exchange", c.Name, vhost))
+	case *route.Unbind:
+		x := describeBinding(tenantName(c.Tenant), &metadata.Binding{
+			Source: c.Source, Destination: c.Destination, ToExchange: c.ToExchange, Key: c.Key, Arguments: c.Arguments,
+		})
+		x.Properties = ""
+		return g.check("bindings", x, fmt.Sprintf("the binding of '%s' to '%s'", x.Destination, x.Source))
+	}
+	return nil
+}
+
+func (g copyGuard) vhost(tenant string) error {
+	return g.check("vhosts", tenantName(tenant), "the vhost '"+tenantName(tenant)+"'")
+}
+
+func (g copyGuard) policy(tenant, name string, operator bool) error {
+	if operator {
+		return g.parameter(metadata.ParameterKey{Component: componentOperatorPolicy, Tenant: tenant, Name: name})
+	}
+	return g.check("policies", []string{tenantName(tenant), name}, called("the policy", name, tenantName(tenant)))
+}
+
+func (g copyGuard) parameter(k metadata.ParameterKey) error {
+	switch k.Component {
+	case parameter.UserLimits:
+		return g.user(k.Tenant)
+	case parameter.TenantMetadata:
+		return g.vhost(k.Tenant)
+	case parameter.TenantLimits:
+		k.Name = limitsName
+	}
+	vhost := tenantName(k.Tenant)
+	return g.check("parameters", []string{vhost, k.Component, k.Name}, called("the "+k.Component+" parameter", k.Name, vhost))
+}

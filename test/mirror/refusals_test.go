@@ -1,0 +1,93 @@
+package mirror
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// The standby refuses what its mirror would undo, and only an administrator deletes a copy.
+func TestCopiesRefuseChanges(t *testing.T) {
+	t.Parallel()
+	source, target := start(t), start(t)
+	const everything = " --configure .* --write .* --read .*"
+	source.pipe("long enough\n", "user create app --tag management")
+	for _, command := range []string{
+		"topic create orders --partitions 1", "queue create work", "stream create log", "vhost create other", "exchange create events",
+		"binding create events work -a n=1", "policy set short ^work max-length=9", "policy set cap ^work max-length=99 --operator",
+		"permission set app" + everything, "permission deny app write --topic orders", "access-key create app --id app-key",
+		"quota set --name user=app producer_byte_rate=111111", "group alter billing --config share.delivery.count.limit=17",
+	} {
+		source.run(command)
+	}
+	token, _, _ := strings.Cut(strings.TrimSpace(source.run("token create app")), "\n")
+	target.mirror(source.HTTP())
+	target.awaitPrinted("work", "binding list")
+	target.awaitTopic("orders", apitypes.TopicFollowing, "")
+	changes := []string{
+		"topic alter orders -c retention.ms=7200000", "topic alter orders --partitions 2", "binding delete events work -a n=1", "exchange delete events",
+		"policy set short ^work max-length=1", "policy delete short", "policy delete cap --operator", "vhost create other --description new",
+		"vhost protect other", "vhost unprotect other", "vhost delete other", "group alter billing --reset share.delivery.count.limit",
+		"permission undeny app write --topic orders", "permission clear app", "access-key delete app-key",
+		"token delete " + field(t, "id", target.shows("GET", "/v1/tokens", "", "app")),
+		"quota set --name user=app producer_byte_rate=1", "user create app --keep-password", "user delete app",
+	}
+	for _, command := range changes {
+		target.refuses("polylog mirror failover "+name, command)
+	}
+	target.run("policy set own ^own max-length=1")
+
+	for _, command := range []string{"topic delete orders", "topic delete work", "queue delete work", "stream delete log"} {
+		target.refuses("only an administrator", command, "--user", "app:long enough")
+	}
+	req, err := http.NewRequest(http.MethodDelete, target.HTTP()+"/api/queues/%2F/work", nil)
+	check(t, err)
+	req.SetBasicAuth("app", token)
+	resp, err := http.DefaultClient.Do(req)
+	check(t, err)
+	if resp.Body.Close(); resp.StatusCode != http.StatusBadRequest {
+		t.Errorf("a user deletes a copied queue with the status %d", resp.StatusCode)
+	}
+	target.run("mirror pause " + name)
+	target.run("stream delete log")
+
+	target.run("mirror failover " + name)
+	target.run("queue list --user app:" + token)
+	for _, command := range changes {
+		target.run(command)
+	}
+}
+
+// Kafka's ACLs grant rights only to the named users, and cannot be removed at the standby.
+func TestACLUsers(t *testing.T) {
+	t.Parallel()
+	source, target := start(t), start(t)
+	source.run("topic create orders --partitions 1")
+	for _, rule := range []string{"allow ann read --topic mine", "allow bob read --topic secret", "allow * read --topic public", "deny * write --topic frozen"} {
+		source.run("permission " + rule)
+	}
+	target.pipe("long enough\n", "user create ann")
+	target.pipe("long enough\n", "user create bob")
+	target.refuses("--acl-users", "mirror create "+name+" --acls --from "+source.Kafka())
+	target.mirror(source.Kafka(), "--acls", "--acl-users", "ann")
+	target.awaitPrinted("frozen", "permission rules")
+	for line := range strings.Lines(target.run("permission rules")) {
+		if strings.Contains(line, "secret") || strings.Contains(line, "public") && !strings.Contains(line, "ann") {
+			t.Errorf("a user that is not named gets a right: %s", line)
+		}
+	}
+	target.awaitPrinted("the grants to *,bob", "mirror status "+name)
+	target.shows("GET", "/mirror?name="+name, "", "held back", "bob")
+	for _, command := range []string{"revoke ann read --topic mine", "revoke ann read --topic public", "undeny * write --topic frozen"} {
+		target.refuses("polylog mirror failover "+name, "permission "+command)
+	}
+	target.mirror(source.Kafka(), "--replace", "--acls", "--acl-users", "bob")
+	target.awaitPrinted("secret", "permission rules")
+	if out := target.run("permission rules"); strings.Contains(out, "ann") {
+		t.Errorf("a user keeps its rights when it is no longer named:\n%s", out)
+	}
+	target.run("mirror failover " + name)
+	target.run("permission undeny * write --topic frozen")
+}
