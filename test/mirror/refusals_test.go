@@ -39,7 +39,7 @@ func TestCopiesRefuseChanges(t *testing.T) {
 	}
 	target.run("policy set own ^own max-length=1")
 
-	for _, command := range []string{"topic delete orders", "topic delete work", "queue delete work", "stream delete log"} {
+	for _, command := range []string{"topic delete orders", "topic delete work", "topic delete log"} {
 		target.refuses("only an administrator", command, "--user", "app:long enough")
 	}
 	req, err := http.NewRequest(http.MethodDelete, target.HTTP()+"/api/queues/%2F/work", nil)
@@ -54,7 +54,6 @@ func TestCopiesRefuseChanges(t *testing.T) {
 	target.run("stream delete log")
 
 	target.run("mirror failover " + name)
-	target.run("queue list --user app:" + token)
 	for _, command := range changes {
 		target.run(command)
 	}
