@@ -81,7 +81,7 @@ func Open(opts Options) (*Broker, error) {
 	})
 	b.Registry = registry.New(b.Metadata, b.Authorize, opts.Budget)
 	b.node.Schemas = b.Registry
-	b.Mirrors = mirrors.New(b.node, b.Metadata)
+	b.Mirrors = mirrors.New(b.node, b.Metadata, b.metadataHooks)
 	b.openTiers()
 	b.Queues, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -55,6 +56,9 @@ func (a *App) newMirrorAction(verb, short, done string, takesTopics bool) *mirro
 				_, err := fmt.Fprintf(w, "mirror %s: %s\n", args[0], cmp.Or(yes(m.none, len(change.Topics) == 0), outcome))
 				return err
 			}
+			if m.asked.AcceptRollback {
+				return showRollback(w, change.Rollback)
+			}
 			if fmt.Fprintf(w, "nothing was changed; %s would concern %s\n", verb, count); len(change.Topics) == 0 {
 				return nil
 			}
@@ -64,6 +68,16 @@ func (a *App) newMirrorAction(verb, short, done string, takesTopics bool) *mirro
 	m.Flags().BoolVar(&m.asked.DryRun, "dry-run", false, "show the topics that this concerns, and change nothing")
 	a.formatFlag(a.adminFlags(m.Command, &m.client))
 	return m
+}
+
+// showRollback prints the result of a dry run that accepts a rollback.
+func showRollback(w io.Writer, changes []string) error {
+	if len(changes) == 0 {
+		_, err := fmt.Fprintln(w, "nothing was changed; accepting the rollback would replace and remove nothing here")
+		return err
+	}
+	_, err := fmt.Fprintf(w, "nothing was changed; accepting the rollback has these effects here:\n  %s\n", strings.Join(changes, "\n  "))
+	return err
 }
 
 func (a *App) mirrorPause() *cobra.Command {

@@ -110,9 +110,15 @@ func (o *Operator) ResumeMirror(ctx context.Context, name string, asked *apitype
 	if err != nil {
 		return nil, err
 	}
+	if asked.AcceptGaps && !asked.AcceptRollback && a.Rollback.At != 0 { // a gap removes the records before it
+		return nil, Errorf(Conflict, "%s", a.Rollback)
+	}
 	if asked.AcceptRollback {
 		if err := a.acceptRollback(ctx); err != nil {
 			return nil, err
+		}
+		if asked.DryRun {
+			return a.previewRollback(ctx)
 		}
 	}
 	return a.run(ctx, &jobstate.SetPaused{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
@@ -135,6 +141,15 @@ func (a *mirrorAction) acceptRollback(ctx context.Context) error {
 	}
 	a.Spec.AcceptedRollback = a.Rollback.At
 	return a.changeMirror(ctx, &jobstate.Replace{ID: a.Job.ID, Spec: a.Spec.Encode()})
+}
+
+// previewRollback returns what acceptRollback would change.
+func (a *mirrorAction) previewRollback(ctx context.Context) (*apitypes.MirrorChange, error) {
+	changes, err := a.node.Mirrors().PreviewRollback(ctx, a.Status)
+	if err != nil {
+		return nil, Errorf(Conflict, "the mirror '%s' cannot compare this cluster with its source: %w", a.Job.Name, err)
+	}
+	return &apitypes.MirrorChange{Topics: []apitypes.MirrorTopic{}, Rollback: changes}, nil
 }
 
 // PromoteMirror starts or cancels the promotion of topics. The mirror opens each one when its source

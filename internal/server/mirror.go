@@ -28,7 +28,8 @@ func (s *Server) dialMirror(spec *mirror.Spec) (source.Source, error) {
 	}
 	from, err := polylog.Dial(&spec.Source, polylog.Options{
 		Broker: s.Broker(), Transport: s.Egress().Transport(),
-		Follow: func(definitions []byte) ([]source.Skipped, error) { return rabbitapi.Follow(s, definitions) },
+		Follow:  func(definitions []byte) ([]source.Skipped, error) { return rabbitapi.Follow(s, definitions) },
+		Preview: func(definitions []byte) ([]string, error) { return rabbitapi.PreviewFollow(s, definitions) },
 	})
 	if err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ func TestAudit(t *testing.T) {
 	for request, line := range map[string]string{
 		"PUT /v1/users/get":               `event=change protocol=http client=192.0.2.1 operation="PUT /v1/users/get"`,
 		"GET /secret":                     `event=denied protocol=http client=192.0.2.1 operation="GET /secret" error="403 Forbidden"`,
+		"POST /v1/mirror/summary":         "",
 		"GET /v1/users":                   "",
 		"POST /api/exchanges/x/y/publish": "",
 	} {

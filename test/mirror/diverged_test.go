@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -48,41 +47,6 @@ func TestLateWritesAfterFailover(t *testing.T) {
 	}
 	target.prints("first\n", "consume --exit public.diverged", "--user", "denied:long enough")
 	target.prints("no records beyond", "mirror diverged "+name)
-}
-
-// A restored source does not roll back the standby until the operator accepts that, even if no topic was truncated.
-func TestRollback(t *testing.T) {
-	t.Parallel()
-	source, target := start(t), start(t)
-	from, to := source.redis(), target.redis()
-	doAll(t, from, "SET key old", "XADD events 1-1 a b")
-	restore := source.backup()
-	doAll(t, source.redis(), "SET key new", "SET precious 1", "XGROUP CREATE events later 0")
-	source.pipe("long enough\n", "user create newer")
-	target.mirror(source.HTTP())
-	target.awaitTopic("events", apitypes.TopicFollowing, "")
-	target.awaitOffsets()
-	awaitStrings(t, to, "key precious", "[new 1]")
-	target.refuses("has not gone back", "mirror resume --accept-rollback "+name)
-
-	restore()
-	target.awaitPrinted("has gone back", "check mirrors")
-	target.Kill()
-	target.Restart()
-	doAll(t, source.redis(), "XADD events 2-1 c d")
-	awaitReply(t, to, "XLEN events", "2")
-	target.awaitTopic("events", apitypes.TopicFollowing, "")
-	target.refuses("has gone back", "mirror promote "+name)
-	awaitStrings(t, to, "key precious", "[new 1]")
-	doAll(t, to, "XPENDING events later")
-	target.prints("newer", "user list")
-
-	target.run("mirror resume --accept-rollback " + name)
-	awaitStrings(t, to, "key precious", "[old <nil>]")
-	await(t, func() string {
-		return unless(!strings.Contains(target.run("user list"), "newer"), "the newer user stays")
-	})
-	target.awaitPrinted("1 running", "check mirrors")
 }
 
 // The status and a promotion name the topic whose transaction they wait for.

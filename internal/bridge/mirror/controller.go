@@ -24,7 +24,9 @@ type controller struct {
 	report    *report
 	// committed is the report as it was last passed to the runtime.
 	committed []byte
-	progress  map[record.TopicID]*progress
+	// beforeCommit has the functions that wait for the next commit, and inCommit those that wait for the one in flight.
+	beforeCommit, inCommit []func()
+	progress               map[record.TopicID]*progress
 
 	// inRound is set during a round. The last one has ended at roundEnd.
 	inRound  bool
@@ -37,6 +39,7 @@ type controller struct {
 	checkAt, checkDelay time.Duration
 
 	positions
+	verification
 	// The copies of settings, ACLs and schemas.
 	settings, acls, schemas refresh
 	cancelSchemas           context.CancelFunc
@@ -54,13 +57,17 @@ type round struct {
 	listed []source.Topic
 	// ends has the topics of this cluster for which the source has named all ends.
 	ends map[record.TopicID]*ends
+	// verified is set if the source has answered the checks of verify.go after all of the above was read.
+	verified bool
+	// gone has the topics that were marked as gone before the round.
+	gone []Topic
 	// at is the wall time before the positions were read, in ms.
 	at int64
 }
 
 // ends are the ends of one topic at the source.
 type ends struct {
-	high []record.Offset
+	start, high []record.Offset
 	// records counts the offsets between the log starts and the ends.
 	records int64
 	// parted is set if the topic is known not to continue its copy.
@@ -111,9 +118,11 @@ func (c *controller) followTopics() {
 			delete(c.progress, t.ID)
 		}
 		if t.Note.TruncatedAt != 0 {
-			c.noteRollback(Rollback{t.Note.TruncatedAt, fmt.Sprintf("the topic %q was truncated", t.Name)})
+			c.noteRollback(truncation(t, t.Note.TruncatedAt))
 		}
-		c.hurry = c.hurry || t.copying() && c.progress[t.ID] == nil || c.promoting(t)
+		started := t.copying() && c.progress[t.ID] == nil
+		c.hurry = c.hurry || started || c.promoting(t) || t.gone() && !c.wentBack()
+		c.counted = c.counted && !started
 	}
 	maps.DeleteFunc(c.progress, func(id record.TopicID, _ *progress) bool { return !exists[id] })
 	maps.DeleteFunc(c.report.Topics, func(id record.TopicID, _ *topicReport) bool { return !exists[id] })
@@ -140,7 +149,9 @@ func (c *controller) startRound() error {
 	}
 	c.inRound, c.hurry = true, false
 	c.continueSwitches(func() {
-		c.readPositions(&round{started: c.env.Mono(), at: c.kind.Clock.Now().UnixMilli(), ends: map[record.TopicID]*ends{}})
+		r := &round{started: c.env.Mono(), at: c.kind.Clock.Now().UnixMilli(), ends: map[record.TopicID]*ends{}}
+		r.gone = slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !t.gone() })
+		c.readPositions(r)
 	})
 	return nil
 }
@@ -183,30 +194,21 @@ func (c *controller) readPositions(r *round) {
 
 // list reads the source's topics. Each round does so, since a new partition may hold output.
 func (c *controller) list(r *round) {
-	failed := func(err error) {
-		r.items = nil // they may belong to a topic that is not known yet
+	c.source.Topics(nil, then(c.task, func(listed []source.Topic, err error) {
+		if r.listed = listed; err == nil {
+			c.report.outcome(listing, nil)
+			c.measure(r)
+			return
+		}
 		if c.needsSource() {
 			c.report.outcome(listing, err)
 			c.report.outcome(reading, nil)
 			c.report.outcome(readingItems, nil)
+			c.report.outcome(verifying, nil)
 		}
 		c.measured(r)
 		c.endRound()
-	}
-	c.readSummary(func(err error) {
-		if err != nil {
-			failed(err)
-			return
-		}
-		c.source.Topics(nil, then(c.task, func(listed []source.Topic, err error) {
-			if r.listed = listed; err != nil {
-				failed(err)
-				return
-			}
-			c.report.outcome(listing, nil)
-			c.measure(r)
-		}))
-	})
+	}))
 }
 
 // measure reads the ends of the watched topics.
@@ -238,8 +240,10 @@ func (c *controller) measure(r *round) {
 			}
 		}
 		c.report.outcome(measuring, err)
-		c.measured(r)
-		c.define(r)
+		c.verify(r, func() {
+			c.measured(r)
+			c.deleteGone(r, func() { c.define(r) })
+		})
 	}))
 }
 
@@ -250,6 +254,7 @@ func endsOf(partitions []source.Ends) (*ends, error) {
 			return nil, p.Err
 		}
 		e.high, e.inTransaction = append(e.high, p.High), e.inTransaction || p.Stable < p.High
+		e.start = append(e.start, p.Start)
 		e.records += int64(p.High - p.Start)
 	}
 	return e, nil
@@ -285,8 +290,29 @@ func (c *controller) commit() {
 	}
 }
 
+// commitThen is commit, and runs f once the report is durable.
+func (c *controller) commitThen(f func()) {
+	if c.commit(); c.env.Settled() {
+		f()
+		return
+	}
+	c.beforeCommit = append(c.beforeCommit, f)
+	c.env.Hold(0)
+}
+
 // Checkpoint implements job.Task.
-func (c *controller) Checkpoint(dst []byte) ([]byte, error) { return append(dst, c.committed...), nil }
+func (c *controller) Checkpoint(dst []byte) ([]byte, error) {
+	c.inCommit, c.beforeCommit = append(c.inCommit, c.beforeCommit...), nil
+	return append(dst, c.committed...), nil
+}
+
+// Committed implements job.Task.
+func (c *controller) Committed() {
+	for _, f := range c.inCommit {
+		c.post(f)
+	}
+	c.inCommit = nil
+}
 
 // Close implements job.Task.
 func (c *controller) Close(bool) {

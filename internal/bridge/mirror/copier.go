@@ -247,6 +247,9 @@ func (c *copier) stop(p *partition, reason error) {
 // Checkpoint implements job.Task. A copier's position is the ends of its partitions.
 func (*copier) Checkpoint(dst []byte) ([]byte, error) { return dst, nil }
 
+// Committed implements job.Task.
+func (*copier) Committed() {}
+
 // Close implements job.Task.
 func (c *copier) Close(deleted bool) {
 	c.disconnect()

@@ -206,11 +206,13 @@ func (c *copier) take(r *response, p *partition, f *source.Fetched) {
 }
 
 // appendBatches proposes a fetch's batches, in commands of a bounded size. Without batches it still
-// follows the source's log start, and its end if the partition is empty there.
+// follows the source's end if the partition is empty there. It removes records only at an accepted gap; see copyLogStarts.
 func (c *copier) appendBatches(r *response, p *partition, f *source.Fetched) {
-	logStart := f.Start
+	logStart := p.logStart
 	if p.end == 0 {
-		logStart = max(logStart, p.from)
+		logStart = max(f.Start, p.from)
+	} else if p.topic.Mirror.OwnRetention || p.topic.Note.AcceptGaps && f.Start > p.end { // a gap ends the open transactions
+		logStart = f.Start
 	}
 	a := mirrors.Append{LogStart: logStart, End: p.end, SourceEpoch: p.lastEpoch}
 	rest, origins, size, count := f.Batches, f.Origins, 0, 0
@@ -241,7 +243,7 @@ func (c *copier) appendBatches(r *response, p *partition, f *source.Fetched) {
 	if f.Next > a.End && f.Next >= f.High {
 		a.End, a.SourceEpoch, p.lastTimestamp = f.Next, source.NoEpoch, record.NoTimestamp
 	}
-	if a.End > p.end || !p.topic.Mirror.OwnRetention && min(logStart, a.End) > p.logStart {
+	if a.End > p.end {
 		flush()
 	} else if p.appends == 0 {
 		p.retry = retry{}

@@ -1,12 +1,16 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // lose handles a topic that the source no longer has. Temporary queues and Redis streams come and go all the
@@ -40,18 +44,70 @@ func (c *copier) loseUnseen(p *partition, reason error) {
 	}))
 }
 
-// remove deletes a partition's topic, unless that has opened meanwhile.
+// remove marks a partition's topic as gone. Only the controller can tell a deletion from a restore.
 func (c *copier) remove(p *partition, reason error) {
-	ended := c.after(func(error) {
+	note := p.topic.Note
+	note.Gone, p.busy = true, true
+	p.topic.SetNote(c.broker, note, c.after(func(error) {
 		p.busy = false
 		p.failed(c.env.Mono(), reason)
-	})
-	p.busy = true
-	if now := c.broker.Jobs.Topic(p.topic.ID); now != nil && now.Mirror.Phase.Copies() {
-		c.broker.Metadata.DeleteQueue(shard.NoClient, p.topic.Topic, ended)
-	} else {
-		ended(nil)
+	}))
+}
+
+// deleteGone deletes the topics that were gone before a round, unless they have opened or the source has them again.
+func (c *controller) deleteGone(r *round, done func()) {
+	if !r.verified || !c.follows() {
+		done()
+		return
 	}
+	listed := byName(r.listed)
+	each(c.task, r.gone, func(t Topic, ended func(error)) {
+		switch now, at := c.broker.Jobs.Topic(t.ID), listed[t.SourceName()]; {
+		case now == nil || !now.Mirror.Phase.Copies():
+			ended(nil)
+		case at == nil || t.recreated(at):
+			c.broker.Metadata.DeleteQueue(shard.NoClient, t.Topic, ended)
+		default:
+			note := t.Note
+			note.Gone = false
+			t.SetNote(c.broker, note, ended)
+		}
+	}, func(err error) {
+		c.report.outcome(deleting, err)
+		done()
+	})
+}
+
+// copyLogStarts removes the records that the source had removed in the latest round. A copier must not, because it
+// does not know whether the source has gone back. The log starts of a source.StateReader come with its state.
+func (c *controller) copyLogStarts(here local, done func()) {
+	if _, withState := c.source.(source.StateReader); withState || !c.latest.verified || c.wentBack() {
+		done()
+		return
+	}
+	type trim struct {
+		partition *shard.Partition
+		start     record.Offset
+	}
+	var trims []trim
+	for _, t := range c.topics {
+		e, own := c.latest.ends[t.ID], here[t.ID]
+		if e == nil || !t.copying() || t.Mirror.OwnRetention {
+			continue
+		}
+		for i := range min(len(own), len(e.start)) {
+			if own[i].LogStart < e.start[i] && e.start[i] <= own[i].End {
+				trims = append(trims, trim{t.Partitions[i], e.start[i]})
+			}
+		}
+	}
+	each(c.task, trims, func(t trim, ended func(error)) { c.broker.Mirrors.CopyLogStart(t.partition, t.start, ended) }, func(err error) {
+		if errors.Is(err, topic.ErrStale) { // the topic has opened
+			err = nil
+		}
+		c.report.outcome(trimming, err)
+		done()
+	})
 }
 
 // temporary reports whether the topic is a queue that its broker deletes by itself.

@@ -60,12 +60,17 @@ func (c *controller) refreshedSince(t time.Duration) bool {
 
 // define ends a round: it creates and grows topics, and copies the definitions that are due.
 func (c *controller) define(r *round) {
+	listed := byName(r.listed)
+	if !r.verified {
+		c.grow(listed)
+		return
+	}
 	if c.follows() {
 		c.copyRules()
 		c.copySchemas()
+		c.countMissing(listed)
 	}
 	all := c.follows() && c.startRefresh(&c.settings)
-	listed := byName(r.listed)
 	created, skipped := c.newTopics(r.listed)
 	var names []source.Name
 	for _, t := range created {
@@ -107,29 +112,33 @@ func (c *controller) define(r *round) {
 	})
 }
 
-// readSettings copies the source's other definitions, and then reads the settings of topics. done
-// gets nil settings only if they could not be read.
+// readSettings reads the settings of topics, and copies the source's other definitions. done gets nil
+// settings only if they could not be read.
 func (c *controller) readSettings(names []source.Name, done func(map[source.Name][]kafkaconfig.Pair, error)) {
-	read := func(defining error) {
-		c.source.Settings(names, then(c.task, func(settings map[source.Name][]kafkaconfig.Pair, err error) {
-			if err != nil {
-				settings = nil
+	read := func(apply source.Definitions, defining error) {
+		c.source.Settings(names, confirmed(c, func(settings map[source.Name][]kafkaconfig.Pair, err error) {
+			switch {
+			case err != nil:
+				done(nil, err)
+			case apply == nil || defining != nil:
+				done(settings, defining)
+			default:
+				apply(then(c.task, func(leftOut []Skipped, err error) {
+					if err == nil || leftOut != nil {
+						c.report.LeftOut = nil
+						for _, s := range leftOut[:min(len(leftOut), maxListed)] {
+							c.report.LeftOut = append(c.report.LeftOut, shortened(s.Topic, s.Reason))
+						}
+					}
+					done(settings, err)
+				}))
 			}
-			done(settings, cmp.Or(err, defining))
 		}))
 	}
 	if definer, ok := c.source.(source.Definer); ok {
-		definer.CopyDefinitions(then(c.task, func(leftOut []Skipped, err error) {
-			if err == nil || leftOut != nil {
-				c.report.LeftOut = nil
-				for _, s := range leftOut[:min(len(leftOut), maxListed)] {
-					c.report.LeftOut = append(c.report.LeftOut, shortened(s.Topic, s.Reason))
-				}
-			}
-			read(err)
-		}))
+		definer.ReadDefinitions(then(c.task, read))
 	} else {
-		read(nil)
+		read(nil, nil)
 	}
 }
 

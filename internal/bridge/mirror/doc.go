@@ -7,7 +7,7 @@
 //
 // The controller works in rounds:
 //
-//	groups' offsets ─► topics ─► their ends ─► create and grow topics ─► pause
+//	groups' offsets ─► topics ─► their ends ─► verify ─► delete, create and grow topics ─► pause
 //	      │                          │
 //	      └── applied once the last stable offsets here have reached these ends
 //
@@ -15,9 +15,12 @@
 // watches the local ends, measures the lag, opens the promoted topics, and commits a report, from
 // which any node builds the Status.
 //
+// Nothing that a round has read is applied unless the source has then shown that it was not restored from
+// a backup (verify.go). For that reason only the controller removes records and topics.
+//
 // Each step of a switch is in the metadata log: the job's Spec.Switch, and each topic's phase and
 // Note. A new controller continues from those.
 //
 // The tasks start no goroutine and read no clock of their own, so the simulator can run them. Only
-// the copying of schemas blocks.
+// the copying of schemas and the comparisons of verify.go and preview.go block.
 package mirror

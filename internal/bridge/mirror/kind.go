@@ -29,7 +29,7 @@ type Kind struct {
 	// Budget is the memory budget that fetches count against. It may be nil.
 	Budget *budget.Budget
 	// Transport returns a new transport to a source's registry, and Go runs a function that blocks.
-	// Only mirrors that copy schemas need them.
+	// Only mirrors that copy schemas need both, and a source.Watcher needs Go.
 	Transport func() *http.Transport
 	Go        func(func())
 
@@ -151,9 +151,6 @@ func (t *task) due(at time.Duration) bool {
 }
 
 func (t *task) log() *slog.Logger { return t.kind.Logger.With("mirror", t.env.Job.Name) }
-
-// Committed implements job.Task.
-func (*task) Committed() {}
 
 // retry is the state of an operation that is repeated until it succeeds.
 type retry struct {

@@ -44,7 +44,7 @@ func (c *copier) compareLast(p *partition, f *source.Fetched) bool {
 	matters := max(f.Start, f.Consumed) < p.end || p.topic.Mirror.OwnRetention && p.logStart < p.end
 	switch found := last.compare(f.Batches, p.topic.compacted()); {
 	case found == different:
-		c.stop(p, fmt.Errorf("partition %d: %w: it has another record at offset %d than the copy", p.Number(), source.ErrTruncated, last.offset))
+		c.stop(p, fmt.Errorf("partition %d: %w", p.Number(), last.mismatch()))
 	case found == unknown && matters && !p.topic.Note.Unverified:
 		c.markUnverified(p)
 	default:
@@ -90,6 +90,10 @@ type lastRecord struct {
 	offset    record.Offset
 	batch     []byte
 	timestamp int64
+}
+
+func (l *lastRecord) mismatch() error {
+	return fmt.Errorf("%w: it has another record at offset %d than the copy", source.ErrTruncated, l.offset)
 }
 
 // compare judges the batches that the source has returned for the offset.

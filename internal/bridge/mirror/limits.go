@@ -33,6 +33,8 @@ const (
 	// partition moves at most one response in each round trip.
 	minFetchBytes = 128 << 10
 	maxFetchBytes = 16 << 20
+	// compareBytes is the size of the fetches with which the controller reads last records.
+	compareBytes = 1 << 20
 	// responsesInFlight bounds the responses of one leader that are being fetched or written.
 	responsesInFlight = 2
 	// fetchPause is the time between fetches that have found the copy complete. Larger responses

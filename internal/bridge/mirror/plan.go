@@ -84,8 +84,8 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 			return nil, err
 		}
 	}
-	if spec.Registry == nil {
-		return p, k.planWithoutSchemas(ctx, from, p)
+	if err := k.planSummary(ctx, from, spec, p); err != nil || spec.Registry == nil {
+		return p, err
 	}
 	if other, _ := k.registryMirror(); other != nil && (replaced == nil || other.ID != replaced.ID) {
 		return nil, fmt.Errorf("the mirror %q already copies schemas, and two sources would give out the same ids", other.Name)
@@ -97,14 +97,16 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 	})
 }
 
-// planWithoutSchemas notes it in a plan if the source has schemas.
-func (k *Kind) planWithoutSchemas(ctx context.Context, from source.Source, p *Plan) error {
+// planSummary checks that the source can describe its history, and notes it in a plan if its schemas are left out.
+func (k *Kind) planSummary(ctx context.Context, from source.Source, spec *Spec, p *Plan) error {
 	reader, ok := from.(source.Summarizer)
 	if !ok {
 		return nil
 	}
-	s, err := broker.AwaitValueContext(ctx, reader.Summary)
-	p.Skipped = append(p.Skipped, skippedSchemas(k.Broker, p.Cluster, s.Subjects)...)
+	subjects, err := reader.Subjects(ctx)
+	if spec.Registry == nil {
+		p.Skipped = append(p.Skipped, skippedSchemas(k.Broker, p.Cluster, subjects)...)
+	}
 	return err
 }
 

@@ -36,6 +36,7 @@ type copiedGroup struct {
 
 // offer makes a round's positions wait for the copy.
 func (c *controller) offer(r *round) {
+	r.hasPositions = r.hasPositions && r.verified
 	if c.latest = r; c.oldest == nil && r.hasPositions {
 		c.oldest = r
 	}

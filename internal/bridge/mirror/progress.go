@@ -86,8 +86,10 @@ func (c *controller) check() {
 			behind = c.compare(t, here[t.ID]) || behind
 		}
 		c.noteLateWrites(here)
-		c.applyPositions(here, func() {
-			c.openDrained(here, func() { finish(behind || c.oldest != nil) })
+		c.copyLogStarts(here, func() {
+			c.applyPositions(here, func() {
+				c.openDrained(here, func() { finish(behind || c.oldest != nil) })
+			})
 		})
 	}))
 }

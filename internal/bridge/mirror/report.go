@@ -20,9 +20,9 @@ type report struct {
 	// LeftOut holds some of the definitions that were not copied, and Subjects counts the source's.
 	LeftOut  []Skipped `json:"left_out,omitempty"`
 	Subjects int       `json:"subjects,omitempty"`
-	// Indexes is source.Summary.Indexes of the last round.
-	Indexes  []record.Index `json:"indexes,omitempty"`
-	Rollback Rollback       `json:"rollback,omitzero"`
+	// History is that of the last source.Summary. Nothing newer has been applied, except for records.
+	History  []byte   `json:"history,omitempty"`
+	Rollback Rollback `json:"rollback,omitzero"`
 	// OffsetsAt is when the last copied offsets were read. Groups counts the groups that had any, and
 	// Moved names some of those that are no longer copied because they have been used here.
 	OffsetsAt int64      `json:"offsets_at,omitempty"`
@@ -45,6 +45,8 @@ type topicReport struct {
 	// Late is the number of offsets that the source has beyond the switch, and that are not saved.
 	Late    int64    `json:"x,omitempty"`
 	Waiting obstacle `json:"w,omitempty"`
+	// Missing is the number of offsets that the copy has removed, and that the source has again after a rollback.
+	Missing int64 `json:"m,omitempty"`
 }
 
 // ItemStatus is the state of the copy of a Polylog's Redis strings and DynamoDB items.
@@ -75,6 +77,10 @@ const (
 	switching activity = "switch"
 	rules     activity = "acls"
 	importing activity = "schemas"
+	verifying activity = "history"
+	trimming  activity = "log starts"
+	deleting  activity = "deletions"
+	counting  activity = "missing"
 
 	readingItems  activity = "source items"
 	applyingItems activity = "items"

@@ -1,20 +1,22 @@
 package mirror
 
-import (
-	"fmt"
-
-	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
-)
+import "fmt"
 
 // A source that was restored from a backup has older definitions, offsets and state than its copy, which may be
 // all that is left of the newer ones. Once the controller has seen a sign of that, it copies none of them until
-// the operator accepts the rollback. Records are judged for each topic; see last_record.go.
+// the operator accepts the rollback. verify.go looks for the signs. Records are judged for each topic; see last_record.go.
 
 // Rollback is the last sign that the source has lost changes.
 type Rollback struct {
 	// At is when it was seen, in ms since the Unix epoch, or 0.
 	At   int64  `json:"at"`
 	Sign string `json:"sign"`
+	// Uncertain is set if the source has only failed to prove that it has lost nothing.
+	Uncertain bool `json:"uncertain,omitempty"`
+}
+
+func truncation(t Topic, at int64) Rollback {
+	return Rollback{At: at, Sign: fmt.Sprintf("the topic %q was truncated", t.Name)}
 }
 
 // holds reports whether the operator has yet to accept the rollback.
@@ -22,8 +24,12 @@ func (r Rollback) holds(s *Spec) bool { return r.At > s.AcceptedRollback }
 
 // String says what has happened, and what the operator can do.
 func (r Rollback) String() string {
-	return fmt.Sprintf("the source has gone back, as after a restore (%s), so new topics, definitions, offsets and state are no longer copied; "+
-		"'polylog mirror failover' keeps the newer ones here, and 'polylog mirror resume --accept-rollback' replaces them with the source's", r.Sign)
+	what := "has gone back, as after a restore"
+	if r.Uncertain {
+		what = "cannot prove that it was not restored"
+	}
+	return fmt.Sprintf("the source %s (%s), so new topics, definitions, offsets, state and deletions are no longer copied; "+
+		"'polylog mirror failover' keeps what is here, and 'polylog mirror resume --accept-rollback' replaces it with the source's (try --dry-run first)", what, r.Sign)
 }
 
 // rollbackTime returns the Rollback.At for a sign that is seen now.
@@ -42,25 +48,4 @@ func (c *controller) noteRollback(r Rollback) {
 	}
 	c.report.Rollback = r
 	c.commit()
-}
-
-// readSummary looks for a rollback. It follows the reading of positions and items, and precedes their use.
-func (c *controller) readSummary(done func(error)) {
-	reader, ok := c.source.(source.Summarizer)
-	if !ok || !c.discovers() {
-		done(nil)
-		return
-	}
-	reader.Summary(then(c.task, func(s source.Summary, err error) {
-		if err == nil {
-			before := c.report.Indexes
-			c.report.Indexes, c.report.Subjects = s.Indexes, s.Subjects
-			for i := range min(len(before), len(s.Indexes)) {
-				if s.Indexes[i] < before[i] {
-					c.noteRollback(Rollback{c.rollbackTime(), fmt.Sprintf("one of its logs had %d entries, and now has %d", before[i], s.Indexes[i])})
-				}
-			}
-		}
-		done(err)
-	}))
 }

@@ -44,7 +44,7 @@ func (c *controller) copyRules() {
 			}
 		}
 	}
-	c.source.Rules(then(c.task, func(all []access.Rule, err error) {
+	c.source.Rules(confirmed(c, func(all []access.Rule, err error) {
 		var wanted []access.Rule
 		if err == nil {
 			wanted, c.report.HeldBack, err = c.selection.rules(all, c.broker.Metadata.Users())

@@ -44,7 +44,8 @@ type TopicStatus struct {
 	Lag        time.Duration
 	// LateRecords is the number of offsets that the source has beyond the switch, and that are not saved.
 	LateRecords int64
-	// WaitsFor says why a promoted topic has not opened or another holds back the positions, or is "".
+	// WaitsFor says why a promoted topic has not opened or another holds back the positions, or what a rollback
+	// has left behind. It is "" otherwise.
 	WaitsFor string
 	// Unselected is set if the topic is still copied, although Spec.Topics no longer matches it.
 	Unselected bool
@@ -83,6 +84,7 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 		if t.Mirror.Phase.Closed() {
 			ts.LagRecords, ts.Lag, ts.WaitsFor = measured.Lag, time.Duration(measured.DelayMs)*time.Millisecond, texts[measured.Waiting]
 			ts.Unselected = !sel.topic(t.SourceName())
+			s.explainRollback(&ts, measured.Missing)
 			// A measurement holds until the next one is overdue.
 			age := max(now.Sub(time.UnixMilli(cmp.Or(measured.CompleteAt, t.Created))), 0)
 			if measured.CompleteAt == 0 || age > ts.Lag+2*spec.Interval()+maxCheckDelay {
@@ -95,6 +97,19 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 		s.Topics = append(s.Topics, ts)
 	}
 	return s, nil
+}
+
+// explainRollback adds the remark of a topic that differs from its source because of a rollback.
+func (s *Status) explainRollback(t *TopicStatus, missing int64) {
+	switch {
+	case t.gone() && s.Rollback.At != 0:
+		t.WaitsFor = "the source no longer has it; accepting the rollback deletes it here"
+	case missing > 0 && t.copying():
+		remark := missingText(missing)
+		if t.WaitsFor = cmp.Or(t.WaitsFor, remark); len(s.Problems) < maxListed {
+			s.Problems = append(s.Problems, fmt.Sprintf("%q %s", shownName(t.SourceName()), remark))
+		}
+	}
 }
 
 // obstacleTexts returns the obstacles in words. If the offsets wait for a transaction, they name its topic.

@@ -22,6 +22,8 @@ type Note struct {
 	Stopped string `json:"stopped,omitempty"`
 	// TruncatedAt is set with Stopped if the source's topic has gone back, as in Rollback.At.
 	TruncatedAt int64 `json:"truncated_at,omitempty"`
+	// Gone is set if the source no longer has the topic, and the controller is to delete the copy.
+	Gone bool `json:"gone,omitempty"`
 	// AcceptGaps lets the copy skip what the source has removed, until it has caught up.
 	AcceptGaps bool `json:"accept_gaps,omitempty"`
 	// MissedTombstones is set if a compacted topic has lagged by more than its delete.retention.ms.
@@ -86,8 +88,11 @@ func (t Topic) recreated(at *source.Topic) bool {
 
 // copying reports whether records are being copied.
 func (t Topic) copying() bool {
-	return (t.Mirror.Phase == topic.Copying || t.Mirror.Phase == topic.Promoting) && t.Note.Stopped == ""
+	return (t.Mirror.Phase == topic.Copying || t.Mirror.Phase == topic.Promoting) && t.Note.Stopped == "" && !t.Note.Gone
 }
+
+// gone reports whether the topic waits for its deletion.
+func (t Topic) gone() bool { return t.Note.Gone && t.Mirror.Phase.Copies() }
 
 // watched reports whether a round reads the ends of the source's topic. Those of an open topic show late writes.
 func (t Topic) watched() bool { return t.copying() || t.Mirror.Phase == topic.Opened }

@@ -67,6 +67,15 @@ func (f *Follower) Apply(ctx context.Context, c *Changes) (refused int64, err er
 	return refused, nil
 }
 
+// Count returns the number of items that Apply would write or delete. Errors: those of shard.Node.Query.
+func (f *Follower) Count(c *Changes) (int, error) {
+	if len(c.buckets) == 0 {
+		return 0, nil
+	}
+	_, here, err := f.items.survey(selection{listed: c.buckets})
+	return len(f.items.Follower(f.job).compare(c, here)), err // another follower, since compare notes the refusals
+}
+
 // Clear deletes the mirror's copies. Its errors are those of Apply.
 func (f *Follower) Clear(ctx context.Context) error {
 	own, err := f.Sums()

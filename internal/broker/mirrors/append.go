@@ -51,6 +51,13 @@ func (x *Mirrors) AppendAt(a *Append, done func(error)) {
 	x.node.Shard(a.Partition.Shard()).ProposeBulk(shard.KindMirror, body, func(_ any, err error) { done(err) })
 }
 
+// CopyLogStart raises the log start offset of a mirror partition, as topic.CopyLogStart describes. It works at
+// any node. Errors: topic.ErrStale if the partition no longer copies, and those of shard.Proposer.
+func (x *Mirrors) CopyLogStart(p *shard.Partition, start record.Offset, done func(error)) {
+	c := topic.CopyLogStart{Job: p.Topic().Mirror.Job, Partition: p.ID(), LogStart: start}
+	x.node.Proposer(p.Shard()).Propose(shard.NoClient, shard.KindMirror, c.AppendTo(nil), func(_ any, err error) { done(err) })
+}
+
 // encode validates the append and returns its command.
 func (a *Append) encode() ([]byte, error) {
 	c := topic.AppendAt{

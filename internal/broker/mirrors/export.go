@@ -148,5 +148,21 @@ func (x *Mirrors) CopyState(p *shard.Partition, state []byte, done func(error)) 
 	})
 }
 
+// StateDifference compares the state of a copy with its source's.
+type StateDifference struct {
+	// DeletedHere counts the entries that only the copy has deleted, and DeletedThere those that only the source has.
+	DeletedHere, DeletedThere int64
+	// Consumers is set if the state of queues, share groups or Redis groups differs.
+	Consumers bool
+}
+
+// CompareStates compares two states from States. Error: codec.ErrMalformed.
+func CompareStates(here, there []byte) (d StateDifference, err error) {
+	a, b := codec.NewReader(here), codec.NewReader(there)
+	d.DeletedHere, d.DeletedThere, err = topic.CompareDeleted(a.Bytes(len(here)), b.Bytes(len(there)))
+	d.Consumers = !bytes.Equal(here[len(here)-a.Len():], there[len(there)-b.Len():])
+	return d, err
+}
+
 // Topic returns a topic, queue or stream of any tenant by its uuid, or nil. It takes no lock.
 func (x *Mirrors) Topic(id [16]byte) *shard.Topic { return x.node.Topics.ByUUID(id) }

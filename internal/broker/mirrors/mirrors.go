@@ -15,16 +15,18 @@ type Catalog interface {
 // Mirrors is the API for mirror topics. All methods may be called from any goroutine. Callbacks run on
 // any goroutine, possibly before the method returns, and must not block.
 type Mirrors struct {
-	node    *shard.Node
-	catalog Catalog
+	node     *shard.Node
+	catalog  Catalog
+	metadata MetadataLog
 }
 
 // New returns a node's Mirrors.
-func New(n *shard.Node, c Catalog) *Mirrors {
+func New(n *shard.Node, c Catalog, m MetadataLog) *Mirrors {
 	n.RegisterQuery(func() shard.Query { return positionsQuery{new(listQuery[Position])} })
 	n.RegisterQuery(func() shard.Query { return stateQuery{new(listQuery[[]byte])} })
 	n.RegisterQuery(func() shard.Query { return new(recordsQuery) })
-	return &Mirrors{node: n, catalog: c}
+	n.RegisterQuery(func() shard.Query { return new(logQuery) })
+	return &Mirrors{node: n, catalog: c, metadata: m}
 }
 
 // Open ends the copying of a topic, aborts its open transactions, and lets clients write. It works at

@@ -39,6 +39,13 @@ func (s *Shard) applyMirror(e *replica.Entry, payload []byte, end int) error {
 		})
 	case *topic.CopyState:
 		err = s.copyState(e, c)
+	case *topic.CopyLogStart:
+		if p := s.parts[c.Partition]; p == nil || p.state.Dropped() {
+			err = topic.ErrUnknownPartition
+		} else {
+			err = s.topics.CopyLogStart(e.Now, p.state, c, &s.fx)
+			s.markTouched(p)
+		}
 	case *topic.AbortCopied:
 		err = s.copyInto(e, c.Partition, end-len(c.Markers), func(p *topic.Partition, stored topic.Stored) error {
 			return s.topics.AbortCopied(e.Now, e.Term, p, c, stored)

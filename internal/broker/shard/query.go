@@ -61,6 +61,7 @@ const (
 	QueryMirrorState
 	QueryMirrorItems
 	QueryRecoveredEnds
+	QueryMirrorLog
 	numQueryKinds
 )
 

@@ -155,7 +155,7 @@ type MirrorTopic struct {
 	Vhost      string `json:"vhost" yaml:"vhost"`
 	Partitions int    `json:"partitions" yaml:"partitions"`
 	State      string `json:"state" yaml:"state" doc:"first-copy, following, stopped, promoting, opening, promoted or failed-over; or paused or failed, like its mirror; diverged in the result of that action. Offsets are not copied in the states first-copy and stopped."`
-	Reason     string `json:"reason,omitempty" yaml:"reason,omitempty" doc:"Why the topic has stopped, what its promotion waits for, or why it holds back the offsets."`
+	Reason     string `json:"reason,omitempty" yaml:"reason,omitempty" doc:"Why the topic has stopped, what its promotion waits for, why it holds back the offsets, or how a rollback has left it different from its source."`
 	SavedAs    string `json:"savedAs,omitempty" yaml:"savedAs,omitempty" doc:"In the result of diverged: the topic that gets the records."`
 
 	LagRecords       int64 `json:"lagRecords" yaml:"lagRecords" doc:"The offsets that the copy lacked when the source was last read."`
@@ -204,4 +204,5 @@ type MirrorAction struct {
 type MirrorChange struct {
 	Topics     []MirrorTopic `json:"topics" yaml:"topics" doc:"The topics that the action concerns, as they were before it."`
 	Unverified []string      `json:"unverified,omitempty" yaml:"unverified,omitempty" doc:"For diverged: the topics that could not be compared with the source's. If that was restored, it may have other records below the switch, which are not saved."`
+	Rollback   []string      `json:"rollback,omitempty" yaml:"rollback,omitempty" doc:"For a dry run of resume with acceptRollback: what that would change here, in words. It names at most 100 objects of each kind."`
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// MirrorCommand is *AppendAt, *AbortCopied or *CopyState. All need feature level 2. Batches come last in
+// MirrorCommand is *AppendAt, *AbortCopied, *CopyState or *CopyLogStart. All need feature level 2. Batches come last in
 // the logged form, where the store finds them.
 type MirrorCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeMirrorCommand.
@@ -150,6 +150,19 @@ func (c *CopyState) AppendTo(dst []byte) []byte {
 	return append(codec.AppendUvarint(codec.AppendUvarint(append(dst, kindCopyState), c.Job), c.Partition), c.State...)
 }
 
+// CopyLogStart raises the log start offset of a mirror partition to its source's. It changes nothing if the
+// partition has its own retention or ends below that offset.
+type CopyLogStart struct {
+	Job       uint64
+	Partition record.PartitionID
+	LogStart  record.Offset
+}
+
+// AppendTo implements MirrorCommand.
+func (c *CopyLogStart) AppendTo(dst []byte) []byte {
+	return codec.AppendVarint(codec.AppendUvarint(codec.AppendUvarint(append(dst, kindCopyLogStart), c.Job), c.Partition), c.LogStart)
+}
+
 // AbortCopied appends abort markers to a mirror partition in phase Opening. It skips the markers of
 // producers without an open transaction, so it is idempotent.
 type AbortCopied struct {
@@ -159,9 +172,10 @@ type AbortCopied struct {
 
 // The first byte of a MirrorCommand.
 const (
-	kindAppendAt    = 1
-	kindAbortCopied = 2
-	kindCopyState   = 3
+	kindAppendAt     = 1
+	kindAbortCopied  = 2
+	kindCopyState    = 3
+	kindCopyLogStart = 4
 )
 
 // The bits of a BatchNote's first byte.
@@ -234,6 +248,8 @@ func DecodeMirrorCommand(b []byte) (cmd MirrorCommand, err error) {
 	case kindCopyState:
 		c := &CopyState{Job: r.Uvarint(math.MaxUint64), Partition: record.PartitionID(r.Uvarint(math.MaxUint64))}
 		c.State, cmd = b[len(b)-r.Len():], c
+	case kindCopyLogStart:
+		cmd = &CopyLogStart{Job: r.Uvarint(math.MaxUint64), Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), LogStart: readOffset(&r)}
 	default:
 		r.Fail("command kind %d", kind)
 	}

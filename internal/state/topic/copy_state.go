@@ -3,6 +3,7 @@ package topic
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -37,6 +38,17 @@ func (p *Partition) AppendCopy(dst []byte) []byte {
 // DecodeLogCopy reads a copy for a partition. Errors: codec.ErrMalformed, and ErrStale unless the partition
 // copies for this job and has all records that the source had.
 func (p *Partition) DecodeLogCopy(job uint64, b []byte) (*LogCopy, error) {
+	c, err := decodeLogCopy(b)
+	if err != nil {
+		return nil, err
+	}
+	if c.end > p.next {
+		return nil, fmt.Errorf("%w: the state is that of %d offsets, and partition %d has %d", ErrStale, c.end, p.id, p.next)
+	}
+	return c, p.checkCopies(job)
+}
+
+func decodeLogCopy(b []byte) (*LogCopy, error) {
 	r := codec.NewReader(b)
 	c := &LogCopy{start: readOffset(&r), end: readOffset(&r), lastID: readEntryID(&r)}
 	c.marks = Marks{readEntryID(&r), r.Varint(math.MinInt64, math.MaxInt64)}
@@ -52,10 +64,40 @@ func (p *Partition) DecodeLogCopy(job uint64, b []byte) (*LogCopy, error) {
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decoding the copy of a partition's state: %w", err)
 	}
-	if c.end > p.next {
-		return nil, fmt.Errorf("%w: the state is that of %d offsets, and partition %d has %d", ErrStale, c.end, p.id, p.next)
+	return c, nil
+}
+
+// CompareDeleted takes two results of AppendCopy, and counts the entries that only the first and only the
+// second has deleted, among the offsets that both have. Error: codec.ErrMalformed.
+func CompareDeleted(first, second []byte) (onlyFirst, onlySecond int64, err error) {
+	a, err := decodeLogCopy(first)
+	if err != nil {
+		return 0, 0, err
 	}
-	return c, p.checkCopies(job)
+	b, err := decodeLogCopy(second)
+	if err != nil {
+		return 0, 0, err
+	}
+	return b.has(a.holes), a.has(b.holes), nil
+}
+
+// has counts the offsets at which the partition has an entry.
+func (c *LogCopy) has(offsets []record.Offset) (n int64) {
+	for _, o := range offsets {
+		if _, deleted := slices.BinarySearch(c.holes, o); !deleted && o >= c.start && o < c.end {
+			n++
+		}
+	}
+	return n
+}
+
+// CopyLogStart applies the command to its partition. Error: ErrStale unless the partition copies for the job.
+func (s *Partitions) CopyLogStart(now record.LogTime, p *Partition, c *CopyLogStart, fx *Effects) error {
+	err := p.checkCopies(c.Job)
+	if err == nil && p.topic.settings.Mirror.followsSource() {
+		s.Trim(now, p, c.LogStart, fx)
+	}
+	return err
 }
 
 // Merge gives a partition the deleted records, entry ids, Kinesis fencing and log start offset of a copy.

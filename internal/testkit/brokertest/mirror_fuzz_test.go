@@ -3,6 +3,7 @@ package brokertest
 import (
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker/mirrors"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -42,6 +43,9 @@ func FuzzCopyState(f *testing.F) {
 		f.Add(state)
 	}
 	f.Fuzz(func(t *testing.T, state []byte) {
+		if d, err := mirrors.CompareStates(state, state); err != nil && seeds[string(state)] || err == nil && d != (mirrors.StateDifference{}) {
+			t.Errorf("a state differs from itself by %+v: %v", d, err)
+		}
 		n := Start(t, Options{})
 		p := n.mirror()
 		n.Copy(p, Placed(0, Batch("a", "b", "c")))

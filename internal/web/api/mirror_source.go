@@ -31,7 +31,7 @@ func mirrorSourceRoutes() []endpoint {
 		read(polylog.Records, "Read batches for a mirror"),
 		read(polylog.State, "Read the state of queues, share groups and Redis groups for a mirror"),
 		read(polylog.Offsets, "Read the offsets of consumer groups for a mirror"),
-		read(polylog.Summary, "Read the positions of the Raft logs and the number of subjects for a mirror"),
+		read(polylog.Summary, "Compare the Raft logs with what a mirror has seen, and count the subjects"),
 		read(polylog.Items, "Read Redis strings and DynamoDB items for a mirror"),
 	}
 }

@@ -112,26 +112,15 @@ func SharedDefinitions(n ops.Node, asking string) []byte {
 // returned, and returns those that it leaves out. It never deletes a vhost. It blocks, and goes on after a
 // definition has failed.
 func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
-	var source sharedDocument
-	if err := textfile.UnmarshalJSON(document, &source); err != nil {
-		return nil, errors.New("the source's definitions cannot be read") // the error could quote a secret
-	}
 	b := n.Broker()
-	if id, err := hex.DecodeString(source.Cluster); err != nil || len(id) != len(b.ClusterID()) {
-		return nil, errors.New("the source's definitions do not name their cluster")
-	}
-	if err := b.Metadata.AwaitDefinitions(); err != nil {
+	source, local, owned, err := loadBothSides(n, document)
+	if err != nil {
 		return nil, err
 	}
 	jobs := n.Mirrors().Following(source.Cluster)
 	if len(jobs) == 0 { // the mirror was switched or deleted meanwhile, so clients may have changed the copies
 		return nil, nil
 	}
-	for i := range source.Parameters {
-		source.Parameters[i].pauseShovel()
-	}
-	owned, local := mirror.LoadOwned(b, source.Cluster), localShared(n).shared()
-	disownReplacedUsers(local, jobs, owned)
 	wanted, skipped := withoutClashes(source.shared(), local, owned)
 	imported, removed, kept := compareShared(b, wanted, local, owned)
 	keepLogins(slices.Concat(wanted, local), jobs, kept)
@@ -150,6 +139,54 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 		}
 	}
 	return skipped, cmp.Or(failed, importShared(n, imported), saveOwned(b, source.Cluster, kept))
+}
+
+// PreviewFollow describes what Follow would change, a line for each definition. It changes nothing.
+func PreviewFollow(n ops.Node, document []byte) (lines []string, _ error) {
+	source, local, owned, err := loadBothSides(n, document)
+	if err != nil {
+		return nil, err
+	}
+	wanted, _ := withoutClashes(source.shared(), local, owned)
+	imported, removed, kept := compareShared(n.Broker(), wanted, local, owned)
+	for _, x := range removed {
+		if !kept[x.key] && x.part != "vhosts" {
+			lines = append(lines, fmt.Sprintf("%s %s: is deleted", x.part, x.identity))
+		}
+	}
+	for _, x := range imported {
+		lines = append(lines, fmt.Sprintf("%s %s: becomes as at the source", x.part, x.identity))
+	}
+	return lines, nil
+}
+
+// loadBothSides returns a source's definitions, this cluster's, and the keys of those that were copied.
+func loadBothSides(n ops.Node, document []byte) (source *sharedDocument, local []sharedDefinition, owned map[mirror.Key]bool, err error) {
+	if source, err = readShared(document); err != nil {
+		return nil, nil, nil, err
+	}
+	b := n.Broker()
+	if id, err := hex.DecodeString(source.Cluster); err != nil || len(id) != len(b.ClusterID()) {
+		return nil, nil, nil, errors.New("the source's definitions do not name their cluster")
+	}
+	if err := b.Metadata.AwaitDefinitions(); err != nil {
+		return nil, nil, nil, err
+	}
+	owned, local = mirror.LoadOwned(b, source.Cluster), localShared(n).shared()
+	disownReplacedUsers(local, n.Mirrors().Following(source.Cluster), owned)
+	return source, local, owned, nil
+}
+
+// readShared decodes what SharedDefinitions has returned.
+func readShared(document []byte) (*sharedDocument, error) {
+	source := new(sharedDocument)
+	if err := textfile.UnmarshalJSON(document, source); err != nil {
+		return nil, errors.New("the source's definitions cannot be read") // the error could quote a secret
+	}
+	for i := range source.Parameters {
+		source.Parameters[i].pauseShovel()
+	}
+	return source, nil
 }
 
 // withoutClashes returns the source's definitions except those that this cluster has of its own, and those that

@@ -33,6 +33,8 @@ type Source struct {
 	mu sync.Mutex
 	// verified holds the partitions whose leader is known to have all that was copied.
 	verified map[partitionKey]source.Partition
+
+	watch watch
 }
 
 type partitionKey struct {
@@ -54,6 +56,7 @@ func Open(a *source.Address, dialer *egress.Dialer) (source.Source, error) {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(a.Servers...), kgo.ClientID("polylog-mirror"), kgo.DisableClientMetrics(), kgo.RequestRetries(1),
 		kgo.BrokerMaxReadBytes(maxResponseBytes), kgo.RequestTimeoutOverhead(callTimeout),
+		kgo.WithHooks(&s.watch), kgo.ConnIdleTimeout(2 * unwatchedTime),
 		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := dialer.DialContext(ctx, network, address)
 			if err != nil || secured == nil {

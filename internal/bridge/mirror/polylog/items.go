@@ -33,17 +33,26 @@ func (s *Source) ReadItems(job uint64, done func(source.Items, error)) {
 		s.follower = s.opts.Broker.Items.Follower(job)
 	}
 	go func() {
-		var list []items.Changes
-		sums, err := s.follower.Sums()
-		if err == nil {
-			list, err = askEach(s.ctx, s.client, Items, []itemSums{{ClusterID(s.opts.Broker), sums}}, 1, itemSumsFields, changesFields)
-		}
+		changes, err := s.itemChanges(s.ctx, s.follower)
 		if err != nil {
-			done(nil, fmt.Errorf("reading Redis strings and DynamoDB items: %w", err))
+			done(nil, err)
 			return
 		}
-		done(func(done func(source.ItemCounts, error)) { go func() { done(s.applyItems(&list[0])) }() }, nil)
+		done(func(done func(source.ItemCounts, error)) { go func() { done(s.applyItems(changes)) }() }, nil)
 	}()
+}
+
+// itemChanges reads the items that differ from a follower's copies.
+func (s *Source) itemChanges(ctx context.Context, f *items.Follower) (*items.Changes, error) {
+	var list []items.Changes
+	sums, err := f.Sums()
+	if err == nil {
+		list, err = askEach(ctx, s.client, Items, []itemSums{{ClusterID(s.opts.Broker), sums}}, 1, itemSumsFields, changesFields)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading Redis strings and DynamoDB items: %w", err)
+	}
+	return &list[0], nil
 }
 
 func (s *Source) applyItems(c *items.Changes) (source.ItemCounts, error) {

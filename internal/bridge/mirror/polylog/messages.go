@@ -96,9 +96,21 @@ func describedFields(f *codec.Fields, d *described) {
 	f.String(&d.original)
 }
 
-func summaryFields(f *codec.Fields, s *source.Summary) {
-	codec.List(f, &s.Indexes, shard.AnyLength, codec.Uint)
-	codec.Int(f, &s.Subjects)
+func logFields(f *codec.Fields, l *mirrors.Log) { l.Fields(f) }
+
+func logsFields(f *codec.Fields, logs *[]mirrors.Log) {
+	codec.List(f, logs, shard.AnyLength, logFields)
+}
+
+// summary describes the source's cluster.
+type summary struct {
+	logs     []mirrors.Log
+	subjects int
+}
+
+func summaryFields(f *codec.Fields, s *summary) {
+	logsFields(f, &s.logs)
+	codec.Int(f, &s.subjects)
 }
 
 func partitionFields(f *codec.Fields, p *source.Partition) {

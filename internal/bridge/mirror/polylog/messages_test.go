@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -81,4 +82,37 @@ func FuzzOffsets(f *testing.F) {
 // The seed follows docs/format/mirror.md: bucket 5 has the string k, and is all that differs.
 func FuzzItems(f *testing.F) {
 	fuzzMessage(f, changesFields, nil, []byte("\x01\x01"+"\x01\x05"+"\x01"+"\x00\x05redis\x01k"+"\x01\x00\x01v\x00"+"\x02\x00"))
+}
+
+// Whatever a source answers, the mirror can read its own note of that.
+func FuzzSummary(f *testing.F) {
+	seen := []mirrors.Log{{Point: replica.Point{Index: 9, Term: 2, Time: 7, Anchor: 5}}, {Shard: 1, Continuity: replica.Forked}}
+	fuzzMessage(f, summaryFields, func(t *testing.T, s *summary) {
+		result, _ := s.judge(seen)
+		if logs, err := decode(result.History, len(result.History), logFields); err != nil || len(logs) != len(s.logs) {
+			t.Errorf("%d logs are remembered as %d: %v", len(s.logs), len(logs), err)
+		}
+	}, encode([]summary{{seen, 3}}, summaryFields))
+}
+
+func TestJudgeSummary(t *testing.T) {
+	log := func(id record.ShardID, term record.Term, c replica.Continuity) mirrors.Log {
+		return mirrors.Log{Shard: id, Point: replica.Point{Index: 9, Term: term}, Continuity: c}
+	}
+	seen := []mirrors.Log{log(0, 2, replica.Continued), log(1, 2, replica.Continued)}
+	for name, c := range map[string]struct {
+		logs                 []mirrors.Log
+		doubt, lost, newTerm bool
+	}{
+		"unchanged":           {logs: seen},
+		"an added shard":      {logs: []mirrors.Log{seen[0], seen[1], log(2, 1, replica.Continued)}},
+		"an election":         {[]mirrors.Log{seen[0], log(1, 3, replica.Continued)}, false, false, true},
+		"too many elections":  {[]mirrors.Log{seen[0], log(1, 99, replica.Forgotten)}, true, false, true},
+		"forked, and no more": {[]mirrors.Log{log(0, 2, replica.Forked), log(1, 2, replica.Forgotten)}, true, true, false},
+		"a missing shard":     {seen[:1], true, true, true},
+	} {
+		if got, newTerm := (&summary{logs: c.logs}).judge(seen); (got.Doubt != "") != c.doubt || got.Lost != c.lost || newTerm != c.newTerm {
+			t.Errorf("%s: the doubt is %q, lost is %v, and newTerm is %v", name, got.Doubt, got.Lost, newTerm)
+		}
+	}
 }

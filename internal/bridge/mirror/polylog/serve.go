@@ -17,8 +17,8 @@ import (
 )
 
 // Serve answers a request for Topics, Ends, Records, State, Items, Summary or Offsets. It works at any node, blocks, and
-// changes nothing. The caller has checked that the client is an administrator. A malformed request gives an error that
-// wraps codec.ErrMalformed.
+// changes nothing but a single node's feature level. The caller has checked that the client is an administrator. A
+// malformed request gives an error that wraps codec.ErrMalformed.
 func Serve(ctx context.Context, b *broker.Broker, m Mirrors, what string, request []byte) ([]byte, error) {
 	s := server{b, m}
 	switch what {
@@ -31,7 +31,7 @@ func Serve(ctx context.Context, b *broker.Broker, m Mirrors, what string, reques
 	case State:
 		return answer(ctx, request, maxListed, idFields, s.state, stateFields)
 	case Summary:
-		return answer(ctx, request, 1, nameFields, s.summary, summaryFields)
+		return answer(ctx, request, 1, logsFields, s.summary, summaryFields)
 	case Items:
 		return answer(ctx, request, 1, itemSumsFields, s.items, changesFields)
 	}
@@ -86,26 +86,6 @@ func (s server) topics(_ context.Context, names []source.Name) (list []described
 		list = append(list, d)
 	}
 	return list, nil
-}
-
-// summary describes the cluster. Its request has one name, which is not used.
-func (s server) summary(ctx context.Context, _ []source.Name) ([]source.Summary, error) {
-	if err := s.Metadata.AwaitDefinitions(); err != nil {
-		return nil, err
-	}
-	shards := s.Shards()
-	err := broker.AwaitContext(ctx, func(done func(error)) {
-		current := shard.Gather(len(shards), done)
-		for _, id := range shards {
-			s.ReadBarrier(id, current)
-		}
-	})
-	found := source.Summary{Indexes: []record.Index{s.Metadata.Applied()}, Subjects: s.Registry.Usage().Subjects}
-	for _, id := range shards {
-		_, index := s.Progress(id)
-		found.Indexes = append(found.Indexes, index)
-	}
-	return []source.Summary{found}, err
 }
 
 // declarationOf returns a topic's declaration. A transient queue's owner is left out, since it is a node of

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -24,6 +25,8 @@ type Options struct {
 	Transport *http.Transport
 	// Follow makes this cluster's definitions follow the response of /v1/mirror/definitions. It blocks.
 	Follow func(definitions []byte) ([]source.Skipped, error)
+	// Preview describes what Follow would change, a line for each definition. It blocks.
+	Preview func(definitions []byte) ([]string, error)
 }
 
 // Source implements source.Source, and all its optional interfaces, for another Polylog.
@@ -38,6 +41,9 @@ type Source struct {
 	// mu guards applied, the checksum of the state that each partition has got last.
 	mu      sync.Mutex
 	applied map[record.PartitionID]stateSum
+
+	// interruptions counts the summaries in which a log had a new term.
+	interruptions atomic.Uint64
 
 	// follower is set by the first ReadItems.
 	follower *items.Follower
@@ -131,27 +137,16 @@ func (s *Source) Offsets(match func(group string) bool, done func([]source.Group
 // Rules implements source.Source. The rules come with the definitions.
 func (*Source) Rules(done func([]access.Rule, error)) { done(nil, nil) }
 
-// CopyDefinitions implements source.Definer.
-func (s *Source) CopyDefinitions(done func([]source.Skipped, error)) {
+// ReadDefinitions implements source.Definer.
+func (s *Source) ReadDefinitions(done func(source.Definitions, error)) {
 	go func() {
-		definitions, err := s.client.do(s.ctx, http.MethodGet, "definitions?for="+ClusterID(s.opts.Broker), nil)
-		if err != nil {
-			done(nil, err)
-			return
-		}
-		done(s.opts.Follow(definitions))
+		definitions, err := s.definitions(s.ctx)
+		done(func(done func([]source.Skipped, error)) { go func() { done(s.opts.Follow(definitions)) }() }, err)
 	}()
 }
 
-// Summary implements source.Summarizer.
-func (s *Source) Summary(done func(source.Summary, error)) {
-	go func() {
-		if list, err := askEach(s.ctx, s.client, Summary, []source.Name{{}}, 1, nameFields, summaryFields); err != nil {
-			done(source.Summary{}, err)
-		} else {
-			done(list[0], nil)
-		}
-	}()
+func (s *Source) definitions(ctx context.Context) ([]byte, error) {
+	return s.client.do(ctx, http.MethodGet, "definitions?for="+ClusterID(s.opts.Broker), nil)
 }
 
 // Fetch implements source.Source.

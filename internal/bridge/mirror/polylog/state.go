@@ -3,6 +3,7 @@ package polylog
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -21,13 +22,8 @@ type stateSum = [sha256.Size]byte
 
 // ReadState implements source.StateReader.
 func (s *Source) ReadState(topics []*shard.Topic, done func(source.State, error)) {
-	ids := make([][16]byte, len(topics))
-	for i, t := range topics {
-		id, _ := hex.DecodeString(t.Mirror.Source) // the source knows no topic with a wrong id
-		copy(ids[i][:], id)
-	}
 	go func() {
-		states, err := askEach(s.ctx, s.client, State, ids, maxListed, idFields, stateFields)
+		states, err := s.states(s.ctx, topics)
 		done(func(ready func(*shard.Partition) bool, done func(error)) {
 			var changes []change
 			for i, t := range topics {
@@ -38,6 +34,16 @@ func (s *Source) ReadState(topics []*shard.Topic, done func(source.State, error)
 			go func() { done(s.apply(changes)) }()
 		}, err)
 	}()
+}
+
+// states reads the source's state for topics of this cluster.
+func (s *Source) states(ctx context.Context, topics []*shard.Topic) ([]topicState, error) {
+	ids := make([][16]byte, len(topics))
+	for i, t := range topics {
+		id, _ := hex.DecodeString(t.Mirror.Source) // the source knows no topic with a wrong id
+		copy(ids[i][:], id)
+	}
+	return askEach(ctx, s.client, State, ids, maxListed, idFields, stateFields)
 }
 
 // change is the source's state for a topic of this cluster.

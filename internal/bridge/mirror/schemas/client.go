@@ -24,6 +24,8 @@ const (
 	maxResponseBytes = 16 << 20
 	// maxSubjects ends the listing of a source that invents names.
 	maxSubjects = 1 << 20
+	// maxReferenceDepth ends the recursion for a source that invents references.
+	maxReferenceDepth = 100
 )
 
 // Address says where a registry is and how to log in. It is stored as JSON, and holds secrets.

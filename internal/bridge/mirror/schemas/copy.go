@@ -75,7 +75,7 @@ func (c *Copier) CopyIDs(ctx context.Context, ids map[int32]bool) error {
 			return err
 		}
 		for _, v := range versions {
-			if err := c.copyVersion(ctx, versionKey{subject.ParseName(v.Subject, ""), v.Version}); err != nil {
+			if err := c.copyVersion(ctx, versionKey{subject.ParseName(v.Subject, ""), v.Version}, 0); err != nil {
 				return err
 			}
 		}
@@ -93,7 +93,7 @@ func (c *Copier) copySubject(ctx context.Context, name subject.Name) error {
 		return err
 	}
 	for _, number := range all {
-		if err := c.copyVersion(ctx, versionKey{name, number}); err != nil {
+		if err := c.copyVersion(ctx, versionKey{name, number}, 0); err != nil {
 			return err
 		}
 	}
@@ -109,11 +109,15 @@ func (c *Copier) copySubject(ctx context.Context, name subject.Name) error {
 
 // copyVersion copies a version after those that it references. A version that exists here is read
 // again only if it is its subject's latest, to notice one that means something else at the source.
-func (c *Copier) copyVersion(ctx context.Context, key versionKey) error {
+// depth counts the references that have led to it.
+func (c *Copier) copyVersion(ctx context.Context, key versionKey, depth int) error {
 	own := c.into.Local().Subject(key.subject)
 	existing, missing := own.Version(key.number, true)
 	if c.visited[key] || missing == nil && int64(key.number)+1 < own.NextVersion() {
 		return nil
+	}
+	if depth > maxReferenceDepth {
+		return fmt.Errorf("version %d of %s is at the end of a chain of more than %d references", key.number, key.subject, maxReferenceDepth)
 	}
 	c.visited[key] = true
 	var v struct {
@@ -131,7 +135,7 @@ func (c *Copier) copyVersion(ctx context.Context, key versionKey) error {
 		return fmt.Errorf("version %d of %s has id %d at the source, but %d here", key.number, key.subject, v.ID, existing.ID)
 	}
 	for _, ref := range v.References {
-		if err := c.copyVersion(ctx, versionKey{subject.ParseName(ref.Subject, key.subject.Context), ref.Version}); err != nil {
+		if err := c.copyVersion(ctx, versionKey{subject.ParseName(ref.Subject, key.subject.Context), ref.Version}, depth+1); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@
 package source
 
 import (
+	"context"
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -43,10 +44,12 @@ type Source interface {
 
 // Definer is a Source that has more definitions than topics.
 type Definer interface {
-	// CopyDefinitions copies them to this cluster. It is called before topics are created. done gets those that
-	// were left out because of a definition here.
-	CopyDefinitions(done func([]Skipped, error))
+	// ReadDefinitions reads them. The mirror applies them before it creates topics.
+	ReadDefinitions(done func(Definitions, error))
 }
+
+// Definitions applies what ReadDefinitions has read. done gets those that were left out because of a definition here.
+type Definitions func(done func([]Skipped, error))
 
 // Skipped is a topic or another object of the source that a mirror should copy and does not.
 type Skipped struct {
@@ -56,16 +59,39 @@ type Skipped struct {
 
 // Summarizer is a Source that can describe its cluster as a whole.
 type Summarizer interface {
-	// Summary includes every change that was acknowledged before the call.
-	Summary(done func(Summary, error))
+	// Summary includes every change that was acknowledged before the call. seen is the History of an earlier
+	// summary, or nil.
+	Summary(seen []byte, done func(Summary, error))
+	// Subjects returns only Summary.Subjects, for a plan. It blocks, and fails if Summary would always fail.
+	Subjects(ctx context.Context) (int, error)
 }
 
 // Summary describes a source's cluster.
 type Summary struct {
-	// Indexes has the position of each of its Raft logs. One falls only if the source has lost changes.
-	Indexes []record.Index
+	// History identifies all changes that the source has made so far. Only a Summarizer interprets it.
+	History []byte
+	// Doubt is "" if the source has proved that it still has all changes that were seen, and otherwise says why
+	// not. Lost is set if it is certain that the source lacks some.
+	Doubt string
+	Lost  bool
 	// Subjects counts those of its schema registry.
 	Subjects int
+}
+
+// Watcher is a Source that notices when it may have been restarted.
+type Watcher interface {
+	// Interruptions returns a number that has changed if the source may have been restarted before it answered
+	// the latest calls. It does not block.
+	Interruptions() uint64
+}
+
+// Comparer is a Source that can tell how this cluster differs from it in more than records, offsets, settings and
+// ACLs. Its methods block, and change nothing.
+type Comparer interface {
+	// CompareState returns a result for each of the given topics of this cluster. It reads the state here first.
+	CompareState(ctx context.Context, topics []*shard.Topic) ([]mirrors.StateDifference, error)
+	// Preview describes what a mirror would change by applying the source's definitions and items, a line for each.
+	Preview(ctx context.Context, job uint64) ([]string, error)
 }
 
 // StateReader is a Source whose consumers have more state than committed offsets.

@@ -1,0 +1,28 @@
+package rabbitapi
+
+import "testing"
+
+// Whatever definitions a source sends, none replaces one that this cluster has of its own.
+func FuzzSharedDefinitions(f *testing.F) {
+	const seed = `{"cluster":"00","users":[{"name":"u","tags":["administrator"]}],"vhosts":[{"name":"v"}],
+		"permissions":[{"user":"u","vhost":"v","configure":".*","write":".*","read":".*"}],
+		"exchanges":[{"vhost":"v","name":"x","type":"topic","arguments":{"a":1}}],
+		"bindings":[{"vhost":"v","source":"x","destination":"q","destination_type":"queue","routing_key":"#"}],
+		"policies":[{"vhost":"v","name":"p","pattern":".*","definition":{"max-length":1}}],
+		"parameters":[{"vhost":"v","component":"shovel","name":"s","value":{"src-queue":"q"}}],
+		"access_rules":[{}],"access_keys":[{}],"tokens":[{}],"quotas":[{}]}`
+	if d, err := readShared([]byte(seed)); err != nil || len(d.shared()) != 11 {
+		f.Fatalf("the seed is not read completely: %v", err)
+	}
+	f.Add([]byte(seed))
+	f.Fuzz(func(t *testing.T, document []byte) {
+		d, err := readShared(document)
+		if err != nil {
+			return
+		}
+		all := d.shared()
+		if wanted, _ := withoutClashes(all, all, nil); len(wanted) > 0 {
+			t.Errorf("%s %s would be replaced", wanted[0].part, wanted[0].identity)
+		}
+	})
+}
