@@ -107,6 +107,12 @@ func TestS3(t *testing.T) {
 	for _, name := range []string{"lines", "columns"} { // from then on, the bucket must have every record
 		s.await("/v1/connect/connectors/"+name+"/status", `"healthy":true`, `"lag":0,`)
 	}
+	const rewound = "/v1/connect/connectors/columns"
+	s.must("PUT", rewound+"/stop", nil)
+	s.must("DELETE", rewound+"/offsets", nil)
+	s.cli("connector", "alter", "columns", "flush.size=50", "partition.field.name=region,region")
+	s.must("PUT", rewound+"/resume", nil)
+	s.await(rewound+"/status", `"state":"FAILED"`, "which would be repeated")
 	readWithDuckDB(t, address, total)
 }
 

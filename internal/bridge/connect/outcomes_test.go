@@ -27,9 +27,10 @@ func openEmptyBucket(c *plugin.Config, _ *plugin.Host) (s3sink.Bucket, error) {
 	return emptyBucket{c.String("s3.bucket.name")}, nil
 }
 
-func (emptyBucket) Check(context.Context, string) error         { return nil }
-func (emptyBucket) Tag(context.Context, string) (string, error) { return "", nil }
-func (emptyBucket) Upload(context.Context, bucket.Upload) error { return nil }
+func (emptyBucket) Check(context.Context, string) error              { return nil }
+func (emptyBucket) List(context.Context, string, func(string)) error { return nil }
+func (emptyBucket) Tag(context.Context, string) (string, error)      { return "", nil }
+func (emptyBucket) Upload(context.Context, bucket.Upload) error      { return nil }
 
 // picky is a sink that also consumes queues, where it refuses the row 3, and that keeps offsets outside.
 type picky struct {

@@ -41,7 +41,7 @@ func (k kind) Open(env *job.Env) (job.Task, error) {
 		return nil, err
 	}
 	t := &task{service: k.Service, env: env, job: j, spec: sp, signal: make(chan struct{}, 1), cancel: func() {}}
-	t.id = plugin.TaskID{Tenant: j.Tenant, Connector: j.Name, Job: uint64(j.ID), Task: env.Task, Epoch: env.Epoch()}
+	t.id = plugin.TaskID{Tenant: j.Tenant, Connector: j.Name, Job: uint64(j.ID), Revision: j.Revision, Task: env.Task, Epoch: env.Epoch()}
 	if t.position, err = positionOf(env.Position(), sp); err != nil {
 		return nil, err
 	}

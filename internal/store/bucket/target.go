@@ -79,3 +79,14 @@ func (t *Target) Check(ctx context.Context, prefix string) error {
 	}
 	return t.s3.explain("listing", prefix, ctx.Err())
 }
+
+// List calls each with the key of every object that starts with prefix, in byte order.
+func (t *Target) List(ctx context.Context, prefix string, each func(key string)) error {
+	for o := range t.s3.client.ListObjectsIter(ctx, t.s3.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+		if o.Err != nil {
+			return t.s3.explain("listing", prefix, o.Err)
+		}
+		each(o.Key)
+	}
+	return t.s3.explain("listing", prefix, ctx.Err()) // the iterator ends silently if the context does
+}

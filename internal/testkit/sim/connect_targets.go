@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptrace"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgsink"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
@@ -141,6 +143,21 @@ type archiveLink struct {
 // Check implements s3sink.Bucket.
 func (l archiveLink) Check(ctx context.Context, _ string) error {
 	return l.call(ctx, l.p, func() error { return nil })
+}
+
+// List implements s3sink.Bucket.
+func (l archiveLink) List(ctx context.Context, prefix string, each func(string)) error {
+	var keys []string
+	err := l.call(ctx, l.p, func() error {
+		keys = slices.Sorted(maps.Keys(l.files))
+		return nil
+	})
+	for _, key := range keys {
+		if strings.HasPrefix(key, prefix) {
+			each(key)
+		}
+	}
+	return err
 }
 
 // Tag implements s3sink.Bucket.

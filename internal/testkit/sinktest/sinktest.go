@@ -43,6 +43,8 @@ type Task struct {
 	// Time passes only while the connector waits. Patience is how long a run waits for records.
 	Time     time.Time
 	Patience time.Duration
+	// Revision is that of the task's ID.
+	Revision uint64
 
 	current []plugin.Partition
 	next    []int64
@@ -110,7 +112,9 @@ func (t *Task) Poll(ctx context.Context, limit int, wait time.Duration) (records
 }
 
 // ID implements plugin.Task.
-func (*Task) ID() plugin.TaskID { return plugin.TaskID{Connector: "test", Job: 1, Epoch: 1} }
+func (t *Task) ID() plugin.TaskID {
+	return plugin.TaskID{Connector: "test", Job: 1, Revision: t.Revision, Epoch: 1}
+}
 
 // Now implements plugin.Task.
 func (t *Task) Now() time.Time { return t.Time }

@@ -126,6 +126,8 @@ type TaskID struct {
 	Tenant, Connector string
 	// Job differs between two connectors that had the same name; the later one has the higher number.
 	Job uint64
+	// Revision changes whenever a user changes, pauses, resumes or restarts the connector.
+	Revision uint64
 	// Task counts from 0. A source has one task.
 	Task int
 	// Epoch rises whenever a node takes the task. Runs after a temporary error have the same epoch.

@@ -32,14 +32,23 @@ func fileID(directory []byte, t table) uint64 {
 	return xxhash.Sum64(directory) ^ xxhash.Sum64String(t.columns)
 }
 
-// firstOffset returns the offset in the name of a file, if the intent has the file.
-func (in *intent) firstOffset(id uint64) (int64, bool) {
+// names yields each file's id with the offset in its name.
+func (in *intent) names(yield func(id uint64, offset int64) bool) {
 	for rest := in.Names; len(rest) > 8; {
 		offset, n := binary.Uvarint(rest[8:])
-		if binary.BigEndian.Uint64(rest) == id {
-			return int64(offset), true
+		if !yield(binary.BigEndian.Uint64(rest), int64(offset)) {
+			return
 		}
 		rest = rest[8+max(n, 1):]
+	}
+}
+
+// firstOffset returns the offset in the name of a file, if the intent has the file.
+func (in *intent) firstOffset(id uint64) (int64, bool) {
+	for named, offset := range in.names {
+		if named == id {
+			return offset, true
+		}
 	}
 	return 0, false
 }
@@ -65,76 +74,84 @@ type file struct {
 	spool   spool
 }
 
-// resumedBatch returns the empty batch of a partition's unfinished intent, or nil if there is none.
-func resumedBatch(p *plugin.Partition) (*batch, error) {
-	if len(p.State) == 0 {
-		return nil, nil
-	}
-	b := &batch{intent: intent{Layout: new(layout)}, committed: true, byID: map[uint64]*file{}}
-	err := json.Unmarshal(p.State, &b.intent)
-	if err == nil && b.End <= p.Offset {
-		return nil, nil
-	}
-	if err == nil {
-		err = b.Layout.prepare()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading the unfinished upload of %q, partition %d: %w", p.Topic, p.Number, err)
-	}
-	return b, nil
+// state is what a task stores for a partition.
+type state struct {
+	// Intent is nil between uploads.
+	Intent  *intent `json:"intent,omitempty"`
+	Checked checked `json:"checked,omitempty"`
 }
 
-// open adds a file that begins with the record at the given offset.
-func (b *batch) open(p *plugin.Partition, directory []byte, t table, offset int64, spoolDir string) *file {
+// resume returns what an earlier run has stored for a partition: the empty batch of its unfinished
+// intent or nil, and the checked directories.
+func resume(p *plugin.Partition) (b *batch, _ checked, err error) {
+	var s state
+	if len(p.State) > 0 {
+		err = json.Unmarshal(p.State, &s)
+	}
+	if err == nil && s.Intent != nil && s.Intent.End > p.Offset {
+		b, err = &batch{intent: *s.Intent, committed: true, byID: map[uint64]*file{}}, s.Intent.Layout.prepare()
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("reading the unfinished upload of %q, partition %d: %w", p.Topic, p.Number, err)
+	}
+	return b, s.Checked, nil
+}
+
+// open adds a file that begins with the record at the given offset. It fails if a committed intent lacks
+// the file: the record may then be in the bucket under another name.
+func (b *batch) open(p *plugin.Partition, directory []byte, t table, offset int64, spoolDir string) (*file, error) {
 	id := fileID(directory, t)
 	if first, named := b.firstOffset(id); named {
 		offset = first
+	} else if b.committed {
+		return nil, fmt.Errorf("a converter or transform has changed while offsets %d to %d of partition %d of %q were being uploaded: "+
+			"restore it until the upload is complete, or stop the connector and set that partition's offset to %[1]d", p.Offset, b.End-1, p.Number, p.Topic)
 	} else {
 		b.Names = binary.AppendUvarint(binary.BigEndian.AppendUint64(b.Names, id), uint64(offset))
 	}
 	f := &file{key: b.Layout.key(string(directory), p, offset), table: t, spool: spool{dir: spoolDir}}
 	b.files, b.byID[id] = append(b.files, f), f
-	return f
+	return f, nil
 }
 
-// The parts of an object's tag, which slashes separate.
-const (
-	tagTopic = iota
-	tagEnd
-	tagClock
-	tagConnector
-	tagParts
-)
-
-// conflict says what an object holds that the file with the given tag must not replace, or "". The same
-// connector may write the same range again. An object without a tag is from the sink that this one has replaced.
-func conflict(found string, own [tagParts]string) string {
-	var other [tagParts]string
-	copy(other[:], strings.Split(found, "/"))
-	switch {
-	case found == "":
-	case other[tagTopic] != own[tagTopic]:
-		return "records of another topic that had the same name"
-	case other[tagConnector] != own[tagConnector]:
-		return fmt.Sprintf("records that the connector %q has written", other[tagConnector])
-	case other[tagEnd] != own[tagEnd]:
-		return "another range of offsets, from before the connector's offsets were moved back"
-	}
-	return ""
+// tag is the part of an intent that each of its objects carries; see docs/format/connectors.md.
+type tag struct {
+	// topic is the topic's id in hexadecimal, and connector is percent-encoded.
+	topic, connector string
+	end, clock       int64
+	// first and last are the offsets in the names of the batch's first and last file.
+	first, last int64
 }
 
-// upload stores a file of a connector, unless an earlier attempt has stored it.
-func (b *batch) upload(ctx context.Context, to Bucket, connector string, p *plugin.Partition, f *file) error {
-	parts := [tagParts]string{
-		tagTopic: fmt.Sprintf("%x", p.TopicID), tagEnd: fmt.Sprint(b.End), tagClock: fmt.Sprint(b.Clock), tagConnector: url.PathEscape(connector),
+const tagFormat = "%s %d %d %s %d %d"
+
+func (t tag) String() string {
+	return strings.ReplaceAll(fmt.Sprintf(tagFormat, t.topic, t.end, t.clock, t.connector, t.first, t.last), " ", "/")
+}
+
+// parseTag returns false for an object of another program.
+func parseTag(text string) (t tag, ok bool) {
+	_, err := fmt.Sscanf(strings.ReplaceAll(text, "/", " "), tagFormat, &t.topic, &t.end, &t.clock, &t.connector, &t.first, &t.last)
+	return t, err == nil
+}
+
+// tag returns the tag of the batch's objects.
+func (in *intent) tag(connector string, p *plugin.Partition) tag {
+	t := tag{topic: fmt.Sprintf("%x", p.TopicID), connector: url.PathEscape(connector), end: in.End, clock: in.Clock, first: in.End}
+	for _, offset := range in.names {
+		t.first, t.last = min(t.first, offset), max(t.last, offset)
 	}
-	tag := strings.Join(parts[:], "/")
+	return t
+}
+
+// upload stores a file, unless an earlier attempt has stored it.
+func (b *batch) upload(ctx context.Context, to Bucket, tag string, f *file) error {
 	found, err := to.Tag(ctx, f.key)
 	if err != nil || found == tag {
 		return retried(err)
 	}
-	if held := conflict(found, parts); held != "" {
-		return fmt.Errorf("the file %q holds %s: move the earlier files away and restart the connector, or change topics.dir and reset the offsets", f.key, held)
+	if found != "" {
+		return fmt.Errorf("the file %q is from another upload: give each connector its own topics.dir, or move the file away and restart the connector", f.key)
 	}
 	content, format := &f.spool, &b.Layout.Format
 	if format.encodes() {

@@ -13,6 +13,7 @@ import (
 // Bucket is where the files go. Its methods are those of bucket.Target, and end by themselves.
 type Bucket interface {
 	Check(ctx context.Context, prefix string) error
+	List(ctx context.Context, prefix string, each func(key string)) error
 	Tag(ctx context.Context, key string) (string, error)
 	Upload(ctx context.Context, u bucket.Upload) error
 }
@@ -88,6 +89,18 @@ func (b s3) Check(ctx context.Context, prefix string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return b.target.Check(ctx, prefix)
+}
+
+// List limits the time between two keys, since a directory may have any number of them.
+func (b s3) List(ctx context.Context, prefix string, each func(key string)) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stalled := time.AfterFunc(requestTimeout, cancel)
+	defer stalled.Stop()
+	return b.target.List(ctx, prefix, func(key string) {
+		stalled.Reset(requestTimeout)
+		each(key)
+	})
 }
 
 func (b s3) Tag(ctx context.Context, key string) (string, error) {

@@ -12,6 +12,10 @@
 // record is in one file although the clock decides when files close (ADR 61).
 //
 // Each object is tagged with its intent. An object that already has the tag is left alone, since
-// compaction may have thinned the range after readers saw it. An object of another connector, topic
-// or range fails the connector, since replacing it would lose or repeat records.
+// compaction may have thinned the range after readers saw it. Any other object with the same name fails
+// the connector, since replacing it would lose or repeat records.
+//
+// The position can also be behind the bucket: offsets were moved back, or the connector or the topic was
+// created again. So before its first intent, a task makes sure that the partition's files end where the
+// batch begins (overlap.go).
 package s3sink

@@ -187,6 +187,11 @@ func (l *layout) key(directory string, p *plugin.Partition, first int64) string 
 	return fmt.Sprintf("%s%s%s%d%s%0*d%s", directory, appendEscaped(nil, p.Topic), l.Delimiter, p.Number, l.Delimiter, l.Digits, first, l.Format.Extension)
 }
 
+// topicDirectory returns the start of a file's key that does not depend on the partitioner, with a final slash.
+func (l *layout) topicDirectory(key string) string {
+	return key[:len(l.Root)+strings.IndexByte(key[len(l.Root):], '/')+1]
+}
+
 // appendEscaped appends text as one part of a path, with percent signs where Hive and Spark use them.
 func appendEscaped(dst []byte, text string) []byte {
 	valid, dots := utf8.ValidString(text), text == "." || text == ".."

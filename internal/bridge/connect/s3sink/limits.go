@@ -13,6 +13,10 @@ const (
 	maxBufferedBytes = 4 << 20
 	// maxLayoutBytes bounds the settings that an intent repeats.
 	maxLayoutBytes = 1500
+	// maxChecked bounds the topics' directories that a partition's state lists as checked, and maxListings
+	// those whose listing a run remembers. Beyond them a directory is listed again.
+	maxChecked  = 16
+	maxListings = 1000
 	// maxKeyBytes is S3's limit for the name of an object.
 	maxKeyBytes = 1024
 	// maxTables bounds the schemas whose Parquet tables a task remembers.

@@ -21,6 +21,9 @@ type run struct {
 	partitions []plugin.Partition
 	// batches has the open batch of each partition, or nil.
 	batches []*batch
+	// checked is by partition too, and listings by a topic's directory; see overlap.go.
+	checked  []checked
+	listings map[string][]lastFile
 	// resumed counts the batches of an earlier run. Until they are uploaded, the bucket is not known to work.
 	resumed int
 	// files, spooled and buffered are the count of open files, their bytes, and at least those in memory.
@@ -43,11 +46,11 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) (err erro
 	if err := c.bucket.Check(ctx, c.layout.Root); err != nil {
 		return retried(err)
 	}
-	r := &run{connector: c, task: task, partitions: task.Partitions(), tables: tables{}}
-	r.batches = make([]*batch, len(r.partitions))
+	r := &run{connector: c, task: task, partitions: task.Partitions(), tables: tables{}, listings: map[string][]lastFile{}}
+	r.batches, r.checked = make([]*batch, len(r.partitions)), make([]checked, len(r.partitions))
 	defer r.discard()
 	for i := range r.partitions {
-		if r.batches[i], err = resumedBatch(&r.partitions[i]); err != nil {
+		if r.batches[i], r.checked[i], err = resume(&r.partitions[i]); err != nil {
 			return err
 		} else if r.batches[i] != nil {
 			r.resumed++
@@ -127,7 +130,10 @@ func (r *run) add(ctx context.Context, rec *plugin.SinkRecord) error {
 		if len(b.files) == 0 {
 			r.batches[input], b.firstTime = b, r.next.time
 		}
-		f = b.open(&r.partitions[input], r.next.directory, r.next.table, offset, r.spoolDir)
+		var err error
+		if f, err = b.open(&r.partitions[input], r.next.directory, r.next.table, offset, r.spoolDir); err != nil {
+			return err
+		}
 		r.files++
 	}
 	size := int64(len(r.next.value))
@@ -230,24 +236,24 @@ func (r *run) closeAll(ctx context.Context, due func(input int, b *batch) bool) 
 // close uploads a partition's batch and moves the position past it.
 func (r *run) close(ctx context.Context, input int) error {
 	b := r.batches[input]
+	own := b.tag(r.task.ID().Connector, &r.partitions[input])
 	if !b.committed && !fault.On(fault.UploadBeforeIntent) {
-		state, err := json.Marshal(&b.intent)
-		if err != nil {
+		if err := r.checkOverlap(ctx, input, own); err != nil {
 			return err
 		}
-		r.task.Store(input, state)
+		r.store(input, &b.intent)
 		if err := r.task.Commit(ctx); err != nil {
 			return err
 		}
 	}
 	for _, f := range b.files {
-		if err := b.upload(ctx, r.bucket, r.task.ID().Connector, &r.partitions[input], f); err != nil {
+		if err := b.upload(ctx, r.bucket, own.String(), f); err != nil {
 			return err
 		}
 		r.buffered -= int64(len(f.spool.buffer))
 	}
 	r.task.Advance(input, b.End)
-	r.task.Store(input, nil)
+	r.store(input, nil)
 	b.discard()
 	r.batches[input], r.files, r.spooled = nil, r.files-len(b.files), r.spooled-b.bytes
 	if b.committed {
@@ -256,6 +262,12 @@ func (r *run) close(ctx context.Context, input int) error {
 		}
 	}
 	return nil
+}
+
+// store replaces a partition's state. The intent may be nil.
+func (r *run) store(input int, in *intent) {
+	text, _ := json.Marshal(state{in, r.checked[input]}) // it has only strings and numbers
+	r.task.Store(input, text)
 }
 
 func (r *run) eachFile(do func(*file) error) error {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -26,6 +27,7 @@ import (
 type memory struct {
 	files, tags map[string]string
 	after       func() error
+	listings    int
 }
 
 func newMemory() *memory {
@@ -34,6 +36,16 @@ func newMemory() *memory {
 
 func (*memory) Check(context.Context, string) error                 { return nil }
 func (m *memory) Tag(_ context.Context, key string) (string, error) { return m.tags[key], nil }
+
+func (m *memory) List(_ context.Context, prefix string, each func(string)) error {
+	m.listings++
+	for _, key := range slices.Sorted(maps.Keys(m.files)) {
+		if strings.HasPrefix(key, prefix) {
+			each(key)
+		}
+	}
+	return nil
+}
 
 func (m *memory) Upload(_ context.Context, u bucket.Upload) error {
 	content, err := io.ReadAll(u.Content)
@@ -148,6 +160,7 @@ func TestEachRecordOnce(t *testing.T) {
 				task.Add(random.IntN(2), event(n, string(rune('a'+random.IntN(4)))))
 			}
 			task.Time = task.Time.Add(time.Duration(random.IntN(90)) * time.Minute)
+			task.Revision += random.Uint64N(2)
 			settings := append([]string{"rotate.schedule.interval.ms=1000", fmt.Sprint("flush.size=", 1+random.IntN(9))}, layouts[random.IntN(len(layouts))]...)
 			if err = m.run(t, task, settings...); err != nil && !plugin.IsTemporary(err) {
 				t.Fatal(err)
@@ -178,47 +191,6 @@ func TestCompactionAfterUpload(t *testing.T) {
 	}
 }
 
-func TestRecreatedTopicReplacesNoFile(t *testing.T) {
-	m := newMemory()
-	for id := range byte(2) {
-		task := sinktest.NewTask(1)
-		task.Committed[0].TopicID[0] = id
-		task.Add(0, event(int(id), "a"))
-		if err := m.run(t, task, "flush.size=1"); (err != nil) != (id == 1) || plugin.IsTemporary(err) {
-			t.Fatalf("topic %d: %v", id, err)
-		}
-	}
-	if got := m.files["topics/t/partition=0/t+0+0000000000.json"]; got != `{"n":0,"kind":"a"}`+"\n" {
-		t.Fatal(got)
-	}
-}
-
-func TestRewindOrSecondConnectorReplacesNoFile(t *testing.T) {
-	const first = "topics/t/partition=0/t+0+0000000000.json"
-	m := newMemory()
-	fromStart := func(flush string) error {
-		task := sinktest.NewTask(1)
-		task.Time = task.Time.Add(time.Duration(len(m.files)) * time.Second)
-		for n := range 6 {
-			task.Add(0, event(n, "a"))
-		}
-		return m.run(t, task, "flush.size="+flush)
-	}
-	if err := errors.Join(fromStart("2"), fromStart("2")); err != nil {
-		t.Fatalf("writing the same ranges twice: %v", err)
-	}
-	before := maps.Clone(m.files)
-	refused := func(err error, words string) {
-		t.Helper()
-		if err == nil || plugin.IsTemporary(err) || !strings.Contains(err.Error(), words) || !maps.Equal(m.files, before) {
-			t.Errorf("files %v: %v", m.files, err)
-		}
-	}
-	refused(fromStart("3"), "another range of offsets")
-	m.tags[first] += "2" // the tag ends with the connector's name
-	refused(fromStart("2"), `the connector "test2"`)
-}
-
 func TestRecordsThatDoNotFit(t *testing.T) {
 	m, task := newMemory(), sinktest.NewTask(1)
 	task.Add(0, plugin.Record{})
@@ -240,13 +212,14 @@ func TestManyDirectories(t *testing.T) {
 	for n := range maxBatchFiles + 1 {
 		task.Add(0, event(n, fmt.Sprint(n)))
 	}
+	task.Committed[0].State, _ = json.Marshal(state{Checked: make(checked, 8*maxChecked)})
 	m.after = func() error {
 		if size := len(task.Committed[0].State); size > 4<<10 {
 			t.Errorf("an intent has %d bytes", size)
 		}
 		return nil
 	}
-	err := m.run(t, task, "partitioner.class="+byField, "partition.field.name=kind", "topics.dir="+strings.Repeat("x", 900))
+	err := m.run(t, task, "partitioner.class="+byField, "partition.field.name=kind", "topics.dir="+strings.Repeat("x", 900), "file.delim="+strings.Repeat("<", 30))
 	if err != nil || len(m.files) != maxBatchFiles {
 		t.Fatalf("%d files: %v", len(m.files), err)
 	}

@@ -1,0 +1,141 @@
+package s3sink
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// This file keeps a batch from repeating offsets that the bucket has, under whatever names. A partition's
+// batches follow each other, so the file with the highest offset in its name is from the last batch, and its
+// tag says where that ends. Finding that file takes a listing of the topic's directory. The result holds for
+// as long as only the task moves the position, so it is stored until a user changes the connector.
+
+// checked has 8 bytes for each directory in which a partition's files end at or before its position: a
+// hash of the directory and of the connector's revision.
+type checked []byte
+
+// lastFile is the file of a partition with the highest offset in its name. key is "" if there is none.
+type lastFile struct {
+	key    string
+	offset int64
+}
+
+// checkOverlap fails if the bucket has files of a partition that reach into its open batch.
+func (r *run) checkOverlap(ctx context.Context, input int, own tag) error {
+	b := r.batches[input]
+	for _, f := range b.files {
+		directory := b.Layout.topicDirectory(f.key)
+		mark := binary.BigEndian.AppendUint64(nil, xxhash.Sum64String(fmt.Sprint(r.task.ID().Revision, "/", directory)))
+		if r.checked[input].has(mark) {
+			continue
+		}
+		last, err := r.lastFiles(ctx, directory)
+		found := ""
+		if err == nil && last[input].key != "" {
+			found, err = r.bucket.Tag(ctx, last[input].key)
+		}
+		if err != nil {
+			return retried(err)
+		}
+		if reason := overlap(last[input], found, own); reason != "" {
+			// A deposed task sees its successor's files. It cannot commit, and so does not fail the connector.
+			r.store(input, nil)
+			p := &r.partitions[input]
+			return cmp.Or(r.task.Commit(ctx), fmt.Errorf("partition %d of %q is at offset %d, but the file %q %s", p.Number, p.Topic, own.first, last[input].key, reason))
+		}
+		all := append(r.checked[input], mark...)
+		r.checked[input] = all[max(len(all)-maxChecked*len(mark), 0):]
+	}
+	return nil
+}
+
+func (c checked) has(mark checked) bool {
+	for other := range slices.Chunk(c, len(mark)) {
+		if slices.Equal(other, mark) {
+			return true
+		}
+	}
+	return false
+}
+
+// overlap says why a batch must not follow a file that has the tag found, and what to do. It returns "" if
+// the batch may follow.
+func overlap(last lastFile, found string, own tag) string {
+	const moveAway = "move the partition's files away and restart the connector, or change topics.dir"
+	other, tagged := parseTag(found)
+	switch {
+	case last.key == "", tagged && other.end <= own.first, !tagged && last.offset < own.first:
+		return ""
+	case !tagged:
+		return fmt.Sprintf("is from another program, and would be repeated: move the partition's files from offset %d on away and restart the connector, or change topics.dir", own.first)
+	case other.topic != own.topic:
+		return "is from another topic that had the same name: " + moveAway
+	case other.connector != own.connector:
+		return fmt.Sprintf("is from the connector %q, and would be repeated: %s", other.connector, moveAway)
+	case last.offset < other.last: // continuing at the batch's end would lose the records of its other files
+		return fmt.Sprintf("is from an upload that may be incomplete: move the partition's files from offset %d on away, and set its offset to %[1]d", other.first)
+	}
+	return fmt.Sprintf("has records up to offset %d, which would be repeated: set the partition's offset to %d, or %s", other.end-1, other.end, moveAway)
+}
+
+// lastFiles returns the last file of each partition below a directory. Files that the run has added since
+// it listed the directory are missing; they end before the partition's open batch.
+func (r *run) lastFiles(ctx context.Context, directory string) ([]lastFile, error) {
+	if last, listed := r.listings[directory]; listed {
+		return last, nil
+	}
+	inputs := map[string]map[int64]int{} // by the topic's part of a name, and by partition
+	for i, p := range r.partitions {
+		topic := string(appendEscaped(nil, p.Topic))
+		if inputs[topic] == nil {
+			inputs[topic] = map[int64]int{}
+		}
+		inputs[topic][int64(p.Number)] = i
+	}
+	last := make([]lastFile, len(r.partitions))
+	err := r.bucket.List(ctx, directory, func(key string) {
+		name := key[strings.LastIndexByte(key, '/')+1:]
+		for topic, numbers := range inputs {
+			partition, offset, ok := parseName(name, topic)
+			if i, read := numbers[partition]; ok && read && offset >= last[i].offset {
+				last[i] = lastFile{key, offset}
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(r.listings) == maxListings {
+		clear(r.listings)
+	}
+	r.listings[directory] = last
+	return last, nil
+}
+
+// parseName returns the numbers in the name of a topic's file, whatever its delimiter, padding and extension.
+func parseName(name, topic string) (partition, offset int64, ok bool) {
+	const digits = "0123456789"
+	rest, ok := strings.CutPrefix(name, topic)
+	length := strings.IndexAny(rest, digits)
+	if !ok || length <= 0 {
+		return 0, 0, false
+	}
+	delimiter := rest[:length]
+	number := func() (int64, bool) {
+		text, delimited := strings.CutPrefix(rest, delimiter)
+		rest = strings.TrimLeft(text, digits)
+		n, err := strconv.ParseInt(text[:len(text)-len(rest)], 10, 64)
+		return n, delimited && err == nil
+	}
+	partition, hasPartition := number()
+	offset, hasOffset := number()
+	_, hasMore := number() // then the first number is part of another topic's name
+	return partition, offset, hasPartition && hasOffset && !hasMore
+}

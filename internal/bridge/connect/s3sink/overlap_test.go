@@ -1,0 +1,121 @@
+package s3sink
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/testkit/sinktest"
+)
+
+// taskAt returns a task without state, at an offset of a partition with the given number of records.
+func taskAt(offset int64, records int) *sinktest.Task {
+	task := sinktest.NewTask(1)
+	for n := range records {
+		task.Add(0, event(n, []string{"a", "b"}[n%2]))
+	}
+	task.Committed[0].Offset = offset
+	return task
+}
+
+func (m *memory) mustRun(t *testing.T, task *sinktest.Task, settings ...string) {
+	t.Helper()
+	if err := m.run(t, task, settings...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// mustFail expects a run to fail before it has changed the bucket or the position.
+func (m *memory) mustFail(t *testing.T, words string, task *sinktest.Task, settings ...string) {
+	t.Helper()
+	before, offset := maps.Clone(m.files), task.Committed[0].Offset
+	err := m.run(t, task, settings...)
+	if err == nil || plugin.IsTemporary(err) || !strings.Contains(err.Error(), words) || !maps.Equal(m.files, before) || task.Committed[0].Offset != offset {
+		t.Fatalf("%v from offset %d: got %v and the files %v, want %q", settings, offset, err, m.files, words)
+	}
+}
+
+var byKind = []string{"partitioner.class=" + byField, "partition.field.name=kind"}
+
+func TestRewindRepeatsNoRecord(t *testing.T) {
+	m := newMemory()
+	m.mustRun(t, taskAt(0, 6))
+	for _, settings := range [][]string{
+		nil, {"flush.size=2"}, byKind, {"partitioner.class=" + byHour}, {"file.delim=-", "filename.offset.zero.pad.width=0"}, {"s3.compression.type=gzip"},
+	} {
+		for offset := range int64(6) {
+			m.mustFail(t, "set the partition's offset to 6", taskAt(offset, 12), settings...)
+		}
+	}
+	m.mustRun(t, taskAt(0, 3), "topics.dir=other")
+	m.mustRun(t, taskAt(6, 9))
+	const moved = "topics/t/partition=0/t+0+0000000006.json"
+	delete(m.files, moved)
+	delete(m.tags, moved)
+	if m.mustRun(t, taskAt(6, 9), "flush.size=1"); len(m.files) != 6 {
+		t.Fatal(m.files)
+	}
+}
+
+func TestFilesOfOthersAreKept(t *testing.T) {
+	const key = "topics/t/partition=0/t+0+0000000000.json"
+	m := newMemory()
+	m.mustRun(t, taskAt(0, 3))
+	recreated := taskAt(0, 6)
+	recreated.Committed[0].TopicID[0]++
+	m.mustFail(t, "another topic", recreated)
+	m.mustFail(t, "another topic", recreated, byKind...)
+	m.tags[key] = strings.Replace(m.tags[key], "test", "second", 1)
+	m.mustFail(t, `the connector "second"`, taskAt(1, 6))
+	delete(m.tags, key)
+	m.mustFail(t, "another program", taskAt(0, 6))
+
+	task := taskAt(3, 6) // a takeover, after which a second connector appears
+	m.mustRun(t, task)
+	m.tags["topics/t/partition=0/t+0+0000000006.json"] = "other"
+	task.Add(0, event(6, "a"))
+	m.mustFail(t, "another upload", task, "flush.size=1")
+}
+
+func TestInterruptedUpload(t *testing.T) {
+	m, task := newMemory(), taskAt(2, 7)
+	m.after = func() error { return errors.New("no answer") }
+	if err := m.run(t, task, byKind...); !plugin.IsTemporary(err) || len(m.files) != 1 {
+		t.Fatal(err, m.files)
+	}
+	m.mustFail(t, "may be incomplete: move the partition's files from offset 2 on", taskAt(3, 9), byKind...) // the intent is forgotten
+	for i := range task.Records[0] {
+		task.Records[0][i].Topic = "renamed"
+	}
+	m.mustFail(t, "transform has changed", task, byKind...)
+}
+
+func TestDirectoryIsListedOncePerRevision(t *testing.T) {
+	m, task := newMemory(), taskAt(0, 6)
+	m.mustRun(t, task)
+	backup := task.Committed[0]
+	task.Add(0, event(6, "a"))
+	if m.mustRun(t, task, "flush.size=1"); m.listings != 1 {
+		t.Errorf("%d listings", m.listings)
+	}
+	task.Committed[0], task.Revision = backup, 1 // a restored connector is resumed
+	m.mustFail(t, "offset to 7", task, "flush.size=1", "partitioner.class="+byHour)
+}
+
+func TestParseName(t *testing.T) {
+	for name, want := range map[string]string{
+		"t+3+0000000012.json": "3 12", "t.3.12.snappy.parquet": "3 12", "t--3--12": "3 12",
+		"t2+3+12.json": "", "t-1-3-12.json": "", "t-1+3+12.json": "", "tx+3+12.json": "", "u+3+12.json": "", "t+3": "", "t": "",
+	} {
+		got := ""
+		if partition, offset, ok := parseName(name, "t"); ok {
+			got = fmt.Sprint(partition, offset)
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
