@@ -14,30 +14,6 @@ func (s server) refused(reason string, args ...string) {
 	}
 }
 
-func TestSinkStopsAtAReshard(t *testing.T) {
-	t.Parallel()
-	s := start(t)
-	for stream, shards := range map[string]string{"split": "1", "merged": "2"} {
-		e, status := startEndpoint(t, func(string, int) int { return http.StatusOK }), "/v1/connect/connectors/"+stream+"/status"
-		settings := []string{"connector.class=HttpSink", "topics=" + stream, "url=" + e.URL}
-		s.cli("stream", "create", stream, "--type", "kinesis", "--shards", shards)
-		s.cli(append([]string{"connector", "create", stream}, settings...)...)
-		s.must("POST", "/v1/topics/"+stream+"/records", numbered(0, 10))
-		s.await(status, `"records":10`, `"lag":0`)
-		if stream == "split" {
-			s.cli("stream", "alter", stream, "--shards", "2")
-		} else {
-			s.cli("stream", "merge", stream, "shardId-000000000000", "shardId-000000000001")
-		}
-		s.must("POST", "/v1/topics/"+stream+"/records", numbered(10, 20))
-		s.await(status, `"state":"FAILED"`, "has been resharded", `"records":10`, `"lag":10`)
-		e.await(t, 10)
-		s.refused("allow.resharded.streams", append([]string{"connector", "create", "second"}, settings...)...)
-		s.cli("connector", "alter", stream, "allow.resharded.streams=true")
-		e.await(t, 20)
-	}
-}
-
 func TestWebhookRefusesATargetThatNeedsKeys(t *testing.T) {
 	t.Parallel()
 	s := start(t)

@@ -24,6 +24,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -121,6 +122,8 @@ type cluster struct {
 	secrets string
 	// forgotten counts the offsets that the class Picky was told to forget.
 	forgotten atomic.Int32
+	recorder  recorder
+	budget    *budget.Budget
 }
 
 func start(t *testing.T) *cluster { return startOn(t, brokertest.Running(t)) }
@@ -128,11 +131,13 @@ func start(t *testing.T) *cluster { return startOn(t, brokertest.Running(t)) }
 func startOn(t *testing.T, b *broker.Broker) *cluster {
 	c, logger := &cluster{t: t, broker: b, secrets: t.TempDir()}, slog.New(slog.DiscardHandler)
 	settings := []plugin.Setting{{Name: "count", Type: plugin.Int}, {Name: "password", Type: plugin.Password}, {Name: "hold", Type: plugin.Boolean}}
+	c.budget = budget.New(32<<20, logger)
 	c.Service = connect.New(connect.Options{
+		Budget: c.budget,
 		Broker: c.broker, Clock: clock.System(), Scheduler: clock.Goroutines{}, Logger: logger,
 		Secrets: connect.Secrets{EnvPrefix: "CONNECTOR_", Dir: c.secrets}, SpoolDir: func() (string, error) { return "", nil },
 		Classes: []*plugin.Class{
-			webhook.Class(), s3sink.ClassWith(openEmptyBucket), pickyClass(&c.forgotten),
+			webhook.Class(), s3sink.ClassWith(openEmptyBucket), pickyClass(&c.forgotten), c.recorder.class(),
 			{Names: []string{"Source"}, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return source{numbers{x}}, nil }},
 			{Names: []string{"Sink"}, Sink: true, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return sink{numbers{x}}, nil }},
 			{Names: []string{"Keeper"}, Sink: true, Stores: true, New: func(*plugin.Config, *plugin.Host) (plugin.Connector, error) { return keeper{}, nil }},

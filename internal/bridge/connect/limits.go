@@ -27,6 +27,10 @@ const (
 	// records. pollBytes is the size from which a Poll reads no more.
 	pendingBytes = 1 << 20
 	pollBytes    = 1 << 20
+	// pollCopies is the factor between the size of polled records and the memory that is reserved for them,
+	// their converted values and a request. Without spare memory, a Poll reads until it has leastPollBytes.
+	pollCopies     = 3
+	leastPollBytes = 32 << 10
 	// wakeBytes is the size of changes that is worth a step while a commit is in flight.
 	wakeBytes = 256 << 10
 	// A queue's task asks for at most maxCredit messages at once, and for none while its connector has
@@ -43,6 +47,8 @@ const (
 	// for differences between the nodes' clocks.
 	heartbeatInterval = 15 * time.Second
 	silentTime        = time.Minute
+	// gateInterval is how often a task that waits for the parents of a Kinesis shard asks for their progress.
+	gateInterval = 250 * time.Millisecond
 	// stuckTime is how long records may wait for a task before that is a problem.
 	stuckTime = 2 * time.Minute
 	// rejectionTime is how long a rejected record counts as a problem.

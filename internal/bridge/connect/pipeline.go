@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/registry"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
@@ -107,27 +108,27 @@ func (p *pipeline) encode(ctx context.Context, r *plugin.Record, to *changes) (c
 
 var errDamaged = errors.New("the producer has sent a batch that cannot be decoded")
 
-// decode converts and transforms a stored record of a partition, and reports whether it is kept.
-func (p *pipeline) decode(r *plugin.SinkRecord, topic string, partition int32) (keep bool, err error) {
-	if r.Raw.Timestamp == job.DamagedTime {
+// decode converts and transforms a record of a partition into r.Record, and reports whether it is kept.
+func (p *pipeline) decode(r *plugin.SinkRecord, raw *record.Record, topic string, partition int32) (keep bool, err error) {
+	if raw.Timestamp == job.DamagedTime {
 		return false, &recordError{"KAFKA_CONSUME", "", errDamaged}
 	}
-	get := func(with converter, what string, raw []byte) (d data.Datum) {
-		if err != nil || raw == nil {
+	get := func(with converter, what string, stored []byte) (d data.Datum) {
+		if err != nil || stored == nil {
 			return d
 		}
-		if d, err = with.Decode(topic, raw, r.Raw.Headers, &p.arena); err != nil {
+		if d, err = with.Decode(topic, stored, raw.Headers, &p.arena); err != nil {
 			err = with.blame(what, err)
 		}
 		return d
 	}
 	r.Record = plugin.Record{
-		Topic: topic, Partition: partition, HasPartition: true, Offset: int64(r.Raw.Offset), HasOffset: true, Timestamp: r.Raw.Timestamp,
-		Key: get(p.key, "key", r.Raw.Key), Value: get(p.value, "value", r.Raw.Value),
+		Topic: topic, Partition: partition, HasPartition: true, Offset: int64(raw.Offset), HasOffset: true, Timestamp: raw.Timestamp,
+		Key: get(p.key, "key", raw.Key), Value: get(p.value, "value", raw.Value),
 	}
-	if n := r.Raw.Headers.Len(); n > 0 {
+	if n := raw.Headers.Len(); n > 0 {
 		r.Headers = slices.Grow(r.Headers, n)
-		for name, value := range r.Raw.Headers.All() {
+		for name, value := range raw.Headers.All() {
 			r.Headers = append(r.Headers, plugin.Header{Name: data.StringOf(name).Text(), Datum: get(p.header, "headers", value)})
 		}
 	}

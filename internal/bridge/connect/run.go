@@ -35,10 +35,12 @@ type run struct {
 func (t *task) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	t.cancel = cancel
+	t.memory.open(t.service.opts.Budget, t.job.Name)
 	r := &run{task: t, positions: t.opened, pause: firstPause, targets: map[string]*target{}}
 	t.service.running.Add(1)
 	t.service.opts.Scheduler.Go(func() {
 		defer t.service.running.Done()
+		defer t.memory.close()
 		if err := r.repeat(ctx); ctx.Err() == nil {
 			t.update(func(s *shared) { s.fatal = errors.New(r.describe(err)) })
 		}

@@ -152,7 +152,7 @@ func (q *queueRun) Receive(ctx context.Context, limit int, wait time.Duration) (
 	q.pipeline.arena = data.Arena{} // earlier messages still use the old one
 	kept := messages[:0]
 	for _, m := range messages {
-		keep, err := q.pipeline.decode(m, name, 0)
+		keep, err := q.pipeline.decode(m, &m.Raw, name, 0)
 		switch bad, is := errors.AsType[*recordError](err); {
 		case is:
 			q.deadLetter(m, bad)

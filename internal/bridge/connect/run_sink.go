@@ -21,19 +21,21 @@ type sinkRun struct {
 	letters *target
 	// records is the memory of the latest Poll.
 	records []plugin.SinkRecord
+	// asEntries says for each input whether its records are presented as Redis entries. entry is scratch space.
+	asEntries []bool
+	entry     []byte
 }
 
 func (r *run) runSink(ctx context.Context, sink plugin.Sink) (err error) {
-	s := &sinkRun{run: r}
+	s, format := &sinkRun{run: r}, r.config.String(streamFormatName)
+	defer s.releaseMemory()
 	for i, in := range r.task.inputs {
 		p := in.Partition
 		p.Offset, p.State = r.positions[i].offset, r.positions[i].state
 		s.partitions = append(s.partitions, p)
+		s.asEntries = append(s.asEntries, format == formatEntry || format == formatAuto && in.isStream)
 		s.SeekTo(i, p.Offset)
 		s.Pause(i, false)
-	}
-	if err := s.checkOrder(); err != nil {
-		return err
 	}
 	if s.letters, err = r.deadLetterTopic(ctx); err != nil {
 		return err
@@ -74,16 +76,16 @@ func (s *sinkRun) Pause(input int, paused bool) {
 func (s *sinkRun) Poll(ctx context.Context, limit int, wait time.Duration) ([]plugin.SinkRecord, error) {
 	clear(s.records)
 	s.pipeline.arena.Reset()
-	s.withPoll(func(p *poll) { p.limit, p.tried, p.moved, p.records = max(limit, 1), false, false, s.records[:0] })
+	s.withPoll(func(p *poll) {
+		p.limit, p.tried, p.moved, p.records = max(limit, 1), false, false, s.records[:0]
+		s.task.memory.keep(0)
+	})
 	s.task.env.Wake()
 	_, err := s.await(ctx, forever, func(s *shared) bool { return s.poll.tried })
 	if err == nil {
 		_, err = s.await(ctx, max(wait, 0), func(s *shared) bool { return s.poll.moved })
 	}
 	s.withPoll(func(p *poll) { s.records, p.records, p.limit = p.records, nil, 0 })
-	if err == nil {
-		err = s.checkOrder()
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +111,8 @@ func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
 		if s.positions[r.Input].isRejected(int64(r.Raw.Offset)) {
 			continue
 		}
-		keep, err := s.pipeline.decode(r, s.partitions[r.Input].Topic, s.partitions[r.Input].Number)
+		raw := s.presented(r)
+		keep, err := s.pipeline.decode(r, &raw, s.partitions[r.Input].Topic, s.partitions[r.Input].Number)
 		if bad, ok := errors.AsType[*recordError](err); ok {
 			err = s.reject(r, bad)
 			rejected = rejected || err == nil

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
@@ -36,6 +37,8 @@ type Options struct {
 	Clock     clock.Clock
 	Scheduler clock.Scheduler
 	Logger    *slog.Logger
+	// Budget may be nil.
+	Budget *budget.Budget
 	// Classes are the connectors. Transforms adds to the general ones.
 	Classes    []*plugin.Class
 	Transforms []*plugin.TransformClass

@@ -63,8 +63,8 @@ func sinkSettings() []plugin.Setting {
 		{Name: topicsRegexName, Group: groupCommon, Doc: "In place of `topics`: a regular expression that matches whole names, also of later topics."},
 		{Name: offsetResetName, Group: groupCommon, Default: "earliest", Values: []string{"earliest", "latest"}, Doc: "Where to start in a partition that has no offset yet."},
 		{
-			Name: allowReshardedName, Group: groupCommon, Type: plugin.Boolean, Default: "false",
-			Doc: "Reads a Kinesis stream after a split or merge, although a key's records may then be out of order. The S3 sink's default is `true`.",
+			Name: streamFormatName, Group: groupCommon, Default: formatAuto, Values: []string{formatAuto, formatEntry, formatStored},
+			Doc: "A record's value: its Redis entry as JSON, or as it is stored. `auto` is `entry` for Redis and AMQP streams, and `stored` for topics and Kinesis streams.",
 		},
 		{Name: deadLettersName, Group: groupErrors, Doc: "With `errors.tolerance=all`, the topic or queue for skipped records. A missing topic is created."},
 		{

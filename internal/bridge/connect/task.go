@@ -115,6 +115,7 @@ type task struct {
 
 	mu     sync.Mutex
 	shared shared
+	memory sinkMemory
 
 	// The remaining fields belong to the steps.
 	position *position

@@ -23,6 +23,8 @@ type reader struct {
 	inputs []*input
 	// opened is the position at Open. The connector's goroutine takes it over.
 	opened []inputPosition
+	// unordered is plugin.Class.Unordered.
+	unordered bool
 	// first is the input that the next read begins with.
 	first int
 	// uncopied holds the durable offsets, and copied those that the group got at the monotonic time copiedAt.
@@ -36,6 +38,9 @@ type input struct {
 	// Partition has no Offset or State.
 	plugin.Partition
 	key partitionKey
+	// isStream is set for a Redis or AMQP stream.
+	isStream bool
+	gate     gate
 	// log and lost belong to the steps. lost is the value of log.Lost that was last reported.
 	log  *job.Input
 	lost int64
@@ -61,6 +66,9 @@ func (t *task) ownInputs() []inputPartition {
 
 func (t *task) openInputs() error {
 	p, latest := t.position, strings.EqualFold(strings.TrimSpace(t.spec.Config[offsetResetName]), "latest")
+	if class := t.service.Class(t.spec.Config[className]); class != nil {
+		t.unordered = class.Unordered
+	}
 	var positions []inputPosition
 	for _, partition := range t.ownInputs() {
 		topic, key := partition.topic, keyOf(partition)
@@ -71,9 +79,9 @@ func (t *task) openInputs() error {
 		if err != nil {
 			return cmp.Or(reopenIfGone(t.service.broker.Jobs.Topic(key.Topic)), err)
 		}
-		in := &input{Partition: plugin.Partition{Topic: topic.Name, TopicID: topic.UUID, Number: key.Number}, key: key, log: log}
+		in := &input{Partition: plugin.Partition{Topic: topic.Name, TopicID: topic.UUID, Number: key.Number}, key: key, log: log, isStream: topic.Definition != nil}
 		at := p.find(key, t.spec)
-		if at.offset < 0 && latest {
+		if at.offset < 0 && latest && !t.isNew(partition) {
 			at.offset = int64(log.End())
 			if end, recovered := t.recoveredEnd(in); recovered { // the position may be among the lost entries
 				at.offset = min(at.offset, end)
@@ -91,6 +99,25 @@ func (t *task) openInputs() error {
 	})
 	p.inputs, t.shared.poll.paused = append(positions, former...), make([]bool, len(t.inputs))
 	return nil
+}
+
+// isNew reports whether a partition without an offset has begun while the connector was meant to read it. Its
+// task starts later than that, so starting at the end would lose records.
+func (t *task) isNew(p inputPartition) bool {
+	if p.topic.Created > max(int64(t.job.Created), t.spec.Changed) {
+		return true
+	}
+	reset := t.spec.Cleared > 0 || slices.ContainsFunc(t.spec.Starts, func(s start) bool { return s.partitionKey == keyOf(p) })
+	since := int64(t.job.Created)
+	if reset { // by a user, who wants the end as of then
+		since = t.spec.Changed
+	}
+	for _, s := range p.topic.Lineage().KinesisShards {
+		if s.Partition == p.Number() {
+			return len(s.Parents) > 0 && int64(s.Opened) > since
+		}
+	}
+	return false
 }
 
 // reopenIfGone returns job.ErrReopen if a topic that was just listed is nil now.
@@ -111,7 +138,8 @@ func (t *task) serveInputs(budget job.Budget) (unread bool, _ error) {
 	p := &t.shared.poll
 	if p.limit > 0 && !p.moved {
 		if t.shared.pending.size() < pendingBytes {
-			if err := t.fill(p, budget); err != nil {
+			size, err := t.fill(p, max(t.memory.offer(pollCopies*pollBytes)/pollCopies, leastPollBytes), budget)
+			if t.memory.keep(pollCopies * size); err != nil {
 				return false, err
 			}
 		}
@@ -127,17 +155,17 @@ func (t *task) serveInputs(budget job.Budget) (unread bool, _ error) {
 	return unread, nil
 }
 
-// fill copies records from the inputs in turn, until the request or the step has reached a limit.
-func (t *task) fill(p *poll, budget job.Budget) error {
+// fill copies records from the inputs in turn, until they have at least room bytes, or the request or the step
+// has reached a limit. It returns their size.
+func (t *task) fill(p *poll, room int, budget job.Budget) (size int, _ error) {
 	if err := t.checkRecoveries(p); err != nil {
-		return err
+		return 0, err
 	}
-	size := 0
 	for n := range t.inputs {
 		i := (t.first + n) % len(t.inputs)
 		in := t.inputs[i]
 		if end := int64(in.log.HighWatermark()); p.next[i] > end {
-			return fmt.Errorf("the offset %d is beyond the end of partition %d of %q, which is %d: stop the connector, and set or reset its offsets",
+			return size, fmt.Errorf("the offset %d is beyond the end of partition %d of %q, which is %d: stop the connector, and set or reset its offsets",
 				p.next[i], in.Number, in.Topic, end)
 		} else if p.next[i] != int64(in.log.Next()) {
 			in.log.SeekTo(record.Offset(p.next[i]))
@@ -145,25 +173,29 @@ func (t *task) fill(p *poll, budget job.Budget) error {
 		for !p.paused[i] {
 			records, err := in.log.Peek(p.limit - len(p.records))
 			if err != nil && !errors.Is(err, job.ErrNotYet) {
-				return err
+				return size, err
 			}
-			for k := range records {
-				p.records, size = append(p.records, plugin.SinkRecord{Input: i, Raw: records[k].Clone()}), size+records[k].MaxSize()
+			taken := 0
+			if len(records) > 0 {
+				for end := t.readableEnd(in, records[0].Offset); taken < len(records) && records[taken].Offset < end && size < room; taken++ {
+					r := &records[taken]
+					p.records, size = append(p.records, plugin.SinkRecord{Input: i, Raw: r.Clone(), EntryID: in.log.EntryID(r.Offset)}), size+r.MaxSize()
+				}
 			}
-			in.log.Advance(len(records))
+			in.log.Advance(taken)
 			t.noteLoss(in)
 			if next := int64(in.log.Next()); next != p.next[i] {
 				p.next[i], p.moved = next, true
 			}
-			if len(p.records) == p.limit || size >= pollBytes || p.moved && budget.Spent() {
-				return nil
+			if len(p.records) == p.limit || size >= room || p.moved && budget.Spent() {
+				return size, nil
 			}
-			if len(records) == 0 {
+			if taken == 0 {
 				break
 			}
 		}
 	}
-	return nil
+	return size, nil
 }
 
 // noteLoss reports the offsets that retention has removed before they were read.

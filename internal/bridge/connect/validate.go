@@ -74,12 +74,9 @@ func (s *Service) checkInputs(u *setup, owner access.Principal, tenant string, c
 	if subscribed.pattern != nil {
 		setting = topicsRegexName
 	}
-	allowResharded := u.config.Bool(allowReshardedName)
+	u.config.String(streamFormatName) // it has an effect, also on later topics
 	for t := range subscribed.topics(s.broker.Metadata, tenant) {
 		u.refuseIf(setting, s.authorize(owner, tenant, access.Consume, t.Name))
-		if t.Resharded != nil && !allowResharded {
-			u.refuseIf(setting, reshardedError(t.Name))
-		}
 	}
 	for _, name := range subscribed.names {
 		if t := s.broker.Metadata.TopicOf(tenant, name); t != nil && !t.IsLog() {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sort"
 	"unsafe"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -62,6 +63,8 @@ const DamagedTime = math.MinInt64
 type inputBatch struct {
 	header record.Header
 	end    int
+	// firstID is the entry id at the batch's base offset.
+	firstID record.EntryID
 	// damaged means that the batch could not be decompressed.
 	damaged bool
 }
@@ -81,6 +84,12 @@ func (in *Input) Peek(limit int) ([]record.Record, error) {
 		}
 	}
 	return in.records[in.head:min(in.head+limit, len(in.records))], nil
+}
+
+// EntryID returns the entry id of the record at an offset, which the latest Peek must have returned.
+func (in *Input) EntryID(offset record.Offset) record.EntryID {
+	b := &in.batches[sort.Search(len(in.batches), func(i int) bool { return in.batches[i].header.BaseOffset > offset })-1]
+	return record.EntryID{Time: b.firstID.Time, Seq: b.firstID.Seq + uint64(offset-b.header.BaseOffset)}
 }
 
 // IgnoreOutboxes keeps the input readable while the task's outboxes are full. Its records must cause no
@@ -224,7 +233,7 @@ func (in *Input) load(end record.Offset) error {
 func (in *Input) keep(read *shard.Result, aborted []topic.Aborted) error {
 	in.data, in.batches = withRoom(in.data[:0], read.Size), in.batches[:0]
 	in.runner.memory.lastUse = in.runner.now
-	return read.Walk(func(_ *store.Run, h *record.Header, records []byte) (err error) {
+	return read.Walk(func(run *store.Run, h *record.Header, records []byte) (err error) {
 		if len(in.data) >= inflatedBytes {
 			in.loadedTo = h.BaseOffset
 			return record.SkipRest
@@ -232,7 +241,7 @@ func (in *Input) keep(read *shard.Result, aborted []topic.Aborted) error {
 		if h.Control() || h.Transactional() && shard.IsAborted(aborted, h) {
 			return nil
 		}
-		b := inputBatch{header: *h}
+		b := inputBatch{header: *h, firstID: run.IDOf(h.BaseOffset)}
 		in.data, err = b.header.Inflate(in.data, records)
 		if err != nil && in.isSource() {
 			b.damaged, err = true, nil

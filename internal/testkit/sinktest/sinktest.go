@@ -45,6 +45,8 @@ type Task struct {
 	Patience time.Duration
 	// Revision is that of the task's ID.
 	Revision uint64
+	// Scarce makes Reserve fail.
+	Scarce bool
 
 	current []plugin.Partition
 	next    []int64
@@ -169,6 +171,9 @@ func (t *Task) Advance(input int, offset int64) { t.current[input].Offset = offs
 
 // Store implements plugin.SinkTask.
 func (t *Task) Store(input int, state []byte) { t.current[input].State = bytes.Clone(state) }
+
+// Reserve implements plugin.SinkTask.
+func (t *Task) Reserve(int) bool { return !t.Scarce }
 
 // Reject implements plugin.SinkTask, with errors.tolerance=all.
 func (t *Task) Reject(r *plugin.SinkRecord, _ error) error {

@@ -21,6 +21,10 @@ type Class struct {
 	// Stores says that a sink calls SinkTask.Store. Its group cannot hold that state, so the position of a
 	// deleted sink is kept like a source's.
 	Stores bool
+	// Unordered says that a sink's output has no order across partitions. It then gets the records of a
+	// Kinesis shard before it has advanced past those of the parents. Any other sink must advance without
+	// waiting for more records.
+	Unordered bool
 	// Receives says that New returns a Receiver. Its records pass no converter or transform, so the
 	// class refuses their settings.
 	Receives bool

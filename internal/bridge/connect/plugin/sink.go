@@ -40,6 +40,8 @@ type SinkRecord struct {
 	Input int
 	// Raw is the record as it is stored, with its offset.
 	Raw record.Record
+	// EntryID is the id that Redis clients see. It is zero for a queue's message.
+	EntryID record.EntryID
 }
 
 // SinkTask gives a sink its records. Reading does not move the position: only Advance does. The
@@ -69,6 +71,9 @@ type SinkTask interface {
 	// Store replaces a partition's state with a copy of at most 4 KiB, such as an intent that Commit then
 	// makes durable. Calls of Advance, Store and Reject are committed in the order in which they are made.
 	Store(input int, state []byte)
+	// Reserve charges the sink's own buffers to the node's memory budget, in place of the previous size, and
+	// never waits. If memory is scarce it releases all and returns false; the sink must then free its buffers.
+	Reserve(bytes int) bool
 	// Reject gives up a record; it uses only r.Input and r.Raw. With errors.tolerance=all the record goes
 	// to the dead-letter topic, if there is one. Otherwise Reject returns an error that fails the
 	// connector. A sink that keeps its offsets outside must Commit before it moves them past the record.

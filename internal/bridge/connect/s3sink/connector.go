@@ -26,8 +26,7 @@ func ClassWith(open func(*plugin.Config, *plugin.Host) (Bucket, error)) *plugin.
 	return &plugin.Class{
 		Names: []string{"io.confluent.connect.s3.S3SinkConnector"},
 		Title: "S3 sink", Doc: "Writes topics to S3 as JSON lines, bytes or Parquet, each record once.",
-		Sink: true, Stores: true, Settings: settings(),
-		Defaults: map[string]string{"allow.resharded.streams": "true"}, // files have no order across partitions
+		Sink: true, Stores: true, Unordered: true, Settings: settings(),
 		New: func(c *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
 			layout, layoutErr := layoutOf(c)
 			b, bucketErr := open(c, host)

@@ -9,8 +9,10 @@ const (
 	// compression. At either limit the task closes its largest batch.
 	maxTaskFiles  = 1000
 	maxSpoolBytes = 256 << 20
-	// maxBufferedBytes is how much of its open files a task keeps in memory.
+	// maxBufferedBytes is how much of its open files a task keeps in memory, and unreservedBytes how much of
+	// that may be outside the memory budget.
 	maxBufferedBytes = 4 << 20
+	unreservedBytes  = 128 << 10
 	// maxLayoutBytes bounds the settings that an intent repeats.
 	maxLayoutBytes = 1500
 	// maxChecked bounds the topics' directories that a partition's state lists as checked, and maxListings

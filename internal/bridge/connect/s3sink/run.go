@@ -29,6 +29,8 @@ type run struct {
 	// files, spooled and buffered are the count of open files, their bytes, and at least those in memory.
 	files             int
 	spooled, buffered int64
+	// reserved is the part of buffered that is in the memory budget.
+	reserved int64
 	// now is the time of the last poll, in Unix milliseconds.
 	now    int64
 	tables tables
@@ -95,7 +97,7 @@ func (r *run) step(ctx context.Context) error {
 		r.task.Show(plugin.Fact{Name: "records_in_open_files", Number: waiting})
 		r.shownAt = now
 	}
-	return nil
+	return r.reserve() // an idle task too must give way when memory becomes scarce
 }
 
 // add puts a record in its file, and closes the batches that are then complete.
@@ -215,7 +217,20 @@ func (r *run) keepLimits(ctx context.Context) error {
 			return r.close(ctx, largest)
 		}
 	}
-	if r.buffered < maxBufferedBytes {
+	if r.buffered < r.reserved+unreservedBytes {
+		return nil
+	}
+	return r.reserve()
+}
+
+// reserve charges the files in memory to the node's budget, or else moves them to disk.
+func (r *run) reserve() error {
+	if r.buffered < maxBufferedBytes && r.task.Reserve(int(r.buffered)) {
+		r.reserved = r.buffered
+		return nil
+	}
+	r.task.Reserve(0)
+	if r.reserved = 0; r.buffered < unreservedBytes {
 		return nil
 	}
 	r.buffered = 0

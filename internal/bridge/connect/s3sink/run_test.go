@@ -248,6 +248,26 @@ func TestLargeFile(t *testing.T) {
 	}
 }
 
+func TestOpenFilesMoveToDiskWhileMemoryIsScarce(t *testing.T) {
+	for _, scarce := range []bool{false, true} {
+		m, task := newMemory(), sinktest.NewTask(1)
+		task.Scarce = scarce
+		for n := range 3 {
+			task.Add(0, event(n, strings.Repeat("x", unreservedBytes)))
+		}
+		c, _ := m.connector(t)
+		m.after = func() error {
+			if spooled, _ := os.ReadDir(c.(*connector).spoolDir); (len(spooled) > 0) != scarce {
+				t.Errorf("scarce %v: %d files are on disk", scarce, len(spooled))
+			}
+			return nil
+		}
+		if err := task.Run(t.Context(), c); err != nil || strings.Count(m.files["topics/t/partition=0/t+0+0000000000.json"], "\n") != 3 {
+			t.Fatal(err, len(m.files))
+		}
+	}
+}
+
 func TestNewSchemaBeginsParquetFile(t *testing.T) {
 	m, task := newMemory(), sinktest.NewTask(1)
 	for _, name := range []string{"a", "a", "b", "b", "b"} {

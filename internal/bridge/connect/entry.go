@@ -1,0 +1,58 @@
+package connect
+
+import (
+	"encoding/base64"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/convert"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/protocol/redis"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// How a Redis entry is stored depends on its fields (docs/protocol/mapping.md). A sink gets every entry in one
+// form instead, which has all that XRANGE returns.
+
+// The setting that chooses the form, and its values.
+const (
+	streamFormatName = "stream.format"
+
+	formatAuto   = "auto"
+	formatEntry  = "entry"
+	formatStored = "stored"
+)
+
+// presented returns what the converters read for a record. A changed value is in the pipeline's arena.
+func (s *sinkRun) presented(r *plugin.SinkRecord) record.Record {
+	if !s.asEntries[r.Input] || r.Raw.Timestamp == job.DamagedTime {
+		return r.Raw
+	}
+	s.entry = appendEntry(s.entry[:0], r.EntryID, redis.Fields(&r.Raw))
+	return record.Record{Offset: r.Raw.Offset, Timestamp: r.Raw.Timestamp, Key: r.Raw.Key, Value: s.pipeline.arena.Copy(s.entry)}
+}
+
+// appendEntry appends an entry as JSON. fields has names and values in turn.
+func appendEntry(dst []byte, id record.EntryID, fields [][]byte) []byte {
+	dst = fmt.Appendf(dst, `{"id":"%d-%d","fields":[`, uint64(id.Time), id.Seq)
+	for i := 0; i+1 < len(fields); i += 2 {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = appendEntryMember(append(dst, `{"name`...), fields[i])
+		dst = append(appendEntryMember(append(dst, `,"value`...), fields[i+1]), '}')
+	}
+	return append(dst, "]}"...)
+}
+
+// appendEntryMember completes a member whose name is still open. That name ends in "_base64" unless the
+// content is text.
+func appendEntryMember(dst, content []byte) []byte {
+	if !utf8.Valid(content) {
+		return append(base64.StdEncoding.AppendEncode(append(dst, `_base64":"`...), content), '"')
+	}
+	dst, _ = convert.AppendJSON(append(dst, `":`...), data.Datum{Value: data.StringOf(content)}) // every string has a JSON form
+	return dst
+}
