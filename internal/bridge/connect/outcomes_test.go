@@ -40,7 +40,7 @@ type picky struct {
 
 func pickyClass(forgotten *atomic.Int32) *plugin.Class {
 	return &plugin.Class{
-		Names: []string{"Picky"}, Sink: true, Settings: []plugin.Setting{{Name: "queues"}, {Name: "url"}, {Name: "hold", Type: plugin.Boolean}},
+		Names: []string{"Picky"}, Sink: true, Settings: []plugin.Setting{{Name: "queues"}, {Name: "url"}, {Name: "count", Type: plugin.Int}, {Name: "hold", Type: plugin.Boolean}},
 		New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) {
 			return picky{sink{numbers{x}}, forgotten}, nil
 		},

@@ -104,7 +104,7 @@ func (t *task) openInputs() error {
 // isNew reports whether a partition without an offset has begun while the connector was meant to read it. Its
 // task starts later than that, so starting at the end would lose records.
 func (t *task) isNew(p inputPartition) bool {
-	if p.topic.Created > max(int64(t.job.Created), t.spec.Changed) {
+	if p.topic.Created >= max(int64(t.job.Created), t.spec.Changed) {
 		return true
 	}
 	reset := t.spec.Cleared > 0 || slices.ContainsFunc(t.spec.Starts, func(s start) bool { return s.partitionKey == keyOf(p) })
@@ -114,7 +114,7 @@ func (t *task) isNew(p inputPartition) bool {
 	}
 	for _, s := range p.topic.Lineage().KinesisShards {
 		if s.Partition == p.Number() {
-			return len(s.Parents) > 0 && int64(s.Opened) > since
+			return len(s.Parents) > 0 && int64(s.Opened) >= since
 		}
 	}
 	return false
