@@ -159,6 +159,16 @@ func TestOwnUsersGetNothing(t *testing.T) {
 	target.awaitPrinted("1 running", "check mirrors")
 	target.run("mirror status", "--user", "ops:"+tokens["ops"])
 
+	source.run("permission allow * read --topic public")
+	source.run("permission deny * read --topic private")
+	target.awaitPrinted("create the same rule here", "check mirrors")
+	target.awaitPrinted("private", "permission rules")
+	if out := target.run("permission rules"); strings.Contains(out, "public") {
+		t.Errorf("a grant to all users was copied:\n%s", out)
+	}
+	target.run("permission allow * read --topic public")
+	target.awaitPrinted("1 running", "check mirrors")
+
 	source.run("user create certified --keep-password")
 	source.run("permission allow certified read --topic orders")
 	target.awaitPrinted("certified", "permission rules")

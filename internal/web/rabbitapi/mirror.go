@@ -190,7 +190,7 @@ func readShared(document []byte) (*sharedDocument, error) {
 }
 
 // withoutClashes returns the source's definitions except those that this cluster has of its own, and those that
-// belong to its own users. skipped describes the ones that are therefore missing or different here.
+// belong or grant rights to its own users. skipped describes the ones that are therefore missing or different here.
 func withoutClashes(source, local []sharedDefinition, owned map[mirror.Key]bool) (wanted []sharedDefinition, skipped []mirror.Skipped) {
 	own, ownUsers := map[mirror.Key]json.RawMessage{}, map[string]bool{}
 	for _, x := range local {
@@ -208,6 +208,8 @@ func withoutClashes(source, local []sharedDefinition, owned map[mirror.Key]bool)
 			continue
 		case ownUsers[userOf(x.value)]:
 			reason = fmt.Sprintf("the user %q exists here, and was not created by the mirror", userOf(x.value))
+		case grantsToAll(x.value):
+			reason = "it would also give rights to this cluster's own users; to accept that, create the same rule here"
 		case exists:
 			reason = "another one of this name exists here, and is never replaced"
 		default:
@@ -217,6 +219,16 @@ func withoutClashes(source, local []sharedDefinition, owned map[mirror.Key]bool)
 		skipped = append(skipped, mirror.Skipped{Topic: x.part + " " + strings.ReplaceAll(x.identity, `"`, ""), Reason: reason})
 	}
 	return wanted, skipped
+}
+
+// grantsToAll reports whether a definition is a rule that allows something to every user.
+func grantsToAll(value any) bool {
+	x, ok := value.(*ruleInfo)
+	if !ok || userOf(x) != access.Any {
+		return false
+	}
+	r, _ := ops.ReadRule(x.Rule) // an invalid rule is held back too
+	return !r.Deny
 }
 
 // userOf returns the name of the user to whom a definition belongs, or "".
