@@ -11,8 +11,14 @@ import (
 func TestHTTPSinkOfStreams(t *testing.T) {
 	t.Parallel()
 	s := start(t)
-	t.Run("resharded", func(t *testing.T) { sendReshardedStream(server{s.Server, t}) })
-	t.Run("redis", func(t *testing.T) { sendRedisEntries(server{s.Server, t}) })
+	t.Run("resharded", func(t *testing.T) {
+		t.Parallel()
+		sendReshardedStream(server{s.Server, t})
+	})
+	t.Run("redis", func(t *testing.T) {
+		t.Parallel()
+		sendRedisEntries(server{s.Server, t})
+	})
 }
 
 // sendReshardedStream reshards while the endpoint makes the parents' last records wait.
