@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/polylog-mq/polylog/internal/record"
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
 
 // Point identifies the entries that a group has applied. A reader outside the group keeps one, to
 // learn later whether the group still has those entries (ADR 58). Any member can answer that.
@@ -66,9 +70,9 @@ func (h history) continues(p Point) Continuity {
 // lastTimed returns the last mark with a log time, or a zero one. first is set if its entry is known to
 // be the first such entry of its term, so that all members have the same mark.
 func (h history) lastTimed() (m mark, first bool) {
-	for i := len(h) - 1; i >= 0; i-- {
-		if h[i].time != 0 {
-			return h[i], h[i].term > h[0].term
+	for _, m := range slices.Backward(h) {
+		if m.time != 0 {
+			return m, m.term > h[0].term
 		}
 	}
 	return mark{}, false
