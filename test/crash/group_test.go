@@ -44,29 +44,38 @@ func (c *crew) read(ctx context.Context, address string) error {
 	}
 	defer client.CloseAllowingRebalance()
 	for ctx.Err() == nil {
-		fetches := client.PollFetches(ctx)
+		poll, cancel := context.WithTimeout(ctx, commitRetry)
+		fetches := client.PollFetches(poll)
+		cancel()
 		if err := fatal(fetches); err != nil {
 			return err
 		}
-		at := map[int32]int64{}
-		fetches.EachRecord(func(r *kgo.Record) {
-			c.take(r)
-			at[r.Partition] = r.Offset + 1
-		})
-		// After a failure the outcome is unknown: the records were committed, or will be
-		// redelivered.
-		if len(at) > 0 && c.commit(ctx, client, fetches) {
-			c.committed(at)
-		}
+		fetches.EachRecord(c.take)
+		c.commit(ctx, client)
 		client.AllowRebalance()
 	}
 	return nil
 }
 
-func (*crew) commit(ctx context.Context, client *kgo.Client, fetches kgo.Fetches) bool {
+// commitRetry is how long a member waits for records before it repeats a failed commit. A
+// cooperative member can keep its partitions and positions through an eviction, so a failed
+// commit does not lead to a redelivery, and no later record may come to be committed.
+const commitRetry = 500 * time.Millisecond
+
+// commit commits the member's positions in the partitions that it owns, and records the offsets
+// that the server has acknowledged.
+func (c *crew) commit(ctx context.Context, client *kgo.Client) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	return client.CommitRecords(ctx, fetches.Records()...) == nil
+	if client.CommitUncommittedOffsets(ctx) != nil {
+		return
+	}
+	committed := client.CommittedOffsets()[topic]
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for p, at := range committed {
+		c.acked[p] = max(c.acked[p], at.Offset)
+	}
 }
 
 func (c *crew) take(r *kgo.Record) {
@@ -83,14 +92,6 @@ func (c *crew) take(r *kgo.Record) {
 		c.wrong = append(c.wrong, fmt.Sprintf("partition %d offset %d was %+v and is now %+v", r.Partition, r.Offset, before, p))
 	}
 	c.given.put(where, p)
-}
-
-func (c *crew) committed(at map[int32]int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for p, o := range at {
-		c.acked[p] = max(c.acked[p], o)
-	}
 }
 
 func (c *crew) commits() map[int32]int64 {
