@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"bytes"
 	"encoding/base64"
 	"fmt"
 	"unicode/utf8"
@@ -27,11 +28,25 @@ const (
 
 // presented returns what the converters read for a record. A changed value is in the pipeline's arena.
 func (s *sinkRun) presented(r *plugin.SinkRecord) record.Record {
-	if !s.asEntries[r.Input] || r.Raw.Timestamp == job.DamagedTime {
+	asEntry := s.format == formatEntry || s.format == formatAuto && s.task.inputs[r.Input].isStream && mayBeEntry(&r.Raw)
+	if !asEntry || r.Raw.Timestamp == job.DamagedTime {
 		return r.Raw
 	}
 	s.entry = appendEntry(s.entry[:0], r.EntryID, redis.Fields(&r.Raw))
 	return record.Record{Offset: r.Raw.Offset, Timestamp: r.Raw.Timestamp, Key: r.Raw.Key, Value: s.pipeline.arena.Copy(s.entry)}
+}
+
+// mayBeEntry reports whether a Redis client can have written a record. An entry that begins with the field "value"
+// has no header of its own, so only the headers of AMQP, which no field can become, show that a record is not one.
+func mayBeEntry(r *record.Record) bool {
+	isMessage := false
+	for name := range r.Headers.All() {
+		if string(name) == record.HeaderRedisFields {
+			return true
+		}
+		isMessage = isMessage || bytes.HasPrefix(name, []byte("amqp."))
+	}
+	return !isMessage
 }
 
 // appendEntry appends an entry as JSON. fields has names and values in turn.

@@ -21,19 +21,18 @@ type sinkRun struct {
 	letters *target
 	// records is the memory of the latest Poll.
 	records []plugin.SinkRecord
-	// asEntries says for each input whether its records are presented as Redis entries. entry is scratch space.
-	asEntries []bool
-	entry     []byte
+	// format is the value of stream.format. entry is scratch space.
+	format string
+	entry  []byte
 }
 
 func (r *run) runSink(ctx context.Context, sink plugin.Sink) (err error) {
-	s, format := &sinkRun{run: r}, r.config.String(streamFormatName)
+	s := &sinkRun{run: r, format: r.config.String(streamFormatName)}
 	defer s.releaseMemory()
 	for i, in := range r.task.inputs {
 		p := in.Partition
 		p.Offset, p.State = r.positions[i].offset, r.positions[i].state
 		s.partitions = append(s.partitions, p)
-		s.asEntries = append(s.asEntries, format == formatEntry || format == formatAuto && in.isStream)
 		s.SeekTo(i, p.Offset)
 		s.Pause(i, false)
 	}

@@ -64,7 +64,7 @@ func sinkSettings() []plugin.Setting {
 		{Name: offsetResetName, Group: groupCommon, Default: "earliest", Values: []string{"earliest", "latest"}, Doc: "Where to start in a partition that has no offset yet."},
 		{
 			Name: streamFormatName, Group: groupCommon, Default: formatAuto, Values: []string{formatAuto, formatEntry, formatStored},
-			Doc: "A record's value: its Redis entry as JSON, or as it is stored. `auto` is `entry` for Redis and AMQP streams, and `stored` for topics and Kinesis streams.",
+			Doc: "A record's value: its Redis entry as JSON, or as it is stored. `auto` is `stored` for topics, Kinesis streams and AMQP messages, and `entry` for the other records of a stream.",
 		},
 		{Name: deadLettersName, Group: groupErrors, Doc: "With `errors.tolerance=all`, the topic or queue for skipped records. A missing topic is created."},
 		{

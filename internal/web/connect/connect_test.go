@@ -55,7 +55,7 @@ func TestDialogue(t *testing.T) {
 			}
 		}
 	}
-	settings := `{"connector.class":"HttpSink","topics":"orders","stream.format":"stored","tasks.max":2,"header.Authorization":"hunter22","url":"` + endpoint.URL + `"}`
+	settings := `{"connector.class":"HttpSink","topics":"orders","tasks.max":2,"header.Authorization":"hunter22","url":"` + endpoint.URL + `"}`
 	ask(`guest PUT /api/users/watcher {"password":"guest","tags":"monitoring"}`, "201 ")
 	ask(`guest PUT /api/users/app {"password":"guest","tags":""}`, "201 ")
 	ask(`guest PUT /api/queues/%2F/orders {"durable":true,"arguments":{"x-queue-type":"stream"}}`, "201 ")

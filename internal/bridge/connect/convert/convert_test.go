@@ -139,6 +139,28 @@ func TestEveryTypeSurvives(t *testing.T) {
 	}
 }
 
+func TestNullCollectionsInProtobuf(t *testing.T) {
+	text, one := scalarSchemas[data.KindString], func(v data.Value) data.Value { return data.Struct([]data.Value{v}) }
+	within := func(name, field string, s *data.Schema) *data.Schema {
+		return &data.Schema{Type: data.TypeStruct, Name: name, Fields: []data.Field{{Name: field, Schema: s}}}
+	}
+	for _, collection := range []*data.Schema{{Type: data.TypeArray, Element: text, Optional: true}, {Type: data.TypeMap, Key: text, Element: text, Optional: true}} {
+		row, strict := within("t.Value", "tags", collection), newConverter(t, new(fakeRegistry), "Protobuf")
+		event := data.Datum{Schema: within("t.Envelope", "after", row), Value: one(one(data.Value{}))}
+		if _, err := strict.Encode(t.Context(), nil, "topic", event); !errors.Is(err, errNullCollection) || !strings.Contains(err.Error(), `"tags"`) {
+			t.Errorf("a null %s gives %v", collection.Type, err)
+		}
+		encode(t, strict, data.Datum{Schema: within("t.Envelope", "before", row), Value: event.Value})
+		encode(t, strict, data.Datum{Schema: within("t.TransactionMetadataValue", "data_collections", collection), Value: one(data.Value{})})
+		for _, setting := range []string{"empty.for.null.collections=true", "optional.for.nullables=false"} {
+			c := newConverter(t, new(fakeRegistry), "Protobuf", setting)
+			if out, err := decode(c, encode(t, c, event)); err != nil || out.Value.Items()[0].Items()[0].Kind() != collection.Type.Kind() {
+				t.Errorf("%s: got %s, %v", setting, plain(out), err)
+			}
+		}
+	}
+}
+
 func TestAnotherLibraryReadsOurAvro(t *testing.T) {
 	r := new(fakeRegistry)
 	raw := encode(t, newConverter(t, r, "Avro"), everything())

@@ -21,17 +21,30 @@ type protobuf struct {
 	writeOptions
 	// presence marks optional scalars with the keyword optional. Without it, null reads as zero.
 	presence bool
+	// nullAsEmpty allows a null array or map, which reads as an empty one: a repeated field has no presence.
+	nullAsEmpty bool
 }
 
 func protobufSettings() []plugin.Setting {
 	return []plugin.Setting{
 		{Name: "optional.for.nullables", Type: plugin.Boolean, Default: "true", Doc: "A source marks nullable fields as `optional`. With `false`, Confluent's default, readers see zero or empty text for null."},
+		{Name: "empty.for.null.collections", Type: plugin.Boolean, Default: "false", Doc: "A source writes a null array or map as an empty one. Otherwise it is a bad record, unless `optional.for.nullables` is `false`."},
 		{Name: "wrapper.for.nullables", Default: "false", Support: plugin.Refused, Doc: "Use optional.for.nullables."},
 	}
 }
 
 func protobufFormat(config *plugin.Config) format {
-	return &protobuf{writeOptionsOf(config), config.Bool("optional.for.nullables")}
+	presence := config.Bool("optional.for.nullables")
+	return &protobuf{writeOptionsOf(config), presence, config.Bool("empty.for.null.collections") || !presence}
+}
+
+var errNullCollection = errors.New("it is null, which Protobuf cannot tell from an empty array or map: " +
+	"use another converter, or set the converter's empty.for.null.collections=true")
+
+// hasNoRealNulls reports whether a null in a field of a struct need not be a null of the data. In the old row of
+// a change event it also stands for a column that was not sent, and a transaction's start has no tables yet.
+func hasNoRealNulls(s *data.Schema, field string) bool {
+	return field == "before" && strings.HasSuffix(s.Name, ".Envelope") || field == "data_collections" && strings.HasSuffix(s.Name, ".TransactionMetadataValue")
 }
 
 // wellKnown is the message that stands for a logical type, and its file.
@@ -63,7 +76,9 @@ func (p *protobuf) append(dst []byte, s *data.Schema, v data.Value) ([]byte, err
 
 func (p *protobuf) appendFields(dst []byte, s *data.Schema, fields []data.Value) (_ []byte, err error) {
 	for i, f := range s.Fields {
-		if dst, err = p.appendField(dst, protowire.Number(i+1), f.Schema, fields[i]); err != nil {
+		writer := *p
+		writer.nullAsEmpty = p.nullAsEmpty || hasNoRealNulls(s, f.Name)
+		if dst, err = writer.appendField(dst, protowire.Number(i+1), f.Schema, fields[i]); err != nil {
 			return nil, inField(f.Name, err)
 		}
 	}
@@ -74,6 +89,8 @@ func (p *protobuf) appendFields(dst []byte, s *data.Schema, fields []data.Value)
 func (p *protobuf) appendField(dst []byte, number protowire.Number, s *data.Schema, v data.Value) ([]byte, error) {
 	v, err := checkedBinary(s, v, p.defaults)
 	switch kind := v.Kind(); {
+	case err == nil && v.IsNull() && !p.nullAsEmpty && (s.Type == data.TypeArray || s.Type == data.TypeMap):
+		return nil, errNullCollection
 	case err != nil || v.IsNull():
 		return dst, err
 	case kind == data.KindArray || kind == data.KindMap:
