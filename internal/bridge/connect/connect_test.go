@@ -82,6 +82,7 @@ type sink struct{ numbers }
 func (s sink) RunSink(ctx context.Context, task plugin.SinkTask) error {
 	if offset := s.config.Int("count"); offset > 0 {
 		task.SeekTo(0, offset)
+		task.Advance(0, offset) // counts are committed with a changed position, or else with the next heartbeat
 	}
 	for task.Report(nil); ; {
 		records, err := task.Poll(ctx, 100, time.Hour)
@@ -297,6 +298,27 @@ func TestSinkStopsAtAnOffsetFromBeforeARecovery(t *testing.T) {
 	c.await(x, `"state":"FAILED"`, "the offset 2 of partition 0", "it continued at 1")
 	c.await(c.put("Sink", "topics=rows count=1"), `"records":3`, `"lag":0`)
 	c.await(c.put("Sink", "topics=rows count=2"), `"records":4`, `"lag":0`) // the offset is now of the new history
+}
+
+func TestS3SinksDoNotShareADirectory(t *testing.T) {
+	c := start(t)
+	put := func(name, setting, value, directory string) (connect.Stored, error) {
+		return c.Put(t.Context(), &connect.Request{Owner: access.Principal{Loopback: true}, Name: name, Config: rest.Config{
+			"connector.class": "S3Sink", "s3.bucket.name": "b", "flush.size": "1", "format.class": "io.confluent.connect.s3.format.json.JsonFormat",
+			setting: value, "topics.dir": directory,
+		}})
+	}
+	_, err := put("first", "topics", "orders,rows", "d")
+	c.must(err)
+	if _, err = put("second", "topics", "orders", "/d/"); !errors.Is(err, connect.ErrInvalid) || !strings.Contains(err.Error(), `belongs to the connector "first"`) {
+		t.Errorf("the same topic and directory give %v", err)
+	}
+	_, err = put("second", "topics", "orders", "other")
+	c.must(err)
+	late, err := put("late", "topics.regex", "r.*", "d") // it matches no topic yet
+	c.must(err)
+	c.put("Source", "count=1"+plainJSON)
+	c.await(late.Connector, `"state":"FAILED"`, `for the topic \"rows\"`, `belongs to the connector \"first\"`)
 }
 
 func TestTransforms(t *testing.T) {

@@ -81,6 +81,9 @@ func (r *run) once(ctx context.Context) (err error) {
 			panic(p) // the simulator ends a process
 		}
 	}()
+	if r.task.spec.Sink && r.setup.err() == nil {
+		r.task.service.checkClaim(r.setup, r.task.job.Tenant, r.task.job.Name, r.task.spec.Config)
+	}
 	if err := r.setup.err(); r.unresolved {
 		return plugin.Temporary(fmt.Errorf("at node %d: %w", r.task.service.broker.NodeID(), err))
 	} else if err != nil {

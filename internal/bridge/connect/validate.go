@@ -38,7 +38,7 @@ func (s *Service) validate(ctx context.Context, owner access.Principal, tenant s
 	if u.err() != nil {
 		return u
 	}
-	s.checkClaim(u, tenant, config[nameName])
+	s.checkClaim(u, tenant, config[nameName], config)
 	ctx, cancel := context.WithTimeout(ctx, validateTimeout)
 	defer cancel()
 	if u.class.Sink {

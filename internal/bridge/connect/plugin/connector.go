@@ -56,7 +56,8 @@ type Inspector interface {
 // Exclusive is a Connector that needs something in the outside system for itself, also while it is paused.
 type Exclusive interface {
 	// Claim describes that thing, and names the setting that chooses it. A configuration is refused if
-	// another connector of the cluster has the same description.
+	// another connector of the cluster has the same description. A sink claims the thing only for the
+	// names of the topics that it reads.
 	Claim() (setting, what string)
 }
 

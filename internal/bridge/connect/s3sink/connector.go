@@ -3,6 +3,9 @@ package s3sink
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/url"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
@@ -36,7 +39,7 @@ func ClassWith(open func(*plugin.Config, *plugin.Host) (Bucket, error)) *plugin.
 			return &connector{
 				bucket: b, layout: layout, spoolDir: host.SpoolDir, flushSize: c.Int("flush.size"),
 				span: c.Millis("rotate.interval.ms"), schedule: c.Millis("rotate.schedule.interval.ms"),
-				skipTombstones: c.String("behavior.on.null.values") == "ignore",
+				skipTombstones: c.String("behavior.on.null.values") == "ignore", place: placeOf(c),
 			}, nil
 		},
 	}
@@ -50,6 +53,22 @@ type connector struct {
 	flushSize      int64
 	span, schedule time.Duration
 	skipTombstones bool
+	// place describes the bucket.
+	place string
+}
+
+// placeOf leaves out the region, since the names of AWS's buckets are global.
+func placeOf(c *plugin.Config) string {
+	place := fmt.Sprintf("the bucket %q", c.String("s3.bucket.name"))
+	if endpoint, err := url.Parse(c.String("store.url")); err == nil && endpoint.Host != "" {
+		place += " at " + strings.ToLower(endpoint.Host)
+	}
+	return place
+}
+
+// Claim implements plugin.Exclusive. Two sinks that start together would not see each other's files.
+func (c *connector) Claim() (setting, what string) {
+	return "topics.dir", fmt.Sprintf("the directory %q of %s", c.layout.Root, c.place)
 }
 
 // Validate implements plugin.Connector.
