@@ -89,6 +89,17 @@ func TestGapsInAListedPublication(t *testing.T) {
 	w.awaitCopies("calm")
 	w.whilePaused("UPDATE calm SET v = 6", "SELECT pg_replication_slot_advance('shop', pg_current_wal_lsn())")
 	w.awaitCopies("calm")
+
+	// The snapshot after a reset lacks the deletes too, so the warning stays.
+	w.awaitStatus("source", `"unacknowledged_losses","number":2,`)
+	w.must("PUT", "/source/stop", nil)
+	w.must("DELETE", "/source/offsets", nil)
+	if offsets := w.call("GET", "/source/offsets", nil); !strings.Contains(offsets, `"offsets":[]`) {
+		t.Errorf("after a reset: %s", offsets)
+	}
+	w.sql("copy", "DELETE FROM removed")
+	w.must("PUT", "/source/resume", nil)
+	w.awaitCopies("removed")
 	w.acknowledge(2)
 }
 

@@ -88,6 +88,50 @@ func TestPublicationWithLimits(t *testing.T) {
 	w.sql("shop", "INSERT INTO t VALUES (2, 'c', 'h'), (21, 'd', 'h')")
 	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{"schema.evolution": "basic"}))
 	w.awaitRows("copy", "TABLE t ORDER BY id", "20|b\n21|d")
+
+	// Each of these changes is a gap, and its snapshot follows the new limits.
+	for _, step := range []struct{ change, cause, rows string }{
+		{"ALTER PUBLICATION shop SET TABLE t (id, v) WHERE (id > 1)", "row filter or column list was changed", "2|c\n20|b\n21|d"},
+		{"ALTER PUBLICATION shop SET TABLE t (id, v, hidden) WHERE (id > 1)", "row filter or column list was changed", "2|c|h\n20|b|h\n21|d|h"},
+		{"DROP PUBLICATION shop; CREATE PUBLICATION shop FOR TABLE t", "created again", "1|a|h\n2|c|h\n20|b|h\n21|d|h"},
+	} {
+		w.whilePaused(step.change)
+		w.awaitRows("copy", "TABLE t ORDER BY id", step.rows)
+		w.awaitStatus("source", step.cause)
+	}
+	w.acknowledge(3)
+}
+
+// A placeholder never becomes a column's default.
+func TestPlaceholderWithoutARow(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.sql("shop", `CREATE TABLE t (id int PRIMARY KEY, v int, big text); ALTER TABLE t ALTER big SET STORAGE EXTERNAL;
+		INSERT INTO t SELECT id, 0, repeat('x', 9000) FROM generate_series(1, 3) id`)
+	w.must("PUT", "/source/config", w.source("shop", nil))
+	w.awaitEvents("shop.public.t", 3)
+	w.sql("shop", "UPDATE t SET v = 1")
+	w.awaitEvents("shop.public.t", 6)
+	// The sink gets each row's snapshot and update in one batch.
+	w.must("PUT", "/sink/config", w.sink("shop.public.t", settings{"schema.evolution": "basic"}))
+	const query = "SELECT id, v, length(big) FROM t ORDER BY id"
+	w.awaitRows("copy", query, "1|1|9000\n2|1|9000\n3|1|9000")
+
+	w.sql("copy", "DELETE FROM t WHERE id = 2")
+	w.sql("shop", "UPDATE t SET v = 2 WHERE id = 1; UPDATE t SET v = 2 WHERE id = 2; UPDATE t SET v = 2 WHERE id = 3")
+	w.awaitStatus("sink", `has no row with its key, and the event lacks the large value of \"big\"`)
+	w.awaitRows("copy", query, "1|2|9000\n3|1|9000")
+	w.must("PATCH", "/sink/config", settings{"errors.tolerance": "all", "errors.deadletterqueue.topic.name": "letters"})
+	w.awaitRows("copy", query, "1|2|9000\n3|2|9000")
+	if value := string(w.awaitEvents("letters", 1)[0].Value); !strings.Contains(value, `"after":{"id":2,"v":2`) {
+		t.Errorf("the dead letter is %s", value)
+	}
+
+	w.must("PUT", "/journal/config", w.sink("shop.public.t", settings{
+		"schema.evolution": "basic", "table.name.format": "journal", "insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false",
+	}))
+	w.awaitStatus("journal", "which insert.mode=insert needs")
+	w.awaitRows("copy", "SELECT count(*), count(big) FROM journal", "3|3")
 }
 
 // A value that cannot be copied is reported, and the others arrive unchanged, also in Protobuf and Avro.

@@ -156,16 +156,20 @@ func (s *Service) forgetOffsets(ctx context.Context, c *Connector) error {
 }
 
 func (s *Service) setSourceOffsets(ctx context.Context, c *Connector, offsets []plugin.Offset) error {
-	if c.spec.Reset, c.spec.Position = c.spec.Reset+1, nil; len(offsets) == 0 {
-		return nil
-	}
+	c.spec.Reset, c.spec.Position = c.spec.Reset+1, nil
 	p, err := s.wholeProgressOf(ctx, c)
-	if err != nil {
+	if err != nil || len(offsets) == 0 && len(p.positions[0].source) == 0 {
 		return err
 	}
 	source, _, err := instance[plugin.Source](s, c)
 	if err != nil {
 		return err
+	}
+	if len(offsets) == 0 {
+		if resetter, keeps := source.(plugin.Resetter); keeps {
+			c.spec.Position = resetter.Reset(p.positions[0].source)
+		}
+		return nil
 	}
 	if c.spec.Position, err = source.Position(p.positions[0].source, offsets); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)

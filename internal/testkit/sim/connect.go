@@ -135,7 +135,8 @@ func (c *connectClient) configure() {
 	}
 	database := rest.Config{"connection.url": "jdbc:postgresql://target.invalid/d?user=u", "batch.size": oneOf("5", "3000")}
 	add("replica", "JdbcSinkConnector", tables, database, rest.Config{"insert.mode": "upsert", "primary.key.mode": "record_key", "delete.enabled": "true"})
-	add("journal", "JdbcSinkConnector", tables, database, lettersTo(journalLetters), rest.Config{"table.name.format": journalTable})
+	// An insert would refuse the source's placeholders, so the journal takes them as text.
+	add("journal", "JdbcSinkConnector", tables, database, lettersTo(journalLetters), rest.Config{"table.name.format": journalTable, "unavailable.value.placeholder": "unused"})
 	add("archive", "S3SinkConnector", tables, rest.Config{
 		"s3.bucket.name": "b", "format.class": "io.confluent.connect.s3.format.json.JsonFormat", "behavior.on.null.values": "ignore",
 		"flush.size": oneOf("10", "100"), "rotate.schedule.interval.ms": "3000",

@@ -114,7 +114,7 @@ func eventOfRow(s *pgsink.Statement, values [][]byte) (e rowEvent) {
 		return rowEvent{ID: e.ID, Op: "d"}
 	}
 	e.Version, _ = strconv.Atoi(string(values[1]))
-	if e.Note, e.Op = string(values[noteColumn]), string(values[3]); e.Note == unchangedNote {
+	if e.Note, e.Op = string(values[noteColumn]), string(values[3]); e.Note == unchangedNote && s.Action != pgsink.Insert {
 		e.Note = "the placeholder, as text"
 	} else if !slices.Contains(s.Columns, noteColumn) {
 		e.Note = unchangedNote

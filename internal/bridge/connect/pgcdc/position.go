@@ -38,6 +38,9 @@ type position struct {
 	after      []string
 }
 
+// isBlank reports whether the connector starts anew. Its position then has nothing, or only losses.
+func (p *position) isBlank() bool { return p.system == 0 && p.lsn == 0 && p.open.change == 0 }
+
 func (p *position) stopReading() { p.reading, p.readingOID, p.after = 0, 0, p.after[:0] }
 
 // openTransaction is the transaction after position.lsn, of which some changes are done.
@@ -130,6 +133,9 @@ func (c *connector) Offsets(encoded []byte) ([]plugin.Offset, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.isBlank() {
+		return []plugin.Offset{}, nil
+	}
 	offset := map[string]any{"lsn": uint64(p.lsn), "lsn_proc": uint64(p.lsn)}
 	if p.lsn != 0 {
 		offset["lsn_commit"] = uint64(p.lsn)
@@ -143,6 +149,15 @@ func (c *connector) Offsets(encoded []byte) ([]plugin.Offset, error) {
 	return []plugin.Offset{{Partition: map[string]any{"server": c.prefix}, Offset: offset}}, nil
 }
 
+// Reset implements plugin.Resetter. It keeps the losses, because a new snapshot does not recover deletes.
+func (*connector) Reset(current []byte) []byte {
+	p, err := readPosition(current)
+	if err != nil || p.losses.count == 0 { // a reset is also the way out of an unreadable position
+		return nil
+	}
+	return (&position{losses: p.losses}).append(nil)
+}
+
 // Position implements plugin.Source.
 func (c *connector) Position(current []byte, changed []plugin.Offset) ([]byte, error) {
 	if len(changed) != 1 || len(changed[0].Partition) != 1 || changed[0].Partition["server"] != c.prefix {
@@ -151,7 +166,7 @@ func (c *connector) Position(current []byte, changed []plugin.Offset) ([]byte, e
 	offset := changed[0].Offset
 	inSnapshot := offset["snapshot"] != nil && offset["snapshot"] != false && offset["snapshot_completed"] != true && offset["last_snapshot_record"] != true
 	if offset == nil || inSnapshot {
-		return nil, nil
+		return c.Reset(current), nil
 	}
 	p, err := readPosition(current)
 	if err != nil {

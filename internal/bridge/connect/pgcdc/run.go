@@ -74,7 +74,7 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask) (err er
 	if err != nil {
 		return err
 	}
-	takenOver := len(task.Committed()) > 0 && r.at.system == 0
+	takenOver := !r.at.isBlank() && r.at.system == 0
 	if err := r.openSlot(ctx); err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (r *run) openSlot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	isFirst := len(r.task.Committed()) == 0
+	isFirst := r.at.isBlank()
 	if slot == nil && (isFirst || r.recovers) {
 		if !isFirst {
 			// The gap is committed first, so that no failure can leave a new slot without it.

@@ -22,6 +22,8 @@ type change struct {
 	// values has text for each of the table's columns, and present a 1 for those that the record sets.
 	values  [][]byte
 	present []byte
+	// unsent has the columns for which the record has a placeholder.
+	unsent []int
 }
 
 var (
@@ -163,8 +165,13 @@ func (w *writer) render(c *change, fields []field) (err error) {
 				return badRecord{fmt.Errorf("the row has a new key, and the event lacks the large value of %q: "+
 					"give the source table REPLICA IDENTITY FULL, and copy this row by hand", f.name)}
 			}
-			if c.action == Upsert {
-				c.action = Merge
+			switch c.unsent = append(c.unsent, column); c.action {
+			case Insert:
+				return badRecord{fmt.Errorf("the event lacks the large value of %q, which insert.mode=insert needs: "+
+					"give the source table REPLICA IDENTITY FULL, or leave the field out", f.name)}
+			case Upsert:
+				c.action = Amend
+			default:
 			}
 		case f.Value.IsNull():
 			c.present[column] = 1

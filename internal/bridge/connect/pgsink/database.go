@@ -73,10 +73,10 @@ type Action uint8
 const (
 	Insert Action = iota
 	Update
-	// Upsert inserts rows, or updates those with their keys. Merge does the same for rows that lack
-	// columns, which an insert could require even if the key exists.
+	// Upsert inserts rows, or updates those with their keys.
 	Upsert
-	Merge
+	// Amend updates rows that must exist, because their events lack a value. A missing row is refused.
+	Amend
 	Delete
 	// Truncate removes all rows.
 	Truncate
@@ -88,6 +88,8 @@ type Statement struct {
 	Table  *Table
 	// Columns and Key index the table's columns. The key is among the columns.
 	Columns, Key []int
+	// Unsent has, for Amend, the columns whose values the first row's event lacks.
+	Unsent []int
 	// Rows has the text of a value, or nil for NULL, for each of the table's columns.
 	Rows [][][]byte
 }

@@ -96,6 +96,10 @@ func overlay(earlier, later change) change {
 		}
 	}
 	later.values, later.present = values, present
+	later.unsent = slices.DeleteFunc(slices.Clone(later.unsent), func(column int) bool { return present[column] == 1 })
+	if later.action == Amend && len(later.unsent) == 0 && earlier.action == Upsert {
+		later.action = Upsert
+	}
 	return later
 }
 
@@ -123,7 +127,7 @@ func (p *planner) flush() {
 }
 
 func (t *pending) statementFor(c *change) *Statement {
-	s := &Statement{Action: c.action, Table: t.table, Key: t.key}
+	s := &Statement{Action: c.action, Table: t.table, Key: t.key, Unsent: c.unsent}
 	for column, isSet := range c.present {
 		if isSet == 1 {
 			s.Columns = append(s.Columns, column)

@@ -227,7 +227,16 @@ func (p *pool) Write(ctx context.Context, owner string, moves []Move, statements
 		}
 		ctx, cancel := context.WithTimeout(ctx, postgres.StatementTimeout)
 		defer cancel()
-		return postgres.Classify(conn.Driver.ExecBatch(ctx, batch).Close())
+		results, err := conn.Driver.ExecBatch(ctx, batch).ReadAll()
+		if err != nil {
+			return postgres.Classify(err)
+		}
+		for i, result := range results {
+			if len(result.Rows) > 0 {
+				return statements[i].missingRow()
+			}
+		}
+		return nil
 	})
 	if postgres.RefusesData(err) {
 		return fmt.Errorf("%w: %w", ErrRefused, err)

@@ -25,6 +25,16 @@ func batchOf(statements []*Statement) *pgconn.Batch {
 	return batch
 }
 
+// missingRow returns the error for an Amend of a row that does not exist.
+func (s *Statement) missingRow() error {
+	var names []string
+	for _, column := range s.Unsent {
+		names = append(names, s.Table.Columns[column].Name)
+	}
+	return fmt.Errorf("%w: the table %s has no row with its key, and the event lacks the large value of %s: "+
+		"copy this row by hand, and give the source table REPLICA IDENTITY FULL", ErrRefused, s.Table.Name.sql(), postgres.QuoteAll(names))
+}
+
 // textArray returns one column of rows as a text[] in binary format, which needs no quoting.
 func textArray(rows [][][]byte, column int) []byte {
 	const textOID, null = 25, math.MaxUint32
@@ -48,7 +58,7 @@ func textArray(rows [][][]byte, column int) []byte {
 }
 
 // sql returns the statement, whose parameter n is the nth of its columns. The rows are u, with the
-// columns c1, c2 and so on, and with their numbers in n.
+// columns c1, c2 and so on. Only Amend has a result, which is empty unless the table lacks a row.
 func (s *Statement) sql() string {
 	var names, parameters, aliases, values, key, match, set, setExcluded []string
 	for i, column := range s.Columns {
@@ -66,9 +76,11 @@ func (s *Statement) sql() string {
 	}
 	list := func(items []string) string { return strings.Join(items, ", ") }
 	table, where := s.Table.Name.sql(), " WHERE "+strings.Join(match, " AND ")
-	rows := "unnest(" + list(parameters) + ") WITH ORDINALITY AS u (" + list(aliases) + ", n)"
+	rows := "unnest(" + list(parameters) + ") AS u (" + list(aliases) + ")"
 	insert := "INSERT INTO " + table + " (" + list(names) + ") OVERRIDING SYSTEM VALUE SELECT " + list(values) + " FROM " + rows
 	update := "UPDATE " + table + " AS t SET " + list(set) + " FROM " + rows + where
+	// The count of updated rows would not show a missing row, since a trigger may skip an update.
+	missing := "SELECT 1 FROM " + rows + " WHERE NOT EXISTS (SELECT FROM " + table + " AS t" + where + ") LIMIT 1"
 	switch {
 	case s.Action == Truncate: // TRUNCATE would need another right, and would wait for every reader
 		return "DELETE FROM " + table
@@ -82,10 +94,10 @@ func (s *Statement) sql() string {
 		return "SELECT FROM " + rows + " LIMIT 0"
 	case s.Action == Update:
 		return update
-	case s.Action == Merge && set == nil:
-		return insert + " WHERE NOT EXISTS (SELECT FROM " + table + " AS t" + where + ")"
-	case s.Action == Merge:
-		return "WITH polylog_updated AS (" + update + " RETURNING u.n) " + insert + " WHERE u.n NOT IN (SELECT n FROM polylog_updated)"
+	case s.Action == Amend && set == nil:
+		return missing
+	case s.Action == Amend:
+		return "WITH polylog_updated AS (" + update + ") " + missing
 	case set == nil:
 		return insert + " ON CONFLICT (" + list(key) + ") DO NOTHING"
 	}

@@ -17,6 +17,12 @@ type Source interface {
 	Position(current []byte, changed []Offset) ([]byte, error)
 }
 
+// Resetter is a Source whose position has a part that outlasts a reset of its offsets.
+type Resetter interface {
+	// Reset returns the position after a user has deleted all offsets. current is not empty.
+	Reset(current []byte) []byte
+}
+
 // Offset is a source's offset in Connect's REST API. Numbers from a request are json.Number. A nil
 // Offset in a request resets the partition.
 type Offset struct {
