@@ -56,7 +56,7 @@ type (
 
 	// Place sets the nodes that hold a shard's replicas. After is the revision of the placement
 	// that it was planned from. Leader and Move are as in Placement, and need feature level 2.
-	// Errors: ErrStale, ErrInvalid.
+	// Errors: ErrStale, also if a voter has been released from the shard since; ErrInvalid.
 	Place struct {
 		Shard            record.ShardID
 		After            uint32

@@ -121,6 +121,11 @@ func (s *State) place(cmd *Place) (Result, error) {
 	if old.Revision != cmd.After {
 		return Result{}, fmt.Errorf("%w: shard %d has revision %d", ErrStale, cmd.Shard, old.Revision)
 	}
+	// Placed does not change the revision, so a plan to return to the previous voters can arrive
+	// after one of them was told to drop its replica.
+	if i := slices.IndexFunc(cmd.Voters, old.Released); i >= 0 {
+		return Result{}, fmt.Errorf("%w: node %d has given up shard %d", ErrStale, cmd.Voters[i], cmd.Shard)
+	}
 	if err := s.checkPlace(cmd); err != nil {
 		return Result{}, err
 	}

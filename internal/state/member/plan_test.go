@@ -1,6 +1,7 @@
 package member
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -234,6 +235,26 @@ func TestPlans(t *testing.T) {
 				t.Errorf("got  %s\nwant %s", c, p.want)
 			}
 		})
+	}
+}
+
+// The planner gives up a move whose target has died, while the shard's leader logs that it is complete.
+func TestRevertAfterPlacedIsStale(t *testing.T) {
+	c := newCluster(t, 1, "---")
+	for _, step := range (steps{manual, joining("-"), (*cluster).settle, retiring(1), planOnce, copyOnce, silence(time.Minute, 4)}) {
+		step(c)
+	}
+	commands := c.now().Plan(c.facts()).Commands
+	i := slices.IndexFunc(commands, func(cmd Command) bool {
+		place, ok := cmd.(*Place)
+		return ok && place.Shard == 1 && slices.Contains(place.Voters, 1)
+	})
+	if i < 0 || c.now().Placement(1).Has(1) {
+		c.failf("the move is not reverted")
+	}
+	c.apply(&Placed{1, c.now().Placement(1).Revision})
+	if _, err := c.s.Apply(1, commands[i]); !errors.Is(err, ErrStale) {
+		t.Fatalf("node 1 has dropped its replica, and the voters are %v: %v", c.now().Placement(1).Voters, err)
 	}
 }
 
