@@ -251,6 +251,7 @@ func (g *Group) tick() {
 		g.restTicks = max(g.restTicks-1, 0)
 		g.tickHandOver()
 		g.tickFlying()
+		g.leaveJoint()
 		g.sealChange()
 		g.tickReads()
 		g.tickOffers()

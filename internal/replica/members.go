@@ -196,6 +196,17 @@ func (g *Group) change(changes []*raftpb.ConfChangeSingle, done func(error)) {
 // joint reports whether a joint change has not ended.
 func (g *Group) joint() bool { return len(g.conf.GetVotersOutgoing()) > 0 }
 
+// leaveJoint makes Raft try again to end a joint change. Raft drops the entry that does so during a
+// leadership transfer, and retries only when it hears that an entry was applied, which in an idle
+// group is never. A report of entry 0 triggers that retry and has no other effect.
+func (g *Group) leaveJoint() {
+	if g.isLeader && g.joint() {
+		g.stepSelf(&raftpb.Message{
+			Type: raftpb.MsgStorageApplyResp.Enum(), From: new(raft.LocalApplyThread), To: new(uint64(g.self)), Entries: []*raftpb.Entry{{}},
+		})
+	}
+}
+
 // learnCommit takes the commit index from a rejected pre-vote, during a joint change.
 //
 // A leader that commits its own removal may step down before any remaining voter has heard of

@@ -307,6 +307,27 @@ func TestAHandOverEndsWhenItsTargetIsRemoved(t *testing.T) {
 	c.must(l.propose(1, 1, 10))
 }
 
+// TestAJointChangeEndsAfterAFailedHandOver: Raft drops the entry that ends the change during the
+// hand-over, and no proposal follows.
+func TestAJointChangeEndsAfterAFailedHandOver(t *testing.T) {
+	c := newCluster(t, 30, 3)
+	l := c.leader()
+	c.addNode(4)
+	c.place(c.of([]record.NodeID{1, 2, 3}, 4))
+	c.converge()
+	g, stays := l.group(), c.others(l)[0].id
+	c.drop = func(_, _ record.NodeID, m Message) bool { return m.Raft.GetType() == raftpb.MsgTimeoutNow }
+	var placed, handed answer
+	g.Place(c.of([]record.NodeID{l.id, stays, 4}), placed.placed)
+	g.HandOver(stays, handed.done)
+	c.until("the end of the hand-over", func() bool { return handed.times > 0 })
+	c.until("the end of the change", func() bool { return placed.times > 0 })
+	if !errors.Is(handed.err, ErrRefused) || !placed.settled {
+		t.Fatalf("the hand-over has ended with %v, and the change with %+v", handed.err, placed)
+	}
+	c.isPlaced(l, 3, 0)
+}
+
 // TestTheLastVoterLearnsOfTheRemoval: a leader commits its own removal and steps down before
 // the remaining voter hears of the commit. The removed members have longer logs, so they
 // refuse their votes, and they cannot campaign themselves.
