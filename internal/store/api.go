@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store/cache"
+	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 	"github.com/polylog-mq/polylog/internal/store/segment"
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
@@ -24,7 +25,7 @@ const (
 )
 
 // AllPriorities is the priority argument that selects every priority of a partition.
-const AllPriorities uint8 = 0xff
+const AllPriorities = checkpoint.AllPriorities
 
 // Entry is an entry of a group's Raft log. Data is immutable once passed to Append or
 // returned by Entries, and readers may retain it.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -104,15 +105,9 @@ func (s *Store) moveAway(c *cut, parts map[record.PartitionID]*partition) (map[*
 		if f.index == nil || slices.Contains(c.removed, f) {
 			continue
 		}
-		_, spans, err := s.reader.Open(f.index.Path, f.index.Digest)
+		all, err := s.indexedRanges(f, parts)
 		if err != nil {
-			return nil, s.indexError(f, f.index, err)
-		}
-		var all []checkpoint.Moved
-		for i := range spans {
-			if parts[spans[i].Partition] != nil {
-				all = append(all, checkpoint.Moved{Partition: spans[i].Partition, Priority: spans[i].Priority, Below: math.MaxInt64})
-			}
+			return nil, err
 		}
 		if len(all) == 0 {
 			continue
@@ -121,11 +116,33 @@ func (s *Store) moveAway(c *cut, parts map[record.PartitionID]*partition) (map[*
 		others := slices.DeleteFunc(slices.Clone(info.Moved), func(m checkpoint.Moved) bool {
 			return parts[m.Partition] != nil
 		})
-		info.Moved = append(others, slices.Compact(all)...)
+		info.Moved = append(others, all...)
 		moved[f] = info.Moved
 		c.Files = append(slices.DeleteFunc(c.Files, func(o checkpoint.File) bool { return o.FileID == info.FileID }), info)
 	}
 	return moved, nil
+}
+
+// indexedRanges returns ranges that cover all runs of the given partitions in a file's index. If the
+// index is damaged, it assumes that every partition is there. The drop cannot wait for the repair,
+// because the group's log and records may be what keeps the file in use.
+func (s *Store) indexedRanges(f *file, parts map[record.PartitionID]*partition) (all []checkpoint.Moved, _ error) {
+	_, spans, err := s.reader.Open(f.index.Path, f.index.Digest)
+	if err != nil {
+		if err = s.indexError(f, f.index, err); !errors.Is(err, ErrDamaged) {
+			return nil, err
+		}
+		for _, id := range slices.Sorted(maps.Keys(parts)) {
+			all = append(all, checkpoint.Moved{Partition: id, Priority: AllPriorities, Below: math.MaxInt64})
+		}
+		return all, nil
+	}
+	for i := range spans {
+		if parts[spans[i].Partition] != nil {
+			all = append(all, checkpoint.Moved{Partition: spans[i].Partition, Priority: spans[i].Priority, Below: math.MaxInt64})
+		}
+	}
+	return slices.Compact(all), nil
 }
 
 // ownedBy returns the partitions that a group owns or has changed.

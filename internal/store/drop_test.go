@@ -206,3 +206,29 @@ func TestDropGroupFreesItsFiles(t *testing.T) {
 		t.Error("a dropped group has written a checkpoint")
 	}
 }
+
+// A damaged index does not hold up a drop, and the records stay gone if the damage was transient.
+func TestDropGroupWithDamagedIndexes(t *testing.T) {
+	fs := crashfs.New()
+	m := fill(t, Options{FS: fs, WALFileSize: 64 << 10, TailBytes: 1})
+	defer m.s.Close()
+	m.cut(4)
+	intact := map[string][]byte{}
+	for _, f := range m.s.files.all() {
+		intact[f.index.Path] = readFile(t, fs, f.index.Path)
+		flipAt(t, fs, f.index.Path, func(used int) int { return used - 1 })
+	}
+	if err := m.s.DropGroup(movingGroup, []byte("gone"), ofMovingGroup); err != nil || len(m.s.Damage()) == 0 {
+		t.Fatalf("damage %+v: %v", m.s.Damage(), err)
+	}
+	for _, f := range m.s.files.all() {
+		if b := intact[f.index.Path]; b != nil {
+			overwrite(t, fs, f.index.Path, b)
+		}
+	}
+	crashed := fs.Kill()
+	x := openSimple(t, Options{FS: crashed, WALFileSize: 64 << 10})
+	defer x.s.Close()
+	checkEmpty(t, x.s, "gone")
+	comeBack(t, x.s, crashed)
+}

@@ -69,10 +69,13 @@ type File struct {
 	Moved []Moved
 }
 
+// AllPriorities, in the place of a priority, selects every priority of a partition.
+const AllPriorities uint8 = 0xff
+
 // Moved invalidates a file's runs of one partition and priority in [From, Below).
 type Moved struct {
 	Partition   record.PartitionID
-	Priority    uint8
+	Priority    uint8 // AllPriorities for the whole partition
 	From, Below record.Offset
 }
 
@@ -80,7 +83,7 @@ type Moved struct {
 // that f.Moved does not invalidate.
 func (f *File) MovedBelow(p record.PartitionID, level uint8, first record.Offset) record.Offset {
 	for i := range f.Moved {
-		if m := &f.Moved[i]; m.Partition == p && m.Priority == level && first >= m.From && first < m.Below {
+		if m := &f.Moved[i]; m.Partition == p && (m.Priority == level || m.Priority == AllPriorities) && first >= m.From && first < m.Below {
 			return m.Below
 		}
 	}
