@@ -343,7 +343,9 @@ func (c *jobClient) check(p *process) {
 }
 
 // readable returns a topic for jobtest.Records, with the leaders' partitions in the place of the
-// remote ones. It returns nil if such a leader is missing, or may lack what is committed.
+// remote ones. It returns nil if such a leader is missing, or may lack what is committed. A leader
+// with flipped bits will do, since a read of them fails: node.damaged is cleared only after all
+// clients have finished, so a client must not wait for that.
 func (w *world) readable(t *shard.Topic) *shard.Topic {
 	held := &shard.Topic{Name: t.Name, Partitions: slices.Clone(t.Partitions)}
 	for i, p := range t.Partitions {
@@ -351,7 +353,7 @@ func (w *world) readable(t *shard.Topic) *shard.Topic {
 			continue
 		}
 		leader := w.leader(p.Shard())
-		if leader == nil || leader.damaged || leader.id != p.Leader() || !leader.host.Group(p.Shard()).Status().Ready {
+		if leader == nil || leader.id != p.Leader() || !leader.host.Group(p.Shard()).Status().Ready {
 			return nil
 		}
 		if held.Partitions[i] = leader.partition(p.ID()); held.Partitions[i] == nil {

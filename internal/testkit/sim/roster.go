@@ -243,6 +243,11 @@ func (r *roster) unfinished() string {
 		case self.Count > 0 && !logged.Outdates(self.Count, self.Nonce+1):
 			return fmt.Sprintf("start %d of node %d is not logged", self.Count, n.id)
 		}
+		for _, g := range n.store.Groups() {
+			if r.latest.Placement(g).Released(n.id) && !n.store.Dropped(g) {
+				return fmt.Sprintf("node %d has not removed group %d from its store", n.id, g)
+			}
+		}
 	}
 	for _, n := range w.machines {
 		if n.retired && !n.down && slices.ContainsFunc(w.nodes, func(o *node) bool { return n.peers.known[o.id] }) {

@@ -121,6 +121,23 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
+// TestChecksReadFromADamagedLeader: the checks of jobs and connectors may have no other copy of a remote shard.
+func TestChecksReadFromADamagedLeader(t *testing.T) {
+	s := scenario{"damaged-leader", func(o *Options) { o.Queues, o.Gateways, o.Safety = 0, 1, 13*time.Second }, func(w *world) {
+		w.writeTo("log")
+		w.after(12*time.Second, func() {
+			topic := w.gateways[0].broker.Metadata.Topic("log")
+			w.leader(topic.Partitions[0].Shard()).damaged = true
+			if w.readable(topic) == nil {
+				w.fail("the topic cannot be read")
+			}
+		})
+	}}
+	if r := s.run(nil); r.Failure != nil {
+		t.Fatal(r.Failure)
+	}
+}
+
 // TestASeedAlwaysTellsTheSame runs seeds twice: the product must have no randomness except from
 // the seed.
 func TestASeedAlwaysTellsTheSame(t *testing.T) {
