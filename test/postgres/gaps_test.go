@@ -132,7 +132,8 @@ func TestPublicationForAllTables(t *testing.T) {
 	w.awaitStatus("source", "is no longer captured")
 	w.awaitStatus("source", "public.keyless has no replica identity")
 	w.whilePaused("CREATE TABLE moves (id int PRIMARY KEY DEFERRABLE); ALTER TABLE moves REPLICA IDENTITY FULL")
-	w.awaitStatus("source", "is deferrable")
+	w.awaitStatus("source", "the changes of all tables wait, because the key")
+	w.awaitStatus("source", "waiting to try again")
 }
 
 func TestAttachedPartitions(t *testing.T) {
@@ -152,4 +153,35 @@ func TestAttachedPartitions(t *testing.T) {
 	w.whilePaused("DROP TABLE low")
 	w.awaitStatus("source", "the partition public.low was detached, dropped")
 	w.acknowledge(2)
+
+	// Only the stream shows the first changes of these partitions.
+	const back = "ALTER TABLE t ATTACH PARTITION back FOR VALUES FROM (40) TO (50)"
+	w.whilePaused("CREATE TABLE brief PARTITION OF t FOR VALUES FROM (20) TO (30)", "INSERT INTO t VALUES (21)", "DROP TABLE brief",
+		"CREATE TABLE emptied PARTITION OF t FOR VALUES FROM (30) TO (40)", "INSERT INTO t VALUES (31)", "TRUNCATE emptied",
+		"CREATE TABLE back (LIKE t)", back, "INSERT INTO t VALUES (41)", "ALTER TABLE t DETACH PARTITION back", "DELETE FROM back", back,
+		"CREATE TABLE calm (LIKE t); INSERT INTO calm VALUES (51); ALTER TABLE t ATTACH PARTITION calm FOR VALUES FROM (50) TO (60)")
+	for _, want := range []string{"public.brief was detached", `public.emptied\" may have been missed`, `public.back\" may have been missed`} {
+		w.awaitStatus("source", want)
+	}
+	w.awaitEvents("shop.public.t", 7)
+	w.acknowledge(3)
+}
+
+func TestKeyThatWasDeferrableForAWhile(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.createTables("t", "calm")
+	w.sql("shop", "INSERT INTO t VALUES (2, 2)")
+	w.must("PUT", "/source/config", w.source("shop", nil))
+	w.awaitEvents("shop.public.t", 2)
+	w.startSinkOfAll()
+	w.whilePaused("ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id) DEFERRABLE, REPLICA IDENTITY FULL", "UPDATE t SET id = 3 - id",
+		"ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id), REPLICA IDENTITY DEFAULT",
+		"ALTER TABLE calm DROP CONSTRAINT calm_pkey, ADD PRIMARY KEY (id)", "UPDATE calm SET v = 1")
+	w.awaitStatus("source", "its key was replaced")
+	w.awaitCopies("t", "calm")
+	w.acknowledge(1)
+
+	w.sql("shop", "ALTER TABLE calm DROP CONSTRAINT calm_pkey, ADD PRIMARY KEY (v); INSERT INTO calm VALUES (2, 2)")
+	w.awaitStatus("sink", `of \"shop.public.calm\": the table \"calm\" has no primary key or unique index on the record's key (\"v\")`)
 }

@@ -27,6 +27,41 @@ func TestOutboxRowWithAnImpossibleTopic(t *testing.T) {
 	}
 }
 
+func TestOutboxRowIsRoutedOnce(t *testing.T) {
+	t.Parallel()
+	const columns = " (id int PRIMARY KEY, aggregatetype text DEFAULT 'order', aggregateid text, payload text)"
+	w := newWorld(t)
+	published := "TABLES IN SCHEMA public"
+	if w.sql("shop", "SELECT current_setting('server_version_num')::int < 150000") == "t" {
+		published = "ALL TABLES"
+	}
+	w.sql("shop", "CREATE TABLE outbox"+columns+" PARTITION BY RANGE (id); CREATE PUBLICATION shop FOR "+published+" WITH (publish_via_partition_root)")
+	w.must("PUT", "/source/config", w.source("shop", settings{
+		"publication.autocreate.mode": "disabled", "errors.tolerance": "all", "transforms": "o", "transforms.o.type": "io.debezium.transforms.outbox.EventRouter",
+	}))
+	w.awaitStatus("source", "streaming")
+	w.whilePaused("CREATE TABLE first PARTITION OF outbox FOR VALUES FROM (0) TO (10)", "INSERT INTO outbox VALUES (1)", "CREATE TABLE other"+columns, "INSERT INTO other VALUES (2)")
+	w.awaitEvents("outbox.event.order", 2)
+
+	// A snapshot of an attached partition, or after a gap, cannot tell which rows are in the stream.
+	w.whilePaused("CREATE SCHEMA away; CREATE TABLE away.second" + columns + "; INSERT INTO away.second VALUES (11); ALTER TABLE outbox ATTACH PARTITION away.second FOR VALUES FROM (10) TO (20)")
+	w.awaitStatus("source", "may become messages twice")
+	w.must("PATCH", "/source/config", settings{"transforms.o.table.snapshot.repeats": "route"})
+	w.awaitEvents("outbox.event.order", 3)
+	w.must("PATCH", "/source/config", settings{"transforms.o.table.snapshot.repeats": "drop"})
+	w.whilePaused("ALTER PUBLICATION shop SET (publish = 'insert')")
+	w.awaitStatus("source", "the publication was altered")
+	w.awaitStatus("source", `"captured_tables","number":2`)
+	w.sql("shop", "INSERT INTO other VALUES (3)")
+	var ids []string
+	for _, r := range w.awaitEvents("outbox.event.order", 4) {
+		ids = append(ids, string(r.Headers[len(r.Headers)-1].Value))
+	}
+	if got := strings.Join(ids, " "); got != "1 2 11 3" {
+		t.Errorf("the messages have the ids %s", got)
+	}
+}
+
 func TestForgottenSinkCopiesNumbersExactlyAgain(t *testing.T) {
 	t.Parallel()
 	const number, document = "12345678901234567890.123456789", `{"a": 12345678901234567890123}`

@@ -34,6 +34,16 @@ func TestTablesThatCannotBeCaptured(t *testing.T) {
 	w.refuses("source", config, "would share the topic")
 	w.refuses("source", config, "is deferrable")
 	w.refuses("source", w.source("shop", settings{"table.include.list": "public.moves"}), "is deferrable")
+	w.sql("shop", `CREATE SCHEMA a; CREATE SCHEMA a_b; CREATE TABLE a.b_c (id int PRIMARY KEY); CREATE TABLE a_b.c (id int PRIMARY KEY);
+		CREATE TABLE a.list (id int PRIMARY KEY, place int NOT NULL UNIQUE DEFERRABLE, v int); CREATE TABLE a.pair (x int, y int, PRIMARY KEY (x, y) DEFERRABLE);
+		CREATE TABLE a.tree (id int) PARTITION BY RANGE (id); CREATE TABLE a.leaf PARTITION OF a.tree (PRIMARY KEY (id) DEFERRABLE) DEFAULT`)
+	w.refuses("source", w.source("shop", settings{"table.include.list": "a.b.c"}), "differs only in '.' and '_'")
+	for table, key := range map[string]string{"a.list": "place", "a.pair": "x", "a.tree": "id"} {
+		w.refuses("source", w.source("shop", settings{"table.include.list": table, "message.key.columns": table + ":" + key, "publish.via.partition.root": "true"}), "is deferrable")
+	}
+	w.warns(w.source("shop", settings{"table.include.list": "a.list", "message.key.columns": "a.list:v"}), "no unique index")
+	w.sql("shop", "DROP SCHEMA a, a_b CASCADE")
+	w.refuses("sink", w.sink("True,true", nil), "differ only in case")
 	w.sql("shop", "ALTER TABLE moves ADD code int NOT NULL UNIQUE; ALTER TABLE moves REPLICA IDENTITY USING INDEX moves_code_key")
 	w.warns(config, "is unlogged", "item 1 matches no column", "names a column that")
 
@@ -166,4 +176,18 @@ func TestValuesThatGetLost(t *testing.T) {
 		}))
 		w.awaitRows("copy", "TABLE "+name+" ORDER BY id", "1|12.345|01:02:00+00|0|0010\n2|1|||")
 	}
+}
+
+func TestNamesThatDifferInCase(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.sql("shop", `CREATE TABLE t (id int PRIMARY KEY, "Name" text, name text); INSERT INTO t VALUES (1, 'A', 'a')`)
+	w.must("PUT", "/source/config", w.source("shop", nil))
+	w.startSinkOfAll()
+	w.awaitStatus("sink", `two fields go to the column \"name\": set quote.identifiers=true`)
+	w.awaitStatus("sink", `"records":0,`)
+	w.must("PATCH", "/sink/config", settings{"field.exclude.list": "Name"})
+	w.awaitStatus("sink", `"records":1,`)
+	w.whilePaused(`CREATE TABLE "T" (id int PRIMARY KEY); INSERT INTO "T" VALUES (1)`)
+	w.awaitStatus("sink", "differ only in case")
 }

@@ -40,6 +40,8 @@ type change struct {
 	key, value span
 	// headers is the number of the record's headers. They follow those of the record before.
 	headers int
+	// written is the number of records that a sink has written below the offset of advanceInput.
+	written int64
 }
 
 type header struct{ name, value span }

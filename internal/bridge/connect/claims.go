@@ -41,6 +41,13 @@ func (s *Service) checkClaim(u *setup, tenant, name string, config rest.Config) 
 	}
 }
 
+// checkTopics refuses a configuration whose sink cannot write its topics; see plugin.TopicChecker.
+func (s *Service) checkTopics(u *setup, tenant string, config rest.Config) {
+	if checker, checks := u.connector.(plugin.TopicChecker); checks {
+		u.addError(u.parts[0], checker.CheckTopics(s.claimedTopics(tenant, config)))
+	}
+}
+
 // claimedTopics returns the sorted names of the topics that a sink reads or waits for.
 func (s *Service) claimedTopics(tenant string, config rest.Config) []string {
 	subscribed, _ := subscriptionOf(config) // setUp has checked it

@@ -3,6 +3,7 @@ package connect
 import (
 	"bytes"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"unicode/utf8"
 
@@ -23,17 +24,41 @@ const (
 
 	formatAuto   = "auto"
 	formatEntry  = "entry"
+	formatFields = "fields"
 	formatStored = "stored"
 )
 
 // presented returns what the converters read for a record. A changed value is in the pipeline's arena.
-func (s *sinkRun) presented(r *plugin.SinkRecord) record.Record {
-	asEntry := s.format == formatEntry || s.format == formatAuto && s.task.inputs[r.Input].isStream && mayBeEntry(&r.Raw)
-	if !asEntry || r.Raw.Timestamp == job.DamagedTime {
-		return r.Raw
+func (s *sinkRun) presented(r *plugin.SinkRecord) (_ record.Record, err error) {
+	switch {
+	case s.format == formatStored, r.Raw.Timestamp == job.DamagedTime, s.format == formatAuto && (!s.task.inputs[r.Input].isStream || !mayBeEntry(&r.Raw)):
+		return r.Raw, nil
+	case s.format == formatFields:
+		s.entry, err = appendFields(s.entry[:0], redis.Fields(&r.Raw))
+	default:
+		s.entry = appendEntry(s.entry[:0], r.EntryID, redis.Fields(&r.Raw))
 	}
-	s.entry = appendEntry(s.entry[:0], r.EntryID, redis.Fields(&r.Raw))
-	return record.Record{Offset: r.Raw.Offset, Timestamp: r.Raw.Timestamp, Key: r.Raw.Key, Value: s.pipeline.arena.Copy(s.entry)}
+	return record.Record{Offset: r.Raw.Offset, Timestamp: r.Raw.Timestamp, Key: r.Raw.Key, Value: s.pipeline.arena.Copy(s.entry)}, err
+}
+
+var errNoObject = &recordError{"VALUE_CONVERTER", "", errors.New("the entry repeats a field or is not UTF-8, so it is no JSON object: use stream.format=entry")}
+
+// appendFields appends a JSON object with a member for each field. fields has names and values in turn.
+func appendFields(dst []byte, fields [][]byte) ([]byte, error) {
+	names := map[string]bool{}
+	dst = append(dst, '{')
+	for i := 0; i+1 < len(fields); i += 2 {
+		name := data.StringOf(fields[i])
+		if names[name.Text()] || !utf8.Valid(fields[i]) || !utf8.Valid(fields[i+1]) {
+			return dst, errNoObject
+		}
+		if names[name.Text()] = true; i > 0 {
+			dst = append(dst, ',')
+		}
+		dst, _ = convert.AppendJSON(dst, data.Datum{Value: name}) // every string has a JSON form
+		dst, _ = convert.AppendJSON(append(dst, ':'), data.Datum{Value: data.StringOf(fields[i+1])})
+	}
+	return append(dst, '}'), nil
 }
 
 // mayBeEntry reports whether a Redis client can have written a record. An entry that begins with the field "value"

@@ -83,6 +83,7 @@ func (r *run) once(ctx context.Context) (err error) {
 	}()
 	if r.task.spec.Sink && r.setup.err() == nil {
 		r.task.service.checkClaim(r.setup, r.task.job.Tenant, r.task.job.Name, r.task.spec.Config)
+		r.task.service.checkTopics(r.setup, r.task.job.Tenant, r.task.spec.Config)
 	}
 	if err := r.setup.err(); r.unresolved {
 		return plugin.Temporary(fmt.Errorf("at node %d: %w", r.task.service.broker.NodeID(), err))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -21,13 +22,15 @@ type sinkRun struct {
 	letters *target
 	// records is the memory of the latest Poll.
 	records []plugin.SinkRecord
+	// inFlight has an element for each partition.
+	inFlight []inFlight
 	// format is the value of stream.format. entry is scratch space.
 	format string
 	entry  []byte
 }
 
 func (r *run) runSink(ctx context.Context, sink plugin.Sink) (err error) {
-	s := &sinkRun{run: r, format: r.config.String(streamFormatName)}
+	s := &sinkRun{run: r, format: r.config.String(streamFormatName), inFlight: make([]inFlight, len(r.task.inputs))}
 	defer s.releaseMemory()
 	for i, in := range r.task.inputs {
 		p := in.Partition
@@ -65,6 +68,7 @@ func (s *sinkRun) Polled(input int) (offset int64) {
 }
 
 func (s *sinkRun) SeekTo(input int, offset int64) {
+	s.inFlight[input].remove(offset, math.MaxInt64)
 	s.withPoll(func(p *poll) { p.next[input] = max(offset, 0) })
 }
 
@@ -95,9 +99,9 @@ func (s *sinkRun) Poll(ctx context.Context, limit int, wait time.Duration) ([]pl
 	if err != nil {
 		return nil, err
 	}
-	s.task.mu.Lock()
-	defer s.task.mu.Unlock()
-	s.task.shared.counted[countRecords] += int64(len(kept))
+	for i := range kept {
+		s.inFlight[kept[i].Input].add(int64(kept[i].Raw.Offset))
+	}
 	return kept, nil
 }
 
@@ -110,8 +114,11 @@ func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
 		if s.positions[r.Input].isRejected(int64(r.Raw.Offset)) {
 			continue
 		}
-		raw := s.presented(r)
-		keep, err := s.pipeline.decode(r, &raw, s.partitions[r.Input].Topic, s.partitions[r.Input].Number)
+		keep := false
+		raw, err := s.presented(r)
+		if err == nil {
+			keep, err = s.pipeline.decode(r, &raw, s.partitions[r.Input].Topic, s.partitions[r.Input].Number)
+		}
 		if bad, ok := errors.AsType[*recordError](err); ok {
 			err = s.reject(r, bad)
 			rejected = rejected || err == nil
@@ -135,7 +142,7 @@ func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
 func (s *sinkRun) Advance(input int, offset int64) {
 	if s.positions[input].offset != offset {
 		s.positions[input].advance(offset)
-		s.hand(change{kind: advanceInput, index: int32(input), number: offset})
+		s.hand(change{kind: advanceInput, index: int32(input), number: offset, written: s.inFlight[input].remove(0, offset)})
 	}
 }
 
@@ -162,6 +169,7 @@ func (s *sinkRun) reject(r *plugin.SinkRecord, cause *recordError) error {
 	if s.letters != nil {
 		s.addLetter(s.letters, from, &r.Raw, cause)
 	}
+	s.inFlight[r.Input].remove(offset, offset+1)
 	s.positions[r.Input].reject(offset, s.task.rejectedLimit())
 	s.hand(change{kind: rejectInput, index: int32(r.Input), number: offset})
 	return nil

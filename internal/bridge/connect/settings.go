@@ -63,8 +63,8 @@ func sinkSettings() []plugin.Setting {
 		{Name: topicsRegexName, Group: groupCommon, Doc: "In place of `topics`: a regular expression that matches whole names, also of later topics."},
 		{Name: offsetResetName, Group: groupCommon, Default: "earliest", Values: []string{"earliest", "latest"}, Doc: "Where to start in a partition that has no offset yet."},
 		{
-			Name: streamFormatName, Group: groupCommon, Default: formatAuto, Values: []string{formatAuto, formatEntry, formatStored},
-			Doc: "A record's value: its Redis entry as JSON, or as it is stored. `auto` is `stored` for topics, Kinesis streams and AMQP messages, and `entry` for the other records of a stream.",
+			Name: streamFormatName, Group: groupCommon, Default: formatAuto, Values: []string{formatAuto, formatEntry, formatFields, formatStored},
+			Doc: "A record's value: its Redis entry as JSON, an object of that entry's fields, or as it is stored. `auto` is `stored` for topics, Kinesis streams and AMQP messages, and `entry` for the other records of a stream.",
 		},
 		{Name: deadLettersName, Group: groupErrors, Doc: "With `errors.tolerance=all`, the topic or queue for skipped records. A missing topic is created."},
 		{

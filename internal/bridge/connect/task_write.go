@@ -70,6 +70,7 @@ func (t *task) move(c *change) {
 		p.source = t.source
 	case advanceInput:
 		p.inputs[c.index].advance(c.number)
+		t.counted[countRecords] += c.written
 	case storeInput:
 		p.inputs[c.index].state = bytes.Clone(t.taken.get(c.value))
 	case rejectInput:

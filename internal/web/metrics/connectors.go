@@ -49,7 +49,7 @@ func writeEachConnector(s *scrape) {
 	// The lag is unknown if a task's shard has not answered. The counters would then seem to have been reset.
 	t := newTable(s, slices.DeleteFunc(all, func(r connectorRow) bool { return r.Lag == nil }), labelsOf)
 	t.ints(gauge, "polylog_connector_lag_records", "Records that a connector has yet to deliver.", func(r connectorRow) int64 { return *r.Lag })
-	t.ints(counter, "polylog_connector_records_total", "Records that a source has written or a sink has read.", func(r connectorRow) int64 { return r.Records })
+	t.ints(counter, "polylog_connector_records_total", "Records that a source or a sink has written.", func(r connectorRow) int64 { return r.Records })
 	t.ints(counter, "polylog_connector_rejected_total", "Records that a connector has skipped or dead-lettered.", func(r connectorRow) int64 { return r.Rejected })
 	t.ints(counter, "polylog_connector_retries_total", "Times that a connector's task started again after a temporary error.", func(r connectorRow) int64 { return r.Retries })
 	t.ints(counter, "polylog_connector_lost_records_total", "Offsets that were deleted before a sink read them.", func(r connectorRow) int64 { return r.Lost })

@@ -115,8 +115,7 @@ const columnsQuery = `
 SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull, pg_get_expr(d.adbin, d.adrelid), c.relreplident,
        a.attgenerated <> '' OR NOT (SELECT published -> 'attnames' FROM (` + publishedQuery + `) p) ? a.attname,
        (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisprimary),
-       (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisreplident),
-       EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate)
+       (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisreplident)
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (c.oid, a.attnum)
 WHERE c.oid = $1 AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`
 
@@ -161,6 +160,11 @@ func (s *session) Describe(ctx context.Context, table uint32) (d Description, er
 	if err := s.awaitVisible(ctx, table); err != nil {
 		return d, err
 	}
+	indexes, err := s.uniqueIndexes(ctx, table)
+	if err != nil {
+		return d, err
+	}
+	d.Indexes = indexes[table]
 	rows, err := s.sql.Query(ctx, columnsQuery, table, s.publication)
 	for _, r := range rows {
 		identity := r[5]
@@ -168,7 +172,7 @@ func (s *session) Describe(ctx context.Context, table uint32) (d Description, er
 			Name: r[0], Type: uint32(r.Int(1)), Modifier: int32(r.Int(2)),
 			InIdentity: identity == "f" || identity == "d" && r[7] != "" || identity == "i" && r[8] != "",
 		}}
-		if d.FullIdentity, d.Deferrable = identity == "f", r.Bool(9); !r.Bool(6) {
+		if d.FullIdentity = identity == "f"; !r.Bool(6) {
 			d.Columns = append(d.Columns, c)
 		}
 	}

@@ -105,6 +105,8 @@ type Publication struct {
 	Tables []Table
 	// Partitions has the partitions with rows of each partitioned table, if ViaRoot is set.
 	Partitions map[uint32][]Table
+	// Indexes has the unique indexes of tables and partitions, by their OIDs.
+	Indexes map[uint32][]UniqueIndex
 	// Version changes when the publication is created again, and when its parameters or its owner are set.
 	Version string
 	// Superuser says that the user may publish all tables. WithoutIdentity names a table of the database whose
@@ -114,6 +116,8 @@ type Publication struct {
 	// The description shows all transactions before Horizon, and none that commits after End.
 	Horizon uint32
 	End     LSN
+	// Unfinished is a transaction id from which on no transaction had ended when the description was started.
+	Unfinished uint32
 }
 
 // Table is a table that a publication could have.
@@ -127,8 +131,6 @@ type Table struct {
 	HasIdentity     bool
 	Readable, Owned bool
 	IsPartition     bool
-	// Deferrable says that the primary key is deferrable, and no index replaces it as the replica identity.
-	Deferrable bool
 	// Partition, unless it is 0, limits a partitioned table to the partition with that OID. Unlogged, which
 	// then includes foreign tables, and History are the partition's. PartitionName is SQL.
 	Partition     uint32
@@ -143,7 +145,13 @@ type History struct {
 	Membership string
 	// Created is the transaction that has created the table, or 0 if it may have been renamed or rewritten since.
 	Created uint32
-	Storage Storage
+	// SchemaPublished is the transaction that has put the table's schema into the publication, or 0.
+	SchemaPublished uint32
+	// Attached is the transaction that has attached a partition. Native says that the partition, and each one
+	// above it, was created by PARTITION OF and never detached.
+	Attached uint32
+	Native   bool
+	Storage  Storage
 }
 
 // Storage identifies where a table's rows are. File and Toast are 0 for a table that cannot be made unlogged.
@@ -176,8 +184,18 @@ type Description struct {
 	// table names one.
 	PrimaryKey, IdentityKey []string
 	FullIdentity            bool
-	// Deferrable says that two rows can have the same primary key within a transaction.
-	Deferrable bool
+	Indexes                 []UniqueIndex
+}
+
+// UniqueIndex is a unique index of whole columns and all rows.
+type UniqueIndex struct {
+	// ID is the OID of the index's constraint, or else its own.
+	ID      uint32
+	Columns []string
+	// Identity says that REPLICA IDENTITY USING INDEX names it.
+	Primary, Identity bool
+	// Two rows can have the same values within a transaction if it is Deferrable, and permanently if a column is Nullable.
+	Deferrable, Nullable bool
 }
 
 // Column is a column of a table.

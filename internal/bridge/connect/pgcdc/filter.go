@@ -63,7 +63,7 @@ func (f *filter) allows(name string) bool {
 type customKey struct{ tables, columns patterns }
 
 func (c *connector) parseKeys(config *plugin.Config) (err error) {
-	const setting = "message.key.columns"
+	const setting = keySetting
 	for entry := range strings.SplitSeq(config.String(setting), ";") {
 		if strings.TrimSpace(entry) == "" {
 			continue
@@ -104,7 +104,7 @@ func (c *connector) keyOf(t Table, d *Description) (key []int) {
 	// A delete carries only the replica identity, so the key must be within it. The keys in the catalog
 	// are today's, and may not fit an older change.
 	candidates := [][]string{d.PrimaryKey, d.IdentityKey}
-	if d.Deferrable {
+	if slices.ContainsFunc(d.Indexes, func(index UniqueIndex) bool { return index.Primary && index.Deferrable }) {
 		slices.Reverse(candidates)
 	}
 	for _, names := range candidates {
@@ -131,16 +131,6 @@ func (d *Description) indexes(names []string) (found []int) {
 		found = append(found, i)
 	}
 	return found
-}
-
-// isUnique reports whether columns include the index of the replica identity, which is never deferrable.
-func (d *Description) isUnique(columns []int) bool {
-	return containsAll(columns, d.indexes(d.IdentityKey))
-}
-
-// containsAll is false for no items.
-func containsAll(set, items []int) bool {
-	return items != nil && !slices.ContainsFunc(items, func(i int) bool { return !slices.Contains(set, i) })
 }
 
 // sendsOld reports whether a delete carries the values of the given columns. That counts as true

@@ -29,7 +29,9 @@ type position struct {
 	// publication is a hash of Publication.Version, and horizon is Publication.Horizon, as of those entries.
 	publication uint64
 	horizon     uint32
-	losses      losses
+	// streamedFrom is 0, or a transaction id after horizon before which the slot may lack transactions.
+	streamedFrom uint32
+	losses       losses
 	// choice is connector.choice as of the last start.
 	choice uint64
 	// after is the last key of a snapshot in progress, and reading the fingerprint of its table and key.
@@ -70,7 +72,7 @@ func (p *position) append(dst []byte) []byte {
 	o := &p.open
 	for _, n := range [...]uint64{
 		uint64(p.lsn), p.system, uint64(p.lastCommit), uint64(o.commit), o.count, uint64(o.xid), uint64(o.change), o.atChange, p.choice, p.reading,
-		uint64(p.readingOID), p.publication, uint64(p.horizon), p.losses.count, uint64(p.losses.code),
+		uint64(p.readingOID), p.publication, uint64(p.horizon), uint64(p.streamedFrom), p.losses.count, uint64(p.losses.code),
 	} {
 		dst = codec.AppendUvarint(dst, n)
 	}
@@ -84,12 +86,10 @@ func (p *position) append(dst []byte) []byte {
 	for i := range p.tables {
 		e := &p.tables[i]
 		dst = codec.AppendBytes(dst, e.name)
-		for _, n := range [...]uint32{e.oid, e.partition, uint32(e.state), e.membership, e.file, e.toast, e.truncatedBy} {
+		for _, n := range [...]uint32{e.oid, e.partition, uint32(e.state), e.membership, e.file, e.toast, e.truncatedBy, e.key, e.changedBy, uint32(e.marks)} {
 			dst = codec.AppendUvarint(dst, n)
 		}
-		if dst = append(codec.AppendUvarint(dst, uint64(e.since)), 0); e.renamed {
-			dst[len(dst)-1] = 1
-		}
+		dst = codec.AppendUvarint(codec.AppendUvarint(dst, uint64(e.since)), uint64(e.rekeyedBefore))
 	}
 	return dst
 }
@@ -108,7 +108,7 @@ func readPosition(b []byte) (p position, err error) {
 	p.lsn, p.system, p.lastCommit = LSN(number()), number(), LSN(number())
 	p.open = openTransaction{LSN(number()), number(), small(), LSN(number()), number()}
 	p.choice, p.reading, p.readingOID, p.publication, p.horizon = number(), number(), small(), number(), small()
-	p.losses.count, p.losses.code = number(), small()
+	p.streamedFrom, p.losses.count, p.losses.code = small(), number(), small()
 	for range r.Count(maxKeyColumns, 1) {
 		p.after = append(p.after, r.String(len(b)))
 	}
@@ -117,8 +117,9 @@ func readPosition(b []byte) (p position, err error) {
 	}
 	for range r.Count(len(b), 1) {
 		p.tables = append(p.tables, tracked{
-			name: r.String(len(b)), oid: small(), partition: small(), state: state(r.Uvarint(uint64(gone))), membership: small(),
-			file: small(), toast: small(), truncatedBy: small(), since: LSN(number()), renamed: r.Uvarint(1) == 1,
+			name: r.String(len(b)), oid: small(), partition: small(), state: state(r.Uvarint(uint64(streamed))), membership: small(),
+			file: small(), toast: small(), truncatedBy: small(), key: small(), changedBy: small(), marks: marks(r.Uvarint(math.MaxUint8)),
+			since: LSN(number()), rekeyedBefore: LSN(number()),
 		})
 	}
 	if err := r.Close(); err != nil {

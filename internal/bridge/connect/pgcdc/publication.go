@@ -28,7 +28,8 @@ const lacksIdentity = `leaf.relkind = 'r' AND leaf.relreplident <> 'f' AND NOT E
 // databaseQuery also looks at the tables of extensions, which a publication for all tables has.
 const databaseQuery = `
 SELECT pg_snapshot_xmin(pg_current_snapshot())::xid, current_setting('is_superuser') = 'on',
-       (SELECT min(leaf.oid::regclass::text) FROM pg_class leaf WHERE leaf.oid >= 16384 AND leaf.relpersistence = 'p' AND ` + lacksIdentity + `)`
+       (SELECT min(leaf.oid::regclass::text) FROM pg_class leaf WHERE leaf.oid >= 16384 AND leaf.relpersistence = 'p' AND ` + lacksIdentity + `),
+       pg_snapshot_xmax(pg_current_snapshot())::xid`
 
 // attachments changes when the table c, or a partitioned table above it, is detached or attached.
 const attachments = `(SELECT string_agg(i.xmin::text, ' ' ORDER BY i.inhrelid) FROM pg_partition_ancestors(c.oid) a JOIN pg_inherits i ON i.inhrelid = a.relid)`
@@ -41,8 +42,11 @@ const schemaMemberships = `(
   JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = a.oid AND d.refclassid = 'pg_namespace'::regclass
   JOIN pg_publication_namespace pn ON pn.pnnspid = d.refobjid AND pn.pnpubid = p.oid)`
 
-// tablesQuery lists the tables that are not temporary, but for those of the system and of extensions. %s stands
-// for schemaMemberships. A partitioned table has a replica identity if all its partitions have one.
+// schemaPublished is History.SchemaPublished of the table c.
+const schemaPublished = `(SELECT pn.xmin FROM pg_publication_namespace pn WHERE pn.pnnspid = n.oid AND pn.pnpubid = p.oid)`
+
+// tablesQuery lists the tables that are not temporary, but for those of the system and of extensions. The two %s stand
+// for schemaPublished and schemaMemberships. A partitioned table has a replica identity if all its partitions have one.
 //
 // A new row filter or column list replaces the row in pg_publication_rel. A table with such a row cannot be made
 // unlogged, so its storage says nothing. A table's type is updated when the table is renamed or moved, and its
@@ -55,7 +59,7 @@ SELECT c.oid, n.nspname, c.relname, c.relkind = 'p',
          JOIN pg_class leaf USING (oid) WHERE ` + lacksIdentity + `),
        has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid),
        pg_has_role(c.relowner, 'USAGE'), c.relpersistence = 'u', c.relispartition,
-       c.relreplident <> 'i' AND EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate),
+       %s,
        CASE WHEN NOT p.puballtables THEN concat_ws(' ', listed.oid, %s, CASE WHEN listed.oid IS NULL THEN ` + attachments + ` END,
          (SELECT string_agg(r.oid::text, ' ' ORDER BY r.oid) FROM pg_partition_ancestors(c.oid) a
           JOIN pg_publication_rel r ON r.prrelid = a.relid AND r.prpubid = p.oid AND r.prrelid <> c.oid)) END,
@@ -69,14 +73,21 @@ WHERE c.relpersistence <> 't' AND c.oid >= 16384 AND n.nspname <> 'information_s
   AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e')
 ORDER BY n.nspname, c.relname`
 
+// partitionsQuery finds native partitions by a column that is as old as the system columns: attaching and detaching
+// update every other column.
 const partitionsQuery = `
-SELECT pg_partition_root(c.oid)::oid, c.oid, c.oid::regclass, c.relpersistence = 'u' OR c.relkind = 'f', ` + attachments + `, c.relfilenode, c.xmin
+SELECT pg_partition_root(c.oid)::oid, c.oid, c.oid::regclass, c.relpersistence = 'u' OR c.relkind = 'f', ` + attachments + `, c.relfilenode, c.xmin,
+       (SELECT xmin FROM pg_inherits WHERE inhrelid = c.oid),
+       NOT EXISTS (
+         SELECT FROM pg_partition_ancestors(c.oid) up JOIN pg_inherits i ON i.inhrelid = up.relid WHERE NOT EXISTS (
+           SELECT FROM pg_attribute a JOIN pg_attribute s ON s.attrelid = a.attrelid AND s.attnum = -1
+           WHERE a.attrelid = i.inhrelid AND a.attinhcount > 0 AND a.xmin = s.xmin AND a.cmin = s.cmin AND a.xmin = i.xmin))
 FROM pg_class c WHERE c.relispartition AND c.relkind IN ('r', 'f') ORDER BY c.oid`
 
 // Publication implements Catalog.
 func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, error) {
 	p := Publication{ViaRoot: viaRoot}
-	database, err := s.sql.Command(ctx, databaseQuery, 3)
+	database, err := s.sql.Command(ctx, databaseQuery, 4)
 	if err != nil {
 		return p, err
 	}
@@ -87,9 +98,12 @@ func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, e
 	for _, r := range rows {
 		p = Publication{Exists: true, Ours: r.Bool(0), Owned: r.Bool(1), AllTables: r.Bool(2), ViaRoot: r.Bool(3), Omits: strings.Fields(r[4]), Version: r[5]}
 	}
-	p.Horizon, p.Superuser, p.WithoutIdentity = uint32(database.Int(0)), database.Bool(1), database[2]
+	p.Horizon, p.Superuser, p.WithoutIdentity, p.Unfinished = uint32(database.Int(0)), database.Bool(1), database[2], uint32(database.Int(3))
 	if err = s.listTables(ctx, &p); err == nil && p.ViaRoot {
 		err = s.listPartitions(ctx, &p)
+	}
+	if err == nil {
+		p.Indexes, err = s.uniqueIndexes(ctx, 0)
 	}
 	if err != nil {
 		return p, plugin.Temporary(err) // a table may have been dropped during the query
@@ -103,16 +117,19 @@ func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, e
 
 func (s *session) listTables(ctx context.Context, p *Publication) error {
 	const firstWithSchemas = 150000
-	schemas := "NULL"
+	published, memberships := "NULL", "NULL"
 	if s.version >= firstWithSchemas {
-		schemas = schemaMemberships
+		published, memberships = schemaPublished, schemaMemberships
 	}
-	rows, err := s.sql.Query(ctx, fmt.Sprintf(tablesQuery, schemas), s.publication, p.ViaRoot)
+	rows, err := s.sql.Query(ctx, fmt.Sprintf(tablesQuery, published, memberships), s.publication, p.ViaRoot)
 	for _, r := range rows {
 		p.Tables = append(p.Tables, Table{
 			OID: uint32(r.Int(0)), Schema: r[1], Name: r[2], Partitioned: r.Bool(3), Published: r.Bool(4), HasIdentity: r.Bool(5), Readable: r.Bool(6), Owned: r.Bool(7),
-			Unlogged: r.Bool(8), IsPartition: r.Bool(9), Deferrable: r.Bool(10),
-			History: History{Membership: r[11], Created: uint32(r.Int(12)), Storage: Storage{File: uint32(r.Int(13)), Toast: uint32(r.Int(14)), ChangedBy: uint32(r.Int(15))}},
+			Unlogged: r.Bool(8), IsPartition: r.Bool(9),
+			History: History{
+				SchemaPublished: uint32(r.Int(10)), Membership: r[11], Created: uint32(r.Int(12)),
+				Storage: Storage{File: uint32(r.Int(13)), Toast: uint32(r.Int(14)), ChangedBy: uint32(r.Int(15))},
+			},
 		})
 	}
 	return err
@@ -131,7 +148,7 @@ func (s *session) listPartitions(ctx context.Context, p *Publication) error {
 	for _, r := range rows {
 		if t, isListed := roots[uint32(r.Int(0))]; isListed {
 			t.Partition, t.PartitionName, t.Unlogged = uint32(r.Int(1)), r[2], r.Bool(3)
-			t.History = History{Membership: r[4], Storage: Storage{File: uint32(r.Int(5)), ChangedBy: uint32(r.Int(6))}}
+			t.History = History{Membership: r[4], Attached: uint32(r.Int(7)), Native: r.Bool(8), Storage: Storage{File: uint32(r.Int(5)), ChangedBy: uint32(r.Int(6))}}
 			p.Partitions[t.OID] = append(p.Partitions[t.OID], t)
 		}
 	}

@@ -30,6 +30,9 @@ type run struct {
 	// one of them be judged or a snapshot start.
 	rewrites  map[identity]rewrite
 	recheckAt LSN
+	// firstSlot says that this session has created the slot of a connector without a position. Its snapshot
+	// then ends exactly where the stream starts.
+	firstSlot bool
 }
 
 // errNewTables ends a session, so that the next one takes a snapshot.
@@ -58,6 +61,11 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask) (err er
 		return err
 	}
 	r.at.losses.acknowledge(c.acknowledged)
+	defer func() {
+		if plugin.IsTemporary(err) {
+			r.show("waiting to try again")
+		}
+	}()
 	if r.db, err = c.open(ctx, ownerOf(task.ID()).String()); err != nil {
 		return err
 	}
@@ -146,9 +154,8 @@ func (r *run) choose(p *Publication) (captured []Table, err error) {
 		if !r.matches(t) {
 			continue
 		}
-		// The stream has the changes of a published table, which must be neither written wrongly nor dropped.
-		if problem := r.eventProblem(owners, t); problem != nil && t.Published {
-			return nil, problem
+		if problem := r.eventProblem(p, owners, t); problem != nil && t.Published {
+			return nil, allTablesWait(problem)
 		}
 		if problem := r.tableProblem(p, owners, t); problem == nil {
 			captured, warnings = append(captured, t), append(warnings, partitionWarnings(p, t)...)
@@ -192,8 +199,8 @@ func (r *run) openSlot(ctx context.Context) error {
 			}
 		}
 		r.show("creating the slot, which waits for the database's running transactions")
-		r.at.lsn, err = r.db.CreateSlot(ctx)
-		return err
+		r.firstSlot = isFirst
+		return r.createSlot(ctx)
 	}
 	if slot != nil && slot.Reader != 0 {
 		if !ownerOf(r.task.ID()).succeeds(slot.Application) {
@@ -217,6 +224,17 @@ func (r *run) openSlot(ctx context.Context) error {
 		r.at.lsn = slot.Confirmed
 	}
 	return r.checkSlot(slot)
+}
+
+// createSlot also notes which transactions the stream has for certain. A table that was created while the slot
+// waited is missing from the last look at the catalog, and its first rows from the stream.
+func (r *run) createSlot(ctx context.Context) (err error) {
+	if r.at.lsn, err = r.db.CreateSlot(ctx); err != nil {
+		return err
+	}
+	p, err := r.db.Publication(ctx, r.viaRoot)
+	r.at.streamedFrom = p.Unfinished
+	return err
 }
 
 // recoverFrom prepares a snapshot of all tables, because the slot lacks changes.

@@ -61,6 +61,8 @@ func (r *run) readTables(ctx context.Context, tables []Table) error {
 	r.task.Report(nil)
 	r.origin = origin{micros: r.task.Now().UnixMicro(), lsn: r.at.lsn}
 	r.nanos = r.task.Now().UnixNano()
+	r.mayRepeat = !r.firstSlot
+	defer func() { r.mayRepeat = false }()
 	s := &snapshot{run: r}
 	readings := make([]*reading, len(tables))
 	for i, t := range tables {
@@ -116,9 +118,10 @@ func (s *snapshot) read(ctx context.Context, t *reading) error {
 		after, t.begun = slices.Clone(s.at.after), true
 	}
 	s.showProgress(t)
+	var heldErr error // the held row may be of the previous table, and its errors name that
 	err := s.db.Read(ctx, t.Table, names, t.order, after, func(row [][]byte) error {
-		if err := s.release(ctx, t); err != nil {
-			return err
+		if heldErr = s.release(ctx, t); heldErr != nil {
+			return heldErr
 		}
 		s.heldBytes.Reset()
 		s.heldTable, s.held = t, append(s.held[:0], make([]pgoutput.Cell, len(t.columns))...)
@@ -131,7 +134,7 @@ func (s *snapshot) read(ctx context.Context, t *reading) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("take a snapshot of %q: %w", t.Table, err)
+		return cmp.Or(heldErr, fmt.Errorf("take a snapshot of %q: %w", t.Table, err))
 	}
 	s.finished = append(s.finished, t.Table)
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
@@ -27,6 +26,8 @@ type stream struct {
 	*run
 	// relations has the tables that the server has described, with nil for those that are filtered out.
 	relations map[uint32]*table
+	// described has the Relation messages since the last change.
+	described []pgoutput.Message
 	// commit is the commit LSN of the transaction that is being received, or 0. seen counts its changes,
 	// and atLSN those with the LSN of the latest.
 	commit      LSN
@@ -116,7 +117,7 @@ func (s *stream) handle(ctx context.Context, m *pgoutput.Message) error {
 	case pgoutput.Origin:
 		s.name, s.nameLSN = data.String(m.Name), data.Int(int64(m.LSN))
 	case pgoutput.Relation:
-		return s.describe(ctx, m)
+		s.described = append(s.described, *m)
 	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete, pgoutput.Truncate:
 		return s.handleChange(ctx, m)
 	case pgoutput.Commit:
@@ -138,6 +139,9 @@ var errOutOfOrder = errors.New("the server has sent a change without its transac
 func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
 	if s.commit == 0 {
 		return errOutOfOrder
+	}
+	if err := s.takeRelations(ctx, m); err != nil {
+		return err
 	}
 	if m.LSN != s.lsn {
 		s.lsn, s.atLSN = m.LSN, 0
@@ -193,31 +197,6 @@ func (s *stream) isDone() bool {
 		return s.commit == o.commit && s.seen <= o.count
 	}
 	return int64(o.xid) == s.xid.Int() && (s.lsn < o.change || s.lsn == o.change && s.atLSN <= o.atChange)
-}
-
-// describe takes a table's columns from the message, which has them as they were at the time of the
-// changes that follow. The catalog adds what the message lacks.
-func (s *stream) describe(ctx context.Context, m *pgoutput.Message) error {
-	name := Table{OID: m.Table, Schema: m.Schema, Name: m.Name}
-	s.at.sawName(name, s.commit)
-	if s.relations[m.Table] = nil; !s.matches(name) {
-		return nil
-	}
-	d, err := s.db.Describe(ctx, m.Table)
-	if err != nil {
-		return err
-	}
-	today := d.Columns
-	d.Columns, d.FullIdentity = make([]Column, len(m.Columns)), m.FullIdentity
-	for i, c := range m.Columns {
-		d.Columns[i].NotNull = c.InIdentity && !m.FullIdentity
-		if j := slices.IndexFunc(today, func(o Column) bool { return o.Name == c.Name && o.Type == c.Type }); j >= 0 {
-			d.Columns[i] = today[j]
-		}
-		d.Columns[i].Column = c
-	}
-	s.relations[m.Table], err = s.openTable(ctx, name, &d)
-	return err
 }
 
 // tick does the work that is due at certain times.

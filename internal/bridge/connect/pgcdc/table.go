@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgoutput"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
-	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 )
 
 // table is one version of a captured table, with the schemas of its events.
@@ -45,8 +44,8 @@ func (c *connector) newTable(ctx context.Context, catalog Catalog, name Table, d
 		t.schemaName = avroName(t.schemaName)
 	}
 	key := c.keyOf(name, d)
-	if primary := d.indexes(d.PrimaryKey); d.Deferrable && key != nil && !d.isUnique(key) && containsAll(key, primary) {
-		return nil, plugin.Temporary(deferrableProblem(name))
+	if problem := c.keyProblem(name, d.Indexes); problem != nil {
+		return nil, allTablesWait(problem)
 	}
 	for i, from := range d.Columns {
 		to := &t.columns[i]

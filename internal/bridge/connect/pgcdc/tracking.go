@@ -1,10 +1,13 @@
 package pgcdc
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/pgoutput"
 )
 
 // This file compares the catalog with what it showed before, and so finds the tables that need a snapshot.
@@ -27,6 +30,20 @@ const (
 	stale
 	// gone: the table is no longer captured.
 	gone
+	// streamed: the stream has had changes of a partition that the catalog has not shown yet.
+	streamed
+)
+
+// marks are what is known of an entry besides its state.
+type marks uint8
+
+const (
+	// renamed: the stream has had the table under another name after tracked.since.
+	renamed marks = 1 << iota
+	// fullIdentity: since the last look, the stream has described the table with REPLICA IDENTITY FULL.
+	fullIdentity
+	// joined: the partition is new in a table that was already captured, and waits for its snapshot.
+	joined
 )
 
 // tracked is a table, or a partition that is published through its root, as the catalog last showed it.
@@ -41,8 +58,13 @@ type tracked struct {
 	truncatedBy uint32
 	// since is the end of the log when the entry was created, or 0 once the stream has passed that.
 	since LSN
-	// renamed says that the stream has had the table under another name after since.
-	renamed bool
+	// key is the result of keyIndex. If it has changed, rekeyedBefore is the end of the log at the look that found that,
+	// until the stream has passed it.
+	key           uint32
+	rekeyedBefore LSN
+	// changedBy is the first transaction in the stream that has changed a joined partition before since, or 0.
+	changedBy uint32
+	marks     marks
 }
 
 // identity finds an entry. A table goes by its name, which gives the topic, and a partition by its OID.
@@ -58,10 +80,11 @@ func (e *tracked) identity() identity {
 	return identity{name: e.name}
 }
 
-func entryOf(t Table) tracked {
+func (c *comparison) entryOf(t Table) tracked {
 	e := tracked{
 		name: t.String(), oid: t.OID, partition: t.Partition,
 		membership: uint32(xxhash.Sum64String(t.Membership)), file: t.Storage.File, toast: t.Storage.Toast,
+		key: c.keyIndex(t, c.p.Indexes[cmp.Or(t.Partition, t.OID)]),
 	}
 	if t.Partition != 0 {
 		e.name = t.PartitionName
@@ -122,6 +145,9 @@ func (r *run) track(ctx context.Context, p *Publication, captured []Table, adopt
 	if len(r.rewrites) == 0 {
 		r.at.horizon = p.Horizon
 	}
+	if !precedes(r.at.horizon, r.at.streamedFrom) {
+		r.at.streamedFrom = 0
+	}
 	r.at.choice = r.choice
 	return due, nil
 }
@@ -129,7 +155,7 @@ func (r *run) track(ctx context.Context, p *Publication, captured []Table, adopt
 // table returns the entry of a captured table. isNew says that the entry starts over, so that it also stands
 // for the partitions that the table has now.
 func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracked, isNew bool, err error) {
-	e = entryOf(t)
+	e = c.entryOf(t)
 	old, known := c.claim(&e)
 	var cause string
 	switch {
@@ -147,8 +173,10 @@ func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracke
 		cause = "the publication was altered or created again"
 	case old.membership != e.membership:
 		cause = "it was removed from the publication, or its row filter or column list was changed"
-	case old.renamed:
+	case old.marks&renamed != 0:
 		cause = "it had another name for a while"
+	case c.rekeyed(&old, e.key):
+		cause = rekeyedCause
 	default:
 		if cause, err = c.rewritten(ctx, t, &old); cause == "" {
 			return old, false, err
@@ -163,27 +191,41 @@ func (c *comparison) needsFirstSnapshot(t Table) bool {
 	if c.at.choice != c.choice { // the first start, or wider filters
 		return c.snapshots
 	}
-	// A publication for all tables has streamed a new table from its first row on.
-	if c.p.AllTables && !c.altered && !t.Partitioned && t.Created != 0 && int32(t.Created-c.at.horizon) >= 0 {
+	// A publication for all tables, or for its schema, has streamed a new table from its first row on.
+	covered := c.p.AllTables || t.SchemaPublished != 0 && precedes(t.SchemaPublished, c.at.horizon)
+	isNew := t.Created != 0 && !precedes(t.Created, c.at.horizon) && (c.at.streamedFrom == 0 || !precedes(t.Created, c.at.streamedFrom))
+	if covered && isNew && !c.altered && !t.Partitioned {
 		return false
 	}
 	// In every snapshot.mode, since the table's first changes were not streamed. Under a publication that
 	// the user manages it may be an old table, unless it is a partition.
-	return c.snapshots || t.Readable && (c.manages(c.p) || c.p.AllTables || t.IsPartition)
+	return c.snapshots || t.Readable && (c.manages(c.p) || c.p.AllTables || t.SchemaPublished != 0 && isNew || t.IsPartition)
 }
 
 // partition returns the entry of a partition. The stream lacks the rows that it had when it was attached.
 func (c *comparison) partition(ctx context.Context, t Table, rootIsNew bool) (tracked, error) {
-	e := entryOf(t)
+	e := c.entryOf(t)
 	old, known := c.claim(&e)
+	// TRUNCATE gives a partition a new file, and its first one has the number of its OID.
+	hasFirstFile := t.Storage.File == t.Partition
+	if old.changedBy != 0 && (!hasFirstFile || precedes(old.changedBy, t.Attached)) {
+		c.noteGap(e.name, "the new partition may have been truncated, or detached for a while, after its first changes")
+		return c.restart(e, stale), nil
+	}
 	switch {
 	case rootIsNew:
 		return e, nil
-	case !known:
+	case !known || old.state == streamed:
+		if t.Native && hasFirstFile { // the stream has all its rows
+			return e, nil
+		}
+		e.marks = joined
 	case old.membership != e.membership:
 		c.noteGap(e.name, "it was detached for a while")
+	case c.rekeyed(&old, e.key):
+		c.noteGap(e.name, rekeyedCause)
 	default:
-		old.name = e.name
+		old.name, old.changedBy = e.name, 0
 		cause, err := c.rewritten(ctx, t, &old)
 		if cause == "" {
 			return old, err
@@ -191,6 +233,31 @@ func (c *comparison) partition(ctx context.Context, t Table, rootIsNew bool) (tr
 		c.noteGap(e.name, cause)
 	}
 	return c.restart(e, stale), nil
+}
+
+// precedes compares transaction ids, which wrap around.
+func precedes(a, b uint32) bool { return int32(a-b) < 0 }
+
+const rekeyedCause = "its key was replaced, and may have been deferrable or not unique for a while"
+
+// rekeyed reports whether a key can have moved between two rows since the last look. That needs a time without the
+// key's index, and with REPLICA IDENTITY FULL: any other identity is an index that is checked at once. The server
+// describes a table again after its indexes have changed, so the stream shows the identity of that time.
+func (c *comparison) rekeyed(e *tracked, key uint32) bool {
+	if e.key != 0 && e.key != key {
+		e.rekeyedBefore = c.p.End
+	}
+	wasFull := e.marks&fullIdentity != 0
+	e.key, e.marks = key, e.marks&^fullIdentity
+	switch {
+	case e.rekeyedBefore != 0 && wasFull:
+		return true
+	case e.rekeyedBefore > c.at.lsn:
+		c.recheckBy(e.rekeyedBefore)
+	default:
+		e.rekeyedBefore = 0
+	}
+	return false
 }
 
 func (c *comparison) claim(e *tracked) (old tracked, known bool) {
@@ -266,7 +333,7 @@ func (c *comparison) leftOver() (kept []tracked) {
 				return isLeft && root.partition == 0 && root.oid == e.oid
 			}
 			if !slices.ContainsFunc(c.at.tables, rootIsLeft) {
-				c.note("the partition %s was detached, dropped or made unlogged, and its rows get no delete events", e.name)
+				c.noteOnce("the partition " + e.name + " was detached, dropped or made unlogged, and its rows get no delete events")
 			}
 			continue
 		}
@@ -286,16 +353,40 @@ func (p *position) finish(tables []Table) {
 	for _, t := range tables {
 		i := slices.IndexFunc(p.tables, func(e tracked) bool { return e.oid == t.OID && e.partition == t.Partition && e.state != gone })
 		p.tables[i].state = current
+		p.tables[i].marks &^= joined
 	}
 }
 
-// sawName takes the name that a table has in a transaction of the stream.
-func (p *position) sawName(t Table, commit LSN) {
+// sawTable takes the name and the replica identity that a table has in a transaction of the stream.
+func (p *position) sawTable(t Table, isFull bool, commit LSN) {
 	name := t.String()
 	for i := range p.tables {
-		if e := &p.tables[i]; e.oid == t.OID && e.partition == 0 && commit >= e.since && e.name != name {
-			e.renamed = true
+		e := &p.tables[i]
+		if e.oid != t.OID || e.partition != 0 || commit < e.since {
+			continue
 		}
+		if e.name != name {
+			e.marks |= renamed
+		}
+		if isFull {
+			e.marks |= fullIdentity
+		}
+	}
+}
+
+// sawPartition takes the description of a partition that a transaction of the stream changes. That is the only
+// trace of a partition that comes and goes between two looks.
+func (p *position) sawPartition(root uint32, m *pgoutput.Message, xid uint32, commit LSN) {
+	i := slices.IndexFunc(p.tables, func(e tracked) bool { return e.oid == root && e.partition == m.Table })
+	if i < 0 {
+		p.tables = append(p.tables, tracked{name: m.Schema + "." + m.Name, oid: root, partition: m.Table, state: streamed, changedBy: xid})
+		return
+	}
+	switch e := &p.tables[i]; {
+	case commit < e.since && e.marks&joined != 0:
+		e.changedBy = cmp.Or(e.changedBy, xid)
+	case commit >= e.since && m.FullIdentity:
+		e.marks |= fullIdentity
 	}
 }
 

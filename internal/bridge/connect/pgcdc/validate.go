@@ -2,7 +2,6 @@ package pgcdc
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -113,9 +112,7 @@ func (c *connector) validateTables(ctx context.Context, db Database, p *Publicat
 			if err == nil {
 				more, err = c.columnProblems(ctx, db, t, &d)
 			}
-			if problem, isProblem := errors.AsType[plugin.Problem](err); isProblem {
-				errs = append(errs, problem)
-			} else if err != nil {
+			if err != nil {
 				return append(errs, plugin.Invalid("table.include.list", "%v", err))
 			}
 			warnings = append(warnings, more...)
@@ -215,7 +212,7 @@ func (c *connector) topicOwners(p *Publication) map[string]Table {
 		if !c.matches(t) || t.Unlogged || !t.Published && !c.manages(p) {
 			continue
 		}
-		topic := c.topicOf(t)
+		topic := c.topicKey(t)
 		if old, taken := owners[topic]; !taken || t.Published && !old.Published || t.Published == old.Published && t.OID < old.OID {
 			owners[topic] = t
 		}
@@ -223,30 +220,38 @@ func (c *connector) topicOwners(p *Publication) map[string]Table {
 	return owners
 }
 
-func deferrableProblem(t Table) plugin.Problem {
-	return plugin.Invalid("table.include.list", "the primary key of %s is deferrable, so an update that moves a key between rows would delete that key in the topic: "+
-		"make it NOT DEFERRABLE, name a unique index with REPLICA IDENTITY USING INDEX, choose other message.key.columns, or leave the table out", postgres.Quote(t.Schema, t.Name))
+// topicKey is equal for two tables whose topics cannot both exist: as in Kafka, '.' and '_' collide.
+func (c *connector) topicKey(t Table) string { return strings.ReplaceAll(c.topicOf(t), ".", "_") }
+
+// allTablesWait returns the error for a problem of a published table. The stream has that table's changes, which
+// must be neither written wrongly nor dropped.
+func allTablesWait(problem *plugin.Problem) error {
+	return plugin.Temporary(fmt.Errorf("the changes of all tables wait, because %s", problem.Message))
 }
 
 // eventProblem returns a problem if a table's events would overwrite those of other rows: its key is deferrable,
 // or its topic belongs to another table.
-func (c *connector) eventProblem(owners map[string]Table, t Table) *plugin.Problem {
-	if t.Deferrable && !slices.ContainsFunc(c.keys, func(k customKey) bool { return k.tables.match(t.String()) }) {
-		return new(deferrableProblem(t))
+func (c *connector) eventProblem(p *Publication, owners map[string]Table, t Table) *plugin.Problem {
+	if problem := c.treeKeyProblem(p, t); problem != nil {
+		return problem
 	}
-	first, taken := owners[c.topicOf(t)]
+	first, taken := owners[c.topicKey(t)]
 	if !taken || first.OID == t.OID {
 		return nil
 	}
-	return new(plugin.Invalid("table.include.list", "%s would share the topic %q with %s: rename one of them, "+
-		"or capture it by a second connector with another topic.prefix", postgres.Quote(t.Schema, t.Name), c.topicOf(t), postgres.Quote(first.Schema, first.Name)))
+	clash := fmt.Sprintf("would share the topic %q with", c.topicOf(t))
+	if c.topicOf(t) != c.topicOf(first) {
+		clash = fmt.Sprintf("would have the topic %q, which differs only in '.' and '_' from that of", c.topicOf(t))
+	}
+	return new(plugin.Invalid("table.include.list", "%s %s %s: rename one of them, or capture it by a second connector with another topic.prefix",
+		postgres.Quote(t.Schema, t.Name), clash, postgres.Quote(first.Schema, first.Name)))
 }
 
 // tableProblem returns why a table that matches the filters is not captured, or nil.
 func (c *connector) tableProblem(p *Publication, owners map[string]Table, t Table) *plugin.Problem {
 	const setting = "table.include.list"
 	name := postgres.Quote(t.Schema, t.Name)
-	switch problem := c.eventProblem(owners, t); {
+	switch problem := c.eventProblem(p, owners, t); {
 	case t.Unlogged:
 		return new(warning(setting, "%s is unlogged, so it cannot be captured: run ALTER TABLE %[1]s SET LOGGED, or leave it out", name))
 	case !t.Published && !c.manages(p):
@@ -274,14 +279,18 @@ func (c *connector) columnProblems(ctx context.Context, catalog Catalog, name Ta
 	}
 	problems = c.lossyColumns(t)
 	if !d.sendsOld(t.key) {
-		problems = append(problems, warning("message.key.columns", "deletes of %q will lack their key, unless the table gets REPLICA IDENTITY FULL", name))
+		problems = append(problems, warning(keySetting, "deletes of %q will lack their key, unless the table gets REPLICA IDENTITY FULL", name))
+	}
+	if c.hasCustomKey(name) && c.keyIndex(name, d.Indexes) == 0 {
+		problems = append(problems, warning(keySetting, "no unique index of NOT NULL columns backs the key of %q: "+
+			"if two rows ever have the same key, a compacted topic or a sink that upserts loses one of them or both", name))
 	}
 	for _, custom := range c.keys {
 		absent := func(e *regex.Expr) bool {
 			return !slices.ContainsFunc(d.Columns, func(column Column) bool { return e.Match(column.Name) })
 		}
 		if custom.tables.match(name.String()) && slices.ContainsFunc(custom.columns, absent) {
-			problems = append(problems, warning("message.key.columns", "names a column that %q does not have", name))
+			problems = append(problems, warning(keySetting, "names a column that %q does not have", name))
 		}
 	}
 	return problems, nil

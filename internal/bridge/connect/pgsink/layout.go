@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
 )
 
@@ -35,6 +36,32 @@ func (c *connector) fold(name string) string {
 		}
 		return r
 	}, name)
+}
+
+// CheckTopics implements plugin.TopicChecker. Topics that go to one table by mistake would overwrite each other's rows.
+func (c *connector) CheckTopics(names []string) error {
+	if !strings.Contains(c.format, "${") {
+		return nil
+	}
+	first := map[string]string{}
+	for _, name := range names {
+		if other, taken := first[c.fold(name)]; taken && other != name {
+			return plugin.Invalid("table.name.format", "the topics %q and %q differ only in case, and would go to one table: %s, or give each its own connector", other, name, c.howToKeepCase())
+		}
+		first[c.fold(name)] = name
+	}
+	return nil
+}
+
+func (c *connector) howToKeepCase() string {
+	if c.keepsDots { // Confluent's class
+		return "set quote.sql.identifiers=always"
+	}
+	return "set quote.identifiers=true"
+}
+
+func (c *connector) sameColumn(name string) error {
+	return badRecord{fmt.Errorf("two fields go to the column %q: %s", name, c.howToKeepCase())}
 }
 
 // tableName returns the table for a topic, and for the source of a change event. Of a name with
@@ -130,7 +157,7 @@ func (w *writer) layoutOf(ctx context.Context, r route, fields []field, removes 
 		if t.Columns[column].Generated && !f.inKey {
 			column = -1
 		} else if slices.Contains(l.columns, column) {
-			return nil, badRecord{fmt.Errorf("two fields go to the column %q: set quote.identifiers=true", t.Columns[column].Name)}
+			return nil, w.sameColumn(t.Columns[column].Name)
 		}
 		var placeholders []data.Value
 		if f.inKey {
@@ -199,6 +226,9 @@ func (w *writer) extend(ctx context.Context, name Name, t *Table, fields []field
 		column := NewColumn{Name: w.fold(f.name), Type: pgvalue.ColumnType(f.Schema), NotNull: !f.Schema.Optional}
 		if err := postgres.CheckName(column.Name); err != nil {
 			return nil, badRecord{fmt.Errorf("a field cannot become a column: %w", err)}
+		}
+		if slices.ContainsFunc(columns, func(c NewColumn) bool { return c.Name == column.Name }) {
+			return nil, w.sameColumn(column.Name)
 		}
 		if columns = append(columns, column); f.inKey {
 			key = append(key, column.Name)

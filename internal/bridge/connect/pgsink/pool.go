@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
@@ -228,7 +230,9 @@ func (p *pool) Write(ctx context.Context, owner string, moves []Move, statements
 		ctx, cancel := context.WithTimeout(ctx, postgres.StatementTimeout)
 		defer cancel()
 		results, err := conn.Driver.ExecBatch(ctx, batch).ReadAll()
-		if err != nil {
+		if done := len(slices.DeleteFunc(results, func(r *pgconn.Result) bool { return r.Err != nil })); postgres.Code(err) != "" && done < len(statements) {
+			return statements[done].failure(postgres.Classify(err))
+		} else if err != nil {
 			return postgres.Classify(err)
 		}
 		for i, result := range results {

@@ -25,6 +25,20 @@ func batchOf(statements []*Statement) *pgconn.Batch {
 	return batch
 }
 
+// failure adds the table to the server's error for the statement.
+func (s *Statement) failure(err error) error {
+	const noMatchingIndex = "42P10"
+	if postgres.Code(err) != noMatchingIndex {
+		return fmt.Errorf("the table %s: %w", s.Table.Name.sql(), err)
+	}
+	var key []string
+	for _, column := range s.Key {
+		key = append(key, s.Table.Columns[column].Name)
+	}
+	return fmt.Errorf("the table %s has no primary key or unique index on the record's key (%s): give it that key, and restart the connector: %w",
+		s.Table.Name.sql(), postgres.QuoteAll(key), err)
+}
+
 // missingRow returns the error for an Amend of a row that does not exist.
 func (s *Statement) missingRow() error {
 	var names []string

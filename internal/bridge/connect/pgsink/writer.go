@@ -3,6 +3,7 @@ package pgsink
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -98,7 +99,7 @@ func (w *writer) translate(ctx context.Context, records []plugin.SinkRecord, cha
 // the records that Poll has left out.
 func (w *writer) write(ctx context.Context, changes []change, endsPoll bool) error {
 	err := w.transact(ctx, changes, endsPoll)
-	if !errors.Is(err, ErrRefused) || len(changes) == 0 {
+	if err == nil || plugin.IsTemporary(err) || ctx.Err() != nil || len(changes) == 0 {
 		return err
 	}
 	if half := len(changes) / 2; half > 0 {
@@ -106,6 +107,9 @@ func (w *writer) write(ctx context.Context, changes []change, endsPoll bool) err
 			return err
 		}
 		return w.write(ctx, changes[half:], endsPoll)
+	}
+	if r := changes[0].record; !errors.Is(err, ErrRefused) { // not the record's fault, so it must not be skipped
+		return fmt.Errorf("offset %d of partition %d of %q: %w", r.Raw.Offset, w.partitions[r.Input].Number, w.partitions[r.Input].Topic, err)
 	}
 	if err := w.task.Reject(changes[0].record, err); err != nil {
 		return err

@@ -14,6 +14,13 @@ type Sink interface {
 	RunSink(ctx context.Context, task SinkTask) error
 }
 
+// TopicChecker is a Sink that cannot write every set of topics.
+type TopicChecker interface {
+	// CheckTopics gets the names of all topics that the connector reads or waits for, when it is validated and
+	// before each run of a task. Its error should be a Problem. It must neither block nor use the network.
+	CheckTopics(names []string) error
+}
+
 // OffsetKeeper is a Sink whose offsets are in the outside system.
 type OffsetKeeper interface {
 	// SetOffsets is called when a user changes or resets offsets of the stopped connector, before the

@@ -156,7 +156,7 @@ type Status struct {
 	Problems []string      `json:"problems"`
 	Facts    []plugin.Fact `json:"facts"`
 	Lag      *int64        `json:"lag" doc:"The offsets that a sink has yet to write, or the records of a source that wait for their topic; null if unknown."`
-	Records  int64         `json:"records" doc:"The records that a source has written or a sink has read."`
+	Records  int64         `json:"records" doc:"The records that a source or a sink has written."`
 	Rejected int64         `json:"rejected" doc:"The records that were skipped or dead-lettered."`
 	Retries  int64         `json:"retries" doc:"The times that a task started again after a temporary error."`
 	Lost     int64         `json:"lost" doc:"The offsets that were deleted before the sink read them."`

@@ -68,21 +68,26 @@ func (c checked) has(mark checked) bool {
 // overlap says why a batch must not follow a file that has the tag found, and what to do. It returns "" if
 // the batch may follow.
 func overlap(last lastFile, found string, own tag) string {
-	const moveAway = "move the partition's files away and restart the connector, or change topics.dir"
 	other, tagged := parseTag(found)
+	// The first file that is moved may start before the position, and those records would then be in no file.
+	rewrite := fmt.Sprintf("move the partition's files from offset %d on away and set its offset to %[1]d", other.first)
+	if own.first < other.first {
+		rewrite = "choose an upload, move its files and all later ones of the partition away, and set the offset to the lowest one in their names"
+	}
 	switch {
 	case last.key == "", tagged && other.end <= own.first, !tagged && last.offset < own.first:
 		return ""
 	case !tagged:
 		return fmt.Sprintf("is from another program, and would be repeated: move the partition's files from offset %d on away and restart the connector, or change topics.dir", own.first)
 	case other.topic != own.topic:
-		return "is from another topic that had the same name: " + moveAway
+		return "is from another topic that had the same name: move the partition's files away and restart the connector, or change topics.dir"
 	case other.connector != own.connector:
-		return fmt.Sprintf("is from the connector %q, and would be repeated: %s", other.connector, moveAway)
+		return fmt.Sprintf("is from the connector %q, and would be repeated: change topics.dir, or %s", other.connector, rewrite)
 	case last.offset < other.last: // continuing at the batch's end would lose the records of its other files
 		return fmt.Sprintf("is from an upload that may be incomplete: move the partition's files from offset %d on away, and set its offset to %[1]d", other.first)
 	}
-	return fmt.Sprintf("has records up to offset %d, which would be repeated: set the partition's offset to %d, or %s", other.end-1, other.end, moveAway)
+	return fmt.Sprintf("is from an upload of the offsets %d to %d, which would be repeated: set the partition's offset to %d; or, to write records again, change topics.dir, or %s",
+		other.first, other.end-1, other.end, rewrite)
 }
 
 // lastFiles returns the last file of each partition below a directory. Files that the run has added since

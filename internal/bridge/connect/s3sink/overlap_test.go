@@ -50,6 +50,8 @@ func TestRewindRepeatsNoRecord(t *testing.T) {
 			m.mustFail(t, "set the partition's offset to 6", taskAt(offset, 12), settings...)
 		}
 	}
+	m.mustFail(t, "files from offset 3 on away and set its offset to 3", taskAt(5, 12))
+	m.mustFail(t, "set the offset to the lowest one in their names", taskAt(1, 12))
 	m.mustRun(t, taskAt(0, 3), "topics.dir=other")
 	m.mustRun(t, taskAt(6, 9))
 	const moved = "topics/t/partition=0/t+0+0000000006.json"
