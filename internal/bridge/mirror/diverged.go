@@ -60,15 +60,11 @@ func (k *Kind) MeasureDiverged(ctx context.Context, s *Status, chosen func(sourc
 	if err != nil {
 		return nil, err
 	}
-	from, err := k.Dial(s.Spec)
+	from, listed, err := k.dialAndList(ctx, s.Spec)
 	if err != nil {
 		return nil, err
 	}
 	defer from.Close()
-	listed, err := broker.AwaitValueContext(ctx, func(done func([]source.Topic, error)) { from.Topics(nil, done) })
-	if err != nil {
-		return nil, err
-	}
 	last := lastCopies(TopicsOf(k.Broker, s.Job.ID))
 	for i := range listed {
 		at := &listed[i]

@@ -32,6 +32,20 @@ type PlannedTopic struct {
 	Records    int64
 }
 
+// dialAndList connects to a source and lists its topics. It blocks. Unless it fails, the caller must close the source.
+func (k *Kind) dialAndList(ctx context.Context, spec *Spec) (source.Source, []source.Topic, error) {
+	from, err := k.Dial(spec)
+	if err != nil {
+		return nil, nil, err
+	}
+	listed, err := broker.AwaitValueContext(ctx, func(done func([]source.Topic, error)) { from.Topics(nil, done) })
+	if err != nil {
+		from.Close()
+		return nil, nil, err
+	}
+	return from, listed, nil
+}
+
 // Plan makes each kind of request that a mirror would make, so that a wrong address, login or
 // permission is an error now. It blocks, and changes nothing. replaced is the mirror whose definition
 // spec replaces, or nil.
@@ -40,15 +54,11 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 	if err != nil {
 		return nil, err
 	}
-	from, err := k.Dial(spec)
+	from, listed, err := k.dialAndList(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
 	defer from.Close()
-	listed, err := broker.AwaitValueContext(ctx, func(done func([]source.Topic, error)) { from.Topics(nil, done) })
-	if err != nil {
-		return nil, err
-	}
 	var own []Topic
 	if replaced != nil {
 		own = TopicsOf(k.Broker, replaced.ID)

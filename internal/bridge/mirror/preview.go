@@ -109,15 +109,11 @@ type preview struct {
 // PreviewRollback describes what accepting a mirror's rollback would change here, a line for each object, and for
 // at most maxListed of each kind. It blocks, and changes nothing in either cluster.
 func (k *Kind) PreviewRollback(ctx context.Context, s *Status) (lines []string, err error) {
-	from, err := k.Dial(s.Spec)
+	from, listed, err := k.dialAndList(ctx, s.Spec)
 	if err != nil {
 		return nil, err
 	}
 	defer from.Close()
-	listed, err := broker.AwaitValueContext(ctx, func(done func([]source.Topic, error)) { from.Topics(nil, done) })
-	if err != nil {
-		return nil, err
-	}
 	p := &preview{Kind: k, Status: s, from: from, listed: byName(listed)}
 	if p.selection, err = s.Spec.selection(); err != nil {
 		return nil, err
