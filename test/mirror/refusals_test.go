@@ -2,6 +2,8 @@ package mirror
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,7 +13,9 @@ import (
 // The standby refuses what its mirror would undo, and only an administrator deletes a copy.
 func TestCopiesRefuseChanges(t *testing.T) {
 	t.Parallel()
-	source, target := start(t), start(t)
+	definitions := filepath.Join(t.TempDir(), "definitions.json")
+	check(t, os.WriteFile(definitions, nil, 0o600))
+	source, target := start(t), start(t, "--definitions", definitions)
 	const everything = " --configure .* --write .* --read .*"
 	source.pipe("long enough\n", "user create app --tag management")
 	for _, command := range []string{
@@ -52,6 +56,19 @@ func TestCopiesRefuseChanges(t *testing.T) {
 	}
 	target.run("mirror pause " + name)
 	target.run("stream delete log")
+
+	check(t, os.WriteFile(definitions, []byte(`{"policies": [
+		{"vhost": "/", "name": "short", "pattern": "^changed", "definition": {"max-length": 1}},
+		{"vhost": "/", "name": "loaded", "pattern": "^loaded", "definition": {"max-length": 1}}]}`), 0o600))
+	target.Stop()
+	target.Restart()
+	target.awaitPrinted("^loaded", "policy list")
+	await(t, func() string {
+		return unless(strings.Contains(target.Log(), "the policy 'short' in vhost '/' is a read-only mirror"), "the log names no refused definition")
+	})
+	if out := target.run("policy list"); strings.Contains(out, "changed") {
+		t.Errorf("the definitions file has changed a copy:\n%s", out)
+	}
 
 	target.run("mirror failover " + name)
 	for _, command := range changes {

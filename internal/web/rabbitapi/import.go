@@ -2,6 +2,7 @@ package rabbitapi
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ import (
 // imported only in part.
 type importing struct {
 	broker *broker.Broker
-	client shard.Client // nil for the import at start-up
+	client shard.Client // nil for a mirror, which alone may change its copies
 	sql    *sql.Engine
 	who    access.Principal // executes the SQL statements that have no owner
 	user   string           // the importing user, who gets full permissions in new vhosts
@@ -130,20 +131,24 @@ func (a *api) importDefinitions(q *request) {
 	}
 }
 
-// Import imports definitions. The error names those that failed.
+// Import imports definitions at start-up. The error names those that failed, such as changes of a mirror's copies.
 func Import(n ops.Node, definitions io.Reader) error {
 	parts, err := definedParts(definitions)
 	if err != nil {
 		return fmt.Errorf("reading definitions: %w", err)
 	}
-	return importParts(n, access.GuestName, parts)
+	// A node that lags would not know which definitions are copies.
+	if err := n.Broker().Metadata.AwaitDefinitions(); err != nil {
+		return fmt.Errorf("waiting for the cluster's definitions: %w", err)
+	}
+	return importParts(n, shard.ClientOf(context.Background()), access.GuestName, parts)
 }
 
 // importParts imports lists of definitions for the server itself. A user of the given name gets full permissions
 // in new vhosts.
-func importParts(n ops.Node, user string, parts map[string]json.RawMessage) error {
+func importParts(n ops.Node, client shard.Client, user string, parts map[string]json.RawMessage) error {
 	im := &importing{
-		broker: n.Broker(), sql: n.SQL(), who: listen.Peer("127.0.0.1:0"), user: user,
+		broker: n.Broker(), client: client, sql: n.SQL(), who: listen.Peer("127.0.0.1:0"), user: user,
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
 	}
 	im.run(parts)

@@ -271,7 +271,7 @@ func importShared(n ops.Node, all []sharedDefinition) error {
 	for part, list := range lists {
 		parts[part] = json.RawMessage(text(list))
 	}
-	failed := importParts(n, "", parts)
+	failed := importParts(n, shard.NoClient, "", parts)
 	for _, c := range later {
 		if err := broker.Await(func(done func(error)) { c.put(n, done) }); err != nil {
 			failed = cmp.Or(failed, fmt.Errorf("copying %s: %w", c.describe(), err))
