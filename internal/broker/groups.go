@@ -11,8 +11,12 @@ import (
 
 // DeleteGroup deletes an empty group of any type with its offsets. A share group's offsets are
 // stored with the partitions and are deleted first, so that after a failure the group still
-// exists and the deletion can be retried.
+// exists and the deletion can be retried. It fails with ErrMirrored if a mirror copies the offsets.
 func (b *Broker) DeleteGroup(client shard.Client, id string, done func(error)) {
+	if err := b.Metadata.OffsetsRefusal(id, nil); err != nil {
+		done(err)
+		return
+	}
 	deleteGroup := func(err error) {
 		if err != nil && !errors.Is(err, group.ErrUnknownGroup) {
 			done(err)

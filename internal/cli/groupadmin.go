@@ -243,7 +243,7 @@ func (a *App) deleteGroup(ctx context.Context, c *kafkaclient.Client, name strin
 			err = c.OffsetsOf(&g).DeleteOffsets(ctx, name, topic)
 		}
 		if err != nil {
-			return about("topic", t, err)
+			return about("topic", t, explainCopiedGroup(err))
 		}
 		fmt.Fprintf(a.Out, "offsets of group %s for topic %s deleted\n", name, t)
 	}
@@ -251,8 +251,16 @@ func (a *App) deleteGroup(ctx context.Context, c *kafkaclient.Client, name strin
 		return nil
 	}
 	if err := c.DeleteGroup(ctx, name); err != nil {
-		return err
+		return explainCopiedGroup(err)
 	}
 	_, err = fmt.Fprintf(a.Out, "group %s deleted\n", name)
+	return err
+}
+
+// explainCopiedGroup adds the reason to a refused deletion, since Kafka's responses to those have no message.
+func explainCopiedGroup(err error) error {
+	if errors.Is(err, kafkaclient.PolicyViolation.Err()) {
+		return &kafkaclient.Error{Code: kafkaclient.PolicyViolation, Message: "the group is " + mirrorNotice}
+	}
 	return err
 }

@@ -280,7 +280,7 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 		}
 	})
 	if err == nil && !asked.DryRun {
-		err = broker.AwaitContext(ctx, func(done func(error)) { mirror.ForgetRules(o.broker, a.Job.ID, done) })
+		err = broker.AwaitContext(ctx, func(done func(error)) { mirror.ForgetLists(o.broker, a.Job.ID, done) })
 	}
 	if err == nil && closedItems && asked.DeleteTopics && !asked.DryRun {
 		err = o.broker.Items.Follower(uint64(a.Job.ID)).Clear(ctx)

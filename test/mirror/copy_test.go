@@ -127,6 +127,21 @@ func TestCopySurvivesFaults(t *testing.T) {
 	})
 }
 
+// refusesGroupDeletions checks that a standby deletes only its own groups, and returns the refused commands.
+func refusesGroupDeletions(t *testing.T, target node, to client) (deletions []string) {
+	t.Helper()
+	deletions = []string{"group delete worker --topic in", "group delete moved"}
+	for _, command := range deletions {
+		target.refuses("read-only mirror", command)
+	}
+	if _, text := target.call("DELETE", "/v1/groups/worker", ""); !strings.Contains(text, "polylog mirror failover "+name) {
+		t.Errorf("deleting a copied group: %s", text)
+	}
+	to.commit("own", "in", 1)
+	target.run("group delete own")
+	return deletions
+}
+
 // Offsets wait for the output that precedes them, and a failover aborts what is open.
 func TestPositionsAndFailover(t *testing.T) {
 	t.Parallel()
@@ -153,6 +168,7 @@ func TestPositionsAndFailover(t *testing.T) {
 	if got, m := to.committed("moved"), target.status(); !strings.HasPrefix(got, "7 ") || fmt.Sprint(m.Moved) != "[moved]" {
 		t.Errorf("the group that has moved has the offset %q: %+v", got, m)
 	}
+	deletions := refusesGroupDeletions(t, target, to)
 
 	txn := connect(t, source.Kafka(), kgo.TransactionalID("worker"))
 	check(t, txn.BeginTransaction())
@@ -176,6 +192,9 @@ func TestPositionsAndFailover(t *testing.T) {
 	connect(t, target.Kafka()).produce("out", 1, 1)
 	if got, out := to.committed("worker"), target.run("consume out --exit --read-committed"); got != "10 -1 note" || strings.Count(out, "\n") != 1 {
 		t.Errorf("after the failover the offset is %q, and the output:\n%s", got, out)
+	}
+	for _, command := range deletions {
+		target.run(command)
 	}
 
 	check(t, txn.EndTransaction(t.Context(), kgo.TryCommit))

@@ -182,7 +182,7 @@ func TestOwnUsersGetNothing(t *testing.T) {
 	target.refuses("", "mirror status", "--user", "app:"+tokens["app"])
 }
 
-// The check fails for what a mirror does not copy, and a group that is deleted at the standby comes back.
+// The check fails for what a mirror does not copy, and a copied group cannot be deleted at the standby.
 func TestOmissionsAreReported(t *testing.T) {
 	t.Parallel()
 	source, target := start(t), start(t)
@@ -205,8 +205,7 @@ func TestOmissionsAreReported(t *testing.T) {
 	target.awaitPrinted("1 running", "check mirrors")
 
 	target.awaitPrinted("billing", "group list")
-	target.run("group delete billing")
-	target.awaitPrinted("billing", "group list")
+	target.refuses("read-only mirror", "group delete billing")
 	target.run("queue delete q --vhost v2") // an operator may delete a copy
 	target.run("mirror pause " + name)
 	target.awaitPrinted("behind", "check mirrors --max-lag 1s")

@@ -15,7 +15,9 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
@@ -135,10 +137,26 @@ func TestShareGroups(t *testing.T) {
 	target.mirror(source.HTTP())
 	target.awaitTopic("jobs", apitypes.TopicFollowing, "")
 	target.awaitOffsets()
+	reset := kmsg.NewPtrAlterShareGroupOffsetsRequest() // it also creates the group
+	reset.GroupID, reset.Topics = "workers", []kmsg.AlterShareGroupOffsetsRequestTopic{{
+		Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{}},
+	}}
+	resp, err := reset.RequestWith(t.Context(), connect(t, target.Kafka()))
+	check(t, err)
+	if code := resp.Topics[0].Partitions[0].ErrorCode; code != kerr.PolicyViolation.Code {
+		t.Errorf("a reset of the copied offsets ends with the code %d", code)
+	}
+	changes := []string{"group seek workers --to start", "group delete workers --topic jobs", "group delete workers"}
+	for _, command := range changes {
+		target.refuses("read-only mirror", command)
+	}
 	source.Kill()
 	target.run("mirror failover " + name)
 	if got := work(target, 2, func(string) kgo.AckStatus { return kgo.AckAccept }); got != "be" {
 		t.Errorf("the group gets %q", got)
+	}
+	for _, command := range changes {
+		target.run(command)
 	}
 }
 

@@ -14,7 +14,7 @@ const (
 	MaxRules  = 20_000
 
 	// refreshRounds is the number of intervals between two copies of settings, ACLs and schemas. Unchanged offsets
-	// are copied as often, so that they neither expire nor stay deleted here.
+	// are copied as often, so that they do not expire here.
 	refreshRounds = 6
 	// hurriedInterval is the longest pause between rounds while something waits for the next one.
 	hurriedInterval = 500 * time.Millisecond

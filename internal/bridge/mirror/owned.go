@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -15,7 +16,7 @@ import (
 )
 
 // The definitions that mirrors have copied are listed in parameters, so that every node can refuse to change them.
-// The list of a Polylog's definitions is named after its cluster, and that of a Kafka's ACLs after the mirror's job.
+// The list of a Polylog's definitions is named after its cluster, and those of ACLs and consumer groups after the job.
 
 // OwnedComponent is the component of those parameters. Each holds sorted Keys as one JSON string in base64, and is
 // named after the list and its position.
@@ -79,6 +80,13 @@ func SaveOwned(b *broker.Broker, list string, owned map[Key]bool, done func(erro
 	}
 }
 
+// ForgetLists deletes the lists of a deleted mirror's ACLs and consumer groups. The ACLs and groups stay.
+func ForgetLists(b *broker.Broker, id job.ID, done func(error)) {
+	saved := shard.Gather(2, done)
+	SaveOwned(b, rulesList(id), nil, saved)
+	SaveOwned(b, groupsList(id), nil, saved)
+}
+
 // Owners finds the mirrors that copy definitions, as of one moment. It belongs to one goroutine.
 type Owners struct {
 	broker *broker.Broker
@@ -96,7 +104,7 @@ func (k *Kind) Owners() *Owners {
 	var lists []ownedList
 	for _, j := range k.Broker.Metadata.Jobs().Jobs.All() {
 		if spec := following(k.Broker, j); spec != nil {
-			lists = append(lists, ownedList{j.Name, spec.Source.Cluster, map[int][]byte{}})
+			lists = append(lists, ownedList{j.Name, spec.Source.Cluster, map[int][]byte{}}, ownedList{j.Name, groupsList(j.ID), map[int][]byte{}})
 			if spec.ACLs {
 				lists = append(lists, ownedList{j.Name, rulesList(j.ID), map[int][]byte{}})
 			}

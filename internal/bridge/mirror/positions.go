@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker/mirrors"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -22,6 +23,8 @@ type positions struct {
 	// rounds between them are dropped.
 	latest, oldest *round
 	copied         map[string]copiedGroup
+	// listedGroups is what listGroups has saved, or nil if that is not known.
+	listedGroups map[Key]bool
 	// itemsAt is the start of the last round whose items were all applied.
 	itemsAt time.Duration
 }
@@ -89,18 +92,57 @@ func (c *controller) applyPositions(here local, done func()) {
 		}
 		c.applyItems(r, done)
 	}
-	if len(topics) == 0 {
-		c.report.OffsetsAt = 0 // no topic has offsets that could grow old
-		c.applyItems(r, done)
+	c.listGroups(r.groups, func(unlisted error) {
+		if len(topics) == 0 {
+			c.report.OffsetsAt = 0 // no topic has offsets that could grow old
+			c.applyItems(r, done)
+			return
+		}
+		c.copyGroups(r.groups, included, func(err error) {
+			if err != nil || r.state == nil {
+				applied(cmp.Or(err, unlisted))
+				return
+			}
+			r.state(func(p *shard.Partition) bool { return included[p.Topic().ID] }, c.after(func(err error) { applied(cmp.Or(err, unlisted)) }))
+		})
+	})
+}
+
+// GroupKey returns the key of a consumer group whose offsets a mirror copies.
+func GroupKey(name string) Key { return KeyOf("groups", name) }
+
+// groupsList names the list of those groups.
+func groupsList(id job.ID) string { return fmt.Sprintf("groups-%d", id) }
+
+// listGroups saves which groups have offsets at the source in a topic that has not opened here, so that no node
+// deletes their offsets. That includes the groups that have moved, which a deletion would turn into copies again.
+func (c *controller) listGroups(groups []source.Group, done func(error)) {
+	closed, listed := map[record.TopicID]bool{}, map[Key]bool{}
+	for _, t := range c.topics {
+		closed[t.ID] = t.Mirror.Phase.Closed()
+	}
+	isCopied := func(o source.Offset) bool {
+		t := c.broker.Metadata.Topic(o.Topic)
+		return t != nil && closed[t.ID]
+	}
+	for _, g := range groups {
+		if slices.ContainsFunc(g.Offsets, isCopied) {
+			listed[GroupKey(g.Name)] = true
+		}
+	}
+	if c.listedGroups != nil && maps.Equal(listed, c.listedGroups) {
+		done(nil)
 		return
 	}
-	c.copyGroups(r.groups, included, func(err error) {
-		if err != nil || r.state == nil {
-			applied(err)
-		} else {
-			r.state(func(p *shard.Partition) bool { return included[p.Topic().ID] }, c.after(applied))
+	c.listedGroups = nil
+	SaveOwned(c.broker, groupsList(c.env.Job.ID), listed, c.after(func(err error) {
+		if err != nil {
+			done(fmt.Errorf("listing the copied groups: %w", err))
+			return
 		}
-	})
+		c.listedGroups = listed
+		done(nil)
+	}))
 }
 
 // nextPositions removes and returns the newest round that the copy has reached, or nil.

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -22,11 +21,6 @@ func RuleKey(r access.Rule) Key {
 
 // rulesList names the list of the ACLs that a mirror has copied.
 func rulesList(id job.ID) string { return fmt.Sprintf("acls-%d", id) }
-
-// ForgetRules deletes the list of a deleted mirror's ACLs. The ACLs stay.
-func ForgetRules(b *broker.Broker, id job.ID, done func(error)) {
-	SaveOwned(b, rulesList(id), nil, done)
-}
 
 // copyRules adds the source's ACLs, and removes those that the source has lost since the last copy.
 // Other rules of this cluster stay.

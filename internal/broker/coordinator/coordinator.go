@@ -28,6 +28,8 @@ type Definitions interface {
 	Topic(name string) *shard.Topic
 	Topics() iter.Seq[*shard.Topic]
 	GroupConfig(id string) dynamic.GroupConfig
+	// OffsetsRefusal returns an error if a mirror would bring back a group's deleted offsets in a topic.
+	OffsetsRefusal(group string, t *shard.Topic) error
 }
 
 // Shard is the part of *shard.Shard that groups and transactions use. Its methods may be called

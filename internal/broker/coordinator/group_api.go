@@ -135,14 +135,27 @@ func (co *Coordinator) DeleteGroup(client shard.Client, id string, done func(err
 }
 
 // DeleteOffsets deletes offsets of topics that the group is not subscribed to.
-// The errors are one per topic. ErrNotLeader unless this node is the coordinator.
+// The errors are one per topic. ErrNotLeader unless this node is the coordinator, and
+// ErrMirrored if a mirror copies any of the offsets.
 func (co *Coordinator) DeleteOffsets(d *group.DeleteOffsets, done func(each []error, err error)) {
-	co.localGroupCommand(d.Group, d, func(r group.Reply, err error) { done(r.Each, err) })
+	co.deleteOffsets(co.node.Shard(co.node.Home(d.Group)).Propose, d, done)
 }
 
 // RemoveOffsets is DeleteOffsets for an operator, and works on any node.
 func (co *Coordinator) RemoveOffsets(client shard.Client, d *group.DeleteOffsets, done func(each []error, err error)) {
-	co.groupCommand(client, d.Group, d, func(r group.Reply, err error) { done(r.Each, err) })
+	co.deleteOffsets(co.forwardTo(client, d.Group), d, done)
+}
+
+func (co *Coordinator) deleteOffsets(propose proposeFunc, d *group.DeleteOffsets, done func(each []error, err error)) {
+	for _, asked := range d.Topics {
+		if t := co.definitions.Topic(asked.Name); t != nil {
+			if err := co.definitions.OffsetsRefusal(d.Group, t); err != nil {
+				done(nil, err)
+				return
+			}
+		}
+	}
+	proposeGroup(propose, d, func(r group.Reply, err error) { done(r.Each, err) })
 }
 
 // onLeader runs fn on the loop of a group's shard, or calls refused() if this node is closing

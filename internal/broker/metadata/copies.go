@@ -26,8 +26,17 @@ func (e *CopyError) Error() string {
 // Unwrap returns topic.ErrMirrored.
 func (*CopyError) Unwrap() error { return topic.ErrMirrored }
 
-// Command is an access.Command, route.Command, parameter.Command or *dynamic.Alter.
-type Command interface{ AppendTo(dst []byte) []byte }
+// Command is an access.Command, route.Command, parameter.Command, *dynamic.Alter, OffsetsDeletion or ShareChange.
+type Command any
+
+// OffsetsDeletion stands for the deletion of a consumer group or of its offsets in a mirror topic.
+type OffsetsDeletion struct{ Group string }
+
+// ShareChange stands for a reset or deletion of a share group's offsets in a mirror topic that has not opened.
+type ShareChange struct {
+	Group string
+	Topic *shard.Topic
+}
 
 // CopyGuard returns a *CopyError if a command changes a definition that a mirror copies, and otherwise nil.
 // It is called from any goroutine, and must not block.
@@ -38,10 +47,35 @@ func (x *Metadata) GuardCopies(g CopyGuard) { x.copyGuard.Store(&g) }
 
 // CopyRefusal returns the guard's error for a command of a client. It takes no lock.
 func (x *Metadata) CopyRefusal(client shard.Client, cmd Command) error {
-	if g := x.copyGuard.Load(); g != nil && client != shard.NoClient {
+	if client == shard.NoClient {
+		return nil
+	}
+	return x.checkCopies(cmd)
+}
+
+func (x *Metadata) checkCopies(cmd Command) error {
+	if g := x.copyGuard.Load(); g != nil {
 		return (*g)(cmd)
 	}
 	return nil
+}
+
+// OffsetsRefusal returns a *CopyError if a mirror would bring back a consumer group's deleted offsets in a topic,
+// or in any topic if t is nil. It takes no lock.
+func (x *Metadata) OffsetsRefusal(group string, t *shard.Topic) error {
+	if t != nil && !t.Mirror.Phase.Closed() {
+		return nil
+	}
+	return x.checkCopies(OffsetsDeletion{group})
+}
+
+// ShareRefusal returns a *CopyError if a mirror could undo a change of a share group's offsets in a topic, which
+// may be nil. It takes no lock.
+func (x *Metadata) ShareRefusal(group string, t *shard.Topic) error {
+	if t == nil || !t.Mirror.Phase.Closed() {
+		return nil
+	}
+	return x.checkCopies(ShareChange{group, t})
 }
 
 // routeRefusal is CopyRefusal, except that a tenant may be declared as it is. Only the group's loop calls it.

@@ -108,16 +108,49 @@ func (q *offsetsQuery) Answer(s *shard.Shard, done func(error)) {
 
 // SetShareOffset restarts a share group in a partition at the given offset, or the nearest
 // offset in the log, and discards its locks, delivery counts and archived records there. The
-// caller must ensure that the group exists and has no members.
+// caller must ensure that the group exists and has no members. It fails with ErrMirrored if a
+// mirror copies the partition's share groups.
 func (x *Shares) SetShareOffset(client shard.Client, group string, p *shard.Partition, start record.Offset, done func(error)) {
+	if err := x.opts.Definitions.ShareRefusal(group, p.Topic()); err != nil {
+		done(err)
+		return
+	}
 	cmd := &lease.OpenShare{ShareKey: lease.ShareKey{Group: group, Partition: p.ID()}, From: start, Reset: true}
 	x.propose(client, p.Shard(), group, cmd, func(_ any, err error) { done(err) })
 }
 
 // DeleteShareOffsets deletes a share group's state for a topic, or for all topics if t is nil.
 // The caller must ensure that the group has no members. After an error some partitions may
-// already be deleted.
+// already be deleted, except after ErrMirrored, which is as for SetShareOffset.
 func (x *Shares) DeleteShareOffsets(client shard.Client, group string, t *shard.Topic, done func(error)) {
+	since := x.opts.Node.Clock.Mono()
+	x.deletionRefusal(group, t, func(err error) {
+		switch {
+		case err != nil:
+			done(err)
+		case x.opts.Node.Abandoned(client, since):
+			done(shard.UnavailableError(false))
+		default:
+			x.dropShares(client, group, t, done)
+		}
+	})
+}
+
+// deletionRefusal passes done the ShareRefusal of a topic, or if t is nil of any topic that the group has read.
+func (x *Shares) deletionRefusal(group string, t *shard.Topic, done func(error)) {
+	if t != nil {
+		done(x.opts.Definitions.ShareRefusal(group, t))
+		return
+	}
+	x.ShareOffsets(group, func(read []Offset, err error) {
+		for i := 0; i < len(read) && err == nil; i++ {
+			err = x.opts.Definitions.ShareRefusal(group, read[i].Partition.Topic())
+		}
+		done(err)
+	})
+}
+
+func (x *Shares) dropShares(client shard.Client, group string, t *shard.Topic, done func(error)) {
 	ids, parts := x.opts.Node.Shards(), map[record.ShardID][]record.PartitionID{}
 	if t != nil {
 		for _, p := range t.Partitions {

@@ -13,6 +13,8 @@ type Definitions interface {
 	GroupConfig(id string) dynamic.GroupConfig
 	// Topic returns a topic by the name that Kafka's clients know, nil if there is none.
 	Topic(name string) *shard.Topic
+	// ShareRefusal returns an error if a mirror could undo a change of a group's offsets in a topic.
+	ShareRefusal(group string, t *shard.Topic) error
 }
 
 // Policies supplies a topic's queue settings.

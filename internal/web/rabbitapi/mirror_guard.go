@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/polylog"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -29,6 +30,10 @@ func CopyGuard(k *mirror.Kind) metadata.CopyGuard {
 			return g.parameter(c.Key)
 		case *parameter.Delete:
 			return g.parameter(c.Key)
+		case metadata.OffsetsDeletion:
+			return g.checkKey(mirror.GroupKey(c.Group), "the group '"+c.Group+"'")
+		case metadata.ShareChange:
+			return shareRefusal(k, c)
 		case *dynamic.Alter:
 			if c.Level == dynamic.Group {
 				return g.check("group_configs", c.Name, "the configuration of the group '"+c.Name+"'")
@@ -36,6 +41,19 @@ func CopyGuard(k *mirror.Kind) metadata.CopyGuard {
 		}
 		return nil
 	}
+}
+
+// shareRefusal refuses the change if the topic's source is a Polylog, which sends the state of all its share groups.
+func shareRefusal(k *mirror.Kind, c metadata.ShareChange) error {
+	for _, j := range k.Broker.Metadata.Jobs().Jobs.All() {
+		if uint64(j.ID) != c.Topic.Mirror.Job {
+			continue
+		}
+		if spec, err := mirror.SpecOf(j); err == nil && polylog.Names(&spec.Source) {
+			return &metadata.CopyError{What: "the state of the share group '" + c.Group + "' in '" + c.Topic.Name + "'", Mirror: j.Name}
+		}
+	}
+	return nil
 }
 
 // copyGuard checks one command. It names definitions as sharedDocument.shared does.
