@@ -210,3 +210,19 @@ func TestOmissionsAreReported(t *testing.T) {
 	target.run("mirror pause " + name)
 	target.awaitPrinted("behind", "check mirrors --max-lag 1s")
 }
+
+// A stream's copy keeps the retention of its mirror when policies are applied, and follows a new one.
+func TestRetentionOfStreams(t *testing.T) {
+	t.Parallel()
+	source, target := start(t), start(t)
+	doAll(t, source.redis(), "XADD events 1-1 a b")
+	target.mirror(source.HTTP(), "--retention", "720h")
+	target.awaitPrinted("2592000000", "topic describe events")
+	target.run("policy set short ^events max-age=1h")
+	target.mirror(source.HTTP(), "--replace", "--retention", "721h")
+	target.awaitPrinted("2595600000", "topic describe events")
+	target.run("policy set short ^events max-age=2h")
+	target.awaitOffsets()
+	target.prints("2595600000", "topic describe events")
+	target.run("check mirrors")
+}

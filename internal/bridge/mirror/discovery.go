@@ -248,7 +248,7 @@ func (c *controller) alter(topics []Topic, settings map[source.Name][]kafkaconfi
 			ended(fmt.Errorf("topic %q: %w", t.Name, errNoSettings))
 			return
 		}
-		changes := settingChanges(t.Config, c.spec.config(own))
+		changes := t.alterable(settingChanges(t.Config, c.spec.config(own)))
 		if len(changes) == 0 {
 			ended(nil)
 			return
@@ -260,6 +260,12 @@ func (c *controller) alter(topics []Topic, settings map[source.Name][]kafkaconfi
 			ended(r[0].Err)
 		})
 	}, done)
+}
+
+// alterable removes the changes of the settings that a stream gets from its declaration and policies, which are copied too.
+func (t Topic) alterable(changes []topic.ConfigChange) []topic.ConfigChange {
+	isStream := t.Definition != nil && t.Definition.IsStream()
+	return slices.DeleteFunc(changes, func(c topic.ConfigChange) bool { return isStream && metadata.StreamControls(t.Mirror, c.Name) })
 }
 
 func settingChanges(have, want []topic.Config) (changes []topic.ConfigChange) {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -17,6 +18,15 @@ import (
 // streamKeys are the topic settings that only a stream's declaration and policies
 // control.
 var streamKeys = [...]string{"cleanup.policy", "max.message.bytes", "retention.bytes", "retention.ms", "segment.bytes", "segment.ms"}
+
+// StreamControls reports whether a stream's declaration and policies control a setting. Until a copy opens, the
+// retention of its mirror replaces theirs.
+func StreamControls(m topic.Mirror, setting string) bool {
+	if m.OwnRetention && m.Phase.Closed() && strings.HasPrefix(setting, "retention.") {
+		return false
+	}
+	return slices.Contains(streamKeys[:], setting)
+}
 
 // streamConfig returns the values of streamKeys of a stream.
 func (m *machine) streamConfig(tenant, name string, q *route.Queue) []topic.Config {
@@ -50,7 +60,7 @@ func (m *machine) reconcileStream(t *topic.Topic, q *route.Queue) {
 	}
 	cmd := &topic.AlterConfigs{UUID: t.UUID}
 	for _, c := range m.streamConfig(t.Tenant, t.Name, q) {
-		if !slices.Contains(t.Config, c) {
+		if !slices.Contains(t.Config, c) && StreamControls(t.Mirror, c.Name) {
 			cmd.Changes = append(cmd.Changes, topic.ConfigChange{Op: topic.ConfigSet, Name: c.Name, Value: c.Value})
 		}
 	}
@@ -68,7 +78,7 @@ func checkAlterable(t *topic.Topic, a *AlterTopic) error {
 		return fmt.Errorf("%w: %q is a stream: change settings one by one", topic.ErrInvalidConfig, t.Name)
 	}
 	for _, c := range a.Changes {
-		if slices.Contains(streamKeys[:], c.Name) {
+		if StreamControls(t.Mirror, c.Name) {
 			return fmt.Errorf("%w: %q is a stream: %s can only be set by its declaration or a policy", topic.ErrInvalidConfig, t.Name, c.Name)
 		}
 	}
