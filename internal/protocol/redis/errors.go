@@ -27,7 +27,7 @@ var errorCodes = []struct {
 }{
 	{broker.ErrUnknownFate, "ERR it is not known whether this was done: the leader became unavailable meanwhile"},
 	{broker.ErrNotLeader, "READONLY another node leads this stream"},
-	{broker.ErrMirrored, "READONLY the key is a mirror of another cluster: write there, or promote the mirror"},
+	{broker.ErrMirrored, "READONLY the key is a mirror of another cluster: make the change there, or promote the mirror"},
 	{broker.ErrPromoting, "TRYAGAIN the key is a mirror that is being promoted"},
 	{broker.ErrClosed, "LOADING the server is stopping"},
 	{broker.ErrBusy, "TRYAGAIN the server is busy"},

@@ -19,7 +19,7 @@ import (
 
 var (
 	// ErrMirrored refuses a change of a mirror topic by anyone but its mirror.
-	ErrMirrored = errors.New("it is a read-only mirror of another cluster: write there, or run 'polylog mirror promote'")
+	ErrMirrored = errors.New("it is a read-only mirror of another cluster: make the change there, or run 'polylog mirror promote'")
 	// ErrPromoting refuses a write to a mirror topic that is about to open. The writer tries again.
 	ErrPromoting = errors.New("it is a mirror that is being promoted: try again in a moment")
 )
