@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,8 +85,12 @@ func showMirror(w io.Writer, m *apitypes.Mirror) error {
 }
 
 func showHeldBack(t *table, users []string) {
-	if len(users) > 0 {
-		t.row("held back", "the grants to "+strings.Join(users, ",")+", because --acl-users does not name them")
+	named := slices.DeleteFunc(slices.Clone(users), func(user string) bool { return user == "*" })
+	if len(named) > 0 {
+		t.row("held back", "the grants to "+strings.Join(named, ",")+", because --acl-users does not name them")
+	}
+	if len(named) < len(users) {
+		t.row("narrowed", "the grants to * are copied only for the existing users that --acl-users names")
 	}
 }
 

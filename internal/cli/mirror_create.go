@@ -152,6 +152,9 @@ func showMirrorPlan(w io.Writer, name string, m *apitypes.NewMirror, plan *apity
 	if len(plan.Topics)+len(plan.Skipped) == 0 {
 		t.row("warning", "no topic matches --topics, or the source hides its topics from a user who may not describe them")
 	}
+	for _, warning := range plan.Warnings {
+		t.row("warning", warning)
+	}
 	showHeldBack(t, plan.HeldBack)
 	return flushWithSkipped(t, plan.Skipped)
 }

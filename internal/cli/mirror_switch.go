@@ -52,6 +52,9 @@ func (a *App) newMirrorAction(verb, short, done string, takesTopics bool) *mirro
 				fmt.Fprintf(w, "warning: could not compare %q with the source; if that was restored from a backup, "+
 					"it may have other records below the switch, which are not saved\n", change.Unverified)
 			}
+			for _, warning := range change.Warnings {
+				fmt.Fprintln(w, "warning:", warning)
+			}
 			if outcome := fmt.Sprintf(m.done, count); !m.asked.DryRun {
 				_, err := fmt.Fprintf(w, "mirror %s: %s\n", args[0], cmp.Or(yes(m.none, len(change.Topics) == 0), outcome))
 				return err

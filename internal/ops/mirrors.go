@@ -58,7 +58,7 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 	}
 	out := &apitypes.MirrorPlan{
 		Topics: []apitypes.PlannedTopic{}, Skipped: skippedTopics(plan.Skipped),
-		Groups: plan.Groups, ACLs: plan.Rules, HeldBack: plan.HeldBack, Subjects: plan.Subjects,
+		Groups: plan.Groups, ACLs: plan.Rules, HeldBack: plan.HeldBack, Subjects: plan.Subjects, Warnings: plan.Warnings,
 	}
 	for _, t := range plan.Topics {
 		out.Topics = append(out.Topics, apitypes.PlannedTopic(t))
@@ -209,7 +209,7 @@ func describeMirrorTopics(topics []mirror.TopicStatus, state jobstate.State) []a
 		switch out[i].State {
 		case apitypes.TopicStopped:
 			out[i].Reason = t.Note.Stopped
-		case apitypes.TopicPromoting, apitypes.TopicFollowing:
+		case apitypes.TopicPromoting, apitypes.TopicFollowing, apitypes.TopicPromoted, apitypes.TopicFailedOver:
 			out[i].Reason = t.WaitsFor
 		}
 	}

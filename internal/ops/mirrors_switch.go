@@ -29,6 +29,8 @@ type mirrorAction struct {
 	asked *apitypes.MirrorAction
 	// chosen holds the topics that the action concerns.
 	chosen []mirror.TopicStatus
+	// warnings are returned with the result.
+	warnings []string
 }
 
 // startMirrorAction chooses, among the named topics or else all, those that meet a condition.
@@ -51,7 +53,7 @@ func (o *Operator) startMirrorAction(ctx context.Context, name string, asked *ap
 // run proposes a command about the job and then changes each chosen topic, unless this is a dry run.
 // The command and the function may be nil.
 func (a *mirrorAction) run(ctx context.Context, cmd jobstate.Command, change func(mirror.Topic, func(error))) (*apitypes.MirrorChange, error) {
-	result := &apitypes.MirrorChange{Topics: describeMirrorTopics(a.chosen, a.Job.State)}
+	result := &apitypes.MirrorChange{Topics: describeMirrorTopics(a.chosen, a.Job.State), Warnings: a.warnings}
 	if a.asked.DryRun {
 		return result, nil
 	}
@@ -114,11 +116,8 @@ func (o *Operator) ResumeMirror(ctx context.Context, name string, asked *apitype
 		return nil, Errorf(Conflict, "%s", a.Rollback)
 	}
 	if asked.AcceptRollback {
-		if err := a.acceptRollback(ctx); err != nil {
-			return nil, err
-		}
-		if asked.DryRun {
-			return a.previewRollback(ctx)
+		if preview, err := a.acceptRollback(ctx); err != nil || asked.DryRun {
+			return preview, err
 		}
 	}
 	return a.run(ctx, &jobstate.SetPaused{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
@@ -129,27 +128,24 @@ func (o *Operator) ResumeMirror(ctx context.Context, name string, asked *apitype
 	})
 }
 
-// acceptRollback lets the mirror copy the definitions and state of a source that has gone back.
-func (a *mirrorAction) acceptRollback(ctx context.Context) error {
+// acceptRollback lets the mirror copy the definitions and state of a source that has gone back, unless this is
+// a dry run. It returns what that changes, and accepts nothing that it cannot describe.
+func (a *mirrorAction) acceptRollback(ctx context.Context) (*apitypes.MirrorChange, error) {
 	switch {
 	case len(a.asked.Topics) > 0 || a.asked.AcceptGaps:
-		return Errorf(Invalid, "a rollback is accepted for the whole mirror, without topics; accept gaps separately")
+		return nil, Errorf(Invalid, "a rollback is accepted for the whole mirror, without topics; accept gaps separately")
 	case a.Rollback.At == 0:
-		return Errorf(Conflict, "the source of the mirror '%s' has not gone back", a.Job.Name)
-	case a.asked.DryRun:
-		return nil
+		return nil, Errorf(Conflict, "the source of the mirror '%s' has not gone back", a.Job.Name)
 	}
-	a.Spec.AcceptedRollback = a.Rollback.At
-	return a.changeMirror(ctx, &jobstate.Replace{ID: a.Job.ID, Spec: a.Spec.Encode()})
-}
-
-// previewRollback returns what acceptRollback would change.
-func (a *mirrorAction) previewRollback(ctx context.Context) (*apitypes.MirrorChange, error) {
 	changes, err := a.node.Mirrors().PreviewRollback(ctx, a.Status)
 	if err != nil {
 		return nil, Errorf(Conflict, "the mirror '%s' cannot compare this cluster with its source: %w", a.Job.Name, err)
 	}
-	return &apitypes.MirrorChange{Topics: []apitypes.MirrorTopic{}, Rollback: changes}, nil
+	if !a.asked.DryRun {
+		a.Spec.AcceptedRollback = a.Rollback.At
+		err = a.changeMirror(ctx, &jobstate.Replace{ID: a.Job.ID, Spec: a.Spec.Encode()})
+	}
+	return &apitypes.MirrorChange{Topics: []apitypes.MirrorTopic{}, Rollback: changes}, err
 }
 
 // PromoteMirror starts or cancels the promotion of topics. The mirror opens each one when its source
@@ -163,6 +159,7 @@ func (o *Operator) PromoteMirror(ctx context.Context, name string, asked *apityp
 	}
 	whole, phase := mirror.Promote, topic.Promoting
 	stopped := slices.IndexFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.Note.Stopped != "" })
+	lacking := slices.IndexFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.MissingRecords > 0 })
 	switch {
 	case a.Spec.Switch == mirror.Failover:
 		return nil, Errorf(Conflict, "the mirror '%s' has failed over", name)
@@ -177,8 +174,11 @@ func (o *Operator) PromoteMirror(ctx context.Context, name string, asked *apityp
 		return nil, Errorf(Conflict, "the topic '%s' has stopped (%s); resume it, delete it, or open it as it is with a failover", t.Name, t.Note.Stopped)
 	case a.Rollback.At != 0:
 		return nil, Errorf(Conflict, "%s", a.Rollback)
+	case lacking >= 0:
+		return nil, Errorf(Conflict, "the topic '%s' lacks records that the source has again since it went back; "+
+			"delete it here to copy it anew, or open it as it is with a failover", a.chosen[lacking].Name)
 	default:
-		if err := a.requireRunning(); err != nil {
+		if err := cmp.Or(a.requireRunning(), a.warnOfLosses(ctx)); err != nil {
 			return nil, err
 		}
 	}
@@ -189,6 +189,9 @@ func (o *Operator) PromoteMirror(ctx context.Context, name string, asked *apityp
 func (o *Operator) FailOverMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
 	a, err := o.startMirrorAction(ctx, name, asked, closedTopic)
 	if err != nil {
+		return nil, err
+	}
+	if err := a.warnOfLosses(ctx); err != nil {
 		return nil, err
 	}
 	return a.run(ctx, a.switchTo(mirror.Failover), func(t mirror.Topic, done func(error)) { o.broker.Mirrors.Open(t.Topic, true, done) })

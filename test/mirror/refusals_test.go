@@ -10,6 +10,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
+// warnsOfOwnPolicy checks that a failover warns of the standby's own policy for the queue "work", and of no copied one.
+func (n node) warnsOfOwnPolicy() {
+	if out := n.run("mirror failover --dry-run " + name); strings.Contains(out, "warning") {
+		n.t.Errorf("a copied policy causes a warning:\n%s", out)
+	}
+	n.run("policy set own ^work max-length=1 --priority 9")
+	n.prints("the policy 'own' was not copied from the source, and may drop messages of 'work'", "mirror failover --dry-run "+name)
+}
+
 // The standby refuses what its mirror would undo, and only an administrator deletes a copy.
 func TestCopiesRefuseChanges(t *testing.T) {
 	t.Parallel()
@@ -27,6 +36,9 @@ func TestCopiesRefuseChanges(t *testing.T) {
 		source.run(command)
 	}
 	token, _, _ := strings.Cut(strings.TrimSpace(source.run("token create app")), "\n")
+	source.run("vhost create both")
+	source.run("permission set app --vhost both" + everything)
+	target.run("vhost create both")
 	target.mirror(source.HTTP())
 	target.awaitPrinted("work", "binding list")
 	target.awaitTopic("orders", apitypes.TopicFollowing, "")
@@ -41,7 +53,8 @@ func TestCopiesRefuseChanges(t *testing.T) {
 	for _, command := range changes {
 		target.refuses("polylog mirror failover "+name, command)
 	}
-	target.run("policy set own ^own max-length=1")
+	target.warnsOfOwnPolicy()
+	target.refuses("the permission of user 'app' in vhost 'both'", "vhost delete both")
 
 	for _, command := range []string{"topic delete orders", "topic delete work", "topic delete log"} {
 		target.refuses("only an administrator", command, "--user", "app:long enough")
@@ -94,7 +107,11 @@ func TestACLUsers(t *testing.T) {
 			t.Errorf("a user that is not named gets a right: %s", line)
 		}
 	}
-	target.awaitPrinted("the grants to *,bob", "mirror status "+name)
+	target.awaitPrinted("the grants to bob,", "mirror status "+name)
+	target.prints("the grants to * are copied only for", "mirror status "+name)
+	target.refuses("would delete its rules", "user delete ann")
+	target.prints("copied ACLs are removed (2,", "mirror create --replace --dry-run --acls --acl-users bob "+name+" --from "+source.Kafka())
+	target.prints("the copied ACLs stay", "mirror create --replace --dry-run "+name+" --from "+source.Kafka())
 	target.shows("GET", "/mirror?name="+name, "", "held back", "bob")
 	for _, command := range []string{"revoke ann read --topic mine", "revoke ann read --topic public", "undeny * write --topic frozen"} {
 		target.refuses("polylog mirror failover "+name, "permission "+command)

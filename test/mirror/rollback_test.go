@@ -22,6 +22,16 @@ func (n node) regrowLogs() {
 	}
 }
 
+// firstRollbackPreview returns the output of the first dry run that succeeds, which must already be complete.
+func (n node) firstRollbackPreview() (preview string) {
+	await(n.t, func() string {
+		out, errs, code := n.CLI("", "mirror", "resume", name, "--accept-rollback", "--dry-run")
+		preview = out
+		return unless(code == 0, "%s", errs)
+	})
+	return preview
+}
+
 // A restored Polylog changes nothing at the standby until the operator accepts that, even if no topic was
 // truncated, its logs have regained their lengths, and the standby has been restarted.
 func TestRollback(t *testing.T) {
@@ -54,21 +64,20 @@ func TestRollback(t *testing.T) {
 	source.Restart()
 	source.run("topic trim log --before end")
 	source.run("queue purge work")
-	from := source.redis()
-	doAll(t, from, "XTRIM trimmed MAXLEN 0", "XADD events 2-1 c d")
+	doAll(t, source.redis(), "XTRIM trimmed MAXLEN 0", "XADD events 2-1 c d")
 	source.regrowLogs()
 	target.Restart()
 	to := target.redis()
 	target.awaitPrinted("has gone back", "check mirrors")
+	preview := target.firstRollbackPreview()
 	target.awaitTopic("temporary", apitypes.TopicFollowing, "accepting the rollback deletes it")
 	awaitReply(t, to, "XRANGE events 2 +", "[[2-1 [c d]]]")
 	target.refuses("has gone back", "mirror promote "+name)
 	target.refuses("has gone back", "mirror resume --accept-gaps "+name+" log")
-	preview := target.run("mirror resume --accept-rollback --dry-run " + name)
 	for _, want := range []string{
 		`"temporary": is deleted`, `"log": loses records that the source has deleted or settled (offsets: 2)`, `"work": loses`, `"trimmed": loses`,
 		`"events": still lacks records`, `"events": takes the source's Redis groups`, `"billing": goes back from offset 2 to 1`,
-		`users "newer": is deleted`, "replaces or deletes 2",
+		"the user 'newer': is deleted", "replaces or deletes 2",
 	} {
 		if !strings.Contains(preview, want) {
 			t.Errorf("the dry run prints no %q:\n%s", want, preview)
@@ -86,11 +95,13 @@ func TestRollback(t *testing.T) {
 	awaitReply(t, to, "XLEN trimmed", "0")
 	target.awaitTopic("events", apitypes.TopicFollowing, "lacks records")
 	target.refuses("lacks records", "check mirrors")
+	target.refuses("'events' lacks records", "mirror promote "+name)
+	target.prints("warning: 'events' opens without records", "mirror failover --dry-run "+name)
 	await(t, func() string {
 		return unless(!strings.Contains(target.run("user list"), "newer") && len(target.status().Topics) == 4, "the newer user or queue stays")
 	})
 	awaitEqual(connect(t, source.Kafka()), connect(t, target.Kafka()), "log")
-	doAll(t, from, "XDEL events 1-2")
+	doAll(t, source.redis(), "XDEL events 1-2")
 	target.awaitPrinted("1 running", "check mirrors")
 }
 

@@ -11,7 +11,8 @@
 //	      │                          │
 //	      └── applied once the last stable offsets here have reached these ends
 //
-// So no input counts as processed here while its output is missing. Between rounds the controller
+// So no input counts as processed here while its output is missing. That includes the output that the
+// source has written to a topic after it was opened here. Between rounds the controller
 // watches the local ends, measures the lag, opens the promoted topics, and commits a report, from
 // which any node builds the Status.
 //

@@ -44,15 +44,23 @@ func (c *controller) applyItems(r *round, done func()) {
 	}))
 }
 
-// holdsItems returns the name of a topic whose copy may lack records that a checkpoint names, or "". An offset
+// itemHolder returns the name of a topic whose copy may lack records that a checkpoint names, or "". An offset
 // names its topic, and is left out while that is not following. An item does not, so all items wait.
-func (c *controller) holdsItems(r *round) string {
-	for _, t := range c.topics {
+func itemHolder(topics []Topic) string {
+	for _, t := range topics {
 		lags := t.Mirror.Phase.Copies() && !t.takesPositions()
 		kinesisFailedOver := t.Mirror.FailedOver && len(t.ProtocolAttributes) > 0
 		if t.Definition == nil && t.Note.DivergedFrom == "" && (lags || kinesisFailedOver) {
 			return t.Name
 		}
+	}
+	return ""
+}
+
+// holdsItems is itemHolder, and also considers the topics that have yet to be created.
+func (c *controller) holdsItems(r *round) string {
+	if name := itemHolder(c.topics); name != "" {
+		return name
 	}
 	created, _ := c.newTopics(r.listed)
 	if i := slices.IndexFunc(created, func(t *source.Topic) bool { return len(t.Definition.Attributes) == 0 }); i >= 0 {

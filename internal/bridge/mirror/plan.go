@@ -21,6 +21,8 @@ type Plan struct {
 	Groups, Rules, Subjects int
 	// HeldBack is like Status.HeldBack.
 	HeldBack []string
+	// Warnings say what a new definition does to the ACLs that the old one has copied.
+	Warnings []string
 	// Cluster is the id for source.Address.
 	Cluster string
 }
@@ -85,14 +87,18 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 			return !slices.ContainsFunc(g.Offsets, func(o source.Offset) bool { return sel.topic(source.Name{Topic: o.Topic}) })
 		}))
 	}
+	var rules []access.Rule
 	if spec.ACLs {
-		rules, err := broker.AwaitValueContext(ctx, func(done func([]access.Rule, error)) { from.Rules(done) })
+		rules, err = broker.AwaitValueContext(ctx, func(done func([]access.Rule, error)) { from.Rules(done) })
 		if err == nil {
 			rules, p.HeldBack, err = sel.rules(rules, k.Broker.Metadata.Users())
 		}
 		if p.Rules = len(rules); err != nil {
 			return nil, err
 		}
+	}
+	if replaced != nil {
+		p.Warnings = k.ruleWarnings(replaced, spec, rules)
 	}
 	if err := k.planSummary(ctx, from, spec, p); err != nil || spec.Registry == nil {
 		return p, err
@@ -105,6 +111,21 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 		p.Subjects = len(subjects)
 		return err
 	})
+}
+
+// ruleWarnings describes the copied ACLs that a mirror's new definition no longer wants.
+func (k *Kind) ruleWarnings(replaced *job.Job, spec *Spec, wanted []access.Rule) []string {
+	old := following(k.Broker, replaced)
+	_, left, _ := ruleChanges(k.Broker.Metadata.OwnRules(), wanted, LoadOwned(k.Broker, rulesList(replaced.ID)))
+	switch {
+	case len(left) == 0 || old == nil:
+	case spec.ACLs:
+		return []string{fmt.Sprintf("copied ACLs are removed (%d, such as %q)", len(left), left[0].String())}
+	case old.ACLs:
+		return []string{fmt.Sprintf("without --acls, the copied ACLs stay and no longer follow the source (%d, such as %q); "+
+			"'polylog permission revoke' removes a grant", len(left), left[0].String())}
+	}
+	return nil
 }
 
 // planSummary checks that the source can describe its history, and notes it in a plan if its schemas are left out.

@@ -63,6 +63,26 @@ func (r *round) reached(topics []Topic, here local) (reached, possible bool) {
 	return reached, r.hasPositions
 }
 
+// reached is round.reached, and also requires the output that the source has written to a topic after it was opened
+// here. Those late writes arrive only in NAME.diverged.
+func (c *controller) reached(r *round, topics []Topic, here local) (reached, possible bool) {
+	reached, possible = r.reached(topics, here)
+	if !slices.ContainsFunc(c.topics, Topic.switched) {
+		return reached, possible
+	}
+	listed := byName(r.listed)
+	for name, t := range lastCopies(c.topics) {
+		switch e, saving := r.ends[t.ID], t.Mirror.Phase.Copies(); {
+		case !t.switched() || listed[name] == nil:
+		case e == nil, !saving && e.unsaved(here[t.ID]) > 0:
+			return false, false
+		case saving && e.lack(here[t.ID], stable) > 0:
+			reached = false
+		}
+	}
+	return reached, possible
+}
+
 // applyPositions applies the newest positions that the copy has reached, if there are any.
 func (c *controller) applyPositions(here local, done func()) {
 	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !t.takesPositions() })
@@ -151,12 +171,12 @@ func (c *controller) nextPositions(topics []Topic, here local) *round {
 	if oldest == nil {
 		return nil
 	}
-	latestReached, latestPossible := c.latest.reached(topics, here)
+	latestReached, latestPossible := c.reached(c.latest, topics, here)
 	if latestReached {
 		c.oldest = nil
 		return c.latest
 	}
-	reached, possible := oldest.reached(topics, here)
+	reached, possible := c.reached(oldest, topics, here)
 	if reached || !possible {
 		if c.oldest = nil; latestPossible {
 			c.oldest = c.latest

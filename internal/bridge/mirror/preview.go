@@ -102,26 +102,39 @@ type preview struct {
 	from      source.Source
 	listed    map[source.Name]*source.Topic
 	selection selection
-	// copies has the topics that would follow the source.
+	// own has the mirror's topics, and copies those that would follow the source.
+	own    []Topic
 	copies []difference
+	// created has the topics that would be copied anew.
+	created []*source.Topic
 }
 
 // PreviewRollback describes what accepting a mirror's rollback would change here, a line for each object, and for
-// at most maxListed of each kind. It blocks, and changes nothing in either cluster.
+// at most maxListed of each kind. It blocks, and changes nothing in either cluster. It fails until the mirror has
+// found all topics that the source no longer continues.
 func (k *Kind) PreviewRollback(ctx context.Context, s *Status) (lines []string, err error) {
 	from, listed, err := k.dialAndList(ctx, s.Spec)
 	if err != nil {
 		return nil, err
 	}
 	defer from.Close()
-	p := &preview{Kind: k, Status: s, from: from, listed: byName(listed)}
+	p := &preview{Kind: k, Status: s, from: from, listed: byName(listed), own: TopicsOf(k.Broker, s.Job.ID)}
 	if p.selection, err = s.Spec.selection(); err != nil {
 		return nil, err
 	}
-	if p.copies, err = k.differences(ctx, from, TopicsOf(k.Broker, s.Job.ID), p.listed); err != nil {
+	if err := p.requireCompared(ctx); err != nil {
 		return nil, err
 	}
-	for _, describe := range []func(context.Context) ([]string, error){p.records, p.settings, p.offsets, p.acls, p.others} {
+	for i := range p.own {
+		if t := &p.own[i]; p.listed[t.SourceName()] != nil && !t.recreated(p.listed[t.SourceName()]) {
+			t.Note.Gone = false // as deleteGone would decide
+		}
+	}
+	p.created, _ = selectNew(k.Broker, p.selection, listed, p.own)
+	if p.copies, err = k.differences(ctx, from, p.own, p.listed); err != nil {
+		return nil, err
+	}
+	for _, describe := range []func(context.Context) ([]string, error){p.records, p.settings, p.offsets, p.acls, p.others, p.delays} {
 		some, err := describe(ctx)
 		if err != nil {
 			return nil, err
@@ -137,16 +150,44 @@ func (k *Kind) PreviewRollback(ctx context.Context, s *Status) (lines []string, 
 	return lines, nil
 }
 
+// requireCompared returns an error if a topic that is being copied is still going to stop or to be marked as gone.
+// The tasks need some seconds for that, and do nothing during a pause.
+func (p *preview) requireCompared(ctx context.Context) error {
+	unfinished := func(t Topic) error {
+		return fmt.Errorf("it has not finished comparing %q, which the source no longer continues; try again in some seconds, "+
+			"and if the mirror is paused or has failed, first resume it without --accept-rollback", shownName(t.SourceName()))
+	}
+	var all []*comparison
+	for _, t := range p.own {
+		switch at := p.listed[t.SourceName()]; {
+		case !t.copying() || t.Note.DivergedFrom != "":
+		case at == nil || t.recreated(at):
+			return unfinished(t)
+		case at.Err != nil:
+			return fmt.Errorf("topic %q: %w", shownName(at.Name), at.Err)
+		default:
+			for i, own := range t.Partitions {
+				all = append(all, &comparison{topic: t, own: own, at: partitionOf(at, i)})
+			}
+		}
+	}
+	err := p.compareLastRecords(ctx, p.from, all)
+	if i := slices.IndexFunc(all, func(x *comparison) bool { return x.parted != nil }); i >= 0 {
+		return unfinished(all[i].topic)
+	}
+	return err
+}
+
 func topicLine(t Topic, format string, args ...any) string {
 	return fmt.Sprintf("topic %q: ", shownName(t.SourceName())) + fmt.Sprintf(format, args...)
 }
 
 func (p *preview) records(context.Context) (lines []string, _ error) {
-	for _, t := range p.Topics {
+	for _, t := range p.own {
 		if t.gone() {
-			lines = append(lines, topicLine(t.Topic, "is deleted with its messages, because the source lacks it"))
+			lines = append(lines, topicLine(t, "is deleted with its messages, because the source lacks it"))
 		} else if t.Mirror.Phase.Copies() && t.Note.Stopped != "" {
-			lines = append(lines, topicLine(t.Topic, "stays stopped, and keeps its records and offsets"))
+			lines = append(lines, topicLine(t, "stays stopped, and keeps its records and offsets"))
 		}
 	}
 	for _, d := range p.copies {
@@ -157,10 +198,24 @@ func (p *preview) records(context.Context) (lines []string, _ error) {
 			lines = append(lines, topicLine(d.Topic, "still %s", missingText(d.missing)))
 		}
 		if d.consumers {
-			lines = append(lines, topicLine(d.Topic, "takes the source's Redis groups, pending entries and settlements; what is settled here stays settled"))
+			lines = append(lines, topicLine(d.Topic, "takes the source's %s; what is settled here stays settled", consumerState(d.Topic)))
 		}
 	}
+	for _, t := range p.created {
+		lines = append(lines, fmt.Sprintf("topic %q: is created and copied", shownName(t.Name)))
+	}
 	return lines, nil
+}
+
+// consumerState names what a topic's kind stores about its consumers.
+func consumerState(t Topic) string {
+	switch {
+	case !t.IsLog():
+		return "settlements and delivery counts"
+	case t.Definition == nil:
+		return "state of share groups"
+	}
+	return "Redis groups, pending entries and state of share groups"
 }
 
 func (p *preview) settings(ctx context.Context) (lines []string, _ error) {
@@ -177,7 +232,7 @@ func (p *preview) settings(ctx context.Context) (lines []string, _ error) {
 	}
 	for _, d := range p.copies {
 		if settings, ok := all[d.SourceName()]; ok {
-			for _, c := range settingChanges(d.Config, p.Spec.config(settings)) {
+			for _, c := range d.alterable(settingChanges(d.Config, p.Spec.config(settings))) {
 				lines = append(lines, topicLine(d.Topic, "takes the source's %s", c.Name))
 			}
 		}
@@ -251,4 +306,19 @@ func (p *preview) others(ctx context.Context) ([]string, error) {
 		return comparer.Preview(ctx, uint64(p.Job.ID))
 	}
 	return nil, nil
+}
+
+// delays names the topics that the other changes wait for.
+func (p *preview) delays(context.Context) (lines []string, _ error) {
+	if _, hasItems := p.from.(source.ItemReader); hasItems {
+		if name := itemHolder(p.own); name != "" {
+			lines = append(lines, fmt.Sprintf("Redis strings and DynamoDB items: none changes while %q is not following", name))
+		}
+	}
+	for i := range p.Topics {
+		if t := &p.Topics[i]; t.LateRecords > 0 {
+			lines = append(lines, topicLine(t.Topic, "%s", t.WaitsFor))
+		}
+	}
+	return lines, nil
 }

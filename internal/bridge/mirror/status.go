@@ -44,6 +44,8 @@ type TopicStatus struct {
 	Lag        time.Duration
 	// LateRecords is the number of offsets that the source has beyond the switch, and that are not saved.
 	LateRecords int64
+	// MissingRecords is the number of offsets that the copy has removed, and that the source has again after a rollback.
+	MissingRecords int64
 	// WaitsFor says why a promoted topic has not opened or another holds back the positions, or what a rollback
 	// has left behind. It is "" otherwise.
 	WaitsFor string
@@ -80,11 +82,11 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 	}
 	texts := r.obstacleTexts(topics)
 	for _, t := range topics {
-		ts, measured := TopicStatus{Topic: t}, r.topic(t.ID)
+		ts, measured := TopicStatus{Topic: t, MissingRecords: r.topic(t.ID).Missing}, r.topic(t.ID)
 		if t.Mirror.Phase.Closed() {
 			ts.LagRecords, ts.Lag, ts.WaitsFor = measured.Lag, time.Duration(measured.DelayMs)*time.Millisecond, texts[measured.Waiting]
 			ts.Unselected = !sel.topic(t.SourceName())
-			s.explainRollback(&ts, measured.Missing)
+			s.explainRollback(&ts)
 			// A measurement holds until the next one is overdue.
 			age := max(now.Sub(time.UnixMilli(cmp.Or(measured.CompleteAt, t.Created))), 0)
 			if measured.CompleteAt == 0 || age > ts.Lag+2*spec.Interval()+maxCheckDelay {
@@ -93,6 +95,7 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 		}
 		if !t.Mirror.Phase.Closed() {
 			ts.LateRecords = measured.Late
+			s.explainOpen(&ts)
 		}
 		s.Topics = append(s.Topics, ts)
 	}
@@ -100,24 +103,43 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 }
 
 // explainRollback adds the remark of a topic that differs from its source because of a rollback.
-func (s *Status) explainRollback(t *TopicStatus, missing int64) {
+func (s *Status) explainRollback(t *TopicStatus) {
 	switch {
 	case t.gone() && s.Rollback.At != 0:
 		t.WaitsFor = "the source no longer has it; accepting the rollback deletes it here"
-	case missing > 0 && t.copying():
-		remark := missingText(missing)
+	case t.MissingRecords > 0 && t.copying():
+		remark := missingText(t.MissingRecords)
 		if t.WaitsFor = cmp.Or(t.WaitsFor, remark); len(s.Problems) < maxListed {
 			s.Problems = append(s.Problems, fmt.Sprintf("%q %s", shownName(t.SourceName()), remark))
 		}
 	}
 }
 
-// obstacleTexts returns the obstacles in words. If the offsets wait for a transaction, they name its topic.
+// explainOpen adds the remark of an open topic that holds back the positions, or that lacks records.
+func (s *Status) explainOpen(t *TopicStatus) {
+	switch {
+	case t.LateRecords > 0 && !s.Finished:
+		t.WaitsFor = "the source has records that were not copied; they hold back all offsets and the state of all queues " +
+			"until 'polylog mirror diverged' saves them"
+	case t.LateRecords == 0 && t.MissingRecords > 0:
+		t.WaitsFor = "it has opened " + t.Omission()
+	}
+}
+
+// Omission describes the MissingRecords of a topic that opens.
+func (t *TopicStatus) Omission() string {
+	return fmt.Sprintf("without records that were deleted or settled here, and that the source has again since it went back (offsets: %d); "+
+		"'polylog mirror diverged' does not save them", t.MissingRecords)
+}
+
+// obstacleTexts returns the obstacles in words. If the offsets wait for a transaction or for late writes, they name the topic.
 func (r *report) obstacleTexts(topics []Topic) map[obstacle]string {
 	texts := maps.Clone(obstacleTexts)
 	for _, t := range topics {
 		if w := r.topic(t.ID).Waiting; w == openTransaction || w == holdsPositions {
 			texts[positionsMissing] = fmt.Sprintf("the groups' offsets wait for an open transaction in %q at the source", t.Name)
+		} else if r.topic(t.ID).Late > 0 {
+			texts[positionsMissing] = fmt.Sprintf("the groups' offsets wait until 'polylog mirror diverged' saves the source's late writes to %q", t.Name)
 		}
 	}
 	return texts

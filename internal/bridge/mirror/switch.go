@@ -22,6 +22,8 @@ const (
 	holdsPositions
 	itemsMissing
 	sourceWentBack
+	uncompared
+	recordsLost
 )
 
 var obstacleTexts = map[obstacle]string{
@@ -33,6 +35,8 @@ var obstacleTexts = map[obstacle]string{
 	definitionsMissing: "settings, ACLs or schemas are still being copied",
 	itemsMissing:       "Redis strings or DynamoDB items are still being copied",
 	sourceWentBack:     "the source has gone back; see the mirror's problem",
+	uncompared:         "it is still being compared with the source, which has gone back",
+	recordsLost:        "it lacks records that the source has again; delete it here to copy it anew, or fail over",
 	holdsPositions:     "its open transaction at the source holds back all offsets and the state of all queues",
 }
 
@@ -67,6 +71,8 @@ func (c *controller) openDrained(here local, done func()) {
 			}
 		} else if c.holdsPositions(t, here[t.ID]) {
 			r.Waiting = holdsPositions
+		} else if c.wentBack() && t.copying() && c.latest.ends[t.ID] == nil {
+			r.Waiting = uncompared
 		}
 	}
 	if len(drained) == 0 {
@@ -99,6 +105,10 @@ func (c *controller) obstacle(t Topic) obstacle {
 		return none
 	case c.wentBack():
 		return sourceWentBack
+	case c.report.topic(t.ID).Missing > 0:
+		return recordsLost
+	case c.report.Rollback.At != 0 && (!c.counted || c.missing.busy):
+		return uncompared
 	case p.positionsAt < p.drainedAt:
 		return positionsMissing
 	case c.lacksItems(p):

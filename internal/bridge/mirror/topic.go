@@ -97,6 +97,9 @@ func (t Topic) gone() bool { return t.Note.Gone && t.Mirror.Phase.Copies() }
 // watched reports whether a round reads the ends of the source's topic. Those of an open topic show late writes.
 func (t Topic) watched() bool { return t.copying() || t.Mirror.Phase == topic.Opened }
 
+// switched reports whether the copying of the topic has ended with a switch, or the topic is a NAME.diverged.
+func (t Topic) switched() bool { return !t.Mirror.Phase.Copies() || t.Note.DivergedFrom != "" }
+
 // parted reports whether the source's topic is known not to continue the copy.
 func (t Topic) parted(at *source.Topic) bool { return t.recreated(at) || t.Note.TruncatedAt != 0 }
 

@@ -154,10 +154,7 @@ func (c *controller) uncompared(r *round) (pending []*comparison) {
 			continue
 		}
 		for i, p := range t.Partitions {
-			at := source.Partition{Leader: source.NoLeader}
-			if there.Err == nil && i < len(there.Partitions) {
-				at = there.Partitions[i]
-			}
+			at := partitionOf(there, i)
 			if was, ok := before[p.ID()]; ok && (was == at || at.Leader == source.NoLeader) {
 				c.compared[p.ID()] = was
 			} else {
@@ -166,6 +163,14 @@ func (c *controller) uncompared(r *round) (pending []*comparison) {
 		}
 	}
 	return pending
+}
+
+// partitionOf returns a partition of the source, which has no leader if the source cannot describe it.
+func partitionOf(t *source.Topic, number int) source.Partition {
+	if t.Err != nil || number >= len(t.Partitions) {
+		return source.Partition{Leader: source.NoLeader}
+	}
+	return t.Partitions[number]
 }
 
 // stopParted notes the rollback, and stops the topics. If that fails, the next round finds them again.

@@ -52,6 +52,7 @@ type MirrorPlan struct {
 	ACLs     int            `json:"acls" yaml:"acls"`
 	HeldBack []string       `json:"heldBackUsers,omitempty" yaml:"heldBackUsers,omitempty" doc:"Up to 100 users, or *, whose grants are held back by aclUsers."`
 	Subjects int            `json:"subjects" yaml:"subjects"`
+	Warnings []string       `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"For replace: what happens to the ACLs that were copied."`
 }
 
 // PlannedTopic is a topic that a mirror creates.
@@ -204,5 +205,6 @@ type MirrorAction struct {
 type MirrorChange struct {
 	Topics     []MirrorTopic `json:"topics" yaml:"topics" doc:"The topics that the action concerns, as they were before it."`
 	Unverified []string      `json:"unverified,omitempty" yaml:"unverified,omitempty" doc:"For diverged: the topics that could not be compared with the source's. If that was restored, it may have other records below the switch, which are not saved."`
+	Warnings   []string      `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"For promote and failover: up to 100 topics that open without records, or may lose some when they open."`
 	Rollback   []string      `json:"rollback,omitempty" yaml:"rollback,omitempty" doc:"For a dry run of resume with acceptRollback: what that would change here, in words. It names at most 100 objects of each kind."`
 }

@@ -77,6 +77,9 @@ func mirrorAction(act func(*ops.Operator, context.Context, string, *apitypes.Mir
 		if asked.Cancel {
 			return q.done(page, []string{"name", name}, "The promotion of %s was cancelled.", topics)
 		}
+		if len(change.Warnings) > 0 {
+			return q.done(page, []string{"name", name}, outcome+" It has %s, such as: %s.", topics, count(int64(len(change.Warnings)), "warning"), change.Warnings[0])
+		}
 		if len(change.Unverified) > 0 {
 			return q.done(page, []string{"name", name}, outcome+" If the source was restored, %s may also differ below the switch.", topics, count(int64(len(change.Unverified)), "topic"))
 		}

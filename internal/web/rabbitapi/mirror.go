@@ -151,13 +151,41 @@ func PreviewFollow(n ops.Node, document []byte) (lines []string, _ error) {
 	imported, removed, kept := compareShared(n.Broker(), wanted, local, owned)
 	for _, x := range removed {
 		if !kept[x.key] && x.part != "vhosts" {
-			lines = append(lines, fmt.Sprintf("%s %s: is deleted", x.part, x.identity))
+			lines = append(lines, describeShared(x.value)+": is deleted")
 		}
 	}
 	for _, x := range imported {
-		lines = append(lines, fmt.Sprintf("%s %s: becomes as at the source", x.part, x.identity))
+		lines = append(lines, describeShared(x.value)+": is copied from the source")
 	}
 	return lines, nil
+}
+
+// describeShared names a definition for people.
+func describeShared(value any) string {
+	switch x := value.(type) {
+	case *userInfo:
+		return "the user '" + x.Name + "'"
+	case *vhostInfo:
+		return "the vhost '" + x.Name + "'"
+	case *permissionInfo:
+		return called("the permission of user", x.User, x.Vhost)
+	case *topicPermissionInfo:
+		return called("the topic permission for '"+x.Exchange+"' of user", x.User, x.Vhost)
+	case *ruleInfo:
+		r, _ := ops.ReadRule(x.Rule) // the import reports an invalid rule
+		return fmt.Sprintf("the rule %q", r)
+	case *policyInfo:
+		return called("the policy", x.Name, x.Vhost)
+	case *exchangeInfo:
+		return called("the exchange", x.Name, x.Vhost)
+	case *bindingInfo:
+		return called(fmt.Sprintf("the binding with the key '%s' of '%s' to", x.Key, x.Destination), x.Source, x.Vhost)
+	case *parameterInfo:
+		return called("the "+x.Component+" parameter", x.Name, x.Vhost)
+	case mirrorOnly:
+		return x.describe()
+	}
+	return "a definition"
 }
 
 // loadBothSides returns a source's definitions, this cluster's, and the keys of those that were copied.

@@ -79,7 +79,7 @@ func (g copyGuard) accessCommand(cmd access.Command) error {
 	case *access.PutUser:
 		return g.user(c.Name)
 	case *access.DeleteUser:
-		return g.user(c.Name)
+		return cmp.Or(g.user(c.Name), g.rulesOf(c.Name))
 	case *access.ReplaceVerifier: // a cluster with mirrors uses no older command for verifiers
 		return g.user(c.User)
 	case *access.RevokeVerifier:
@@ -139,12 +139,40 @@ func (g copyGuard) rules(list []access.Rule) error {
 		stored[r] = true
 	}
 	for _, r := range list {
-		what := fmt.Sprintf("the rule %q", r)
-		err := cmp.Or(g.checkKey(mirror.RuleKey(r), what), g.check("access_rules", ruleInfo{ops.DescribeRule(r)}, what))
+		err := g.rule(r, fmt.Sprintf("the rule %q", r))
 		if err == nil && !stored[r] {
 			err = g.permission(r.Principal, "")
 		}
 		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (g copyGuard) rule(r access.Rule, what string) error {
+	return cmp.Or(g.checkKey(mirror.RuleKey(r), what), g.check("access_rules", ruleInfo{ops.DescribeRule(r)}, what))
+}
+
+// rulesOf checks the rules that are deleted with a user. A user of this cluster's own can have copied ones.
+func (g copyGuard) rulesOf(user string) error {
+	for _, r := range g.rights.RulesOf(user) {
+		if err := g.rule(r, fmt.Sprintf("deleting the user '%s' would delete its rules, and the rule %q", user, r)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rightsIn checks the permissions and access keys that are deleted with a vhost, which may be this cluster's own.
+func (g copyGuard) rightsIn(tenant string) error {
+	for _, u := range g.rights.Users() {
+		if err := cmp.Or(g.permission(u.Name, tenant), g.topicPermissions(u.Name, tenant, "")); err != nil {
+			return err
+		}
+	}
+	for _, k := range g.rights.AccessKeys() {
+		if err := g.accessCommand(&access.DeleteAccessKey{ID: k.ID}); err != nil && k.Tenant == tenant {
 			return err
 		}
 	}
@@ -156,7 +184,7 @@ func (g copyGuard) routeCommand(cmd route.Command) error {
 	case *route.PutTenant:
 		return g.vhost(c.Name)
 	case *route.DeleteTenant:
-		return g.vhost(c.Name)
+		return cmp.Or(g.vhost(c.Name), g.rightsIn(c.Name))
 	case *route.PutPolicy:
 		return g.policy(c.Tenant, c.Name, c.Operator)
 	case *route.DeletePolicy:
