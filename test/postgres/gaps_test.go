@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"strings"
@@ -134,6 +135,38 @@ func TestPublicationForAllTables(t *testing.T) {
 	w.whilePaused("CREATE TABLE moves (id int PRIMARY KEY DEFERRABLE); ALTER TABLE moves REPLICA IDENTITY FULL")
 	w.awaitStatus("source", "the changes of all tables wait, because the key")
 	w.awaitStatus("source", "waiting to try again")
+}
+
+// The publishing has the earlier transaction id, and ends first. The stream still lacks the row.
+func TestTableFilledWhileItsSchemaIsPublished(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	widen := "ALTER PUBLICATION shop ADD TABLES IN SCHEMA late"
+	if w.sql("shop", "SELECT current_setting('server_version_num')::int < 150000") == "t" {
+		widen = "DROP PUBLICATION shop; CREATE PUBLICATION shop FOR ALL TABLES"
+	}
+	w.sql("shop", "CREATE SCHEMA late; CREATE TABLE t (id int PRIMARY KEY); CREATE PUBLICATION shop FOR TABLE t")
+	w.must("PUT", "/source/config", w.source("shop", settings{"publication.autocreate.mode": "disabled", "snapshot.mode": "no_data"}))
+	w.awaitStatus("source", "streaming")
+	begin := func(sql string) (commit func()) {
+		conn, err := w.db.Connect(context.Background(), "shop")
+		w.check(err)
+		t.Cleanup(func() { conn.Close() })
+		w.check(conn.Run(context.Background(), "BEGIN;"+sql))
+		return func() { w.check(conn.Run(context.Background(), "COMMIT")) }
+	}
+	commitPublishing := begin(widen)
+	commitTable := begin("CREATE TABLE late.filled (id int PRIMARY KEY); INSERT INTO late.filled VALUES (1)")
+	commitPublishing()
+	w.whilePaused()
+	w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "1")
+	commitTable()
+	w.whilePaused("CREATE TABLE late.later (id int PRIMARY KEY); INSERT INTO late.later VALUES (1)")
+	for table, op := range map[string]string{"filled": `"op":"r"`, "later": `"op":"c"`} {
+		if event := string(w.awaitEvents("shop.late."+table, 1)[0].Value); !strings.Contains(event, op) {
+			t.Errorf("the event of %s lacks %s: %s", table, op, event)
+		}
+	}
 }
 
 func TestAttachedPartitions(t *testing.T) {

@@ -42,16 +42,12 @@ func TestOutboxRowIsRoutedOnce(t *testing.T) {
 	w.awaitStatus("source", "streaming")
 	w.whilePaused("CREATE TABLE first PARTITION OF outbox FOR VALUES FROM (0) TO (10)", "INSERT INTO outbox VALUES (1)", "CREATE TABLE other"+columns, "INSERT INTO other VALUES (2)")
 	w.awaitEvents("outbox.event.order", 2)
+	w.awaitStatus("source", `"unacknowledged_losses","number":0`)
 
 	// A snapshot of an attached partition, or after a gap, cannot tell which rows are in the stream.
 	w.whilePaused("CREATE SCHEMA away; CREATE TABLE away.second" + columns + "; INSERT INTO away.second VALUES (11); ALTER TABLE outbox ATTACH PARTITION away.second FOR VALUES FROM (10) TO (20)")
-	w.awaitStatus("source", "may become messages twice")
-	w.must("PATCH", "/source/config", settings{"transforms.o.table.snapshot.repeats": "route"})
-	w.awaitEvents("outbox.event.order", 3)
-	w.must("PATCH", "/source/config", settings{"transforms.o.table.snapshot.repeats": "drop"})
-	w.whilePaused("ALTER PUBLICATION shop SET (publish = 'insert')")
-	w.awaitStatus("source", "the publication was altered")
-	w.awaitStatus("source", `"captured_tables","number":2`)
+	w.awaitStatus("source", `the outbox \"public.outbox\" may have become messages twice`)
+	w.acknowledge(1)
 	w.sql("shop", "INSERT INTO other VALUES (3)")
 	var ids []string
 	for _, r := range w.awaitEvents("outbox.event.order", 4) {
@@ -60,6 +56,32 @@ func TestOutboxRowIsRoutedOnce(t *testing.T) {
 	if got := strings.Join(ids, " "); got != "1 2 11 3" {
 		t.Errorf("the messages have the ids %s", got)
 	}
+}
+
+func TestFirstSnapshotOfAnOutboxWarnsOnlyOfAnOverlap(t *testing.T) {
+	t.Parallel()
+	const columns = " (id int PRIMARY KEY, aggregatetype text DEFAULT 'order', aggregateid text, payload text);"
+	w := newWorld(t)
+	w.sql("shop", "CREATE TABLE first"+columns+"INSERT INTO first VALUES (1); CREATE TABLE wider"+columns+"INSERT INTO wider VALUES (2)")
+	w.must("PUT", "/source/config", w.source("shop", settings{
+		"publication.autocreate.mode": "all_tables", "table.include.list": "public.first", "transforms": "o", "transforms.o.type": "io.debezium.transforms.outbox.EventRouter",
+	}))
+	w.awaitEvents("outbox.event.order", 1)
+	w.sql("shop", "CREATE TABLE busy"+columns)
+	w.whilePaused()
+	w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "1")
+
+	// Only the row of busy is both in the snapshot and in the rest of the stream.
+	w.must("PUT", "/source/pause", nil)
+	w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "0")
+	w.sql("shop", "INSERT INTO busy VALUES (3)")
+	w.must("PATCH", "/source/config", settings{"table.include.list": "public.first,public.wider,public.busy"})
+	w.must("PUT", "/source/resume", nil)
+	w.awaitEvents("outbox.event.order", 4)
+	w.sql("shop", "INSERT INTO wider VALUES (4)")
+	w.awaitEvents("outbox.event.order", 5)
+	w.awaitStatus("source", `the outbox \"public.busy\" may have become messages twice`)
+	w.acknowledge(1)
 }
 
 func TestForgottenSinkCopiesNumbersExactlyAgain(t *testing.T) {

@@ -71,9 +71,7 @@ func (p *pipeline) transform(r *plugin.Record) (keep bool, _ error) {
 				continue
 			}
 		}
-		if keep, err := s.Apply(r, &p.arena); plugin.IsTemporary(err) {
-			return false, fmt.Errorf("%s: %w", s.prefix[:len(s.prefix)-1], err)
-		} else if err != nil {
+		if keep, err := s.Apply(r, &p.arena); err != nil {
 			return false, &recordError{"TRANSFORMATION", s.class, fmt.Errorf("%s: %w", s.prefix[:len(s.prefix)-1], err)}
 		} else if !keep {
 			return false, nil

@@ -46,6 +46,7 @@ func (r sourceRun) Emit(ctx context.Context, emitted *plugin.Record) error {
 	}
 	if c.target = to; err == nil {
 		r.open.list = append(r.open.list, c)
+		emitted.IsMessage = record.IsMessage
 		return nil
 	}
 	r.open.bytes, r.open.headers = r.open.bytes[:bytes], r.open.headers[:headers]

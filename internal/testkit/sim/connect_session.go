@@ -208,11 +208,12 @@ func (s *sourceSession) Evict(ctx context.Context, slot *pgcdc.Slot) error {
 }
 
 // BeginSnapshot implements pgcdc.Snapshots.
-func (s *sourceSession) BeginSnapshot(ctx context.Context, _ []pgcdc.Table) error {
+func (s *sourceSession) BeginSnapshot(ctx context.Context, _ []pgcdc.Table) (pgcdc.LSN, error) {
 	if s.view, s.exported = s.exported, 0; s.view != 0 {
-		return s.run(ctx, func() error { return nil })
+		return s.view, s.run(ctx, func() error { return nil })
 	}
-	return s.afterWriters(ctx, func() { s.view = s.db.end })
+	err := s.afterWriters(ctx, func() { s.view = s.db.end })
+	return s.view, err
 }
 
 // Read implements pgcdc.Snapshots. It is slow, so that faults interrupt it.

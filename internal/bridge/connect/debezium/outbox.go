@@ -24,10 +24,6 @@ var outboxClass = &plugin.TransformClass{
 		{Name: "table.expand.json.payload", Type: plugin.Boolean, Default: "false", Doc: "A payload that is a JSON object becomes a struct."},
 		{Name: "table.json.payload.null.behavior", Default: "ignore", Values: []string{"ignore", "optional_bytes"}, Doc: "Whether that struct keeps the fields that are null."},
 		{Name: "table.op.invalid.behavior", Default: "warn", Values: []string{"warn", "error", "fatal"}, Doc: "An update of the outbox is dropped, or with `fatal` is an error."},
-		{
-			Name: "table.snapshot.repeats", Default: "wait", Values: []string{"wait", "route", "drop"},
-			Doc: "What happens to the rows of a snapshot that [may repeat messages](postgres.md#the-outbox-pattern). `route` is Debezium's behavior.",
-		},
 		{Name: "route.by.field", Default: "aggregatetype", Doc: "The column that chooses the topic."},
 		{Name: "route.topic.regex", Default: "(?<routedByValue>.*)", Doc: "A regular expression for that column."},
 		{Name: "route.topic.replacement", Default: "outbox.event.${routedByValue}", Doc: "The topic, if the expression matches."},
@@ -44,7 +40,6 @@ var outboxClass = &plugin.TransformClass{
 // outbox is the EventRouter.
 type outbox struct {
 	id, key, payload, timestamp, routeBy string
-	repeats                              string
 	placements                           []placement
 	topicPattern                         *regexp.Regexp
 	topicTemplate                        string
@@ -66,7 +61,7 @@ var numberedGroup = regexp.MustCompile(`\$(\d)`)
 func newOutbox(config *plugin.Config) (plugin.Transform, error) {
 	o := &outbox{
 		id: config.String("table.field.event.id"), key: config.String("table.field.event.key"), payload: config.String("table.field.event.payload"),
-		timestamp: config.String("table.field.event.timestamp"), routeBy: config.String("route.by.field"), repeats: config.String("table.snapshot.repeats"),
+		timestamp: config.String("table.field.event.timestamp"), routeBy: config.String("route.by.field"),
 		// In Java, $1x is group 1 and an x.
 		topicTemplate:  numberedGroup.ReplaceAllString(config.String("route.topic.replacement"), "$${$1}"),
 		ignoresMissing: config.String("table.field.additional.missing") == "ignore", expands: config.Bool("table.expand.json.payload"),
@@ -101,11 +96,8 @@ func (o *outbox) Apply(r *plugin.Record, arena *data.Arena) (keep bool, err erro
 		return false, errNoSchema
 	case op == "u" && o.failsOnUpdate:
 		return false, errors.New("a row of the outbox was updated")
-	case op != "c" && op != "r", r.MayRepeat && o.repeats == "drop":
+	case op != "c" && op != "r":
 		return false, nil
-	case r.MayRepeat && o.repeats == "wait":
-		return false, plugin.Temporary(fmt.Errorf("the changes of all tables wait, because a snapshot of the outbox %q has rows that may become messages twice: "+
-			"set this transform's table.snapshot.repeats to route, which loses no message, or to drop, which repeats none", Source(event, "table").Value.Text()))
 	}
 	row, _ := event.Field("after")
 	column := func(name string) data.Datum {
@@ -135,6 +127,7 @@ func (o *outbox) Apply(r *plugin.Record, arena *data.Arena) (keep bool, err erro
 		payload = o.expander.expand(payload, o.payload, arena)
 	}
 	r.Key, r.Value, r.Headers = key, payload, append(r.Headers, plugin.Header{Name: "id", Datum: id})
+	r.IsMessage = true
 	err = o.place(r, row, route, arena)
 	if isEmpty && o.tombstones {
 		r.Value = data.Datum{}

@@ -51,7 +51,8 @@ type Slots interface {
 type Snapshots interface {
 	// BeginSnapshot starts a consistent view of the tables. Every change that the view lacks will be
 	// in the stream, if the tables were published before this call.
-	BeginSnapshot(ctx context.Context, tables []Table) error
+	// end is after the commits of all transactions that the snapshot shows.
+	BeginSnapshot(ctx context.Context, tables []Table) (end LSN, err error)
 	// Read passes each row to visit, which must not keep it. Rows come in the order of the key, and after
 	// the given key unless that is nil. Without a key, all rows come in any order. It leaves out the rows
 	// that the publication's filter excludes.
@@ -116,8 +117,10 @@ type Publication struct {
 	// The description shows all transactions before Horizon, and none that commits after End.
 	Horizon uint32
 	End     LSN
-	// Unfinished is a transaction id from which on no transaction had ended when the description was started.
-	Unfinished uint32
+	// Unstarted is the first transaction id that had not been assigned when the description was complete.
+	Unstarted uint32
+	// SchemasPublished has the transactions that have put schemas into the publication.
+	SchemasPublished []uint32
 }
 
 // Table is a table that a publication could have.

@@ -59,11 +59,9 @@ type emitter struct {
 	nanos int64
 	// repeating is set for a change that is already done. Its events are only counted.
 	repeating bool
-	// mayRepeat is set during a snapshot whose rows may also be in the stream or in an earlier snapshot.
-	mayRepeat bool
-	// emitted counts the records.
-	emitted int64
-	counts  transactionCounts
+	// emitted counts the records, and messages those that came from an outbox.
+	emitted, messages int64
+	counts            transactionCounts
 
 	arena   data.Arena
 	record  plugin.Record
@@ -165,8 +163,12 @@ func (e *emitter) emit(ctx context.Context, topic string, key, value data.Datum,
 	}
 	e.emitted++
 	e.headers = append(e.headers[:0], headers...)
-	e.record = plugin.Record{Topic: topic, Timestamp: e.nanos / 1e6, Key: key, Value: value, Headers: e.headers, MayRepeat: e.mayRepeat}
-	return e.task.Emit(ctx, &e.record)
+	e.record = plugin.Record{Topic: topic, Timestamp: e.nanos / 1e6, Key: key, Value: value, Headers: e.headers}
+	err := e.task.Emit(ctx, &e.record)
+	if e.record.IsMessage {
+		e.messages++
+	}
+	return err
 }
 
 func (e *emitter) structOf(fields ...data.Value) data.Value {

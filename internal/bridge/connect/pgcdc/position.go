@@ -29,8 +29,10 @@ type position struct {
 	// publication is a hash of Publication.Version, and horizon is Publication.Horizon, as of those entries.
 	publication uint64
 	horizon     uint32
-	// streamedFrom is 0, or a transaction id after horizon before which the slot may lack transactions.
+	// streamedFrom is 0, or a transaction id after horizon before which the stream may lack a transaction's changes.
 	streamedFrom uint32
+	// routedBefore is the end of the latest snapshot that has marked a table as routed.
+	routedBefore LSN
 	losses       losses
 	// choice is connector.choice as of the last start.
 	choice uint64
@@ -72,7 +74,7 @@ func (p *position) append(dst []byte) []byte {
 	o := &p.open
 	for _, n := range [...]uint64{
 		uint64(p.lsn), p.system, uint64(p.lastCommit), uint64(o.commit), o.count, uint64(o.xid), uint64(o.change), o.atChange, p.choice, p.reading,
-		uint64(p.readingOID), p.publication, uint64(p.horizon), uint64(p.streamedFrom), p.losses.count, uint64(p.losses.code),
+		uint64(p.readingOID), p.publication, uint64(p.horizon), uint64(p.streamedFrom), uint64(p.routedBefore), p.losses.count, uint64(p.losses.code),
 	} {
 		dst = codec.AppendUvarint(dst, n)
 	}
@@ -108,7 +110,7 @@ func readPosition(b []byte) (p position, err error) {
 	p.lsn, p.system, p.lastCommit = LSN(number()), number(), LSN(number())
 	p.open = openTransaction{LSN(number()), number(), small(), LSN(number()), number()}
 	p.choice, p.reading, p.readingOID, p.publication, p.horizon = number(), number(), small(), number(), small()
-	p.streamedFrom, p.losses.count, p.losses.code = small(), number(), small()
+	p.streamedFrom, p.routedBefore, p.losses.count, p.losses.code = small(), LSN(number()), number(), small()
 	for range r.Count(maxKeyColumns, 1) {
 		p.after = append(p.after, r.String(len(b)))
 	}

@@ -28,8 +28,16 @@ const lacksIdentity = `leaf.relkind = 'r' AND leaf.relreplident <> 'f' AND NOT E
 // databaseQuery also looks at the tables of extensions, which a publication for all tables has.
 const databaseQuery = `
 SELECT pg_snapshot_xmin(pg_current_snapshot())::xid, current_setting('is_superuser') = 'on',
-       (SELECT min(leaf.oid::regclass::text) FROM pg_class leaf WHERE leaf.oid >= 16384 AND leaf.relpersistence = 'p' AND ` + lacksIdentity + `),
-       pg_snapshot_xmax(pg_current_snapshot())::xid`
+       (SELECT min(leaf.oid::regclass::text) FROM pg_class leaf WHERE leaf.oid >= 16384 AND leaf.relpersistence = 'p' AND ` + lacksIdentity + `)`
+
+// endQuery finds the next transaction id without using one up: age counts from it. A snapshot's xmax would not do,
+// because running transactions can have later ids.
+const endQuery = `SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END, age($1::xid)`
+
+const schemasQuery = `SELECT pn.xmin FROM pg_publication_namespace pn JOIN pg_publication p ON p.oid = pn.pnpubid WHERE p.pubname = $1`
+
+// firstWithSchemas is the first server version that can publish schemas.
+const firstWithSchemas = 150000
 
 // attachments changes when the table c, or a partitioned table above it, is detached or attached.
 const attachments = `(SELECT string_agg(i.xmin::text, ' ' ORDER BY i.inhrelid) FROM pg_partition_ancestors(c.oid) a JOIN pg_inherits i ON i.inhrelid = a.relid)`
@@ -87,7 +95,7 @@ FROM pg_class c WHERE c.relispartition AND c.relkind IN ('r', 'f') ORDER BY c.oi
 // Publication implements Catalog.
 func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, error) {
 	p := Publication{ViaRoot: viaRoot}
-	database, err := s.sql.Command(ctx, databaseQuery, 4)
+	database, err := s.sql.Command(ctx, databaseQuery, 3)
 	if err != nil {
 		return p, err
 	}
@@ -98,7 +106,7 @@ func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, e
 	for _, r := range rows {
 		p = Publication{Exists: true, Ours: r.Bool(0), Owned: r.Bool(1), AllTables: r.Bool(2), ViaRoot: r.Bool(3), Omits: strings.Fields(r[4]), Version: r[5]}
 	}
-	p.Horizon, p.Superuser, p.WithoutIdentity, p.Unfinished = uint32(database.Int(0)), database.Bool(1), database[2], uint32(database.Int(3))
+	p.Horizon, p.Superuser, p.WithoutIdentity = uint32(database.Int(0)), database.Bool(1), database[2]
 	if err = s.listTables(ctx, &p); err == nil && p.ViaRoot {
 		err = s.listPartitions(ctx, &p)
 	}
@@ -108,18 +116,24 @@ func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, e
 	if err != nil {
 		return p, plugin.Temporary(err) // a table may have been dropped during the query
 	}
-	end, err := s.sql.Command(ctx, "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END", 1)
-	if err == nil {
-		p.End = pgoutput.ParseLSN(end[0])
+	rows, err = s.sql.Query(ctx, endQuery, p.Horizon)
+	for _, r := range rows {
+		p.End, p.Unstarted = pgoutput.ParseLSN(r[0]), p.Horizon+uint32(r.Int(1))
 	}
 	return p, err
 }
 
 func (s *session) listTables(ctx context.Context, p *Publication) error {
-	const firstWithSchemas = 150000
 	published, memberships := "NULL", "NULL"
 	if s.version >= firstWithSchemas {
 		published, memberships = schemaPublished, schemaMemberships
+		schemas, err := s.sql.Query(ctx, schemasQuery, s.publication)
+		if err != nil {
+			return err
+		}
+		for _, r := range schemas {
+			p.SchemasPublished = append(p.SchemasPublished, uint32(r.Int(0)))
+		}
 	}
 	rows, err := s.sql.Query(ctx, fmt.Sprintf(tablesQuery, published, memberships), s.publication, p.ViaRoot)
 	for _, r := range rows {

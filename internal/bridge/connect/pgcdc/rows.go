@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/pgoutput"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
 )
@@ -31,7 +32,7 @@ SELECT (SELECT count(*) FROM pg_class WHERE (oid = ANY ($1::oid[]) OR relisparti
        set_config('search_path', (SELECT 'pg_catalog,' || string_agg(DISTINCT opcnamespace::regnamespace::text, ',') FROM pg_opclass), true)`
 
 // BeginSnapshot implements Snapshots.
-func (s *session) BeginSnapshot(ctx context.Context, tables []Table) error {
+func (s *session) BeginSnapshot(ctx context.Context, tables []Table) (LSN, error) {
 	oids := make([]string, len(tables))
 	for i, t := range tables {
 		oids[i] = fmt.Sprint(t.OID)
@@ -41,17 +42,24 @@ func (s *session) BeginSnapshot(ctx context.Context, tables []Table) error {
 	if s.exported != "" {
 		begin += "SET TRANSACTION SNAPSHOT " + literal(s.exported) + ";"
 	} else if err := s.awaitWriters(ctx, list); err != nil {
-		return err
+		return 0, err
 	}
 	s.exported = ""
 	if err := s.sql.Run(ctx, begin+"LOCK TABLE "+sqlList(tables...)+" IN ACCESS SHARE MODE"); err != nil {
-		return plugin.Temporary(fmt.Errorf("start a snapshot: %w", err)) // a table may just have been dropped
+		return 0, plugin.Temporary(fmt.Errorf("start a snapshot: %w", err)) // a table may just have been dropped
 	}
 	rows, err := s.sql.Query(ctx, prepareQuery, list)
-	if err == nil && (len(rows) != 1 || rows[0].Int(0) > 0) {
-		return plugin.Temporary(errors.New("a table was rewritten while the snapshot started"))
+	if err != nil {
+		return 0, err
 	}
-	return err
+	if len(rows) != 1 || rows[0].Int(0) > 0 {
+		return 0, plugin.Temporary(errors.New("a table was rewritten while the snapshot started"))
+	}
+	end, err := s.sql.Command(ctx, "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END", 1)
+	if err != nil {
+		return 0, err
+	}
+	return pgoutput.ParseLSN(end[0]), nil
 }
 
 // awaitWriters waits for the transactions that are writing to tables. Publishing a table does not

@@ -86,9 +86,7 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask) (err er
 	if err := r.openSlot(ctx); err != nil {
 		return err
 	}
-	due, err := r.track(ctx, &p, captured, func(t Table) bool {
-		return takenOver && !slices.ContainsFunc(added, func(a Table) bool { return a.OID == t.OID })
-	})
+	due, err := r.track(ctx, &p, captured, added, takenOver)
 	if err != nil {
 		return err
 	}
@@ -222,18 +220,25 @@ func (r *run) openSlot(ctx context.Context) error {
 	if slot != nil && r.recovers && r.slotProblem(slot) == "" && slot.Confirmed > r.at.lsn {
 		r.recoverFrom("was ahead of the connector")
 		r.at.lsn = slot.Confirmed
+		if err := r.markStreamStart(ctx); err != nil {
+			return err
+		}
 	}
 	return r.checkSlot(slot)
 }
 
-// createSlot also notes which transactions the stream has for certain. A table that was created while the slot
-// waited is missing from the last look at the catalog, and its first rows from the stream.
 func (r *run) createSlot(ctx context.Context) (err error) {
 	if r.at.lsn, err = r.db.CreateSlot(ctx); err != nil {
 		return err
 	}
+	return r.markStreamStart(ctx)
+}
+
+// markStreamStart notes which transactions a new or moved slot has for certain. A table that was created before
+// can be missing from the last look at the catalog, and its first rows from the stream.
+func (r *run) markStreamStart(ctx context.Context) error {
 	p, err := r.db.Publication(ctx, r.viaRoot)
-	r.at.streamedFrom = p.Unfinished
+	r.at.streamedFrom = p.Unstarted
 	return err
 }
 

@@ -23,6 +23,8 @@ const (
 // it is the last of its table and of the snapshot.
 type snapshot struct {
 	*run
+	// end is after the commits of all transactions that the snapshot shows.
+	end LSN
 	// held is the row that waits, of heldTable, which is nil before the first row.
 	heldTable *reading
 	held      []pgoutput.Cell
@@ -45,6 +47,8 @@ type reading struct {
 	orderCells  []int
 	fingerprint uint64
 	begun       bool
+	// startsOver says that an interrupted snapshot cannot be continued, and hasMessages that a row has become a message.
+	startsOver, hasMessages bool
 }
 
 // readTables takes a snapshot of tables. The stream waits meanwhile: otherwise a row of the snapshot
@@ -55,18 +59,16 @@ func (r *run) readTables(ctx context.Context, tables []Table) error {
 		return nil
 	}
 	r.show("starting a snapshot, which waits for the transactions that write to its tables")
-	if err := r.db.BeginSnapshot(ctx, tables); err != nil {
+	end, err := r.db.BeginSnapshot(ctx, tables)
+	if err != nil {
 		return err
 	}
 	r.task.Report(nil)
 	r.origin = origin{micros: r.task.Now().UnixMicro(), lsn: r.at.lsn}
 	r.nanos = r.task.Now().UnixNano()
-	r.mayRepeat = !r.firstSlot
-	defer func() { r.mayRepeat = false }()
-	s := &snapshot{run: r}
+	s := &snapshot{run: r, end: end}
 	readings := make([]*reading, len(tables))
 	for i, t := range tables {
-		var err error
 		if readings[i], err = s.prepare(ctx, t); err != nil {
 			return err
 		}
@@ -106,6 +108,7 @@ func (s *snapshot) prepare(ctx context.Context, name Table) (*reading, error) {
 		}
 	}
 	t.fingerprint = fingerprint(name, t.order)
+	t.startsOver = s.at.readingOID == t.OID && (t.order == nil || t.fingerprint != s.at.reading)
 	return t, nil
 }
 
@@ -150,8 +153,13 @@ func (s *snapshot) release(ctx context.Context, next *reading) error {
 			return err
 		}
 		s.origin.snapshot = data.String(s.marker(t, next))
+		messages := s.messages
 		if err := s.event(ctx, t.table, "r", nil, values); err != nil {
 			return err
+		}
+		if s.messages != messages && !t.hasMessages {
+			t.hasMessages = true
+			s.routedRow(t)
 		}
 		t.begun = true
 		s.rows++

@@ -177,7 +177,10 @@ func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
 			s.arena.Reset()
 			err = s.event(ctx, t, "t", nil, nil)
 		default:
-			err = s.change(ctx, t, m, s.db)
+			messages := s.messages
+			if err = s.change(ctx, t, m, s.db); s.commit < s.at.routedBefore && s.messages != messages {
+				s.routedInsert(t.Table)
+			}
 		}
 		if err != nil {
 			return err
@@ -247,11 +250,11 @@ func (s *stream) showLag() {
 
 // findTables publishes the tables that have come to match the filters, and ends the session if a snapshot is due.
 func (s *stream) findTables(ctx context.Context) error {
-	p, captured, _, err := s.publish(ctx)
+	p, captured, added, err := s.publish(ctx)
 	if err != nil {
 		return err
 	}
-	due, err := s.track(ctx, &p, captured, nil)
+	due, err := s.track(ctx, &p, captured, added, false)
 	if err != nil {
 		return err
 	}

@@ -44,6 +44,10 @@ const (
 	fullIdentity
 	// joined: the partition is new in a table that was already captured, and waits for its snapshot.
 	joined
+	// unstreamed: the table waits for its first snapshot, and no earlier event has had its rows.
+	unstreamed
+	// routed: that snapshot has turned rows into messages, which inserts before position.routedBefore may repeat.
+	routed
 )
 
 // tracked is a table, or a partition that is published through its root, as the catalog last showed it.
@@ -103,6 +107,8 @@ type rewrite struct {
 type comparison struct {
 	*run
 	p *Publication
+	// added has the tables that the connector has just published.
+	added []Table
 	// old has the entries that no captured table has claimed yet.
 	old map[identity]tracked
 	// altered says that the publication is not the one of the last look, or has other parameters.
@@ -111,18 +117,18 @@ type comparison struct {
 	unexplained map[identity]rewrite
 }
 
-// track updates the position's tables, notes the gaps, and returns the tables whose snapshot is due. adopts
-// reports whether another connector has read a table that is not tracked; it may be nil.
-func (r *run) track(ctx context.Context, p *Publication, captured []Table, adopts func(Table) bool) (due []Table, err error) {
+// track updates the position's tables, notes the gaps, and returns the tables whose snapshot is due. takenOver
+// says that another connector has read the tables that are not tracked, but for those just added.
+func (r *run) track(ctx context.Context, p *Publication, captured, added []Table, takenOver bool) (due []Table, err error) {
 	version := xxhash.Sum64String(p.Version)
-	c := &comparison{run: r, p: p, old: map[identity]tracked{}, altered: r.at.system != 0 && version != r.at.publication, unexplained: map[identity]rewrite{}}
+	c := &comparison{run: r, p: p, added: added, old: map[identity]tracked{}, altered: r.at.system != 0 && version != r.at.publication, unexplained: map[identity]rewrite{}}
 	for _, e := range r.at.tables {
 		c.old[e.identity()] = e
 	}
 	r.recheckAt = 0
 	var entries []tracked
 	for _, t := range captured {
-		e, isNew, err := c.table(ctx, t, adopts != nil && adopts(t))
+		e, isNew, err := c.table(ctx, t, takenOver && !hasTable(added, t))
 		if err != nil {
 			return nil, err
 		}
@@ -142,14 +148,25 @@ func (r *run) track(ctx context.Context, p *Publication, captured []Table, adopt
 		}
 	}
 	r.at.tables, r.at.publication, r.rewrites = append(entries, c.leftOver()...), version, c.unexplained
-	if len(r.rewrites) == 0 {
-		r.at.horizon = p.Horizon
-	}
-	if !precedes(r.at.horizon, r.at.streamedFrom) {
-		r.at.streamedFrom = 0
-	}
+	c.moveHorizon()
 	r.at.choice = r.choice
 	return due, nil
+}
+
+// moveHorizon sets the bounds by which the next look judges new tables. If the publication has come to cover more,
+// a transaction that is still running may have created and filled a table before that.
+func (c *comparison) moveHorizon() {
+	at := &c.at
+	widened := at.system == 0 || c.altered || slices.ContainsFunc(c.p.SchemasPublished, func(xid uint32) bool { return !precedes(xid, at.horizon) })
+	if widened && (at.streamedFrom == 0 || precedes(at.streamedFrom, c.p.Unstarted)) {
+		at.streamedFrom = c.p.Unstarted
+	}
+	if len(c.rewrites) == 0 {
+		at.horizon = c.p.Horizon
+	}
+	if !precedes(at.horizon, at.streamedFrom) {
+		at.streamedFrom = 0
+	}
 }
 
 // table returns the entry of a captured table. isNew says that the entry starts over, so that it also stands
@@ -164,6 +181,9 @@ func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracke
 	case !known && c.altered:
 		return c.restart(e, stale), true, nil
 	case !known:
+		if c.isUnstreamed(t) {
+			e.marks = unstreamed
+		}
 		return c.restart(e, unread), true, nil
 	case old.oid != e.oid:
 		cause = "another table has taken its name"
@@ -191,15 +211,20 @@ func (c *comparison) needsFirstSnapshot(t Table) bool {
 	if c.at.choice != c.choice { // the first start, or wider filters
 		return c.snapshots
 	}
-	// A publication for all tables, or for its schema, has streamed a new table from its first row on.
+	// The stream has all rows of a table that was created after an earlier look had found it covered by the publication.
 	covered := c.p.AllTables || t.SchemaPublished != 0 && precedes(t.SchemaPublished, c.at.horizon)
-	isNew := t.Created != 0 && !precedes(t.Created, c.at.horizon) && (c.at.streamedFrom == 0 || !precedes(t.Created, c.at.streamedFrom))
-	if covered && isNew && !c.altered && !t.Partitioned {
+	createdLater := t.Created != 0 && !precedes(t.Created, cmp.Or(c.at.streamedFrom, c.at.horizon))
+	if covered && createdLater && !c.altered && !t.Partitioned {
 		return false
 	}
 	// In every snapshot.mode, since the table's first changes were not streamed. Under a publication that
 	// the user manages it may be an old table, unless it is a partition.
-	return c.snapshots || t.Readable && (c.manages(c.p) || c.p.AllTables || t.SchemaPublished != 0 && isNew || t.IsPartition)
+	return c.snapshots || t.Readable && (c.manages(c.p) || c.p.AllTables || t.SchemaPublished != 0 && c.mayBeNew(t) || t.IsPartition)
+}
+
+// mayBeNew reports whether a table can have been created since the last look.
+func (c *comparison) mayBeNew(t Table) bool {
+	return t.Created == 0 || !precedes(t.Created, c.at.horizon)
 }
 
 // partition returns the entry of a partition. The stream lacks the rows that it had when it was attached.
@@ -264,6 +289,9 @@ func (c *comparison) claim(e *tracked) (old tracked, known bool) {
 	old, known = c.old[e.identity()]
 	if delete(c.old, e.identity()); old.since <= c.at.lsn {
 		old.since = 0
+	}
+	if c.at.routedBefore <= c.at.lsn {
+		old.marks &^= routed
 	}
 	return old, known
 }
@@ -351,10 +379,19 @@ func (c *comparison) leftOver() (kept []tracked) {
 // finish marks tables and partitions whose snapshot is complete.
 func (p *position) finish(tables []Table) {
 	for _, t := range tables {
-		i := slices.IndexFunc(p.tables, func(e tracked) bool { return e.oid == t.OID && e.partition == t.Partition && e.state != gone })
-		p.tables[i].state = current
-		p.tables[i].marks &^= joined
+		e := p.entry(t)
+		e.state, e.marks = current, e.marks&^(joined|unstreamed)
 	}
+}
+
+// entry returns the entry of a captured table or partition, or nil.
+func (p *position) entry(t Table) *tracked {
+	for i := range p.tables {
+		if e := &p.tables[i]; e.oid == t.OID && e.partition == t.Partition && e.state != gone {
+			return e
+		}
+	}
+	return nil
 }
 
 // sawTable takes the name and the replica identity that a table has in a transaction of the stream.

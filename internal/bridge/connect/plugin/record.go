@@ -17,8 +17,9 @@ type Record struct {
 	Key, Value data.Datum
 	// Headers that a sink receives are strings, or bytes if they are not UTF-8.
 	Headers []Header
-	// MayRepeat says that a source cannot rule out another record for the same change, earlier or later.
-	MayRepeat bool
+	// IsMessage says that a transform has turned a change event into an application's message, for which
+	// a repeat matters.
+	IsMessage bool
 }
 
 // Header is a header of a record.
@@ -44,7 +45,6 @@ type Transform interface {
 	// Apply changes a record, or returns false to drop it. It may assign r's fields and append to
 	// r.Headers, but must not write to the memory that values or existing headers occupy: it builds new
 	// values in the arena. The same input must give the same output, because a sink may read a record
-	// twice. An error is subject to errors.tolerance, and must not quote the record's data. One that is
-	// marked with Temporary makes the connector wait instead.
+	// twice. An error is subject to errors.tolerance, and must not quote the record's data.
 	Apply(r *Record, arena *data.Arena) (keep bool, err error)
 }

@@ -38,7 +38,8 @@ type SourceTask interface {
 	// a run no commit is pending, so the run continues from there. The result must not be changed.
 	Committed() []byte
 	// Emit transforms and converts a record, and keeps nothing of r or its memory. It ignores
-	// back-pressure, and blocks only to create a topic or to register a schema.
+	// back-pressure, and blocks only to create a topic or to register a schema. If it takes the record,
+	// it sets r.IsMessage as the transforms have.
 	Emit(ctx context.Context, r *Record) error
 	// Advance says that position, which it copies, follows all records emitted so far. The records since
 	// the last Advance are committed together or not at all, and wait in memory until this call. It is
