@@ -122,12 +122,24 @@ func showRecovered(w io.Writer, r *apitypes.Recovered) error {
 	if r.Warning != "" {
 		fmt.Fprintln(&text, r.Warning)
 	}
-	if len(r.OpenTransactions) > 0 {
-		text.WriteString("these transactions were left open, and hold back read_committed consumers; end each one:\n")
+	if len(r.Transactions) > 0 {
+		text.WriteString("these Kafka transactions were affected:\n")
 	}
-	for _, t := range r.OpenTransactions {
-		fmt.Fprintf(&text, "  kafka-transactions.sh --bootstrap-server HOST:PORT abort --topic %s --partition %d --start-offset %d\n", t.Topic, t.Partition, t.StartOffset)
+	for i := range r.Transactions {
+		fmt.Fprintf(&text, "  %s\n", describeRecoveredTransaction(&r.Transactions[i]))
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+func describeRecoveredTransaction(t *apitypes.RecoveredTransaction) string {
+	switch {
+	case t.Outcome == "fenced":
+		return fmt.Sprintf("aborted and fenced: transactional id %q (producer %d)", t.TransactionalID, t.Producer)
+	case t.Outcome == "incomplete":
+		return fmt.Sprintf("committed before the recovery, and may lack parts: transactional id %q (producer %d)", t.TransactionalID, t.Producer)
+	case t.Partition != nil:
+		return fmt.Sprintf("%s: the records of producer %d in topic %q, partition %d", t.Outcome, t.Producer, t.Topic, *t.Partition)
+	}
+	return fmt.Sprintf("%s: the offsets of producer %d in group %q", t.Outcome, t.Producer, t.Group)
 }

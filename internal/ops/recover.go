@@ -3,17 +3,24 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// recoverTime bounds how long RecoverShard waits for the shard's new leader.
-const recoverTime = time.Minute
+const (
+	// recoverTime bounds how long RecoverShard waits for the shard's new leader, and sweepTime how long it
+	// waits within that for transactions to be ended. It asks about those every sweepPoll.
+	recoverTime = time.Minute
+	sweepTime   = 15 * time.Second
+	sweepPoll   = 50 * time.Millisecond
+)
 
 // PlanRecovery says what RecoverShard would do, and changes nothing. It is a Conflict if the shard has
 // a majority, or cannot be recovered.
@@ -73,21 +80,39 @@ func (o *Operator) RecoverShard(ctx context.Context, id record.ShardID, asked ap
 	if err := o.node.Members().Recover(ctx, plan); err != nil {
 		return r, err
 	}
-	r.OpenTransactions = []apitypes.OpenTransaction{}
-	if len(r.AlsoLost) > 0 {
-		r.Warning = "open transactions are listed when the last shard is recovered"
-		return r, nil
-	}
-	open, err := broker.AwaitValueContext(ctx, o.broker.Groups.AbandonedTransactions)
-	if err != nil {
-		r.Warning = "the open transactions could not be listed, so look for them with 'kafka-transactions.sh find-hanging': " + err.Error()
-	}
-	for _, t := range firstReported(open) {
-		if p := o.broker.Jobs.Partition(t.Partition); p != nil && p.Topic() != nil {
-			r.OpenTransactions = append(r.OpenTransactions, apitypes.OpenTransaction{
-				Topic: cmp.Or(p.Topic().Spelled, p.Topic()).Name, Partition: p.Number(), Producer: t.Producer, Epoch: t.Epoch, StartOffset: int64(t.First),
-			})
+	r.Transactions = []apitypes.RecoveredTransaction{}
+	switch {
+	case len(r.AlsoLost) > 0:
+		r.Warning = "the transactions that were left open are ended, and listed, when the last shard is recovered"
+	case id != record.MetadataShard:
+		if r.Transactions, err = o.recoveredTransactions(ctx); err != nil {
+			r.Warning = "the transactions that were left open are ended once every shard has a leader, and the nodes' logs then list them: " + err.Error()
 		}
 	}
 	return r, nil
+}
+
+// recoveredTransactions waits until the shards have ended the transactions that a recovery affects.
+func (o *Operator) recoveredTransactions(ctx context.Context) ([]apitypes.RecoveredTransaction, error) {
+	ctx, cancel := context.WithTimeout(ctx, sweepTime)
+	defer cancel()
+	ended, err := broker.AwaitValueContext(ctx, o.broker.Groups.RecoveredTransactions)
+	for errors.Is(err, coordinator.ErrRecoveryPending) && ctx.Err() == nil {
+		time.Sleep(sweepPoll)
+		ended, err = broker.AwaitValueContext(ctx, o.broker.Groups.RecoveredTransactions)
+	}
+	list := []apitypes.RecoveredTransaction{}
+	for _, e := range firstReported(ended) {
+		t := apitypes.RecoveredTransaction{Outcome: e.Outcome.String(), Producer: e.Producer, TransactionalID: e.ID, Group: e.Group}
+		if e.Partition != 0 {
+			p := o.broker.Jobs.Partition(e.Partition)
+			if p == nil || p.Topic() == nil {
+				continue
+			}
+			number := p.Number()
+			t.Topic, t.Partition = cmp.Or(p.Topic().Spelled, p.Topic()).Name, &number
+		}
+		list = append(list, t)
+	}
+	return list, err
 }

@@ -64,7 +64,7 @@ func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coor
 	c := &Coordinator{node: n, catalog: catalog, definitions: d, settings: s}
 	n.RegisterQuery(func() shard.Query { return &surveyQuery{co: c} })
 	n.RegisterQuery(func() shard.Query { return &summaryQuery{co: c} })
-	n.RegisterQuery(func() shard.Query { return new(openQuery) })
+	n.RegisterQuery(func() shard.Query { return new(outcomesQuery) })
 	n.RegisterQuery(func() shard.Query { return new(endsQuery) })
 	return c, Hooks{c}
 }
@@ -75,7 +75,7 @@ type Hooks struct{ c *Coordinator }
 
 // Components returns the parts of a shard that hold its groups and transactions.
 func (h Hooks) Components(s *shard.Shard) []shard.Component {
-	return []shard.Component{newGroups(h.c, s), newTxns(h.c, s)}
+	return []shard.Component{newGroups(h.c, s), newTxns(h.c, s.ID(), s)}
 }
 
 // groupsIn returns the groups of a data shard, or nil for the Home of a node without a catalog.
@@ -154,4 +154,6 @@ const (
 	// endTimeout is how long an EndTransaction waits for its decision to be
 	// applied.
 	endTimeout = 5 * time.Second
+	// sweepBatch is how many open transactions a leader asks the coordinators about at a time.
+	sweepBatch = 256
 )

@@ -38,10 +38,14 @@ func (co *Coordinator) withSpareProducerID(id string, refused func(txn.Reply, er
 		return
 	}
 	s.Post(func() {
-		switch {
+		t := co.txnsIn(home)
+		switch _, behind := t.unfollowed(); {
 		case !s.Leads():
 			refused(txn.Reply{}, replica.ErrNotLeader)
-		case !co.txnsIn(home).state.NeedsProducer(id):
+		case behind: // the transaction may have lost a part, and is then about to be aborted
+			t.followRecoveries()
+			refused(txn.Reply{}, txn.ErrConcurrent)
+		case !t.state.NeedsProducer(id):
 			fn(s, -1)
 		default:
 			co.AllocateProducerID(func(spare int64, err error) {

@@ -17,6 +17,7 @@ import (
 // their decisions (commit or abort) to partitions and groups. The shard's loop owns it.
 type txns struct {
 	all   *Coordinator
+	id    record.ShardID
 	s     Shard
 	state *txn.State
 	fx    txn.Effects
@@ -29,6 +30,8 @@ type txns struct {
 	// leadership counts leader changes, so that work from an earlier leadership can be
 	// abandoned.
 	leadership int
+	// following is set while an attempt of followRecoveries is under way.
+	following bool
 }
 
 // endWait is an EndTransaction under way.
@@ -50,8 +53,8 @@ func (w *endWait) finish(r txn.Reply, err error) {
 	w.done(r, err)
 }
 
-func newTxns(all *Coordinator, s Shard) *txns {
-	t := &txns{all: all, s: s, waiting: map[string][]*endWait{}}
+func newTxns(all *Coordinator, id record.ShardID, s Shard) *txns {
+	t := &txns{all: all, id: id, s: s, waiting: map[string][]*endWait{}}
 	t.Reset()
 	return t
 }
@@ -120,6 +123,9 @@ func (t *txns) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 		for _, id := range t.state.Deciding() {
 			t.send(id)
 		}
+	}
+	if self {
+		t.followRecoveries()
 	}
 }
 

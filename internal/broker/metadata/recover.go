@@ -5,6 +5,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
 // CatalogRevision passes done the revision of this node's catalog, on the group's loop.
@@ -25,7 +26,9 @@ func (h Hooks) RecoveryEntry(cmd *member.Recover, done func(body []byte)) {
 			shard.EndCommand(body, start)
 		}
 		if cmd.Shard != record.MetadataShard {
-			add(shard.KindTopic, m.catalog.Recover(cmd.Shard, m.members.Snapshot().Recovery(cmd.Shard).Count).AppendTo)
+			count := m.members.Snapshot().Recovery(cmd.Shard).Count
+			add(shard.KindTopic, m.catalog.Recover(cmd.Shard, count).AppendTo)
+			add(shard.KindTxn, (&txn.Recovered{Shard: cmd.Shard, Count: count, Own: true}).AppendTo)
 			done(body)
 			return
 		}

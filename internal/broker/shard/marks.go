@@ -161,7 +161,7 @@ func (s *Shard) endTransaction(e *replica.Entry, m *Mark, h *record.Header, p *P
 	}
 	s.producers.Fence(e.Now, p.id, m.Producer, m.Epoch, m.coordinator)
 	enlisted, wrote := p.state.Ends(m.Producer, m.Epoch, m.Number)
-	if !enlisted {
+	if !enlisted || s.missedMarker(m, p) {
 		return nil
 	}
 	p.txnProducers.remove(m.Producer)
@@ -180,4 +180,25 @@ func (s *Shard) endTransaction(e *replica.Entry, m *Mark, h *record.Header, p *P
 	}
 	s.topics.End(e.Now, p.state, m.Producer, m.Commit, marker)
 	return nil
+}
+
+// missedMarker reports whether a coordinator's commit finds the records of an earlier transaction, whose marker
+// a recovery has lost. Those may have been aborted, so they are left to the search for orphans.
+func (s *Shard) missedMarker(m *Mark, p *Partition) bool {
+	if !m.Commit || m.Number == math.MaxUint64 || s.topics.Recoveries() == 0 {
+		return false
+	}
+	t, _ := p.state.Transaction(m.Producer)
+	return t.Number < m.Number && t.First >= 0
+}
+
+// TransactionEpoch reports whether a producer is enlisted in a partition with the given transaction, and returns
+// the lowest epoch of a Mark that can end it. Only the shard's loop may call it.
+func (s *Shard) TransactionEpoch(id record.PartitionID, producer int64, number uint64) (epoch int16, open bool) {
+	p := s.parts[id]
+	if p == nil {
+		return 0, false
+	}
+	t, enlisted := p.state.Transaction(producer)
+	return max(t.Epoch, s.producers.Epoch(id, producer)), enlisted && t.Number == number
 }

@@ -55,7 +55,7 @@ const (
 	QueryTiered
 	QueryTierUsage
 	QueryTierObjects
-	QueryOpenTransactions
+	QueryTransactionOutcomes
 	QueryMirrorPositions
 	QueryMirrorRecords
 	QueryMirrorState

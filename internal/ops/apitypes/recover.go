@@ -36,17 +36,22 @@ type Recover struct {
 // Recovered is the result of a recovery.
 type Recovered struct {
 	Recovery `yaml:",inline"`
-	// OpenTransactions lists the first 1,000 transactions, of all shards, that no coordinator will end.
-	OpenTransactions []OpenTransaction `json:"openTransactions" yaml:"openTransactions"`
+	// Transactions lists the first 1,000 transactions, of all shards, that the recovery has affected. Shards
+	// that were lost together share one list, which comes with the last of them.
+	Transactions []RecoveredTransaction `json:"transactions" yaml:"transactions"`
 	// Warning says why they could not be listed.
 	Warning string `json:"warning,omitempty" yaml:"warning,omitempty"`
 }
 
-// OpenTransaction is a transaction that holds back the readers of committed records in one partition.
-type OpenTransaction struct {
-	Topic       string `json:"topic" yaml:"topic"`
-	Partition   int32  `json:"partition" yaml:"partition"`
-	Producer    int64  `json:"producer" yaml:"producer"`
-	Epoch       int16  `json:"epoch" yaml:"epoch"`
-	StartOffset int64  `json:"startOffset" yaml:"startOffset"`
+// RecoveredTransaction is a Kafka transaction that a recovery has affected.
+type RecoveredTransaction struct {
+	// Outcome is "fenced" if the coordinator has aborted the transaction, and "incomplete" if it was already being
+	// committed; both have a TransactionalID. It is "aborted" or "committed" for a transaction that was left open
+	// in one partition, or in one group's offsets.
+	Outcome         string `json:"outcome" yaml:"outcome"`
+	Producer        int64  `json:"producer" yaml:"producer"`
+	TransactionalID string `json:"transactionalId,omitempty" yaml:"transactionalId,omitempty"`
+	Topic           string `json:"topic,omitempty" yaml:"topic,omitempty"`
+	Partition       *int32 `json:"partition,omitempty" yaml:"partition,omitempty"`
+	Group           string `json:"group,omitempty" yaml:"group,omitempty"`
 }

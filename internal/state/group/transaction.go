@@ -210,6 +210,29 @@ func (s *State) Unstable(group string, topic record.TopicID, partition int32) bo
 	return false
 }
 
+// OpenTransactions returns the Enlist of each transaction that may yet commit offsets, ordered by group and
+// producer.
+func (s *State) OpenTransactions() (open []Enlist) {
+	for _, g := range s.sorted() {
+		for _, t := range g.sortedTxns() {
+			if t.open {
+				open = append(open, Enlist{Group: g.id, Producer: t.producer, Epoch: t.epoch, Number: t.number})
+			}
+		}
+	}
+	return open
+}
+
+// TransactionEpoch reports whether a producer's transaction is open in a group, and returns its epoch.
+func (s *State) TransactionEpoch(group string, producer int64, number uint64) (epoch int16, open bool) {
+	if g := s.groups[group]; g != nil {
+		if t := g.txns[producer]; t != nil && t.open && t.number == number {
+			return t.epoch, true
+		}
+	}
+	return 0, false
+}
+
 func (g *group) sortedTxns() []*txn {
 	all := make([]*txn, 0, len(g.txns))
 	for _, t := range g.txns {

@@ -154,6 +154,14 @@ func (p *Partition) Aborted() []Aborted {
 	return slices.Clip(p.txns.aborted)
 }
 
+// Transaction returns the transaction that a producer is enlisted with, if any.
+func (p *Partition) Transaction(producer int64) (Transaction, bool) {
+	if t := p.txns.enlisted[producer]; t != nil {
+		return *t, true
+	}
+	return Transaction{}, false
+}
+
 // Transactions returns the transactions that producers are enlisted with, ordered
 // by producer.
 func (p *Partition) Transactions() []Transaction {

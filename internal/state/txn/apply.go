@@ -20,6 +20,12 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 	case *Complete:
 		s.complete(now, c, fx)
 		return Reply{}
+	case *Recovered:
+		s.recovered(now, c, fx)
+		return Reply{}
+	case *Swept:
+		s.sweep(c)
+		return Reply{}
 	}
 	panic(fmt.Sprintf("txn: a command of type %T", c))
 }

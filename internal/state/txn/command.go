@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Command is one of the commands below.
+// Command is one of the commands below, or of recovery.go.
 type Command interface {
 	// AppendTo appends the command's encoding, which Decode reads.
 	AppendTo(dst []byte) []byte
@@ -75,7 +75,7 @@ func (c *Add) id() string      { return c.ID }
 func (c *End) id() string      { return c.ID }
 func (c *Complete) id() string { return c.ID }
 
-// Check validates a command against the limits that do not depend on state. It must be called
+// Check validates a client's command against the limits that do not depend on state. It must be called
 // before proposing. Errors: ErrInvalid, ErrInvalidTimeout, ErrTooMany.
 func Check(c Command) error {
 	if id := c.id(); id == "" || len(id) > MaxName {
@@ -119,10 +119,12 @@ func sane(producer int64, epoch int16) bool { return producer >= -1 && epoch >= 
 
 // The first byte of a command. A new layout gets a new number.
 const (
-	kindInit     = 1
-	kindAdd      = 2
-	kindEnd      = 3
-	kindComplete = 4
+	kindInit      = 1
+	kindAdd       = 2
+	kindEnd       = 3
+	kindComplete  = 4
+	kindRecovered = 5
+	kindSwept     = 6
 )
 
 // AppendTo implements Command.
@@ -195,6 +197,14 @@ func Decode(b []byte) (Command, error) {
 		}
 	case kindComplete:
 		c = &Complete{ID: r.String(MaxName), Number: r.Uvarint(math.MaxUint64)}
+	case kindRecovered:
+		x := new(Recovered)
+		r.Fields(x.fields)
+		c = x
+	case kindSwept:
+		x := new(Swept)
+		r.Fields(x.fields)
+		c = x
 	default:
 		r.Fail("a command of kind %d", kind)
 	}

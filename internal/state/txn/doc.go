@@ -19,4 +19,10 @@
 // epoch with every transaction; the decision carries that epoch to the partitions, so that no
 // write of the old transaction can follow. An abort by the coordinator, after a timeout or a
 // producer restart, always bumps the epoch.
+//
+// # Recoveries
+//
+// After a shard has gone back in time, [Recovered] aborts the transactions that may have lost a part
+// there. [State.Outcomes] tells the other shards which of their open transactions still have a
+// coordinator, and [Swept] records that a shard has ended the rest.
 package txn

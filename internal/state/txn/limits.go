@@ -20,6 +20,10 @@ const (
 	holdPause = 60_000
 	// maxTick bounds the transactional ids processed per tick.
 	maxTick = 1024
+	// maxReport bounds the lines of a shard's report on a recovery, and maxReportedName the bytes of a
+	// name in it.
+	maxReport       = 1000
+	maxReportedName = 255
 	// lastEpoch is the largest epoch that a client gets; the one above it is
 	// left for fencing.
 	lastEpoch = 1<<15 - 2

@@ -13,7 +13,8 @@ func (s *State) Freeze() { s.pages.Freeze() }
 
 // EncodePages emits the pages captured by Freeze until more returns false or none are left, and
 // reports whether all were emitted. A nil value means that the page was deleted. There is one
-// page per transactional id, and the id is its key. emit owns the slices that it receives.
+// page per transactional id, and the id is its key, and one for recoveries.
+// emit owns the slices that it receives.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) (done bool) {
 	for more() {
 		if !s.pages.Next(func(id string, value []byte) { emit([]byte(id), value) }) {
@@ -24,6 +25,9 @@ func (s *State) EncodePages(emit func(key, value []byte), more func() bool) (don
 }
 
 func (s *State) encodePage(dst []byte, id string) ([]byte, bool) {
+	if id == recoveriesPage {
+		return s.recoveries.appendTo(dst), len(s.recoveries.followed) > 0
+	}
 	t := s.ids[id]
 	if t == nil {
 		return dst, false
@@ -48,6 +52,10 @@ func (s *State) RestorePage(key, value []byte) error {
 	r := &reader{codec.NewReader(value)}
 	if v := r.Byte(); v != pageVersion {
 		r.Fail("version %d of a page, this program knows %d", v, pageVersion)
+	}
+	if string(key) == recoveriesPage {
+		s.recoveries.load(r)
+		return r.Close()
 	}
 	t := &txn{
 		id: string(key), phase: Phase(r.Byte()), timeout: r.int32(), producer: r.producer(), epoch: r.epoch(),

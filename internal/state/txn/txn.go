@@ -82,11 +82,12 @@ type State struct {
 	timeouts, expiries deadline.Queue[*txn]
 	held               record.LogTime // id expiry is suspended until this time
 	pages              *page.Set[string]
+	recoveries         recoveries
 }
 
 // New returns a state without transactional ids.
 func New() *State {
-	s := &State{ids: map[string]*txn{}}
+	s := &State{ids: map[string]*txn{}, recoveries: recoveries{followed: map[record.ShardID]uint32{}}}
 	s.pages = page.New(s.encodePage)
 	return s
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -280,20 +279,14 @@ func (r *recovery) check() {
 			}
 		}
 	}
-	r.do("listing the open transactions", func(b *broker.Broker, done func(error)) {
-		b.Groups.AbandonedTransactions(func(open []coordinator.OpenTransaction, err error) {
-			if err == nil && (len(open) != 1 || open[0].Producer != r.producer.Producer) {
-				err = fmt.Errorf("they are %+v", open)
+	r.do("listing the ended transactions", func(b *broker.Broker, done func(error)) {
+		b.Groups.RecoveredTransactions(func(ended []txn.Ended, err error) {
+			if err == nil && (len(ended) != 1 || ended[0].Producer != r.producer.Producer) {
+				err = fmt.Errorf("they are %+v", ended)
 			}
-			if err != nil {
-				done(err)
-				return
-			}
-			parts := b.Metadata.Topic("transactional").Partitions
-			b.Groups.EndByHand(shard.NoClient, open[0].Producer, open[0].Epoch, false, parts, func(each []error) {
-				r.checked = true
-				done(each[0])
-			})
+			r.checked = true
+			done(err)
 		})
 	})
+	r.wantEnd("transactional", 2) // the record, and the marker that the shard had lost
 }

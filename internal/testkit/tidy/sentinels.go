@@ -16,6 +16,7 @@ var answered = []struct {
 	excepted []exception
 }{
 	{"internal/protocol/kafka", []exception{
+		{"internal/broker/coordinator", "ErrRecoveryPending", "only the operator's recovery of a shard receives it"},
 		{"internal/broker/shard", "ErrSchemaUnconfirmed", "it only marks an ErrInvalidRecord, for AMQP's poller"},
 		{"internal/broker/shard", "ErrResharded", "only Kinesis clients write to Kinesis shards"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
@@ -44,6 +45,7 @@ var answered = []struct {
 		{"internal/broker", "ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrSettled ErrTooLong", "Kafka does not consume from queues"},
 	}},
 	{"internal/protocol/amqp", []exception{
+		{"internal/broker/coordinator", "ErrRecoveryPending", "only the operator's recovery of a shard receives it"},
 		{"internal/broker/shard", "ErrResharded", "only Kinesis clients write to Kinesis shards"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
 		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
