@@ -46,6 +46,8 @@ type forwarder struct {
 type call struct {
 	typ  msgType
 	body []byte
+	// encode, if set, returns the rest of the body, which depends on when the call is sent.
+	encode func() []byte
 	// local runs the call on this node.
 	local func()
 	// done receives the leader's reply, or the reason why there is none.
@@ -62,6 +64,13 @@ type call struct {
 	// client is set by forwardChange, and began is the monotonic time of the first attempt.
 	client shard.Client
 	began  time.Duration
+}
+
+func (c *call) currentBody() []byte {
+	if c.encode != nil {
+		return slices.Concat(c.body, c.encode())
+	}
+	return c.body
 }
 
 // abandoned reports whether a call was held up and its client has gone.
@@ -91,7 +100,7 @@ func (f *forwarder) run(c *call) {
 	case f.paused && c.postpone != nil:
 		c.postpone()
 	default:
-		c.sent = f.send(c.typ, f.track(c), c.body)
+		c.sent = f.send(c.typ, f.track(c), c.currentBody())
 	}
 }
 
@@ -150,7 +159,7 @@ func (f *forwarder) reattach() {
 			delete(f.calls, n)
 			c.local()
 		default:
-			c.sent = f.send(c.typ, n, c.body) || c.sent
+			c.sent = f.send(c.typ, n, c.currentBody()) || c.sent
 		}
 	}
 	for _, n := range shard.SortedKeys(f.consumers) {

@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -262,24 +263,39 @@ func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 	if !q.owner.shard.Shared() || len(spec.Owner) > maxOwner {
 		return q.receiveLocally(spec)
 	}
-	body := codec.AppendBool(codec.AppendBytes(nil, spec.Owner), spec.Again)
-	body = codec.AppendVarint(codec.AppendVarint(codec.AppendVarint(body, spec.Max), spec.For), spec.Wait)
-	stop, stopped := func() {}, false
+	stop, stopped, end := func() {}, false, q.owner.clock.Mono()+spec.Wait
+	// rest returns spec with the wait that remains. A wait that began anew at each leader would outlast callTimeout.
+	rest := func() *ReceiveSpec {
+		r := *spec
+		if r.Wait = max(end-q.owner.clock.Mono(), 0); stopped {
+			r.Wait = 0
+		}
+		return &r
+	}
+	finish := func(ds []Delivery, err error) {
+		// After an unknown outcome a long poll can continue: any leases that it has taken will expire.
+		unknown := errors.Is(err, replica.ErrUnknown) && !errors.Is(err, shard.ErrUnavailable)
+		if r := rest(); unknown && r.Wait > 0 {
+			stop = q.Receive(r)
+			return
+		}
+		spec.Done(ds, err)
+	}
 	c := &call{
-		typ: reqReceive, body: body, local: func() {
-			own := *spec
+		typ: reqReceive, encode: func() []byte { return rest().encode() }, local: func() {
+			own := rest()
 			own.Done = func(ds []Delivery, err error) {
 				if isNotLeader(err) && q.owner.shard.Shared() && !stopped {
-					stop = q.Receive(spec)
+					stop = q.Receive(rest())
 					return
 				}
-				spec.Done(ds, err)
+				finish(ds, err)
 			}
-			stop = q.receiveLocally(&own)
+			stop = q.receiveLocally(own)
 		},
 		done: func(r *codec.Reader, err error) {
 			if err != nil {
-				spec.Done(nil, err)
+				finish(nil, err)
 				return
 			}
 			spec.Done(readDeliveries(r), nil)
@@ -289,12 +305,11 @@ func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 	if spec.Wait > 0 {
 		c.postpone = func() {
 			q.owner.forwarder.afterPauseCheck(func() {
-				rest := *spec
-				if rest.Wait -= pauseCheckInterval; stopped || rest.Wait <= 0 {
-					spec.Done(nil, nil)
+				if r := rest(); r.Wait > 0 {
+					stop = q.Receive(r)
 					return
 				}
-				stop = q.Receive(&rest)
+				spec.Done(nil, nil)
 			})
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
@@ -23,13 +24,19 @@ type ReceiveSpec struct {
 	Max int
 	// For is the lease duration in ms, at most ten years; negative means until settled.
 	For int64
-	// Wait is how long to wait for the first record.
+	// Wait is how long to wait for the first record, at all leaders together.
 	Wait time.Duration
 	// Done is called once, on the shard's loop, with the records (none if none were available
 	// or the Receive was canceled) or an error: ErrUnknownQueue, ErrNotLeader, ErrClosed,
 	// ErrInvalidArgument, and ErrBucket or ErrDamaged if the next record cannot be read. It owns
 	// the records' bytes, and must not block.
 	Done func([]Delivery, error)
+}
+
+// encode returns the body of a reqReceive.
+func (spec *ReceiveSpec) encode() []byte {
+	body := codec.AppendBool(codec.AppendBytes(nil, spec.Owner), spec.Again)
+	return codec.AppendVarint(codec.AppendVarint(codec.AppendVarint(body, spec.Max), spec.For), spec.Wait)
 }
 
 // receiveLocally is Receive at the leader.

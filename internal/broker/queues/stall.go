@@ -41,5 +41,5 @@ func (f *forwarder) repeatStalled(number uint64, c *call) {
 		c.done(nil, shard.UnavailableError(false))
 		return
 	}
-	f.calls[number], c.sent = c, f.send(c.typ, number, c.body)
+	f.calls[number], c.sent = c, f.send(c.typ, number, c.currentBody())
 }
