@@ -65,7 +65,6 @@ func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coor
 	n.RegisterQuery(func() shard.Query { return &surveyQuery{co: c} })
 	n.RegisterQuery(func() shard.Query { return &summaryQuery{co: c} })
 	n.RegisterQuery(func() shard.Query { return new(outcomesQuery) })
-	n.RegisterQuery(func() shard.Query { return new(endsQuery) })
 	return c, Hooks{c}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
@@ -32,7 +31,7 @@ func (g *groups) followRecoveries() {
 
 // rewind makes one attempt to follow a shard's recoveries. Whatever its outcome, followRecoveries looks again.
 func (g *groups) rewind(id record.ShardID) {
-	n, q := g.all.node, &endsQuery{since: g.state.Rewound(id)}
+	n, q := g.all.node, &shard.RecoveredEndsQuery{Since: g.state.Rewound(id)}
 	g.rewinding[id] = true
 	ended := func(any, error) {
 		n.Clock.AfterFunc(shard.ResendDelay, func() {
@@ -45,10 +44,10 @@ func (g *groups) rewind(id record.ShardID) {
 	n.Query(id, q, shard.Fresh, func(err error) {
 		g.s.Post(func() {
 			// This node's catalog has the shard's topics only if its metadata has the shard's last recovery.
-			if err != nil || q.count != n.Recoveries(id) {
+			if err != nil || q.Count != n.Recoveries(id) {
 				ended(nil, err)
-			} else if topics, complete := g.topicsOf(q.ends); complete {
-				c := &group.Rewind{Shard: id, After: q.since, Count: q.count, Topics: topics}
+			} else if topics, complete := g.topicsOf(q.Ends); complete {
+				c := &group.Rewind{Shard: id, After: q.Since, Count: q.Count, Topics: topics}
 				g.s.ProposeOwn(shard.KindGroup, c.AppendTo(nil), ended)
 			} else {
 				ended(nil, nil)
@@ -59,12 +58,12 @@ func (g *groups) rewind(id record.ShardID) {
 
 // topicsOf translates partitions' ends into the terms of groups. complete is false if a group has offsets in
 // a topic that this node does not show: it will appear, or its offsets are about to be dropped.
-func (g *groups) topicsOf(ends []partitionEnd) (topics []group.CommitTopic, complete bool) {
+func (g *groups) topicsOf(ends []shard.PartitionEnd) (topics []group.CommitTopic, complete bool) {
 	n, index := g.all.node, map[record.TopicID]int{}
 	for _, e := range ends {
-		t, p := n.Topics.ByID(e.topic), n.PartitionByID(e.partition)
+		t, p := n.Topics.ByID(e.Topic), n.PartitionByID(e.Partition)
 		if t == nil || p == nil {
-			if g.state.HasTopic(e.topic) {
+			if g.state.HasTopic(e.Topic) {
 				return nil, false
 			}
 			continue
@@ -77,44 +76,7 @@ func (g *groups) topicsOf(ends []partitionEnd) (topics []group.CommitTopic, comp
 			i, index[t.ID] = len(topics), len(topics)
 			topics = append(topics, group.CommitTopic{Topic: t.ID, Name: cmp.Or(t.Spelled, t).Name})
 		}
-		topics[i].Partitions = append(topics[i].Partitions, group.CommitPartition{Partition: p.Number(), Offset: e.end})
+		topics[i].Partitions = append(topics[i].Partitions, group.CommitPartition{Partition: p.Number(), Offset: e.End})
 	}
 	return topics, true
-}
-
-// endsQuery asks how often a shard has been recovered, and where its partitions have continued since an
-// earlier count.
-type endsQuery struct {
-	since, count uint32
-	ends         []partitionEnd
-}
-
-type partitionEnd struct {
-	topic     record.TopicID
-	partition record.PartitionID
-	end       record.Offset
-}
-
-func (*endsQuery) Kind() shard.QueryKind     { return shard.QueryRecoveredEnds }
-func (q *endsQuery) Request(f *codec.Fields) { codec.Uint(f, &q.since) }
-
-func (q *endsQuery) Reply(f *codec.Fields) {
-	codec.Uint(f, &q.count)
-	codec.List(f, &q.ends, shard.AnyLength, func(f *codec.Fields, e *partitionEnd) {
-		codec.Uint(f, &e.topic)
-		codec.Uint(f, &e.partition)
-		codec.Int(f, &e.end)
-	})
-}
-
-func (q *endsQuery) Answer(s *shard.Shard, done func(error)) {
-	s.AnswerOnLoop(done, func() error {
-		q.count, q.ends = s.Recoveries(), nil
-		for _, p := range s.Partitions() {
-			if end, ok := p.LastReplica().RecoveredEnd(q.since); ok {
-				q.ends = append(q.ends, partitionEnd{p.LastReplica().State().Topic(), p.ID(), end})
-			}
-		}
-		return nil
-	})
 }

@@ -36,7 +36,11 @@ const streamARN = "arn:aws:kinesis:us-east-1:000000000000:stream/s"
 
 // newClient returns a client of a server that has the stream s.
 func newClient(t testing.TB, shards int) *client {
-	c := &client{Clock: clock.System(), t: t, broker: brokertest.Running(t)}
+	return newClientOn(t, brokertest.Running(t), shards)
+}
+
+func newClientOn(t testing.TB, b *broker.Broker, shards int) *client {
+	c := &client{Clock: clock.System(), t: t, broker: b}
 	c.server = aws.New(aws.Options{Services: []aws.Service{New(Options{Broker: c.broker, Access: c, Clock: c})}})
 	c.want("CreateStream", fmt.Sprintf(`"ShardCount":%d`, shards), "{}")
 	return c

@@ -63,15 +63,15 @@ func (r *request) seek(id aws.Text, p *position) (*cursor, error) {
 		return nil, r.noShard(string(id))
 	}
 	s, err := r.shard(number)
-	if err == nil {
-		err = r.fresh(s)
-	}
 	if err != nil {
+		return nil, err
+	}
+	c, kind := &cursor{shard: s, recoveries: r.recoveries(s)}, string(p.Type)
+	if err := r.fresh(s); err != nil {
 		return nil, err
 	}
 	const either = "Must either specify (1) AT_SEQUENCE_NUMBER or AFTER_SEQUENCE_NUMBER and StartingSequenceNumber or " +
 		"(2) TRIM_HORIZON or LATEST and no StartingSequenceNumber. Request specified %s and %s StartingSequenceNumber."
-	c, kind := &cursor{shard: s}, string(p.Type)
 	switch bySequence := kind == atSequence || kind == afterSequence; {
 	case bySequence && p.Sequence == nil:
 		err = errArgument.Say(either, kind, "no")
@@ -91,11 +91,17 @@ func (r *request) seek(id aws.Text, p *position) (*cursor, error) {
 
 func (r *request) offsetOfSequence(s *topic.KinesisShard, digits aws.Text, after bool) (record.Offset, error) {
 	const invalid = "StartingSequenceNumber %s used in GetShardIterator on shard %s in stream %s is invalid%s."
-	x, _, err := r.stream.Extent(s)
-	if err != nil {
-		return 0, err
+	var err error
+	q, ok := parseSequence(digits)
+	if ok && q.shard == s.Number && q.opened == s.Second {
+		if q, err = r.surviving(s, q); err != nil {
+			return 0, err
+		}
 	}
-	switch q, ok := parseSequence(digits); {
+	x, _, err := r.stream.Extent(s)
+	switch {
+	case err != nil:
+		return 0, err
 	case !ok:
 		return 0, errArgument.Say(invalid, digits, shardID(s.Number), r.under(r.stream.Name), "")
 	case q.shard != s.Number:
@@ -162,5 +168,5 @@ func (r *request) getIterator(in *getIteratorInput) (*getIteratorOutput, error) 
 }
 
 func (r *request) iteratorOf(c *cursor) string {
-	return r.issue(iteratorToken, token{shard: c.shard.Number, at: int64(c.next)})
+	return r.issue(iteratorToken, token{shard: c.shard.Number, at: int64(c.next), recoveries: c.recoveries})
 }

@@ -15,6 +15,8 @@ type cursor struct {
 	shard *topic.KinesisShard
 	// next is the offset to read from. It may be lower than the shard's first offset.
 	next record.Offset
+	// recoveries is shard.ReadPosition.Recoveries.
+	recoveries uint32
 }
 
 // recordList is the records of an answer or an event, as page.add writes them.
@@ -181,7 +183,11 @@ func (r *request) getRecords(in *getRecordsInput, w *aws.Writer) error {
 	if err := r.fresh(s); err != nil {
 		return err
 	}
-	p := page{cursor: &cursor{s, record.Offset(r.token.at)}, w: w, maxCount: limitOf(in.Limit, maxGetRecords), maxBytes: maxGetBytes}
+	c := &cursor{s, record.Offset(r.token.at), r.token.recoveries}
+	if err := r.followRecoveries(c); err != nil {
+		return err
+	}
+	p := page{cursor: c, w: w, maxCount: limitOf(in.Limit, maxGetRecords), maxBytes: maxGetBytes}
 	var end getRecordsEnd
 	if end.progress, err = r.read(&p); err != nil {
 		return err

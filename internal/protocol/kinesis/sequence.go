@@ -89,14 +89,17 @@ type sequence struct {
 	index record.Offset
 	// behind marks the position just after that record, rather than the record itself.
 	behind bool
-	second int64 // when the record arrived, in s since the Unix epoch
-	shard  int32
+	// recoveries is cursor.recoveries, if behind is set. It is encoded up to lastRecovery.
+	recoveries uint32
+	second     int64 // when the record arrived, in s since the Unix epoch
+	shard      int32
 }
 
 const (
 	endIndex        = math.MaxInt64
 	sequenceVersion = 2
 	secondMask      = 1<<36 - 1
+	lastRecovery    = 254
 )
 
 // sequenceAt returns the sequence number with an index in a shard.
@@ -112,7 +115,7 @@ func (q sequence) wide() wide {
 		second<<36 | shard<<4 | sequenceVersion,
 	}
 	if q.behind {
-		n[1] |= 1 << 8
+		n[1] |= uint64(1+min(q.recoveries, lastRecovery)) << 8
 	}
 	return n
 }
@@ -126,6 +129,9 @@ func parseSequence(digits []byte) (q sequence, ok bool) {
 	q = sequence{
 		opened: int64(n[0] >> 20 & secondMask), index: record.Offset(n[0]<<48 | n[1]>>16), behind: n[1]>>8&0xff != 0,
 		second: int64(n[1]&0xff<<28 | n[2]>>36), shard: int32(n[2] >> 4),
+	}
+	if q.behind {
+		q.recoveries = uint32(n[1]>>8&0xff) - 1
 	}
 	return q, ok && n[0]>>56 == sequenceVersion && n[2]&15 == sequenceVersion && q.index >= 0 && q.shard >= 0
 }

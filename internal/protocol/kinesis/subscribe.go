@@ -128,6 +128,9 @@ func (r *request) serve(s *subscription, w *aws.Writer) (more bool, err error) {
 	if s.shard, err = r.shard(s.shard.Number); err != nil {
 		return false, err
 	}
+	if err := r.followRecoveries(s.cursor); err != nil {
+		return false, err
+	}
 	x, _, err := r.stream.Extent(s.shard)
 	timeout := s.due - r.Clock.Mono()
 	switch {
@@ -165,7 +168,7 @@ func (r *request) sendEvent(s *subscription, w *aws.Writer) (more bool, err erro
 		// Clients resume with either AT_SEQUENCE_NUMBER or AFTER_SEQUENCE_NUMBER. The
 		// continuation number lies between two records, so that both give the same position.
 		q := sequenceAt(s.shard, s.next, record.LogTime(r.now()))
-		q.behind = true
+		q.behind, q.recoveries = true, s.recoveries
 		end.Continuation = q.String()
 	}
 	w.EndWith(shardEventEndShape, &end)

@@ -27,6 +27,8 @@ type token struct {
 	// word is the ShardFilter's type in a ListShards token, or the last name of the previous
 	// page in other pagination tokens.
 	word string
+	// recoveries is cursor.recoveries in a shard iterator.
+	recoveries uint32
 }
 
 // tokenKind says which operation a token is for. It is part of the token.
@@ -60,6 +62,7 @@ func (r *request) issue(kind tokenKind, t token) string {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 96), uint64(kind))
 	b = codec.AppendBytes(codec.AppendUvarint(codec.AppendVarint(b, r.now()), t.topic), t.stream)
 	b = codec.AppendBytes(codec.AppendVarint(codec.AppendVarint(b, t.shard), t.at), t.word)
+	b = codec.AppendUvarint(b, t.recoveries)
 	for len(b)%tokenBlock != 0 {
 		b = append(b, 0)
 	}
@@ -76,6 +79,9 @@ func (s *service) parseToken(kind tokenKind, text aws.Text) (t token, ok bool) {
 	t = token{
 		issued: in.Varint(0, math.MaxInt64), topic: record.TopicID(in.Uvarint(math.MaxUint64)), stream: in.String(maxNameLen),
 		shard: int32(in.Varint(0, math.MaxInt32)), at: in.Varint(math.MinInt64, math.MaxInt64), word: in.String(maxNameLen),
+	}
+	if in.Len() > 0 { // an earlier version's token has padding here, or nothing
+		t.recoveries = uint32(in.Uvarint(math.MaxUint32))
 	}
 	return t, in.Err() == nil
 }
