@@ -94,6 +94,9 @@ func (a *App) newProduction(o *produceOptions, command string) (*production, err
 	if o.format != "" && o.separator != "" {
 		return nil, bad("--format and --key-separator exclude each other")
 	}
+	if o.partition < recordfmt.Unset {
+		return nil, bad("--partition %d must be a partition's number, or -1 to choose by key", o.partition)
+	}
 	if o.format != "" {
 		p.format = o.format
 	}

@@ -89,7 +89,10 @@ func TestTopics(t *testing.T) {
 		{[]string{"topic", "create", "c", "-c", "no.such.setting=1"}, exitRefused, "INVALID_CONFIG"},
 		{[]string{"consume", "a", "-e"}, exitNotFound, "topic a: "},
 		{[]string{"group", "describe", "g"}, exitNotFound, "polylog group list"},
-		{[]string{"produce", "b", "-p", "7"}, exitFailed, "has no partition 7"},
+		{[]string{"produce", "b", "-p", "7"}, exitFailed, "topic b: it has no partition 7"},
+		{[]string{"produce", "b", "-p", "-2"}, exitUsage, "--partition -2"},
+		{[]string{"produce", "new", "-p", "7"}, exitNotFound, "would be created without partition 7"},
+		{[]string{"topic", "describe", "new"}, exitNotFound, "polylog topic list"},
 		{[]string{"consume", "b", "-p", "7"}, exitFailed, "there is no partition 7"},
 	} {
 		out, errs, code := s.run("x\n", c.args...)

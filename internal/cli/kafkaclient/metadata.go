@@ -47,6 +47,10 @@ type Partition struct {
 // Leaderless reports whether the partition has no leader.
 func (p Partition) Leaderless() bool { return p.Leader < 0 }
 
+func (p Partition) errLeaderless() error {
+	return &Error{LeaderNotAvailable, fmt.Sprintf("partition %d currently has no leader", p.Number)}
+}
+
 // Topics returns the named topics, or all topics if none is named, sorted by name. A named
 // topic that does not exist is an error.
 func (c *Client) Topics(ctx context.Context, names ...string) ([]Topic, error) {
@@ -103,7 +107,7 @@ func (c *Client) Topic(ctx context.Context, name string, create bool, needed ...
 		found = topics[0]
 		for _, p := range found.Partitions {
 			if p.Leaderless() && (len(needed) == 0 || slices.Contains(needed, p.Number)) {
-				return &Error{LeaderNotAvailable, fmt.Sprintf("partition %d currently has no leader", p.Number)}
+				return p.errLeaderless()
 			}
 		}
 		return nil

@@ -70,7 +70,7 @@ func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partiti
 	}
 	leader := partitions[0].Leader
 	if leader < 0 {
-		return LeaderNotAvailable.Err()
+		return partitions[0].errLeaderless()
 	}
 	asked := map[int32]int64{}
 	for _, p := range partitions {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,6 +60,9 @@ type sealedBatch struct {
 // NewProducer returns a producer for a topic, which the server may create if it does not
 // exist. The caller must close the producer.
 func (c *Client) NewProducer(ctx context.Context, topic string, opts ProducerOptions) (*Producer, error) {
+	if err := c.checkNewTopic(ctx, topic, opts.Partitions); err != nil {
+		return nil, err
+	}
 	t, err := c.Topic(ctx, topic, true, opts.Partitions...)
 	if err != nil {
 		return nil, err
@@ -76,6 +80,21 @@ func (c *Client) NewProducer(ctx context.Context, topic string, opts ProducerOpt
 	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck(), 1: kgo.LeaderAck()}[opts.Acks]
 	p.kafka, err = c.opts.open(kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite())
 	return p, err
+}
+
+// checkNewTopic fails if a topic does not exist, and would be created without one of the needed partitions.
+// Any other problem is left to the request that creates it.
+func (c *Client) checkNewTopic(ctx context.Context, topic string, needed []int32) error {
+	if len(needed) == 0 || slices.Max(needed) == 0 {
+		return nil
+	}
+	if _, err := c.Topics(ctx, topic); codeOf(err) == UnknownTopic {
+		answers, _ := c.admin.ValidateCreateTopics(ctx, -1, -1, nil, topic)
+		if a, last := answers[topic], slices.Max(needed); a.Err == nil && a.NumPartitions > 0 && a.NumPartitions <= last {
+			return &Error{UnknownTopic, fmt.Sprintf("it does not exist, and would be created without partition %d", last)}
+		}
+	}
+	return nil
 }
 
 // Close closes the producer's connections. It does not flush.
@@ -112,7 +131,7 @@ func (p *Producer) Add(ctx context.Context, r record.Record, partition int32) er
 		partition = p.choose(r.Key)
 	}
 	if int(partition) >= len(p.open) {
-		return fmt.Errorf("topic %s has no partition %d: it has %d", p.topic.Name, partition, len(p.open))
+		return fmt.Errorf("it has no partition %d: the last one is %d", partition, len(p.open)-1)
 	}
 	b := &p.open[partition]
 	before := b.builder.Size()

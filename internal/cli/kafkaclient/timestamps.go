@@ -53,7 +53,7 @@ func (e *exactTimestamps) refetch(ctx context.Context, from int64) error {
 	}
 	i := slices.IndexFunc(current[0].Partitions, func(p Partition) bool { return p.Number == e.partition && p.Leader >= 0 })
 	if i < 0 {
-		return LeaderNotAvailable.Err()
+		return Partition{Number: e.partition}.errLeaderless()
 	}
 	resp, err := e.client.fetch(ctx, e.topic, current[0].Partitions[i].Leader, map[int32]int64{e.partition: from}, 0)
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
