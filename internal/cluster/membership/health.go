@@ -206,7 +206,8 @@ func (s *Status) retiredVoters() (ids []record.NodeID) {
 func (s *Status) listCauses(withLag bool) string {
 	var troubled []string
 	for _, id := range s.retiredVoters() {
-		troubled = append(troubled, fmt.Sprintf("node %d is retired and not replaced yet", id))
+		first := slices.IndexFunc(s.Shards, func(shard ShardStatus) bool { return slices.Contains(shard.Voters, id) })
+		troubled = append(troubled, fmt.Sprintf("shard %d still counts the retired node %d", s.Shards[first].ID, id))
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]

@@ -91,11 +91,11 @@ func TestHealthPointsToRecovery(t *testing.T) {
 	for s, want := range map[*Status]string{
 		silent: "no leader for 1 of 3 shards: node 3 cannot be reached, node 4 cannot be reached; " +
 			"if the missing nodes are permanently lost, begin with 'polylog cluster recover --shard 1'",
-		retired: "no leader for 1 of 3 shards: node 3 is retired and not replaced yet, node 4 is retired and not replaced yet; " +
+		retired: "no leader for 1 of 3 shards: shard 0 still counts the retired node 3, shard 0 still counts the retired node 4; " +
 			"continue with 'polylog cluster recover --shard 1'",
-		recovered: "no further node can be lost: node 3 is retired and not replaced yet, node 4 is retired and not replaced yet; " +
+		recovered: "no further node can be lost: shard 0 still counts the retired node 3, shard 0 still counts the retired node 4; " +
 			"wait until other nodes have taken over",
-		recovering: "no leader for 1 of 3 shards: node 3 is retired and not replaced yet, node 4 is retired and not replaced yet; " +
+		recovering: "no leader for 1 of 3 shards: shard 0 still counts the retired node 3, shard 0 still counts the retired node 4; " +
 			"wait while node 1 recovers shard 1; its log shows the progress",
 	} {
 		if _, why := s.Health(); why != want {

@@ -65,7 +65,7 @@ func (m *Manager) describeMove(shard *ShardStatus, p *member.Placement) Move {
 	target := m.reports.get(move.To)
 	switch {
 	case shard.Leader == 0:
-		move.Blocked = string(member.NoLeader)
+		move.Blocked = string(m.members().LeaderlessObstacle(shard.ID))
 	case !target.state().counts() && target.state() != Starting:
 		move.Blocked = fmt.Sprintf("node %d %s", move.To, troubles[target.state()])
 	}

@@ -67,12 +67,27 @@ func (p *planner) revert(g *group) {
 	}
 }
 
+// LeaderlessObstacle returns the obstacle to the moves of a group without a leader: NoMajority if starting its
+// nodes cannot help, and otherwise NoLeader.
+func (s *Snapshot) LeaderlessObstacle(id record.ShardID) Obstacle {
+	voters, retired := s.Placement(id).Voters, 0
+	for _, v := range voters {
+		if n := s.Node(v); n != nil && n.Retired {
+			retired++
+		}
+	}
+	if retired > 0 && 2*retired >= len(voters) {
+		return NoMajority
+	}
+	return NoLeader
+}
+
 // hindered returns why no move of a group's voter can begin now, "" if one can. A move waits for
 // the Placed of the one before, unless that may never come because a voter is silent.
 func (p *planner) hindered(g *group, from record.NodeID) Obstacle {
 	switch {
 	case g.Leaderless:
-		return NoLeader
+		return p.s.LeaderlessObstacle(g.id)
 	case g.planned || g.Copying() || len(g.Voters) < Replicas:
 		return NotItsTurn
 	case g.Done():

@@ -68,6 +68,7 @@ const (
 	NoneFit    Obstacle = "the nodes that could take the replica are down or unhealthy"
 	NotItsTurn Obstacle = "it waits for an earlier move"
 	NoLeader   Obstacle = "the shard has no leader; start its nodes, or see 'polylog cluster recover --help' if they are permanently lost"
+	NoMajority Obstacle = "the shard has no leader, and most of its nodes are retired; see 'polylog cluster recover --help'"
 	ManySilent Obstacle = "more than a third of the nodes with replicas are silent; start them, or retire those that are lost"
 )
 

@@ -64,7 +64,7 @@ func (s *Snapshot) PlanMove(f Facts, id record.ShardID, from, to record.NodeID) 
 	case target == nil:
 		return nil, fmt.Errorf("the cluster has no node %d that holds data", to)
 	}
-	if o := p.hindered(g, from); o == NoLeader {
+	if o := p.hindered(g, from); o == NoLeader || o == NoMajority {
 		return nil, errors.New(string(o))
 	} else if o != "" {
 		return nil, fmt.Errorf("the replicas of shard %d are changing; try again when that is done", id)
