@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
-// shownTopics is how many of a recovered shard's topics the text names.
+// shownTopics is how many of a recovered shard's topics, and of its queries, the text names.
 const shownTopics = 20
 
 func (a *App) clusterRecover() *cobra.Command {
@@ -107,8 +107,14 @@ func showRecovery(w io.Writer, r *apitypes.Recovery) error {
 	if len(r.Topics) > shownTopics {
 		t.row("more topics", "-o json lists them")
 	}
+	for _, q := range r.Queries[:min(len(r.Queries), shownTopics)] {
+		t.row("query", fmt.Sprintf("%q in vhost %q may lack or repeat results afterwards; create it anew", q.ID, q.Tenant))
+	}
+	if len(r.Queries) > shownTopics {
+		t.row("more queries", "-o json lists them")
+	}
 	if len(r.AlsoLost) > 0 {
-		t.row("also to be recovered", "shard"+yes("s", len(r.AlsoLost) > 1)+" "+joined(r.AlsoLost))
+		t.row("also to be recovered", "shard"+yes("s", len(r.AlsoLost) > 1)+" "+joined(r.AlsoLost)+"; without --lose-nodes, the command names each shard's own lost nodes")
 	}
 	return t.flush()
 }

@@ -174,6 +174,9 @@ func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus 
 		if all[i].Failure != "" {
 			p.text(escape(all[i].ID+" has failed: "+all[i].Failure, ""))
 		}
+		if all[i].Warning != "" {
+			p.text(escape(all[i].ID+": "+all[i].Warning, ""))
+		}
 	}
 }
 
@@ -188,7 +191,7 @@ func stateOf(d *ksqltypes.QueryDescription) string { return *cmp.Or(d.State, new
 
 func (p *entityPrinter) query(d *ksqltypes.QueryDescription) {
 	facts := []string{
-		"Query", d.ID, "Type", typeOfQuery(d.QueryType, &d.Details), "State", stateOf(d), "Failure", d.Failure, "Owner", d.Owner,
+		"Query", d.ID, "Type", typeOfQuery(d.QueryType, &d.Details), "State", stateOf(d), "Failure", d.Failure, "Warning", d.Warning, "Owner", d.Owner,
 		"Sources", strings.Join(d.Sources, ", "), "Sink", strings.Join(d.Sinks, ", "),
 	}
 	if s := d.Status; s != nil {

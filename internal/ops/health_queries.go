@@ -23,7 +23,7 @@ type queryPosition struct {
 	offsets    int64 // the sum over the source partitions
 }
 
-// checkQueries warns of persistent queries that have failed or are stuck.
+// checkQueries warns of persistent queries that have failed, are stuck, or may have wrong results.
 func checkQueries(ctx context.Context, c *checkup) (status, message string) {
 	return c.meter.queries.check(c.node.SQL().PersistentQueries(ctx), time.Now(), c.MaxLag)
 }
@@ -39,6 +39,9 @@ func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience ti
 		name := q.ID
 		if q.Tenant != "" {
 			name += " in " + route.TenantName(q.Tenant)
+		}
+		if q.Warning != "" {
+			problems = append(problems, name+": "+q.Warning)
 		}
 		switch {
 		case q.State == sql.Failed:

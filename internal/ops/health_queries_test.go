@@ -34,4 +34,8 @@ func TestCheckQueries(t *testing.T) {
 			t.Errorf("minute %d: %s, %q; want %s, %q", step.minute, status, text, step.status, step.text)
 		}
 	}
+	q := &sql.Query{ID: "Q", State: sql.Running, Warning: "results may be missing", Status: &sql.Status{}}
+	if status, text := w.check([]sql.TenantQuery{{Query: q}}, time.Unix(0, 0), time.Minute); status != warning || !strings.Contains(text, "Q: results may") {
+		t.Errorf("a query with a warning: %s, %q", status, text)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -46,6 +45,7 @@ func (o *Operator) describeRecovery(plan *membership.Recovery) apitypes.Recovery
 	for _, id := range plan.AlsoLost {
 		d.AlsoLost = append(d.AlsoLost, uint32(id))
 	}
+	d.Queries = o.queriesIn(plan.Shard)
 	for tenant := range o.broker.Metadata.Tenants() {
 		for t := range o.broker.Metadata.TopicsOf(tenant) {
 			affected := apitypes.RecoveredTopic{Tenant: tenant, Name: t.Name}
@@ -63,7 +63,7 @@ func (o *Operator) describeRecovery(plan *membership.Recovery) apitypes.Recovery
 }
 
 // RecoverShard continues a shard without the nodes that it has lost, which are retired. Acknowledged
-// writes may be lost. It is a Conflict unless asked names exactly those nodes.
+// writes may be lost. It is a Conflict unless asked names those nodes, and otherwise only retired ones.
 func (o *Operator) RecoverShard(ctx context.Context, id record.ShardID, asked apitypes.Recover) (r apitypes.Recovered, err error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return r, err
@@ -72,8 +72,9 @@ func (o *Operator) RecoverShard(ctx context.Context, id record.ShardID, asked ap
 	if err != nil {
 		return r, err
 	}
-	if r.Recovery = o.describeRecovery(plan); !slices.Equal(slices.Sorted(slices.Values(asked.Lose)), r.Lost) {
-		return r, Errorf(Conflict, "shard %d has lost the nodes %v, and the request names %v: nothing was changed", id, r.Lost, asked.Lose)
+	r.Recovery = o.describeRecovery(plan)
+	if err := confirmLoss(o.broker.Metadata.Members(), &r.Recovery, asked.Lose); err != nil {
+		return r, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, recoverTime)
 	defer cancel()

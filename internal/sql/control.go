@@ -59,7 +59,13 @@ func (x *execution) control(ctx context.Context, tree *syntax.Control) (Answer, 
 		if err := x.authorizeQueryChange(q); err != nil {
 			return nil, err
 		}
-		chosen = append(chosen, q)
+		if !x.engine.acceptsResults(tree, q) {
+			chosen = append(chosen, q)
+		} else if err := x.engine.acceptResults(shard.ClientOf(ctx), q); err != nil {
+			return nil, fmt.Errorf("the query %s keeps its warning: %w", q.Name, err)
+		} else {
+			command.Message = fmt.Sprintf("Query %s keeps its results, and no longer warns of the recovery.", q.Name)
+		}
 	}
 	var failures []error
 	for _, q := range chosen {

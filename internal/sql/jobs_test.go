@@ -3,10 +3,14 @@ package sql
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/task"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
 const numbers = "CREATE STREAM numbers (n INT) WITH (KAFKA_TOPIC='numbers', PARTITIONS=1, VALUE_FORMAT='DELIMITED');"
@@ -62,4 +66,29 @@ func TestStoredJob(t *testing.T) {
 		return fmt.Sprintf("%x %d %t %v", d.Spec, d.Stage, d.Changelog, task.IDOf(&d))
 	}
 	equal(t, describe(j.Tasks[0])+", "+describe(j.Tasks[1]), "0000 0 false {0 0}, 0100 1 true {1 0}")
+}
+
+func TestQueryWarnsAfterARecovery(t *testing.T) {
+	b, host := brokertest.RunningAlone(t)
+	n := startNodeOn(t, b, plentyOfMemory)
+	const copied = "CREATE OR REPLACE STREAM copied AS SELECT n FROM numbers"
+	n.run(numbers + copied)
+	id, sink := answer[QueryList](n.client, "SHOW QUERIES").Queries[0].ID, n.topic("COPIED").Partitions[0].Shard()
+	warns := func(query string) bool {
+		return strings.Contains(answer[Query](n.client, "EXPLAIN "+query).Warning, fmt.Sprintf("shard %d was recovered", sink))
+	}
+	equal(t, fmt.Sprint(warns(id), len(n.engine.QueriesIn(sink)), len(n.engine.QueriesIn(record.MetadataShard))), "false 1 0")
+	check(t, brokertest.RecoverAlone(b, host, sink, broker.Await))
+	for _, statement := range []string{"FLUSH", "RESUME ALL", "PAUSE " + id, "RESUME " + id, copied} {
+		if n.run(statement); !warns(id) {
+			t.Errorf("no warning after %s", statement)
+		}
+	}
+	n.run("CREATE STREAM later AS SELECT n FROM copied; RESUME " + id)
+	for _, q := range answer[QueryList](n.client, "SHOW QUERIES").Queries {
+		equal(t, q.Warning, "")
+	}
+	n.produce("numbers", "1")
+	n.run("FLUSH")
+	n.selects("SELECT n FROM later", "1")
 }

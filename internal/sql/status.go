@@ -59,6 +59,7 @@ func (q *storedQuery) describe() *Query {
 
 func (e *Engine) describeQuery(q *storedQuery) *Query {
 	d := q.describe()
+	d.Warning = e.recoveryWarning(q)
 	if d.State == Running && e.broker.Metadata.Backup().Paused {
 		d.State = Paused
 	}

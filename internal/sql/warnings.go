@@ -142,6 +142,9 @@ func (c *caller) relationWarnings(d *definitions, r *Relation) (warnings []strin
 		warnings = slices.Concat(c.tombstoneWarnings(d, r.Name, r.Topic), c.compactionWarnings(d, r.Topic))
 	}
 	for _, q := range r.Writers {
+		if q.Warning != "" {
+			warnings = append(warnings, q.ID+": "+q.Warning+".")
+		}
 		if q.Plan != nil {
 			warnings = append(warnings, c.sinkWarnings(q.Plan, func(int64) bool { return q.Status != nil && q.Status.Counters[exec.Expired] > 0 })...)
 		}

@@ -17,6 +17,9 @@ type Recovery struct {
 	// streams that they belong to.
 	Partitions int              `json:"partitions" yaml:"partitions"`
 	Topics     []RecoveredTopic `json:"topics" yaml:"topics"`
+	// Queries lists the first 1,000 persistent queries that read or write those partitions. Their results may
+	// have gaps or repeats afterwards.
+	Queries []RecoveredQuery `json:"queries" yaml:"queries"`
 	// AlsoLost lists the other shards that have no majority without those nodes.
 	AlsoLost []uint32 `json:"alsoLost" yaml:"alsoLost"`
 }
@@ -28,7 +31,13 @@ type RecoveredTopic struct {
 	Partitions []int32 `json:"partitions" yaml:"partitions"`
 }
 
-// Recover confirms a recovery. Lose must be its Recovery.Lost.
+// RecoveredQuery is a persistent query that uses a recovered shard.
+type RecoveredQuery struct {
+	Tenant string `json:"tenant" yaml:"tenant"`
+	ID     string `json:"id" yaml:"id"`
+}
+
+// Recover confirms a recovery. Lose must have its Recovery.Lost, and may add nodes that are retired already.
 type Recover struct {
 	Lose []uint64 `json:"lose"`
 }

@@ -106,6 +106,8 @@ type Details struct {
 	History bool `json:"history,omitempty"`
 	// Failure is the reason for the state "ERROR".
 	Failure string `json:"failure,omitempty"`
+	// Warning says why the query's results may be wrong, and what to do.
+	Warning string `json:"warning,omitempty"`
 	// Status is set by EXTENDED, and by EXPLAIN of a query's id.
 	Status *Status `json:"status,omitempty"`
 }

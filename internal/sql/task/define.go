@@ -3,6 +3,7 @@ package task
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -29,6 +30,7 @@ func Define(b *broker.Broker, asker job.Asker, tenant string, q Query, done func
 		c.Tasks, err = s.firstTasks(topics)
 	}
 	if err == nil {
+		s.Recoveries = countRecoveries(maps.Values(topics))
 		c.Spec, err = json.Marshal(s)
 	}
 	if err != nil {
@@ -60,7 +62,7 @@ func Replace(b *broker.Broker, j *job.Job, q Query) (*jobstate.Replace, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Spec{Query: q, SinkOwners: old.SinkOwners, SinkShards: old.SinkShards}
+	s := &Spec{Query: q, SinkOwners: old.SinkOwners, SinkShards: old.SinkShards, Recoveries: old.Recoveries}
 	if _, err := s.resolve(b, j.Tenant); err != nil {
 		return nil, err
 	}

@@ -49,6 +49,9 @@ type Spec struct {
 	// SinkShards is the number of Kinesis shards that the sink had ever had when the query was defined. It
 	// is 0 unless the sink was a Kinesis stream.
 	SinkShards int32 `json:"sinkShards,omitempty"`
+	// Recoveries has the number of recoveries of each shard that the query used when it was created, or when a
+	// user last accepted its results. Shards without any are left out.
+	Recoveries map[record.ShardID]uint32 `json:"recoveries,omitempty"`
 }
 
 // Decode reads Job.Spec. It refuses a plan of a later version.

@@ -87,6 +87,7 @@ func TestLostShard(t *testing.T) {
 	n.awaitSettled()
 	n.cli("queue", "create", "kept", "lost", "spare", "doomed")
 	n.cli("topic", "create", "wide", "-p", "2")
+	n.cli("sql", "-e", "CREATE STREAM wide (n INT) WITH (KAFKA_TOPIC='wide', VALUE_FORMAT='JSON'); CREATE STREAM copied AS SELECT * FROM wide")
 	for i := range someNames {
 		n.redisCommand("XADD", fmt.Sprint("r", i), "*", "n", "1")
 	}
@@ -109,7 +110,10 @@ func TestLostShard(t *testing.T) {
 		}
 	}
 
-	n.cli("cluster", "recover", "--shard", "2", "--lose-nodes", "3,4")
+	n.refuses("cluster recover --shard 2 --lose-nodes 3,4,5", 5, "has lost nodes 3,4, but the request names nodes 3,4,5")
+	n.contains(n.cli("cluster", "recover", "--shard", "2", "--lose-nodes", "3,4"), `"CSAS_COPIED_1" in vhost "/" may lack`)
+	n.contains(n.cli("sql", "-e", "SHOW QUERIES"), "shard 2 was recovered")
+	n.contains(n.page("/sql-query", "name", "CSAS_COPIED_1"), "Check results", "shard 2 was recovered", "Accept the results")
 	n.awaitSettled()
 	for _, s := range n.cluster().Shards {
 		if !slices.Equal(s.Voters, []uint64{1, 2, 5}) {

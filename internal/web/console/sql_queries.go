@@ -71,6 +71,9 @@ func (q *request) newSQLQuery(query *sql.Query) *sqlQuery {
 	case sql.Failed:
 		x.Mark, x.Word = "bad", "Failed"
 	case sql.Running:
+		if query.Warning != "" {
+			x.Mark, x.Word = "warn", "Check results"
+		}
 	}
 	s := query.Status
 	if s == nil {

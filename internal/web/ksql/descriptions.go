@@ -116,7 +116,7 @@ func describeQuery(q *sql.Query) ksqltypes.QueryDescription {
 }
 
 func detailsOf(q *sql.Query) ksqltypes.Details {
-	d := ksqltypes.Details{Owner: q.Owner, Created: q.Created, Failure: q.Failure, History: q.Plan != nil && q.Plan.Mode == plan.History}
+	d := ksqltypes.Details{Owner: q.Owner, Created: q.Created, Failure: q.Failure, Warning: q.Warning, History: q.Plan != nil && q.Plan.Mode == plan.History}
 	if s := q.Status; s != nil {
 		d.Status = &ksqltypes.Status{
 			Counters: countersOf(&s.Counters), Lag: s.Lag, InFlight: s.InFlight, Topics: offsetsOf(s), Errors: s.Errors,
