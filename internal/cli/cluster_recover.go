@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -131,8 +133,13 @@ func showRecovered(w io.Writer, r *apitypes.Recovered) error {
 	if len(r.Transactions) > 0 {
 		text.WriteString("these Kafka transactions were affected:\n")
 	}
-	for i := range r.Transactions {
-		fmt.Fprintf(&text, "  %s\n", describeRecoveredTransaction(&r.Transactions[i]))
+	byProducer := func(a, b apitypes.RecoveredTransaction) int { return cmp.Compare(a.Producer, b.Producer) }
+	for _, t := range slices.SortedStableFunc(slices.Values(r.Transactions), byProducer) {
+		fmt.Fprintf(&text, "  %s\n", describeRecoveredTransaction(&t))
+	}
+	if len(r.Transactions) > 0 {
+		text.WriteString("a fenced or aborted transaction may have been committed in other partitions before the loss; " +
+			"read them before you send its records again\n")
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
@@ -141,7 +148,7 @@ func showRecovered(w io.Writer, r *apitypes.Recovered) error {
 func describeRecoveredTransaction(t *apitypes.RecoveredTransaction) string {
 	switch {
 	case t.Outcome == "fenced":
-		return fmt.Sprintf("aborted and fenced: transactional id %q (producer %d)", t.TransactionalID, t.Producer)
+		return fmt.Sprintf("fenced: transactional id %q (producer %d)", t.TransactionalID, t.Producer)
 	case t.Outcome == "incomplete":
 		return fmt.Sprintf("committed before the recovery, and may lack parts: transactional id %q (producer %d)", t.TransactionalID, t.Producer)
 	case t.Partition != nil:

@@ -132,7 +132,7 @@ func (m *Manager) findLost(s *member.Snapshot, r *Recovery, answers map[record.N
 		}
 	}
 	if len(r.Lost) == 0 {
-		return notRecovered("all nodes with a replica of shard %d run, so it needs none", r.Shard)
+		return notRecovered("all nodes with a replica of shard %d run, so the shard needs no recovery", r.Shard)
 	}
 	for _, id := range m.groups() {
 		voters := s.Placement(id).Voters
