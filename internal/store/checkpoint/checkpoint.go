@@ -69,7 +69,7 @@ type File struct {
 	Moved []Moved
 }
 
-// AllPriorities, in the place of a priority, selects every priority of a partition.
+// AllPriorities selects every priority of a partition, in the place of a single one.
 const AllPriorities uint8 = 0xff
 
 // Moved invalidates a file's runs of one partition and priority in [From, Below).
