@@ -238,7 +238,7 @@ func TestPlans(t *testing.T) {
 	}
 }
 
-// The planner gives up a move whose target has died, while the shard's leader logs that it is complete.
+// The planner gives up a move whose target has failed, while the shard's leader logs that it is complete.
 func TestRevertAfterPlacedIsStale(t *testing.T) {
 	c := newCluster(t, 1, "---")
 	for _, step := range (steps{manual, joining("-"), (*cluster).settle, retiring(1), planOnce, copyOnce, silence(time.Minute, 4)}) {
