@@ -202,12 +202,21 @@ func (s *Status) retiredVoters() (ids []record.NodeID) {
 	return slices.Compact(ids)
 }
 
+// votesIn counts the shards in which a node is a voter.
+func (s *Status) votesIn(id record.NodeID) (n int) {
+	for i := range s.Shards {
+		if slices.Contains(s.Shards[i].Voters, id) {
+			n++
+		}
+	}
+	return n
+}
+
 // listCauses is causes, with or without the nodes that are behind.
 func (s *Status) listCauses(withLag bool) string {
 	var troubled []string
 	for _, id := range s.retiredVoters() {
-		first := slices.IndexFunc(s.Shards, func(shard ShardStatus) bool { return slices.Contains(shard.Voters, id) })
-		troubled = append(troubled, fmt.Sprintf("shard %d still counts the retired node %d", s.Shards[first].ID, id))
+		troubled = append(troubled, fmt.Sprintf("the retired node %d is still a voter in %d of %d shards", id, s.votesIn(id), len(s.Shards)))
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]

@@ -88,14 +88,17 @@ func TestHealthPointsToRecovery(t *testing.T) {
 	recovered.Shards = recovered.Shards[:1]
 	recovering := status(map[record.NodeID]State{1: Alive, 2: Behind, 5: Alive})
 	recovering.Shards[1].keeper = 1
+	stillVoters := func(shards string) string {
+		return "the retired node 3 is still a voter in " + shards + " shards, the retired node 4 is still a voter in " + shards + " shards; "
+	}
 	for s, want := range map[*Status]string{
 		silent: "no leader for 1 of 3 shards: node 3 cannot be reached, node 4 cannot be reached; " +
 			"if the missing nodes are permanently lost, begin with 'polylog cluster recover --shard 1'",
-		retired: "no leader for 1 of 3 shards: shard 0 still counts the retired node 3, shard 0 still counts the retired node 4; " +
+		retired: "no leader for 1 of 3 shards: " + stillVoters("2 of 3") +
 			"continue with 'polylog cluster recover --shard 1'",
-		recovered: "no further node can be lost: shard 0 still counts the retired node 3, shard 0 still counts the retired node 4; " +
+		recovered: "no further node can be lost: " + stillVoters("1 of 1") +
 			"wait until other nodes have taken over",
-		recovering: "no leader for 1 of 3 shards: shard 0 still counts the retired node 3, shard 0 still counts the retired node 4; " +
+		recovering: "no leader for 1 of 3 shards: " + stillVoters("2 of 3") +
 			"wait while node 1 recovers shard 1; its log shows the progress",
 	} {
 		if _, why := s.Health(); why != want {
