@@ -35,13 +35,13 @@ type layer struct {
 
 // layers is the diagram of ARCHITECTURE.md, lowest first.
 var layers = []layer{
-	{folder: "internal/lib", order: []string{"*", "kafkaconfig"}},
+	{folder: "internal/lib", order: []string{"*", "kafkaconfig filterpolicy"}},
 	{folder: "internal/record", order: []string{".", "*"}},
 	{folder: "internal/store", order: []string{"bucket cache", "*", "."}},
 	{folder: "internal/replica", order: []string{"."}},
 	{folder: "internal/state", order: []string{"*"}, pure: []string{
 		"internal/record", "internal/lib/page", "internal/lib/codec", "internal/lib/deadline", "internal/lib/fault",
-		"internal/lib/immutable", "internal/lib/ipaddr", "internal/lib/regex", "internal/lib/kafkaconfig",
+		"internal/lib/immutable", "internal/lib/ipaddr", "internal/lib/regex", "internal/lib/kafkaconfig", "internal/lib/filterpolicy",
 	}},
 	{folder: "internal/broker", order: []string{"shard deadletter", "*", "."}},
 	{folder: "internal/cluster", order: []string{"transport backup", "membership"}},
