@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/jobs"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/mirrors"
+	"github.com/polylog-mq/polylog/internal/broker/pubsub"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/registry"
@@ -38,6 +39,8 @@ type Broker struct {
 	RedisGroups *redisgroups.Groups
 	// Items holds Redis strings and DynamoDB items.
 	Items *items.Items
+	// PubSub delivers the messages of Redis channels, which are not stored.
+	PubSub *pubsub.Hub
 	// Registry is the schema registry.
 	Registry *registry.Registry
 	// Jobs holds the tasks of jobs; Metadata has their definitions.
@@ -83,6 +86,7 @@ func Open(opts Options) (*Broker, error) {
 	b.node.Schemas = b.Registry
 	b.Mirrors = mirrors.New(b.node, b.Metadata, b.metadataHooks)
 	b.openTiers()
+	b.openPubSub()
 	b.Queues, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks
 	b.Groups, groups = coordinator.New(b.node, b.metadataHooks, b.Metadata, opts.Groups)
@@ -139,6 +143,7 @@ func (b *Broker) leaderChanged(id record.ShardID, self bool, leader record.NodeI
 // afterwards.
 func (b *Broker) Close(ctx context.Context) error {
 	defer b.Tiers.Close()
+	defer b.PubSub.Close()
 	if cold := b.Cold(); cold != nil {
 		defer cold.Close()
 	}

@@ -4,9 +4,10 @@
 //	broker                              the API for protocols
 //	coordinator · queues · metadata     groups and transactions · queues · topics, exchanges, users
 //	redisgroups · items · sharegroups   Redis consumer groups · values by name · Kafka share groups
+//	pubsub                              Redis channels
 //	shard · deadletter                  partitions and the loop that applies entries · dead-letter headers
 //
-// A Broker has one field for each API of the two middle rows. Its own methods are the
+// A Broker has one field for each API of the middle rows. Its own methods are the
 // operations that need more than one of them.
 //
 // # Callbacks

@@ -68,7 +68,8 @@ type Options struct {
 	// no refusals.
 	Memory func() shard.Memory
 	// Budget is the memory that queues reserve for deliveries to waiting consumers and long
-	// polls, and that the schema registry reserves for compiling. By default they reserve none.
+	// polls, that the schema registry reserves for compiling, and that channels reserve for
+	// messages between nodes. By default none of them is counted.
 	Budget *budget.Budget
 	// Observer, if not nil, is notified of the records that are stored and delivered.
 	Observer Observer

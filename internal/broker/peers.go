@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/pubsub"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -16,6 +17,7 @@ type Links = shard.Links
 // another node gets a vote in any group. incarnation counts this node's starts, from 1.
 func (b *Broker) Connect(l Links, incarnation uint64) {
 	b.metadataHooks.KeepContact()
+	b.PubSub.Connect(l)
 	b.node.Connect(l, incarnation)
 }
 
@@ -46,14 +48,22 @@ func (b *Broker) WhileController(ctx context.Context, run func(context.Context))
 }
 
 // Linked reports a new connection to a node or, with session 0, its loss.
-func (b *Broker) Linked(node record.NodeID, session uint64) { b.node.Linked(node, session) }
+func (b *Broker) Linked(node record.NodeID, session uint64) {
+	b.node.Linked(node, session)
+	b.PubSub.Linked(node, session != 0)
+}
 
 // Stalled reports that the next messages from a node may be late; see shard.Node.Stalled.
 func (b *Broker) Stalled(node record.NodeID) { b.node.Stalled(node) }
 
 // Received handles a message that another node's broker sent through its Links.
 // An error means that the message is malformed.
-func (b *Broker) Received(from record.NodeID, body []byte) error { return b.node.Received(from, body) }
+func (b *Broker) Received(from record.NodeID, body []byte) error {
+	if pubsub.IsPeerMessage(body) {
+		return b.PubSub.Received(from, body)
+	}
+	return b.node.Received(from, body)
+}
 
 // HandOver transfers the leadership of a group that this node leads, without consumers
 // noticing. The arguments "to" and "done" are as for replica.Group.HandOver.

@@ -196,6 +196,8 @@ const (
 
 	// msgComponent is for a PeerHandler.
 	msgComponent byte = 32
+
+	// Package pubsub uses the kinds 48 and 49.
 )
 
 // The kinds of messages between a shard's replicas and the nodes without one, since feature level 2.

@@ -15,9 +15,12 @@ func (s *session) denial(c *command, keys [][]byte) string {
 	return ""
 }
 
-// commandDenial is like s.denial, but checks both the command's keys and the consumer group
-// that it names.
+// commandDenial is like s.denial, but checks the keys, the channels and the consumer group
+// that the command names.
 func (s *session) commandDenial(c *command, args [][]byte) string {
+	if c.onChannels != 0 {
+		return s.channelDenial(c, args)
+	}
 	if text := s.denial(c, c.keysOf(args)); text != "" || c.groupArg == 0 {
 		return text
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/pubsub"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
 
@@ -24,7 +25,13 @@ func (a *about) describe(now time.Time) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	flags, version, latest, user := "N", 2, "NULL", a.user
-	if a.blocked.Load() {
+	counts, queued := a.pushes.describe()
+	switch blocked := a.blocked.Load(); {
+	case counts.Total() > 0 && blocked:
+		flags = "Pb"
+	case counts.Total() > 0:
+		flags = "P"
+	case blocked:
 		flags = "b"
 	}
 	if a.three {
@@ -37,8 +44,19 @@ func (a *about) describe(now time.Time) string {
 		user = defaultUser
 	}
 	idle := max(now.UnixMilli()-a.at.Load(), 0) / 1000
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=%s db=0 sub=0 psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s",
-		a.id, a.address, a.local, a.name, int64(now.Sub(a.since).Seconds()), idle, flags, latest, user, version, a.lib, a.ver)
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=%s db=0 sub=%d psub=%d ssub=%d multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=0 events=r cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s",
+		a.id, a.address, a.local, a.name, int64(now.Sub(a.since).Seconds()), idle, flags, counts[pubsub.Channel], counts[pubsub.Pattern], counts[pubsub.ShardChannel],
+		queued, latest, user, version, a.lib, a.ver)
+}
+
+// kind returns the connection's TYPE, as CLIENT LIST and CLIENT KILL name it.
+func (a *about) kind() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if counts, _ := a.pushes.describe(); counts.Total() > 0 {
+		return "pubsub"
+	}
+	return "normal"
 }
 
 func clientID(s *session, _ [][]byte) { s.Int(s.about.id) }
@@ -97,6 +115,7 @@ func clientInfo(s *session, _ [][]byte) { s.Text(s.about.describe(s.server.opts.
 // clientList describes all connections, or those with the given IDs.
 func clientList(s *session, args [][]byte) {
 	var ids []int64
+	var kind []byte
 	switch {
 	case len(args) == 2:
 	case len(args) > 3 && is(args[2], "id"):
@@ -109,17 +128,14 @@ func clientList(s *session, args [][]byte) {
 			ids = append(ids, n)
 		}
 	case len(args) == 4 && is(args[2], "type"):
-		if !is(args[3], "normal") {
-			s.Text("")
-			return
-		}
+		kind = args[3]
 	default:
 		s.Error(errSyntax)
 		return
 	}
 	var text strings.Builder
 	for _, c := range s.server.clients() {
-		if ids == nil || slices.Contains(ids, c.session.about.id) {
+		if a := &c.session.about; (ids == nil || slices.Contains(ids, a.id)) && (kind == nil || is(kind, a.kind())) {
 			text.WriteString(c.session.about.describe(s.server.opts.Clock.Now()))
 			text.WriteByte('\n')
 		}
@@ -171,7 +187,7 @@ func clientKill(s *session, args [][]byte) {
 				return a.user == value || a.user == "" && value == defaultUser
 			})
 		case is(args[i], "type"):
-			filters = append(filters, func(*about) bool { return value == "normal" })
+			filters = append(filters, func(a *about) bool { return strings.EqualFold(value, a.kind()) })
 		case is(args[i], "skipme") && (is(args[i+1], "yes") || is(args[i+1], "no")):
 			spare = is(args[i+1], "yes")
 		default:

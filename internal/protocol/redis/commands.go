@@ -15,6 +15,8 @@ type command struct {
 	keys    keys
 	needs   access.Action
 	cluster access.Action
+	// c.onChannels is the permission required on each channel that the command names.
+	onChannels access.Action
 	// groupArg is the index of the argument that names a consumer group, 0 for none.
 	groupArg int
 	flags    flags
@@ -66,6 +68,8 @@ const (
 	// pollable marks commands that the poller may start. They call leavePoller before any step
 	// that can block.
 	pollable
+	// whileSubscribed marks commands that a RESP2 client may send while it has subscriptions.
+	whileSubscribed
 )
 
 func (c *command) has(f flags) bool { return c.flags&f != 0 }
@@ -92,7 +96,7 @@ func (c *command) keysOf(args [][]byte) (list [][]byte) {
 }
 
 // commands lists all commands by group.
-var commands = [...][]command{streamCommands, stringCommands, genericCommands, transactionCommands, connectionCommands, serverCommands}
+var commands = [...][]command{streamCommands, stringCommands, genericCommands, pubsubCommands, transactionCommands, connectionCommands, serverCommands}
 
 var streamCommands = []command{
 	{name: "xack", arity: -4, run: xack, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast | prompt | pollable, group: "stream", since: "5.0.0", summary: "Acknowledges entries."},
@@ -175,11 +179,11 @@ var connectionCommands = []command{
 	{name: "client", arity: -2, group: "connection", since: "2.4.0", summary: "Asks about connections.", subs: clientCommands},
 	{name: "echo", arity: 2, run: echo, flags: prompt | fast, group: "connection", since: "1.0.0", summary: "Returns what it is given."},
 	{name: "hello", arity: -1, run: hello, flags: anybody | fast, group: "connection", since: "6.0.0", summary: "Chooses the version of the protocol, and says who the client is."},
-	{name: "ping", arity: -1, run: ping, flags: prompt | fast, group: "connection", since: "1.0.0", summary: "Returns PONG, or what it is given."},
-	{name: "quit", arity: -1, run: quit, flags: anybody | immediate | fast, group: "connection", since: "1.0.0", summary: "Ends the connection."},
+	{name: "ping", arity: -1, run: ping, flags: prompt | fast | whileSubscribed, group: "connection", since: "1.0.0", summary: "Returns PONG, or what it is given."},
+	{name: "quit", arity: -1, run: quit, flags: anybody | immediate | fast | whileSubscribed, group: "connection", since: "1.0.0", summary: "Ends the connection."},
 	{name: "readonly", arity: 1, run: clusterOff, flags: fast, group: "cluster", since: "3.0.0", summary: "Is refused, as by a Redis without cluster mode."},
 	{name: "readwrite", arity: 1, run: clusterOff, flags: fast, group: "cluster", since: "3.0.0", summary: "Is refused, as by a Redis without cluster mode."},
-	{name: "reset", arity: 1, run: reset, flags: anybody | immediate | fast, group: "connection", since: "6.2.0", summary: "Makes the connection as it was at first."},
+	{name: "reset", arity: 1, run: reset, flags: anybody | immediate | fast | whileSubscribed, group: "connection", since: "6.2.0", summary: "Makes the connection as it was at first."},
 	{name: "select", arity: 2, run: selectCommand, flags: fast, group: "connection", since: "1.0.0", summary: "Chooses a database, of which there is one: 0."},
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
+	"github.com/polylog-mq/polylog/internal/lib/glob"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -55,7 +56,7 @@ func (t *tuning) parameters() []parameter {
 
 func configGet(s *session, args [][]byte) {
 	found := slices.DeleteFunc(s.server.tuning.parameters(), func(p parameter) bool {
-		return !slices.ContainsFunc(args[2:], func(pattern []byte) bool { return matches([]byte(fold(pattern)), []byte(p.name)) })
+		return !slices.ContainsFunc(args[2:], func(pattern []byte) bool { return glob.Match(fold(pattern), p.name) })
 	})
 	s.Map(len(found))
 	for _, p := range found {

@@ -16,7 +16,8 @@ import (
 )
 
 // conn is one connection. Except for Drain and Abort, only its own goroutine may use it, or its
-// coroutine while the poller has the socket (polled.go).
+// coroutine while the poller has the socket (polled.go). A subscriber's second goroutine calls
+// writeAll while it has the output (pushes.go).
 type conn struct {
 	nc      net.Conn
 	socket  *listen.Socket // nil: only nc can read and write
@@ -145,6 +146,8 @@ func (c *conn) serve() error {
 // pipeline runs all complete commands in the buffer, and replies to them.
 func (c *conn) pipeline() error {
 	s := c.session
+	s.takeOutput()
+	defer s.releaseOutput()
 	for commands := 1; !s.over; commands++ {
 		if last := s.streak.command; last == nil || last.has(anybody) { // only a command allowed before login can change the login state
 			if c.parser.Limits = (resp.Limits{Args: maxArgs, Bulk: maxBulk}); !s.known() {
@@ -155,6 +158,7 @@ func (c *conn) pipeline() error {
 		if err != nil {
 			s.settle()
 			s.Error("ERR " + err.Error())
+			s.over = true
 			return errors.Join(err, c.write())
 		}
 		if n == 0 {
@@ -363,6 +367,8 @@ func (c *conn) flush() bool {
 // The blocked command's arguments alias the buffer, so the buffer's contents must not be moved.
 func (c *conn) rest(over <-chan struct{}, watch bool) bool {
 	s := c.session
+	s.releaseOutput()
+	defer s.takeOutput()
 	c.memory.Requests.Park()
 	defer c.memory.Requests.Unpark(0)
 	for !c.drained.Load() {

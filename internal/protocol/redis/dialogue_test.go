@@ -22,8 +22,8 @@ var (
 
 // A dialogue file records commands and Redis' raw replies, in the protocol version that ends
 // the file's name. "NAME> command" is sent by the client NAME and answered at once. "NAME>>
-// command" blocks, and its reply follows at "NAME<". "!" gives the reason why Polylog replies
-// differently, followed by Polylog's reply.
+// command" blocks, and its reply follows at "NAME<", which also reads a push. "!" gives the
+// reason why Polylog replies differently, followed by Polylog's reply.
 type step struct {
 	comment string
 	client  string

@@ -5,7 +5,7 @@
 //
 // The table in commands.go lists every command with its arity, permission and handler;
 // docs/protocol/redis.md is generated from it. Each command or family has a file named after
-// it. Package resp does the encoding, and only conn.go and polled.go use the socket.
+// it. Package resp does the encoding, and only conn.go, polled.go and pushes.go use the socket.
 //
 // # The path of a command
 //
@@ -23,6 +23,9 @@
 //
 // A blocking command is tried, waits until one of its streams has changed, and is tried again
 // (block.go).
+//
+// A connection that has subscribed has a second goroutine, which writes the messages of channels
+// between the replies (pushes.go).
 //
 // # Keys
 //

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/pubsub"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -42,6 +43,7 @@ var errorCodes = []struct {
 	{broker.ErrListTooLarge, "ERR Elements are too large to be stored"},
 	{broker.ErrUnknownPartition, "ERR the stream was deleted meanwhile"},
 	{redisstream.ErrUnknown, "NOGROUP the stream or the group was deleted meanwhile"},
+	{pubsub.ErrFull, "OOM subscriptions take as much memory as they may on this node: unsubscribe from some, or use another node"},
 	{broker.ErrUnknownQueue, errNoKey},
 	{broker.ErrUnknownTopic, errNoKey},
 }

@@ -112,7 +112,7 @@ func (s *session) refresh(c *command, args [][]byte) error {
 	if s.abandoned {
 		return broker.ErrAbandoned
 	}
-	if !s.multi.running && (c.needs != 0 || c.has(write|readonly) || c.name == "exec") {
+	if !s.multi.running && (c.needs != 0 || c.group == pubsubGroup || c.has(write|readonly) || c.name == "exec") {
 		if err := s.admit(); err != nil {
 			if s.multi.begun && c.name == "exec" {
 				s.multi = transaction{}

@@ -52,6 +52,7 @@ func hello(s *session, args [][]byte) {
 	}
 	s.Three = three
 	s.about.set(func(a *about) { a.three = three })
+	s.updateSubscriber()
 	s.greet()
 }
 
@@ -115,6 +116,7 @@ func (s *session) login(user, password string) bool {
 	s.settle() // finish earlier commands as the previous user
 	s.principal = rights.LoggedIn(s.principal, user)
 	s.about.set(func(a *about) { a.user = user })
+	s.updateSubscriber()
 	return true
 }
 
@@ -130,13 +132,20 @@ func selectCommand(s *session, args [][]byte) {
 }
 
 func ping(s *session, args [][]byte) {
-	switch len(args) {
-	case 1:
-		s.Simple("PONG")
-	case 2:
+	switch {
+	case len(args) > 2:
+		s.arity("ping")
+	case s.subscribedMode():
+		s.Array(2)
+		if s.String("pong"); len(args) == 2 {
+			s.Bulk(args[1])
+		} else {
+			s.String("")
+		}
+	case len(args) == 2:
 		s.Bulk(args[1])
 	default:
-		s.arity("ping")
+		s.Simple("PONG")
 	}
 }
 
@@ -148,8 +157,10 @@ func quit(s *session, _ [][]byte) {
 }
 
 func reset(s *session, _ [][]byte) {
+	s.unsubscribeAll()
 	s.multi, s.quiet, s.Three, s.principal.Name = transaction{}, loud, false, ""
 	s.about.set(func(a *about) { a.name, a.user, a.three = "", "", false })
+	s.updateSubscriber()
 	s.Simple("RESET")
 }
 

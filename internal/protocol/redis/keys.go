@@ -3,6 +3,7 @@ package redis
 import (
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/lib/glob"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -152,7 +153,7 @@ func keysCommand(s *session, args [][]byte) {
 	}
 	mark, n := len(s.B), 0
 	for _, k := range keys {
-		if matches(args[1], []byte(k.name)) {
+		if glob.Match(args[1], k.name) {
 			s.String(k.name)
 			n++
 		}
@@ -237,7 +238,7 @@ func scan(s *session, args [][]byte) {
 			continue
 		}
 		x.count--
-		if matches(x.pattern, []byte(k.name)) && (x.kind == "" || x.kind == typeNames[k.holds]) {
+		if glob.Match(x.pattern, k.name) && (x.kind == "" || x.kind == typeNames[k.holds]) {
 			names = append(names, k.name)
 		}
 	}

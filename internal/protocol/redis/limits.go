@@ -76,6 +76,12 @@ const (
 	maxQueued      = 1 << 16
 	maxQueuedBytes = 64 << 20
 
+	// maxUnsentPushes is the most bytes of messages that wait for one subscriber, as is Redis'
+	// default client-output-buffer-limit. The limit is also at most the memory budget divided by
+	// unsentPushesDivisor.
+	maxUnsentPushes     = 32 << 20
+	unsentPushesDivisor = 4
+
 	// defaultTrimStep is how many entries a trim with ~ removes at a time, and trimSteps how
 	// many such steps it takes without a LIMIT. Both match Redis' defaults.
 	defaultTrimStep = 100

@@ -67,13 +67,14 @@ func (a *answers) leavePoller() {
 }
 
 // mayLend reports whether to hand the socket to the poller. A connection whose recent commands
-// needed its goroutine keeps the socket, since the poller would only hand it back.
+// needed its goroutine keeps the socket, since the poller would only hand it back. So
+// does a subscriber, which may have to wait for the output.
 func (c *conn) mayLend() bool {
 	if s := c.session; s.keepSocket {
 		s.keepSocket = false
 		c.run.Keep()
 	}
-	return c.run.MayLend() && c.start == c.end && c.in != nil && c.input.Size() == 0 && !c.drained.Load()
+	return c.run.MayLend() && c.start == c.end && c.in != nil && c.input.Size() == 0 && !c.drained.Load() && c.session.pushes == nil
 }
 
 // lend hands the socket to the poller. It returns when the connection's goroutine has taken over

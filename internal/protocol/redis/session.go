@@ -40,6 +40,11 @@ type session struct {
 	delivery  *delivery // nil before the first XREADGROUP
 	streak    streak
 
+	// pushes is nil before the first subscription.
+	pushes *pushes
+	// confirmed is set by a command whose reply is a push, which CLIENT REPLY does not suppress.
+	confirmed bool
+
 	multi transaction
 	quiet quiet
 	over  bool // the connection is to end once the answers are written
@@ -72,6 +77,9 @@ type peer interface {
 	awaitHungUp() bool
 	// exposeHangUp lets later calls of hungUp see such a disconnect. Any goroutine may call it.
 	exposeHangUp()
+	// startPushes prepares the connection for the messages of subscriptions. The session has the
+	// output when it returns.
+	startPushes() *pushes
 }
 
 // The type about is the description of a session that other clients see, as in CLIENT LIST.
@@ -89,6 +97,7 @@ type about struct {
 	name, user, lib, ver string
 	three                bool
 	blockedOn            [][]byte // the keys of the command that blocks
+	pushes               *pushes
 }
 
 // quiet is whether the client wants answers (CLIENT REPLY).
@@ -116,10 +125,14 @@ func (s *session) close() {
 	if s.waiter != nil {
 		s.waiter.Cancel()
 	}
+	if s.pushes != nil {
+		s.pushes.subscriber.Close()
+	}
 }
 
 // exec runs a command. Its arguments alias the connection's buffer.
 func (s *session) exec(args [][]byte) {
+	s.takePushes()
 	switch s.quiet {
 	case loud:
 		s.dispatch(args)
@@ -130,9 +143,10 @@ func (s *session) exec(args [][]byte) {
 	}
 	s.settle()
 	mark := len(s.B)
+	s.confirmed = false
 	s.dispatch(args)
 	s.settle()
-	if s.quiet != loud {
+	if s.quiet != loud && !s.confirmed {
 		s.B = s.B[:mark]
 	}
 	if s.quiet == skipThis {
@@ -189,6 +203,8 @@ func (s *session) refuse(c *command, args [][]byte) string {
 		return s.server.table.unknown(args)
 	case c.arity > 0 && len(args) != c.arity, len(args) < -c.arity:
 		return "ERR wrong number of arguments for '" + c.full + "' command"
+	case !c.has(whileSubscribed) && s.subscribedMode():
+		return "ERR Can't execute '" + c.full + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 	}
 	s.authorizedAt = s.server.opts.Broker.Metadata.AccessVersion()
 	return s.commandDenial(c, args)

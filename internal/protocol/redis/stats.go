@@ -96,7 +96,7 @@ func infoStats(s *session) string {
 		failures += n
 	}
 	return fmt.Sprintf("total_connections_received:%d\r\ntotal_commands_processed:%d\r\nevicted_keys:0\r\ntotal_error_replies:%d\r\n",
-		s.server.accepted.Load(), calls, failures)
+		s.server.accepted.Load(), calls, failures) + infoChannels(s)
 }
 
 func infoCommands(s *session) string {
@@ -137,8 +137,9 @@ func infoClients(s *session) string {
 		blocked += min(len(a.blockedOn), 1)
 		a.mu.Unlock()
 	}
-	return fmt.Sprintf("connected_clients:%d\r\ncluster_connections:0\r\nmaxclients:%d\r\nblocked_clients:%d\r\ntracking_clients:0\r\n"+
-		"total_blocking_keys:%d\r\ntotal_blocking_keys_on_nokey:%d\r\n", len(open), listen.Clients().Limit(), blocked, len(keys), len(groupKeys))
+	return fmt.Sprintf("connected_clients:%d\r\ncluster_connections:0\r\nmaxclients:%d\r\nblocked_clients:%d\r\ntracking_clients:0\r\npubsub_clients:%d\r\n"+
+		"total_blocking_keys:%d\r\ntotal_blocking_keys_on_nokey:%d\r\n", len(open), listen.Clients().Limit(), blocked,
+		s.server.opts.Broker.PubSub.Stats().Subscribers, len(keys), len(groupKeys))
 }
 
 func configResetStat(s *session, _ [][]byte) {

@@ -55,6 +55,9 @@ func matrix() string {
 			if r.needs != 0 {
 				needs = r.needs.String() + " topic"
 			}
+			if r.onChannels != 0 {
+				needs = r.onChannels.String() + " channel"
+			}
 			if r.cluster != 0 {
 				needs = r.cluster.String() + " cluster"
 			}

@@ -119,6 +119,7 @@ func (c *Cluster) run(tb testing.TB, id record.NodeID, adjust func(*broker.Optio
 	running.Go(func() { _ = st.Run(ctx) })
 	tb.Cleanup(func() {
 		<-n.broker.Drain()
+		n.broker.PubSub.Close()
 		c.nodes.Delete(id)
 		cancel()
 		running.Wait()

@@ -25,8 +25,9 @@ var redisProtocol = protocol{
 	// A refusal consists only of errors, at least one of them NOPERM.
 	refusal: regexp.MustCompile(`^(-.*\n)*-NOPERM .*\n(-.*\n)*$`),
 	// These commands concern only the connection or the server's version, or list only
-	// permitted keys.
+	// permitted keys and channels. A pattern delivers only permitted channels (channels_test.go).
 	open: regexp.MustCompile(`^(AUTH|HELLO|PING|ECHO|QUIT|RESET|SELECT|READONLY|READWRITE|MULTI|EXEC|DISCARD|UNWATCH|WAIT.*|` +
+		`PSUBSCRIBE|[PS]?UNSUBSCRIBE|PUBSUB .*|` +
 		`CLIENT (GETNAME|SETNAME|SETINFO|ID|INFO|REPLY|NO-.*)|(CLUSTER|COMMAND|FUNCTION|MODULE|SCRIPT) .*|.* HELP|INFO|LASTSAVE|TIME|` +
 		`DBSIZE|KEYS|RANDOMKEY|SCAN)$`),
 }

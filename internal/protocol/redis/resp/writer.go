@@ -103,6 +103,15 @@ func (w *Writer) Set(n int) {
 	w.head('*', n)
 }
 
+// Push begins n values that are sent out of band; in RESP2 an array.
+func (w *Writer) Push(n int) {
+	if w.Three {
+		w.head('>', n)
+		return
+	}
+	w.head('*', n)
+}
+
 // Null writes a null; in RESP2, the null bulk string.
 func (w *Writer) Null() {
 	if w.Three {

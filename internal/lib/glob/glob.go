@@ -1,8 +1,12 @@
-package redis
+// Package glob matches names against the patterns of Redis' KEYS and PSUBSCRIBE.
+package glob
 
-// matches reports whether a name matches a KEYS pattern, with *, ?, [a-z], [^a-z] and \ as in
+// Text is a pattern or a name, which may have any bytes.
+type Text interface{ ~string | ~[]byte }
+
+// Match reports whether a name matches a pattern, with *, ?, [a-z], [^a-z] and \ as in
 // Redis' stringmatchlen. It takes O(len(pattern) * len(name)) time.
-func matches(pattern, name []byte) bool {
+func Match[P, N Text](pattern P, name N) bool {
 	p, n := 0, 0
 	star, from := -1, 0 // index of the last *, and the end of its match in name
 	for n < len(name) {
@@ -30,7 +34,7 @@ func matches(pattern, name []byte) bool {
 }
 
 // matchOne reports whether the pattern element at p matches c, and returns the element's end.
-func matchOne(pattern []byte, p int, c byte) (end int, ok bool) {
+func matchOne[P Text](pattern P, p int, c byte) (end int, ok bool) {
 	switch pattern[p] {
 	case '?':
 		return p + 1, true
@@ -45,7 +49,7 @@ func matchOne(pattern []byte, p int, c byte) (end int, ok bool) {
 }
 
 // matchClass is matchOne for a class whose first character is at p.
-func matchClass(pattern []byte, p int, c byte) (end int, ok bool) {
+func matchClass[P Text](pattern P, p int, c byte) (end int, ok bool) {
 	not := p < len(pattern) && pattern[p] == '^'
 	if not {
 		p++

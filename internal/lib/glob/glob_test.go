@@ -1,11 +1,11 @@
-package redis
+package glob
 
 import (
 	"strings"
 	"testing"
 )
 
-func TestMatches(t *testing.T) {
+func TestMatch(t *testing.T) {
 	for _, c := range []struct {
 		pattern, yes, no string
 	}{
@@ -22,17 +22,17 @@ func TestMatches(t *testing.T) {
 		{"[a", "a", "b"},
 	} {
 		for name := range strings.FieldsSeq(c.yes) {
-			if !matches([]byte(c.pattern), []byte(name)) {
+			if !Match(c.pattern, name) {
 				t.Errorf("%s does not match %s", c.pattern, name)
 			}
 		}
 		for name := range strings.FieldsSeq(c.no) {
-			if matches([]byte(c.pattern), []byte(name)) {
+			if Match(c.pattern, name) {
 				t.Errorf("%s matches %s", c.pattern, name)
 			}
 		}
 	}
-	if matches([]byte(strings.Repeat("a*", 200)+"b"), []byte(strings.Repeat("a", 100_000))) { // must not take exponential time
+	if Match([]byte(strings.Repeat("a*", 200)+"b"), []byte(strings.Repeat("a", 100_000))) { // must not take exponential time
 		t.Error("an a is taken for a b")
 	}
 }

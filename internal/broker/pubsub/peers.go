@@ -1,0 +1,277 @@
+package pubsub
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// This file sends to other nodes. A few batches may be unacknowledged; while that many are, messages
+// gather in the next batch. A single message thus leaves at once, and a burst in large batches,
+// without a goroutine or a delay.
+
+// Links carries messages to other nodes; see shard.Links.
+type Links interface {
+	Work(to record.NodeID, session uint64, stream uint32, body []byte) bool
+}
+
+// peer is a connected node. Hub.mu guards it.
+type peer struct {
+	id record.NodeID
+	// connection tells the peer's messages on the present connection from earlier ones.
+	connection uint64
+	// known is set once the peer's table has arrived on the present connection.
+	known bool
+	// wanted marks the peer during Publish.
+	wanted bool
+
+	// What the next control batch must say. p.changed is unused while p.sendTable is set.
+	askTable, sendTable, lostAny bool
+	changed, lost                map[key]struct{}
+	// confirmed is the Hub.version up to which the peer knows this node's subscriptions.
+	confirmed uint64
+
+	backlog  [][]byte // batches of messages that are not sent yet
+	inFlight []sentBatch
+	// Invariant: memory.Size() = backlogBytes + inFlightBytes.
+	backlogBytes, inFlightBytes int
+	memory                      budget.Reservation
+	// progressed is set if the peer has acknowledged a batch since the last probe.
+	progressed bool
+}
+
+// sentBatch is an unacknowledged batch.
+type sentBatch struct {
+	sequence uint64
+	bytes    int
+	version  uint64 // the Hub.version that a control batch brings the peer to, otherwise 0
+}
+
+// Connect sets the transport. It must be called before Linked.
+func (h *Hub) Connect(l Links) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.links = l
+}
+
+// Linked reports a new connection to a node, or its loss. Either way, earlier messages in both
+// directions may be lost, so the nodes exchange their tables again.
+func (h *Hub) Linked(node record.NodeID, up bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	connection, p := h.inbox.reconnected(node), h.peer(node)
+	if !up || h.closed {
+		if p != nil {
+			h.removePeer(p)
+		}
+		return
+	}
+	if p == nil {
+		p = &peer{id: node, changed: map[key]struct{}{}, lost: map[key]struct{}{}, memory: h.memory.Answers.NewReservation()}
+		h.peers = append(h.peers, p)
+	}
+	h.forgetTable(p)
+	p.connection, p.confirmed, p.askTable, p.sendTable = connection, 0, true, true
+	p.inFlight, p.inFlightBytes = nil, 0
+	p.memory.Resize(p.backlogBytes)
+	h.flush(p)
+}
+
+// peer returns a connected node, or nil.
+func (h *Hub) peer(node record.NodeID) *peer {
+	for _, p := range h.peers {
+		if p.id == node {
+			return p
+		}
+	}
+	return nil
+}
+
+func (h *Hub) removePeer(p *peer) {
+	h.forgetTable(p)
+	p.memory.Release()
+	h.peers = slices.DeleteFunc(h.peers, func(other *peer) bool { return other == p })
+	h.acknowledged.Notify()
+}
+
+// countChanged notes that the number of a key's local subscribers has changed.
+func (h *Hub) countChanged(k key) {
+	h.version++
+	for _, p := range h.peers {
+		if p.sendTable {
+			continue
+		}
+		if p.changed[k] = struct{}{}; len(p.changed) > h.stats.Names.Total()+maxChanged {
+			p.sendTable = true
+		}
+	}
+}
+
+// forward queues a message for a peer. If there is no room, the peer is told instead.
+func (h *Hub) forward(p *peer, m *Message) {
+	defer h.flush(p)
+	size := headerSize + len(m.Tenant) + len(m.Channel) + len(m.Payload)
+	limit := min(maxBacklog, h.o.Budget.Limit()/backlogDivisor)
+	if p.backlogBytes > 0 && int64(p.backlogBytes+size) > limit || !p.memory.Overdraw(p.memory.Size()+size) {
+		if _, listed := p.lost[m.key()]; !listed && len(p.lost) == maxLost {
+			p.lostAny = true
+		} else {
+			p.lost[m.key()] = struct{}{}
+		}
+		return
+	}
+	if n := len(p.backlog); n == 0 || len(p.backlog[n-1])+size > batchBytes {
+		p.backlog = append(p.backlog, newPeerMessage(msgBatch, size))
+		p.backlogBytes += headerSize
+	}
+	batch := &p.backlog[len(p.backlog)-1]
+	before := len(*batch)
+	*batch = appendMessage(*batch, m)
+	p.backlogBytes += len(*batch) - before
+	p.memory.Resize(p.backlogBytes + p.inFlightBytes)
+}
+
+func (h *Hub) flushAll() {
+	for _, p := range h.peers {
+		h.flush(p)
+	}
+}
+
+// maySend reports whether the hub is in use, and all nodes understand its messages.
+func (h *Hub) maySend() bool { return h.active && h.o.PeersReady() }
+
+func (p *peer) needsControl() bool {
+	return p.askTable || p.sendTable || p.lostAny || len(p.changed)+len(p.lost) > 0
+}
+
+// flush sends as much as the window allows. Control batches overtake the backlog, so a
+// subscription does not wait for it, and no message is delivered after an earlier one was lost.
+func (h *Hub) flush(p *peer) {
+	if !h.active {
+		return
+	}
+	for h.maySend() && len(p.inFlight) < windowBatches && p.inFlightBytes < windowBytes {
+		if p.needsControl() {
+			if !h.send(p, h.controlBatch(p), h.version) {
+				break
+			}
+			p.askTable, p.sendTable, p.lostAny = false, false, false
+			clear(p.changed)
+			clear(p.lost)
+			continue
+		}
+		if len(p.backlog) == 0 || !h.send(p, p.backlog[0], 0) {
+			break
+		}
+		p.backlogBytes -= len(p.backlog[0])
+		p.backlog[0], p.backlog = nil, p.backlog[1:]
+	}
+	p.memory.Resize(p.backlogBytes + p.inFlightBytes)
+	if h.probing == nil && (len(p.inFlight)+len(p.backlog) > 0 || p.needsControl()) {
+		h.probing = h.o.Clock.AfterFunc(probeInterval, h.probe)
+	}
+}
+
+// controlBatch encodes everything but messages.
+func (h *Hub) controlBatch(p *peer) []byte {
+	b := newPeerMessage(msgBatch, 0)
+	if p.askTable {
+		b = append(b, opAskTable)
+	}
+	if p.lostAny {
+		b = append(b, opLostAny)
+	}
+	for k := range p.lost {
+		b = appendKey(b, opLost, k)
+	}
+	if p.sendTable {
+		b = append(b, opTable)
+		for k, e := range h.entries {
+			if len(e.local) > 0 {
+				b = appendCount(b, k, len(e.local))
+			}
+		}
+		return b
+	}
+	for k := range p.changed {
+		n := 0
+		if e := h.entries[k]; e != nil {
+			n = len(e.local)
+		}
+		b = appendCount(b, k, n)
+	}
+	return b
+}
+
+// send numbers a batch and reports whether the transport has taken it.
+func (h *Hub) send(p *peer, batch []byte, version uint64) bool {
+	h.sequence++
+	if setSequence(batch, h.sequence); !h.links.Work(p.id, 0, stream, batch) {
+		return false
+	}
+	p.inFlight = append(p.inFlight, sentBatch{h.sequence, len(batch), version})
+	p.inFlightBytes += len(batch)
+	return true
+}
+
+// probe retries what the transport or the feature level has held back, and sends an empty batch to
+// each peer that has stopped acknowledging: a peer cannot send its acknowledgement if it learns of a
+// connection later than this node does.
+func (h *Hub) probe() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.probing = nil
+	for _, p := range h.peers {
+		if len(p.inFlight) > 0 && !p.progressed {
+			h.send(p, newPeerMessage(msgBatch, 0), 0)
+		}
+		p.progressed = false
+		h.flush(p)
+	}
+}
+
+// handleAck frees the window up to a batch.
+func (h *Hub) handleAck(p *peer, sequence uint64) {
+	n := 1 + slices.IndexFunc(p.inFlight, func(b sentBatch) bool { return b.sequence == sequence })
+	confirmed := p.confirmed
+	for _, b := range p.inFlight[:n] {
+		p.inFlightBytes -= b.bytes
+		p.confirmed, p.progressed = max(p.confirmed, b.version), true
+	}
+	if p.inFlight = slices.Delete(p.inFlight, 0, n); p.confirmed != confirmed {
+		h.acknowledged.Notify()
+	}
+}
+
+// Sync blocks until every connected node knows the present subscriptions of this node. It returns
+// ErrUnconfirmed if that takes too long, or if cancel is closed first.
+func (h *Hub) Sync(cancel <-chan struct{}) error {
+	h.mu.Lock()
+	version := h.version
+	h.mu.Unlock()
+	var expired chan struct{}
+	for {
+		changed := h.acknowledged.Watch()
+		if h.confirmed(version) {
+			return nil
+		}
+		if expired == nil {
+			expired = make(chan struct{})
+			defer h.o.Clock.AfterFunc(syncTimeout, func() { close(expired) }).Stop()
+		}
+		select {
+		case <-changed:
+		case <-expired:
+			return ErrUnconfirmed
+		case <-cancel:
+			return ErrUnconfirmed
+		}
+	}
+}
+
+func (h *Hub) confirmed(version uint64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return !h.maySend() || !slices.ContainsFunc(h.peers, func(p *peer) bool { return p.confirmed < version })
+}
