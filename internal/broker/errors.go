@@ -160,6 +160,8 @@ var (
 	ErrProtected = metadata.ErrProtected
 	// ErrUnknownExchange: no exchange of this name. AMQP: 404.
 	ErrUnknownExchange = route.ErrUnknownExchange
+	// ErrUnknownSubscription: the SNS subscription has been deleted.
+	ErrUnknownSubscription = route.ErrUnknownBinding
 	// ErrUnknownExchangeType. AMQP: 406 PRECONDITION_FAILED.
 	ErrUnknownExchangeType = route.ErrUnknownType
 	// ErrInternalExchange: clients may not publish to it. AMQP: 403.

@@ -61,7 +61,7 @@ var sentinels = []struct {
 }{
 	{NotFound, []error{
 		broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrUnknownTenant, broker.ErrUnknownUser,
-		broker.ErrUnknownToken, broker.ErrUnknownKey, broker.ErrUnknownTopic, broker.ErrUnknownPolicy,
+		broker.ErrUnknownToken, broker.ErrUnknownKey, broker.ErrUnknownTopic, broker.ErrUnknownPolicy, broker.ErrUnknownSubscription,
 		broker.ErrNotScheduled, member.ErrUnknownNode, broker.ErrUnknownPartition, group.ErrUnknownGroup,
 		redisstream.ErrUnknown, backup.ErrNoCut, backup.ErrUnknownTimeline, membership.ErrUnknownRack, membership.ErrUnknownShard,
 	}},

@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
+	"github.com/polylog-mq/polylog/internal/protocol/sns"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -24,6 +25,7 @@ func awsProtocol() *protocol {
 func startAWS(s *Server) (service, error) {
 	return awsService{aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Definitions: s.Broker(), LocalHosts: s.localHosts(), Clock: s.opts.Clock, Budget: s.Budget(), Services: []aws.Service{
 		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
+		sns.New(sns.Options{Broker: s.Broker(), Access: s.Broker()}),
 		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
 		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
 	}})}, nil

@@ -31,12 +31,17 @@ var defaultExchange = &Exchange{Type: route.Direct.String(), Kind: route.Direct,
 // DeclareExchange creates an exchange. If the exchange exists, the declaration must be
 // equivalent to it, or the error is a *NotEquivalentError, which wraps ErrNotEquivalent. Other
 // errors: ErrUnknownTenant, ErrUnknownExchangeType, ErrInvalidArgument, ErrReserved (names that
-// begin with "amq.", and the default exchange), ErrPolicy.
+// begin with "amq.", and the default exchange), ErrPolicy. Arguments that are attributes of an SNS
+// topic are checked and compared as by CreateSNSTopic.
 func (x *Metadata) DeclareExchange(client shard.Client, s *ExchangeSpec, done func(created bool, err error)) {
 	cmd := &route.DeclareExchange{
 		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: s.Type,
 		Durable: s.Durable, AutoDelete: s.AutoDelete, Internal: s.Internal,
 		Home: x.transientOwner(), Arguments: s.Arguments,
+	}
+	if len(s.Arguments.SNSAttributes()) > 0 {
+		x.declareSNSTopic(client, cmd, done)
+		return
 	}
 	x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })
 }
@@ -93,13 +98,18 @@ func (x *Binding) ends() route.Ends {
 // default exchange, ErrInvalidArgument for a binding that the exchange's type rejects. An
 // exclusive queue may be bound only by the session that owns it: ErrLocked. The argument "by"
 // is the caller's session number, 0 for none. A copied auto-delete exchange can be bound only to a
-// mirrored queue, which no client can delete: ErrMirrored.
+// mirrored queue, which no client can delete: ErrMirrored. Arguments that are attributes of an SNS
+// subscription are checked and compared as by Subscribe.
 func (x *Metadata) Bind(client shard.Client, b *Binding, by uint64, done func(err error)) {
 	if t := x.TopicOf(b.Tenant, b.Destination); b.ToExchange || t == nil || !t.Mirror.Phase.Closed() {
 		if err := x.bindingRefusal(client, b); err != nil {
 			done(err)
 			return
 		}
+	}
+	if len(b.Arguments.SNSAttributes()) > 0 {
+		x.subscribe(client, b, by, done)
+		return
 	}
 	x.machine.bind(client, &route.Bind{Ends: b.ends()}, b, by, done)
 }

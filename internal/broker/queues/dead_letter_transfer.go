@@ -152,6 +152,9 @@ func deadLetter(
 	if err != nil {
 		return out, nil, nil //nolint:nilerr // an exchange that is gone drops its dead letters, as RabbitMQ's does
 	}
+	if routes.Queues, err = routes.Unwrapped(rec); err != nil {
+		return out, nil, err
+	}
 	for _, q := range routes.Queues {
 		if why == lease.Rejected || why == lease.ReceiveLimit || !deadletter.Cycles(history, q.Name()) {
 			targets = append(targets, q)

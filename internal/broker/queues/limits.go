@@ -88,3 +88,16 @@ const (
 	// reservationTimeout is how long Reserve suspends deliveries if no Discard follows.
 	reservationTimeout = 30 * time.Second
 )
+
+// Limits of SNS. All but the last two are Amazon's.
+const (
+	// MaxNotification bounds a message that is published through SNS or wrapped in its envelope, in
+	// bytes: the body, and the names, types and values of the attributes.
+	MaxNotification = 256 << 10
+	// maxSubject bounds a message's subject, in characters.
+	maxSubject = 100
+	// maxNotificationAttributes bounds a message's attributes, which readers compare pairwise.
+	maxNotificationAttributes = 256
+	// topicSequencers is how many FIFO topics can submit messages at the same time.
+	topicSequencers = 16
+)

@@ -15,6 +15,9 @@ type Routes struct {
 	// Delayed is set if the message passed an x-delayed-message exchange, so that its x-delay
 	// header applies.
 	Delayed bool
+	// Selection is set if the message passed an SNS topic that does not deliver every message as
+	// it is. Queues are then only the candidates, and the publisher must ask Selection.
+	Selection *Selection
 }
 
 // Router routes the messages of one connection (or another single goroutine), and caches the
@@ -110,7 +113,8 @@ func (r *Router) lookup(exchange, key []byte, more [][]byte, headers route.Table
 	f := &r.found
 	f.More = more
 	defer func() { f.More = nil }()
-	if err := r.queues.node.Routes.Snapshot().Lookup(f, r.tenant, exchange, key, headers); err != nil {
+	snapshot := r.queues.node.Routes.Snapshot()
+	if err := snapshot.Lookup(f, r.tenant, exchange, key, headers); err != nil {
 		return routes, false, err
 	}
 	routes.Delayed = f.Delays
@@ -121,6 +125,9 @@ func (r *Router) lookup(exchange, key []byte, more [][]byte, headers route.Table
 		if t := r.queues.node.Topics.ByID(d.Topic); t != nil {
 			routes.Queues = append(routes.Queues, r.queues.ofTopic(t, key))
 		}
+	}
+	if len(f.Subscriptions) > 0 || f.FIFO != nil {
+		routes.addSelection(r.queues, snapshot, f, key)
 	}
 	return routes, f.Varies, nil
 }

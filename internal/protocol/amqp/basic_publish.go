@@ -73,6 +73,12 @@ func (ch *channel) publishMessage(body []byte) error {
 	if err := ch.confirmed(func() (err error) { routes, err = ch.route(p); return err }); err != nil {
 		return err
 	}
+	var envelopes []queues.Envelope
+	if routes.Selection != nil {
+		if routes.Queues, envelopes, err = ch.selectQueues(routes.Selection, body); err != nil {
+			return err
+		}
+	}
 	c.routed(len(routes.Queues))
 	ch.tracePublish(routes.Queues, body)
 	if len(routes.Queues) == 0 {
@@ -86,6 +92,9 @@ func (ch *channel) publishMessage(body []byte) error {
 		}
 	}
 	ch.counts[routed].Add(int64(len(routes.Queues)))
+	if envelopes != nil {
+		return ch.publishWrapped(routes.Queues, envelopes, info, body)
+	}
 	if ch.tx != nil {
 		return ch.tx.publish(ch, routes.Queues, info, body)
 	}

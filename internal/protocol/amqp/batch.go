@@ -98,7 +98,7 @@ func (ch *channel) enqueue(queues []*queues.Queue, f queues.BatchInfo, body []by
 	if p.latest == nil || !p.latest.accepts(queues, f) {
 		ch.endRun()
 		if p.latest = p.find(queues, f); p.latest == nil {
-			if len(p.open) == maxOpenBatches || len(p.open) > 0 && len(queues) > maxPackedTargets {
+			if len(p.open) >= maxOpenBatches || len(p.open) > 0 && len(queues) > maxPackedTargets {
 				ch.flushBatches()
 			}
 			p.latest = ch.newBatchFor(queues, f)
@@ -265,19 +265,10 @@ func isBackPressure(err error) bool {
 // finish confirms the batch or fails the channel, according to the result.
 func (b *batch) finish() {
 	ch, err := b.ch, b.Err
-	switch {
-	case b.onResult != nil:
+	if b.onResult != nil {
 		b.onResult(err)
-	case errors.Is(err, broker.ErrRejected):
-		b.settle(refused)
-	case errors.Is(err, broker.ErrUnknownQueue):
-		// The queue was deleted meanwhile, so the message would be gone anyway.
-		b.settle(committed)
-	case err != nil:
-		// Neither ack nor nack: the outcome of the publish is unknown.
-		ch.post(func() { ch.failUnknownOutcome(err) })
-	default:
-		b.settle(committed)
+	} else {
+		ch.published(b.spans, err)
 	}
 	b.ch, b.Targets, b.onResult, b.Err = nil, nil, nil, nil
 	b.memory.Release()
@@ -296,8 +287,22 @@ func (s *Server) recycle(b *batch) {
 	b.builder, b.Batch = record.Builder{}, nil // a stale pointer to the batch must not keep a large buffer alive
 }
 
-func (b *batch) settle(f outcome) {
-	if len(b.spans) > 0 && b.ch.confirms.settle(b.spans, f) {
-		b.ch.out.confirm(b.ch)
+// published confirms the publishes in the given spans or fails the channel, according to their
+// result. Any goroutine may call it.
+func (ch *channel) published(spans []uint64, err error) {
+	f := committed
+	switch {
+	case err == nil:
+	case errors.Is(err, broker.ErrRejected):
+		f = refused
+	case errors.Is(err, broker.ErrUnknownQueue):
+		// The queue was deleted meanwhile, so the message would be gone anyway.
+	default:
+		// Neither ack nor nack: the outcome of the publish is unknown.
+		ch.post(func() { ch.failUnknownOutcome(err) })
+		return
+	}
+	if len(spans) > 0 && ch.confirms.settle(spans, f) {
+		ch.out.confirm(ch)
 	}
 }

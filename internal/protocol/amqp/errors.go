@@ -97,6 +97,7 @@ var codes = []struct {
 	{broker.ErrLocked, codeResourceLocked},
 	{broker.ErrInvalidArgument, codePreconditionFailed},
 	{broker.ErrNotEquivalent, codePreconditionFailed},
+	{broker.ErrUpgradeUnfinished, codePreconditionFailed},
 	{broker.ErrInUse, codePreconditionFailed},
 	{broker.ErrNotEmpty, codePreconditionFailed},
 	{broker.ErrNotQueue, codePreconditionFailed},

@@ -39,6 +39,13 @@ func (c *Call) Authorize(by Authorizer, a access.Action, r access.Resource) erro
 	return err
 }
 
+// Changes declares that the operation changes the definition of r, although the permissions that
+// it needs do not say so. The change is audited and admitted as by Authorize.
+func (c *Call) Changes(r access.Resource) error {
+	c.change = question{access.Alter, r}
+	return c.AdmitChange(record.MetadataShard)
+}
+
 // AuthorizeListing refuses a list operation if the caller has no access key and is not trusted.
 // Such a caller may see nothing, and an error explains that better than an empty list.
 func (c *Call) AuthorizeListing(by Authorizer) error {

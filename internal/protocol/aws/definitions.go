@@ -70,3 +70,7 @@ func (c *Call) confirmed(err error) error {
 	}
 	return err
 }
+
+// Unconfirmed returns ErrUnavailable if a lookup failed that may have seen outdated definitions, and
+// otherwise nil. It is for operations that succeed when their object does not exist.
+func (c *Call) Unconfirmed() error { return c.confirmed(c.unconfirmed) }

@@ -1,6 +1,6 @@
 // Package aws implements the wire protocol that Amazon's services share: HTTP requests in one
-// of several encodings, signed with Signature Version 4. Each service package (sqs, kinesis,
-// dynamodb) provides a table of operations. This package identifies the operation and the
+// of several encodings, signed with Signature Version 4. Each service package (sqs, sns,
+// kinesis, dynamodb) provides a table of operations. This package identifies the operation and the
 // caller, decodes the request, and encodes the response or the error.
 //
 // # The path of a request

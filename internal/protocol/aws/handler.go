@@ -132,7 +132,7 @@ func (x *exchange) byTarget(target string) error {
 }
 
 // byAction finds the operation named by the parameter Action, in the service that the request
-// was signed for, or else in the first service that has such an operation.
+// means, or else in the first service that has such an operation.
 func (x *exchange) byAction(sig *signature) error {
 	all, err := parseForm(nil, []byte(x.r.URL.RawQuery))
 	if err == nil && hasFormBody(x.r) {
@@ -143,12 +143,18 @@ func (x *exchange) byAction(sig *signature) error {
 	}
 	x.parameters = all
 	name := valueIn(all, "Action")
-	for _, s := range x.s.services {
-		if s.XMLNamespace == "" || sig != nil && sig.service != s.Name && x.operation != nil {
-			continue
-		}
-		if op := s.operation(name); op != nil && (x.operation == nil || sig != nil && sig.service == s.Name) {
+	version := valueIn(all, "Version")
+	if s := x.s.meant(version, sig); s != nil && name != "" {
+		if op := s.operation(name); op != nil {
 			x.service, x.operation = s, op
+		} else if s.Subset != "" && s.Version == version {
+			x.service = s
+			return ErrUnknownOperation.Say("The action %s is not supported. %s", name, s.Subset)
+		}
+	}
+	for _, s := range x.s.services {
+		if x.operation == nil && s.XMLNamespace != "" && s.operation(name) != nil {
+			x.service, x.operation = s, s.operation(name)
 		}
 	}
 	switch {
@@ -160,6 +166,21 @@ func (x *exchange) byAction(sig *signature) error {
 		return e
 	}
 	return ErrUnknownOperation.Say("The action %s is not valid for this endpoint.", name)
+}
+
+// meant returns the service of a Query request's API version, or else the one that the request was
+// signed for, or nil. The version comes first because clients without keys sign carelessly.
+func (s *Server) meant(version string, sig *signature) (signedFor *Service) {
+	for _, service := range s.services {
+		switch {
+		case service.XMLNamespace == "":
+		case version != "" && version == service.Version:
+			return service
+		case sig != nil && sig.service == service.Name:
+			signedFor = service
+		}
+	}
+	return signedFor
 }
 
 func (s *Service) operation(name string) *Operation {
@@ -192,7 +213,7 @@ func (x *exchange) answer(v reflect.Value) {
 	}
 	b = append(append(append(b, xmlHeader+"<"...), op.Name...), `Response xmlns="`...)
 	b = append(append(b, x.service.XMLNamespace...), `">`...)
-	if len(op.Output.fields) > 0 {
+	if len(op.Output.fields) > 0 || op.EmptyResult {
 		b = appendTag(b, "<", op.Name+"Result")
 		b = op.Output.appendXML(b, v)
 		b = appendTag(b, "</", op.Name+"Result")

@@ -2,10 +2,11 @@ package aws
 
 import (
 	"encoding/base64"
-	"math/bits"
 	"reflect"
 	"strconv"
 	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/lib/jsonscan"
 )
 
 // appendJSON appends the struct v as an object.
@@ -88,7 +89,7 @@ func (t *valueType) appendJSON(dst []byte, v reflect.Value) []byte {
 func appendQuoted[T string | []byte](dst []byte, s T) []byte {
 	dst = append(dst, '"')
 	done := 0
-	for i := PlainPrefix(s); i < len(s); i += PlainPrefix(s[i:]) {
+	for i := jsonscan.PlainPrefix(s); i < len(s); i += jsonscan.PlainPrefix(s[i:]) {
 		c := s[i]
 		if c >= utf8.RuneSelf {
 			_, n := decodeRune(s[i:min(i+utf8.UTFMax, len(s))])
@@ -104,25 +105,6 @@ func appendQuoted[T string | []byte](dst []byte, s T) []byte {
 	}
 	dst = append(dst, s[done:]...)
 	return append(dst, '"')
-}
-
-// PlainPrefix returns the number of leading bytes that are ASCII, and neither control characters,
-// quotes nor backslashes. It looks at eight bytes at a time.
-func PlainPrefix[T string | []byte](s T) (n int) {
-	const ones = 0x0101010101010101
-	for ; n+8 <= len(s); n += 8 {
-		b := s[n : n+8]
-		w := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 |
-			uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
-		// Each term sets the top bit of the bytes of one kind. A borrow only affects later bytes.
-		if other := (w | (w - ' '*ones) | ((w ^ '"'*ones) - ones) | ((w ^ '\\'*ones) - ones)) & (0x80 * ones); other != 0 {
-			return n + bits.TrailingZeros64(other)/8
-		}
-	}
-	for n < len(s) && s[n] >= ' ' && s[n] < utf8.RuneSelf && s[n] != '"' && s[n] != '\\' {
-		n++
-	}
-	return n
 }
 
 func decodeRune[T string | []byte](s T) (rune, int) { return utf8.DecodeRuneInString(string(s)) }

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -18,6 +19,9 @@ type Service struct {
 	Namespace string
 	// XMLNamespace is the namespace of XML responses; "" if the service does not support Query.
 	XMLNamespace string
+	// Version is the API version that the service's Query requests state; "" if it need not be
+	// told from another service by that.
+	Version string
 	// Subset is a sentence that tells clients which part of the service is implemented; "" if
 	// all of it is.
 	Subset string
@@ -32,6 +36,8 @@ type Operation struct {
 	// Input and Output describe the request and the answer; nil with OnJSON.
 	Input, Output *Shape
 	run           func(c *Call, read func(*Shape, reflect.Value) error) (reflect.Value, error)
+	// EmptyResult is set if the XML answer has a result element although Output has no members.
+	EmptyResult bool
 	// direct is used instead of op.run if the operation writes its own response.
 	direct func(*exchange) error
 }
@@ -91,23 +97,13 @@ type Call struct {
 }
 
 // DefaultAccount is the account of the default tenant.
-const DefaultAccount = "000000000000"
+const DefaultAccount = sqsmessage.DefaultAccount
 
 // DefaultRegion is the region of unsigned requests.
-const DefaultRegion = "us-east-1"
+const DefaultRegion = sqsmessage.DefaultRegion
 
 // TenantOf returns an account's tenant, which has the same name except for the default account.
-func TenantOf(account string) string {
-	if account == DefaultAccount {
-		return ""
-	}
-	return account
-}
+func TenantOf(account string) string { return sqsmessage.TenantOf(account) }
 
 // AccountOf returns the account of a tenant. Both "" and "/" name the default tenant.
-func AccountOf(tenant string) string {
-	if tenant == "" || tenant == "/" {
-		return DefaultAccount
-	}
-	return tenant
-}
+func AccountOf(tenant string) string { return sqsmessage.AccountOf(tenant) }

@@ -90,6 +90,15 @@ func (s *Shape) set(v reflect.Value, path string, value []byte) error {
 	if f == nil {
 		return nil
 	}
+	if f.item != "" {
+		var item string
+		if item, rest, _ = strings.Cut(rest, "."); item == "" {
+			return nil // SDKs send an empty list as its name alone
+		}
+		if item != f.item { // ignoring it could drop a filter policy or a message attribute
+			return ErrSerialization.Say("The items of %s must be named %[1]s.%s.1 and so on.", f.query, f.item)
+		}
+	}
 	return f.value.set(v.FieldByIndex(f.index), rest, value)
 }
 

@@ -23,6 +23,9 @@ type Text []byte
 // string key, as a JSON object. "lower" lowercases the first letter of the name when a Query
 // request is answered in JSON.
 //
+// In Query and XML the items of a list or map stand side by side, as SQS has them. A name such as
+// "Tags.member" or "Attributes.entry" nests them in an element instead, as SNS has them.
+//
 // A field is a string, Text, []byte (base64), int64, bool, Timestamp, a structure, a pointer to
 // one of the last four (which may be absent), or a list. Empty strings are omitted; numbers and
 // booleans are always written. The fields of an embedded struct are treated as fields of the
@@ -35,6 +38,7 @@ type Shape struct {
 
 type field struct {
 	name, query string
+	item        string // the element of each item within the element query; "" if the items are not nested
 	queryJSON   string
 	always      bool
 	index       []int // for reflect.Value.FieldByIndex
@@ -82,7 +86,7 @@ func shapeOf(t reflect.Type) *Shape {
 		parts := strings.Split(tag, ",")
 		x := field{name: parts[0], query: parts[0], index: f.Index, always: slices.Contains(parts[1:], "always")}
 		if len(parts) > 1 && parts[1] != "" {
-			x.query = parts[1]
+			x.query, x.item, _ = strings.Cut(parts[1], ".")
 		}
 		if x.queryJSON = x.name; slices.Contains(parts[1:], "lower") {
 			x.queryJSON = strings.ToLower(x.name[:1]) + x.name[1:]

@@ -8,29 +8,36 @@ import (
 
 const xmlHeader = `<?xml version="1.0"?>`
 
-// appendXML appends each member of the struct v as an element. Lists and maps repeat the
-// element.
+// appendXML appends each member of the struct v as an element.
 func (s *Shape) appendXML(dst []byte, v reflect.Value) []byte {
 	for i := range s.fields {
 		f := &s.fields[i]
 		x := v.FieldByIndex(f.index)
 		switch {
 		case f.absent(x):
-		case f.value.kind == aList:
-			for j := range x.Len() {
-				dst = f.value.item.appendElement(dst, f.query, x.Index(j))
-			}
-		case f.value.kind == aMap:
-			for j := range x.Len() {
-				dst = appendTag(dst, "<", f.query)
-				for _, part := range f.value.shape.fields { // write key and value even if empty, or clients find no value
-					dst = part.value.appendElement(dst, part.query, x.Index(j).FieldByIndex(part.index))
-				}
-				dst = appendTag(dst, "</", f.query)
-			}
+		case f.item != "":
+			dst = appendTag(f.value.appendItems(appendTag(dst, "<", f.query), f.item, x), "</", f.query)
+		case f.value.kind == aList || f.value.kind == aMap:
+			dst = f.value.appendItems(dst, f.query, x)
 		default:
 			dst = f.value.appendElement(dst, f.query, x)
 		}
+	}
+	return dst
+}
+
+// appendItems appends an element of the given name for each item of the list or map v.
+func (t *valueType) appendItems(dst []byte, name string, v reflect.Value) []byte {
+	for i := range v.Len() {
+		if t.kind == aList {
+			dst = t.item.appendElement(dst, name, v.Index(i))
+			continue
+		}
+		dst = appendTag(dst, "<", name)
+		for _, part := range t.shape.fields { // write key and value even if empty, or clients find no value
+			dst = part.value.appendElement(dst, part.query, v.Index(i).FieldByIndex(part.index))
+		}
+		dst = appendTag(dst, "</", name)
 	}
 	return dst
 }

@@ -1,19 +1,14 @@
 package sqs
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/md5"
 	"encoding/binary"
 	"encoding/hex"
-	"errors"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 )
 
 // The attributes of a message.
@@ -21,15 +16,21 @@ import (
 // traceHeader is the only system attribute that a sender can set.
 const traceHeader = "AWSTraceHeader"
 
-func (v *attributeValue) isBinary() bool { return isBinary(v.DataType) }
-
-func isBinary(dataType string) bool { return strings.HasPrefix(dataType, "Binary") }
+func (v *attributeValue) isBinary() bool { return sqsmessage.IsBinary(v.DataType) }
 
 func (v *attributeValue) bytes() []byte {
 	if v.isBinary() {
 		return v.BinaryValue
 	}
 	return v.StringValue
+}
+
+// shown returns an attribute in the form of a response.
+func shown(a sqsmessage.Attribute) messageAttribute {
+	if sqsmessage.IsBinary(a.Type) {
+		return messageAttribute{a.Name, attributeValue{DataType: a.Type, BinaryValue: a.Value}}
+	}
+	return messageAttribute{a.Name, attributeValue{DataType: a.Type, StringValue: a.Value}}
 }
 
 // size returns the size of attributes as it counts for the limit of a message.
@@ -40,92 +41,19 @@ func size(all []messageAttribute) (n int) {
 	return n
 }
 
-// checkAttributes returns nil if a message may have these attributes.
-func checkAttributes(all []messageAttribute) error {
+// checkAttributes returns the attributes of a request, if a message may have them.
+func checkAttributes(all []messageAttribute) ([]sqsmessage.Attribute, error) {
 	if len(all) > maxAttributes {
-		return errValue.Say("Number of message attributes [%d] exceeds the allowed maximum [%d].", len(all), maxAttributes)
+		return nil, errValue.Say("Number of message attributes [%d] exceeds the allowed maximum [%d].", len(all), maxAttributes)
 	}
+	checked := make([]sqsmessage.Attribute, len(all))
 	for i := range all {
-		if err := checkAttribute(all[i].Name, &all[i].Value); err != nil {
-			return err
+		checked[i] = sqsmessage.Attribute{Name: all[i].Name, Type: all[i].Value.DataType, Value: all[i].Value.bytes()}
+		if err := checked[i].Check(); err != nil {
+			return nil, errValue.Say("%s", err)
 		}
 	}
-	return nil
-}
-
-func checkAttribute(name string, v *attributeValue) error {
-	label, _, _ := strings.Cut(v.DataType, ".")
-	switch {
-	case name == "" || len(name) > maxAttributeLen:
-		return errValue.Say("Message (user) attribute names must be shorter than 256 Bytes")
-	case !consistsOf(name, nameCharacters+"."):
-		return errValue.Say("The message attribute name '%s' is invalid. Attribute name can contain A-Z, a-z, 0-9, underscore (_), hyphen (-), and period (.) characters.", name)
-	case !attributeNamed(name):
-		return errValue.Say("You can't use message attribute names beginning with 'AWS.' or 'Amazon.'. These strings are reserved for internal use. Additionally, they cannot start or end with '.'.")
-	case label != "String" && label != "Number" && label != "Binary":
-		return errValue.Say("The message attribute '%s' has an invalid message attribute type, the set of supported type prefixes is Binary, Number, and String.", name)
-	case len(v.DataType) > maxAttributeLen:
-		return errValue.Say("Message (user) attribute types must be shorter than 256 Bytes")
-	case len(v.bytes()) == 0:
-		return errValue.Say("Message (user) attribute '%s' must contain a non-empty value of type '%s'.", name, label)
-	case label != "Binary" && !isText(v.StringValue):
-		return errValue.Say("%s", errContents.Message)
-	case label == "Number":
-		return checkNumber(name, v.StringValue)
-	}
-	return nil
-}
-
-// checkNumber returns nil if text is a decimal number of Amazon's precision and range.
-func checkNumber(name string, text []byte) error {
-	n, err := strconv.ParseFloat(string(text), 64)
-	if errors.Is(err, strconv.ErrSyntax) || len(bytes.Trim(text, "0123456789+-.eE")) > 0 { // ParseFloat takes NaN and 0x1p0 too
-		return errValue.Say("Can't cast the value of message (user) attribute '%s' to a number.", name)
-	}
-	if i := bytes.IndexAny(text, "eE"); i >= 0 {
-		text = text[:i]
-	}
-	significant := bytes.Trim(text, "+-.0")
-	digits := len(significant) - bytes.Count(significant, []byte("."))
-	if n = math.Abs(n); digits > maxNumberDigits || digits > 0 && (n < 1e-128 || n > 1e126) {
-		return errValue.Say("The number in message (user) attribute '%s' must have at most %d digits, and lie between 10^-128 and 10^126.", name, maxNumberDigits)
-	}
-	return nil
-}
-
-// nameCharacters are the characters allowed in the names of queues, attributes and batch
-// entries.
-const nameCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
-
-// consistsOf reports whether s has no other characters than set.
-func consistsOf(s, set string) bool {
-	return !strings.ContainsFunc(s, func(r rune) bool { return !strings.ContainsRune(set, r) })
-}
-
-// attributeNamed reports whether a name has none of the forms that are reserved.
-func attributeNamed(name string) bool {
-	low := strings.ToLower(name)
-	return !strings.HasPrefix(low, "aws.") && !strings.HasPrefix(low, "amazon.") &&
-		!strings.HasPrefix(low, ".") && !strings.HasSuffix(low, ".") && !strings.Contains(low, "..")
-}
-
-// isText reports whether b has only characters that are valid in XML.
-func isText(b []byte) bool {
-	for i := aws.PlainPrefix(b); i < len(b); i += aws.PlainPrefix(b[i:]) {
-		if c := b[i]; c < utf8.RuneSelf {
-			if c < ' ' && c != '\t' && c != '\n' && c != '\r' {
-				return false
-			}
-			i++
-			continue
-		}
-		r, n := utf8.DecodeRune(b[i:])
-		if r == utf8.RuneError && n == 1 || r == 0xFFFE || r == 0xFFFF {
-			return false
-		}
-		i += n
-	}
-	return true
+	return checked, nil
 }
 
 // bodySum returns the hash of a body that clients check.
@@ -176,11 +104,8 @@ func selected(names []string, name string) bool {
 
 // trace returns the trace header of a message: the system attribute that its sender has set,
 // or else the request's X-Amzn-Trace-Id, if that names a trace.
-func trace(system []messageAttribute, traceID string) (aws.Text, error) {
-	var header aws.Text
-	if len(traceID) <= maxTraceLen && strings.Contains(traceID, "Root=") && isText([]byte(traceID)) {
-		header = aws.Text(traceID)
-	}
+func trace(system []messageAttribute, traceID string) ([]byte, error) {
+	header := sqsmessage.TraceHeader(traceID)
 	for i := range system {
 		a := &system[i]
 		switch {
@@ -188,7 +113,7 @@ func trace(system []messageAttribute, traceID string) (aws.Text, error) {
 			return nil, errValue.Say("Message system attribute name '%s' is invalid.", a.Name)
 		case a.Value.DataType != "String" || len(a.Value.StringValue) == 0:
 			return nil, errValue.Say("Message system attribute '%s' must contain a non-empty value of type 'String'.", a.Name)
-		case !isText(a.Value.StringValue):
+		case !sqsmessage.IsText(a.Value.StringValue):
 			return nil, errValue.Say("%s", errContents.Message)
 		}
 		header = a.Value.StringValue

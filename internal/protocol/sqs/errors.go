@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -29,7 +30,7 @@ var (
 	errEntryID        = &aws.Error{Type: "InvalidBatchEntryId", Code: legacy + "InvalidBatchEntryId", Message: "A batch entry id can only contain alphanumeric characters, hyphens and underscores. It can be at most 80 letters long."}
 	errAttributeName  = &aws.Error{Type: "InvalidAttributeName"}
 	errAttributeValue = &aws.Error{Type: "InvalidAttributeValue"}
-	errContents       = &aws.Error{Type: "InvalidMessageContents", Message: "Invalid characters found. Valid unicode characters are #x9 | #xA | #xD | #x20 to #xD7FF | #xE000 to #xFFFD | #x10000 to #x10FFFF"}
+	errContents       = &aws.Error{Type: "InvalidMessageContents", Message: sqsmessage.InvalidCharacters}
 	errHandle         = &aws.Error{Type: "ReceiptHandleIsInvalid", Status: 404}
 	errNoResource     = &aws.Error{Type: "ResourceNotFoundException", Status: 404}
 	errOverLimit      = &aws.Error{Type: "OverLimit", Status: 403}

@@ -8,14 +8,8 @@ const (
 	maxMessage = 1 << 20
 	maxBatch   = 10
 	maxEntryID = 80
-	// maxAttributes bounds the attributes of a message, maxAttributeLen a name or a type
-	// of one in bytes.
-	maxAttributes   = 10
-	maxAttributeLen = 256
-	// maxNumberDigits bounds the significant digits of an attribute of type Number.
-	maxNumberDigits = 38
-	// maxTraceLen bounds an X-Amzn-Trace-Id header that becomes an attribute, in bytes.
-	maxTraceLen = 1024
+	// maxAttributes bounds the attributes of a message.
+	maxAttributes = 10
 
 	maxVisibility = 43_200 // s, total since the message was received
 	maxWait       = 20     // s

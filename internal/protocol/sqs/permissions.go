@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 )
 
 // document is a queue policy as AddPermission writes it. Other statements are preserved
@@ -69,7 +71,7 @@ func (r *request) addPermission(in *addPermissionInput) (*none, error) {
 	switch {
 	case in.Label == "":
 		return nil, missing("Label")
-	case len(in.Label) > maxNameLen || !consistsOf(in.Label, nameCharacters):
+	case len(in.Label) > maxNameLen || !sqsmessage.IsName(in.Label, ""):
 		return nil, invalid("Label", in.Label, "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length")
 	case len(in.Actions) == 0:
 		return nil, missing("Actions")

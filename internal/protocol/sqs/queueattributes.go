@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -339,15 +339,7 @@ func (r *request) checkRedrive(source string, c *Config) error {
 }
 
 // arn returns a queue's ARN.
-func arn(region, tenant, name string) string {
-	return "arn:aws:sqs:" + region + ":" + aws.AccountOf(tenant) + ":" + name
-}
+func arn(region, tenant, name string) string { return sqsmessage.QueueARN(region, tenant, name) }
 
 // parseARN returns the queue that an ARN names. The region is ignored.
-func parseARN(text string) (tenant, name string, ok bool) {
-	parts := strings.SplitN(text, ":", 6)
-	if len(parts) != 6 || parts[0] != "arn" || parts[2] != "sqs" || parts[4] == "" || parts[5] == "" {
-		return "", "", false
-	}
-	return aws.TenantOf(parts[4]), parts[5], true
-}
+func parseARN(text string) (tenant, name string, ok bool) { return sqsmessage.ParseARN("sqs", text) }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -53,7 +54,7 @@ func (r *request) newConfig(in *createQueueInput) (*Config, error) {
 		return nil, errAttributeValue.Say("Invalid value for the parameter %s.", fifoQueue)
 	case isFIFO && !hasSuffix:
 		return nil, errValue.Say("The name of a FIFO queue can only include alphanumeric characters, hyphens, or underscores, must end with .fifo suffix and be 1 to 80 in length.")
-	case base == "" || len(in.QueueName) > maxNameLen || !consistsOf(base, nameCharacters) || hasSuffix && !isFIFO:
+	case base == "" || len(in.QueueName) > maxNameLen || !sqsmessage.IsName(base, "") || hasSuffix && !isFIFO:
 		return nil, errValue.Say("Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length")
 	}
 	now := r.now() / 1000

@@ -2,6 +2,7 @@ package sqs
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -74,9 +75,9 @@ func (r *request) receiveReserved(spec *Receive) (got []queues.Delivery, err err
 
 // firstReceive returns when a message was first received, in ms, as far as is known. A dead
 // letter keeps that time until it is redriven.
-func (r *request) firstReceive(d *queues.Delivery, m *received) int64 {
-	if m.firstReceive > 0 && m.source != r.queue.Name() {
-		return m.firstReceive
+func (r *request) firstReceive(d *queues.Delivery, m *sqsmessage.Received) int64 {
+	if m.FirstReceive > 0 && m.Source != r.queue.Name() {
+		return m.FirstReceive
 	}
 	if d.First > 0 {
 		return int64(d.First)

@@ -3,8 +3,8 @@ package sqs
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -86,10 +86,11 @@ func (r *request) outgoing(e *sendEntry) (m Outgoing, err error) {
 	if len(e.Body) == 0 {
 		return m, missing("MessageBody")
 	}
-	if !isText(e.Body) {
+	if !sqsmessage.IsText(e.Body) {
 		return m, errContents
 	}
-	if err := checkAttributes(e.Attributes); err != nil {
+	attributes, err := checkAttributes(e.Attributes)
+	if err != nil {
 		return m, err
 	}
 	if limit := c.Number(maximumSize); int64(len(e.Body)+size(e.Attributes)) > limit {
@@ -116,7 +117,8 @@ func (r *request) outgoing(e *sendEntry) (m Outgoing, err error) {
 	case !c.FIFO():
 		m.Delay = *d * 1000
 	}
-	m.Record = toRecord(e, id, header, r.Caller.Name, r.now())
+	stored := sqsmessage.Message{Body: e.Body, Attributes: attributes, Group: e.GroupID, Deduplication: id, Trace: header, Sender: r.Caller.Name}
+	m.Record = stored.Record(r.now())
 	if id != nil {
 		m.DedupKey = deduplicationKey(c, e.GroupID, id)
 	}
@@ -140,13 +142,7 @@ func (r *request) deduplication(e *sendEntry) ([]byte, error) {
 	case c.Get(contentBased) != "true":
 		return nil, errValue.Say("The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly")
 	}
-	return contentID(e.Body), nil
-}
-
-// contentID returns the deduplication id that content-based deduplication gives a body.
-func contentID(body []byte) []byte {
-	sum := sha256.Sum256(body)
-	return hex.AppendEncode(nil, sum[:])
+	return sqsmessage.ContentID(e.Body), nil
 }
 
 // ContentKeys returns the function that computes SendMessage's deduplication key for a message
@@ -156,7 +152,7 @@ func (d *Definition) ContentKeys() func(group, body []byte) [16]byte {
 	if !c.FIFO() || c.Get(contentBased) != "true" {
 		return nil
 	}
-	return func(group, body []byte) [16]byte { return deduplicationKey(c, group, contentID(body)) }
+	return func(group, body []byte) [16]byte { return deduplicationKey(c, group, sqsmessage.ContentID(body)) }
 }
 
 // deduplicationKey returns a message's deduplication key, scoped to its group or to the whole
@@ -194,7 +190,7 @@ func checkBatch[E any](entries []E, what string, id func(*E) string) error {
 	known := map[string]bool{}
 	for i := range entries {
 		x := id(&entries[i])
-		if x == "" || len(x) > maxEntryID || !consistsOf(x, nameCharacters) {
+		if x == "" || len(x) > maxEntryID || !sqsmessage.IsName(x, "") {
 			return errEntryID
 		}
 		if known[x] {

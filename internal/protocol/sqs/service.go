@@ -41,6 +41,7 @@ func New(opts Options) aws.Service {
 	s := &service{Options: opts, engine: opts.Engine, purged: newPauses(opts.Clock), deleted: newPauses(opts.Clock)}
 	out := aws.Service{
 		Name: "sqs", Target: "AmazonSQS", Namespace: "com.amazonaws.sqs", XMLNamespace: "http://queue.amazonaws.com/doc/2012-11-05/",
+		Version: "2012-11-05",
 	}
 	for _, a := range s.actions() {
 		out.Operations = append(out.Operations, a.Operation)

@@ -17,6 +17,8 @@ type Result struct {
 	Created bool
 	// Exchange is the exchange of a DeclareExchange.
 	Exchange *Exchange
+	// Binding is the new or existing binding of a Subscribe.
+	Binding *Binding
 	// Incarnation is the new incarnation of a StartNode.
 	Incarnation uint64
 	// Queues selects the queues whose policy may have changed; nil if none.
@@ -46,6 +48,14 @@ func (s *State) Apply(cmd Command, topics Topics) (Result, error) {
 		return s.putPolicy(cmd)
 	case *DeletePolicy:
 		return s.deletePolicy(cmd)
+	case *AlterExchange:
+		return Result{}, s.alterExchange(cmd)
+	case *Subscribe:
+		return s.subscribe(&cmd.Ends, topics)
+	case *AlterBinding:
+		return Result{}, s.alterBinding(cmd)
+	case *DeleteBinding:
+		s.deleteBinding(s.Binding(cmd.Number))
 	}
 	return Result{}, nil
 }
@@ -348,21 +358,32 @@ func (s *State) bind(e *Ends, topics Topics) (Result, error) {
 }
 
 func (s *State) unbind(e *Ends, topics Topics) error {
-	x, b, err := s.resolve(e, topics)
+	_, b, err := s.resolve(e, topics)
 	if err != nil {
 		return err
 	}
-	old := s.byKey[b.key()]
-	if old == nil {
-		return nil
+	s.deleteBinding(s.byKey[b.key()])
+	return nil
+}
+
+// deleteBinding removes a binding, and its source if that is auto-delete and left unused. It does
+// nothing if the binding is nil.
+func (s *State) deleteBinding(b *Binding) {
+	if b == nil {
+		return
 	}
-	s.edit(x.ID).remove(old, s.forget(old, x.Kind))
-	leave(s.from, old.Source, old)
-	leave(s.to, old.Dest, old)
-	if s.unused(x.ID) != nil {
+	s.removeBinding(b)
+	if x := s.unused(b.Source); x != nil {
 		s.drop(x)
 	}
-	return nil
+}
+
+// removeBinding is the inverse of addBinding.
+func (s *State) removeBinding(b *Binding) {
+	t := s.edit(b.Source)
+	t.remove(b, s.forget(b, t.exchange.Kind))
+	leave(s.from, b.Source, b)
+	leave(s.to, b.Dest, b)
 }
 
 func (s *State) startNode(cmd *StartNode) (Result, error) {

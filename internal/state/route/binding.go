@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/lib/filterpolicy"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -31,6 +32,12 @@ type Binding struct {
 	Key    string
 	// Arguments are those of the bind, byte for byte. Read only.
 	Arguments Table
+
+	// Filter and Wrapped are derived from the arguments of an SNS subscription. The queue receives
+	// only the messages that match Filter, unless that is nil, and in SNS's envelope if Wrapped is
+	// set.
+	Filter  *filterpolicy.Policy
+	Wrapped bool
 
 	pattern pattern // for headers exchanges only
 	weight  int     // for consistent-hash exchanges only
@@ -66,6 +73,8 @@ func (b *Binding) interpret(k Kind) error {
 	switch k {
 	case Headers:
 		b.pattern, err = newPattern(b.Arguments)
+	case Fanout:
+		b.interpretSubscription()
 	case Hash:
 		b.weight, err = newWeight(b.Key)
 	case Topic:

@@ -10,8 +10,8 @@ import (
 
 // Command is a command of the metadata group: *PutTenant, *DeleteTenant,
 // *DeclareExchange, *DeleteExchange, *Bind, *Unbind, *StartNode, *EndSession,
-// *PutPolicy or *DeletePolicy. Names are resolved where a command is applied, so that a client may declare
-// and bind without waiting in between.
+// *PutPolicy, *DeletePolicy, or one of those in alter.go. Names are resolved where a command is applied, so
+// that a client may declare and bind without waiting in between.
 type Command interface {
 	// AppendTo appends the logged form, to be read by DecodeCommand.
 	AppendTo(dst []byte) []byte
@@ -114,6 +114,11 @@ const (
 	kindEndSession      = 8
 	kindPutPolicy       = 9
 	kindDeletePolicy    = 10
+	// These need feature level 2.
+	kindAlterExchange = 11
+	kindSubscribe     = 12
+	kindAlterBinding  = 13
+	kindDeleteBinding = 14
 )
 
 // The flags of an exchange.
@@ -251,6 +256,14 @@ func DecodeCommand(b []byte) (Command, error) {
 		c := &DeletePolicy{Operator: r.Bool()}
 		c.Tenant, c.Name = readText(&r), readText(&r)
 		cmd = c
+	case kindAlterExchange:
+		cmd = &AlterExchange{ID(r.Uvarint(math.MaxUint64)), readTable(&r), readTable(&r)}
+	case kindSubscribe:
+		cmd = &Subscribe{readEnds(&r)}
+	case kindAlterBinding:
+		cmd = &AlterBinding{r.Uvarint(math.MaxUint64), readTable(&r), readTable(&r)}
+	case kindDeleteBinding:
+		cmd = &DeleteBinding{r.Uvarint(math.MaxUint64)}
 	default:
 		r.Fail("command kind %d", kind)
 	}

@@ -27,6 +27,10 @@ var (
 	ErrNotEquivalent = errors.New("declared differently")
 	// ErrUnknownPolicy: no policy of this name.
 	ErrUnknownPolicy = errors.New("no such policy")
+	// ErrUnknownBinding: no binding has this number.
+	ErrUnknownBinding = errors.New("no such binding")
+	// ErrStale: the arguments to be altered have changed since they were read.
+	ErrStale = errors.New("the arguments have changed")
 	// ErrInUse refuses to delete an exchange that is the source of a binding.
 	ErrInUse = errors.New("in use")
 	// ErrTooMany rejects a command that would exceed a limit in limits.go.

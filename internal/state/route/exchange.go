@@ -77,6 +77,8 @@ type Exchange struct {
 	Kind Kind
 	// Delays means that the exchange is of type x-delayed-message.
 	Delays bool
+	// FIFO means that the exchange is an SNS FIFO topic.
+	FIFO bool
 	// Alternate receives unroutable messages, if HasAlternate is set.
 	Alternate    string
 	HasAlternate bool
@@ -146,6 +148,7 @@ func (x *Exchange) interpret() error {
 			return fmt.Errorf("%w: 'alternate-exchange' must be a text", ErrInvalidArgument)
 		}
 	}
+	x.FIFO = x.Kind == Fanout && strings.EqualFold(x.Arguments.SNSAttribute(FIFOTopic), "true")
 	if x.Kind == Federation {
 		return x.interpretReach()
 	}

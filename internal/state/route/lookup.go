@@ -14,6 +14,11 @@ func compareText(a, b string) int { return strings.Compare(a, b) }
 type Found struct {
 	// Dests are the topics that the message goes to, each once.
 	Dests []Dest
+	// Subscriptions are the bindings passed that have a filter policy or wrapped delivery. The
+	// caller evaluates them; their topics are in Dests only if another binding leads there too.
+	Subscriptions []*Binding
+	// FIFO is an SNS FIFO topic that the message passed through, or nil.
+	FIFO *Exchange
 	// Delays means that the message passed through an exchange of type x-delayed-message.
 	Delays bool
 	// Varies is set if the result depends on headers or randomness, and so cannot be
@@ -41,7 +46,10 @@ type Found struct {
 
 func (f *Found) reset() {
 	f.Dests, f.tables, f.lists = f.Dests[:0], f.tables[:0], 0
-	f.Delays, f.Varies = false, false
+	f.Subscriptions, f.FIFO, f.Delays, f.Varies = f.Subscriptions[:0], nil, false, false
+	if len(f.seen) > 0 { // Found.fresh would take an earlier message's destinations for this one's
+		clear(f.seen)
+	}
 }
 
 // manyDests is the number of destinations from which a map is faster than a linear search.
@@ -64,6 +72,24 @@ func (f *Found) take(s *Snapshot, dests *destSet) bool {
 func (f *Found) takeOne(s *Snapshot, d Dest) bool {
 	f.add(s, []Dest{d})
 	f.lists++
+	return true
+}
+
+// takeFanout adds the destinations of a fanout exchange, and reports whether there are any.
+func (f *Found) takeFanout(s *Snapshot, t *table) bool {
+	if t.exchange.FIFO {
+		f.FIFO = t.exchange
+	}
+	if t.selective == 0 {
+		return f.take(s, &t.all)
+	}
+	for b := range t.outgoing.All() {
+		if b.selective() {
+			f.Subscriptions = append(f.Subscriptions, b)
+		} else {
+			f.takeOne(s, b.Dest)
+		}
+	}
 	return true
 }
 
@@ -148,7 +174,7 @@ func (s *Snapshot) through(f *Found, tenant *tenantTables, t *table, key []byte,
 			take(&dests)
 		}
 	case Fanout:
-		take(&t.all)
+		found = f.takeFanout(s, t)
 	case Federation:
 		f.Varies = true
 		if t.exchange.reach.Takes(headers, ReceivedFrom) {

@@ -142,6 +142,10 @@ func (w *world) run(c *script.Command) string {
 		return w.apply(&Bind{w.ends(c)})
 	case "unbind":
 		return w.apply(&Unbind{w.ends(c)})
+	case "subscribe":
+		return w.apply(&Subscribe{w.ends(c)})
+	case "alter-exchange", "alter-binding", "delete-binding":
+		return w.apply(w.alteration(c))
 	case "start":
 		return w.apply(&StartNode{record.NodeID(c.Int("node", 1))})
 	case "policy":
@@ -179,6 +183,25 @@ func (w *world) run(c *script.Command) string {
 	return ""
 }
 
+// alteration returns the command that changes the object with the given number. It expects the
+// present arguments, unless the script says was=stale.
+func (w *world) alteration(c *script.Command) Command {
+	number, _ := strconv.ParseUint(c.Args[0], 10, 64)
+	was := AppendText(nil, "stale", "")
+	switch x, b, fresh := w.s.ExchangeByID(ID(number)), w.s.Binding(number), c.Str("was", "") == ""; {
+	case c.Name == "delete-binding":
+		return &DeleteBinding{number}
+	case c.Name == "alter-exchange":
+		if x != nil && fresh {
+			was = x.Arguments
+		}
+		return &AlterExchange{ID(number), was, fieldsOf(w.t, c.Body)}
+	case b != nil && fresh:
+		was = b.Arguments
+	}
+	return &AlterBinding{number, was, fieldsOf(w.t, c.Body)}
+}
+
 // route runs the script command that routes one key, or several keys given one per line.
 func (w *world) route(c *script.Command) string {
 	var headers Table
@@ -209,8 +232,10 @@ func (w *world) targets(tenant, exchange, key string, headers Table, more ...str
 	for _, d := range f.Dests {
 		names = append(names, w.name(d))
 	}
-	slices.Sort(names)
-	for what, is := range map[string]bool{"(delayed)": f.Delays, "(varies)": f.Varies} {
+	for _, b := range f.Subscriptions {
+		names = append(names, fmt.Sprintf("%s[filtered=%t,wrapped=%t]", w.name(b.Dest), b.Filter != nil, b.Wrapped))
+	}
+	for what, is := range map[string]bool{"(FIFO)": f.FIFO != nil, "(delayed)": f.Delays, "(varies)": f.Varies} {
 		if is {
 			names = append(names, what)
 		}
@@ -311,6 +336,32 @@ func (w *world) restart() {
 
 func TestScripts(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(*script.Command) string { return newWorld(t).run })
+}
+
+// Lookups that share a Found must not take each other's destinations for duplicates.
+func TestFoundIsReusable(t *testing.T) {
+	w := newWorld(t)
+	bind := func(source, to string) {
+		if w.topics["/"+to] == 0 {
+			w.last++
+			w.topics["/"+to] = w.last
+		}
+		w.apply(&Bind{Ends{Source: source, Destination: to, Arguments: AppendText(nil, "x-match", "all")}})
+	}
+	for _, name := range []string{"a", "b"} {
+		w.apply(&DeclareExchange{Name: name, Type: "headers", Durable: true})
+		for i := range manyDests {
+			bind(name, fmt.Sprint(name, i))
+		}
+	}
+	w.apply(&Bind{Ends{Source: "a", Destination: "a0"}})
+	bind("b", "a0")
+	var f Found
+	for i, name := range []string{"a", "b"} {
+		if err := w.s.Snapshot().Lookup(&f, "", []byte(name), nil, nil); err != nil || len(f.Dests) != manyDests+i {
+			t.Errorf("%s leads to %d queues, want %d: %v", name, len(f.Dests), manyDests+i, err)
+		}
+	}
 }
 
 // Bindings returns a tenant's bindings in the order in which they were made.

@@ -32,6 +32,10 @@ type destSet = immutable.Set[Dest]
 type table struct {
 	exchange *Exchange
 	bindings int // number of bindings
+	// outgoing holds the bindings in the order of their creation. selective counts those with a
+	// filter policy or wrapped delivery.
+	outgoing  immutable.Set[*Binding]
+	selective int
 
 	keys    immutable.Map[string, destSet] // of kind Direct
 	all     destSet                        // for kinds that ignore the key
@@ -43,6 +47,9 @@ type table struct {
 // add adds a binding to a table that no snapshot has yet.
 func (t *table) add(b *Binding) {
 	t.bindings++
+	if b.selective() {
+		t.selective++
+	}
 	switch t.exchange.Kind {
 	case Headers:
 		t.headers = t.headers.With(b)
@@ -64,6 +71,9 @@ func (t *table) add(b *Binding) {
 // the same.
 func (t *table) remove(b *Binding, last bool) {
 	t.bindings--
+	if b.selective() {
+		t.selective--
+	}
 	switch t.exchange.Kind {
 	case Headers:
 		t.headers = t.headers.Without(b)
@@ -183,6 +193,14 @@ func (s *Snapshot) CountBindings(id ID) int {
 		return 0
 	}
 	return t.bindings
+}
+
+// BindingsFrom returns the bindings that an exchange is the source of, oldest first.
+func (s *Snapshot) BindingsFrom(id ID) (from immutable.Set[*Binding]) {
+	if t, ok := s.byID.Get(immutable.HashNumber(uint64(id)), id); ok {
+		from = t.outgoing
+	}
+	return from
 }
 
 // Exchanges returns a tenant's exchanges, sorted by name.

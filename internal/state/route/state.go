@@ -115,6 +115,14 @@ func (s *State) BindingsFrom(id ID) immutable.Set[*Binding] { return s.from[id] 
 // bindings of deleted exchanges that have not been swept yet.
 func (s *State) BindingsTo(d Dest) immutable.Set[*Binding] { return s.to[d] }
 
+// Binding returns the binding with a number, nil if there is none or its source is deleted.
+func (s *State) Binding(number uint64) *Binding {
+	if b := s.bindings[number]; b != nil && s.exchanges[b.Source] != nil {
+		return b
+	}
+	return nil
+}
+
 // ExchangeByID returns the exchange with a number, nil if there is none.
 func (s *State) ExchangeByID(id ID) *Exchange { return s.exchanges[id] }
 
@@ -175,6 +183,7 @@ func (s *State) edit(id ID) *table {
 func (s *State) publish() {
 	for _, t := range s.order {
 		if s.exchanges[t.exchange.ID] != nil { // unless it was auto-deleted
+			t.outgoing = s.from[t.exchange.ID]
 			s.show(s.snapshot.with(t))
 		}
 	}

@@ -15,18 +15,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
+	"github.com/polylog-mq/polylog/internal/protocol/sns"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 )
 
 var awsProtocol = protocol{
 	name: "aws", operations: awsOperations, answer: httpAnswer,
 	refusal: regexp.MustCompile(`^40[03] .*AccessDenied`),
-	open:    regexp.MustCompile(`^(sqs:ListQueues|kinesis:(ListStreams|DescribeLimits)|dynamodb:ListTables)$`),
+	open:    regexp.MustCompile(`^(sqs:ListQueues|sns:List(Topics|Subscriptions)|kinesis:(ListStreams|DescribeLimits)|dynamodb:ListTables)$`),
 }
 
 const (
 	queueARN  = "arn:aws:sqs:us-east-1:" + aws.DefaultAccount + ":" + queue
 	streamARN = "arn:aws:kinesis:us-east-1:" + aws.DefaultAccount + ":stream/" + topic
+	topicARN  = "arn:aws:sns:us-east-1:" + aws.DefaultAccount + ":" + topic
 	shardID   = "shardId-000000000000"
 )
 
@@ -47,7 +49,14 @@ var awsValues = map[string]string{
 	"ResourceArn": "arn:aws:dynamodb:us-east-1:" + aws.DefaultAccount + ":table/leases",
 }
 
-// awsRequest returns a request signed with Signature Version 4.
+// snsValues replace or add to awsValues in the requests of SNS.
+var snsValues = map[string]string{
+	"TopicArn": topicARN, "ResourceArn": topicARN, "SubscriptionArn": topicARN + ":1", "Protocol": "sqs", "Endpoint": queueARN,
+	"TargetArn": "", "PhoneNumber": "", "MessageStructure": "", "MessageDeduplicationId": "", "DataProtectionPolicy": "",
+}
+
+// awsRequest returns a request signed with Signature Version 4. It is in JSON, which the server also
+// decodes for a service whose SDKs use Query.
 func awsRequest(service *aws.Service, operation, body, key, secret string) []byte {
 	now := time.Now().UTC().Format("20060102T150405Z")
 	scope := now[:8] + "/us-east-1/" + service.Name + "/aws4_request"
@@ -69,9 +78,12 @@ func awsOperations(n *node, user string) (all []operation) {
 	// GetRecords names its stream by an iterator, which another user may have passed on.
 	request := awsRequest(&streams, "GetShardIterator", `{"StreamName":"`+wide+`","ShardId":"`+shardID+`","ShardIteratorType":"LATEST"}`, root, password)
 	_, iterator, _ := strings.Cut(n.ask(&httpProtocol, n.connect(&protocol{name: "aws"}, ""), request), `"ShardIterator":`)
-	for _, service := range []aws.Service{sqs.New(sqs.Options{}), streams, dynamodb.New(dynamodb.Options{})} {
+	for _, service := range []aws.Service{sqs.New(sqs.Options{}), sns.New(sns.Options{}), streams, dynamodb.New(dynamodb.Options{})} {
 		for _, o := range service.Operations {
 			f := awsFiller{values: maps.Clone(awsValues), structures: map[string][]string{}, fields: map[string]bool{}}
+			if service.Name == "sns" {
+				maps.Copy(f.values, snsValues)
+			}
 			for field, value := range f.values {
 				f.values[field] = strings.NewReplacer(queue, n.or(queue), topic, n.or(topic)).Replace(value)
 			}

@@ -35,6 +35,8 @@ var sparesRecords = map[string]string{
 		XINFO+CONSUMERS XINFO+GROUPS XINFO+STREAM XLEN XNACK XPENDING XRANGE XREAD XREADGROUP XREVRANGE XSETID`,
 	"aws": `sqs:CreateQueue sqs:AddPermission sqs:RemovePermission sqs:TagQueue sqs:UntagQueue sqs:CancelMessageMoveTask
 		sqs:ChangeMessageVisibility sqs:ChangeMessageVisibilityBatch
+		sns:CreateTopic sns:DeleteTopic sns:SetTopicAttributes sns:TagResource sns:UntagResource
+		sns:Subscribe sns:SetSubscriptionAttributes sns:Unsubscribe
 		kinesis:CreateStream kinesis:SplitShard kinesis:MergeShards kinesis:UpdateShardCount kinesis:SubscribeToShard
 		kinesis:AddTagsToStream kinesis:RemoveTagsFromStream kinesis:TagResource kinesis:UntagResource kinesis:PutResourcePolicy
 		kinesis:DeleteResourcePolicy kinesis:RegisterStreamConsumer kinesis:DeregisterStreamConsumer kinesis:EnableEnhancedMonitoring

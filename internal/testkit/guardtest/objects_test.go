@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
+	"github.com/polylog-mq/polylog/internal/protocol/sns"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -183,6 +184,7 @@ func (n *node) askRedis(commands ...string) string {
 
 var awsServices = map[string]*aws.Service{
 	"sqs": new(sqs.New(sqs.Options{})), "kinesis": new(kinesis.New(kinesis.Options{})), "dynamodb": new(dynamodb.New(dynamodb.Options{})),
+	"sns": new(sns.New(sns.Options{})),
 }
 
 // askAWS sends an AWS request. The operation is given as service:Name.

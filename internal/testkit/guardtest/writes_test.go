@@ -62,6 +62,18 @@ const kinesisTooLarge = "must have length less than"
 // counts the message's attributes.
 const sqsTooLarge = "must be shorter than"
 
+// topicOf returns the ARN of an SNS topic that delivers raw to the target.
+func (n *node) topicOf(target string) string {
+	arn := strings.TrimSuffix(topicARN, topic) + target
+	n.askAWS("sns:CreateTopic", `{"Name":%q}`, target)
+	n.askAWS("sns:Subscribe", `{"TopicArn":%q,"Protocol":"sqs","Endpoint":%q,"Attributes":{"RawMessageDelivery":"true"}}`, arn, sqsARN(target))
+	return arn
+}
+
+func snsMessage(r record.Record) string {
+	return strings.Replace(sqsMessage(r), "MessageBody", "Message", 1)
+}
+
 const sqsReaches = aQueue | aTopic | aCompacted
 
 var writeWays = []writeWay{
@@ -86,6 +98,13 @@ var writeWays = []writeWay{
 	}},
 	{"SQS batch", []string{"aws sqs:SendMessageBatch"}, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askAWS("sqs:SendMessageBatch", `{"QueueUrl":%q,"Entries":[{"Id":"1",%s}]}`, target, sqsMessage(r)), "MessageId", sqsTooLarge)
+	}},
+	{"SNS", []string{"aws sns:Publish"}, allObjects, true, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askAWS("sns:Publish", `{"TopicArn":%q,%s}`, n.topicOf(target), snsMessage(r)), "MessageId")
+	}},
+	{"SNS batch", []string{"aws sns:PublishBatch"}, allObjects, true, false, func(n *node, target string, r record.Record) bool {
+		entries := `"PublishBatchRequestEntries":[{"Id":"1",` + snsMessage(r) + `}]`
+		return n.acknowledged(n.askAWS("sns:PublishBatch", `{"TopicArn":%q,%s}`, n.topicOf(target), entries), "MessageId")
 	}},
 	{"scheduled", nil, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
 		n.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q}`, target) // a topic supports delays once it is consumed as a queue

@@ -43,7 +43,7 @@ var layers = []layer{
 		"internal/record", "internal/lib/page", "internal/lib/codec", "internal/lib/deadline", "internal/lib/fault",
 		"internal/lib/immutable", "internal/lib/ipaddr", "internal/lib/regex", "internal/lib/kafkaconfig", "internal/lib/filterpolicy",
 	}},
-	{folder: "internal/broker", order: []string{"shard deadletter", "*", "."}},
+	{folder: "internal/broker", order: []string{"shard deadletter", "sqsmessage", "*", "."}},
 	{folder: "internal/cluster", order: []string{"transport backup", "membership"}},
 	{folder: "internal/security", order: []string{"*"}},
 	{folder: "internal/protocol", order: []string{"listen", "aws", "*"}},

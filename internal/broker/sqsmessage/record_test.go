@@ -1,4 +1,4 @@
-package sqs
+package sqsmessage
 
 import (
 	"fmt"
@@ -19,21 +19,21 @@ func recordOf(headers ...[2]string) *record.Record {
 	return r
 }
 
-func attributesOf(m received) map[string]string {
+func attributesOf(m Received) map[string]string {
 	all := map[string]string{}
-	for _, a := range m.attributes {
-		all[a.Name] += fmt.Sprintf("%s %s", a.Value.DataType, a.Value.bytes())
+	for _, a := range m.Attributes {
+		all[a.Name] += fmt.Sprintf("%s %s", a.Type, a.Value)
 	}
 	return all
 }
 
 // sentHeaders returns the headers of a message from "ann" with these names, types and values.
 func sentHeaders(attributes ...[3]string) (headers [][2]string) {
-	var m received
+	var m Received
 	for _, a := range attributes {
 		m.add(a[0], a[1], []byte(a[2]))
 	}
-	for name, value := range toRecord(&sendEntry{Attributes: m.attributes}, nil, nil, "ann", 1).Headers.All() {
+	for name, value := range (&Message{Attributes: m.Attributes, Sender: "ann"}).Record(1).Headers.All() {
 		headers = append(headers, [2]string{string(name), string(value)})
 	}
 	return headers
@@ -54,8 +54,8 @@ func TestForwardedAttributesKeepTheirTypes(t *testing.T) {
 		delete(want, dropped)
 		headers := slices.DeleteFunc(append(slices.Clone(sent), [2]string{"hop", "1"}), func(h [2]string) bool { return h[0] == dropped })
 		rng.Shuffle(len(headers), func(i, j int) { headers[i], headers[j] = headers[j], headers[i] })
-		if m := fromRecord(recordOf(headers...), 1); !maps.Equal(attributesOf(m), want) || string(m.sender) != "ann" {
-			t.Fatalf("%q is read as %q from %s", headers, attributesOf(m), m.sender)
+		if m := FromRecord(recordOf(headers...), 1); !maps.Equal(attributesOf(m), want) || m.Sender != "ann" {
+			t.Fatalf("%q is read as %q from %s", headers, attributesOf(m), m.Sender)
 		}
 	}
 }
@@ -63,7 +63,7 @@ func TestForwardedAttributesKeepTheirTypes(t *testing.T) {
 func TestForwardedTextIsNoNumber(t *testing.T) {
 	headers := sentHeaders([3]string{"count", "Number", "7"})
 	headers[len(headers)-1][1] = "many"
-	if got := attributesOf(fromRecord(recordOf(headers...), 1)); got["count"] != "String many" {
+	if got := attributesOf(FromRecord(recordOf(headers...), 1)); got["count"] != "String many" {
 		t.Errorf("attributes: %q", got)
 	}
 }
@@ -73,7 +73,7 @@ func TestForwardedTextIsNoNumber(t *testing.T) {
 // and accepted any text as a Number.
 func TestTypesByPosition(t *testing.T) {
 	old := [][2]string{{headerSender, "ann"}, {headerTypes, `["Number","Binary"]`}, {"count", "many"}, {"raw", "text"}}
-	if got := attributesOf(fromRecord(recordOf(old...), 1)); !maps.Equal(got, map[string]string{"count": "Number many", "raw": "Binary text"}) {
+	if got := attributesOf(FromRecord(recordOf(old...), 1)); !maps.Equal(got, map[string]string{"count": "Number many", "raw": "Binary text"}) {
 		t.Errorf("attributes: %q", got)
 	}
 	sent := sentHeaders([3]string{"count", "Number", "many"}, [3]string{"raw", "Binary", "text"})

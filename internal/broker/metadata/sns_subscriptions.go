@@ -1,0 +1,216 @@
+package metadata
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"strconv"
+
+	"github.com/google/uuid"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Subscription is an immutable view of an SNS subscription: the binding of a topic to a queue,
+// whichever protocol created it. It is deleted with either of them.
+type Subscription struct {
+	// ID is the UUID that ends the subscription's ARN. It is derived from names, so that it is the
+	// same in a mirror and after an import of definitions.
+	ID    string
+	Topic *SNSTopic
+	Queue string
+
+	binding *route.Binding
+}
+
+// Attributes returns RawMessageDelivery and the other attributes that were set, in a new map.
+func (s *Subscription) Attributes() map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, s.binding.Arguments.SNSAttributes())
+	all[route.RawMessageDelivery] = strconv.FormatBool(!s.binding.Wrapped)
+	return all
+}
+
+// Subscriptions returns a topic's subscriptions, oldest first. It takes no lock.
+func (x *Metadata) Subscriptions(t *SNSTopic) (all []Subscription) {
+	type ends struct{ queue, key string }
+	earlier := map[ends]int{} // AMQP can bind a queue several times, with different arguments
+	bindings := x.node.Routes.Snapshot().BindingsFrom(t.ID)
+	for b := range bindings.All() {
+		if to := x.node.Topics.ByID(b.Dest.Topic); to != nil {
+			all = append(all, newSubscription(t, to.Name, b, earlier[ends{to.Name, b.Key}]))
+			earlier[ends{to.Name, b.Key}]++
+		}
+	}
+	return all
+}
+
+// newSubscription describes a binding, given the number of older ones with the same ends and key.
+func newSubscription(t *SNSTopic, queue string, b *route.Binding, older int) Subscription {
+	id := uuid.NewSHA1(uuid.Nil, fmt.Appendf(nil, "%q %q %q %d", t.Name, queue, b.Key, older))
+	return Subscription{ID: id.String(), Topic: t, Queue: queue, binding: b}
+}
+
+// Subscription returns a topic's subscription, nil if none has this id. It takes no lock.
+func (x *Metadata) Subscription(t *SNSTopic, id string) *Subscription {
+	for _, s := range x.Subscriptions(t) {
+		if s.ID == id {
+			return &s
+		}
+	}
+	return nil
+}
+
+// Subscribe subscribes a queue of the topic's tenant. Delivery is wrapped unless the attributes,
+// which have Amazon's names, say otherwise. An existing subscription stays as it is, and must have
+// the given attributes, or the error wraps ErrNotEquivalent. Other errors: ErrUnknownExchange,
+// ErrUnknownQueue, ErrInvalidArgument, ErrLocked, ErrPolicy, ErrUpgradeUnfinished.
+func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, attributes map[string]string, done func(*Subscription, error)) {
+	asked, err := subscriptionRules.parse(attributes)
+	if err != nil {
+		done(nil, err)
+		return
+	}
+	all := maps.Clone(asked)
+	all[route.RawMessageDelivery] = cmp.Or(all[route.RawMessageDelivery], "false")
+	x.proposeBuilt(client, func() (route.Command, error) {
+		e := route.Ends{Tenant: t.Tenant, Source: t.Name, Destination: queue, Arguments: route.Table(nil).WithSNSAttributes(all)}
+		to := x.machine.routes.BindingsTo(route.Dest{Topic: x.machine.TopicID(t.Tenant, queue)})
+		for b := range to.All() {
+			if b.Source == t.ID { // a second binding with another key would deliver what the first filters out
+				e.Key = b.Key
+				break
+			}
+		}
+		return &route.Subscribe{Ends: e}, x.checkSubscription(&e, nil, 0)
+	}, func(r routeResult, err error) {
+		if err == nil {
+			err = sameSubscription(asked, r.Binding)
+		}
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		done(new(newSubscription(t, queue, r.Binding, 0)), nil)
+	})
+}
+
+// subscribe is Bind for a binding with SNS attributes.
+func (x *Metadata) subscribe(client shard.Client, b *Binding, by uint64, done func(error)) {
+	asked, err := subscriptionRules.parse(b.Arguments.SNSAttributes())
+	if err != nil {
+		done(err)
+		return
+	}
+	cmd := &route.Subscribe{Ends: b.ends()}
+	x.proposeBuilt(client, func() (route.Command, error) { return cmd, x.checkSubscription(&cmd.Ends, nil, by) }, func(r routeResult, err error) {
+		if err == nil {
+			err = sameSubscription(asked, r.Binding)
+		}
+		done(err)
+	})
+}
+
+func sameSubscription(asked map[string]string, b *route.Binding) error {
+	if name := subscriptionRules.differing(asked, b.Arguments); name != "" {
+		return &snsError{"Attributes Reason: Subscription already exists with different attributes: " + name, route.ErrNotEquivalent}
+	}
+	return nil
+}
+
+// checkSubscription returns nil if a subscription may be created, or may replace the binding old.
+// by is the caller's session, as in Bind. Only the group's loop calls it.
+func (x *Metadata) checkSubscription(e *route.Ends, old *route.Binding, by uint64) error {
+	m := x.machine
+	source, to := m.routes.Snapshot().Exchange(e.Tenant, e.Source), m.catalog.Lookup(e.Tenant, e.Destination)
+	switch {
+	case source == nil:
+		return &route.NotFoundError{What: "exchange", Name: e.Source, Tenant: e.Tenant}
+	case asSNSTopic(source) == nil || e.ToExchange:
+		return invalidSNS("x-sns- arguments are for the binding of a queue to an SNS topic")
+	case to == nil:
+		return &route.NotFoundError{What: "queue", Name: e.Destination, Tenant: e.Tenant}
+	}
+	if err := definitionOf(to).MayUse(x.owner(by), e.Tenant, e.Destination); err != nil {
+		return err
+	}
+	if s, err := lease.DecodeSettings(to.Lease); err == nil && s.Grouped && !source.FIFO && old == nil {
+		return invalidSNS("Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS topics")
+	}
+	filter, err := route.CompileFilter(e.Arguments.SNSAttribute(route.FilterPolicy), e.Arguments.SNSAttribute(route.FilterPolicyScope))
+	if err != nil {
+		return invalidSNS("%v", err)
+	}
+	return m.roomInTopic(source, to.ID, filter != nil)
+}
+
+// roomInTopic returns nil if a topic's limits allow a subscription of a queue, beside those of other
+// queues. Concurrent requests may exceed the limits by their number.
+func (m *machine) roomInTopic(t *Exchange, queue topic.ID, filtered bool) error {
+	if !filtered && !t.FIFO {
+		return nil
+	}
+	others, filters, bindings := 0, 0, m.routes.BindingsFrom(t.ID)
+	for b := range bindings.All() {
+		if b.Dest.Topic == queue {
+			continue
+		}
+		if others++; b.Filter != nil {
+			filters++
+		}
+	}
+	switch {
+	case filtered && filters >= maxFilterPolicies:
+		return ErrTooManyFilters
+	case t.FIFO && others >= maxFIFOSubscriptions:
+		return &snsError{fmt.Sprintf("a FIFO topic has at most %d subscriptions", maxFIFOSubscriptions), topic.ErrTooMany}
+	}
+	return nil
+}
+
+// AlterSubscription replaces the given attributes of a subscription; the value "" resets one. Every
+// message is routed by either the old or the new attributes. Errors: ErrUnknownSubscription,
+// ErrInvalidArgument, ErrLocked, ErrTooManyFilters, ErrMirrored, ErrUpgradeUnfinished.
+func (x *Metadata) AlterSubscription(client shard.Client, s *Subscription, attributes map[string]string, done func(error)) {
+	changed, err := subscriptionRules.parse(attributes)
+	if err != nil {
+		done(err)
+		return
+	}
+	if value, ok := changed[route.RawMessageDelivery]; ok && value == "" {
+		changed[route.RawMessageDelivery] = "false"
+	}
+	x.alterRoute(client, func() (route.Command, error) {
+		b, e, err := x.changeable(client, s)
+		if err != nil {
+			return nil, err
+		}
+		all := (&Subscription{binding: b}).Attributes()
+		maps.Copy(all, changed)
+		e.Arguments = b.Arguments.WithSNSAttributes(all)
+		return &route.AlterBinding{Number: b.Number, Was: b.Arguments, Arguments: e.Arguments}, x.checkSubscription(&e, b, 0)
+	}, done)
+}
+
+// Unsubscribe deletes a subscription. Errors: ErrUnknownSubscription, ErrLocked, ErrMirrored,
+// ErrUpgradeUnfinished.
+func (x *Metadata) Unsubscribe(client shard.Client, s *Subscription, done func(error)) {
+	x.alterRoute(client, func() (route.Command, error) {
+		_, _, err := x.changeable(client, s)
+		return &route.DeleteBinding{Number: s.binding.Number}, err
+	}, done)
+}
+
+// changeable returns a subscription's present binding, if the client may change it. Only the group's
+// loop calls it.
+func (x *Metadata) changeable(client shard.Client, s *Subscription) (*route.Binding, route.Ends, error) {
+	b, to := x.machine.routes.Binding(s.binding.Number), x.machine.catalog.Lookup(s.Topic.Tenant, s.Queue)
+	if b == nil || to == nil {
+		return nil, route.Ends{}, route.ErrUnknownBinding
+	}
+	e := route.Ends{Tenant: s.Topic.Tenant, Source: s.Topic.Name, Destination: s.Queue, Key: b.Key, Arguments: b.Arguments}
+	return b, e, cmp.Or(definitionOf(to).MayUse(x.owner(0), e.Tenant, e.Destination), x.CopyRefusal(client, &route.Unbind{Ends: e}))
+}

@@ -1,0 +1,272 @@
+package metadata
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"maps"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// SNSTopic is an immutable view of an SNS topic (ADR 62): a durable fanout exchange that is neither
+// internal nor auto-delete, and whose name SNS accepts.
+type SNSTopic struct{ *Exchange }
+
+// SNSTopicSpec describes an SNS topic to create.
+type SNSTopicSpec struct {
+	Tenant, Name string
+	// Region is the one that the envelopes of other protocols' messages name; "" is the default.
+	Region string
+	// Attributes have Amazon's names. A FIFO topic needs FifoTopic, and a name that ends in .fifo.
+	Attributes, Tags map[string]string
+}
+
+// SNSTopicChange is an atomic change of an SNS topic.
+type SNSTopicChange struct {
+	// Attributes and Tags replace those of the same names. The value "" resets an attribute.
+	Attributes, Tags map[string]string
+	// Untag lists the keys of the tags to remove.
+	Untag []string
+}
+
+// Attributes returns the attributes that were set, by Amazon's names, in a new map.
+func (t *SNSTopic) Attributes() map[string]string {
+	all := map[string]string{}
+	for name, value := range t.Arguments.SNSAttributes() {
+		if name != tagsAttribute && name != route.Region {
+			all[name] = value
+		}
+	}
+	return all
+}
+
+// Tags returns the tags, in a new map.
+func (t *SNSTopic) Tags() map[string]string {
+	var tags map[string]string
+	if json.Unmarshal([]byte(t.Arguments.SNSAttribute(tagsAttribute)), &tags) != nil || tags == nil {
+		return map[string]string{}
+	}
+	return tags
+}
+
+// asSNSTopic returns nil unless the exchange, which may be nil, is an SNS topic.
+func asSNSTopic(x *Exchange) *SNSTopic {
+	if x == nil || x.Type != route.Fanout.String() || !x.Durable || x.AutoDelete || x.Internal || checkTopicName(x.Name, x.FIFO) != nil {
+		return nil
+	}
+	return &SNSTopic{x}
+}
+
+func checkTopicName(name string, fifo bool) error {
+	const form = "must be made up of only uppercase and lowercase ASCII letters, numbers, underscores, and hyphens, and must be between 1 and %d characters long."
+	base, hasSuffix := strings.CutSuffix(name, ".fifo")
+	switch {
+	case base != "" && len(name) <= route.MaxNameLen && sqsmessage.IsName(base, "") && hasSuffix == fifo:
+		return nil
+	case fifo:
+		return invalidSNS("Fifo Topic names must end with .fifo and "+form, route.MaxNameLen)
+	}
+	return invalidSNS("Topic names "+form, route.MaxNameLen)
+}
+
+// SNSTopic returns a tenant's SNS topic, nil if there is none of this name. It takes no lock.
+func (x *Metadata) SNSTopic(tenant, name string) *SNSTopic {
+	return asSNSTopic(x.Exchange(tenant, name))
+}
+
+// SNSTopics returns a tenant's SNS topics, sorted by name. It takes no lock.
+func (x *Metadata) SNSTopics(tenant string) (all []*SNSTopic) {
+	for exchange := range x.Exchanges(tenant) {
+		if t := asSNSTopic(exchange); t != nil {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// CreateSNSTopic creates an SNS topic. An existing one stays as it is, and must have the attributes
+// and tags that s names, or the error wraps ErrNotEquivalent. Other errors: ErrUnknownTenant,
+// ErrInvalidArgument, ErrPolicy, ErrUpgradeUnfinished.
+func (x *Metadata) CreateSNSTopic(client shard.Client, s *SNSTopicSpec, done func(created bool, err error)) {
+	cmd, err := s.declaration()
+	if err != nil {
+		done(false, err)
+		return
+	}
+	x.declareSNSTopic(client, cmd, done)
+}
+
+// Check returns the error with which CreateSNSTopic refuses an invalid name, attribute or tag.
+func (s *SNSTopicSpec) Check() error {
+	cmd, err := s.declaration()
+	if err == nil {
+		_, err = checkSNSDeclaration(cmd)
+	}
+	return err
+}
+
+func (s *SNSTopicSpec) declaration() (*route.DeclareExchange, error) {
+	all, err := parseTopicAttributes(s.Attributes)
+	if err != nil {
+		return nil, err
+	}
+	if all[tagsAttribute], err = encodeTags(s.Tags); err != nil {
+		return nil, err
+	}
+	if s.Region != sqsmessage.DefaultRegion {
+		all[route.Region] = s.Region
+	}
+	return &route.DeclareExchange{
+		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: route.Fanout.String(), Durable: true, Arguments: route.Table(nil).WithSNSAttributes(all),
+	}, nil
+}
+
+// parseTopicAttributes parses attributes that must have Amazon's names.
+func parseTopicAttributes(given map[string]string) (map[string]string, error) {
+	for _, own := range [...]string{tagsAttribute, route.Region} {
+		if _, ok := given[own]; ok {
+			return nil, invalidSNS("AttributeName: there is no attribute %q", own)
+		}
+	}
+	return topicRules.parse(given)
+}
+
+// checkSNSDeclaration returns the parsed attributes of a declaration, if it describes an SNS topic.
+func checkSNSDeclaration(cmd *route.DeclareExchange) (map[string]string, error) {
+	if cmd.Type != route.Fanout.String() || !cmd.Durable || cmd.AutoDelete || cmd.Internal {
+		return nil, invalidSNS("x-sns- arguments need a durable fanout exchange that is neither auto-delete nor internal")
+	}
+	all, err := topicRules.parse(cmd.Arguments.SNSAttributes())
+	if err != nil {
+		return nil, err
+	}
+	fifo := all[route.FIFOTopic] == "true"
+	return all, cmp.Or(checkTopicName(cmd.Name, fifo), checkFIFOAttributes(all, fifo))
+}
+
+func checkFIFOAttributes(all map[string]string, fifo bool) error {
+	if !fifo && (all[route.ContentBasedDeduplication] == "true" || all[route.FIFOThroughputScope] != "") {
+		return invalidSNS("Attributes Reason: %s and %s can only be set for FIFO topics", route.ContentBasedDeduplication, route.FIFOThroughputScope)
+	}
+	return nil
+}
+
+// declareSNSTopic checks and proposes a declaration. It waits for feature level 2 because older
+// nodes would ignore the attributes.
+func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchange, done func(created bool, err error)) {
+	asked, err := checkSNSDeclaration(cmd)
+	if err != nil {
+		done(false, err)
+		return
+	}
+	x.node.RequireLevel(member.Level2, func(err error) {
+		if err != nil {
+			done(false, err)
+			return
+		}
+		x.machine.proposeRoute(client, cmd, func(r routeResult, err error) {
+			if err == nil && !r.Created {
+				err = sameTopic(asked, r.Exchange)
+			}
+			done(r.Created, err)
+		})
+	})
+}
+
+// sameTopic returns nil if an existing exchange has the attributes and tags that were asked for.
+func sameTopic(asked map[string]string, x *Exchange) error {
+	switch name := topicRules.differing(asked, x.Arguments); name {
+	case "":
+		return nil
+	case tagsAttribute:
+		return &snsError{"Tags Reason: Topic already exists with different tags", route.ErrNotEquivalent}
+	default:
+		return &snsError{"Attributes Reason: Topic already exists with different attributes: " + name, route.ErrNotEquivalent}
+	}
+}
+
+// AlterSNSTopic changes a topic's attributes and tags. c must not be modified until done is called.
+// Errors: ErrUnknownExchange, ErrInvalidArgument, ErrTooManyTags, ErrMirrored, ErrUpgradeUnfinished.
+func (x *Metadata) AlterSNSTopic(client shard.Client, t *SNSTopic, c *SNSTopicChange, done func(error)) {
+	x.alterRoute(client, func() (route.Command, error) {
+		now := x.machine.routes.ExchangeByID(t.ID)
+		if now == nil {
+			return nil, &route.NotFoundError{What: "exchange", Name: t.Name, Tenant: t.Tenant}
+		}
+		if err := x.CopyRefusal(client, &route.DeleteExchange{Tenant: t.Tenant, Name: t.Name}); err != nil {
+			return nil, err
+		}
+		all, err := c.appliedTo(&SNSTopic{now})
+		return &route.AlterExchange{ID: t.ID, Was: now.Arguments, Arguments: now.Arguments.WithSNSAttributes(all)}, err
+	}, done)
+}
+
+// appliedTo returns all attributes that the topic has after the change.
+func (c *SNSTopicChange) appliedTo(t *SNSTopic) (map[string]string, error) {
+	changed, err := parseTopicAttributes(c.Attributes)
+	if err != nil {
+		return nil, err
+	}
+	if value, ok := changed[route.FIFOTopic]; ok && (value == "true") != t.FIFO {
+		return nil, invalidSNS("%s: it cannot be changed after the topic is created", route.FIFOTopic)
+	}
+	all, tags := t.Attributes(), t.Tags()
+	maps.Copy(all, changed)
+	maps.Copy(tags, c.Tags)
+	for _, key := range c.Untag {
+		delete(tags, key)
+	}
+	all[route.Region] = t.Arguments.SNSAttribute(route.Region)
+	if all[tagsAttribute], err = encodeTags(tags); err != nil {
+		return nil, err
+	}
+	return all, checkFIFOAttributes(changed, t.FIFO)
+}
+
+// DeleteSNSTopic deletes a topic with its subscriptions. The queues keep their messages. Errors:
+// ErrMirrored.
+func (x *Metadata) DeleteSNSTopic(client shard.Client, t *SNSTopic, done func(error)) {
+	x.DeleteExchange(client, t.Tenant, t.Name, false, done)
+}
+
+// alterRoute proposes the command of feature level 2 that build returns. build runs on the group's
+// loop, and again if the arguments that it read have changed before the command is applied.
+func (x *Metadata) alterRoute(client shard.Client, build func() (route.Command, error), done func(error)) {
+	x.proposeBuilt(client, build, func(_ routeResult, err error) {
+		if errors.Is(err, route.ErrStale) {
+			x.alterRoute(client, build, done)
+			return
+		}
+		done(err)
+	})
+}
+
+// proposeBuilt is alterRoute without the retry.
+func (x *Metadata) proposeBuilt(client shard.Client, build func() (route.Command, error), done func(routeResult, error)) {
+	m := x.machine
+	x.node.RequireLevel(member.Level2, func(err error) {
+		if err != nil {
+			done(routeResult{}, err)
+			return
+		}
+		m.changeBarrier(client, func(err error) {
+			var cmd route.Command
+			if err == nil {
+				cmd, err = build()
+			}
+			if err != nil {
+				done(routeResult{}, err)
+				return
+			}
+			m.Proposer().Propose(client, shard.KindRoute, cmd.AppendTo(nil), func(result any, err error) {
+				r, _ := result.(routeResult)
+				m.awaitReplicas(func() { done(r, wrapLimitError(err)) })
+			})
+		})
+	})
+}

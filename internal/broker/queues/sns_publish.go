@@ -1,0 +1,193 @@
+package queues
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
+	"github.com/polylog-mq/polylog/internal/lib/awskey"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// Notification is a message for an SNS topic.
+type Notification struct {
+	sqsmessage.Message
+	// Subject appears only in the envelope; "" is none.
+	Subject string
+	// Region is the region of the topic's ARN in the envelope; "" is the topic's own.
+	Region string
+	// Client is the publisher's connection, as in Publish.
+	Client shard.Client
+}
+
+// Notified is the result of publishing a Notification.
+type Notified struct {
+	MessageID string
+	// SequenceNumber is set for a FIFO topic. Its 20 digits come from this node's clock, and grow
+	// with each of the topic's messages that this node publishes.
+	SequenceNumber string
+	// Queues is the number of queues that the message was for.
+	Queues int
+}
+
+// notificationError says why a topic refuses a message, in Amazon's words where it has any.
+type notificationError string
+
+func (e notificationError) Error() string { return string(e) }
+func (notificationError) Unwrap() error   { return route.ErrInvalidArgument }
+
+func invalidNotification(format string, args ...any) error {
+	return notificationError(fmt.Sprintf(format, args...))
+}
+
+// Size returns the bytes that count toward MaxNotification.
+func (n *Notification) Size() int { return len(n.Body) + attributesSize(n.Attributes) }
+
+// Check returns nil if the topic takes the notification. The error is an
+// *sqsmessage.AttributeError, or wraps ErrInvalidArgument.
+func (n *Notification) Check(topic *route.Exchange) error {
+	switch {
+	case len(n.Body) == 0:
+		return notificationError("Empty message")
+	case n.Size() > MaxNotification:
+		return invalidNotification("Message too long: with its attributes it has at most %d bytes", MaxNotification)
+	case !sqsmessage.IsText(n.Body):
+		return notificationError("Message: " + sqsmessage.InvalidCharacters)
+	case utf8.RuneCountInString(n.Subject) > maxSubject || strings.ContainsFunc(n.Subject, unicode.IsControl) || !sqsmessage.IsText([]byte(n.Subject)):
+		return invalidNotification("Subject: it has at most %d characters, and no line breaks or control characters", maxSubject)
+	case len(n.Attributes) > maxNotificationAttributes:
+		return invalidNotification("MessageAttributes: a message has at most %d", maxNotificationAttributes)
+	}
+	for i := range n.Attributes {
+		if err := n.Attributes[i].Check(); err != nil {
+			return err
+		}
+	}
+	return n.CheckIDs(topic)
+}
+
+// CheckIDs is the part of Check about the group and the deduplication id.
+func (n *Notification) CheckIDs(topic *route.Exchange) error {
+	const form = " can only include alphanumeric and punctuation characters. 1 to 128 in length."
+	switch {
+	case topic.FIFO && n.Group == nil:
+		return notificationError("The MessageGroupId parameter is required for FIFO topics")
+	case n.Group != nil && !awskey.IsGroupID(n.Group):
+		return notificationError("MessageGroupId" + form)
+	case n.Deduplication != nil && !topic.FIFO:
+		return notificationError("MessageDeduplicationId Reason: The request includes MessageDeduplicationId parameter that is not valid for this topic type")
+	case n.Deduplication != nil && !awskey.IsGroupID(n.Deduplication):
+		return notificationError("MessageDeduplicationId" + form)
+	case n.Deduplication == nil && topic.FIFO && !strings.EqualFold(topic.Arguments.SNSAttribute(route.ContentBasedDeduplication), "true"):
+		return notificationError("The topic should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly")
+	}
+	return nil
+}
+
+// sequencer numbers the messages of FIFO topics. It is locked while a message is submitted, so that
+// the messages published through one node have the same order in all queues.
+type sequencer struct {
+	sync.Mutex
+	last uint64
+}
+
+// Notify publishes a notification to an SNS topic. done is called once, as Publish.Done is, and
+// without an error only if the message is durable in every queue that it is for. After an error
+// some of them may have it. Each queue recognizes the repeats of a FIFO topic's message by itself,
+// so a retry reaches just the others. n is not retained.
+//
+// Notify blocks as Publish does with shard.CurrentSchemas, and done must not call it. Errors: those
+// of Check and Publish.Err, ErrUnknownExchange.
+func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notified, error)) {
+	routes, err := x.routeNotification(topic, n)
+	var id string
+	if err == nil {
+		id, err = x.newMessageID()
+	}
+	if err != nil {
+		done(Notified{}, err)
+		return
+	}
+	m, raw := n.Message, routes.Queues
+	var envelopes []Envelope
+	if routes.Selection != nil {
+		raw, envelopes = routes.Selection.match(m.Attributes, m.Body)
+	}
+	now := x.node.Clock.Now()
+	e := sqsmessage.Envelope{Region: n.Region, MessageID: id, Subject: n.Subject, Time: now.UnixMilli()}
+	var conditions shard.Conditions
+	if topic.FIFO {
+		if m.Deduplication == nil {
+			m.Deduplication = sqsmessage.ContentID(m.Body)
+		}
+		conditions.DedupKey = deduplicationKey(topic, &m)
+		s := &x.sequencers[topic.ID%topicSequencers]
+		s.Lock()
+		defer s.Unlock()
+		s.last = max(s.last+1, 1e19+uint64(max(0, now.UnixNano())))
+		e.SequenceNumber = strconv.FormatUint(s.last, 10)
+	}
+	for i := range envelopes {
+		envelopes[i].wrap(e, &m)
+	}
+	if len(raw) > 0 {
+		envelopes = append(envelopes, Envelope{Record: m.Record(e.Time), Queues: raw})
+	}
+	x.publishForms(envelopes, conditions, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
+}
+
+// routeNotification checks a notification and returns its candidate queues.
+func (x *Queues) routeNotification(topic *route.Exchange, n *Notification) (Routes, error) {
+	if err := n.Check(topic); err != nil {
+		return Routes{}, err
+	}
+	var headers route.Table // for headers exchanges that are bound to the topic
+	for _, a := range n.Attributes {
+		headers = route.AppendText(headers, a.Name, string(a.Value))
+	}
+	routes, _, err := x.NewRouter(topic.Tenant).lookup([]byte(topic.Name), nil, nil, headers)
+	if s := routes.Selection; s != nil && s.fifo != nil && !topic.FIFO {
+		return routes, invalidNotification("TopicArn: the standard topic '%s' is bound to the FIFO topic '%s'; remove that binding", topic.Name, s.fifo.Name)
+	}
+	return routes, err
+}
+
+// publishForms publishes each form of a message to its queues, and passes done the result when all
+// have answered.
+func (x *Queues) publishForms(forms []Envelope, c shard.Conditions, client shard.Client, result Notified, done func(Notified, error)) {
+	for i := range forms {
+		result.Queues += len(forms[i].Queues)
+	}
+	answered := shard.Gather(len(forms), func(err error) { done(result, err) })
+	for i := range forms {
+		batch, err := batchOf(forms[i].Record)
+		if err != nil {
+			answered(err)
+			continue
+		}
+		x.Publish(&Publish{
+			Batch: batch, Targets: forms[i].Queues, Info: BatchInfo{Bytes: int64(len(forms[i].Record.Value))},
+			Conditions: c, Schemas: shard.CurrentSchemas, Client: client, Done: func(p *Publish) { answered(p.Err) },
+		})
+	}
+}
+
+// deduplicationKey returns the key by which queues recognize a repeated message of a FIFO topic. It
+// includes the topic's name and id, so that the messages of another topic, or of a deleted one with
+// the same name, are never taken for repeats.
+func deduplicationKey(topic *route.Exchange, m *sqsmessage.Message) (key [16]byte) {
+	b := binary.AppendUvarint([]byte("\xff"+topic.Name+" "), uint64(topic.ID))
+	if topic.Arguments.SNSAttribute(route.FIFOThroughputScope) == route.ScopeMessageGroup {
+		b = append(b, m.Group...)
+	}
+	sum := sha256.Sum256(append(append(b, ' '), m.Deduplication...)) // ids have no spaces
+	copy(key[:], sum[:])
+	return key
+}

@@ -1,0 +1,184 @@
+package queues
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
+	"github.com/polylog-mq/polylog/internal/lib/filterpolicy"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// Selection decides by a message's content which queues of SNS topics receive it, and in which
+// form. A queue receives a message once: as it is if a binding without filter policy or envelope
+// leads there, and otherwise as the first matching subscription says. A Selection is immutable.
+type Selection struct {
+	queues *Queues
+	// plain are the queues that receive every message as it is. No subscription leads to one.
+	plain         []*Queue
+	subscriptions []subscription
+	// repeats is set if several subscriptions lead to one queue.
+	repeats bool
+	// fifo is a FIFO topic that the message passes, or nil.
+	fifo *route.Exchange
+}
+
+// subscription is a binding with a filter policy or wrapped delivery.
+type subscription struct {
+	*route.Binding
+	topic *route.Exchange
+	queue *Queue
+}
+
+// Envelope is a message wrapped by one topic, and the queues that receive it.
+type Envelope struct {
+	Record record.Record
+	Queues []*Queue
+
+	topic *route.Exchange
+}
+
+// addSelection adds the subscriptions that a lookup in the snapshot has found.
+func (routes *Routes) addSelection(x *Queues, snapshot *route.Snapshot, f *route.Found, key []byte) {
+	s := &Selection{queues: x, plain: slices.Clip(routes.Queues), fifo: f.FIFO}
+	isPlain := make(map[*Queue]bool, len(s.plain)+len(f.Subscriptions))
+	for _, q := range s.plain {
+		isPlain[q] = true
+	}
+	for _, b := range f.Subscriptions {
+		t := x.node.Topics.ByID(b.Dest.Topic)
+		if t == nil {
+			continue
+		}
+		q := x.ofTopic(t, key)
+		plain, known := isPlain[q]
+		if plain {
+			continue
+		}
+		if s.repeats = s.repeats || known; !known {
+			isPlain[q], routes.Queues = false, append(routes.Queues, q)
+		}
+		s.subscriptions = append(s.subscriptions, subscription{b, snapshot.ExchangeByID(b.Source), q})
+	}
+	routes.Selection = s
+}
+
+// match returns the queues that receive a message as it is, and the envelopes without their
+// records. The caller may append to the results.
+func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte) (raw []*Queue, envelopes []Envelope) {
+	m := filterpolicy.Message{Attributes: make([]filterpolicy.Attribute, len(attributes)), Body: body}
+	for i := range attributes {
+		m.Attributes[i] = filterpolicy.Attribute{Name: attributes[i].Name, Type: attributes[i].Type, Value: attributes[i].Text()}
+	}
+	var served map[*Queue]bool
+	if s.repeats {
+		served = map[*Queue]bool{}
+	}
+	raw = s.plain
+	for _, sub := range s.subscriptions {
+		if served[sub.queue] || sub.Filter != nil && !sub.Filter.Matches(&m) {
+			continue
+		}
+		if s.repeats {
+			served[sub.queue] = true
+		}
+		switch n := len(envelopes); {
+		case !sub.Wrapped:
+			raw = append(raw, sub.queue)
+		case n > 0 && envelopes[n-1].topic == sub.topic: // a topic's subscriptions are adjacent
+			envelopes[n-1].Queues = append(envelopes[n-1].Queues, sub.queue)
+		default:
+			envelopes = append(envelopes, Envelope{Queues: []*Queue{sub.queue}, topic: sub.topic})
+		}
+	}
+	return raw, envelopes
+}
+
+// Select returns the queues that receive another protocol's record as it is, and its envelopes for
+// the other queues. The results do not alias the record, and the caller may append to them. The
+// error wraps ErrInvalidArgument if the record passes a FIFO topic, or is too large to be wrapped.
+func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope, err error) {
+	if s.fifo != nil {
+		return nil, nil, invalidNotification("'%s' is an SNS FIFO topic, whose messages need a group: publish through SNS", s.fifo.Name)
+	}
+	headersOnly := *r
+	headersOnly.Value = nil
+	described := typedMessage(&headersOnly)
+	if raw, envelopes = s.match(described.Attributes, r.Value); envelopes == nil {
+		return raw, nil, nil
+	}
+	if size := len(r.Value) + attributesSize(described.Attributes); size > MaxNotification {
+		return nil, nil, invalidNotification("a message of %d bytes is too large for the envelope of the SNS topic '%s', which holds %d: use raw delivery",
+			size, envelopes[0].topic.Name, MaxNotification)
+	}
+	m := typedMessage(r)
+	e := sqsmessage.Envelope{Time: s.queues.node.Clock.Now().UnixMilli()}
+	if e.MessageID, err = s.queues.newMessageID(); err != nil {
+		return nil, nil, err
+	}
+	for i := range envelopes {
+		envelopes[i].wrap(e, &m)
+	}
+	return raw, envelopes, nil
+}
+
+// Unwrapped returns the queues that receive a record which the broker itself moves, and which must
+// be the same record in all of them. It fails as Selection.Select does, and also if a queue wants
+// the record wrapped.
+func (routes *Routes) Unwrapped(r *record.Record) ([]*Queue, error) {
+	if routes.Selection == nil {
+		return routes.Queues, nil
+	}
+	raw, envelopes, err := routes.Selection.Select(r)
+	if envelopes != nil {
+		return nil, invalidNotification("the SNS topic '%s' cannot wrap it for the queue '%s': set RawMessageDelivery on that subscription",
+			envelopes[0].topic.Name, envelopes[0].Queues[0].Name())
+	}
+	return raw, err
+}
+
+// wrap sets the record. The topic's region is used if e has none.
+func (w *Envelope) wrap(e sqsmessage.Envelope, m *sqsmessage.Message) {
+	e.Tenant, e.Topic = w.topic.Tenant, w.topic.Name
+	e.Region = cmp.Or(e.Region, w.topic.Arguments.SNSAttribute(route.Region), sqsmessage.DefaultRegion)
+	wrapped := e.Wrap(m)
+	w.Record = wrapped.Record(e.Time)
+}
+
+// typedMessage returns a record as SQS shows it, except that AMQP's numbers and arrays keep their
+// types, so that filter policies can compare them.
+func typedMessage(r *record.Record) sqsmessage.Message {
+	m := sqsmessage.FromRecord(r, 0).Message
+	headers := deadletter.AddressOf(r, nil, "").Headers
+	for i := range m.Attributes {
+		a := &m.Attributes[i]
+		v, _ := headers.Lookup(a.Name)
+		if _, isNumber := v.Float(); isNumber {
+			a.Type = "Number"
+		} else if v.Type == route.TypeArray {
+			a.Type = "String.Array"
+		}
+	}
+	return m
+}
+
+// newMessageID returns a random UUID.
+func (x *Queues) newMessageID() (string, error) {
+	var id uuid.UUID
+	if err := x.node.Random(id[:]); err != nil {
+		return "", err
+	}
+	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80 // version and variant
+	return id.String(), nil
+}
+
+func attributesSize(all []sqsmessage.Attribute) (n int) {
+	for i := range all {
+		n += len(all[i].Name) + len(all[i].Type) + len(all[i].Value)
+	}
+	return n
+}

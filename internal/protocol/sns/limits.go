@@ -1,0 +1,8 @@
+package sns
+
+// Limits, as Amazon has them.
+const (
+	maxBatch   = 10  // messages in a PublishBatch
+	maxEntryID = 80  // characters of a batch entry's id
+	maxListed  = 100 // topics or subscriptions in a page
+)

@@ -1,0 +1,155 @@
+package sns
+
+import (
+	"cmp"
+	"encoding/json"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+func (r *request) publish(in *publishInput) (*publishOutput, error) {
+	if in.PhoneNumber != "" {
+		return nil, invalid("PhoneNumber: this server sends no SMS; publish to a topic")
+	}
+	if err := r.findTopic(cmp.Or(in.TopicARN, in.TargetARN), access.Produce); err != nil {
+		return nil, err
+	}
+	n, err := r.notification(&in.message)
+	if err != nil {
+		return nil, err
+	}
+	r.Broker.AwaitAccepting(r.Context)
+	result, err := broker.AwaitValue(func(done func(queues.Notified, error)) { r.Broker.Queues.Notify(r.topic.Exchange, n, done) })
+	return &publishOutput{result.MessageID, result.SequenceNumber}, err
+}
+
+// notification converts a request's message, which it aliases. The broker checks the result.
+func (r *request) notification(m *message) (*queues.Notification, error) {
+	n := &queues.Notification{
+		Message: sqsmessage.Message{
+			Body: m.Message, Attributes: make([]sqsmessage.Attribute, len(m.Attributes)),
+			Group: m.GroupID, Deduplication: m.DeduplicationID, Trace: sqsmessage.TraceHeader(r.TraceID), Sender: r.Caller.Name,
+		},
+		Subject: m.Subject, Region: r.Region, Client: r.Call,
+	}
+	for i, a := range m.Attributes {
+		if n.Attributes[i] = (sqsmessage.Attribute{Name: a.Name, Type: a.Value.DataType, Value: a.Value.StringValue}); sqsmessage.IsBinary(a.Value.DataType) {
+			n.Attributes[i].Value = a.Value.BinaryValue
+		}
+	}
+	var err error
+	switch {
+	case m.Structure == "" || n.Size() > queues.MaxNotification: // too long a message is refused without being parsed
+	case m.Structure == "json":
+		n.Body, err = bodyForQueues(m.Message)
+	default:
+		err = invalid("MessageStructure: it must be json or absent")
+	}
+	return n, err
+}
+
+// bodyForQueues returns the body that a message with one text per protocol has for SQS.
+func bodyForQueues(structure []byte) ([]byte, error) {
+	var byProtocol map[string]json.RawMessage
+	if json.Unmarshal(structure, &byProtocol) != nil {
+		return nil, invalid("Message Structure - JSON message body failed to parse")
+	}
+	var text, forQueues *string
+	if json.Unmarshal(byProtocol["default"], &text) != nil || text == nil {
+		return nil, invalid("Message Structure - No default entry in JSON message body")
+	}
+	if json.Unmarshal(byProtocol[protocolSQS], &forQueues) == nil && forQueues != nil { // Amazon ignores values that are not strings
+		text = forQueues
+	}
+	return []byte(*text), nil
+}
+
+// pendingEntry is a batch entry and its outcome.
+type pendingEntry struct {
+	message *queues.Notification
+	// previous is the entry of the same FIFO group that must be durable first, or nil.
+	previous *pendingEntry
+	answered sync.WaitGroup
+	result   queues.Notified
+	err      error
+}
+
+func (r *request) publishBatch(in *publishBatchInput) (*publishBatchOutput, error) {
+	if err := checkEntryIDs(in.Entries); err != nil {
+		return nil, err
+	}
+	entries, latest, total := make([]pendingEntry, len(in.Entries)), map[string]*pendingEntry{}, 0
+	for i := range entries {
+		e := &entries[i]
+		e.message, e.err = r.notification(&in.Entries[i].message)
+		if err := e.message.CheckIDs(r.topic.Exchange); err != nil {
+			return nil, err
+		}
+		if total += e.message.Size(); r.topic.FIFO {
+			e.previous, latest[string(e.message.Group)] = latest[string(e.message.Group)], e
+		}
+	}
+	if total > queues.MaxNotification {
+		return nil, errLongBatch.Say("The length of all the messages put together is more than the limit of %d bytes.", queues.MaxNotification)
+	}
+	r.Broker.AwaitAccepting(r.Context)
+	for i := range entries {
+		r.submit(&entries[i])
+	}
+	out := new(publishBatchOutput)
+	for i := range entries {
+		e, id := &entries[i], in.Entries[i].ID
+		if e.answered.Wait(); e.err == nil {
+			out.Successful = append(out.Successful, publishedEntry{id, publishOutput{e.result.MessageID, e.result.SequenceNumber}})
+			continue
+		}
+		refusal := aws.AsError(ofBroker(e.err))
+		out.Failed = append(out.Failed, failure{ID: id, Code: refusal.QueryCode(), Message: refusal.Message, SenderFault: !refusal.Receiver})
+	}
+	return out, nil
+}
+
+// submit starts to publish an entry. In a FIFO group it waits for the previous entry, and fails if
+// that one has failed: otherwise the client's retry would arrive out of order.
+func (r *request) submit(e *pendingEntry) {
+	if p := e.previous; p != nil && e.err == nil {
+		if p.answered.Wait(); p.err != nil {
+			e.err = aws.ErrUnavailable.Say("An earlier entry of the same message group has failed; publish this one again after it.")
+		}
+	}
+	if e.err != nil {
+		return
+	}
+	e.answered.Add(1)
+	r.Broker.Queues.Notify(r.topic.Exchange, e.message, func(result queues.Notified, err error) {
+		e.result, e.err = result, err
+		e.answered.Done()
+	})
+}
+
+// checkEntryIDs returns nil if a batch has a valid number of entries, which can be told apart.
+func checkEntryIDs(entries []batchEntry) error {
+	switch n := len(entries); {
+	case n == 0:
+		return errEmptyBatch
+	case n > maxBatch:
+		return errManyEntries
+	}
+	known := map[string]bool{}
+	for i := range entries {
+		id := entries[i].ID
+		if id == "" || len(id) > maxEntryID || !sqsmessage.IsName(id, "") {
+			return errEntryID
+		}
+		if known[id] {
+			return errSameEntryID
+		}
+		known[id] = true
+	}
+	return nil
+}
